@@ -67,8 +67,16 @@ func TestValuesAreReadFromStandardInputAsPeopleSaveThem(t *testing.T) {
 	}
 }
 
+func TestNoAgentIsSentToArmoryCloud(t *testing.T) {
+	out, problems, err := migrateValues(t, "grpcUrl: agents.cloud.armory.io:443", "-")
+	if err != nil || !strings.Contains(out, `address: ""`) || !strings.Contains(problems, "bridge.address: HOST:PORT") {
+		t.Error(err, out, problems)
+	}
+}
+
 func TestWhatIsNoFileOfValuesIsRefusedWithItsLine(t *testing.T) {
 	for text, want := range map[string]string{
+		"":                                "-: is empty",
 		"- a":                             "-:1: want keys with values",
 		"a: 1\n\tb: 2":                    "-:2: not YAML: the line is indented with a tab",
 		"a: 1\n---\nb: 2":                 "a second YAML document",

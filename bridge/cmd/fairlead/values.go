@@ -20,6 +20,9 @@ type valuesMaker struct {
 
 // convertValues returns the new values, and what a person has to decide.
 func convertValues(file string, content []byte) (made []byte, open []string, err error) {
+	if strings.TrimSpace(string(content)) == "" { // a command that failed before a pipe; Helm prints no values as null
+		return nil, nil, fmt.Errorf("%s: is empty; if the chart was installed without any value, write {}", file)
+	}
 	m := &valuesMaker{}
 	if m.former, err = mapping(file, content); err != nil {
 		return nil, nil, err

@@ -5,14 +5,22 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"strings"
 )
 
 // This file converts the values that say where the bridges are, and who the agent is.
 
+// armoryCloud is the host that Armory's earlier chart, agent-k8s, has by default.
+const armoryCloud = "agents.cloud.armory.io"
+
 func (m *valuesMaker) bridge() {
 	address := cmp.Or(word(taken(m.config, "clouddriver", "grpc")), word(m.take("grpcUrl")))
 	comments := []string{"To add: caPin, the CA PIN that `fairlead status` shows."}
-	if hub := m.take("hub"); hub != nil {
+	cloud := strings.HasPrefix(address, armoryCloud+":")
+	if cloud {
+		address = ""
+	}
+	if hub := m.take("hub"); hub != nil || cloud {
 		m.leave("hub", "Armory Cloud is no more")
 		if address == "" {
 			comments = append(comments, m.decide("bridge.address",
@@ -25,6 +33,11 @@ func (m *valuesMaker) bridge() {
 		comments = append(comments, m.decide("bridge.address", fmt.Sprintf("HOST:PORT of the bridges, without a scheme; it was %q",
 			address)))
 		address = ""
+	}
+	if address != "" {
+		comments = append(comments,
+			"This address is the former agent's. While Armory's plugin runs it leads there, and the bridges have another:",
+			"fairlead-grpc.spinnaker:9091, or its load balancer (docs/migrate-from-armory.md).")
 	}
 	bridge := map[string]any{"address": address, "caPin": ""}
 	if name := word(taken(m.config, "clouddriver", "tls", "serverName")); name != "" {

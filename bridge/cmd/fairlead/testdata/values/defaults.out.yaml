@@ -1,6 +1,8 @@
 # Values of the chart fairlead-agent, made of those of agent-k8s-full.
 
 # To add: caPin, the CA PIN that `fairlead status` shows.
+# This address is the former agent's. While Armory's plugin runs it leads there, and the bridges have another:
+# fairlead-grpc.spinnaker:9091, or its load balancer (docs/migrate-from-armory.md).
 bridge:
     address: spin-clouddriver-grpc:9091
     caPin: ""
