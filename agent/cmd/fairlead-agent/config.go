@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -66,9 +67,9 @@ func check(out io.Writer, file string) error {
 		}
 	}
 	for _, r := range refused {
-		fmt.Fprintf(out, "refused %s\n%v\n", r.Name, r.Err)
+		fmt.Fprintf(out, "refused %s\n%v\n", cmp.Or(r.Name, "an account without a name"), r.Err)
 	}
-	compare(out, settings, missing)
+	compare(out, settings, missing, len(refused) > 0)
 	if n := len(refused); n > 0 {
 		err = fmt.Errorf("%d of %d accounts cannot be served", n, len(settings.Refused)+len(settings.Accounts))
 	}
@@ -76,7 +77,7 @@ func check(out io.Writer, file string) error {
 }
 
 // compare says what is another thing than in the Armory Scale Agent, and what has to be added.
-func compare(out io.Writer, settings *config.Config, missing error) {
+func compare(out io.Writer, settings *config.Config, missing error, refused bool) {
 	if len(settings.Changes) > 0 {
 		fmt.Fprintln(out, "\nIn the Armory Scale Agent → now:")
 	}
@@ -88,7 +89,9 @@ func compare(out io.Writer, settings *config.Config, missing error) {
 		add = append([]string{missing.Error()}, add...)
 	}
 	if len(add) == 0 {
-		fmt.Fprintln(out, "\nNothing has to be added.")
+		if !refused { // what a refused account lacks stands above
+			fmt.Fprintln(out, "\nNothing has to be added.")
+		}
 		return
 	}
 	fmt.Fprintln(out, "\nTo add:")

@@ -88,6 +88,20 @@ func TestConfigCheckComparesWithTheArmoryScaleAgentAndEndsWithWhatIsToBeAdded(t 
 	}
 }
 
+func TestConfigCheckDoesNotCallAFileWholeWhoseAccountLacksItsName(t *testing.T) {
+	t.Setenv("FAIRLEAD_TOKEN", "flt_x")
+	t.Setenv("FAIRLEAD_PIN", "sha256:"+strings.Repeat("a", 64))
+	file := filepath.Join(t.TempDir(), "armory-agent.yml")
+	if err := os.WriteFile(file, []byte("kubernetes: {accounts: [{name: , serviceAccount: true}]}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	out, err := execute("config", "check", "--config", file)
+	if err == nil || !strings.Contains(out, "refused an account without a name\n") ||
+		strings.Contains(out, "Nothing has to be added") {
+		t.Error(err, out)
+	}
+}
+
 func TestConfigCheckLooksIntoKubeconfigs(t *testing.T) {
 	t.Setenv("FAIRLEAD_TOKEN", "x")
 	dir := t.TempDir()
