@@ -167,6 +167,13 @@ func TestAWaveIsPlannedMovedAndTakenBackAndTheOldTablesStayAsTheyAre(t *testing.
 	if n := o.d.Count(t, "fairlead_audit", "detail LIKE '%s3cret%' OR target LIKE '%s3cret%'"); n != 0 {
 		t.Error("the trail shows a credential")
 	}
+
+	// Nobody here has seen the real table: one of another shape gives a plan, which says what is not understood.
+	o.d.Exec(t, "ALTER TABLE kubesvc_accounts CHANGE definition def blob, MODIFY dynamic varchar(5), DROP zone_id")
+	o.d.Exec(t, "UPDATE kubesvc_accounts SET dynamic = 'true'")
+	o.d.Exec(t, "DROP TABLE kubesvc_assignments")
+	o.types(exitFault, "migrate armory --plan --accounts team-a-exec", "its definition in kubesvc_accounts is empty",
+		"kubesvc_accounts lacks the columns definition, zone_id; and has columns that are not understood: def")
 }
 
 func TestWhatWasPreparedIsServedWithoutBeingCachedUntilItIsApplied(t *testing.T) {

@@ -22,6 +22,30 @@ type ArmoryAccount struct {
 	Host, Version, Reason  string
 	// Agents are those that it is assigned to, sorted; the caching one is first.
 	Agents []string
+	// Strange says how the table differs from its documentation, by the names of columns; "": it does not.
+	Strange string
+}
+
+// Columns of kubesvc_accounts as its documentation has them: those that are read beside the name, and the others.
+var (
+	armoryRead = []string{"dynamic", "status", "zone_id", "definition", "props", "kube_host", "kube_version",
+		"error_message"}
+	armoryUnread = []string{"last_updated", "cert_fingerprint", "max_watch_age_seconds", "failed_count", "connections"}
+)
+
+// strangeColumns words how columns differ from the documented ones. It shows no value: any may be a credential.
+func strangeColumns(columns []string) string {
+	var said []string
+	name := func(what string, all, but []string) {
+		if rest := slices.DeleteFunc(slices.Sorted(slices.Values(all)), func(c string) bool {
+			return slices.Contains(but, c)
+		}); len(rest) > 0 {
+			said = append(said, what+strings.Join(rest, ", "))
+		}
+	}
+	name("lacks the columns ", armoryRead, columns)
+	name("has columns that are not understood: ", columns, slices.Concat([]string{"name"}, armoryRead, armoryUnread))
+	return strings.Join(said, "; and ")
 }
 
 // armoryPage is how many accounts are read at once: each may have a kubeconfig.
@@ -40,21 +64,21 @@ func (s *Store) ArmoryAccounts(ctx context.Context) ([]ArmoryAccount, error) {
 			strings.Join(columns, ", "))
 	}
 	selected := []string{"name"}
-	for _, c := range []string{"dynamic", "status", "zone_id", "definition", "props", "kube_host", "kube_version",
-		"error_message"} {
+	for _, c := range armoryRead {
 		if !slices.Contains(columns, c) {
 			c = "NULL"
 		}
 		selected = append(selected, c)
 	}
 	query := `SELECT ` + strings.Join(selected, ", ") + ` FROM kubesvc_accounts WHERE name > ? ORDER BY name LIMIT ?`
+	strange := strangeColumns(columns)
 	var list []ArmoryAccount
 	for after, full := "", true; full; {
 		n := len(list)
 		if err := s.eachRow(ctx, query, []any{after, armoryPage}, func(rows *sql.Rows) error {
 			var name, status, zone, host, version, reason sql.NullString
 			var dynamic []byte
-			a := ArmoryAccount{}
+			a := ArmoryAccount{Strange: strange}
 			err := rows.Scan(&name, &dynamic, &status, &zone, &a.Definition, &a.Properties, &host, &version, &reason)
 			a.Name, a.Dynamic, a.Status, a.Zone, a.Host, a.Version, a.Reason = name.String, isTrue(dynamic),
 				status.String, zone.String, host.String, version.String, reason.String

@@ -186,6 +186,9 @@ func (f Facts) begin(name string, old store.ArmoryAccount, inTable bool, e Entry
 	switch {
 	case inTable:
 		now = append(now, where(old))
+		if old.Strange != "" {
+			s.Notes = append(s.Notes, "kubesvc_accounts "+old.Strange)
+		}
 	case inFile:
 		s.Source = e.File
 		now = append(now, "in "+e.File)
