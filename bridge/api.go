@@ -83,6 +83,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 			Given:         b.dynamic,
 			Refusals:      b.refusals,
 			Kinds:         b.sessions.Kinds,
+			KindsAtOthers: b.peers.Kinds,
 			Epochs:        b.store.Epochs,
 			Freeze:        freezing.Freeze,
 			Log:           b.log,

@@ -65,7 +65,7 @@ func (b *Bridge) servePeers(ctx context.Context, listener net.Listener) error {
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second,
 			PermitWithoutStream: true}),
 	)
-	relays := peer.NewServer(b.runner.router, b.directory)
+	relays := peer.NewServer(b.runner.router, b.directory, b.sessions.Kinds)
 	peerv1.RegisterPeerServiceServer(server, relays)
 	ended := make(chan error, 1)
 	go func() { ended <- server.Serve(listener) }()

@@ -46,6 +46,12 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 			t.Errorf("at %q", a.Place)
 		}
 	})
+	t.Run("every bridge tells that its views are live, as adopt asks it", func(t *testing.T) {
+		ctx := must.Within(t, time.Minute)
+		for bridge := range s.Bridges {
+			must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.live(ctx, bridge, "two-a") }))
+		}
+	})
 	t.Run("nobody gets an account that an identity does not allow", func(t *testing.T) {
 		ctx := must.Within(t, time.Minute)
 		s.call(0, http.MethodPut, "/v1/accounts/foreign?activate=true",

@@ -144,6 +144,24 @@ func (s *site) until(ctx context.Context, bridge int, name, what string, fits fu
 
 func in(state string) func(shown) bool { return func(a shown) bool { return a.State == state } }
 
+// live is an error unless a bridge says that all kinds of an account agree with its cluster.
+func (s *site) live(ctx context.Context, bridge int, account string) error {
+	client, err := s.Bridges[bridge].AdminClient()
+	if err != nil {
+		return err
+	}
+	listed, err := client.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{KindsOf: []string{account}}))
+	if err != nil {
+		return err
+	}
+	for _, a := range listed.Msg.GetAccounts() {
+		if a.GetName() == account && len(a.GetKindsLive()) > 0 && len(a.GetKindsPending()) == 0 {
+			return nil
+		}
+	}
+	return fmt.Errorf("bridge %d does not say that account %s is live", bridge, account)
+}
+
 // namespaces asks an account's cluster through a bridge.
 func (s *site) namespaces(ctx context.Context, bridge int, account string) error {
 	client, err := s.Bridges[bridge].AdminClient()

@@ -6,5 +6,6 @@
 // holds for an agent's own session holds across bridges: at most one effect, credit, cancellation, and the result that
 // is asked for again by the same id when bridge or relay was lost.
 //
-// Server answers with sessions of its own bridge only: frames make one hop, never two.
+// Server answers with sessions of its own bridge only: frames make one hop, never two. It also tells how far
+// the cache of its accounts is, which is in no table.
 package peer

@@ -20,6 +20,7 @@ type Server struct {
 
 	router  *operations.Router
 	here    Here
+	kinds   Kinds
 	readers sync.WaitGroup
 }
 
@@ -29,8 +30,8 @@ type Here interface {
 }
 
 // NewServer makes a server; who may call it is the listener's TLS.
-func NewServer(router *operations.Router, here Here) *Server {
-	return &Server{router: router, here: here}
+func NewServer(router *operations.Router, here Here, kinds Kinds) *Server {
+	return &Server{router: router, here: here, kinds: kinds}
 }
 
 // Close waits for what the calls began; the gRPC server must have stopped.

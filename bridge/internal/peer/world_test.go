@@ -109,7 +109,7 @@ func (n *node) listen(address string) {
 	n.address = listener.Addr().String()
 	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(n.authority.PeerServerConfig(n.name))),
 		grpc.WaitForHandlers(true))
-	relays := peer.NewServer(n.router, n.directory)
+	relays := peer.NewServer(n.router, n.directory, func(string) (live, pending []string) { return nil, nil })
 	peerv1.RegisterPeerServiceServer(server, relays)
 	ended := make(chan error, 1)
 	go func() { ended <- server.Serve(listener) }()

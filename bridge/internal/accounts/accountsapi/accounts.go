@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -51,6 +52,8 @@ type Accounts struct {
 	Refusals func() []refused.Account
 	// Kinds tells which kinds of an account agree with its cluster at this bridge, and which do not yet.
 	Kinds func(account string) (live, pending []string)
+	// KindsAtOthers asks the other bridges the same, and calls found for each account that one of them caches.
+	KindsAtOthers func(ctx context.Context, accounts []string, found func(account string, live, pending []string))
 	// Epochs asks the database for the epochs of all accounts.
 	Epochs func(context.Context) (map[string]uint64, error)
 	// Freeze tells why an account may not be changed now; nil: it may.
@@ -79,6 +82,7 @@ func (l *Accounts) ListAccounts(ctx context.Context,
 		account.Epoch = epochs[account.Name]
 		list = append(list, account)
 	}
+	l.askForKinds(ctx, list, r.Msg.GetKindsOf())
 	l.pauses(list)
 	for _, a := range l.released() {
 		if !slices.ContainsFunc(list, func(listed *adminv1.Account) bool { return listed.GetName() == a.GetName() }) {
@@ -97,6 +101,26 @@ func (l *Accounts) ListAccounts(ctx context.Context,
 		}
 	}
 	return connect.NewResponse(&adminv1.ListAccountsResponse{Accounts: list}), nil
+}
+
+// askForKinds gives the wanted accounts of a list their kinds, where another bridge caches them.
+func (l *Accounts) askForKinds(ctx context.Context, list []*adminv1.Account, wanted []string) {
+	wanted = slices.Sorted(slices.Values(wanted))
+	unknown := map[string]*adminv1.Account{}
+	for _, a := range list {
+		if _, is := slices.BinarySearch(wanted, a.GetName()); is && a.GetState() == "connected" &&
+			len(a.GetKindsLive())+len(a.GetKindsPending()) == 0 {
+			unknown[a.GetName()] = a
+		}
+	}
+	if len(unknown) == 0 {
+		return
+	}
+	l.KindsAtOthers(ctx, slices.Collect(maps.Keys(unknown)), func(account string, live, pending []string) {
+		if a := unknown[account]; a != nil {
+			a.KindsLive, a.KindsPending = live, pending
+		}
+	})
 }
 
 // withUnserved adds dynamic accounts that no agent has declared, and says of the others why their last change is not in

@@ -622,7 +622,9 @@ func (x *Agent) GetRefused() bool {
 type ListAccountsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Say of each account what is not as it should be (Account.findings).
-	Findings      bool `protobuf:"varint,1,opt,name=findings,proto3" json:"findings,omitempty"`
+	Findings bool `protobuf:"varint,1,opt,name=findings,proto3" json:"findings,omitempty"`
+	// Accounts whose kinds (Account.kinds_live, kinds_pending) are wanted also if another bridge caches them. That bridge is asked.
+	KindsOf       []string `protobuf:"bytes,2,rep,name=kinds_of,json=kindsOf,proto3" json:"kinds_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -662,6 +664,13 @@ func (x *ListAccountsRequest) GetFindings() bool {
 		return x.Findings
 	}
 	return false
+}
+
+func (x *ListAccountsRequest) GetKindsOf() []string {
+	if x != nil {
+		return x.KindsOf
+	}
+	return nil
 }
 
 type ListAccountsResponse struct {
@@ -3928,7 +3937,7 @@ type DynamicAccount struct {
 	Definition string `protobuf:"bytes,8,opt,name=definition,proto3" json:"definition,omitempty"`
 	Revision   uint64 `protobuf:"varint,9,opt,name=revision,proto3" json:"revision,omitempty"`
 	Failures   uint32 `protobuf:"varint,10,opt,name=failures,proto3" json:"failures,omitempty"`
-	// How it came: "api", "armory"; "scan" and "credentials": it follows an account of Clouddriver's.
+	// How it came: "api", "armory", "migration"; "scan", "credentials", "adoption" and "armory-copy": it follows an account of Clouddriver's.
 	Source  string                 `protobuf:"bytes,11,opt,name=source,proto3" json:"source,omitempty"`
 	Created *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=created,proto3" json:"created,omitempty"`
 	// When the state was reached.
@@ -7434,9 +7443,10 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x05since\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x1a\n" +
 	"\baccounts\x18\a \x03(\tR\baccounts\x12\x1a\n" +
 	"\boutdated\x18\b \x01(\tR\boutdated\x12\x18\n" +
-	"\arefused\x18\t \x01(\bR\arefused\"1\n" +
+	"\arefused\x18\t \x01(\bR\arefused\"L\n" +
 	"\x13ListAccountsRequest\x12\x1a\n" +
-	"\bfindings\x18\x01 \x01(\bR\bfindings\"N\n" +
+	"\bfindings\x18\x01 \x01(\bR\bfindings\x12\x19\n" +
+	"\bkinds_of\x18\x02 \x03(\tR\akindsOf\"N\n" +
 	"\x14ListAccountsResponse\x126\n" +
 	"\baccounts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.AccountR\baccounts\"\xf4\x03\n" +
 	"\aAccount\x12\x12\n" +

@@ -24,6 +24,156 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type KindsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Accounts      []string               `protobuf:"bytes,1,rep,name=accounts,proto3" json:"accounts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KindsRequest) Reset() {
+	*x = KindsRequest{}
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KindsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KindsRequest) ProtoMessage() {}
+
+func (x *KindsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KindsRequest.ProtoReflect.Descriptor instead.
+func (*KindsRequest) Descriptor() ([]byte, []int) {
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *KindsRequest) GetAccounts() []string {
+	if x != nil {
+		return x.Accounts
+	}
+	return nil
+}
+
+type KindsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Accounts that the called bridge does not cache are not among them.
+	Accounts      []*AccountKinds `protobuf:"bytes,1,rep,name=accounts,proto3" json:"accounts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KindsResponse) Reset() {
+	*x = KindsResponse{}
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KindsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KindsResponse) ProtoMessage() {}
+
+func (x *KindsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KindsResponse.ProtoReflect.Descriptor instead.
+func (*KindsResponse) Descriptor() ([]byte, []int) {
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *KindsResponse) GetAccounts() []*AccountKinds {
+	if x != nil {
+		return x.Accounts
+	}
+	return nil
+}
+
+type AccountKinds struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	// Kinds whose rows agree with the cluster, and those that do not yet.
+	Live          []string `protobuf:"bytes,2,rep,name=live,proto3" json:"live,omitempty"`
+	Pending       []string `protobuf:"bytes,3,rep,name=pending,proto3" json:"pending,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccountKinds) Reset() {
+	*x = AccountKinds{}
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccountKinds) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccountKinds) ProtoMessage() {}
+
+func (x *AccountKinds) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccountKinds.ProtoReflect.Descriptor instead.
+func (*AccountKinds) Descriptor() ([]byte, []int) {
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *AccountKinds) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *AccountKinds) GetLive() []string {
+	if x != nil {
+		return x.Live
+	}
+	return nil
+}
+
+func (x *AccountKinds) GetPending() []string {
+	if x != nil {
+		return x.Pending
+	}
+	return nil
+}
+
 type ServingRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Accounts      []string               `protobuf:"bytes,1,rep,name=accounts,proto3" json:"accounts,omitempty"`
@@ -33,7 +183,7 @@ type ServingRequest struct {
 
 func (x *ServingRequest) Reset() {
 	*x = ServingRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[0]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -45,7 +195,7 @@ func (x *ServingRequest) String() string {
 func (*ServingRequest) ProtoMessage() {}
 
 func (x *ServingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[0]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -58,7 +208,7 @@ func (x *ServingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingRequest.ProtoReflect.Descriptor instead.
 func (*ServingRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{0}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ServingRequest) GetAccounts() []string {
@@ -78,7 +228,7 @@ type ServingResponse struct {
 
 func (x *ServingResponse) Reset() {
 	*x = ServingResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[1]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -90,7 +240,7 @@ func (x *ServingResponse) String() string {
 func (*ServingResponse) ProtoMessage() {}
 
 func (x *ServingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[1]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -103,7 +253,7 @@ func (x *ServingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingResponse.ProtoReflect.Descriptor instead.
 func (*ServingResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{1}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ServingResponse) GetSessions() []*ServingSession {
@@ -123,7 +273,7 @@ type ServingSession struct {
 
 func (x *ServingSession) Reset() {
 	*x = ServingSession{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[2]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -135,7 +285,7 @@ func (x *ServingSession) String() string {
 func (*ServingSession) ProtoMessage() {}
 
 func (x *ServingSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[2]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -148,7 +298,7 @@ func (x *ServingSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingSession.ProtoReflect.Descriptor instead.
 func (*ServingSession) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{2}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ServingSession) GetAccount() string {
@@ -178,7 +328,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[3]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -190,7 +340,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[3]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -203,7 +353,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{3}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RelayRequest) GetRequest() isRelayRequest_Request {
@@ -260,7 +410,7 @@ type OpenRelay struct {
 
 func (x *OpenRelay) Reset() {
 	*x = OpenRelay{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -272,7 +422,7 @@ func (x *OpenRelay) String() string {
 func (*OpenRelay) ProtoMessage() {}
 
 func (x *OpenRelay) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -285,7 +435,7 @@ func (x *OpenRelay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRelay.ProtoReflect.Descriptor instead.
 func (*OpenRelay) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{4}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *OpenRelay) GetSession() string {
@@ -316,7 +466,7 @@ type RelayResponse struct {
 
 func (x *RelayResponse) Reset() {
 	*x = RelayResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -328,7 +478,7 @@ func (x *RelayResponse) String() string {
 func (*RelayResponse) ProtoMessage() {}
 
 func (x *RelayResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -341,7 +491,7 @@ func (x *RelayResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayResponse.ProtoReflect.Descriptor instead.
 func (*RelayResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RelayResponse) GetResponse() isRelayResponse_Response {
@@ -413,7 +563,7 @@ type RelayOpened struct {
 
 func (x *RelayOpened) Reset() {
 	*x = RelayOpened{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -425,7 +575,7 @@ func (x *RelayOpened) String() string {
 func (*RelayOpened) ProtoMessage() {}
 
 func (x *RelayOpened) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -438,7 +588,7 @@ func (x *RelayOpened) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayOpened.ProtoReflect.Descriptor instead.
 func (*RelayOpened) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RelayOpened) GetInstance() string {
@@ -452,7 +602,15 @@ var File_fairlead_peer_v1_peer_proto protoreflect.FileDescriptor
 
 const file_fairlead_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfairlead/peer/v1/peer.proto\x12\x10fairlead.peer.v1\x1a\x1bfairlead/link/v1/link.proto\",\n" +
+	"\x1bfairlead/peer/v1/peer.proto\x12\x10fairlead.peer.v1\x1a\x1bfairlead/link/v1/link.proto\"*\n" +
+	"\fKindsRequest\x12\x1a\n" +
+	"\baccounts\x18\x01 \x03(\tR\baccounts\"K\n" +
+	"\rKindsResponse\x12:\n" +
+	"\baccounts\x18\x01 \x03(\v2\x1e.fairlead.peer.v1.AccountKindsR\baccounts\"V\n" +
+	"\fAccountKinds\x12\x18\n" +
+	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x12\n" +
+	"\x04live\x18\x02 \x03(\tR\x04live\x12\x18\n" +
+	"\apending\x18\x03 \x03(\tR\apending\",\n" +
 	"\x0eServingRequest\x12\x1a\n" +
 	"\baccounts\x18\x01 \x03(\tR\baccounts\"O\n" +
 	"\x0fServingResponse\x12<\n" +
@@ -474,10 +632,11 @@ const file_fairlead_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"\bresponse\")\n" +
 	"\vRelayOpened\x12\x1a\n" +
-	"\binstance\x18\x01 \x01(\tR\binstance2\xab\x01\n" +
+	"\binstance\x18\x01 \x01(\tR\binstance2\xf5\x01\n" +
 	"\vPeerService\x12L\n" +
 	"\x05Relay\x12\x1e.fairlead.peer.v1.RelayRequest\x1a\x1f.fairlead.peer.v1.RelayResponse(\x010\x01\x12N\n" +
-	"\aServing\x12 .fairlead.peer.v1.ServingRequest\x1a!.fairlead.peer.v1.ServingResponseB@Z>github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1;peerv1b\x06proto3"
+	"\aServing\x12 .fairlead.peer.v1.ServingRequest\x1a!.fairlead.peer.v1.ServingResponse\x12H\n" +
+	"\x05Kinds\x12\x1e.fairlead.peer.v1.KindsRequest\x1a\x1f.fairlead.peer.v1.KindsResponseB@Z>github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1;peerv1b\x06proto3"
 
 var (
 	file_fairlead_peer_v1_peer_proto_rawDescOnce sync.Once
@@ -491,33 +650,39 @@ func file_fairlead_peer_v1_peer_proto_rawDescGZIP() []byte {
 	return file_fairlead_peer_v1_peer_proto_rawDescData
 }
 
-var file_fairlead_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_fairlead_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_fairlead_peer_v1_peer_proto_goTypes = []any{
-	(*ServingRequest)(nil),   // 0: fairlead.peer.v1.ServingRequest
-	(*ServingResponse)(nil),  // 1: fairlead.peer.v1.ServingResponse
-	(*ServingSession)(nil),   // 2: fairlead.peer.v1.ServingSession
-	(*RelayRequest)(nil),     // 3: fairlead.peer.v1.RelayRequest
-	(*OpenRelay)(nil),        // 4: fairlead.peer.v1.OpenRelay
-	(*RelayResponse)(nil),    // 5: fairlead.peer.v1.RelayResponse
-	(*RelayOpened)(nil),      // 6: fairlead.peer.v1.RelayOpened
-	(*v1.OperationDown)(nil), // 7: fairlead.link.v1.OperationDown
-	(*v1.OperationUp)(nil),   // 8: fairlead.link.v1.OperationUp
+	(*KindsRequest)(nil),     // 0: fairlead.peer.v1.KindsRequest
+	(*KindsResponse)(nil),    // 1: fairlead.peer.v1.KindsResponse
+	(*AccountKinds)(nil),     // 2: fairlead.peer.v1.AccountKinds
+	(*ServingRequest)(nil),   // 3: fairlead.peer.v1.ServingRequest
+	(*ServingResponse)(nil),  // 4: fairlead.peer.v1.ServingResponse
+	(*ServingSession)(nil),   // 5: fairlead.peer.v1.ServingSession
+	(*RelayRequest)(nil),     // 6: fairlead.peer.v1.RelayRequest
+	(*OpenRelay)(nil),        // 7: fairlead.peer.v1.OpenRelay
+	(*RelayResponse)(nil),    // 8: fairlead.peer.v1.RelayResponse
+	(*RelayOpened)(nil),      // 9: fairlead.peer.v1.RelayOpened
+	(*v1.OperationDown)(nil), // 10: fairlead.link.v1.OperationDown
+	(*v1.OperationUp)(nil),   // 11: fairlead.link.v1.OperationUp
 }
 var file_fairlead_peer_v1_peer_proto_depIdxs = []int32{
-	2, // 0: fairlead.peer.v1.ServingResponse.sessions:type_name -> fairlead.peer.v1.ServingSession
-	4, // 1: fairlead.peer.v1.RelayRequest.open:type_name -> fairlead.peer.v1.OpenRelay
-	7, // 2: fairlead.peer.v1.RelayRequest.frame:type_name -> fairlead.link.v1.OperationDown
-	6, // 3: fairlead.peer.v1.RelayResponse.opened:type_name -> fairlead.peer.v1.RelayOpened
-	8, // 4: fairlead.peer.v1.RelayResponse.frame:type_name -> fairlead.link.v1.OperationUp
-	3, // 5: fairlead.peer.v1.PeerService.Relay:input_type -> fairlead.peer.v1.RelayRequest
-	0, // 6: fairlead.peer.v1.PeerService.Serving:input_type -> fairlead.peer.v1.ServingRequest
-	5, // 7: fairlead.peer.v1.PeerService.Relay:output_type -> fairlead.peer.v1.RelayResponse
-	1, // 8: fairlead.peer.v1.PeerService.Serving:output_type -> fairlead.peer.v1.ServingResponse
-	7, // [7:9] is the sub-list for method output_type
-	5, // [5:7] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	2,  // 0: fairlead.peer.v1.KindsResponse.accounts:type_name -> fairlead.peer.v1.AccountKinds
+	5,  // 1: fairlead.peer.v1.ServingResponse.sessions:type_name -> fairlead.peer.v1.ServingSession
+	7,  // 2: fairlead.peer.v1.RelayRequest.open:type_name -> fairlead.peer.v1.OpenRelay
+	10, // 3: fairlead.peer.v1.RelayRequest.frame:type_name -> fairlead.link.v1.OperationDown
+	9,  // 4: fairlead.peer.v1.RelayResponse.opened:type_name -> fairlead.peer.v1.RelayOpened
+	11, // 5: fairlead.peer.v1.RelayResponse.frame:type_name -> fairlead.link.v1.OperationUp
+	6,  // 6: fairlead.peer.v1.PeerService.Relay:input_type -> fairlead.peer.v1.RelayRequest
+	3,  // 7: fairlead.peer.v1.PeerService.Serving:input_type -> fairlead.peer.v1.ServingRequest
+	0,  // 8: fairlead.peer.v1.PeerService.Kinds:input_type -> fairlead.peer.v1.KindsRequest
+	8,  // 9: fairlead.peer.v1.PeerService.Relay:output_type -> fairlead.peer.v1.RelayResponse
+	4,  // 10: fairlead.peer.v1.PeerService.Serving:output_type -> fairlead.peer.v1.ServingResponse
+	1,  // 11: fairlead.peer.v1.PeerService.Kinds:output_type -> fairlead.peer.v1.KindsResponse
+	9,  // [9:12] is the sub-list for method output_type
+	6,  // [6:9] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_peer_v1_peer_proto_init() }
@@ -525,11 +690,11 @@ func file_fairlead_peer_v1_peer_proto_init() {
 	if File_fairlead_peer_v1_peer_proto != nil {
 		return
 	}
-	file_fairlead_peer_v1_peer_proto_msgTypes[3].OneofWrappers = []any{
+	file_fairlead_peer_v1_peer_proto_msgTypes[6].OneofWrappers = []any{
 		(*RelayRequest_Open)(nil),
 		(*RelayRequest_Frame)(nil),
 	}
-	file_fairlead_peer_v1_peer_proto_msgTypes[5].OneofWrappers = []any{
+	file_fairlead_peer_v1_peer_proto_msgTypes[8].OneofWrappers = []any{
 		(*RelayResponse_Opened)(nil),
 		(*RelayResponse_Frame)(nil),
 		(*RelayResponse_Returned)(nil),
@@ -540,7 +705,7 @@ func file_fairlead_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_peer_v1_peer_proto_rawDesc), len(file_fairlead_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -23,6 +23,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	PeerService_Relay_FullMethodName   = "/fairlead.peer.v1.PeerService/Relay"
 	PeerService_Serving_FullMethodName = "/fairlead.peer.v1.PeerService/Serving"
+	PeerService_Kinds_FullMethodName   = "/fairlead.peer.v1.PeerService/Kinds"
 )
 
 // PeerServiceClient is the client API for PeerService service.
@@ -44,6 +45,8 @@ type PeerServiceClient interface {
 	// Serving tells which sessions of the called bridge serve some accounts: it is asked while the database, where that stands otherwise, cannot be
 	// read.
 	Serving(ctx context.Context, in *ServingRequest, opts ...grpc.CallOption) (*ServingResponse, error)
+	// Kinds tells how far the cache of some accounts is, which only the bridge that writes it knows.
+	Kinds(ctx context.Context, in *KindsRequest, opts ...grpc.CallOption) (*KindsResponse, error)
 }
 
 type peerServiceClient struct {
@@ -77,6 +80,16 @@ func (c *peerServiceClient) Serving(ctx context.Context, in *ServingRequest, opt
 	return out, nil
 }
 
+func (c *peerServiceClient) Kinds(ctx context.Context, in *KindsRequest, opts ...grpc.CallOption) (*KindsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(KindsResponse)
+	err := c.cc.Invoke(ctx, PeerService_Kinds_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // PeerServiceServer is the server API for PeerService service.
 // All implementations must embed UnimplementedPeerServiceServer
 // for forward compatibility.
@@ -96,6 +109,8 @@ type PeerServiceServer interface {
 	// Serving tells which sessions of the called bridge serve some accounts: it is asked while the database, where that stands otherwise, cannot be
 	// read.
 	Serving(context.Context, *ServingRequest) (*ServingResponse, error)
+	// Kinds tells how far the cache of some accounts is, which only the bridge that writes it knows.
+	Kinds(context.Context, *KindsRequest) (*KindsResponse, error)
 	mustEmbedUnimplementedPeerServiceServer()
 }
 
@@ -111,6 +126,9 @@ func (UnimplementedPeerServiceServer) Relay(grpc.BidiStreamingServer[RelayReques
 }
 func (UnimplementedPeerServiceServer) Serving(context.Context, *ServingRequest) (*ServingResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Serving not implemented")
+}
+func (UnimplementedPeerServiceServer) Kinds(context.Context, *KindsRequest) (*KindsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Kinds not implemented")
 }
 func (UnimplementedPeerServiceServer) mustEmbedUnimplementedPeerServiceServer() {}
 func (UnimplementedPeerServiceServer) testEmbeddedByValue()                     {}
@@ -158,6 +176,24 @@ func _PeerService_Serving_Handler(srv interface{}, ctx context.Context, dec func
 	return interceptor(ctx, in, info, handler)
 }
 
+func _PeerService_Kinds_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(KindsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServiceServer).Kinds(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: PeerService_Kinds_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServiceServer).Kinds(ctx, req.(*KindsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // PeerService_ServiceDesc is the grpc.ServiceDesc for PeerService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -168,6 +204,10 @@ var PeerService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Serving",
 			Handler:    _PeerService_Serving_Handler,
+		},
+		{
+			MethodName: "Kinds",
+			Handler:    _PeerService_Kinds_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{
