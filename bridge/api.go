@@ -61,7 +61,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		Accounts:   b.registry,
 		Given:      b.dynamic,
 		Dynamic:    dynamics,
-		Stored:     b.scan.Stored,
+		Original:   b.scan.Original,
 		Follows:    b.scan.Follows,
 		Disconnect: connected.Disconnect,
 		Audit:      audit,

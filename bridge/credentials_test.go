@@ -2,6 +2,7 @@ package bridge_test
 
 import (
 	"context"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -111,5 +112,38 @@ func TestWhatOnlyClouddriverCanReadIsTakenAndFollowed(t *testing.T) {
 	})
 	if revision("take-secret") == "" {
 		t.Error("a vault that is away took the account out")
+	}
+}
+
+func TestACopyOfAnAccountWithAFileFollowsTheFileAndOutlivesItsOriginal(t *testing.T) {
+	d := storetest.Start(t).Database(t)
+	stored := newStorage(t, d)
+	stored.put("kept", `{"name":"kept","type":"kubernetes","kubeconfigFile":"encryptedFile:s3!r:us!f:k"}`, 1)
+	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
+	b.UntilReady()
+	b.Until("the accounts are known", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
+	own := map[string]any{"name": "own", "kubeconfigFile": "configserver:k"}
+	read := func(kubeconfig string) []*clouddriverv1.Credentials {
+		return []*clouddriverv1.Credentials{{Account: "kept", Kubeconfig: []byte(kubeconfig)},
+			{Account: "own", Kubeconfig: []byte(kubeconfig)}}
+	}
+	b.ClouddriverThatReads(read(inline), own)
+	// The plugin connects meanwhile.
+	b.Until("a configured account is copied", func() bool {
+		code, _ := b.Ask(http.MethodPost, "/armory/accounts", `[{"name":"own"}]`)
+		return code == http.StatusAccepted
+	})
+	if code, said := b.Ask(http.MethodPost, "/armory/accounts", `[{"name":"kept"}]`); code != http.StatusAccepted {
+		t.Fatal(code, said)
+	}
+	before := d.Strings(t, `SELECT CAST(MAX(revision) AS CHAR) FROM fairlead_dynamic`)[0]
+	r := &readingPlugin{t: t, b: b}
+	r.tells(read(strings.ReplaceAll(inline, `"token":"`, `"token":"another-`)), own)
+	b.Until("both follow", func() bool { return d.Count(t, "fairlead_dynamic", "revision > ?", before) == 2 })
+
+	stored.remove("kept")
+	noticed(t, b, "kept")
+	if d.Count(t, "fairlead_dynamic", "name = 'kept' AND state = 'INACTIVE'") != 1 {
+		t.Error("the copy went with its original")
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/answer"
 	"github.com/fairlead/fairlead/bridge/internal/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/dynamic/dynamicapi"
+	"github.com/fairlead/fairlead/bridge/internal/scan"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -37,14 +38,15 @@ func readWishes(r *http.Request) ([]entry, error) {
 			return nil, fmt.Errorf("entry %d: want an object with a name", i)
 		}
 		if wishes[i].File != "" {
-			return nil, fmt.Errorf("account %q: kubeconfigFile: a dynamic account's kubeconfig is no file",
-				wishes[i].Name)
+			return nil, fmt.Errorf("account %q: kubeconfigFile: a dynamic account's kubeconfig is no file that a call "+
+				"names; leave it out, and Clouddriver's own kubeconfig of the account is taken, or give another one "+
+				"as kubeconfigContents by PUT /armory/accounts/dynamic", wishes[i].Name)
 		}
 	}
 	return wishes, nil
 }
 
-// copyAccounts answers POST /armory/accounts: accounts that Clouddriver has stored become dynamic ones, INACTIVE.
+// copyAccounts answers POST /armory/accounts: accounts that Clouddriver has become dynamic ones, INACTIVE.
 func (a *API) copyAccounts(w http.ResponseWriter, r *http.Request) {
 	wishes, err := readWishes(r)
 	if err != nil {
@@ -68,7 +70,7 @@ func (a *API) copyAccounts(w http.ResponseWriter, r *http.Request) {
 			}
 			continue
 		}
-		result := a.copyStored(r.Context(), wish)
+		result := a.copyAccount(r.Context(), wish)
 		seen[wish.Name] = result
 		if result.GetCode() == dynamicapi.CodeUnknown {
 			absent = append(absent, result)
@@ -86,9 +88,9 @@ func (a *API) copyAccounts(w http.ResponseWriter, r *http.Request) {
 	answerResults(w, append(results, absent...))
 }
 
-// copyStored makes one account that Clouddriver has stored a dynamic one. Its definition, which may hold a kubeconfig,
+// copyAccount makes one account that Clouddriver has a dynamic one. Its definition, which may hold a kubeconfig,
 // is let go at once.
-func (a *API) copyStored(ctx context.Context, wish entry) *adminv1.DynamicResult {
+func (a *API) copyAccount(ctx context.Context, wish entry) *adminv1.DynamicResult {
 	if denied := a.Dynamic.Denied(ctx, "dynamic.put", wish.Name); denied != nil {
 		return denied
 	}
@@ -97,20 +99,25 @@ func (a *API) copyStored(ctx context.Context, wish entry) *adminv1.DynamicResult
 	if err != nil {
 		return dynamicapi.Failed(result, err)
 	}
-	stored, err := a.Stored(ctx, wish.Name)
+	original, err := a.Original(ctx, wish.Name)
 	switch {
 	case err != nil:
 		return dynamicapi.Failed(result, err)
-	case stored == nil:
+	case original == nil:
 		result.Code, result.Reason = dynamicapi.CodeUnknown,
-			"Clouddriver has no stored account of that name; POST /armory/accounts/dynamic takes a whole definition"
+			"Clouddriver has no stored account of that name, and its plugin tells of none in its configuration; "+
+				"POST /armory/accounts/dynamic takes a whole definition"
 		return result
-	case stored.Problem != nil:
-		result.Code, result.Reason = dynamicapi.CodeInvalid, stored.Problem.Error()
+	case original.Problem != nil:
+		result.Code, result.Reason = dynamicapi.CodeInvalid, original.Problem.Error()
 		return result
 	}
-	result = a.Dynamic.Put(ctx, dynamic.InZone(stored.Definition, wish.ZoneID), dynamicapi.Putting{
-		Source:     "armory",
+	source := "armory"
+	if original.Refers {
+		source, origin = scan.SourceCopy, original.Origin
+	}
+	result = a.Dynamic.Put(ctx, dynamic.InZone(original.Definition, wish.ZoneID), dynamicapi.Putting{
+		Source:     source,
 		CreateOnly: true,
 		Origins:    map[string]string{wish.Name: origin},
 	})

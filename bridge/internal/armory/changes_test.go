@@ -27,7 +27,7 @@ type clouddriver struct {
 
 func (*clouddriver) Follows(context.Context, string) (string, error) { return "", nil }
 
-func (c *clouddriver) Stored(context.Context, string) (*scan.Account, error) {
+func (c *clouddriver) Original(context.Context, string) (*scan.Account, error) {
 	c.asked++
 	return nil, nil
 }
@@ -63,7 +63,7 @@ func TestStoredAccountsAreReadForThoseAloneWhoMayHaveThem(t *testing.T) {
 		audit := admin.NewAudit(noTrail{}, "bridge-0", log)
 		mux := http.NewServeMux()
 		given := &dynamicapi.Dynamic{Sealer: has, Audit: audit}
-		scaleAgent := &armory.API{Database: has, Dynamic: given, Stored: has.Stored, Follows: has.Follows,
+		scaleAgent := &armory.API{Database: has, Dynamic: given, Original: has.Original, Follows: has.Follows,
 			Audit: audit}
 		admin.Mount(mux, audit, append(given.Routes(), scaleAgent.Routes()...))
 		who := admin.Caller{Identity: identity.Identity{Name: "ada", Role: identity.RoleAccountManager,

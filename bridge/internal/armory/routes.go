@@ -43,8 +43,8 @@ type API struct {
 	Given    Given
 	// Dynamic does what is asked for.
 	Dynamic *dynamicapi.Dynamic
-	// Stored is an account that Clouddriver itself has stored, with its credentials; nil: there is none.
-	Stored func(ctx context.Context, name string) (*scan.Account, error)
+	// Original is an account that Clouddriver itself has, with its credentials; nil: there is none.
+	Original func(ctx context.Context, name string) (*scan.Account, error)
 	// Follows is the origin of an account that is copied from one that Clouddriver has stored.
 	Follows func(ctx context.Context, name string) (origin string, err error)
 	// Disconnect ends the sessions of an agent.

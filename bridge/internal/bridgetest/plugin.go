@@ -17,11 +17,17 @@ import (
 // answers whenever the bridge asks for all.
 func (b *Bridge) Clouddriver(accounts ...map[string]any) {
 	b.t.Helper()
+	b.ClouddriverThatReads(nil, accounts...)
+}
+
+// ClouddriverThatReads is Clouddriver, with the credentials to which definitions refer.
+func (b *Bridge) ClouddriverThatReads(credentials []*clouddriverv1.Credentials, accounts ...map[string]any) {
+	b.t.Helper()
 	content, err := os.ReadFile(b.Config.Plugin.SecretFile)
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	report := &clouddriverv1.ReportAccountsRequest{}
+	report := &clouddriverv1.ReportAccountsRequest{Credentials: credentials}
 	for _, account := range accounts {
 		definition, err := structpb.NewStruct(account)
 		if err != nil {

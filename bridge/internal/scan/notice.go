@@ -98,7 +98,7 @@ func (s *Scanner) Notice(ctx context.Context, name string, fresh bool) (taken bo
 // forget deletes an account of ours that Clouddriver's history calls deleted.
 func (s *Scanner) forget(ctx context.Context, name string) error {
 	row, known := s.o.Dynamic.Get(name)
-	if !known || !Stored.From(row.Origin) || leaving(row) {
+	if !known || !s.rules([]store.Dynamic{row}).leavesWith(Stored, row) {
 		return nil
 	}
 	deleted, err := s.o.Store.StoredDeleted(ctx, name)

@@ -37,6 +37,14 @@ func (r Rules) covers(source Source, name string) bool {
 	return (matched(patterns, name) || r.Adopted[name] == source) && !r.excepts(name)
 }
 
+// leavesWith tells whether an account of ours is deleted when its original in a source is.
+func (r Rules) leavesWith(source Source, row store.Dynamic) bool {
+	if row.Source == SourceCopy {
+		r.Adopted = nil
+	}
+	return source.From(row.Origin) && r.covers(source, row.Name) && !leaving(row)
+}
+
 // excepts tells whether accounts of a name are taken from no source.
 func (r Rules) excepts(name string) bool { return matched(r.Except, name) }
 
@@ -107,7 +115,7 @@ func Plan(source Source, rules Rules, listing []Seen, ours map[string]store.Dyna
 		}
 	}
 	for name, row := range ours {
-		if source.From(row.Origin) && !there[name] && rules.covers(source, name) && !leaving(row) {
+		if !there[name] && rules.leavesWith(source, row) {
 			w.Missing = append(w.Missing, name)
 		}
 	}

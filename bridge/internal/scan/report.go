@@ -150,6 +150,18 @@ func (r *reports) now(ctx context.Context) (*Report, error) {
 	}
 }
 
+// lately has a connected plugin report all accounts, unless it has just done so: one call may name a thousand.
+func (r *reports) lately(ctx context.Context) error {
+	r.mu.Lock()
+	enough := r.listeners == 0 || r.latest != nil && r.latest.Survey == r.survey && time.Since(r.surveyed) < surveyTime
+	r.mu.Unlock()
+	if enough {
+		return nil
+	}
+	_, err := r.now(ctx)
+	return err
+}
+
 // wants completes what the plugin has to know.
 func (r *reports) wants(c *Capture) {
 	r.mu.Lock()

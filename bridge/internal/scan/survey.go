@@ -15,6 +15,11 @@ import (
 // those that patterns name.
 const SourceAdoption = "adoption"
 
+// SourceCopy is the source of accounts that POST /armory/accounts copied with credentials that Clouddriver had to read.
+// They follow its changes, or a rotated secret would end them. As in the Armory Scale Agent they outlive the original,
+// unless patterns name them.
+const SourceCopy = "armory-copy"
+
 // Account is one that Clouddriver serves by itself, or would.
 type Account struct {
 	Name   string
@@ -24,6 +29,8 @@ type Account struct {
 	// Definition is as Clouddriver has it, with its credentials. Problem says why it lacks them.
 	Definition []byte
 	Problem    error
+	// Refers: its credentials are in a file, a secret or the pod, and may change there.
+	Refers bool
 }
 
 // parse reads the definition. servers is as for dynamic.Parse.
@@ -41,6 +48,7 @@ func (s *Scanner) resolved(source Source, name, origin string, definition []byte
 	if key == "" {
 		return a
 	}
+	a.Refers = true
 	if source == Stored {
 		s.reports.refers(name)
 	}
@@ -60,7 +68,7 @@ func (s *Scanner) rules(rows []store.Dynamic) Rules {
 	r.Adopted = map[string]Source{}
 	for _, row := range rows {
 		for _, source := range []Source{Stored, Configured} {
-			if row.Source == SourceAdoption && source.From(row.Origin) {
+			if (row.Source == SourceAdoption || row.Source == SourceCopy) && source.From(row.Origin) {
 				r.Adopted[row.Name] = source
 			}
 		}
@@ -120,14 +128,22 @@ func (s *Scanner) Survey(ctx context.Context) ([]*Account, error) {
 	return list, nil
 }
 
-// Stored is an account that Clouddriver has stored, as it is now, with its credentials; nil: there is none.
-func (s *Scanner) Stored(ctx context.Context, name string) (*Account, error) {
-	a, err := s.read(ctx, Stored, name)
-	if err != nil || a == nil || !errors.Is(a.Problem, errUntold) {
+// Original is an account of Clouddriver's as it is now, with its credentials; nil: there is none. Those of its
+// configuration are known only while its plugin is connected.
+func (s *Scanner) Original(ctx context.Context, name string) (*Account, error) {
+	source := Stored
+	a, err := s.read(ctx, source, name)
+	switch {
+	case err != nil || a != nil && !errors.Is(a.Problem, errUntold):
 		return a, err
+	case a == nil:
+		source = Configured
+		err = s.reports.lately(ctx)
+	default:
+		_, err = s.reports.now(ctx)
 	}
-	if _, err := s.reports.now(ctx); err != nil {
+	if err != nil {
 		return nil, err
 	}
-	return s.read(ctx, Stored, name)
+	return s.read(ctx, source, name)
 }
