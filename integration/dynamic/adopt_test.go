@@ -144,7 +144,7 @@ func (o *own) adopted(t *testing.T) {
 	for _, name := range names {
 		o.untilServed(ctx, t, name, "agent")
 	}
-	if again, err := fairlead(ctx, "adopt", "--apply", "--accounts", "adopt-*"); err != nil ||
+	if again, err := fairlead(ctx, "adopt", "--apply", "--accounts", "adopt-*", "--watch", "0s"); err != nil ||
 		!strings.Contains(again, fmt.Sprintf("%d were here already", len(names))) {
 		t.Errorf("again: %v\n%s", err, again)
 	}

@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,8 +11,9 @@ import (
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
-	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
 
 const adoptLong = `Says of each Kubernetes account that Clouddriver serves by itself whether agents can serve it, and moves them,
@@ -26,7 +26,8 @@ some at a time, while pipelines run.
 Nothing in Clouddriver's configuration or storage is changed: its own entries rest while agents serve the
 accounts, are followed when they change, and are in force again when accounts are taken back. --apply stops at the
 first trouble: an account that is not usable in time, views that are not live, an operation that failed. The same
-command goes on where it was, also after Ctrl-C.`
+command goes on where it was, also after Ctrl-C: what was moved has to be usable, and the last wave is watched again.
+To go on without an account that is not usable: fairlead account deactivate NAME.`
 
 // adopting are the flags of "adopt".
 type adopting struct {
@@ -42,8 +43,14 @@ func adoptCommand(o *options) *cobra.Command {
 		Use:   "adopt [--apply | --rollback]",
 		Short: "Have agents serve the accounts that Clouddriver serves by itself, wave by wave, and back",
 		Long:  adoptLong,
-		Args:  cobra.NoArgs,
-		RunE:  func(c *cobra.Command, _ []string) error { return a.run(o, c) },
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				return fmt.Errorf("%q is too much; accounts are named by --accounts %s", args[0],
+					shell.Word(strings.Join(args, ",")))
+			}
+			return nil
+		},
+		RunE: func(c *cobra.Command, _ []string) error { return a.run(o, c) },
 	}
 	flags := adopt.Flags()
 	flags.BoolVar(&a.apply, "apply", false, "move accounts")
@@ -57,11 +64,29 @@ func adoptCommand(o *options) *cobra.Command {
 	return adopt
 }
 
-func (a *adopting) run(o *options, c *cobra.Command) error {
-	if a.rollback && !a.yes {
+// check refuses flags that would not be followed: "--rollback --wave 1" must not take back all waves.
+func (a *adopting) check(c *cobra.Command) error {
+	for _, flag := range []string{"wave", "wait", "watch"} {
+		if c.Flags().Changed(flag) && !a.apply {
+			return usage("--%s: is for --apply; --accounts says which accounts are meant", flag)
+		}
+	}
+	switch err := identity.CheckPatterns(a.accounts); {
+	case err != nil:
+		return usage("--%v", err)
+	case a.wait < 0:
+		return usage("--wait: %s: want a time that is not negative (2m)", a.wait)
+	case a.watch < 0:
+		return usage("--watch: %s: want a time that is not negative (30s)", a.watch)
+	case a.rollback && !a.yes:
 		return usage("--rollback: Clouddriver's own kubectl has to reach these clusters again; say --yes to do it")
 	}
-	if _, err := portion(a.wave, 1); err != nil {
+	_, err := portion(a.wave, 1)
+	return err
+}
+
+func (a *adopting) run(o *options, c *cobra.Command) error {
+	if err := a.check(c); err != nil {
 		return err
 	}
 	client, err := o.client()
@@ -71,10 +96,10 @@ func (a *adopting) run(o *options, c *cobra.Command) error {
 	if a.rollback {
 		return a.takeBack(o, c, client)
 	}
-	done := o.progress(os.Stderr, "asks Clouddriver for its accounts")
+	o.doing = "asks Clouddriver for its accounts"
 	response, err := client.PlanMigration(c.Context(),
 		connect.NewRequest(&adminv1.PlanMigrationRequest{Scope: a.scope(0)}))
-	done()
+	o.doing = ""
 	if err != nil {
 		return err
 	}
@@ -118,7 +143,7 @@ func (a *adopting) showPlan(o *options, c *cobra.Command, plan *adminv1.PlanMigr
 		counts[s.GetVerdict()]++
 	}
 	blocked := counts["blocked"]
-	if o.output != "json" && o.output != "yaml" {
+	if !o.forPrograms() {
 		out := c.OutOrStdout()
 		if len(plan.GetSteps()) == 0 {
 			fmt.Fprintln(out, "Clouddriver has no such account by itself.")
@@ -127,7 +152,7 @@ func (a *adopting) showPlan(o *options, c *cobra.Command, plan *adminv1.PlanMigr
 		fmt.Fprintf(out, "\n%d ready, %d here already, %d blocked.\n", counts["ready"], counts["here"], blocked)
 		obstacles(out, plan.GetSteps())
 		if counts["ready"] > 0 {
-			fmt.Fprintln(out, "\nTo move what is ready: fairlead adopt --apply")
+			fmt.Fprintln(out, "\nTo move what is ready: "+a.command("--apply"))
 		}
 	}
 	if blocked > 0 {
@@ -159,36 +184,18 @@ func obstacles(w io.Writer, steps []*adminv1.MigrationStep) {
 	}
 }
 
-// takeBack takes back what "adopt" moved: its waves say whose accounts they are.
-func (a *adopting) takeBack(o *options, c *cobra.Command, client adminv1connect.AdminServiceClient) error {
-	waves, err := client.ListWaves(c.Context(), connect.NewRequest(&adminv1.ListWavesRequest{Limit: 200}))
-	if err != nil {
-		return err
+// command is "fairlead adopt" with some flags, for the same accounts.
+func (a *adopting) command(flags string) string {
+	if slices.Equal(a.accounts, []string{"*"}) {
+		return "fairlead adopt " + flags
 	}
-	all := &adminv1.RollbackMigrationResponse{}
-	for _, wave := range waves.Msg.GetWaves() {
-		if !adopted(wave) || !slices.ContainsFunc(wave.GetAccounts(), held) {
-			continue
-		}
-		response, err := client.RollbackMigration(c.Context(), connect.NewRequest(&adminv1.RollbackMigrationRequest{
-			Wave:     wave.GetWave(),
-			Accounts: a.accounts,
-		}))
-		if err != nil {
-			return again(o, err)
-		}
-		all.Results = append(all.Results, response.Msg.GetResults()...)
-	}
-	if len(all.GetResults()) == 0 {
-		return &failure{exitNotFound, "no such account was moved by \"fairlead adopt\", or all are back already"}
-	}
-	return tookBack(o, c, all)
+	return "fairlead adopt " + flags + " --accounts " + shell.Word(strings.Join(a.accounts, ","))
 }
 
-// adopted tells whether a wave is of accounts that Clouddriver has by itself (wave.Scope).
-func adopted(wave *adminv1.Wave) bool {
-	asked := wave.GetAccountsAsked()
-	return len(asked) > 0 && asked[0] == "of Clouddriver"
+// resumable says of a command that was interrupted, or has lost its bridge, that it may be repeated.
+func resumable(o *options, err error) error {
+	if o.codeOf(err) == exitUnreachable {
+		return &failure{exitUnreachable, err.Error() + "\nWhat has begun goes on in the bridges, and so does the same command."}
+	}
+	return again(o, err)
 }
-
-func held(a *adminv1.WaveAccount) bool { return !a.GetTakenBack() }

@@ -35,6 +35,8 @@ type options struct {
 	patience time.Duration
 	// terminal tells whether a person reads along there.
 	terminal func(any) bool
+	// doing is what is said then; "": that it waits for the bridge.
+	doing string
 	// running is set when flags and arguments have been found to be right.
 	running bool
 }
@@ -200,7 +202,7 @@ type caller struct {
 func (c *caller) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
 		r.Header().Set("Authorization", "Bearer "+c.token)
-		done := c.options.progress(os.Stderr, "waiting for "+c.options.bridge)
+		done := c.options.progress(os.Stderr, cmp.Or(c.options.doing, "waiting for "+c.options.bridge))
 		response, err := next(ctx, r)
 		done()
 		return response, c.options.explain(err)

@@ -10,6 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -21,7 +22,7 @@ import (
 
 // print writes a message as JSON, as YAML or as a table.
 func (o *options) print(out io.Writer, m proto.Message, table func(w io.Writer)) error {
-	if o.output == "json" || o.output == "yaml" {
+	if o.forPrograms() {
 		text, err := protojson.MarshalOptions{Multiline: true, EmitUnpopulated: true}.Marshal(m)
 		if err != nil {
 			return err
@@ -48,6 +49,17 @@ func (o *options) print(out io.Writer, m proto.Message, table func(w io.Writer))
 	}
 	_, err := io.WriteString(out, o.painted(out, legible(text.String())))
 	return err
+}
+
+// forPrograms tells whether standard output is JSON or YAML.
+func (o *options) forPrograms() bool { return o.output == "json" || o.output == "yaml" }
+
+// notes is where a command says how far it is: not among what a program reads.
+func (o *options) notes(c *cobra.Command) io.Writer {
+	if o.forPrograms() {
+		return c.ErrOrStderr()
+	}
+	return c.OutOrStdout()
 }
 
 // wide tells whether a table shows more columns.

@@ -44,9 +44,12 @@ func (s *Service) Back(ctx context.Context, who Person, id uint64, patterns []st
 	return results, ctx.Err()
 }
 
-// parts are places in a list of accounts that are taken back together, part after part. Clouddriver makes credentials
-// of its own for each account that it gets back, one after the other, and until it has them its deploys go to the
-// agents, which keep an account for dynamic.LingerTime. That leaves a second for each.
+// BackAtOnce is how many of its own accounts Clouddriver gets back at a time. It makes credentials for each, one after
+// the other, and until it has them its deploys go to the agents, which keep an account for dynamic.LingerTime. That
+// leaves a second for each.
+const BackAtOnce = int(dynamic.LingerTime / time.Second)
+
+// parts are places in a list of accounts that are taken back together, part after part.
 func parts(list []store.WaveAccount, rows map[string]store.Dynamic) [][]int {
 	var others, adopted []int
 	for i, a := range list {
@@ -56,7 +59,7 @@ func parts(list []store.WaveAccount, rows map[string]store.Dynamic) [][]int {
 			others = append(others, i)
 		}
 	}
-	all := slices.Collect(slices.Chunk(adopted, int(dynamic.LingerTime/time.Second)))
+	all := slices.Collect(slices.Chunk(adopted, BackAtOnce))
 	if len(others) > 0 {
 		all = append(all, others)
 	}
@@ -134,6 +137,8 @@ func (s *Service) undo(ctx context.Context, who Person, a store.WaveAccount, row
 		return "", nil
 	case a.Revision == 0 && a.Intent != intentActivate && !byWave(row):
 		return "", nil // the wave never came to it; somebody else made one
+	case row.Source == scan.SourceAdoption:
+		// Its changes are Clouddriver's, a rotated secret for one, and Clouddriver keeps them.
 	case a.Revision != 0 && a.Revision != row.Revision && !force:
 		return fmt.Sprintf("it was changed since (from %s): \"fairlead audit list\" says by whom; --force takes it back with that change", row.Source), nil
 	}

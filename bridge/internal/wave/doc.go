@@ -9,5 +9,6 @@
 //   - an account is in one wave at a time, which the database decides: two people never move one account;
 //   - what is done is written before and after, so that a wave that was interrupted is continued, and a second time
 //     changes nothing;
-//   - taking a wave back undoes what that wave did and nothing else: what was changed since is left to a person.
+//   - taking a wave back undoes what that wave did and nothing else: what was changed since is left to a person,
+//     except of accounts that follow Clouddriver's own.
 package wave

@@ -68,10 +68,13 @@ type Scope struct {
 	Maximum int
 }
 
+// OfClouddriver is the first of the patterns of a wave that moves Clouddriver's own accounts.
+const OfClouddriver = "of Clouddriver"
+
 // label is by what a wave is found again: the same patterns may be asked of both products.
 func (s Scope) label() []string {
 	if s.Clouddriver {
-		return append([]string{"of Clouddriver"}, s.Patterns...)
+		return append([]string{OfClouddriver}, s.Patterns...)
 	}
 	return s.Patterns
 }

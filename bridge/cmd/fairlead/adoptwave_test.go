@@ -1,0 +1,163 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/internal/testing/must"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
+)
+
+// adoption is a real bridge whose Clouddriver has the accounts own-1 to own-4. The agent is a fake that caches nothing,
+// so a proxy before the bridge says that connected accounts are live. It also presses Ctrl-C at a chosen call.
+type adoption struct {
+	*oldInstall
+
+	mu sync.Mutex
+	// behind is an account whose views do not become live; interrupt ends the command at a call of the procedure at.
+	behind    string
+	at        string
+	interrupt func()
+}
+
+func beginAdoption(t *testing.T) *adoption {
+	t.Helper()
+	a := &adoption{oldInstall: beginOld(t)}
+	var accounts []map[string]any
+	for n := range 4 {
+		accounts = append(accounts, map[string]any{"name": fmt.Sprint("own-", n+1),
+			"kubeconfigContents": oldKubeconfig})
+	}
+	a.Clouddriver(accounts...)
+	a.agent("eu")
+	target, err := url.Parse(a.URL)
+	must.NoError(t, err)
+	proxy := httputil.NewSingleHostReverseProxy(target)
+	proxy.Transport = &http.Transport{DisableKeepAlives: true}
+	list := connect.NewUnaryHandler(adminv1connect.AdminServiceListAccountsProcedure, a.list)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		a.mu.Lock()
+		at, interrupt := a.at, a.interrupt
+		a.mu.Unlock()
+		switch r.URL.Path {
+		case at:
+			interrupt()
+		case adminv1connect.AdminServiceListAccountsProcedure:
+			list.ServeHTTP(w, r)
+		default:
+			// Otherwise an early answer closes the request's body while the proxy still reads it.
+			_ = http.NewResponseController(w).EnableFullDuplex()
+			proxy.ServeHTTP(w, r)
+		}
+	}))
+	t.Cleanup(server.Close)
+	t.Setenv("FAIRLEAD_BRIDGE", server.URL)
+	return a
+}
+
+// list answers once no account is on its way, so that what a command says does not depend on the machine's speed.
+func (a *adoption) list(ctx context.Context,
+	r *connect.Request[adminv1.ListAccountsRequest]) (*connect.Response[adminv1.ListAccountsResponse], error) {
+	request := connect.NewRequest(r.Msg)
+	request.Header().Set("Authorization", r.Header().Get("Authorization"))
+	for {
+		response, err := adminv1connect.NewAdminServiceClient(http.DefaultClient, a.URL).ListAccounts(ctx, request)
+		if err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(response.Msg.GetAccounts(), func(account *adminv1.Account) bool {
+			return slices.Contains(r.Msg.GetKindsOf(), account.GetName()) &&
+				(account.GetState() != "connected" || account.GetProblem() != "")
+		}) {
+			time.Sleep(10 * time.Millisecond)
+			continue
+		}
+		a.mu.Lock()
+		for _, account := range response.Msg.GetAccounts() {
+			if account.GetState() == "connected" && account.GetName() != a.behind {
+				account.KindsLive = []string{"pod"}
+			}
+		}
+		a.mu.Unlock()
+		return connect.NewResponse(response.Msg), nil
+	}
+}
+
+func (a *adoption) set(change func()) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	change()
+}
+
+// interrupted runs a command until its first call of a procedure, and returns what it has said.
+func (a *adoption) interrupted(procedure, args string) string {
+	a.t.Helper()
+	ctx, cancel := context.WithCancel(a.t.Context())
+	defer cancel()
+	a.set(func() { a.at, a.interrupt = procedure, cancel })
+	defer a.set(func() { a.at = "" })
+	o := &options{patience: time.Hour, terminal: func(any) bool { return false }}
+	c := newCommand(o)
+	var out bytes.Buffer
+	c.SetOut(&out)
+	c.SetArgs(strings.Fields(args))
+	if err := c.ExecuteContext(ctx); o.codeOf(err) != exitInterrupted ||
+		!strings.Contains(textOf(err), "the same command goes on") {
+		a.t.Fatalf("fairlead %s: %v\n%s", args, err, &out)
+	}
+	return out.String()
+}
+
+func TestAnAdoptionThatWasInterruptedGoesOnWithTheWaveThatItWasWatching(t *testing.T) {
+	a := beginAdoption(t)
+	const apply = "adopt --apply --accounts own-* --wave 50% --watch 0s --wait 0s"
+	said := a.interrupted(adminv1connect.AdminServiceListOperationsProcedure, apply)
+	if !strings.Contains(said, "2 accounts are moved, and were not found well yet: own-1, own-2.") {
+		t.Errorf("at Ctrl-C it says\n%s", said)
+	}
+
+	// The wave went wrong while nobody watched: no other one follows it.
+	a.set(func() { a.behind = "own-2" })
+	a.types(exitFailed, apply, "0 of 2 accounts moved", "1 of 2 accounts are not usable", "own-2 is not cached whole yet",
+		"fairlead account deactivate own-2", "fairlead adopt --rollback --yes --accounts 'own-*'")
+	a.types(0, "adopt --accounts own-*", "own-1 here in Clouddriver's configuration wave 1 has it",
+		"2 ready, 2 here already", "fairlead adopt --apply --accounts 'own-*'")
+
+	// Its share is of all accounts, as before.
+	a.types(0, "account deactivate own-2 --wait 0s")
+	a.types(0, apply, "1 accounts that were moved before are usable", "2 of 2: 2 accounts usable and live",
+		"2 of 2 accounts moved", "1 accounts are deactivated, and Clouddriver serves them: own-2.")
+
+	// Without anything left to move, the last wave is looked at all the same.
+	a.set(func() { a.behind = "own-4" })
+	a.types(exitFailed, apply, "own-4 is not cached whole yet")
+	a.set(func() { a.behind = "" })
+	out, _, err := fairlead(t, strings.Fields(apply+" -o json")...)
+	var report struct{ Results []struct{ Done bool } }
+	if err != nil || json.Unmarshal([]byte(out), &report) != nil || len(report.Results) != 4 || !report.Results[3].Done {
+		t.Errorf("as JSON: %v\n%s", err, out)
+	}
+
+	// Accounts follow Clouddriver, whose secrets rotate, and there are more waves than one listing has.
+	a.d.Exec(t, "UPDATE fairlead_dynamic SET revision = revision + 1 WHERE name = 'own-1'")
+	a.d.Exec(t, "INSERT INTO fairlead_wave (actor, patterns, created) VALUES "+
+		strings.Repeat(`,('somebody', '["x"]', 1)`, 250)[1:])
+	a.interrupted(adminv1connect.AdminServiceRollbackMigrationProcedure, "adopt --rollback --yes")
+	a.types(0, "adopt --rollback --yes", "own-1 taken back", "4 of 4 accounts are as they were before")
+	a.types(exitNotFound, "adopt --rollback --yes", "no such account was moved")
+	a.types(0, "adopt", "4 ready, 0 here already")
+}
