@@ -46,8 +46,10 @@ func Next(a Account, w World) (Event, bool) {
 			return e, true
 		}
 	}
-	if place := renamed(a, w); place != "" && !w.Connected && (a.State == Active || a.State == Orphaned) {
-		return Event{Kind: Chosen, Place: place}, true
+	if !w.Connected && (a.State == Active || a.State == Orphaned) {
+		if place := renamed(a, w); place != "" {
+			return Event{Kind: Chosen, Place: place}, true
+		}
 	}
 	if a.State == Activating && w.Connected && heldElsewhere(a, w) {
 		w.Connected = false // who had it before has not let go yet
@@ -147,7 +149,7 @@ func (w World) load(place string) int {
 // the fewest accounts each, of equals the first by name.
 func choose(a Account, w World) (Event, bool) {
 	var best string
-	least := math.Inf(1)
+	least, agents := math.Inf(1), agentsByPlace(w.Agents)
 	for _, place := range places(a, w.Agents) {
 		if a.tried(place) {
 			continue
@@ -156,7 +158,7 @@ func choose(a Account, w World) (Event, bool) {
 			best = place
 			break
 		}
-		if load := float64(w.load(place)) / float64(agentsOf(place, w.Agents)); load < least {
+		if load := float64(w.load(place)) / float64(agents[place]); load < least {
 			best, least = place, load
 		}
 	}
@@ -170,26 +172,25 @@ func choose(a Account, w World) (Event, bool) {
 	return e, true
 }
 
-// agentsOf counts the agents of a place.
-func agentsOf(place string, agents []store.Agent) (n int) {
+// agentsByPlace counts the agents of each place.
+func agentsByPlace(agents []store.Agent) map[string]int {
+	count := make(map[string]int, len(agents))
 	for _, g := range agents {
-		if g.Place == place {
-			n++
-		}
+		count[g.Place]++
 	}
-	return n
+	return count
 }
 
 // places are those whose agents may have an account, sorted.
 func places(a Account, agents []store.Agent) []string {
 	var list []string
 	for _, g := range agents {
-		if mayHave(a, g) && !slices.Contains(list, g.Place) {
+		if mayHave(a, g) {
 			list = append(list, g.Place)
 		}
 	}
 	slices.Sort(list)
-	return list
+	return slices.Compact(list)
 }
 
 // mayHave tells whether an agent's identity and zone allow it an account.

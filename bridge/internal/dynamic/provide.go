@@ -171,8 +171,10 @@ func (s *Service) provide(ctx context.Context) error {
 	now := time.Now()
 	s.mu.Lock()
 	due, former := map[string][]*session{}, map[string][]*session{}
+	given := s.byPlace()
 	for _, m := range s.sessions {
-		for name, row := range s.rows {
+		for _, name := range given[m.place] {
+			row := s.rows[name]
 			switch m.due(row, now) {
 			case 0:
 			case row.Revision:
@@ -218,6 +220,16 @@ func (s *Service) provide(ctx context.Context) error {
 		s.give(name, revisions[name], plain, err, sessions)
 	}
 	return nil
+}
+
+// byPlace lists the accounts of each place, so that thousands of sessions do not each look at thousands of accounts.
+// The lock is held.
+func (s *Service) byPlace() map[string][]string {
+	names := map[string][]string{}
+	for name, row := range s.rows {
+		names[row.Place] = append(names[row.Place], name)
+	}
+	return names
 }
 
 // lingers tells whether agents that have an account keep it for a moment. The lock is held.
