@@ -27,9 +27,13 @@ func (l *liveness) hear(now time.Time) {
 	}
 }
 
+// early is how long before its time a beat may be sent. The time is told once a second, and never exactly so: without
+// it, a tick that comes a moment too soon would put the beat off by a second, which a short Silence does not allow.
+const early = 250 * time.Millisecond
+
 // due tells whether a beat has to be sent, and counts it.
 func (l *liveness) due(now time.Time) bool {
-	if l.interval <= 0 || now.Sub(l.beaten) < l.interval {
+	if l.interval <= 0 || now.Sub(l.beaten) < l.interval-min(early, l.interval/4) {
 		return false
 	}
 	l.beaten = now
