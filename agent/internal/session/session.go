@@ -261,9 +261,10 @@ func (s *Session) RefuseAssigned(why *linkv1.Assigned) {
 	s.step(func(now time.Time) { s.core.Refuse(now, why) })
 }
 
-// clock tells the machine the time, and has objects read whose bodies the records miss.
+// clock tells the machine the time, and has objects read whose bodies the records miss. It ticks at whole seconds, so
+// the heartbeats of a fleet reach a bridge in bunches: waking up costs an idle bridge more than answering does.
 func (s *Session) clock(ctx context.Context) {
-	t := time.NewTicker(time.Second)
+	t := time.NewTimer(untilWholeSecond(time.Now()))
 	defer t.Stop()
 	var mending sync.WaitGroup
 	defer mending.Wait()
@@ -272,6 +273,7 @@ func (s *Session) clock(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case now := <-t.C:
+			t.Reset(untilWholeSecond(time.Now()))
 			s.step(func(now time.Time) { s.core.Tick(now) })
 			s.rest(now)
 			for _, a := range s.all() {
@@ -281,6 +283,10 @@ func (s *Session) clock(ctx context.Context) {
 			}
 		}
 	}
+}
+
+func untilWholeSecond(now time.Time) time.Duration {
+	return time.Second - time.Duration(now.Nanosecond())
 }
 
 // connect keeps one connection after the other until ctx ends; serving is the life of what a connection carries.
