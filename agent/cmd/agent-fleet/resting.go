@@ -25,28 +25,23 @@ func rest(ctx context.Context, arguments []string) error {
 	address := flags.String("address", "", "host and port of the bridges")
 	pin := flags.String("pin", "", "the bridges' certificate authority")
 	tokenFile := flags.String("token-file", "", "file with a token for accounts fleet-*")
-	agents := flags.Int("agents", 1, "how many agents")
+	count := flags.Int("agents", 1, "how many agents")
 	accounts := flags.Int("accounts", 1, "how many accounts over all agents")
 	if err := flags.Parse(arguments); err != nil {
 		return err
 	}
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	group, ctx := errgroup.WithContext(ctx)
-	sessions := make([]*session.Session, *agents)
-	for i := range sessions {
+	agents := make([]*given, *count)
+	for i := range agents {
 		var served []session.Account
-		for n := i; n < *accounts; n += *agents {
-			name := fmt.Sprintf("fleet-%04d", n)
-			served = append(served, session.Account{
-				Declared: &linkv1.Account{Name: name, Kinds: []string{"deployment", "pod"}},
-				Records:  cats.NewInventory(name, cats.Options{}),
-				Cluster:  restingCluster{},
-				Executor: idle{},
-			})
+		for n := i; n < *accounts; n += *count {
+			served = append(served, restingAccount(fmt.Sprintf("fleet-%04d", n)))
 		}
 		name := fmt.Sprintf("agent-%04d", i)
+		agents[i] = newGiven(served, log)
 		var err error
-		sessions[i], err = session.New(session.Config{
+		agents[i].session, err = session.New(session.Config{
 			Address: *address,
 			Trust:   session.Trust{Pin: *pin},
 			Token: func() (string, error) {
@@ -56,17 +51,32 @@ func rest(ctx context.Context, arguments []string) error {
 			Pauses: session.Pauses{
 				Reconnect: 5 * time.Second, Base: time.Second, Max: 30 * time.Second, Multiplier: 2, Jitter: 0.2,
 			},
-			Agent: &linkv1.Agent{Name: name, Instance: fmt.Sprintf("%s-%d", name, os.Getpid()), Version: "fleet"},
-			Log:   log,
+			Agent: &linkv1.Agent{
+				Name: name, Instance: fmt.Sprintf("%s-%d", name, os.Getpid()), Version: "fleet", Zone: name,
+			},
+			Assignments: agents[i],
+			Log:         log,
 		}, served)
 		if err != nil {
 			return err
 		}
 	}
-	for _, s := range sessions {
-		group.Go(func() error { return s.Run(ctx) })
+	for _, a := range agents {
+		group.Go(func() error {
+			defer a.declare.End()
+			return a.session.Run(ctx)
+		})
 	}
 	return group.Wait()
+}
+
+func restingAccount(name string) session.Account {
+	return session.Account{
+		Declared: &linkv1.Account{Name: name, Kinds: []string{"deployment", "pod"}},
+		Records:  cats.NewInventory(name, cats.Options{}),
+		Cluster:  restingCluster{},
+		Executor: idle{},
+	}
 }
 
 // resting is the one object of a kind.

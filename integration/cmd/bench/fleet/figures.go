@@ -27,7 +27,7 @@ func (b *bench) start(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := b.connected(ctx, b.accounts, ""); err != nil {
+	if err := b.connected(ctx, b.accounts-b.dynamic, ""); err != nil {
 		return err
 	}
 	b.since(began, "all bridges and agents start at once: all accounts are connected", 60, b.bare.connect)

@@ -31,13 +31,15 @@ const shipped = 640
 type bench struct {
 	figure.Sheet
 
-	agents, accounts int
-	idle             time.Duration
-	dir              string
-	env              *testenv.Env
-	db               *sql.DB
-	pin              string
-	fleet            *exec.Cmd
+	// dynamic is how many of the accounts are added at run time.
+	agents, accounts, dynamic int
+
+	idle  time.Duration
+	dir   string
+	env   *testenv.Env
+	db    *sql.DB
+	pin   string
+	fleet *exec.Cmd
 	// empty is what the bridges use without any agent.
 	empty []use
 	bare  bare
@@ -49,12 +51,14 @@ func Run(ctx context.Context, arguments []string) (err error) {
 	b := &bench{}
 	flags.IntVar(&b.agents, "agents", 2000, "agents")
 	flags.IntVar(&b.accounts, "accounts", 5000, "accounts over all agents")
+	flags.IntVar(&b.dynamic, "dynamic", 0, "how many of the accounts are added at run time, without a zone")
 	flags.DurationVar(&b.idle, "idle", time.Minute, "how long nothing happens")
 	if err := flags.Parse(arguments); err != nil {
 		return err
 	}
-	if b.agents < 1 || b.accounts < b.agents {
-		return fmt.Errorf("-agents=%d -accounts=%d: there has to be an account for each agent", b.agents, b.accounts)
+	if b.agents < 1 || b.dynamic < 0 || b.accounts-b.dynamic < b.agents {
+		return fmt.Errorf("-agents=%d -accounts=%d -dynamic=%d: each agent needs an account that is not dynamic",
+			b.agents, b.accounts, b.dynamic)
 	}
 	if b.dir, err = os.MkdirTemp("", "fairlead-bench-fleet-"); err != nil {
 		return err
@@ -71,10 +75,9 @@ func Run(ctx context.Context, arguments []string) (err error) {
 		Network:        true,
 		Memory:         map[string]int{testenv.BridgeProgram: shipped << 20},
 		ConfigureAgent: func(config map[string]any) { // it only shows how agents reach the bridges
-			config["kubernetes"].(map[string]any)["accounts"] = []any{map[string]any{"name": "none",
-				"kubeconfigContents": "{apiVersion: v1, kind: Config, current-context: c, " +
-					"clusters: [{name: c, cluster: {server: 'https://127.0.0.1:1'}}], " +
-					"contexts: [{name: c, context: {cluster: c, user: c}}], users: [{name: c, user: {token: t}}]}"}}
+			config["kubernetes"].(map[string]any)["accounts"] = []any{
+				map[string]any{"name": "none", "kubeconfigContents": nowhere},
+			}
 		},
 	}); err != nil {
 		return err
@@ -88,7 +91,7 @@ func Run(ctx context.Context, arguments []string) (err error) {
 		return err
 	}
 	defer b.stop()
-	for _, measure := range []func(context.Context) error{b.start, b.rest, b.kill} {
+	for _, measure := range []func(context.Context) error{b.start, b.give, b.rest, b.kill} {
 		if err := measure(ctx); err != nil {
 			return err
 		}
@@ -150,7 +153,7 @@ func (b *bench) begin() error {
 	defer func() { _ = log.Close() }()
 	b.fleet = exec.Command(filepath.Join(filepath.Dir(self), "agent-fleet"), "resting",
 		"-address="+b.env.Network.Address, "-pin="+b.pin, "-token-file="+filepath.Join(b.dir, "token"),
-		fmt.Sprintf("-agents=%d", b.agents), fmt.Sprintf("-accounts=%d", b.accounts))
+		fmt.Sprintf("-agents=%d", b.agents), fmt.Sprintf("-accounts=%d", b.accounts-b.dynamic))
 	b.fleet.Stdout, b.fleet.Stderr = log, log
 	b.fleet.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	// The heap of thousands of agents would be collected without end while they start.
