@@ -185,7 +185,7 @@ func TestOptionsThatCannotBeAreRefusedByName(t *testing.T) {
 		want    string
 	}{
 		"version":  {Options{Dir: "d", Clouddriver: "newest"}, `no Clouddriver "newest": name a release`},
-		"old":      {Options{Dir: "d", Clouddriver: "1.27"}, "release 1.27 of Clouddriver is too old"},
+		"old":      {Options{Dir: "d", Clouddriver: "1.25"}, "release 1.25 of Clouddriver is too old"},
 		"clusters": {Options{Dir: "d", Clusters: 21}, "21 clusters"},
 		"stock":    {Options{Dir: "d", Clouddriver: NoClouddriver, Stock: true}, "needs a Clouddriver"},
 		"dir":      {Options{}, "no directory"},

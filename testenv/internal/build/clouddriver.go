@@ -139,8 +139,7 @@ func listed(offers []offer) string {
 
 func take(ctx context.Context, from place, o offer) (*Clouddriver, error) {
 	if o.version.compare(oldest) < 0 {
-		return nil, fmt.Errorf("%s has Clouddriver %s, which is too old: Fairlead works with Spinnaker 1.28 and later",
-			from.name, o.version)
+		return nil, fmt.Errorf("%s has Clouddriver %s, which is %s", from.name, o.version, tooOld)
 	}
 	classPath, err := o.classPath(ctx)
 	if err != nil {

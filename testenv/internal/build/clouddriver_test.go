@@ -71,6 +71,8 @@ func TestAnUnpackedDistributionTellsItsReleaseAndGeneration(t *testing.T) {
 		version, springBoot, release string
 		generation                   Generation
 	}{
+		{"8.0.4", "2.2.5.RELEASE", "1.26", Javax},
+		{"5.74.8", "2.2.5.RELEASE", "1.27", Javax},
 		{"5.76.9", "2.2.13.RELEASE", "1.28", Javax},
 		{"5.90.2", "2.7.18", "1.36", Javax},
 		{"2025.3.1", "2.7.18", "2025.3.1", Javax},
@@ -172,7 +174,7 @@ func TestAReleaseThatIsMissingIsStoodInForByOneOfItsGeneration(t *testing.T) {
 
 func TestWhatCannotBeAClouddriverIsRefusedByTheVariableThatNamesIt(t *testing.T) {
 	empty := t.TempDir()
-	withoutKubernetes, old := t.TempDir(), distribution(t, "5.74.8", "2.2.13.RELEASE")
+	withoutKubernetes, old := t.TempDir(), distribution(t, "7.3.0", "2.2.13.RELEASE")
 	files(t, withoutKubernetes, "lib/clouddriver-web-5.95.0.jar")
 	for _, test := range []struct{ variable, value, want string }{
 		{repositoryVariable, "/no/such/place", "there is no such directory; name one that is laid out as"},
@@ -181,7 +183,7 @@ func TestWhatCannotBeAClouddriverIsRefusedByTheVariableThatNamesIt(t *testing.T)
 			"there is no such directory; name a directory in which a Clouddriver is unpacked"},
 		{homeVariable, empty, "lib/clouddriver-web*.jar is not there; name a directory"},
 		{homeVariable, withoutKubernetes, "it has no Kubernetes provider"},
-		{homeVariable, old, "which is too old: Fairlead works with Spinnaker 1.28"},
+		{homeVariable, old, "which is too old: Fairlead works with Spinnaker 1.26"},
 		{imageVariable, "clouddriver:mine", "there is no docker program in PATH: install Docker, or name a directory"},
 	} {
 		t.Run(test.variable+" "+test.want[:20], func(t *testing.T) {
@@ -203,7 +205,8 @@ func TestWhatCannotBeAClouddriverIsRefusedByTheVariableThatNamesIt(t *testing.T)
 func TestReleasesThatCannotBeAreRefused(t *testing.T) {
 	for asked, want := range map[string]string{
 		"": "", "1.28": "", "1.38.0": "", "2026.2": "", "2026.2-11": "", "main": "", "main-204": "", "5.76.0": "",
-		"5.95.0-acme": "", "1.27": "too old", "1.9": "too old", "5.74.8": "too old", "latest": "name a release",
+		"5.95.0-acme": "", "1.27": "", "5.74.8": "", "1.26": "", "8.0.4": "",
+		"1.25": "too old", "1.9": "too old", "7.3.0": "too old", "5.6.0": "too old", "latest": "name a release",
 		"2026.2 ": "name a release", "../x": "name a release",
 	} {
 		err := CheckRelease(asked)

@@ -23,18 +23,22 @@ const (
 type version string
 
 // numbered are the releases of Spinnaker whose Clouddriver had a number of its own, each with the last one. Since then
-// both have the same. Spinnaker 1.28 is the oldest in which the plugin's types are as it needs them.
+// both have the same. Spinnaker 1.26 is the oldest whose types the plugin knows.
 var numbered = []struct {
 	release string
 	last    version
 }{
+	{"1.26", "8.0.4"}, {"1.27", "5.74.8"},
 	{"1.28", "5.76.9"}, {"1.29", "5.78.13"}, {"1.30", "5.80.9"}, {"1.31", "5.81.2"}, {"1.32", "5.82.2"},
 	{"1.33", "5.83.4"}, {"1.34", "5.85.5"}, {"1.35", "5.86.4"}, {"1.36", "5.90.2"}, {"1.37", "5.91.7"},
 	{"1.38", "5.95.0"},
 }
 
-// oldest is the Clouddriver of Spinnaker 1.28.
-const oldest version = "5.76.0"
+// oldest is the Clouddriver of Spinnaker 1.26.
+const oldest version = "8.0.0"
+
+// tooOld ends the refusal of an older one.
+const tooOld = "too old: Fairlead works with Spinnaker 1.26 and later"
 
 // DefaultClouddriver is the version that most tests run with, and whose image is taken where no Clouddriver is and none
 // is asked for.
@@ -82,6 +86,10 @@ func (v version) compare(w version) int {
 		all := parts(v)
 		if strings.HasPrefix(string(v), "main") || len(all) > 0 && all[0] == 0 {
 			return append([]int{1 << 30}, all...)
+		}
+		if len(all) > 0 && all[0] >= 6 && all[0] <= 8 {
+			// Releases up to Spinnaker 1.26 counted to 8.0. Then 1.27 went on with the numbers of builds, at 5.74.
+			return append([]int{5, 73}, all...)
 		}
 		return all
 	}
@@ -135,10 +143,10 @@ func CheckRelease(asked string) error {
 	}
 	old := version(asked).compare(oldest) < 0
 	if minor := parts(version(asked)); strings.HasPrefix(asked, "1.") {
-		old = minor[1] < 28
+		old = minor[1] < 26
 	}
 	if old {
-		return fmt.Errorf("release %s of Clouddriver is too old: Fairlead works with Spinnaker 1.28 and later", asked)
+		return fmt.Errorf("release %s of Clouddriver is %s", asked, tooOld)
 	}
 	return nil
 }
