@@ -3,13 +3,14 @@ package main
 import (
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/fairlead/fairlead/bridge"
 	"github.com/fairlead/fairlead/bridge/internal/armory/settings"
+	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/internal/textfile"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -43,11 +44,20 @@ func (o *options) checkConfig(c *cobra.Command, bridgeFile string, files []strin
 		response.Findings = append(response.Findings, &adminv1.Finding{Check: where, Level: fate, Text: text})
 	}
 	if bridgeFile != "" {
-		if _, err := bridge.LoadConfig(bridgeFile); err != nil {
-			open++
-			add(bridgeFile, "wrong", err.Error())
-		} else {
+		verdict := config.Check(bridgeFile, os.LookupEnv)
+		open += len(verdict.Problems)
+		for _, problem := range verdict.Problems {
+			add(bridgeFile, "wrong", problem.Error())
+		}
+		for _, doubt := range verdict.Doubts {
+			add(bridgeFile, "doubtful", doubt)
+		}
+		if len(verdict.Problems)+len(verdict.Doubts) == 0 {
 			quiet = append(quiet, bridgeFile+"\tfine")
+		}
+		if len(verdict.Unset) > 0 {
+			add(bridgeFile, "note", "the bridge's container has to set "+strings.Join(verdict.Unset, ", ")+
+				", as those of the install pages do")
 		}
 	}
 	for _, file := range files {
@@ -80,10 +90,13 @@ func (o *options) checkConfig(c *cobra.Command, bridgeFile string, files []strin
 			row(w, f.GetCheck(), f.GetLevel(), f.GetText())
 		}
 	})
-	if err == nil && open > 0 {
-		err = &failure{exitFault, fmt.Sprintf("%d settings are refused, unknown or wrong", open)}
+	switch {
+	case err != nil || open == 0:
+		return err
+	case open == 1:
+		return &failure{exitFault, "1 setting is refused, unknown or wrong"}
 	}
-	return err
+	return &failure{exitFault, fmt.Sprintf("%d settings are refused, unknown or wrong", open)}
 }
 
 // otherFile says what a file is by its name when it is no profile of Clouddriver: as a profile it would have nothing

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -24,7 +25,7 @@ func TestConfigCheckGoesThroughAProfile(t *testing.T) {
 		return out.String(), err
 	}
 	out, err := check("armory:\n  kubesvc:\n    cluster: kubernetes\n    cache: {operationWaitMs: 60000, cacheKind: [x]}\n")
-	if err == nil || err.Error() != "1 settings are refused, unknown or wrong" {
+	if err == nil || err.Error() != "1 setting is refused, unknown or wrong" {
 		t.Error(err)
 	}
 	for _, want := range []string{"clouddriver-local.yml:3", "obsolete", "operations.absentWait",
@@ -53,6 +54,38 @@ func TestConfigCheckTakesNoOtherFileForAProfile(t *testing.T) {
 		if err := c.Execute(); err == nil || !strings.Contains(err.Error(), way) ||
 			!strings.Contains(err.Error(), file) {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestConfigCheckTakesABridgesFileWithoutTheVariablesOfItsContainer(t *testing.T) {
+	for name, c := range map[string]struct {
+		content, fails string
+		lines          []string
+	}{
+		"as installs have it": {"cache: {policies: [{accounts: ['*'], kinds: [pods, cm, lease, Foo.example.com]}]}", "",
+			[]string{"fine", "FAIRLEAD_KEY_FILE, FAIRLEAD_DATABASE_DSN"}},
+		"a misspelt kind": {"cache: {policies: [{accounts: ['*'], kinds: [configMapp]}]}", "",
+			[]string{"did you mean configMap?", "FAIRLEAD_KEY_FILE"}},
+		"two mistakes": {"log: {level: loud, format: xml}", "2 settings are refused, unknown or wrong",
+			[]string{"log.level", "log.format", "FAIRLEAD_KEY_FILE"}},
+		"a misspelt key": {"cahce: {}", "1 setting is refused, unknown or wrong", []string{"did you mean cache?"}},
+	} {
+		file := filepath.Join(t.TempDir(), "fairlead-bridge.yml")
+		if err := os.WriteFile(file, []byte(c.content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		var out bytes.Buffer
+		check := command()
+		check.SetOut(&out)
+		check.SetErr(&out)
+		check.SetArgs([]string{"config", "check", "--bridge-config", file})
+		if err := check.Execute(); (err == nil) != (c.fails == "") || err != nil && err.Error() != c.fails {
+			t.Errorf("%s: %v, want %q", name, err, c.fails)
+		}
+		lines := strings.Split(strings.TrimSpace(out.String()), "\n")
+		if !slices.EqualFunc(lines, c.lines, strings.Contains) {
+			t.Errorf("%s: want a line for each of %q in\n%s", name, c.lines, &out)
 		}
 	}
 }

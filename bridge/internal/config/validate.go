@@ -19,7 +19,7 @@ func missing(path, value, fix string) []error {
 	if value != "" {
 		return nil
 	}
-	return []error{fmt.Errorf("%s: is not set; %s (or set %s)", path, fix, find(path).Environment())}
+	return []error{unsetError{path, fix}}
 }
 
 // checkDatabase is the part of validate that is about how to reach the database.
