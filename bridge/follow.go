@@ -18,6 +18,7 @@ func (b *Bridge) policy(account string) accounts.Policy { return b.policies.Load
 
 // followConfig takes other policies as the file gives them; everything else waits for a restart.
 func (b *Bridge) followConfig(ctx context.Context) error {
+	b.doubt(b.cfg)
 	if b.cfg.File == "" {
 		return nil
 	}
@@ -30,8 +31,9 @@ func (b *Bridge) followConfig(ctx context.Context) error {
 		}
 		return string(content)
 	}
-	inForce := look()
-	for seen := inForce; ; {
+	// The file may have changed while the bridge waited for its database, so the first one that settles is read, too.
+	inForce := "error: not read yet"
+	for seen := look(); ; {
 		select {
 		case <-ctx.Done():
 			return nil
@@ -49,6 +51,7 @@ func (b *Bridge) followConfig(ctx context.Context) error {
 // reload puts the file's policies in force, unless something is wrong with it.
 func (b *Bridge) reload() {
 	cfg, err := LoadConfig(b.cfg.File)
+	b.health.fileRefused.Store(err != nil)
 	if err != nil {
 		b.log.Error("configuration refused, the one before stays in force", "file", b.cfg.File, "error", err.Error())
 		return
@@ -56,11 +59,18 @@ func (b *Bridge) reload() {
 	if next := policiesOf(cfg); !reflect.DeepEqual(next, b.policies.Load()) {
 		b.policies.Store(next)
 		b.log.Info("other policies for accounts are in force", "file", b.cfg.File)
+		b.doubt(cfg)
 		b.sessions.Reconsider()
 		b.registry.Shown()
 	}
 	if !reflect.DeepEqual(withoutPolicies(cfg), withoutPolicies(b.cfg)) {
 		b.log.Warn("the configuration has changes that take effect when the bridge starts again", "file", b.cfg.File)
+	}
+}
+
+func (b *Bridge) doubt(cfg *config.Config) {
+	for _, doubt := range cfg.Doubts() {
+		b.log.Warn("the configuration may have a typing error", "doubt", doubt)
 	}
 }
 

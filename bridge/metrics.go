@@ -37,6 +37,8 @@ func (b *Bridge) registerMetrics() {
 		gauge("database_up", "1 while the database answers.", nil, func() float64 {
 			return oneIf(b.health.database.Load() == nil)
 		}),
+		gauge("config_valid", "0 while the configuration file is wrong, and earlier settings stay in force.", nil,
+			func() float64 { return oneIf(!b.health.fileRefused.Load()) }),
 		gauge("sessions", "Agents that have a session at this bridge.", nil, func() float64 {
 			return float64(len(b.sessions.Sessions()))
 		}),

@@ -48,6 +48,7 @@ var typical = map[string]string{
 	"fairlead_bridge_cache_workers_busy":                          "0 to 1",
 	"fairlead_bridge_certificate_expiry_timestamp_seconds":        "10 to 30 days ahead",
 	"fairlead_bridge_comparisons_total":                           "agreed: tens a second; differed: 0",
+	"fairlead_bridge_config_valid":                                "1",
 	"fairlead_bridge_database_up":                                 "1",
 	"fairlead_bridge_directory_errors_total":                      "does not rise",
 	"fairlead_bridge_forwarded_agents":                            "as many as sessions",

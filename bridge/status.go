@@ -25,6 +25,8 @@ type health struct {
 	templates atomic.Bool
 	// Nil while metrics can be scraped.
 	metrics atomic.Pointer[outage]
+	// The configuration's file was changed into one that is wrong.
+	fileRefused atomic.Bool
 }
 
 type outage struct {
@@ -106,6 +108,11 @@ func (b *Bridge) ownProblems() (list []string) {
 	if o := b.health.metrics.Load(); o != nil {
 		list = append(list, fmt.Sprintf(
 			"nobody can scrape metrics: metrics.address: %v; free the port, or set another one and start anew", o.err))
+	}
+	if b.health.fileRefused.Load() {
+		// Not the error itself: it quotes the file, and Clouddriver's /health shows problems to everybody.
+		list = append(list, fmt.Sprintf("the configuration file is wrong: the bridge keeps its earlier settings, and "+
+			"would not start again; \"fairlead config check --bridge-config %s\" says why", b.cfg.File))
 	}
 	list = append(list, b.trust.problems()...)
 	if problem := b.plugin.Problem(); problem != "" {

@@ -1,0 +1,41 @@
+package bridge_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+)
+
+func TestAFileThatIsRefusedWhileTheBridgeRunsIsAProblemUntilItIsMended(t *testing.T) {
+	c := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
+	c.File = filepath.Join(t.TempDir(), "fairlead-bridge.yml")
+	write := func(more string) {
+		t.Helper()
+		content := fmt.Sprintf("keyFile: %q\ndatabase: {dsn: %q}\nplugin: {secretFile: %q}\nadmin: {tokenFile: %q}\n%s",
+			c.KeyFile, c.Database.DSN, c.Plugin.SecretFile, c.Admin.TokenFile, more)
+		if err := os.WriteFile(c.File, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write("")
+	b := bridgetest.Run(t, c)
+	b.UntilReady()
+	says := func(problem bool, metric string) func() bool {
+		return func() bool {
+			_, status := b.Post("/fairlead.admin.v1.AdminService/GetStatus", "{}")
+			_, metrics := b.Get("http://" + c.Metrics.Address + "/metrics")
+			return strings.Contains(status, "fairlead config check --bridge-config") == problem &&
+				strings.Contains(metrics, "\nfairlead_bridge_config_valid "+metric)
+		}
+	}
+	b.Until("the file is fine", says(false, "1"))
+	write("cahce: {}\n")
+	b.Until("the file is a problem", says(true, "0"))
+	write("")
+	b.Until("the file is fine again", says(false, "1"))
+}
