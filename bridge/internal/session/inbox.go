@@ -117,7 +117,11 @@ func (e *session) noted(n link.Note) {
 		}
 		return
 	case link.NoteDiffers:
+		agreed := e.groups[n.Account][catslink.CatsGroup(n.Group)]
 		e.agreed(n.Account, n.Group, false)
+		if !agreed {
+			return // no news for the log: after an attach most groups differ, and a fleet has tens of thousands
+		}
 	case link.NoteDiscarded:
 		if len(e.notes) >= maximumDiscarded {
 			return
