@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"runtime"
@@ -93,12 +94,13 @@ func Examine(ctx context.Context, cfg *config.Config, profiles []doctor.Profile)
 	}
 	opened, err := store.Open(store.Options{DSN: cfg.Database.DSN, Password: cfg.Database.Password, MaxConnections: 1})
 	if err != nil {
-		return append([]doctor.Finding{{
-			Check: "database-dsn",
-			Level: doctor.Fault,
-			Text:  err.Error(),
-			Fix:   "write database.dsn as user@tcp(host:3306)/database",
-		}}, doctor.Examine(ctx, p)...)
+		found := doctor.Finding{Check: "database-dsn", Level: doctor.Fault, Text: err.Error(),
+			Fix: "write database.dsn as user@tcp(host:3306)/database"}
+		if errors.Is(err, store.ErrAuthorities) {
+			found.Check = "database-ca"
+			found.Fix = "mount the database's CA bundle where database.caFile says, in PEM (docs/install.md#mysql)"
+		}
+		return append([]doctor.Finding{found}, doctor.Examine(ctx, p)...)
 	}
 	defer func() { _ = opened.Close() }()
 	p.Database, p.Address = opened, opened.Address()

@@ -132,6 +132,9 @@ func TestTheDoctorFindsFaultsOfABridgeThatDoesNotStart(t *testing.T) {
 		{"no password file", func(t *testing.T, d *storetest.DB) string {
 			return bridgeFile(t, d.DSN) + replaceIn(t, "database: {", "database: {passwordFile: /absent, ")
 		}, "database-password", "database.passwordFile: open /absent", "mount the Secret"},
+		{"no CA file", func(t *testing.T, d *storetest.DB) string {
+			return bridgeFile(t, d.DSN) + replaceIn(t, "database: {", "database: {caFile: /absent, ")
+		}, "database-ca", "stat /absent", "mount the database's CA bundle where database.caFile says"},
 		{"reader's address", func(t *testing.T, d *storetest.DB) string {
 			d.Exec(t, "SET GLOBAL read_only = ON")
 			t.Cleanup(func() { d.Exec(t, "SET GLOBAL read_only = OFF") })
@@ -492,7 +495,7 @@ func TestEveryCheckIsDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	names := append(doctor.Names(), "configuration", "database-password", "database-dsn", "key-file")
+	names := append(doctor.Names(), "configuration", "database-password", "database-dsn", "database-ca", "key-file")
 	for _, name := range names {
 		if !strings.Contains(string(page), "`"+name+"`") {
 			t.Errorf("docs/troubleshooting.md does not list the check %s", name)

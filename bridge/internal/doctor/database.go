@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"slices"
@@ -124,9 +125,13 @@ func databaseChecks() []check {
 }
 
 func databaseReachable(_ context.Context, v *visit) []Finding {
+	var untrusted *tls.CertificateVerificationError
 	switch err := v.examined; {
 	case err == nil:
 		return nil
+	case errors.As(err, &untrusted):
+		return fault(fmt.Sprintf("the bridge does not trust the certificate of the database %s: %v", v.Address, err),
+			"name the database's CA bundle in database.caFile, and a host of its certificate in database.dsn")
 	case store.IsDenied(err):
 		return fault(fmt.Sprintf("the database %s does not let the bridge in: %v", v.Address, err),
 			"compare the user in database.dsn and the password in database.passwordFile with those of Clouddriver; the user must be allowed from this host")

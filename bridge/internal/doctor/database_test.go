@@ -2,6 +2,9 @@ package doctor
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -35,5 +38,13 @@ func TestADatabaseThatAnswersButHoldsUpChangesIsAFault(t *testing.T) {
 		}) {
 			t.Errorf("%s: want %s with %q in %+v", name, c.level, c.text, found)
 		}
+	}
+}
+
+func TestADatabaseOfAnotherAuthorityIsNotBlamedOnTheNetwork(t *testing.T) {
+	err := fmt.Errorf("examine: %w", &tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}})
+	found := databaseReachable(t.Context(), &visit{Patient: &Patient{Address: "db:3306"}, examined: err})
+	if len(found) != 1 || !strings.Contains(found[0].Fix, "database.caFile") {
+		t.Errorf("%+v", found)
 	}
 }

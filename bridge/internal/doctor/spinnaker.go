@@ -117,7 +117,7 @@ func spinnakerChecks() []check {
 			if v.Config == nil {
 				return "the bridge's configuration is not known"
 			}
-			return needs(v)
+			return cmp.Or(needs(v), needsFiat(v))
 		}, untoldFiat},
 		{"clouddriver-table-namespace", "bridge and Clouddriver have the same table namespace", func(v *visit) string {
 			if v.Config == nil {
@@ -142,10 +142,23 @@ func spinnakerChecks() []check {
 	}
 }
 
+// needsFiat tells why nothing can be said about a bridge without fiat.url.
+func needsFiat(v *visit) string {
+	switch enabled := v.profile().get("services.fiat.enabled"); {
+	case v.Config.Fiat.URL != "" || on(enabled):
+		return ""
+	case strings.EqualFold(enabled, "false"):
+		return "Clouddriver does not use Fiat"
+	default:
+		return "the bridge has no fiat.url, and the profiles do not say whether Clouddriver uses Fiat " +
+			"(services.fiat.enabled): add --profile spinnaker.yml"
+	}
+}
+
 // untoldFiat compares with FiatClientConfigurationProperties (services.fiat).
 func untoldFiat(_ context.Context, v *visit) []Finding {
 	p := v.profile()
-	if !on(p.get("services.fiat.enabled")) || v.Config.Fiat.URL != "" {
+	if v.Config.Fiat.URL != "" {
 		return nil
 	}
 	return warning(

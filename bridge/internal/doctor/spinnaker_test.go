@@ -64,8 +64,9 @@ func TestSettingsOfClouddriverAreJudgedByWhatItsReleasesMakeOfThem(t *testing.T)
 		{"clouddriver-account-storage", "account.storage.enabled: false", Fault, `account.storage.enabled is "false"`},
 		{"clouddriver-fiat", "services.fiat: {enabled: true, baseUrl: 'http://fiat:7003'}", Warning,
 			"everybody is denied a new one"},
-		{"clouddriver-fiat", "services.fiat.enabled: false", OK, ""},
-		{"clouddriver-fiat", "", OK, ""},
+		{"clouddriver-fiat", "services.fiat.enabled: false", Skipped, "Clouddriver does not use Fiat"},
+		{"clouddriver-fiat", "", Skipped, "--profile spinnaker.yml"},
+		{"clouddriver-fiat", "services.fiat.enabled: ${fiat.enabled:false}", Skipped, "--profile spinnaker.yml"},
 		{"clouddriver-name-lengths", "sql.constraints: {maxTableNameLength: 64, maxIdLength: 352}", OK, ""},
 		{"clouddriver-name-lengths", "sql.constraints.max-agent-length: 255", Fault,
 			"sql.constraints.maxAgentLength is 255"},
@@ -76,4 +77,15 @@ func TestSettingsOfClouddriverAreJudgedByWhatItsReleasesMakeOfThem(t *testing.T)
 			t.Errorf("%s, %s: %+v", c.check, c.profile, f)
 		}
 	}
+}
+
+func TestFiatHearsOfAccountsWhereTheBridgeHasItsAddress(t *testing.T) {
+	c := &config.Config{}
+	c.Fiat.URL = "http://spin-fiat:7003"
+	for _, f := range Examine(t.Context(), &Patient{Config: c, Profiles: []Profile{{Name: "clouddriver.yml"}}}) {
+		if f.Check == "clouddriver-fiat" && f.Level == OK {
+			return
+		}
+	}
+	t.Error("clouddriver-fiat is not fine")
 }

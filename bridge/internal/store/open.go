@@ -125,13 +125,16 @@ func Open(o Options) (*Store, error) {
 // authorities is the parameter of a DSN that the driver does not know.
 const authorities = "caFile"
 
+// ErrAuthorities is in the error of Open when the file of caFile cannot be used.
+var ErrAuthorities = errors.New("the database's authorities")
+
 // prepareConnections has the password and the authorities that a server is known by looked up for each connection.
 func prepareConnections(cfg *mysql.Config, password func() (string, error)) error {
 	var trusted *certfile.Pool
 	if file := cfg.Params[authorities]; file != "" {
 		var err error
 		if trusted, err = certfile.OpenPool(file); err != nil {
-			return fmt.Errorf("the database's authorities: %w", err)
+			return fmt.Errorf("%w: %w", ErrAuthorities, err)
 		}
 	}
 	delete(cfg.Params, authorities)
