@@ -261,6 +261,19 @@ func (t *trust) certificateExpiry() float64 {
 	return float64(c.Leaf.NotAfter.Unix())
 }
 
+// certificateNames are the hosts by which agents may dial; nil: the bridge shows them no certificate.
+func (t *trust) certificateNames() []string {
+	c, err := t.certificate()
+	if err != nil || c.Leaf == nil || t.cfg.Agents.Plaintext {
+		return nil
+	}
+	names := slices.Clone(c.Leaf.DNSNames)
+	for _, ip := range c.Leaf.IPAddresses {
+		names = append(names, ip.String())
+	}
+	return names
+}
+
 // agentsAddress is where agents dial, as far as the configuration tells.
 func (t *trust) agentsAddress() string {
 	if t.cfg.Agents.Advertise != "" || len(t.cfg.Agents.TLSNames) == 0 {

@@ -31,7 +31,7 @@ func (p process) GetStatus(context.Context,
 		Sessions: p.listSessions(), Problems: slices.Concat(own, p.accountProblems(), starting),
 		RowsWritten: rows, LinksWritten: links, Operations: p.runner.count.Load(),
 		AgentsAddress: p.trust.agentsAddress(), SealingKey: keys[len(keys)-1], FormerKeys: keys[:len(keys)-1],
-		Bridges: p.bridges(slices.Concat(own, starting)),
+		Bridges: p.bridges(slices.Concat(own, starting)), AgentsTlsNames: p.trust.certificateNames(),
 	}), nil
 }
 

@@ -33,6 +33,9 @@ func agentCommand(o *options) *cobra.Command {
 			if err := a.Admit(c.Context(), client, ttl); err != nil {
 				return flagged(err)
 			}
+			if a.Warning != "" {
+				fmt.Fprintln(c.ErrOrStderr(), "warning: "+legible(a.Warning))
+			}
 			return printWays(c.OutOrStdout(), a)
 		},
 	}

@@ -28,6 +28,10 @@ func TestAClusterIsAddedByACommandAndThePageTurnsGreenWhenItsAgentComes(t *testi
 			t.Errorf("%s is not in %s", want, script)
 		}
 	}
+	if alert := says[string](b, `document.querySelector(".alert")?.innerText ?? ""`); !strings.Contains(alert,
+		"bridges.example.com is not a name in the bridge's certificate") {
+		t.Errorf("the warning is %q", alert)
+	}
 	b.picture("joined")
 	if says[bool](b, `document.querySelector(".arrival.here") !== null`) {
 		t.Error("it is green before the agent is there")

@@ -5,6 +5,7 @@ package join
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -39,6 +40,8 @@ type Agent struct {
 	Release string
 	// Token and its id, which Admit makes.
 	Token, TokenID string
+	// Warning is why the agent will not connect as the bridges are now; Admit sets it.
+	Warning string
 }
 
 // Problem is something that whoever asks has to change.
@@ -84,8 +87,15 @@ func (a *Agent) Admit(ctx context.Context, client adminv1connect.AdminServiceCli
 	if a.Address = cmp.Or(a.Address, status.Msg.GetAgentsAddress()); a.Address == "" {
 		return &Problem{"address", "is not set, and the bridge does not say how agents reach it: name HOST:PORT of its Service or load balancer here, or set agents.advertise at the bridge"}
 	}
-	if _, _, err := net.SplitHostPort(a.Address); err != nil || !addressForm.MatchString(a.Address) {
+	host, _, err := net.SplitHostPort(a.Address)
+	if err != nil || !addressForm.MatchString(a.Address) {
 		return &Problem{"address", fmt.Sprintf("%q is not HOST:PORT", a.Address)}
+	}
+	// An agent checks the name beside the pin. Behind a proxy it sees the proxy's certificate.
+	if names := status.Msg.GetAgentsTlsNames(); !a.Proxied && len(names) > 0 && !covers(names, host) {
+		a.Warning = fmt.Sprintf("%s is not a name in the bridge's certificate (%s), so the agent will not connect: "+
+			"add it to FAIRLEAD_AGENTS_TLS_NAMES (agents.tls.names), or to your own certificate",
+			host, strings.Join(names, ", "))
 	}
 	if a.Pin = status.Msg.GetCaPin(); a.Pin == "" {
 		return errors.New("the bridge shows no CA PIN: it waits for its database (try again when \"fairlead status\" shows one), or agents.tls.certFile has a certificate without its CA (set agents.tls.caFile)")
@@ -100,6 +110,17 @@ func (a *Agent) Admit(ctx context.Context, client adminv1connect.AdminServiceCli
 	}
 	a.Token, a.TokenID = made.Msg.GetToken(), made.Msg.GetId()
 	return nil
+}
+
+// covers tells whether a certificate with these DNS names and IP addresses is good for a host.
+func covers(names []string, host string) bool {
+	c := &x509.Certificate{DNSNames: names}
+	for _, name := range names {
+		if ip := net.ParseIP(name); ip != nil {
+			c.IPAddresses = append(c.IPAddresses, ip)
+		}
+	}
+	return c.VerifyHostname(host) == nil
 }
 
 // Way is one of the ways to install an agent. Each stands by itself; one of them is enough.

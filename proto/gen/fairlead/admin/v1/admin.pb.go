@@ -80,9 +80,11 @@ type GetStatusResponse struct {
 	SealingKey string   `protobuf:"bytes,11,opt,name=sealing_key,json=sealingKey,proto3" json:"sealing_key,omitempty"`
 	FormerKeys []string `protobuf:"bytes,12,rep,name=former_keys,json=formerKeys,proto3" json:"former_keys,omitempty"`
 	// All bridges that live, this one first.
-	Bridges       []*Bridge `protobuf:"bytes,13,rep,name=bridges,proto3" json:"bridges,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Bridges []*Bridge `protobuf:"bytes,13,rep,name=bridges,proto3" json:"bridges,omitempty"`
+	// The DNS names and IP addresses of the certificate that agents see; empty where the bridge shows them none.
+	AgentsTlsNames []string `protobuf:"bytes,14,rep,name=agents_tls_names,json=agentsTlsNames,proto3" json:"agents_tls_names,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *GetStatusResponse) Reset() {
@@ -202,6 +204,13 @@ func (x *GetStatusResponse) GetFormerKeys() []string {
 func (x *GetStatusResponse) GetBridges() []*Bridge {
 	if x != nil {
 		return x.Bridges
+	}
+	return nil
+}
+
+func (x *GetStatusResponse) GetAgentsTlsNames() []string {
+	if x != nil {
+		return x.AgentsTlsNames
 	}
 	return nil
 }
@@ -7385,7 +7394,7 @@ var File_fairlead_admin_v1_admin_proto protoreflect.FileDescriptor
 const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"\x1dfairlead/admin/v1/admin.proto\x12\x11fairlead.admin.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\x12\n" +
-	"\x10GetStatusRequest\"\xec\x03\n" +
+	"\x10GetStatusRequest\"\x96\x04\n" +
 	"\x11GetStatusResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06bridge\x18\x02 \x01(\tR\x06bridge\x124\n" +
@@ -7404,7 +7413,8 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"sealingKey\x12\x1f\n" +
 	"\vformer_keys\x18\f \x03(\tR\n" +
 	"formerKeys\x123\n" +
-	"\abridges\x18\r \x03(\v2\x19.fairlead.admin.v1.BridgeR\abridges\"\x88\x01\n" +
+	"\abridges\x18\r \x03(\v2\x19.fairlead.admin.v1.BridgeR\abridges\x12(\n" +
+	"\x10agents_tls_names\x18\x0e \x03(\tR\x0eagentsTlsNames\"\x88\x01\n" +
 	"\x06Bridge\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x124\n" +

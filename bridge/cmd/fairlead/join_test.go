@@ -1,0 +1,31 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+)
+
+func TestJoinWarnsOfAnAddressThatTheBridgesCertificateLacks(t *testing.T) {
+	c := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
+	c.Agents.TLSNames = []string{"grpc.spinnaker.svc", "192.0.2.7"}
+	b := bridgetest.Run(t, c)
+	b.UntilReady()
+	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
+	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", c.Admin.TokenFile)
+	for address, warns := range map[string]bool{
+		"bridges.example.com:9091":           true,
+		"192.0.2.8:9091":                     true,
+		"GRPC.spinnaker.svc:443":             false,
+		"192.0.2.7:9091":                     false,
+		"bridges.example.com:9091 --proxied": false, // the agent sees the proxy's certificate
+	} {
+		out, code := typed(t, "agent join --account prod --address "+address)
+		if code != 0 || !strings.Contains(out, "# --- Helm") ||
+			strings.Contains(out, "FAIRLEAD_AGENTS_TLS_NAMES") != warns {
+			t.Errorf("%s: exit code %d, want a warning: %t\n%s", address, code, warns, out)
+		}
+	}
+}
