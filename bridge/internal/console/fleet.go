@@ -38,6 +38,16 @@ type fleet struct {
 	Missing map[string]string
 }
 
+// Troubled is how many bridges have a problem.
+func (f fleet) Troubled() (n int) {
+	for _, b := range f.Bridges {
+		if len(b.GetProblems()) > 0 {
+			n++
+		}
+	}
+	return n
+}
+
 // state is how many accounts are in a state.
 type state struct {
 	Name  string

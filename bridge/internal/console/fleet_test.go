@@ -2,6 +2,7 @@ package console_test
 
 import (
 	"fmt"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -141,4 +143,25 @@ func TestAnOpenPageOutlivesItsBridge(t *testing.T) {
 	}
 	b.do(chromedp.Click(chromedp.CSS("#news button")))
 	b.until(`document.querySelectorAll("#cards > li").length === 2 && !document.getElementById("news").innerText`)
+}
+
+func TestTheFirstPageCallsNothingWellThatIsWrongOrNotKnown(t *testing.T) {
+	taken, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = taken.Close() }()
+	d := storetest.Start(t).Database(t)
+	c := bridgetest.Configure(t, d.DSN)
+	c.Metrics.Address = taken.Addr().String()
+	w := &world{t: t, db: d, Bridge: bridgetest.Run(t, c)}
+	w.UntilReady()
+	w.agent("agent", "v0.1.0", nil, "prod")
+	r := w.logIn(w.operator())
+	d.Exec(t, "RENAME TABLE fairlead_audit TO elsewhere")
+	w.Until("the page says that the bridge needs somebody, and no more than it knows", func() bool {
+		_, page := r.get("/console/")
+		return strings.Contains(page, "<b>1 bridge</b> needs attention") && strings.Contains(page, "Not known at") &&
+			!strings.Contains(page, "as it should be") && !strings.Contains(page, "Nobody changed anything")
+	})
 }
