@@ -65,6 +65,8 @@ func (b *Bridge) diagnose(ctx context.Context) []doctor.Finding {
 	for _, a := range known {
 		if a.Connected() {
 			p.Accounts[a.Declared.GetName()] = a.Facts.GetProblem()
+		} else {
+			p.Unserved = append(p.Unserved, a.Declared.GetName())
 		}
 	}
 	if c, err := b.trust.certificate(); err == nil && c.Leaf != nil {

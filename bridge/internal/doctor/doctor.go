@@ -56,6 +56,8 @@ type Patient struct {
 	Agents []Agent
 	// Accounts that agents serve, and what is wrong with them: "" for those that work.
 	Accounts map[string]string
+	// Unserved are the accounts that no agent serves.
+	Unserved []string
 	// Certificates that matter to agents.
 	Certificates []Certificate
 	// Profiles of Clouddriver.

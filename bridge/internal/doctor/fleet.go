@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/version"
@@ -81,13 +82,27 @@ func fleetChecks() []check {
 			}
 			return ""
 		}, outdatedAgents},
-		{"accounts-work", "the accounts that agents serve work", func(v *visit) string {
+		{"accounts-work", "every account has an agent, and works", func(v *visit) string {
 			if v.Accounts == nil {
 				return "only a bridge that runs knows its accounts"
 			}
 			return ""
-		}, troubledAccounts},
+		}, func(_ context.Context, v *visit) []Finding { return append(troubledAccounts(v), unservedAccounts(v)...) }},
 	}
+}
+
+// unservedAccounts is a warning, and no fault: in a large fleet some agent always restarts.
+func unservedAccounts(v *visit) []Finding {
+	if len(v.Unserved) == 0 {
+		return nil
+	}
+	names := slices.Sorted(slices.Values(v.Unserved))
+	named := strings.Join(names[:min(len(names), maximumNamed)], ", ")
+	if more := len(names) - maximumNamed; more > 0 {
+		named += fmt.Sprintf(" and %d more", more)
+	}
+	return warning("no agent is connected for "+named+": deploys fail, and views show the last state",
+		fmt.Sprintf("\"fairlead account show %s\" says what to do", shell.Word(names[0])))
 }
 
 func release(v string) bool {
@@ -124,7 +139,7 @@ func outdatedAgents(_ context.Context, v *visit) (found []Finding) {
 	return found
 }
 
-func troubledAccounts(_ context.Context, v *visit) (found []Finding) {
+func troubledAccounts(v *visit) (found []Finding) {
 	more := 0
 	for _, name := range slices.Sorted(maps.Keys(v.Accounts)) {
 		switch problem := v.Accounts[name]; {

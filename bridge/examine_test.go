@@ -1,0 +1,24 @@
+package bridge_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+func TestTheDoctorNamesAnAccountWhoseAgentHasGone(t *testing.T) {
+	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).Database(t).DSN))
+	b.UntilReady()
+	named := func() bool {
+		_, findings := b.Post("/fairlead.admin.v1.AdminService/Diagnose", "{}")
+		return strings.Contains(findings, "no agent is connected for prod")
+	}
+	agent := b.Agent(bridgetest.Hello("agent-1", "prod"))
+	agent.Hears("the attach", func(f *linkv1.SessionDown) bool { return f.GetAttached() != nil })
+	b.Until("nothing is said of an account that is served", func() bool { return !named() })
+	agent.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
+	b.Until("the account is named", named)
+}
