@@ -202,7 +202,7 @@ func (b *Bridge) written(acc *bridgeAccount, r WriteResult) {
 
 func whyAgain(what string, fenced bool, err error) string {
 	if fenced {
-		return what + ": the account was attached elsewhere, or the database is an older one"
+		return what + ": the account was paused or attached elsewhere, or the database is an older one"
 	}
 	return fmt.Sprintf("%s failed: %v", what, err)
 }
