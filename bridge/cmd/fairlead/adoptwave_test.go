@@ -132,7 +132,8 @@ func TestAnAdoptionThatWasInterruptedGoesOnWithTheWaveThatItWasWatching(t *testi
 
 	// The wave went wrong while nobody watched: no other one follows it.
 	a.set(func() { a.behind = "own-2" })
-	a.types(exitFailed, apply, "0 of 2 accounts moved", "1 of 2 accounts are not usable", "own-2 is not cached whole yet",
+	a.types(exitFailed, apply, "0 of 2 accounts moved", "1 of 2 accounts are not usable",
+		"own-2 is not cached whole yet",
 		"fairlead account deactivate own-2", "fairlead adopt --rollback --yes --accounts 'own-*'")
 	a.types(0, "adopt --accounts own-*", "own-1 here in Clouddriver's configuration wave 1 has it",
 		"2 ready, 2 here already", "fairlead adopt --apply --accounts 'own-*'")
