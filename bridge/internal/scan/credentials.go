@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/kubeconfig"
 )
 
@@ -75,8 +76,29 @@ func (c Credentials) missing() (paths []string) {
 	return paths
 }
 
+// errQuoted stands for a problem that may quote a secret.
+var errQuoted = errors.New("it cannot be read, and Clouddriver's reason is not shown, because it may quote the secret; a " +
+	"reference to a kubeconfig's text (encrypted:, secret://) belongs in kubeconfigContents")
+
+// longestProblem is more than a reason with a path takes, and less than a kubeconfig in base64.
+const longestProblem = 400
+
+// quotesSecret tells whether the problem may hold a secret. Where a reference in kubeconfigFile gives a text and no
+// file, Clouddriver takes that text for the file's name, and quotes it when it finds none.
+func (c Credentials) quotesSecret(definition []byte) bool {
+	var d struct{ KubeconfigFile string }
+	if json.Unmarshal(definition, &d) != nil || d.KubeconfigFile == "" {
+		return false
+	}
+	return len(c.Problem) > longestProblem || strings.ContainsAny(c.Problem, "{\n") ||
+		dynamic.IsReference(d.KubeconfigFile) && strings.HasPrefix(c.Problem, `File "`)
+}
+
 // into puts the credentials into a definition, in place of what refers to them.
 func (c Credentials) into(definition []byte) ([]byte, error) {
+	if c.quotesSecret(definition) {
+		return nil, errQuoted
+	}
 	context, err := c.context()
 	if err != nil {
 		return nil, err
@@ -125,6 +147,21 @@ const readBy = "+"
 func unchanged(taken, now string) bool {
 	definition, _, read := strings.Cut(taken, readBy)
 	return taken == now || read && !strings.Contains(now, readBy) && definition == short(now)
+}
+
+// untold tells whether a listing lacks the credentials of an account that was taken with some that Clouddriver had
+// read: whether they have changed cannot be seen from it.
+func untold(listing []Seen, ours []store.Dynamic) bool {
+	read := map[string]string{}
+	for _, row := range ours {
+		if strings.Contains(row.Origin, readBy) {
+			read[row.Name] = row.Origin
+		}
+	}
+	return slices.ContainsFunc(listing, func(seen Seen) bool {
+		taken, is := read[seen.Name]
+		return is && taken != seen.Origin && unchanged(taken, seen.Origin)
+	})
 }
 
 // short is a definition's origin with room for what Clouddriver read beside it: the column has 80 characters.

@@ -57,3 +57,25 @@ func TestADefinitionRefersByTheKeyThatClouddriverPrefers(t *testing.T) {
 		}
 	}
 }
+
+// Clouddriver quotes the name of a file that is not there, and a reference to a secret's text makes that text the name.
+func TestASecretThatClouddriverTookForTheNameOfAFileIsNotShown(t *testing.T) {
+	missing := func(name string) string { return `File "` + name + `" not found or is not readable` }
+	for _, c := range []struct {
+		file, problem string
+		shown         bool
+	}{
+		{"/etc/k", missing("/etc/k"), true},
+		{"encryptedFile:vault!e:secret!p:k", "the vault is sealed", true},
+		{"encrypted:vault!e:secret!p:k", missing("hunter2"), false},
+		{"token: hunter2\nkind: Config", missing("token: hunter2\nkind: Config"), false},
+		{`{"token":"hunter2"}`, `{"token":"hunter2"}: File name too long`, false},
+		{"/etc/k", missing(strings.Repeat("aHVudGVyMg", 50)), false},
+	} {
+		definition, _ := json.Marshal(map[string]string{"kubeconfigFile": c.file})
+		_, err := Credentials{Problem: c.problem}.into(definition)
+		if err == nil || (err.Error() == c.problem) != c.shown || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%q: %v", c.file, err)
+		}
+	}
+}

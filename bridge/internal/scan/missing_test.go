@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 // following is a scanner of stored accounts with one that follows an account which is not stored any more.
@@ -118,6 +119,25 @@ func TestAnAccountIsDeletedOnlyAfterOneBridgeHasMissedItAllTheTime(t *testing.T)
 		s.scans(t)
 		if d.Count(t, "fairlead_dynamic", "name = 'gone' AND state NOT LIKE 'DELET%'") != 0 {
 			t.Error("the account stays for ever")
+		}
+	})
+	t.Run("a bridge that no plugin tells of credentials leaves its turn to one that it does", func(t *testing.T) {
+		d := server.Database(t)
+		s := following(t, d)
+		_, err := s.o.Dynamic.Add(t.Context(), dynamic.Wish{Who: "x", Source: SourceAdoption, Origin: "stored:1+00"},
+			dynamic.Definition{Name: "filed", JSON: "{}", Kubeconfig: []byte("{}")}, true)
+		must.NoError(t, err)
+		d.Exec(t, `INSERT INTO accounts VALUES ('filed', 'kubernetes', '{"kubeconfigFile": "/k"}', 1)`)
+		keeps := func() bool {
+			s.scans(t)
+			return d.Count(t, "fairlead_scan", "until > UNIX_TIMESTAMP(NOW(3)) * 1000") == 1
+		}
+		if keeps() {
+			t.Error("it keeps its turn, though it can never see that the file has changed")
+		}
+		s.Report(Report{Credentials: map[string]Credentials{"filed": {Problem: "the vault is sealed"}}})
+		if !keeps() {
+			t.Error("it leaves its turn, though the plugin tells it of the file")
 		}
 	})
 }

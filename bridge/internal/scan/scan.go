@@ -166,7 +166,12 @@ func (s *Scanner) scan(ctx context.Context, source Source) error {
 	}
 	s.looked[source] = began
 	s.mu.Unlock()
-	return s.follow(ctx, source, listing)
+	if err := s.follow(ctx, source, listing); err != nil || !untold(listing, rows) {
+		return err
+	}
+	// Among bridges in a Deployment of their own, plugins report to some only. One of those shall have the next turn.
+	_, err = s.o.Store.TakeScan(ctx, string(source), s.o.Bridge, 0)
+	return err
 }
 
 // list reads a source to its end.

@@ -259,8 +259,12 @@ func (f Facts) give(s Step, old store.ArmoryAccount, e Entry) Step {
 		return s
 	}
 	if err != nil {
+		other := "move the agent with its file"
+		if f.Scope.Clouddriver {
+			other = "give an agent the account in its own file"
+		}
 		return s.blocked(err.Error(), "add it by \"fairlead account add "+shell.Word(s.Name)+
-			" --kubeconfig FILE\" with a kubeconfig that holds a token or a certificate, or move the agent with its file")
+			" --kubeconfig FILE\" with a kubeconfig that holds a token or a certificate, or "+other)
 	}
 	if other, is := f.Scope.Zones[s.Zone]; is && s.Zone != "" {
 		s.Zone = other
