@@ -169,7 +169,7 @@ func TestTheDoctorFindsFaultsOfABridgeThatDoesNotStart(t *testing.T) {
 			d.Exec(t, "CREATE TABLE kubesvc_accounts (name varchar(90))")
 			d.Exec(t, "INSERT INTO kubesvc_accounts VALUES ('prod')")
 			return bridgeFile(t, d.DSN)
-		}, "old-plugin-tables", "the Armory Scale Agent's plugin still writes into", "take Armory.Kubesvc out"},
+		}, "old-plugin-tables", "the Armory Scale Agent's plugin still writes into", "set enabled of Armory.Kubesvc to false"},
 		{"clock", func(t *testing.T, d *storetest.DB) string {
 			return bridgeFile(t, as(t, d.DSN, func(c *mysql.Config) {
 				c.Params = map[string]string{"timestamp": fmt.Sprint(time.Now().Add(-time.Hour).Unix())}

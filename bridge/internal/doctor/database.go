@@ -106,15 +106,7 @@ func databaseChecks() []check {
 					"upgrade this bridge to the version of the others (\"fairlead status\" of each shows it)")
 			}},
 		{"old-plugin-tables", "the Armory Scale Agent's plugin does not write beside this one", needsDatabase,
-			func(_ context.Context, v *visit) []Finding {
-				if len(v.examination.OldPlugin) == 0 {
-					return nil
-				}
-				return fault(fmt.Sprintf(
-					"the Armory Scale Agent's plugin still writes into %s (%s): two plugins cache the same accounts", v.Address,
-					list(v.examination.OldPlugin)),
-					"take Armory.Kubesvc out of spinnaker.extensibility.plugins, or armory.kubesvc.enabled in Clouddriver 2.38 and later, and restart all Clouddriver pods (docs/install.md)")
-			}},
+			oldPluginTables},
 		{"clock", "all clocks agree", func(v *visit) string {
 			if len(v.Clocks) == 0 {
 				return needsDatabase(v)
@@ -122,6 +114,29 @@ func databaseChecks() []check {
 			return ""
 		}, clocks},
 	}
+}
+
+// onceMoved is when the Armory Scale Agent's plugin may be switched off: before, its dynamic accounts would be missing.
+const onceMoved = "once its accounts are prepared and new agents run (docs/migrate-from-armory.md), "
+
+// besideArmory tells whether the Armory Scale Agent's plugin serves Spinnaker and ours rests, as it does while people
+// move.
+func (v *visit) besideArmory() bool {
+	return len(v.examination.OldPlugin) > 0 && v.Plugin != nil && !v.Plugin.Calling
+}
+
+func oldPluginTables(_ context.Context, v *visit) []Finding {
+	if len(v.examination.OldPlugin) == 0 {
+		return nil
+	}
+	text := fmt.Sprintf("the Armory Scale Agent's plugin still writes into %s (%s)", v.Address,
+		list(v.examination.OldPlugin))
+	const fix = onceMoved + "set enabled of Armory.Kubesvc to false, or armory.kubesvc.enabled in Armory CD 2.38 and " +
+		"later, and restart all Clouddriver pods; this finding ends ten minutes after its last write"
+	if v.besideArmory() {
+		return warning(text+", and ours does nothing beside it", fix)
+	}
+	return fault(text+": two plugins cache the same accounts", fix)
 }
 
 func databaseReachable(_ context.Context, v *visit) []Finding {

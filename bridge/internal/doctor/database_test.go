@@ -48,3 +48,17 @@ func TestADatabaseOfAnotherAuthorityIsNotBlamedOnTheNetwork(t *testing.T) {
 		t.Errorf("%+v", found)
 	}
 }
+
+func TestNobodyIsToldToRemoveTheArmoryScaleAgentBeforeItsAccountsAreMoved(t *testing.T) {
+	for calling, want := range map[bool][2]Level{false: {Warning, Warning}, true: {Fault, OK}} {
+		found := map[string]Finding{}
+		for _, f := range Examine(t.Context(), &Patient{Database: fakeDatabase{OldPlugin: []string{"kubesvc_cache"}},
+			Now: time.Now(), Plugin: &Plugin{Calling: calling, Since: time.Now().Add(-time.Hour)}}) {
+			found[f.Check] = f
+		}
+		tables, loaded := found["old-plugin-tables"], found["plugin-loaded"]
+		if [2]Level{tables.Level, loaded.Level} != want || !strings.Contains(tables.Fix, "migrate-from-armory.md") {
+			t.Errorf("our plugin calls: %v\n%+v\n%+v", calling, tables, loaded)
+		}
+	}
+}

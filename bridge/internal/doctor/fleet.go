@@ -43,6 +43,9 @@ func fleetChecks() []check {
 			switch {
 			case p.Calling:
 				return nil
+			case v.besideArmory():
+				return warning("Clouddriver's plugin does not call while the Armory Scale Agent's is on",
+					onceMoved+"switch that one off")
 			case p.Network:
 				return warning("no Clouddriver's plugin calls this bridge; it may call another one",
 					"ask the others too: fairlead_bridge_plugin_calling is 1 at one of them while a Clouddriver lives")

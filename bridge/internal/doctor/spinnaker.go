@@ -207,7 +207,7 @@ func oldPlugin(_ context.Context, v *visit) (found []Finding) {
 				found,
 				fault(
 					fmt.Sprintf("the Armory Scale Agent's plugin is on beside this one (%s: %s)", p.Name, path),
-					"set it to false: both would cache the same accounts (\"fairlead config check\" says what becomes of its settings)",
+					onceMoved+"set it to false: both would cache the same accounts (\"fairlead config check\" says what becomes of its settings)",
 				)...)
 		}
 	}
