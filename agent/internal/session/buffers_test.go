@@ -1,0 +1,24 @@
+package session
+
+import (
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc/encoding"
+	"google.golang.org/grpc/encoding/proto"
+
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+func TestABatchIsWrittenIntoABufferOfAboutItsSize(t *testing.T) {
+	for what, size := range map[string]int{"a batch": 256 << 10, "as much as one that is compressed": 40 << 10} {
+		data, err := encoding.GetCodecV2(proto.Name).Marshal(&linkv1.InventoryUp{Account: strings.Repeat("x", size)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if taken := cap(data[0].ReadOnlyData()); taken > 2*size {
+			t.Errorf("%s: %d bytes take %d", what, size, taken)
+		}
+		data.Free()
+	}
+}
