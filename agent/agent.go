@@ -59,6 +59,9 @@ func New(cfg *config.Config, o Options) (*Agent, error) {
 		members:  map[string]*member{},
 		probing:  make(chan struct{}, probesAtOnce),
 	}
+	if !o.SharesProcess {
+		f.shared.Listings = new(memory.Listings).Add
+	}
 	f.apply(context.Background(), cfg)
 	served, _ := f.present()
 	kept, err := textsOf(cfg)

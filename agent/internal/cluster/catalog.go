@@ -45,6 +45,9 @@ type catalog struct {
 
 // Shared is what accounts share. It may be used by any number of clusters.
 type Shared struct {
+	// Listings is told when a listing begins (1) and when it has ended (-1). It may be set before accounts use it.
+	Listings func(delta int)
+
 	mu       sync.Mutex
 	catalogs map[[sha256.Size]byte]weak.Pointer[catalog]
 
@@ -107,6 +110,7 @@ const concurrentLists = 128
 // NewShared makes what accounts share.
 func NewShared() *Shared {
 	return &Shared{
+		Listings: func(int) {},
 		metrics:  newMetrics(),
 		catalogs: map[[sha256.Size]byte]weak.Pointer[catalog]{},
 		servers:  map[string]weak.Pointer[server]{},

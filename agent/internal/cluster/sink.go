@@ -29,3 +29,10 @@ type Sink interface {
 	// Facts replaces what was known of the cluster.
 	Facts(*linkv1.Facts)
 }
+
+// BoundedSink is a Sink that can tell beforehand that Put would block.
+type BoundedSink interface {
+	Sink
+	// AwaitRoom blocks while there is no room. It reserves none: Put may block all the same.
+	AwaitRoom(ctx context.Context) error
+}

@@ -244,6 +244,8 @@ func (w *kindWatch) listAll(ctx context.Context, client *rest.RESTClient) (versi
 		return nil, asked, err
 	}
 	defer release()
+	w.cluster.shared.Listings(1)
+	defer w.cluster.shared.Listings(-1)
 	asked, w.handing = time.Now(), 0
 	began := false
 	begin := func() {
@@ -266,10 +268,7 @@ func (w *kindWatch) listAll(ctx context.Context, client *rest.RESTClient) (versi
 			}
 		}
 		version, count, err := w.source(client, namespace).list(ctx, begin, func(raw []byte) error {
-			handed := time.Now()
-			_, err := w.take(ctx, watched{raw: raw})
-			w.handing += time.Since(handed)
-			return err
+			return w.takeListed(ctx, raw)
 		})
 		if forbidden(err) && len(w.namespaces) > 1 {
 			refused = err
@@ -349,6 +348,19 @@ type sinkError struct{ err error }
 
 func (e *sinkError) Error() string { return fmt.Sprintf("hand an object on: %v", e.err) }
 func (e *sinkError) Unwrap() error { return e.err }
+
+// takeListed hands an object of a listing on. It waits for room before it decodes: else each listing that waits holds a
+// decoded object and a decoder of its own, whose strings have left the processor's cache when it goes on.
+func (w *kindWatch) takeListed(ctx context.Context, raw []byte) error {
+	defer func(handed time.Time) { w.handing += time.Since(handed) }(time.Now())
+	if sink, ok := w.sink.(BoundedSink); ok {
+		if err := sink.AwaitRoom(ctx); err != nil {
+			return &sinkError{err}
+		}
+	}
+	_, err := w.take(ctx, watched{raw: raw})
+	return err
+}
 
 // take hands one object on, and returns its state. An object that cannot be read is left out and counted: it must not
 // stop the others.

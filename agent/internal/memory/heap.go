@@ -5,6 +5,7 @@ import (
 	"os"
 	"runtime/debug"
 	"runtime/metrics"
+	"sync"
 	"time"
 )
 
@@ -13,6 +14,8 @@ const (
 	// resident of what is used. An agent's live heap is small and changes little; what it allocates is objects that it
 	// reads and lets go.
 	percent = 50
+	// listingPercent holds while something is listed. Nothing else allocates as much, so the heap's peak is then.
+	listingPercent = 25
 	// look is how often the heap is looked at, and the time after which an agent may count as calm.
 	look = 15 * time.Second
 	// leastSurplus is what is worth a collection.
@@ -20,9 +23,29 @@ const (
 )
 
 // Bound sets how far the heap may grow beyond what is live, unless GOGC says it.
-func Bound() {
+func Bound() { bound(percent) }
+
+func bound(percent int) {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(percent)
+	}
+}
+
+// Listings bounds the heap more tightly while any listing of the process is under way.
+type Listings struct {
+	mu      sync.Mutex
+	running int
+}
+
+// Add counts a listing that begins (1) or has ended (-1).
+func (l *Listings) Add(delta int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.running == 0 {
+		bound(listingPercent)
+	}
+	if l.running += delta; l.running == 0 {
+		bound(percent)
 	}
 }
 

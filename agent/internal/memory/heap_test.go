@@ -3,6 +3,7 @@ package memory
 import (
 	"runtime"
 	"runtime/debug"
+	"runtime/metrics"
 	"testing"
 )
 
@@ -52,5 +53,26 @@ func TestTheHeapIsSeenAsItIs(t *testing.T) {
 	}
 	if after.surplus() < 60<<20 || !calm(after, after) || given.surplus() > 10<<20 {
 		t.Errorf("surplus %d, given back: %d", after.surplus(), given.surplus())
+	}
+}
+
+func TestTheHeapIsBoundMoreTightlyUntilTheLastListingEndsUnlessGOGCIsSet(t *testing.T) {
+	const configured = 300
+	defer debug.SetGCPercent(debug.SetGCPercent(configured))
+	for gogc, want := range map[string][]uint64{
+		"":    {listingPercent, listingPercent, listingPercent, percent, listingPercent, percent},
+		"300": {configured, configured, configured, configured, configured, configured},
+	} {
+		t.Setenv("GOGC", gogc)
+		debug.SetGCPercent(configured)
+		var listings Listings
+		for i, delta := range []int{1, 1, -1, -1, 1, -1} {
+			listings.Add(delta)
+			sample := []metrics.Sample{{Name: "/gc/gogc:percent"}}
+			metrics.Read(sample)
+			if got := sample[0].Value.Uint64(); got != want[i] {
+				t.Errorf("GOGC=%s, step %d: %d %%, want %d", gogc, i, got, want[i])
+			}
+		}
 	}
 }

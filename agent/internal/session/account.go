@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/cluster"
 	"github.com/fairlead/fairlead/internal/catslink"
 	"github.com/fairlead/fairlead/internal/wake"
 	"github.com/fairlead/fairlead/proto/cats"
@@ -41,9 +42,8 @@ type account struct {
 // maximumMendPause bounds the pause between reading the same objects again.
 const maximumMendPause = 5 * time.Minute
 
-// edit changes records and machine together. It waits for room first. read is when what changes was read from the
-// cluster's watch; zero: it was not.
-func (a *account) edit(ctx context.Context, read time.Time, change func() ([]cats.Change, error)) error {
+// lockWithRoom waits until the outbox has room. Unless it returns an error, Session.mu is held.
+func (a *account) lockWithRoom(ctx context.Context) error {
 	s := a.session
 	for {
 		s.mu.Lock()
@@ -52,7 +52,7 @@ func (a *account) edit(ctx context.Context, read time.Time, change func() ([]cat
 			return errGone
 		}
 		if s.core.Room(a.name) {
-			break
+			return nil
 		}
 		changed, since := s.changed, time.Now()
 		s.mu.Unlock()
@@ -65,7 +65,26 @@ func (a *account) edit(ctx context.Context, read time.Time, change func() ([]cat
 			return ctx.Err()
 		}
 	}
-	began := time.Now()
+}
+
+var _ cluster.BoundedSink = (*account)(nil)
+
+// AwaitRoom implements cluster.BoundedSink.
+func (a *account) AwaitRoom(ctx context.Context) error {
+	if err := a.lockWithRoom(ctx); err != nil {
+		return err
+	}
+	a.session.mu.Unlock()
+	return nil
+}
+
+// edit changes records and machine together. It waits for room first. read is when what changes was read from the
+// cluster's watch; zero: it was not.
+func (a *account) edit(ctx context.Context, read time.Time, change func() ([]cats.Change, error)) error {
+	if err := a.lockWithRoom(ctx); err != nil {
+		return err
+	}
+	s, began := a.session, time.Now()
 	changes, err := change()
 	if len(changes) > 0 {
 		s.core.PutRead(a.name, catslink.Changes(changes), read)

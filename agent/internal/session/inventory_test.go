@@ -118,6 +118,11 @@ func TestWatchWaitsWhileTheOutboxIsFullAndGoesOnWhenItIsNot(t *testing.T) {
 	if n := put.Load(); n >= objects {
 		t.Fatalf("all %d objects were taken, nothing waits", n)
 	}
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := sink.(cluster.BoundedSink).AwaitRoom(ended); err == nil {
+		t.Error("a full outbox has room")
+	}
 	seen := map[string]bool{}
 	for len(seen) < objects {
 		f := agree(t, w, "a batch", func(f *linkv1.InventoryUp) bool { return f.GetBatch() != nil })
@@ -130,6 +135,9 @@ func TestWatchWaitsWhileTheOutboxIsFullAndGoesOnWhenItIsNot(t *testing.T) {
 	if err := must.Receive(t, patience, "the last object", done); err != nil {
 		t.Error(err)
 	}
+	must.Eventually(t, patience, "there is room again", func() bool {
+		return sink.(cluster.BoundedSink).AwaitRoom(ended) == nil
+	})
 }
 
 func TestWatchThatWaitsForRoomEndsWithItsContext(t *testing.T) {
