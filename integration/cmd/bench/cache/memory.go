@@ -3,7 +3,9 @@ package cache
 import (
 	"context"
 	"fmt"
+	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/fairlead/fairlead/integration/figure"
@@ -20,10 +22,11 @@ const (
 
 // memory measures agents that watch nothing, and so many objects.
 func memory(ctx context.Context, b *bench) error {
-	empty, start, err := b.agentMemory(ctx, 1, 0)
+	idle, err := b.agentMemory(ctx, 1, 0)
 	if err != nil {
 		return err
 	}
+	empty, start := idle.steady, idle.peak
 	b.Note(figure.Line{
 		What:   "one account of an empty cluster",
 		Value:  empty,
@@ -37,10 +40,11 @@ func memory(ctx context.Context, b *bench) error {
 		if _, err := fmt.Sscanf(shape, "%dx%d", &accounts, &objects); err != nil {
 			return fmt.Errorf("-memory.objects %q: %w; write ACCOUNTSxOBJECTS, for instance 20x5000", shape, err)
 		}
-		steady, listing, err := b.agentMemory(ctx, accounts, objects)
+		m, err := b.agentMemory(ctx, accounts, objects)
 		if err != nil {
 			return err
 		}
+		steady, listing := m.steady, m.peak
 		more := figure.Line{
 			What:  fmt.Sprintf("%d × %d objects of 4 KiB: more than empty", accounts, objects),
 			Value: steady - empty,
@@ -61,6 +65,12 @@ func memory(ctx context.Context, b *bench) error {
 			Wanted: "≤ 1.5×",
 			Met:    figure.AtMost(listing, 1.5*steady),
 		})
+		b.Note(figure.Line{
+			What:   "… the same without the pages of its file",
+			Value:  m.anonymousPeak,
+			Unit:   "MiB",
+			Beside: m.anonymous,
+		})
 	}
 	return nil
 }
@@ -69,9 +79,12 @@ func memory(ctx context.Context, b *bench) error {
 // do.
 const listWaits = 8 * time.Second
 
+// resident is an agent's memory in MiB: all of it, and what is anonymous, which the kernel cannot take back.
+type resident struct{ steady, peak, anonymous, anonymousPeak float64 }
+
 // agentMemory is the resident memory of an agent that has listed everything, after a while, and its peak since the
 // listings began; that of an agent without objects, since its start.
-func (b *bench) agentMemory(ctx context.Context, accounts, objects int) (steady, peak float64, err error) {
+func (b *bench) agentMemory(ctx context.Context, accounts, objects int) (m resident, err error) {
 	var mends []func()
 	p, err := b.newPlace(ctx, accounts, testenvNone, func(_ int, c *fakekube.Cluster) {
 		if objects > 0 {
@@ -82,29 +95,54 @@ func (b *bench) agentMemory(ctx context.Context, accounts, objects int) (steady,
 		}
 	})
 	if err != nil {
-		return 0, 0, err
+		return m, err
 	}
 	defer func() { err = join(err, p.close()) }()
 	if len(mends) > 0 {
 		if err := backoff.Sleep(ctx, listWaits); err != nil {
-			return 0, 0, err
+			return m, err
 		}
 		if err := figure.ForgetPeak(p.env.Agents[0].PID); err != nil {
-			return 0, 0, err
+			return m, err
 		}
 		for _, mend := range mends {
 			mend()
 		}
 	}
+	highest := followAnonymous(p.env.Agents[0].PID)
+	defer highest()
 	if err := p.awaitLive(ctx); err != nil {
-		return 0, 0, err
+		return m, err
 	}
 	b.Tell("everything is written; the agent is left alone for %s", b.settle)
 	if err := backoff.Sleep(ctx, b.settle); err != nil {
-		return 0, 0, err
+		return m, err
 	}
-	if steady, peak, err = figure.Resident(p.env.Agents[0].PID); err != nil {
-		return 0, 0, err
+	if m.steady, m.peak, err = figure.Resident(p.env.Agents[0].PID); err != nil {
+		return m, err
 	}
-	return steady, peak, p.heap(ctx, fmt.Sprintf("memory-%dx%d", accounts, objects))
+	m.anonymous, m.anonymousPeak = anonymous(p.env.Agents[0].PID), highest()
+	return m, p.heap(ctx, fmt.Sprintf("memory-%dx%d", accounts, objects))
+}
+
+// followAnonymous looks at a process's anonymous memory, of which the kernel keeps no peak, until highest is called.
+func followAnonymous(pid int) (highest func() float64) {
+	ctx, stop := context.WithCancel(context.Background())
+	var peak float64
+	var looking sync.WaitGroup
+	looking.Go(func() {
+		for backoff.Sleep(ctx, 20*time.Millisecond) == nil {
+			peak = max(peak, anonymous(pid))
+		}
+	})
+	return func() float64 { stop(); looking.Wait(); return peak }
+}
+
+// anonymous is a process's anonymous memory in MiB; 0 if it has ended.
+func anonymous(pid int) float64 {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	_, rest, _ := strings.Cut(string(status), "RssAnon:")
+	var kibibytes float64
+	_, _ = fmt.Sscan(rest, &kibibytes)
+	return kibibytes / 1024
 }
