@@ -5,7 +5,8 @@
 // back, and those that are needed come again from the page cache by themselves.
 //
 // The heap is small, as lists are decoded object by object and little is kept of one, but Go lets it grow to twice of
-// that between collections and gives back late: so it collects earlier, and gives back once lists are over.
+// that between collections and gives back late: so it collects earlier, earlier still while it lists, and gives back
+// once lists are over.
 package memory
 
 import (

@@ -5,11 +5,11 @@ import (
 	"google.golang.org/grpc/mem"
 )
 
-// batchBuffer has room for a batch (link.AgentConfig.BatchBytes) with the change set that ends it.
+// batchBuffer has room for a batch (link.AgentConfig.BatchBytes) and the frame around it.
 const batchBuffer = 320 << 10
 
-// gRPC 1.85 has no size of buffer between 32 KiB and 1 MiB. So every batch took 1 MiB, which was cleared each time, and
-// another one once it was compressed. The pool of its codec may be set only while the process initialises.
+// gRPC 1.85 has no size of buffer between 32 KiB and 1 MiB. Each batch would take and clear 1 MiB, and
+// another one once it is compressed. The pool of its codec may be set only while the process initialises.
 func init() {
 	experimental.SetDefaultBufferPool(mem.NewTieredBufferPool(256, 4<<10, 16<<10, 32<<10, 64<<10, batchBuffer, 1<<20))
 }
