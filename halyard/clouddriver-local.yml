@@ -1,7 +1,6 @@
-# ~/.hal/default/profiles/clouddriver-local.yml: what Clouddriver is told. If you have this file already, add these keys to it.
+# ~/.hal/default/profiles/clouddriver-local.yml: what Clouddriver is told. If you have this file already, merge these keys into it.
 spinnaker:
   extensibility:
-    plugins-root-path: /opt/clouddriver/lib/plugins
     plugins:
       Fairlead.Bridge:
         enabled: true

@@ -1,4 +1,4 @@
-# ~/.hal/config: these keys of deploymentEnvironment, in your deployment configuration. They replace the empty ones that it has ("sidecars: {}").
+# ~/.hal/config: these keys of deploymentEnvironment, in your deployment configuration. Merge them with those that it has: a key may occur only once.
 deploymentEnvironment:
   initContainers:
     spin-clouddriver:
@@ -37,6 +37,8 @@ deploymentEnvironment:
           # The database of Clouddriver's sql.connectionPools.default; always the writer.
           FAIRLEAD_DATABASE_DSN: clouddriver_migrate@tcp(mysql:3306)/clouddriver
           FAIRLEAD_DATABASE_PASSWORD_FILE: /etc/fairlead/database-password
+          # If the Secret fairlead-keys has the CA of the database:
+          # FAIRLEAD_DATABASE_CA_FILE: /etc/fairlead/database-ca
           FAIRLEAD_KEY_FILE: /etc/fairlead/key
           FAIRLEAD_PLUGIN_SECRET_FILE: /var/run/fairlead/secret
           FAIRLEAD_PLUGIN_OUTLIVE: 11m

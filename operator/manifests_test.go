@@ -7,7 +7,9 @@ import (
 	"io"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"go.yaml.in/yaml/v3"
@@ -33,14 +35,26 @@ func documents(t *testing.T, file string) (list []map[string]any) {
 	}
 }
 
-// The Spinnaker Operator's group is spinnaker.io, Armory's spinnaker.armory.io, and no patch may change an object's
-// apiVersion.
-func TestThePatchesFitTheServiceOfEitherOperator(t *testing.T) {
-	for _, file := range []string{"spinnakerservice.yml", "spinnakerservice-ha.yml"} {
-		for _, patch := range documents(t, file) {
-			if sections := slices.Sorted(maps.Keys(patch)); !slices.Equal(sections, []string{"spec"}) {
-				t.Errorf("%s patches %q", file, sections)
-			}
+func read(t *testing.T, file string) string {
+	t.Helper()
+	content, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(content)
+}
+
+// The guide has people take the # away, which must leave a file with the variable beside the others.
+func TestEachFileWithADatabaseHasALineForItsCA(t *testing.T) {
+	commented := regexp.MustCompile(`# (.*FAIRLEAD_DATABASE_CA_FILE.*/etc/fairlead/database-ca)`)
+	for _, file := range []string{"spinnakerservice/bridge.yml", "kustomize/deployment.yml",
+		"kustomize-bridges/bridges.yml", "uninstall.yml", "../halyard/config.yml"} {
+		var document any
+		if err := yaml.Unmarshal([]byte(commented.ReplaceAllString(read(t, file), "$1")), &document); err != nil {
+			t.Fatal(file, err)
+		}
+		if !strings.Contains(fmt.Sprint(document), "FAIRLEAD_DATABASE_CA_FILE") {
+			t.Errorf("%s has no FAIRLEAD_DATABASE_CA_FILE", file)
 		}
 	}
 }
@@ -50,7 +64,8 @@ func TestThePatchesFitTheServiceOfEitherOperator(t *testing.T) {
 // pkg/provider/azure_loadbalancer_healthprobe.go, buildHealthProbeRulesForPort). Bridges answer gRPC alone.
 func TestBalancersProbeThePortForAgentsByTCP(t *testing.T) {
 	found := 0
-	for _, file := range []string{"service.yml", "kustomize/service.yml", "kustomize-bridges/bridges.yml"} {
+	for _, file := range []string{"service.yml", "spinnakerservice/service.yml", "kustomize/service.yml",
+		"kustomize-bridges/bridges.yml"} {
 		for _, object := range documents(t, file) {
 			if object["kind"] != "Service" {
 				continue
@@ -65,8 +80,8 @@ func TestBalancersProbeThePortForAgentsByTCP(t *testing.T) {
 			}
 		}
 	}
-	if found != 3 {
-		t.Errorf("%d Services for agents, want 3", found)
+	if found != 4 {
+		t.Errorf("%d Services for agents, want 4", found)
 	}
 }
 
@@ -121,17 +136,12 @@ func TestBridgesAreSpreadOverNodesOnEachInstallPath(t *testing.T) {
 	for _, file := range []string{"kustomize/deployment.yml", "kustomize-bridges/bridges.yml"} {
 		see(file, documents(t, file)[0])
 	}
-	for _, file := range []string{"spinnakerservice.yml", "spinnakerservice-ha.yml"} {
-		services := at(documents(t, file)[0], "spec", "kustomize").(map[string]any)
-		for service, patched := range services {
-			for _, patch := range at(patched, "deployment", "patchesStrategicMerge").([]any) {
-				var document map[string]any
-				if err := yaml.Unmarshal([]byte(patch.(string)), &document); err != nil {
-					t.Fatal(err)
-				}
-				see(service, document)
-			}
+	for service, patch := range at(documents(t, "spinnakerservice/clouddriver.yml")[0], "data").(map[string]any) {
+		var document map[string]any
+		if err := yaml.Unmarshal([]byte(patch.(string)), &document); err != nil {
+			t.Fatal(err)
 		}
+		see(service, document)
 	}
 	for service, affinity := range at(documents(t, "../halyard/config.yml")[0], "deploymentEnvironment",
 		"affinity").(map[string]any) {
@@ -167,7 +177,7 @@ func at(value any, keys ...string) any {
 // People find the same file to edit, whichever way Spinnaker was installed by.
 func TestEachInstallPathHasTheSameFileToEdit(t *testing.T) {
 	want := at(documents(t, "bridge-config.yml")[0], "data", "fairlead-bridge.yml")
-	for _, component := range []string{"kustomize", "kustomize-bridges"} {
+	for _, component := range []string{"spinnakerservice", "kustomize", "kustomize-bridges"} {
 		content, err := os.ReadFile(component + "/files/fairlead-bridge.yml")
 		if err != nil {
 			t.Fatal(err)

@@ -18,7 +18,7 @@ var named = regexp.MustCompile(`(?:` +
 	`|githubusercontent\.com/fairlead/fairlead/` +
 	`|github\.com/fairlead/fairlead//[a-z/-]+\?ref=` +
 	`|github\.com/fairlead/fairlead/(?:blob|tree|raw)/` +
-	`|releases/download/` +
+	`|releases/download/|--depth 1 --branch ` +
 	`|newTag: |appVersion: |charts/fairlead-agent --version ` +
 	`)v?([^\s/"]+)`)
 

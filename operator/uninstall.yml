@@ -1,5 +1,5 @@
 # The last step of an uninstall, once no bridge runs: drops the tables that bridges made in Clouddriver's database, and what is left there of accounts
-# that were not handed back. Set the database's address in FAIRLEAD_DATABASE_DSN. The job fails if anything is left; its log says what.
+# that were not handed back. Give it the database and the image that the bridges had. The job fails if anything is left; its log says what.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -9,6 +9,7 @@ spec:
   backoffLimit: 0
   template:
     spec:
+      # imagePullSecrets: [{name: registry}]
       restartPolicy: Never
       automountServiceAccountToken: false
       securityContext:
@@ -25,6 +26,8 @@ spec:
           env:
             - {name: FAIRLEAD_DATABASE_DSN, value: "clouddriver_migrate@tcp(mysql:3306)/clouddriver"}
             - {name: FAIRLEAD_DATABASE_PASSWORD_FILE, value: /etc/fairlead/database-password}
+            # If the Secret fairlead-keys has the CA of the database:
+            # - {name: FAIRLEAD_DATABASE_CA_FILE, value: /etc/fairlead/database-ca}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -39,4 +42,6 @@ spec:
           secret:
             secretName: fairlead-keys
             defaultMode: 0440
-            items: [{key: database-password, path: database-password}]
+            # Without the key, which the Job does not need. database-ca may be missing.
+            items: [{key: database-password, path: database-password}, {key: database-ca, path: database-ca}]
+            optional: true

@@ -168,7 +168,7 @@ func (c *containers) startClouddriver(pod *Pod) {
 			}
 		}
 		for _, m := range spec.VolumeMounts {
-			h.Binds = append(h.Binds, pod.volume(m.Name)+":"+m.MountPath)
+			h.Binds = append(h.Binds, filepath.Join(pod.volume(m.Name), m.SubPath)+":"+m.MountPath)
 		}
 		h.Binds = append(h.Binds, dir+":/surroundings:ro")
 		h.Tmpfs = map[string]string{"/tmp": "rw"}

@@ -12,7 +12,7 @@ import (
 
 // guides are the pages whose commands are run, each page from its first block to its last.
 var guides = []string{"docs/install.md", "docs/own-bridges.md", "docs/high-availability.md", "halyard/README.md",
-	"operator/README.md", "docs/upgrade.md", "docs/tested.md"}
+	operatorGuide, "docs/upgrade.md", "docs/tested.md"}
 
 // commands are a page's blocks for a shell that are to be run; each other one says why it is not.
 func commands(page, text string) (blocks []string, err error) {
@@ -69,22 +69,25 @@ func TestEachBlockOfCommandsIsRunOrSaysWhyNot(t *testing.T) {
 	}
 }
 
-// TestNobodyAppliesAnAddressOfOurs has each block that fetches a manifest with a database's address put the operator's
-// in its place.
+// TestNobodyAppliesAnAddressOfOurs has each block that fetches a manifest with a database's address end before it is
+// applied, so that people can write their own.
 func TestNobodyAppliesAnAddressOfOurs(t *testing.T) {
+	fetches := regexp.MustCompile(`(?:githubusercontent\.com/fairlead/fairlead/v[0-9.]+|cp -r fairlead-source)/(\S+)`)
 	found := 0
 	for _, page := range guides {
 		for _, block := range regexp.MustCompile("(?s)\n```sh\n.*?\n```\n").FindAllString(read(t,
 			filepath.Join("../..", page)), -1) {
-			for _, file := range regexp.MustCompile(
-				`https://raw\.githubusercontent\.com/fairlead/fairlead/v[0-9.]+/(\S+)`).FindAllStringSubmatch(block,
-				-1) {
-				if !strings.Contains(read(t, filepath.Join("../..", file[1])), "@tcp(mysql:3306)/") {
+			for _, fetched := range fetches.FindAllStringSubmatch(block, -1) {
+				file := filepath.Join("../..", fetched[1])
+				if filepath.Ext(file) == "" {
+					file += "/bridge.yml"
+				}
+				if !strings.Contains(read(t, file), "@tcp(mysql:3306)/") {
 					continue
 				}
 				found++
-				if !strings.Contains(block, file[0]+` | sed "s/(mysql:3306)/($DATABASE)/"`) {
-					t.Errorf("%s: %s is applied with the address that it has:%s", page, file[1], block)
+				if strings.Contains(block, "kubectl apply") {
+					t.Errorf("%s: %s is applied with the address that it has:%s", page, fetched[1], block)
 				}
 			}
 		}
@@ -98,15 +101,14 @@ func TestNobodyAppliesAnAddressOfOurs(t *testing.T) {
 func (x *agentWorld) documentation(t *testing.T) {
 	x.shell(t, "kubectl -n spinnaker delete secret fairlead-keys --ignore-not-found")
 	for _, page := range guides {
+		if page == operatorGuide {
+			continue // x.operator has run it, for both operators
+		}
 		blocks, err := commands(page, read(t, filepath.Join("../..", page)))
 		must.NoError(t, err)
-		script := "export DATABASE_PASSWORD=secret DATABASE=db.example.com:3307 BRIDGES=" + x.bridge.Agents +
+		script := "export DATABASE_PASSWORD=secret RELEASE=prod-us BRIDGES=" + x.bridge.Agents +
 			" ACCOUNT=onefile\n" + strings.Join(blocks, "\n")
 		t.Logf("%s: %d blocks\n%s", page, len(blocks), x.shell(t, here(t, script)))
-	}
-	if left := x.shell(t,
-		"kubectl -n spinnaker get spinnakerservice spinnaker -o jsonpath='{.spec}'"); strings.Contains(strings.ToLower(left), "fairlead") || !strings.Contains(left, "2026.2.3") {
-		t.Errorf("after the operator's way back the SpinnakerService has %s", left)
 	}
 	for _, wanted := range []string{"prod-us", "join-"} {
 		if !strings.Contains(x.shell(t, "kubectl get deployment -A; kubectl -n fairlead get configmap -o yaml"),

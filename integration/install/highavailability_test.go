@@ -127,7 +127,7 @@ func highlyAvailablePods(t *testing.T, served *repository) (pods []*spinnakerPod
 		var d *appsv1.Deployment
 		var all []*object
 		if s.operator {
-			d, all = operatorService(t, s.service, "spinnakerservice-ha.yml")
+			d, all = operatorService(t, s.service)
 		} else {
 			d, all = served.halyardService(t, s.service, config)
 		}

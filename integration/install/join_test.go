@@ -56,6 +56,8 @@ func here(t *testing.T, script string) string {
 	// Of whichever release.
 	script = regexp.MustCompile(tree+`/v[0-9.]+`).ReplaceAllString(script, tree)
 	script = regexp.MustCompile(`\?ref=v[0-9.]+`).ReplaceAllString(script, "")
+	script = regexp.MustCompile(`git clone --depth 1 --branch v[0-9.]+ https://github.com/fairlead/fairlead (\S+)`).
+		ReplaceAllString(script, "mkdir $1 && cp -r "+root+"/operator $1")
 	return strings.NewReplacer(
 		"curl -fsSLO "+tree, "cp -t . "+root,
 		"curl -fsSL "+tree, "cat "+root,

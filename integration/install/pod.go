@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,6 +67,11 @@ func (p *Pod) local(text string) string {
 	for _, c := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {
 		for _, m := range c.VolumeMounts {
 			at[strings.TrimRight(m.MountPath, "/")] = filepath.Join(p.volume(m.Name), m.SubPath)
+			// A file that is mounted by itself is seen in its directory, too.
+			if directory, file := filepath.Split(m.MountPath); file != "" && file == m.SubPath {
+				directory = strings.TrimRight(directory, "/")
+				at[directory] = cmp.Or(at[directory], p.volume(m.Name))
+			}
 		}
 	}
 	if len(at) == 0 {

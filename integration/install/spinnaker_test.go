@@ -1,28 +1,22 @@
 package install
 
 import (
-	"bytes"
-	"context"
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/yaml"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
-	"github.com/fairlead/fairlead/testenv"
 )
 
 // spinnakerPath is a way to install into Spinnaker.
@@ -46,8 +40,16 @@ var ownBridges = spinnakerPath{"bridges of their own", func(t *testing.T) (*apps
 const halyardFolder, operatorFolder = "../../halyard", "../../operator"
 
 func byHalyard(t *testing.T) (*appsv1.Deployment, []*object) {
-	return halyardService(t, "spin-clouddriver", filepath.Join(halyardFolder, "config.yml"),
-		read(t, filepath.Join(halyardFolder, "clouddriver-local.yml")))
+	profile := read(t, filepath.Join(halyardFolder, "clouddriver-local.yml"))
+	d, _ := halyardService(t, "spin-clouddriver", filepath.Join(halyardFolder, "config.yml"), profile)
+	return d, append(bridgeConfig(t), halyardProfiles(profile))
+}
+
+// halyardProfiles are a profile of ours, and what Halyard says of plugins in the one that it makes itself
+// (SpringProfileFactory).
+func halyardProfiles(local string) *object {
+	return secretOf("spin-clouddriver-files", map[string]string{"clouddriver-local.yml": local,
+		"clouddriver.yml": "spinnaker: {extensibility: {plugins-root-path: /opt/clouddriver/plugins}}"})
 }
 
 // halyardService is one of Clouddriver's services with the profile for all of them.
@@ -63,28 +65,6 @@ func halyardService(t *testing.T, service, config, profile string) (*appsv1.Depl
 func bridgeConfig(t *testing.T) []*object {
 	t.Helper()
 	return objects(t, func() ([]byte, error) { return os.ReadFile(filepath.Join(operatorFolder, "bridge-config.yml")) })
-}
-
-func byOperator(t *testing.T) (*appsv1.Deployment, []*object) {
-	return operatorService(t, "spin-clouddriver", "spinnakerservice.yml")
-}
-
-// operatorService is one of Clouddriver's services as the Operator makes it of a patch of ours.
-func operatorService(t *testing.T, name, patch string) (*appsv1.Deployment, []*object) {
-	t.Helper()
-	service := objects(t, func() ([]byte, error) { return os.ReadFile(filepath.Join(operatorFolder, patch)) })[0]
-	empty := filepath.Join(t.TempDir(), "empty.yml")
-	must.NoError(t, os.WriteFile(empty, []byte("{}"), 0o600))
-	made, err := HalyardDeployment(name, empty, empty)
-	must.NoError(t, err)
-	d, err := OperatorDeployment(service, made)
-	must.NoError(t, err)
-	profile, _, err := unstructured.NestedMap(service.Object, "spec", "spinnakerConfig", "profiles", "clouddriver")
-	must.NoError(t, err)
-	text, err := yaml.Marshal(profile)
-	must.NoError(t, err)
-	return d, append(bridgeConfig(t), secretOf("spin-clouddriver-files",
-		map[string]string{"clouddriver-local.yml": string(text)}))
 }
 
 // kustomizeComponent builds a component of ours over the base of spinnaker-kustomize.
@@ -109,56 +89,6 @@ func secretOf(name string, data map[string]string) *object {
 	}
 	return &object{Object: map[string]any{"apiVersion": "v1", "kind": "Secret",
 		"metadata": map[string]any{"name": name, "namespace": "spinnaker"}, "stringData": text}}
-}
-
-// operator applies the patches to a SpinnakerService as their comments say; the API server validates them by the
-// Operator's schema.
-func (x *agentWorld) operator(t *testing.T) {
-	x.namespace(t, "spinnaker")
-	// Armory's operator has the same schema in a group of its own. The guide's commands are typed for both.
-	x.patches(t, "spinnaker.armory.io")
-	x.shell(t, "kubectl delete customresourcedefinition spinnakerservices.spinnaker.armory.io")
-	x.patches(t, "spinnaker.io")
-}
-
-// patches has the SpinnakerService of an operator's group patched.
-func (x *agentWorld) patches(t *testing.T, group string) {
-	definition := strings.ReplaceAll(read(t, "testdata/operator/crd.yaml"), "spinnaker.io", group)
-	x.apply(t, objects(t, func() ([]byte, error) { return []byte(definition), nil }))
-	made := `{"apiVersion":"` + group + `/v1alpha2","kind":"SpinnakerService","metadata":{"name":"spinnaker"},"spec":{"spinnakerConfig":{"config":{"version":"2026.2.3"}}}}`
-	run := func(stdin string, arguments ...string) string {
-		t.Helper()
-		cmd := exec.CommandContext(t.Context(), x.env.Kubectl,
-			append([]string{"--kubeconfig", x.env.Clusters[0].Kubeconfig, "--namespace", "spinnaker"}, arguments...)...)
-		var stderr bytes.Buffer
-		cmd.Stdin, cmd.Stderr = strings.NewReader(stdin), &stderr
-		out, err := cmd.Output()
-		if err != nil {
-			t.Fatalf("%v: %s", err, &stderr)
-		}
-		return string(out)
-	}
-	// By its whole name, or kubectl would go by what it has noted of the other operator's.
-	must.NoError(t, testenv.Wait(must.Within(t, time.Minute), func(ctx context.Context) error {
-		return exec.CommandContext(ctx, x.env.Kubectl, "--kubeconfig", x.env.Clusters[0].Kubeconfig, "get",
-			"spinnakerservices."+group, "-A").Run()
-	}))
-	for _, name := range []string{"spinnakerservice-ha", "spinnakerservice"} {
-		run(made, "apply", "-f", "-")
-		file := filepath.Join(operatorFolder, name+".yml")
-		run("", "patch", "spinnakerservice", "spinnaker", "--type", "merge", "--patch-file", file)
-		is, err := Objects([]byte(run("", "get", "spinnakerservice", "spinnaker", "-o", "json")))
-		must.NoError(t, err)
-		wanted := objects(t, func() ([]byte, error) { return os.ReadFile(file) })[0].Object["spec"].(map[string]any)
-		got := is[0].Object["spec"].(map[string]any)
-		wanted["spinnakerConfig"].(map[string]any)["config"] = map[string]any{"version": "2026.2.3"}
-		if a, b := asYAML(t, wanted), asYAML(t, got); a != b {
-			t.Errorf("%s: the API server keeps\n%s\nof\n%s", name, b, a)
-		}
-		run("", "delete", "spinnakerservice", "spinnaker")
-	}
-	// For the guide's commands, which patch it and go back.
-	run(made, "apply", "-f", "-")
 }
 
 func asYAML(t *testing.T, value any) string {
@@ -228,7 +158,7 @@ func highlyAvailablePaths() (paths []spinnakerPath) {
 		"spin-clouddriver-caching"} {
 		paths = append(paths,
 			spinnakerPath{name: "Operator, " + service, deployment: func(t *testing.T) (*appsv1.Deployment, []*object) {
-				return operatorService(t, service, "spinnakerservice-ha.yml")
+				return operatorService(t, service)
 			}})
 	}
 	return paths

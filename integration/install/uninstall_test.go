@@ -178,3 +178,21 @@ func (x *agentWorld) stock(t *testing.T, pod *spinnakerPod, account string) {
 	must.NoError(t, os.WriteFile(filepath.Join(directory, "clouddriver.yml"), content, 0o600))
 	must.NoError(t, x.env.Start(must.Within(t, 3*time.Minute), "clouddriver", 0))
 }
+
+func TestTheDatabasesCAReachesEachBridgeAndTheJob(t *testing.T) {
+	keys := secretOf("fairlead-keys", map[string]string{"key": "k", "database-password": "p", "database-ca": "bundle"})
+	pods := map[string]*Pod{"the Job": (&spinnakerPod{Pod: &Pod{Objects: []*object{keys}}}).uninstallJob(t)}
+	for _, path := range append([]spinnakerPath{ownBridges}, spinnakerPaths...) {
+		d, all := path.deployment(t)
+		if path.bridges != nil {
+			d = path.bridges(t, all)
+		}
+		pods[path.name] = &Pod{Spec: d.Spec.Template.Spec, Objects: append(all, keys), Dir: t.TempDir()}
+		must.NoError(t, pods[path.name].Prepare())
+	}
+	for name, p := range pods {
+		if got := read(t, p.Path("/etc/fairlead/database-ca")); got != "bundle" {
+			t.Errorf("%s has %q", name, got)
+		}
+	}
+}

@@ -122,6 +122,8 @@ func (p *Pod) files(v corev1.VolumeSource) (map[string][]byte, error) {
 			return nil, nil
 		}
 		return p.keys("ConfigMap", v.ConfigMap.Name, v.ConfigMap.Items)
+	case v.Secret != nil && v.Secret.Optional != nil && *v.Secret.Optional:
+		return p.keysThere("Secret", v.Secret.SecretName, v.Secret.Items)
 	case v.Secret != nil:
 		return p.keys("Secret", v.Secret.SecretName, v.Secret.Items)
 	case v.Projected != nil:
@@ -165,6 +167,24 @@ func (p *Pod) keys(kind, name string, items []corev1.KeyToPath) (map[string][]by
 			return nil, fmt.Errorf("%s %s has no key %s", kind, name, item.Key)
 		}
 		chosen[item.Path] = content
+	}
+	return chosen, nil
+}
+
+// keysThere is keys for an optional volume, which leaves out what is missing.
+func (p *Pod) keysThere(kind, name string, items []corev1.KeyToPath) (map[string][]byte, error) {
+	if !p.has(kind, name) {
+		return nil, nil
+	}
+	data, err := p.data(kind, name)
+	if err != nil || len(items) == 0 {
+		return data, err
+	}
+	chosen := map[string][]byte{}
+	for _, item := range items {
+		if content, there := data[item.Key]; there {
+			chosen[item.Path] = content
+		}
 	}
 	return chosen, nil
 }

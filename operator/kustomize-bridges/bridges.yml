@@ -12,6 +12,7 @@ spec:
     metadata:
       labels: {app.kubernetes.io/name: fairlead-bridge}
     spec:
+      # imagePullSecrets: [{name: registry}]
       automountServiceAccountToken: false
       # Commands may end, and agents go to the other bridge.
       terminationGracePeriodSeconds: 60
@@ -30,6 +31,8 @@ spec:
             # The database of Clouddriver's sql.connectionPools.default; always the writer.
             - {name: FAIRLEAD_DATABASE_DSN, value: "clouddriver_migrate@tcp(mysql:3306)/clouddriver"}
             - {name: FAIRLEAD_DATABASE_PASSWORD_FILE, value: /etc/fairlead/database-password}
+            # If the Secret fairlead-keys has the CA of the database:
+            # - {name: FAIRLEAD_DATABASE_CA_FILE, value: /etc/fairlead/database-ca}
             - {name: FAIRLEAD_KEY_FILE, value: /etc/fairlead/key}
             - {name: FAIRLEAD_PLUGIN_ADDRESS, value: ":9092"}
             - {name: FAIRLEAD_PLUGIN_MUTUAL_TLS, value: "true"}

@@ -5,6 +5,7 @@ metadata:
 spec:
   template:
     spec:
+      # imagePullSecrets: [{name: registry}]
       # Spreads the pods, so that losing a node stops only one.
       topologySpreadConstraints:
         - maxSkew: 1
@@ -36,6 +37,8 @@ spec:
             # The database of Clouddriver's sql.connectionPools.default; always the writer.
             - {name: FAIRLEAD_DATABASE_DSN, value: "clouddriver_migrate@tcp(mysql:3306)/clouddriver"}
             - {name: FAIRLEAD_DATABASE_PASSWORD_FILE, value: /etc/fairlead/database-password}
+            # If the Secret fairlead-keys has the CA of the database:
+            # - {name: FAIRLEAD_DATABASE_CA_FILE, value: /etc/fairlead/database-ca}
             - {name: FAIRLEAD_KEY_FILE, value: /etc/fairlead/key}
             - {name: FAIRLEAD_PLUGIN_SECRET_FILE, value: /var/run/fairlead/secret}
             # Less than terminationGracePeriodSeconds of the pod, 720.

@@ -1,4 +1,4 @@
-# Alert rules for Fairlead's bridges and agents. Load them as a rule file, or as the spec of a PrometheusRule.
+# Alert rules for Fairlead's bridges and agents. This is a rule file; prometheusrule.yml has the same for the Prometheus Operator.
 # Each alert has a page in docs/runbooks/ of its name.
 groups:
 - name: fairlead

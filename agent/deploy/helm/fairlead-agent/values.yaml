@@ -68,6 +68,7 @@ image:
   tag: ""
   digest: ""
   pullPolicy: IfNotPresent
+  # Secrets in the agent's namespace: [{name: registry}]
   pullSecrets: []
 
 # The agent's way out. exclude is NO_PROXY; the API server of its own cluster is always in it.

@@ -1,0 +1,39 @@
+package operator_test
+
+import (
+	"flag"
+	"os"
+	"reflect"
+	"strings"
+	"testing"
+)
+
+var update = flag.Bool("update", false, "write monitoring/prometheusrule.yml again")
+
+const ruleHeader = `# For the Prometheus Operator. Made of rules.yml by: go test ./operator -run PrometheusRule -update
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: fairlead
+  namespace: spinnaker
+spec:
+`
+
+func TestThePrometheusRuleHasTheAlertsOfTheRuleFile(t *testing.T) {
+	const rules, object = "monitoring/rules.yml", "monitoring/prometheusrule.yml"
+	if *update {
+		made := []byte(ruleHeader)
+		for line := range strings.Lines(read(t, rules)) {
+			if !strings.HasPrefix(line, "#") {
+				made = append(made, "  "+line...)
+			}
+		}
+		if err := os.WriteFile(object, made, 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	got := documents(t, object)[0]
+	if got["kind"] != "PrometheusRule" || !reflect.DeepEqual(got["spec"], documents(t, rules)[0]) {
+		t.Errorf("%s is not what %s says: go test ./operator -run PrometheusRule -update", object, rules)
+	}
+}
