@@ -90,7 +90,9 @@ func fleetChecks() []check {
 				return "only a bridge that runs knows its accounts"
 			}
 			return ""
-		}, func(_ context.Context, v *visit) []Finding { return append(troubledAccounts(v), unservedAccounts(v)...) }},
+		}, func(_ context.Context, v *visit) []Finding {
+			return append(troubledAccounts(v), unservedAccounts(v)...)
+		}},
 	}
 }
 
