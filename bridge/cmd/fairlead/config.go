@@ -21,7 +21,7 @@ func configCommand(o *options) *cobra.Command {
 	check := &cobra.Command{
 		Use:   "check [PROFILE...]",
 		Short: "Say what is wrong with a bridge's file, and what becomes of the settings of the Armory Scale Agent's plugin in profiles of Clouddriver",
-		Long: "Reads profiles of Clouddriver (clouddriver-local.yml) and says for each setting of the Armory Scale Agent's plugin (kubesvc, armory.kubesvc) where it moved,\n" +
+		Long: "Reads profiles of Clouddriver (clouddriver-local.yml, or a SpinnakerService) and says for each setting of the Armory Scale Agent's plugin (kubesvc, armory.kubesvc) where it moved,\n" +
 			"why it is obsolete, or why it cannot be had; with --bridge-config also a bridge's file. It talks to nobody. The exit code is 6 when something is refused,\n" +
 			"unknown or wrong.\n\nAn agent's file is checked by `fairlead-agent config check`.",
 		Args: func(_ *cobra.Command, files []string) error {

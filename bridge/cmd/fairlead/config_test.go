@@ -89,3 +89,28 @@ func TestConfigCheckTakesABridgesFileWithoutTheVariablesOfItsContainer(t *testin
 		}
 	}
 }
+
+func TestTheProfileIsFoundInASpinnakerService(t *testing.T) {
+	const head = "kind: SpinnakerService\nspec:\n  spinnakerConfig:\n"
+	const text = "        kubernetes: {accounts: [{name: own}]}\n        kubesvc: {cache: {operationWaitMs: 1}}\n"
+	for name, content := range map[string]string{
+		"as a section":      head + "    profiles:\n      clouddriver:\n" + text,
+		"as a text":         head + "    profiles:\n      clouddriver: |\n" + text,
+		"of a split one":    head + "    profiles:\n      clouddriver-rw:\n" + text,
+		"of all services":   head + "    profiles:\n      spinnaker:\n" + text,
+		"among the files":   head + "    files:\n      profiles__clouddriver-local.yml: |\n" + text,
+		"in kubectl's list": "items:\n- spec:\n   spinnakerConfig:\n    profiles:\n      clouddriver:\n" + text,
+	} {
+		file := filepath.Join(t.TempDir(), "spinsvc.yml")
+		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		names, found, err := profileOf(file)
+		if err != nil || len(names) != 1 || len(found) != 1 || found[0].GetCheck() != file+":7 cache.operationWaitMs" {
+			t.Errorf("%s: %v, %v, %v", name, names, found, err)
+		}
+		if out, code := typed(t, "config check "+file); code != 0 || !strings.Contains(out, "operations.absentWait") {
+			t.Errorf("%s: exit code %d\n%s", name, code, out)
+		}
+	}
+}

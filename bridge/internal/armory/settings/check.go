@@ -11,7 +11,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/fairlead/fairlead/internal/spelling"
-	"github.com/fairlead/fairlead/internal/textfile"
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
@@ -40,9 +39,9 @@ type Setting struct {
 	Text string
 }
 
-// Check finds the settings of a profile, in its order. file is for messages. A profile may have several documents.
+// Check finds the settings of a profile, in its order. file is for messages. It takes what Profiles takes.
 func Check(file string, profile []byte) ([]Setting, error) {
-	documents, err := textfile.Documents(file, profile)
+	documents, err := Profiles(file, profile)
 	if err != nil {
 		return nil, err
 	}

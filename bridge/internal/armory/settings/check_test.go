@@ -104,6 +104,8 @@ This command says what becomes of yours, and why:
 
     fairlead config check clouddriver-local.yml
 
+With an operator, name a file that has your SpinnakerService.
+
 Set these in [` + "`fairlead-bridge.yml`" + `](bridge-configuration.md) instead:
 
 | setting | here |

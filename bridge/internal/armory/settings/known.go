@@ -50,8 +50,8 @@ func settings() map[string]entry {
 		"cache.cacheStreamingPoolCoreSize": obsolete(bounded),
 		"cache.cacheStreamingPoolMaxSize":  obsolete(bounded),
 
-		"grpc.server.address":              moved("agents.address"),
-		"grpc.server.port":                 moved("agents.address"),
+		"grpc.server.address":              moved(besideArmory),
+		"grpc.server.port":                 moved(besideArmory),
 		"grpc.server.healthServiceEnabled": obsolete("/readyz at admin.address tells health"),
 		"grpc.server.maxInboundMessageSize": obsolete(
 			"a cached object may have cache.maximumBodyBytes, the manifests of one operation about 16 MiB; results have no limit"),
@@ -109,3 +109,6 @@ func settings() map[string]entry {
 		"dynamicAccounts.scanFrequencySeconds": moved("accounts.dynamic.scan.interval"),
 	}
 }
+
+// besideArmory is for the address that agents dial: two programs of one pod cannot listen on one port.
+const besideArmory = "agents.address, but do not copy it while the Armory Scale Agent's plugin has that port"
