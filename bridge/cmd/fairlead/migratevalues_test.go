@@ -92,3 +92,11 @@ func TestWhatIsNoFileOfValuesIsRefusedWithItsLine(t *testing.T) {
 		t.Error("a file that is not there is read")
 	}
 }
+
+func TestValuesWithoutAZoneAskForIt(t *testing.T) {
+	for values, asks := range map[string]bool{"{}": true, "config: {zoneId: eu}": false} {
+		if out, _, err := migrateValues(t, values, "-"); err != nil || strings.Contains(out, "config.zoneId") != asks {
+			t.Errorf("%s: %v\n%s", values, err, out)
+		}
+	}
+}

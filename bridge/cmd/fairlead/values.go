@@ -108,6 +108,7 @@ func (m *valuesMaker) rest() {
 			m.leave("config."+strings.Join(u.path, "."), u.why)
 		}
 	}
+	m.zoneComment()
 	if prune(m.config); len(m.config) > 0 {
 		m.section("config", m.config,
 			"As armory-agent.yml had it. `fairlead-agent config check` says what in it means something else now.")

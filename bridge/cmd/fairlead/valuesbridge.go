@@ -76,5 +76,14 @@ func (m *valuesMaker) identity() {
 			"or the token below; not both.")
 	}
 	m.section("token", map[string]any{"secretName": "fairlead-agent-token"},
-		"To add: this Secret, with the agent's token. `fairlead agent join --account NAME` prints the command that makes it.")
+		"To add: this Secret, with the agent's token. It must cover the accounts in this file and the dynamic ones",
+		"that the agent is to get: `fairlead token create --accounts NAME,PATTERN`.")
+}
+
+// zoneComment asks for the zone if the former agent made its own of its Deployment's name, which values do not tell.
+func (m *valuesMaker) zoneComment() {
+	if word(m.config["zoneId"]) == "" {
+		m.out.WriteString("\n# To add, if the former agent has dynamic accounts: config.zoneId. Its zone was DEPLOYMENT_NAMESPACE,\n" +
+			"# and `fairlead migrate armory --plan --prepare` shows it.\n")
+	}
 }

@@ -7,10 +7,14 @@ bridge:
     address: spin-clouddriver-grpc:9091
     caPin: ""
 
-# To add: this Secret, with the agent's token. `fairlead agent join --account NAME` prints the command that makes it.
+# To add: this Secret, with the agent's token. It must cover the accounts in this file and the dynamic ones
+# that the agent is to get: `fairlead token create --accounts NAME,PATTERN`.
 token:
     secretName: fairlead-agent-token
 
 accounts:
     - name: account1
       serviceAccount: true
+
+# To add, if the former agent has dynamic accounts: config.zoneId. Its zone was DEPLOYMENT_NAMESPACE,
+# and `fairlead migrate armory --plan --prepare` shows it.

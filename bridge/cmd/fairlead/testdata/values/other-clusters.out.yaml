@@ -11,7 +11,8 @@ bridge:
 clientCertificate:
     secretName: ""
 
-# To add: this Secret, with the agent's token. `fairlead agent join --account NAME` prints the command that makes it.
+# To add: this Secret, with the agent's token. It must cover the accounts in this file and the dynamic ones
+# that the agent is to get: `fairlead token create --accounts NAME,PATTERN`.
 token:
     secretName: fairlead-agent-token
 
@@ -35,6 +36,9 @@ kubeconfigs:
     account2:
         key: other
         secretName: kubeconfig
+
+# To add, if the former agent has dynamic accounts: config.zoneId. Its zone was DEPLOYMENT_NAMESPACE,
+# and `fairlead migrate armory --plan --prepare` shows it.
 
 # As armory-agent.yml had it. `fairlead-agent config check` says what in it means something else now.
 config:

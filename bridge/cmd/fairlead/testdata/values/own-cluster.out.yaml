@@ -7,7 +7,8 @@ bridge:
     address: spinnaker.example.com:9091
     caPin: ""
 
-# To add: this Secret, with the agent's token. `fairlead agent join --account NAME` prints the command that makes it.
+# To add: this Secret, with the agent's token. It must cover the accounts in this file and the dynamic ones
+# that the agent is to get: `fairlead token create --accounts NAME,PATTERN`.
 token:
     secretName: fairlead-agent-token
 
@@ -57,6 +58,9 @@ resources:
     requests:
         cpu: 200m
         memory: 500Mi
+
+# To add, if the former agent has dynamic accounts: config.zoneId. Its zone was DEPLOYMENT_NAMESPACE,
+# and `fairlead migrate armory --plan --prepare` shows it.
 
 # As armory-agent.yml had it. `fairlead-agent config check` says what in it means something else now.
 config:
