@@ -47,10 +47,10 @@ func releaseCommand(o *options) *cobra.Command {
 func resumeCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:               "resume ACCOUNT|PATTERN…",
-		Short:             "Take a released account back, or let a paused one go on",
+		Short:             "Have its agent cache a paused or released account",
 		Args:              arguments(1, manyArguments),
 		ValidArgsFunction: o.accounts,
-		Long:              "Takes a released account back, or ends the pause of one: the agent that declares it caches it again, and what Clouddriver's own polling wrote goes once that is complete.",
+		Long:              "Ends the pause or the release of an account: the agent that declares it caches it again, and what Clouddriver's own polling wrote goes once that is complete.",
 		RunE: func(c *cobra.Command, args []string) error {
 			client, err := o.client()
 			if err != nil {
@@ -63,7 +63,7 @@ func resumeCommand(o *options) *cobra.Command {
 					return err
 				}
 				return o.print(c.OutOrStdout(), response.Msg, func(w io.Writer) {
-					fmt.Fprintf(w, "Account %s is taken back as soon as its agent is connected.\n", name)
+					fmt.Fprintf(w, "Account %s is cached as soon as its agent is connected.\n", name)
 				})
 			})
 		},

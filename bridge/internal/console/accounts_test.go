@@ -172,7 +172,7 @@ func TestResumingAnAccountWhoseAgentIsAwaySaysThatItWasDone(t *testing.T) {
 		return code == http.StatusOK
 	})
 	for _, step := range []struct{ verb, then string }{
-		{"release", "It was released"}, {"resume", "It is taken back as soon as its agent is connected"},
+		{"release", "It was released"}, {"resume", "It is cached as soon as its agent is connected"},
 	} {
 		code, text := r.post("/console/accounts/edge-harbour/"+step.verb, nil)
 		if code != http.StatusOK || !strings.Contains(text, step.then) {
@@ -190,7 +190,7 @@ func TestAnAccountIsReleasedTakenBackAndRemovedByHand(t *testing.T) {
 	b.open("/console/accounts/prod")
 	b.picture("account")
 	for _, step := range []struct{ link, then string }{
-		{"Release", "released, with 0 rows"}, {"Resume", "It is taken back as soon as its agent is connected"},
+		{"Release", "released, with 0 rows"}, {"Resume", "It is cached as soon as its agent is connected"},
 	} {
 		b.do(chromedp.Click(fmt.Sprintf(`//a[text()=%q]`, step.link)), chromedp.WaitVisible(chromedp.CSS("form.answer")))
 		b.picture("confirm")

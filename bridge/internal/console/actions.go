@@ -60,7 +60,7 @@ var actions = []action{
 	{
 		Verb: "resume", Label: "Resume", states: []string{"paused", "released"},
 		Effect: "Its agent caches it again. Everything is compared with its cluster, and what Clouddriver's own polling wrote goes.",
-		Done:   "It is taken back as soon as its agent is connected.",
+		Done:   "It is cached as soon as its agent is connected.",
 		do: func(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (int, error) {
 			_, err := api.ResumeAccount(ctx, connect.NewRequest(&adminv1.ResumeAccountRequest{Name: account}))
 			return 0, err
