@@ -9,7 +9,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file has accounts of agents' own files wait while the Armory Scale Agent serves them, because Spinnaker would
+// This file has accounts that no wave has moved wait while the Armory Scale Agent serves them, because Spinnaker would
 // show everything twice. They are paused from before their first attach on, as those are that a wave prepares (package
 // wave). The wait ends for all of them once a Clouddriver calls a bridge: our plugin does nothing beside the Armory
 // Scale Agent's. It ends for one account when the Armory Scale Agent gives it up, or when a person resumes it.
@@ -20,8 +20,8 @@ const waitInterval = 5 * time.Second
 // wait pauses an account that is new here, if it has to wait.
 func (r *Registry) wait(ctx context.Context, d *linkv1.Account) error {
 	name := d.GetName()
-	if d.GetDynamic() != 0 || r.isCalled() {
-		return nil // a person gave it to agents, or the Armory Scale Agent is off
+	if r.isCalled() {
+		return nil // the Armory Scale Agent is off
 	}
 	served, err := r.o.Store.ServedByArmory(ctx, []string{name})
 	if err != nil || !served[name] {

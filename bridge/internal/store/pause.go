@@ -45,11 +45,12 @@ func (s *Store) Paused(ctx context.Context) (paused, waiting map[string]int64, e
 }
 
 // WaitForArmory pauses an account that is about to be stored for the first time, because the Armory Scale Agent has it.
-// One that is stored already, or paused, stays as it is.
+// One that is stored already, or paused, stays as it is. So does one of a wave, which has decided by itself.
 func (s *Store) WaitForArmory(ctx context.Context, account string) (waits bool, err error) {
 	done, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_pause (account, since, why) SELECT ?, `+now+
 		`, 'armory' FROM DUAL WHERE NOT EXISTS (SELECT 1 FROM fairlead_account WHERE name = ? AND NOT removing)
- ON DUPLICATE KEY UPDATE since = since`, account, account)
+ AND NOT EXISTS (SELECT 1 FROM fairlead_wave_account WHERE held = ?)
+ ON DUPLICATE KEY UPDATE since = fairlead_pause.since`, account, account, account)
 	if err != nil {
 		return false, fmt.Errorf("have account %q wait for the Armory Scale Agent: %w", account, err)
 	}
