@@ -18,6 +18,7 @@ type migrating struct {
 
 	scope                adminv1.MigrationScope
 	agentFiles, profiles []string
+	kubeconfigs          string
 	inline, force, yes   bool
 	wave                 uint64
 	wait                 time.Duration
@@ -62,11 +63,13 @@ func migrateCommand(o *options) *cobra.Command {
 		"armory-agent.yml of agents whose accounts the database does not have")
 	flags.BoolVar(&m.inline, "inline", false,
 		"give the accounts of --agent-config to agents, with the kubeconfigs that lie here")
-	flags.StringSliceVar(&m.profiles, "profile", nil, "profiles of Clouddriver")
+	flags.StringVar(&m.kubeconfigs, "kubeconfigs", "",
+		"a directory of kubeconfigs, each named as its account: they are taken instead of those in kubesvc_accounts")
+	flags.StringSliceVar(&m.profiles, "profile", nil, "profiles of Clouddriver, or a SpinnakerService")
 	flags.StringToStringVar(&m.scope.Zones, "zone", nil,
 		"OLD=NEW: what a zone of the Armory Scale Agent is now; OLD= for any zone")
 	flags.BoolVar(&m.scope.Prepare, "prepare", false,
-		"with --apply, while the Armory Scale Agent's plugin is on: caching waits until it is off")
+		"with --plan and --apply, while the Armory Scale Agent's plugin is on: caching waits until it is off")
 	flags.BoolVar(&m.scope.OldPluginOff, "old-plugin-off", false,
 		"the Armory Scale Agent's plugin is off, though no Clouddriver calls this bridge, and its tables were written within the last ten minutes")
 	flags.DurationVar(&m.wait, "wait", 2*time.Minute, "with --apply: how long to wait until accounts are usable")
@@ -104,6 +107,9 @@ func (m *migrating) run(o *options, c *cobra.Command) error {
 func (m *migrating) gather() (settings []*adminv1.Finding, err error) {
 	if len(m.scope.Accounts) == 0 {
 		m.scope.Accounts = []string{"*"}
+	}
+	if m.scope.Kubeconfigs, err = kubeconfigsIn(m.kubeconfigs, m.scope.GetAccounts()); err != nil {
+		return nil, err
 	}
 	for _, file := range m.agentFiles {
 		entries, err := agentEntries(file, m.inline)

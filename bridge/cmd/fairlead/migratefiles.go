@@ -3,10 +3,13 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"os"
+	"path/filepath"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/fairlead/fairlead/bridge/internal/armory/settings"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/internal/textfile"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -70,6 +73,34 @@ func inlined(account map[string]any) (definition, problem string) {
 	return string(text), ""
 }
 
+// kubeconfigsIn reads the files of a directory whose names patterns cover. What is in them the bridge checks.
+func kubeconfigsIn(dir string, patterns []string) (map[string]string, error) {
+	found := map[string]string{}
+	if dir == "" {
+		return found, nil
+	}
+	files, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, usage("--kubeconfigs: %v", err)
+	}
+	for _, file := range files {
+		// A mounted Secret has directories and links whose names begin with dots.
+		if file.IsDir() || file.Name()[0] == '.' || !identity.MatchesAny(patterns, file.Name()) {
+			continue
+		}
+		path := filepath.Join(dir, file.Name())
+		content, err := textfile.Read(path)
+		if err != nil {
+			return nil, usage("--kubeconfigs: %v", err)
+		}
+		if len(content) == 0 {
+			return nil, usage("--kubeconfigs: %s is empty; write the account's kubeconfig into it, or remove it", path)
+		}
+		found[file.Name()] = string(content)
+	}
+	return found, nil
+}
+
 // profileOf reads the names of the accounts that a profile of Clouddriver has, and what becomes of the settings of
 // the Armory Scale Agent's plugin in it.
 func profileOf(file string) (names []string, findings []*adminv1.Finding, err error) {
@@ -91,7 +122,7 @@ func profileOf(file string) (names []string, findings []*adminv1.Finding, err er
 			Text:  s.Text,
 		})
 	}
-	documents, err := textfile.Documents(file, content)
+	documents, err := settings.Profiles(file, content)
 	if err != nil {
 		return nil, nil, &failure{exitUsage, fmt.Sprintf("--profile: %v", err)}
 	}

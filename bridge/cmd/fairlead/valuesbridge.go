@@ -83,7 +83,8 @@ func (m *valuesMaker) identity() {
 // zoneComment asks for the zone if the former agent made its own of its Deployment's name, which values do not tell.
 func (m *valuesMaker) zoneComment() {
 	if word(m.config["zoneId"]) == "" {
-		m.out.WriteString("\n# To add, if the former agent has dynamic accounts: config.zoneId. Its zone was DEPLOYMENT_NAMESPACE,\n" +
+		m.out.WriteString("\n# To add, if the former agent has dynamic accounts: config.zoneId. " +
+			"Its zone was DEPLOYMENT_NAMESPACE,\n" +
 			"# and `fairlead migrate armory --plan --prepare` shows it.\n")
 	}
 }

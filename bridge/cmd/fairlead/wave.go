@@ -136,6 +136,10 @@ func report(o *options, c *cobra.Command, applied *adminv1.ApplyMigrationRespons
 	words, bad := map[string]string{}, 0
 	for _, r := range applied.GetResults() {
 		a := now[r.GetAccount()]
+		// This wave had it once. The bridge has said what it is now: another wave's, or blocked.
+		if a.GetTakenBack() && r.GetReason() != "" {
+			a = nil
+		}
 		switch {
 		case a != nil:
 			result, reason := stands(a)

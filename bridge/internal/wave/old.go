@@ -22,31 +22,16 @@ var (
 	leaving = []string{"DELETING", "DELETE_FAILED"}
 )
 
-// definitionOf reads what the Armory Scale Agent stored of an account. servers is as for dynamic.Parse. Errors quote
-// no credential.
-func definitionOf(old store.ArmoryAccount, servers []string) (d dynamic.Definition, notes []string, err error) {
+// definitionOf reads what the Armory Scale Agent stored of an account. given is a kubeconfig to take instead of its
+// own, or "". servers is as for dynamic.Parse. Errors quote no credential.
+func definitionOf(old store.ArmoryAccount, given string, servers []string) (d dynamic.Definition, notes []string,
+	err error) {
 	raw, err := object(old.Definition)
 	if err != nil {
 		return d, nil, fmt.Errorf("its definition in kubesvc_accounts %w", err)
 	}
-	var contents string
-	for _, key := range []string{"kubeconfigAgent", "kubeconfigContents"} {
-		if content, is := text(raw[key]); is && contents == "" {
-			contents = content
-		}
-	}
-	if file, is := text(raw["kubeconfigFile"]); is && file != "" {
-		if contents == "" {
-			return d, nil, errors.New(
-				"kubeconfigFile: its kubeconfig is a file, or a secret's name, that is not in the database")
-		}
-		delete(raw, "kubeconfigFile") // what agents were given is the content
-	}
-	for _, key := range []string{"kubeconfigContents", "kubeconfigAgent"} {
-		if content, is := text(raw[key]); is &&
-			(strings.HasPrefix(content, "encrypted:") || strings.HasPrefix(content, "encryptedFile:")) {
-			return d, nil, fmt.Errorf("%s: is a reference to a secret (encrypted:), not a kubeconfig", key)
-		}
+	if notes, err = inline(raw, given); err != nil {
+		return d, nil, err
 	}
 	// Permissions that got lost on the way would open the account.
 	if len(raw["permissions"]) == 0 {

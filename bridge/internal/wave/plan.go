@@ -2,6 +2,7 @@ package wave
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -55,6 +56,8 @@ type Scope struct {
 	Patterns []string
 	// Entries are accounts of agents' files.
 	Entries []Entry
+	// Kubeconfigs, by account, are taken instead of those in kubesvc_accounts.
+	Kubeconfigs map[string]string
 	// Configured are the names of accounts in Clouddriver's own configuration.
 	Configured []string
 	// Zones gives zones of the Armory Scale Agent other names; "": none.
@@ -118,6 +121,8 @@ type Step struct {
 	// Problem and Fix say why it is blocked, and what to do.
 	Problem, Fix string
 	Notes        []string
+	// Secret has the kubeconfig that a blocked account lacks, if that is known.
+	Secret *Secret
 
 	intent     string
 	definition dynamic.Definition
@@ -146,9 +151,11 @@ func Plan(f Facts) []Step {
 	for name := range entries {
 		names[name] = true
 	}
-	// Those that were prepared are to be finished, whatever has become of what they came from.
+	// Those that were prepared are to be finished, whatever has become of what they came from. Whoever prepares
+	// again is told of those that the Armory Scale Agent has no more.
 	for name, held := range f.Held {
-		if _, here := f.Dynamic[name]; held.Prepared && here && !f.Scope.Clouddriver {
+		e, here := f.Dynamic[name]
+		if here && !f.Scope.Clouddriver && (held.Prepared || f.Scope.Prepare && e.Row.Source == sourceMigration) {
 			names[name] = true
 		}
 	}
@@ -217,7 +224,7 @@ func (f Facts) step(s Step, old store.ArmoryAccount, inTable bool, e Entry) Step
 	}
 	_, here := f.Dynamic[s.Name]
 	if held, is := f.Held[s.Name]; is && held.Revision != 0 && here { // it may have been deleted since
-		return f.moved(s, held)
+		return f.moved(s, held, f.drift(held, old, inTable, e))
 	}
 	if agent, is := f.Own[s.Name]; is {
 		s.Verdict, s.Becomes = Here, fmt.Sprintf("agent %s brings it from its file", agent)
@@ -250,7 +257,7 @@ func (f Facts) give(s Step, old store.ArmoryAccount, e Entry) Step {
 		s.definition, err = f.parse(e)
 		s.Zone = cmp.Or(e.Zone, old.Zone)
 	} else {
-		s.definition, notes, err = definitionOf(old, f.Servers)
+		s.definition, notes, err = definitionOf(old, f.Scope.Kubeconfigs[s.Name], f.Servers)
 		s.Zone = old.Zone
 	}
 	s.Notes = append(s.Notes, notes...)
@@ -259,12 +266,7 @@ func (f Facts) give(s Step, old store.ArmoryAccount, e Entry) Step {
 		return s
 	}
 	if err != nil {
-		other := "move the agent with its file"
-		if f.Scope.Clouddriver {
-			other = "give an agent the account in its own file"
-		}
-		return s.blocked(err.Error(), "add it by \"fairlead account add "+shell.Word(s.Name)+
-			" --kubeconfig FILE\" with a kubeconfig that holds a token or a certificate, or "+other)
+		return f.unreadable(s, err, e.Definition == "" && mendable(old, f.Servers))
 	}
 	if other, is := f.Scope.Zones[s.Zone]; is && s.Zone != "" {
 		s.Zone = other
@@ -298,6 +300,33 @@ func (f Facts) give(s Step, old store.ArmoryAccount, e Entry) Step {
 	return f.alone(s)
 }
 
+// mendable tells whether an account lacks nothing but a kubeconfig that can be taken.
+func mendable(old store.ArmoryAccount, servers []string) bool {
+	_, _, err := definitionOf(old, dynamic.Reference(old.Name), servers)
+	return err == nil
+}
+
+// unreadable blocks an account whose definition cannot be taken. Where another kubeconfig is enough it does not advise
+// to add the account by hand, which would lose its permissions.
+func (f Facts) unreadable(s Step, err error, kubeconfigHelps bool) Step {
+	if !kubeconfigHelps {
+		other := "move the agent with its file"
+		if f.Scope.Clouddriver {
+			other = "give an agent the account in its own file"
+		}
+		return s.blocked(err.Error(), "add it by \"fairlead account add "+shell.Word(s.Name)+
+			" --kubeconfig FILE\" with a kubeconfig that holds a token or a certificate, or "+other)
+	}
+	what := "a kubeconfig that holds a token or a certificate"
+	if elsewhere, is := errors.AsType[*elsewhereError](err); is {
+		what = "that kubeconfig"
+		if s.Secret = elsewhere.secret(); s.Secret != nil {
+			what = fmt.Sprintf("key %s of the Secret %s", s.Secret.Key, s.Secret.Name)
+		}
+	}
+	return s.blocked(err.Error(), fmt.Sprintf("write %s into the file DIR/%s, and add --kubeconfigs DIR", what, s.Name))
+}
+
 // parse reads the definition of an entry. Clouddriver's may have keys that only other releases of it know.
 func (f Facts) parse(e Entry) (dynamic.Definition, error) {
 	if f.Scope.Clouddriver {
@@ -316,8 +345,15 @@ func (f Facts) alone(s Step) Step {
 		"--prepare gives accounts to agents and leaves caching until later; or switch the plugin off (docs/migrate-from-armory.md), and if that was just now, --old-plugin-off")
 }
 
-// moved is an account that a wave has.
-func (f Facts) moved(s Step, held store.WaveAccount) Step {
+// moved is an account that a wave has. After the switch of the plugins, what is here counts, and drift is only told.
+func (f Facts) moved(s Step, held store.WaveAccount, drift string) Step {
+	if drift != "" && f.Scope.Prepare {
+		return s.blocked(fmt.Sprintf("wave %d has it, but %s", held.Wave, drift),
+			"\"fairlead migrate armory --rollback --accounts "+shell.Word(s.Name)+" --yes\", then prepare again")
+	}
+	if drift != "" {
+		s.Notes = append(s.Notes, drift+"; here it stays as its wave took it")
+	}
 	s.Verdict, s.Becomes = Here, fmt.Sprintf("wave %d has it", held.Wave)
 	switch {
 	case held.Prepared && f.Scope.Prepare:

@@ -62,7 +62,7 @@ func withOld(change func(*store.ArmoryAccount)) func(*Facts) {
 // here is the dynamic account that a wave would make, or another one.
 func here(state, source string, change func(*Existing)) func(*Facts) {
 	return func(f *Facts) {
-		d, _, err := definitionOf(f.Old[0], nil)
+		d, _, err := definitionOf(f.Old[0], "", nil)
 		if err != nil {
 			panic(err)
 		}
@@ -78,6 +78,11 @@ func here(state, source string, change func(*Existing)) func(*Facts) {
 
 func TestWhatBecomesOfAnAccount(t *testing.T) {
 	running := func(f *Facts) { f.Running = []string{"kubesvc_cache"} }
+	again := func(f *Facts) {
+		f.Scope.Prepare, f.Held["a"] = true, store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7}
+	}
+	rotated := withOld(func(o *store.ArmoryAccount) { o.Definition = definition(kubeconfig(`"token":"new"`), "") })
+	encoded := func(user string) string { return quoted(base64.StdEncoding.EncodeToString([]byte(kubeconfig(user)))) }
 	for _, c := range []struct {
 		name    string
 		facts   Facts
@@ -140,6 +145,24 @@ func TestWhatBecomesOfAnAccount(t *testing.T) {
 		{"a secret's name", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = definition("encrypted:vault!e:s3cret", "")
 		})), Blocked, "", "reference to a secret"},
+		{"a secret's name, and the copy that the plugin made", world(withOld(func(o *store.ArmoryAccount) {
+			o.Definition = []byte(`{"kubeConfigFile":"encryptedFile:k8s!n:a!k:b","any":` + encoded("") + `}`)
+		})), Ready, intentCreate, "dynamic, zone eu"},
+		{"a secret's name, and copies that differ", world(withOld(func(o *store.ArmoryAccount) {
+			o.Definition = definition("encrypted:k8s!n:a!k:b", `,"x":`+encoded("")+`,"y":`+encoded(`"token":"t"`))
+		})), Blocked, "", "no copy|key b of the Secret a into the file DIR/a"},
+		{"a secret's name for the agent, and Clouddriver's kubeconfig", world(withOld(func(o *store.ArmoryAccount) {
+			o.Definition = []byte(`{"kubeconfigAgent":"encrypted:k8s!n:a!k:b","kubeconfigContents":` + encoded("") + `}`)
+		})), Blocked, "", "kubeconfigAgent: is a reference"},
+		{"a secret's name that a shell would run", world(withOld(func(o *store.ArmoryAccount) {
+			o.Definition = definition("encrypted:k8s!n:$(s3cret)!k:b", "")
+		})), Blocked, "", "write that kubeconfig"},
+		{"a program, and another kubeconfig is given", world(withOld(func(o *store.ArmoryAccount) {
+			o.Definition = definition(kubeconfig(`"exec":{"command":"aws"}`), "")
+		}), func(f *Facts) { f.Scope.Kubeconfigs = map[string]string{"a": kubeconfig("")} }), Ready, intentCreate, ""},
+		{"a kubeconfig that is given is checked, too", world(func(f *Facts) {
+			f.Scope.Kubeconfigs = map[string]string{"a": kubeconfig(`"exec":{"command":"aws"}`)}
+		}), Blocked, "", "exec: |--kubeconfigs"},
 		{"a program", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = definition(kubeconfig(`"exec":{"command":"aws"}`), "")
 		})), Blocked, "", "exec: "},
@@ -235,6 +258,17 @@ func TestWhatBecomesOfAnAccount(t *testing.T) {
 			f.Scope.Prepare, f.Held["a"] = true, store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate,
 				Revision: 7, Prepared: true}
 		}), Here, "", "prepared"},
+		{"prepared again, with another kubeconfig there", world(here("ACTIVE", "migration", nil), again, rotated),
+			Blocked, "", "another kubeconfig|--rollback --accounts a --yes"},
+		{"prepared again, and changed here", world(here("ACTIVE", "migration", func(e *Existing) {
+			e.Row.Revision++
+		}), again, rotated), Here, "", ""},
+		{"changed there, after the switch", world(here("ACTIVE", "migration", nil), again, rotated, func(f *Facts) {
+			f.Scope.Prepare = false
+		}), Here, "", "wave 3 has it"},
+		{"prepared again, and deleted there", world(here("ACTIVE", "migration", nil), again, func(f *Facts) {
+			f.Old = nil
+		}), Blocked, "", "does not have it"},
 		{"in a file alone", world(func(f *Facts) {
 			f.Old, f.Scope.Entries = nil, []Entry{{File: "armory-agent.yml", Name: "a"}}
 		}), Blocked, "", "in armory-agent.yml|move that agent"},
@@ -321,14 +355,14 @@ func TestPermissionsAreNeverLostOnTheWay(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			d, notes, err := definitionOf(store.ArmoryAccount{Name: "a",
-				Definition: definition(kubeconfig(""), c.definition), Properties: []byte(c.properties)}, nil)
+				Definition: definition(kubeconfig(""), c.definition), Properties: []byte(c.properties)}, "", nil)
 			if err != nil || d.JSON != c.want || (len(notes) > 0) != c.note {
 				t.Errorf("%s, %v, %v", d.JSON, notes, err)
 			}
 		})
 	}
 	if _, _, err := definitionOf(store.ArmoryAccount{Name: "a", Definition: definition(kubeconfig(""),
-		`,"permissions":"everybody"`)}, nil); err == nil {
+		`,"permissions":"everybody"`)}, "", nil); err == nil {
 		t.Error("permissions that cannot be understood open the account")
 	}
 }
@@ -338,7 +372,7 @@ func FuzzDefinitions(f *testing.F) {
 	f.Add([]byte(base64.StdEncoding.EncodeToString(definition(kubeconfig(""), ""))), []byte(nil))
 	f.Add([]byte(`{"kubeconfigContents":1,"permissions":[[[]]]}`), []byte(`"x"`))
 	f.Fuzz(func(t *testing.T, content, properties []byte) {
-		d, _, err := definitionOf(store.ArmoryAccount{Name: "a", Definition: content, Properties: properties}, nil)
+		d, _, err := definitionOf(store.ArmoryAccount{Name: "a", Definition: content, Properties: properties}, "", nil)
 		if err == nil && (d.Name != "a" || len(d.Kubeconfig) == 0) {
 			t.Errorf("%+v", d)
 		}

@@ -217,7 +217,7 @@ func (s *Service) Apply(ctx context.Context, who Person, scope Scope) (id uint64
 // move does one step. Its errors are the database's.
 func (s *Service) move(ctx context.Context, who Person, id uint64, step Step, prepare bool) (Result, error) {
 	if step.intent == intentFinish {
-		return s.finish(ctx, step.Name)
+		return s.finish(ctx, step)
 	}
 	held, err := s.o.Store.HoldInWave(ctx, store.WaveAccount{
 		Wave:     id,
@@ -298,7 +298,8 @@ func (s *Service) do(ctx context.Context, who Person, intent string, step Step) 
 }
 
 // finish lets the caching of a prepared account begin.
-func (s *Service) finish(ctx context.Context, name string) (Result, error) {
+func (s *Service) finish(ctx context.Context, step Step) (Result, error) {
+	name := step.Name
 	held, is, err := s.held(ctx, name)
 	if err != nil || !is {
 		return Result{Name: name, Reason: "it was taken back at this moment"}, err
@@ -307,7 +308,7 @@ func (s *Service) finish(ctx context.Context, name string) (Result, error) {
 		return Result{}, err
 	}
 	held.Prepared = false
-	return Result{Name: name, Done: true}, s.o.Store.PutWaveAccount(ctx, held)
+	return Result{Name: name, Done: true, Reason: step.Becomes}, s.o.Store.PutWaveAccount(ctx, held)
 }
 
 func (s *Service) held(ctx context.Context, name string) (store.WaveAccount, bool, error) {

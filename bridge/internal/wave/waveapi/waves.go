@@ -37,6 +37,7 @@ func scopeOf(m *adminv1.MigrationScope) (wave.Scope, error) {
 		Patterns:     m.GetAccounts(),
 		Configured:   m.GetConfigured(),
 		Zones:        m.GetZones(),
+		Kubeconfigs:  m.GetKubeconfigs(),
 		OldPluginOff: m.GetOldPluginOff(),
 		Prepare:      m.GetPrepare(),
 		Clouddriver:  m.GetClouddriver(),
@@ -49,9 +50,9 @@ func scopeOf(m *adminv1.MigrationScope) (wave.Scope, error) {
 	if err := identity.CheckPatterns(scope.Patterns); err != nil {
 		return scope, connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	if n := len(m.GetEntries()); n > maximumEntries {
+	if n := len(m.GetEntries()) + len(scope.Kubeconfigs); n > maximumEntries {
 		return scope, connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("entries: %d are too many, at most %d are taken", n, maximumEntries))
+			fmt.Errorf("entries and kubeconfigs: %d are too many, at most %d are taken", n, maximumEntries))
 	}
 	for _, e := range m.GetEntries() {
 		scope.Entries = append(scope.Entries, wave.Entry{
@@ -86,6 +87,10 @@ func (a *Waves) PlanMigration(ctx context.Context,
 	}
 	response := &adminv1.PlanMigrationResponse{}
 	for _, step := range steps {
+		var secret *adminv1.MigrationSecret
+		if s := step.Secret; s != nil {
+			secret = &adminv1.MigrationSecret{Namespace: s.Namespace, Name: s.Name, Key: s.Key}
+		}
 		response.Steps = append(response.Steps, &adminv1.MigrationStep{
 			Account: step.Name,
 			Source:  step.Source,
@@ -96,6 +101,7 @@ func (a *Waves) PlanMigration(ctx context.Context,
 			Problem: step.Problem,
 			Fix:     step.Fix,
 			Notes:   step.Notes,
+			Secret:  secret,
 		})
 	}
 	return connect.NewResponse(response), nil
