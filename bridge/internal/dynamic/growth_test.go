@@ -44,6 +44,38 @@ func fleet(agents int) *Service {
 	return s
 }
 
+func TestThousandsOfNewAccountsArePlacedSomeAtATimeAndEvenly(t *testing.T) {
+	const agents, added = 100, 5 * maximumEvents
+	s := fleet(agents)
+	for i := range added {
+		name := fmt.Sprint("new-", i)
+		s.rows[name] = store.Dynamic{Name: name, State: string(ToMigrate), Revision: 2}
+	}
+	placed := map[string]int{}
+	for look := range added / maximumEvents {
+		events := s.pending()
+		if len(events) != maximumEvents {
+			t.Fatalf("look %d has %d events", look, len(events))
+		}
+		for _, p := range events {
+			r, err := Step(account(p.row), p.event)
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.rows[p.row.Name] = merged(p.row, r.Account)
+			placed[r.Account.Place]++
+		}
+	}
+	if events := s.pending(); len(events) > 0 || len(placed) != agents {
+		t.Errorf("%d events are left, %d places have accounts", len(events), len(placed))
+	}
+	for place, n := range placed {
+		if n != added/agents {
+			t.Errorf("%s got %d accounts", place, n)
+		}
+	}
+}
+
 // A bridge looks at all accounts each second, so ten times the fleet must cost about ten times as much.
 func BenchmarkLookWhileNothingHappens(b *testing.B) {
 	for _, agents := range []int{200, 2000} {

@@ -25,6 +25,9 @@ const (
 	// overlap is how long an answer may take from its time to its commit, in milliseconds: so far back they are read
 	// again.
 	overlap = 10_000
+	// maximumEvents is how many events one look lets happen. Agents get their accounts at the end of a look, so one
+	// that placed thousands would use up the ActivateTime of the first.
+	maximumEvents = 200
 	// actor is who the audit trail names for what happens by itself.
 	actor = "fairlead"
 )
@@ -158,7 +161,9 @@ func (s *Service) look(ctx, life context.Context) (again bool, err error) {
 	if !s.o.Registry.Complete() {
 		return false, nil
 	}
-	for _, pending := range s.pending() {
+	events := s.pending()
+	again = len(events) == maximumEvents
+	for _, pending := range events {
 		changed, err := s.apply(ctx, pending.row, pending.event, actor)
 		if err != nil {
 			return false, err
@@ -315,7 +320,7 @@ type pending struct {
 	event Event
 }
 
-// pending lists what is to happen now, by name.
+// pending lists what is to happen now, by name: maximumEvents at most.
 func (s *Service) pending() []pending {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -333,12 +338,20 @@ func (s *Service) pending() []pending {
 			slices.ContainsFunc(places(a, s.agents), func(p string) bool { return !a.tried(p) }) {
 			w.Due = true
 		}
-		if e, any := Next(account(row), w); any {
-			list = append(list, pending{row, e})
-			if e.Kind == Chosen {
-				load()[row.Place]--
-				load()[e.Place]++
-			}
+		e, any := Next(account(row), w)
+		if !any {
+			continue
+		}
+		if r, err := Step(account(row), e); err == nil && !r.Changed {
+			continue // it would take the room of one that changes something, at every look
+		}
+		if e.Kind == Chosen {
+			load()[row.Place]--
+			load()[e.Place]++
+		}
+		if list = append(list, pending{row, e}); len(list) == maximumEvents {
+			s.arrived = arrived // the others have not heard of it
+			break
 		}
 	}
 	return list
