@@ -3,6 +3,7 @@ package build
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -45,8 +46,13 @@ const tooOld = "too old: Fairlead works with Spinnaker 1.26 and later"
 const DefaultClouddriver = "2026.2"
 
 // ClouddriverVersions are those that tests run with, oldest first: the last with Spring Boot 2 and javax, and the
-// newest with Spring Boot 3 and jakarta.
-func ClouddriverVersions() []string { return []string{"1.38", DefaultClouddriver} }
+// newest with Spring Boot 3 and jakarta. FAIRLEAD_TEST_CLOUDDRIVERS names others, with commas between them.
+func ClouddriverVersions() []string {
+	if named := strings.Fields(strings.ReplaceAll(os.Getenv("FAIRLEAD_TEST_CLOUDDRIVERS"), ",", " ")); len(named) > 0 {
+		return named
+	}
+	return []string{"1.38", DefaultClouddriver}
+}
 
 var numbers = regexp.MustCompile(`\d+`)
 
@@ -130,6 +136,10 @@ func generationOf(jars []string, v version) Generation {
 	}
 	return v.generation()
 }
+
+// ForJava11 tells whether a Clouddriver was made for Java 11, in which libraries could still look into Java's own
+// packages. Spinnaker 1.38 is the oldest that is known to do without.
+func (c *Clouddriver) ForJava11() bool { return versionOf(c.Release).compare(versionOf("1.38")) < 0 }
 
 // CheckRelease refuses what is no release of Clouddriver, or one that is too old. Empty means the newest that is
 // there.
