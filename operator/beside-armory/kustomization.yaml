@@ -1,0 +1,28 @@
+# Fairlead while the Armory Scale Agent's plugin runs in the same pods, and keeps port 9091 and the Service spin-clouddriver-grpc.
+# Name this component after the one of ../spinnakerservice, whose service.yml you replace by ../service-beside-armory.yml.
+# See docs/migrate-from-armory.md.
+apiVersion: kustomize.config.k8s.io/v1alpha1
+kind: Component
+configMapGenerator:
+  - name: fairlead-patches
+    behavior: merge
+    files: [beside.yml]
+patches:
+  # "no matches for Id Service…fairlead-grpc" means that service.yml was not replaced.
+  - patch: |
+      apiVersion: v1
+      kind: Service
+      metadata: {name: fairlead-grpc, namespace: spinnaker}
+      spec:
+        selector: {app: null, cluster: null, fairlead.io/agents: "true"}
+replacements:
+  - source: {kind: ConfigMap, name: fairlead-patches, fieldPath: "data.[beside.yml]"}
+    targets:
+      - select: {kind: SpinnakerService}
+        options: {create: true}
+        fieldPaths:
+          - spec.kustomize.clouddriver.deployment.patchesStrategicMerge.[=Fairlead beside Armory]
+          - spec.kustomize.clouddriver-rw.deployment.patchesStrategicMerge.[=Fairlead beside Armory]
+          - spec.kustomize.clouddriver-ro.deployment.patchesStrategicMerge.[=Fairlead beside Armory]
+          - spec.kustomize.clouddriver-ro-deck.deployment.patchesStrategicMerge.[=Fairlead beside Armory]
+          - spec.kustomize.clouddriver-caching.deployment.patchesStrategicMerge.[=Fairlead beside Armory]
