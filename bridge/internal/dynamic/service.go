@@ -122,16 +122,15 @@ func (s *Service) Run(ctx context.Context) error {
 	defer s.leaves.Wait()
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
-	failing := false
+	var r resting
+	failing, ticked := false, false
 	for {
 		registry := s.o.Registry.Changed()
-		look, cancel := context.WithTimeout(ctx, attempt)
-		again, err := s.look(look, ctx)
-		cancel()
+		again, err := s.turn(ctx, &r, ticked)
 		if err != nil && ctx.Err() == nil && !failing {
 			s.o.Log.Warn("dynamic accounts stay as they are, the database cannot be asked", "error", err)
 		}
-		failing = err != nil
+		failing, ticked = err != nil, false
 		if again && err == nil {
 			continue
 		}
@@ -139,10 +138,26 @@ func (s *Service) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-ticker.C:
+			ticked = true
 		case <-s.wake:
 		case <-registry:
 		}
 	}
+}
+
+// turn looks, unless only time has passed and the service rests.
+func (s *Service) turn(life context.Context, r *resting, ticked bool) (again bool, err error) {
+	ctx, cancel := context.WithTimeout(life, attempt)
+	defer cancel()
+	if !ticked {
+		r.stir(time.Now())
+	} else if s.rests(ctx, r, time.Now()) {
+		return false, nil
+	}
+	if again, err = s.look(ctx, life); !again && err == nil {
+		s.tire(r, time.Now())
+	}
+	return again, err
 }
 
 func (s *Service) poke() {

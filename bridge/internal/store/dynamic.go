@@ -69,6 +69,18 @@ func (s *Store) DynamicVersions(ctx context.Context) (versions map[string]uint64
 	return versions, clock, rows.Err()
 }
 
+// DynamicDigest is another one once DynamicVersions or Answers would say something else. The database adds it up and
+// sends one row.
+func (s *Store) DynamicDigest(ctx context.Context) (digest string, err error) {
+	err = s.db.QueryRowContext(ctx, `SELECT CONCAT_WS(' ', d.n, d.total, a.latest) FROM
+ (SELECT COUNT(*) n, SUM(CRC32(CONCAT_WS(' ', name, version))) total FROM fairlead_dynamic) d,
+ (SELECT MAX(at) latest FROM fairlead_answer) a`).Scan(&digest)
+	if err != nil {
+		return "", fmt.Errorf("versions of dynamic accounts: %w", err)
+	}
+	return digest, nil
+}
+
 const dynamicColumns = "name, state, zone, place, agent, source, origin, labels, definition, revision, version, attempt, failures, tried, reason, due, created, changed, former"
 
 // Dynamics returns the dynamic accounts of some names (primary key), in the order of names.
