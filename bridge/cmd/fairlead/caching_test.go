@@ -24,14 +24,14 @@ func TestAccountsAreReleasedAndResumedAtARealBridge(t *testing.T) {
 		return strings.Contains(out, "stale")
 	})
 	for _, c := range []struct{ args, want string }{
-		{"account resync nobody", `account "nobody" is not known; "fairlead accounts list" shows`},
+		{"account resync nobody", `account "nobody" is not known; "fairlead account list" shows`},
 		{"account resync prod", `account "prod" has no agent at the moment`},
 		{"account resync prod --kind a/b", `kind: "a/b" is none of Clouddriver's`},
 		{"account release nobody --yes", `account "nobody" is not known`},
 		{"account release prod", "say --yes"},
 		{"account resume prod", `account "prod" is not released`},
 		{"account release prod --yes", ""},
-		{"account resync prod", "fairlead accounts resume prod"},
+		{"account resync prod", "fairlead account resume prod"},
 		{"account release prod --yes -o json", ""},
 		{"account resume prod", ""},
 		{"account resume prod", "is not released"},

@@ -39,7 +39,7 @@ func (r *Registry) contest(agent *linkv1.Agent, d *linkv1.Account) string {
 	}
 	r.contested[me] = d
 	return fmt.Sprintf("name: account %q is another cluster already, which agent %s declared (%s there, %s here): choose another name. If the name shall be this cluster's from now on, "+
-		"stop agents that have it for the other one, and run \"fairlead accounts remove %s --yes\"",
+		"stop agents that have it for the other one, and run \"fairlead account remove %s --yes\"",
 		me.account, known.Agent, brief(known.Declared.GetCluster()), brief(d.GetCluster()), shell.Word(me.account))
 }
 

@@ -32,7 +32,7 @@ func TestANameIsBoundToItsClusterWhetherItsAgentIsThereOrNot(t *testing.T) {
 	serves(r, "s1", "prod")
 	reason := asks(t, r, "staging", staging())
 	for _, want := range []string{`account "prod"`, "agent host of prod", "ca:aa there", "ca:cc here",
-		"choose another name", `"fairlead accounts remove prod --yes"`} {
+		"choose another name", `"fairlead account remove prod --yes"`} {
 		if !strings.Contains(reason, want) {
 			t.Errorf("%q lacks %q", reason, want)
 		}

@@ -65,7 +65,7 @@ func (r *Registry) exceeds(identity string, isNew bool, more int) (reason string
 			continue
 		}
 		r.limited.WithLabelValues(limit.key).Inc()
-		return fmt.Sprintf("with it %s would have %d %s, and %s allows %d: take out accounts that nobody needs (\"fairlead accounts remove\"), or raise %[4]s at every bridge",
+		return fmt.Sprintf("with it %s would have %d %s, and %s allows %d: take out accounts that nobody needs (\"fairlead account remove\"), or raise %[4]s at every bridge",
 			limit.whose, limit.then, limit.ofWhat, limit.key, limit.most)
 	}
 	return ""

@@ -128,7 +128,7 @@ func (r *Registry) refuseReleased(name string) string {
 	if !r.IsReleased(name) {
 		return ""
 	}
-	return fmt.Sprintf("account %q was released to Clouddriver's own polling; \"fairlead accounts resume %s\" takes it back", name, shell.Word(name))
+	return fmt.Sprintf("account %q was released to Clouddriver's own polling; \"fairlead account resume %s\" takes it back", name, shell.Word(name))
 }
 
 // takeReleases replaces what is known of releases. The lock is held.

@@ -77,7 +77,7 @@ func (a *actor) lookAgain(ctx context.Context, names []string) {
 			_, _, err = cfg.Accounts.Remove(ctx, name)
 		}
 		if err != nil && ctx.Err() == nil {
-			a.session.log.Warn("account that its agents have given up may stay; `fairlead accounts remove` takes it out", "account", name, "error", err.Error())
+			a.session.log.Warn("account that its agents have given up may stay; `fairlead account remove` takes it out", "account", name, "error", err.Error())
 		}
 	}
 }

@@ -240,5 +240,5 @@ func (l *Accounts) released() (list []*adminv1.Account) {
 
 func unknownAccount(name string) error {
 	return connect.NewError(connect.CodeNotFound,
-		fmt.Errorf("account %q is not known; \"fairlead accounts list\" shows those that are", name))
+		fmt.Errorf("account %q is not known; \"fairlead account list\" shows those that are", name))
 }

@@ -94,7 +94,7 @@ func (c *Caching) ResumeAccount(ctx context.Context,
 	}
 	if !found {
 		return nil, connect.NewError(connect.CodeNotFound,
-			fmt.Errorf("account %q is not released and not paused; \"fairlead accounts list\" shows those that are",
+			fmt.Errorf("account %q is not released and not paused; \"fairlead account list\" shows those that are",
 				name))
 	}
 	return connect.NewResponse(&adminv1.ResumeAccountResponse{}), nil
@@ -135,15 +135,15 @@ func (c *Caching) ResyncAccount(ctx context.Context,
 func (c *Caching) maySync(name, kind string) error {
 	if strings.ContainsAny(kind, " /\t\n") {
 		return connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("kind: %q is none of Clouddriver's; write pod, replicaSet or Kind.group, as \"fairlead accounts list -o json\" shows them", kind))
+			fmt.Errorf("kind: %q is none of Clouddriver's; write pod, replicaSet or Kind.group, as \"fairlead account list -o json\" shows them", kind))
 	}
 	if since, released := c.Registry.Released()[name]; released {
 		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-			"account %q has been released to Clouddriver's own polling since %s; \"fairlead accounts resume %s\" takes it back", name, since.UTC().Format(time.RFC3339), shell.Word(name)))
+			"account %q has been released to Clouddriver's own polling since %s; \"fairlead account resume %s\" takes it back", name, since.UTC().Format(time.RFC3339), shell.Word(name)))
 	}
 	if since, paused := c.Registry.Paused()[name]; paused {
 		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-			"account %q is paused since %s; \"fairlead accounts resume %s\" lets its caching go on", name,
+			"account %q is paused since %s; \"fairlead account resume %s\" lets its caching go on", name,
 			since.UTC().Format(time.RFC3339), shell.Word(name)))
 	}
 	account, known := c.Registry.Get(name)

@@ -38,7 +38,7 @@ func (o *Operations) Execute(ctx context.Context, r *connect.Request[adminv1.Exe
 	}
 	if _, known := o.Accounts.Get(m.GetAccount()); !known && o.Accounts.Complete() {
 		err := connect.NewError(connect.CodeNotFound,
-			fmt.Errorf("account %q is not known; \"fairlead accounts list\" shows those that are", m.GetAccount()))
+			fmt.Errorf("account %q is not known; \"fairlead account list\" shows those that are", m.GetAccount()))
 		o.Audit.Note(ctx, c, err)
 		return err
 	}
