@@ -25,6 +25,10 @@ func (e *session) read() {
 			e.service.counts.loops.reader.Since(began)
 			continue
 		}
+		if frame.GetHeartbeat() != nil && e.echoesLater(frame) {
+			e.service.counts.loops.reader.Since(began)
+			continue
+		}
 		e.step(func(now time.Time) {
 			if hello := frame.GetHello(); hello != nil && e.agent == nil {
 				e.agent = hello.GetAgent() // the operations stream opens before the registry has answered
@@ -40,6 +44,21 @@ func (e *session) read() {
 		})
 		e.service.counts.loops.reader.Since(began)
 	}
+}
+
+// patientHeartbeat is the shortest heartbeat whose echo may be a second late.
+const patientHeartbeat = 5 * time.Second
+
+// echoesLater takes a heartbeat and wakes nobody: the clock's next tick sends its echo, together with those of other
+// sessions, which costs less than waking up for each. It tells whether it took the heartbeat.
+func (e *session) echoesLater(heartbeat *linkv1.SessionUp) bool {
+	if e.service.cfg.Heartbeat < patientHeartbeat {
+		return false
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.core.ReceivedSession(time.Now(), heartbeat)
+	return true
 }
 
 // write sends the session stream's frames until the session is over.
