@@ -76,6 +76,8 @@ type gate struct {
 	// server takes them, as TCP does with a network that everybody shares.
 	room    float64
 	reduced time.Time
+	// least is what refusals leave of the room.
+	least float64
 	// closed: one was refused a moment ago, and nobody enters.
 	closed bool
 	// said is when the log heard of refusals last.
@@ -99,7 +101,11 @@ const settling = 200 * time.Millisecond
 // crowd out those that have little.
 const growth = 0.3
 
-func newGate() *gate { return &gate{most: requestsAtOnce, room: requestsAtOnce} }
+// slowRoom is the room that is left to an agent whose API server takes seconds to answer. Refusals come at once, and
+// the room grows with answers only: an agent that was down to one request would need minutes to get its share back.
+const slowRoom = 8
+
+func newGate() *gate { return &gate{most: requestsAtOnce, room: requestsAtOnce, least: 1} }
 
 // set changes how many; nobody is put out.
 func (g *gate) set(most int) {
@@ -108,7 +114,7 @@ func (g *gate) set(most int) {
 	if most == g.most {
 		return
 	}
-	g.most, g.room = most, float64(most)
+	g.most, g.room, g.least = most, float64(most), 1
 	g.admit()
 }
 
@@ -155,11 +161,12 @@ func (g *gate) leave() {
 	g.admit()
 }
 
-// answered is told when the API server has taken a request.
-func (g *gate) answered() {
+// answered is told when the API server has taken a request, and how long its answer took.
+func (g *gate) answered(took time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.room = min(float64(g.most), g.room+growth/g.room)
+	g.least = max(1, min(float64(took)/float64(settling), slowRoom, float64(g.most)))
+	g.room = min(float64(g.most), max(g.least, g.room+growth/g.room))
 }
 
 // comeAgain has one that the API server refused, because it had too many, wait for another turn at its place in the
@@ -167,7 +174,7 @@ func (g *gate) answered() {
 func (g *gate) comeAgain(ctx context.Context, number uint64, pause time.Duration) error {
 	g.mu.Lock()
 	if time.Since(g.reduced) > settling {
-		g.room, g.reduced = max(1, min(g.room, float64(g.inside))/2), time.Now()
+		g.room, g.reduced = max(g.least, min(g.room, float64(g.inside))/2), time.Now()
 	}
 	g.inside--
 	if !g.closed {

@@ -29,6 +29,7 @@ func (b *bound) inOrder(req *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	for began := time.Now(); ; {
+		sent := time.Now()
 		resp, err := b.next.RoundTrip(req)
 		if err != nil {
 			b.gate.leave()
@@ -36,7 +37,7 @@ func (b *bound) inOrder(req *http.Request) (*http.Response, error) {
 		}
 		pause, refused := refusal(resp)
 		if !refused {
-			b.gate.answered()
+			b.gate.answered(time.Since(sent))
 			b.gate.leave()
 			return resp, nil
 		}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
@@ -34,7 +35,7 @@ func (c *crowded) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	c.room--
 	c.mu.Unlock()
-	time.Sleep(c.after)
+	time.Sleep(c.after/2 + rand.N(c.after))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.room++
@@ -53,12 +54,28 @@ func answer(code int, retryAfter string) *http.Response {
 	return resp
 }
 
-// Twenty agents share an API server that takes fewer requests than they have: each request is answered, and none waits
-// many times as long as the others.
+// Agents share an API server that takes fewer requests than they have: each request is answered, and none waits many
+// times as long as the others.
 func TestRequestsKeepTheirOrderWhileAnAPIServerHasTooMany(t *testing.T) {
+	t.Run("it answers soon", func(t *testing.T) {
+		if round, p99 := share(t, &crowded{room: 50, after: 100 * time.Millisecond}, 20, 20, 30); p99 > 5*round {
+			t.Errorf("p99 is %s where a round takes %s", p99, round)
+		}
+	})
+	// A real one has a queue: what it takes waits for a second or two, and what it does not is refused at once.
+	t.Run("it refuses much sooner than it answers", func(t *testing.T) {
+		const agents, callers, room, after = 50, 40, 450, 1500 * time.Millisecond
+		const even = agents * callers * after / room // if all were served strictly in turn
+		if _, p99 := share(t, &crowded{room: room, after: after}, agents, callers, 6); p99 > even*7/2 {
+			t.Errorf("p99 is %s where each could wait %s", p99, even)
+		}
+	})
+}
+
+// share has each caller of each agent send its rounds, and tells how long a round took, and p99 of a request.
+func share(t *testing.T, server *crowded, agents, callers, rounds int) (mean, p99 time.Duration) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		const agents, callers, rounds = 20, 20, 30
-		server := &crowded{room: 50, after: 100 * time.Millisecond}
 		var mu sync.Mutex
 		var took []time.Duration
 		var all sync.WaitGroup
@@ -89,19 +106,17 @@ func TestRequestsKeepTheirOrderWhileAnAPIServerHasTooMany(t *testing.T) {
 			}
 		}
 		all.Wait()
-		const total = agents * callers * rounds
+		total := agents * callers * rounds
 		if server.answered != total || server.bodies != total {
 			t.Errorf("%d answered, %d with their body; want %d", server.answered, server.bodies, total)
 		}
 		slices.Sort(took)
-		mean := time.Since(began) / rounds
-		p99 := took[len(took)*99/100]
+		mean = time.Since(began) / time.Duration(rounds)
+		p99 = took[len(took)*99/100]
 		t.Logf("%s for a round, p50 %s, p99 %s, slowest %s; %d refusals", mean, took[len(took)/2], p99, took[len(took)-1],
 			server.refused)
-		if p99 > 5*mean {
-			t.Errorf("p99 is %s where a round takes %s", p99, mean)
-		}
 	})
+	return mean, p99
 }
 
 func TestWhoIsRefusedForLongIsTold(t *testing.T) {
