@@ -142,7 +142,8 @@ func (b *bench) load(ctx context.Context, dir string) error {
 		stdin, argv := operation(name, n)
 		return c.do(ctx, account, stdin, argv...)
 	}
-	fmt.Printf("\n| callers | operations | errors | operations/s | against kubectl | p50 | p99 | bridge | agent |\n|---|---|---|---|---|---|---|---|---|\n")
+	fmt.Print("\n| callers | operations | errors | operations/s | against kubectl | p50 | p99 | against an even wait " +
+		"| bridge | agent |\n|---|---|---|---|---|---|---|---|---|---|\n")
 	stock, err := b.kubectl(ctx)
 	if err != nil {
 		return err
@@ -153,8 +154,9 @@ func (b *bench) load(ctx context.Context, dir string) error {
 			return fmt.Errorf("%s: %w", what, err)
 		}
 		rate := float64(len(took)) / all.Seconds()
-		fmt.Printf("| %s | %d | 0 | %.0f | %.1f× | %s | %s | %s | %s |\n", what, len(took), rate, rate/stock,
-			quantile(took, .5), quantile(took, .99),
+		even := float64(callers) / rate // what each would wait if all were served strictly in turn (Little's law)
+		fmt.Printf("| %s | %d | 0 | %.0f | %.1f× | %s | %s | %.1f× | %s | %s |\n", what, len(took), rate, rate/stock,
+			quantile(took, .5), quantile(took, .99), quantile(took, .99).Seconds()/even,
 			story.Memory(b.env.Bridges[0].PID), story.Memory(agent))
 		return nil
 	}
@@ -194,6 +196,6 @@ func (b *bench) kubectl(ctx context.Context) (float64, error) {
 		return 0, err
 	}
 	rate := float64(b.stock/2*2) / time.Since(began).Seconds()
-	fmt.Printf("| kubectl, %d processes at once | %d | 0 | %.1f | 1× | | | | |\n", stockCallers, b.stock/2*2, rate)
+	fmt.Printf("| kubectl, %d processes at once | %d | 0 | %.1f | 1× | | | | | |\n", stockCallers, b.stock/2*2, rate)
 	return rate, nil
 }
