@@ -150,7 +150,8 @@ func (s *site) live(ctx context.Context, bridge int, account string) error {
 	if err != nil {
 		return err
 	}
-	listed, err := client.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{KindsOf: []string{account}}))
+	listed, err := client.ListAccounts(ctx,
+		connect.NewRequest(&adminv1.ListAccountsRequest{KindsOf: []string{account}}))
 	if err != nil {
 		return err
 	}

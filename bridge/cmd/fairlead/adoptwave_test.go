@@ -149,7 +149,8 @@ func TestAnAdoptionThatWasInterruptedGoesOnWithTheWaveThatItWasWatching(t *testi
 	a.set(func() { a.behind = "" })
 	out, _, err := fairlead(t, strings.Fields(apply+" -o json")...)
 	var report struct{ Results []struct{ Done bool } }
-	if err != nil || json.Unmarshal([]byte(out), &report) != nil || len(report.Results) != 4 || !report.Results[3].Done {
+	if err != nil || json.Unmarshal([]byte(out), &report) != nil || len(report.Results) != 4 ||
+		!report.Results[3].Done {
 		t.Errorf("as JSON: %v\n%s", err, out)
 	}
 

@@ -43,7 +43,7 @@ func Check(file string, environment func(string) (string, bool)) (v Verdict) {
 			return is
 		})
 	})
-	if all, several := err.(interface{ Unwrap() []error }); several { //nolint:errorlint // parse joins them itself
+	if all, several := err.(interface{ Unwrap() []error }); several { // parse joins them
 		v.Problems = all.Unwrap()
 	}
 	return v
