@@ -17,8 +17,8 @@ import org.springframework.core.ResolvableType;
 import org.springframework.util.ClassUtils;
 
 /**
- * Everything of Clouddriver that this plugin touches. Run in 1.38 (clouddriver 5.95.0, Spring Boot 2.7) and 2026.2.3 (Spring Boot
- * 3.5); compiled against clouddriver 5.90.0; read in the sources from 1.26 on.
+ * Everything of Clouddriver that this plugin touches. Run in 1.26, 1.27, 1.38 (clouddriver 5.95.0, Spring Boot 2.7) and 2026.2.3
+ * (Spring Boot 3.5); compiled against clouddriver 5.90.0; read in the sources from 1.26 on.
  *
  * <pre>
  * by type  kork         PrivilegedSpringPlugin, CredentialsDefinitionSource, CredentialsDefinition, CredentialsParser,
