@@ -82,7 +82,7 @@ func (a *actor) lookAgain(ctx context.Context, names []string) {
 	}
 }
 
-// errUnplaced says that an agent has just connected to another bridge: it is asked about again in a moment.
+// errUnplaced says that an agent has just connected: it is asked about again in a moment.
 var errUnplaced = errors.New(
 	"one of its agents has just connected, and its bridge has still to tell which release it is of")
 
@@ -93,6 +93,13 @@ func (a *actor) others(ctx context.Context, account string) ([]*store.Agent, err
 	sessions, err := cfg.Directory.Servers(ctx, account)
 	if err != nil {
 		return nil, err
+	}
+	// An agent may hear that it has an account a moment before the directory does.
+	for _, here := range e.service.all() {
+		listed := slices.ContainsFunc(sessions, func(s *store.Agent) bool { return s.Session == here.id })
+		if !listed && here != e && here.serves(account) {
+			return nil, fmt.Errorf("account %q: %w (bridge %s)", account, errUnplaced, cfg.Bridge)
+		}
 	}
 	agent := e.described()
 	sessions = slices.DeleteFunc(sessions, func(s *store.Agent) bool { return s.Instance == agent.GetInstance() })
