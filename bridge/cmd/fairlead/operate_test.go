@@ -111,7 +111,7 @@ func TestAnAccountIsShownPausedAndEvictedAtARealBridge(t *testing.T) {
 		t.Error("somebody holds the fence of a paused account")
 	}
 	expect("account resume none-*", exitNotFound, "none-* covers no account that is paused or released")
-	expect("account resume pr*", 0, "Account prod is taken back")
+	expect("account resume pr*", 0, "Account prod is cached as soon as")
 	agent.Hears("the attach of prod after its pause", func(f *linkv1.SessionDown) bool {
 		return f.GetAttached().GetAccount() == "prod"
 	})

@@ -106,7 +106,7 @@ func TestEachRoleIsOfferedAndMayDoWhatItsAPIAllows(t *testing.T) {
 			}
 			for _, step := range []struct{ verb, asks, says string }{
 				{"pause", "stands still at all bridges", "Its cache stands still."},
-				{"resume", "Its agent caches it again", "It is taken back"},
+				{"resume", "Its agent caches it again", "It is cached as soon as"},
 				{"distributed", "all of its agents in turns", "go to all of its agents"},
 				{"default", "that operations.mode", "go to the usual agents"},
 			} {

@@ -217,7 +217,7 @@ func released(t *testing.T, d *storetest.DB, _ int) {
 			t.Errorf("%d rows are left in %s", n, table)
 		}
 	}
-	w.until("the agent was told", func() bool { return strings.Contains(m.refusal(), "accounts resume a") })
+	w.until("the agent was told", func() bool { return strings.Contains(m.refusal(), "account resume a") })
 	// What Clouddriver polls now stays as it is, whatever the agent sees.
 	stockRow(t, d, "a", "KubernetesCoreCachingAgent[1/1]", "pod", "web-1-0")
 	stockRow(t, d, "a", "KubernetesCoreCachingAgent[1/1]", "pod", "of-stock")
@@ -260,7 +260,7 @@ func resumed(t *testing.T, d *storetest.DB, _ int) {
 	if _, found, err := w.registry.Release(t.Context(), "a"); err != nil || !found {
 		t.Fatal(found, err)
 	}
-	w.until("the agent was told", func() bool { return strings.Contains(m.refusal(), "accounts resume a") })
+	w.until("the agent was told", func() bool { return strings.Contains(m.refusal(), "account resume a") })
 	stockRow(t, d, "a", "KubernetesCoreCachingAgent[1/2]", "pod", "of-stock")
 	m.put(workload("web", 6)...)
 	if found, err := w.registry.Resume(t.Context(), "a"); err != nil || !found {
