@@ -72,7 +72,8 @@ func TestComponentBesideArmoryLeavesItsPortAndItsService(t *testing.T) {
 		}
 		host, _, _ := strings.Cut(env["FAIRLEAD_AGENTS_ADVERTISE"], ":")
 		if env["FAIRLEAD_AGENTS_ADDRESS"] != fmt.Sprint(":", ours.Ports[0].TargetPort.IntVal) ||
-			!slices.Contains(strings.Split(env["FAIRLEAD_AGENTS_TLS_NAMES"], ","), host) || env["FAIRLEAD_KEY_FILE"] == "" {
+			!slices.Contains(strings.Split(env["FAIRLEAD_AGENTS_TLS_NAMES"], ","), host) ||
+			env["FAIRLEAD_KEY_FILE"] == "" {
 			t.Errorf("%s: the bridge has %v", d.Name, env)
 		}
 		if slices.ContainsFunc(bridge.Ports, func(p corev1.ContainerPort) bool { return p.ContainerPort == 9091 }) {
