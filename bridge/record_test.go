@@ -59,6 +59,7 @@ func recordInstall(t *testing.T, folder string) {
 			t.Fatalf("%s: %d %s", name, code, body)
 		}
 	}
+	recordChanges(t, b, folder)
 	b.Until("the pause is known", func() bool { return strings.Contains(call("ListAccounts", "{}"), `"paused"`) })
 	for file, method := range map[string]string{
 		"token-list.json": "ListTokens", "account-list.json": "ListAccounts",
@@ -66,6 +67,7 @@ func recordInstall(t *testing.T, folder string) {
 	} {
 		write(t, filepath.Join(folder, file), call(method, "{}"))
 	}
+	write(t, filepath.Join(folder, clockFile), d.Strings(t, "SELECT UNIX_TIMESTAMP() + 1")[0]+"\n")
 	if err := b.Stop(); err != nil {
 		t.Fatal(err)
 	}

@@ -2,7 +2,9 @@ package bridge_test
 
 import (
 	"database/sql"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +17,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -45,7 +48,7 @@ func TestWhatAReleaseStoredOpensWhole(t *testing.T) {
 func opens(t *testing.T, install string) {
 	d := storetest.Start(t).Database(t)
 	load(t, d, filepath.Join(install, "dump.sql"))
-	c := bridgetest.Configure(t, d.DSN)
+	c := bridgetest.Configure(t, pinClock(t, d.DSN, install))
 	key, err := os.ReadFile(filepath.Join(install, "key"))
 	if err != nil {
 		t.Fatal(err)
@@ -116,6 +119,13 @@ func opens(t *testing.T, install string) {
 	if _, err := os.Stat(filepath.Join(install, "operations.json")); err == nil { // a fake agent does none
 		var operations, operationsNow adminv1.ListOperationsResponse
 		said("operations.json", "ListOperations", `{"limit":1000}`, &operations, &operationsNow)
+		for _, was := range operations.GetOperations() {
+			for _, is := range operationsNow.GetOperations() {
+				if is.GetId() == was.GetId() {
+					is.Reason = allowRedaction(was.GetReason(), is.GetReason())
+				}
+			}
+		}
 		same(t, operations.GetOperations(), operationsNow.GetOperations(), (*adminv1.Operation).GetId, nil)
 	}
 
@@ -125,6 +135,10 @@ func opens(t *testing.T, install string) {
 		return fmt.Sprint("entry ", e.GetId())
 	}, nil)
 
+	if !strings.HasSuffix(install, "e9634e3") { // 0.1.0 had no groups, freezes or receipts
+		verifyChanges(t, b, install)
+	}
+
 	// It names each kubeconfig that its key does not open.
 	b.Until("everything that is sealed was opened and sealed anew", func() bool {
 		code, body := b.Post("/fairlead.admin.v1.AdminService/RotateKey", "{}")
@@ -133,6 +147,27 @@ func opens(t *testing.T, install string) {
 		}
 		return code == 200
 	})
+}
+
+// clockFile holds the time of the recording, in seconds since 1970.
+const clockFile = "recorded-at"
+
+// pinClock returns a DSN whose sessions see the time at which the install was recorded. Retention and expiry use the
+// database's clock, so the stored rows never age. Installs without a recorded time use the real clock.
+func pinClock(t *testing.T, dsn, install string) string {
+	t.Helper()
+	seconds, err := os.ReadFile(filepath.Join(install, clockFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return dsn
+	}
+	must.NoError(t, err)
+	c, err := mysql.ParseDSN(dsn)
+	must.NoError(t, err)
+	if c.Params == nil {
+		c.Params = map[string]string{}
+	}
+	c.Params["timestamp"] = strings.TrimSpace(string(seconds))
+	return c.FormatDSN()
 }
 
 // same fails the test if something that was there is not, or is another one. what is compared is all of it (nil), or a

@@ -164,6 +164,12 @@ func (a *Agent) Each(answer func(*linkv1.SessionDown) *linkv1.SessionUp) {
 // heard.
 func (a *Agent) Operate(output string) {
 	a.t.Helper()
+	a.HandleOperations(func(*linkv1.Start) (string, *linkv1.Failure) { return output, nil })
+}
+
+// HandleOperations is like Operate, but calls handle for each operation, one at a time. A nil failure means success.
+func (a *Agent) HandleOperations(handle func(*linkv1.Start) (output string, failure *linkv1.Failure)) {
+	a.t.Helper()
 	secret := a.Hears("the welcome", func(f *linkv1.SessionDown) bool {
 		return f.GetWelcome() != nil
 	}).GetWelcome().GetSessionSecret()
@@ -185,10 +191,14 @@ func (a *Agent) Operate(output string) {
 			if frame.GetStart() == nil {
 				continue
 			}
+			output, failure := handle(frame.GetStart())
+			outcome := &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}
+			if failure != nil {
+				outcome.Failures = []*linkv1.Failure{failure}
+			}
 			for _, said := range []*linkv1.OperationUp{
 				{Id: frame.GetId(), Frame: &linkv1.OperationUp_Output{Output: &linkv1.Output{Data: []byte(output)}}},
-				{Id: frame.GetId(), Frame: &linkv1.OperationUp_Outcome{
-					Outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}},
+				{Id: frame.GetId(), Frame: &linkv1.OperationUp_Outcome{Outcome: outcome}},
 			} {
 				if stream.Send(said) != nil {
 					return

@@ -1,0 +1,150 @@
+package bridge_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	"github.com/fairlead/fairlead/bridge/internal/receipt"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// verifyChanges checks that the bridge reads everything that recordChanges stored.
+func verifyChanges(t *testing.T, b *bridgetest.Bridge, install string) {
+	verifyGroups(t, b, install)
+	verifyJournal(t, b, install)
+	verifyReceipts(t, b, install)
+	verifyFreezes(t, b, install)
+	verifyDesiredState(t, b, install) // last, because it adds a member
+}
+
+// verifyGroups compares each group's definition, members and last change.
+func verifyGroups(t *testing.T, b *bridgetest.Bridge, install string) {
+	var recorded, current adminv1.ListGroupsResponse
+	readRecorded(t, install, "group-list.json", &recorded)
+	callAdmin(t, b, "ListGroups", "{}", &current)
+	for _, was := range recorded.GetGroups() {
+		for _, is := range current.GetGroups() {
+			if is.GetName() != was.GetName() || is.GetLast() == nil {
+				continue
+			}
+			is.Last.Began = was.GetLast().GetBegan() // computed from the bridge's clock on each call
+			for account, problem := range is.GetLast().GetAccounts() {
+				is.Last.Accounts[account] = allowRedaction(was.GetLast().GetAccounts()[account], problem)
+			}
+		}
+	}
+	same(t, recorded.GetGroups(), current.GetGroups(), (*adminv1.Group).GetName, nil)
+}
+
+// verifyJournal resumes each finished change. No agent is connected, so the response can only come from the journal's
+// plan and from its encrypted command and output.
+func verifyJournal(t *testing.T, b *bridgetest.Bridge, install string) {
+	var journal []recordedCommand
+	readRecorded(t, install, "group-journal.json", &journal)
+	if len(journal) == 0 {
+		t.Error("the recorded journal is empty")
+	}
+	for _, want := range journal {
+		got := runCommand(t, b, want)
+		got.Stderr = allowRedaction(want.Stderr, got.Stderr)
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("resumed change:\ngot  %+v\nwant %+v", got, want)
+		}
+	}
+}
+
+// verifyReceipts checks that the signing key is unchanged, that recorded and current receipts verify, and that the
+// current receipts have all recorded fields.
+func verifyReceipts(t *testing.T, b *bridgetest.Bridge, install string) {
+	var recordedKey, currentKey adminv1.GetReceiptKeyResponse
+	readRecorded(t, install, "receipt-key.json", &recordedKey)
+	callAdmin(t, b, "GetReceiptKey", "{}", &currentKey)
+	if currentKey.GetPublicKey() != recordedKey.GetPublicKey() {
+		t.Errorf("receipt key = %s, want %s", currentKey.GetPublicKey(), recordedKey.GetPublicKey())
+	}
+	key, err := receipt.ReadPEM(recordedKey.GetPublicKey())
+	must.NoError(t, err)
+	verify := func(line string) (fields map[string]any) {
+		must.NoError(t, receipt.Check(line, key))
+		must.NoError(t, json.Unmarshal([]byte(line), &fields))
+		delete(fields, "signature")
+		return fields
+	}
+	var recorded, current adminv1.ListReceiptsResponse
+	readRecorded(t, install, "receipts.json", &recorded)
+	callAdmin(t, b, "ListReceipts", "{}", &current)
+	if got, want := len(current.GetReceipts()), len(recorded.GetReceipts()); got != want || want == 0 {
+		t.Fatalf("got %d receipts, want %d and at least one", got, want)
+	}
+	for i, line := range recorded.GetReceipts() {
+		got := verify(current.GetReceipts()[i])
+		for field, want := range verify(line) {
+			if text, _ := got[field].(string); allowRedaction(fmt.Sprint(want), text) != want {
+				t.Errorf("receipt %d: %s = %v, want %v", i, field, got[field], want)
+			}
+		}
+	}
+}
+
+// verifyFreezes checks that the freezes are listed and enforced.
+func verifyFreezes(t *testing.T, b *bridgetest.Bridge, install string) {
+	var recorded, current adminv1.ListFreezesResponse
+	readRecorded(t, install, "freeze-list.json", &recorded)
+	callAdmin(t, b, "ListFreezes", "{}", &current)
+	same(t, recorded.GetFreezes(), current.GetFreezes(), (*adminv1.Freeze).GetPattern, nil)
+	for _, freeze := range recorded.GetFreezes() {
+		got := runCommand(t, b, recordedCommand{Account: strings.TrimSuffix(freeze.GetPattern(), "*"),
+			Arguments: []string{"--namespace=shop", "scale", "deployment", "web", "--replicas=1"}})
+		if got.ExitCode != 1 || !strings.Contains(got.Stderr, freeze.GetReason()) {
+			t.Errorf("freeze %s is not enforced: %+v", freeze.GetPattern(), got)
+		}
+	}
+}
+
+// verifyDesiredState syncs a new member, which must receive the decrypted manifests that the release deployed.
+func verifyDesiredState(t *testing.T, b *bridgetest.Bridge, install string) {
+	var want recordedDesiredState
+	readRecorded(t, install, "group-desired-state.json", &want)
+	member, cluster := want.MemberPrefix+"new", &fakeClusters{}
+	cluster.connect(t, b, member)
+	var response adminv1.SyncGroupResponse
+	callAdmin(t, b, "SyncGroup", fmt.Sprintf(`{"group":%q,"accounts":[%q]}`, want.Group, member), &response)
+	if got := cluster.written(); !slices.Equal(got, want.Writes) {
+		t.Errorf("synced:\ngot  %q\nwant %q\nresponse: %v", got, want.Writes, &response)
+	}
+	if !slices.Equal(response.GetOutdated(), want.Outdated) {
+		t.Errorf("outdated resources = %q, want %q", response.GetOutdated(), want.Outdated)
+	}
+}
+
+// allowRedaction returns the text to compare with a recorded error message. A message that leaked a Secret value may
+// be replaced by any other message, but must not become empty, which would mean success.
+func allowRedaction(recorded, current string) string {
+	if strings.Contains(recorded, plantedSecret) && current != "" {
+		return recorded
+	}
+	return current
+}
+
+// readRecorded decodes a JSON file of a recorded install.
+func readRecorded(t *testing.T, install, file string, into any) {
+	t.Helper()
+	content, err := os.ReadFile(filepath.Join(install, file))
+	must.NoError(t, err)
+	if message, ok := into.(proto.Message); ok {
+		must.NoError(t, protojson.Unmarshal(content, message))
+		return
+	}
+	must.NoError(t, json.Unmarshal(content, into))
+}
