@@ -198,7 +198,7 @@ generate: bin/prepare ## regenerate proto/gen
 	@tools=$$(bin/prepare path tools); PATH="$$tools:$$PATH" proto/generate
 
 .PHONY: record
-record: bin/prepare ## what later versions are held to, of the release that VERSION= names
+record: bin/prepare ## record release VERSION= for the compatibility tests, from HEAD or from COMMIT=
 	@tools=$$(bin/prepare path tools); PATH="$$tools:$$PATH" integration/compat/record $(VERSION)
 
 .PHONY: clean
