@@ -1,0 +1,26 @@
+package seed
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestRand_RepeatsUntilSeedChanges(t *testing.T) {
+	t.Setenv(Variable, "")
+	first := Rand(t).Uint64()
+	if second := Rand(t).Uint64(); second != first {
+		t.Errorf("the default seed produced %d and then %d", first, second)
+	}
+	t.Setenv(Variable, "42")
+	if Rand(t).Uint64() == first {
+		t.Errorf("%s was ignored", Variable)
+	}
+}
+
+func TestParse_RejectsInvalidSeed(t *testing.T) {
+	for _, text := range []string{"random", "-1", "9223372036854775808"} {
+		if _, err := parse(text); err == nil || !strings.Contains(err.Error(), Variable) {
+			t.Errorf("parse(%q) returned %v, want an error that names the variable", text, err)
+		}
+	}
+}
