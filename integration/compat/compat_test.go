@@ -19,8 +19,8 @@ import (
 	"connectrpc.com/connect"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/fairlead/fairlead/integration/matrix"
 	"github.com/fairlead/fairlead/integration/story"
-	"github.com/fairlead/fairlead/integration/turns"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
@@ -54,7 +54,7 @@ func TestReleasedProgramsWorkWithTodays(t *testing.T) {
 			}
 			i := &install{t: t, clis: []string{then[testenv.CLIProgram], now[testenv.CLIProgram]},
 				Env: testenv.UpForTest(t, testenv.Options{
-					Clouddriver: turns.Of(t, testenv.VersionsHere(t))[0], Cluster: testenv.EmbeddedCluster,
+					Clouddriver: matrix.Select(t, testenv.VersionsHere(t))[0], Cluster: testenv.EmbeddedCluster,
 					Bridges: 2, AgentsPerCluster: 2, Programs: programs,
 				})}
 			kube, err := i.Kube(0)

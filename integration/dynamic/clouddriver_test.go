@@ -17,7 +17,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/fairlead/fairlead/integration/turns"
+	"github.com/fairlead/fairlead/integration/matrix"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -30,7 +30,7 @@ type own struct {
 }
 
 func TestAccountsThatClouddriverHas(t *testing.T) {
-	for _, version := range turns.Of(t, testenv.VersionsHere(t)) {
+	for _, version := range matrix.Select(t, testenv.VersionsHere(t)) {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			s := &site{t: t, Env: testenv.UpForTest(t, testenv.Options{

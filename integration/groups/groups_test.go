@@ -16,8 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/fairlead/fairlead/integration/matrix"
 	"github.com/fairlead/fairlead/integration/story"
-	"github.com/fairlead/fairlead/integration/turns"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
@@ -36,7 +36,7 @@ type site struct {
 }
 
 func TestOneStageReachesManyClustersOrNone(t *testing.T) {
-	for _, version := range turns.Of(t, testenv.VersionsHere(t)) {
+	for _, version := range matrix.Select(t, testenv.VersionsHere(t)) {
 		t.Run(version, func(t *testing.T) {
 			s := up(t, version)
 			t.Run("a deploy is in all of them, with the same versions", s.deploys)

@@ -12,22 +12,20 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/fairlead/fairlead/integration/matrix"
 	"github.com/fairlead/fairlead/integration/story"
-	"github.com/fairlead/fairlead/integration/turns"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
 
 var environment = flag.String("env", "process", "where the pods of the install paths run: process or container")
 
-var every = flag.Bool("every", false,
-	"each install path with each version of Clouddriver, in the place of a choice in which each occurs")
-
-// combinations are the install paths and versions that are run by default: each path, each version.
+// combinations are the install paths and versions that are run by default: each path, each version. The full
+// matrix runs each path with each version.
 func combinations() map[string][]string {
 	versions := testenv.Versions()
 	oldest, newest := versions[0], versions[len(versions)-1]
-	if *every {
+	if matrix.Full() {
 		all := map[string][]string{}
 		for _, p := range append(slices.Clone(spinnakerPaths), ownBridges) {
 			all[p.name] = versions
@@ -57,10 +55,7 @@ func TestMainJobOnEachInstallPathInEachMode(t *testing.T) {
 		t.Cleanup(func() { leftovers(t) })
 	}
 	wanted := combinations()
-	uninstalled := []string{"Halyard", "Operator", "spinnaker-kustomize"}
-	if !*every {
-		uninstalled = turns.Of(t, uninstalled)
-	}
+	uninstalled := matrix.Select(t, []string{"Halyard", "Operator", "spinnaker-kustomize"})
 	var table measurements
 	var clouddrivers int
 	for _, path := range append(slices.Clone(spinnakerPaths), ownBridges) {
@@ -104,7 +99,7 @@ func TestMainJobOnEachInstallPathInEachMode(t *testing.T) {
 	table.check(t)
 	t.Logf("%d main jobs in %d Clouddrivers took %s, environments included", len(table), clouddrivers,
 		took.Round(time.Second))
-	if !*every && !t.Failed() && len(table) == clouddrivers*len(modes) {
+	if !matrix.Full() && !t.Failed() && len(table) == clouddrivers*len(modes) {
 		timesTable.put(t, "| `-env="+*environment+"` |", fmt.Sprintf(" %d in %d Clouddrivers | %.0f s |", len(table),
 			clouddrivers, took.Seconds()))
 	}

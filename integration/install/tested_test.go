@@ -159,8 +159,8 @@ func TestGuideSaysWhatWasTested(t *testing.T) {
 	_, rows, _ := testedTable.read(t)
 	for _, m := range wanted {
 		if modeCells(rows, m.row())[slices.Index(modes, m.mode)] == "" {
-			t.Errorf("%s has no times of %s in mode %s: go test -every -update runs it and writes them", testedFile,
-				m.row(), m.mode)
+			t.Errorf("%s has no times of %s in mode %s: run FAIRLEAD_TEST_MATRIX=full go test -update to add them",
+				testedFile, m.row(), m.mode)
 		}
 	}
 	_, times, _ := timesTable.read(t)

@@ -3,26 +3,25 @@ package mainjob
 import (
 	"context"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/fairlead/fairlead/integration/matrix"
 	"github.com/fairlead/fairlead/integration/story"
-	"github.com/fairlead/fairlead/integration/turns"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
 
 func TestDeployReachesTheClusterAndShowsInCachedViews(t *testing.T) {
-	versions := testenv.Versions()
-	if os.Getenv("FAIRLEAD_TEST_DATABASE") == "mysql" {
-		// This run is about another database; the one about Clouddriver's releases has both.
-		versions = turns.Of(t, testenv.VersionsHere(t))
+	versions := matrix.Select(t, testenv.VersionsHere(t))
+	newest := versions[len(versions)-1]
+	if matrix.Full() {
+		versions = testenv.Versions() // A missing release is reported as a skip.
 	}
-	for n, version := range versions {
+	for _, version := range versions {
 		t.Run(version, func(t *testing.T) {
 			env := testenv.UpForTest(t, testenv.Options{Clouddriver: version})
 			s := on(t, env, "storefront")
@@ -39,7 +38,7 @@ func TestDeployReachesTheClusterAndShowsInCachedViews(t *testing.T) {
 			_, _, err = s.AwaitViews(ctx, story.Running(5))
 			must.NoError(t, err)
 
-			if n == len(versions)-1 {
+			if version == newest {
 				t.Run("second deploy makes a new version of the ConfigMap",
 					func(t *testing.T) { secondDeploy(t, env, s) })
 				t.Run("delete", func(t *testing.T) { deleted(t, env, on(t, env, "shortlived")) })

@@ -16,7 +16,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/fairlead/fairlead/integration/turns"
+	"github.com/fairlead/fairlead/integration/matrix"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -33,7 +33,7 @@ Plugin-Class: fakearmory.FakeArmoryPlugin
 // While the Armory Scale Agent's plugin is on, ours does nothing, and accounts of agents' files wait. Once it is off,
 // they are cached before Clouddriver is up.
 func TestBothPluginsInOneDirectory(t *testing.T) {
-	for _, version := range turns.Of(t, testenv.VersionsHere(t)) {
+	for _, version := range matrix.Select(t, testenv.VersionsHere(t)) {
 		t.Run(version, func(t *testing.T) {
 			s := newSite(t, testenv.Options{Clouddriver: version, Cluster: testenv.EmbeddedCluster})
 			ctx := must.Within(t, 8*time.Minute)

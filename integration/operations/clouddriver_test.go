@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	sigsyaml "sigs.k8s.io/yaml"
 
-	"github.com/fairlead/fairlead/integration/turns"
+	"github.com/fairlead/fairlead/integration/matrix"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -70,7 +70,7 @@ func (p *pair) of(file string) *pair {
 
 func TestOperationsOfClouddriverDoTheSameOnBothAccounts(t *testing.T) {
 	files := readCases(t, "testdata/operations")
-	for _, version := range turns.Of(t, testenv.VersionsHere(t)) {
+	for _, version := range matrix.Select(t, testenv.VersionsHere(t)) {
 		t.Run(version, func(t *testing.T) {
 			p := upPair(t, version)
 			t.Run("operations", func(t *testing.T) {

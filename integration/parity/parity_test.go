@@ -2,14 +2,12 @@ package parity
 
 import (
 	"flag"
-	"math/rand/v2"
 	"testing"
 
-	"github.com/fairlead/fairlead/integration/turns"
+	"github.com/fairlead/fairlead/integration/matrix"
+	"github.com/fairlead/fairlead/internal/testing/seed"
 	"github.com/fairlead/fairlead/testenv"
 )
-
-var seedFlag = flag.Uint64("seed", 0, "of the random objects and changes; 0 takes a new one")
 
 // tableFlag names the document whose table is written again: -table=README.md.
 var tableFlag = flag.String("table", "", "document whose table of views is replaced by this run's")
@@ -18,23 +16,19 @@ var tableFlag = flag.String("table", "", "document whose table of views is repla
 const leastViews = 500
 
 func TestCachedViewsOfBothAccountsAgree(t *testing.T) {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("-seed=%d", seed)
+	corpusSeed := seed.Get(t)
 	var columns []column
 	versions, part := testenv.Versions(), uint32(1)
 	if *tableFlag == "" {
-		versions = turns.Of(t, testenv.VersionsHere(t))
+		versions = matrix.Select(t, testenv.VersionsHere(t))
 	}
-	if *tableFlag == "" && !turns.Everywhere() {
+	if *tableFlag == "" && !matrix.Full() {
 		part = 2 // every other view, and the others with the next seed
 	}
-	turn := uint32(seed % uint64(part))
+	turn := uint32(corpusSeed % uint64(part))
 	for _, version := range versions {
 		t.Run(version, func(t *testing.T) {
-			s := up(t, version, seed)
+			s := up(t, version, corpusSeed)
 			rounds := rounds{}
 			t.Run("corpus", func(t *testing.T) {
 				s.settle(t, true)

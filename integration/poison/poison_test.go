@@ -16,8 +16,8 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/integration/byhand"
+	"github.com/fairlead/fairlead/integration/matrix"
 	"github.com/fairlead/fairlead/integration/story"
-	"github.com/fairlead/fairlead/integration/turns"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -31,7 +31,7 @@ const (
 )
 
 func TestOneAccountsPoisonLeavesTheViewsOfAnotherIntact(t *testing.T) {
-	for _, version := range turns.Of(t, testenv.VersionsHere(t)) {
+	for _, version := range matrix.Select(t, testenv.VersionsHere(t)) {
 		t.Run(version, func(t *testing.T) {
 			poisonsAll(t, testenv.UpForTest(t, testenv.Options{Clouddriver: version, Cluster: testenv.EmbeddedCluster}))
 		})
