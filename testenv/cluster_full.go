@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 
+	"github.com/fairlead/fairlead/testenv/internal/build"
 	"github.com/fairlead/fairlead/testenv/internal/process"
 )
 
@@ -25,15 +27,15 @@ func newKube(dir string) (*kube, error) {
 	return &kube{dir: dir, port: ports[0], etcdPort: ports[1], etcdPeerPort: ports[2]}, os.MkdirAll(dir, 0o700)
 }
 
-func (k *kube) spec(program, log string) process.Spec {
+func (k *kube) spec(plane build.ControlPlane, log string) process.Spec {
 	return process.Spec{
 		Name: "kube", Dir: k.dir, Log: log,
 		// It lives for minutes: memory is spared less than the processor.
 		Env: []string{"GOGC=200"},
-		Args: []string{
-			program, "plane", "--dir=" + k.dir, "--port=" + strconv.Itoa(k.port),
+		Args: slices.Concat(plane.Command, []string{
+			"--dir=" + k.dir, "--port=" + strconv.Itoa(k.port),
 			"--etcd-port=" + strconv.Itoa(k.etcdPort), "--etcd-peer-port=" + strconv.Itoa(k.etcdPeerPort),
-		},
+		}),
 	}
 }
 

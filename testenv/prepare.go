@@ -16,7 +16,7 @@ func Prepare(ctx context.Context, out io.Writer, only ...string) error {
 	if err != nil {
 		return err
 	}
-	parts, err := prepare.Only(prepare.All(cache), only)
+	parts, err := prepare.Only(prepare.All(), only)
 	if err != nil {
 		return err
 	}

@@ -117,7 +117,7 @@ func startSharedCluster(t testing.TB) (*Cluster, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Minute) // a first build takes minutes
 	defer cancel()
 	cache := openCache(t)
-	program, err := cache.Go(ctx, build.Kube())
+	controlPlane, err := cache.ControlPlane(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +129,7 @@ func startSharedCluster(t testing.TB) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	spec := plane.spec(program, filepath.Join(dir, "kube.log"))
+	spec := plane.spec(controlPlane, filepath.Join(dir, "kube.log"))
 	// Nobody is left to remove it when the tests' process has ended.
 	spec.Args = append(spec.Args, "--remove="+dir)
 	spec.DiesWithParent = true

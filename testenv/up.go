@@ -71,6 +71,8 @@ type clusterPart struct {
 	kube       *kube
 	kubeconfig string
 	kwokPort   int
+	// prebuilt reports whether the control plane consists of released binaries.
+	prebuilt   bool
 	agentPorts []int            // two for each agent: its own, its metrics'
 	admin      *later[struct{}] // the kubeconfig is there
 	stock      *later[string]   // the stock account's kubeconfig

@@ -57,7 +57,7 @@ func (u *up) startCluster(ctx context.Context, c *clusterPart) error {
 	switch {
 	case c.kube == nil || u.options.Cluster == EmbeddedCluster:
 		return nil // it has nodes of its own
-	case u.options.Cluster == DockerCluster:
+	case u.options.Cluster == DockerCluster || c.prebuilt:
 		return u.startNodes(ctx, c)
 	}
 	return u.startKwok(ctx, c)
@@ -115,8 +115,9 @@ func (u *up) planeSpec(ctx context.Context, c *clusterPart, log string) (process
 	case DockerCluster:
 		return c.kube.dockerSpec(log)
 	}
-	program, err := u.cache.Go(ctx, build.Kube())
-	return c.kube.spec(program, log), err
+	plane, err := u.cache.ControlPlane(ctx)
+	c.prebuilt = plane.Prebuilt
+	return c.kube.spec(plane, log), err
 }
 
 func (u *up) startKwok(ctx context.Context, c *clusterPart) error {

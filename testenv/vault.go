@@ -54,19 +54,52 @@ func newVaultPart(dir, log string, container bool) (*vaultPart, error) {
 func (v *vaultPart) info() VaultServer {
 	return VaultServer{
 		URL: "http://" + loopback(v.port), TLSURL: "https://" + loopback(v.tlsPort),
-		CAFile: filepath.Join(v.dir, "ca.pem"), TokenFile: filepath.Join(v.dir, "root-token"), Log: v.log,
+		CAFile: filepath.Join(v.dir, "vault-ca.pem"), TokenFile: filepath.Join(v.dir, ".vault-token"), Log: v.log,
 	}
 }
 
-func (v *vaultPart) spec(program string) process.Spec {
-	return process.Spec{
-		Name: "vault",
-		Dir:  v.dir,
-		Log:  v.log,
-		Args: []string{program, "--dir=" + v.dir, "--port=" + strconv.Itoa(v.port),
-			"--tls-port=" + strconv.Itoa(v.tlsPort)},
-		Health: v.info().URL + "/v1/sys/health",
+// spec returns the process of a released Vault binary if one is available, and otherwise of testenv/vault. A container
+// always runs testenv/vault, which is statically linked.
+func (v *vaultPart) spec(ctx context.Context, cache *build.Cache) (process.Spec, error) {
+	spec := process.Spec{Name: "vault", Dir: v.dir, Log: v.log, Health: v.info().URL + "/v1/sys/health"}
+	if !v.container {
+		program, err := cache.VaultProgram(ctx)
+		if err != nil {
+			return spec, err
+		}
+		if program.Prebuilt {
+			spec.Args, err = v.devServer(program.Path)
+			return spec, err
+		}
 	}
+	program, err := cache.Go(ctx, build.Vault())
+	spec.Args = []string{program, "--dir=" + v.dir, "--port=" + strconv.Itoa(v.port),
+		"--tls-port=" + strconv.Itoa(v.tlsPort)}
+	return spec, err
+}
+
+// devServer returns the command that runs a released Vault in dev mode, with the ports and files of testenv/vault.
+func (v *vaultPart) devServer(program string) ([]string, error) {
+	config := filepath.Join(v.dir, "listener.hcl")
+	// Clustering would open two more ports that are not reserved.
+	listener := fmt.Sprintf(`disable_clustering = true
+listener "tcp" {
+  address     = %q
+  tls_disable = true
+}
+`, loopback(v.port))
+	return []string{
+		program, "server", "-dev-tls", "-dev-tls-cert-dir=" + v.dir, "-dev-listen-address=" + loopback(v.tlsPort),
+		"-config=" + config,
+	}, os.WriteFile(config, []byte(listener), 0o600)
+}
+
+// awaitReady waits until the root token can use the secrets engine. Dev mode reports healthy before it mounts it.
+func (v *vaultPart) awaitReady(ctx context.Context, p *process.Process) error {
+	return awaitPart(ctx, p, healthLimit(p.Name), func(ctx context.Context) error {
+		_, err := v.info().Call(ctx, http.MethodGet, "secret/config", nil)
+		return err
+	})
 }
 
 // Call makes a request to Vault's API ("secret/data/x", without the leading /v1/) with the token that may do
@@ -107,15 +140,15 @@ func (v VaultServer) Call(ctx context.Context, method, path string, body any) (m
 // Vault starts a Vault for one test, which takes a second. The test is skipped where it cannot be had.
 func Vault(t testing.TB) *VaultServer {
 	t.Helper()
-	program, err := openCache(t).Go(t.Context(), build.Vault())
-	SkipMissing(t, "a Vault", err)
 	dir := t.TempDir()
 	part, err := newVaultPart(filepath.Join(dir, "vault"), filepath.Join(dir, "vault.log"), false)
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := startForTest(t, filepath.Join(dir, "processes"), part.spec(program))
-	if err := awaitHealth(t.Context(), p); err != nil {
+	spec, err := part.spec(t.Context(), openCache(t))
+	SkipMissing(t, "a Vault", err)
+	p := startForTest(t, filepath.Join(dir, "processes"), spec)
+	if err := part.awaitReady(t.Context(), p); err != nil {
 		t.Fatal(err)
 	}
 	server := part.info()
@@ -125,11 +158,10 @@ func Vault(t testing.TB) *VaultServer {
 
 func (u *up) startVault(ctx context.Context) error {
 	u.progress.Begin("vault", "is looked for, or built")
-	program, err := u.cache.Go(ctx, build.Vault())
+	spec, err := u.vault.spec(ctx, u.cache)
 	if err != nil {
 		return err
 	}
-	spec := u.vault.spec(program)
 	if u.vault.container {
 		u.progress.Begin("vault", "its image is built")
 		if spec, err = inContainer(ctx, spec); err != nil {
@@ -142,7 +174,7 @@ func (u *up) startVault(ctx context.Context) error {
 		return err
 	}
 	u.env.Vault.PID = p.PID
-	if err := awaitHealth(ctx, p); err != nil {
+	if err := u.vault.awaitReady(ctx, p); err != nil {
 		return err
 	}
 	u.progress.Ready("vault", "ready on %s", loopback(u.vault.port))

@@ -13,19 +13,15 @@
 package main
 
 import (
-	"context"
-	"errors"
-	"flag"
 	"fmt"
 	"os"
-	"os/signal"
-	"path/filepath"
-	"syscall"
 
 	"k8s.io/component-base/cli"
 	apiserver "k8s.io/kubernetes/cmd/kube-apiserver/app"
 	controllers "k8s.io/kubernetes/cmd/kube-controller-manager/app"
 	scheduler "k8s.io/kubernetes/cmd/kube-scheduler/app"
+
+	"github.com/fairlead/fairlead/testenv/kube/plane"
 )
 
 func main() {
@@ -51,28 +47,11 @@ func main() {
 }
 
 func runPlane() error {
-	var p plane
-	flags := flag.NewFlagSet("kube plane", flag.ExitOnError)
-	flags.StringVar(&p.dir, "dir", "", "directory for certificates, keys and etcd's data")
-	flags.IntVar(&p.port, "port", 0, "port of the API server")
-	flags.IntVar(&p.etcdPort, "etcd-port", 0, "port of etcd for clients")
-	flags.IntVar(&p.etcdPeerPort, "etcd-peer-port", 0, "port of etcd for peers")
-	remove := flags.String("remove", "", "directory to remove at the end")
-	_ = flags.Parse(os.Args[1:])
-	if p.dir == "" || p.port == 0 || p.etcdPort == 0 || p.etcdPeerPort == 0 {
-		return fmt.Errorf("kube plane: --dir, --port, --etcd-port and --etcd-peer-port are all needed")
-	}
-	var err error
-	if p.dir, err = filepath.Abs(p.dir); err != nil {
+	self, err := os.Executable()
+	if err != nil {
 		return err
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
-	defer stop()
-	err = p.run(ctx)
-	if *remove != "" {
-		err = errors.Join(err, os.RemoveAll(*remove))
-	}
-	return err
+	return plane.Run(os.Args[1:], func(component string) []string { return []string{self, component} })
 }
 
 func fail(code int, text string) {

@@ -3,8 +3,8 @@
 //
 //	vault --dir DIR --port N --tls-port N
 //
-// serves HTTP and HTTPS on 127.0.0.1. DIR/ca.pem is the certificate's issuer, DIR/root-token a token that may do
-// everything; both are there before a port opens. A kv version 2 engine is mounted at secret/.
+// serves HTTP and HTTPS on 127.0.0.1. DIR/vault-ca.pem is the CA and DIR/.vault-token the root token, as in
+// Vault's dev mode. Both exist before a port opens. A kv version 2 engine is mounted at secret/.
 package main
 
 import (
@@ -37,7 +37,7 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	dir := flag.String("dir", ".", "directory for ca.pem and root-token")
+	dir := flag.String("dir", ".", "directory for vault-ca.pem and .vault-token")
 	host := flag.String("host", "127.0.0.1", "address to listen on")
 	port := flag.Int("port", 0, "port for HTTP")
 	tlsPort := flag.Int("tls-port", 0, "port for HTTPS")
@@ -61,7 +61,7 @@ func run(ctx context.Context, dir, host string, port, tlsPort int) error {
 	if err != nil {
 		return err
 	}
-	for name, content := range map[string][]byte{"ca.pem": ca, "root-token": []byte(root)} {
+	for name, content := range map[string][]byte{"vault-ca.pem": ca, ".vault-token": []byte(root)} {
 		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
 			return err
 		}

@@ -2,6 +2,7 @@
 // that a first run has something to say after seconds.
 //
 //	prepare [PART...]     those parts, or all
+//	prepare gate          only the parts that `make test` uses
 //	prepare demo          what the demo needs; its programs are put into bin/
 //	prepare path tools    prints the directory of the pinned development tools, built if necessary
 package main
@@ -58,7 +59,10 @@ func run(ctx context.Context, names []string) error {
 		}
 		return copyOut(ctx, cache)
 	}
-	parts, err := prepare.Only(prepare.All(cache), names)
+	if slices.Equal(names, []string{"gate"}) {
+		return prepare.Run(ctx, cache, board, prepare.Gate())
+	}
+	parts, err := prepare.Only(prepare.All(), names)
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 )
 
@@ -157,24 +156,5 @@ func (c *Cache) KwokStages(ctx context.Context) (string, error) {
 			stages = fmt.Appendf(stages, "---\n%s\n", stage)
 		}
 		return os.WriteFile(path, stages, 0o644)
-	})
-}
-
-// Tools returns the directory of the pinned tools (testenv/tools): buf, its plugins, golangci-lint.
-func (c *Cache) Tools(ctx context.Context) (string, error) {
-	module := filepath.Join(c.Root, "testenv", "tools")
-	version, err := Run(ctx, module, nil, "go", "env", "GOVERSION")
-	if err != nil {
-		return "", err
-	}
-	key, err := Digest([]string{module}, version, runtime.GOOS, runtime.GOARCH)
-	if err != nil {
-		return "", err
-	}
-	return c.Once(ctx, "tools", key, func(path string) error {
-		if err := os.MkdirAll(path, 0o755); err != nil {
-			return err
-		}
-		return c.compile(ctx, module, path, "buf and golangci-lint", nil, []string{"tool"})
 	})
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -24,6 +23,9 @@ type Part struct {
 	Programs []build.Program
 	// Make does what is not a program; may be nil.
 	Make func(ctx context.Context, cache *build.Cache) error
+	// Compiles reports whether Make may run the Go compiler. Such parts are built one at a time, after all Programs,
+	// because concurrent builds would each compile the packages that they share.
+	Compiles bool
 }
 
 // tool is the part that finds a program of the machine, or installs it.
@@ -34,40 +36,54 @@ func tool(name string, which build.Tool) Part {
 	}}
 }
 
-// All are the parts of all environments and tests.
-func All(cache *build.Cache) []Part {
-	parts := []Part{
+// Gate returns the parts that `make test` uses, and no others.
+func Gate() []Part {
+	versions := build.ClouddriverVersions()
+	return []Part{
 		{Name: "programs", Programs: []build.Program{build.Bridge(), build.Agent(), build.CLI(), build.Kubectl(),
 			build.BriskKubectl(), build.Embedded()}},
-		{
-			Name:     "kube",
-			Programs: []build.Program{build.Kube(), build.Kwok()},
-			Make: func(ctx context.Context, cache *build.Cache) error {
-				_, err := cache.KwokStages(ctx)
-				return err
-			},
-		},
-		{Name: "vault", Programs: []build.Program{build.Vault()}},
-		{Name: "tools", Make: func(ctx context.Context, cache *build.Cache) error {
-			_, err := cache.Tools(ctx)
-			return err
-		}},
+		compiled("control-plane", (*build.Cache).ControlPlane),
+		compiled("vault", (*build.Cache).VaultProgram),
+		compiled("tools", (*build.Cache).Tools),
 		tool("mariadb", build.MariaDB()),
-		{Name: "mysql8", Make: func(ctx context.Context, cache *build.Cache) error {
-			_, err := cache.MySQL(ctx)
-			return err
-		}},
 		tool("gcc", build.C()),
-		tool("redis", build.Redis()),
 		tool("chromium", build.Chromium()),
-		{Name: "axe", Make: func(ctx context.Context, cache *build.Cache) error {
-			_, err := cache.Axe(ctx)
-			return err
-		}},
+		fetched("axe", (*build.Cache).Axe),
 		tool("java", build.Java()),
 		tool("maven", build.Maven()),
+		fetched("plugin", (*build.Cache).PluginJar),
+		clouddriver(versions[len(versions)-1]),
 	}
-	return append(parts, clouddriver(cache)...)
+}
+
+// All returns the parts of all environments and tests.
+func All() []Part {
+	parts := append(Gate(),
+		Part{Name: "kube", Programs: []build.Program{build.Kube(), build.Kwok()}},
+		fetched("kwok-stages", (*build.Cache).KwokStages),
+		fetched("mysql8", (*build.Cache).MySQL),
+		tool("redis", build.Redis()),
+	)
+	versions := build.ClouddriverVersions()
+	for _, version := range versions[:len(versions)-1] {
+		parts = append(parts, clouddriver(version))
+	}
+	return parts
+}
+
+// fetched returns the part that get provides.
+func fetched[T any](name string, get func(*build.Cache, context.Context) (T, error)) Part {
+	return Part{Name: name, Make: func(ctx context.Context, cache *build.Cache) error {
+		_, err := get(cache, ctx)
+		return err
+	}}
+}
+
+// compiled is like fetched, for a part that may run the Go compiler.
+func compiled[T any](name string, get func(*build.Cache, context.Context) (T, error)) Part {
+	part := fetched(name, get)
+	part.Compiles = true
+	return part
 }
 
 // Typed are the programs that a person types once the demo has run.
@@ -107,23 +123,12 @@ func Demo(cluster string) []Part {
 	return append(parts, Part{Name: "programs", Programs: programs})
 }
 
-// clouddriver are the class paths of Clouddriver and the plugin's jar.
-func clouddriver(cache *build.Cache) []Part {
-	var parts []Part
-	for _, version := range build.ClouddriverVersions() {
-		parts = append(parts,
-			Part{Name: "clouddriver " + version, Make: func(ctx context.Context, cache *build.Cache) error {
-				_, err := cache.ClouddriverLike(ctx, version)
-				return err
-			}})
-	}
-	if _, err := os.Stat(filepath.Join(cache.Root, "plugin-descriptor", "pom.xml")); err == nil {
-		parts = append(parts, Part{Name: "plugin", Make: func(ctx context.Context, cache *build.Cache) error {
-			_, err := cache.PluginJar(ctx)
-			return err
-		}})
-	}
-	return parts
+// clouddriver returns the class path of a Clouddriver release as a part.
+func clouddriver(version string) Part {
+	return Part{Name: "clouddriver " + version, Make: func(ctx context.Context, cache *build.Cache) error {
+		_, err := cache.ClouddriverLike(ctx, version)
+		return err
+	}}
 }
 
 // Only are the parts of those names; no names mean all.
@@ -147,20 +152,28 @@ func Only(parts []Part, names []string) ([]Part, error) {
 func Run(ctx context.Context, cache *build.Cache, board *progress.Board, parts []Part) error {
 	group, ctx := errgroup.WithContext(ctx)
 	var programs []build.Program
+	var sequential []Part
 	for _, p := range parts {
 		programs = append(programs, p.Programs...)
-		if p.Make != nil {
+		switch {
+		case p.Compiles:
+			sequential = append(sequential, p)
+		case p.Make != nil:
 			group.Go(func() error { return one(ctx, cache, board, p.Name, p.Make) })
 		}
 	}
-	if len(programs) > 0 {
-		group.Go(func() error {
-			return one(ctx, cache, board, "programs", func(ctx context.Context, cache *build.Cache) error {
-				_, err := cache.Programs(ctx, programs...)
+	group.Go(func() error {
+		buildPrograms := func(ctx context.Context, cache *build.Cache) error {
+			_, err := cache.Programs(ctx, programs...)
+			return err
+		}
+		for _, p := range slices.Insert(sequential, 0, Part{Name: "programs", Make: buildPrograms}) {
+			if err := one(ctx, cache, board, p.Name, p.Make); err != nil {
 				return err
-			})
-		})
-	}
+			}
+		}
+		return nil
+	})
 	return group.Wait()
 }
 

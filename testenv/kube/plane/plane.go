@@ -1,4 +1,4 @@
-package main
+package plane
 
 import (
 	"context"
@@ -19,8 +19,9 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 )
 
-// plane is one control plane; its fields are the command line.
+// plane is one control plane.
 type plane struct {
+	command                      Command
 	dir                          string
 	port, etcdPort, etcdPeerPort int
 }
@@ -50,7 +51,7 @@ func (p plane) run(ctx context.Context) error {
 	var parts []*exec.Cmd
 	ended := make(chan error, 3) // one place per part, so that no waiter is left blocked
 	start := func(name string, arguments ...string) error {
-		part, err := startPart(name, arguments, ended)
+		part, err := p.startPart(name, arguments, ended)
 		if err == nil {
 			parts = append(parts, part)
 		}
@@ -162,13 +163,10 @@ func (p plane) controllerFlags() []string {
 	}
 }
 
-// startPart runs this binary as one of its other modes and reports its end on ended.
-func startPart(name string, arguments []string, ended chan<- error) (*exec.Cmd, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	part := exec.Command(self, append([]string{name}, arguments...)...)
+// startPart starts a component and reports its exit on ended.
+func (p plane) startPart(name string, arguments []string, ended chan<- error) (*exec.Cmd, error) {
+	command := append(p.command(name), arguments...)
+	part := exec.Command(command[0], command[1:]...)
 	part.Stdout, part.Stderr = os.Stdout, os.Stderr
 	part.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := part.Start(); err != nil {

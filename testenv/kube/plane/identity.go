@@ -1,4 +1,4 @@
-package main
+package plane
 
 import (
 	"crypto/ecdsa"
