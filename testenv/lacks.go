@@ -47,6 +47,13 @@ func like(ctx context.Context, version string, progress io.Writer) (string, erro
 	return found.Release, nil
 }
 
+// RequireClouddriver skips the test if UpForTest would find no Clouddriver for version. Call it before expensive setup.
+func RequireClouddriver(t testing.TB, version string) {
+	t.Helper()
+	_, err := like(t.Context(), version, testLog{t})
+	SkipMissing(t, "Clouddriver "+version, err)
+}
+
 // VersionsHere are those of Versions that the machine has, so that a suite that needs one of them is not left out for
 // the lack of another. It is all of them where there is none: the suite then says what it needs.
 func VersionsHere(t testing.TB) []string {

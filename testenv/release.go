@@ -1,7 +1,6 @@
 package testenv
 
 import (
-	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -13,56 +12,49 @@ import (
 // PluginProgram is the plugin among an environment's programs.
 const PluginProgram = "fairlead-clouddriver-plugin.jar"
 
-// Release builds the programs and the plugin of a release of this project, by its commit, and returns where they are,
-// by their names.
+// Release builds the bridge, agent and CLI of a released commit and returns their paths by program name.
 func Release(t testing.TB, commit string) map[string]string {
 	t.Helper()
-	files, err := release(t.Context(), commit)
+	paths, err := releaseCache(t, commit).Programs(t.Context(), build.Bridge(), build.Agent(), build.CLI())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return map[string]string{BridgeProgram: paths[0], AgentProgram: paths[1], CLIProgram: paths[2]}
+}
+
+// ReleasePlugin builds the plugin of a released commit and returns the path of its jar.
+func ReleasePlugin(t testing.TB, commit string) string {
+	t.Helper()
+	jar, err := releaseCache(t, commit).PluginJar(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return jar
+}
+
+// releaseCache returns a build cache for the sources of a commit. It skips the test if the clone lacks the commit.
+func releaseCache(t testing.TB, commit string) *build.Cache {
+	t.Helper()
+	current, err := build.Open()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cache, err := current.Released(t.Context(), commit)
 	if errors.Is(err, build.ErrNoHistory) {
 		t.Skip("needs history:", err)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	return files
+	return cache
 }
 
-func release(ctx context.Context, commit string) (map[string]string, error) {
-	today, err := build.Open()
-	if err != nil {
-		return nil, err
-	}
-	then, err := today.Released(ctx, commit)
-	if err != nil {
-		return nil, err
-	}
-	names := []string{BridgeProgram, AgentProgram, CLIProgram}
-	paths, err := then.Programs(ctx, build.Bridge(), build.Agent(), build.CLI())
-	if err != nil {
-		return nil, err
-	}
-	files := make(map[string]string)
-	for i, name := range names {
-		files[name] = paths[i]
-	}
-	files[PluginProgram], err = then.PluginJar(ctx)
-	return files, err
-}
-
-// Programs has today's programs and plugin in a directory, under their names, so that a test can put others in their
-// places.
+// Programs builds the current bridge, agent and CLI and returns their paths by program name.
 func Programs(t testing.TB) map[string]string {
 	t.Helper()
-	cache, err := build.Open()
-	if err != nil {
-		t.Fatal(err)
-	}
 	files := make(map[string]string)
 	for _, name := range []string{BridgeProgram, AgentProgram, CLIProgram} {
 		files[name] = Program(t, name)
-	}
-	if files[PluginProgram], err = cache.PluginJar(t.Context()); err != nil {
-		t.Fatal(err)
 	}
 	return files
 }

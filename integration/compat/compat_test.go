@@ -21,6 +21,7 @@ import (
 
 	"github.com/fairlead/fairlead/integration/matrix"
 	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
@@ -39,47 +40,89 @@ var upgrade = []step{
 	{"bridge", 1, false}, {"bridge", 0, false}, {"agent", 0, false}, {"agent", 1, false},
 }
 
-func TestReleasedProgramsWorkWithTodays(t *testing.T) {
-	releases, err := os.ReadFile("releases.txt")
-	must.NoError(t, err)
-	for line := range strings.Lines(string(releases)) {
-		version, commit, _ := strings.Cut(strings.TrimSpace(line), " ")
-		t.Run(version, func(t *testing.T) {
-			then, now := testenv.Release(t, commit), testenv.Programs(t)
-			dir := t.TempDir()
-			programs := map[string]string{testenv.PluginProgram: then[testenv.PluginProgram]}
-			for _, program := range []string{testenv.BridgeProgram, testenv.AgentProgram} {
-				must.NoError(t, testenv.Link(then[program], dir, program))
-				programs[program] = dir + "/" + program
-			}
-			i := &install{t: t, clis: []string{then[testenv.CLIProgram], now[testenv.CLIProgram]},
-				Env: testenv.UpForTest(t, testenv.Options{
-					Clouddriver: matrix.Select(t, testenv.VersionsHere(t))[0], Cluster: testenv.EmbeddedCluster,
-					Bridges: 2, AgentsPerCluster: 2, Programs: programs,
-				})}
-			kube, err := i.Kube(0)
-			must.NoError(t, err)
-			i.story = &story.Story{REST: i.REST(), Kube: kube, Account: i.Clusters[0].Account, App: "compat",
-				Namespace: "compat"}
-			must.NoError(t, i.story.MakeNamespace(t.Context()))
-			i.works("everything is of the release")
-			i.told(now[testenv.CLIProgram])
-			for _, s := range upgrade {
-				version, files := "the release's", then
-				if s.now {
-					version, files = "today's", now
-				}
-				what := fmt.Sprintf("%s %d is %s", s.part, s.n, version)
-				t.Run(what, func(t *testing.T) {
-					i.t = t
-					program := map[string]string{"bridge": testenv.BridgeProgram, "agent": testenv.AgentProgram}[s.part]
-					must.NoError(t, testenv.Link(files[program], dir, program))
-					i.replace(s.part, s.n)
-					i.runs(s.part, s.n, files[program])
-					i.works(what)
-				})
+// TestUpgrade_WithoutClouddriver deploys through the bridge's plugin endpoint and reads Clouddriver's tables.
+func TestUpgrade_WithoutClouddriver(t *testing.T) {
+	for _, r := range readReleases(t) {
+		t.Run(r.version, func(t *testing.T) {
+			t.Parallel() // most of the time is spent waiting
+			upgradeAndRollBack(t, r.commit, testenv.NoClouddriver)
+		})
+	}
+}
+
+// TestUpgrade_WithClouddriver deploys through a Clouddriver that runs the released plugin, and reads its views.
+func TestUpgrade_WithClouddriver(t *testing.T) {
+	for _, clouddriver := range matrix.Select(t, testenv.VersionsHere(t)) {
+		t.Run("clouddriver-"+clouddriver, func(t *testing.T) {
+			testenv.RequireClouddriver(t, clouddriver)
+			for _, r := range readReleases(t) {
+				t.Run(r.version, func(t *testing.T) { upgradeAndRollBack(t, r.commit, clouddriver) })
 			}
 		})
+	}
+}
+
+// release is a line of releases.txt.
+type release struct{ version, commit string }
+
+func readReleases(t *testing.T) (releases []release) {
+	t.Helper()
+	content, err := os.ReadFile("releases.txt")
+	must.NoError(t, err)
+	for line := range strings.Lines(string(content)) {
+		version, commit, _ := strings.Cut(strings.TrimSpace(line), " ")
+		releases = append(releases, release{version, commit})
+	}
+	if len(releases) == 0 {
+		t.Fatal("releases.txt is empty")
+	}
+	return releases
+}
+
+// upgradeAndRollBack starts an install of a released commit and runs the upgrade steps on it.
+func upgradeAndRollBack(t *testing.T, commit, clouddriver string) {
+	released, current := testenv.Release(t, commit), testenv.Programs(t)
+	dir := t.TempDir()
+	options := testenv.Options{
+		Clouddriver: clouddriver, WithoutKubectl: clouddriver == testenv.NoClouddriver,
+		Cluster: testenv.EmbeddedCluster, Bridges: 2, AgentsPerCluster: 2, Programs: map[string]string{},
+	}
+	for _, program := range []string{testenv.BridgeProgram, testenv.AgentProgram} {
+		must.NoError(t, testenv.Link(released[program], dir, program))
+		options.Programs[program] = filepath.Join(dir, program)
+	}
+	if clouddriver != testenv.NoClouddriver {
+		options.Programs[testenv.PluginProgram] = testenv.ReleasePlugin(t, commit)
+	}
+	i := &install{t: t, clis: []string{released[testenv.CLIProgram], current[testenv.CLIProgram]},
+		Env: testenv.UpForTest(t, options)}
+	kube, err := i.Kube(0)
+	must.NoError(t, err)
+	i.story = &story.Story{Kube: kube, Account: i.Clusters[0].Account, App: "compat", Namespace: "compat"}
+	if i.Clouddriver != nil {
+		i.story.REST = i.REST()
+	}
+	must.NoError(t, i.story.MakeNamespace(t.Context()))
+	i.awaitAgents()
+	i.works("released")
+	i.told(current[testenv.CLIProgram])
+	for _, s := range upgrade {
+		action, files := "rollback", released
+		if s.now {
+			action, files = "upgrade", current
+		}
+		name := fmt.Sprintf("%s-%s-%d", action, s.part, s.n)
+		passed := t.Run(name, func(t *testing.T) {
+			i.t = t
+			program := map[string]string{"bridge": testenv.BridgeProgram, "agent": testenv.AgentProgram}[s.part]
+			must.NoError(t, testenv.Link(files[program], dir, program))
+			i.replace(name, s.part, s.n)
+			i.runs(s.part, s.n, files[program])
+			i.works(name)
+		})
+		if !passed {
+			return // later steps depend on this one and would only wait for their timeouts
+		}
 	}
 }
 
@@ -94,9 +137,32 @@ type install struct {
 	replicas int
 }
 
+// awaitAgents waits until each bridge lists both agents. A bridge learns of another bridge's agent from the database,
+// shortly after that agent is ready.
+func (i *install) awaitAgents() {
+	i.t.Helper()
+	ctx, cancel := context.WithTimeout(i.t.Context(), time.Minute)
+	defer cancel()
+	for _, bridge := range i.Bridges {
+		client, err := bridge.AdminClient()
+		must.NoError(i.t, err)
+		token, err := readSecret(bridge.AdminTokenFile)
+		must.NoError(i.t, err)
+		must.NoError(i.t, testenv.Wait(ctx, func(ctx context.Context) error {
+			request := connect.NewRequest(&adminv1.ListAgentsRequest{})
+			request.Header().Set("Authorization", "Bearer "+token)
+			response, err := client.ListAgents(ctx, request)
+			if err == nil && len(response.Msg.GetAgents()) != len(i.Agents) {
+				err = fmt.Errorf("bridge %s lists %v, want %d agents", bridge.Admin, response.Msg, len(i.Agents))
+			}
+			return err
+		}))
+	}
+}
+
 // replace starts a part anew, whose program is another one now, while operations go on. None has two effects, and no
 // row is written.
-func (i *install) replace(part string, n int) {
+func (i *install) replace(run, part string, n int) {
 	i.t.Helper()
 	ctx, cancel := context.WithTimeout(i.t.Context(), 3*time.Minute)
 	defer cancel()
@@ -105,7 +171,6 @@ func (i *install) replace(part string, n int) {
 	must.NoError(i.t, err)
 	load, done := context.WithCancel(ctx)
 	ended := make(chan map[string]bool, 1)
-	run := fmt.Sprintf("%s-%d-%d", part, n, time.Now().Unix())
 	go func() { ended <- i.creates(load, run) }()
 	err = i.Restart(ctx, part, n, false)
 	done()
@@ -180,6 +245,7 @@ func (i *install) creates(ctx context.Context, run string) map[string]bool {
 // once compares what callers were told with what is in the cluster.
 func (i *install) once(ctx context.Context, run string, told map[string]bool) {
 	i.t.Helper()
+	invariant.AtMostOnce(i.t)
 	list, err := i.story.Kube.CoreV1().ConfigMaps("compat").List(ctx, metav1.ListOptions{LabelSelector: "run=" + run})
 	must.NoError(i.t, err)
 	count := make(map[string]int)
@@ -235,17 +301,21 @@ func (i *install) execute(ctx context.Context, bridge int, stdin string, argumen
 	return nil
 }
 
-// works does the main job: a deploy through Clouddriver shows in its views.
+// works checks that a deploy reaches Clouddriver's cache, and that both bridges serve reads and both CLIs.
 func (i *install) works(what string) {
 	i.t.Helper()
 	ctx, cancel := context.WithTimeout(i.t.Context(), 2*time.Minute)
 	defer cancel()
 	i.replicas = i.replicas%3 + 1
-	_, err := i.story.Deploy(ctx, i.story.Manifests(i.replicas, what)...)
-	must.NoError(i.t, err)
-	_, took, err := i.story.AwaitViews(ctx, story.Running(i.replicas))
-	must.NoError(i.t, err)
-	i.t.Logf("%s: a deploy shows after %s", what, took.Round(time.Millisecond))
+	if i.story.REST == nil {
+		must.NoError(i.t, i.deployThroughBridge(ctx, what))
+		must.NoError(i.t, i.awaitTables(ctx, what))
+	} else {
+		_, err := i.story.Deploy(ctx, i.story.Manifests(i.replicas, what)...)
+		must.NoError(i.t, err)
+		_, _, err = i.story.AwaitViews(ctx, story.Running(i.replicas))
+		must.NoError(i.t, err)
+	}
 	for n := range i.Bridges {
 		if err := i.execute(ctx, n, "", "-o", "json", "--namespace=compat", "get", "configMap", "-l=a=b"); err != nil {
 			i.t.Errorf("%s: by bridge %d: %v", what, n, err)

@@ -1,0 +1,110 @@
+package compat
+
+import (
+	"context"
+	"database/sql"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"connectrpc.com/connect"
+	_ "github.com/go-sql-driver/mysql" // registers the driver
+
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+	"github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1/clouddriverv1connect"
+	"github.com/fairlead/fairlead/testenv"
+)
+
+// deployThroughBridge applies the story's manifests as the plugin of the first Clouddriver would.
+func (i *install) deployThroughBridge(ctx context.Context, revision string) error {
+	for _, manifest := range i.story.Manifests(i.replicas, revision) {
+		if manifest["kind"] == "Deployment" {
+			// Clouddriver versions the ConfigMap, which changes the pod template. This also starts a rollout.
+			template := manifest["spec"].(map[string]any)["template"].(map[string]any)
+			template["metadata"].(map[string]any)["annotations"] = map[string]any{"revision": revision}
+		}
+		if err := i.apply(ctx, manifest); err != nil {
+			return fmt.Errorf("apply %s: %w", manifest["kind"], err)
+		}
+	}
+	return nil
+}
+
+// apply sends one manifest to the plugin endpoint of the first bridge.
+func (i *install) apply(ctx context.Context, manifest map[string]any) error {
+	stdin, err := json.Marshal(manifest)
+	if err != nil {
+		return err
+	}
+	secret, err := readSecret(i.Bridges[0].PluginSecretFile)
+	if err != nil {
+		return err
+	}
+	request := connect.NewRequest(&clouddriverv1.ExecuteRequest{Account: i.story.Account, Stdin: stdin,
+		Arguments: []string{"apply", "-o", "json", "-f", "-"}})
+	request.Header().Set("Authorization", "Bearer "+secret)
+	// Bridges restart during the test, so connections are not reused.
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	stream, err := clouddriverv1connect.NewClouddriverServiceClient(client, i.Bridges[0].Plugin,
+		connect.WithProtoJSON()).Execute(ctx, request)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = stream.Close() }()
+	var stderr strings.Builder
+	code := int32(-1)
+	for stream.Receive() {
+		stderr.Write(stream.Msg().GetStderr())
+		if exit := stream.Msg().GetExit(); exit != nil {
+			code = exit.GetCode()
+		}
+	}
+	if code != 0 {
+		return errors.Join(stream.Err(), fmt.Errorf("exit code %d: %s", code, stderr.String()))
+	}
+	return nil
+}
+
+// awaitTables waits until Clouddriver's tables have the rows and links from which its views show the revision: one
+// Deployment, one Service, and a ReplicaSet behind that Service whose pods are ready and are the only pods.
+func (i *install) awaitTables(ctx context.Context, revision string) error {
+	db, err := sql.Open("mysql", i.MySQL.DSN)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = db.Close() }()
+	field := func(path string) string { return "JSON_VALUE(body, '$.attributes.manifest." + path + "')" }
+	workload := fmt.Sprintf("%s = '%s' AND %s = %d", field("spec.template.metadata.annotations.revision"), revision,
+		field("status.readyReplicas"), i.replicas)
+	readyPod := fmt.Sprintf(`%s = '%s' AND JSON_CONTAINS(body, '{"type":"Ready","status":"True"}',
+		'$.attributes.manifest.status.conditions')`, field("metadata.annotations.revision"), revision)
+	replicaSet := "id IN (SELECT id FROM cats_v1_replicaSet WHERE " + workload + ")"
+	checks := []struct {
+		table, condition string
+		want             int
+	}{
+		{"deployment", workload, 1},
+		{"replicaSet", workload, 1},
+		{"pod", "TRUE", i.replicas},
+		{"pod", readyPod, i.replicas},
+		{"service", "TRUE", 1},
+		{"replicaSet_rel", "rel_type = 'pod' AND " + replicaSet, i.replicas},
+		{"replicaSet_rel", "rel_type = 'service' AND " + replicaSet, 1},
+	}
+	ids := fmt.Sprintf("kubernetes.v2:infrastructure:%%:%s:%s:%%", i.story.Account, i.story.Namespace)
+	return testenv.Wait(ctx, func(ctx context.Context) error {
+		for _, c := range checks {
+			query := "SELECT COUNT(*) FROM cats_v1_" + c.table + " WHERE id LIKE ? AND " + c.condition
+			var got int
+			if err := db.QueryRowContext(ctx, query, ids).Scan(&got); err != nil {
+				return err
+			}
+			if got != c.want {
+				return fmt.Errorf("%s: got %d, want %d", query, got, c.want)
+			}
+		}
+		return nil
+	})
+}
