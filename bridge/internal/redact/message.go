@@ -1,0 +1,84 @@
+package redact
+
+import (
+	"slices"
+	"strings"
+
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+const (
+	omitted = "(details omitted: may contain Secret data)"
+
+	// These reasons stand in where the API server gave no known status reason.
+	reasonError       = "Error"
+	reasonUnknownKind = "UnknownKind"
+	reasonUnreachable = "Unreachable"
+
+	// Warning replaces the warnings of an operation that succeeded.
+	Warning = "Warning " + omitted
+)
+
+// fixedMessage is the allow list: it returns the only text that is stored for a failure with the given reason.
+func fixedMessage(reason string) string {
+	switch reason {
+	case reasonUnknownKind, reasonUnreachable,
+		// The values of metav1.StatusReason.
+		"AlreadyExists", "BadRequest", "Conflict", "Expired", "Forbidden", "Gone", "InternalError", "Invalid",
+		"MethodNotAllowed", "NotAcceptable", "NotFound", "RequestEntityTooLarge", "ServerTimeout", "ServiceUnavailable",
+		"StorageReadError", "Timeout", "TooManyRequests", "Unauthorized", "UnsupportedMediaType":
+		return reason + " " + omitted
+	}
+	return reasonError + " " + omitted
+}
+
+// Failure returns the message to store for a failure of an operation that may touch a Secret.
+func Failure(f *linkv1.Failure) string {
+	switch f.GetCause() {
+	case linkv1.Failure_CAUSE_UNKNOWN_KIND:
+		return fixedMessage(reasonUnknownKind)
+	case linkv1.Failure_CAUSE_UNREACHABLE:
+		return fixedMessage(reasonUnreachable)
+	default:
+		return fixedMessage(f.GetReason())
+	}
+}
+
+// StoredReason redacts the reason in a history row of an operation that may have touched a Secret.
+func StoredReason(outcome, reason string) string {
+	// The reasons of these outcomes are written by the bridge or the agent and never quote the cluster.
+	own := []string{"absent", "caller gone", "cancelled", "not_started", "refused", "result_lost", "unknown"}
+	switch {
+	case reason == "" || slices.Contains(own, outcome):
+		return reason
+	case outcome == "succeeded":
+		return Warning
+	}
+	status, _, _ := strings.Cut(reason, " ")
+	return fixedMessage(status)
+}
+
+// unconfirmed replaces a member's problem that is not recognized, which includes an unknown result.
+const unconfirmed = "Failed or unknown result, check the resource " + omitted
+
+// StoredProblem redacts a member's problem in the journal of a group change that may have touched a Secret.
+func StoredProblem(problem string) string {
+	status, _, _ := strings.Cut(problem, " ")
+	if problem == "" || problem == fixedMessage(status) {
+		return problem
+	}
+	if rest, found := strings.CutPrefix(problem, "Error from server ("); found {
+		status, _, _ = strings.Cut(rest, ")")
+		return fixedMessage(status)
+	}
+	return unconfirmed
+}
+
+// Summary redacts the error of a group change that may have touched a Secret. The first line is the bridge's own and
+// says how many clusters have the change. The lines after it quote the members.
+func Summary(message string) string {
+	if first, _, more := strings.Cut(message, "\n"); more {
+		return first + "\n  " + omitted
+	}
+	return message
+}

@@ -1,0 +1,104 @@
+package redact
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/yaml"
+
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// secretKindField also matches a Secret that is embedded in another resource, such as a template.
+var secretKindField = regexp.MustCompile(`kind["']?\s*:\s*["']?Secret\b`)
+
+// MayTouchSecret reports whether op may read or write a Secret. It returns true if the kind cannot be determined.
+func MayTouchSecret(op *linkv1.Operation) bool {
+	switch o := op.GetOperation().(type) {
+	case *linkv1.Operation_Rehearsal:
+		return MayTouchSecret(o.Rehearsal.GetOperation())
+	case *linkv1.Operation_Apply:
+		return manifestsMayHoldSecret(o.Apply.GetManifests())
+	case *linkv1.Operation_Create:
+		return manifestsMayHoldSecret(o.Create.GetManifests())
+	case *linkv1.Operation_Replace:
+		return manifestsMayHoldSecret(o.Replace.GetManifests())
+	case *linkv1.Operation_Patch:
+		return mayNameSecret(o.Patch.GetKind()) || secretKindField.Match(o.Patch.GetPatch())
+	case *linkv1.Operation_Get:
+		return mayNameSecret(o.Get.GetKind())
+	case *linkv1.Operation_List:
+		return mayNameSecret(strings.Join(slices.Concat(o.List.GetKinds(), o.List.GetObjects()), ","))
+	case *linkv1.Operation_Delete:
+		return mayNameSecret(o.Delete.GetKind())
+	case *linkv1.Operation_Scale:
+		return mayNameSecret(o.Scale.GetKind())
+	case *linkv1.Operation_Logs:
+		return o.Logs.GetKind() != "" && mayNameSecret(o.Logs.GetKind()) // no kind means a pod
+	case *linkv1.Operation_RolloutHistory:
+		return mayNameSecret(o.RolloutHistory.GetKind())
+	case *linkv1.Operation_RolloutUndo:
+		return mayNameSecret(o.RolloutUndo.GetKind())
+	case *linkv1.Operation_RolloutPause:
+		return mayNameSecret(o.RolloutPause.GetKind())
+	case *linkv1.Operation_RolloutResume:
+		return mayNameSecret(o.RolloutResume.GetKind())
+	case *linkv1.Operation_RolloutRestart:
+		return mayNameSecret(o.RolloutRestart.GetKind())
+	case *linkv1.Operation_Top:
+		return false
+	}
+	return true
+}
+
+// MayHaveTouchedSecret is MayTouchSecret for a stored row, which has only a verb and a target. The target of an
+// operation with manifests names only the first document, so such a row never rules out a Secret.
+func MayHaveTouchedSecret(verb, target string) bool {
+	switch verb {
+	case "get", "list", "delete", "patch", "scale", "logs", "top",
+		"rollout history", "rollout undo", "rollout pause", "rollout resume", "rollout restart":
+		return mayNameSecret(target)
+	}
+	return true
+}
+
+// mayNameSecret reports whether text is empty or has a spelling of the kind: "secrets", "v1/Secret", "secrets.v1.",
+// "secret/name", "configmap,secret".
+func mayNameSecret(text string) bool {
+	words := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return strings.ContainsRune(",/ \t\r\n", r) })
+	return len(words) == 0 || slices.ContainsFunc(words, func(word string) bool {
+		kind, _, _ := strings.Cut(word, ".")
+		return kind == "secret" || kind == "secrets" || kind == "secretlist"
+	})
+}
+
+// manifestsMayHoldSecret splits and decodes documents with the decoder that the agent uses, so both see the same kinds.
+func manifestsMayHoldSecret(manifests []byte) bool {
+	if secretKindField.Match(manifests) {
+		return true
+	}
+	const sniffBytes = 4096
+	decoder := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(manifests), sniffBytes)
+	for empty := true; ; {
+		var document any
+		switch err := decoder.Decode(&document); {
+		case errors.Is(err, io.EOF):
+			return empty
+		case err != nil, document != nil && mayBeSecret(document):
+			return true
+		}
+		empty = empty && document == nil
+	}
+}
+
+// mayBeSecret reports whether a decoded resource, or any item of a list, is a Secret or has no kind.
+func mayBeSecret(resource any) bool {
+	fields, _ := resource.(map[string]any)
+	kind, _ := fields["kind"].(string)
+	items, isList := fields["items"].([]any)
+	return mayNameSecret(kind) || fields["items"] != nil && !isList || slices.ContainsFunc(items, mayBeSecret)
+}
