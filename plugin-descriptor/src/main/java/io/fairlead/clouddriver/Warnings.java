@@ -25,7 +25,8 @@ final class Warnings {
       tell(task, said);
     } catch (RuntimeException e) {
       // The task's store is away. The cluster was changed, and the operation must not count as failed for that.
-      log.warn("Fairlead: a task's log does not have these warnings: {}", said.trim(), e);
+      // Warnings can quote a Secret, and the exception can quote the warnings, so neither is logged.
+      log.warn("Fairlead: failed to add the warnings of a command to its task's log: {}", e.getClass().getName());
     }
   }
 
