@@ -64,6 +64,7 @@ func (b *Bridge) serve(asked, running context.Context, leave func()) error {
 	group.Go(func() error { return b.scan.Run(parts) })
 	group.Go(func() error { return b.trust.tokens.Run(parts) })
 	group.Go(func() error { return b.history.Run(parts) })
+	group.Go(func() error { return b.scrub(parts) })
 	group.Go(func() error { return b.modes.Run(parts) })
 	group.Go(func() error { return b.freezes.Run(parts) })
 	group.Go(func() error { return b.brake.Run(parts) })

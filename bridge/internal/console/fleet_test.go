@@ -76,8 +76,9 @@ func (w *world) operations() {
 			outcome, reason = "failed", "Error from server (Invalid): Deployment.apps \"web\" is invalid"
 		}
 		began := time.Now().Add(-time.Duration(n*n%3500) * time.Second)
-		w.db.Exec(w.t, `INSERT INTO fairlead_operation (id, account, verb, target, mutation, user, execution, bridge, agent, started, waited_ms, duration_ms, server_ms, outcome, reason, begun_ms, ended_ms)
- VALUES (?, ?, ?, ?, ?, ?, ?, 'test-bridge', 'fairlead-agent-eu-west-1', ?, 2, 61, 40, ?, ?, 8, 55)`,
+		w.db.Exec(w.t, `INSERT INTO fairlead_operation (id, account, verb, target, mutation, user, execution, bridge, agent, started, waited_ms, duration_ms, server_ms, outcome, reason, begun_ms, ended_ms,
+ secret_free)
+ VALUES (?, ?, ?, ?, ?, ?, ?, 'test-bridge', 'fairlead-agent-eu-west-1', ?, 2, 61, 40, ?, ?, 8, 55, TRUE)`,
 			fmt.Sprintf("%08x", n*7919), fmt.Sprintf("prod-eu-west-%02d", n%40+1),
 			[]string{"apply", "get", "scale", "delete"}[n%4],
 			"shop/Deployment storefront", n%4 != 1, []string{"ada", "grace"}[n%2], fmt.Sprintf("01J%05d", n/9),

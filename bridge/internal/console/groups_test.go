@@ -15,7 +15,7 @@ func (w *world) group() {
 		w.t.Fatal(code, said)
 	}
 	w.db.Exec(w.t, `INSERT INTO fairlead_group_change VALUES ('1', 'everywhere', 'apply', 'shop/ConfigMap settings',
- 'ada', '', 'b', 'o', 'partial', 1, '{}', '', NULL, 1, UNIX_TIMESTAMP() * 1000, UNIX_TIMESTAMP() * 1000)`)
+ 'ada', '', 'b', 'o', 'partial', 1, '{}', '', NULL, 1, UNIX_TIMESTAMP() * 1000, UNIX_TIMESTAMP() * 1000, 'o')`)
 	w.db.Exec(w.t, `INSERT INTO fairlead_group_part VALUES ('1', 'prod', ''), ('1', 'broken', ?)`, planted)
 }
 

@@ -55,7 +55,7 @@ func (p *progress) apply(op *linkv1.Operation, again bool) part {
 		if k, is := output.(*kept); is {
 			a.output = k.text.Bytes()
 		}
-		p.part(ctx, &a, a.problem(op))
+		p.part(ctx, &a, a.sharedProblem(op, p.secret))
 		return outcome, err
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/redact"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/backoff"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -44,6 +45,8 @@ type plan struct {
 type progress struct {
 	g    *Groups
 	plan plan
+	// secret is true if the change may touch a Secret. The journal then gets no message from a cluster.
+	secret bool
 	// before are the parts that had ended when this process took the change over, with their problems. first is what
 	// the first of them answered.
 	before map[string]string
@@ -72,6 +75,7 @@ func (g *Groups) begin(ctx context.Context, r *Rule, op *linkv1.Operation) (cont
 	call, caller := plugin.CallOf(ctx), plugin.CallerOf(ctx)
 	described, verb, target := operations.Describe(ctx, op)
 	p := &progress{g: g, wake: make(chan struct{}, 1), ending: make(chan struct{}), ended: make(chan struct{})}
+	p.secret = redact.MayTouchSecret(op)
 	p.row = store.GroupChange{ID: newOwner(), Owner: newOwner(), Group: r.Name, Verb: verb, Target: target,
 		User: caller.User, Execution: caller.Execution, Bridge: g.Bridge, State: running, Plan: "{}"}
 	former, err := g.former(ctx, r, op, call.Resume)
@@ -250,7 +254,7 @@ func (p *progress) part(ctx context.Context, a *answer, problem string) {
 	}
 	p.mu.Lock()
 	if problem == "" && p.row.Printed == nil && len(a.output) < longestAnswer {
-		outcome, _ := proto.Marshal(a.outcome)
+		outcome, _ := proto.Marshal(p.storedOutcome(a.outcome))
 		content, _ := json.Marshal(keptAnswer{Outcome: outcome, Output: a.output})
 		if sealed, err := p.g.Sealer.Seal(sealName(p.row.ID), content); err == nil {
 			p.row.Printed, p.dirty = sealed, true
@@ -327,6 +331,9 @@ func (p *progress) flush(ctx context.Context) {
 // close ends the change in the journal, unless somebody can still go on with it: because its caller is gone, or another
 // process has it.
 func (p *progress) close(ctx context.Context, end ending, said string) {
+	if p.secret {
+		said = redact.Summary(said)
+	}
 	p.mu.Lock()
 	if !errors.Is(ctx.Err(), context.Canceled) && !p.over() {
 		p.row.State, p.plan.Said = string(end), said

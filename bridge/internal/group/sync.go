@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fairlead/fairlead/bridge/internal/redact"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -95,6 +96,7 @@ type want struct {
 	op     *linkv1.Operation
 	get    *linkv1.Operation
 	scale  *linkv1.Operation // nil: as many replicas as it says
+	secret bool              // the manifest may hold a Secret, which the caller of a sync must not see quoted
 }
 
 func (g *Groups) want(o store.GroupObject) (w want, err error) {
@@ -110,6 +112,7 @@ func (g *Groups) want(o store.GroupObject) (w want, err error) {
 	if err != nil {
 		return w, fmt.Errorf("object %s: %w", o.Object, err)
 	}
+	w.secret = redact.MayTouchSecret(w.op)
 	kind, meta := named.Kind, named.Metadata
 	if group, _, has := strings.Cut(named.APIVersion, "/"); has {
 		kind += "." + group
@@ -132,7 +135,7 @@ func (g *Groups) sync(ctx context.Context, member string, wanted []want, dry boo
 		outcome, err := g.Runner.Run(ctx, member, w.get, false, live)
 		g.held.Add(-int64(live.text.Len()))
 		a := answer{outcome: outcome, err: err}
-		switch problem := a.problem(nil); {
+		switch problem := a.sharedProblem(nil, w.secret); {
 		case failedFor(outcome, "NotFound"):
 			lacks.Missing = true
 		case problem != "":
@@ -166,7 +169,7 @@ func (g *Groups) give(ctx context.Context, member string, w want, missing, dry b
 			op = rehearsed(op)
 		}
 		outcome, err := g.Runner.Run(ctx, member, op, !dry, io.Discard)
-		if problem := (&answer{outcome: outcome, err: err}).problem(op); problem != "" {
+		if problem := (&answer{outcome: outcome, err: err}).sharedProblem(op, w.secret); problem != "" {
 			return problem
 		}
 	}

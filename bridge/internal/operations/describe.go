@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/fairlead/fairlead/bridge/internal/redact"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -16,6 +17,7 @@ func Describe(ctx context.Context, op *linkv1.Operation) (described context.Cont
 	}
 	d := &description{of: op, verb: Verb(op), target: targetOf(op)}
 	d.digest = sync.OnceValue(func() []byte { return digest(op) })
+	d.mayTouchSecret = sync.OnceValue(func() bool { return redact.MayTouchSecret(op) })
 	return context.WithValue(ctx, descriptionKey{}, d), d.verb, d.target
 }
 
@@ -24,6 +26,8 @@ type description struct {
 	of           *linkv1.Operation
 	verb, target string
 	digest       func() []byte // of a change
+
+	mayTouchSecret func() bool
 }
 
 // descriptionKey finds a description in a context.
@@ -33,8 +37,10 @@ type descriptionKey struct{}
 func (e *ended) describe(op *linkv1.Operation) {
 	var described context.Context
 	described, e.verb, e.target = Describe(e.ctx, op)
+	d := described.Value(descriptionKey{}).(*description)
+	e.mayTouchSecret = d.mayTouchSecret
 	if e.mutation {
-		e.digest = described.Value(descriptionKey{}).(*description).digest()
+		e.digest = d.digest()
 	}
 }
 

@@ -4,32 +4,26 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/json"
-	"regexp"
-	"strings"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fairlead/fairlead/bridge/internal/redact"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
-
-// secretKind finds a Secret among manifests, in JSON and in YAML.
-var secretKind = regexp.MustCompile(`kind["']?\s*:\s*["']?Secret\b`)
 
 // digest is what receipts know a change by: the SHA-256 of its manifests as they were sent. Of other commands it is
 // that of their JSON, which is written in one way alone: with sorted keys and without spaces, as "jq -cS" does it.
 //
 // Secrets have none. Everybody who may read the history could try out passwords with it.
 func digest(op *linkv1.Operation) []byte {
-	if strings.HasPrefix(strings.ToLower(op.GetPatch().GetKind()), "secret") {
+	hasPayload := op.GetApply() != nil || op.GetCreate() != nil || op.GetReplace() != nil || op.GetPatch() != nil
+	if hasPayload && redact.MayTouchSecret(op) {
 		return nil
 	}
 	for _, manifests := range [][]byte{op.GetApply().GetManifests(), op.GetCreate().GetManifests(),
 		op.GetReplace().GetManifests()} {
-		switch {
-		case secretKind.Match(manifests):
-			return nil
-		case len(manifests) > 0:
+		if len(manifests) > 0 {
 			return sum(manifests)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/redact"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -78,6 +79,16 @@ func (h *History) begin(e ended) {
 func (h *History) add(e ended) {
 	row := h.row(e)
 	row.Outcome, row.Reason = conclude(e)
+	if row.Reason != "" { // most operations have none, and their manifests are not parsed for it
+		row.SecretFree = e.mayTouchSecret != nil && !e.mayTouchSecret()
+	}
+	switch {
+	case row.SecretFree:
+	case row.Outcome == "failed":
+		row.Reason = redact.Failure(e.outcome.GetFailures()[0])
+	default:
+		row.Reason = redact.StoredReason(row.Outcome, row.Reason)
+	}
 	row.Server = time.Duration(e.outcome.GetDurationMs()) * time.Millisecond
 	row.Waited, row.Begun, row.Ended = e.hops()
 	row.Duration = e.answered.Sub(e.began)

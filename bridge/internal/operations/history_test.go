@@ -22,7 +22,7 @@ func historyRows(t *testing.T, d *storetest.DB) {
 	w := newWorld(t, d, 0)
 	a := w.connect("s", "i", "a")
 	ctx := plugin.WithCaller(t.Context(), plugin.Caller{User: "ada", Execution: "01EXECUTION"})
-	manifest := []byte("kind: Secret\nmetadata: {name: s, namespace: web}\nstringData: {password: hunter2}\n")
+	manifest := []byte("kind: ConfigMap\nmetadata: {name: s, namespace: web}\ndata: {password: hunter2}\n")
 	apply := &linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Manifests: manifest}}}
 	for _, outcome := range []*linkv1.Outcome{
 		{State: linkv1.Outcome_STATE_DONE, Warnings: []string{"secrets/s is applied server-side",
@@ -64,7 +64,7 @@ func historyRows(t *testing.T, d *storetest.DB) {
 			continue
 		}
 		outcomes[o.Outcome] = o.Reason
-		if o.User != "ada" || o.Execution != "01EXECUTION" || o.Verb != "apply" || o.Target != "web/Secret s" ||
+		if o.User != "ada" || o.Execution != "01EXECUTION" || o.Verb != "apply" || o.Target != "web/ConfigMap s" ||
 			!o.Mutation || o.Bridge != "bridge" || o.Agent != "i" ||
 			time.Since(time.UnixMilli(o.Started)).Abs() > time.Minute {
 			t.Errorf("%+v", o)

@@ -54,6 +54,8 @@ type ended struct {
 	// When it was received, given to an agent, told by it and answered; zero: never.
 	began, sent, told, answered time.Time
 	ctx                         context.Context
+	// mayTouchSecret reports whether the cluster's messages must be redacted. If it is nil, they must.
+	mayTouchSecret func() bool
 }
 
 // Config is what a Router is made of.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/redact"
 	"github.com/fairlead/fairlead/internal/clip"
 )
 
@@ -31,13 +32,14 @@ type GroupPart struct {
 	Problem string
 }
 
-// BeginGroupChange stores a change that begins.
+// BeginGroupChange stores a change that begins. Its owner must redact what it stores about Secrets.
 func (s *Store) BeginGroupChange(ctx context.Context, c GroupChange) error {
 	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_group_change
- (id, grp, verb, target, user, execution, bridge, owner, state, waves, plan, command, version, began, seen)
- VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 1, `+now+`, `+now+`)`, c.ID, c.Group, clip.Text(c.Verb, 32),
+ (id, grp, verb, target, user, execution, bridge, owner, state, waves, plan, command, version, began, seen,
+ redacted_by)
+ VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 1, `+now+`, `+now+`, ?)`, c.ID, c.Group, clip.Text(c.Verb, 32),
 		clip.Text(c.Target, 512), clip.Text(c.User, 255), clip.Text(c.Execution, 64), clip.Text(c.Bridge, 190), c.Owner,
-		c.State, c.Waves, c.Plan, c.Command)
+		c.State, c.Waves, c.Plan, c.Command, c.Owner)
 	if err != nil {
 		return fmt.Errorf("store a change of group %s: %w", c.Group, err)
 	}
@@ -55,11 +57,13 @@ func (s *Store) KeepGroupChange(ctx context.Context, id, owner string) (mine boo
 	return s.updateGroupChange(ctx, `state = state WHERE id = ? AND owner = ?`, id, owner)
 }
 
-// TakeGroupChange gives an unfinished change to another owner, unless somebody else was faster.
+// TakeGroupChange gives an unfinished change to another owner, unless somebody else was faster. Older bridges change
+// the owner without redacted_by, so the two columns differ forever once such a bridge has owned the change.
 func (s *Store) TakeGroupChange(ctx context.Context, id, before, owner, bridge, state string) (mine bool, err error) {
 	return s.updateGroupChange(ctx,
-		`owner = ?, bridge = ?, state = ? WHERE id = ? AND owner = ? AND state IN ('running', 'interrupted')`,
-		owner, bridge, state, id, before)
+		`redacted_by = IF(redacted_by = ?, ?, ''), owner = ?, bridge = ?, state = ?
+ WHERE id = ? AND owner = ? AND state IN ('running', 'interrupted')`,
+		before, owner, owner, bridge, state, id, before)
 }
 
 func (s *Store) updateGroupChange(ctx context.Context, rest string, args ...any) (mine bool, err error) {
@@ -89,12 +93,19 @@ func (s *Store) PutGroupParts(ctx context.Context, id string, parts []GroupPart)
 	return nil
 }
 
-// GroupParts are how the parts of a change ended, as far as they have.
+// GroupParts are how the parts of a change ended, as far as they have. Problems that an older bridge may have written
+// about a Secret are redacted.
 func (s *Store) GroupParts(ctx context.Context, id string) (parts []GroupPart, err error) {
-	err = s.eachRow(ctx, `SELECT account, problem FROM fairlead_group_part WHERE id = ?`, []any{id},
+	err = s.eachRow(ctx, `SELECT p.account, p.problem, c.verb, c.target, c.redacted_by = c.owner
+ FROM fairlead_group_part p JOIN fairlead_group_change c ON c.id = p.id WHERE p.id = ?`, []any{id},
 		func(rows *sql.Rows) error {
 			var p GroupPart
-			err := rows.Scan(&p.Account, &p.Problem)
+			var verb, target string
+			var redacted bool
+			err := rows.Scan(&p.Account, &p.Problem, &verb, &target, &redacted)
+			if !redacted && redact.MayHaveTouchedSecret(verb, target) {
+				p.Problem = redact.StoredProblem(p.Problem)
+			}
 			parts = append(parts, p)
 			return err
 		})
@@ -121,12 +132,17 @@ func (s *Store) SilentGroupChanges(ctx context.Context, silence time.Duration) (
 
 func (s *Store) groupChanges(ctx context.Context, condition string, args ...any) (list []GroupChange, err error) {
 	err = s.eachRow(ctx, `SELECT id, grp, verb, target, user, execution, bridge, owner, state, waves, plan, command, printed,
+ redacted_by = owner,
  CAST(`+now+` AS SIGNED) - began, CAST(`+now+` AS SIGNED) - seen FROM fairlead_group_change `+condition, args,
 		func(rows *sql.Rows) error {
 			var c GroupChange
 			var age, silent int64
+			var redacted bool
 			err := rows.Scan(&c.ID, &c.Group, &c.Verb, &c.Target, &c.User, &c.Execution, &c.Bridge, &c.Owner, &c.State,
-				&c.Waves, &c.Plan, &c.Command, &c.Printed, &age, &silent)
+				&c.Waves, &c.Plan, &c.Command, &c.Printed, &redacted, &age, &silent)
+			if !redacted && redact.MayHaveTouchedSecret(c.Verb, c.Target) {
+				c.Plan = redactPlan(c.Plan)
+			}
 			c.Age, c.Silent = time.Duration(age)*time.Millisecond, time.Duration(silent)*time.Millisecond
 			list = append(list, c)
 			return err

@@ -35,25 +35,30 @@ type Operation struct {
 	Reason  string
 	// Digest is the SHA-256 of a change's manifests or command; nil: not known.
 	Digest []byte
+	// SecretFree is true if the operation is known not to touch a Secret. Otherwise Reason is redacted on read.
+	SecretFree bool
 }
 
 // PutOperations stores operations. One that is there already is replaced, but for when it began.
 func (s *Store) PutOperations(ctx context.Context, list []Operation) error {
 	for len(list) > 0 {
 		n := min(len(list), statementRows)
-		args := make([]any, 0, 18*n)
+		args := make([]any, 0, 19*n)
 		for _, o := range list[:n] {
 			args = append(args, o.ID, clip.Text(o.Account, 90), clip.Text(o.Verb, 32), clip.Text(o.Target, 512), o.Mutation,
 				clip.Text(o.User, 255), clip.Text(o.Execution, 64), clip.Text(o.Bridge, 190),
 				clip.Text(o.Agent, 255), o.Age.Milliseconds(), milliseconds(o.Waited), milliseconds(o.Begun),
 				milliseconds(o.Ended), milliseconds(o.Duration),
-				o.Server.Milliseconds(), clip.Text(o.Outcome, 32), clip.Text(o.Reason, 1024), o.Digest)
+				o.Server.Milliseconds(), clip.Text(o.Outcome, 32), clip.Text(o.Reason, 1024), o.Digest,
+				o.SecretFree)
 		}
 		if _, err := s.db.ExecContext(ctx, statement{text: `INSERT INTO {table}
- (id, account, verb, target, mutation, user, execution, bridge, agent, started, waited_ms, begun_ms, ended_ms, duration_ms, server_ms, outcome, reason, digest) VALUES {list}
+ (id, account, verb, target, mutation, user, execution, bridge, agent, started, waited_ms, begun_ms, ended_ms, duration_ms, server_ms, outcome, reason, digest,
+ secret_free) VALUES {list}
  ON DUPLICATE KEY UPDATE agent = VALUES(agent), waited_ms = VALUES(waited_ms), begun_ms = VALUES(begun_ms), ended_ms = VALUES(ended_ms),
- duration_ms = VALUES(duration_ms), server_ms = VALUES(server_ms), outcome = VALUES(outcome), reason = VALUES(reason)`}.
-			sql("fairlead_operation", "(?,?,?,?,?,?,?,?,?,"+now+"-?,?,?,?,?,?,?,?,?)", n), args...); err != nil {
+ duration_ms = VALUES(duration_ms), server_ms = VALUES(server_ms), outcome = VALUES(outcome), reason = VALUES(reason),
+ secret_free = VALUES(secret_free)`}.
+			sql("fairlead_operation", "(?,?,?,?,?,?,?,?,?,"+now+"-?,?,?,?,?,?,?,?,?,?)", n), args...); err != nil {
 			return fmt.Errorf("store operations: %w", err)
 		}
 		list = list[n:]
@@ -139,8 +144,8 @@ func (s *Store) Changes(ctx context.Context, within time.Duration, after Place, 
 
 // operations reads what a condition leaves.
 func (s *Store) operations(ctx context.Context, condition string, args []any) ([]Operation, error) {
-	rows, err := s.db.QueryContext(ctx, `SELECT id, account, verb, target, mutation, user, execution, bridge, agent, started, waited_ms, begun_ms, ended_ms, duration_ms, server_ms, outcome, reason, digest
- FROM fairlead_operation`+condition, args...)
+	rows, err := s.db.QueryContext(ctx, `SELECT id, account, verb, target, mutation, user, execution, bridge, agent, started, waited_ms, begun_ms, ended_ms, duration_ms, server_ms, outcome, reason, digest,
+ secret_free FROM fairlead_operation`+condition, args...)
 	if err != nil {
 		return nil, fmt.Errorf("list operations: %w", err)
 	}
@@ -150,9 +155,11 @@ func (s *Store) operations(ctx context.Context, condition string, args []any) ([
 		var o Operation
 		var waited, begun, ended, duration, server int64
 		if err := rows.Scan(&o.ID, &o.Account, &o.Verb, &o.Target, &o.Mutation, &o.User, &o.Execution, &o.Bridge,
-			&o.Agent, &o.Started, &waited, &begun, &ended, &duration, &server, &o.Outcome, &o.Reason, &o.Digest); err != nil {
+			&o.Agent, &o.Started, &waited, &begun, &ended, &duration, &server, &o.Outcome, &o.Reason, &o.Digest,
+			&o.SecretFree); err != nil {
 			return nil, err
 		}
+		o.Reason = o.redactedReason()
 		o.Waited, o.Begun, o.Ended, o.Duration, o.Server = fromMilliseconds(waited), fromMilliseconds(begun),
 			fromMilliseconds(ended), fromMilliseconds(duration), fromMilliseconds(server)
 		list = append(list, o)

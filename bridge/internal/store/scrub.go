@@ -1,0 +1,165 @@
+package store
+
+import (
+	"context"
+	"database/sql"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/redact"
+)
+
+// Bridges up to 0.2.0 store cluster messages that can quote Secrets, also after the migration: during a rolling upgrade
+// or after a rollback. Reads redact such rows, and the functions in this file rewrite them.
+
+// maxScrubRows is how many rows one statement of a scrub reads or updates.
+const maxScrubRows = 1000
+
+// redactedReason returns the reason of o that is safe to show and to keep.
+func (o *Operation) redactedReason() string {
+	if o.SecretFree || !redact.MayHaveTouchedSecret(o.Verb, o.Target) {
+		return o.Reason
+	}
+	return redact.StoredReason(o.Outcome, o.Reason)
+}
+
+// ScrubOperations redacts stored reasons, and returns how many rows it changed. Its position is stored after each
+// batch, so the whole table is read only once. Later calls begin overlap before that position, because an operation
+// gets its reason when it ends, but is ordered by when it started.
+func (s *Store) ScrubOperations(ctx context.Context, overlap time.Duration) (changed int, err error) {
+	var after Place
+	err = s.db.QueryRowContext(ctx, `SELECT COALESCE(MAX(started), 0) FROM fairlead_scrub`).Scan(&after.Started)
+	after.Started -= overlap.Milliseconds()
+	for more := true; more && err == nil; {
+		var batch []Operation
+		if batch, err = s.operationsToScrub(ctx, after); err != nil || len(batch) == 0 {
+			break
+		}
+		last := batch[len(batch)-1]
+		after, more = Place{Started: last.Started, ID: last.ID}, len(batch) == maxScrubRows
+		var n int
+		n, err = s.scrubOperations(ctx, batch)
+		changed += n
+		if err == nil {
+			// A row from the future must not move the position past rows that are still to be written.
+			_, err = s.db.ExecContext(ctx, `INSERT INTO fairlead_scrub (id, started) VALUES (1, LEAST(?, `+now+`))
+ ON DUPLICATE KEY UPDATE started = GREATEST(started, VALUES(started))`, after.Started)
+		}
+	}
+	if err != nil {
+		return changed, fmt.Errorf("scrub the operation history: %w", err)
+	}
+	return changed, nil
+}
+
+// operationsToScrub returns the next batch, with reasons as they are stored. It reads along started_idx.
+func (s *Store) operationsToScrub(ctx context.Context, after Place) (batch []Operation, err error) {
+	err = s.eachRow(ctx, `SELECT id, started, verb, target, outcome, reason, secret_free
+ FROM fairlead_operation FORCE INDEX (started_idx) WHERE started >= ? AND (started > ? OR id > ?)
+ ORDER BY started, id LIMIT ?`, []any{after.Started, after.Started, after.ID, maxScrubRows},
+		func(rows *sql.Rows) error {
+			var o Operation
+			err := rows.Scan(&o.ID, &o.Started, &o.Verb, &o.Target, &o.Outcome, &o.Reason, &o.SecretFree)
+			batch = append(batch, o)
+			return err
+		})
+	return batch, err
+}
+
+// scrubOperations updates a batch by primary key, with one statement for each distinct result.
+func (s *Store) scrubOperations(ctx context.Context, batch []Operation) (changed int, err error) {
+	type update struct{ outcome, reason string }
+	setReason := statement{text: `UPDATE {table} SET reason = ? WHERE outcome = ? AND id IN ({list})`}
+	updates := map[update][]any{}
+	for _, o := range batch {
+		if reason := o.redactedReason(); reason != o.Reason {
+			key := update{o.Outcome, reason}
+			updates[key] = append(updates[key], o.ID)
+		}
+	}
+	for u, ids := range updates {
+		n, err := affected(ctx, s.db, setReason.sql("fairlead_operation", "?", len(ids)),
+			append([]any{u.reason, u.outcome}, ids...)...)
+		if err != nil {
+			return changed, err
+		}
+		changed += n
+	}
+	return changed, nil
+}
+
+// ScrubGroupChanges redacts the group changes that an older bridge has owned, and returns how many rows it changed. It
+// reads along the primary key. Owner, state and version stay as they are, so a running change can still be resumed.
+func (s *Store) ScrubGroupChanges(ctx context.Context) (changed int, err error) {
+	const maxChanges = 100 // a plan lists every member of its group
+	for after := ""; ; {
+		var batch []GroupChange
+		err := s.eachRow(ctx, `SELECT id, verb, target, plan FROM fairlead_group_change
+ WHERE id > ? AND redacted_by <> owner ORDER BY id LIMIT ?`, []any{after, maxChanges}, func(rows *sql.Rows) error {
+			var c GroupChange
+			err := rows.Scan(&c.ID, &c.Verb, &c.Target, &c.Plan)
+			batch = append(batch, c)
+			return err
+		})
+		for i := 0; i < len(batch) && err == nil; i++ {
+			var n int
+			n, err = s.scrubGroupChange(ctx, batch[i])
+			changed, after = changed+n, batch[i].ID
+		}
+		if err != nil {
+			return changed, fmt.Errorf("scrub the group journal: %w", err)
+		}
+		if len(batch) < maxChanges {
+			return changed, nil
+		}
+	}
+}
+
+// scrubGroupChange updates only values that are unchanged since they were read, because the owner may still write.
+func (s *Store) scrubGroupChange(ctx context.Context, c GroupChange) (changed int, err error) {
+	if !redact.MayHaveTouchedSecret(c.Verb, c.Target) {
+		return 0, nil
+	}
+	if plan := redactPlan(c.Plan); plan != c.Plan {
+		changed, err = affected(ctx, s.db, `UPDATE fairlead_group_change SET plan = ? WHERE id = ? AND plan = ?`,
+			plan, c.ID, c.Plan)
+		if err != nil {
+			return 0, err
+		}
+	}
+	var parts []GroupPart
+	err = s.eachRow(ctx, `SELECT account, problem FROM fairlead_group_part WHERE id = ? AND problem <> ''`, []any{c.ID},
+		func(rows *sql.Rows) error {
+			var p GroupPart
+			err := rows.Scan(&p.Account, &p.Problem)
+			parts = append(parts, p)
+			return err
+		})
+	for i := 0; i < len(parts) && err == nil; i++ {
+		if problem := redact.StoredProblem(parts[i].Problem); problem != parts[i].Problem {
+			var n int
+			n, err = affected(ctx, s.db,
+				`UPDATE fairlead_group_part SET problem = ? WHERE id = ? AND account = ? AND problem = ?`,
+				problem, c.ID, parts[i].Account, parts[i].Problem)
+			changed += n
+		}
+	}
+	return changed, err
+}
+
+// redactPlan redacts "said", the only field of a plan that quotes clusters. A plan that cannot be parsed is replaced by
+// one that cannot be parsed either: an empty plan would let a resumed change start over.
+func redactPlan(plan string) string {
+	var fields map[string]any
+	if json.Unmarshal([]byte(plan), &fields) != nil {
+		return "invalid"
+	}
+	said, _ := fields["said"].(string)
+	if redact.Summary(said) == said {
+		return plan
+	}
+	fields["said"] = redact.Summary(said)
+	redacted, _ := json.Marshal(fields) // decoded JSON can be encoded
+	return string(redacted)
+}

@@ -1,0 +1,163 @@
+package store_test
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+const omitted = " (details omitted: may contain Secret data)"
+
+// insertOldOperations writes rows with the columns of 0.1.0. Each tuple has id, verb, target, outcome, reason, started.
+func insertOldOperations(t *testing.T, d *storetest.DB, tuples ...string) {
+	t.Helper()
+	const rest = ", 'a', TRUE, '', '', '', '', 1, 1, 1)"
+	d.Exec(t, `INSERT INTO fairlead_operation (id, verb, target, outcome, reason, started, account, mutation, user,
+ execution, bridge, agent, waited_ms, duration_ms, server_ms) VALUES (`+strings.Join(tuples, rest+",(")+rest)
+}
+
+func checkScrubbed(t *testing.T, want int) func(int, error) {
+	return func(changed int, err error) {
+		t.Helper()
+		if changed != want || err != nil {
+			t.Errorf("the scrub changed %d rows, want %d: %v", changed, want, err)
+		}
+	}
+}
+
+func TestScrub_RedactsRowsOfOlderBridges(t *testing.T) {
+	server := storetest.Start(t)
+	for name, test := range map[string]func(*testing.T, *storetest.DB){
+		"history":                   scrubHistory,
+		"batches and late rows":     scrubBatches,
+		"journal":                   scrubJournal,
+		"takeover by an old bridge": scrubTakeover,
+	} {
+		t.Run(name, func(t *testing.T) { test(t, server.Database(t)) })
+	}
+}
+
+func scrubHistory(t *testing.T, d *storetest.DB) {
+	s, ctx := d.Open(t), t.Context()
+	insertOldOperations(t, d,
+		`'secret', 'patch', 'n/secrets db', 'failed', 'Invalid hunter2', 1`,
+		`'several', 'apply', 'n/ConfigMap first', 'failed', ' hunter2', 2`,
+		`'dry run', 'rehearsal', 'n/Secret db', 'succeeded', 'hunter2', 3`,
+		`'quiet', 'apply', 'n/Secret db', 'succeeded', '', 4`,
+		`'frozen', 'apply', 'n/Secret db', 'refused', 'frozen by ada', 5`,
+		`'scale', 'scale', 'n/deployment web', 'failed', 'NotFound no such name', 6`)
+	must.NoError(t, s.PutOperations(ctx, []store.Operation{{ID: "new", Verb: "apply", Target: "n/Pod a", Mutation: true,
+		Outcome: "failed", Reason: "Invalid no image", SecretFree: true}}))
+	want := map[string]string{"secret": "Invalid" + omitted, "several": "Error" + omitted,
+		"dry run": "Warning" + omitted, "quiet": "", "frozen": "frozen by ada", "scale": "NotFound no such name",
+		"new": "Invalid no image"}
+	checkReasons := func(list []store.Operation, err error) {
+		t.Helper()
+		got := map[string]string{}
+		for _, o := range list {
+			got[o.ID] = o.Reason
+		}
+		if err != nil || !maps.Equal(got, want) {
+			t.Errorf("reasons are %q, want %q: %v", got, want, err)
+		}
+	}
+	checkReasons(s.Operations(ctx, store.OperationFilter{Limit: 100}))
+	checkReasons(s.Changes(ctx, 0, store.Place{}, 100))
+	checkScrubbed(t, 3)(s.ScrubOperations(ctx, time.Hour))
+	checkScrubbed(t, 0)(s.ScrubOperations(ctx, time.Hour))
+	for id, reason := range want {
+		if d.Count(t, "fairlead_operation", "id = ? AND reason = ?", id, reason) != 1 {
+			t.Errorf("operation %q is not stored with the reason %q", id, reason)
+		}
+	}
+}
+
+func scrubBatches(t *testing.T, d *storetest.DB) {
+	s, ctx := d.Open(t), t.Context()
+	row := func(id int, started time.Duration) string {
+		return fmt.Sprintf(`'%d', 'apply', 'Secret db', 'failed', 'Invalid hunter2', %d`, id, started.Milliseconds())
+	}
+	var rows []string
+	for id := range 2500 { // batches end between rows with the same start time
+		rows = append(rows, row(id, time.Duration(10+id%3)*time.Hour))
+	}
+	insertOldOperations(t, d, rows...)
+	checkScrubbed(t, len(rows))(s.ScrubOperations(ctx, time.Hour))
+	insertOldOperations(t, d, row(-1, 13*time.Hour), row(-2, 11*time.Hour+time.Minute), row(-3, time.Hour))
+	checkScrubbed(t, 2)(s.ScrubOperations(ctx, time.Hour))
+	checkScrubbed(t, 1)(s.ScrubOperations(ctx, 24*time.Hour))
+}
+
+func checkProblems(t *testing.T, s *store.Store, id string, want map[string]string) {
+	t.Helper()
+	parts, err := s.GroupParts(t.Context(), id)
+	got := map[string]string{}
+	for _, p := range parts {
+		got[p.Account] = p.Problem
+	}
+	if err != nil || !maps.Equal(got, want) {
+		t.Errorf("change %s has the problems %q, want %q: %v", id, got, want, err)
+	}
+}
+
+func scrubJournal(t *testing.T, d *storetest.DB) {
+	s, ctx := d.Open(t), t.Context()
+	const changes = 120 // more than one batch
+	insert := func(id, verb, target string) {
+		d.Exec(t, `INSERT INTO fairlead_group_change (id, grp, verb, target, user, execution, bridge, owner, state,
+ waves, plan, command, version, began, seen) VALUES (?, 'g', ?, ?, '', '', 'b', 'old', 'stopped', 1, ?, '', 1, 1, 1)`,
+			id, verb, target, `{"waves":[["a","b","c"]],"said":"stopped after wave 1:\n  b: hunter2"}`)
+		must.NoError(t, s.PutGroupParts(ctx, id, []store.GroupPart{{Account: "a"},
+			{Account: "b", Problem: "Error from server (Forbidden): hunter2"}, {Account: "c", Problem: "hunter2"}}))
+	}
+	for id := range changes {
+		insert(fmt.Sprint(id), "apply", "n/ConfigMap first")
+	}
+	insert("scale", "scale", "n/deployment web")
+	want := map[string]string{"a": "", "b": "Forbidden" + omitted,
+		"c": "Failed or unknown result, check the resource" + omitted}
+	checkProblems(t, s, "0", want)
+	if found, err := s.FindGroupChange(ctx, "0"); err != nil || len(found) != 1 ||
+		strings.Contains(found[0].Plan, "hunter2") {
+		t.Errorf("the plan is not redacted on read: %+v, %v", found, err)
+	}
+	checkScrubbed(t, 3*changes)(s.ScrubGroupChanges(ctx))
+	checkScrubbed(t, 0)(s.ScrubGroupChanges(ctx))
+	checkProblems(t, s, "0", want)
+	checkProblems(t, s, "scale",
+		map[string]string{"a": "", "b": "Error from server (Forbidden): hunter2", "c": "hunter2"})
+	plan := `{"said":"stopped after wave 1:\n ` + omitted + `","waves":[["a","b","c"]]}`
+	if n := d.Count(t, "fairlead_group_change", "plan = ? AND version = 1 AND seen = 1", plan); n != changes {
+		t.Errorf("%d of %d changes have the plan %s", n, changes, plan)
+	}
+	if n := d.Count(t, "fairlead_group_part", "id <> 'scale' AND problem LIKE '%hunter2%'"); n != 0 {
+		t.Errorf("%d parts still hold the value", n)
+	}
+}
+
+func scrubTakeover(t *testing.T, d *storetest.DB) {
+	s, ctx := d.Open(t), t.Context()
+	must.NoError(t, s.BeginGroupChange(ctx, store.GroupChange{ID: "1", Verb: "apply", Target: "n/Pod a", Owner: "first",
+		State: "running", Plan: "{}", Command: []byte{1}}))
+	must.NoError(t, s.PutGroupParts(ctx, "1", []store.GroupPart{{Account: "a", Problem: "Error from server (Gone): x"}}))
+	take := func(from, to string) {
+		t.Helper()
+		if mine, err := s.TakeGroupChange(ctx, "1", from, to, "b", "running"); !mine || err != nil {
+			t.Fatalf("take over from %s: %t, %v", from, mine, err)
+		}
+	}
+	take("first", "second")
+	checkScrubbed(t, 0)(s.ScrubGroupChanges(ctx))
+	checkProblems(t, s, "1", map[string]string{"a": "Error from server (Gone): x"})
+
+	d.Exec(t, "UPDATE fairlead_group_change SET owner = 'old'")
+	take("old", "third")
+	checkProblems(t, s, "1", map[string]string{"a": "Gone" + omitted})
+	checkScrubbed(t, 1)(s.ScrubGroupChanges(ctx))
+}
