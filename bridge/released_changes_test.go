@@ -39,8 +39,8 @@ func verifyGroups(t *testing.T, b *bridgetest.Bridge, install string) {
 				continue
 			}
 			is.Last.Began = was.GetLast().GetBegan() // computed from the bridge's clock on each call
-			for account, problem := range is.GetLast().GetAccounts() {
-				is.Last.Accounts[account] = allowRedaction(was.GetLast().GetAccounts()[account], problem)
+			for account, problem := range was.GetLast().GetAccounts() {
+				was.Last.Accounts[account] = afterRedaction(install, problem)
 			}
 		}
 	}
@@ -57,7 +57,7 @@ func verifyJournal(t *testing.T, b *bridgetest.Bridge, install string) {
 	}
 	for _, want := range journal {
 		got := runCommand(t, b, want)
-		got.Stderr = allowRedaction(want.Stderr, got.Stderr)
+		want.Stderr = afterRedaction(install, want.Stderr)
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("resumed change:\ngot  %+v\nwant %+v", got, want)
 		}
@@ -90,7 +90,10 @@ func verifyReceipts(t *testing.T, b *bridgetest.Bridge, install string) {
 	for i, line := range recorded.GetReceipts() {
 		got := verify(current.GetReceipts()[i])
 		for field, want := range verify(line) {
-			if text, _ := got[field].(string); allowRedaction(fmt.Sprint(want), text) != want {
+			if field == "reason" {
+				want = afterRedaction(install, fmt.Sprint(want))
+			}
+			if got[field] != want {
 				t.Errorf("receipt %d: %s = %v, want %v", i, field, got[field], want)
 			}
 		}
@@ -126,15 +129,6 @@ func verifyDesiredState(t *testing.T, b *bridgetest.Bridge, install string) {
 	if !slices.Equal(response.GetOutdated(), want.Outdated) {
 		t.Errorf("outdated resources = %q, want %q", response.GetOutdated(), want.Outdated)
 	}
-}
-
-// allowRedaction returns the text to compare with a recorded error message. A message that leaked a Secret value may
-// be replaced by any other message, but must not become empty, which would mean success.
-func allowRedaction(recorded, current string) string {
-	if strings.Contains(recorded, plantedSecret) && current != "" {
-		return recorded
-	}
-	return current
 }
 
 // readRecorded decodes a JSON file of a recorded install.

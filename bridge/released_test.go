@@ -59,6 +59,7 @@ func opens(t *testing.T, install string) {
 	}
 	b := bridgetest.Run(t, c)
 	b.UntilReady()
+	verifySecretScrubbed(t, b, d, install)
 
 	// said reads what the released bridge said, and what this one says now.
 	said := func(file, method, request string, before, now proto.Message) {
@@ -120,11 +121,7 @@ func opens(t *testing.T, install string) {
 		var operations, operationsNow adminv1.ListOperationsResponse
 		said("operations.json", "ListOperations", `{"limit":1000}`, &operations, &operationsNow)
 		for _, was := range operations.GetOperations() {
-			for _, is := range operationsNow.GetOperations() {
-				if is.GetId() == was.GetId() {
-					is.Reason = allowRedaction(was.GetReason(), is.GetReason())
-				}
-			}
+			was.Reason = afterRedaction(install, was.GetReason())
 		}
 		same(t, operations.GetOperations(), operationsNow.GetOperations(), (*adminv1.Operation).GetId, nil)
 	}
