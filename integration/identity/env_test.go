@@ -41,8 +41,14 @@ type place struct {
 
 func newPlace(t *testing.T) *place {
 	t.Helper()
+	return newPlaceOn(t, testenv.EmbeddedCluster)
+}
+
+// newPlaceOn is newPlace with the given type of cluster.
+func newPlaceOn(t *testing.T, cluster string) *place {
+	t.Helper()
 	p := &place{t: t, env: testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver,
-		Cluster: testenv.EmbeddedCluster})}
+		Cluster: cluster})}
 	p.bridge, p.agent, p.cli = testenv.Program(t, testenv.BridgeProgram), testenv.Program(t, testenv.AgentProgram),
 		testenv.Program(t, testenv.CLIProgram)
 	var err error

@@ -16,12 +16,13 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1/clouddriverv1connect"
+	"github.com/fairlead/fairlead/testenv"
 )
 
 // An API server that rejects one value of a Secret quotes the other values in its error.
 func TestRejectedSecret_ValuesReachOnlyTheCaller(t *testing.T) {
 	const account, group, value = "redaction-a", "redaction-group", "value-of-a-rejected-secret"
-	p := newPlace(t)
+	p := newPlaceOn(t, testenv.FullCluster)
 	b := p.another(func(config map[string]any) {
 		config["log"] = map[string]any{"level": "debug", "format": "text"}
 		section(config, "accounts")["groups"] = []any{map[string]any{"name": group, "accounts": []any{account}}}
