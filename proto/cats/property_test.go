@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/fairlead/fairlead/internal/testing/seed"
 )
 
 func bodyHash(body string) uint64 {
@@ -265,23 +267,27 @@ func TestTablesAreThoseOfTheModelAfterAnyHistory(t *testing.T) {
 	if testing.Short() {
 		histories = 60
 	}
-	for seed := range histories {
-		h := newHistory(t, uint64(seed), optionSets[seed%len(optionSets)])
+	firstSeed := seed.Get(t)
+	for n := range histories {
+		caseSeed := firstSeed + uint64(n)
+		h := newHistory(t, caseSeed, optionSets[n%len(optionSets)])
 		for step := range steps {
 			h.step()
 			if step%10 == 9 {
 				h.check()
 			}
 			if t.Failed() {
-				t.Fatalf("seed %d, step %d", seed, step)
+				t.Fatalf("seed %d, step %d", caseSeed, step)
 			}
 		}
 	}
 }
 
 func TestAnyOrderOfTheSameObjectsGivesTheSameTables(t *testing.T) {
-	for seed := range 100 {
-		w := world{rand.New(rand.NewPCG(uint64(seed), 1))}
+	firstSeed := seed.Get(t)
+	for n := range 100 {
+		caseSeed := firstSeed + uint64(n)
+		w := world{rand.New(rand.NewPCG(caseSeed, 1))}
 		final := map[Key]map[string]any{}
 		for range 40 {
 			object := w.object()
@@ -290,7 +296,7 @@ func TestAnyOrderOfTheSameObjectsGivesTheSameTables(t *testing.T) {
 		}
 		var first string
 		for variant := range 4 {
-			h := newHistory(t, uint64(seed*10+variant), Options{})
+			h := newHistory(t, caseSeed*10+uint64(variant), Options{})
 			for range 20 * variant {
 				h.step()
 			}
@@ -306,7 +312,7 @@ func TestAnyOrderOfTheSameObjectsGivesTheSameTables(t *testing.T) {
 				first = state
 			}
 			if state != first || t.Failed() {
-				t.Fatalf("seed %d, variant %d:\n%s\nwant\n%s", seed, variant, state, first)
+				t.Fatalf("seed %d, variant %d:\n%s\nwant\n%s", caseSeed, variant, state, first)
 			}
 		}
 	}
@@ -330,22 +336,26 @@ func (h *history) become(final map[Key]map[string]any) {
 }
 
 func TestAnEqualObjectChangesNothing(t *testing.T) {
-	for seed := range 50 {
-		h := newHistory(t, uint64(seed), Options{})
+	firstSeed := seed.Get(t)
+	for n := range 50 {
+		caseSeed := firstSeed + uint64(n)
+		h := newHistory(t, caseSeed, Options{})
 		for range 60 {
 			h.step()
 		}
 		for _, k := range h.keys() {
 			if changes, _ := h.inventory.Put(h.model.objects[k]); len(changes) > 0 {
-				t.Errorf("seed %d: %s again gives %v", seed, k, changes)
+				t.Errorf("seed %d: %s again gives %v", caseSeed, k, changes)
 			}
 		}
 	}
 }
 
 func TestNothingIsLeftWhenAllObjectsAreGone(t *testing.T) {
-	for seed := range 50 {
-		h := newHistory(t, uint64(seed), Options{})
+	firstSeed := seed.Get(t)
+	for n := range 50 {
+		caseSeed := firstSeed + uint64(n)
+		h := newHistory(t, caseSeed, Options{})
 		for range 60 {
 			h.step()
 		}
@@ -355,14 +365,14 @@ func TestNothingIsLeftWhenAllObjectsAreGone(t *testing.T) {
 		h.check()
 		for _, table := range h.inventory.tables {
 			if len(table.records) > 0 {
-				t.Errorf("seed %d: %d records of %s are left", seed, len(table.records), table.typ)
+				t.Errorf("seed %d: %d records of %s are left", caseSeed, len(table.records), table.typ)
 			}
 			if len(table.family.folded) > 0 {
-				t.Errorf("seed %d: folded names of %s are left", seed, table.typ)
+				t.Errorf("seed %d: folded names of %s are left", caseSeed, table.typ)
 			}
 		}
 		if n := len(h.inventory.selector.services) + len(h.inventory.selector.replicaSets); n > 0 {
-			t.Errorf("seed %d: %d entries of the selector index are left", seed, n)
+			t.Errorf("seed %d: %d entries of the selector index are left", caseSeed, n)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package compress_test
 import (
 	"bytes"
 	"io"
-	"math/rand/v2"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -13,6 +12,7 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/grpc/encoding"
 
+	"github.com/fairlead/fairlead/internal/testing/seed"
 	"github.com/fairlead/fairlead/proto/compress"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -59,7 +59,7 @@ func bomb(t testing.TB, size int) []byte {
 
 func TestMessagesOfAllSizesComeBackWhoeverElseCompresses(t *testing.T) {
 	noise := make([]byte, 2<<20)
-	r := rand.New(rand.NewPCG(1, 2))
+	r := seed.Rand(t)
 	for i := range noise {
 		noise[i] = byte(r.IntN(250)) + 11 // no line break, which pack splits at
 	}

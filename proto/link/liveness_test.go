@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/internal/testing/seed"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -19,7 +20,7 @@ func TestAnAgentWhoseTicksAreUnevenMissesNoHeartbeat(t *testing.T) {
 		welcome.GetWelcome().HeartbeatIntervalMs = uint32(interval.Milliseconds())
 		welcome.GetWelcome().SilenceMs = uint32(2 * interval.Milliseconds())
 		a.ReceivedSession(epochStart, welcome)
-		late, beats := seeded(2), 0
+		late, beats := seed.Rand(t), 0
 		const seconds = 300
 		for second := range seconds {
 			now := epochStart.Add(time.Duration(second+1)*time.Second + time.Duration(late.IntN(20))*time.Millisecond)

@@ -7,15 +7,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/internal/testing/seed"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // Whatever is put, taken, acknowledged and sent again: what the other side applies, in order, ends in the latest
 // states, no set is ever seen in parts, and a state that was applied is never followed by an older one.
 func TestOutboxTellsTheLatestStatesAndKeepsSetsWhole(t *testing.T) {
-	for seed := range uint64(2_000) {
-		r := seeded(seed)
-		m := &outboxModel{t: t, seed: seed, box: outbox{maximumSet: 500 + r.IntN(2_000)}, groups: map[groupKey]*group{},
+	firstSeed := seed.Get(t)
+	for n := range 2_000 {
+		caseSeed := firstSeed + uint64(n)
+		r := seeded(caseSeed)
+		m := &outboxModel{t: t, seed: caseSeed, box: outbox{maximumSet: 500 + r.IntN(2_000)}, groups: map[groupKey]*group{},
 			latest: map[string]int{}, applied: map[string]int{}, members: map[string][]string{}}
 		for range 60 {
 			m.step(r)

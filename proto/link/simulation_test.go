@@ -8,12 +8,29 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/testing/seed"
 )
 
 var (
 	simulationSteps = flag.Int("steps", 1_000_000, "steps of the simulation")
-	simulationSeed  = flag.Uint64("seed", 1, "seed of the simulation; 0: one from the clock, printed")
+	simulationSeed  = flag.Uint64("seed", 0, "first seed of the simulation; 0 picks a new one (default $"+
+		seed.Variable+")")
 )
+
+// firstSimulationSeed returns the seed of the first episode: the -seed flag if it is set, or else the shared test seed.
+func firstSimulationSeed(t *testing.T) uint64 {
+	t.Helper()
+	set := false
+	flag.Visit(func(f *flag.Flag) { set = set || f.Name == "seed" })
+	switch {
+	case !set:
+		return seed.Get(t)
+	case *simulationSeed == 0:
+		return rand.Uint64()
+	}
+	return *simulationSeed
+}
 
 // episodeSteps of chaos, then calm until everything agrees: then the next world begins.
 const episodeSteps = 3_000
@@ -170,10 +187,7 @@ func episode(t *testing.T, seed uint64, m mutant) (steps int, failed string) {
 }
 
 func TestSimulationUnderFaults(t *testing.T) {
-	seed := *simulationSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := firstSimulationSeed(t)
 	begin, steps := time.Now(), 0
 	for i := uint64(0); steps < *simulationSteps; i++ {
 		n, failed := episode(t, seed+i, sound)
@@ -198,7 +212,7 @@ func TestSimulationFindsPlantedBugs(t *testing.T) {
 	} {
 		t.Run(string(m), func(t *testing.T) {
 			total := 0
-			for seed := uint64(1); total < 2_000_000; seed++ {
+			for seed := seed.Get(t); total < 2_000_000; seed++ {
 				steps, failed := episode(t, seed, m)
 				total += steps
 				if strings.Contains(failed, says) {

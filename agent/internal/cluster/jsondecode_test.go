@@ -4,13 +4,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"reflect"
 	"strings"
 	"testing"
 	"testing/iotest"
 
 	kjson "sigs.k8s.io/json"
+
+	"github.com/fairlead/fairlead/internal/testing/seed"
 )
 
 // documents are what a decoder may go wrong with.
@@ -70,7 +71,7 @@ func TestJSONIsReadAsClientGoReadsIt(t *testing.T) {
 
 // What is remembered of one object must not show in another, and what is forgotten must not be missing.
 func TestManyDifferentObjectsAreDecodedOneAfterTheOther(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
+	random := seed.Rand(t)
 	kept, keptWant := map[string]any{}, map[string]any{}
 	for n := range 3 * places {
 		text := fmt.Sprintf(`{"k%d":"v%d","l":["v%d",{"same":"same","k%d":%d}]}`, n, n, random.IntN(n+1),

@@ -3,13 +3,13 @@ package session
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"runtime"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/testing/seed"
 )
 
 // flaps is how often the link breaks. Each is at another point of a session.
@@ -30,7 +30,7 @@ func TestAThousandBreaksOfTheLinkLoseNoRegistrationAndLeaveMemoryAsItWas(t *test
 			}
 		}
 	})
-	r := rand.New(rand.NewPCG(1, 2))
+	r := seed.Rand(t)
 	var before runtime.MemStats
 	var goroutines int
 	slowest := time.Duration(0)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/seed"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -92,11 +93,12 @@ func load(t *testing.T, b *bench, accounts, writes int, trouble func(ctx context
 
 func kills(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	b := newBench(t, d, cache.Options{})
-	killed := 0
+	killed, random := 0, seed.Rand(t)
 	load(t, b, 6, 60, func(ctx context.Context) {
 		for ctx.Err() == nil {
-			ids := b.Strings(t, `SELECT id FROM information_schema.processlist WHERE db = ? AND id <> CONNECTION_ID() ORDER BY RAND() LIMIT 2`, b.Name)
-			for _, id := range ids {
+			ids := b.Strings(t, `SELECT id FROM information_schema.processlist WHERE db = ? AND id <> CONNECTION_ID() ORDER BY id`, b.Name)
+			random.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
+			for _, id := range ids[:min(2, len(ids))] {
 				if _, err := b.SQL.ExecContext(t.Context(), "KILL "+id); err == nil {
 					killed++
 				}

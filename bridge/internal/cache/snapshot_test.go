@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/seed"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -310,7 +311,8 @@ func removalTwice(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	one.mustWrite("a", one.attach("a"), changes...)
 	var both sync.WaitGroup
 	var removed atomic.Int64
-	for _, b := range []*bench{one, two} {
+	for i, b := range []*bench{one, two} {
+		random := rand.New(rand.NewPCG(seed.Get(t), uint64(i)))
 		both.Go(func() {
 			for range 20 {
 				_, err := b.writer.Remove(t.Context(), "a")
@@ -325,7 +327,7 @@ func removalTwice(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 					t.Error(err)
 					return
 				}
-				time.Sleep(rand.N(200 * time.Millisecond)) // as nobody tries again at once
+				time.Sleep(time.Duration(random.IntN(200)) * time.Millisecond) // as nobody tries again at once
 			}
 		})
 	}

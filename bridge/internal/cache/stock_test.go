@@ -12,6 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/seed"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -24,7 +25,7 @@ type stock struct {
 	random  *rand.Rand
 }
 
-func newStock(t *testing.T, d *storetest.DB, account string, seed uint64) *stock {
+func newStock(t *testing.T, d *storetest.DB, account string, stream uint64) *stock {
 	isolation := "transaction_isolation"
 	if d.MariaDB {
 		isolation = "tx_isolation"
@@ -34,7 +35,7 @@ func newStock(t *testing.T, d *storetest.DB, account string, seed uint64) *stock
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = db.Close() })
-	return &stock{t: t, db: db, account: account, random: rand.New(rand.NewPCG(seed, 1))}
+	return &stock{t: t, db: db, account: account, random: rand.New(rand.NewPCG(seed.Get(t), stream))}
 }
 
 func (s *stock) exec(query string, args ...any) {
@@ -107,10 +108,11 @@ func stockBeside(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	// Stock accounts deadlock with each other where one puts unsorted rows that another evicts; that is not what is
 	// looked for.
 	var applications sync.Mutex
+	seeds := seed.Rand(t)
 	for i := range agents {
+		random := rand.New(rand.NewPCG(seeds.Uint64(), 2))
 		group.Go(func() {
 			account := fmt.Sprint("ours", i)
-			random := rand.New(rand.NewPCG(uint64(i), 2))
 			for n := range rounds {
 				var changes []*linkv1.Change
 				for _, app := range appNames(apps) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/replicas"
+	"github.com/fairlead/fairlead/internal/testing/seed"
 )
 
 // fleet is who serves and who holds what.
@@ -106,8 +107,10 @@ func TestFourReplicasHaveAHundredAccountsEachAndMoveFewWhenTheGroupChanges(t *te
 
 // Each bridge makes a plan again while the moves of the last one are under way, its own and other bridges'.
 func TestAPlanThatIsPartlyDoneIsTheSameForTheRest(t *testing.T) {
-	for seed := range uint64(50) {
-		random := rand.New(rand.NewPCG(seed, 2))
+	firstSeed := seed.Get(t)
+	for n := range 50 {
+		caseSeed := firstSeed + uint64(n)
+		random := rand.New(rand.NewPCG(caseSeed, 2))
 		f := newFleet(120, "a", "b", "c", "d")
 		f.apply(t, always)
 		f.leave("b")
@@ -117,7 +120,7 @@ func TestAPlanThatIsPartlyDoneIsTheSameForTheRest(t *testing.T) {
 			f[left[done].Account].Holder = left[done].To
 			left = slices.Delete(left, done, done+1)
 			if again := replicas.Plan(f.list(), always); !slices.Equal(again, left) {
-				t.Fatalf("seed %d: with %d moves left the plan is another one", seed, len(left))
+				t.Fatalf("seed %d: with %d moves left the plan is another one", caseSeed, len(left))
 			}
 		}
 	}
@@ -193,8 +196,10 @@ func TestAccountsThatNobodyServesStayAndOverlappingGroupsAreLevelledTogether(t *
 
 // TestWhateverHappensEachAccountHasOneReplicaAndGroupsAreEven plays random fleets.
 func TestWhateverHappensEachAccountHasOneReplicaAndGroupsAreEven(t *testing.T) {
-	for seed := range uint64(300) {
-		random := rand.New(rand.NewPCG(seed, 1))
+	firstSeed := seed.Get(t)
+	for n := range 300 {
+		caseSeed := firstSeed + uint64(n)
+		random := rand.New(rand.NewPCG(caseSeed, 1))
 		f := newFleet(1+random.IntN(60), "i0")
 		f.apply(t, always)
 		there := []string{"i0"}
@@ -212,7 +217,7 @@ func TestWhateverHappensEachAccountHasOneReplicaAndGroupsAreEven(t *testing.T) {
 			f.apply(t, func(i string) bool { return i != young })
 			for name, a := range f {
 				if !slices.Contains(a.Replicas, a.Holder) {
-					t.Fatalf("seed %d: %s is held by %s, which does not serve it", seed, name, a.Holder)
+					t.Fatalf("seed %d: %s is held by %s, which does not serve it", caseSeed, name, a.Holder)
 				}
 			}
 		}
@@ -221,7 +226,7 @@ func TestWhateverHappensEachAccountHasOneReplicaAndGroupsAreEven(t *testing.T) {
 		one, other := replicas.Plan(newFleet(50, there...).list(), always),
 			replicas.Plan(newFleet(50, there...).list(), always)
 		if !slices.Equal(one, other) {
-			t.Fatalf("seed %d: two bridges make different plans of one view", seed)
+			t.Fatalf("seed %d: two bridges make different plans of one view", caseSeed)
 		}
 	}
 }

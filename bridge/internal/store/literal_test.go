@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"strings"
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/seed"
 )
 
 // hostile shows that no text leaves its quotes, whatever character set the DSN names.
@@ -19,7 +19,7 @@ func hostile(t *testing.T, d *storetest.DB) {
 		"", "'", "\\", "\\'", "'\\", `''\\''`, `\'); DROP TABLE cats_v1_pod; -- `, "a\x00b\n\r\x1a\t\"`?%_",
 		"größe 漢字 😀 \\ '", "\u00bf'", "誠'", "縗\\", "?", ":x", "/*", "#", strings.Repeat("'\\", 3000),
 	}
-	random := rand.New(rand.NewPCG(3, 3))
+	random := seed.Rand(t)
 	for range 200 {
 		var text strings.Builder
 		for range random.IntN(40) {

@@ -2,7 +2,6 @@ package store_test
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/seed"
 )
 
 // plans asks the server for the plan of every hot statement, on tables with enough rows for the optimizer to care.
@@ -124,7 +124,7 @@ func inOrder(t *testing.T, d *storetest.DB, collation string, has func(rune) boo
 	d.Exec(t, "DROP TABLE IF EXISTS ids")
 	d.Exec(t, "CREATE TABLE ids LIKE cats_v1_resource_template")
 	d.Exec(t, "ALTER TABLE ids CONVERT TO CHARACTER SET utf8mb4 COLLATE "+collation)
-	random := rand.New(rand.NewPCG(1, 1))
+	random := seed.Rand(t)
 	var rows []store.Row
 	for i := range 2000 {
 		var id strings.Builder
