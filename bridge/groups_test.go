@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
@@ -91,6 +92,7 @@ func TestAGroupThatSomebodyMakesIsAtAllBridgesWithinItsMakersRights(t *testing.T
 }
 
 func TestACommandThatBrokeOffGoesOnWhereItWas(t *testing.T) {
+	invariant.AtMostOnce(t)
 	const web = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web"},"spec":{"replicas":1}}`
 	d := storetest.Start(t).Database(t)
 	cfg := bridgetest.Configure(t, d.DSN)

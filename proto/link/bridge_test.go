@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -75,6 +76,7 @@ func batchFrame(seq uint64, changes ...*linkv1.Change) *linkv1.InventoryUp {
 }
 
 func TestAgentThatBreaksTheProtocolIsClosed(t *testing.T) {
+	invariant.Fencing(t)
 	for what, feed := range map[string]func(b *Bridge){
 		"second hello":     func(b *Bridge) { b.ReceivedSession(epochStart, helloFrame()) },
 		"twice":            func(b *Bridge) { declareFrame(b, "a", "a") },
@@ -236,6 +238,7 @@ func TestGroupsAreReadAgainWhenTheDatabaseWasAway(t *testing.T) {
 }
 
 func TestSnapshotThatNobodyAskedForSweepsNothing(t *testing.T) {
+	invariant.Fencing(t)
 	b := testBridge(t, nil)
 	attach(b)
 	bridgeActions(b)
@@ -303,6 +306,7 @@ func TestRowsThatCameOutOfOrderAreSorted(t *testing.T) {
 }
 
 func TestReadsThatFailAttachAgain(t *testing.T) {
+	invariant.Fencing(t)
 	for what, fail := range map[string]func(b *Bridge){
 		"digest": func(b *Bridge) {
 			b.ReceivedInventory(epochStart, &linkv1.InventoryUp{Account: "prod", Epoch: 1, Seq: 1,

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -110,6 +111,7 @@ func TestFinishedOutputMakesRoomForRunningOperations(t *testing.T) {
 }
 
 func TestReadWhoseOutputIsGoneIsStoppedAndChangeRunsOn(t *testing.T) {
+	invariant.AtMostOnce(t)
 	a, now := connectedAgent(t, LedgerConfig{})
 	for _, id := range []string{"r1", "m2"} {
 		a.ReceivedOperation(now, startFrame(id, id[0] == 'm', 0, minRoom))
@@ -144,6 +146,7 @@ func TestReadWhoseOutputIsGoneIsStoppedAndChangeRunsOn(t *testing.T) {
 }
 
 func TestMarksOfChangesEndAfterTheirTimeAndRefuseWhenTheyAreMany(t *testing.T) {
+	invariant.AtMostOnce(t)
 	a, now := connectedAgent(t, LedgerConfig{Marks: 2})
 	for _, id := range []string{"m1", "m2"} {
 		a.ReceivedOperation(now, startFrame(id, true, 0, 100))
@@ -172,6 +175,7 @@ func TestMarksOfChangesEndAfterTheirTimeAndRefuseWhenTheyAreMany(t *testing.T) {
 }
 
 func TestOperationsOfUnknownKindsAndAccountsDoNotBegin(t *testing.T) {
+	invariant.AtMostOnce(t)
 	a, now := connectedAgent(t, LedgerConfig{})
 	unknown := startFrame("m1", true, 0, 100)
 	unknown.GetStart().Operation = nil
@@ -240,6 +244,7 @@ func TestBrokenOutputEndsTheSession(t *testing.T) {
 }
 
 func TestReadWhoseResultWasLostRunsAgainUnderAnotherID(t *testing.T) {
+	invariant.AtMostOnce(t)
 	o, _ := NewOperations(OperationsConfig{})
 	now := epochStart
 	o.Open(now, "s", "i")
@@ -348,6 +353,7 @@ func TestFinishedTellsWhenItWasSentAndToldAndAgentsHowLongTheyTook(t *testing.T)
 }
 
 func TestCallerOfAChangeIsToldWhenItsProcessIsGoneAndAnotherServes(t *testing.T) {
+	invariant.AtMostOnce(t)
 	o, _ := NewOperations(OperationsConfig{Gone: 30 * time.Second})
 	now := epochStart
 	o.Open(now, "s", "i")
@@ -376,6 +382,7 @@ func TestCallerOfAChangeIsToldWhenItsProcessIsGoneAndAnotherServes(t *testing.T)
 }
 
 func TestWhatASessionReturnsIsAsItWasBeforeAndNeverGoesThereAgain(t *testing.T) {
+	invariant.AtMostOnce(t)
 	o, err := NewOperations(OperationsConfig{})
 	if err != nil {
 		t.Fatal(err)
@@ -429,6 +436,7 @@ func TestWhatASessionReturnsIsAsItWasBeforeAndNeverGoesThereAgain(t *testing.T) 
 }
 
 func TestWhatAProcessThatEndsDoesNotBeginWaitsForAnother(t *testing.T) {
+	invariant.AtMostOnce(t)
 	o, err := NewOperations(OperationsConfig{})
 	if err != nil {
 		t.Fatal(err)
@@ -478,6 +486,7 @@ func TestWhatAProcessThatEndsDoesNotBeginWaitsForAnother(t *testing.T) {
 }
 
 func TestWhatAProcessWasGivenIsAskedForThereThoughTheAccountHasLeftIt(t *testing.T) {
+	invariant.AtMostOnce(t)
 	o, err := NewOperations(OperationsConfig{Grace: 5 * time.Second})
 	if err != nil {
 		t.Fatal(err)
@@ -531,6 +540,7 @@ func TestWhatAProcessWasGivenIsAskedForThereThoughTheAccountHasLeftIt(t *testing
 }
 
 func TestWhatBeganIsAskedForWhenItsProcessServesTheAccountAgain(t *testing.T) {
+	invariant.AtMostOnce(t)
 	o, err := NewOperations(OperationsConfig{})
 	if err != nil {
 		t.Fatal(err)

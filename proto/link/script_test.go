@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 )
 
 var update = flag.Bool("update", false, "write the results of the scripts in testdata anew")
@@ -30,6 +32,8 @@ func TestScripts(t *testing.T) {
 }
 
 func runScript(t *testing.T, file string) {
+	invariant.AtMostOnce(t)
+	invariant.Fencing(t)
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)

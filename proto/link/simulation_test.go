@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/seed"
 )
 
@@ -187,6 +188,8 @@ func episode(t *testing.T, seed uint64, m mutant) (steps int, failed string) {
 }
 
 func TestSimulationUnderFaults(t *testing.T) {
+	invariant.AtMostOnce(t)
+	invariant.Fencing(t)
 	seed := firstSimulationSeed(t)
 	begin, steps := time.Now(), 0
 	for i := uint64(0); steps < *simulationSteps; i++ {
@@ -202,6 +205,8 @@ func TestSimulationUnderFaults(t *testing.T) {
 
 // TestSimulationFindsPlantedBugs shows that the invariants are looked at: each has a bug that only it keeps out.
 func TestSimulationFindsPlantedBugs(t *testing.T) {
+	invariant.AtMostOnce(t)
+	invariant.Fencing(t)
 	for m, says := range map[mutant]string{
 		acksBeforeCommit:  "was acknowledged and not committed",
 		sweepsPartly:      "did not end a complete snapshot",

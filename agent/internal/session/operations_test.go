@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -27,6 +28,7 @@ func ended(id string) func(*linkv1.OperationUp) bool {
 }
 
 func TestResultOfAnOperationWhoseStreamBrokeIsDeliveredInTheNextSession(t *testing.T) {
+	invariant.AtMostOnce(t)
 	b := newBridge(t)
 	proceed, running := make(chan struct{}), make(chan struct{}, 10)
 	var runs atomic.Int64

@@ -19,6 +19,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -275,6 +276,7 @@ func repeated(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 }
 
 func fenced(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	invariant.Fencing(t)
 	// One worker that is busy: what comes meanwhile shares the next transaction.
 	b := newBench(t, d, cache.Options{Workers: 1})
 	old, other := b.attach("old"), b.attach("other")
@@ -321,6 +323,7 @@ func fenced(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 }
 
 func attachDuringLoad(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	invariant.Fencing(t)
 	b := newBench(t, d, cache.Options{})
 	const accounts = 8
 	epochs := make([]uint64, accounts)

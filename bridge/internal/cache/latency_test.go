@@ -14,6 +14,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 )
 
 // distance is a proxy to a database that is far away: each byte arrives a while after it was sent, however many are
@@ -87,6 +88,7 @@ func (d *distance) carry(to, from net.Conn) {
 // writer keeps up and nothing waits for more than a few of them; an attach at another bridge, which needs the fence
 // that they hold, comes through.
 func farAway(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	invariant.Fencing(t)
 	cfg, err := mysql.ParseDSN(d.DSN)
 	if err != nil {
 		t.Fatal(err)

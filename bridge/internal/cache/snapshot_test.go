@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/seed"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -380,6 +381,7 @@ func removalAmongOthers(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 }
 
 func removalOvertaken(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	invariant.Fencing(t)
 	b := newBench(t, d, cache.Options{})
 	epoch := b.attach("a")
 	var changes []*linkv1.Change

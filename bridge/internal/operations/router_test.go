@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -158,6 +159,7 @@ func slowCaller(t *testing.T, d *storetest.DB) {
 }
 
 func goneCaller(t *testing.T, d *storetest.DB) {
+	invariant.AtMostOnce(t)
 	w := newWorld(t, d, time.Hour)
 	ctx, cancel := context.WithCancel(t.Context())
 	waiting := w.begin(ctx, "b", get("x"), true, io.Discard) // nobody serves b
@@ -201,6 +203,7 @@ func brokenWriter(t *testing.T, d *storetest.DB) {
 }
 
 func deadline(t *testing.T, d *storetest.DB) {
+	invariant.AtMostOnce(t)
 	w := newWorld(t, d, time.Hour)
 	a := w.connect("s", "i", "a")
 	over, pass := must.Overdue(t.Context())
@@ -234,6 +237,7 @@ func deadline(t *testing.T, d *storetest.DB) {
 }
 
 func reconnect(t *testing.T, d *storetest.DB) {
+	invariant.AtMostOnce(t)
 	w := newWorld(t, d, time.Hour)
 	a := w.connect("s", "i", "a")
 	var got bytes.Buffer

@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -132,6 +133,7 @@ func shared(t *testing.T, here, there *node) {
 }
 
 func agentMoves(t *testing.T, here, there *node) {
+	invariant.AtMostOnce(t)
 	a := there.connect("s", "i")
 	must.Eventually(t, patience, "the account is known here", func() bool { _, known := here.registry.Get("a"); return known })
 	var output bytes.Buffer
@@ -155,6 +157,7 @@ func agentMoves(t *testing.T, here, there *node) {
 }
 
 func movesUnseen(t *testing.T, d *storetest.DB, here, there, beyond *node) {
+	invariant.AtMostOnce(t)
 	a := there.connect("s", "i")
 	must.Eventually(t, patience, "the account is known everywhere", func() bool {
 		_, known := here.registry.Get("a")
@@ -195,6 +198,7 @@ func movesUnseen(t *testing.T, d *storetest.DB, here, there, beyond *node) {
 }
 
 func relayBreaks(t *testing.T, here, there *node) {
+	invariant.AtMostOnce(t)
 	a := there.connect("s", "i")
 	must.Eventually(t, patience, "the account is known here", func() bool { _, known := here.registry.Get("a"); return known })
 	ended := here.begin(t.Context(), true, io.Discard)
@@ -211,6 +215,7 @@ func relayBreaks(t *testing.T, here, there *node) {
 }
 
 func endedWhileCut(t *testing.T, here, there *node) {
+	invariant.AtMostOnce(t)
 	a := there.connect("s", "i")
 	must.Eventually(t, patience, "the account is known here", func() bool { _, known := here.registry.Get("a"); return known })
 	ended := here.begin(t.Context(), true, io.Discard)
@@ -248,6 +253,7 @@ func cancelled(t *testing.T, here, there *node) {
 }
 
 func accountMoves(t *testing.T, here, there *node) {
+	invariant.AtMostOnce(t)
 	a := there.connect("s", "i")
 	must.Eventually(t, patience, "the account is known here", func() bool { _, known := here.registry.Get("a"); return known })
 	ended := here.begin(t.Context(), true, io.Discard)
@@ -286,6 +292,7 @@ func accountMoves(t *testing.T, here, there *node) {
 }
 
 func accountsComeLater(t *testing.T, here, there *node) {
+	invariant.AtMostOnce(t)
 	a := there.connect("s", "i", "a", "b")
 	must.Eventually(t, patience, "the accounts are known here", func() bool {
 		_, one := here.registry.Get("a")
@@ -313,6 +320,7 @@ func accountsComeLater(t *testing.T, here, there *node) {
 }
 
 func draining(t *testing.T, here, there *node) {
+	invariant.AtMostOnce(t)
 	a := there.connect("s", "i")
 	must.Eventually(t, patience, "the account is known here", func() bool { _, known := here.registry.Get("a"); return known })
 	first := here.begin(t.Context(), true, io.Discard)
@@ -333,6 +341,7 @@ func draining(t *testing.T, here, there *node) {
 }
 
 func goodbye(t *testing.T, here, there *node) {
+	invariant.AtMostOnce(t)
 	a := there.connect("s", "i")
 	must.Eventually(t, patience, "the account is known here", func() bool { _, known := here.registry.Get("a"); return known })
 	first := here.begin(t.Context(), true, io.Discard)

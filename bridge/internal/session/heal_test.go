@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/session"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
@@ -73,6 +74,7 @@ func evicted(t *testing.T, d *storetest.DB, _ int) {
 // restore sets the whole database back by an hour, while the agent is connected and after it has changed almost
 // everything.
 func restore(t *testing.T, d *storetest.DB, _ int) {
+	invariant.Fencing(t)
 	w := newWorld(t, d, "b", cache.Options{VerifyRate: 1_000_000})
 	m := newMirror(w, "a", everything()...)
 	m.put(workload("web", 5)...)
@@ -199,6 +201,7 @@ func takeover(t *testing.T, d *storetest.DB, _ int) {
 
 // released hands an account back to polling, and takes it again.
 func released(t *testing.T, d *storetest.DB, _ int) {
+	invariant.Fencing(t)
 	w := newWorld(t, d, "b", cache.Options{})
 	m := newMirror(w, "a", everything()...)
 	m.put(workload("web", 3)...)
@@ -251,6 +254,7 @@ func released(t *testing.T, d *storetest.DB, _ int) {
 
 // resumed takes an account back in the session that had it before, the only one that there is.
 func resumed(t *testing.T, d *storetest.DB, _ int) {
+	invariant.Fencing(t)
 	w := newWorld(t, d, "b", cache.Options{})
 	m := newMirror(w, "a", everything()...)
 	m.put(workload("web", 3)...)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
 	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
@@ -70,6 +71,7 @@ var attempts = []attempt{
 	{message: "SessionUp.hello", name: "Hello resumes another's epoch", outcome: "the account is refused",
 		counted: "account", logged: "does not cover account", do: func(t *testing.T, f *foes) {
 			a := f.w.opens()
+			invariant.Fencing(t)
 			a.say(hello("victim", []*linkv1.Resume{{Account: "yours", Epoch: f.victims}}, "yours"))
 			verdicts(t, a, map[string]bool{"yours": false})
 		}},
@@ -411,6 +413,7 @@ func (f *foes) reject(t *testing.T, c *linkv1.Change) {
 // otherEpoch sends a batch of the own account at another epoch, and one at the present.
 func (f *foes) otherEpoch(t *testing.T, epoch uint64) {
 	t.Helper()
+	invariant.Fencing(t)
 	f.inventory.say(batch("mine-a", epoch, 1, "astray", 100))
 	f.inventory.say(batch("mine-a", f.own, 1, "now", 100))
 	must.ReceiveFirst(t, patience, "the present one is acknowledged", f.inventory.down,

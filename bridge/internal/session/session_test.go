@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -203,6 +204,7 @@ type discard struct{}
 func (discard) Write(p []byte) (int, error) { return len(p), nil }
 
 func replaced(t *testing.T, d *storetest.DB, _ int) {
+	invariant.Fencing(t)
 	w := newWorld(t, d, "b", cache.Options{})
 	first := w.connect("i", "a")
 	epoch := first.attached("a").GetEpoch()

@@ -13,11 +13,13 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 func standby(t *testing.T, d *storetest.DB, _ int) {
+	invariant.Fencing(t)
 	w := newWorld(t, d, "b", cache.Options{})
 	holder := w.connect("holder", "a")
 	epoch := holder.attached("a").GetEpoch()
@@ -77,6 +79,7 @@ func withdrawn(t *testing.T, d *storetest.DB, _ int) {
 }
 
 func twoBridges(t *testing.T, d *storetest.DB, _ int) {
+	invariant.Fencing(t)
 	one, two := newWorld(t, d, "one", cache.Options{}), newWorld(t, d, "two", cache.Options{})
 	first := one.connect("first", "a")
 	epoch := first.attached("a").GetEpoch()
@@ -121,6 +124,7 @@ func shared(t *testing.T, d *storetest.DB) map[string]int {
 }
 
 func shares(t *testing.T, d *storetest.DB, _ int) {
+	invariant.Fencing(t)
 	const all = 120
 	var names []string
 	for i := range all {
@@ -206,6 +210,7 @@ func shares(t *testing.T, d *storetest.DB, _ int) {
 }
 
 func moves(t *testing.T, d *storetest.DB, _ int) {
+	invariant.Fencing(t)
 	one, two := newWorld(t, d, "one", cache.Options{}), newWorld(t, d, "two", cache.Options{})
 	first := one.connect("same", "a", "b")
 	epoch := first.attached("a").GetEpoch()

@@ -6,10 +6,12 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 )
 
 // bids asks for an account that others hold or held.
 func bids(t *testing.T, d *storetest.DB) {
+	invariant.Fencing(t)
 	s, ctx := d.Open(t), t.Context()
 	for _, name := range []string{"one", "two"} {
 		if err := s.StartBridge(ctx, store.Bridge{Name: name, Version: "1"}); err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 )
 
 // faultCase is something that the store does in several statements, or whose outcome a repetition could spoil.
@@ -109,6 +110,8 @@ func faultCases() []faultCase {
 // through by itself; of anything else the caller hears that the database is not to be had, and when it asks again the
 // outcome is as if nothing had gone wrong.
 func faultsEverywhere(t *testing.T, d *storetest.DB) {
+	invariant.AtMostOnce(t)
+	invariant.Fencing(t)
 	f := d.Faulty(t)
 	s, ctx := f.DB.Open(t), t.Context()
 	tables := d.Strings(t,

@@ -9,9 +9,11 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 )
 
 func attach(t *testing.T, d *storetest.DB) {
+	invariant.Fencing(t)
 	s := d.Open(t)
 	step := func(instance string, resume, wantEpoch uint64, wantContinues bool) {
 		t.Helper()
@@ -33,6 +35,7 @@ func attach(t *testing.T, d *storetest.DB) {
 }
 
 func attachTogether(t *testing.T, d *storetest.DB) {
+	invariant.Fencing(t)
 	s := d.Open(t)
 	const each, workers = 20, 4
 	seen := sync.Map{}
@@ -59,6 +62,7 @@ func attachTogether(t *testing.T, d *storetest.DB) {
 }
 
 func vanished(t *testing.T, d *storetest.DB) {
+	invariant.Fencing(t)
 	s := d.Open(t)
 	for range 2 { // the connection that migrated is among them
 		if seconds, err := s.WaitTimeout(t.Context()); err != nil || seconds != 30 {
@@ -87,6 +91,7 @@ func vanished(t *testing.T, d *storetest.DB) {
 }
 
 func attachDuringWrite(t *testing.T, d *storetest.DB) {
+	invariant.Fencing(t)
 	s := d.Open(t)
 	ctx := t.Context()
 	for _, account := range []string{"one", "two"} {

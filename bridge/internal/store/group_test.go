@@ -6,6 +6,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 )
 
 func failingAccounts(t *testing.T, d *storetest.DB) {
@@ -45,6 +46,7 @@ func failingAccounts(t *testing.T, d *storetest.DB) {
 }
 
 func groupChanges(t *testing.T, d *storetest.DB) {
+	invariant.Fencing(t)
 	s, ctx := d.Open(t), t.Context()
 	is := func(what string, got, want bool, err error) {
 		t.Helper()

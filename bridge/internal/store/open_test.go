@@ -9,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 )
 
 // skipped shows that what is there already is told from what is new or other, links too.
@@ -77,6 +78,7 @@ func classification(t *testing.T, d *storetest.DB) {
 
 // restored shows that an epoch that came up again for another process does not let the first one write.
 func restored(t *testing.T, d *storetest.DB) {
+	invariant.Fencing(t)
 	s, ctx := d.Open(t), t.Context()
 	if _, _, err := s.Attach(ctx, "restored", "first", 0); err != nil {
 		t.Fatal(err)
