@@ -18,8 +18,9 @@ func TestOutboxTellsTheLatestStatesAndKeepsSetsWhole(t *testing.T) {
 	for n := range 2_000 {
 		caseSeed := firstSeed + uint64(n)
 		r := seeded(caseSeed)
-		m := &outboxModel{t: t, seed: caseSeed, box: outbox{maximumSet: 500 + r.IntN(2_000)}, groups: map[groupKey]*group{},
-			latest: map[string]int{}, applied: map[string]int{}, members: map[string][]string{}}
+		m := &outboxModel{t: t, seed: caseSeed, box: outbox{maximumSet: 500 + r.IntN(2_000)},
+			groups: map[groupKey]*group{}, latest: map[string]int{}, applied: map[string]int{},
+			members: map[string][]string{}}
 		for range 60 {
 			m.step(r)
 		}

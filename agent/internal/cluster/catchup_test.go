@@ -18,7 +18,7 @@ import (
 // caughtUp calls CatchUp; the channel is closed when it returns.
 func (b *bench) caughtUp(t cats.Type) <-chan struct{} {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	since, done := time.Now(), make(chan struct{})
 	go func() {
 		defer cancel()
@@ -52,7 +52,7 @@ func isOpen(done <-chan struct{}) bool {
 
 func TestALateWatchCatchesUpWhenItHasToldWhatWasThere(t *testing.T) {
 	b, _ := meddled(t)
-	b.cluster.timing.late = time.Minute
+	b.cluster.timing.late = time.Hour
 	b.run()
 	b.complete()
 	hold := make(chan struct{})

@@ -1,16 +1,19 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/config"
+	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"k8s.io/client-go/tools/clientcmd/api"
 )
@@ -92,19 +95,60 @@ func TestAccountsWhoseListingsHangStopNobodyElse(t *testing.T) {
 
 func TestAnAPIServerThatDoesNotAnswerAListingIsAskedAgain(t *testing.T) {
 	b, m := meddled(t)
-	b.cluster.connection.headerTimeout = 200 * time.Millisecond
+	mapping, err := b.cluster.kinds.resolve(t.Context(), "cm", nil)
+	must.NoError(t, err)
+
+	// Only the request that never gets a response has a short timeout, so no other request has to beat it.
 	release := make(chan struct{})
 	t.Cleanup(func() { close(release) })
-	m.instead(2, isFirst, func(url.Values) (int, string) {
-		<-release
-		return http.StatusOK, "{}"
-	})
+	const selector = "unanswered"
+	m.instead(-1, func(q url.Values) bool { return q.Get("labelSelector") == selector },
+		func(url.Values) (int, string) {
+			<-release
+			return http.StatusOK, "{}"
+		})
+	short := *b.cluster.connection
+	short.headerTimeout = 200 * time.Millisecond
+	client, err := requests(must.Within(t, time.Minute), &short)
+	must.NoError(t, err)
+	src := &source{client: client, mapping: mapping}
+	_, timeout := src.request(metadataList).Param("labelSelector", selector).Stream(t.Context())
+	if !errors.Is(timeout, errNoAnswer) {
+		t.Fatalf("a listing without a response returned %v, want %v", timeout, errNoAnswer)
+	}
+
+	// The first two listings of the watch fail with the same error.
+	failing := &failingLists{err: timeout}
+	failing.remaining.Store(2)
+	access, err := load(b.cluster.account)
+	must.NoError(t, err)
+	access.Config.Wrap(failing.wrap)
+	must.NoError(t, b.cluster.Renew(access))
 	b.run()
 	b.complete()
-	if n := len(m.queries(isFirst)); n < 3 {
-		t.Errorf("it was asked %d times", n)
+	if n := failing.remaining.Load(); n >= 0 {
+		t.Errorf("the kind was listed %d times, want at least 3", 2-n)
 	}
 }
+
+// failingLists fails a number of ConfigMap listings with an error.
+type failingLists struct {
+	err       error
+	remaining atomic.Int32
+}
+
+func (f *failingLists) wrap(next http.RoundTripper) http.RoundTripper {
+	return roundTripperFunc(func(r *http.Request) (*http.Response, error) {
+		if strings.HasSuffix(r.URL.Path, "/configmaps") && isFirst(r.URL.Query()) && f.remaining.Add(-1) >= 0 {
+			return nil, f.err
+		}
+		return next.RoundTrip(r)
+	})
+}
+
+type roundTripperFunc func(*http.Request) (*http.Response, error)
+
+func (f roundTripperFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 // As when the webhook that converts a custom resource does not work.
 func TestAKindThatCannotBeListedDelaysNoOther(t *testing.T) {

@@ -288,6 +288,7 @@ func TestAKindThatMayBeListedAndNotWatchedIsDroppedAndComesWhenPermitted(t *test
 			b.make(b.namespace, configMap("cm"))
 			b.make("", role(b.namespace, `"list"`, "", `"configmaps"`))
 			b.make("", binding("ClusterRoleBinding", b.namespace, user))
+			b.awaitPermission(user, "")
 			t.Cleanup(func() {
 				_ = b.in("", "ClusterRoleBinding").Delete(context.Background(), b.namespace, metav1.DeleteOptions{})
 				_ = b.in("", "ClusterRole").Delete(context.Background(), b.namespace, metav1.DeleteOptions{})
@@ -336,6 +337,8 @@ func TestANamespaceThatMayBeListedAndNotWatchedIsLeftOutAndTheOthersShow(t *test
 	})
 	b.make(b.namespace, binding("RoleBinding", watches, "half"))
 	b.make(other.namespace, binding("RoleBinding", lists, "half"))
+	b.awaitPermission("half", b.namespace)
+	b.awaitPermission("half", other.namespace)
 	b.make(b.namespace, configMap("a"))
 	b.make(other.namespace, configMap("b"))
 	b.run()

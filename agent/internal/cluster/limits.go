@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -85,6 +86,8 @@ type gate struct {
 	inside int
 	came   uint64
 	queue  []*turn // by number
+	// jitter returns a random duration below its argument. Tests replace it with a seeded function.
+	jitter func(time.Duration) time.Duration
 }
 
 // turn is of one that waits.
@@ -105,7 +108,9 @@ const growth = 0.3
 // the room grows with answers only: an agent that was down to one request would need minutes to get its share back.
 const slowRoom = 8
 
-func newGate() *gate { return &gate{most: requestsAtOnce, room: requestsAtOnce, least: 1} }
+func newGate() *gate {
+	return &gate{most: requestsAtOnce, room: requestsAtOnce, least: 1, jitter: rand.N[time.Duration]}
+}
 
 // set changes how many; nobody is put out.
 func (g *gate) set(most int) {

@@ -241,12 +241,14 @@ func prepare(t *testing.T, kubeconfig string, change func(*config.Account, *api.
 	t.Cleanup(b.cluster.Close)
 	// A test that names kinds is about these, whether they are cached by default or not.
 	b.cluster.CacheBy(&linkv1.CachePolicy{Kinds: account.Kinds})
+	// The short values are minimum waits, so a slow machine only makes them longer. The periodic fallbacks never fire
+	// during a test, which shows that the cluster reacts to events.
 	b.cluster.timing = timing{
-		retry: 20 * time.Millisecond, maximumRetry: 500 * time.Millisecond, deniedFor: 500 * time.Millisecond,
-		deniedRetry: 300 * time.Millisecond,
-		settle:      20 * time.Millisecond, rediscover: time.Minute, slotWait: time.Second,
-		eventsFor: 2 * time.Hour, refill: 50 * time.Millisecond, recognise: time.Minute, reask: 50 * time.Millisecond,
-		maximumReask: 200 * time.Millisecond,
+		retry: 20 * time.Millisecond, maximumRetry: 500 * time.Millisecond,
+		deniedFor: 500 * time.Millisecond, deniedRetry: 300 * time.Millisecond,
+		settle: 20 * time.Millisecond, refill: 50 * time.Millisecond, slotWait: time.Second,
+		reask: 50 * time.Millisecond, maximumReask: 200 * time.Millisecond,
+		rediscover: time.Hour, recognise: time.Hour, eventsFor: 2 * time.Hour,
 	}
 	return b
 }
@@ -262,7 +264,7 @@ func (b *bench) run() {
 			if err != nil {
 				b.t.Error(err)
 			}
-		case <-time.After(10 * time.Second):
+		case <-time.After(time.Minute):
 			b.t.Error("Run does not end")
 		}
 		for _, p := range b.sink.problems {
@@ -297,7 +299,7 @@ func adminOf(t *testing.T, kubeconfig string) dynamic.Interface {
 
 func (b *bench) eventually(what string, is func() bool) {
 	b.t.Helper()
-	must.Eventually(b.t, 30*time.Second, what, is)
+	must.Eventually(b.t, time.Minute, what, is)
 }
 
 var resources = map[string]schema.GroupVersionResource{

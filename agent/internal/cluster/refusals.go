@@ -3,7 +3,6 @@ package cluster
 import (
 	"io"
 	"log/slog"
-	"math/rand/v2"
 	"net/http"
 	"strconv"
 	"time"
@@ -35,7 +34,7 @@ func (b *bound) inOrder(req *http.Request) (*http.Response, error) {
 			b.gate.leave()
 			return nil, err
 		}
-		pause, refused := refusal(resp)
+		pause, refused := refusal(resp, b.gate.jitter)
 		if !refused {
 			b.gate.answered(time.Since(sent))
 			b.gate.leave()
@@ -65,11 +64,11 @@ func (b *bound) inOrder(req *http.Request) (*http.Response, error) {
 
 // refusal tells whether an API server has too many requests, and for how long nobody is to enter. That is less than it
 // asks of each request, because of all that wait one alone asks again.
-func refusal(resp *http.Response) (pause time.Duration, refused bool) {
+func refusal(resp *http.Response, jitter func(time.Duration) time.Duration) (pause time.Duration, refused bool) {
 	seconds, err := strconv.Atoi(resp.Header.Get("Retry-After"))
 	if resp.StatusCode != http.StatusTooManyRequests || err != nil || seconds < 0 {
 		return 0, false
 	}
 	asked := time.Duration(seconds) * time.Second
-	return max(leastPause, asked/10+rand.N(asked/5+1)), true // agents that are refused together do not come together
+	return max(leastPause, asked/10+jitter(asked/5+1)), true // agents that are refused together do not come together
 }

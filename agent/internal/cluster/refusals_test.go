@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"io"
 	"math/rand/v2"
 	"net/http"
@@ -12,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/fairlead/fairlead/internal/testing/seed"
 )
 
 // crowded is a fake API server that answers so many requests at once, each after a while, and refuses all others.
@@ -22,7 +25,29 @@ type crowded struct {
 	answered, bodies int
 }
 
+// simulatedCaller makes the requests of one goroutine independent of the order in which goroutines are scheduled.
+type simulatedCaller struct {
+	// latency is unique to the caller, so that requests that are sent together arrive in a fixed order.
+	latency time.Duration
+	jitter  func(time.Duration) time.Duration
+}
+
+type simulatedCallerKey struct{}
+
+// seededJitter returns a replacement for rand.N that is safe for concurrent use.
+func seededJitter(seeds *rand.Rand) func(time.Duration) time.Duration {
+	var mu sync.Mutex
+	random := rand.New(rand.NewPCG(seeds.Uint64(), 0))
+	return func(limit time.Duration) time.Duration {
+		mu.Lock()
+		defer mu.Unlock()
+		return time.Duration(random.Int64N(int64(limit)))
+	}
+}
+
 func (c *crowded) RoundTrip(req *http.Request) (*http.Response, error) {
+	caller, _ := req.Context().Value(simulatedCallerKey{}).(simulatedCaller)
+	time.Sleep(caller.latency)
 	body, err := io.ReadAll(req.Body)
 	if err != nil {
 		return nil, err
@@ -35,7 +60,7 @@ func (c *crowded) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	c.room--
 	c.mu.Unlock()
-	time.Sleep(c.after/2 + rand.N(c.after))
+	time.Sleep(c.after/2 + caller.jitter(c.after))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.room++
@@ -79,14 +104,19 @@ func share(t *testing.T, server *crowded, agents, callers, rounds int) (mean, p9
 		var mu sync.Mutex
 		var took []time.Duration
 		var all sync.WaitGroup
-		began := time.Now()
-		for range agents {
+		began, seeds := time.Now(), seed.Rand(t)
+		for agent := range agents {
 			b := &bound{ctx: t.Context(), next: server, limiter: rate.NewLimiter(rate.Inf, 0), gate: newGate()}
-			for range callers {
+			b.gate.jitter = seededJitter(seeds)
+			for n := range callers {
+				caller := simulatedCaller{latency: time.Duration(1 + agent*callers + n), jitter: seededJitter(seeds)}
+				ctx := context.WithValue(t.Context(), simulatedCallerKey{}, caller)
 				all.Go(func() {
+					// Callers start one by one, each after the previous request has arrived.
+					time.Sleep(caller.latency * time.Duration(agents*callers+1))
 					for range rounds {
 						asked := time.Now()
-						req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "https://api/x",
+						req, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://api/x",
 							strings.NewReader("change"))
 						if err != nil {
 							t.Error(err)

@@ -9,7 +9,11 @@ import (
 	"testing"
 	"time"
 
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
 	"github.com/fairlead/fairlead/agent/internal/config"
+	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -224,6 +228,24 @@ func binding(kind, role, user string) string {
 	return fmt.Sprintf(`{"apiVersion":"rbac.authorization.k8s.io/v1","kind":%q,"metadata":{"name":%q},"roleRef":{"apiGroup":"rbac.authorization.k8s.io","kind":"ClusterRole","name":%q},"subjects":[{"kind":"User","apiGroup":"rbac.authorization.k8s.io","name":%q}]}`, kind, role, role, user)
 }
 
+// awaitPermission waits until the API server lets user list ConfigMaps in namespace. The authorizer applies a binding
+// asynchronously, and on a slow machine that can take longer than timing.deniedFor.
+func (b *bench) awaitPermission(user, namespace string) {
+	b.t.Helper()
+	reviews := b.admin.Resource(schema.GroupVersionResource{Group: "authorization.k8s.io", Version: "v1",
+		Resource: "subjectaccessreviews"})
+	b.eventually("the binding of "+user+" is in effect", func() bool {
+		review, err := reviews.Create(b.t.Context(), &unstructured.Unstructured{Object: map[string]any{
+			"apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview",
+			"spec": map[string]any{"user": user, "resourceAttributes": map[string]any{
+				"verb": "list", "resource": "configmaps", "namespace": namespace}},
+		}}, metav1.CreateOptions{})
+		must.NoError(b.t, err)
+		allowed, _, _ := unstructured.NestedBool(review.Object, "status", "allowed")
+		return allowed
+	})
+}
+
 func TestAForbiddenKindIsDroppedAfterAWhileAndComesWhenPermitted(t *testing.T) {
 	p, through := throughProxy(t, plane(t))
 	b := prepare(t, plane(t), func(a *config.Account, k *api.Config) {
@@ -236,6 +258,7 @@ func TestAForbiddenKindIsDroppedAfterAWhileAndComesWhenPermitted(t *testing.T) {
 	b.make(b.namespace, configMap("cm"))
 	b.make("", role(name, `"list","watch"`, "", `"configmaps"`))
 	b.make("", binding("ClusterRoleBinding", name, "watcher"))
+	b.awaitPermission("watcher", "")
 	t.Cleanup(func() {
 		_ = b.in("", "ClusterRoleBinding").Delete(context.Background(), name, metav1.DeleteOptions{})
 		_ = b.in("", "ClusterRole").Delete(context.Background(), name, metav1.DeleteOptions{})
@@ -298,6 +321,7 @@ func TestAnAccountBoundToNamespacesWatchesOnlyThese(t *testing.T) {
 	name := b.namespace
 	b.make("", role(name, `"list","watch"`, "", `"configmaps"`))
 	b.make(b.namespace, binding("RoleBinding", name, "bound"))
+	b.awaitPermission("bound", b.namespace)
 	t.Cleanup(func() { _ = b.in("", "ClusterRole").Delete(context.Background(), name, metav1.DeleteOptions{}) })
 	b.make(b.namespace, configMap("a"))
 	b.make(other.namespace, configMap("b"))

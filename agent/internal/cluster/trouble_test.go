@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -136,7 +137,7 @@ func TestAHistoryThatIsTooOldIsSaidToBe(t *testing.T) {
 	}
 	server.stop()
 	server.start() // its history begins here
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	mapping, err := b.cluster.kinds.resolve(ctx, "cm", nil)
 	if err != nil {
@@ -225,9 +226,13 @@ func TestUnknownKindsShareReadingDiscoveryAgainAndNoneIsTurnedAway(t *testing.T)
 	kinds.misses.SetLimit(rate.Every(100 * time.Millisecond))
 	reads := make(map[time.Time]bool)
 	var all errgroup.Group
+	var started sync.WaitGroup
+	started.Add(50)
+	kinds.missing <- struct{}{} // Delay discovery until every caller has started, however late it is scheduled.
 	for range 50 {
 		all.Go(func() error {
 			asked := time.Now()
+			started.Done()
 			var unknown *UnknownKindError
 			if _, err := kinds.resolve(ctx, "nonsense", nil); !errors.As(err, &unknown) {
 				return fmt.Errorf("error %w, want that the kind is not known", err)
@@ -241,6 +246,8 @@ func TestUnknownKindsShareReadingDiscoveryAgainAndNoneIsTurnedAway(t *testing.T)
 			return nil
 		})
 	}
+	started.Wait()
+	<-kinds.missing
 	if err := all.Wait(); err != nil {
 		t.Error(err)
 	}
