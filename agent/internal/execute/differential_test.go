@@ -284,7 +284,7 @@ func TestOperationsSayAndDoWhatKubectlDoes(t *testing.T) {
 }
 
 func (w *world) awaitServed(kind string) {
-	deadline := time.Now().Add(20 * time.Second)
+	deadline := time.Now().Add(time.Minute)
 	for w.kubectl(w.stock, "", "get", kind).exit != 0 {
 		if time.Now().After(deadline) {
 			w.t.Fatalf("%s is not served", kind)

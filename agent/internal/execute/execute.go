@@ -19,6 +19,7 @@ import (
 	"log/slog"
 	"runtime/debug"
 	"strings"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/cluster"
 	"github.com/fairlead/fairlead/agent/internal/config"
@@ -32,6 +33,8 @@ type Executor struct {
 	log     *slog.Logger
 	policy  config.ServerSideApply
 	as      config.Impersonation
+	// podTimeout is how long logs waits for a pod of a workload. Tests extend it.
+	podTimeout time.Duration
 }
 
 // Options of an executor.
@@ -59,6 +62,8 @@ func New(c *cluster.Cluster, o Options) *Executor {
 		log:     o.Log.With("account", c.Name()),
 		policy:  o.ServerSide,
 		as:      o.As,
+
+		podTimeout: defaultPodTimeout,
 	}
 }
 
@@ -77,6 +82,8 @@ type run struct {
 	notes []string
 	// rehearsal: nothing is changed, so that nothing is to be waited for either.
 	rehearsal bool
+	// podTimeout is Executor.podTimeout.
+	podTimeout time.Duration
 }
 
 // Run runs an operation to its end, or until ctx ends, and writes what kubectl prints on standard output to output, but
@@ -90,7 +97,8 @@ func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writ
 		}
 		sendable(outcome)
 	}()
-	r := &run{Client: e.cluster.Client(ctx), ctx: ctx, output: output, schemas: e.schemas, policy: e.policy}
+	r := &run{Client: e.cluster.Client(ctx), ctx: ctx, output: output, schemas: e.schemas, policy: e.policy,
+		podTimeout: e.podTimeout}
 	err := r.SpeakFor(op.GetCaller(), e.as)
 	if e.as.Enabled && op.GetCaller().GetUser() == "" && !reads(op) {
 		err = errors.New("kubernetes.impersonate: nobody is known who asks for this change; run the pipeline as a user")

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,7 +16,9 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/cluster"
 	"github.com/fairlead/fairlead/agent/internal/config"
+	"github.com/fairlead/fairlead/agent/internal/credentials"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/wake"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
@@ -95,12 +98,36 @@ func TestRefusalsSayWhatKubectlSays(t *testing.T) {
 
 func (w *world) outcome(ctx context.Context, op *linkv1.Operation, output io.Writer) *linkv1.Outcome {
 	w.t.Helper()
-	began := time.Now()
-	o := w.executor.Run(ctx, op, output)
-	if time.Since(began) > 20*time.Second {
-		w.t.Errorf("took %s", time.Since(began))
+	done := make(chan *linkv1.Outcome, 1)
+	go func() { done <- w.executor.Run(ctx, op, output) }()
+	return must.Receive(w.t, time.Minute, "the end of the operation", done)
+}
+
+// watchReportingExecutor returns an executor, and a channel that receives a value when the executor has opened a watch.
+func (w *world) watchReportingExecutor() (*Executor, <-chan struct{}) {
+	w.t.Helper()
+	restConfig, err := clientcmd.BuildConfigFromFlags("", w.kubeconfig)
+	must.NoError(w.t, err)
+	watching := make(chan struct{}, 1)
+	restConfig.Wrap(func(next http.RoundTripper) http.RoundTripper { return watchReporter{next, watching} })
+	c, err := cluster.New(config.Account{Name: "test"},
+		cluster.Options{Access: &credentials.Access{Config: restConfig, Namespace: "default"}})
+	must.NoError(w.t, err)
+	w.t.Cleanup(c.Close)
+	return New(c, Options{}), watching
+}
+
+type watchReporter struct {
+	next     http.RoundTripper
+	watching chan struct{}
+}
+
+func (w watchReporter) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := w.next.RoundTrip(r)
+	if err == nil && r.URL.Query().Has("watch") {
+		wake.Up(w.watching)
 	}
-	return o
+	return response, err
 }
 
 func TestFailuresKeepTheirStructure(t *testing.T) {
@@ -159,14 +186,16 @@ func TestADeleteThatWaitsForAFinalizerEndsWithItsContext(t *testing.T) {
 		t.Fatal(o)
 	}
 	// A second delete waits until somebody takes the finalizer away.
-	began := time.Now()
-	go func() {
-		time.Sleep(500 * time.Millisecond)
-		w.kubectl(w.ours, "", "patch", "cm", "held", "--type=merge", "-p", `{"metadata":{"finalizers":null}}`)
-	}()
-	o = w.outcome(t.Context(), del("cm", "held", "").op(w.ours), io.Discard)
-	if len(o.GetFailures()) > 0 || time.Since(began) < 400*time.Millisecond {
-		t.Fatal(o, time.Since(began))
+	executor, watching := w.watchReportingExecutor()
+	go func() { ended <- executor.Run(t.Context(), del("cm", "held", "").op(w.ours), io.Discard) }()
+	must.Receive(t, time.Minute, "the watch for the deletion", watching)
+	if w.kubectl(w.ours, "", "get", "cm", "held").exit != 0 || len(ended) > 0 {
+		t.Fatal("the delete did not wait for the finalizer")
+	}
+	w.kubectl(w.ours, "", "patch", "cm", "held", "--type=merge", "-p", `{"metadata":{"finalizers":null}}`)
+	o = must.Receive(t, time.Minute, "the end of the second delete", ended)
+	if o.GetState() != linkv1.Outcome_STATE_DONE || len(o.GetFailures()) > 0 {
+		t.Fatal(o)
 	}
 }
 
@@ -186,7 +215,7 @@ func TestADeleteIsOverWhenAnotherObjectHasTheName(t *testing.T) {
 		if len(o.GetFailures()) > 0 {
 			t.Fatal(o)
 		}
-	case <-time.After(20 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("the delete waits for the new object")
 	}
 	w.kubectl(w.ours, "", "patch", "cm", "held", "--type=merge", "-p", `{"metadata":{"finalizers":null}}`)

@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// podTimeout is kubectl's --pod-running-timeout of logs: how long a pod of a job may take to appear.
-	podTimeout = 20 * time.Second
+	// defaultPodTimeout is kubectl's --pod-running-timeout of logs: how long a pod of a job may take to appear.
+	defaultPodTimeout = 20 * time.Second
 	// logsBuffer is how much of a log is in memory at once; the rest waits in the connection to the API server.
 	logsBuffer = 32 << 10
 )
@@ -120,7 +120,7 @@ func (r *run) podOf(client corev1client.PodsGetter, object runtime.Object) (*cor
 		return nil, fmt.Errorf("cannot get the logs from %T: %w", object, err)
 	}
 	order := func(pods []*corev1.Pod) sort.Interface { return podutils.ByLogging(pods) }
-	pod, count, err := polymorphichelpers.GetFirstPod(client, namespace, selector.String(), podTimeout, order)
+	pod, count, err := polymorphichelpers.GetFirstPod(client, namespace, selector.String(), r.podTimeout, order)
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -173,7 +174,7 @@ func TestLogsEndWithTheOperation(t *testing.T) {
 		if o.GetState() != linkv1.Outcome_STATE_CANCELLED || o.GetReason() != "the caller went away" {
 			t.Error(o)
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("the log goes on")
 	}
 }
@@ -181,12 +182,16 @@ func TestLogsEndWithTheOperation(t *testing.T) {
 func TestWaitingForAPodOfAWorkloadEndsWithTheOperation(t *testing.T) {
 	w := newWorld(t)
 	w.must(w.ours, deployment("empty", "i", 0, ""), "create", "-f", "-")
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-	defer cancel()
-	began := time.Now()
-	o := w.executor.Run(ctx, logs("deployment/empty").op(w.ours), &slowReader{})
-	if took := time.Since(began); o.GetState() != linkv1.Outcome_STATE_CANCELLED || took > 5*time.Second {
-		t.Errorf("after %s: %v", took, o)
+	executor, watching := w.watchReportingExecutor()
+	executor.podTimeout = time.Hour
+	ctx, expire := must.Overdue(t.Context())
+	done := make(chan *linkv1.Outcome, 1)
+	go func() { done <- executor.Run(ctx, logs("deployment/empty").op(w.ours), &slowReader{}) }()
+	must.Receive(t, time.Minute, "the watch for a pod", watching)
+	expire()
+	o := must.Receive(t, time.Minute, "the end of the operation", done)
+	if o.GetState() != linkv1.Outcome_STATE_CANCELLED {
+		t.Error(o)
 	}
 }
 

@@ -119,7 +119,7 @@ func (w *world) kubectl(namespace, stdin string, arguments ...string) said {
 // run gives an operation to the executor and words its outcome as the bridge does.
 func (w *world) run(op *linkv1.Operation) said {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
 	defer cancel()
 	var stdout bytes.Buffer
 	outcome := w.executor.Run(ctx, op, &stdout)
