@@ -22,6 +22,12 @@ const (
 // there is one: it should end what handlers still do.
 func Serve(ctx context.Context, server *http.Server, listener net.Listener, connections int, patience time.Duration,
 	late func()) error {
+	return serveWithGrace(ctx, server, listener, connections, patience, parting, late)
+}
+
+// serveWithGrace implements Serve. After ctx ends, idle connections have gracePeriod to send another request.
+func serveWithGrace(ctx context.Context, server *http.Server, listener net.Listener, connections int,
+	patience, gracePeriod time.Duration, late func()) error {
 	callers := limit(server, connections)
 	var failed error
 	ended := make(chan struct{})
@@ -39,7 +45,7 @@ func Serve(ctx context.Context, server *http.Server, listener net.Listener, conn
 	// In this order: whoever is told to connect anew while the listener is open can be lost in its queue.
 	err := listener.Close()
 	callers.leaving.Store(true)
-	callers.await(limited)
+	callers.await(limited, gracePeriod)
 	if server.Shutdown(limited) != nil {
 		if late != nil {
 			late()
@@ -51,11 +57,11 @@ func Serve(ctx context.Context, server *http.Server, listener net.Listener, conn
 }
 
 // await returns when no connection has had a request for a while, or ctx ends.
-func (c *crowd) await(ctx context.Context) {
+func (c *crowd) await(ctx context.Context, gracePeriod time.Duration) {
 	began := time.Now()
 	tick := time.NewTicker(look)
 	defer tick.Stop()
-	for !c.quiet(began) {
+	for !c.quiet(began, gracePeriod) {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -65,14 +71,14 @@ func (c *crowd) await(ctx context.Context) {
 }
 
 // quiet tells whether each connection has had no request for a while since began.
-func (c *crowd) quiet(began time.Time) bool {
+func (c *crowd) quiet(began time.Time, gracePeriod time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, since := range c.idle {
 		if since.Before(began) && !since.IsZero() {
 			since = began
 		}
-		if since.IsZero() || time.Since(since) < parting {
+		if since.IsZero() || time.Since(since) < gracePeriod {
 			return false
 		}
 	}

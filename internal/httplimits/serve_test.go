@@ -3,6 +3,7 @@ package httplimits
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -11,7 +12,10 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
@@ -28,7 +32,8 @@ func TestWhoeverAsksAServerThatStopsIsAnsweredOrNotLetIn(t *testing.T) {
 		server := &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(
 			func(http.ResponseWriter, *http.Request) { taken.Add(1) })}
 		ended := make(chan error, 1)
-		go func() { ended <- Serve(ctx, server, listener, 100, time.Minute, nil) }()
+		// The grace period never ends, so the server stops only when every caller has left, however slow the caller is.
+		go func() { ended <- serveWithGrace(ctx, server, listener, 100, time.Minute, time.Hour, nil) }()
 		var all sync.WaitGroup
 		for range callers {
 			all.Go(func() {
@@ -66,4 +71,30 @@ func TestWhoeverAsksAServerThatStopsIsAnsweredOrNotLetIn(t *testing.T) {
 			t.Errorf("%d of %d requests were answered", answered.Load(), taken.Load())
 		}
 	}
+}
+
+func TestServe_KeepsIdleConnectionsForGracePeriod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const get, ok = "GET / HTTP/1.1\r\nHost: x\r\n\r\n", "HTTP/1.1 200 OK"
+		p := &pair{t: t, listener: bufconn.Listen(4 << 10), ended: make(chan error, 1),
+			server: &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}}
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		go func() { p.ended <- Serve(ctx, p.server, p.listener, 100, time.Hour, nil) }()
+		late, idle := p.dial(get), p.dial(get)
+		if answered(late) != ok || answered(idle) != ok {
+			t.Fatal("the first requests failed")
+		}
+		time.Sleep(time.Second)
+		stop()
+		stopped := time.Now()
+		time.Sleep(200 * time.Millisecond)
+		_, err := io.WriteString(late, get)
+		if got := answered(late); err != nil || got != ok {
+			t.Errorf("a request during the grace period got %q, %v", got, err)
+		}
+		if err := <-p.ended; err != nil || time.Since(stopped) > time.Second {
+			t.Errorf("with an idle connection, Serve returned %v after %s", err, time.Since(stopped))
+		}
+	})
 }
