@@ -65,7 +65,6 @@ func TestAFrozenAccountIsReadAndNotChangedAtAllBridgesAndAfterARestart(t *testin
 		time.Now().Add(time.Hour).Format(time.RFC3339)+`","reason":"database migration"}`); code != http.StatusOK {
 		t.Fatal(code, said)
 	}
-	began := time.Now()
 	refused := func(b *bridgetest.Bridge) bool {
 		t.Helper()
 		stderr, exit := apply(b)
@@ -76,9 +75,6 @@ func TestAFrozenAccountIsReadAndNotChangedAtAllBridgesAndAfterARestart(t *testin
 			strings.HasSuffix(stderr, " by admin.tokenFile, nothing was changed: database migration\n")
 	}
 	second.Until("the other bridge refuses changes", func() bool { return refused(second) })
-	if took := time.Since(began); took > 10*time.Second {
-		t.Errorf("it took %s", took)
-	}
 	stdout, stderr, exit := kubectl(t, second, "prod-eu", "", "-o", "json", "get", "pod", "x")
 	if exit.GetCode() != 0 || !strings.Contains(stdout, `"name":"x"`) {
 		t.Errorf("a read: %s%s", stdout, stderr)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,7 +15,9 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
+	"github.com/fairlead/fairlead/internal/testing/must"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 const listGroups = "/fairlead.admin.v1.AdminService/ListGroups"
@@ -97,11 +100,25 @@ func TestACommandThatBrokeOffGoesOnWhereItWas(t *testing.T) {
 	d := storetest.Start(t).Database(t)
 	cfg := bridgetest.Configure(t, d.DSN)
 	cfg.Accounts.Groups = config.Groups{{Name: "shops", Accounts: []string{"shop-*"},
-		Waves: []config.Wave{{Accounts: 1}}, Settle: 2 * time.Second, MaximumFailures: 1}}
+		Waves: []config.Wave{{Accounts: 1}}, Settle: time.Hour, MaximumFailures: 1}}
 	b := bridgetest.Run(t, cfg)
 	b.UntilReady()
+	// The rollout stays in the first wave until the test makes the Deployment ready.
+	var ready, reportedReady atomic.Bool
+	var applied atomic.Int32
 	for _, name := range []string{"shop-1", "shop-2"} {
-		b.Agent(bridgetest.Hello("agent-"+name, name)).Operate(web) // which is never ready
+		agent := b.Agent(bridgetest.Hello("agent-"+name, name))
+		agent.HandleOperations(func(start *linkv1.Start) (string, *linkv1.Failure) {
+			if start.GetOperation().GetGet() != nil && ready.Load() {
+				reportedReady.Store(true)
+				return strings.TrimSuffix(web, "}") +
+					`,"status":{"replicas":1,"updatedReplicas":1,"availableReplicas":1}}`, nil
+			}
+			if start.GetOperation().GetApply() != nil && applied.Add(1) > 1 && !reportedReady.Load() {
+				t.Error("the change was applied again before the first wave was ready")
+			}
+			return web, nil
+		})
 	}
 	// An account is in the group before it is connected, and a rehearsal does not wait for one that never was.
 	b.Until("both accounts are connected", func() bool {
@@ -133,8 +150,11 @@ func TestACommandThatBrokeOffGoesOnWhereItWas(t *testing.T) {
 		func() bool { return d.Count(t, "fairlead_group_part", "problem = ''") == 1 })
 	breakOff()
 	_ = first.Close()
-	again, output, code := execute(t.Context(), resume), "", int32(-1)
+	again, output, code := execute(must.Within(t, time.Minute), resume), "", int32(-1)
 	for again.Receive() {
+		if again.Msg().GetResume() != "" { // The second call now owns the change.
+			ready.Store(true)
+		}
 		output += string(again.Msg().GetStdout())
 		if exit := again.Msg().GetExit(); exit != nil {
 			code = exit.GetCode()
@@ -143,13 +163,13 @@ func TestACommandThatBrokeOffGoesOnWhereItWas(t *testing.T) {
 	if output != web || code != 0 || again.Err() != nil {
 		t.Errorf("exit %d, %v: %s", code, again.Err(), output)
 	}
-	if n := d.Count(t, "fairlead_group_change", "state = 'partial' AND waves = 2"); n != 1 {
+	if n := d.Count(t, "fairlead_group_change", "state = 'complete' AND waves = 2"); n != 1 {
 		t.Errorf("%d changes ended", n)
 	}
 	b.Until("the history has each account's part", func() bool {
 		return d.Count(t, "fairlead_operation", "verb = 'apply' AND outcome = 'succeeded'") == 2
 	})
-	if n := d.Count(t, "fairlead_operation", "verb = 'apply'"); n != 2 {
-		t.Errorf("%d parts were done", n)
+	if n := d.Count(t, "fairlead_operation", "verb = 'apply'"); n != 2 || applied.Load() != 2 {
+		t.Errorf("%d parts were recorded and %d were applied, want 2", n, applied.Load())
 	}
 }

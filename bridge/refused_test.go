@@ -4,7 +4,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
@@ -178,20 +177,20 @@ func TestAServedAccountMovesToAnotherZoneAtOnceIfAnybodyIsThere(t *testing.T) {
 		!strings.Contains(said, "no agent of zone") {
 		t.Errorf("a zone that nobody is in: %d %s", code, said)
 	}
-	began := time.Now()
 	if code, said := b.Ask(http.MethodPut, "/v1/accounts/prod",
 		definition("prod", `,"zoneId":"us"`)); code != http.StatusOK {
 		t.Fatal(code, said)
 	}
 	given := us.given("prod")
+	// The first agent still serves the account, so the move cannot have waited for dynamic.UnservedTime.
+	if said := declared(b, "prod"); !strings.Contains(said, `"connected"`) || !strings.Contains(said, "agent-eu") {
+		t.Errorf("the account moved only after it was disconnected: %s", said)
+	}
 	eu.Hears("that it is taken back", func(f *linkv1.SessionDown) bool {
 		return f.GetWithdraw().GetAccount() == "prod"
 	})
 	us.serves(given)
 	says(b, "prod", `"ACTIVE"`, `zone us`, `agent-us`)
-	if took := time.Since(began); took > 14*time.Second { // dynamic.UnservedTime: it was not waited for
-		t.Errorf("it took %s", took)
-	}
 }
 
 // declared is what an agent says of an account, as the admin API shows it.

@@ -95,6 +95,15 @@ func (b *bench) until(what string, f func() bool) {
 	must.Eventually(b.t, 30*time.Second, what, f)
 }
 
+// awaitLockWait waits until a transaction is blocked on a row lock.
+func (b *bench) awaitLockWait() {
+	b.t.Helper()
+	b.until("the writer waits for a lock", func() bool {
+		time.Sleep(150 * time.Millisecond) // The server refreshes this table only after 100 ms without a read.
+		return b.Count(b.t, "information_schema.innodb_trx", "trx_state = 'LOCK WAIT'") > 0
+	})
+}
+
 // value reads a metric; label is the value of its only label, if it has one.
 func value(t *testing.T, metrics prometheus.Gatherer, name, label string) (sum float64) {
 	t.Helper()
@@ -293,7 +302,7 @@ func fenced(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		}
 	}
 	first := b.submit("other", other, put("other", pod("0"), "1"))
-	time.Sleep(100 * time.Millisecond)
+	b.awaitLockWait()
 	late := b.submit("old", old, put("old", pod("p"), "2"), put("old", pod("q"), "2"))
 	good := b.submit("other", other, put("other", pod("1"), "1"))
 	never := b.submit("nobody", 1, put("nobody", pod("1"), "1"))
@@ -332,16 +341,16 @@ func attachDuringLoad(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		epochs[i] = b.attach(account)
 		b.mustWrite(account, epochs[i], put(account, pod("p"), "first"))
 	}
-	stop := make(chan struct{})
+	// Each writer runs until it is fenced.
+	writing := must.Within(t, time.Minute)
 	var group sync.WaitGroup
 	for i := range accounts {
 		group.Go(func() {
 			account := fmt.Sprint("a", i)
 			for n := 0; ; n++ {
-				select {
-				case <-stop:
+				if writing.Err() != nil {
+					t.Errorf("the old epoch of account %s was never fenced", account)
 					return
-				default:
 				}
 				done := make(chan cache.Result, 1)
 				err := b.writer.Submit(t.Context(), cache.Write{Account: account, Instance: "instance",
@@ -366,8 +375,6 @@ func attachDuringLoad(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		after[i] = b.Strings(t, "SELECT body_hash FROM cats_v1_pod WHERE agent = ?",
 			fmt.Sprintf("a%d/KubernetesCoreCachingAgent[1/1]", i))[0]
 	}
-	time.Sleep(200 * time.Millisecond)
-	close(stop)
 	group.Wait()
 	for i := range accounts {
 		if now := b.Strings(t, "SELECT body_hash FROM cats_v1_pod WHERE agent = ?",

@@ -139,11 +139,7 @@ func deadlocks(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		}
 		touch("y")
 		done := b.submit("a", epoch, put("a", pod("x"), fmt.Sprint("new", n)), put("a", pod("y"), fmt.Sprint("new", n)))
-		b.until("the writer waits for the row that the other one has", func() bool {
-			time.Sleep(150 * time.Millisecond) // the server renews this table when nobody has read it for 100 ms
-			return len(b.Strings(t,
-				"SELECT trx_id FROM information_schema.innodb_trx WHERE trx_state = 'LOCK WAIT'")) > 0
-		})
+		b.awaitLockWait()
 		touch("x")
 		if err := tx.Commit(); err != nil {
 			t.Fatal(err)

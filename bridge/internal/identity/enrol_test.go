@@ -163,7 +163,7 @@ func second[T any](_ T, err error) error { return err }
 func oneKey(t *testing.T, d *storetest.DB) {
 	ctx := t.Context()
 	bridge, tokens := agents(t, d)
-	id, token, err := tokens.Make(ctx, identity.NewToken{Patterns: []string{"*"}, Uses: 1, TTL: time.Second})
+	id, token, err := tokens.Make(ctx, identity.NewToken{Patterns: []string{"*"}, Uses: 1, TTL: time.Hour})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -184,7 +184,7 @@ func oneKey(t *testing.T, d *storetest.DB) {
 	}
 	if _, err := bridge.Enrol(ctx, identity.Enrolment{Token: token, Request: csr(t, ecKey(t)),
 		Kept: true}); err == nil ||
-		!strings.Contains(err.Error(), "was used by 1 agents") && !strings.Contains(err.Error(), "has expired") {
+		!strings.Contains(err.Error(), "was used by 1 agents") {
 		t.Errorf("another key: %v", err)
 	}
 	// Its time was for the first coming: who has come stays.

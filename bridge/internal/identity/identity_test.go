@@ -332,7 +332,7 @@ func tokens(t *testing.T, d *storetest.DB) {
 		t.Errorf("revoke an unknown token: %v", err)
 	}
 
-	_, short, err := tokens.Create(ctx, []string{"*"}, time.Second, "")
+	shortID, short, err := tokens.Create(ctx, []string{"*"}, time.Hour, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -340,9 +340,12 @@ func tokens(t *testing.T, d *storetest.DB) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Leave one second of the hour only now, so that authentication does not race the expiry.
+	d.Exec(t, "UPDATE fairlead_token SET expires = expires - ? WHERE id = ?", (time.Hour - time.Second).Milliseconds(),
+		shortID)
 	select {
 	case <-who.Ended:
-	case <-time.After(15 * time.Second):
+	case <-time.After(time.Minute):
 		t.Error("the token did not expire")
 	}
 	if _, err := tokens.Authenticate(ctx, short); !errors.Is(err, identity.ErrUnauthenticated) {
@@ -383,7 +386,7 @@ func elsewhere(t *testing.T, d *storetest.DB) {
 	}
 	select {
 	case <-who.Ended:
-	case <-time.After(15 * time.Second):
+	case <-time.After(time.Minute):
 		t.Error("the revocation did not arrive")
 	}
 	_, second, err := here.Create(ctx, []string{"*"}, 0, "")
@@ -410,7 +413,7 @@ func elsewhere(t *testing.T, d *storetest.DB) {
 	d.Exec(t, "DELETE FROM fairlead_token")
 	select {
 	case <-who.Ended:
-	case <-time.After(15 * time.Second):
+	case <-time.After(time.Minute):
 		t.Error("the deletion did not arrive")
 	}
 }

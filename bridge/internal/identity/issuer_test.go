@@ -19,6 +19,7 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 func TestBadTokensKeepNoGoodOneOutAndDoNotBusyTheIssuer(t *testing.T) {
@@ -201,17 +202,21 @@ func distinct(t *testing.T, who func(t *testing.T, n int, life time.Duration) id
 // TestNobodyWaitsLongerThanItsOwnTimeForAnIssuerThatDoesNotAnswer has two callers: the first may take its time.
 func TestNobodyWaitsLongerThanItsOwnTimeForAnIssuerThatDoesNotAnswer(t *testing.T) {
 	asked, answer := make(chan struct{}, 10), make(chan struct{})
-	slow := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+	slow := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		asked <- struct{}{}
-		<-answer
+		select {
+		case <-answer:
+		case <-r.Context().Done():
+		}
 	}))
-	defer slow.Close()
+	t.Cleanup(slow.Close)
 	c := newCluster(t, slow.URL)
 	c.rule.JWKS = ""
 	issuers, err := identity.NewIssuers([]identity.TokenRule{c.rule})
 	if err != nil {
 		t.Fatal(err)
 	}
+	issuers.DisableFetchTimeout()
 	token := c.token(t, "agent", time.Hour)
 	patient, leave := context.WithCancel(t.Context())
 	first := make(chan error, 1)
@@ -220,12 +225,16 @@ func TestNobodyWaitsLongerThanItsOwnTimeForAnIssuerThatDoesNotAnswer(t *testing.
 		first <- err
 	}()
 	<-asked
-	began := time.Now()
 	hasty, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if _, err := issuers.Identify(hasty, token); !errors.Is(err, identity.ErrUnavailable) ||
-		time.Since(began) > 3*time.Second {
-		t.Errorf("%v after %s", err, time.Since(began))
+	second := make(chan error, 1)
+	go func() {
+		_, err := issuers.Identify(hasty, token)
+		second <- err
+	}()
+	err = must.Receive(t, time.Minute, "the second caller to time out", second)
+	if !errors.Is(err, identity.ErrUnavailable) || len(first) > 0 {
+		t.Errorf("the second caller got %v, want ErrUnavailable while the first caller is still waiting", err)
 	}
 	// That the first one gives up says nothing of the issuer: the next one asks it.
 	leave()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -84,6 +85,39 @@ func TestAFreezeOutlivesTheDatabaseAndEndsByItself(t *testing.T) {
 			t.Fatal(err)
 		}
 		frozen("prod-eu", false)
+	})
+}
+
+// sharedFreezeStore is a FreezeStore that several bridges can use concurrently.
+type sharedFreezeStore struct {
+	frosts
+
+	mu sync.Mutex
+}
+
+func (s *sharedFreezeStore) Freezes(ctx context.Context) ([]store.Freeze, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.frosts.Freezes(ctx)
+}
+
+func (s *sharedFreezeStore) PutFreezes(ctx context.Context, list []store.Freeze) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.frosts.PutFreezes(ctx, list)
+}
+
+func TestFreezes_ReachOtherBridgesWithinTenSeconds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		database, log := &sharedFreezeStore{}, (&journal.Text{}).Logger()
+		first, second := NewFreezes(database, identity.Matches, log), NewFreezes(database, identity.Matches, log)
+		running(t, second.Run)
+		synctest.Wait() // The worst case: the second bridge has just polled.
+		must.NoError(t, first.Put(t.Context(), []store.Freeze{freezeFor("prod-*", time.Hour)}))
+		time.Sleep(10 * time.Second)
+		if second.Refusal("prod-eu") == nil {
+			t.Error("the second bridge still allows changes")
+		}
 	})
 }
 

@@ -39,13 +39,13 @@ func TestOperationsBetweenBridges(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			d, k := server.Database(t), key(t)
-			test.run(t, newNode(t, d, k, "here", 20*time.Second), newNode(t, d, k, "there", 20*time.Second))
+			test.run(t, newNode(t, d, k, "here", time.Hour), newNode(t, d, k, "there", time.Hour))
 		})
 	}
 	t.Run("an agent that moves while the database is away is found by asking its bridge", func(t *testing.T) {
 		d, k := server.Database(t), key(t)
-		movesUnseen(t, d, newNode(t, d, k, "here", 20*time.Second), newNode(t, d, k, "there", 20*time.Second),
-			newNode(t, d, k, "beyond", 20*time.Second))
+		movesUnseen(t, d, newNode(t, d, k, "here", time.Hour), newNode(t, d, k, "there", time.Hour),
+			newNode(t, d, k, "beyond", time.Hour))
 	})
 	t.Run("nobody but the bridge of that name is called, and nobody but a bridge may call",
 		func(t *testing.T) { strangers(t, server) })

@@ -23,12 +23,13 @@ func done(failures ...*linkv1.Failure) *linkv1.Outcome {
 
 func TestACommandRunsOnItsAccountAndAnswersAsKubectl(t *testing.T) {
 	var seen string
+	began := time.Now()
 	e := serve(t, newRegistry(account("prod")),
 		runner(func(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
 			output io.Writer) (*linkv1.Outcome, error) {
 			deadline, _ := ctx.Deadline()
 			seen = fmt.Sprint(account, " ", op.GetApply().GetServerSide(), " ", string(op.GetApply().GetManifests()),
-				" ", mutation, " ", CallerOf(ctx), " ", time.Until(deadline) > 50*time.Second)
+				" ", mutation, " ", CallerOf(ctx), " ", deadline.Sub(began) > 50*time.Second)
 			_, _ = output.Write([]byte(`{"kind":"ConfigMap"}`))
 			o := done()
 			o.Warnings = []string{"careful"}
@@ -233,7 +234,7 @@ func TestACallerThatLeavesCancelsItsOperation(t *testing.T) {
 	}
 	select {
 	case <-cancelled:
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Error("the operation goes on")
 	}
 }

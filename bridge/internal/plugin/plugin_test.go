@@ -18,6 +18,7 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+	"google.golang.org/grpc/test/bufconn"
 
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -141,17 +142,30 @@ func record(ctx context.Context, t *testing.T, accounts Accounts, r Runner, call
 
 func serve(t *testing.T, accounts Accounts, r Runner) *endpoint {
 	t.Helper()
-	file := filepath.Join(t.TempDir(), "secret")
-	s := server(t, file, accounts, r)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+	return serveOn(t, listener, "http://"+listener.Addr().String(), &http.Transport{}, accounts, r)
+}
+
+// serveInMemory is like serve, but uses no sockets, so that it works with synctest.
+func serveInMemory(t *testing.T, accounts Accounts, r Runner) *endpoint {
+	t.Helper()
+	listener := bufconn.Listen(64 << 10)
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return listener.DialContext(ctx) }
+	return serveOn(t, listener, "http://127.0.0.1", &http.Transport{DialContext: dial}, accounts, r)
+}
+
+func serveOn(t *testing.T, listener net.Listener, url string, transport *http.Transport, accounts Accounts,
+	r Runner) *endpoint {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "secret")
+	s := server(t, file, accounts, r)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- s.Serve(ctx, listener) }()
-	e := &endpoint{t: t, url: "http://" + listener.Addr().String(), file: file,
-		client: &http.Client{Transport: &http.Transport{}}}
+	e := &endpoint{t: t, url: url, file: file, client: &http.Client{Transport: transport}}
 	e.stop = sync.OnceFunc(func() {
 		cancel()
 		if err := <-ended; err != nil {

@@ -89,20 +89,23 @@ func TestAHerdOfChangesIsOneList(t *testing.T) {
 }
 
 func TestAStoppingBridgeEndsTheStreamAtOnce(t *testing.T) {
-	e := serve(t, newRegistry(), nil)
-	response := e.stream(t.Context(), "WatchAccounts", struct{}{})
-	next(t, response.Body)
-	started := time.Now()
-	go e.stop()
-	f := next(t, response.Body)
-	if !f.end || f.Error == nil || f.Error.Code != "unavailable" ||
-		f.Error.Message != "the stream of accounts ends: the bridge stops" {
-		t.Errorf("%+v", f.Error)
-	}
-	e.stop()
-	if took := time.Since(started); took > drainFor/2 {
-		t.Errorf("took %s", took)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		e := serveInMemory(t, newRegistry(), nil)
+		response := e.stream(t.Context(), "WatchAccounts", struct{}{})
+		next(t, response.Body)
+		started := time.Now()
+		stopped := make(chan struct{})
+		go func() { defer close(stopped); e.stop() }()
+		f := next(t, response.Body)
+		if !f.end || f.Error == nil || f.Error.Code != "unavailable" ||
+			f.Error.Message != "the stream of accounts ends: the bridge stops" {
+			t.Errorf("%+v", f.Error)
+		}
+		<-stopped
+		if took := time.Since(started); took > drainFor/2 {
+			t.Errorf("took %s", took)
+		}
+	})
 }
 
 func TestNewAccountsAreHeldFromTheListUntilTheCallerGoes(t *testing.T) {

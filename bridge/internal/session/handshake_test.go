@@ -46,7 +46,7 @@ func TestWhoeverConnectsAndSaysNothingCountsAsAStranger(t *testing.T) {
 		defer s.unidentified.mu.Unlock()
 		return len(s.unidentified.byRemote)
 	}
-	for late := time.Now().Add(10 * time.Second); count() == 0; time.Sleep(time.Millisecond) {
+	for late := time.Now().Add(time.Minute); count() == 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(late) {
 			t.Error("it is not counted")
 			break

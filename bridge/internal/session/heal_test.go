@@ -1,7 +1,6 @@
 package session_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
+	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
@@ -333,9 +333,19 @@ func resynced(t *testing.T, d *storetest.DB, _ int) {
 	}
 	// One whose kind is not live is not compared in time; a caller that leaves does not stay in the way.
 	m.step(func(time.Time) { m.core.NotLive("a", "pod") })
-	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
-	defer cancel()
-	if _, err := w.service.Resync(ctx, "a", "pod"); err == nil || !strings.Contains(err.Error(), "pod") {
+	ctx, expire := must.Overdue(t.Context())
+	ended := make(chan error, 1)
+	go func() {
+		_, err := w.service.Resync(ctx, "a", "pod")
+		ended <- err
+	}()
+	w.sleepChecks()
+	if len(ended) > 0 {
+		t.Fatalf("without a watch, the resync ended before its deadline: %v", <-ended)
+	}
+	expire()
+	err = must.Receive(t, patience, "the end of the resync", ended)
+	if err == nil || !strings.Contains(err.Error(), "pod") {
 		t.Errorf("without a watch: %v", err)
 	}
 	m.live("pod")

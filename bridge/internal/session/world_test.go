@@ -94,7 +94,7 @@ func newWorldWith(t *testing.T, d *storetest.DB, name string, limits cache.Optio
 	w.tokens = identity.NewTokens(s, log)
 	history := operations.NewHistory(s, name, time.Hour, log)
 	var err error
-	w.router, err = operations.New(operations.Config{AbsentWait: time.Second, Accounts: w.registry, History: history,
+	w.router, err = operations.New(operations.Config{AbsentWait: time.Hour, Accounts: w.registry, History: history,
 		Log: log})
 	if err != nil {
 		t.Fatal(err)

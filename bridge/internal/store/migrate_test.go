@@ -84,9 +84,7 @@ func TestAMigrationMayTakeLongerThanAnyOtherStatement(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	slow := "-- +goose Up\nCREATE TABLE fairlead_slow AS SELECT SLEEP(3) AS a;\n-- +goose Down\nSELECT 1;\n"
-	if err := s.Migrate(ctx); err != nil {
-		t.Fatal(err)
-	}
+	d.Open(t) // Apply the real migrations without the short timeout.
 	files := fstest.MapFS{"09999_slow.sql": &fstest.MapFile{Data: []byte(slow)}}
 	for _, m := range store.Migrations() {
 		files[m.File] = &fstest.MapFile{Data: m.Content}
