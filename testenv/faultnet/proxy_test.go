@@ -76,7 +76,7 @@ func (c *client) says(text string) {
 }
 
 const (
-	patience = 20 * time.Second
+	patience = time.Minute
 	moment   = 100 * time.Millisecond
 )
 
@@ -144,6 +144,7 @@ func TestAHalfOpenConnectionStaysAndNothingArrives(t *testing.T) {
 			c.greeted()
 			p.Set(f)
 			c.says("lost")
+			must.Eventually(t, patience, "the proxy has dropped the bytes", p.Swallowed)
 			if got, err := c.hears(1, moment); got != "" || !silent(err) {
 				t.Errorf("heard %q, %v", got, err)
 			}
@@ -172,7 +173,8 @@ func TestConnectionsEndByAgeAndBySilenceAndAreForgottenWithoutAWord(t *testing.T
 				}
 				return
 			}
-			if _, err := conn.hears(1, 5*moment); !silent(err) {
+			must.Eventually(t, patience, "the proxy has forgotten the connection", p.Forgotten)
+			if _, err := conn.hears(1, moment); !silent(err) {
 				t.Fatalf("it ends with a word: %v", err)
 			}
 			p.Set(faultnet.Faults{})

@@ -81,7 +81,8 @@ func TestAProcessSeesAnotherWallClockAndTheSameMonotonicOne(t *testing.T) {
 		must.NoError(t, err)
 		before := time.Now()
 		wall, mono := ask()
-		if off := wall.Sub(before) - d; off < -2*time.Second || off > 10*time.Second {
+		// The process reads its clock during the call, and truncates it to seconds.
+		if off := wall.Sub(before) - d; off < -2*time.Second || off > time.Since(before)+time.Second {
 			t.Errorf("shifted by %s its clock is %s off", d, off)
 		}
 		if went := mono - first; went < 0 || went > time.Since(began)+time.Second {

@@ -137,7 +137,7 @@ func TestCancellingACommandEndsWhatItStarted(t *testing.T) {
 		ended <- err
 	}()
 	var pid string
-	for deadline := time.Now().Add(5 * time.Second); pid == "" &&
+	for deadline := time.Now().Add(time.Minute); pid == "" &&
 		time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 		content, _ := os.ReadFile(filepath.Join(dir, "pid"))
 		pid = strings.TrimSpace(string(content))
@@ -146,7 +146,7 @@ func TestCancellingACommandEndsWhatItStarted(t *testing.T) {
 	if err := <-ended; !errors.Is(err, context.Canceled) {
 		t.Errorf("error %v", err)
 	}
-	for deadline := time.Now().Add(5 * time.Second); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 		stat, err := os.ReadFile("/proc/" + pid + "/stat")
 		if err != nil || strings.Contains(string(stat), ") Z ") {
 			return

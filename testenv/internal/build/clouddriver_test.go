@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -47,8 +48,14 @@ func distribution(t *testing.T, version, springBoot string) string {
 
 func TestAMachineWithoutAClouddriverKnowsThatAtOnceAndSaysHowToGiveOne(t *testing.T) {
 	cache := bare(t)
-	started := time.Now()
-	_, err := cache.Clouddriver(t.Context(), "2026.2")
+	var err error
+	synctest.Test(t, func(t *testing.T) {
+		started := time.Now()
+		_, err = cache.Clouddriver(t.Context(), "2026.2")
+		if waited := time.Since(started); waited > 0 {
+			t.Errorf("the lookup waited on timers for %v", waited)
+		}
+	})
 	var missing *MissingError
 	if !errors.As(err, &missing) || missing.Part != "clouddriver" {
 		t.Fatalf("error %v", err)
@@ -60,9 +67,6 @@ func TestAMachineWithoutAClouddriverKnowsThatAtOnceAndSaysHowToGiveOne(t *testin
 		if !strings.Contains(err.Error(), word) {
 			t.Errorf("%q is not in: %v", word, err)
 		}
-	}
-	if took := time.Since(started); took > 2*time.Second {
-		t.Errorf("that took %v", took)
 	}
 }
 

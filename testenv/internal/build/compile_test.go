@@ -108,11 +108,16 @@ func TestWhatIsLeftFollowsThePace(t *testing.T) {
 }
 
 func TestACommandThatIsSilentForTooLongIsEnded(t *testing.T) {
-	began := time.Now()
-	_, err := runUnlessSilent(t.Context(), 2*time.Second, "/", nil, "/bin/sh", "-c",
-		"for i in 1 2 3 4 5; do echo $i >&2; sleep 0.5; done; sleep 60")
-	if !errors.Is(err, errSilent) || time.Since(began) < 4*time.Second {
-		t.Errorf("after %s: %v", time.Since(began), err)
+	const silence, interval = 2 * time.Second, 500 * time.Millisecond
+	dir, began := t.TempDir(), time.Now()
+	_, err := runUnlessSilent(t.Context(), silence, dir, nil, "/bin/sh", "-c",
+		"for i in 1 2 3 4 5; do echo $i >&2; printf x >>lines; sleep 0.5; done; sleep 600")
+	took := time.Since(began)
+	// A stall can end the command early, so the minimum depends on how many lines it printed. Each line restarts the
+	// timeout, except that the last line may arrive together with it.
+	lines, _ := os.ReadFile(filepath.Join(dir, "lines"))
+	if !errors.Is(err, errSilent) || took < silence+time.Duration(len(lines)-2)*interval {
+		t.Errorf("after %s and %d lines: %v", took, len(lines), err)
 	}
 	if _, err := runUnlessSilent(t.Context(), time.Minute, "/", nil, "/bin/sh", "-c", "exit 3"); err == nil ||
 		errors.Is(err, errSilent) {
