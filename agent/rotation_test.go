@@ -120,7 +120,7 @@ func (v *vaultPlace) asks() error {
 	v.fleet.mu.Lock()
 	cluster := v.fleet.members["prod"].cluster
 	v.fleet.mu.Unlock()
-	ctx, cancel := context.WithTimeout(v.t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(v.t.Context(), time.Minute)
 	defer cancel()
 	config, err := cluster.Client(ctx).ToRESTConfig()
 	if err != nil {

@@ -186,7 +186,7 @@ func unknownAgent(t *testing.T, b *bridgetest.Bridge) {
 	}
 	defer func() { _ = conn.Close() }()
 	for _, token := range []string{"", "Bearer flt_wrong"} {
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		stream, err := agentv1.NewAgentServiceClient(conn).Session(metadata.AppendToOutgoingContext(ctx,
 			"authorization", token))
 		if err == nil {

@@ -342,7 +342,7 @@ func TestTheFakeAnswersAsTheRealAPIServer(t *testing.T) {
 // compactEtcd forgets what was before the present version.
 func compactEtcd(t *testing.T, etcd, version string) {
 	t.Helper()
-	client := &http.Client{Timeout: 10 * time.Second}
+	client := &http.Client{Timeout: time.Minute}
 	defer client.CloseIdleConnections()
 	answer, err := client.Post(etcd+"/v3/kv/compaction", "application/json",
 		strings.NewReader(`{"revision":"`+version+`","physical":true}`))

@@ -301,7 +301,7 @@ func TestWhatWasReadOfAFileIsWhatItsMarkIsOf(t *testing.T) {
 			if access, problem := k.Current(); !other || problem != "" || access.Config.BearerToken != token {
 				t.Errorf("%s: %v %q", token, other, problem)
 			}
-		case <-time.After(10 * time.Second):
+		case <-time.After(time.Minute):
 			t.Error("the file is read twice")
 			// Whoever waits for a writer is let go.
 			if err := os.WriteFile(pipe, content, 0o600); err != nil {

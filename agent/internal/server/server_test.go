@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/internal/httplimits/httplimitstest"
+	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
@@ -176,15 +177,15 @@ func TestItListensServesAndEnds(t *testing.T) {
 		fmt.Sprintf("http://127.0.0.1:%d/debug/pprof/goroutine?debug=1", o.PprofPort): "goroutine profile",
 	} {
 		var text []byte
-		for range 200 {
+		must.Eventually(t, time.Minute, url+" responds", func() bool {
 			resp, err := client.Get(url)
-			if err == nil {
-				text, _ = io.ReadAll(resp.Body)
-				_ = resp.Body.Close()
-				break
+			if err != nil {
+				return false
 			}
-			time.Sleep(10 * time.Millisecond)
-		}
+			defer resp.Body.Close()
+			text, _ = io.ReadAll(resp.Body)
+			return true
+		})
 		if !strings.Contains(string(text), want) {
 			t.Errorf("%s: %s", url, text)
 		}

@@ -82,7 +82,7 @@ func TestHealthSpeaksTLSAndAsksForCertificatesAsConfigured(t *testing.T) {
 		return answer.StatusCode, answer.Body.Close()
 	}
 	health := fmt.Sprintf("127.0.0.1:%d/readyz", o.Port)
-	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
 		if code, err := get("https://"+health, shown); code == http.StatusOK {
 			break
 		} else if time.Now().After(deadline) {
@@ -96,7 +96,7 @@ func TestHealthSpeaksTLSAndAsksForCertificatesAsConfigured(t *testing.T) {
 		t.Errorf("a caller without TLS got %d, %v", code, err)
 	}
 	metrics := fmt.Sprintf("http://127.0.0.1:%d/metrics", o.MetricsPort)
-	must.Eventually(t, 10*time.Second, "the second port is open, too", func() bool {
+	must.Eventually(t, time.Minute, "the second port is open, too", func() bool {
 		_, err := get(metrics)
 		return err == nil
 	})

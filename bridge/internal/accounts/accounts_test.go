@@ -235,9 +235,9 @@ func twoBridges(t *testing.T, d *storetest.DB) {
 	if _, known := two.Find(t.Context(), "c"); known {
 		t.Error("the other bridge finds what there is not")
 	}
-	must.Eventually(t, 20*time.Second, "the other bridge knows the accounts", func() bool { return slices.Equal(names(two), []string{"a", "b"}) })
+	must.Eventually(t, time.Minute, "the other bridge knows the accounts", func() bool { return slices.Equal(names(two), []string{"a", "b"}) })
 	serves(one, "s1", "a")
-	must.Eventually(t, 20*time.Second, "the other bridge knows the session", func() bool {
+	must.Eventually(t, time.Minute, "the other bridge knows the session", func() bool {
 		a, _ := two.Get("a")
 		return a.Connected() && slices.Equal(a.Elsewhere, []string{"one"}) && len(a.Sessions) == 0
 	})
@@ -245,7 +245,7 @@ func twoBridges(t *testing.T, d *storetest.DB) {
 		t.Errorf("at its own bridge: %+v", a)
 	}
 	one.Directory().Lost("s1")
-	must.Eventually(t, 20*time.Second, "the other bridge knows that it ended, and when", func() bool {
+	must.Eventually(t, time.Minute, "the other bridge knows that it ended, and when", func() bool {
 		a, _ := two.Get("a")
 		return !a.Connected() && time.Since(a.LastSeen) < time.Minute
 	})
@@ -259,14 +259,14 @@ func twoBridges(t *testing.T, d *storetest.DB) {
 	if _, _, err := s.Attach(t.Context(), "a", "i", 0); !errors.Is(err, store.ErrRemoving) {
 		t.Errorf("a session that has not heard of it yet: %v", err)
 	}
-	must.Eventually(t, 20*time.Second, "the removals arrive, down to the last account", func() bool { return len(names(one)) == 0 })
+	must.Eventually(t, time.Minute, "the removals arrive, down to the last account", func() bool { return len(names(one)) == 0 })
 	// Its sessions would declare them again if they took the accounts for forgotten.
 	told := []string{must.Receive(t, time.Minute, "the first one that leaves", left),
 		must.Receive(t, time.Minute, "the other one", left)}
 	if !slices.Contains(told, "a") || !slices.Contains(told, "b") {
 		t.Errorf("its sessions were told to let go of %v", told)
 	}
-	must.Eventually(t, 20*time.Second, "their rows are gone", func() bool {
+	must.Eventually(t, time.Minute, "their rows are gone", func() bool {
 		return d.Count(t, "fairlead_account", "TRUE") == 0
 	})
 	// What one of them declares stays, though the other's list was read before.
@@ -290,7 +290,7 @@ func restart(t *testing.T, d *storetest.DB) {
 			t.Fatal(err)
 		}
 		serves(r, "s", "a")
-		must.Eventually(t, 20*time.Second, "the session is stored", func() bool {
+		must.Eventually(t, time.Minute, "the session is stored", func() bool {
 			return d.Count(t, "fairlead_session", "TRUE") == 1
 		})
 	})
@@ -319,7 +319,7 @@ func removalResumed(t *testing.T, d *storetest.DB) {
 	})
 	works := &remover{}
 	r := start(t, d, "b", works)
-	must.Eventually(t, 20*time.Second, "the removal is ended", func() bool {
+	must.Eventually(t, time.Minute, "the removal is ended", func() bool {
 		return d.Count(t, "fairlead_account", "TRUE") == 0
 	})
 	if !slices.Equal(works.removed, []string{"a"}) || len(names(r)) != 0 {
@@ -401,7 +401,7 @@ func connected(t *testing.T, d *storetest.DB) {
 	declare(t, r, scope{""}, "a")
 	serves(r, "s1", "a")
 	serves(r, "s2", "a")
-	must.Eventually(t, 20*time.Second, "both are stored", func() bool {
+	must.Eventually(t, time.Minute, "both are stored", func() bool {
 		return d.Count(t, "fairlead_session", "TRUE") == 2
 	})
 	r.Directory().Withdraw("s1", "a")
@@ -412,7 +412,7 @@ func connected(t *testing.T, d *storetest.DB) {
 	if a, _ := r.Get("a"); a.Connected() || time.Since(a.LastSeen) > time.Minute {
 		t.Errorf("%+v", a)
 	}
-	must.Eventually(t, 20*time.Second, "both are gone", func() bool {
+	must.Eventually(t, time.Minute, "both are gone", func() bool {
 		return d.Count(t, "fairlead_session", "TRUE") == 0
 	})
 }

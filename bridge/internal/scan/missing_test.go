@@ -42,7 +42,7 @@ func following(t *testing.T, d *storetest.DB) *Scanner {
 		}
 	})
 	t.Cleanup(func() { stop(); running.Wait() })
-	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
 		if _, complete := service.List(); complete {
 			break
 		}

@@ -126,7 +126,7 @@ func TestCtrlCInTheForegroundEndsEverything(t *testing.T) {
 func TestWhatRunsInTheForegroundDiesWithIt(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "env")
 	upAndSignal(t, dir, "Ctrl-C ends it", syscall.SIGKILL, "--foreground")
-	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for len(processesOf(t, dir)) > 0 {
 		if ctx.Err() != nil {

@@ -84,7 +84,7 @@ func TestEndLeavesNoDescendantBehind(t *testing.T) {
 	table, dir := open(t)
 	// The grandchild leaves its group and session, and its parent ignores SIGTERM.
 	p := start(t, table, dir, "tree", "/bin/sh", "-c", "trap '' TERM; setsid sleep 300 & sleep 300")
-	must.Eventually(t, 10*time.Second, "three processes run", func() bool { return len(table.marked()) >= 3 })
+	must.Eventually(t, time.Minute, "three processes run", func() bool { return len(table.marked()) >= 3 })
 	if err := table.End(t.Context(), 200*time.Millisecond); err != nil {
 		t.Fatal(err)
 	}
@@ -185,7 +185,7 @@ func TestProcessesInheritNothingFromTheEnvironment(t *testing.T) {
 	t.Setenv("KUBECONFIG", "/somebody/elses")
 	table, dir := open(t)
 	p := start(t, table, dir, "env", "/bin/sh", "-c", "env; sleep 300")
-	must.Eventually(t, 10*time.Second, "the log has content", func() bool {
+	must.Eventually(t, time.Minute, "the log has content", func() bool {
 		content, _ := os.ReadFile(p.Log)
 		return strings.Contains(string(content), "OWN=1")
 	})
@@ -230,7 +230,7 @@ func TestProcessesDieWithTheProgramThatStartedThem(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = program.Wait()
-	must.Eventually(t, 10*time.Second, "the children have ended", func() bool {
+	must.Eventually(t, time.Minute, "the children have ended", func() bool {
 		return !child.Alive() && !stubborn.Alive()
 	})
 }

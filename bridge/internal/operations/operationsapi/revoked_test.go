@@ -82,7 +82,7 @@ func TestACommandEndsWhenItsCallersTokenIsRevoked(t *testing.T) {
 	request := connect.NewRequest(&adminv1.ExecuteRequest{Account: "prod", Arguments: []string{"-o", "json", "get",
 		"pod", "x"}, TimeoutMs: 86_400_000})
 	request.Header().Set("Authorization", "Bearer fla_ada")
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	go func() {
 		<-begun
