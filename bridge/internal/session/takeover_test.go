@@ -247,6 +247,7 @@ func moves(t *testing.T, d *storetest.DB, _ int) {
 // it: they have no token.
 func rush(t *testing.T, d *storetest.DB, _ int) {
 	w := newWorld(t, d, "b", cache.Options{})
+	remaining, resume := w.service.PauseAdmission() // The result must not depend on how fast sessions arrive.
 	codesOf := map[codes.Code]int{}
 	comes := func(bearer string, n int) {
 		var mu sync.Mutex
@@ -272,9 +273,10 @@ func rush(t *testing.T, d *storetest.DB, _ int) {
 	clear(codesOf)
 	w.connect("at once", "a").attached("a")
 	comes("Bearer "+w.token, 1000)
-	if codesOf[codes.Unavailable] == 0 || codesOf[codes.Unavailable] > 900 {
-		t.Errorf("of 1000 sessions: %v", codesOf)
+	if admitted := 1000 - codesOf[codes.Unavailable]; admitted == 0 || admitted >= remaining {
+		t.Errorf("of 1000 sessions with %d admissions left: %v", remaining-1, codesOf)
 	}
+	resume()
 	w.connect("later", "b").attached("b")
 }
 

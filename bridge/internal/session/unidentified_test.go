@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -139,6 +140,26 @@ func TestOneIdentityCannotTakeAllTurns(t *testing.T) {
 		time.Sleep(admitWait)
 		if refused.Load() == 0 {
 			t.Error("nobody was refused")
+		}
+	})
+}
+
+func TestAdmission_QueuesBurstAndRejectsExcess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all, admitted := newAdmission(), atomic.Int64{}
+		var sessions sync.WaitGroup
+		for range 1000 {
+			sessions.Go(func() {
+				if all.wait(t.Context(), "one") == nil {
+					admitted.Add(1)
+				}
+			})
+		}
+		sessions.Wait()
+		// The last admission coincides with the deadline, so it can go either way.
+		const want = int64(admitRateEach + admitRateEach*admitWait/time.Second)
+		if n := admitted.Load(); n != want && n != want-1 {
+			t.Errorf("%d of 1000 sessions were admitted, want %d", n, want)
 		}
 	})
 }
