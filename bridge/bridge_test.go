@@ -34,6 +34,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestBridgeOnARealServer(t *testing.T) {
+	t.Parallel()
 	server := storetest.Start(t)
 	t.Run("lives through start, work and stop", func(t *testing.T) { life(t, server) })
 	t.Run("says what it waits for before its database is there, and stays ready when it goes",

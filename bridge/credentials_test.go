@@ -67,6 +67,7 @@ func (r *readingPlugin) tells(credentials []*clouddriverv1.Credentials,
 }
 
 func TestWhatOnlyClouddriverCanReadIsTakenAndFollowed(t *testing.T) {
+	t.Parallel()
 	d := storetest.Start(t).Database(t)
 	stored := newStorage(t, d)
 	stored.put("take-secret", `{"name":"take-secret","type":"kubernetes","kubeconfigContents":"encrypted:s3!r:us!f:k"}`, 1)
@@ -116,6 +117,7 @@ func TestWhatOnlyClouddriverCanReadIsTakenAndFollowed(t *testing.T) {
 }
 
 func TestACopyOfAnAccountWithAFileFollowsTheFileAndOutlivesItsOriginal(t *testing.T) {
+	t.Parallel()
 	d := storetest.Start(t).Database(t)
 	stored := newStorage(t, d)
 	stored.put("kept", `{"name":"kept","type":"kubernetes","kubeconfigFile":"encryptedFile:s3!r:us!f:k"}`, 1)

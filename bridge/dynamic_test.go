@@ -139,6 +139,7 @@ func servedCases() []apiCase {
 }
 
 func TestAPIOfServedAccountsAnswersAsDocumented(t *testing.T) {
+	t.Parallel()
 	d := storetest.Start(t).Database(t)
 	newStorage(t, d).put("stored", definition("stored"), 1)
 	cfg := bridgetest.Configure(t, d.DSN)
@@ -162,6 +163,7 @@ func TestAPIOfServedAccountsAnswersAsDocumented(t *testing.T) {
 }
 
 func TestAccountsAPIAnswersAsDocumented(t *testing.T) {
+	t.Parallel()
 	d := storetest.Start(t).Database(t)
 	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
 	b.UntilReady()
@@ -206,6 +208,7 @@ func TestAccountsAPIAnswersAsDocumented(t *testing.T) {
 }
 
 func TestAccountsAPICanBeSwitchedOff(t *testing.T) {
+	t.Parallel()
 	cfg := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
 	cfg.Accounts.Dynamic.Disabled = true
 	b := bridgetest.Run(t, cfg)

@@ -10,6 +10,7 @@ import (
 )
 
 func TestTheDoctorNamesAnAccountWhoseAgentHasGone(t *testing.T) {
+	t.Parallel()
 	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).Database(t).DSN))
 	b.UntilReady()
 	named := func() bool {

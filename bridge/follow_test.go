@@ -12,6 +12,7 @@ import (
 )
 
 func TestAFileThatIsRefusedWhileTheBridgeRunsIsAProblemUntilItIsMended(t *testing.T) {
+	t.Parallel()
 	c := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
 	c.File = filepath.Join(t.TempDir(), "fairlead-bridge.yml")
 	write := func(more string) {

@@ -42,6 +42,7 @@ func kubectl(t *testing.T, b *bridgetest.Bridge, account, stdin string, argument
 }
 
 func TestAFrozenAccountIsReadAndNotChangedAtAllBridgesAndAfterARestart(t *testing.T) {
+	t.Parallel()
 	const pod = `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"x"}}`
 	d := storetest.Start(t).Database(t)
 	cfg, other := bridgetest.Configure(t, d.DSN), bridgetest.Configure(t, d.DSN)
@@ -100,6 +101,7 @@ func TestAFrozenAccountIsReadAndNotChangedAtAllBridgesAndAfterARestart(t *testin
 }
 
 func TestAGroupIsNotChangedWhileItOrOneOfItsAccountsIsFrozen(t *testing.T) {
+	t.Parallel()
 	const pod = `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"x"}}`
 	cfg := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
 	cfg.Accounts.Groups = config.Groups{{Name: "all", Accounts: []string{"prod-*"}}}

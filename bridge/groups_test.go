@@ -23,6 +23,7 @@ import (
 const listGroups = "/fairlead.admin.v1.AdminService/ListGroups"
 
 func TestGroupsFindAccountsByWhatTheirAgentsDeclareWhileTheseAreAwayToo(t *testing.T) {
+	t.Parallel()
 	cfg := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
 	cfg.Accounts.Groups = config.Groups{{Name: "eu-prod", Accounts: []string{"*"}, Zones: []string{"eu"},
 		Labels: map[string]string{"env": "prod"}}}
@@ -58,6 +59,7 @@ func TestGroupsFindAccountsByWhatTheirAgentsDeclareWhileTheseAreAwayToo(t *testi
 }
 
 func TestAGroupThatSomebodyMakesIsAtAllBridgesWithinItsMakersRights(t *testing.T) {
+	t.Parallel()
 	d := storetest.Start(t).Database(t)
 	cfg, other := bridgetest.Configure(t, d.DSN), bridgetest.Configure(t, d.DSN)
 	other.Name, other.KeyFile = "second", cfg.KeyFile
@@ -95,6 +97,7 @@ func TestAGroupThatSomebodyMakesIsAtAllBridgesWithinItsMakersRights(t *testing.T
 }
 
 func TestACommandThatBrokeOffGoesOnWhereItWas(t *testing.T) {
+	t.Parallel()
 	invariant.AtMostOnce(t)
 	const web = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web"},"spec":{"replicas":1}}`
 	d := storetest.Start(t).Database(t)

@@ -80,6 +80,7 @@ var typical = map[string]string{
 }
 
 func TestMetricsOfABridgeAreDocumentedAndSound(t *testing.T) {
+	t.Parallel()
 	d := storetest.Start(t).Database(t)
 	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
 	b.UntilReady()

@@ -73,6 +73,7 @@ func activated(t *testing.T, b *bridgetest.Bridge, account string, more ...strin
 }
 
 func TestAnAgentThatStartsAnewAndCannotReachAClusterAtOnceIsGivenTheAccountAgain(t *testing.T) {
+	t.Parallel()
 	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).Database(t).DSN))
 	b.UntilReady()
 	agent := come(t, b, "agent-1", "eu")
@@ -95,6 +96,7 @@ func TestAnAgentThatStartsAnewAndCannotReachAClusterAtOnceIsGivenTheAccountAgain
 }
 
 func TestAgentsAtDifferentBridgesRefuseAnAccountTogether(t *testing.T) {
+	t.Parallel()
 	d := storetest.Start(t).Database(t)
 	cfg, other := bridgetest.Configure(t, d.DSN), bridgetest.Configure(t, d.DSN)
 	other.Name, other.KeyFile = "second", cfg.KeyFile
@@ -110,6 +112,7 @@ func TestAgentsAtDifferentBridgesRefuseAnAccountTogether(t *testing.T) {
 }
 
 func TestADynamicAccountThatAnAgentNowHasInItsFileOutlivesItsDeletion(t *testing.T) {
+	t.Parallel()
 	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).Database(t).DSN))
 	b.UntilReady()
 	agent := come(t, b, "agent-1", "eu")
@@ -127,6 +130,7 @@ func TestADynamicAccountThatAnAgentNowHasInItsFileOutlivesItsDeletion(t *testing
 }
 
 func TestAnAgentThatStartsAnewServesWhatWasBeforeAChangeThatDoesNotWork(t *testing.T) {
+	t.Parallel()
 	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).Database(t).DSN))
 	b.UntilReady()
 	agent := come(t, b, "agent-1", "eu")
@@ -166,6 +170,7 @@ func TestAnAgentThatStartsAnewServesWhatWasBeforeAChangeThatDoesNotWork(t *testi
 }
 
 func TestAServedAccountMovesToAnotherZoneAtOnceIfAnybodyIsThere(t *testing.T) {
+	t.Parallel()
 	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).Database(t).DSN))
 	b.UntilReady()
 	eu, us := come(t, b, "agent-eu", "eu"), come(t, b, "agent-us", "us")

@@ -25,6 +25,7 @@ var reads = []string{"GetStatus", "ListAccounts", "ListTokens", "ListAudit", "Li
 	"ListReceipts", "GetReceiptKey"}
 
 func TestRolesMayWhatTheyMayAndEveryChangeIsAudited(t *testing.T) {
+	t.Parallel()
 	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).Database(t).DSN))
 	b.UntilReady()
 	first, err := os.ReadFile(b.Config.Admin.TokenFile)

@@ -44,6 +44,7 @@ func (s *storage) remove(name string) {
 }
 
 func TestStoredAccountsAreFollowed(t *testing.T) {
+	t.Parallel()
 	d := storetest.Start(t).Database(t)
 	stored := newStorage(t, d)
 	stored.put("take-a", definition("take-a", `,"type":"kubernetes"`), 1)
@@ -115,6 +116,7 @@ func TestStoredAccountsAreFollowed(t *testing.T) {
 }
 
 func TestThePluginSaysWhatClouddriverHas(t *testing.T) {
+	t.Parallel()
 	d := storetest.Start(t).Database(t)
 	stored := newStorage(t, d)
 	cfg := bridgetest.Configure(t, d.DSN)
@@ -217,6 +219,7 @@ func noticed(t *testing.T, b *bridgetest.Bridge, name string) (said *clouddriver
 }
 
 func TestAccountsThatWereCopiedOrMovedFollowWhatClouddriverHasStored(t *testing.T) {
+	t.Parallel()
 	d := storetest.Start(t).Database(t)
 	stored := newStorage(t, d)
 	for _, table := range testenv.KubesvcTables() {
@@ -268,6 +271,7 @@ func TestAccountsThatWereCopiedOrMovedFollowWhatClouddriverHasStored(t *testing.
 }
 
 func TestTheScanLeavesAccountsOfTheReplacedProductToTheWaves(t *testing.T) {
+	t.Parallel()
 	d := storetest.Start(t).Database(t)
 	stored := newStorage(t, d)
 	for _, table := range testenv.KubesvcTables() {
@@ -296,6 +300,7 @@ func TestTheScanLeavesAccountsOfTheReplacedProductToTheWaves(t *testing.T) {
 }
 
 func TestAReleasedAccountIsClouddriversAgain(t *testing.T) {
+	t.Parallel()
 	d := storetest.Start(t).Database(t)
 	stored := newStorage(t, d)
 	cfg := bridgetest.Configure(t, d.DSN)
@@ -337,6 +342,7 @@ func TestAReleasedAccountIsClouddriversAgain(t *testing.T) {
 }
 
 func TestANameThatBecomesFreeIsTakenByTheNextScan(t *testing.T) {
+	t.Parallel()
 	d := storetest.Start(t).Database(t)
 	cfg := bridgetest.Configure(t, d.DSN)
 	cfg.Accounts.Dynamic.Scan.Stored, cfg.Accounts.Dynamic.Scan.Interval = []string{"take-*"}, time.Second
@@ -358,6 +364,7 @@ func TestANameThatBecomesFreeIsTakenByTheNextScan(t *testing.T) {
 }
 
 func TestAStoredKubeconfigIsReplacedByAReferenceAndPutBack(t *testing.T) {
+	t.Parallel()
 	d := storetest.Start(t).Database(t)
 	stored := newStorage(t, d)
 	stored.put("take-a", definition("take-a", `,"type":"kubernetes","accountType":"x"`), 1)
@@ -421,6 +428,7 @@ func TestAStoredKubeconfigIsReplacedByAReferenceAndPutBack(t *testing.T) {
 }
 
 func TestWithoutStoredAccountsAScanHasFailed(t *testing.T) {
+	t.Parallel()
 	cfg := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
 	cfg.Accounts.Dynamic.Scan.Stored, cfg.Accounts.Dynamic.Scan.Interval = []string{"*"}, time.Second
 	b := bridgetest.Run(t, cfg)

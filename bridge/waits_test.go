@@ -27,6 +27,7 @@ func attached(agent *bridgetest.Agent, account string) {
 }
 
 func TestAccountsWaitWhileTheArmoryScaleAgentServesThem(t *testing.T) {
+	t.Parallel()
 	d := storetest.Start(t).Database(t)
 	armoryServes(t, d, "moved-a", "moved-b", "moved-c")
 	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
@@ -73,6 +74,7 @@ func TestAccountsWaitWhileTheArmoryScaleAgentServesThem(t *testing.T) {
 }
 
 func TestAnAccountThatSomebodyTookOrPausedIsNotHeldOrLetGoBesideTheArmoryScaleAgent(t *testing.T) {
+	t.Parallel()
 	d := storetest.Start(t).Database(t)
 	armoryServes(t, d, "taken", "stopped")
 	cfg := bridgetest.Configure(t, d.DSN)
@@ -106,6 +108,7 @@ func TestAnAccountThatSomebodyTookOrPausedIsNotHeldOrLetGoBesideTheArmoryScaleAg
 
 // A wave's own tests are beside its command (cmd/fairlead). This is about what ends by itself.
 func TestPreparedAccountsAreCachedOnceTheArmoryScaleAgentIsOff(t *testing.T) {
+	t.Parallel()
 	d := storetest.Start(t).Database(t)
 	for _, table := range testenv.KubesvcTables() {
 		d.Exec(t, table)

@@ -13,6 +13,7 @@ import (
 )
 
 func TestAnIdentityWithTooManySessionsLeavesRoomForOthers(t *testing.T) {
+	t.Parallel()
 	w := newWorldWith(t, storetest.Start(t).Database(t), "b", cache.Options{}, func(cfg *session.Config) {
 		cfg.MaximumSessions, cfg.MaximumSessionsOfIdentity = 3, 2
 	})

@@ -19,7 +19,7 @@ import (
 const core = "a/KubernetesCoreCachingAgent[1/1]"
 
 // healing breaks the tables in every way that an operator can, and waits until checks have found it.
-func healing(t *testing.T, d *storetest.DB, _ int) {
+func healing(t *testing.T, d *storetest.DB) {
 	// Checks read all rows whole here; they would not all at once in a large install.
 	w := newWorld(t, d, "b", cache.Options{VerifyRate: 1_000_000})
 	m := newMirror(w, "a", everything()...)
@@ -54,7 +54,7 @@ func healing(t *testing.T, d *storetest.DB, _ int) {
 }
 
 // evicted deletes rows of applications as Clouddriver does it. Nothing else would find it within an hour.
-func evicted(t *testing.T, d *storetest.DB, _ int) {
+func evicted(t *testing.T, d *storetest.DB) {
 	w := newWorldWith(t, d, "b", cache.Options{}, func(c *session.Config) {
 		c.CheckInterval, c.Oversight = time.Hour, 50*time.Millisecond
 	})
@@ -73,7 +73,7 @@ func evicted(t *testing.T, d *storetest.DB, _ int) {
 
 // restore sets the whole database back by an hour, while the agent is connected and after it has changed almost
 // everything.
-func restore(t *testing.T, d *storetest.DB, _ int) {
+func restore(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
 	w := newWorld(t, d, "b", cache.Options{VerifyRate: 1_000_000})
 	m := newMirror(w, "a", everything()...)
@@ -160,7 +160,7 @@ func stockRow(t *testing.T, d *storetest.DB, account, agent, typ, name string) {
 }
 
 // takeover attaches an account that Clouddriver polls still.
-func takeover(t *testing.T, d *storetest.DB, _ int) {
+func takeover(t *testing.T, d *storetest.DB) {
 	poll := func() {
 		for _, agent := range []string{"KubernetesCoreCachingAgent[1/1]", "KubernetesCoreCachingAgent[1/2]",
 			"KubernetesCoreCachingAgent[2/2]"} {
@@ -200,7 +200,7 @@ func takeover(t *testing.T, d *storetest.DB, _ int) {
 }
 
 // released hands an account back to polling, and takes it again.
-func released(t *testing.T, d *storetest.DB, _ int) {
+func released(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
 	w := newWorld(t, d, "b", cache.Options{})
 	m := newMirror(w, "a", everything()...)
@@ -253,7 +253,7 @@ func released(t *testing.T, d *storetest.DB, _ int) {
 }
 
 // resumed takes an account back in the session that had it before, the only one that there is.
-func resumed(t *testing.T, d *storetest.DB, _ int) {
+func resumed(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
 	w := newWorld(t, d, "b", cache.Options{})
 	m := newMirror(w, "a", everything()...)
@@ -276,7 +276,7 @@ func resumed(t *testing.T, d *storetest.DB, _ int) {
 }
 
 // removed takes an account out that its agent still serves.
-func removed(t *testing.T, d *storetest.DB, _ int) {
+func removed(t *testing.T, d *storetest.DB) {
 	w := newWorld(t, d, "b", cache.Options{})
 	m := newMirror(w, "a", everything()...)
 	m.put(workload("web", 3)...)
@@ -293,7 +293,7 @@ func removed(t *testing.T, d *storetest.DB, _ int) {
 }
 
 // resynced compares on demand what checks do not look at.
-func resynced(t *testing.T, d *storetest.DB, _ int) {
+func resynced(t *testing.T, d *storetest.DB) {
 	w := newWorld(t, d, "b", cache.Options{VerifyRate: -1})
 	m := newMirror(w, "a", everything()...)
 	m.put(workload("web", 3)...)

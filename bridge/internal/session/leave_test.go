@@ -28,6 +28,7 @@ func (w *world) knows(account string) bool {
 }
 
 func TestAnAccountThatAnotherAgentServesStaysWhenOneHasItNoMore(t *testing.T) {
+	t.Parallel()
 	d := storetest.Start(t).Database(t)
 	one, two := newWorld(t, d, "one", cache.Options{}), newWorld(t, d, "two", cache.Options{})
 	one.tells.Store(true)
@@ -55,6 +56,7 @@ func TestAnAccountThatAnotherAgentServesStaysWhenOneHasItNoMore(t *testing.T) {
 }
 
 func TestAnAccountThatItsAgentsGiveUpTogetherLeaves(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, storetest.Start(t).Database(t), "b", cache.Options{})
 	first, second := w.connect("first", "a", "b"), w.connect("second", "a", "b")
 	first.attached("a")
@@ -69,6 +71,7 @@ func TestAnAccountThatItsAgentsGiveUpTogetherLeaves(t *testing.T) {
 
 // `fairlead-agent leave` speaks for a release whose pods still run. Another release may serve the same accounts.
 func TestAReleaseThatIsUninstalledTakesItsOwnAccountsAlone(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, storetest.Start(t).Database(t), "b", cache.Options{})
 	w.tells.Store(true)
 	own := w.connect("own", "old", "moved")
@@ -94,6 +97,7 @@ func TestAReleaseThatIsUninstalledTakesItsOwnAccountsAlone(t *testing.T) {
 
 // A bridge of 0.1.0 may tell which accounts an agent serves before it tells whose that agent is.
 func TestAnAccountThatHasJustMovedStaysWhenItsFormerReleaseIsUninstalled(t *testing.T) {
+	t.Parallel()
 	d := storetest.Start(t).Database(t)
 	one := newWorld(t, d, "one", cache.Options{})
 	own := one.connect("own", "old", "moved")
@@ -139,6 +143,7 @@ func TestAnAccountThatHasJustMovedStaysWhenItsFormerReleaseIsUninstalled(t *test
 // A token that came to two clusters by mistake: who uninstalls the refused agent is not to lose the account of the
 // right one.
 func TestTheReleaseOfARefusedAgentTakesNoAccountWithIt(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, storetest.Start(t).Database(t), "b", cache.Options{})
 	w.tells.Store(true)
 	declares := func(who, cluster string) *agent {
@@ -168,6 +173,7 @@ func TestTheReleaseOfARefusedAgentTakesNoAccountWithIt(t *testing.T) {
 }
 
 func TestAnAgentThatWasRefusedForItsClusterGetsTheNameOnceItsAccountIsRemoved(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, storetest.Start(t).Database(t), "b", cache.Options{})
 	w.tells.Store(true)
 	declares := func(who, cluster string) *agent {

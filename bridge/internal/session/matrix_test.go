@@ -26,6 +26,7 @@ import (
 // identity try every message of the protocol on what is another's: accounts, keys, links, operations, epochs. All is
 // refused, counted and logged, and what the other has stays as it is.
 func TestEachMessageOfTheProtocolIsHeldToTheAgentsOwnAccounts(t *testing.T) {
+	t.Parallel()
 	server := storetest.Start(t)
 	for _, shown := range credentials {
 		t.Run(shown.name, func(t *testing.T) {

@@ -25,6 +25,7 @@ import (
 // TestAProofInsideTheStreamIsGoodOnceAndForThisBridgeAlone answers challenges rightly, and in each wrong way that
 // somebody in between could try.
 func TestAProofInsideTheStreamIsGoodOnceAndForThisBridgeAlone(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, storetest.Start(t).Database(t), "b", cache.Options{})
 	_, err := w.client().Enrol(t.Context(), &agentv1.EnrolRequest{Csr: []byte("x")})
 	if status.Code(err) != codes.Unauthenticated {

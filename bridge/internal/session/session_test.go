@@ -20,10 +20,11 @@ import (
 )
 
 func TestSessionsOnARealServer(t *testing.T) {
+	t.Parallel()
 	server := storetest.Start(t)
 	for _, test := range []struct {
 		name string
-		run  func(*testing.T, *storetest.DB, int)
+		run  func(*testing.T, *storetest.DB)
 	}{
 		{"nobody comes in without a good token", strangers},
 		{"a stream that names no session is refused, and a second one of a session", streams},
@@ -50,13 +51,18 @@ func TestSessionsOnARealServer(t *testing.T) {
 		{"a resumed account goes to the session that had it", resumed},
 		{"an account that is removed while its agent serves it comes back whole", removed},
 		{"a resync on demand looks at bodies and waits until all agrees", resynced},
-		{"a session ends and routing goes on while the cache is full and the database stands still", standstill},
 	} {
-		t.Run(test.name, func(t *testing.T) { test.run(t, server.Database(t), server.PID) })
+		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
+			test.run(t, server.Database(t))
+		})
 	}
+	// This test pauses the shared server, so it must not be parallel. It ends before the parallel tests start.
+	t.Run("a session ends and routing goes on while the cache is full and the database stands still",
+		func(t *testing.T) { standstill(t, server.Database(t), server.PID) })
 }
 
-func strangers(t *testing.T, d *storetest.DB, _ int) {
+func strangers(t *testing.T, d *storetest.DB) {
 	w := newWorld(t, d, "b", cache.Options{})
 	for name, authorization := range map[string]string{
 		"no token": "", "another scheme": "Basic " + w.token, "an empty token": "Bearer ",
@@ -85,7 +91,7 @@ func strangers(t *testing.T, d *storetest.DB, _ int) {
 	}
 }
 
-func streams(t *testing.T, d *storetest.DB, _ int) {
+func streams(t *testing.T, d *storetest.DB) {
 	w := newWorld(t, d, "b", cache.Options{})
 	a := w.connect("i", "a")
 	epoch := a.attached("a").GetEpoch()
@@ -113,7 +119,7 @@ func streams(t *testing.T, d *storetest.DB, _ int) {
 	}
 }
 
-func inventory(t *testing.T, d *storetest.DB, _ int) {
+func inventory(t *testing.T, d *storetest.DB) {
 	w := newWorld(t, d, "b", cache.Options{})
 	a := w.connect("i", "a")
 	epoch := a.attached("a").GetEpoch()
@@ -134,7 +140,7 @@ func inventory(t *testing.T, d *storetest.DB, _ int) {
 	})
 }
 
-func remembered(t *testing.T, d *storetest.DB, _ int) {
+func remembered(t *testing.T, d *storetest.DB) {
 	epoch := newWorld(t, d, "b", cache.Options{}).connect("i", "a").attached("a").GetEpoch()
 	var policy atomic.Pointer[linkv1.CachePolicy]
 	w := newWorld(t, d, "b", cache.Options{Policy: func(string) *linkv1.CachePolicy { return policy.Load() }})
@@ -157,7 +163,7 @@ func remembered(t *testing.T, d *storetest.DB, _ int) {
 	}
 }
 
-func broken(t *testing.T, d *storetest.DB, _ int) {
+func broken(t *testing.T, d *storetest.DB) {
 	w := newWorld(t, d, "b", cache.Options{})
 	a := w.open("Bearer " + w.token)
 	a.listen()
@@ -203,7 +209,7 @@ type discard struct{}
 
 func (discard) Write(p []byte) (int, error) { return len(p), nil }
 
-func replaced(t *testing.T, d *storetest.DB, _ int) {
+func replaced(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
 	w := newWorld(t, d, "b", cache.Options{})
 	first := w.connect("i", "a")
@@ -223,7 +229,7 @@ func replaced(t *testing.T, d *storetest.DB, _ int) {
 	})
 }
 
-func revoked(t *testing.T, d *storetest.DB, _ int) {
+func revoked(t *testing.T, d *storetest.DB) {
 	w := newWorld(t, d, "b", cache.Options{})
 	a := w.connect("i", "a")
 	a.attached("a")
@@ -240,7 +246,7 @@ func revoked(t *testing.T, d *storetest.DB, _ int) {
 	}
 }
 
-func drained(t *testing.T, d *storetest.DB, _ int) {
+func drained(t *testing.T, d *storetest.DB) {
 	w := newWorld(t, d, "b", cache.Options{})
 	// Agents reach one of two other bridges by an address of its own.
 	for _, other := range []store.Bridge{{Name: "c", Agents: "c.example:9091"}, {Name: "d"}} {
@@ -279,7 +285,7 @@ func drained(t *testing.T, d *storetest.DB, _ int) {
 	_ = stubborn.over()
 }
 
-func endings(t *testing.T, d *storetest.DB, _ int) {
+func endings(t *testing.T, d *storetest.DB) {
 	w := newWorld(t, d, "b", cache.Options{})
 	want := func(how string) {
 		t.Helper()
@@ -301,7 +307,7 @@ func endings(t *testing.T, d *storetest.DB, _ int) {
 	}
 }
 
-func facts(t *testing.T, d *storetest.DB, _ int) {
+func facts(t *testing.T, d *storetest.DB) {
 	w := newWorld(t, d, "b", cache.Options{})
 	a := w.connect("i", "a")
 	a.attached("a")
@@ -331,7 +337,7 @@ func facts(t *testing.T, d *storetest.DB, _ int) {
 	w.until("they are stored", stored("kept"))
 }
 
-func deaf(t *testing.T, d *storetest.DB, _ int) {
+func deaf(t *testing.T, d *storetest.DB) {
 	w := newWorld(t, d, "b", cache.Options{})
 	_, narrow, err := w.tokens.Create(t.Context(), []string{"nothing"}, 0, "narrow")
 	if err != nil {

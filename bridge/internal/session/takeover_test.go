@@ -18,7 +18,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func standby(t *testing.T, d *storetest.DB, _ int) {
+func standby(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
 	w := newWorld(t, d, "b", cache.Options{})
 	holder := w.connect("holder", "a")
@@ -48,7 +48,7 @@ func standby(t *testing.T, d *storetest.DB, _ int) {
 	}
 }
 
-func withdrawn(t *testing.T, d *storetest.DB, _ int) {
+func withdrawn(t *testing.T, d *storetest.DB) {
 	w := newWorld(t, d, "b", cache.Options{})
 	holder := w.connect("holder", "a", "b")
 	holder.attached("a")
@@ -78,7 +78,7 @@ func withdrawn(t *testing.T, d *storetest.DB, _ int) {
 	w.until("the account has left", func() bool { _, known := w.registry.Get("b"); return !known })
 }
 
-func twoBridges(t *testing.T, d *storetest.DB, _ int) {
+func twoBridges(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
 	one, two := newWorld(t, d, "one", cache.Options{}), newWorld(t, d, "two", cache.Options{})
 	first := one.connect("first", "a")
@@ -123,7 +123,7 @@ func shared(t *testing.T, d *storetest.DB) map[string]int {
 	return held
 }
 
-func shares(t *testing.T, d *storetest.DB, _ int) {
+func shares(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
 	const all = 120
 	var names []string
@@ -209,7 +209,7 @@ func shares(t *testing.T, d *storetest.DB, _ int) {
 	}
 }
 
-func moves(t *testing.T, d *storetest.DB, _ int) {
+func moves(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
 	one, two := newWorld(t, d, "one", cache.Options{}), newWorld(t, d, "two", cache.Options{})
 	first := one.connect("same", "a", "b")
@@ -245,7 +245,7 @@ func moves(t *testing.T, d *storetest.DB, _ int) {
 
 // rush opens far more sessions than may begin in the time that one waits. What becomes of them afterwards is nothing to
 // it: they have no token.
-func rush(t *testing.T, d *storetest.DB, _ int) {
+func rush(t *testing.T, d *storetest.DB) {
 	w := newWorld(t, d, "b", cache.Options{})
 	remaining, resume := w.service.PauseAdmission() // The result must not depend on how fast sessions arrive.
 	codesOf := map[codes.Code]int{}
@@ -281,6 +281,7 @@ func rush(t *testing.T, d *storetest.DB, _ int) {
 }
 
 func TestAnAgentOfAPausedAccountIsToldWhyItStandsBy(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, storetest.Start(t).Database(t), "b", cache.Options{})
 	w.connect("first", "a").attached("a")
 	if found, err := w.registry.Pause(t.Context(), "a"); !found || err != nil {
