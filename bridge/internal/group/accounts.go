@@ -170,6 +170,7 @@ func (r *Rule) account(all []plugin.Account) (account plugin.Account, problem st
 	members := r.members(all)
 	taken := slices.ContainsFunc(all, func(a plugin.Account) bool { return a.Declared.GetName() == r.Name })
 	permissions, somebody := rights(members)
+	allowed, emptyScope := commonScope(members)
 	switch {
 	case taken:
 		return account, "an account has the same name; rename the group (accounts.groups)"
@@ -177,10 +178,20 @@ func (r *Rule) account(all []plugin.Account) (account plugin.Account, problem st
 		return account, "no account matches " + r.wanted()
 	case !somebody:
 		return account, "no role may use all its accounts; give them a role in common"
+	case emptyScope != "":
+		return account, emptyScope
 	}
 	return plugin.Account{
-		Declared: &linkv1.Account{Name: r.Name, Permissions: permissions, CustomResources: declared(members)},
-		Facts:    facts(members),
+		Declared: &linkv1.Account{
+			Name:            r.Name,
+			Permissions:     permissions,
+			Namespaces:      allowed.namespaces,
+			OmitNamespaces:  allowed.omitNamespaces,
+			Kinds:           allowed.kinds,
+			OmitKinds:       allowed.omitKinds,
+			CustomResources: declared(members),
+		},
+		Facts: facts(members, allowed),
 	}, ""
 }
 
@@ -189,14 +200,15 @@ func declared(members []plugin.Account) []*linkv1.CustomResource {
 	return kinds(members, func(a plugin.Account) []*linkv1.CustomResource { return a.Declared.GetCustomResources() })
 }
 
-// facts are the namespaces and custom resources of all members together.
-func facts(members []plugin.Account) *linkv1.Facts {
+// facts are the allowed namespaces and the custom resources of all members together.
+func facts(members []plugin.Account, allowed scope) *linkv1.Facts {
 	namespaces := map[string]bool{}
 	for _, m := range members {
 		for _, name := range m.Facts.GetNamespaces() {
 			namespaces[name] = true
 		}
 	}
+	maps.DeleteFunc(namespaces, func(name string, _ bool) bool { return !allowed.allowsNamespace(name) })
 	return &linkv1.Facts{
 		Namespaces: slices.Sorted(maps.Keys(namespaces)),
 		CustomResources: kinds(members,

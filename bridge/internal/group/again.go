@@ -28,8 +28,12 @@ var errUnknown = errors.New("its agent started anew while the change was under w
 
 // apply is what each member does of a wave. again: another process had begun the wave.
 func (p *progress) apply(op *linkv1.Operation, again bool) part {
-	instead := creation(op)
+	instead, check := creation(op), p.g.newScopeCheck(op)
 	do := func(ctx context.Context, member, attempt string, output io.Writer) (*linkv1.Outcome, error) {
+		// The member's restrictions may have changed since the dry run, which a resumed rollout does not repeat.
+		if err := check.validate(ctx, member); err != nil {
+			return nil, err
+		}
 		run := func(op *linkv1.Operation, attempt string) (*linkv1.Outcome, error) {
 			return p.g.Runner.Run(operations.WithID(ctx, p.id(member, attempt)), member, op, true, output)
 		}

@@ -72,6 +72,9 @@ func (g *Groups) admit(ctx context.Context, r *Rule, members []string, op *linkv
 	if problem := g.Brake.refusal(ctx); problem != "" {
 		return nil, nil, refusal(fmt.Sprintf("group %s: nothing was changed", r.Name), []string{problem})
 	}
+	if rejected := g.validateScope(ctx, r, members, op); rejected != nil {
+		return nil, nil, rejected
+	}
 	return g.rehearse(ctx, r, members, op)
 }
 

@@ -5,6 +5,8 @@
 //   - a change goes from wave to wave, and the next wave begins only if those before went well;
 //   - a member gets a change at most once, as when it is asked by itself;
 //   - who may use a group may use each of its members, too;
+//   - a change begins only if every member allows its namespaces and kinds, and no rollout or sync sends a member a
+//     change that the member's current definition does not allow;
 //   - a read has the answers of all members, or says which are missing.
 //
 // Clouddriver knows nothing of members: a group stands in its list of accounts (Groups.List), and its commands arrive

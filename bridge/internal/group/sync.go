@@ -97,6 +97,7 @@ type want struct {
 	get    *linkv1.Operation
 	scale  *linkv1.Operation // nil: as many replicas as it says
 	secret bool              // the manifest may hold a Secret, which the caller of a sync must not see quoted
+	check  scopeCheck
 }
 
 func (g *Groups) want(o store.GroupObject) (w want, err error) {
@@ -113,6 +114,7 @@ func (g *Groups) want(o store.GroupObject) (w want, err error) {
 		return w, fmt.Errorf("object %s: %w", o.Object, err)
 	}
 	w.secret = redact.MayTouchSecret(w.op)
+	w.check = g.newScopeCheck(w.op)
 	kind, meta := named.Kind, named.Metadata
 	if group, _, has := strings.Cut(named.APIVersion, "/"); has {
 		kind += "." + group
@@ -131,6 +133,11 @@ func (g *Groups) sync(ctx context.Context, member string, wanted []want, dry boo
 	s := Synced{Account: member}
 	for _, w := range wanted {
 		lacks := Lacking{Object: w.object}
+		if err := w.check.validate(ctx, member); err != nil {
+			lacks.Problem = err.Error()
+			s.Lacked = append(s.Lacked, lacks)
+			continue
+		}
 		live := &kept{held: &g.held}
 		outcome, err := g.Runner.Run(ctx, member, w.get, false, live)
 		g.held.Add(-int64(live.text.Len()))
