@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	dto "github.com/prometheus/client_model/go"
@@ -28,55 +29,68 @@ func TestGroupsStopWhileChangesFailInTooManyAccounts(t *testing.T) {
 }
 
 func TestARolloutStopsWhenTheFleetBeginsToFailAndGoesOnAfterARelease(t *testing.T) {
-	w := newWorld(30)
-	g := w.groups()
-	w.answers = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
-		if op.GetApply() != nil { // the first wave
-			w.mu.Lock()
-			w.fleet, w.failing = 10, 9
-			w.mu.Unlock()
-			g.Brake.looked = time.Time{}
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(30)
+		g := w.groups()
+		w.answers = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			if op.GetApply() != nil { // the first wave
+				w.mu.Lock()
+				w.fleet, w.failing = 10, 9
+				w.mu.Unlock()
+				time.Sleep(brakeFresh) // The cached counts expire during the wave.
+			}
+			return nil, "", nil
 		}
-		return nil, "", nil
-	}
-	outcome, err := g.Run(t.Context(), "shops", apply, true, io.Discard)
-	problem := (&answer{outcome: outcome, err: err}).problem(apply)
-	if len(w.changed) != 1 || !strings.Contains(problem, "stopped after wave 1 of 3") ||
-		!strings.Contains(problem, "failed in 9 of the 10") {
-		t.Errorf("changed %v: %s", w.changed, problem)
-	}
-	w.answers = nil
-	if err := g.Brake.Release(t.Context(), "ada"); err != nil || g.Brake.Problem() != "" || w.released != 1 {
-		t.Errorf("%v: %s", err, g.Brake.Problem())
-	}
-	if outcome, err := g.Run(t.Context(), "shops", apply, true, io.Discard); err != nil ||
-		len(outcome.GetFailures()) > 0 || len(w.changed) != 31 {
-		t.Errorf("changed %v: %v %v", w.changed, outcome, err)
-	}
-	for _, c := range []struct {
-		end  ending
-		want float64
-	}{{complete, 1}, {stopped, 1}, {refused, 0}, {partial, 0}} {
-		var counted dto.Metric
-		if err := g.metrics.changes.WithLabelValues(string(c.end)).Write(&counted); err != nil ||
-			counted.GetCounter().GetValue() != c.want {
-			t.Errorf("%s: %v %v, want %v", c.end, &counted, err, c.want)
+		outcome, err := g.Run(t.Context(), "shops", apply, true, io.Discard)
+		problem := (&answer{outcome: outcome, err: err}).problem(apply)
+		if len(w.changed) != 1 || !strings.Contains(problem, "stopped after wave 1 of 3") ||
+			!strings.Contains(problem, "failed in 9 of the 10") {
+			t.Errorf("changed %v: %s", w.changed, problem)
 		}
-	}
+		w.answers = nil
+		if err := g.Brake.Release(t.Context(), "ada"); err != nil || g.Brake.Problem() != "" || w.released != 1 {
+			t.Errorf("%v: %s", err, g.Brake.Problem())
+		}
+		if outcome, err := g.Run(t.Context(), "shops", apply, true, io.Discard); err != nil ||
+			len(outcome.GetFailures()) > 0 || len(w.changed) != 31 {
+			t.Errorf("changed %v: %v %v", w.changed, outcome, err)
+		}
+		for _, c := range []struct {
+			end  ending
+			want float64
+		}{{complete, 1}, {stopped, 1}, {refused, 0}, {partial, 0}} {
+			var counted dto.Metric
+			if err := g.metrics.changes.WithLabelValues(string(c.end)).Write(&counted); err != nil ||
+				counted.GetCounter().GetValue() != c.want {
+				t.Errorf("%s: %v %v, want %v", c.end, &counted, err, c.want)
+			}
+		}
+	})
 }
 
 func TestTheBrakeFollowsTheFleet(t *testing.T) {
-	w := newWorld(1)
-	w.fleet, w.failing = 10, 10
-	brake := w.groups().Brake
-	ctx, stop := context.WithCancel(t.Context())
-	ended := make(chan error)
-	go func() { ended <- brake.Run(ctx) }()
-	for brake.Problem() == "" {
-		time.Sleep(time.Millisecond)
-	}
-	stop()
-	if err := <-ended; err != nil {
-		t.Error(err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(1)
+		w.fleet, w.failing = 10, 10
+		brake := w.groups().Brake
+		ctx, stop := context.WithCancel(t.Context())
+		ended := make(chan error)
+		go func() { ended <- brake.Run(ctx) }()
+		synctest.Wait()
+		if brake.Problem() == "" {
+			t.Error("the brake is not engaged after the first check")
+		}
+		w.mu.Lock()
+		w.failing = 0
+		w.mu.Unlock()
+		time.Sleep(brakeInterval)
+		synctest.Wait()
+		if problem := brake.Problem(); problem != "" {
+			t.Errorf("the brake is still engaged after the accounts recovered: %s", problem)
+		}
+		stop()
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+	})
 }

@@ -6,13 +6,16 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/fairlead/fairlead/internal/limits"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 func TestAChangeReachesAllMembersOnceAndInWaves(t *testing.T) {
+	invariant.AtMostOnce(t)
 	w := newWorld(30)
 	if _, problem := w.run(t, apply, true); problem != "" {
 		t.Fatal(problem)
@@ -105,26 +108,28 @@ const deployment = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"nam
 func deployed(ready string) string { return strings.Replace(deployment, "READY", ready, 1) }
 
 func TestTheNextWaveWaitsUntilTheLastOneIsReady(t *testing.T) {
-	w := newWorld(3)
-	w.rules[0].Waves, w.rules[0].Settle = []Wave{{Members: 1}}, time.Millisecond
-	ready := "1"
-	w.answers = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
-		switch {
-		case op.GetApply() != nil:
-			return done(), deployed("0"), nil
-		case op.GetGet() != nil:
-			return done(), deployed(ready), nil
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(3)
+		w.rules[0].Waves, w.rules[0].Settle = []Wave{{Members: 1}}, time.Minute
+		ready := "1"
+		w.answers = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			switch {
+			case op.GetApply() != nil:
+				return done(), deployed("0"), nil
+			case op.GetGet() != nil:
+				return done(), deployed(ready), nil
+			}
+			return nil, "", nil
 		}
-		return nil, "", nil
-	}
-	if _, problem := w.run(t, apply, true); len(w.changed) != 1 || !strings.Contains(problem,
-		"shop-00: Deployment.apps web was not ready in time: 1 of 2 pods are ready") {
-		t.Errorf("changed %v: %s", w.changed, problem)
-	}
-	ready, w.changed = "2", nil
-	if output, problem := w.run(t, apply, true); len(w.changed) != 3 || problem != "" || output != deployed("0") {
-		t.Errorf("changed %v: %s%s", w.changed, problem, output)
-	}
+		if _, problem := w.run(t, apply, true); len(w.changed) != 1 || !strings.Contains(problem,
+			"shop-00: Deployment.apps web was not ready in time: 1 of 2 pods are ready") {
+			t.Errorf("changed %v: %s", w.changed, problem)
+		}
+		ready, w.changed = "2", nil
+		if output, problem := w.run(t, apply, true); len(w.changed) != 3 || problem != "" || output != deployed("0") {
+			t.Errorf("changed %v: %s%s", w.changed, problem, output)
+		}
+	})
 }
 
 func TestAPartOfTheAccountsIsNeverTakenForTheGroup(t *testing.T) {
@@ -156,16 +161,18 @@ func TestWhatMembersAnswerIsBoundedAndGivenUp(t *testing.T) {
 }
 
 func TestAMemberWithoutAnAgentIsWaitedForIfTheGroupSaysSo(t *testing.T) {
-	w := newWorld(3)
-	var asked atomic.Int32
-	w.answers = func(member string, _ *linkv1.Operation) (*linkv1.Outcome, string, error) {
-		if member == "shop-01" && asked.Add(1) == 1 {
-			return nil, "", absentError{}
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(3)
+		var asked atomic.Int32
+		w.answers = func(member string, _ *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			if member == "shop-01" && asked.Add(1) == 1 {
+				return nil, "", absentError{}
+			}
+			return nil, "", nil
 		}
-		return nil, "", nil
-	}
-	w.rules[0].AwaitAbsent = time.Minute
-	if _, problem := w.run(t, apply, true); len(w.changed) != 3 || problem != "" {
-		t.Errorf("changed %v: %s", w.changed, problem)
-	}
+		w.rules[0].AwaitAbsent = time.Minute
+		if _, problem := w.run(t, apply, true); len(w.changed) != 3 || problem != "" {
+			t.Errorf("changed %v: %s", w.changed, problem)
+		}
+	})
 }

@@ -7,10 +7,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -109,14 +111,12 @@ func (w *world) dies(t *testing.T, op *linkv1.Operation, at string) (resume stri
 	answers := w.answers
 	w.answers = func(member string, o *linkv1.Operation) (*linkv1.Outcome, string, error) {
 		if member == at && o.GetRehearsal() == nil {
-			for { // what had ended before is in the journal
-				w.mu.Lock()
-				noted := len(w.parts[resume]) > 0
-				w.mu.Unlock()
-				if noted {
-					break
-				}
+			// Under synctest, the sleep ends only after the rest of the wave has finished and is in the journal.
+			for noted := false; !noted; {
 				time.Sleep(time.Millisecond)
+				w.mu.Lock()
+				noted = len(w.parts[resume]) > 0
+				w.mu.Unlock()
 			}
 			kill()
 			return nil, "", errors.New("the caller is gone")
@@ -141,72 +141,107 @@ func (w *world) again(t *testing.T, op *linkv1.Operation, resume string) (output
 }
 
 func TestAnotherBridgeGoesOnWithAChangeAndNoAccountGetsItTwice(t *testing.T) {
-	w := newWorld(30)
-	resume := w.dies(t, apply, "shop-02") // in the second of three waves
-	rehearsed := len(w.rehearsed)
-	output, problem := w.again(t, apply, resume)
-	slices.Sort(w.changed)
-	if problem != "" || output != "the answer of shop-00" || len(w.changed) != 30 ||
-		len(slices.Compact(w.changed)) != 30 || len(w.rehearsed) != rehearsed ||
-		w.journal[resume].State != string(complete) {
-		t.Errorf("%q %s: changed %v, journal %+v", output, problem, w.changed, w.journal[resume])
-	}
-	// The exit of that was lost, too.
-	if output, problem := w.again(t, apply, resume); problem != "" || output != "the answer of shop-00" ||
-		len(w.changed) != 30 {
-		t.Errorf("%q %s: changed %v", output, problem, w.changed)
-	}
-	other := &linkv1.Operation{Operation: &linkv1.Operation_Scale{Scale: &linkv1.Scale{Name: "web"}}}
-	for _, lost := range []struct {
-		op     *linkv1.Operation
-		resume string
-	}{{other, resume}, {apply, "unknown"}} {
-		if _, problem := w.again(t, lost.op, lost.resume); len(w.changed) != 30 ||
-			!strings.Contains(problem, "nothing is known of it any more") {
-			t.Errorf("%s: changed %v", problem, w.changed)
+	invariant.AtMostOnce(t)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(30)
+		resume := w.dies(t, apply, "shop-02") // in the second of three waves
+		rehearsed := len(w.rehearsed)
+		output, problem := w.again(t, apply, resume)
+		slices.Sort(w.changed)
+		if problem != "" || output != "the answer of shop-00" || len(w.changed) != 30 ||
+			len(slices.Compact(w.changed)) != 30 || len(w.rehearsed) != rehearsed ||
+			w.journal[resume].State != string(complete) {
+			t.Errorf("%q %s: changed %v, journal %+v", output, problem, w.changed, w.journal[resume])
 		}
-	}
+		// The exit of that was lost, too.
+		if output, problem := w.again(t, apply, resume); problem != "" || output != "the answer of shop-00" ||
+			len(w.changed) != 30 {
+			t.Errorf("%q %s: changed %v", output, problem, w.changed)
+		}
+		other := &linkv1.Operation{Operation: &linkv1.Operation_Scale{Scale: &linkv1.Scale{Name: "web"}}}
+		for _, lost := range []struct {
+			op     *linkv1.Operation
+			resume string
+		}{{other, resume}, {apply, "unknown"}} {
+			if _, problem := w.again(t, lost.op, lost.resume); len(w.changed) != 30 ||
+				!strings.Contains(problem, "nothing is known of it any more") {
+				t.Errorf("%s: changed %v", problem, w.changed)
+			}
+		}
+	})
 }
 
 func TestAnAgentThatStartedAnewIsAskedAgainOnlyForWhatMayBeDoneTwice(t *testing.T) {
-	restart := &linkv1.Operation{Operation: &linkv1.Operation_RolloutRestart{RolloutRestart: &linkv1.Rollout{
-		Kind: "deployment", Name: "web"}}}
-	for _, c := range []struct {
-		op      *linkv1.Operation
-		problem string
-		times   int
-	}{{apply, "", 2}, {restart, "nobody knows whether it has it", 1}} {
-		w := newWorld(3)
-		resume := w.dies(t, c.op, "shop-01")
-		w.processes["shop-01"] = "2"
-		_, problem := w.again(t, c.op, resume)
-		times := 0
-		for _, member := range w.changed {
-			if member == "shop-01" {
-				times++
+	invariant.AtMostOnce(t)
+	synctest.Test(t, func(t *testing.T) {
+		restart := &linkv1.Operation{Operation: &linkv1.Operation_RolloutRestart{RolloutRestart: &linkv1.Rollout{
+			Kind: "deployment", Name: "web"}}}
+		for _, c := range []struct {
+			op      *linkv1.Operation
+			problem string
+			times   int
+		}{{apply, "", 2}, {restart, "nobody knows whether it has it", 1}} {
+			w := newWorld(3)
+			resume := w.dies(t, c.op, "shop-01")
+			w.processes["shop-01"] = "2"
+			_, problem := w.again(t, c.op, resume)
+			times := 0
+			for _, member := range w.changed {
+				if member == "shop-01" {
+					times++
+				}
+			}
+			if times != c.times || (c.problem == "") != (problem == "") || !strings.Contains(problem, c.problem) {
+				t.Errorf("%d times: %s", times, problem)
 			}
 		}
-		if times != c.times || (c.problem == "") != (problem == "") || !strings.Contains(problem, c.problem) {
-			t.Errorf("%d times: %s", times, problem)
-		}
-	}
+	})
 }
 
 func TestWhoRepeatsWhatMustNotBeDoneTwiceGoesOnWithIt(t *testing.T) {
-	w := newWorld(30)
-	restart := &linkv1.Operation{Operation: &linkv1.Operation_RolloutRestart{RolloutRestart: &linkv1.Rollout{
-		Kind: "deployment", Name: "web"}}}
-	w.dies(t, restart, "shop-01")
-	if err := w.groups().sweep(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	for id, c := range w.journal {
-		if c.State != interrupted {
-			t.Errorf("%s is %s", id, c.State)
+	invariant.AtMostOnce(t)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(30)
+		restart := &linkv1.Operation{Operation: &linkv1.Operation_RolloutRestart{RolloutRestart: &linkv1.Rollout{
+			Kind: "deployment", Name: "web"}}}
+		w.dies(t, restart, "shop-01")
+		if err := w.groups().sweep(t.Context()); err != nil {
+			t.Fatal(err)
 		}
-	}
-	w.rules[0].Settle = 0
-	if _, problem := w.run(t, restart, true); problem != "" || len(w.changed) != 30 || len(w.journal) != 1 {
-		t.Errorf("%s: changed %v", problem, w.changed)
-	}
+		for id, c := range w.journal {
+			if c.State != interrupted {
+				t.Errorf("%s is %s", id, c.State)
+			}
+		}
+		w.rules[0].Settle = 0
+		if _, problem := w.run(t, restart, true); problem != "" || len(w.changed) != 30 || len(w.journal) != 1 {
+			t.Errorf("%s: changed %v", problem, w.changed)
+		}
+	})
+}
+
+func TestChange_PreviousOwnerStartsNoFurtherWave(t *testing.T) {
+	invariant.Fencing(t)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(30)
+		w.answers = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			if member == "shop-00" && op.GetApply() != nil { // Another bridge takes over during the first wave.
+				w.mu.Lock()
+				defer w.mu.Unlock()
+				for id, c := range w.journal {
+					c.Owner = "other"
+					w.journal[id] = c
+				}
+			}
+			return nil, "", nil
+		}
+		if _, problem := w.run(t, apply, true); problem == "" || !slices.Equal(w.changed, []string{"shop-00"}) {
+			t.Errorf("changed %v with error %q, want only the first wave and an error", w.changed, problem)
+		}
+		for _, c := range w.journal {
+			if c.Owner != "other" || c.State != running || c.Waves != 1 {
+				t.Errorf("the previous owner modified the journal: %+v", c)
+			}
+		}
+	})
 }

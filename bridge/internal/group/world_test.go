@@ -59,7 +59,7 @@ func newWorld(accounts int) *world {
 
 func (w *world) groups() *Groups {
 	log, metrics := slog.New(slog.DiscardHandler), prometheus.NewRegistry()
-	g := New(Options{
+	return New(Options{
 		Accounts: w,
 		Runner:   w,
 		Rules:    func() []Rule { return w.rules },
@@ -76,8 +76,6 @@ func (w *world) groups() *Groups {
 		Metrics: metrics,
 		Log:     log,
 	})
-	g.returns = time.Millisecond
-	return g
 }
 
 func (w *world) FailingAccounts(context.Context, time.Duration) (changed, failing int, err error) {
