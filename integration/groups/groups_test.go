@@ -46,6 +46,7 @@ func TestOneStageReachesManyClustersOrNone(t *testing.T) {
 			t.Run("a bridge that is killed in the middle goes on when it is back", s.killed)
 			t.Run("a cluster that lacks something gets it when somebody asks", s.synced)
 			t.Run("scale and delete", s.scaledAndDeleted)
+			t.Run("namespace and kind restrictions of members apply", s.enforcesRestrictions)
 		})
 	}
 }
@@ -58,8 +59,9 @@ func up(t *testing.T, version string) *site {
 		ConfigureBridge: func(config map[string]any) {
 			config["accounts"] = map[string]any{"groups": []any{map[string]any{
 				"name": group, "accounts": []any{"demo*"}, "waves": []any{1, 2}, "settle": "30s",
-			}}}
+			}, map[string]any{"name": restrictedGroup, "accounts": []any{restrictedPrefix + "*"}}}}
 		},
+		ConfigureAgent: addRestrictedAccount,
 	})
 	s := &site{env: env, Story: &story.Story{REST: env.REST(), Account: group, App: "storefront",
 		Namespace: "shop"}}
