@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -60,13 +61,15 @@ func TestJournal_StoresNoClusterMessageForSecrets(t *testing.T) {
 }
 
 func TestJournal_ResumedSecretChangeCountsRedactedFailures(t *testing.T) {
-	w := newWorld(30)
-	resume := w.dies(t, applySecret, "shop-02")
-	w.parts[resume]["shop-01"] = "Invalid (details omitted: may contain Secret data)"
-	_, problem := w.again(t, applySecret, resume)
-	if !strings.Contains(problem, "shop-01: Invalid") || w.journal[resume].State != string(stopped) {
-		t.Errorf("the resumed change is %s and reports %q", w.journal[resume].State, problem)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(30)
+		resume := w.dies(t, applySecret, "shop-02")
+		w.parts[resume]["shop-01"] = "Invalid (details omitted: may contain Secret data)"
+		_, problem := w.again(t, applySecret, resume)
+		if !strings.Contains(problem, "shop-01: Invalid") || w.journal[resume].State != string(stopped) {
+			t.Errorf("the resumed change is %s and reports %q", w.journal[resume].State, problem)
+		}
+	})
 }
 
 // The caller of a sync did not supply the manifests, so the caller must not see them quoted.
