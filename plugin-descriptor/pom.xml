@@ -20,6 +20,7 @@
     <clouddriver.version>5.90.0</clouddriver.version>
     <kork.version>7.254.0</kork.version>
     <kork-credentials.version>7.251.0</kork-credentials.version>
+    <pmd.version>7.29.0</pmd.version>
   </properties>
 
   <dependencyManagement>
@@ -46,11 +47,35 @@
       <plugin><artifactId>maven-resources-plugin</artifactId><version>3.3.1</version></plugin>
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId><version>3.13.0</version>
-        <configuration><compilerArgs><arg>-Xlint:all,-serial,-processing,-classfile</arg></compilerArgs></configuration>
+        <configuration><compilerArgs><arg>-Xlint:all,-serial,-processing,-classfile</arg><arg>-Werror</arg></compilerArgs></configuration>
       </plugin>
       <plugin>
         <artifactId>maven-surefire-plugin</artifactId><version>3.2.5</version>
-        <configuration><redirectTestOutputToFile>true</redirectTestOutputToFile></configuration>
+        <configuration>
+          <redirectTestOutputToFile>true</redirectTestOutputToFile>
+          <!-- The tests are too short to gain from the optimizing compiler. -->
+          <argLine>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC</argLine>
+          <systemPropertyVariables>
+            <!-- Without it, each response of a fake bridge waits 40 ms for a delayed ACK. -->
+            <sun.net.httpserver.nodelay>true</sun.net.httpserver.nodelay>
+          </systemPropertyVariables>
+        </configuration>
+      </plugin>
+      <plugin>
+        <!-- Bound to verify, so that package neither runs nor downloads the linter. -->
+        <artifactId>maven-pmd-plugin</artifactId><version>3.28.0</version>
+        <configuration>
+          <rulesets><ruleset>${project.basedir}/pmd.xml</ruleset></rulesets>
+          <includeTests>true</includeTests>
+          <linkXRef>false</linkXRef>
+          <printFailingErrors>true</printFailingErrors>
+          <skipPmdError>false</skipPmdError>
+        </configuration>
+        <dependencies>
+          <dependency><groupId>net.sourceforge.pmd</groupId><artifactId>pmd-core</artifactId><version>${pmd.version}</version></dependency>
+          <dependency><groupId>net.sourceforge.pmd</groupId><artifactId>pmd-java</artifactId><version>${pmd.version}</version></dependency>
+        </dependencies>
+        <executions><execution><phase>verify</phase><goals><goal>check</goal></goals></execution></executions>
       </plugin>
       <plugin>
         <artifactId>maven-jar-plugin</artifactId><version>3.4.1</version>

@@ -151,18 +151,27 @@ final class Accounts implements DisposableBean, Runnable {
     }
   }
 
+  /** Returns how long {@link #awaitComplete} waits for the first complete list. */
+  Duration startTimeout() {
+    synchronized (lock) {
+      return known.isEmpty() || settings.startTimeout.compareTo(REFRESH) < 0 ? settings.startTimeout : REFRESH;
+    }
+  }
+
   /** Waits at Clouddriver's start, once, for the first complete list. */
   void awaitComplete() {
     synchronized (lock) {
       if (awaited) {
         return;
       }
-      Duration limit = known.isEmpty() || settings.startTimeout.compareTo(REFRESH) < 0 ? settings.startTimeout : REFRESH;
+      Duration limit = startTimeout();
       long end = System.nanoTime() + limit.toNanos();
       if (!complete) {
         log.info("Fairlead: waiting at most {}s for the accounts of the bridge at {}", limit.toSeconds(), bridge.address());
       }
-      while (!complete && !stopped && waitUntil(end)) {}
+      while (!complete && !stopped && waitUntil(end)) {
+        // The condition does the waiting.
+      }
       if (!complete) {
         log.error("Fairlead: no complete list of accounts came within {}s ({}); starting with {} last known ones, others follow when it does",
             limit.toSeconds(), problem, known.size());
@@ -175,7 +184,9 @@ final class Accounts implements DisposableBean, Runnable {
   long awaitNewer(long than, Duration d) {
     synchronized (lock) {
       long end = System.nanoTime() + d.toNanos();
-      while (version <= than && !stopped && waitUntil(end)) {}
+      while (version <= than && !stopped && waitUntil(end)) {
+        // The condition does the waiting.
+      }
       return version;
     }
   }
@@ -184,7 +195,9 @@ final class Accounts implements DisposableBean, Runnable {
   Capture awaitOther(Capture than, Duration d) {
     synchronized (lock) {
       long end = System.nanoTime() + d.toNanos();
-      while (capture == than && !stopped && waitUntil(end)) {}
+      while (capture == than && !stopped && waitUntil(end)) {
+        // The condition does the waiting.
+      }
       return capture;
     }
   }

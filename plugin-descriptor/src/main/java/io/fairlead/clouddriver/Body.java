@@ -81,7 +81,7 @@ final class Body extends InputStream implements BodySubscriber<Body> {
     if (length == 0) {
       return 0;
     }
-    while (!ended && !available(length)) {
+    while (!ended && !hasBufferedBytes()) {
       next();
     }
     if (ended) {
@@ -93,7 +93,7 @@ final class Body extends InputStream implements BodySubscriber<Body> {
     return n;
   }
 
-  private boolean available(int length) {
+  private boolean hasBufferedBytes() {
     while (at < portion.size() && !portion.get(at).hasRemaining()) {
       at++;
     }

@@ -75,9 +75,9 @@ final class Bridge {
     if (!https || http != null && now - looked < LOOK_EVERY.toNanos()) {
       return http;
     }
+    looked = now;
     try {
       byte[][] present = Certificates.read(settings.certificateFile, settings.keyFile, settings.caFile);
-      looked = now;
       if (http == null || !Arrays.deepEquals(present, files)) {
         HttpClient next = client().sslContext(Certificates.context(present[0], present[1], present[2])).build();
         if (files != null) {
@@ -94,7 +94,6 @@ final class Bridge {
       if (http == null) {
         throw new NotTaken(problem, e);
       }
-      looked = now;
       if (!problem.equals(said)) {
         log.warn("Fairlead: {}; the former ones stay in use", problem);
         said = problem;

@@ -23,8 +23,11 @@ public class FairleadPlugin extends PrivilegedSpringPlugin {
   /** Where Kubernetes mounts a pod's service account. */
   private static final Path POD = Path.of("/var/run/secrets/kubernetes.io/serviceaccount");
 
+  private final PluginWrapper pluginWrapper;
+
   public FairleadPlugin(PluginWrapper wrapper) {
     super(wrapper);
+    this.pluginWrapper = wrapper;
   }
 
   @Override
@@ -48,8 +51,9 @@ public class FairleadPlugin extends PrivilegedSpringPlugin {
     }
     Settings settings = Settings.read(environment);
     Bridge bridge = new Bridge(settings);
-    log.info("Fairlead {}: bridge {}, known by {}, state {}", getWrapper().getDescriptor().getVersion(), settings.bridge,
-        settings.certificateFile == null ? settings.secretFile : settings.certificateFile, settings.stateDir);
+    log.info("Fairlead {}: bridge {}, known by {}, state {}", pluginWrapper.getDescriptor().getVersion(),
+        settings.bridge, settings.certificateFile == null ? settings.secretFile : settings.certificateFile,
+        settings.stateDir);
 
     add(beans, "fairleadAccounts", Accounts.class, () -> new Accounts(bridge, settings));
     add(beans, "fairleadAccountSource", clouddriver.accountSourceType(),

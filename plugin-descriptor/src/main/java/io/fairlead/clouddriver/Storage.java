@@ -11,6 +11,7 @@ import java.lang.reflect.Proxy;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -47,6 +48,7 @@ final class Storage implements SmartInitializingSingleton, DisposableBean, Runna
   private final Predicate<String> served;
   private final Supplier<List<CredentialsDefinition>> others;
   private final References references;
+  private final Duration pollInterval;
   private final Thread thread = new Thread(this, "fairlead-storage");
   private volatile boolean stopped;
   /** How many calls store an account just now: until they have, the bridge finds nothing to take. */
@@ -62,6 +64,13 @@ final class Storage implements SmartInitializingSingleton, DisposableBean, Runna
   /** served: Clouddriver has credentials of this name. others: accounts of other sources than the repository and the bridge. */
   Storage(Bridge bridge, Accounts accounts, Class<?> managedAccount, Predicate<String> served, Supplier<List<CredentialsDefinition>> others,
       References references) {
+    this(bridge, accounts, managedAccount, served, others, references, PAUSE);
+  }
+
+  /** Takes the interval between two checks for changes, which tests shorten. */
+  Storage(Bridge bridge, Accounts accounts, Class<?> managedAccount, Predicate<String> served,
+      Supplier<List<CredentialsDefinition>> others, References references, Duration pollInterval) {
+    this.pollInterval = pollInterval;
     this.bridge = bridge;
     this.accounts = accounts;
     this.managedAccount = managedAccount;
@@ -214,7 +223,7 @@ final class Storage implements SmartInitializingSingleton, DisposableBean, Runna
   public void run() {
     Capture capture = accounts.capture();
     while (!stopped) {
-      capture = accounts.awaitOther(capture, PAUSE);
+      capture = accounts.awaitOther(capture, pollInterval);
       try {
         if (accounts.problem() == null) {
           settle();
@@ -258,7 +267,9 @@ final class Storage implements SmartInitializingSingleton, DisposableBean, Runna
       if (message.equals(reported) && System.nanoTime() - reportedAt < REPORT.toNanos()) {
         return;
       }
-      missing = bridge.call("ReportAccounts", Bridge.JSON.convertValue(message, Map.class), Duration.ofSeconds(20)).path("missing");
+      Map<String, JsonNode> fields = new LinkedHashMap<>();
+      message.fieldNames().forEachRemaining(name -> fields.put(name, message.get(name)));
+      missing = bridge.call("ReportAccounts", fields, Duration.ofSeconds(20)).path("missing");
       reported = message;
       reportedAt = System.nanoTime();
       for (JsonNode files : missing) {

@@ -31,10 +31,13 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BiPredicate;
+import java.util.function.Function;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 class AgentJobExecutorTest {
@@ -234,9 +237,12 @@ class AgentJobExecutorTest {
   void aProxyOfTheWholeJVMIsNotAskedForTheBridgeOfThisPod() throws IOException {
     bridge.execute = (request, out) -> FakeBridge.exit(out, "{}");
     ProxySelector before = ProxySelector.getDefault();
-    try (ServerSocket closed = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-      ProxySelector.setDefault(ProxySelector.of(new InetSocketAddress(InetAddress.getLoopbackAddress(), closed.getLocalPort())));
-      closed.close();
+    InetSocketAddress closed;
+    try (ServerSocket socket = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
+      closed = new InetSocketAddress(InetAddress.getLoopbackAddress(), socket.getLocalPort());
+    }
+    try {
+      ProxySelector.setDefault(ProxySelector.of(closed));
       executor = new AgentJobExecutor(null, new Bridge(bridge.settings()), Duration.ofSeconds(20), Bridge.SILENCE);
       JobResult<String> result = executor.runJob(request("agent://a", "get", "pod"));
       assertEquals(JobResult.Result.SUCCESS, result.getResult(), result.getError());
@@ -386,42 +392,73 @@ class AgentJobExecutorTest {
   }
 
   @Test
+  @Timeout(120)
   void aSilentBridgeIsGivenUp() {
-    CountDownLatch never = new CountDownLatch(1);
-    bridge.execute = (request, out) -> never.await();
-    AgentJobExecutor hasty = new AgentJobExecutor(null, new Bridge(bridge.settings()), Duration.ofMillis(300).minus(Duration.ofSeconds(30)), Bridge.SILENCE);
-    JobResult<String> result = hasty.runJob(request("agent://a", "apply"));
+    bridge.execute = (request, out) -> new CountDownLatch(1).await();
+    JobResult<String> result = retryWithLongerTimeout(
+        // The executor adds a grace period of 30 seconds to the command's timeout.
+        timeout -> apply(timeout.minusSeconds(30), Duration.ofHours(1)),
+        (timeout, r) -> r.getError().contains("nothing was heard") || r.getError().contains("has not answered"));
     assertEquals(JobResult.Result.FAILURE, result.getResult());
     assertFalse(result.isKilled());
   }
 
   @Test
+  @Timeout(300)
   void aBridgeThatSpeaksWhileACommandRunsIsGoneWhenItDoesNot() throws Exception {
-    executor = new AgentJobExecutor(null, new Bridge(bridge.settings()), Duration.ofSeconds(20), Duration.ofMillis(500));
-    bridge.execute = (request, out) -> {
-      for (int i = 0; i < 4; i++) {
-        FakeBridge.envelope(out, 0, "{}");
-        Thread.sleep(200);
-      }
-      FakeBridge.exit(out, "{}");
-    };
-    assertEquals(JobResult.Result.SUCCESS, executor.runJob(request("agent://a", "apply")).getResult());
-    long start = System.nanoTime();
+    // Only the silence timeout can end a command that has this timeout.
+    Duration commandTimeout = Duration.ofHours(1);
+    retryWithLongerTimeout(silence -> {
+      // Heartbeats keep the command alive for longer than the silence timeout.
+      bridge.execute = (request, out) -> {
+        for (int i = 0; i < 15; i++) {
+          FakeBridge.envelope(out, 0, "{}");
+          Thread.sleep(silence.toMillis() / 10);
+        }
+        FakeBridge.exit(out, "{}");
+      };
+      return apply(commandTimeout, silence);
+    }, (silence, result) -> result.getResult() == JobResult.Result.SUCCESS);
+
     bridge.execute = (request, out) -> {
       FakeBridge.envelope(out, 0, "{}");
-      Thread.sleep(20_000);
+      new CountDownLatch(1).await();
     };
-    unknown("nothing was heard from the bridge", executor.runJob(request("agent://a", "apply")));
+    assertUnknownAfterSilence(commandTimeout, "nothing was heard from the bridge");
     bridge.stop();
-    try (ServerSocket mute = new ServerSocket(URI.create(bridge.settings().bridge).getPort(), 0, InetAddress.getLoopbackAddress())) {
-      unknown("has not answered", executor.runJob(request("agent://a", "apply")));
+    int port = URI.create(bridge.settings().bridge).getPort();
+    try (ServerSocket mute = new ServerSocket(port, 0, InetAddress.getLoopbackAddress())) {
+      assertUnknownAfterSilence(commandTimeout, mute.getLocalPort() + " has not answered");
     }
-    assertTrue(Duration.ofNanos(System.nanoTime() - start).toSeconds() < 10);
   }
 
-  private static void unknown(String why, JobResult<String> result) {
+  /** Asserts that the silence timeout, which the error names, ends a command with an unknown outcome. */
+  private void assertUnknownAfterSilence(Duration commandTimeout, String reason) {
+    JobResult<String> result = retryWithLongerTimeout(
+        silence -> apply(commandTimeout, silence),
+        (silence, r) -> r.getError().contains(reason + " for " + silence.toSeconds() + "s"));
     assertFalse(result.isKilled());
-    assertTrue(result.getError().contains(why) && result.getError().contains("it may have changed the cluster"), result.getError());
+    assertTrue(result.getError().contains("it may have changed the cluster"), result.getError());
+  }
+
+  private JobResult<String> apply(Duration commandTimeout, Duration silence) {
+    return new AgentJobExecutor(null, new Bridge(bridge.settings()), commandTimeout, silence)
+        .runJob(request("agent://a", "apply"));
+  }
+
+  /**
+   * Runs a command with a short timeout and doubles the timeout until the result is the expected one. On a slow machine
+   * a short timeout can expire before the command reaches the step under test. A wrong result fails with every timeout.
+   */
+  private static JobResult<String> retryWithLongerTimeout(
+      Function<Duration, JobResult<String>> command, BiPredicate<Duration, JobResult<String>> expected) {
+    for (Duration timeout = Duration.ofMillis(250); ; timeout = timeout.multipliedBy(2)) {
+      JobResult<String> result = command.apply(timeout);
+      if (expected.test(timeout, result)) {
+        return result;
+      }
+      assertTrue(timeout.toSeconds() < 16, "unexpected result with every timeout: " + result.getError());
+    }
   }
 
   @Test

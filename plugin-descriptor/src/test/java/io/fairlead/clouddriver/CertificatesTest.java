@@ -42,7 +42,10 @@ class CertificatesTest {
 
     Pair(Path dir, String name, String algorithm, String size, String address) throws Exception {
       Path store = dir.resolve(name + ".p12");
-      Process keytool = new ProcessBuilder(Path.of(System.getProperty("java.home"), "bin", "keytool").toString(), "-genkeypair", "-alias", "x", "-keyalg", algorithm, "-keysize", size,
+      Process keytool = new ProcessBuilder(Path.of(System.getProperty("java.home"), "bin", "keytool").toString(),
+          "-J-XX:+UseSerialGC", "-J-Dkeystore.pkcs12.keyPbeIterationCount=1",
+          "-J-Dkeystore.pkcs12.certPbeIterationCount=1", "-J-Dkeystore.pkcs12.macIterationCount=1",
+          "-genkeypair", "-alias", "x", "-keyalg", algorithm, "-keysize", size,
           "-dname", "CN=" + name, "-ext", "san=ip:" + address, "-validity", "1", "-keystore", store.toString(), "-storetype", "PKCS12", "-storepass", "changeit")
           .redirectErrorStream(true).start();
       String said = new String(keytool.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
@@ -191,7 +194,9 @@ class CertificatesTest {
     int seen = 0;
     for (int i = 0; i < 200 && seen < times; i++) {
       seen = who(plugin).equals(want) ? seen + 1 : 0;
-      Thread.sleep(times == 1 ? 50 : 600);
+      if (seen < times) {
+        Thread.sleep(times == 1 ? 50 : 600);
+      }
     }
     assertEquals(times, seen, "calls in a row by " + want);
   }

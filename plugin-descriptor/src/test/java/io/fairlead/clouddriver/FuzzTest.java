@@ -29,14 +29,16 @@ import org.springframework.core.env.MapPropertySource;
 import org.springframework.core.env.StandardEnvironment;
 
 /**
- * Everything that the plugin reads, from random and mutated inputs: it may be refused, in the ways that its callers expect, and no other. {@code -Dfuzz.seconds=300} runs
- * longer, {@code -Dfuzz.seed=N} repeats the inputs of a run that failed.
+ * Everything that the plugin reads, from random and mutated inputs: it may be refused, in the ways that its callers expect, and no other.
+ *
+ * <p>Each test runs a fixed number of inputs from the seed in {@code FAIRLEAD_TEST_SEED} (default 1).
+ * {@code -Dfuzz.seconds=300} continues each test with more inputs for that long.
  */
 class FuzzTest {
-  private static final long SEED = Long.getLong("fuzz.seed", System.nanoTime());
-  private static final Duration EACH = Duration.ofSeconds(Long.getLong("fuzz.seconds", 1));
-  /** On a machine that is busy. */
-  private static final int LEAST = 50;
+  private static final long SEED = seed();
+  private static final Duration EACH = Duration.ofSeconds(Long.getLong("fuzz.seconds", 0));
+  /** The number of inputs for tests that run in memory, that use sockets or files, or load keys. */
+  private static final int FAST_INPUTS = 2000, SLOW_INPUTS = 200, CERTIFICATE_INPUTS = 50;
   /** What parsers stumble over. */
   private static final List<String> TOKENS = List.of("{", "}", "[", "]", "\"", ":", ",", "null", "true", "-1", "1e999", "99999999999999999999", "\\", "\\E", "\\Q", "*", "(", "\u0000", "\n", "\r",
       "ä", "\ud800", "\"accounts\"", "\"name\"", "\"definition\"", "\"exit\"", "\"stdout\"", "\"stderr\"", "\"error\"", "\"capture\"", "-----", "BEGIN ", "=", " ", "/", "%", "://");
@@ -47,15 +49,28 @@ class FuzzTest {
     void tryOut(Random random, int n) throws Throwable;
   }
 
-  /** Runs one input after the other until the time is over. Each has a seed of its own. */
-  private static void fuzz(Input input) {
+  private static long seed() {
+    String value = System.getenv("FAIRLEAD_TEST_SEED");
+    if (value == null || value.isEmpty()) {
+      return 1;
+    }
+    try {
+      return Long.parseLong(value);
+    } catch (NumberFormatException e) {
+      throw new IllegalArgumentException("invalid FAIRLEAD_TEST_SEED \"" + value + "\": set it to an integer", e);
+    }
+  }
+
+  /** Runs count inputs, and more until fuzz.seconds have passed. Each input has its own seed. */
+  private static void fuzz(int count, Input input) {
     long end = System.nanoTime() + EACH.toNanos();
     int n = 0;
-    for (; n < LEAST || System.nanoTime() < end; n++) {
+    for (; n < count || System.nanoTime() - end < 0; n++) {
       try {
         input.tryOut(new Random(SEED + n), n);
       } catch (Throwable e) {
-        throw new AssertionError("input " + n + " of seed " + SEED + "; repeat it with -Dfuzz.seed=" + (SEED + n), e);
+        throw new AssertionError(
+            "input " + n + " of seed " + SEED + "; repeat it with FAIRLEAD_TEST_SEED=" + (SEED + n), e);
       }
     }
     System.out.println(n + " inputs from seed " + SEED);
@@ -121,7 +136,7 @@ class FuzzTest {
 
   @Test
   void anAnswerIsReadOrRefused() {
-    fuzz((random, n) -> {
+    fuzz(FAST_INPUTS, (random, n) -> {
       try (Bridge.Stream stream = stream(answer(random))) {
         for (JsonNode message = stream.next(); message != null; message = stream.next()) {
           message.path("exit");
@@ -136,7 +151,7 @@ class FuzzTest {
   void aCommandHasAResultWhateverTheBridgeAnswersAndWhateverTheCommandIs() throws Exception {
     try (FakeBridge bridge = new FakeBridge(dir)) {
       AgentJobExecutor executor = new AgentJobExecutor(null, new Bridge(bridge.settings()), Duration.ofSeconds(20), Bridge.SILENCE);
-      fuzz((random, n) -> {
+      fuzz(SLOW_INPUTS, (random, n) -> {
         byte[] answer = answer(random);
         bridge.execute = (request, out) -> out.write(answer);
         List<String> command = new ArrayList<>(List.of("agent://" + mutated(random, "prod", "")));
@@ -167,7 +182,7 @@ class FuzzTest {
       Accounts accounts = new Accounts(new Bridge(bridge.settings()), bridge.settings());
       AccountSource source = new AccountSource(accounts, AccountSourceTest.Managed.class, List::of);
       accounts.awaitComplete();
-      fuzz((random, n) -> {
+      fuzz(FAST_INPUTS, (random, n) -> {
         JsonNode list;
         try {
           list = Bridge.JSON.readTree(mutated(random, LISTS));
@@ -194,7 +209,7 @@ class FuzzTest {
   void clouddriverStartsWhateverTheFileOfAccountsHolds() throws Exception {
     Settings settings = new Settings("http://127.0.0.1:1", dir.resolve("none"), new Path[3], dir, Duration.ofMillis(1), Duration.ofSeconds(1));
     String file = "{\"accounts\":[{\"name\":\"a\",\"definition\":{\"name\":\"a\",\"kubectlExecutable\":\"agent://a\"}}],\"capture\":{\"stored\":[\"x*\"]},\"expected\":[\"e\"]}";
-    fuzz((random, n) -> {
+    fuzz(SLOW_INPUTS, (random, n) -> {
       Files.write(dir.resolve("accounts.json"), bytes(mutated(random, file, "")));
       Accounts accounts = new Accounts(new Bridge(settings), settings);
       try {
@@ -207,7 +222,7 @@ class FuzzTest {
 
   @Test
   void settingsAreReadOrRefusedByName() {
-    fuzz((random, n) -> {
+    fuzz(SLOW_INPUTS, (random, n) -> {
       Map<String, Object> values = new HashMap<>();
       for (String key : List.of("bridge", "secretFile", "certificateFile", "keyFile", "caFile", "stateDir", "startTimeoutSeconds", "unheard")) {
         if (random.nextInt(3) == 0) {
@@ -235,7 +250,7 @@ class FuzzTest {
       files.add(new byte[][] {p.crt(), p.pkcs8(), p.crt()});
       files.add(new byte[][] {p.crt(), p.bare(), p.crt()});
     }
-    fuzz((random, n) -> {
+    fuzz(CERTIFICATE_INPUTS, (random, n) -> {
       byte[][] some = files.get(random.nextInt(files.size())).clone();
       int changed = random.nextInt(3);
       some[changed] = bytes(mutated(random, new String(some[changed], StandardCharsets.UTF_8)));

@@ -136,13 +136,17 @@ class ReloaderTest {
     List<CredentialsDefinition> definitions = new CopyOnWriteArrayList<>(List.of(new AccountSourceTest.Managed("a", "kubectl")));
     CountDownLatch reading = new CountDownLatch(1);
     CountDownLatch changed = new CountDownLatch(1);
+    Thread second = Thread.currentThread();
     Map<Credentials, String> by = new ConcurrentHashMap<>();
     SerialLoader<Credentials> loader = new SerialLoader<>(new BasicCredentialsLoader<>(() -> List.copyOf(definitions), d -> {
       String executable = ((AccountSourceTest.Managed) d).kubectlExecutable;
       if (executable.equals("kubectl")) {
         reading.countDown();
         try {
-          changed.await(1, TimeUnit.SECONDS);
+          // Wait until the second load has finished, or is blocked by this one.
+          while (second.getState() != Thread.State.BLOCKED && changed.getCount() > 0) {
+            changed.await(5, TimeUnit.MILLISECONDS);
+          }
         } catch (InterruptedException e) {
           throw new IllegalStateException(e);
         }

@@ -14,6 +14,7 @@ import com.netflix.spinnaker.credentials.definition.CredentialsDefinition;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -22,6 +23,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import java.util.stream.Collectors;
@@ -123,7 +125,7 @@ class StorageTest {
   final Rows rows = new Rows();
   Repository repository;
   final Set<String> served = new HashSet<>();
-  final List<CredentialsDefinition> others = new ArrayList<>();
+  final List<CredentialsDefinition> others = new CopyOnWriteArrayList<>();
   final Map<String, String> environment = new HashMap<>();
 
   @BeforeEach
@@ -137,7 +139,8 @@ class StorageTest {
     Bridge client = new Bridge(settings);
     accounts = new Accounts(client, settings);
     storage = new Storage(client, accounts, Managed.class, served::contains, () -> others,
-        new References(file -> file, dir.resolve("pod"), environment::get));
+        new References(file -> file, dir.resolve("pod"), environment::get),
+        Duration.ofMillis(100));
     repository = (Repository) storage.guard(rows);
   }
 
