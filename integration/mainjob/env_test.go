@@ -1,5 +1,6 @@
 // Package mainjob asserts the main job on real parts: a deploy through a real Clouddriver reaches a real API server
-// through an agent and shows in the cached views; and what may go wrong on the way is answered well.
+// through an agent and shows in the cached views; and what may go wrong on the way is answered well. The same job also
+// runs through the plugin host, so that it is tested on a machine without a Clouddriver.
 package mainjob
 
 import (

@@ -10,14 +10,15 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
 
-func faults(t *testing.T, env *testenv.Env, s *story.Story) {
+func faults(t *testing.T, env *testenv.Env, c client, s *story.Story) {
 	t.Run("deploy of an unknown kind says so", func(t *testing.T) {
 		ctx := must.Within(t, time.Minute)
-		_, err := s.Deploy(ctx, map[string]any{"apiVersion": "example.com/v1", "kind": "Gizmo",
+		err := c.deploy(ctx, s, map[string]any{"apiVersion": "example.com/v1", "kind": "Gizmo",
 			"metadata": map[string]any{"name": "g", "namespace": s.Namespace}})
 		wantTaskError(t, err, "no matches for kind", "Gizmo")
 	})
@@ -25,42 +26,41 @@ func faults(t *testing.T, env *testenv.Env, s *story.Story) {
 		ctx := must.Within(t, time.Minute)
 		bad := s.Manifests(1, "one")[1]
 		bad["metadata"].(map[string]any)["name"] = "Not_A_Name"
-		_, err := s.Deploy(ctx, bad)
+		err := c.deploy(ctx, s, bad)
 		wantTaskError(t, err, "Not_A_Name", "invalid")
 	})
 	t.Run("deploy to an account that nobody serves", func(t *testing.T) {
 		ctx := must.Within(t, time.Minute)
 		other := *s
 		other.Account = "nobody"
-		_, err := other.Deploy(ctx, other.Manifests(1, "one")...)
+		err := c.deploy(ctx, &other, other.Manifests(1, "one")...)
 		if err == nil || !strings.Contains(err.Error(), "nobody") {
 			t.Errorf("error %v, want one that names the account", err)
 		}
 	})
 	t.Run("deploy while the agent is away fails clearly and does nothing", func(t *testing.T) {
+		invariant.AtMostOnce(t)
 		ctx := must.Within(t, 2*time.Minute)
 		must.NoError(t, env.Stop(ctx, "agent", 0, true))
 		away := map[string]any{"apiVersion": "v1", "kind": "ServiceAccount",
 			"metadata": map[string]any{"name": "made-while-away", "namespace": s.Namespace}}
-		_, err := s.Deploy(ctx, away)
+		err := c.deploy(ctx, s, away)
 		wantTaskError(t, err, `agent for account "`+s.Account+`" is not connected`, "nothing was changed")
-		_, err = s.Views(ctx)
-		must.NoError(t, err) // cached views stay while the agent is away
+		must.NoError(t, c.readCache(ctx, s)) // cached views stay while the agent is away
 		must.NoError(t, env.Start(ctx, "agent", 0))
 		attached(ctx, t, env, 0, allKinds)
 		_, err = s.Kube.CoreV1().ServiceAccounts(s.Namespace).Get(ctx, "made-while-away", metav1.GetOptions{})
 		if !apierrors.IsNotFound(err) {
 			t.Errorf("the object of the failed deploy is there or cannot be read: %v", err)
 		}
-		works(ctx, t, s)
+		works(ctx, t, c, s)
 	})
 	t.Run("database away: operations go on, inventory catches up", func(t *testing.T) {
 		ctx := must.Within(t, 3*time.Minute)
 		must.NoError(t, env.Stop(ctx, "mysql", 0, true))
 		must.NoError(t, s.Label(ctx, "while-the-database-was-away"))
 		must.NoError(t, env.Start(ctx, "mysql", 0))
-		_, err := s.AwaitLabel(ctx, "while-the-database-was-away")
-		must.NoError(t, err)
+		must.NoError(t, c.awaitLabel(ctx, s, "while-the-database-was-away"))
 		attached(ctx, t, env, 0, 0)
 	})
 	t.Run("Clouddriver that starts without its bridge keeps its accounts and recovers", func(t *testing.T) {
@@ -74,7 +74,7 @@ func faults(t *testing.T, env *testenv.Env, s *story.Story) {
 		}
 		must.NoError(t, env.Start(ctx, "bridge", 0))
 		attached(ctx, t, env, 0, 0)
-		works(ctx, t, s)
+		works(ctx, t, c, s)
 	})
 }
 

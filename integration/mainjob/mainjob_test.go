@@ -2,6 +2,8 @@ package mainjob
 
 import (
 	"context"
+	"database/sql"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -31,8 +33,8 @@ func TestDeployReachesTheClusterAndShowsInCachedViews(t *testing.T) {
 			must.NoError(t, err)
 			_, _, err = s.AwaitViews(ctx, story.Running(3))
 			must.NoError(t, err)
-			liveObjects(ctx, t, s)
-			rows(ctx, t, env, s)
+			liveObjects(ctx, t, s, s.App+"-settings-v000")
+			must.NoError(t, checkRows(ctx, database(t, env), s, 3))
 
 			must.NoError(t, s.ScaleBehind(ctx, 5))
 			_, _, err = s.AwaitViews(ctx, story.Running(5))
@@ -42,16 +44,16 @@ func TestDeployReachesTheClusterAndShowsInCachedViews(t *testing.T) {
 				t.Run("second deploy makes a new version of the ConfigMap",
 					func(t *testing.T) { secondDeploy(t, env, s) })
 				t.Run("delete", func(t *testing.T) { deleted(t, env, on(t, env, "shortlived")) })
-				t.Run("restarts", func(t *testing.T) { restarts(t, env, s) })
-				t.Run("faults", func(t *testing.T) { faults(t, env, s) })
+				t.Run("restarts", func(t *testing.T) { restarts(t, env, clouddriverClient{}, s) })
+				t.Run("faults", func(t *testing.T) { faults(t, env, clouddriverClient{}, s) })
 				t.Run("secrets", func(t *testing.T) { secrets(t, env) })
 			}
 		})
 	}
 }
 
-// liveObjects asserts what is in the cluster.
-func liveObjects(ctx context.Context, t *testing.T, s *story.Story) {
+// liveObjects asserts what is in the cluster, and that the Deployment mounts configMap.
+func liveObjects(ctx context.Context, t *testing.T, s *story.Story, configMap string) {
 	t.Helper()
 	d, err := s.Kube.AppsV1().Deployments(s.Namespace).Get(ctx, s.App+"-web", metav1.GetOptions{})
 	must.NoError(t, err)
@@ -61,39 +63,34 @@ func liveObjects(ctx context.Context, t *testing.T, s *story.Story) {
 	if d.Annotations["kubectl.kubernetes.io/last-applied-configuration"] == "" {
 		t.Error("the deployment has no last-applied-configuration, which kubectl apply would have left")
 	}
-	if name := d.Spec.Template.Spec.Volumes[0].ConfigMap.Name; name != s.App+"-settings-v000" {
-		t.Errorf("the deployment mounts ConfigMap %q, want the versioned %s-settings-v000", name, s.App)
+	if name := d.Spec.Template.Spec.Volumes[0].ConfigMap.Name; name != configMap {
+		t.Errorf("the deployment mounts ConfigMap %q, want %q", name, configMap)
 	}
 	_, err = s.Kube.CoreV1().Services(s.Namespace).Get(ctx, s.App+"-front", metav1.GetOptions{})
 	must.NoError(t, err)
 }
 
-// rows asserts what is in Clouddriver's tables: bodies by the agent that stock Clouddriver would have, links in the
-// _rel tables.
-func rows(ctx context.Context, t *testing.T, env *testenv.Env, s *story.Story) {
-	t.Helper()
-	db := database(t, env)
-	agent := s.Account + "/KubernetesCoreCachingAgent[1/1]"
-	for kind, want := range map[string]int{"deployment": 1, "replicaSet": 1, "pod": 3, "service": 1} {
+// checkRows verifies Clouddriver's tables for a Deployment with that many pods: rows under the agent name that stock
+// Clouddriver would use, and links in the _rel tables.
+func checkRows(ctx context.Context, db *sql.DB, s *story.Story, pods int) error {
+	var errs []error
+	count := func(want int, kind, tableSuffix, column, value string) {
+		query := fmt.Sprintf("SELECT COUNT(*) FROM cats_v1_%s%s WHERE id LIKE ? AND %s = ?", kind, tableSuffix, column)
+		ids := fmt.Sprintf("kubernetes.v2:infrastructure:%s:%s:%s:%%", kind, s.Account, s.Namespace)
 		var n int
-		must.NoError(t, db.QueryRowContext(ctx, "SELECT COUNT(*) FROM cats_v1_"+kind+" WHERE agent = ? AND id LIKE ?",
-			agent,
-			fmt.Sprintf("kubernetes.v2:infrastructure:%s:%s:%s:%%", kind, s.Account, s.Namespace)).Scan(&n))
-		if n != want {
-			t.Errorf("%d rows in cats_v1_%s, want %d", n, kind, want)
+		if err := db.QueryRowContext(ctx, query, ids, value).Scan(&n); err != nil {
+			errs = append(errs, err)
+		} else if n != want {
+			errs = append(errs,
+				fmt.Errorf("cats_v1_%s%s has %d rows with %s %q, want %d", kind, tableSuffix, n, column, value, want))
 		}
 	}
-	for query, want := range map[string]int{
-		"SELECT COUNT(*) FROM cats_v1_replicaSet_rel WHERE id LIKE ? AND rel_type = 'pod'":     3,
-		"SELECT COUNT(*) FROM cats_v1_replicaSet_rel WHERE id LIKE ? AND rel_type = 'service'": 1,
-	} {
-		var n int
-		must.NoError(t, db.QueryRowContext(ctx, query, fmt.Sprintf("kubernetes.v2:infrastructure:replicaSet:%s:%s:%%",
-			s.Account, s.Namespace)).Scan(&n))
-		if n != want {
-			t.Errorf("%d links by %q, want %d", n, query, want)
-		}
+	for kind, want := range map[string]int{"deployment": 1, "replicaSet": 1, "pod": pods, "service": 1} {
+		count(want, kind, "", "agent", s.Account+"/KubernetesCoreCachingAgent[1/1]")
 	}
+	count(pods, "replicaSet", "_rel", "rel_type", "pod")
+	count(1, "replicaSet", "_rel", "rel_type", "service")
+	return errors.Join(errs...)
 }
 
 func secondDeploy(t *testing.T, env *testenv.Env, s *story.Story) {
@@ -139,13 +136,19 @@ func deleted(t *testing.T, env *testenv.Env, s *story.Story) {
 	must.NoError(t, err)
 	_, _, err = s.AwaitViews(ctx, story.Gone)
 	must.NoError(t, err)
+	awaitRowsDeleted(ctx, t, env, s)
+}
+
+// awaitRowsDeleted waits until Clouddriver's tables have no row or link of the story's application.
+func awaitRowsDeleted(ctx context.Context, t *testing.T, env *testenv.Env, s *story.Story) {
+	t.Helper()
 	db := database(t, env)
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 		for _, table := range []string{"deployment", "replicaSet", "pod", "service", "applications", "clusters",
 			"replicaSet_rel", "deployment_rel", "service_rel", "applications_rel", "clusters_rel"} {
 			var n int
 			if err := db.QueryRowContext(ctx, "SELECT COUNT(*) FROM cats_v1_"+table+" WHERE id LIKE ?",
-				"%shortlived%").Scan(&n); err != nil {
+				"%"+s.App+"%").Scan(&n); err != nil {
 				return err
 			}
 			if n > 0 {

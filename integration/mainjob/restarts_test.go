@@ -16,7 +16,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-func restarts(t *testing.T, env *testenv.Env, s *story.Story) {
+func restarts(t *testing.T, env *testenv.Env, c client, s *story.Story) {
 	for _, part := range []string{"agent", "bridge"} {
 		for _, kill := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, kill=%v, writes no row", part, kill), func(t *testing.T) {
@@ -31,7 +31,7 @@ func restarts(t *testing.T, env *testenv.Env, s *story.Story) {
 				if changed := written(ctx, t, env, before); len(changed) > 0 {
 					t.Errorf("a restart of the %s with nothing changed wrote %v", part, changed)
 				}
-				works(ctx, t, s)
+				works(ctx, t, c, s)
 			})
 		}
 	}
@@ -73,19 +73,19 @@ func attached(ctx context.Context, t *testing.T, env *testenv.Env, epoch uint64,
 }
 
 // works shows that operations and caching go on: a read through the agent, and a change that becomes visible.
-func works(ctx context.Context, t *testing.T, s *story.Story) {
+func works(ctx context.Context, t *testing.T, c client, s *story.Story) {
 	t.Helper()
-	var manifest struct{ Manifest map[string]any }
-	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
-		return s.REST.Get(ctx, "/manifests/"+s.Account+"/"+s.Namespace+"/deployment%20"+s.App+"-web", &manifest)
+	var manifest map[string]any
+	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) (err error) {
+		manifest, err = c.getDeployment(ctx, s)
+		return err
 	}))
-	if manifest.Manifest["kind"] != "Deployment" {
-		t.Errorf("GET /manifests answered %v", manifest.Manifest)
+	if manifest["kind"] != "Deployment" {
+		t.Errorf("reading the Deployment returned %v", manifest)
 	}
 	value := fmt.Sprint(time.Now().UnixNano())
 	must.NoError(t, s.Label(ctx, value))
-	_, err := s.AwaitLabel(ctx, value)
-	must.NoError(t, err)
+	must.NoError(t, c.awaitLabel(ctx, s, value))
 }
 
 // oneConnection counts the TCP connections of the agent's process to the bridge's agents port.
