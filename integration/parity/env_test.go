@@ -64,7 +64,7 @@ var customResources = []any{map[string]any{"kubernetesKind": "CronTab.stable.exa
 	"spinnakerKind": "serverGroups"}}
 
 // up brings an environment up whose cluster holds the corpus and random objects.
-func up(t *testing.T, version string, seed uint64) *suite {
+func up(t testing.TB, version string, seed uint64) *suite {
 	t.Helper()
 	g := newGenerator(seed)
 	env := testenv.UpForTest(t, testenv.Options{

@@ -4,26 +4,18 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"slices"
 	"testing"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/fairlead/fairlead/integration/story"
-	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// How old views may be after an operation's task is complete: half of them usualAge, each staleBound. On an idle
-// machine 99 of 100 are younger than a second (docs/benchmarks.md); a busy one keeps something waiting now and then.
-// What controllers make of an operation may take settledBound.
-const (
-	usualAge     = time.Second
-	staleBound   = 5 * time.Second
-	settledBound = 10 * time.Second
-)
+// effectTimeout ends the wait for one operation and its effect. It only guards against a hang.
+const effectTimeout = 2 * time.Minute
 
 // effect is an operation, and what of a cached view shows that it was done.
 type effect struct {
@@ -36,16 +28,23 @@ type effect struct {
 	given func(context.Context) error
 }
 
-// fresh does each operation that Clouddriver has on the agent's account. When the task of each is complete, its effect
-// is in the cached view, and the rows are what the cluster has, without any refresh.
-func fresh(t *testing.T, s *suite) {
-	ctx := must.Within(t, 4*time.Minute)
+// fresh runs each of Clouddriver's operations on the agent's account. The cached view must show each effect, and the
+// rows must match the cluster, without a poll or a refresh. BenchmarkViews_DelayAfterOperation checks how soon.
+func fresh(t *testing.T, s *suite) { runOperations(t, s) }
+
+// effectDelay is the time from a completed task until the view shows its effect, and from then until all rows match
+// the cluster.
+type effectDelay struct{ view, rows time.Duration }
+
+// runOperations runs each operation, waits for its effect, and returns the delays.
+func runOperations(t testing.TB, s *suite) []effectDelay {
 	kube, err := s.Kube(0)
 	must.NoError(t, err)
 	st := &story.Story{REST: s.REST(), Kube: kube, Account: s.pairs[0].agent, App: "fresh", Namespace: "fresh"}
-	must.NoError(t, st.MakeNamespace(ctx))
-	var ages []time.Duration
+	must.NoError(t, st.MakeNamespace(must.Within(t, effectTimeout)))
+	var delays []effectDelay
 	for _, e := range append(effects(st), workloadEffects(st)...) {
+		ctx := must.Within(t, effectTimeout)
 		if e.given != nil {
 			must.NoError(t, testenv.Wait(ctx, e.given))
 		}
@@ -54,39 +53,17 @@ func fresh(t *testing.T, s *suite) {
 		if task.Status.Failed {
 			t.Fatalf("%s: %v", e.name, &story.TaskError{Task: task})
 		}
-		done := time.Now()
-		if err := soon(ctx, staleBound, func(ctx context.Context) error { return s.shown(ctx, e) }); err != nil {
-			t.Errorf("%s: the task is complete, but the view does not show it: %v", e.name, err)
-			continue
+		completed := time.Now()
+		if err := testenv.Wait(ctx, func(ctx context.Context) error { return s.shown(ctx, e) }); err != nil {
+			t.Fatalf("%s: the task is complete, but the view does not show it: %v", e.name, err)
 		}
-		age := time.Since(done)
-		must.NoError(t, soon(ctx, settledBound,
-			func(ctx context.Context) error { return s.asInTheCluster(ctx, s.pairs[0]) }))
-		ages = append(ages, age)
-		t.Logf("%-40s in the view %4d ms after the task", e.name, age.Milliseconds())
+		shown := time.Now()
+		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.asInTheCluster(ctx, s.pairs[0]) }))
+		delay := effectDelay{view: shown.Sub(completed), rows: time.Since(shown)}
+		delays = append(delays, delay)
+		t.Logf("%-40s in the view %4d ms after the task", e.name, delay.view.Milliseconds())
 	}
-	if len(ages) > 0 {
-		slices.Sort(ages)
-		median := ages[len(ages)/2]
-		t.Logf("Clouddriver %s: %d operations, median %s, longest %s", s.Clouddriver.Version, len(ages),
-			median.Round(time.Millisecond), ages[len(ages)-1].Round(time.Millisecond))
-		if median > usualAge {
-			t.Errorf("half of the views are older than %s when their operation's task is complete, want %s at most",
-				median, usualAge)
-		}
-	}
-}
-
-// soon waits until something is so. A look that began after the limit and finds it otherwise is the last one: a look
-// lists the whole cluster, and on a busy machine its own time says nothing of the views.
-func soon(ctx context.Context, limit time.Duration, is func(context.Context) error) error {
-	for end := time.Now().Add(limit); ; {
-		late := time.Now().After(end)
-		err := is(ctx)
-		if err == nil || late || backoff.Sleep(ctx, 50*time.Millisecond) != nil {
-			return err
-		}
-	}
+	return delays
 }
 
 // shown tells whether an effect is in its view.
