@@ -53,9 +53,6 @@ func newInstall(t *testing.T) *install {
 	env := testenv.UpForTest(t, testenv.Options{
 		Cluster: testenv.EmbeddedCluster, Bridges: 3, AgentsPerCluster: 2, Network: true,
 		ConfigureBridge: func(config map[string]any) {
-			// Silence is four seconds: what takes half a minute in the field takes a tenth of it here.
-			config["agents"].(map[string]any)["heartbeat"] = "2s"
-			config["operations"] = map[string]any{"absentWait": "10s"}
 			// Rows that are set back while their fence is not are found by the checks alone, which come every five
 			// minutes otherwise.
 			config["cache"] = map[string]any{"checkInterval": "10s"}

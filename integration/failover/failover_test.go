@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 	"github.com/fairlead/fairlead/testenv/faultnet"
@@ -28,6 +29,31 @@ type fault struct {
 // anything may be told of what was under way, as long as it is true.
 var anything = []outcome{done, nothing, unknown}
 
+// gracefulRestarts must not fail an accepted operation. No timeout has to expire for them, so they run with the
+// default timeouts.
+var gracefulRestarts = []fault{
+	{"Clouddriver starts anew", func(ctx context.Context, i *install) error {
+		return i.Restart(ctx, "clouddriver", 0, false)
+	}, []outcome{done}, nil, true},
+	{"bridges and agents are told to stop one after the other, and what they had accepted is answered",
+		func(ctx context.Context, i *install) error {
+			for _, part := range []struct {
+				name string
+				n    int
+			}{{"bridge", 1}, {"bridge", 2}, {"agent", 0}, {"agent", 1}} {
+				if err := firstError(i.Restart(ctx, part.name, part.n, false), pause(ctx, 2*time.Second)); err != nil {
+					return err
+				}
+			}
+			return nil
+		}, []outcome{done}, []int{0}, true},
+	{"the bridge that callers ask is told to stop, and answers what it had accepted",
+		func(ctx context.Context, i *install) error {
+			return i.Restart(ctx, "bridge", 1, false)
+		}, []outcome{done, nothing}, []int{0, 1}, true},
+}
+
+// faults run after shortenTimeouts, because most of them must outlast the silence timeout.
 var faults = []fault{
 	{"a bridge is killed and comes back", func(ctx context.Context, i *install) error {
 		bridge := max(i.bridgeOf(ctx, "demo"), 0)
@@ -112,35 +138,35 @@ var faults = []fault{
 		defer i.way.Set(faultnet.Faults{})
 		return pause(ctx, 10*time.Second)
 	}, []outcome{done}, nil, true},
-	{"Clouddriver starts anew", func(ctx context.Context, i *install) error {
-		return i.Restart(ctx, "clouddriver", 0, false)
-	}, []outcome{done}, nil, true},
-	{"bridges and agents are told to stop one after the other, and what they had accepted is answered",
-		func(ctx context.Context, i *install) error {
-			for _, part := range []struct {
-				name string
-				n    int
-			}{{"bridge", 1}, {"bridge", 2}, {"agent", 0}, {"agent", 1}} {
-				if err := firstError(i.Restart(ctx, part.name, part.n, false), pause(ctx, 2*time.Second)); err != nil {
-					return err
-				}
-			}
-			return nil
-		}, []outcome{done}, []int{0}, true},
-	{"the bridge that callers ask is told to stop, and answers what it had accepted",
-		func(ctx context.Context, i *install) error {
-			return i.Restart(ctx, "bridge", 1, false)
-		}, []outcome{done, nothing}, []int{0, 1}, true},
 }
 
 func TestWhateverGoesAwayNothingIsLostAndCallersAreToldTheTruth(t *testing.T) {
+	markInvariants(t)
 	i := newInstall(t)
 	ctx := must.Within(t, patience)
 	must.NoError(t, i.shared(ctx))
 	must.NoError(t, testenv.Wait(ctx, i.agrees))
 	i.guard(ctx, t)
+	i.injectFaults(t, gracefulRestarts)
+	i.shortenTimeouts(must.Within(t, 4*time.Minute), t)
+	i.injectFaults(t, faults)
+	t.Run("replicas share the accounts again",
+		func(t *testing.T) { must.NoError(t, i.shared(must.Within(t, patience))) })
+	t.Run("the database is set back to an earlier state", func(t *testing.T) { i.setBack(t) })
+}
+
+// markInvariants marks a test that checks that no operation runs twice and that no replaced agent or bridge writes.
+func markInvariants(t *testing.T) {
+	t.Helper()
+	invariant.AtMostOnce(t)
+	invariant.Fencing(t)
+}
+
+// injectFaults runs one subtest for each fault, under load.
+func (i *install) injectFaults(t *testing.T, faults []fault) {
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {
+			markInvariants(t)
 			ctx := must.Within(t, 4*time.Minute) // Clouddriver alone may take one to start
 			callers := f.callers
 			if callers == nil {
@@ -160,9 +186,6 @@ func TestWhateverGoesAwayNothingIsLostAndCallersAreToldTheTruth(t *testing.T) {
 			}
 		})
 	}
-	t.Run("replicas share the accounts again",
-		func(t *testing.T) { must.NoError(t, i.shared(must.Within(t, patience))) })
-	t.Run("the database is set back to an earlier state", func(t *testing.T) { i.setBack(t) })
 }
 
 // lose has the network lose both agents' connections, at the first moment in which nothing passes, and waits until both
@@ -195,6 +218,7 @@ func (i *install) lose(ctx context.Context, f faultnet.Faults) error {
 
 // setBack restores what the tables were a while ago, under load: epochs, sessions, accounts and rows.
 func (i *install) setBack(t *testing.T) {
+	markInvariants(t)
 	ctx := must.Within(t, 2*time.Minute)
 	tables := []string{"fairlead_fence", "fairlead_session", "fairlead_account", "cats_v1_service",
 		"cats_v1_service_rel"}
