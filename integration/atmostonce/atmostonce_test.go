@@ -11,12 +11,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
 )
 
 func TestChangesHaveAtMostOneEffect(t *testing.T) {
+	invariant.AtMostOnce(t)
 	w := newWorld(t)
 	for _, c := range []struct {
 		name string
@@ -34,6 +36,7 @@ func TestChangesHaveAtMostOneEffect(t *testing.T) {
 		{"the bridge is killed in the middle", bridgeKilled},
 	} {
 		if !t.Run(c.name, func(t *testing.T) {
+			invariant.AtMostOnce(t)
 			w.connected(t, true)
 			c.run(t, w)
 		}) {
@@ -164,17 +167,32 @@ func callerGone(t *testing.T, w *world) {
 
 func deadline(t *testing.T, w *world) {
 	h := w.gate.hold(t, false, "POST", "/configmaps")
-	r := w.run(t, w.account, 2*time.Second, generated("deadline"), "create", "-o", "json", "-f", "-")
+	r := w.timeOutAt(t, h, generated("deadline"), "create", "-o", "json", "-f", "-")
 	arrived(t, h.cancelled, "the cancellation of the change at the API server")
 	if r.code == 0 || r.killed || !strings.Contains(r.stderr, "look at the object") {
 		t.Errorf("a change that may have had its effect: %v", r)
 	}
 	read := w.gate.hold(t, false, "GET", "/configmaps/deadline")
-	r = w.run(t, w.account, 2*time.Second, "", "--namespace="+namespace, "-o", "json", "get", "configmap", "deadline")
+	r = w.timeOutAt(t, read, "", "--namespace="+namespace, "-o", "json", "get", "configmap", "deadline")
 	arrived(t, read.cancelled, "the cancellation of the read at the API server")
 	if r.code == 0 || !r.killed {
 		t.Errorf("a read may be repeated: %v", r)
 	}
+}
+
+// timeOutAt runs a command whose deadline passes while h holds its request. On a slow machine the deadline can pass
+// before the request reaches the gate. That attempt has no effect and is repeated with twice the timeout.
+func (w *world) timeOutAt(t *testing.T, h *hold, stdin string, argv ...string) result {
+	t.Helper()
+	var r result
+	for timeout := 2 * time.Second; timeout < patience; timeout *= 2 {
+		if r = w.run(t, w.account, timeout, stdin, argv...); len(h.arrived) > 0 {
+			return r
+		}
+		t.Logf("the request did not reach the API server within %s: %v", timeout, r)
+	}
+	t.Fatalf("the request never reached the API server: %v", r)
+	return r
 }
 
 func hangingServer(t *testing.T, w *world) {
@@ -257,6 +275,7 @@ func retriedWhenAbsent(t *testing.T, w *world) {
 }
 
 func agentKilled(t *testing.T, w *world) {
+	unknownBefore := w.tries(t, "unknown") // An attempt of timeOutAt can end with an unknown outcome.
 	h := w.gate.hold(t, true, "POST", "/serviceaccounts")
 	type failure struct {
 		text string
@@ -285,8 +304,9 @@ func agentKilled(t *testing.T, w *world) {
 	if !strings.Contains(row.GetReason(), "went away") {
 		t.Errorf("%v", row)
 	}
-	if n := w.serviceAccounts(t, "mid-effect"); n != 1 || w.tries(t, "unknown") != 1 {
-		t.Errorf("what may have had its effect was tried %d times, and %d were made", w.tries(t, "unknown"), n)
+	tries := w.tries(t, "unknown") - unknownBefore
+	if n := w.serviceAccounts(t, "mid-effect"); n != 1 || tries != 1 {
+		t.Errorf("what may have had its effect was tried %d times, and %d were made", tries, n)
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 
 	"github.com/fairlead/fairlead/integration/matrix"
 	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
@@ -60,6 +61,8 @@ func up(t *testing.T, version string) *site {
 			config["accounts"] = map[string]any{"groups": []any{map[string]any{
 				"name": group, "accounts": []any{"demo*"}, "waves": []any{1, 2}, "settle": "30s",
 			}, map[string]any{"name": restrictedGroup, "accounts": []any{restrictedPrefix + "*"}}}}
+			// Operations wait for agents to reconnect after a restart. This timeout only guards against a hang.
+			config["operations"] = map[string]any{"absentWait": "1m"}
 		},
 		ConfigureAgent: addRestrictedAccount,
 	})
@@ -203,17 +206,23 @@ func (s *site) deployments(ctx context.Context, t *testing.T, app string) (gener
 	return generations
 }
 
-func (s *site) failed(t *testing.T) {
-	ctx := must.Within(t, 3*time.Minute)
-	for _, n := range []int{0, 2} {
+// labelNodes adds a label to all nodes of the clusters, so that the pods that require it can run there.
+func (s *site) labelNodes(ctx context.Context, t *testing.T, label string, clusters ...int) {
+	t.Helper()
+	for _, n := range clusters {
 		nodes, err := s.clusters[n].CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 		must.NoError(t, err)
 		for _, node := range nodes.Items {
 			_, err := s.clusters[n].CoreV1().Nodes().Patch(ctx, node.Name, types.MergePatchType,
-				[]byte(`{"metadata":{"labels":{"fast":"yes"}}}`), metav1.PatchOptions{})
+				fmt.Appendf(nil, `{"metadata":{"labels":{%q:"yes"}}}`, label), metav1.PatchOptions{})
 			must.NoError(t, err)
 		}
 	}
+}
+
+func (s *site) failed(t *testing.T) {
+	ctx := must.Within(t, 3*time.Minute)
+	s.labelNodes(ctx, t, "fast", 0, 2)
 	one := *s.Story
 	one.App = "picky"
 	_, err := one.Deploy(ctx, s.web(one.App, "fast"))
@@ -228,14 +237,16 @@ func (s *site) failed(t *testing.T) {
 }
 
 func (s *site) killed(t *testing.T) {
+	invariant.AtMostOnce(t)
 	ctx := must.Within(t, 3*time.Minute)
 	one := *s.Story
 	one.App = "steady"
-	slow := s.web(one.App, "")
-	slow["spec"].(map[string]any)["minReadySeconds"] = 5
+	// The first wave cannot become ready until its nodes get the label, which happens only after the bridge is killed.
+	const label = "unblocked"
+	blocked := s.web(one.App, label)
 	ended := make(chan error, 1)
 	go func() {
-		_, err := one.Deploy(ctx, slow)
+		_, err := one.Deploy(ctx, blocked)
 		ended <- err
 	}()
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
@@ -244,7 +255,9 @@ func (s *site) killed(t *testing.T) {
 		}
 		return nil
 	}))
-	must.NoError(t, s.env.Restart(ctx, "bridge", 0, true))
+	must.NoError(t, s.env.Stop(ctx, "bridge", 0, true))
+	s.labelNodes(ctx, t, label, 0, 1, 2)
+	must.NoError(t, s.env.Start(ctx, "bridge", 0))
 	if err := must.Receive(t, 2*time.Minute, "the task ends", ended); err != nil {
 		t.Errorf("the task says: %v", err)
 	}

@@ -2,8 +2,10 @@ package identity
 
 import (
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -70,6 +72,13 @@ func expiredToken(p *place) {
 	made, err := p.admin.CreateToken(p.t.Context(),
 		connect.NewRequest(&adminv1.CreateTokenRequest{Accounts: []string{"expired-*"}, TtlSeconds: 1}))
 	must.NoError(p.t, err)
+	must.Eventually(p.t, patience, "the token has expired", func() bool {
+		list, err := p.admin.ListTokens(p.t.Context(), connect.NewRequest(&adminv1.ListTokensRequest{}))
+		must.NoError(p.t, err)
+		return slices.ContainsFunc(list.Msg.GetTokens(), func(token *adminv1.Token) bool {
+			return token.GetId() == made.Msg.GetId() && token.GetExpires().AsTime().Before(time.Now())
+		})
+	})
 	a := p.agentOf(p.env.Bridges[0].Agents, shows(p.t, made.Msg.GetToken()), "expired-a")
 	const says = ` has expired: make another one with \"fairlead token create --accounts PATTERN\" and put it where the agent's clouddriver.auth.tokenFile points`
 	a.says("the enrolment token " + made.Msg.GetId() + says)

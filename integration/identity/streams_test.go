@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -10,8 +11,10 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	"github.com/fairlead/fairlead/testenv"
 	"github.com/fairlead/fairlead/testenv/faultnet"
 )
 
@@ -19,10 +22,13 @@ import (
 // the connection lives: the session ends with the first of them, the agent comes back, and operations are done at most
 // once.
 func behindAnEndingProxy(p *place) {
+	invariant.AtMostOnce(p.t)
 	ca := newAuthority(p.t, "Proxy CA")
 	b := p.another(func(config map[string]any) {
 		section(config, "agents")["plaintext"], section(config, "agents")["proxied"], section(config,
 			"agents")["heartbeat"] = true, true, "1s"
+		// Operations wait for the agent to reconnect. This timeout only guards against a hang.
+		section(config, "operations")["absentWait"] = patience.String()
 	})
 	key := ecKey(p.t)
 	dir := p.t.TempDir()
@@ -46,22 +52,42 @@ func behindAnEndingProxy(p *place) {
 		n++
 		must.NoError(p.t, b.creates(strings.TrimSpace(string(admin)), "ending-a", fmt.Sprintf("ending-%d", n)))
 	}
-	// Heartbeats go on the session's own stream: the other two are idle between operations.
-	proxy.Limit(faultnet.StreamLimits{Idle: 2 * time.Second})
-	for idle := int64(0); idle < 2; idle, _ = proxy.Ended() {
+	for range 2 {
+		// Heartbeats go on the session's own stream: the other two are idle between operations.
 		from := len(a.String())
+		must.NoError(p.t, endStream(must.Within(p.t, patience), proxy, faultnet.StreamLimits{Idle: 2 * time.Second}))
 		a.after(from, "connected to a bridge")
 		do()
 	}
-	proxy.Limit(faultnet.StreamLimits{Age: 3 * time.Second})
-	for old := int64(0); old < 4; _, old = proxy.Ended() {
-		do()
+	for range 2 {
+		// Operations run back to back, so that the stream ends during one.
+		from := len(a.String())
+		ctx, ended := must.Within(p.t, patience), make(chan error, 1)
+		go func() { ended <- endStream(ctx, proxy, faultnet.StreamLimits{Age: 3 * time.Second}) }()
+		for len(ended) == 0 {
+			do()
+		}
+		must.NoError(p.t, <-ended)
+		a.after(from, "connected to a bridge")
 	}
-	proxy.Limit(faultnet.StreamLimits{})
 	do()
 	if said := a.String(); strings.Contains(said, "level=ERROR") {
 		p.t.Errorf("the agent takes an ended stream for more than that:\n%s", tail(said))
 	}
+}
+
+// endStream applies the limits until the proxy has ended a stream. It then removes them, so that the agent does not
+// have to reconnect and finish its operation before they expire again.
+func endStream(ctx context.Context, proxy *faultnet.HTTP2, limits faultnet.StreamLimits) error {
+	idleBefore, oldBefore := proxy.Ended()
+	proxy.Limit(limits)
+	defer proxy.Limit(faultnet.StreamLimits{})
+	return testenv.Wait(ctx, func(context.Context) error {
+		if idle, old := proxy.Ended(); idle == idleBefore && old == oldBefore {
+			return fmt.Errorf("the proxy has not ended a stream with limits %+v", limits)
+		}
+		return nil
+	})
 }
 
 // creates makes a config map, which fails if it is there.

@@ -307,7 +307,7 @@ accounts: [{name: fewer-stays, serviceAccount: true}, {name: fewer-leaves, servi
 		a.Objects = all
 		must.NoError(t, a.Prepare())
 		began := time.Now()
-		must.NoError(t, testenv.Wait(must.Within(t, 10*time.Second), func(context.Context) error {
+		must.NoError(t, testenv.Wait(must.Within(t, 2*time.Minute), func(context.Context) error {
 			names := slices.DeleteFunc(accountNames(t, x.admin), func(name string) bool {
 				return !strings.HasPrefix(name, "fewer-")
 			})

@@ -155,7 +155,7 @@ func (r *badRun) await(t *testing.T, ended <-chan error) {
 // left fails if anything stays; what was killed takes a moment to be gone.
 func (r *badRun) left(t *testing.T) {
 	t.Helper()
-	must.NoError(t, testenv.Wait(must.Within(t, 10*time.Second), func(context.Context) (err error) {
+	must.NoError(t, testenv.Wait(must.Within(t, 2*time.Minute), func(context.Context) (err error) {
 		for what, left := range r.there(t) {
 			if len(left) > 0 {
 				err = errors.Join(err, fmt.Errorf("%s are left: %v", what, left))

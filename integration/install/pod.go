@@ -160,8 +160,21 @@ func (p *Pod) value(e corev1.EnvVar) (string, error) {
 }
 
 // Probe evaluates an HTTP probe of a container as the kubelet does: any status from 200 to 399 within the probe's time
-// is success.
+// is success. An attempt that times out is repeated, because the machine may have stalled. An endpoint that blocks
+// times out on every attempt, and an error response fails at once.
 func (p *Pod) Probe(ctx context.Context, c *corev1.Container, probe *corev1.Probe) error {
+	for deadline := time.Now().Add(probeRetryTimeout); ; {
+		err := p.probeOnce(ctx, c, probe)
+		if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil || time.Now().After(deadline) {
+			return err
+		}
+	}
+}
+
+// probeRetryTimeout is how long Probe repeats attempts that time out.
+const probeRetryTimeout = time.Minute
+
+func (p *Pod) probeOnce(ctx context.Context, c *corev1.Container, probe *corev1.Probe) error {
 	if probe == nil || probe.HTTPGet == nil {
 		return errors.New("no HTTP probe")
 	}

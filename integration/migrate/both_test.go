@@ -31,11 +31,13 @@ Plugin-Class: fakearmory.FakeArmoryPlugin
 `
 
 // While the Armory Scale Agent's plugin is on, ours does nothing, and accounts of agents' files wait. Once it is off,
-// they are cached before Clouddriver is up.
+// they are cached, although the Armory Scale Agent's tables still list them.
 func TestBothPluginsInOneDirectory(t *testing.T) {
 	for _, version := range matrix.Select(t, testenv.VersionsHere(t)) {
 		t.Run(version, func(t *testing.T) {
 			s := newSite(t, testenv.Options{Clouddriver: version, Cluster: testenv.EmbeddedCluster})
+			// Keep this below ten minutes: after that long without a write to the Armory Scale Agent's tables, accounts
+			// stop waiting even if our plugin never calls.
 			ctx := must.Within(t, 8*time.Minute)
 			s.admits(ctx)
 			served := s.Clusters[0].Account
@@ -65,7 +67,7 @@ func TestBothPluginsInOneDirectory(t *testing.T) {
 			}
 
 			s.switches(ctx, false)
-			must.NoError(t, testenv.Wait(must.Within(t, 10*time.Second), func(ctx context.Context) error {
+			must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 				if s.cached(ctx, "moved") == 0 {
 					return errors.New("Clouddriver is up, and nothing is cached of the account")
 				}

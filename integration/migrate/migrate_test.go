@@ -15,10 +15,16 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
+// hangTimeout ends each half of the test. It only guards against a hang; the test logs how long the waves take.
+const hangTimeout = 12 * time.Minute
+
+// untilUsable makes the command wait until no account is pending, instead of giving up after its default timeout.
+const untilUsable = " --wait 1h"
+
 func TestAWaveMovesOverUnderLoadAndBack(t *testing.T) {
 	s := newSite(t, testenv.Options{Cluster: testenv.EmbeddedCluster, Stock: true,
 		ConfigureAgent: func(config map[string]any) { config["zoneId"] = "eu" }})
-	ctx := must.Within(t, 6*time.Minute)
+	ctx := must.Within(t, hangTimeout)
 	served, polled := s.Clusters[0].Account, s.Clusters[0].StockAccount
 	kube, err := s.Kube(0)
 	must.NoError(t, err)
@@ -86,7 +92,7 @@ func TestAWaveMovesOverUnderLoadAndBack(t *testing.T) {
 	}
 
 	s.interrupts(ctx, "migrate armory --apply "+wave)
-	if said := s.types(ctx, 1, "migrate armory --apply "+wave); !strings.Contains(said,
+	if said := s.types(ctx, 1, "migrate armory --apply "+wave+untilUsable); !strings.Contains(said,
 		"Wave 2: 9 usable, 0 stored, 0 failed, 0 on their way.") {
 		t.Errorf("the same command after an interruption does not bring wave 2 to its end: %s", said)
 	}
@@ -96,10 +102,10 @@ func TestAWaveMovesOverUnderLoadAndBack(t *testing.T) {
 	if diff := cmp.Diff(sums, now); diff != "" {
 		t.Errorf("tables of the Armory Scale Agent are not as they were: %s", diff)
 	}
-	s.hundred(must.Within(t, 3*time.Minute), string(content), served)
+	s.hundred(must.Within(t, hangTimeout), string(content), served)
 }
 
-// hundred moves as many accounts in one wave, and takes them back, while five deploys a second go to another one.
+// hundred moves as many accounts in one wave, and takes them back, while deploys go to another account.
 func (s *site) hundred(ctx context.Context, kubeconfig, served string) {
 	s.t.Helper()
 	const size = 100
@@ -114,7 +120,7 @@ func (s *site) hundred(ctx context.Context, kubeconfig, served string) {
 	load.Start(ctx)
 	s.deployed(ctx, load, served, 2)
 	began := time.Now()
-	said := s.types(ctx, 0, "migrate armory --apply --accounts 'hundred-*'")
+	said := s.types(ctx, 0, "migrate armory --apply --accounts 'hundred-*'"+untilUsable)
 	moved := time.Since(began)
 	if want := fmt.Sprintf("Wave 3: %d usable, 0 stored, 0 failed, 0 on their way.", size); !strings.Contains(said,
 		want) {

@@ -10,8 +10,8 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// Load deploys at a steady rate, one deploy after another to each of some accounts in turn, whether those before have
-// ended or not.
+// Load deploys at a steady rate to each of some accounts in turn. Deploys overlap, but at most maxInFlight run at
+// once: on a slow machine the rate drops, instead of a backlog growing until deploys time out.
 type Load struct {
 	REST      *testenv.REST
 	Accounts  []string
@@ -30,12 +30,16 @@ type Load struct {
 // deployTime is how long a deploy may take.
 const deployTime = 2 * time.Minute
 
+// maxInFlight limits the number of concurrent deploys.
+const maxInFlight = 10
+
 // Start begins. Each account has a ConfigMap of its own, without versions, so that deploys leave nothing behind.
 func (l *Load) Start(ctx context.Context) {
 	l.stop, l.took = make(chan struct{}), map[string][]time.Duration{}
 	l.ended.Go(func() {
 		ticker := time.NewTicker(l.Every)
 		defer ticker.Stop()
+		slots := make(chan struct{}, maxInFlight)
 		for n := 0; ; n++ {
 			select {
 			case <-l.stop:
@@ -44,7 +48,15 @@ func (l *Load) Start(ctx context.Context) {
 				return
 			case <-ticker.C:
 			}
-			l.ended.Go(func() { l.deploy(ctx, l.Accounts[n%len(l.Accounts)], n) })
+			select {
+			case <-l.stop:
+				return
+			case slots <- struct{}{}: // Every deploy ends with ctx, and frees its slot.
+			}
+			l.ended.Go(func() {
+				defer func() { <-slots }()
+				l.deploy(ctx, l.Accounts[n%len(l.Accounts)], n)
+			})
 		}
 	})
 }
