@@ -1,9 +1,12 @@
 # Every exclusion says why.
 version: "2"
 run:
-  timeout: 10m
+  timeout: 30m
   # What a module lacks is said, not fetched behind its back.
   modules-download-mode: readonly
+issues:
+  max-issues-per-linter: 0
+  max-same-issues: 0
 linters:
   default: none
   enable:
@@ -84,9 +87,6 @@ linters:
       # A deferred Close of something that was only read has nobody to tell.
       - linters: [errcheck]
         source: "^\\s*defer .*\\.(Close|Body\\.Close)\\(\\)"
-      # A test that ignores an error of its own set-up fails later, and louder.
-      - path: _test\.go
-        linters: [errcheck]
       # Closed by the helper that made them, with the test; the linter does not look into it.
       - path: bridge/internal/plugin/.*_test\.go
         linters: [bodyclose]
@@ -105,7 +105,7 @@ linters:
       # Kubernetes itself still makes Endpoints, and views show them.
       - path: testenv/controllers/
         linters: [staticcheck]
-        text: "SA1019: k8s.io/api/core/v1.Endpoint"
+        text: "SA1019: (k8s.io/api/core/|core)v1.Endpoint"
     paths:
       - proto/gen # generated
 formatters:

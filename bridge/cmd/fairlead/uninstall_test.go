@@ -59,7 +59,9 @@ func TestUninstallHandsAccountsBackAndLeavesTheDatabaseAsItWas(t *testing.T) {
 
 	run("uninstall --accounts --yes", 0, "Account prod was released, with 2 rows", "1 accounts were handed back")
 	run("uninstall --accounts --yes", 0, "0 accounts were handed back")
-	b.Stop()
+	if err := b.Stop(); err != nil {
+		t.Fatal(err)
+	}
 	// What an agent declared since, at a bridge that was killed.
 	d.Exec(t, row, "late", "late")
 	run("uninstall --check", int(exitRemains), "account late, in Clouddriver's cache: pod\n")

@@ -230,7 +230,7 @@ func TestACallerThatLeavesCancelsItsOperation(t *testing.T) {
 	message, _ := json.Marshal(get("a", "-o", "json", "get", "pod"))
 	body := append([]byte{0, 0, 0, 0, byte(len(message))}, message...)
 	if response, err := e.client.Do(e.request(ctx, "POST", "Execute", "application/connect+json", body)); err == nil {
-		response.Body.Close()
+		_ = response.Body.Close()
 	}
 	select {
 	case <-cancelled:

@@ -202,7 +202,7 @@ func (e *endpoint) send(r *http.Request) *http.Response {
 	if err != nil {
 		e.t.Fatal(err)
 	}
-	e.t.Cleanup(func() { response.Body.Close() })
+	e.t.Cleanup(func() { _ = response.Body.Close() })
 	return response
 }
 

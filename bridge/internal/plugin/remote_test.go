@@ -129,7 +129,7 @@ func TestOverANetworkTheCertificateAndNothingElseLetsIn(t *testing.T) {
 	// TLS is no way around: plain HTTP is not answered.
 	e, _ := remotely(t, newRegistry(), onlyThePlugin)
 	if response, err := http.Get(strings.Replace(e.url, "https", "http", 1)); err == nil {
-		if response.Body.Close(); response.StatusCode != 400 {
+		if _ = response.Body.Close(); response.StatusCode != 400 {
 			t.Errorf("plain HTTP: %s", response.Status)
 		}
 	}

@@ -343,7 +343,7 @@ func (a *agent) closed(code linkv1.Close_Code) string {
 	if c.GetCode() != code {
 		a.t.Fatalf("closed with %s: %s; want %s", c.GetCode(), c.GetReason(), code)
 	}
-	a.over()
+	_ = a.over() // The Close frame has the reason.
 	return c.GetReason()
 }
 
