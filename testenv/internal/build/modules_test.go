@@ -15,7 +15,8 @@ func TestSuiteModules_ShareDependencyVersions(t *testing.T) {
 	for _, suite := range []string{"integration/install", "integration/operate"} {
 		for name, version := range used(t, filepath.Join(root, suite), "-test", "./...") {
 			if ours[name] != "" && ours[name] != version {
-				t.Errorf("%s is %s in go.mod and %s in %s/go.mod: use the same version", name, ours[name], version, suite)
+				t.Errorf("%s is %s in go.mod and %s in %s/go.mod: use the same version",
+					name, ours[name], version, suite)
 			}
 		}
 	}

@@ -83,7 +83,8 @@ func (c *Cache) installConda(ctx context.Context, micromamba string, p prebuilt,
 	c.tell("installing %s %s from conda-forge", p.name, p.version)
 	ctx, cancel := context.WithTimeout(ctx, condaTimeout)
 	defer cancel()
-	_, err = Run(ctx, "/", nil, micromamba, "create", "--quiet", "--yes", "--override-channels", "--channel=conda-forge",
-		"--root-prefix="+filepath.Join(c.Dir, "conda"), "--prefix="+prefix, p.name+"=="+p.version)
+	_, err = Run(ctx, "/", nil, micromamba, "create", "--quiet", "--yes", "--override-channels",
+		"--channel=conda-forge", "--root-prefix="+filepath.Join(c.Dir, "conda"), "--prefix="+prefix,
+		p.name+"=="+p.version)
 	return err
 }

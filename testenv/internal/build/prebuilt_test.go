@@ -62,7 +62,8 @@ func TestFindPrebuilt_ReportsFailedInstall(t *testing.T) {
 	fakePath(t, map[string]string{"micromamba": "echo no network >&2; exit 1"})
 	cache := &Cache{Dir: t.TempDir()}
 	_, err := cache.findPrebuilt(t.Context(), widget())
-	if err == nil || !strings.Contains(err.Error(), "no network") || !strings.Contains(err.Error(), "FAIRLEAD_INSTALL") {
+	if err == nil || !strings.Contains(err.Error(), "no network") ||
+		!strings.Contains(err.Error(), "FAIRLEAD_INSTALL") {
 		t.Errorf("got %v, want the cause and the fix", err)
 	}
 	t.Setenv("FAIRLEAD_INSTALL", "no")

@@ -8,7 +8,9 @@ import (
 
 // devTool returns a program that testenv/tools/go.mod pins.
 func devTool(pkg string) Program {
-	return Program{Name: filepath.Base(pkg), Module: "testenv/tools", Package: pkg, Sources: []string{"go.mod", "go.sum"}}
+	return Program{
+		Name: filepath.Base(pkg), Module: "testenv/tools", Package: pkg, Sources: []string{"go.mod", "go.sum"},
+	}
 }
 
 // Tools returns a directory that contains buf, its plugins and golangci-lint. The plugins are always built from source,

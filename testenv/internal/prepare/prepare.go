@@ -52,6 +52,7 @@ func Gate() []Part {
 		tool("java", build.Java()),
 		tool("maven", build.Maven()),
 		fetched("plugin", (*build.Cache).PluginJar),
+		clouddriver(build.Host),
 		clouddriver(versions[len(versions)-1]),
 	}
 }

@@ -1,0 +1,49 @@
+// Command testrun runs a test tier from the root of the repository. CONTRIBUTING.md describes the tiers.
+//
+//	testrun check|test|test-all|soak [STEP...]
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"github.com/fairlead/fairlead/testenv/internal/testrun"
+)
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	err := run(ctx, os.Args[1:])
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "testrun:", err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context, args []string) error {
+	if len(args) == 0 {
+		return errors.New("usage: testrun check|test|test-all|soak [STEP...]")
+	}
+	root, err := os.Getwd()
+	if err != nil {
+		return err
+	}
+	runner := &testrun.Runner{Root: root, StrictSkips: os.Getenv("CI") != ""}
+	if runner.AllowedSkips, err = testrun.ReadAllowedSkips(root); err != nil {
+		return fmt.Errorf("run testrun from the root of the repository: %w", err)
+	}
+	plan, err := testrun.Tier(root, args[0])
+	if err != nil {
+		return err
+	}
+	if runner.Plan, err = plan.Only(args[1:]); err != nil {
+		return err
+	}
+	fmt.Println("== make", args[0], "with", strings.Join(plan.Env, " "))
+	return runner.Run(ctx, os.Stdout)
+}

@@ -1,0 +1,113 @@
+package testrun
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Plan is a tier: stages that run one after another.
+type Plan struct {
+	// Env applies to every step.
+	Env    []string
+	Stages []Stage
+}
+
+// Stage is a list of steps that start in order.
+type Stage struct {
+	// Jobs is the maximum number of steps that run at the same time. Zero means one.
+	Jobs int
+	// Required stops the run if the stage fails, so that a quick check does not wait for the slow steps.
+	Required bool
+	// Setup keeps the stage when Plan.Only selects steps.
+	Setup bool
+	Steps []Step
+}
+
+// Step is one command. Exactly one of Script and Test is set.
+type Step struct {
+	Name string
+	// Dir is the working directory, relative to the repository.
+	Dir string
+	Env []string
+	// Script is a Bash script. The script is a check that passes if it exits with status zero.
+	Script string
+	// Reports is the directory, relative to Dir, in which Script must leave Maven Surefire reports. It may be empty.
+	Reports string
+	Test    *GoTest
+	// Unlimited exempts the step from stepTimeout, because the caller chooses its duration.
+	Unlimited bool
+}
+
+// GoTest describes a run of `go test`.
+type GoTest struct {
+	Packages []string
+	// Run and Skip are the values of the flags -run and -skip.
+	Run, Skip string
+	Race      bool
+	// Parallel is the number of packages that run at the same time. Zero means one.
+	Parallel int
+	// Cached accepts cached results.
+	Cached bool
+	// Command replaces `go test` and its packages with a wrapper that accepts the same flags.
+	Command []string
+	// Unavailable is the exit status with which Command reports that the machine lacks Needs. The step is then skipped.
+	Unavailable int
+	Needs       string
+}
+
+const (
+	// packageTimeout is how long the tests of one package may take.
+	packageTimeout = 40 * time.Minute
+	// stepTimeout stops a step that hangs outside of its tests.
+	stepTimeout = 2 * time.Hour
+)
+
+// command returns the command line of the test run.
+func (g GoTest) command() []string {
+	command := []string{"go", "test"}
+	if g.Command != nil {
+		command = slices.Clone(g.Command)
+	}
+	// The linter runs go vet. Debug information only slows down linking.
+	command = append(command, "-json", "-vet=off", "-ldflags=-w", "-timeout="+packageTimeout.String(),
+		fmt.Sprintf("-p=%d", max(g.Parallel, 1)))
+	if !g.Cached {
+		command = append(command, "-count=1")
+	}
+	if g.Race {
+		command = append(command, "-race", "-gcflags=all=-dwarf=false")
+	}
+	if g.Run != "" {
+		command = append(command, "-run="+g.Run)
+	}
+	if g.Skip != "" {
+		command = append(command, "-skip="+g.Skip)
+	}
+	return append(command, g.Packages...)
+}
+
+// Only returns the plan with its setup stages and the named steps. With no names, it returns the whole plan.
+func (p Plan) Only(names []string) (Plan, error) {
+	if len(names) == 0 {
+		return p, nil
+	}
+	var known []string
+	selected := Plan{Env: p.Env}
+	for _, stage := range p.Stages {
+		for _, step := range stage.Steps {
+			known = append(known, step.Name)
+		}
+		stage.Steps = slices.DeleteFunc(slices.Clone(stage.Steps), func(step Step) bool {
+			return !stage.Setup && !slices.Contains(names, step.Name)
+		})
+		selected.Stages = append(selected.Stages, stage)
+	}
+	for _, name := range names {
+		if !slices.Contains(known, name) {
+			return Plan{}, fmt.Errorf("unknown step %q: choose from %s", name, strings.Join(known, ", "))
+		}
+	}
+	return selected, nil
+}

@@ -1,0 +1,130 @@
+package testrun
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+)
+
+// Runner runs a plan.
+type Runner struct {
+	// Root is the repository.
+	Root string
+	Plan Plan
+	// AllowedSkips are the prefixes of the reasons for which a test may be skipped.
+	AllowedSkips []string
+	// StrictSkips fails the run if a test is skipped for any other reason.
+	StrictSkips bool
+
+	out io.Writer
+}
+
+// Run runs the plan and prints its progress and summary to out. It returns an error unless the run passed.
+func (r *Runner) Run(ctx context.Context, out io.Writer) error {
+	r.out = &syncWriter{out: out}
+	started := time.Now()
+	var reports []*stepReport
+	var notRun []string
+	stopped := false
+	for _, stage := range r.Plan.Stages {
+		for i, report := range r.runStage(ctx, stage, stopped) {
+			if report == nil {
+				notRun = append(notRun, stage.Steps[i].Name)
+				continue
+			}
+			reports = append(reports, report)
+			stopped = stopped || stage.Required && report.count(failed) > 0
+		}
+	}
+	r.rerunFailures(ctx, reports)
+	err := r.summarize(reports, notRun, time.Since(started))
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+// runStage returns a report for each step of stage. The report is nil for a step that did not start.
+func (r *Runner) runStage(ctx context.Context, stage Stage, stopped bool) []*stepReport {
+	reports := make([]*stepReport, len(stage.Steps))
+	slots := make(chan struct{}, max(stage.Jobs, 1))
+	var running sync.WaitGroup
+	for i, step := range stage.Steps {
+		slots <- struct{}{}
+		if stopped || ctx.Err() != nil {
+			break
+		}
+		running.Go(func() {
+			defer func() { <-slots }()
+			reports[i] = r.runStep(ctx, step)
+		})
+	}
+	running.Wait()
+	return reports
+}
+
+func (r *Runner) runStep(ctx context.Context, step Step) *stepReport {
+	r.println("== " + step.Name)
+	started := time.Now()
+	report := &stepReport{step: step}
+	if step.Test != nil {
+		r.runGoTest(ctx, report)
+	} else {
+		r.runScript(ctx, report)
+	}
+	if len(report.results) == 0 {
+		report.fail("reported no results")
+	}
+	report.elapsed = time.Since(started)
+	status := "passed"
+	if report.count(failed) > 0 {
+		status = "FAILED"
+	}
+	r.println(fmt.Sprintf("== %s %s after %s", step.Name, status, report.elapsed.Round(time.Second)))
+	return report
+}
+
+func (r *Runner) runGoTest(ctx context.Context, report *stepReport) {
+	test := report.step.Test
+	parser := newEventParser(r.out)
+	err := r.execute(ctx, report.step, test.command(), parser.parseLine)
+	report.results = parser.finish()
+	switch status := exitStatus(err); {
+	case err == nil:
+	case status == 1 && report.count(failed) > 0: // The results explain the status.
+	case status == test.Unavailable && len(report.results) == 0:
+		report.results = []result{{outcome: skipped, reason: "needs " + test.Needs}}
+	default:
+		report.fail(err.Error())
+	}
+}
+
+func (r *Runner) runScript(ctx context.Context, report *stepReport) {
+	step := report.step
+	dir := filepath.Join(r.Root, step.Dir, step.Reports)
+	if step.Reports != "" {
+		// The reports of an earlier run must not count.
+		if err := os.RemoveAll(dir); err != nil {
+			report.fail(err.Error())
+			return
+		}
+	}
+	err := r.execute(ctx, step, []string{"bash", "-euo", "pipefail", "-c", step.Script}, r.println)
+	if step.Reports != "" {
+		var readErr error
+		if report.results, readErr = readSurefire(dir); readErr != nil {
+			report.fail(readErr.Error())
+		}
+	} else if err == nil {
+		report.results = []result{{outcome: passed}}
+	}
+	if err != nil && report.count(failed) == 0 {
+		report.fail(err.Error())
+	}
+}
+
+func (r *Runner) println(line string) { _, _ = fmt.Fprintln(r.out, line) }

@@ -1,0 +1,128 @@
+package testrun
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+)
+
+const modulePath = "github.com/fairlead/fairlead"
+
+// withTools starts a script that needs buf or golangci-lint.
+const withTools = `tools=$(bin/prepare path tools); export PATH="$tools:$PATH"; `
+
+// parserDirs hold the fuzz targets that are cheap to compile with coverage instrumentation.
+const parserDirs = "proto internal agent/internal/config bridge/internal/config bridge/internal/forwarded " +
+	"bridge/internal/kubectl bridge/internal/armory/settings"
+
+// modules returns the directories of the Go modules that hold the product and its tests.
+func modules() []string { return []string{".", "integration/install", "integration/operate"} }
+
+// purePackages start no goroutine, which their own tests check. The race detector would only slow them down.
+func purePackages() []string { return []string{"./proto/cats", "./proto/link"} }
+
+// slowPackages are started first, so that the other packages run alongside them.
+func slowPackages() []string {
+	return []string{"./bridge/internal/session", "./agent/internal/execute"}
+}
+
+// testPackages returns every directory below root that contains Go tests, as "./dir".
+func testPackages(root string) ([]string, error) {
+	var dirs []string
+	err := fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && name != "." && (entry.Name() == "testdata" || strings.HasPrefix(entry.Name(), ".")):
+			return fs.SkipDir
+		case strings.HasSuffix(name, "_test.go"):
+			dirs = append(dirs, "./"+path.Dir(name))
+		}
+		return nil
+	})
+	slices.Sort(dirs)
+	return slices.Compact(dirs), err
+}
+
+// isSuite reports whether pkg is an integration suite, which a tier has to list by name.
+func isSuite(pkg string) bool {
+	return strings.HasPrefix(pkg, "./integration/") && pkg != "./integration/matrix"
+}
+
+// unitPackages returns the packages with unit tests.
+func unitPackages(root string) ([]string, error) {
+	all, err := testPackages(root)
+	rest := slices.DeleteFunc(all, func(pkg string) bool {
+		return isSuite(pkg) || slices.Contains(slowPackages(), pkg)
+	})
+	return append(slowPackages(), rest...), err
+}
+
+func formatStep() Step {
+	return Step{Name: "format", Script: `files=$(gofmt -l .)
+if [ -n "$files" ]; then echo "These files are not formatted. Run gofmt -w on them:"; echo "$files"; exit 1; fi`}
+}
+
+// modulesStep parses every go.mod file, so that a broken one fails the run before anything is built.
+func modulesStep() Step {
+	return Step{Name: "modules", Script: `find . -name go.mod -not -path '*/testdata/*' -print0 |
+xargs -0 -n1 go mod edit -json >/dev/null`}
+}
+
+func lintStep(dir string) Step {
+	name := "lint"
+	if dir != "." {
+		name += "-" + path.Base(dir)
+	}
+	return Step{Name: name, Script: fmt.Sprintf(withTools+"cd %s; golangci-lint run --allow-serial-runners ./...", dir)}
+}
+
+func javaLintStep() Step { return Step{Name: "lint-java", Script: "make -s lint-java"} }
+
+func pluginStep() Step {
+	return Step{Name: "plugin", Script: "make -s test-plugin", Reports: "plugin-descriptor/target/surefire-reports"}
+}
+
+func unitStep(unit []string) Step {
+	racy := slices.DeleteFunc(slices.Clone(unit), func(pkg string) bool { return slices.Contains(purePackages(), pkg) })
+	return Step{Name: "unit", Test: &GoTest{Packages: racy, Race: true, Parallel: jobs()}}
+}
+
+func pureStep() Step { return Step{Name: "unit-pure", Test: &GoTest{Packages: purePackages()}} }
+
+// suite returns the step of a package in integration/.
+func suite(name string) Step {
+	return Step{Name: name, Test: &GoTest{Packages: []string{"./integration/" + name}}}
+}
+
+// skipping returns step without the tests that match pattern.
+func skipping(step Step, pattern string) Step {
+	step.Test.Skip = pattern
+	return step
+}
+
+// moduleSuite returns the step of a suite that is a separate Go module.
+func moduleSuite(name string) Step {
+	return Step{Name: name, Dir: "integration/" + name, Test: &GoTest{Packages: []string{"./..."}}}
+}
+
+// mysqlStep runs the SQL statements and the main job on MySQL 8. All other steps use MariaDB.
+func mysqlStep() Step {
+	return Step{
+		Name: "mysql", Env: []string{"FAIRLEAD_TEST_DATABASE=mysql"},
+		Test: &GoTest{
+			Packages: []string{"./bridge/internal/store", "./bridge/internal/cache", "./integration/mainjob"},
+		},
+	}
+}
+
+func containerStep() Step {
+	return Step{Name: "containers", Test: &GoTest{
+		Command:     []string{"integration/install/with-docker", "integration/install/run", "-env=container"},
+		Run:         "TestMainJobOnEachInstallPathInEachMode/spinnaker-kustomize|TestRunThatEndsBadlyLeavesNothing",
+		Unavailable: 125, Needs: "docker",
+	}}
+}

@@ -1,0 +1,82 @@
+package testrun
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// maxSlowTests is the number of tests that the summary lists with their duration.
+const maxSlowTests = 10
+
+// summarize prints the summary. It returns an error unless the run passed.
+func (r *Runner) summarize(reports []*stepReport, notRun []string, elapsed time.Duration) error {
+	r.println("== summary")
+	r.printSlowTests(reports)
+	counts, skips := map[outcome]int{}, map[string]int{}
+	var problems []string
+	unexpectedSkips := 0
+	for _, report := range reports {
+		r.println(fmt.Sprintf("step %-20s %s", report.step.Name, report.elapsed.Round(time.Second)))
+		for _, result := range report.results {
+			counts[result.outcome]++
+			switch {
+			case result.outcome == failed:
+				problems = append(problems, "FAILED: "+report.describe(result))
+			case result.outcome == flaky:
+				problems = append(problems, "FLAKY (passed on rerun; fix it): "+report.describe(result))
+			case result.outcome == skipped && r.allowsSkip(result.reason):
+				need, _, _ := strings.Cut(result.reason, ":")
+				skips[need]++
+			case result.outcome == skipped:
+				unexpectedSkips++
+				problems = append(problems, "UNEXPECTED SKIP: "+report.describe(result))
+			}
+		}
+	}
+	for _, need := range slices.Sorted(maps.Keys(skips)) {
+		r.println(fmt.Sprintf("skipped %d: %s", skips[need], need))
+	}
+	if len(notRun) > 0 {
+		problems = append(problems, "NOT RUN: "+strings.Join(notRun, ", "))
+	}
+	for _, problem := range problems {
+		r.println(problem)
+	}
+	r.println(fmt.Sprintf("total time %s, %d flaky", elapsed.Round(time.Second), counts[flaky]))
+	r.println(fmt.Sprintf("%d passed, %d failed, %d skipped", counts[passed]+counts[flaky], counts[failed],
+		counts[skipped]))
+	switch {
+	case counts[failed] > 0 || len(notRun) > 0:
+		return errors.New("the run failed; see the summary")
+	case counts[passed] == 0:
+		return errors.New("no test ran")
+	case unexpectedSkips > 0 && r.StrictSkips:
+		return fmt.Errorf("%d tests were skipped for a reason that %s does not list", unexpectedSkips, AllowedSkipsFile)
+	}
+	return nil
+}
+
+// printSlowTests lists the test functions that took longest.
+func (r *Runner) printSlowTests(reports []*stepReport) {
+	type slowTest struct {
+		name    string
+		elapsed time.Duration
+	}
+	var tests []slowTest
+	for _, report := range reports {
+		for _, result := range report.results {
+			if result.elapsed >= time.Second && result.test == result.topLevel() {
+				tests = append(tests, slowTest{report.describe(result), result.elapsed})
+			}
+		}
+	}
+	slices.SortFunc(tests, func(a, b slowTest) int { return cmp.Compare(b.elapsed, a.elapsed) })
+	for _, test := range tests[:min(maxSlowTests, len(tests))] {
+		r.println(fmt.Sprintf("slow %6.1fs %s", test.elapsed.Seconds(), test.name))
+	}
+}

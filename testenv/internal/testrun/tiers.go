@@ -1,0 +1,104 @@
+package testrun
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"runtime"
+	"slices"
+
+	"github.com/fairlead/fairlead/internal/testing/seed"
+)
+
+// Tier returns the plan of a make target: check, test, test-all or soak.
+func Tier(root, name string) (Plan, error) {
+	unit, err := unitPackages(root)
+	if err != nil {
+		return Plan{}, err
+	}
+	switch name {
+	case "check":
+		return checkTier(unit), nil
+	case "test":
+		return gateTier(unit), nil
+	case "test-all":
+		return fullTier(unit), nil
+	case "soak":
+		return soakTier(unit), nil
+	}
+	return Plan{}, fmt.Errorf("unknown tier %q: choose from check, test, test-all, soak", name)
+}
+
+// jobs returns how many test environments run at the same time. Each one can keep a core busy.
+func jobs() int { return min(runtime.GOMAXPROCS(0), 4) }
+
+// gateEnv selects released binaries for the control plane and one fixed Clouddriver release.
+func gateEnv() []string { return []string{"FAIRLEAD_CONTROL_PLANE=prebuilt", "FAIRLEAD_TEST_MATRIX="} }
+
+func checkTier(unit []string) Plan {
+	return Plan{Env: gateEnv(), Stages: append(staticStages("gate"), Stage{Steps: []Step{
+		{Name: "unit", Test: &GoTest{Packages: unit, Parallel: jobs(), Cached: true}},
+	}})}
+}
+
+func gateTier(unit []string) Plan {
+	return Plan{Env: gateEnv(), Stages: append(staticStages("gate"),
+		Stage{Steps: []Step{unitStep(unit)}},
+		Stage{Jobs: jobs(), Steps: []Step{
+			suite("mainjob"), skipping(suite("compat"), "TestUpgrade_WithClouddriver"), pluginStep(), pureStep(),
+			suite("pluginhost"), suite("badinput"),
+		}},
+	)}
+}
+
+func fullTier(unit []string) Plan {
+	return Plan{
+		Env: []string{"FAIRLEAD_CONTROL_PLANE=source", "FAIRLEAD_TEST_MATRIX=full"},
+		Stages: append(staticStages(""),
+			Stage{Setup: true, Steps: []Step{{Name: "class-archive", Script: "go run ./testenv/cmd/testenv archive"}}},
+			Stage{Steps: []Step{unitStep(unit)}},
+			// Long suites come first, so that none of them runs alone at the end.
+			Stage{Jobs: jobs(), Steps: []Step{
+				moduleSuite("install"), suite("operations"), suite("dynamic"), suite("accounts"), suite("mainjob"),
+				suite("compat"), suite("groups"), mysqlStep(), moduleSuite("operate"), suite("atmostonce"),
+				suite("poison"), suite("restart"), suite("bridges"), suite("pluginhost"), suite("badinput"),
+				pluginStep(), pureStep(), containerStep(),
+				{Name: "fuzz-smoke", Script: `make -s fuzz FUZZTIME=1000x IN="` + parserDirs + `"`},
+			}},
+			// These suites depend on real heartbeats and timeouts, so each one has the machine to itself.
+			Stage{Steps: []Step{
+				suite("failover"), suite("parity"), suite("identity"), suite("migrate"), suite("tenfold"),
+			}},
+		),
+	}
+}
+
+func soakTier(unit []string) Plan {
+	fresh := cmp.Or(os.Getenv(seed.Variable), fmt.Sprint(rand.Int64()))
+	return Plan{
+		Env: []string{"FAIRLEAD_CONTROL_PLANE=source", "FAIRLEAD_TEST_MATRIX=full", seed.Variable + "=" + fresh},
+		Stages: []Stage{prepareStage(""), {Steps: []Step{
+			unitStep(unit), pureStep(), pluginStep(), suite("parity"), suite("failover"), suite("atmostonce"),
+			{Name: "fuzz", Script: "make -s fuzz", Unlimited: true},
+			{Name: "simulation", Script: "make -s simulate", Unlimited: true},
+		}}},
+	}
+}
+
+// staticStages returns the stages that every tier but soak starts with. parts is the argument of bin/prepare.
+func staticStages(parts string) []Stage {
+	lint := []Step{{Name: "generated", Script: withTools + "proto/generate --check"}}
+	for _, dir := range modules() {
+		lint = append(lint, lintStep(dir))
+	}
+	return []Stage{
+		{Required: true, Steps: []Step{formatStep(), modulesStep()}},
+		prepareStage(parts),
+		{Required: true, Steps: slices.Concat(lint, []Step{javaLintStep()})},
+	}
+}
+
+func prepareStage(parts string) Stage {
+	return Stage{Required: true, Setup: true, Steps: []Step{{Name: "prepare", Script: "bin/prepare " + parts}}}
+}

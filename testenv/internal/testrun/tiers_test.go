@@ -1,0 +1,101 @@
+package testrun
+
+import (
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/testing/seed"
+)
+
+const repository = "../../.."
+
+func tier(t *testing.T, name string) Plan {
+	t.Helper()
+	plan, err := Tier(repository, name)
+	must.NoError(t, err)
+	return plan
+}
+
+func stepNames(plan Plan) []string {
+	var names []string
+	for _, stage := range plan.Stages {
+		for _, step := range stage.Steps {
+			names = append(names, step.Name)
+		}
+	}
+	return names
+}
+
+// runsWhole reports whether plan runs all tests of pkg in the default configuration.
+func runsWhole(plan Plan, pkg string) bool {
+	for _, stage := range plan.Stages {
+		for _, step := range stage.Steps {
+			if step.Test == nil || step.Test.Run != "" || step.Test.Skip != "" || step.Env != nil {
+				continue
+			}
+			for _, pattern := range step.Test.Packages {
+				dir, recursive := strings.CutSuffix(path.Join(step.Dir, pattern), "/...")
+				if pkg == "./"+dir || recursive && strings.HasPrefix(pkg, "./"+dir+"/") {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}
+
+func TestTier_IncludesEverySuite(t *testing.T) {
+	packages, err := testPackages(repository)
+	must.NoError(t, err)
+	if !slices.Contains(packages, "./integration/install") || !slices.Contains(packages, "./bridge") {
+		t.Fatalf("the list of packages is incomplete: %v", packages)
+	}
+	gate, full := tier(t, "test"), tier(t, "test-all")
+	for _, pkg := range packages {
+		if !runsWhole(full, pkg) {
+			t.Errorf("make test-all does not run %s: add it to fullTier", pkg)
+		}
+		if !isSuite(pkg) && !runsWhole(gate, pkg) {
+			t.Errorf("make test does not run the unit tests of %s", pkg)
+		}
+	}
+}
+
+func TestTier_GateHasRequiredStepsAndTestAllIncludesThem(t *testing.T) {
+	gate, full := stepNames(tier(t, "test")), stepNames(tier(t, "test-all"))
+	for _, name := range []string{
+		"format", "generated", "lint", "lint-install", "lint-operate", "lint-java", "plugin", "compat", "mainjob",
+	} {
+		if !slices.Contains(gate, name) {
+			t.Errorf("make test lacks step %s", name)
+		}
+	}
+	for _, name := range gate {
+		if !slices.Contains(full, name) {
+			t.Errorf("make test-all lacks step %s", name)
+		}
+	}
+}
+
+func TestTier_OnlySoakDrawsSeed(t *testing.T) {
+	t.Setenv(seed.Variable, "")
+	for name, wantFixed := range map[string]bool{"test": true, "test-all": true, "soak": false} {
+		if first, second := tier(t, name).Env, tier(t, name).Env; slices.Equal(first, second) != wantFixed {
+			t.Errorf("make %s ran with %v and then with %v", name, first, second)
+		}
+	}
+}
+
+func TestPlanOnly_KeepsSetupAndRejectsUnknownStep(t *testing.T) {
+	plan, err := tier(t, "test").Only([]string{"mainjob"})
+	must.NoError(t, err)
+	if names := stepNames(plan); !slices.Equal(names, []string{"prepare", "mainjob"}) {
+		t.Errorf("steps are %v", names)
+	}
+	if _, err := tier(t, "test").Only([]string{"main-job"}); err == nil || !strings.Contains(err.Error(), "mainjob") {
+		t.Errorf("got %v, want an error that lists the steps", err)
+	}
+}
