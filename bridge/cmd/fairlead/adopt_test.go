@@ -6,6 +6,7 @@ import (
 )
 
 func TestAdoptSaysOfEachAccountOfClouddriverWhetherAgentsCanServeIt(t *testing.T) {
+	t.Parallel()
 	o := beginOld(t)
 	o.types(exitUnreachable, "adopt", "does not say which accounts it has", "fairlead doctor")
 	exec := strings.ReplaceAll(oldKubeconfig, `"token":"s3cret-of-a-cluster"`, `"exec":{"command":"tsh"}`)

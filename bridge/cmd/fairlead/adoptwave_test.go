@@ -65,7 +65,9 @@ func beginAdoption(t *testing.T) *adoption {
 		}
 	}))
 	t.Cleanup(server.Close)
+	a.address = server.URL
 	t.Setenv("FAIRLEAD_BRIDGE", server.URL)
+	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", a.Config.Admin.TokenFile)
 	return a
 }
 

@@ -23,19 +23,28 @@ type oldInstall struct {
 
 	t *testing.T
 	d *storetest.DB
+	// address is the admin endpoint that run passes to the CLI.
+	address string
 }
 
 func beginOld(t *testing.T, accounts ...testenv.KubesvcAccount) *oldInstall {
 	t.Helper()
-	b, d := begin(t, "test")
+	b, d := startBridge(t, "test")
 	for _, table := range testenv.KubesvcTables() {
 		d.Exec(t, table)
 	}
 	if err := testenv.AddKubesvc(t.Context(), d.SQL, accounts...); err != nil {
 		t.Fatal(err)
 	}
-	b.Until("the accounts are known", func() bool { _, code := typed(t, "account dynamic"); return code == 0 })
-	return &oldInstall{b, t, d}
+	o := &oldInstall{b, t, d, b.URL}
+	b.Until("the accounts are known", func() bool { _, code := o.run("account dynamic"); return code == 0 })
+	return o
+}
+
+// run runs the CLI against the bridge, and returns its output and exit code.
+func (o *oldInstall) run(args string) (out string, code int) {
+	o.t.Helper()
+	return typed(o.t, "--bridge="+o.address+" --token-file="+o.Config.Admin.TokenFile+" "+args)
 }
 
 func (o *oldInstall) checksums() string {
@@ -84,7 +93,7 @@ func (o *oldInstall) agent(zone string, refuses ...string) {
 // types runs the program and looks at what it says.
 func (o *oldInstall) types(code int, args string, wants ...string) string {
 	o.t.Helper()
-	out, got := typed(o.t, args)
+	out, got := o.run(args)
 	if got != code {
 		o.t.Errorf("fairlead %s: exit code %d, want %d\n%s", args, got, code, out)
 	}
@@ -100,6 +109,7 @@ func (o *oldInstall) types(code int, args string, wants ...string) string {
 }
 
 func TestAWaveIsPlannedMovedAndTakenBackAndTheOldTablesStayAsTheyAre(t *testing.T) {
+	t.Parallel()
 	o := beginOld(t,
 		testenv.KubesvcAccount{Name: "team-a-1", Zone: "eu", Status: "ACTIVE", Agent: "old-1",
 			Kubeconfig: oldKubeconfig},
@@ -129,15 +139,15 @@ func TestAWaveIsPlannedMovedAndTakenBackAndTheOldTablesStayAsTheyAre(t *testing.
 	o.types(0, "migrate armory --list", "Nothing was moved yet")
 
 	// A wave with half failures.
-	o.types(exitFailed, "migrate armory --apply --old-plugin-off --accounts team-a-* --wait 20s",
+	o.types(exitFailed, "migrate armory --apply --old-plugin-off --accounts team-a-* --wait 1m",
 		"team-a-1 usable zone eu", "team-a-2 usable", "team-a-3 stored", "team-a-own blocked", "team-a-exec blocked",
 		"Wave 1: 2 usable, 1 stored, 0 failed")
 	o.types(0, "migrate armory --apply --old-plugin-off --accounts team-a-1", "team-a-1 here", "wave 1 has it")
 	// again: nothing new
-	o.types(exitFailed, "migrate armory --apply --old-plugin-off --accounts team-a-* --wait 20s", "Wave 1: 2 usable")
+	o.types(exitFailed, "migrate armory --apply --old-plugin-off --accounts team-a-* --wait 1m", "Wave 1: 2 usable")
 	o.types(0, "account dynamic", "team-a-3 INACTIVE")
 	o.agent("us2", "team-b-sick")
-	o.types(exitFailed, "migrate armory --apply --old-plugin-off --accounts team-b-* --zone us=us2 --wait 20s",
+	o.types(exitFailed, "migrate armory --apply --old-plugin-off --accounts team-b-* --zone us=us2 --wait 1m",
 		"team-b-1 usable zone us2", "team-b-sick failed", "Unauthorized", "Wave 2: 1 usable, 0 stored, 1 failed")
 	o.types(0, "migrate armory --list", "2 ", "team-b-* 2 1 1 0", "team-a-* 3 3 0 0")
 	o.types(0, "migrate armory --list --wave 2", "team-b-sick failed FAILED")
@@ -158,7 +168,7 @@ func TestAWaveIsPlannedMovedAndTakenBackAndTheOldTablesStayAsTheyAre(t *testing.
 	o.types(0, "account dynamic", "There is no such account")
 	o.types(0, "migrate armory --list", "team-a-* 3 0 0 3")
 	// And forth again: a wave of its own.
-	o.types(0, "migrate armory --apply --old-plugin-off --accounts team-a-1 --wait 20s", "Wave 3: 1 usable")
+	o.types(0, "migrate armory --apply --old-plugin-off --accounts team-a-1 --wait 1m", "Wave 3: 1 usable")
 
 	if after := o.checksums(); after != before {
 		t.Errorf("tables of the Armory Scale Agent are not as they were:\n%s\nbefore:\n%s", after, before)
@@ -177,24 +187,25 @@ func TestAWaveIsPlannedMovedAndTakenBackAndTheOldTablesStayAsTheyAre(t *testing.
 }
 
 func TestWhatWasPreparedIsServedWithoutBeingCachedUntilItIsApplied(t *testing.T) {
+	t.Parallel()
 	o := beginOld(t, testenv.KubesvcAccount{Name: "prod", Zone: "eu", Status: "ACTIVE", Agent: "old-1",
 		Kubeconfig: oldKubeconfig})
 	o.agent("eu")
 	attached := func() int { return o.d.Count(t, "fairlead_fence", "account = 'prod' AND holder <> ''") }
-	o.types(0, "migrate armory --apply --prepare --accounts prod --wait 20s", "prod prepared zone eu")
+	o.types(0, "migrate armory --apply --prepare --accounts prod --wait 1m", "prod prepared zone eu")
 	if n := attached(); n != 0 {
 		t.Errorf("its caching is attached %d times", n)
 	}
 	// kubesvc tables were written
 	o.types(exitFailed, "migrate armory --apply --accounts prod", "prod prepared", "still runs")
-	o.types(0, "migrate armory --apply --old-plugin-off --accounts prod --wait 20s", "prod usable")
+	o.types(0, "migrate armory --apply --old-plugin-off --accounts prod --wait 1m", "prod usable")
 	o.Until("its caching is attached", func() bool { return attached() == 1 })
 	o.types(0, "migrate armory --rollback --wave 1 --yes", "prod taken back")
 	if n := o.d.Count(t, "fairlead_pause", "TRUE"); n != 0 {
 		t.Errorf("%d accounts are paused", n)
 	}
 	// Taken back while it is prepared: nothing keeps its caching the next time.
-	o.types(0, "migrate armory --apply --prepare --accounts prod --wait 20s", "prod prepared")
+	o.types(0, "migrate armory --apply --prepare --accounts prod --wait 1m", "prod prepared")
 	o.types(0, "migrate armory --rollback --wave 2 --yes", "prod taken back")
 	if n := o.d.Count(t, "fairlead_pause", "TRUE"); n != 0 {
 		t.Errorf("%d accounts are paused", n)
@@ -202,6 +213,7 @@ func TestWhatWasPreparedIsServedWithoutBeingCachedUntilItIsApplied(t *testing.T)
 }
 
 func TestTwoPeopleNeverMoveOneAccountAndManagersMoveTheirOwn(t *testing.T) {
+	t.Parallel()
 	const n = 20
 	var accounts []testenv.KubesvcAccount
 	for i := range n {
@@ -239,7 +251,7 @@ func TestTwoPeopleNeverMoveOneAccountAndManagersMoveTheirOwn(t *testing.T) {
 		}
 	}
 	o.Until("all are usable", func() bool {
-		out, _ := typed(t, "account dynamic")
+		out, _ := o.run("account dynamic")
 		return strings.Count(out, " ACTIVE ") == n
 	})
 	if rows, held := o.d.Count(t, "fairlead_dynamic", "TRUE"), o.d.Count(t, "fairlead_wave_account",
@@ -258,6 +270,7 @@ func TestTwoPeopleNeverMoveOneAccountAndManagersMoveTheirOwn(t *testing.T) {
 }
 
 func TestFilesTellOfAccountsThatTheDatabaseDoesNotHave(t *testing.T) {
+	t.Parallel()
 	o := beginOld(t)
 	o.agent("eu")
 	dir := t.TempDir()
@@ -278,7 +291,7 @@ func TestFilesTellOfAccountsThatTheDatabaseDoesNotHave(t *testing.T) {
 		"Clouddriver's own entry of that name is not used")
 	o.types(exitFault, "migrate armory --plan --inline --agent-config "+agent, "filed ready", "own blocked",
 		"lost blocked", "no such file", "1 ready")
-	o.types(0, "migrate armory --apply --inline --accounts filed --wait 20s --agent-config "+agent,
+	o.types(0, "migrate armory --apply --inline --accounts filed --wait 1m --agent-config "+agent,
 		"filed usable zone eu")
 	if _, said := o.Get("/v1/accounts/filed"); !strings.Contains(said, "shop") {
 		t.Errorf("its settings are lost: %s", said)

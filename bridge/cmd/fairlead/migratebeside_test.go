@@ -28,6 +28,7 @@ func kubeconfigIn(t *testing.T, dir, name string) string {
 }
 
 func TestAccountsThatNameASecretMoveWithTheirSettings(t *testing.T) {
+	t.Parallel()
 	const reference = "encryptedFile:k8s!n:kubeconfig-t!k:config!ns:spinnaker"
 	o := beginOld(t,
 		oldDynamic("copied", map[string]any{"kubeconfigContents": reference,
@@ -41,7 +42,7 @@ func TestAccountsThatNameASecretMoveWithTheirSettings(t *testing.T) {
 			Secret struct{ Namespace, Name, Key string }
 		}
 	}
-	out, _ := typed(t, "migrate armory --plan --prepare --accounts named -o json")
+	out, _ := o.run("migrate armory --plan --prepare --accounts named -o json")
 	if err := json.NewDecoder(strings.NewReader(out)).Decode(&plan); err != nil || len(plan.Steps) != 1 ||
 		plan.Steps[0].Secret != (struct{ Namespace, Name, Key string }{"spinnaker", "kubeconfig-t", "config"}) {
 		t.Errorf("the plan does not name the Secret: %v\n%s", err, out)
@@ -54,7 +55,7 @@ func TestAccountsThatNameASecretMoveWithTheirSettings(t *testing.T) {
 	}
 	o.types(exitUsage, "migrate armory --plan --kubeconfigs "+dir, "named is empty")
 	kubeconfigIn(t, dir, "named")
-	o.types(0, "migrate armory --apply --prepare --accounts * --wait 20s --kubeconfigs "+dir,
+	o.types(0, "migrate armory --apply --prepare --accounts * --wait 1m --kubeconfigs "+dir,
 		"copied prepared zone eu", "named prepared zone eu")
 	if _, said := o.Get("/v1/accounts/named"); !strings.Contains(said, "ops") {
 		t.Errorf("its permissions are lost: %s", said)
@@ -66,10 +67,11 @@ func TestAccountsThatNameASecretMoveWithTheirSettings(t *testing.T) {
 }
 
 func TestPreparingAgainTellsWhatHasChangedInTheOldTable(t *testing.T) {
+	t.Parallel()
 	o := beginOld(t, oldDynamic("changed", nil), oldDynamic("deleted", nil), oldDynamic("idle", nil),
 		oldDynamic("same", nil))
 	o.agent("eu")
-	const prepare = "migrate armory --apply --prepare --wait 20s --accounts "
+	const prepare = "migrate armory --apply --prepare --wait 1m --accounts "
 	o.types(0, prepare+"*", "Wave 1: 4 usable")
 	o.d.Exec(t, `UPDATE kubesvc_accounts SET definition = '{"namespaces":["shop"],"kubeconfigContents":"`+
 		base64.StdEncoding.EncodeToString([]byte(oldKubeconfig))+`"}' WHERE name = 'changed'`)
@@ -86,11 +88,12 @@ func TestPreparingAgainTellsWhatHasChangedInTheOldTable(t *testing.T) {
 	if _, said := o.Get("/v1/accounts/changed"); !strings.Contains(said, "shop") {
 		t.Errorf("the change has not come: %s", said)
 	}
-	o.types(0, "migrate armory --apply --old-plugin-off --wait 20s --accounts *", "changed here - wave 2 has it",
+	o.types(0, "migrate armory --apply --old-plugin-off --wait 1m --accounts *", "changed here - wave 2 has it",
 		"same usable")
 }
 
 func TestAnAccountThatIsAddedByHandWaitsWhileTheArmoryScaleAgentServesIt(t *testing.T) {
+	t.Parallel()
 	o := beginOld(t, oldDynamic("theirs", nil))
 	o.agent("eu")
 	file := kubeconfigIn(t, t.TempDir(), "kubeconfig")

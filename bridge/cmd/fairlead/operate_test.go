@@ -44,11 +44,18 @@ func typed(t *testing.T, args string) (out string, code int) {
 // begin starts a bridge and has the program ask it.
 func begin(t *testing.T, version string) (*bridgetest.Bridge, *storetest.DB) {
 	t.Helper()
+	b, d := startBridge(t, version)
+	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
+	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", b.Config.Admin.TokenFile)
+	return b, d
+}
+
+// startBridge starts a bridge without changing the environment, so parallel tests can use it.
+func startBridge(t *testing.T, version string) (*bridgetest.Bridge, *storetest.DB) {
+	t.Helper()
 	d := storetest.Start(t).Database(t)
 	b := bridgetest.RunVersion(t, bridgetest.Configure(t, d.DSN), version)
 	b.UntilReady()
-	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
-	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", b.Config.Admin.TokenFile)
 	return b, d
 }
 
