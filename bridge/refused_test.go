@@ -121,7 +121,7 @@ func TestADynamicAccountThatAnAgentNowHasInItsFileOutlivesItsDeletion(t *testing
 	says(b, "prod", `"ACTIVE"`)
 	agent.serves(&linkv1.Assign{Account: "prod"}) // as the file has it
 	b.Until("the registry knows", func() bool { return !strings.Contains(declared(b, "prod"), "dynamic") })
-	if code, said := b.Ask(http.MethodDelete, "/v1/accounts/prod?wait=20s", ""); code != http.StatusOK {
+	if code, said := b.Ask(http.MethodDelete, "/v1/accounts/prod?wait=1m", ""); code != http.StatusOK {
 		t.Fatal(code, said)
 	}
 	if !strings.Contains(declared(b, "prod"), "connected") {

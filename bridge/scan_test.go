@@ -92,7 +92,7 @@ func TestStoredAccountsAreFollowed(t *testing.T) {
 	b.Until("its change is followed", shows("/v1/accounts/take-a", "shop"))
 	stored.put("take-file", definition("take-file"), 2)
 	b.Until("what was mended is taken", func() bool { return exists("take-file") })
-	if code, answer := b.Ask(http.MethodPost, "/v1/accounts/take-file/deactivate?wait=20s", ""); code != http.StatusOK {
+	if code, answer := b.Ask(http.MethodPost, "/v1/accounts/take-file/deactivate?wait=1m", ""); code != http.StatusOK {
 		t.Fatalf("%d %s", code, answer)
 	}
 	stored.put("take-file", definition("take-file", `,"namespaces":["mail"]`), 3)

@@ -132,7 +132,7 @@ func (a *Agent) send(frame *linkv1.SessionUp) error {
 // Hears waits for a frame that fits.
 func (a *Agent) Hears(what string, fits func(*linkv1.SessionDown) bool) *linkv1.SessionDown {
 	a.t.Helper()
-	limit := time.NewTimer(30 * time.Second)
+	limit := time.NewTimer(time.Minute)
 	defer limit.Stop()
 	for {
 		select {

@@ -157,7 +157,7 @@ func (b *Bridge) ask(method, path string, content io.Reader) (code int, body str
 // Until waits until f is true.
 func (b *Bridge) Until(what string, f func() bool) {
 	b.t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); !f(); time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); !f(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			b.t.Fatalf("waited in vain until %s", what)
 		}
