@@ -16,7 +16,7 @@ programs := fairlead-bridge fairlead fairlead-agent testenv
 only := $(if $(filter command line,$(origin ONLY)),$(ONLY))
 # The plugin needs a JDK that knows Java 11's class files; 17 is the one that Clouddriver runs on.
 java := $(firstword $(wildcard $(JAVA_HOME) /usr/lib/jvm/java-17-openjdk*))
-maven := $(if $(java),JAVA_HOME=$(java) )mvn -B -q -f plugin-descriptor/pom.xml
+maven := MAVEN_OPTS="$${MAVEN_OPTS:-} -XX:TieredStopAtLevel=1 -XX:+UseSerialGC" $(if $(java),JAVA_HOME=$(java) )mvn -B -q -Dstyle.color=never -f plugin-descriptor/pom.xml
 
 .PHONY: help
 help: ## list the targets
@@ -63,12 +63,15 @@ check test test-all soak: bin/prepare bin/testrun
 test-mysql: bin/prepare bin/testrun ## Run the SQL tests and the main job on MySQL 8 instead of MariaDB
 	@exec bin/testrun test-all mysql
 
-.PHONY: lint-java test-plugin
+.PHONY: lint-java test-plugin fuzz-plugin
 lint-java:
 	$(maven) test-compile pmd:check
 
 test-plugin:
 	$(maven) package
+
+fuzz-plugin:
+	$(maven) test -Dtest=FuzzTest -Dfuzz.seconds=60
 
 .PHONY: integration
 integration: bin/prepare ## the install paths and the main job, in containers where Docker runs or can be started, else as processes (ENV=container|process)

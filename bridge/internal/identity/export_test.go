@@ -1,8 +1,8 @@
 package identity
 
 // DisableFetchTimeout makes requests to issuers wait until their context ends.
-func (i *Issuers) DisableFetchTimeout() {
-	for _, rule := range i.rules {
+func (s *Issuers) DisableFetchTimeout() {
+	for _, rule := range s.rules {
 		rule.client.Timeout = 0
 	}
 }

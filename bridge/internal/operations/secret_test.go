@@ -34,7 +34,8 @@ func TestHistory_StoresNoClusterMessageForSecrets(t *testing.T) {
 	}{
 		{secret, failure("Invalid"), "Invalid " + omitted},
 		{secret, failure("hunter2"), "Error " + omitted},
-		{secret, &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Warnings: []string{"hunter2"}}, "Warning " + omitted},
+		{secret, &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Warnings: []string{"hunter2"}},
+			"Warning " + omitted},
 		{secret, &linkv1.Outcome{State: linkv1.Outcome_STATE_CANCELLED, Reason: "timeout"}, "timeout"},
 		{dryRun, failure("Forbidden"), "Forbidden " + omitted},
 		{applyOf("kind: ConfigMap\n---\nkind: Secret\n"), failure("Conflict"), "Conflict " + omitted},

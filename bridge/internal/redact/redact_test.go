@@ -106,7 +106,9 @@ func TestFailure_SurvivesRedactionOnRead(t *testing.T) {
 }
 
 func FuzzStoredText_IsFixedAndIdempotent(f *testing.F) {
-	for _, seed := range []string{"", " ", "Invalid ", "Error from server (", "Error from server (Invalid): ", Warning} {
+	for _, seed := range []string{
+		"", " ", "Invalid ", "Error from server (", "Error from server (Invalid): ", Warning,
+	} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, prefix string) {

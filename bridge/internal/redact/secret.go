@@ -69,7 +69,9 @@ func MayHaveTouchedSecret(verb, target string) bool {
 // mayNameSecret reports whether text is empty or has a spelling of the kind: "secrets", "v1/Secret", "secrets.v1.",
 // "secret/name", "configmap,secret".
 func mayNameSecret(text string) bool {
-	words := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return strings.ContainsRune(",/ \t\r\n", r) })
+	words := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool {
+		return strings.ContainsRune(",/ \t\r\n", r)
+	})
 	return len(words) == 0 || slices.ContainsFunc(words, func(word string) bool {
 		kind, _, _ := strings.Cut(word, ".")
 		return kind == "secret" || kind == "secrets" || kind == "secretlist"

@@ -145,7 +145,8 @@ func scrubTakeover(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	must.NoError(t, s.BeginGroupChange(ctx, store.GroupChange{ID: "1", Verb: "apply", Target: "n/Pod a", Owner: "first",
 		State: "running", Plan: "{}", Command: []byte{1}}))
-	must.NoError(t, s.PutGroupParts(ctx, "1", []store.GroupPart{{Account: "a", Problem: "Error from server (Gone): x"}}))
+	must.NoError(t, s.PutGroupParts(ctx, "1",
+		[]store.GroupPart{{Account: "a", Problem: "Error from server (Gone): x"}}))
 	take := func(from, to string) {
 		t.Helper()
 		if mine, err := s.TakeGroupChange(ctx, "1", from, to, "b", "running"); !mine || err != nil {

@@ -61,7 +61,7 @@ func fullTier(unit []string) Plan {
 			// Long suites come first, so that none of them runs alone at the end.
 			Stage{Jobs: jobs(), Steps: []Step{
 				moduleSuite("install"), suite("operations"), suite("dynamic"), suite("accounts"), suite("mainjob"),
-				suite("compat"), suite("groups"), mysqlStep(), moduleSuite("operate"), suite("atmostonce"),
+				suite("compat"), suite("groups"), mysqlStep(), suite("atmostonce"),
 				suite("poison"), suite("restart"), suite("bridges"), suite("pluginhost"), suite("badinput"),
 				pluginStep(), pureStep(), containerStep(),
 				{Name: "fuzz-smoke", Script: `make -s fuzz FUZZTIME=1000x IN="` + parserDirs + `"`},
@@ -69,6 +69,7 @@ func fullTier(unit []string) Plan {
 			// These suites depend on real heartbeats and timeouts, so each one has the machine to itself.
 			Stage{Steps: []Step{
 				suite("failover"), suite("parity"), suite("identity"), suite("migrate"), suite("tenfold"),
+				moduleSuite("operate"),
 			}},
 		),
 	}
@@ -81,6 +82,7 @@ func soakTier(unit []string) Plan {
 		Stages: []Stage{prepareStage(""), {Steps: []Step{
 			unitStep(unit), pureStep(), pluginStep(), suite("parity"), suite("failover"), suite("atmostonce"),
 			{Name: "fuzz", Script: "make -s fuzz", Unlimited: true},
+			{Name: "fuzz-plugin", Script: "make -s fuzz-plugin"},
 			{Name: "simulation", Script: "make -s simulate", Unlimited: true},
 		}}},
 	}
