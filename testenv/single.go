@@ -89,6 +89,8 @@ type Cluster struct {
 	// PID is its process; Log its log.
 	PID int
 	Log string
+
+	prebuilt bool
 }
 
 // sharedCluster is the control plane that all tests of a process use.
@@ -111,6 +113,14 @@ func Kube(t testing.TB) *Cluster {
 	}
 	SkipMissing(t, "a cluster", sharedCluster.err)
 	return sharedCluster.cluster
+}
+
+// RequirePinnedRelease skips a test whose expected result depends on the exact Kubernetes release in testenv/kube.
+func (c *Cluster) RequirePinnedRelease(t testing.TB) {
+	t.Helper()
+	if c.prebuilt {
+		t.Skipf("needs pinned Kubernetes: set %s=source, as make test-all does", build.ControlPlaneVariable)
+	}
 }
 
 func startSharedCluster(t testing.TB) (*Cluster, error) {
@@ -149,6 +159,7 @@ func startSharedCluster(t testing.TB) (*Cluster, error) {
 		Etcd:       "http://" + loopback(plane.etcdPort),
 		PID:        p.PID,
 		Log:        p.Log,
+		prebuilt:   controlPlane.Prebuilt,
 	}, nil
 }
 

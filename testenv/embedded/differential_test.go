@@ -197,6 +197,9 @@ func TestWritesAreAnsweredAsByTheRealAPIServer(t *testing.T) {
 	}
 	for _, part := range script {
 		t.Run(part.name, func(t *testing.T) {
+			if part.name == "other defaults" { // StatefulSet defaults differ between releases.
+				plane.RequirePinnedRelease(t)
+			}
 			for _, step := range part.steps {
 				real, embedded := speakers[0].ask(
 					step[0], step[1], step[2], step[3],

@@ -326,6 +326,9 @@ func TestTheFakeAnswersAsTheRealAPIServer(t *testing.T) {
 	fake.undefine = func() { cluster.Undefine("talk.example.com", "things") }
 	for _, step := range script {
 		t.Run(step.name, func(t *testing.T) {
+			if step.name == "what it is, and whether it works" { // It compares the version numbers.
+				plane.RequirePinnedRelease(t)
+			}
 			for _, s := range []*talk{real, fake} {
 				s.text.Reset()
 				s.t = t
