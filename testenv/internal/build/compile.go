@@ -189,7 +189,8 @@ func (c *Cache) compile(ctx context.Context, module, into, names string, flags, 
 	}()
 	build := append([]string{"build", "-v", "-tags=" + tags, "-ldflags=-s -w", "-o", into + "/"},
 		append(flags, packages...)...)
-	_, err = runWatched(ctx, module, Flags(), writer, "go", build...)
+	// The compiler is faster with fewer garbage collections.
+	_, err = runWatched(ctx, module, append(Flags(), "GOGC=400"), writer, "go", build...)
 	err = errors.Join(explain(err), writer.Close())
 	<-counted
 	return err

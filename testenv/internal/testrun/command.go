@@ -28,8 +28,8 @@ func (r *Runner) execute(ctx context.Context, step Step, command []string, handl
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	cmd.Dir = filepath.Join(r.Root, step.Dir)
 	cmd.Env = slices.Concat(cmd.Environ(), r.Plan.Env, step.Env)
-	if step.Test != nil && step.Test.Race {
-		cmd.Env = append(cmd.Env, "CGO_ENABLED=1")
+	if step.Test != nil {
+		cmd.Env = append(cmd.Env, step.Test.env()...)
 	}
 	stdout, stderr := &lineWriter{handle: handle}, &lineWriter{handle: r.println}
 	cmd.Stdout, cmd.Stderr = stdout, stderr

@@ -74,7 +74,7 @@ func (g GoTest) command() []string {
 	command = append(command, "-json", "-vet=off", "-ldflags=-w", "-timeout="+packageTimeout.String(),
 		fmt.Sprintf("-p=%d", max(g.Parallel, 1)))
 	if !g.Cached {
-		command = append(command, "-count=1")
+		command = append(command, "-count=1", "-exec=env -u GOGC")
 	}
 	if g.Race {
 		command = append(command, "-race", "-gcflags=all=-dwarf=false")
@@ -86,6 +86,19 @@ func (g GoTest) command() []string {
 		command = append(command, "-skip="+g.Skip)
 	}
 	return append(command, g.Packages...)
+}
+
+// env returns the environment of the go command.
+func (g GoTest) env() []string {
+	var env []string
+	if !g.Cached {
+		// The compiler and the linker are faster with fewer garbage collections. -exec removes the setting for tests.
+		env = append(env, "GOGC=400")
+	}
+	if g.Race {
+		env = append(env, "CGO_ENABLED=1", "GORACE=atexit_sleep_ms=100")
+	}
+	return env
 }
 
 // Only returns the plan with its setup stages and the named steps. With no names, it returns the whole plan.

@@ -26,7 +26,10 @@ func purePackages() []string { return []string{"./proto/cats", "./proto/link"} }
 
 // slowPackages are started first, so that the other packages run alongside them.
 func slowPackages() []string {
-	return []string{"./bridge/internal/session", "./agent/internal/execute"}
+	return []string{
+		"./bridge/internal/session", "./bridge/cmd/fairlead", "./agent/internal/execute", "./agent",
+		"./bridge/internal/console", "./bridge", "./agent/internal/cluster", "./bridge/internal/cache",
+	}
 }
 
 // testPackages returns every directory below root that contains Go tests, as "./dir".
@@ -77,7 +80,10 @@ func lintStep(dir string) Step {
 	if dir != "." {
 		name += "-" + path.Base(dir)
 	}
-	return Step{Name: name, Script: fmt.Sprintf(withTools+"cd %s; golangci-lint run --allow-serial-runners ./...", dir)}
+	return Step{
+		Name: name, Env: []string{"GOGC=300"},
+		Script: fmt.Sprintf(withTools+"cd %s; golangci-lint run --allow-serial-runners ./...", dir),
+	}
 }
 
 func javaLintStep() Step { return Step{Name: "lint-java", Script: "make -s lint-java"} }
@@ -88,7 +94,7 @@ func pluginStep() Step {
 
 func unitStep(unit []string) Step {
 	racy := slices.DeleteFunc(slices.Clone(unit), func(pkg string) bool { return slices.Contains(purePackages(), pkg) })
-	return Step{Name: "unit", Test: &GoTest{Packages: racy, Race: true, Parallel: jobs()}}
+	return Step{Name: "unit", Test: &GoTest{Packages: racy, Race: true, Parallel: unitJobs()}}
 }
 
 func pureStep() Step { return Step{Name: "unit-pure", Test: &GoTest{Packages: purePackages()}} }

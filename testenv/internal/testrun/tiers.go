@@ -33,12 +33,15 @@ func Tier(root, name string) (Plan, error) {
 // jobs returns how many test environments run at the same time. Each one can keep a core busy.
 func jobs() int { return min(runtime.GOMAXPROCS(0), 4) }
 
+// unitJobs returns how many packages of unit tests run at the same time. They wait for more than half of their time.
+func unitJobs() int { return 2 * jobs() }
+
 // gateEnv selects released binaries for the control plane and one fixed Clouddriver release.
 func gateEnv() []string { return []string{"FAIRLEAD_CONTROL_PLANE=prebuilt", "FAIRLEAD_TEST_MATRIX="} }
 
 func checkTier(unit []string) Plan {
 	return Plan{Env: gateEnv(), Stages: append(staticStages("gate"), Stage{Steps: []Step{
-		{Name: "unit", Test: &GoTest{Packages: unit, Parallel: jobs(), Cached: true}},
+		{Name: "unit", Test: &GoTest{Packages: unit, Parallel: unitJobs(), Cached: true}},
 	}})}
 }
 
