@@ -72,7 +72,7 @@ func (p *eventParser) parseLine(line string) {
 // fatalReason returns the kind of failure that a line of output shows, if that kind is never rerun.
 func fatalReason(output string) string {
 	switch {
-	case strings.HasPrefix(output, "WARNING: DATA RACE"):
+	case strings.Contains(output, "WARNING: DATA RACE"):
 		return "data race"
 	case strings.Contains(output, "found unexpected goroutines"):
 		return "goroutine leak"

@@ -2,24 +2,22 @@ package testrun
 
 import (
 	"context"
-	"fmt"
-	"regexp"
 	"slices"
 )
 
-// maxReruns is the number of failed test functions above which a run is broken rather than flaky.
-const maxReruns = 5
+// maxReruns is the number of failed packages above which a run is broken rather than flaky.
+const maxReruns = 3
 
-// failedTest is a test function that failed in a step.
-type failedTest struct {
-	report    *stepReport
-	pkg, name string
+// failedPackage is a package in which tests failed during a step.
+type failedPackage struct {
+	report *stepReport
+	name   string
 }
 
-// rerunFailures reruns each failed test function once, alone, and marks it as flaky if it passes. It reruns nothing if
-// any failure is final, because the run fails in that case anyway.
+// rerunFailures reruns each package with failed tests once, while nothing else runs. It reruns nothing if any failure
+// is final, because the run fails in that case anyway.
 func (r *Runner) rerunFailures(ctx context.Context, reports []*stepReport) {
-	var tests []failedTest
+	var packages []failedPackage
 	for _, report := range reports {
 		for _, failure := range report.results {
 			if failure.outcome != failed {
@@ -28,34 +26,36 @@ func (r *Runner) rerunFailures(ctx context.Context, reports []*stepReport) {
 			if failure.final || report.step.Test.Command != nil {
 				return
 			}
-			if test := (failedTest{report, failure.pkg, failure.topLevel()}); !slices.Contains(tests, test) {
-				tests = append(tests, test)
+			if pkg := (failedPackage{report, failure.pkg}); !slices.Contains(packages, pkg) {
+				packages = append(packages, pkg)
 			}
 		}
 	}
-	if len(tests) > maxReruns {
+	if len(packages) > maxReruns {
 		return
 	}
-	for _, test := range tests {
-		if ctx.Err() != nil || !r.rerun(ctx, test) {
+	for _, pkg := range packages {
+		if ctx.Err() != nil || !r.rerun(ctx, pkg) {
 			return
 		}
 	}
 }
 
-// rerun reruns test and reports whether it was flaky. Every subtest that failed must pass; a skip is not enough.
-func (r *Runner) rerun(ctx context.Context, test failedTest) bool {
-	step, goTest := test.report.step, *test.report.step.Test
-	goTest.Packages, goTest.Run, goTest.Cached = []string{test.pkg}, "^"+regexp.QuoteMeta(test.name)+"$", false
-	step.Name, step.Test = fmt.Sprintf("rerun of %s", test.name), &goTest
+// rerun reruns pkg and reports whether its failures were flaky. The whole package runs, so that a failure that depends
+// on another test, or a leak check that the first failure suppressed, still fails. Every test that failed must pass; a
+// skip is not enough.
+func (r *Runner) rerun(ctx context.Context, pkg failedPackage) bool {
+	step, goTest := pkg.report.step, *pkg.report.step.Test
+	goTest.Packages, goTest.Cached = []string{pkg.name}, false
+	step.Name, step.Test = "rerun of "+pkg.name, &goTest
 	second := r.runStep(ctx, step)
 	if second.count(failed) > 0 {
 		return false
 	}
 	var failures []*result
-	for i := range test.report.results {
-		first := &test.report.results[i]
-		if first.outcome != failed || first.pkg != test.pkg || first.topLevel() != test.name {
+	for i := range pkg.report.results {
+		first := &pkg.report.results[i]
+		if first.outcome != failed || first.pkg != pkg.name {
 			continue
 		}
 		passedNow := func(r result) bool { return r.test == first.test && r.outcome == passed }

@@ -28,14 +28,19 @@ func TestMain(m *testing.M) {
 		return
 	}
 	code := m.Run()
-	if os.Getenv("FIXTURE") == "leak" {
+	if mode := os.Getenv("FIXTURE"); mode == "leak" || mode == "flaky-and-leak" && code == 0 {
 		fmt.Println("goleak: Errors on successful test run: found unexpected goroutines:")
 		code = 1
 	}
 	os.Exit(code)
 }
 
-func TestGood(t *testing.T) { t.Log("output of a passing test") }
+var polluted bool
+
+func TestGood(t *testing.T) {
+	t.Log("output of a passing test")
+	polluted = os.Getenv("FIXTURE") == "order"
+}
 
 func TestSubject(t *testing.T) {
 	mode := os.Getenv("FIXTURE")
@@ -47,10 +52,10 @@ func TestSubject(t *testing.T) {
 		switch {
 		case mode == "skip", mode == "skip-on-rerun" && !first:
 			t.Skip("needs docker: no dockerd")
-		case mode == "pass", mode == "leak", mode != "broken" && !first:
+		case mode == "pass", mode == "leak", mode != "broken" && !polluted && !first:
 			return
 		case mode == "race":
-			fmt.Println("WARNING: DATA RACE")
+			t.Log("log of a child process:\nWARNING: DATA RACE")
 		case mode == "panic":
 			panic("boom")
 		case mode == "exit":
@@ -108,17 +113,19 @@ func TestRunner_ClassifiesGoTestFailures(t *testing.T) {
 		"flaky": {pass: true, rerun: true, want: []string{"got 2, want 1", "fix it): unit: fixture TestSubject/part"}},
 		"broken": {rerun: true,
 			want: []string{"got 2, want 1", "FAILED: unit: fixture TestSubject/part", "1 passed, 2 failed"}},
-		"skip-on-rerun": {rerun: true, want: []string{"FAILED: unit: fixture TestSubject/part"}},
-		"race":          {want: []string{"TestSubject/part: data race"}},
-		"leak":          {want: []string{"FAILED: unit: fixture: goroutine leak"}},
-		"invariant":     {want: []string{"TestSubject/part: safety invariant"}},
-		"panic":         {want: []string{"panic: boom", "TestSubject: crash or timeout"}},
-		"exit":          {want: []string{"last words", "TestSubject/part: did not finish"}},
-		"silent":        {want: []string{"FAILED: unit: fixture: ran no test"}},
+		"skip-on-rerun":  {rerun: true, want: []string{"FAILED: unit: fixture TestSubject/part"}},
+		"order":          {rerun: true, want: []string{"FAILED: unit: fixture TestSubject/part"}},
+		"flaky-and-leak": {rerun: true, want: []string{"found unexpected goroutines"}},
+		"race":           {want: []string{"TestSubject/part: data race"}},
+		"leak":           {want: []string{"FAILED: unit: fixture: goroutine leak"}},
+		"invariant":      {want: []string{"TestSubject/part: safety invariant"}},
+		"panic":          {want: []string{"panic: boom", "TestSubject: crash or timeout"}},
+		"exit":           {want: []string{"last words", "TestSubject/part: did not finish"}},
+		"silent":         {want: []string{"FAILED: unit: fixture: ran no test"}},
 	} {
 		t.Run(mode, func(t *testing.T) {
 			out := expectRun(t, fixtureRunner(t, mode), c.pass, c.want...)
-			if reruns := strings.Count(out, "== rerun of TestSubject\n"); reruns > 1 || (reruns == 1) != c.rerun {
+			if reruns := strings.Count(out, "== rerun of fixture\n"); reruns > 1 || (reruns == 1) != c.rerun {
 				t.Errorf("%d reruns, want rerun=%t:\n%s", reruns, c.rerun, out)
 			}
 			if strings.Contains(out, "output of a passing test") {
@@ -162,8 +169,11 @@ func TestRunner_FailsStepThatCannotStartOrHasNoResults(t *testing.T) {
 		step.Name = "it"
 		expectRun(t, runnerOf(root, Step{Name: "good", Script: "true"}, step), false, want)
 	}
-	expectRun(t, runnerOf(root, Step{Name: "good", Script: "true"}, Step{Name: "it", Test: wrapper("exit 125")}), true,
+	unavailable := Step{Name: "it", Test: wrapper("exit 125")}
+	expectRun(t, runnerOf(root, Step{Name: "good", Test: wrapper(passEvents)}, unavailable), true,
 		"it: needs docker", "1 passed, 0 failed, 1 skipped")
+	// A check that passes does not make up for tests that were all skipped.
+	expectRun(t, runnerOf(root, Step{Name: "prepare", Script: "true"}, unavailable), false, "0 failed, 1 skipped")
 }
 
 func TestRunner_ReadsSurefireReports(t *testing.T) {

@@ -19,11 +19,12 @@ func (r *Runner) summarize(reports []*stepReport, notRun []string, elapsed time.
 	r.printSlowTests(reports)
 	counts, skips := map[outcome]int{}, map[string]int{}
 	var problems []string
-	unexpectedSkips := 0
+	unexpectedSkips, anyTestPassed := 0, false
 	for _, report := range reports {
 		r.println(fmt.Sprintf("step %-20s %s", report.step.Name, report.elapsed.Round(time.Second)))
 		for _, result := range report.results {
 			counts[result.outcome]++
+			anyTestPassed = anyTestPassed || result.test != "" && result.outcome == passed
 			switch {
 			case result.outcome == failed:
 				problems = append(problems, "FAILED: "+report.describe(result))
@@ -53,8 +54,8 @@ func (r *Runner) summarize(reports []*stepReport, notRun []string, elapsed time.
 	switch {
 	case counts[failed] > 0 || len(notRun) > 0:
 		return errors.New("the run failed; see the summary")
-	case counts[passed] == 0:
-		return errors.New("no test ran")
+	case counts[skipped] > 0 && !anyTestPassed:
+		return errors.New("every test was skipped")
 	case unexpectedSkips > 0 && r.StrictSkips:
 		return fmt.Errorf("%d tests were skipped for a reason that %s does not list", unexpectedSkips, AllowedSkipsFile)
 	}
