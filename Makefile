@@ -19,11 +19,11 @@ java := $(firstword $(wildcard $(JAVA_HOME) /usr/lib/jvm/java-17-openjdk*))
 maven := MAVEN_OPTS="$${MAVEN_OPTS:-} -XX:TieredStopAtLevel=1 -XX:+UseSerialGC" $(if $(java),JAVA_HOME=$(java) )mvn -B -q -Dstyle.color=never -f plugin-descriptor/pom.xml
 
 .PHONY: help
-help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+help: ## List the targets
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: build
-build: $(addprefix bin/,$(programs)) plugin ## build the programs into bin/ and the plugin into plugin-descriptor/target/
+build: $(addprefix bin/,$(programs)) plugin ## Build the binaries into bin/ and the plugin into plugin-descriptor/target/
 
 bin/fairlead-bridge: package = ./bridge/cmd/fairlead-bridge
 bin/fairlead: package = ./bridge/cmd/fairlead
@@ -74,7 +74,7 @@ fuzz-plugin:
 	$(maven) test -Dtest=FuzzTest -Dfuzz.seconds=60
 
 .PHONY: integration
-integration: bin/prepare ## the install paths and the main job, in containers where Docker runs or can be started, else as processes (ENV=container|process)
+integration: bin/prepare ## Test the install paths, in containers if Docker is available (ENV=container|process)
 	@bin/prepare
 	@if [ "$(ENV)" != process ]; then \
 	  echo "== environment: container"; code=0; integration/install/with-docker integration/install/run -env=container || code=$$?; \
@@ -85,7 +85,7 @@ integration: bin/prepare ## the install paths and the main job, in containers wh
 # A base image of this machine, so that no registry is needed; in the open: BASE=gcr.io/distroless/static-debian12:nonroot
 BASE ?= local
 .PHONY: images
-images: plugin ## the images of agent, bridge and plugin, by Docker (BASE=, PREFIX=, VERSION=, GOARCH=)
+images: plugin ## Build the agent, bridge and plugin images with Docker (BASE=, PREFIX=, VERSION=, GOARCH=)
 	@BASE=$(BASE) images/build plugin-descriptor/target/fairlead-clouddriver-plugin.jar
 
 FUZZTIME ?= 1m
@@ -101,45 +101,45 @@ fuzz: ## Run each fuzz target for FUZZTIME= (1m); IN= limits the directories
 
 STEPS ?= 100000000
 .PHONY: simulate
-simulate: ## the link under faults, STEPS= of it from a new seed (make test does a million from a fixed one)
+simulate: ## Simulate STEPS= steps of the link protocol under faults, with a new seed
 	go test ./proto/link -count=1 -v -timeout 0 -run SimulationUnderFaults -steps=$(STEPS) -seed=$(or $(FAIRLEAD_TEST_SEED),0)
 
 .PHONY: demo
-demo: bin/prepare ## a deploy to a cluster, told as it happens (KEEP=1 leaves it running, COMPARE=1 polls beside it, CLUSTER=full|docker|kubeconfig|embedded)
+demo: bin/prepare ## Deploy a sample application (KEEP=1 leaves it running, COMPARE=1 adds a polled account, CLUSTER=full|docker|kubeconfig|embedded)
 	@bin/prepare demo && bin/demo
 
 .PHONY: bench
-bench: bin/bench ## deploy, read and freshness beside a stock account, as docs/benchmarks.md shows them
+bench: bin/bench ## Benchmark deploys, reads and cache lag against the built-in provider
 	@bin/bench
 
 .PHONY: bench-operations
-bench-operations: bin/bench-operations ## many operations at once beside kubectl processes, and operations while watch events flow
+bench-operations: bin/bench-operations ## Benchmark concurrent operations against kubectl, and while watch events flow
 	@bin/bench-operations $(ARGS)
 
 .PHONY: bench-cache
-bench-cache: bin/bench-cache ## the caching's figures on a fleet of fake API servers (ARGS="-run fresh -o json"; bin/bench-cache -h)
+bench-cache: bin/bench-cache ## Benchmark caching on fake API servers (ARGS="-run fresh -o json"; see bin/bench-cache -h)
 	@bin/bench-cache $(ARGS)
 
 .PHONY: bench-accounts
-bench-accounts: bin/bench-accounts ## two thousand accounts on a fleet of fake API servers: Clouddriver's start, one more, memory (ARGS="-accounts 200")
+bench-accounts: bin/bench-accounts ## Benchmark Clouddriver startup and memory with 2,000 accounts on fake API servers (ARGS="-accounts 200")
 	@bin/bench-accounts $(ARGS)
 
 .PHONY: bench-fleet
-bench-fleet: bin/bench bin/agent-fleet ## two thousand agents with five thousand accounts at three bridges (ARGS="-agents 200 -accounts 500")
+bench-fleet: bin/bench bin/agent-fleet ## Benchmark 2,000 agents with 5,000 accounts on three bridges (ARGS="-agents 200 -accounts 500")
 	@bin/bench fleet $(ARGS)
 
 .PHONY: bench-failover
-bench-failover: bin/bench-failover bin/agent-fleet ## three bridges and 500 agents when parts of them go away (ARGS="-run kill -agents 100"; an hour, bin/bench-failover -h)
+bench-failover: bin/bench-failover bin/agent-fleet ## Benchmark failover of three bridges and 500 agents; takes an hour (ARGS="-run kill -agents 100")
 	@bin/bench-failover $(ARGS)
 
 .PHONY: generate
-generate: bin/prepare ## regenerate proto/gen
+generate: bin/prepare ## Regenerate proto/gen
 	@tools=$$(bin/prepare path tools); PATH="$$tools:$$PATH" proto/generate
 
 .PHONY: record
-record: bin/prepare ## record release VERSION= for the compatibility tests, from HEAD or from COMMIT=
+record: bin/prepare ## Record release VERSION= for the compatibility tests, from HEAD or from COMMIT=
 	@tools=$$(bin/prepare path tools); PATH="$$tools:$$PATH" integration/compat/record $(VERSION)
 
 .PHONY: clean
-clean: ## remove what was built in the tree (the cache outside it stays)
+clean: ## Remove build output from the tree; the cache is kept
 	rm -rf bin plugin-descriptor/target
