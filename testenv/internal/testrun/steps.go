@@ -21,14 +21,25 @@ const parserDirs = "proto internal agent/internal/config bridge/internal/config 
 // modules returns the directories of the Go modules that hold the product and its tests.
 func modules() []string { return []string{".", "integration/install", "integration/operate"} }
 
-// purePackages start no goroutine, which their own tests check. The race detector would only slow them down.
-func purePackages() []string { return []string{"./proto/cats", "./proto/link"} }
+// needsRace reports whether pkg may start goroutines. The two exceptions have tests that check that they start none.
+func needsRace(pkg string) bool { return pkg != "./proto/cats" && pkg != "./proto/link" }
+
+// racesInGate reports whether the gate runs pkg with the race detector. It selects concurrent packages whose tests do
+// not import client-go. The other packages would add minutes to each run, and client-go would be compiled twice.
+func racesInGate(pkg string) bool {
+	return slices.Contains([]string{
+		"./bridge/internal/admin", "./bridge/internal/fiat", "./bridge/internal/forwarded", "./bridge/internal/group",
+		"./bridge/internal/plugin", "./internal/backoff", "./internal/httplimits", "./internal/wake", "./proto/busy",
+		"./proto/certfile", "./proto/compress", "./proto/logs",
+	}, pkg)
+}
 
 // slowPackages are started first, so that the other packages run alongside them.
 func slowPackages() []string {
 	return []string{
 		"./bridge/internal/session", "./bridge/cmd/fairlead", "./agent/internal/execute", "./agent",
 		"./bridge/internal/console", "./bridge", "./agent/internal/cluster", "./bridge/internal/cache",
+		"./bridge/internal/peer", "./bridge/internal/store", "./proto/link", "./testenv/cmd/testenv",
 	}
 }
 
@@ -92,12 +103,19 @@ func pluginStep() Step {
 	return Step{Name: "plugin", Script: "make -s test-plugin", Reports: "plugin-descriptor/target/surefire-reports"}
 }
 
-func unitStep(unit []string) Step {
-	racy := slices.DeleteFunc(slices.Clone(unit), func(pkg string) bool { return slices.Contains(purePackages(), pkg) })
-	return Step{Name: "unit", Test: &GoTest{Packages: racy, Race: true, Parallel: unitJobs()}}
+// unitSteps returns the steps that run the unit tests: one with the race detector for the packages that race selects,
+// and one without it for the others.
+func unitSteps(unit []string, race func(pkg string) bool) []Step {
+	plain, raced := &GoTest{Parallel: unitJobs()}, &GoTest{Parallel: unitJobs(), Race: true}
+	for _, pkg := range unit {
+		if race(pkg) {
+			raced.Packages = append(raced.Packages, pkg)
+		} else {
+			plain.Packages = append(plain.Packages, pkg)
+		}
+	}
+	return []Step{{Name: "unit", Test: plain}, {Name: "unit-race", Test: raced}}
 }
-
-func pureStep() Step { return Step{Name: "unit-pure", Test: &GoTest{Packages: purePackages()}} }
 
 // suite returns the step of a package in integration/.
 func suite(name string) Step {

@@ -47,9 +47,9 @@ func checkTier(unit []string) Plan {
 
 func gateTier(unit []string) Plan {
 	return Plan{Env: gateEnv(), Stages: append(staticStages("gate"),
-		Stage{Steps: []Step{unitStep(unit)}},
+		Stage{Steps: unitSteps(unit, racesInGate)},
 		Stage{Jobs: jobs(), Steps: []Step{
-			suite("mainjob"), skipping(suite("compat"), "TestUpgrade_WithClouddriver"), pluginStep(), pureStep(),
+			suite("mainjob"), skipping(suite("compat"), "TestUpgrade_WithClouddriver"), pluginStep(),
 			suite("pluginhost"), suite("badinput"),
 		}},
 	)}
@@ -60,13 +60,13 @@ func fullTier(unit []string) Plan {
 		Env: []string{"FAIRLEAD_CONTROL_PLANE=source", "FAIRLEAD_TEST_MATRIX=full"},
 		Stages: append(staticStages(""),
 			Stage{Setup: true, Steps: []Step{{Name: "class-archive", Script: "go run ./testenv/cmd/testenv archive"}}},
-			Stage{Steps: []Step{unitStep(unit)}},
+			Stage{Steps: unitSteps(unit, needsRace)},
 			// Long suites come first, so that none of them runs alone at the end.
 			Stage{Jobs: jobs(), Steps: []Step{
 				moduleSuite("install"), suite("operations"), suite("dynamic"), suite("accounts"), suite("mainjob"),
 				suite("compat"), suite("groups"), mysqlStep(), suite("atmostonce"),
 				suite("poison"), suite("restart"), suite("bridges"), suite("pluginhost"), suite("badinput"),
-				pluginStep(), pureStep(), containerStep(),
+				pluginStep(), containerStep(),
 				{Name: "fuzz-smoke", Script: `make -s fuzz FUZZTIME=1000x IN="` + parserDirs + `"`},
 			}},
 			// These suites depend on real heartbeats and timeouts, so each one has the machine to itself.
@@ -82,8 +82,8 @@ func soakTier(unit []string) Plan {
 	fresh := cmp.Or(os.Getenv(seed.Variable), fmt.Sprint(rand.Int64()))
 	return Plan{
 		Env: []string{"FAIRLEAD_CONTROL_PLANE=source", "FAIRLEAD_TEST_MATRIX=full", seed.Variable + "=" + fresh},
-		Stages: []Stage{prepareStage(""), {Steps: []Step{
-			unitStep(unit), pureStep(), pluginStep(), suite("parity"), suite("failover"), suite("atmostonce"),
+		Stages: []Stage{prepareStage(""), {Steps: unitSteps(unit, needsRace)}, {Steps: []Step{
+			pluginStep(), suite("parity"), suite("failover"), suite("atmostonce"),
 			{Name: "fuzz", Script: "make -s fuzz", Unlimited: true},
 			{Name: "fuzz-plugin", Script: "make -s fuzz-plugin"},
 			{Name: "simulation", Script: "make -s simulate", Unlimited: true},

@@ -80,6 +80,18 @@ func TestTier_GateHasRequiredStepsAndTestAllIncludesThem(t *testing.T) {
 	}
 }
 
+func TestTier_TestAllRunsUnitTestsWithRaceDetector(t *testing.T) {
+	plan, err := tier(t, "test-all").Only([]string{"unit"})
+	must.NoError(t, err)
+	for _, stage := range plan.Stages {
+		for _, step := range stage.Steps {
+			if step.Test != nil && !slices.Equal(step.Test.Packages, []string{"./proto/link", "./proto/cats"}) {
+				t.Errorf("these packages run without the race detector: %v", step.Test.Packages)
+			}
+		}
+	}
+}
+
 func TestTier_OnlySoakDrawsSeed(t *testing.T) {
 	t.Setenv(seed.Variable, "")
 	for name, wantFixed := range map[string]bool{"test": true, "test-all": true, "soak": false} {
