@@ -30,6 +30,8 @@ func TestRejectedSecret_ValuesReachOnlyTheCaller(t *testing.T) {
 	_, token := p.token(0, account)
 	agent := p.agentOf(b.address, also(shows(t, token), func(config map[string]any) {
 		config["logging"] = map[string]any{"level": "debug"}
+		// A group rejects kinds that a member does not allow, before the API server sees them.
+		section(config, "kubernetes")["accounts"].([]any)[0].(map[string]any)["kinds"] = []any{"deployment", "secret"}
 	}), account)
 	agent.says("msg=attached account=" + account)
 
