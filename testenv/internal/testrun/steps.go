@@ -91,9 +91,12 @@ func lintStep(dir string) Step {
 	if dir != "." {
 		name += "-" + path.Base(dir)
 	}
+	// Cached findings have absolute paths, and the linter reads those files to apply exclusions. A cache shared with
+	// another checkout would make the result depend on that checkout.
+	const cache = `export GOLANGCI_LINT_CACHE="$PWD/bin/lint-cache"; `
 	return Step{
 		Name: name, Env: []string{"GOGC=300"},
-		Script: fmt.Sprintf(withTools+"cd %s; golangci-lint run --allow-serial-runners ./...", dir),
+		Script: fmt.Sprintf(withTools+cache+"cd %s; golangci-lint run --allow-serial-runners ./...", dir),
 	}
 }
 
