@@ -5044,11 +5044,15 @@ func (x *Caller) GetExecution() string {
 type Get struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As typed; resolved like kubectl's mapper.
-	Kind          string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
-	Namespace     string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Name          string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Kind      string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Name      string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// If the object still has this resourceVersion, the agent watches it for up to wait_ms and returns it as soon as it changes.
+	// After wait_ms it returns the unchanged object. Agents of 0.2.0 and earlier ignore both fields and answer immediately.
+	WaitAfterVersion string `protobuf:"bytes,4,opt,name=wait_after_version,json=waitAfterVersion,proto3" json:"wait_after_version,omitempty"`
+	WaitMs           uint32 `protobuf:"varint,5,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Get) Reset() {
@@ -5100,6 +5104,20 @@ func (x *Get) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *Get) GetWaitAfterVersion() string {
+	if x != nil {
+		return x.WaitAfterVersion
+	}
+	return ""
+}
+
+func (x *Get) GetWaitMs() uint32 {
+	if x != nil {
+		return x.WaitMs
+	}
+	return 0
 }
 
 // List reads objects of kinds: "-o json get K1,K2 [-l SEL] [--field-selector SEL]", or several by name: "-o json get KIND A B",
@@ -6502,11 +6520,13 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\toperation\x18\x01 \x01(\v2\x1b.fairlead.link.v1.OperationR\toperation\":\n" +
 	"\x06Caller\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1c\n" +
-	"\texecution\x18\x02 \x01(\tR\texecution\"K\n" +
+	"\texecution\x18\x02 \x01(\tR\texecution\"\x92\x01\n" +
 	"\x03Get\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\xc9\x01\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12,\n" +
+	"\x12wait_after_version\x18\x04 \x01(\tR\x10waitAfterVersion\x12\x17\n" +
+	"\await_ms\x18\x05 \x01(\rR\x06waitMs\"\xc9\x01\n" +
 	"\x04List\x12\x14\n" +
 	"\x05kinds\x18\x01 \x03(\tR\x05kinds\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12%\n" +
