@@ -22,7 +22,7 @@ const graceToEnd = 20 * time.Second
 
 // Restart ends a part and starts it again with the same configuration, on the same ports; it returns when the part and
 // all others that run are healthy: an agent whose bridge was restarted is not, until it has found it again. part is
-// agent, bridge, clouddriver or mysql; n counts from 0, as in env.json. With kill, the part gets no chance to say
+// agent, bridge, clouddriver, mysql or orca; n counts from 0, as in env.json. With kill, the part gets no chance to say
 // goodbye.
 func (e *Env) Restart(ctx context.Context, part string, n int, kill bool) error {
 	if err := e.Stop(ctx, part, n, kill); err != nil {
@@ -109,11 +109,14 @@ func (e *Env) Start(ctx context.Context, part string, n int) error {
 // find returns the process of a part that can be restarted.
 func (e *Env) find(part string, n int) (*process.Process, error) {
 	counts := map[string]int{"agent": len(e.Agents), "bridge": len(e.Bridges), "mysql": 1,
-		"clouddriver": len(e.Clouddrivers)}
+		"clouddriver": len(e.Clouddrivers), "orca": 0}
+	if e.Orca != nil {
+		counts["orca"] = 1
+	}
 	count, known := counts[part]
 	switch {
 	case !known:
-		return nil, fmt.Errorf("no part %q: choose agent, bridge, clouddriver or mysql", part)
+		return nil, fmt.Errorf("no part %q: choose agent, bridge, clouddriver, mysql or orca", part)
 	case count == 0:
 		return nil, fmt.Errorf("this environment has no %s", part)
 	case n < 0 || n >= count:
@@ -124,7 +127,7 @@ func (e *Env) find(part string, n int) (*process.Process, error) {
 
 // partName is the name of a part's process.
 func partName(part string, n int) string {
-	if part == "mysql" || part == "clouddriver" && n == 0 {
+	if part == "mysql" || part == "orca" || part == "clouddriver" && n == 0 {
 		return part
 	}
 	return part + "-" + strconv.Itoa(n)
@@ -160,6 +163,8 @@ func (e *Env) setPID(ctx context.Context, part string, n, pid int) error {
 			env.Clouddriver = &env.Clouddrivers[0]
 		case "mysql":
 			env.MySQL.PID = pid
+		case "orca":
+			env.Orca.PID = pid
 		}
 	}
 	return written.write()

@@ -143,6 +143,11 @@ func (c *clouddriverPart) arguments() string {
 	}
 	arguments = append(arguments, c.javaArguments...)
 	arguments = append(arguments, "-cp", c.found.ClassPath, c.found.Main)
+	return javaArgumentFile(arguments)
+}
+
+// javaArgumentFile returns the content of an @file that passes arguments to Java.
+func javaArgumentFile(arguments []string) string {
 	var lines strings.Builder
 	for _, argument := range arguments {
 		_, _ = fmt.Fprintf(&lines, "\"%s\"\n", strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(argument))

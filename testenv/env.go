@@ -27,6 +27,8 @@ type Env struct {
 	// Clouddrivers are all of them, that one first; Clouddrivers[n] has Bridges[n].
 	Clouddrivers []Clouddriver `json:"clouddrivers"`
 	MySQL        MySQLServer   `json:"mysql"`
+	// Orca is nil in an environment without one.
+	Orca *Orca `json:"orca,omitempty"`
 	// Vault is nil in an environment without one.
 	Vault    *VaultServer  `json:"vault,omitempty"`
 	Clusters []KubeCluster `json:"clusters"`

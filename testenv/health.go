@@ -20,6 +20,7 @@ import (
 const (
 	mysqlHealth = "mysql:"      // a DSN that answers a query
 	kubeHealth  = "kubeconfig:" // a kubeconfig whose server's /readyz is ok
+	redisHealth = "redis:"      // HOST:PORT of a server that answers PING
 )
 
 // probeLimit is how long one question may take.
@@ -37,6 +38,9 @@ func probe(ctx context.Context, health string) error {
 		defer func() { _ = db.Close() }()
 		var one int
 		return db.QueryRowContext(ctx, "SELECT 1").Scan(&one)
+	}
+	if address, is := strings.CutPrefix(health, redisHealth); is {
+		return pingRedis(ctx, address)
 	}
 	if kubeconfig, is := strings.CutPrefix(health, kubeHealth); is {
 		config, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
@@ -67,7 +71,7 @@ func probe(ctx context.Context, health string) error {
 
 // healthLimit is how long a part may take to become ready. Clouddriver needs a minute on a busy machine.
 func healthLimit(part string) time.Duration {
-	if strings.HasPrefix(part, "clouddriver") {
+	if strings.HasPrefix(part, "clouddriver") || part == "orca" {
 		return 5 * time.Minute
 	}
 	return 2 * time.Minute

@@ -33,6 +33,8 @@ type Options struct {
 	Clouddriver string `json:"clouddriver"`
 	// Stock gives each cluster a second account, NAME-stock, that Clouddriver serves by itself with kubectl.
 	Stock bool `json:"stock"`
+	// Orca adds a real Orca, with Redis and a fake Front50, that runs pipelines on the first Clouddriver.
+	Orca bool `json:"orca,omitempty"`
 	// Clusters is how many clusters there are, each with an agent; 0 means 1.
 	Clusters int `json:"clusters"`
 	// Bridges is how many bridges there are; 0 means 1. The first ones are Clouddrivers' own; the agents are spread
@@ -174,6 +176,9 @@ func (o *Options) check() error {
 	if o.Stock && o.Clouddriver == NoClouddriver {
 		return errors.New("a stock account needs a Clouddriver")
 	}
+	if o.Orca && (o.Clouddriver == NoClouddriver || o.Clouddriver == PluginHost) {
+		return errors.New("an Orca needs a Clouddriver")
+	}
 	if o.Stock && o.WithoutKubectl {
 		return errors.New("a stock account needs kubectl")
 	}
@@ -186,7 +191,7 @@ func (o *Options) check() error {
 // ours are the entries of an environment's directory.
 func ours(name string) bool {
 	switch name {
-	case envFile, processesDir, "mysql", "vault", "clouddriver", "logs", "kubectl", lockFile:
+	case envFile, processesDir, "mysql", "vault", "clouddriver", "orca", "logs", "kubectl", lockFile:
 		return true
 	}
 	return strings.HasPrefix(name, "cluster-") || strings.HasPrefix(name, "clouddriver-") ||

@@ -19,25 +19,32 @@ import (
 // Redis cannot be had.
 func Redis(t testing.TB) string {
 	t.Helper()
-	program, err := openCache(t).Tool(t.Context(), build.Redis())
+	dir, port := t.TempDir(), FreePort(t)
+	spec, err := redisSpec(t.Context(), openCache(t), dir, filepath.Join(dir, "redis.log"), port)
 	SkipMissing(t, "Redis", err)
-	dir := t.TempDir()
-	// What it does depends on the name that it is called by.
-	server := filepath.Join(dir, "redis-server")
-	if err := os.Symlink(program, server); err != nil {
-		t.Fatal(err)
-	}
-	port := FreePort(t)
-	startForTest(t, filepath.Join(dir, "processes"), process.Spec{
-		Name: "redis", Dir: dir, Log: filepath.Join(dir, "redis.log"),
-		Args: []string{server, "--bind", "127.0.0.1", "--port", strconv.Itoa(port), "--save", "", "--appendonly", "no"},
-	})
+	startForTest(t, filepath.Join(dir, "processes"), spec)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	if err := Wait(ctx, func(ctx context.Context) error { return pingRedis(ctx, loopback(port)) }); err != nil {
 		t.Fatal(err)
 	}
 	return loopback(port)
+}
+
+// redisSpec returns the process of a Redis server that runs in dir and keeps its data only in memory.
+func redisSpec(ctx context.Context, cache *build.Cache, dir, log string, port int) (process.Spec, error) {
+	program, err := cache.Tool(ctx, build.Redis())
+	if err != nil {
+		return process.Spec{}, err
+	}
+	// What it does depends on the name that it is called by.
+	server := filepath.Join(dir, "redis-server")
+	return process.Spec{
+		Name: "redis", Dir: dir, Log: log, Health: redisHealth + loopback(port),
+		Args: []string{server, "--bind", "127.0.0.1", "--port", strconv.Itoa(port), "--save", "", "--appendonly", "no",
+			// The process table recognizes a process by its environment, which a new title would overwrite.
+			"--set-proc-title", "no"},
+	}, os.Symlink(program, server)
 }
 
 func pingRedis(ctx context.Context, address string) error {

@@ -56,6 +56,9 @@ func (e *Env) showLogs(t testing.TB) {
 	for _, clouddriver := range e.Clouddrivers {
 		logs = append(logs, clouddriver.Log)
 	}
+	if e.Orca != nil {
+		logs = append(logs, e.Orca.Log)
+	}
 	for _, log := range logs {
 		t.Logf("end of %s:\n%s", log, tailOf(log))
 	}

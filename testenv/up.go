@@ -58,6 +58,7 @@ type up struct {
 
 	database  *database
 	vault     *vaultPart // nil: not wanted
+	orca      *orcaPart  // nil: not wanted
 	mysqlUp   *later[struct{}]
 	kubectl   *later[string]
 	bridges   []*bridgePart
@@ -167,6 +168,11 @@ func newUp(options Options) (*up, error) {
 		u.env.Clouddrivers = append(u.env.Clouddrivers, Clouddriver{URL: c.url(), Log: c.log})
 	}
 	u.env.Clouddriver = &u.env.Clouddrivers[0]
+	if options.Orca {
+		if u.orca, err = newOrcaPart(u.file("orca"), u.log("orca"), u.env.Clouddriver.URL); err != nil {
+			return nil, err
+		}
+	}
 	return u, nil
 }
 
@@ -217,6 +223,14 @@ func (u *up) addCluster(n int) error {
 
 // run makes all parts at once and writes env.json when all are there.
 func (u *up) run(outer context.Context) error {
+	if u.orca != nil {
+		// A missing Orca is reported before anything is built or started.
+		var err error
+		if u.orca.found, err = u.cache.Orca(outer); err != nil {
+			return err
+		}
+		u.env.Orca = &Orca{URL: u.orca.url(), Version: u.orca.found.Version, Log: u.orca.log}
+	}
 	if err := u.chooseCluster(outer); err != nil {
 		return err
 	}
@@ -257,6 +271,9 @@ func (u *up) run(outer context.Context) error {
 	}
 	for _, c := range u.clouddriv {
 		part("clouddriver", func(ctx context.Context) error { return u.startClouddriver(ctx, c) })
+	}
+	if u.orca != nil {
+		part("orca", u.startOrca)
 	}
 	if err := group.Wait(); err != nil {
 		return err

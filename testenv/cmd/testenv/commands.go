@@ -67,6 +67,7 @@ func upCommand(dir *string) *cobra.Command {
 		testenv.NoClouddriver+"; the newest that is there if none is given")
 	flags.BoolVar(&options.Stock, "stock", false,
 		"give each cluster a second account, NAME-stock, that Clouddriver serves with kubectl")
+	flags.BoolVar(&options.Orca, "orca", false, "start a real Orca too, with Redis and a fake Front50")
 	flags.IntVar(&options.Clusters, "clusters", 1, "how many clusters, each with an agent")
 	flags.IntVar(&options.Bridges, "bridges", 1,
 		"how many bridges; the first ones are Clouddrivers' own, the agents are spread over all")
@@ -95,6 +96,9 @@ func describe(out io.Writer, env *testenv.Env) {
 	row := func(what, where string) { _, _ = fmt.Fprintf(table, "%s\t%s\n", what, where) }
 	for _, clouddriver := range env.Clouddrivers {
 		row("Clouddriver "+clouddriver.Version, clouddriver.URL)
+	}
+	if env.Orca != nil {
+		row("Orca "+env.Orca.Version, env.Orca.URL)
 	}
 	if env.Vault != nil {
 		row("Vault", env.Vault.URL+", "+env.Vault.TLSURL+" (token in "+env.Vault.TokenFile+")")
@@ -163,10 +167,10 @@ func statusCommand(dir *string) *cobra.Command {
 func restartCommand(dir *string) *cobra.Command {
 	var kill bool
 	command := &cobra.Command{
-		Use:       "restart --dir DIR agent|bridge|clouddriver|mysql [N] [--kill]",
+		Use:       "restart --dir DIR agent|bridge|clouddriver|mysql|orca [N] [--kill]",
 		Short:     "End a part and start it again; returns when it is healthy. N counts from 0, as in env.json",
 		Args:      cobra.RangeArgs(1, 2),
-		ValidArgs: []string{"agent", "bridge", "clouddriver", "mysql"},
+		ValidArgs: []string{"agent", "bridge", "clouddriver", "mysql", "orca"},
 		RunE: func(command *cobra.Command, arguments []string) error {
 			n := 0
 			if len(arguments) == 2 {

@@ -50,14 +50,15 @@ func unpacked(home string) (offer, error) {
 		return offer{}, errors.New("it has no Kubernetes provider: lib/clouddriver-kubernetes*.jar is not there")
 	}
 	v := cmp.Or(version(webJar.FindStringSubmatch(jars[at])[1]), "main")
-	classPath := strings.Join(inOrder(home, jars), string(filepath.ListSeparator))
+	jars = inOrder(filepath.Join(home, "bin", "clouddriver"), jars)
+	classPath := strings.Join(jars, string(filepath.ListSeparator))
 	take := func(context.Context) (string, error) { return classPath, nil }
 	return offer{version: v, generation: generationOf(jars, v), classPath: take}, nil
 }
 
 // inOrder sorts jars as the distribution's start script does, where classes are in several of them.
-func inOrder(home string, jars []string) []string {
-	script, err := os.ReadFile(filepath.Join(home, "bin", "clouddriver"))
+func inOrder(startScript string, jars []string) []string {
+	script, err := os.ReadFile(startScript)
 	if err != nil {
 		return jars // nobody starts it by that
 	}

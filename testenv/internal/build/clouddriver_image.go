@@ -50,7 +50,10 @@ func (c *Cache) imagePlace(given string) place {
 		} else if at := strings.LastIndex(path.Base(given), ":"); at >= 0 {
 			tag = path.Base(given)[at+1:]
 		}
-		home, err := c.unpackImage(ctx, image, given != "")
+		home, err := c.unpackImage(ctx, imageService{
+			name: "Clouddriver", homeVariable: homeVariable,
+			validate: func(home string) error { _, err := unpacked(home); return err },
+		}, image, given != "")
 		if err == nil {
 			var o offer
 			if o, err = unpacked(home); err == nil {
@@ -68,12 +71,23 @@ func (c *Cache) imagePlace(given string) place {
 	}}
 }
 
-// unpackImage copies the Clouddriver of an image into the cache, once, and returns its directory.
-func (c *Cache) unpackImage(ctx context.Context, image string, named bool) (string, error) {
+// imageService is a Spinnaker service that can be copied out of an image.
+type imageService struct {
+	// name is the service. In lowercase, it is also the directory under /opt in official images.
+	name string
+	// homeVariable is the environment variable that selects an unpacked distribution instead.
+	homeVariable string
+	// validate returns an error unless home is a distribution of the service.
+	validate func(home string) error
+}
+
+// unpackImage copies a service out of an image into the cache, once, and returns its directory.
+func (c *Cache) unpackImage(ctx context.Context, service imageService, image string, named bool) (string, error) {
+	entry, home := strings.ToLower(service.name)+"-image", "/opt/"+strings.ToLower(service.name)
 	docker, err := exec.LookPath("docker")
 	if err != nil {
 		return "", errors.New("there is no docker program in PATH: install Docker, or name a directory with " +
-			homeVariable)
+			service.homeVariable)
 	}
 	run := func(limit time.Duration, arguments ...string) (string, error) {
 		limited, cancel := context.WithTimeout(ctx, limit)
@@ -86,7 +100,7 @@ func (c *Cache) unpackImage(ctx context.Context, image string, named bool) (stri
 	}
 	if _, err := run(engineLimit, "version", "--format", "{{.Server.Version}}"); err != nil {
 		return "", fmt.Errorf("no Docker engine answers: start one, or name a directory with %s (%s)",
-			homeVariable, lastLine(err))
+			service.homeVariable, lastLine(err))
 	}
 	id, err := run(engineLimit, "image", "inspect", "--format", "{{.Id}}", image)
 	if err != nil {
@@ -100,8 +114,8 @@ func (c *Cache) unpackImage(ctx context.Context, image string, named bool) (stri
 			return "", err
 		}
 	}
-	return c.Once(ctx, "clouddriver-image", strings.ReplaceAll(id, ":", "-"), func(to string) error {
-		c.tell("copies Clouddriver out of the image %s", image)
+	return c.Once(ctx, entry, strings.ReplaceAll(id, ":", "-"), func(to string) error {
+		c.tell("copies %s out of the image %s", service.name, image)
 		container, err := run(copyLimit, "create", image)
 		if err != nil {
 			return err
@@ -111,13 +125,13 @@ func (c *Cache) unpackImage(ctx context.Context, image string, named bool) (stri
 			defer cancel()
 			_, _ = Run(limited, "/", nil, docker, "rm", "--force", container)
 		}()
-		_, err = run(copyLimit, "cp", container+":"+clouddriverHome, to)
+		_, err = run(copyLimit, "cp", container+":"+home, to)
 		if err == nil {
-			_, err = unpacked(to)
+			err = service.validate(to)
 		}
 		if err != nil {
-			err = fmt.Errorf("it has no Clouddriver in %s (%s); name an image that has, as official ones do",
-				clouddriverHome, lastLine(err))
+			err = fmt.Errorf("it has no %s in %s (%s); name an image that has, as official ones do",
+				service.name, home, lastLine(err))
 		}
 		return full(err, c.Dir, "name another cache with FAIRLEAD_CACHE")
 	})
