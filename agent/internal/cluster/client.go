@@ -133,6 +133,20 @@ func (c *Client) REST(gv schema.GroupVersion) (*rest.RESTClient, error) {
 	if err != nil {
 		return nil, err
 	}
+	return unstructuredClient(config, gv)
+}
+
+// WatchREST is like REST, but without the request timeout, which would end a watch early.
+func (c *Client) WatchREST(gv schema.GroupVersion) (*rest.RESTClient, error) {
+	config, err := c.ToRESTConfig()
+	if err != nil {
+		return nil, err
+	}
+	config.Timeout = 0
+	return unstructuredClient(config, gv)
+}
+
+func unstructuredClient(config *rest.Config, gv schema.GroupVersion) (*rest.RESTClient, error) {
 	config.ContentConfig = resource.UnstructuredPlusDefaultContentConfig()
 	config.GroupVersion = &gv
 	config.APIPath = "/apis"

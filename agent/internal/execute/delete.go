@@ -12,7 +12,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/watch"
@@ -197,19 +196,7 @@ func (r *run) watchUntilGone(d doomed, object runtime.Object) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	client, err := r.REST(d.info.Mapping.GroupVersionKind.GroupVersion())
-	if err != nil {
-		return false, err
-	}
-	timeout := int64((5 * time.Minute).Seconds())
-	w, err := client.Get().
-		NamespaceIfScoped(d.info.Namespace, d.info.Mapping.Scope.Name() == meta.RESTScopeNameNamespace).
-		Resource(d.info.Mapping.Resource.Resource).
-		VersionedParams(&metav1.ListOptions{
-			Watch: true, ResourceVersion: m.GetResourceVersion(), TimeoutSeconds: &timeout,
-			FieldSelector: fields.OneTermEqualSelector("metadata.name", d.info.Name).String(),
-		}, metav1.ParameterCodec).
-		Watch(r.ctx)
+	w, err := r.watchObject(r.ctx, d.info, m.GetResourceVersion())
 	if err != nil {
 		return false, err
 	}

@@ -32,6 +32,11 @@ func (r *run) get(op *linkv1.Get) error {
 		if err := info.Get(); err != nil { // tells when it is the namespace that is not there
 			return err
 		}
+		if op.GetWaitMs() > 0 && info.ResourceVersion != "" && info.ResourceVersion == op.GetWaitAfterVersion() {
+			if err := r.awaitNextVersion(info, waitTimeout(op)); err != nil {
+				return err
+			}
+		}
 		if u, ok := info.Object.(*unstructured.Unstructured); ok {
 			recall(u.Object)
 		}
