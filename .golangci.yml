@@ -56,7 +56,7 @@ linters:
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal/armory, desc: "armory can be deleted some day: only bridge and its commands know it"}
         pure:
-          files: ["**/proto/cats/*.go", "**/proto/link/*.go", "!$test"]
+          files: ["**/proto/cats/*.go", "**/proto/link/*.go", "**/internal/health/*.go", "!$test"]
           deny:
             - {pkg: net, desc: "pure: no network"}
             - {pkg: google.golang.org/grpc, desc: "pure: no network"}

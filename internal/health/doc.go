@@ -2,9 +2,9 @@
 // clock, so the result depends only on the object.
 //
 // The rules follow Clouddriver's status handlers, because a rollout must wait for what the stage waits for. An object
-// is never Healthy while Clouddriver reports it as unstable or failed. That includes two states that kubectl accepts
-// and Clouddriver waits on until the stage times out: an update of a StatefulSet whose partition holds back every pod,
-// and a Job that its success policy completed with fewer successes than spec.completions.
+// is never Healthy while Clouddriver reports it as unstable or failed. That includes two final states that Clouddriver
+// waits on until the stage times out: an update of a StatefulSet whose partition holds back every pod, and a Job that
+// its success policy completed with fewer successes than spec.completions.
 //
 // The rules deliberately differ from Clouddriver's in these cases:
 //

@@ -3,6 +3,8 @@ package health
 import (
 	"fmt"
 	"strings"
+
+	"github.com/fairlead/fairlead/internal/clip"
 )
 
 // State is the health of an object. The zero value is Progressing, so an unknown state is never healthy.
@@ -103,9 +105,5 @@ func failed(format string, args ...any) Status {
 
 // formatReason formats a reason as one line of at most maxReasonLength characters.
 func formatReason(format string, args ...any) string {
-	line := strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " ")
-	if runes := []rune(line); len(runes) > maxReasonLength {
-		return string(runes[:maxReasonLength-1]) + "…"
-	}
-	return line
+	return clip.Text(strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " "), maxReasonLength)
 }

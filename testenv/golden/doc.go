@@ -3,4 +3,6 @@
 //
 // It only speaks to parts that run already: an API server, and databases of Clouddrivers that poll it with stock
 // accounts. Package testenv starts them.
+//
+// GenerateHealth separately records the results of Clouddriver's status handlers for the tests of internal/health.
 package golden

@@ -30,7 +30,7 @@ func newCommand() *cobra.Command {
 		_ = command.MarkFlagRequired("dir")
 		root.AddCommand(command)
 	}
-	root.AddCommand(prepareCommand(), archiveCommand(), toolsCommand(), goldenCommand())
+	root.AddCommand(prepareCommand(), archiveCommand(), toolsCommand(), goldenCommand(), goldenHealthCommand())
 	return root
 }
 

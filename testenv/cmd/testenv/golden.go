@@ -27,3 +27,21 @@ func goldenCommand() *cobra.Command {
 		"versions of Clouddriver, of "+strings.Join(testenv.Versions(), ", "))
 	return command
 }
+
+func goldenHealthCommand() *cobra.Command {
+	var generation golden.Generation
+	command := &cobra.Command{
+		Use:   "golden-health",
+		Short: "Record the results of Clouddriver's status handlers for the tests of internal/health",
+		Args:  cobra.NoArgs,
+		RunE: func(command *cobra.Command, _ []string) error {
+			generation.Progress = command.ErrOrStderr()
+			return golden.GenerateHealth(command.Context(), generation)
+		},
+	}
+	flags := command.Flags()
+	flags.StringVar(&generation.Directory, "dir", filepath.Join("internal", "health", "testdata"),
+		"directory that contains corpus.yaml and golden/")
+	flags.StringSliceVar(&generation.Versions, "clouddriver", testenv.Versions(), "Clouddriver versions to record")
+	return command
+}
