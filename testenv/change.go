@@ -22,8 +22,8 @@ const graceToEnd = 20 * time.Second
 
 // Restart ends a part and starts it again with the same configuration, on the same ports; it returns when the part and
 // all others that run are healthy: an agent whose bridge was restarted is not, until it has found it again. part is
-// agent, bridge, clouddriver, mysql or orca; n counts from 0, as in env.json. With kill, the part gets no chance to say
-// goodbye.
+// agent, bridge, clouddriver, mysql or orca; n counts from 0, as in env.json. With kill, the part gets no chance to
+// say goodbye.
 func (e *Env) Restart(ctx context.Context, part string, n int, kill bool) error {
 	if err := e.Stop(ctx, part, n, kill); err != nil {
 		return err

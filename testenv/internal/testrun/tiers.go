@@ -72,7 +72,7 @@ func fullTier(unit []string) Plan {
 			// These suites depend on real heartbeats and timeouts, so each one has the machine to itself.
 			Stage{Steps: []Step{
 				suite("failover"), suite("parity"), suite("identity"), suite("migrate"), suite("tenfold"),
-				moduleSuite("operate"),
+				suite("pipelines"), moduleSuite("operate"),
 			}},
 		),
 	}

@@ -1,0 +1,138 @@
+// Package pipelines runs pipelines through a real Orca and Clouddriver on a stock account, an agent's account and
+// groups, and asserts the state that they leave in every cluster.
+package pipelines
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/fairlead/fairlead/internal/testing/must"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
+	"github.com/fairlead/fairlead/testenv"
+)
+
+// Every group has all three clusters, with the canary alone in the first wave.
+const (
+	// defaultGroup waits for a wave for longer than a case may take, so its settle timeout never ends a rollout.
+	defaultGroup = "fleet"
+	// quickGroup fails a wave that is not healthy after 20 seconds.
+	quickGroup = "fleet-quick"
+	// tolerantGroup allows one member to fail.
+	tolerantGroup = "fleet-tolerant"
+	// skipAbsentGroup is a quickGroup that leaves out disconnected members.
+	skipAbsentGroup = "fleet-skip-absent"
+	// freezableGroup is reserved for the case that freezes it.
+	freezableGroup = "fleet-freezable"
+)
+
+// Indexes of the clusters.
+const (
+	canary = iota
+	second
+	third
+)
+
+var shared = testenv.SharedEnv{Options: testenv.Options{
+	Cluster: testenv.EmbeddedCluster, Clusters: 3, Stock: true, Orca: true,
+	Configure: func(config map[string]any) {
+		// No stage reads the cache, and a caching cycle of a stock account runs kubectl for every namespace.
+		for _, account := range config["kubernetes"].(map[string]any)["accounts"].([]any) {
+			account.(map[string]any)["cacheThreads"] = 0
+		}
+	},
+}}
+
+func TestMain(m *testing.M) {
+	code := m.Run()
+	kept, err := shared.Close(code != 0)
+	if kept != "" {
+		fmt.Println("The logs of the environment are in", kept)
+	}
+	if err != nil {
+		fmt.Println("Cannot stop the environment:", err)
+		code = 1
+	}
+	os.Exit(code)
+}
+
+// suite holds the clients of the shared environment.
+type suite struct {
+	env      *testenv.Env
+	orca     *orcaClient
+	admin    adminv1connect.AdminServiceClient
+	clusters []cluster
+}
+
+type cluster struct {
+	// account is the account of the cluster's agent.
+	account string
+	kube    kubernetes.Interface
+	dynamic dynamic.Interface
+}
+
+func newSuite(t *testing.T) *suite {
+	t.Helper()
+	env := shared.Get(t)
+	if env.Orca == nil || len(env.Clusters) != 3 || env.Clusters[0].StockAccount == "" ||
+		env.ClusterKind != testenv.EmbeddedCluster {
+		t.Fatalf("start the environment in %s with --orca --stock --clusters 3 --cluster embedded", env.Dir())
+	}
+	admin, err := env.Bridges[0].AdminClient()
+	must.NoError(t, err)
+	s := &suite{env: env, orca: &orcaClient{rest: testenv.REST{URL: env.Orca.URL}}, admin: admin}
+	for n, info := range env.Clusters {
+		kube, err := env.Kube(n)
+		must.NoError(t, err)
+		config, err := clientcmd.BuildConfigFromFlags("", info.Kubeconfig)
+		must.NoError(t, err)
+		client, err := dynamic.NewForConfig(config)
+		must.NoError(t, err)
+		s.clusters = append(s.clusters, cluster{account: info.Account, kube: kube, dynamic: client})
+	}
+	s.createGroups(t)
+	return s
+}
+
+// createGroups creates the groups and waits until Clouddriver has them.
+func (s *suite) createGroups(t *testing.T) {
+	t.Helper()
+	ctx := must.Within(t, 3*time.Minute)
+	groups := map[string]object{
+		defaultGroup:    {"settle": "9m"},
+		quickGroup:      {"settle": "20s"},
+		tolerantGroup:   {"settle": "9m", "maximumFailures": 1},
+		skipAbsentGroup: {"settle": "20s", "skipAbsent": true},
+		freezableGroup:  {"settle": "9m"},
+	}
+	for name, group := range groups {
+		group["name"], group["waves"] = name, []int{1}
+		group["accounts"] = []string{s.clusters[canary].account, s.clusters[second].account, s.clusters[third].account}
+		definition, err := json.Marshal(group)
+		must.NoError(t, err)
+		_, err = s.admin.SetGroup(ctx, connect.NewRequest(&adminv1.SetGroupRequest{Definition: string(definition)}))
+		must.NoError(t, err)
+	}
+	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
+		accounts, err := s.env.REST().Accounts(ctx)
+		if err != nil {
+			return err
+		}
+		for name := range groups {
+			if !slices.Contains(accounts, name) {
+				return fmt.Errorf("group %s is not among Clouddriver's accounts: %v", name, accounts)
+			}
+		}
+		return nil
+	}))
+}

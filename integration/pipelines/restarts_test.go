@@ -1,0 +1,81 @@
+package pipelines
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/watch"
+
+	"github.com/fairlead/fairlead/internal/testing/invariant"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/testenv"
+)
+
+// TestGroupRestarts stops parts of the shared environment during a rollout, so its cases run one at a time. It runs
+// after the other tests because this file sorts after theirs.
+func TestGroupRestarts(t *testing.T) {
+	s := newSuite(t)
+	table := newResultTable(t, "group")
+	for _, gc := range []groupCase{
+		{"agent_lost_after_change", skipAbsentGroup, agentLostAfterChange},
+		{"bridge", defaultGroup, func(c *testCase) { restartDuringRollout(c, "bridge") }},
+		{"database", defaultGroup, func(c *testCase) { restartDuringRollout(c, "mysql") }},
+		{"orca", defaultGroup, func(c *testCase) { restartDuringRollout(c, "orca") }},
+	} {
+		t.Run(gc.name, func(t *testing.T) {
+			table.record(t, gc.name, "group")
+			gc.run(s.newCase(t, gc.group, canary, second, third))
+		})
+	}
+}
+
+// skipAbsent must not hide a member that got the change and never became healthy.
+func agentLostAfterChange(c *testCase) {
+	c.openGate(canary, second)
+	// The stage timeout only ends the case if the group does not notice the lost member.
+	id := c.start(c.deploy(c.gated(c.deployment("web:1"))).withTimeout(4 * stageTimeout))
+	must.NoError(c.t, testenv.Wait(c.ctx, func(ctx context.Context) error {
+		_, err := c.clusters[third].kube.AppsV1().Deployments(c.namespace).Get(ctx, "web", metav1.GetOptions{})
+		return err
+	}))
+	must.NoError(c.t, c.env.Stop(c.ctx, "agent", third, true))
+	c.t.Cleanup(func() { must.NoError(c.t, c.env.Start(context.Background(), "agent", third)) })
+	c.expectMemberNamed(c.awaitStatus(id, terminal), third)
+}
+
+// restartDuringRollout restarts a part while the canary is blocked. The stage uses the recreate strategy, so a member
+// that is changed twice creates its Deployment twice.
+func restartDuringRollout(c *testCase, part string) {
+	invariant.AtMostOnce(c.t)
+	c.openGate(second, third)
+	var watches []watch.Interface
+	for _, n := range c.members {
+		w, err := c.clusters[n].kube.AppsV1().Deployments(c.namespace).Watch(c.ctx, metav1.ListOptions{})
+		must.NoError(c.t, err)
+		c.t.Cleanup(w.Stop)
+		watches = append(watches, w)
+	}
+	id := c.startBlocked(c.deploy(c.gated(c.deployment("web:1")).withStrategy("recreate", "true")), "web:1")
+
+	// The restart does not use the context of the case, because later cases need the part even if this one times out.
+	must.NoError(c.t, c.env.Restart(c.t.Context(), part, 0, true))
+	c.expectOnlyInFirstWave("Deployment web web:1 x2", "Pods web:1 unready x2")
+
+	c.openGate(canary)
+	c.awaitStatus(id, succeeded)
+	c.expect(healthyWeb("web:1")...)
+	for n, w := range watches {
+		event := must.Receive(c.t, time.Minute, "the Deployment is created", w.ResultChan())
+		first, ok := event.Object.(*appsv1.Deployment)
+		if !ok {
+			c.t.Fatalf("cluster %s: unexpected watch event %v", c.clusters[n].account, event)
+		}
+		if now := c.getDeployment(n); now.UID != first.UID || now.Generation != first.Generation {
+			c.t.Errorf("cluster %s was changed more than once: created %s at generation %d, has %s at generation %d",
+				c.clusters[n].account, first.UID, first.Generation, now.UID, now.Generation)
+		}
+	}
+}
