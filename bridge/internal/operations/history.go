@@ -41,13 +41,13 @@ const underWay = "running"
 
 // History writes a row for each operation: who, what, target, timings, outcome; no bodies and no secrets. A change has
 // its row soon after it was received, so that it is known even if its bridge dies, a read when it has ended. While the
-// database is away rows wait, bounded; what finds no room is counted and said.
+// database is away rows wait, bounded; what finds no room is counted and said. Reads are dropped before changes.
 type History struct {
 	store     HistoryStore
 	bridge    string
 	retention time.Duration
 	log       *slog.Logger
-	queue     chan entry
+	queue     *rowQueue
 	dropped   atomic.Uint64
 	said      uint64 // of dropped; Run's
 }
@@ -59,11 +59,11 @@ type entry struct {
 
 // NewHistory makes a history that keeps rows for the retention.
 func NewHistory(s HistoryStore, bridge string, retention time.Duration, log *slog.Logger) *History {
-	return &History{store: s, bridge: bridge, retention: retention, log: log, queue: make(chan entry, historyQueue)}
+	return &History{store: s, bridge: bridge, retention: retention, log: log, queue: newRowQueue()}
 }
 
 // Waiting is how many rows wait for the database; at most 4,096.
-func (h *History) Waiting() int { return len(h.queue) }
+func (h *History) Waiting() int { return h.queue.len() }
 
 // Dropped is how many operations found no room.
 func (h *History) Dropped() uint64 { return h.dropped.Load() }
@@ -112,9 +112,7 @@ func (h *History) row(e ended) store.Operation {
 }
 
 func (h *History) queueRow(e entry) {
-	select {
-	case h.queue <- e:
-	default:
+	if h.queue.push(e) {
 		h.dropped.Add(1)
 	}
 }
@@ -146,8 +144,8 @@ func (h *History) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			h.finish(ctx, nil)
 			return nil
-		case first := <-h.queue:
-			if batch := h.gather(ctx, first); !h.write(ctx, batch) {
+		case <-h.queue.ready:
+			if batch := h.gather(ctx); len(batch) > 0 && !h.write(ctx, batch) {
 				h.finish(ctx, batch)
 				return nil
 			}
@@ -162,15 +160,12 @@ func (h *History) finish(ctx context.Context, batch []entry) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), farewellWrite)
 	defer cancel()
 	for {
-		for len(h.queue) > 0 && len(batch) < historyBatch {
-			batch = append(batch, <-h.queue)
-		}
-		if len(batch) == 0 {
+		if batch = h.queue.fill(batch); len(batch) == 0 {
 			return
 		}
 		if !h.write(ctx, batch) {
 			h.log.Warn("operations that ended last are not in the history: the database did not take them before the bridge stopped",
-				"operations", len(batch)+len(h.queue))
+				"operations", len(batch)+h.queue.len())
 			return
 		}
 		batch = nil
@@ -191,14 +186,14 @@ func (h *History) forget(ctx context.Context) {
 }
 
 // gather waits a moment for more operations.
-func (h *History) gather(ctx context.Context, first entry) []entry {
+func (h *History) gather(ctx context.Context) []entry {
 	pause := time.NewTimer(historyPause)
 	defer pause.Stop()
-	batch := []entry{first}
-	for len(batch) < historyBatch {
+	batch := h.queue.fill(nil)
+	for len(batch) > 0 && len(batch) < historyBatch {
 		select {
-		case e := <-h.queue:
-			batch = append(batch, e)
+		case <-h.queue.ready:
+			batch = h.queue.fill(batch)
 		case <-pause.C:
 			return batch
 		case <-ctx.Done():
@@ -222,8 +217,8 @@ func (h *History) write(ctx context.Context, batch []entry) bool {
 		case ctx.Err() != nil:
 			return false
 		}
-		h.log.Warn("operations wait for the history", "operations", len(batch)+len(h.queue), "next_try", wait.String(),
-			"error", err.Error())
+		h.log.Warn("operations wait for the history", "operations", len(batch)+h.queue.len(),
+			"next_try", wait.String(), "error", err.Error())
 		select {
 		case <-ctx.Done():
 			return false

@@ -1,0 +1,66 @@
+package operations
+
+import (
+	"sync"
+
+	"github.com/fairlead/fairlead/internal/wake"
+)
+
+// rowQueue holds up to historyQueue rows that wait for the database. Changes take precedence over reads: a change is
+// dropped only if the queue is full of changes. Changes keep their order, so that the row of a finished change always
+// replaces the row of its start.
+type rowQueue struct {
+	// ready is signaled while the queue has rows.
+	ready chan struct{}
+
+	mu             sync.Mutex
+	changes, reads []entry
+}
+
+func newRowQueue() *rowQueue { return &rowQueue{ready: wake.New()} }
+
+// push adds a row. It reports whether a row was dropped: either the new row, or the oldest read to make room for it.
+func (q *rowQueue) push(e entry) (dropped bool) {
+	defer wake.Up(q.ready)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.changes)+len(q.reads) >= historyQueue {
+		if !e.row.Mutation || len(q.reads) == 0 {
+			return true
+		}
+		q.reads, dropped = dropFirst(q.reads, 1), true
+	}
+	if e.row.Mutation {
+		q.changes = append(q.changes, e)
+	} else {
+		q.reads = append(q.reads, e)
+	}
+	return dropped
+}
+
+// fill moves rows to batch, changes first, until batch has historyBatch rows or the queue is empty.
+func (q *rowQueue) fill(batch []entry) []entry {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, rows := range []*[]entry{&q.changes, &q.reads} {
+		n := min(len(*rows), historyBatch-len(batch))
+		batch = append(batch, (*rows)[:n]...)
+		*rows = dropFirst(*rows, n)
+	}
+	if len(q.changes)+len(q.reads) > 0 {
+		wake.Up(q.ready)
+	}
+	return batch
+}
+
+func (q *rowQueue) len() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.changes) + len(q.reads)
+}
+
+// dropFirst removes the first n rows and releases what they reference.
+func dropFirst(rows []entry, n int) []entry {
+	clear(rows[:n])
+	return rows[n:]
+}
