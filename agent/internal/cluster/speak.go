@@ -16,11 +16,19 @@ import (
 // executionKey is what a cluster's audit log has Orca's execution under, among the impersonated user's extra values.
 const executionKey = "fairlead.io/execution"
 
+// anonymousUser is the name that Spinnaker sends for a request without an authenticated user.
+const anonymousUser = "anonymous"
+
+// Authenticated reports whether the caller names a user that the agent can impersonate.
+func Authenticated(caller *linkv1.Caller) bool {
+	return caller.GetUser() != "" && caller.GetUser() != anonymousUser
+}
+
 // SpeakFor has all requests from now on say for whom they are made: in their user agent or, where the configuration
 // wants that, as that user, so that the cluster's own rights and audit log are about people.
 func (c *Client) SpeakFor(caller *linkv1.Caller, as config.Impersonation) error {
 	user, execution := caller.GetUser(), caller.GetExecution()
-	if !as.Enabled || user == "" {
+	if !as.Enabled || !Authenticated(caller) {
 		if user+execution != "" {
 			c.bound.remark = fmt.Sprintf(" (user %s; execution %s)", plain(user), plain(execution))
 		}

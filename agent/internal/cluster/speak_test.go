@@ -47,6 +47,12 @@ func TestRequestsSayForWhomTheyAreMade(t *testing.T) {
 		t.Error(got)
 	}
 	as := config.Impersonation{Enabled: true, Prefix: "s:", Groups: []string{"a", "b"}}
+	if err := c.SpeakFor(&linkv1.Caller{User: "anonymous"}, as); err != nil {
+		t.Fatal(err)
+	}
+	if got := ask().Get("Impersonate-User"); got != "" {
+		t.Errorf("an anonymous caller is impersonated as %q", got)
+	}
 	if err := c.SpeakFor(caller, as); err != nil {
 		t.Fatal(err)
 	}

@@ -100,7 +100,7 @@ func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writ
 	r := &run{Client: e.cluster.Client(ctx), ctx: ctx, output: output, schemas: e.schemas, policy: e.policy,
 		podTimeout: e.podTimeout}
 	err := r.SpeakFor(op.GetCaller(), e.as)
-	if e.as.Enabled && op.GetCaller().GetUser() == "" && !reads(op) {
+	if e.as.Enabled && !cluster.Authenticated(op.GetCaller()) && !reads(op) {
 		err = errors.New("kubernetes.impersonate: nobody is known who asks for this change; run the pipeline as a user")
 	}
 	if err != nil {

@@ -38,9 +38,10 @@ func TestOperationsAreDoneInTheNamesOfTheirCallers(t *testing.T) {
 	if out := w.run(op); out.exit != 1 || !strings.Contains(out.stderr, "is no user's name") {
 		t.Errorf("as one of Kubernetes' own users: %s", out.stderr)
 	}
-	op.Caller.User = ""
-	if out := w.run(op); out.exit != 1 || !strings.Contains(out.stderr, "nobody is known") {
-		t.Errorf("a change for nobody: %s", out.stderr)
+	for _, op.Caller.User = range []string{"", "anonymous"} {
+		if out := w.run(op); out.exit != 1 || !strings.Contains(out.stderr, "nobody is known") {
+			t.Errorf("a change for user %q: %s", op.Caller.User, out.stderr)
+		}
 	}
 	op.Caller.User = "eve\nImpersonate-User: root"
 	if out := w.run(op); out.exit != 1 || !strings.Contains(out.stderr, "is no user's name") {
