@@ -168,7 +168,9 @@ func (r *Rule) members(all []plugin.Account) (members []plugin.Account) {
 // account is the group as Clouddriver has it; problem: why it cannot have it.
 func (r *Rule) account(all []plugin.Account) (account plugin.Account, problem string) {
 	members := r.members(all)
-	taken := slices.ContainsFunc(all, func(a plugin.Account) bool { return a.Declared.GetName() == r.Name })
+	taken := slices.ContainsFunc(all, func(a plugin.Account) bool {
+		return strings.EqualFold(a.Declared.GetName(), r.Name)
+	})
 	permissions, somebody := rights(members)
 	allowed, emptyScope := commonScope(members)
 	switch {
@@ -184,6 +186,9 @@ func (r *Rule) account(all []plugin.Account) (account plugin.Account, problem st
 	return plugin.Account{
 		Declared: &linkv1.Account{
 			Name:            r.Name,
+			Environment:     unanimous(members, (*linkv1.Account).GetEnvironment),
+			AccountType:     unanimous(members, (*linkv1.Account).GetAccountType),
+			NamingStrategy:  unanimous(members, (*linkv1.Account).GetNamingStrategy),
 			Permissions:     permissions,
 			Namespaces:      allowed.namespaces,
 			OmitNamespaces:  allowed.omitNamespaces,
@@ -193,6 +198,16 @@ func (r *Rule) account(all []plugin.Account) (account plugin.Account, problem st
 		},
 		Facts: facts(members, allowed),
 	}, ""
+}
+
+// unanimous returns the value of a setting if all members agree on it. Otherwise it returns "", which selects
+// Clouddriver's default. members must not be empty.
+func unanimous(members []plugin.Account, setting func(*linkv1.Account) string) string {
+	value := setting(members[0].Declared)
+	if slices.ContainsFunc(members, func(m plugin.Account) bool { return setting(m.Declared) != value }) {
+		return ""
+	}
+	return value
 }
 
 // declared are the custom resources that members' agents name; what the first member says of a kind holds.
