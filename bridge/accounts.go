@@ -1,6 +1,8 @@
 package bridge
 
 import (
+	"context"
+
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/directory"
 	"github.com/fairlead/fairlead/bridge/internal/dynamic"
@@ -34,9 +36,15 @@ func (b *Bridge) newRegistry() *accounts.Registry {
 		},
 		ApplicationsTable: cats.TableName(b.cfg.Cache.TableNamespace, cats.Applications, false),
 		Called:            b.isCalled,
+		GroupNamed:        b.groupNamed,
 		Policy:            b.policy,
 		Metrics:           b.metrics,
 	})
+}
+
+// groupNamed defers the use of b.groupRules, which is created after the registry.
+func (b *Bridge) groupNamed(ctx context.Context, name string) (string, error) {
+	return b.groupRules.Named(ctx, name)
 }
 
 // isCalled tells whether a Clouddriver's plugin calls this bridge now.

@@ -66,7 +66,12 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		Disconnect: connected.Disconnect,
 		Audit:      audit,
 	}
-	freezing := &operationsapi.Freezing{Freezes: b.freezes, Accounts: everyAccount{b.registry, b.groups}.List}
+	groups := &groupapi.Groups{Groups: b.groups, Brake: b.brake, Rules: b.groupRules}
+	freezing := &operationsapi.Freezing{
+		Freezes:        b.freezes,
+		Accounts:       everyAccount{b.registry, b.groups}.List,
+		AuthorizeGroup: groups.AuthorizeFreeze,
+	}
 	served := procedures{
 		Audit:   audit,
 		process: process{b},
@@ -104,15 +109,17 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 			Log:    b.log,
 		},
 		Operations: &operationsapi.Operations{
-			History:  b.store,
-			Modes:    b.modes,
-			Accounts: b.registry,
-			Runner:   b.runner,
-			Audit:    audit,
-			Log:      b.log,
+			History:     b.store,
+			Modes:       b.modes,
+			Accounts:    b.registry,
+			Groups:      groups,
+			Runner:      b.runner,
+			GroupRunner: b.groupRunner(),
+			Audit:       audit,
+			Log:         b.log,
 		},
 		Freezing: freezing,
-		Groups:   &groupapi.Groups{Groups: b.groups, Brake: b.brake, Rules: b.groupRules},
+		Groups:   groups,
 		Receipts: &operationsapi.Receipts{
 			Changes: b.store.Changes,
 			Key: func(ctx context.Context) (ed25519.PrivateKey, error) {
@@ -158,10 +165,18 @@ func (b *Bridge) newWaves() *wave.Service {
 		Key:               b.key,
 		Servers:           b.cfg.Accounts.Dynamic.Servers,
 		Follows:           b.scan.Follows,
+		Groups:            b.groupNames,
 		Survey:            b.scan.Survey,
 		Called:            b.isCalled,
 		Unseal:            b.scan.UnsealIfSealed,
 		ApplicationsTable: cats.TableName(b.cfg.Cache.TableNamespace, cats.Applications, false),
 		Log:               b.log,
 	})
+}
+
+func (b *Bridge) groupNames() (names []string) {
+	for _, rule := range b.groupRules.All() {
+		names = append(names, rule.Name)
+	}
+	return names
 }

@@ -21,13 +21,16 @@ func (b *Bridge) newPlugin() (*plugin.Server, error) {
 		SecretFile: b.cfg.Plugin.SecretFile,
 		Remote:     b.trust.pluginRemote(),
 		Accounts:   b.groups,
-		Runner:     thawed{b.groups, b.runner, b.freezes.Refusal},
+		Runner:     b.groupRunner(),
 		Scan:       b.scan,
 		Status:     b.pluginStatus,
 		Metrics:    b.metrics,
 		Log:        b.log,
 	})
 }
+
+// groupRunner returns the runner that supports both groups and accounts.
+func (b *Bridge) groupRunner() plugin.Runner { return thawed{b.groups, b.runner, b.freezes.Refusal} }
 
 // pluginAccounts is the registry as the plugin's endpoint sees it.
 type pluginAccounts struct {

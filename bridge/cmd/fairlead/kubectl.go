@@ -25,8 +25,8 @@ func kubectlCommand(o *options) *cobra.Command {
 	var timeout time.Duration
 	kubectl := &cobra.Command{
 		Use:               "kubectl ACCOUNT -- ARGUMENT…",
-		ValidArgsFunction: o.accounts,
-		Short:             "Run a kubectl command line on an account, as Clouddriver would",
+		ValidArgsFunction: o.accountsAndGroups,
+		Short:             "Run a kubectl command line on an account or group, as Clouddriver would",
 		Example:           "  fairlead kubectl prod-eu -- -o json get pod --namespace=web\n  fairlead kubectl prod-eu -- apply -o json -f - < deployment.yml",
 		Args: func(c *cobra.Command, args []string) error {
 			if c.ArgsLenAtDash() != 1 || len(args) < 2 {
@@ -53,6 +53,31 @@ func kubectlCommand(o *options) *cobra.Command {
 	}
 	kubectl.Flags().DurationVar(&timeout, "timeout", 0, "how long it may take; 0: the bridge's own limit, 10 minutes")
 	return kubectl
+}
+
+// accountsAndGroups completes the names of accounts and of available groups.
+func (o *options) accountsAndGroups(c *cobra.Command, args []string,
+	prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
+	names, directive := o.accounts(c, args, prefix)
+	if len(args) > 0 || directive == cobra.ShellCompDirectiveError {
+		return names, directive
+	}
+	client, err := o.client()
+	if err != nil {
+		return names, directive
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), completionTimeout)
+	defer cancel()
+	response, err := client.ListGroups(ctx, connect.NewRequest(&adminv1.ListGroupsRequest{}))
+	if err != nil {
+		return names, directive // Older bridges have no groups.
+	}
+	for _, group := range response.Msg.GetGroups() {
+		if group.GetProblem() == "" {
+			names = append(names, cobra.CompletionWithDesc(group.GetName(), "group"))
+		}
+	}
+	return names, directive
 }
 
 // input reads standard input when the command line asks for it ("-f -") and it is not a terminal: a pipe that nobody

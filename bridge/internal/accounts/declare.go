@@ -131,6 +131,9 @@ func (r *Registry) declare(ctx context.Context, agent *linkv1.Agent, identity st
 		return reason, nil
 	}
 	if known == nil {
+		if reason, err := r.GroupConflict(ctx, name); reason != "" || err != nil {
+			return reason, err
+		}
 		others, err := r.o.Store.StockNames(ctx, r.o.ApplicationsTable, name)
 		if err != nil {
 			return "", err
@@ -176,6 +179,19 @@ func (r *Registry) declare(ctx context.Context, agent *linkv1.Agent, identity st
 	}
 	r.put(name, next)
 	return "", nil
+}
+
+// GroupConflict returns the reason to reject a new account if a group already has its name, and "" otherwise. Such an
+// account would hide the group and receive its deployments.
+func (r *Registry) GroupConflict(ctx context.Context, name string) (reason string, err error) {
+	if r.o.GroupNamed == nil {
+		return "", nil
+	}
+	group, err := r.o.GroupNamed(ctx, name)
+	if err != nil || group == "" {
+		return "", err
+	}
+	return fmt.Sprintf("name: %q is already used by group %q; choose another name", name, group), nil
 }
 
 func differsInCase(name, other string) string {

@@ -85,6 +85,8 @@ type Options struct {
 	// Called tells whether a Clouddriver's plugin calls this bridge, as it does only where the Armory Scale Agent's is
 	// off; nil: none ever does.
 	Called func() bool
+	// GroupNamed returns the group that has a name, ignoring case, or "" if there is none. It may be nil.
+	GroupNamed func(ctx context.Context, name string) (string, error)
 	// Policy is what the bridge's configuration says about an account; nil: nothing about any.
 	Policy func(account string) Policy
 	// Metrics gets what the registry counts; nil: nobody does.

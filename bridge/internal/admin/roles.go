@@ -29,6 +29,7 @@ const (
 	OperatorOnly = "this needs the role operator"
 	managerOnly  = "this needs the role operator or account-manager"
 	RevokesToken = "this needs the role operator, or account-manager of all accounts of an agents' token"
+	ManagesGroup = "this needs the role operator, or account-manager of the group's name and of all its accounts"
 )
 
 // changes tells what a request does; nil: it only reads, which every role may. A request that is not known here is
@@ -41,6 +42,11 @@ func changes(p Caller, procedure string, message any) *Change {
 			May:    p.May(name),
 			Right:  fmt.Sprintf("account %q: this needs the role operator, or account-manager of it", name),
 		}
+	}
+	// The request does not include the group's current definition, so the handler must also check that
+	// (groupapi.Groups.Authorize).
+	group := func(action, name string) *Change {
+		return &Change{Action: action, Target: name, May: p.May(name), Right: ManagesGroup}
 	}
 	switch m := message.(type) {
 	case *adminv1.GetStatusRequest, *adminv1.ListAccountsRequest, *adminv1.ListTokensRequest, *adminv1.ListAuditRequest,
@@ -114,18 +120,14 @@ func changes(p Caller, procedure string, message any) *Change {
 			Target: g.Name,
 			Detail: m.GetDefinition(),
 			May:    p.IsOperator() || len(g.Accounts) > 0 && p.Covers(append(g.Accounts, g.Name)),
-			Right:  "this needs the role operator, or account-manager of the group's name and of all its accounts",
+			Right:  ManagesGroup,
 		}
 	case *adminv1.DeleteGroupRequest:
-		return account("group.delete", m.GetName())
+		return group("group.delete", m.GetName())
 	case *adminv1.SyncGroupRequest:
-		return &Change{
-			Action: "group.sync",
-			Target: m.GetGroup(),
-			Detail: fmt.Sprintf("accounts=%s dryRun=%t", strings.Join(m.GetAccounts(), ","), m.GetDryRun()),
-			May:    p.IsOperator() || len(m.GetAccounts()) > 0 && p.Covers(m.GetAccounts()),
-			Right:  "this needs the role operator, or account-manager of accounts that are named",
-		}
+		c := group("group.sync", m.GetGroup())
+		c.Detail = fmt.Sprintf("accounts=%s dryRun=%t", strings.Join(m.GetAccounts(), ","), m.GetDryRun())
+		return c
 	case *adminv1.ReleaseGroupsRequest:
 		return &Change{Action: "group.release", May: p.IsOperator(), Right: OperatorOnly}
 	case *adminv1.SetLogLevelRequest:

@@ -37,6 +37,8 @@ type Registry interface {
 	Get(name string) (accounts.Account, bool)
 	Complete() bool
 	Changed() <-chan struct{}
+	// GroupConflict returns the reason to reject a new account if a group already has its name.
+	GroupConflict(ctx context.Context, name string) (reason string, err error)
 	// IsReleased tells whether an account was handed back to Clouddriver's own polling.
 	IsReleased(name string) bool
 	// Shown says that Clouddriver shall see other accounts than before.

@@ -17,7 +17,7 @@ import (
 var (
 	ErrUnknown = errors.New("no such dynamic account")
 	ErrExists  = errors.New("the account exists")
-	// ErrTaken: one whose name differs only in case.
+	// ErrTaken: a group has the name, or an account whose name differs only in case.
 	ErrTaken = errors.New("the name is taken")
 	// ErrOwn: an agent's own file has an account of that name.
 	ErrOwn = errors.New("an agent has the account in its own configuration")
@@ -46,6 +46,11 @@ type Wish struct {
 func (s *Service) Add(ctx context.Context, w Wish, d Definition, activate bool) (store.Dynamic, error) {
 	if err := s.free(d.Name); err != nil {
 		return store.Dynamic{}, err
+	}
+	if reason, err := s.o.Registry.GroupConflict(ctx, d.Name); err != nil {
+		return store.Dynamic{}, err
+	} else if reason != "" {
+		return store.Dynamic{}, fmt.Errorf("%s: %w", reason, ErrTaken)
 	}
 	if d.Kept {
 		return store.Dynamic{}, fmt.Errorf("account %q: %w", d.Name, ErrReference)

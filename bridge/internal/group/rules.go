@@ -26,9 +26,15 @@ var (
 // RuleStore keeps groups that people made (store.Store).
 type RuleStore interface {
 	Groups(ctx context.Context) ([]store.Group, error)
-	PutGroup(ctx context.Context, g store.Group) error
-	DeleteGroup(ctx context.Context, name string) error
+	CreateGroup(ctx context.Context, g store.Group) error
+	UpdateGroup(ctx context.Context, g store.Group, previous string) error
+	DeleteGroup(ctx context.Context, name, previous string) error
+	AccountNamed(ctx context.Context, name string) (string, error)
+	GroupNamed(ctx context.Context, name string) (string, error)
 }
+
+// Authorizer returns an error unless the caller may manage a group with the given definition.
+type Authorizer func(Rule) error
 
 // Rules are the groups: those of the configuration, and those that people made at run time. Where both have a name, the
 // configuration's counts. All bridges of a database have the latter, seconds after they were set.
@@ -65,6 +71,27 @@ func (r *Rules) All() []Rule {
 		}
 	}
 	return all
+}
+
+// Find returns the group that has exactly the given name.
+func (r *Rules) Find(name string) (Rule, bool) {
+	for _, rule := range r.All() {
+		if rule.Name == name {
+			return rule, true
+		}
+	}
+	return Rule{}, false
+}
+
+// Named returns the group that has a name, ignoring case, or "" if there is none. It queries the database, so it also
+// finds a group that another bridge has just created.
+func (r *Rules) Named(ctx context.Context, name string) (string, error) {
+	for _, rule := range r.configured() {
+		if strings.EqualFold(rule.Name, name) {
+			return rule.Name, nil
+		}
+	}
+	return r.store.GroupNamed(ctx, name)
 }
 
 // taken tells whether one of the rules has a name, whatever its case.
@@ -117,11 +144,15 @@ func (r *Rules) Made(name string) (row store.Group, made bool) {
 	return r.rows[i], true
 }
 
-// Set makes a group, or changes one. Here it holds at once.
-func (r *Rules) Set(ctx context.Context, definition, actor string) error {
+// Set creates or updates a group. The change takes effect on this bridge immediately. authorize must accept both the
+// new definition and the one that it replaces.
+func (r *Rules) Set(ctx context.Context, definition, actor string, authorize Authorizer) error {
 	rule, err := r.parse(definition)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	if err := authorize(rule); err != nil {
+		return err
 	}
 	if taken(r.configured(), rule.Name) {
 		return fmt.Errorf("group %q: %w", rule.Name, ErrInFile)
@@ -129,35 +160,75 @@ func (r *Rules) Set(ctx context.Context, definition, actor string) error {
 	if err := r.Read(ctx); err != nil {
 		return err
 	}
-	r.mu.Lock()
-	others := slices.DeleteFunc(slices.Clone(r.rows), func(g store.Group) bool { return g.Name == rule.Name })
-	r.mu.Unlock()
-	for _, other := range others {
-		if strings.EqualFold(other.Name, rule.Name) {
-			return fmt.Errorf("%w: group %q differs only in case from %q", ErrInvalid, rule.Name, other.Name)
-		}
+	row := store.Group{Name: rule.Name, Definition: definition, Actor: actor}
+	if current, exists := r.Made(rule.Name); exists {
+		err = r.update(ctx, current, row, authorize)
+	} else {
+		err = r.create(ctx, row)
 	}
-	if len(others) >= maximumRules {
-		return fmt.Errorf("%w: there are %d groups, and at most %d may be made", ErrInvalid, len(others), maximumRules)
-	}
-	if err := r.store.PutGroup(ctx, store.Group{Name: rule.Name, Definition: definition, Actor: actor}); err != nil {
+	if err != nil {
 		return err
 	}
 	return r.Read(ctx)
 }
 
-// Delete takes a group out of Clouddriver. Its accounts stay.
-func (r *Rules) Delete(ctx context.Context, name string) error {
+// create stores a new group, unless another group or an account already has its name.
+func (r *Rules) create(ctx context.Context, row store.Group) error {
+	r.mu.Lock()
+	others := slices.DeleteFunc(slices.Clone(r.rows), func(g store.Group) bool { return g.Name == row.Name })
+	r.mu.Unlock()
+	for _, other := range others {
+		if strings.EqualFold(other.Name, row.Name) {
+			return fmt.Errorf("%w: group %q differs only in case from %q", ErrInvalid, row.Name, other.Name)
+		}
+	}
+	if len(others) >= maximumRules {
+		return fmt.Errorf("%w: there are %d groups, and at most %d may be made", ErrInvalid, len(others), maximumRules)
+	}
+	account, err := r.store.AccountNamed(ctx, row.Name)
+	if err != nil {
+		return err
+	}
+	if account != "" {
+		return fmt.Errorf("%w: name %q is already used by account %q; choose another name", ErrInvalid, row.Name,
+			account)
+	}
+	return r.store.CreateGroup(ctx, row)
+}
+
+func (r *Rules) update(ctx context.Context, current, next store.Group, authorize Authorizer) error {
+	if err := authorize(r.storedRule(current)); err != nil {
+		return err
+	}
+	return r.store.UpdateGroup(ctx, next, current.Definition)
+}
+
+// storedRule returns a row's definition for authorization. A definition that this bridge cannot parse may cover any
+// account.
+func (r *Rules) storedRule(row store.Group) Rule {
+	rule, err := r.parse(row.Definition)
+	if err != nil {
+		return Rule{Name: row.Name, Accounts: []string{"*"}}
+	}
+	return rule
+}
+
+// Delete takes a group out of Clouddriver. Its accounts stay. authorize must accept the group's definition.
+func (r *Rules) Delete(ctx context.Context, name string, authorize Authorizer) error {
 	if taken(r.configured(), name) {
 		return fmt.Errorf("group %q: %w", name, ErrInFile)
 	}
 	if err := r.Read(ctx); err != nil {
 		return err
 	}
-	if _, made := r.Made(name); !made {
+	current, made := r.Made(name)
+	if !made {
 		return fmt.Errorf("group %q: %w", name, ErrNoRule)
 	}
-	if err := r.store.DeleteGroup(ctx, name); err != nil {
+	if err := authorize(r.storedRule(current)); err != nil {
+		return err
+	}
+	if err := r.store.DeleteGroup(ctx, name, current.Definition); err != nil {
 		return err
 	}
 	return r.Read(ctx)

@@ -17,16 +17,24 @@ type made []store.Group
 
 func (m *made) Groups(context.Context) ([]store.Group, error) { return slices.Clone(*m), nil }
 
-func (m *made) PutGroup(ctx context.Context, g store.Group) error {
-	_ = m.DeleteGroup(ctx, g.Name)
+func (m *made) CreateGroup(_ context.Context, g store.Group) error {
 	*m = append(*m, g)
 	return nil
 }
 
-func (m *made) DeleteGroup(_ context.Context, name string) error {
+func (m *made) UpdateGroup(ctx context.Context, g store.Group, previous string) error {
+	return errors.Join(m.DeleteGroup(ctx, g.Name, previous), m.CreateGroup(ctx, g))
+}
+
+func (m *made) DeleteGroup(_ context.Context, name, _ string) error {
 	*m = slices.DeleteFunc(*m, func(g store.Group) bool { return g.Name == name })
 	return nil
 }
+
+func (*made) AccountNamed(context.Context, string) (string, error) { return "", nil }
+func (*made) GroupNamed(context.Context, string) (string, error)   { return "", nil }
+
+func allowAll(Rule) error { return nil }
 
 func TestGroupsThatPeopleMakeStandBesideThoseOfTheConfiguration(t *testing.T) {
 	stored, configured, told := &made{}, []Rule{{Name: "file"}}, 0
@@ -48,7 +56,7 @@ func TestGroupsThatPeopleMakeStandBesideThoseOfTheConfiguration(t *testing.T) {
 		}
 		return strings.Join(list, " ")
 	}
-	if err := r.Set(ctx, "eu", "ada"); err != nil || names(r) != "file eu" || told != 1 {
+	if err := r.Set(ctx, "eu", "ada", allowAll); err != nil || names(r) != "file eu" || told != 1 {
 		t.Errorf("%v: %s", err, names(r))
 	}
 	if err := other.Read(ctx); err != nil || names(other) != "file eu" {
@@ -58,7 +66,7 @@ func TestGroupsThatPeopleMakeStandBesideThoseOfTheConfiguration(t *testing.T) {
 		t.Errorf("%+v", row)
 	}
 	for definition, want := range map[string]error{"": ErrInvalid, "FILE": ErrInFile, "EU": ErrInvalid} {
-		if err := r.Set(ctx, definition, "ada"); !errors.Is(err, want) || len(*stored) != 1 {
+		if err := r.Set(ctx, definition, "ada", allowAll); !errors.Is(err, want) || len(*stored) != 1 {
 			t.Errorf("%q: %v", definition, err)
 		}
 	}
@@ -68,12 +76,12 @@ func TestGroupsThatPeopleMakeStandBesideThoseOfTheConfiguration(t *testing.T) {
 	}
 	configured = configured[:1]
 	for name, want := range map[string]error{"file": ErrInFile, "us": ErrNoRule, "eu": nil} {
-		if err := r.Delete(ctx, name); !errors.Is(err, want) {
+		if err := r.Delete(ctx, name, allowAll); !errors.Is(err, want) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 	for i := range maximumRules + 1 {
-		err := r.Set(ctx, fmt.Sprint("g", i), "ada")
+		err := r.Set(ctx, fmt.Sprint("g", i), "ada", allowAll)
 		if (i == maximumRules) != errors.Is(err, ErrInvalid) {
 			t.Errorf("%d groups: %v", i, err)
 		}

@@ -12,7 +12,7 @@ import (
 
 // SealedStore is where everything sealed is kept (store.Store).
 type SealedStore interface {
-	Secrets(ctx context.Context) (map[string][]byte, error)
+	EachSealed(ctx context.Context, visit func(name string, sealed []byte) error) error
 	ReplaceSecret(ctx context.Context, name string, before, sealed []byte) (done bool, err error)
 	KeyIDs(ctx context.Context) (map[string]string, error)
 }
@@ -46,32 +46,29 @@ func Rotate(ctx context.Context, s SealedStore, key *Key) (id string, sealed int
 			ErrNotYet, id, strings.Join(without, ", "))
 	}
 	key.Share(holders)
-	all, err := s.Secrets(ctx)
-	if err != nil {
-		return id, 0, err
-	}
 	var lost []string
-	for name, before := range all {
+	err = s.EachSealed(ctx, func(name string, before []byte) error {
 		if key.sealedByNewest(before) {
-			continue
+			return nil
 		}
 		secret, err := key.Open(name, before)
 		if err != nil {
 			lost = append(lost, name)
-			continue
+			return nil //nolint:nilerr // Lost secrets are reported together at the end.
 		}
 		after, err := key.Seal(name, secret)
 		clear(secret)
 		if err != nil {
-			return id, sealed, err
+			return err
 		}
 		done, err := s.ReplaceSecret(ctx, name, before, after)
-		if err != nil {
-			return id, sealed, err
-		}
 		if done { // else another bridge did it at the same time
 			sealed++
 		}
+		return err
+	})
+	if err != nil {
+		return id, sealed, err
 	}
 	if len(lost) > 0 {
 		slices.Sort(lost)

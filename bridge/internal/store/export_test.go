@@ -108,3 +108,17 @@ func (s *Store) DropTrials(ctx context.Context, age time.Duration) error {
 func (s *Store) ReachWithin(ctx context.Context, within time.Duration) error {
 	return s.reach(ctx, within)
 }
+
+// RowsScanned limits the store to one connection, and returns how many rows that connection has read by scans.
+func (s *Store) RowsScanned(ctx context.Context) (total int, err error) {
+	s.db.SetMaxOpenConns(1)
+	for _, counter := range []string{"Handler_read_next", "Handler_read_rnd_next"} {
+		var rows int
+		err := s.db.QueryRowContext(ctx, "SHOW SESSION STATUS LIKE '"+counter+"'").Scan(&counter, &rows)
+		if err != nil {
+			return 0, err
+		}
+		total += rows
+	}
+	return total, nil
+}

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"time"
 
@@ -59,24 +60,67 @@ func (s *Store) Groups(ctx context.Context) (list []Group, err error) {
 	return list, nil
 }
 
-// PutGroup stores a group, in place of one with the same name.
-func (s *Store) PutGroup(ctx context.Context, g Group) error {
-	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_group (name, definition, actor, since) VALUES (?, ?, ?, `+now+`)
- ON DUPLICATE KEY UPDATE definition = VALUES(definition), actor = VALUES(actor), since = VALUES(since)`, g.Name,
-		g.Definition, clip.Text(g.Actor, 255))
+// ErrGroupChanged means that a group was created, updated or deleted after the caller read it.
+var ErrGroupChanged = errors.New("the group was changed concurrently; retry")
+
+// CreateGroup stores a new group, or returns ErrGroupChanged if it exists. It deletes the manifests that a configured
+// group of the same name left behind, so that the new group cannot sync that group's Secrets.
+func (s *Store) CreateGroup(ctx context.Context, g Group) error {
+	err := s.inTransaction(ctx, func(tx *sql.Tx) error {
+		_, err := tx.ExecContext(ctx, `INSERT INTO fairlead_group (name, definition, actor, since)
+ VALUES (?, ?, ?, `+now+`)`, g.Name, g.Definition, clip.Text(g.Actor, 255))
+		if err == nil {
+			_, err = tx.ExecContext(ctx, `DELETE FROM fairlead_group_object WHERE grp = ?`, g.Name)
+		}
+		return err
+	})
+	if number(err) == errDuplicateEntry {
+		err = ErrGroupChanged
+	}
 	if err != nil {
-		return fmt.Errorf("store group %s: %w", g.Name, err)
+		return fmt.Errorf("create group %s: %w", g.Name, err)
 	}
 	return nil
 }
 
-// DeleteGroup takes a group out, with what it was told.
-func (s *Store) DeleteGroup(ctx context.Context, name string) error {
+// UpdateGroup replaces a group. It returns ErrGroupChanged unless the stored definition is previous.
+func (s *Store) UpdateGroup(ctx context.Context, g Group, previous string) error {
+	err := s.inTransaction(ctx, func(tx *sql.Tx) error {
+		if err := lockGroupDefinition(ctx, tx, g.Name, previous); err != nil {
+			return err
+		}
+		_, err := tx.ExecContext(ctx, `UPDATE fairlead_group SET definition = ?, actor = ?, since = `+now+
+			` WHERE name = ?`, g.Definition, clip.Text(g.Actor, 255), g.Name)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("update group %s: %w", g.Name, err)
+	}
+	return nil
+}
+
+// DeleteGroup deletes a group and its stored manifests. It returns ErrGroupChanged unless the stored definition is
+// previous.
+func (s *Store) DeleteGroup(ctx context.Context, name, previous string) error {
 	return s.inTransaction(ctx, func(tx *sql.Tx) error {
+		if err := lockGroupDefinition(ctx, tx, name, previous); err != nil {
+			return err
+		}
 		_, err := tx.ExecContext(ctx, `DELETE FROM fairlead_group WHERE name = ?`, name)
 		if err == nil {
 			_, err = tx.ExecContext(ctx, `DELETE FROM fairlead_group_object WHERE grp = ?`, name)
 		}
 		return err
 	})
+}
+
+// lockGroupDefinition locks a group's row by primary key, and verifies that it still has the expected definition.
+func lockGroupDefinition(ctx context.Context, tx *sql.Tx, name, expected string) error {
+	var definition string
+	err := tx.QueryRowContext(ctx, `SELECT definition FROM fairlead_group WHERE name = ? FOR UPDATE`, name).
+		Scan(&definition)
+	if errors.Is(err, sql.ErrNoRows) || err == nil && definition != expected {
+		return ErrGroupChanged
+	}
+	return err
 }

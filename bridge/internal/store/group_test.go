@@ -1,6 +1,7 @@
 package store_test
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -127,7 +128,11 @@ func groupObjects(t *testing.T, d *storetest.DB) {
 		t.Errorf("the last one: %+v, %v", list, err)
 	}
 	const sealed = store.GroupObjectPrefix + "shops/service/n/c"
-	all, err := s.Secrets(ctx)
+	all := map[string][]byte{}
+	err = s.EachSealed(ctx, func(name string, content []byte) error {
+		all[name] = content
+		return nil
+	})
 	if err != nil || string(all[sealed]) != "\x03" {
 		t.Errorf("%v, %v", all, err)
 	}
@@ -138,4 +143,23 @@ func groupObjects(t *testing.T, d *storetest.DB) {
 	if n := d.Count(t, "fairlead_group_object", "TRUE"); n != 0 {
 		t.Errorf("%d rows are kept for ever", n)
 	}
+}
+
+func groupWritesDetectConflicts(t *testing.T, d *storetest.DB) {
+	s, ctx := d.Open(t), t.Context()
+	expect := func(what string, got, want error) {
+		t.Helper()
+		if !errors.Is(got, want) {
+			t.Errorf("%s: got %v, want %v", what, got, want)
+		}
+	}
+	first, second := store.Group{Name: "shops", Definition: "1"}, store.Group{Name: "shops", Definition: "2"}
+	expect("update a missing group", s.UpdateGroup(ctx, second, "1"), store.ErrGroupChanged)
+	expect("create", s.CreateGroup(ctx, first), nil)
+	expect("create again", s.CreateGroup(ctx, second), store.ErrGroupChanged)
+	expect("update without a change", s.UpdateGroup(ctx, first, "1"), nil)
+	expect("update", s.UpdateGroup(ctx, second, "1"), nil)
+	expect("stale update", s.UpdateGroup(ctx, first, "1"), store.ErrGroupChanged)
+	expect("stale delete", s.DeleteGroup(ctx, "shops", "1"), store.ErrGroupChanged)
+	expect("delete", s.DeleteGroup(ctx, "shops", "2"), nil)
 }

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"time"
 
@@ -11,6 +12,9 @@ import (
 
 // GroupObjectPrefix stands before "GROUP/OBJECT" where what groups were told is among everything that is sealed.
 const GroupObjectPrefix = "group-object/"
+
+// MaxGroupObjects is how many objects ForgetGroupObjects keeps for each group.
+const MaxGroupObjects = 1000
 
 // GroupObject is a row of fairlead_group_object.
 type GroupObject struct {
@@ -76,12 +80,89 @@ func (s *Store) GroupObjects(ctx context.Context, group string, limit int) (list
 	return list, nil
 }
 
-// ForgetGroupObjects deletes objects of which groups were told nothing for a time.
+// ForgetGroupObjects deletes up to limit objects that are older than age, and all but the newest MaxGroupObjects of
+// each group. No statement deletes more than limit rows.
 func (s *Store) ForgetGroupObjects(ctx context.Context, age time.Duration, limit int) error {
 	_, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_group_object WHERE told < `+now+` - ? LIMIT ?`,
 		age.Milliseconds(), limit)
 	if err != nil {
 		return fmt.Errorf("forget objects of groups: %w", err)
 	}
+	var oversized []string
+	err = s.eachRow(ctx, `SELECT grp FROM fairlead_group_object GROUP BY grp HAVING COUNT(*) > ?`,
+		[]any{MaxGroupObjects}, func(rows *sql.Rows) error {
+			var group string
+			err := rows.Scan(&group)
+			oversized = append(oversized, group)
+			return err
+		})
+	if err != nil {
+		return fmt.Errorf("count objects of groups: %w", err)
+	}
+	for _, group := range oversized {
+		if err := s.trimGroupObjects(ctx, group, limit); err != nil {
+			return fmt.Errorf("delete the oldest objects of group %s: %w", group, err)
+		}
+	}
 	return nil
+}
+
+// trimGroupObjects deletes all but the newest MaxGroupObjects of a group, in the order that GroupObjects uses. It
+// reads along grp_told_idx.
+func (s *Store) trimGroupObjects(ctx context.Context, group string, batchSize int) error {
+	var oldestKept GroupObject
+	err := s.db.QueryRowContext(ctx, `SELECT told, object FROM fairlead_group_object WHERE grp = ?
+ ORDER BY told DESC, object LIMIT 1 OFFSET ?`, group, MaxGroupObjects-1).Scan(&oldestKept.Told, &oldestKept.Object)
+	if errors.Is(err, sql.ErrNoRows) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	for {
+		deleted, err := affected(ctx, s.db, `DELETE FROM fairlead_group_object
+ WHERE grp = ? AND (told < ? OR told = ? AND object > ?) LIMIT ?`,
+			group, oldestKept.Told, oldestKept.Told, oldestKept.Object, batchSize)
+		if err != nil || deleted == 0 {
+			return err
+		}
+	}
+}
+
+// eachSealedGroupObject calls visit for every stored manifest. It pages through the primary key and reads one manifest
+// at a time, because all manifests together may not fit in memory. No query is open while visit runs.
+func (s *Store) eachSealedGroupObject(ctx context.Context, visit func(name string, sealed []byte) error) error {
+	const pageSize = 500
+	var last GroupObject
+	for {
+		var page []GroupObject
+		err := s.eachRow(ctx, `SELECT grp, object FROM fairlead_group_object WHERE grp > ? OR grp = ? AND object > ?
+ ORDER BY grp, object LIMIT ?`, []any{last.Group, last.Group, last.Object, pageSize}, func(rows *sql.Rows) error {
+			var o GroupObject
+			err := rows.Scan(&o.Group, &o.Object)
+			page = append(page, o)
+			return err
+		})
+		if err != nil {
+			return fmt.Errorf("list objects of groups: %w", err)
+		}
+		for _, o := range page {
+			var sealed []byte
+			err := s.db.QueryRowContext(ctx, `SELECT sealed FROM fairlead_group_object WHERE grp = ? AND object = ?`,
+				o.Group, o.Object).Scan(&sealed)
+			if errors.Is(err, sql.ErrNoRows) {
+				continue // The object was deleted after the page was read.
+			}
+			if err != nil {
+				return groupObject(o, err)
+			}
+			if err := visit(GroupObjectPrefix+o.Group+"/"+o.Object, sealed); err != nil {
+				return err
+			}
+		}
+		if len(page) < pageSize {
+			return nil
+		}
+		last = page[len(page)-1]
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -34,12 +35,26 @@ func (s *Store) OfferSecret(ctx context.Context, name string, sealed []byte) ([]
 	return kept, err
 }
 
-// Secrets returns all that is sealed by name: the secrets, and the kubeconfigs of dynamic accounts, whose names begin
-// with SecretPrefix or FormerPrefix, and what groups were told (GroupObjectPrefix).
+// EachSealed calls visit for everything that is sealed: what Secrets returns, and the stored manifests of groups,
+// whose names begin with GroupObjectPrefix. visit may use the store. Its first error ends the iteration.
+func (s *Store) EachSealed(ctx context.Context, visit func(name string, sealed []byte) error) error {
+	secrets, err := s.Secrets(ctx)
+	if err != nil {
+		return err
+	}
+	for name, sealed := range secrets {
+		if err := visit(name, sealed); err != nil {
+			return err
+		}
+	}
+	return s.eachSealedGroupObject(ctx, visit)
+}
+
+// Secrets returns the sealed secrets by name, including the kubeconfigs of dynamic accounts, whose names begin with
+// SecretPrefix or FormerPrefix.
 func (s *Store) Secrets(ctx context.Context) (map[string][]byte, error) {
 	rows, err := s.db.QueryContext(ctx, `SELECT name, sealed FROM fairlead_secret UNION ALL SELECT CONCAT('`+SecretPrefix+`', name), sealed FROM fairlead_dynamic WHERE sealed <> ''
- UNION ALL SELECT CONCAT('`+FormerPrefix+`', name), former_sealed FROM fairlead_dynamic WHERE former_sealed <> ''
- UNION ALL SELECT CONCAT('`+GroupObjectPrefix+`', grp, '/', object), sealed FROM fairlead_group_object`)
+ UNION ALL SELECT CONCAT('`+FormerPrefix+`', name), former_sealed FROM fairlead_dynamic WHERE former_sealed <> ''`)
 	if err != nil {
 		return nil, fmt.Errorf("list secrets: %w", err)
 	}
@@ -59,15 +74,18 @@ func (s *Store) Secrets(ctx context.Context) (map[string][]byte, error) {
 // ReplaceSecret stores a secret that was sealed anew, unless it has changed meanwhile.
 func (s *Store) ReplaceSecret(ctx context.Context, name string, before, sealed []byte) (done bool, err error) {
 	statement := `UPDATE fairlead_secret SET sealed = ? WHERE name = ? AND sealed = ?`
-	key, isKubeconfig := strings.CutPrefix(name, SecretPrefix)
-	if isKubeconfig {
-		statement = `UPDATE fairlead_dynamic SET sealed = ? WHERE name = ? AND sealed = ?`
-	} else if former, is := strings.CutPrefix(name, FormerPrefix); is {
-		key, statement = former, `UPDATE fairlead_dynamic SET former_sealed = ? WHERE name = ? AND former_sealed = ?`
-	} else if told, is := strings.CutPrefix(name, GroupObjectPrefix); is {
-		key, statement = told, `UPDATE fairlead_group_object SET sealed = ? WHERE CONCAT(grp, '/', object) = ? AND sealed = ?`
+	key := []any{name}
+	if account, is := strings.CutPrefix(name, SecretPrefix); is {
+		key, statement = []any{account}, `UPDATE fairlead_dynamic SET sealed = ? WHERE name = ? AND sealed = ?`
+	} else if account, is := strings.CutPrefix(name, FormerPrefix); is {
+		key = []any{account}
+		statement = `UPDATE fairlead_dynamic SET former_sealed = ? WHERE name = ? AND former_sealed = ?`
+	} else if path, is := strings.CutPrefix(name, GroupObjectPrefix); is {
+		group, object, _ := strings.Cut(path, "/") // A group's name has no slash.
+		key = []any{group, object}
+		statement = `UPDATE fairlead_group_object SET sealed = ? WHERE grp = ? AND object = ? AND sealed = ?`
 	}
-	n, err := affected(ctx, s.db, statement, sealed, key, before)
+	n, err := affected(ctx, s.db, statement, slices.Concat([]any{sealed}, key, []any{before})...)
 	if err != nil {
 		return false, fmt.Errorf("replace secret %s: %w", name, err)
 	}

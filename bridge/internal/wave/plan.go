@@ -99,6 +99,8 @@ type Facts struct {
 	Dynamic map[string]Existing
 	Own     map[string]string
 	Names   []string
+	// Groups are the names of all groups.
+	Groups []string
 	// Cached have rows in Clouddriver's cache.
 	Cached []string
 	// Released were handed back to Clouddriver.
@@ -229,6 +231,9 @@ func (f Facts) step(s Step, old store.ArmoryAccount, inTable bool, e Entry) Step
 	if agent, is := f.Own[s.Name]; is {
 		s.Verdict, s.Becomes = Here, fmt.Sprintf("agent %s brings it from its file", agent)
 		return s
+	}
+	if i := slices.IndexFunc(f.Groups, func(g string) bool { return strings.EqualFold(g, s.Name) }); i >= 0 && !here {
+		return s.blocked(fmt.Sprintf("name: already used by group %q", f.Groups[i]), "rename the account or the group")
 	}
 	s.origin = e.Origin
 	switch {

@@ -383,3 +383,10 @@ func FuzzDefinitions(f *testing.F) {
 		}
 	})
 }
+
+func TestPlan_BlocksAccountWithGroupName(t *testing.T) {
+	steps := Plan(world(func(f *Facts) { f.Groups = []string{"other", "A"} }))
+	if len(steps) != 1 || steps[0].Verdict != Blocked || !strings.Contains(steps[0].Problem, `group "A"`) {
+		t.Errorf("got %+v, want the account to be blocked by the group", steps)
+	}
+}

@@ -45,6 +45,8 @@ type Options struct {
 	// Follows is the origin (store.Dynamic) of an account that Clouddriver has stored as well, where a scan looks for
 	// it; "": it follows nothing.
 	Follows func(ctx context.Context, account string) (origin string, err error)
+	// Groups returns the names of all groups. It may be nil.
+	Groups func() []string
 	// Survey lists the accounts that Clouddriver has by itself.
 	Survey func(ctx context.Context) ([]*scan.Account, error)
 	// Called tells whether a Clouddriver's plugin calls this bridge, as it does only where the Armory Scale Agent's is
@@ -95,6 +97,9 @@ func (s *Service) facts(ctx context.Context, scope Scope) (f Facts, err error) {
 		Own:      map[string]string{},
 		Released: map[string]bool{},
 		Held:     map[string]store.WaveAccount{},
+	}
+	if s.o.Groups != nil {
+		f.Groups = s.o.Groups()
 	}
 	if scope.Clouddriver {
 		if f.Scope.Entries, err = s.clouddrivers(ctx); err != nil {

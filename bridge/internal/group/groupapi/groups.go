@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/answer"
 	"github.com/fairlead/fairlead/bridge/internal/group"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/clip"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -72,6 +73,9 @@ func (g *Groups) ReleaseGroups(ctx context.Context,
 func (g *Groups) SyncGroup(ctx context.Context,
 	r *connect.Request[adminv1.SyncGroupRequest]) (*connect.Response[adminv1.SyncGroupResponse], error) {
 	m := r.Msg
+	if err := g.Authorize(ctx, m.GetGroup()); err != nil {
+		return nil, err
+	}
 	ctx = plugin.WithCaller(ctx, plugin.Caller{User: admin.CallerOf(ctx).Name})
 	result, objects, outdated, err := g.Groups.Sync(ctx, m.GetGroup(), m.GetAccounts(), m.GetDryRun())
 	switch {
@@ -95,7 +99,8 @@ func (g *Groups) SyncGroup(ctx context.Context,
 // SetGroup implements the service.
 func (g *Groups) SetGroup(ctx context.Context,
 	r *connect.Request[adminv1.SetGroupRequest]) (*connect.Response[adminv1.SetGroupResponse], error) {
-	if err := changed(g.Rules.Set(ctx, r.Msg.GetDefinition(), admin.CallerOf(ctx).Name)); err != nil {
+	actor := admin.CallerOf(ctx).Name
+	if err := changed(g.Rules.Set(ctx, r.Msg.GetDefinition(), actor, authorizer(ctx))); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(&adminv1.SetGroupResponse{}), nil
@@ -104,7 +109,7 @@ func (g *Groups) SetGroup(ctx context.Context,
 // DeleteGroup implements the service.
 func (g *Groups) DeleteGroup(ctx context.Context,
 	r *connect.Request[adminv1.DeleteGroupRequest]) (*connect.Response[adminv1.DeleteGroupResponse], error) {
-	if err := changed(g.Rules.Delete(ctx, r.Msg.GetName())); err != nil {
+	if err := changed(g.Rules.Delete(ctx, r.Msg.GetName(), authorizer(ctx))); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(&adminv1.DeleteGroupResponse{}), nil
@@ -115,6 +120,10 @@ func changed(err error) error {
 	switch {
 	case err == nil:
 		return nil
+	case connect.CodeOf(err) == connect.CodePermissionDenied:
+		return err
+	case errors.Is(err, store.ErrGroupChanged):
+		return connect.NewError(connect.CodeAborted, err)
 	case errors.Is(err, group.ErrInvalid):
 		return connect.NewError(connect.CodeInvalidArgument, err)
 	case errors.Is(err, group.ErrInFile):

@@ -36,9 +36,8 @@ func (o *Operations) Execute(ctx context.Context, r *connect.Request[adminv1.Exe
 	if m.GetAccount() == "" {
 		return connect.NewError(connect.CodeInvalidArgument, errors.New("account: is empty"))
 	}
-	if _, known := o.Accounts.Get(m.GetAccount()); !known && o.Accounts.Complete() {
-		err := connect.NewError(connect.CodeNotFound,
-			fmt.Errorf("account %q is not known; \"fairlead account list\" shows those that are", m.GetAccount()))
+	runner, err := o.selectRunner(ctx, m.GetAccount())
+	if err != nil {
 		o.Audit.Note(ctx, c, err)
 		return err
 	}
@@ -49,14 +48,17 @@ func (o *Operations) Execute(ctx context.Context, r *connect.Request[adminv1.Exe
 		o.Audit.Note(ctx, c, failed(exit))
 		return out.end(stdout, stderr, exit)
 	}
+	// The agent reads the caller from the operation, for impersonation. The history reads it from the context.
+	user := admin.CallerOf(ctx).Name
+	op.Caller = &linkv1.Caller{User: user}
+	ctx = plugin.WithCaller(ctx, plugin.Caller{User: user})
 	ctx, verb, target := operations.Describe(ctx, op)
 	c.Detail = strings.TrimSpace(verb + " " + target)
 	timeout := time.Duration(min(m.GetTimeoutMs(), uint64(maximumTimeout.Milliseconds()))) * time.Millisecond
-	ctx = plugin.WithCaller(ctx, plugin.Caller{User: admin.CallerOf(ctx).Name})
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(timeout, defaultTimeout))
 	defer cancel()
 	began := time.Now()
-	outcome, err := o.Runner.Run(ctx, m.GetAccount(), op, mutation, out)
+	outcome, err := runner.Run(ctx, m.GetAccount(), op, mutation, out)
 	cancelled := err != nil || outcome.GetState() == linkv1.Outcome_STATE_CANCELLED
 	if ended := (admin.EndedError{}); cancelled && errors.As(context.Cause(ctx), &ended) {
 		err = ended
@@ -69,6 +71,25 @@ func (o *Operations) Execute(ctx context.Context, r *connect.Request[adminv1.Exe
 	o.Log.Info("operator's command ended", "account", m.GetAccount(), "mutation", mutation, "exit", exit,
 		"duration", time.Since(began))
 	return out.end(stdout, stderr, exit)
+}
+
+// selectRunner returns the runner for an account or a group. An account takes precedence over a group of that name.
+// GroupRunner is returned only after authorization, so permission on a name alone never reaches a group's members.
+func (o *Operations) selectRunner(ctx context.Context, name string) (Runner, error) {
+	complete := o.Accounts.Complete()
+	if _, known := o.Accounts.Get(name); known {
+		return o.Runner, nil
+	}
+	switch isGroup, err := o.Groups.AuthorizeCommand(ctx, name); {
+	case err != nil:
+		return nil, err
+	case isGroup:
+		return o.GroupRunner, nil
+	case complete:
+		return nil, connect.NewError(connect.CodeNotFound,
+			fmt.Errorf("account %q is not known; \"fairlead account list\" shows those that are", name))
+	}
+	return o.Runner, nil
 }
 
 // failed is what the audit trail says of an exit code. kubectl's own words may quote what was sent.

@@ -42,6 +42,20 @@ type Freezing struct {
 	Freezes Freezes
 	// Accounts are those that are known.
 	Accounts func() (all []accounts.Account, revision string, complete bool)
+	// AuthorizeGroup returns an error if a pattern names a group that the caller may not manage. It may be nil.
+	AuthorizeGroup func(ctx context.Context, pattern string) error
+}
+
+func (f *Freezing) authorizeGroups(ctx context.Context, patterns []string) error {
+	if f.AuthorizeGroup == nil {
+		return nil
+	}
+	for _, pattern := range patterns {
+		if err := f.AuthorizeGroup(ctx, pattern); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // ListFreezes implements the service.
@@ -95,6 +109,9 @@ func (f *Freezing) FreezeAccounts(ctx context.Context,
 			fmt.Errorf("until: %s is not within the next 366 days; say when the freeze ends",
 				until.AsTime().Format(time.RFC3339)))
 	}
+	if err := f.authorizeGroups(ctx, r.Msg.GetPatterns()); err != nil {
+		return nil, err
+	}
 	var list []store.Freeze
 	for _, pattern := range r.Msg.GetPatterns() {
 		list = append(list, store.Freeze{
@@ -116,6 +133,9 @@ func (f *Freezing) UnfreezeAccounts(ctx context.Context,
 	patterns := r.Msg.GetPatterns()
 	if err := checkPatterns(patterns); err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
+	}
+	if err := f.authorizeGroups(ctx, patterns); err != nil {
+		return nil, err
 	}
 	list, err := f.Freezes.List(ctx)
 	if err != nil {

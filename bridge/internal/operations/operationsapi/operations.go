@@ -54,14 +54,22 @@ type Runner interface {
 		error)
 }
 
+// Groups authorizes commands on groups (groupapi.Groups).
+type Groups interface {
+	// AuthorizeCommand reports whether name is a group, and returns an error if the caller cannot use that group.
+	AuthorizeCommand(ctx context.Context, name string) (isGroup bool, err error)
+}
+
 // Operations implements its part of the AdminService.
 type Operations struct {
 	History  History
 	Modes    Modes
 	Accounts Accounts
-	Runner   Runner
-	Audit    *admin.Audit
-	Log      *slog.Logger
+	Groups   Groups
+	// Runner runs commands on accounts. GroupRunner runs commands on groups, as it does for Clouddriver.
+	Runner, GroupRunner Runner
+	Audit               *admin.Audit
+	Log                 *slog.Logger
 }
 
 // ListOperations implements the service.

@@ -43,6 +43,10 @@ func (e endless) Run(ctx context.Context, _ string, _ *linkv1.Operation, _ bool,
 	return nil, ctx.Err()
 }
 
+type noGroups struct{}
+
+func (noGroups) AuthorizeCommand(context.Context, string) (bool, error) { return false, nil }
+
 type noTrail struct{ admin.Trail }
 
 func (noTrail) PutAudit(context.Context, store.Audit) error { return nil }
@@ -68,6 +72,7 @@ func TestACommandEndsWhenItsCallersTokenIsRevoked(t *testing.T) {
 		Log:       log,
 		Procedures: procedures{Operations: &operationsapi.Operations{
 			Accounts: accounts.New(accounts.Options{Log: log}),
+			Groups:   noGroups{},
 			Runner:   begun,
 			Audit:    audit,
 			Log:      log,

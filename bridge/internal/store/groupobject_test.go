@@ -1,0 +1,88 @@
+package store_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+// insertGroupObjects inserts "secret/n/0000" and so on, oldest first. Every seven objects share a timestamp.
+func insertGroupObjects(t *testing.T, d *storetest.DB, group string, count int) {
+	t.Helper()
+	start := time.Now().Add(-time.Minute).UnixMilli()
+	rows := make([]string, count)
+	for i := range rows {
+		rows[i] = fmt.Sprintf("('%s', 'secret/n/%04d', 'old', 0, '', %d)", group, i, start+int64(i/7))
+	}
+	d.Exec(t, "INSERT INTO fairlead_group_object (grp, object, sealed, stale, user, told) VALUES "+
+		strings.Join(rows, ","))
+}
+
+func groupObjectsBoundedByCount(t *testing.T, d *storetest.DB) {
+	s := d.Open(t)
+	insertGroupObjects(t, d, "large", 1250)
+	insertGroupObjects(t, d, "full", 1000)
+	newest, err := s.GroupObjects(t.Context(), "large", 1000)
+	must.NoError(t, err)
+
+	must.NoError(t, s.ForgetGroupObjects(t.Context(), 24*time.Hour, 100))
+	kept, err := s.GroupObjects(t.Context(), "large", 2000)
+	must.NoError(t, err)
+	if len(kept) != len(newest) {
+		t.Fatalf("kept %d objects, want %d", len(kept), len(newest))
+	}
+	for i := range kept {
+		if kept[i].Object != newest[i].Object {
+			t.Fatalf("kept %s, want %s", kept[i].Object, newest[i].Object)
+		}
+	}
+	if n := d.Count(t, "fairlead_group_object", "grp = 'full'"); n != 1000 {
+		t.Errorf("the group at the limit has %d objects, want 1000", n)
+	}
+}
+
+func groupObjectReplacedByKey(t *testing.T, d *storetest.DB) {
+	s := d.Open(t)
+	const objects = 4000
+	insertGroupObjects(t, d, "shops", objects)
+	before, err := s.RowsScanned(t.Context())
+	must.NoError(t, err)
+
+	const name = store.GroupObjectPrefix + "shops/secret/n/0010"
+	if done, err := s.ReplaceSecret(t.Context(), name, []byte("old"), []byte("new")); !done || err != nil {
+		t.Errorf("got %t, %v, want the row to be replaced", done, err)
+	}
+	after, err := s.RowsScanned(t.Context())
+	must.NoError(t, err)
+	if after-before > objects/2 { // Reading the counters also scans some rows.
+		t.Errorf("scanned %d rows to replace one", after-before)
+	}
+}
+
+func groupObjectsStreamed(t *testing.T, d *storetest.DB) {
+	s := d.Open(t)
+	insertGroupObjects(t, d, "a", 510)
+	insertGroupObjects(t, d, "b", 20)
+	visits := map[string]int{}
+	must.NoError(t, s.EachSealed(t.Context(), func(name string, sealed []byte) error {
+		if len(visits) == 0 {
+			// The iteration sees these changes only if it did not load all manifests in advance.
+			d.Exec(t, "UPDATE fairlead_group_object SET sealed = 'new'")
+			d.Exec(t, "DELETE FROM fairlead_group_object WHERE grp = 'a' AND object = 'secret/n/0001'")
+		} else if string(sealed) != "new" {
+			return fmt.Errorf("%s was loaded in advance", name)
+		}
+		if visits[name]++; visits[name] > 1 {
+			return fmt.Errorf("%s was visited twice", name)
+		}
+		return nil
+	}))
+	if len(visits) != 529 {
+		t.Errorf("visited %d objects, want 529", len(visits))
+	}
+}
