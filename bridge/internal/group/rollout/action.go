@@ -1,0 +1,84 @@
+package rollout
+
+import "time"
+
+// Action is something that the caller of a Machine must do. Every action but Replan and Finish is answered by an event.
+type Action interface{ action() }
+
+// DryRun asks a member whether it accepts the change. The answer is Machine.DryRunEnded.
+type DryRun struct{ Member string }
+
+// Apply changes a member. The answer is Machine.ApplyEnded.
+type Apply struct {
+	Member string
+	// Resumed reports that an earlier owner of the rollout may have applied some or all of the change.
+	Resumed bool
+}
+
+// Check waits until a member is healthy with this change. The answer is Machine.CheckEnded, optionally preceded by
+// Machine.CheckProgressed.
+type Check struct {
+	Member  string
+	Timeout time.Duration
+	// Verify reports that time has passed since the change, so every object of the change must be read again.
+	Verify bool
+}
+
+// Save writes the state to the journal and reads the Signals. The answer is Machine.Saved or Machine.SaveFailed. Only
+// one Save is in flight at a time.
+type Save struct {
+	State State
+	// Changed is false if the journal already has this state, so that a heartbeat is enough.
+	Changed bool
+}
+
+// Replan ends this machine, because the plans for a wave may be outdated. The caller gets new plans and resumes with
+// Config.PlannedWave set.
+type Replan struct {
+	Wave    int
+	Members []string
+}
+
+// Finish ends the rollout.
+type Finish struct{ State State }
+
+func (DryRun) action() {}
+func (Apply) action()  {}
+func (Check) action()  {}
+func (Save) action()   {}
+func (Replan) action() {}
+func (Finish) action() {}
+
+// Verdict classifies the result of an action on a member.
+type Verdict int
+
+// The verdicts. The zero value is a failure.
+const (
+	Failure Verdict = iota
+	Success
+	// Skip leaves the member out of the rollout. It applies only to a dry run.
+	Skip
+	// Conflict means that another writer changed an object of the rollout. It stops the rollout regardless of
+	// Config.MaxFailures.
+	Conflict
+)
+
+// Result is the result of an action on a member.
+type Result struct {
+	Problem
+
+	Verdict Verdict
+	// Untouched reports that a failed Apply is known to have changed nothing.
+	Untouched bool
+}
+
+// Signals is what a journal write learns about the world outside the rollout.
+type Signals struct {
+	// Stop is why the rollout must stop, such as an abort, a freeze or a newer rollout.
+	Stop string
+	// BlockedBy is the ID of an older rollout of the same objects that may still change members.
+	BlockedBy string
+	// Polled reports whether Orca has ever polled the rollout's task, and PollAge how long ago it last did.
+	Polled  bool
+	PollAge time.Duration
+}

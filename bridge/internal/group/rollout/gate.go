@@ -1,0 +1,137 @@
+package rollout
+
+import (
+	"fmt"
+	"time"
+)
+
+const (
+	// PollTTL is how long a poll by Orca allows changes. Orca polls every five seconds.
+	PollTTL = 10 * time.Second
+	// AbandonTimeout is how long a rollout waits for the next poll. Orca can take ten minutes to resume a task whose
+	// worker died.
+	AbandonTimeout = 15 * time.Minute
+	// maxFastWave is the longest wave after which the next one starts without waiting for a new poll. After a longer
+	// wave, that wait costs little and rules out a cancellation during the wave.
+	maxFastWave = 3 * time.Second
+	// healthTTL is how long a member counts as healthy without another check.
+	healthTTL = 2 * time.Second
+	// planTTL is how long plans stay valid while the rollout is paused.
+	planTTL = 10 * time.Second
+)
+
+// gate is the state of the conditions for the next wave.
+type gate struct {
+	createdAt time.Time
+	// waveStartedAt and waveEndedAt are zero if this owner has not seen the event for the current wave.
+	waveStartedAt, waveEndedAt time.Time
+	// verifyFrom is the start of the current round of checks of earlier members.
+	verifyFrom time.Time
+	// stalePlans reports that the rollout has waited since its plans were made.
+	stalePlans bool
+	waveCount  int
+}
+
+func (g *gate) waves(s State) int {
+	if g.waveCount == 0 {
+		g.waveCount = s.Waves()
+	}
+	return g.waveCount
+}
+
+// mayChange reports whether the latest signals allow a change of a member.
+func (m *Machine) mayChange(now time.Time) bool {
+	return m.journal.fresh(now) && m.journal.signals.BlockedBy == "" && !m.paused(now)
+}
+
+// paused reports whether Orca has stopped polling.
+func (m *Machine) paused(now time.Time) bool {
+	return m.journal.signals.Polled && now.Sub(m.journal.polledAt) > PollTTL
+}
+
+// expire stops a rollout that has waited too long for the journal or for Orca.
+func (m *Machine) expire(now time.Time) {
+	switch {
+	case m.journal.unavailable(now):
+		m.Stop(fmt.Sprintf("the database has been unavailable for %s: %s", m.journal.timeout(), m.journal.lastError))
+	case m.journal.signals.Polled && m.journal.fresh(now) && now.Sub(m.journal.polledAt) > AbandonTimeout:
+		m.Stop(fmt.Sprintf("Orca has not polled the task for %s; the pipeline was canceled or timed out",
+			AbandonTimeout))
+	}
+}
+
+// explainWait keeps State.Reason up to date while the rollout runs.
+func (m *Machine) explainWait(now time.Time) {
+	reason := ""
+	switch {
+	case m.journal.lastError != "":
+		reason = "waiting for the database"
+	case m.journal.signals.BlockedBy != "":
+		reason = "waiting for the older rollout " + m.journal.signals.BlockedBy + " to stop"
+		m.gate.stalePlans = true
+	case m.paused(now):
+		reason = "paused: Orca stopped polling the task; the pipeline was canceled, paused or timed out, " +
+			"or Orca is restarting"
+	}
+	if reason != "" && now.Sub(m.gate.createdAt) > planTTL {
+		m.gate.stalePlans = true
+	}
+	if reason != m.state.Reason {
+		m.state.Reason = reason
+		m.journal.version++
+	}
+}
+
+// startNextWave marks the next wave as applying once all conditions hold. It is called only between waves.
+func (m *Machine) startNextWave(now time.Time) []Action {
+	g, wave := &m.gate, m.state.Started+1
+	if g.waveEndedAt.IsZero() {
+		g.waveEndedAt = now
+	}
+	needsPoll := wave > 1 && wave != m.cfg.PlannedWave && g.waveEndedAt.Sub(g.waveStartedAt) > maxFastWave
+	if !m.mayChange(now) || needsPoll && m.journal.signals.Polled && m.journal.polledAt.Before(g.waveEndedAt) {
+		g.verifyFrom = time.Time{}
+		return nil
+	}
+	if actions, verified := m.verify(now); !verified {
+		return actions
+	}
+	if m.cfg.Replan && (wave != m.cfg.PlannedWave || g.stalePlans) {
+		m.journal.required = m.journal.version
+		if m.journal.saved < m.journal.required || m.journal.inFlight {
+			return nil
+		}
+		m.finished = true
+		return []Action{Replan{Wave: wave, Members: m.state.Names(wave)}}
+	}
+	for i := range m.state.Members {
+		if member := &m.state.Members[i]; member.Wave == wave {
+			member.Phase, member.Changed = Applying, true
+		}
+	}
+	m.state.Started = wave
+	m.journal.version++
+	m.journal.required = m.journal.version
+	g.waveStartedAt, g.waveEndedAt, g.verifyFrom = now, time.Time{}, time.Time{}
+	return nil
+}
+
+// verify checks the members of earlier waves again. A member can crash, or be repaired by hand, after it was healthy.
+func (m *Machine) verify(now time.Time) (actions []Action, verified bool) {
+	if m.gate.verifyFrom.IsZero() {
+		m.gate.verifyFrom = now.Add(-healthTTL)
+	}
+	verified = true
+	for i, member := range m.state.Members {
+		w := &m.work[i]
+		if member.Phase != Healthy || m.cfg.HealthTimeout == 0 || !w.busy && w.healthyAt.After(m.gate.verifyFrom) {
+			continue
+		}
+		verified = false
+		if !w.busy {
+			w.busy = true
+			actions = append(actions, Check{Member: member.Name, Timeout: m.cfg.HealthTimeout, Verify: true})
+		}
+	}
+	return actions, verified
+}

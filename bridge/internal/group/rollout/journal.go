@@ -1,0 +1,105 @@
+package rollout
+
+import "time"
+
+const (
+	// TickInterval is the longest time between two calls of Machine.Next.
+	TickInterval = 250 * time.Millisecond
+	// heartbeatInterval is how often an owner writes to the journal, and so how soon it sees a stop request.
+	heartbeatInterval = time.Second
+	// LeaseTTL is how long a journal write allows changes.
+	LeaseTTL = 10 * time.Second
+	// SilenceTimeout is how long an owner must have been silent before a newer rollout stops waiting for it. It leaves
+	// time for the changes that the owner started within its lease.
+	SilenceTimeout = 45 * time.Second
+	// JournalTimeout is how long a rollout waits for an unavailable database, and firstWriteTimeout how long it waits
+	// before it has ever reached the journal.
+	JournalTimeout    = 5 * time.Minute
+	firstWriteTimeout = time.Minute
+)
+
+// journal tracks what the journal has of the state. Every change of the state increases version.
+type journal struct {
+	version, saved int
+	// required is the version that the journal must have before the rollout continues.
+	required int
+
+	inFlight    bool
+	sentVersion int
+	sentAt      time.Time
+
+	// leaseFrom is when the last successful write was sent.
+	leaseFrom time.Time
+	signals   Signals
+	polledAt  time.Time
+
+	failingSince time.Time
+	lastError    string
+}
+
+func (j *journal) fresh(now time.Time) bool {
+	return !j.leaseFrom.IsZero() && now.Sub(j.leaseFrom) <= LeaseTTL
+}
+
+func (j *journal) timeout() time.Duration {
+	if j.leaseFrom.IsZero() {
+		return firstWriteTimeout
+	}
+	return JournalTimeout
+}
+
+func (j *journal) unavailable(now time.Time) bool {
+	return !j.failingSince.IsZero() && now.Sub(j.failingSince) > j.timeout()
+}
+
+// record writes the state when it is due, and finishes an ended rollout once the journal has it.
+func (m *Machine) record(now time.Time) []Action {
+	j := &m.journal
+	if j.inFlight {
+		return nil
+	}
+	// A rejection changed nothing, so its caller does not wait for the database.
+	gaveUp := j.unavailable(now) || m.state.Outcome == Refused && j.lastError != ""
+	if m.state.Outcome != Running && (j.saved == j.version || gaveUp) {
+		if j.saved != j.version && m.state.Outcome == Partial {
+			// Later stages of the pipeline could not leave out the members that failed.
+			m.state.Outcome, m.state.Reason = Stopped, "the failed members cannot be recorded: "+j.lastError
+		}
+		m.finished = true
+		return []Action{Finish{State: m.State()}}
+	}
+	delay := heartbeatInterval
+	switch {
+	case j.lastError != "":
+	case j.saved < j.required:
+		delay = 0
+	case j.saved < j.version:
+		delay = TickInterval
+	}
+	if !j.sentAt.IsZero() && now.Sub(j.sentAt) < delay {
+		return nil
+	}
+	j.inFlight, j.sentVersion, j.sentAt = true, j.version, now
+	return []Action{Save{State: m.State(), Changed: j.saved < j.version}}
+}
+
+// Saved reports that a Save succeeded.
+func (m *Machine) Saved(s Signals) {
+	j := &m.journal
+	j.inFlight, j.saved, j.leaseFrom = false, j.sentVersion, j.sentAt
+	j.signals, j.polledAt = s, j.sentAt.Add(-s.PollAge)
+	j.failingSince, j.lastError = time.Time{}, ""
+	if s.Stop != "" {
+		m.Stop(s.Stop)
+	}
+}
+
+// SaveFailed reports that a Save failed or that its result is unknown. An owner that learns that another bridge took
+// the rollout over discards its machine instead.
+func (m *Machine) SaveFailed(now time.Time, reason string) {
+	j := &m.journal
+	j.inFlight, j.lastError = false, reason
+	if j.failingSince.IsZero() {
+		j.failingSince = now
+	}
+}

@@ -1,0 +1,307 @@
+package rollout
+
+import "time"
+
+// Config is the policy of one rollout.
+type Config struct {
+	// Split divides the members that passed the dry run into waves.
+	Split       func(members []string) [][]string
+	MaxFailures int
+	// MaxConcurrent limits the dry runs, and the applies, that are in flight.
+	MaxConcurrent int
+	// HealthTimeout is how long a member may take to become healthy, and LastWaveTimeout the same in the last wave.
+	// Zero turns the check off.
+	HealthTimeout, LastWaveTimeout time.Duration
+	// Replan reports that the plans depend on live state, so each wave needs new ones. PlannedWave is the wave for
+	// which the current plans were just made.
+	Replan      bool
+	PlannedWave int
+}
+
+// Machine is one owner's view of a rollout. It is not safe for concurrent use.
+type Machine struct {
+	cfg   Config
+	state State
+	index map[string]int
+	// work has one entry for each member of the state.
+	work []work
+	// rejected reports that a member failed before the dry run, which then does not start.
+	rejected bool
+	accepted bool
+	finished bool
+	journal  journal
+	gate     gate
+}
+
+// work is what this owner knows about a member in addition to the journal.
+type work struct {
+	// busy reports that an action on the member is in flight.
+	busy bool
+	// passed reports that the member accepted the dry run.
+	passed bool
+	// resumed reports that an earlier owner marked the member as applying.
+	resumed bool
+	// justApplied reports that this owner applied the change and has not checked the member yet.
+	justApplied bool
+	healthyAt   time.Time
+}
+
+// New returns the machine of a new rollout. Each member is Pending, or already Skipped or Failed.
+func New(now time.Time, cfg Config, members []Member) *Machine {
+	m := newMachine(now, cfg, State{Members: members, Outcome: Running})
+	m.journal.version, m.rejected = 1, m.state.Count(Failed) > 0
+	return m
+}
+
+// Resume returns a machine that continues from the state in the journal.
+func Resume(now time.Time, cfg Config, state State) *Machine {
+	m := newMachine(now, cfg, state)
+	m.accepted = true
+	for i, member := range m.state.Members {
+		m.work[i].resumed = member.Phase == Applying
+	}
+	return m
+}
+
+func newMachine(now time.Time, cfg Config, state State) *Machine {
+	m := &Machine{
+		cfg: cfg, state: state.Clone(), index: map[string]int{}, work: make([]work, len(state.Members)),
+		gate: gate{createdAt: now},
+	}
+	for i, member := range state.Members {
+		m.index[member.Name] = i
+	}
+	return m
+}
+
+// State returns a copy of the current state.
+func (m *Machine) State() State { return m.state.Clone() }
+
+// Next returns the actions to start. Call it after each event and at least every TickInterval.
+func (m *Machine) Next(now time.Time) (actions []Action) {
+	if m.finished {
+		return nil
+	}
+	if m.state.Outcome == Running && !m.accepted {
+		actions = m.preflight()
+	}
+	if m.state.Outcome == Running && m.accepted {
+		actions = append(actions, m.advance(now)...)
+	}
+	if m.finished || m.state.Outcome == Running && !m.accepted {
+		return actions
+	}
+	return append(actions, m.record(now)...)
+}
+
+// Stop starts no further change. The rollout ends when the changes in flight have ended.
+func (m *Machine) Stop(reason string) {
+	if m.state.Outcome == Running && !m.state.Stopping {
+		m.state.Stopping, m.state.Reason = true, reason
+		m.journal.version++
+	}
+}
+
+// DryRunEnded reports the result of a DryRun.
+func (m *Machine) DryRunEnded(member string, r Result) {
+	i := m.index[member]
+	m.work[i].busy = false
+	switch r.Verdict {
+	case Success:
+		m.work[i].passed = true
+	case Skip:
+		m.set(i, Skipped, r.Problem)
+	default:
+		m.set(i, Failed, r.Problem)
+	}
+}
+
+// ApplyEnded reports the result of an Apply.
+func (m *Machine) ApplyEnded(member string, r Result) {
+	i := m.index[member]
+	m.work[i].busy, m.work[i].justApplied = false, true
+	switch {
+	case r.Verdict != Success:
+		m.state.Members[i].Changed = !r.Untouched || m.work[i].resumed
+		m.fail(i, r)
+	case m.healthTimeout(i) == 0:
+		m.set(i, Applied, Problem{})
+	default:
+		m.set(i, Progressing, Problem{})
+	}
+}
+
+// CheckProgressed reports why a member is not healthy yet.
+func (m *Machine) CheckProgressed(member, reason string) {
+	if m.state.Outcome == Running {
+		m.set(m.index[member], Progressing, Problem{Reason: reason})
+		m.gate.verifyFrom = time.Time{}
+	}
+}
+
+// CheckEnded reports the result of a Check.
+func (m *Machine) CheckEnded(now time.Time, member string, r Result) {
+	i := m.index[member]
+	m.work[i].busy = false
+	switch {
+	case m.state.Outcome != Running:
+	case r.Verdict == Success:
+		m.work[i].healthyAt = now
+		m.set(i, Healthy, Problem{})
+	default:
+		m.fail(i, r)
+	}
+}
+
+func (m *Machine) fail(i int, r Result) {
+	m.set(i, Failed, r.Problem)
+	switch {
+	case r.Verdict == Conflict:
+		m.Stop("an object of the rollout was changed by someone else")
+	case m.state.Count(Failed) > m.cfg.MaxFailures:
+		m.Stop("")
+	}
+}
+
+func (m *Machine) set(i int, phase Phase, problem Problem) {
+	if member := &m.state.Members[i]; member.Phase != phase || member.Problem != problem {
+		member.Phase, member.Problem = phase, problem
+		m.journal.version++
+	}
+}
+
+func (m *Machine) healthTimeout(i int) time.Duration {
+	if m.state.Members[i].Wave == m.gate.waves(m.state) {
+		return m.cfg.LastWaveTimeout
+	}
+	return m.cfg.HealthTimeout
+}
+
+// inFlight returns the number of members in a phase that have an action in flight.
+func (m *Machine) inFlight(phase Phase) (n int) {
+	for i, member := range m.state.Members {
+		if member.Phase == phase && m.work[i].busy {
+			n++
+		}
+	}
+	return n
+}
+
+// preflight dry-runs every member, so that a rejection names all clusters that reject the change.
+func (m *Machine) preflight() (actions []Action) {
+	busy := m.inFlight(Pending)
+	var passed []string
+	for i, member := range m.state.Members {
+		switch w := &m.work[i]; {
+		case w.passed:
+			passed = append(passed, member.Name)
+		case member.Phase == Pending && !w.busy && busy < m.cfg.MaxConcurrent && !m.state.Stopping && !m.rejected:
+			w.busy = true
+			busy++
+			actions = append(actions, DryRun{Member: member.Name})
+		}
+	}
+	switch {
+	case busy > 0:
+	case m.state.Stopping || m.state.Count(Failed) > 0:
+		m.end(Refused)
+	case len(passed) == 0:
+		m.Stop("no member is available")
+		m.end(Refused)
+	default:
+		for wave, names := range m.cfg.Split(passed) {
+			for _, name := range names {
+				m.state.Members[m.index[name]].Wave = wave + 1
+			}
+		}
+		m.accepted = true
+	}
+	return actions
+}
+
+// advance runs the current wave, and then starts the next one or ends the rollout.
+func (m *Machine) advance(now time.Time) []Action {
+	if m.state.Count(Failed) > m.cfg.MaxFailures {
+		m.Stop("")
+	}
+	m.expire(now)
+	if m.state.Stopping {
+		m.drain()
+		return nil
+	}
+	m.explainWait(now)
+	actions := m.runWave(now)
+	if m.state.Count(Applying, Progressing) > 0 {
+		return actions
+	}
+	if m.state.Count(Pending) > 0 {
+		return append(actions, m.startNextWave(now)...)
+	}
+	switch {
+	case !m.journal.fresh(now):
+		// The rollout may have been superseded, and its state must not become the group's desired state then.
+	case m.state.Count(Healthy, Applied) == 0:
+		m.end(Stopped)
+	case m.state.Count(Failed, Skipped) > 0:
+		m.end(Partial)
+	default:
+		m.end(Complete)
+	}
+	return actions
+}
+
+// runWave applies the change to the members of the current wave and checks their health.
+func (m *Machine) runWave(now time.Time) (actions []Action) {
+	free := m.cfg.MaxConcurrent - m.inFlight(Applying)
+	mayApply := m.journal.saved >= m.journal.required && m.mayChange(now)
+	for i, member := range m.state.Members {
+		switch w := &m.work[i]; {
+		case w.busy:
+		case member.Phase == Applying && mayApply && free > 0:
+			w.busy = true
+			free--
+			actions = append(actions, Apply{Member: member.Name, Resumed: w.resumed})
+		case member.Phase == Progressing && m.healthTimeout(i) == 0:
+			m.set(i, Applied, Problem{})
+		case member.Phase == Progressing:
+			actions = append(actions, Check{Member: member.Name, Timeout: m.healthTimeout(i), Verify: !w.justApplied})
+			w.busy, w.justApplied = true, false
+		}
+	}
+	return actions
+}
+
+// drain ends a stopping rollout once no change is in flight. A member is never left in the middle of its plan.
+func (m *Machine) drain() {
+	if m.inFlight(Applying) > 0 {
+		return
+	}
+	started := 0
+	for i := range m.state.Members {
+		switch member := &m.state.Members[i]; {
+		case member.Phase != Applying:
+		case m.work[i].resumed:
+			m.set(i, Failed, Problem{Reason: "the result is unknown, because the bridge stopped during the change"})
+		default:
+			member.Phase, member.Changed = Pending, false
+		}
+		if member := m.state.Members[i]; member.Phase != Pending {
+			started = max(started, member.Wave)
+		}
+	}
+	m.state.Started = started
+	if started == 0 {
+		m.end(Refused)
+	} else {
+		m.end(Stopped)
+	}
+}
+
+func (m *Machine) end(outcome Outcome) {
+	if !m.state.Stopping {
+		m.state.Reason = ""
+	}
+	m.state.Outcome, m.state.Stopping = outcome, false
+	m.journal.version++
+	m.journal.required = m.journal.version
+}

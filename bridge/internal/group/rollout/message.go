@@ -1,0 +1,105 @@
+package rollout
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+)
+
+// maxListedMembers limits the members that a message lists.
+const maxListedMembers = 20
+
+// Error returns the message for a rollout that did not succeed. With detailed, the message may quote Secrets.
+func (s State) Error(detailed bool) string {
+	var summary string
+	switch failed := s.Count(Failed); {
+	case s.Outcome == Refused && s.Reason == "":
+		summary = fmt.Sprintf("%d of %d clusters rejected the change; nothing was changed", failed, len(s.Members))
+	case s.Outcome == Refused:
+		summary = s.Reason + "; nothing was changed"
+	default:
+		changed := 0
+		for _, m := range s.Members {
+			if m.Changed {
+				changed++
+			}
+		}
+		summary = fmt.Sprintf("rollout stopped in wave %d of %d (%d of %d clusters changed, %d not started)",
+			s.Started, s.Waves(), changed, len(s.Members), s.Count(Pending))
+		if s.Reason != "" {
+			summary += ": " + s.Reason
+		}
+	}
+	phase := Failed
+	if s.Count(Failed) == 0 {
+		phase = Progressing
+	}
+	if s.Count(Skipped) == len(s.Members) {
+		phase = Skipped
+	}
+	return summary + s.list(phase, detailed)
+}
+
+// Warnings returns the messages about the members that a successful rollout left behind.
+func (s State) Warnings(detailed bool) (warnings []string) {
+	if n := s.Count(Skipped); n > 0 {
+		warnings = append(warnings,
+			fmt.Sprintf("%d of %d clusters were skipped", n, len(s.Members))+s.list(Skipped, detailed))
+	}
+	if n := s.Count(Failed); n > 0 {
+		warnings = append(warnings, fmt.Sprintf("%d of %d clusters failed, which maximumFailures allows", n,
+			len(s.Members))+s.list(Failed, detailed))
+	}
+	return warnings
+}
+
+// Progress returns one line about a running rollout. The line is empty before the first wave, unless the rollout waits.
+func (s State) Progress() string {
+	if s.Reason != "" || s.Started == 0 {
+		return s.Reason
+	}
+	wave := State{}
+	for _, m := range s.Members {
+		if m.Wave == s.Started {
+			wave.Members = append(wave.Members, m)
+		}
+	}
+	line := fmt.Sprintf("wave %d of %d: %d of %d clusters done", s.Started, s.Waves(), wave.Count(Healthy, Applied),
+		len(wave.Members))
+	if n := wave.Count(Failed); n > 0 {
+		line += fmt.Sprintf(", %d failed", n)
+	}
+	for _, m := range s.Members {
+		if m.Phase == Progressing && m.Reason != "" {
+			return line + "; waiting for " + m.Name + ": " + m.Reason
+		}
+	}
+	return line
+}
+
+// list returns a colon and one line for each member in a phase, or nothing if there is no such member.
+func (s State) list(phase Phase, detailed bool) string {
+	var lines []string
+	for _, m := range s.Members {
+		reason := cmp.Or(m.Reason, "not healthy yet")
+		if detailed {
+			reason = cmp.Or(m.Detail, reason)
+		}
+		if m.Phase == phase {
+			lines = append(lines, m.Name+": "+reason)
+		}
+	}
+	return List(lines)
+}
+
+// List returns a colon and the first lines, indented, or nothing if there are no lines.
+func List(lines []string) string {
+	if len(lines) == 0 {
+		return ""
+	}
+	more := ""
+	if rest := len(lines) - maxListedMembers; rest > 0 {
+		lines, more = lines[:maxListedMembers], fmt.Sprintf("\n  … and %d more", rest)
+	}
+	return ":\n  " + strings.Join(lines, "\n  ") + more
+}

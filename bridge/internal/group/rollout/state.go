@@ -1,0 +1,101 @@
+package rollout
+
+import "slices"
+
+// Phase is the state of one member in a rollout.
+type Phase string
+
+// The phases of a member. They are stored in the journal and shown by the admin API.
+const (
+	Pending     Phase = "pending"
+	Applying    Phase = "applying"
+	Progressing Phase = "progressing"
+	Healthy     Phase = "healthy"
+	// Applied means that the member has the change and that the rollout does not check its health.
+	Applied Phase = "applied"
+	Failed  Phase = "failed"
+	Skipped Phase = "skipped"
+)
+
+// Outcome is the state of a whole rollout.
+type Outcome string
+
+// The outcomes of a rollout. They are stored in the journal and used as metric labels.
+const (
+	Running  Outcome = "running"
+	Complete Outcome = "complete"
+	// Partial is a success in which members failed or were skipped.
+	Partial Outcome = "partial"
+	// Refused means that the rollout ended before its first wave.
+	Refused Outcome = "refused"
+	Stopped Outcome = "stopped"
+)
+
+// Succeeded reports whether the outcome is Complete or Partial.
+func (o Outcome) Succeeded() bool { return o == Complete || o == Partial }
+
+// Problem explains why a member failed, was skipped or is not healthy yet.
+type Problem struct {
+	// Reason can be stored and shown to anyone.
+	Reason string `json:"reason,omitempty"`
+	// Detail replaces Reason for the caller who supplied the manifests. It may quote a Secret and is never stored.
+	Detail string `json:"-"`
+}
+
+// Member is one account in a rollout.
+type Member struct {
+	Problem
+
+	Name string `json:"name"`
+	// Wave counts from 1. It is 0 for a member that is in no wave.
+	Wave  int   `json:"wave,omitempty"`
+	Phase Phase `json:"phase"`
+	// Changed reports whether the member has, or may have, at least a part of the change.
+	Changed bool `json:"changed,omitempty"`
+}
+
+// State is everything that a machine needs to resume.
+type State struct {
+	Members []Member `json:"members"`
+	// Started is the number of waves that have started.
+	Started int     `json:"started"`
+	Outcome Outcome `json:"outcome"`
+	// Reason is why the rollout stopped, or what it waits for. It is empty if members' failures explain the outcome.
+	Reason string `json:"reason,omitempty"`
+	// Stopping reports that Reason is final and that the rollout only waits for changes in flight.
+	Stopping bool `json:"stopping,omitempty"`
+}
+
+// Clone returns a deep copy.
+func (s State) Clone() State {
+	s.Members = slices.Clone(s.Members)
+	return s
+}
+
+// Waves returns the number of waves.
+func (s State) Waves() (n int) {
+	for _, m := range s.Members {
+		n = max(n, m.Wave)
+	}
+	return n
+}
+
+// Count returns the number of members in any of the phases.
+func (s State) Count(phases ...Phase) (n int) {
+	for _, m := range s.Members {
+		if slices.Contains(phases, m.Phase) {
+			n++
+		}
+	}
+	return n
+}
+
+// Names returns the members of a wave.
+func (s State) Names(wave int) (names []string) {
+	for _, m := range s.Members {
+		if m.Wave == wave {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
