@@ -1,0 +1,37 @@
+package plan
+
+import (
+	"strconv"
+	"strings"
+)
+
+// MissingDependency returns the earlier step that creates the object whose absence made a dry run of step i fail, such
+// as a namespace or a service account. A dry run creates nothing, so such a failure is not a rejection.
+func (p *Plan) MissingDependency(i int, message string) (Step, bool) {
+	message = strings.ToLower(message)
+	for _, earlier := range p.Steps[:i] {
+		if earlier.Manifest == nil {
+			continue
+		}
+		kind, name := strings.ToLower(earlier.Manifest.Text("kind")), strings.ToLower(earlier.Ref.Name)
+		notFound := strings.Contains(message, strconv.Quote(name)+" not found") && strings.Contains(message, kind)
+		if notFound || strings.Contains(message, "no "+kind+" with name "+name+" was found") {
+			return earlier, true
+		}
+	}
+	return Step{}, false
+}
+
+// Definition returns the earlier step that applies the CustomResourceDefinition for the object of step i.
+func (p *Plan) Definition(i int) (Step, bool) {
+	for _, earlier := range p.Steps[:i] {
+		if earlier.Manifest == nil || !earlier.Ref.Is("customResourceDefinition") {
+			continue
+		}
+		spec := earlier.Manifest.Map("spec")
+		if strings.EqualFold(spec.Map("names").Text("kind")+"."+spec.Text("group"), p.Steps[i].Ref.Kind) {
+			return earlier, true
+		}
+	}
+	return Step{}, false
+}

@@ -1,0 +1,158 @@
+package plan
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"maps"
+	"reflect"
+	"strings"
+)
+
+// Fingerprint identifies the content of a live object. It covers only fields that controllers leave alone, so it
+// changes when a person or a pipeline changes the object. A generation would not do, because an autoscaler increases
+// it. The zero value stands for an object that does not exist.
+//
+// The hash of a Secret's data can be guessed, so fingerprints are stored encrypted.
+type Fingerprint struct {
+	Exists bool   `json:"exists,omitempty"`
+	UID    string `json:"uid,omitempty"`
+	// Content is empty if the object has nothing that can be compared.
+	Content string `json:"content,omitempty"`
+	// Template is the hash of a controller's pod template. A new template is a new revision.
+	Template string `json:"template,omitempty"`
+	Replicas int64  `json:"replicas,omitempty"`
+	// Whole also covers labels, annotations, and fields that controllers may set. It shows whether a patch took effect.
+	Whole string `json:"whole,omitempty"`
+}
+
+// Fingerprint returns the fingerprint of a live object, which may be nil.
+func (o Object) Fingerprint() Fingerprint {
+	if o == nil {
+		return Fingerprint{}
+	}
+	f := Fingerprint{Exists: true, UID: o.Map("metadata").Text("uid"), Whole: o.wholeHash()}
+	switch ref, spec := o.Ref(), o.Map("spec"); {
+	case ref.IsController():
+		replicas, _ := spec["replicas"].(json.Number)
+		f.Replicas, _ = replicas.Int64() // A DaemonSet has no replicas.
+		f.Content, f.Template = hash(withoutReplicas(spec)), hash(spec["template"])
+	case ref.Is("configMap", "secret"):
+		// A controller may fill an empty one, such as a CA bundle or a service account token.
+		if len(o.Map("data"))+len(o.Map("binaryData")) > 0 {
+			f.Content = hash([]any{o["data"], o["binaryData"]})
+		}
+	case o.LastApplied() != nil:
+		f.Content = hash(o.LastApplied().Content())
+	}
+	return f
+}
+
+func (o Object) wholeHash() string {
+	annotations := map[string]any{}
+	for name, value := range o.Map("metadata", "annotations") {
+		if !strings.HasPrefix(name, "deployment.kubernetes.io/") { // The controller updates these after a change.
+			annotations[name] = value
+		}
+	}
+	return hash([]any{o.comparableContent(), o.Labels(), annotations, o.Map("metadata")["finalizers"]})
+}
+
+// comparableContent returns the content without the number of replicas, which an autoscaler may own.
+func (o Object) comparableContent() map[string]any {
+	content := o.Content()
+	if spec := content.Map("spec"); spec != nil {
+		content["spec"] = map[string]any(withoutReplicas(spec))
+	}
+	return content
+}
+
+// Matches reports whether a live object is still the one that the fingerprint was taken of.
+func (f Fingerprint) Matches(live Fingerprint) bool {
+	return f.Exists == live.Exists && f.UID == live.UID && (f.Content == "" || f.Content == live.Content)
+}
+
+func withoutReplicas(spec Object) Object {
+	spec = maps.Clone(spec)
+	delete(spec, "replicas")
+	return spec
+}
+
+func hash(value any) string {
+	content, _ := json.Marshal(value) // The value was decoded from JSON. Map keys are sorted.
+	sum := sha256.Sum256(content)
+	return hex.EncodeToString(sum[:12])
+}
+
+// HasContent reports whether a live object has the content of a manifest, apart from metadata and replicas.
+func (o Object) HasContent(manifest Object) bool {
+	if applied := o.LastApplied(); applied != nil {
+		return equal(applied.comparableContent(), manifest.comparableContent())
+	}
+	return covers(o.comparableContent(), manifest.comparableContent())
+}
+
+// SameContent reports whether two last applied configurations differ at most in their metadata.
+func SameContent(a, b string) bool {
+	if a == b {
+		return true
+	}
+	first, errFirst := Decode([]byte(a))
+	second, errSecond := Decode([]byte(b))
+	return errFirst == nil && errSecond == nil && equal(map[string]any(first.Content()), map[string]any(second.Content()))
+}
+
+// WasAppliedFrom reports whether a manifest is the last one that was applied to a live object. Without kubectl's
+// annotation, it reports whether the object has every field of the manifest.
+func (o Object) WasAppliedFrom(manifest Object) bool {
+	applied := o.LastApplied()
+	if applied == nil {
+		return covers(map[string]any(o), map[string]any(manifest))
+	}
+	// kubectl adds a namespace and empty annotations before it records a manifest.
+	normalize := func(o Object) map[string]any {
+		o, metadata := maps.Clone(o), maps.Clone(o.Map("metadata"))
+		delete(metadata, "namespace")
+		if len(metadata.Map("annotations")) == 0 {
+			delete(metadata, "annotations")
+		}
+		o["metadata"] = map[string]any(metadata)
+		return o
+	}
+	return equal(normalize(applied), normalize(manifest))
+}
+
+// equal reports whether two JSON values are the same, however their numbers are written.
+func equal(a, b any) bool { return covers(a, b) && covers(b, a) }
+
+// covers reports whether a JSON value has every field of another one.
+func covers(have, want any) bool {
+	switch want := want.(type) {
+	case map[string]any:
+		have, isMap := have.(map[string]any)
+		for key, value := range want {
+			if !isMap || !covers(have[key], value) {
+				return false
+			}
+		}
+		return true
+	case []any:
+		have, isList := have.([]any)
+		if !isList || len(have) != len(want) {
+			return false
+		}
+		for i := range want {
+			if !covers(have[i], want[i]) {
+				return false
+			}
+		}
+		return true
+	case json.Number:
+		// Clouddriver writes a number that it has read from a cluster as 2.0.
+		have, _ := have.(json.Number)
+		a, errA := have.Float64()
+		b, errB := want.Float64()
+		return errA == nil && errB == nil && a == b
+	}
+	return reflect.DeepEqual(have, want)
+}

@@ -1,0 +1,178 @@
+package plan
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"io"
+	"maps"
+	"strconv"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/yaml"
+)
+
+const (
+	// LastAppliedAnnotation is where kubectl keeps the manifest that it applied.
+	LastAppliedAnnotation = "kubectl.kubernetes.io/last-applied-configuration"
+
+	artifactName    = "artifact.spinnaker.io/name"
+	artifactVersion = "artifact.spinnaker.io/version"
+)
+
+// errInvalidManifest replaces the decoder's errors, which can quote the contents of a Secret.
+var errInvalidManifest = errors.New("a manifest is not a valid JSON or YAML object")
+
+// Object is a decoded manifest or live object. It is a map because struct fields would match case-insensitively, and
+// the bridge must see the same object as the API server. Its numbers are json.Number. A nil Object is empty.
+type Object map[string]any
+
+// Decode decodes one JSON object.
+func Decode(content []byte) (Object, error) {
+	decoder := json.NewDecoder(bytes.NewReader(content))
+	decoder.UseNumber()
+	var o Object
+	if err := decoder.Decode(&o); err != nil || o == nil {
+		return nil, errInvalidManifest
+	}
+	return o, nil
+}
+
+// Documents returns the objects in a stream of manifests, with lists flattened. It uses kubectl's decoder.
+func Documents(manifests []byte) (objects []Object, err error) {
+	const bufferBytes = 4096
+	decoder := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(manifests), bufferBytes)
+	for {
+		var document json.RawMessage
+		switch err := decoder.Decode(&document); {
+		case errors.Is(err, io.EOF):
+			return objects, nil
+		case err != nil:
+			return nil, errInvalidManifest
+		case len(document) == 0 || string(document) == "null":
+			continue
+		}
+		o, err := Decode(document)
+		if err == nil {
+			objects, err = flatten(objects, o, "", "")
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+// flatten appends an object, or the items of a list. As in kubectl, an item that has neither an apiVersion nor a kind
+// inherits both from its list, such as a SecretList.
+func flatten(objects []Object, o Object, apiVersion, kind string) (_ []Object, err error) {
+	if o != nil && o.Text("apiVersion") == "" && o.Text("kind") == "" {
+		o["apiVersion"], o["kind"] = apiVersion, kind
+	}
+	if o.Text("kind") == "" {
+		return nil, errors.New("a manifest has no kind")
+	}
+	items, isList := o["items"].([]any)
+	if !isList {
+		return append(objects, o), nil
+	}
+	for _, item := range items {
+		fields, _ := item.(map[string]any)
+		objects, err = flatten(objects, fields, o.Text("apiVersion"), strings.TrimSuffix(o.Text("kind"), "List"))
+		if err != nil {
+			return nil, err
+		}
+	}
+	return objects, nil
+}
+
+// Map returns the object at a path, or nil.
+func (o Object) Map(path ...string) Object {
+	for _, field := range path {
+		o, _ = o[field].(map[string]any)
+	}
+	return o
+}
+
+// Text returns a string field, or "".
+func (o Object) Text(field string) string {
+	value, _ := o[field].(string)
+	return value
+}
+
+// Annotation returns the value of an annotation, or "".
+func (o Object) Annotation(name string) string { return o.Map("metadata", "annotations").Text(name) }
+
+// Labels returns the labels.
+func (o Object) Labels() map[string]string {
+	labels, fields := map[string]string{}, o.Map("metadata", "labels")
+	for name := range fields {
+		labels[name] = fields.Text(name)
+	}
+	return labels
+}
+
+// Ref returns the reference to the object.
+func (o Object) Ref() Ref {
+	kind, metadata := o.Text("kind"), o.Map("metadata")
+	if group, _, found := strings.Cut(o.Text("apiVersion"), "/"); found {
+		kind += "." + group
+	}
+	return Ref{Kind: kind, Namespace: metadata.Text("namespace"), Name: metadata.Text("name")}
+}
+
+// Content returns the fields other than metadata and status. The values are shared with the object.
+func (o Object) Content() Object {
+	content := maps.Clone(o)
+	delete(content, "metadata")
+	delete(content, "status")
+	return content
+}
+
+// LastApplied returns the manifest that kubectl last applied to a live object, or nil.
+func (o Object) LastApplied() Object {
+	manifest, _ := Decode([]byte(o.Annotation(LastAppliedAnnotation))) // Without the annotation, it is nil.
+	return manifest
+}
+
+// Versioned reports whether Clouddriver appended a version to the object's name.
+func (o Object) Versioned() bool {
+	_, _, versioned := o.Version()
+	return versioned
+}
+
+// Version returns the unversioned name and the version number of a versioned object.
+func (o Object) Version() (name string, version int, versioned bool) {
+	name, suffix := o.Annotation(artifactName), o.Annotation(artifactVersion)
+	version, err := strconv.Atoi(strings.TrimPrefix(suffix, "v"))
+	return name, version, err == nil && o.Ref().Name == name+"-"+suffix
+}
+
+// WithReplicas returns a copy of a manifest with another number of replicas.
+func (o Object) WithReplicas(replicas int64) Object {
+	changed, spec := maps.Clone(o), map[string]any{}
+	maps.Copy(spec, o.Map("spec"))
+	spec["replicas"], changed["spec"] = json.Number(strconv.FormatInt(replicas, 10)), spec
+	return changed
+}
+
+// generateName gives a manifest with only a generateName the name that an API server might choose, and reports whether
+// it did.
+func (o Object) generateName(seed string) bool {
+	const (
+		alphabet     = "bcdfghjklmnpqrstvwxz2456789"
+		suffixLength = 5
+		maxPrefix    = 63 - suffixLength
+	)
+	metadata := o.Map("metadata")
+	prefix := metadata.Text("generateName")
+	if prefix == "" || metadata.Text("name") != "" {
+		return false
+	}
+	name, sum := []byte(prefix[:min(len(prefix), maxPrefix)]), sha256.Sum256([]byte(seed))
+	for _, b := range sum[:suffixLength] {
+		name = append(name, alphabet[int(b)%len(alphabet)])
+	}
+	metadata["name"] = string(name)
+	return true
+}

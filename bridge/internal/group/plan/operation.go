@@ -1,0 +1,70 @@
+package plan
+
+import (
+	"encoding/json"
+
+	"google.golang.org/protobuf/proto"
+
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// source is the input of an apply, a create or a replace.
+type source struct {
+	manifests           []byte
+	namespace, selector string
+}
+
+func manifestsOf(op *linkv1.Operation) (source, bool) {
+	switch o := op.GetOperation().(type) {
+	case *linkv1.Operation_Apply:
+		return source{o.Apply.GetManifests(), o.Apply.GetNamespace(), o.Apply.GetLabelSelector()}, true
+	case *linkv1.Operation_Create:
+		return source{o.Create.GetManifests(), o.Create.GetNamespace(), o.Create.GetLabelSelector()}, true
+	case *linkv1.Operation_Replace:
+		return source{manifests: o.Replace.GetManifests(), namespace: o.Replace.GetNamespace()}, true
+	}
+	return source{}, false
+}
+
+// Manifests returns the manifests of an apply, a create or a replace, and nil for other operations.
+func Manifests(op *linkv1.Operation) []byte {
+	s, _ := manifestsOf(op)
+	return s.manifests
+}
+
+// WithManifest returns a copy of an apply, a create or a replace that has another manifest.
+func WithManifest(op *linkv1.Operation, manifest Object) (*linkv1.Operation, error) {
+	content, err := json.Marshal(manifest)
+	op = proto.CloneOf(op)
+	switch o := op.GetOperation().(type) {
+	case *linkv1.Operation_Apply:
+		o.Apply.Manifests = content
+	case *linkv1.Operation_Create:
+		o.Create.Manifests = content
+	case *linkv1.Operation_Replace:
+		o.Replace.Manifests = content
+	}
+	return op, err
+}
+
+// AsCreate returns the create of the manifest of an apply or a replace.
+func AsCreate(op *linkv1.Operation) *linkv1.Operation {
+	s, _ := manifestsOf(op)
+	return &linkv1.Operation{
+		Operation: &linkv1.Operation_Create{Create: &linkv1.Create{
+			Manifests:    s.manifests,
+			Namespace:    s.namespace,
+			FieldManager: op.GetReplace().GetFieldManager(),
+			ChangeCause:  op.GetReplace().GetChangeCause(),
+		}},
+		Caller: op.GetCaller(),
+	}
+}
+
+// AsDryRun returns the server-side dry run of an operation.
+func AsDryRun(op *linkv1.Operation) *linkv1.Operation {
+	return &linkv1.Operation{
+		Operation: &linkv1.Operation_Rehearsal{Rehearsal: &linkv1.Rehearsal{Operation: op}},
+		Caller:    op.GetCaller(),
+	}
+}

@@ -1,0 +1,65 @@
+package plan
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/proto/cats"
+)
+
+// Ref names an object. Kind is in any form that kubectl accepts.
+type Ref struct {
+	Kind      string `json:"kind"`
+	Namespace string `json:"namespace,omitempty"`
+	Name      string `json:"name"`
+}
+
+// Key identifies the object however its kind is spelled, such as "deployment/shop/web" or
+// "service.serving.knative.dev/shop/web".
+func (r Ref) Key() string {
+	return strings.ToLower(NormalizeKind(r.Kind)) + "/" + r.Namespace + "/" + r.Name
+}
+
+// String returns the object as messages name it, such as "deployment web".
+func (r Ref) String() string { return NormalizeKind(r.Kind) + " " + r.Name }
+
+// Is reports whether the object has one of the kinds, which are written as Clouddriver writes them.
+func (r Ref) Is(kinds ...string) bool { return slices.Contains(kinds, NormalizeKind(r.Kind)) }
+
+// IsController reports whether the object keeps pods running from a template.
+func (r Ref) IsController() bool { return r.Is("deployment", "replicaSet", "statefulSet", "daemonSet") }
+
+// RunsOnce reports whether creating the object again would repeat its work.
+func (r Ref) RunsOnce() bool { return r.Is("job", "pod") }
+
+// IsWorkload reports whether a rollout waits for the object to become healthy.
+func (r Ref) IsWorkload() bool { return r.IsController() || r.RunsOnce() }
+
+// NormalizeKind returns Clouddriver's name for a kind: "deploy", "deployments" and "Deployment.apps" all become
+// "deployment".
+func NormalizeKind(kind string) string {
+	parsed := cats.ParseType(kind)
+	if !parsed.Native() {
+		for _, native := range cats.NativeTypes() {
+			if strings.EqualFold(string(parsed), Plural(string(native))) {
+				return string(native)
+			}
+		}
+	}
+	return string(parsed)
+}
+
+// Plural returns the conventional resource name of a kind.
+func Plural(kind string) string {
+	kind = strings.ToLower(kind)
+	hasSuffix := func(suffixes ...string) bool {
+		return slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(kind, suffix) })
+	}
+	switch {
+	case hasSuffix("s", "x", "ch", "sh"):
+		return kind + "es"
+	case hasSuffix("y") && !hasSuffix("ay", "ey", "oy", "uy"):
+		return kind[:len(kind)-1] + "ies"
+	}
+	return kind + "s"
+}
