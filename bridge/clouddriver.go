@@ -22,6 +22,7 @@ func (b *Bridge) newPlugin() (*plugin.Server, error) {
 		Remote:     b.trust.pluginRemote(),
 		Accounts:   b.groups,
 		Runner:     b.groupRunner(),
+		Groups:     b.groups,
 		Scan:       b.scan,
 		Status:     b.pluginStatus,
 		Metrics:    b.metrics,

@@ -15,13 +15,14 @@ import (
 // newGroups puts the configured groups between Clouddriver and the accounts.
 func (b *Bridge) newGroups() *group.Groups {
 	return group.New(group.Options{
-		Accounts: pluginAccounts{b.registry, b.policy, b.dynamic.Leaves, b.dynamic.Labels},
-		Runner:   b.runner,
-		Rules:    b.groupRules.All,
-		Brake:    b.brake,
-		Journal:  b.store,
-		Told:     b.store,
-		Sealer:   b.key,
+		Accounts:     pluginAccounts{b.registry, b.policy, b.dynamic.Leaves, b.dynamic.Labels},
+		Runner:       b.runner,
+		Rules:        b.groupRules.All,
+		Brake:        b.brake,
+		Journal:      b.store,
+		DesiredState: b.store,
+		Frozen:       b.freezes.Describe,
+		Sealer:       b.key,
 		Processes: func(account string) (processes []string) {
 			for _, s := range slices.Concat(b.directory.Here(account), b.directory.Elsewhere(account)) {
 				processes = append(processes, s.Instance)
@@ -90,6 +91,7 @@ func groupRule(g *config.Group) group.Rule {
 		SkipAbsent:      g.SkipAbsent,
 		AwaitAbsent:     g.AwaitAbsent,
 		Settle:          g.Settle,
+		LastWaveSettle:  g.LastWaveSettle,
 	}
 	for _, w := range g.Waves {
 		rule.Waves = append(rule.Waves, group.Wave{Members: w.Accounts, Share: w.Share})

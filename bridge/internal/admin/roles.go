@@ -55,7 +55,7 @@ func changes(p Caller, procedure string, message any) *Change {
 		*adminv1.PlanMigrationRequest, *adminv1.ListWavesRequest, *adminv1.GetActivityRequest,
 		*adminv1.ListApplicationsRequest, *adminv1.GetApplicationRequest, *adminv1.ListFreezesRequest,
 		*adminv1.ListReceiptsRequest, *adminv1.GetReceiptKeyRequest,
-		*adminv1.ListGroupsRequest:
+		*adminv1.ListGroupsRequest, *adminv1.ListRolloutsRequest:
 		return nil
 	case *adminv1.RemoveAccountRequest:
 		return account("account.remove", m.GetName())
@@ -127,6 +127,10 @@ func changes(p Caller, procedure string, message any) *Change {
 	case *adminv1.SyncGroupRequest:
 		c := group("group.sync", m.GetGroup())
 		c.Detail = fmt.Sprintf("accounts=%s dryRun=%t", strings.Join(m.GetAccounts(), ","), m.GetDryRun())
+		return c
+	case *adminv1.AbortRolloutsRequest:
+		c := group("group.abort", m.GetGroup())
+		c.Detail = m.GetId()
 		return c
 	case *adminv1.ReleaseGroupsRequest:
 		return &Change{Action: "group.release", May: p.IsOperator(), Right: OperatorOnly}

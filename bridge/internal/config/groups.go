@@ -29,6 +29,8 @@ type Group struct {
 	AwaitAbsent time.Duration
 	// Settle is how long the workloads of a wave may take to be ready.
 	Settle time.Duration
+	// LastWaveSettle extends Settle for the last wave. It is zero if settle is configured.
+	LastWaveSettle time.Duration
 }
 
 // Wave is a number of accounts, or a share of them from 0 to 1.
@@ -42,13 +44,18 @@ type Groups []Group
 
 func (*Groups) kind() string { return "a list of groups" }
 
-// defaultSettle leaves room for two waves within the ten minutes that Clouddriver gives a command.
-const defaultSettle = 3 * time.Minute
+const (
+	defaultSettle = 3 * time.Minute
+	// defaultLastWaveSettle is how long Orca waits for a single account. No later wave depends on the last one.
+	defaultLastWaveSettle = 30 * time.Minute
+)
 
 func (list *Groups) read(r *reader, n *yaml.Node, path string) {
 	*list = nil
 	for i, item := range r.items(n, path) {
-		g := Group{Waves: []Wave{{Accounts: 1}, {Share: 0.1}}, Settle: defaultSettle}
+		g := Group{
+			Waves: []Wave{{Accounts: 1}, {Share: 0.1}}, Settle: defaultSettle, LastWaveSettle: defaultLastWaveSettle,
+		}
 		at := fmt.Sprintf("%s[%d]", path, i)
 		r.members(item, at, map[string]func(string, *yaml.Node){
 			"name":     func(at string, n *yaml.Node) { r.decode(n, at, "a name", &g.Name) },
@@ -64,7 +71,10 @@ func (list *Groups) read(r *reader, n *yaml.Node, path string) {
 			},
 			"skipAbsent":  func(at string, n *yaml.Node) { r.decode(n, at, "true or false", &g.SkipAbsent) },
 			"awaitAbsent": func(at string, n *yaml.Node) { r.wait(n, at, &g.AwaitAbsent) },
-			"settle":      func(at string, n *yaml.Node) { r.wait(n, at, &g.Settle) },
+			"settle": func(at string, n *yaml.Node) {
+				r.wait(n, at, &g.Settle)
+				g.LastWaveSettle = 0
+			},
 		})
 		r.checkGroup(item, at, &g, *list)
 		*list = append(*list, g)

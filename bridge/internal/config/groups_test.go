@@ -31,7 +31,8 @@ func TestGroupsAreRead(t *testing.T) {
      skipAbsent: true, awaitAbsent: 2m, settle: 1m, zones: [eu-*], labels: {env: prod}}
 `)
 	want := Groups{
-		{Name: "all", Accounts: []string{"*"}, Waves: []Wave{{Accounts: 1}, {Share: 0.1}}, Settle: 3 * time.Minute},
+		{Name: "all", Accounts: []string{"*"}, Waves: []Wave{{Accounts: 1}, {Share: 0.1}}, Settle: 3 * time.Minute,
+			LastWaveSettle: 30 * time.Minute},
 		{Name: "eu", Accounts: []string{"eu-*"}, Except: []string{"eu-test"},
 			Waves: []Wave{{Accounts: 2}, {Share: 0.25}}, MaximumFailures: 3, SkipAbsent: true, Settle: time.Minute,
 			AwaitAbsent: 2 * time.Minute,

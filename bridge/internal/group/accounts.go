@@ -21,15 +21,15 @@ type Groups struct {
 	Options
 
 	metrics *metrics
-	// returns is how long the agents of a bridge that went away may take to find another one.
-	returns time.Duration
-	// held are the bytes of members' answers that are not merged yet.
-	held atomic.Int64
+	started time.Time
+	// buffered counts the bytes of members' answers that are not merged yet.
+	buffered atomic.Int64
 }
 
 var (
 	_ plugin.Accounts = (*Groups)(nil)
 	_ plugin.Runner   = (*Groups)(nil)
+	_ plugin.Groups   = (*Groups)(nil)
 )
 
 // Options is what Groups are made of.
@@ -40,10 +40,12 @@ type Options struct {
 	// Rules may change. Whoever changes them has Accounts say that its list has changed.
 	Rules func() []Rule
 	Brake *Brake
-	// Journal keeps how far changes came; Sealer seals what is secret in it.
-	Journal Journal
-	// Told keeps what groups were told, for accounts that join later.
-	Told   Told
+	// Frozen describes the freeze of a group or an account, such as "frozen until 12:00 by ada: reason". It returns ""
+	// if there is none.
+	Frozen       func(name string) string
+	Journal      Journal
+	DesiredState DesiredStateStore
+	// Sealer encrypts the secret parts of the journal and the desired state.
 	Sealer Sealer
 	// Processes are those of agents that serve an account, sorted.
 	Processes func(account string) []string
@@ -56,7 +58,7 @@ type Options struct {
 
 // New adds groups to accounts.
 func New(o Options) *Groups {
-	return &Groups{Options: o, metrics: newMetrics(o.Metrics), returns: 20 * time.Second}
+	return &Groups{Options: o, metrics: newMetrics(o.Metrics), started: time.Now()}
 }
 
 // List implements plugin.Accounts.
@@ -197,6 +199,7 @@ func (r *Rule) account(all []plugin.Account) (account plugin.Account, problem st
 			CustomResources: declared(members),
 		},
 		Facts: facts(members, allowed),
+		Group: true,
 	}, ""
 }
 

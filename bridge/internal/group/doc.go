@@ -1,28 +1,22 @@
-// Package group makes accounts of Clouddriver that stand for many: one command reaches the clusters of all members.
+// Package group adds groups to Clouddriver's accounts. A group is one account that stands for many members.
 //
-// Invariants:
-//   - before a change begins, every member has accepted a dry run of it; if one refuses, nothing is changed anywhere;
-//   - a change goes from wave to wave, and the next wave begins only if those before went well;
-//   - a member gets a change at most once, as when it is asked by itself;
-//   - who may use a group may use each of its members, too;
-//   - a change begins only if every member allows its namespaces and kinds, and no rollout or sync sends a member a
-//     change that the member's current definition does not allow;
-//   - a read has the answers of all members, or says which are missing.
+// A change of a group is a rollout. It has one plan for each member (package plan), and a state machine decides what
+// happens when (package rollout). This package connects the machine to the members and to the journal. A rollout comes
+// from one of three sources:
+//   - Groups.Rollout gets a whole Clouddriver operation from the plugin;
+//   - Groups.Run gets a single command from "fairlead kubectl" or from a plugin of release 0.2.0 or earlier;
+//   - Groups.Sync builds plans from the group's desired state.
 //
-// Clouddriver knows nothing of members: a group stands in its list of accounts (Groups.List), and its commands arrive
-// at Groups.Run. Each member's part is an operation of its own, with its own record in the history.
-//
-// A change outlives its bridge: the journal has its waves, which of them have begun, and how each member's part ended.
-// The plugin asks the next process, or another bridge, to go on (ExecuteRequest.resume), and each member still gets the
-// change at most once:
-//   - a part that has ended is in the journal, and is not asked for again; a wave that is not in it has not begun;
-//   - between the two, the id of each part follows from the change and the account, and the agent's process that had it
-//     answers for that id from its ledger;
-//   - if that process is gone too, or the dead bridge had taken its answer, nobody knows: only what leaves the same
-//     behind is done again, such as an apply, and anything else fails with that reason;
-//   - a change has one owner: a bridge that was only cut off notices at its next line in the journal, and begins no
-//     further wave.
-//
-// If nobody asks, because Clouddriver died as well, the change counts as interrupted after a while (silence). While the
-// database is away, changes go on without the journal.
+// In addition to the invariants of package rollout, these hold:
+//   - A role can use a group only if it can use each member, and no member gets a change that its current namespace and
+//     kind restrictions do not allow.
+//   - A member is healthy only while its objects still have the fingerprints that this rollout left.
+//   - Of two rollouts that change the same object in the same member, the older one stops before the newer one starts.
+//   - Each step changes a member at most once. The ID of a step follows from the rollout and the member, so the agent's
+//     ledger answers for a step that is sent again. If the ledger cannot, the step is repeated only if it is idempotent
+//     or the live object shows that it did not happen. Otherwise the member fails with an unknown result.
+//   - A member that fails or is skipped in one stage is left out of the later stages of the same pipeline execution.
+//   - An object's desired state is marked as outdated before the first member changes, and it is replaced only after
+//     the rollout has succeeded.
+//   - A read has the answers of all members, or names the members that are missing.
 package group

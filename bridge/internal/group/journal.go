@@ -2,42 +2,46 @@ package group
 
 import (
 	"context"
+	"crypto/rand"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
 const (
-	// signEvery is how often a bridge says that it still does a change.
-	signEvery = 3 * time.Second
-	// patience is how long the database may take for a line of the journal. Beyond it a change goes on without.
-	patience = 2 * time.Second
-	// silence is how long a bridge may say nothing of a change before it counts as interrupted: nobody asks for it.
-	silence = 5 * time.Minute
-	// keepFor is how long changes stay in the journal.
-	keepFor = 24 * time.Hour
-	// sweepEvery is how often the journal is looked through, sweepBatch how many old changes go at once.
-	sweepEvery, sweepBatch = time.Minute, 100
+	// journalTimeout limits one round of queries.
+	journalTimeout = 10 * time.Second
+	// interruptedTimeout is how long a running rollout may be without an owner before it counts as interrupted.
+	interruptedTimeout = 5 * time.Minute
+	// journalTTL is how long rollouts stay in the journal, and so how long an undo knows about a stopped rollout.
+	journalTTL = 7 * 24 * time.Hour
+	// sweepInterval is how often the journal is cleaned up, and maxSweptRows how many old rows are deleted at a time.
+	sweepInterval, maxSweptRows = time.Minute, 100
 )
 
-// The states of a change that has not ended; the others are its ending.
-const (
-	running     = "running"
-	interrupted = "interrupted"
-)
+// interrupted is the journal's state for a rollout that lost its owner. It can still be resumed.
+const interrupted = "interrupted"
 
-// Journal keeps how far changes came, so that another bridge can go on (store.Store).
+// Journal stores the progress of rollouts, so that any bridge can resume, order or stop them (store.Store).
 type Journal interface {
-	BeginGroupChange(ctx context.Context, c store.GroupChange) error
+	BeginGroupChange(ctx context.Context, c store.GroupChange, objects ...string) error
 	SaveGroupChange(ctx context.Context, c store.GroupChange) (mine bool, err error)
 	KeepGroupChange(ctx context.Context, id, owner string) (mine bool, err error)
 	TakeGroupChange(ctx context.Context, id, before, owner, bridge, state string) (mine bool, err error)
+	StopGroupChange(ctx context.Context, id, reason string) error
+	GroupChangeSignals(ctx context.Context, id string) (store.RolloutSignals, error)
+	PutTaskPolls(ctx context.Context, tasks []string) error
+
 	FindGroupChange(ctx context.Context, id string) ([]store.GroupChange, error)
-	LastGroupChange(ctx context.Context, group string) ([]store.GroupChange, error)
+	RecentGroupChanges(ctx context.Context, group string, limit int) ([]store.GroupChange, error)
+	RunningGroupChanges(ctx context.Context, group string) ([]store.GroupChange, error)
+	PipelineGroupChanges(ctx context.Context, group, pipeline string) ([]store.GroupChange, error)
+	ObjectGroupChanges(ctx context.Context, group, object string, limit int) ([]store.GroupChange, error)
+	ConcurrentGroupChanges(ctx context.Context, objects []string, within time.Duration) ([]store.GroupChange, error)
 	SilentGroupChanges(ctx context.Context, silence time.Duration) ([]store.GroupChange, error)
-	ForgetGroupChanges(ctx context.Context, age time.Duration, limit int) error
-	PutGroupParts(ctx context.Context, id string, parts []store.GroupPart) error
 	GroupParts(ctx context.Context, id string) ([]store.GroupPart, error)
+	ForgetGroupChanges(ctx context.Context, age time.Duration, limit int) error
 }
 
 // Sealer encrypts what is stored (identity.Key).
@@ -46,13 +50,13 @@ type Sealer interface {
 	Open(name string, sealed []byte) ([]byte, error)
 }
 
-// Loop looks after the journal until ctx ends: it says which changes nobody goes on with, and forgets old ones.
+// Loop marks rollouts without an owner as interrupted and deletes old ones, until ctx ends.
 func (g *Groups) Loop(ctx context.Context) error {
-	ticker := time.NewTicker(sweepEvery)
+	ticker := time.NewTicker(sweepInterval)
 	defer ticker.Stop()
 	for {
 		if err := g.sweep(ctx); err != nil && ctx.Err() == nil {
-			g.Log.Debug("the journal of groups could not be looked through", "error", err.Error())
+			g.Log.Debug("failed to clean up the journal of rollouts", "error", err.Error())
 		}
 		select {
 		case <-ctx.Done():
@@ -63,23 +67,35 @@ func (g *Groups) Loop(ctx context.Context) error {
 }
 
 func (g *Groups) sweep(ctx context.Context) error {
-	lost, err := g.Journal.SilentGroupChanges(ctx, silence)
+	silent, err := g.Journal.SilentGroupChanges(ctx, interruptedTimeout)
 	if err != nil {
 		return err
 	}
-	for _, c := range lost {
-		mine, err := g.Journal.TakeGroupChange(ctx, c.ID, c.Owner, newOwner(), g.Bridge, interrupted)
+	for _, c := range silent {
+		mine, err := g.Journal.TakeGroupChange(ctx, c.ID, c.Owner, rand.Text(), g.Bridge, interrupted)
 		if err != nil {
 			return err
 		}
-		if mine { // of several bridges that saw it
-			g.metrics.ended(stopped)
-			g.Log.Warn("a change of a group was interrupted: its bridge is gone, and nobody asks for it", "group", c.Group,
-				"change", c.Verb+" "+c.Target, "bridge", c.Bridge, "wavesBegun", c.Waves, "user", c.User)
+		if mine { // Several bridges may have found it.
+			g.metrics.ended(rollout.Stopped)
+			g.Log.Warn("rollout interrupted: its bridge or Clouddriver stopped, and nothing resumed it",
+				"group", c.Group, "rollout", c.ID, "change", c.Verb+" "+c.Target, "bridge", c.Bridge,
+				"wavesStarted", c.Waves, "user", c.User)
 		}
 	}
-	if err := g.Told.ForgetGroupObjects(ctx, toldFor, sweepBatch); err != nil {
+	if err := g.DesiredState.ForgetGroupObjects(ctx, desiredStateTTL, maxSweptRows); err != nil {
 		return err
 	}
-	return g.Journal.ForgetGroupChanges(ctx, keepFor, sweepBatch)
+	return g.Journal.ForgetGroupChanges(ctx, journalTTL, maxSweptRows)
+}
+
+// find returns the rollout with an ID, or nil.
+func (g *Groups) find(ctx context.Context, id string) (*record, error) {
+	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
+	defer cancel()
+	rows, err := g.Journal.FindGroupChange(ctx, id)
+	if err != nil || len(rows) == 0 {
+		return nil, err
+	}
+	return g.decode(ctx, rows[0])
 }

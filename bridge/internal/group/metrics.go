@@ -1,20 +1,12 @@
 package group
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
 
-// ending is how a change of a group ended.
-type ending string
-
-const (
-	// complete: all members have it. partial: the group allows that some do not.
-	complete ending = "complete"
-	partial  ending = "partial"
-	// refused: nothing was changed. stopped: only some members were asked to change.
-	refused ending = "refused"
-	stopped ending = "stopped"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 )
 
-// metrics are what groups tell Prometheus.
+// metrics are the Prometheus metrics of groups.
 type metrics struct{ changes *prometheus.CounterVec }
 
 func newMetrics(registry prometheus.Registerer) *metrics {
@@ -25,11 +17,11 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 		Help: "Changes of groups that ended, by outcome: complete, partial (clusters were left out or failed, which the " +
 			"group allows), refused (nothing was changed), stopped (before all clusters had it).",
 	}, []string{"outcome"})}
-	for _, e := range []ending{complete, partial, refused, stopped} {
-		m.changes.WithLabelValues(string(e)) // so that the first increase is seen
+	for _, outcome := range []rollout.Outcome{rollout.Complete, rollout.Partial, rollout.Refused, rollout.Stopped} {
+		m.changes.WithLabelValues(string(outcome)) // so that the first increase is seen
 	}
 	registry.MustRegister(m.changes)
 	return m
 }
 
-func (m *metrics) ended(e ending) { m.changes.WithLabelValues(string(e)).Inc() }
+func (m *metrics) ended(outcome rollout.Outcome) { m.changes.WithLabelValues(string(outcome)).Inc() }

@@ -29,6 +29,8 @@ type Rule struct {
 	AwaitAbsent time.Duration
 	// Settle is how long the workloads of a wave may take until they are ready, before the next one begins.
 	Settle time.Duration
+	// LastWaveSettle extends Settle for the last wave.
+	LastWaveSettle time.Duration
 }
 
 // Wave is how many members have a change when it has ended: a number, or a share of all.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -14,7 +15,7 @@ import (
 // everything that is not omitted.
 type scope struct {
 	namespaces, omitNamespaces []string
-	// kinds and omitKinds are normalized by normalizeKind.
+	// kinds and omitKinds are normalized by plan.NormalizeKind.
 	kinds, omitKinds []string
 }
 
@@ -111,43 +112,14 @@ func omitsKind(entry, kind string) bool {
 	entryName, entryGroup, _ := strings.Cut(entry, ".")
 	name, group, _ := strings.Cut(kind, ".")
 	return (entryGroup == "" || entryGroup == group) &&
-		(strings.EqualFold(entryName, name) || strings.EqualFold(entryName, plural(name)))
+		(strings.EqualFold(entryName, name) || strings.EqualFold(entryName, plan.Plural(name)))
 }
 
 func compareKinds(a, b string) int { return strings.Compare(strings.ToLower(a), strings.ToLower(b)) }
 
 func normalizeKinds(kinds []string) (normalized []string) {
 	for _, kind := range kinds {
-		normalized = append(normalized, normalizeKind(kind))
+		normalized = append(normalized, plan.NormalizeKind(kind))
 	}
 	return normalized
-}
-
-// normalizeKind returns Clouddriver's name for a kind: "deploy", "deployments" and "Deployment.apps" all become
-// "deployment".
-func normalizeKind(kind string) string {
-	parsed := cats.ParseType(kind)
-	if !parsed.Native() {
-		for _, native := range cats.NativeTypes() {
-			if strings.EqualFold(string(parsed), plural(string(native))) {
-				return string(native)
-			}
-		}
-	}
-	return string(parsed)
-}
-
-// plural returns the conventional resource name of a kind.
-func plural(kind string) string {
-	kind = strings.ToLower(kind)
-	hasSuffix := func(suffixes ...string) bool {
-		return slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(kind, suffix) })
-	}
-	switch {
-	case hasSuffix("s", "x", "ch", "sh"):
-		return kind + "es"
-	case hasSuffix("y") && !hasSuffix("ay", "ey", "oy", "uy"):
-		return kind[:len(kind)-1] + "ies"
-	}
-	return kind + "s"
 }

@@ -1,241 +1,188 @@
 package group
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
+	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
-	"reflect"
 	"slices"
-	"strings"
+	"time"
 
-	"google.golang.org/protobuf/proto"
-
-	"github.com/fairlead/fairlead/bridge/internal/redact"
-	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// lastApplied is where kubectl keeps the manifest that it applied.
-const lastApplied = "kubectl.kubernetes.io/last-applied-configuration"
+const syncVerb = "sync"
 
-// ErrNoGroup says that there is no such group, ErrNoMember that an account is not in it.
+// Errors for a group or a member that does not exist.
 var (
 	ErrNoGroup  = errors.New("there is no such group")
-	ErrNoMember = errors.New("it is no member of the group")
+	ErrNoMember = errors.New("it is not a member of the group")
 )
 
-// Synced is an account after a sync.
+// SyncResult is the result of Sync.
+type SyncResult struct {
+	Accounts []Synced
+	// Objects counts the objects in the desired state, including the outdated ones.
+	Objects int
+	// Outdated are the keys of the objects that were left alone, because their stored state may be out of date.
+	Outdated []string
+	// Error is why the rollout did not succeed.
+	Error string
+}
+
+// Synced is one account after a sync.
 type Synced struct {
 	Account string
-	// Lacked are the objects that were not as the group was told; the others were.
+	// Lacked are the objects that differed from the desired state.
 	Lacked []Lacking
 }
 
 // Lacking is an object that an account did not have, or had in another version.
 type Lacking struct {
-	// Object is "deployment/shop/web".
-	Object string
-	// Missing: there was none.
+	// Object is a key such as "deployment/shop/web".
+	Object  string
 	Missing bool
-	// Problem is why it is still not there.
+	// Problem is why the account still lacks the object, or why the object is not healthy.
 	Problem string
 }
 
-// Sync brings accounts to what their group was told last, all members if none is named. It changes only what they lack.
-// With dry, the clusters are asked whether they would take it, and nothing is changed. objects is how many the group
-// was told; old are those that have changed in another way since, and are left as they are.
-func (g *Groups) Sync(ctx context.Context, name string, accounts []string, dry bool) (result []Synced, objects int,
-	old []string, err error) {
-	r := g.rule(name)
-	if r == nil {
-		return nil, 0, nil, fmt.Errorf("group %q: %w", name, ErrNoGroup)
+// Sync rolls the group's desired state out to the accounts that lack it. Without accounts, it syncs all members. With
+// dryRun, it stops after the preflight.
+func (g *Groups) Sync(ctx context.Context, name string, accounts []string, dryRun bool) (SyncResult, error) {
+	req := request{
+		id: rand.Text(), rule: g.rule(name), verb: syncVerb, requestedAt: time.Now(), sync: true,
+		command: []byte(syncVerb), plans: map[string]memberPlan{},
+	}
+	if req.rule == nil {
+		return SyncResult{}, fmt.Errorf("group %q: %w", name, ErrNoGroup)
 	}
 	all, complete := g.Accounts.List()
 	if !complete {
-		return nil, 0, nil, fmt.Errorf("group %q: the bridge does not know all accounts yet", name)
+		return SyncResult{}, fmt.Errorf("group %q: the bridge does not know all accounts yet", name)
 	}
-	members := names(r.members(all))
+	members := names(req.rule.members(all))
 	for _, account := range accounts {
 		if !slices.Contains(members, account) {
-			return nil, 0, nil, fmt.Errorf("account %q: %w %q", account, ErrNoMember, name)
+			return SyncResult{}, fmt.Errorf("account %q: %w %q", account, ErrNoMember, name)
 		}
 	}
-	if len(accounts) > 0 {
-		members = accounts
-	}
-	told, err := g.Told.GroupObjects(ctx, name, maximumTold)
+	req.members = slices.DeleteFunc(slices.Clone(members), func(member string) bool {
+		return len(accounts) > 0 && !slices.Contains(accounts, member)
+	})
+	s, err := g.survey(ctx, name, members, req.members)
 	if err != nil {
-		return nil, 0, nil, err
+		return SyncResult{}, err
 	}
-	var wanted []want
-	for _, o := range told {
-		if o.Stale > 0 {
-			old = append(old, o.Object)
-			continue
-		}
-		w, err := g.want(o)
+	res := SyncResult{Objects: len(s.objects) + len(s.outdated), Outdated: s.outdated}
+	for _, member := range req.members {
+		synced, p, err := s.plan(ctx, member, req.id)
 		if err != nil {
-			return nil, 0, nil, err
+			return SyncResult{}, err
 		}
-		wanted = append(wanted, w)
+		res.Accounts, req.plans[member] = append(res.Accounts, synced), p
 	}
-	result = make([]Synced, len(members))
-	each := func(ctx context.Context, member string, _ io.Writer) (*linkv1.Outcome, error) {
-		result[slices.Index(members, member)] = g.sync(ctx, member, wanted, dry)
-		return nil, nil //nolint:nilnil // the result has it
+	req.describe()
+	e := g.newExecution(ctx, req)
+	state := rollout.State{Outcome: rollout.Complete}
+	if dryRun {
+		state.Members = e.dryRunAll(ctx)
+	} else {
+		ended, err := e.start(ctx)
+		if err != nil {
+			return SyncResult{}, err
+		}
+		state, res.Error = ended.state, ended.failed
 	}
-	g.each(ctx, members, each)
-	return result, len(told), old, ctx.Err()
+	e.explain(res.Accounts, state)
+	return res, ctx.Err()
 }
 
-// want is an object as accounts are to have it.
-type want struct {
-	object string
-	op     *linkv1.Operation
-	get    *linkv1.Operation
-	scale  *linkv1.Operation // nil: as many replicas as it says
-	secret bool              // the manifest may hold a Secret, which the caller of a sync must not see quoted
-	check  scopeCheck
+// dryRunAll runs only the preflight.
+func (e *execution) dryRunAll(ctx context.Context) []rollout.Member {
+	members := make([]rollout.Member, len(e.members))
+	forEach(e.members, func(i int, name string) {
+		members[i] = rollout.Member{Name: name, Phase: rollout.Applied}
+		if r := e.dryRun(ctx, name); r.Verdict != rollout.Success {
+			members[i].Phase, members[i].Problem = rollout.Failed, r.Problem
+		}
+	})
+	return members
 }
 
-func (g *Groups) want(o store.GroupObject) (w want, err error) {
-	content, err := g.Sealer.Open(toldName(o.Group, o.Object), o.Sealed)
-	if err != nil {
-		return w, fmt.Errorf("object %s: %w", o.Object, err)
-	}
-	w = want{object: o.Object, op: &linkv1.Operation{}}
-	var named object
-	if err = proto.Unmarshal(content, w.op); err == nil {
-		err = json.Unmarshal(manifest(w.op), &named)
-	}
-	if err != nil {
-		return w, fmt.Errorf("object %s: %w", o.Object, err)
-	}
-	w.secret = redact.MayTouchSecret(w.op)
-	w.check = g.newScopeCheck(w.op)
-	kind, meta := named.Kind, named.Metadata
-	if group, _, has := strings.Cut(named.APIVersion, "/"); has {
-		kind += "." + group
-	}
-	w.get = &linkv1.Operation{Operation: &linkv1.Operation_Get{Get: &linkv1.Get{Kind: kind, Namespace: meta.Namespace,
-		Name: meta.Name}}}
-	if o.Scaled != nil {
-		w.scale = &linkv1.Operation{Operation: &linkv1.Operation_Scale{Scale: &linkv1.Scale{Kind: kind,
-			Namespace: meta.Namespace, Name: meta.Name, Replicas: *o.Scaled}}}
-	}
-	return w, nil
-}
-
-// sync brings one account to what is wanted, object by object in the order in which the group was told.
-func (g *Groups) sync(ctx context.Context, member string, wanted []want, dry bool) Synced {
-	s := Synced{Account: member}
-	for _, w := range wanted {
-		lacks := Lacking{Object: w.object}
-		if err := w.check.validate(ctx, member); err != nil {
-			lacks.Problem = err.Error()
-			s.Lacked = append(s.Lacked, lacks)
+// explain sets the problem of each object that a member did not get. The caller of a sync did not supply the manifests,
+// so the problems are the redacted ones.
+func (e *execution) explain(accounts []Synced, state rollout.State) {
+	for _, account := range accounts {
+		i := slices.IndexFunc(state.Members, func(m rollout.Member) bool { return m.Name == account.Account })
+		if i < 0 || state.Members[i].Phase == rollout.Healthy || state.Members[i].Phase == rollout.Applied {
 			continue
 		}
-		live := &kept{held: &g.held}
-		outcome, err := g.Runner.Run(ctx, member, w.get, false, live)
-		g.held.Add(-int64(live.text.Len()))
-		a := answer{outcome: outcome, err: err}
-		switch problem := a.sharedProblem(nil, w.secret); {
-		case failedFor(outcome, "NotFound"):
-			lacks.Missing = true
-		case problem != "":
-			lacks.Problem = problem
-		case has(live.text.Bytes(), manifest(w.op)):
+		m, failedObject := state.Members[i], e.failedObjects[account.Account]
+		for j := range account.Lacked {
+			switch lacking := &account.Lacked[j]; {
+			case lacking.Problem != "":
+			case m.Phase == rollout.Pending:
+				lacking.Problem = "not started"
+			case failedObject == "" || failedObject == lacking.Object:
+				lacking.Problem = cmp.Or(m.Reason, "not healthy yet")
+			default:
+				lacking.Problem = "blocked by " + failedObject
+			}
+		}
+	}
+}
+
+// plan returns what a member lacks, and the plan that gives it that.
+func (s *survey) plan(ctx context.Context, member, id string) (Synced, memberPlan, error) {
+	synced := Synced{Account: member}
+	var commands []*linkv1.Operation
+	var unavailable *memberPlan
+	for _, o := range s.objects {
+		seen, surveyed := o.seen[member]
+		if !surveyed || seen.current {
 			continue
 		}
-		if lacks.Problem == "" {
-			lacks.Problem = g.give(ctx, member, w, lacks.Missing, dry)
-		}
-		s.Lacked = append(s.Lacked, lacks)
-		if a.absent() {
-			break // it is for all other objects, too
-		}
-	}
-	return s
-}
-
-// give has an account get an object, or asks whether it would. It returns what went wrong.
-func (g *Groups) give(ctx context.Context, member string, w want, missing, dry bool) string {
-	op := w.op
-	if missing && op.GetReplace() != nil {
-		op = creation(op)
-	}
-	todo := []*linkv1.Operation{op}
-	if w.scale != nil && !dry {
-		todo = append(todo, w.scale)
-	}
-	for _, op := range todo {
-		if dry {
-			op = rehearsed(op)
-		}
-		outcome, err := g.Runner.Run(ctx, member, op, !dry, io.Discard)
-		if problem := (&answer{outcome: outcome, err: err}).sharedProblem(op, w.secret); problem != "" {
-			return problem
-		}
-	}
-	return ""
-}
-
-// has tells whether a live object is what a manifest made: by what kubectl noted, or else because it has all that the
-// manifest says. Replicas that an autoscaler changed make no difference to the former.
-func has(live, wanted []byte) bool {
-	var is, want map[string]any
-	if json.Unmarshal(live, &is) != nil || json.Unmarshal(wanted, &want) != nil {
-		return false
-	}
-	if noted, kept := annotations(is)[lastApplied].(string); kept {
-		var applied map[string]any
-		if json.Unmarshal([]byte(noted), &applied) != nil {
-			return false
-		}
-		return reflect.DeepEqual(plainly(applied), plainly(want))
-	}
-	return covers(is, want)
-}
-
-func annotations(o map[string]any) map[string]any {
-	meta, _ := o["metadata"].(map[string]any)
-	annotations, _ := meta["annotations"].(map[string]any)
-	return annotations
-}
-
-// plainly leaves out what kubectl adds to a manifest before it notes it.
-func plainly(o map[string]any) map[string]any {
-	if meta, has := o["metadata"].(map[string]any); has && len(annotations(o)) == 0 {
-		delete(meta, "annotations")
-	}
-	return o
-}
-
-// covers tells whether a value has all that another one has.
-func covers(is, want any) bool {
-	switch want := want.(type) {
-	case map[string]any:
-		is, same := is.(map[string]any)
-		for key, value := range want {
-			if !same || !covers(is[key], value) {
-				return false
+		synced.Lacked = append(synced.Lacked, Lacking{Object: o.key, Missing: seen.missing, Problem: seen.problem})
+		switch {
+		case seen.problem == "":
+			own, err := o.commands(seen)
+			if err != nil {
+				return synced, memberPlan{}, err
 			}
+			commands = append(commands, own...)
+		case !seen.notAllowed && unavailable == nil:
+			unavailable = &memberPlan{problem: reason("%s: %s", o.key, seen.problem), disconnected: seen.disconnected}
 		}
-		return true
-	case []any:
-		is, same := is.([]any)
-		if !same || len(is) != len(want) {
-			return false
-		}
-		for i := range want {
-			if !covers(is[i], want[i]) {
-				return false
-			}
-		}
-		return true
 	}
-	return reflect.DeepEqual(is, want)
+	if unavailable != nil {
+		return synced, *unavailable, nil
+	}
+	p, err := plan.New(commands, id, callerOf(ctx))
+	return synced, memberPlan{Plan: p}, err
+}
+
+// commands returns the operations that give a member the object, as the stage that deployed it would.
+func (o *desiredObject) commands(seen sighting) (commands []*linkv1.Operation, err error) {
+	op, ref := o.step.Op, o.step.Ref
+	if o.keepsCapacity() && !seen.missing {
+		if op, err = plan.WithManifest(op, o.step.Manifest.WithReplicas(seen.replicas)); err != nil {
+			return nil, err
+		}
+	}
+	if o.step.Manifest.Annotation("strategy.spinnaker.io/recreate") == "true" && !seen.missing {
+		commands = append(commands, &linkv1.Operation{Operation: &linkv1.Operation_Delete{Delete: &linkv1.Delete{
+			Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name, IgnoreNotFound: true, Wait: true,
+			GracePeriodSeconds: -1,
+		}}})
+	}
+	commands = append(commands, op)
+	if o.replicas != nil {
+		commands = append(commands, &linkv1.Operation{Operation: &linkv1.Operation_Scale{Scale: &linkv1.Scale{
+			Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name, Replicas: *o.replicas,
+		}}})
+	}
+	return commands, nil
 }

@@ -62,6 +62,15 @@ func (f *Freezes) Refusal(account string) error {
 	return nil
 }
 
+// Describe returns the freeze of an account as a phrase, or "" if the account is not frozen.
+func (f *Freezes) Describe(account string) string {
+	freeze, is := f.Of(account)
+	if !is {
+		return ""
+	}
+	return fmt.Sprintf("frozen until %s by %s: %s", clock(time.UnixMilli(freeze.Until)), freeze.Actor, freeze.Reason)
+}
+
 // List is what is frozen now, by pattern. While the database is away it is what was known last.
 func (f *Freezes) List(ctx context.Context) ([]store.Freeze, error) {
 	if err := f.Read(ctx); err != nil && f.current.Load() == nil {

@@ -19,6 +19,8 @@ type Account struct {
 	Types []cats.Type
 	// Labels are what groups find the account by.
 	Labels map[string]string
+	// Group reports that the account is a group.
+	Group bool
 }
 
 // Accounts is the registry of accounts.

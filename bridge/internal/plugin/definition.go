@@ -22,7 +22,7 @@ func message(a Account) (*clouddriverv1.Account, error) {
 	if err != nil {
 		return nil, fmt.Errorf("account %q: %w", a.Declared.GetName(), err)
 	}
-	m := &clouddriverv1.Account{Name: a.Declared.GetName(), Definition: definition}
+	m := &clouddriverv1.Account{Name: a.Declared.GetName(), Definition: definition, Group: a.Group}
 	m.Types, m.CachingAgents = rows(a)
 	return m, nil
 }

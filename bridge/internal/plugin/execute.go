@@ -70,6 +70,9 @@ func (s *Server) answer(ctx context.Context, m *clouddriverv1.ExecuteRequest, ou
 	op.Caller = &linkv1.Caller{User: m.GetUser(), Execution: m.GetExecution()}
 	ctx, cancel := context.WithTimeout(WithCaller(ctx, Caller{User: m.GetUser(), Execution: m.GetExecution()}), limit)
 	defer cancel()
+	if m.GetPlanning() != nil {
+		return s.planningRead(ctx, m, op, mutation, out)
+	}
 	ctx = WithCall(ctx, Call{Resume: m.GetResume(), Resumable: func(resume string) {
 		_ = out.put(&clouddriverv1.ExecuteResponse{Resume: resume})
 	}})
@@ -139,6 +142,8 @@ type result struct {
 	mutation bool
 	outcome  *linkv1.Outcome
 	err      error
+	// scope is set for a planning read.
+	scope ReadScope
 }
 
 // end sends what kubectl would have printed, and the exit.
@@ -147,6 +152,7 @@ func (s *Server) end(m *clouddriverv1.ExecuteRequest, out *frames, started time.
 	// What goes on after a break has begun, whatever became of it now.
 	exit := &clouddriverv1.Exit{Code: int32(code), Killed: code != 0 && !namespaces(r.op) && m.GetResume() == "" &&
 		kubectl.Killed(r.mutation, r.outcome, notStarted(r.err))}
+	exit.Shared, exit.NeedsMember = r.scope == SharedRead, r.scope == NeedsMember
 	s.o.Log.Debug("command ended", "account", m.GetAccount(), "operation", operationName(r.op), "exit", code,
 		"killed", exit.Killed,
 		"duration", time.Since(started), "user", m.GetUser(), "execution", m.GetExecution())

@@ -52,6 +52,7 @@ type Options struct {
 	Remote   *Remote
 	Accounts Accounts
 	Runner   Runner
+	Groups   Groups
 	// Scan takes over accounts that Clouddriver has.
 	Scan    Scan
 	Status  func() Status

@@ -10,46 +10,72 @@ import (
 	"github.com/fairlead/fairlead/internal/clip"
 )
 
-// GroupChange is a row of fairlead_group_change.
+// GroupChange is a row of fairlead_group_change: one rollout.
 type GroupChange struct {
-	ID, Group, Verb, Target, User, Execution string
-	// Bridge does it; Owner tells its process, and each takeover, apart.
+	ID, Group, Verb, Target, User string
+	// Execution is Orca's header, Pipeline its first part, and Task the ID of Clouddriver's task.
+	Execution, Pipeline, Task string
+	// Bridge runs the rollout. Owner is different for each process and each takeover.
 	Bridge, Owner string
 	State         string
-	// Waves were begun, of those in Plan.
+	// Waves is the number of started waves.
 	Waves int
 	Plan  string
-	// Command and Printed are sealed.
-	Command, Printed []byte
-	// Age is how long ago it began, Silent how long ago its bridge wrote last, by the database's clock.
+	// StopReason asks the owner to stop.
+	StopReason string
+	// Command, Printed and Detail are sealed. Lists of rollouts leave them out.
+	Command, Printed, Detail []byte
+	// Began is in milliseconds since 1970.
+	Began int64
+	// Age is the time since the rollout began, and Silent the time since its last write, by the database's clock.
 	Age, Silent time.Duration
 }
 
-// GroupPart is how a member's part of a change ended.
+// GroupPart is the result of one member, as release 0.2.0 stored it.
 type GroupPart struct {
 	Account string
 	// Problem is empty for an account that has the change.
 	Problem string
 }
 
-// BeginGroupChange stores a change that begins. Its owner must redact what it stores about Secrets.
-func (s *Store) BeginGroupChange(ctx context.Context, c GroupChange) error {
-	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_group_change
- (id, grp, verb, target, user, execution, bridge, owner, state, waves, plan, command, version, began, seen,
- redacted_by)
- VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 1, `+now+`, `+now+`, ?)`, c.ID, c.Group, clip.Text(c.Verb, 32),
-		clip.Text(c.Target, 512), clip.Text(c.User, 255), clip.Text(c.Execution, 64), clip.Text(c.Bridge, 190), c.Owner,
-		c.State, c.Waves, c.Plan, c.Command, c.Owner)
+// BeginGroupChange stores a rollout that began c.Age ago, and the keys of the objects that it changes. It can be
+// repeated. The owner must redact what it stores about Secrets.
+func (s *Store) BeginGroupChange(ctx context.Context, c GroupChange, objects ...string) error {
+	err := s.inTransaction(ctx, func(tx *sql.Tx) error {
+		_, err := tx.ExecContext(ctx, `INSERT INTO fairlead_group_change
+ (id, grp, verb, target, user, execution, pipeline, task, bridge, owner, state, waves, plan, command, detail, version,
+ began, seen, redacted_by)
+ VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 1, `+now+` - ?, `+now+`, ?) ON DUPLICATE KEY UPDATE id = id`,
+			c.ID, c.Group, clip.Text(c.Verb, 32), clip.Text(c.Target, 512), clip.Text(c.User, 255),
+			clip.Text(c.Execution, 64), clip.Text(c.Pipeline, 64), clip.Text(c.Task, 64), clip.Text(c.Bridge, 190),
+			c.Owner, c.State, c.Waves, c.Plan, c.Command, c.Detail, c.Age.Milliseconds(), c.Owner)
+		if err != nil {
+			return err
+		}
+		return putGroupTargets(ctx, tx, c.ID, objects)
+	})
 	if err != nil {
-		return fmt.Errorf("store a change of group %s: %w", c.Group, err)
+		return fmt.Errorf("store a rollout of group %s: %w", c.Group, err)
 	}
 	return nil
 }
 
-// SaveGroupChange stores how far a change came. It does nothing, and says so, once another process has taken it over.
+// SaveGroupChange stores the progress of a rollout. A nil Printed keeps the stored one. It reports false, and stores
+// nothing, once another process has taken the rollout over.
 func (s *Store) SaveGroupChange(ctx context.Context, c GroupChange) (mine bool, err error) {
-	return s.updateGroupChange(ctx, `state = ?, waves = ?, plan = ?, printed = ? WHERE id = ? AND owner = ?`,
-		c.State, c.Waves, c.Plan, c.Printed, c.ID, c.Owner)
+	return s.updateGroupChange(ctx,
+		`state = ?, waves = ?, plan = ?, detail = ?, printed = COALESCE(?, printed) WHERE id = ? AND owner = ?`,
+		c.State, c.Waves, c.Plan, c.Detail, c.Printed, c.ID, c.Owner)
+}
+
+// StopGroupChange asks the owner of an unfinished rollout to stop. The first reason is kept.
+func (s *Store) StopGroupChange(ctx context.Context, id, reason string) error {
+	_, err := s.db.ExecContext(ctx, `UPDATE fairlead_group_change SET stop_reason = ?
+ WHERE id = ? AND stop_reason = '' AND state IN ('running', 'interrupted')`, clip.Text(reason, 512), id)
+	if err != nil {
+		return fmt.Errorf("stop rollout %s: %w", id, err)
+	}
+	return nil
 }
 
 // KeepGroupChange says that the owner of a change lives.
@@ -76,23 +102,6 @@ func (s *Store) updateGroupChange(ctx context.Context, rest string, args ...any)
 	return n > 0, err
 }
 
-// PutGroupParts stores how parts of a change ended.
-func (s *Store) PutGroupParts(ctx context.Context, id string, parts []GroupPart) error {
-	for len(parts) > 0 {
-		n := min(len(parts), statementRows)
-		args := make([]any, 0, 3*n)
-		for _, p := range parts[:n] {
-			args = append(args, id, p.Account, clip.Text(p.Problem, 1024))
-		}
-		if _, err := s.db.ExecContext(ctx, statement{text: `INSERT INTO {table} (id, account, problem) VALUES {list}
- ON DUPLICATE KEY UPDATE problem = VALUES(problem)`}.sql("fairlead_group_part", "(?,?,?)", n), args...); err != nil {
-			return fmt.Errorf("store parts of a change of a group: %w", err)
-		}
-		parts = parts[n:]
-	}
-	return nil
-}
-
 // GroupParts are how the parts of a change ended, as far as they have. Problems that an older bridge may have written
 // about a Secret are redacted.
 func (s *Store) GroupParts(ctx context.Context, id string) (parts []GroupPart, err error) {
@@ -115,31 +124,52 @@ func (s *Store) GroupParts(ctx context.Context, id string) (parts []GroupPart, e
 	return parts, nil
 }
 
-// FindGroupChange returns a change by its id; none: there is no such one.
+// The sealed columns of a query for rollouts.
+const (
+	withoutBlobs = `NULL, NULL, NULL`
+	withDetail   = `NULL, NULL, detail`
+	withAllBlobs = `command, printed, detail`
+)
+
+// FindGroupChange returns the rollout with an ID, if there is one.
 func (s *Store) FindGroupChange(ctx context.Context, id string) ([]GroupChange, error) {
-	return s.groupChanges(ctx, `WHERE id = ?`, id)
+	return s.groupChanges(ctx, withAllBlobs, `WHERE id = ?`, id)
 }
 
-// LastGroupChange returns the change of a group that began last; none: there was none.
-func (s *Store) LastGroupChange(ctx context.Context, group string) ([]GroupChange, error) {
-	return s.groupChanges(ctx, `WHERE grp = ? ORDER BY began DESC, id LIMIT 1`, group)
+// RecentGroupChanges returns the newest rollouts of a group, newest first. It reads along grp_began_idx.
+func (s *Store) RecentGroupChanges(ctx context.Context, group string, limit int) ([]GroupChange, error) {
+	return s.groupChanges(ctx, withoutBlobs, `WHERE grp = ? ORDER BY began DESC, id LIMIT ?`, group, limit)
 }
 
-// SilentGroupChanges are those that run, and whose bridge has said nothing for a time.
+// PipelineGroupChanges returns the rollouts of one pipeline execution in a group, newest first. It uses
+// pipeline_grp_idx.
+func (s *Store) PipelineGroupChanges(ctx context.Context, group, pipeline string) ([]GroupChange, error) {
+	return s.groupChanges(ctx, withoutBlobs, `WHERE pipeline = ? AND grp = ? ORDER BY began DESC, id`,
+		clip.Text(pipeline, 64), group)
+}
+
+// RunningGroupChanges returns the running rollouts of a group. It uses state_seen_idx.
+func (s *Store) RunningGroupChanges(ctx context.Context, group string) ([]GroupChange, error) {
+	return s.groupChanges(ctx, withoutBlobs, `WHERE state = 'running' AND grp = ? ORDER BY began DESC, id`, group)
+}
+
+// SilentGroupChanges returns the running rollouts whose owner has written nothing for a time.
 func (s *Store) SilentGroupChanges(ctx context.Context, silence time.Duration) ([]GroupChange, error) {
-	return s.groupChanges(ctx, `WHERE state = 'running' AND seen < `+now+` - ?`, silence.Milliseconds())
+	return s.groupChanges(ctx, withoutBlobs, `WHERE state = 'running' AND seen < `+now+` - ?`, silence.Milliseconds())
 }
 
-func (s *Store) groupChanges(ctx context.Context, condition string, args ...any) (list []GroupChange, err error) {
-	err = s.eachRow(ctx, `SELECT id, grp, verb, target, user, execution, bridge, owner, state, waves, plan, command, printed,
- redacted_by = owner,
+func (s *Store) groupChanges(ctx context.Context, blobs, condition string,
+	args ...any) (list []GroupChange, err error) {
+	err = s.eachRow(ctx, `SELECT id, grp, verb, target, user, execution, pipeline, task, bridge, owner, state, waves,
+ plan, stop_reason, `+blobs+`, redacted_by = owner, began,
  CAST(`+now+` AS SIGNED) - began, CAST(`+now+` AS SIGNED) - seen FROM fairlead_group_change `+condition, args,
 		func(rows *sql.Rows) error {
 			var c GroupChange
 			var age, silent int64
 			var redacted bool
-			err := rows.Scan(&c.ID, &c.Group, &c.Verb, &c.Target, &c.User, &c.Execution, &c.Bridge, &c.Owner, &c.State,
-				&c.Waves, &c.Plan, &c.Command, &c.Printed, &redacted, &age, &silent)
+			err := rows.Scan(&c.ID, &c.Group, &c.Verb, &c.Target, &c.User, &c.Execution, &c.Pipeline, &c.Task,
+				&c.Bridge, &c.Owner, &c.State, &c.Waves, &c.Plan, &c.StopReason, &c.Command, &c.Printed, &c.Detail,
+				&redacted, &c.Began, &age, &silent)
 			if !redacted && redact.MayHaveTouchedSecret(c.Verb, c.Target) {
 				c.Plan = redactPlan(c.Plan)
 			}
@@ -148,7 +178,7 @@ func (s *Store) groupChanges(ctx context.Context, condition string, args ...any)
 			return err
 		})
 	if err != nil {
-		return nil, fmt.Errorf("read changes of groups: %w", err)
+		return nil, fmt.Errorf("read rollouts: %w", err)
 	}
 	return list, nil
 }
@@ -169,6 +199,9 @@ func (s *Store) ForgetGroupChanges(ctx context.Context, age time.Duration, limit
 				_, err = s.db.ExecContext(ctx, `DELETE FROM `+table+` WHERE id = ?`, id)
 			}
 		}
+	}
+	if err == nil {
+		err = s.forgetRolloutIndexes(ctx, age)
 	}
 	if err != nil {
 		return fmt.Errorf("forget changes of groups: %w", err)

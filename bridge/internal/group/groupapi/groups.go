@@ -4,10 +4,8 @@ package groupapi
 import (
 	"context"
 	"errors"
-	"time"
 
 	"connectrpc.com/connect"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/fairlead/fairlead/bridge/internal/admin"
 	"github.com/fairlead/fairlead/bridge/internal/answer"
@@ -44,22 +42,6 @@ func (g *Groups) ListGroups(ctx context.Context,
 	return connect.NewResponse(response), nil
 }
 
-// last is the last change of a group; nil: the journal has none.
-func (g *Groups) last(ctx context.Context, name string) (*adminv1.Group_Last, error) {
-	list, err := g.Groups.Journal.LastGroupChange(ctx, name)
-	if err != nil || len(list) == 0 {
-		return nil, err
-	}
-	c := list[0]
-	parts, err := g.Groups.Journal.GroupParts(ctx, c.ID)
-	shown := &adminv1.Group_Last{Verb: c.Verb, Target: c.Target, User: c.User, State: c.State,
-		Began: timestamppb.New(time.Now().Add(-c.Age)), Accounts: map[string]string{}}
-	for _, part := range parts {
-		shown.Accounts[part.Account] = part.Problem
-	}
-	return shown, err
-}
-
 // ReleaseGroups implements the service.
 func (g *Groups) ReleaseGroups(ctx context.Context,
 	_ *connect.Request[adminv1.ReleaseGroupsRequest]) (*connect.Response[adminv1.ReleaseGroupsResponse], error) {
@@ -77,15 +59,17 @@ func (g *Groups) SyncGroup(ctx context.Context,
 		return nil, err
 	}
 	ctx = plugin.WithCaller(ctx, plugin.Caller{User: admin.CallerOf(ctx).Name})
-	result, objects, outdated, err := g.Groups.Sync(ctx, m.GetGroup(), m.GetAccounts(), m.GetDryRun())
+	result, err := g.Groups.Sync(ctx, m.GetGroup(), m.GetAccounts(), m.GetDryRun())
 	switch {
 	case errors.Is(err, group.ErrNoGroup), errors.Is(err, group.ErrNoMember):
 		return nil, connect.NewError(connect.CodeNotFound, err)
 	case err != nil:
 		return nil, answer.Unavailable(err)
 	}
-	response := &adminv1.SyncGroupResponse{Objects: uint32(objects), Outdated: outdated}
-	for _, s := range result {
+	response := &adminv1.SyncGroupResponse{
+		Objects: uint32(result.Objects), Outdated: result.Outdated, Error: result.Error,
+	}
+	for _, s := range result.Accounts {
 		shown := &adminv1.SyncGroupResponse_Account{Name: s.Account}
 		for _, l := range s.Lacked {
 			shown.Lacked = append(shown.Lacked, &adminv1.SyncGroupResponse_Lacking{Object: l.Object, Missing: l.Missing,

@@ -44,7 +44,9 @@ type ExecuteRequest struct {
 	Execution string `protobuf:"bytes,6,opt,name=execution,proto3" json:"execution,omitempty"`
 	// What ExecuteResponse.resume said, when that answer broke off: the command goes on where it was, and nothing that was done is done again. The rest of the
 	// request is as it was, but for the time that is left.
-	Resume        string `protobuf:"bytes,7,opt,name=resume,proto3" json:"resume,omitempty"`
+	Resume string `protobuf:"bytes,7,opt,name=resume,proto3" json:"resume,omitempty"`
+	// Set for a read of a group that Clouddriver makes while the plugin plans an operation.
+	Planning      *Planning `protobuf:"bytes,8,opt,name=planning,proto3" json:"planning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -128,6 +130,68 @@ func (x *ExecuteRequest) GetResume() string {
 	return ""
 }
 
+func (x *ExecuteRequest) GetPlanning() *Planning {
+	if x != nil {
+		return x.Planning
+	}
+	return nil
+}
+
+// Planning identifies the plan that a read belongs to.
+type Planning struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The simple name of Clouddriver's operation class, such as "KubernetesDeployManifestOperation".
+	Operation string `protobuf:"bytes,1,opt,name=operation,proto3" json:"operation,omitempty"`
+	// The member that the plan is for. Empty while the plugin tries to make one plan for all members.
+	Member        string `protobuf:"bytes,2,opt,name=member,proto3" json:"member,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Planning) Reset() {
+	*x = Planning{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Planning) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Planning) ProtoMessage() {}
+
+func (x *Planning) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Planning.ProtoReflect.Descriptor instead.
+func (*Planning) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Planning) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
+}
+
+func (x *Planning) GetMember() string {
+	if x != nil {
+		return x.Member
+	}
+	return ""
+}
+
 type ExecuteResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Frame:
@@ -144,7 +208,7 @@ type ExecuteResponse struct {
 
 func (x *ExecuteResponse) Reset() {
 	*x = ExecuteResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[1]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -156,7 +220,7 @@ func (x *ExecuteResponse) String() string {
 func (*ExecuteResponse) ProtoMessage() {}
 
 func (x *ExecuteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[1]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -169,7 +233,7 @@ func (x *ExecuteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecuteResponse.ProtoReflect.Descriptor instead.
 func (*ExecuteResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{1}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ExecuteResponse) GetFrame() isExecuteResponse_Frame {
@@ -243,14 +307,18 @@ type Exit struct {
 	Code int32 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
 	// The command was stopped before its end, and running it again is safe: JobResult.killed, which lets Clouddriver retry. Set only for
 	// reads and for mutations that provably did not start.
-	Killed        bool `protobuf:"varint,2,opt,name=killed,proto3" json:"killed,omitempty"`
+	Killed bool `protobuf:"varint,2,opt,name=killed,proto3" json:"killed,omitempty"`
+	// The answer to a planning read is the same for all members. The plugin reuses it until the operation ends.
+	Shared bool `protobuf:"varint,3,opt,name=shared,proto3" json:"shared,omitempty"`
+	// The planning read was not run, because its answer depends on the member. The operation needs one plan for each member.
+	NeedsMember   bool `protobuf:"varint,4,opt,name=needs_member,json=needsMember,proto3" json:"needs_member,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Exit) Reset() {
 	*x = Exit{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[2]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -262,7 +330,7 @@ func (x *Exit) String() string {
 func (*Exit) ProtoMessage() {}
 
 func (x *Exit) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[2]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -275,7 +343,7 @@ func (x *Exit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Exit.ProtoReflect.Descriptor instead.
 func (*Exit) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{2}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Exit) GetCode() int32 {
@@ -292,6 +360,334 @@ func (x *Exit) GetKilled() bool {
 	return false
 }
 
+func (x *Exit) GetShared() bool {
+	if x != nil {
+		return x.Shared
+	}
+	return false
+}
+
+func (x *Exit) GetNeedsMember() bool {
+	if x != nil {
+		return x.NeedsMember
+	}
+	return false
+}
+
+type RolloutRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 32 characters at most. It is the same in every call for one operation.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The name of the group.
+	Account string `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`
+	// As in Planning.
+	Operation string `protobuf:"bytes,3,opt,name=operation,proto3" json:"operation,omitempty"`
+	User      string `protobuf:"bytes,4,opt,name=user,proto3" json:"user,omitempty"`
+	Execution string `protobuf:"bytes,5,opt,name=execution,proto3" json:"execution,omitempty"`
+	// The ID of Clouddriver's task.
+	Task string `protobuf:"bytes,6,opt,name=task,proto3" json:"task,omitempty"`
+	// How long ago the operation started. It orders concurrent rollouts.
+	AgeMs uint64 `protobuf:"varint,7,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	// An earlier call received RolloutResponse.recorded, so the rollout must not start from the beginning.
+	Recorded bool `protobuf:"varint,8,opt,name=recorded,proto3" json:"recorded,omitempty"`
+	// The distinct commands of all plans.
+	Commands []*RolloutRequest_Command `protobuf:"bytes,9,rep,name=commands,proto3" json:"commands,omitempty"`
+	// One plan without a member, or the latest plan of each member. Empty if the bridge must first name the members.
+	Plans []*RolloutRequest_Plan `protobuf:"bytes,10,rep,name=plans,proto3" json:"plans,omitempty"`
+	// PlanRequest.wave if this call immediately follows that request, otherwise 0.
+	PlannedWave   uint32 `protobuf:"varint,11,opt,name=planned_wave,json=plannedWave,proto3" json:"planned_wave,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RolloutRequest) Reset() {
+	*x = RolloutRequest{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RolloutRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RolloutRequest) ProtoMessage() {}
+
+func (x *RolloutRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RolloutRequest.ProtoReflect.Descriptor instead.
+func (*RolloutRequest) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *RolloutRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *RolloutRequest) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *RolloutRequest) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
+}
+
+func (x *RolloutRequest) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *RolloutRequest) GetExecution() string {
+	if x != nil {
+		return x.Execution
+	}
+	return ""
+}
+
+func (x *RolloutRequest) GetTask() string {
+	if x != nil {
+		return x.Task
+	}
+	return ""
+}
+
+func (x *RolloutRequest) GetAgeMs() uint64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
+func (x *RolloutRequest) GetRecorded() bool {
+	if x != nil {
+		return x.Recorded
+	}
+	return false
+}
+
+func (x *RolloutRequest) GetCommands() []*RolloutRequest_Command {
+	if x != nil {
+		return x.Commands
+	}
+	return nil
+}
+
+func (x *RolloutRequest) GetPlans() []*RolloutRequest_Plan {
+	if x != nil {
+		return x.Plans
+	}
+	return nil
+}
+
+func (x *RolloutRequest) GetPlannedWave() uint32 {
+	if x != nil {
+		return x.PlannedWave
+	}
+	return 0
+}
+
+type RolloutResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A line for the task's log.
+	Log string `protobuf:"bytes,1,opt,name=log,proto3" json:"log,omitempty"`
+	// The rollout is in the journal.
+	Recorded bool `protobuf:"varint,2,opt,name=recorded,proto3" json:"recorded,omitempty"`
+	// Types that are valid to be assigned to End:
+	//
+	//	*RolloutResponse_Plan
+	//	*RolloutResponse_Result_
+	End           isRolloutResponse_End `protobuf_oneof:"end"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RolloutResponse) Reset() {
+	*x = RolloutResponse{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RolloutResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RolloutResponse) ProtoMessage() {}
+
+func (x *RolloutResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RolloutResponse.ProtoReflect.Descriptor instead.
+func (*RolloutResponse) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *RolloutResponse) GetLog() string {
+	if x != nil {
+		return x.Log
+	}
+	return ""
+}
+
+func (x *RolloutResponse) GetRecorded() bool {
+	if x != nil {
+		return x.Recorded
+	}
+	return false
+}
+
+func (x *RolloutResponse) GetEnd() isRolloutResponse_End {
+	if x != nil {
+		return x.End
+	}
+	return nil
+}
+
+func (x *RolloutResponse) GetPlan() *RolloutResponse_PlanRequest {
+	if x != nil {
+		if x, ok := x.End.(*RolloutResponse_Plan); ok {
+			return x.Plan
+		}
+	}
+	return nil
+}
+
+func (x *RolloutResponse) GetResult() *RolloutResponse_Result {
+	if x != nil {
+		if x, ok := x.End.(*RolloutResponse_Result_); ok {
+			return x.Result
+		}
+	}
+	return nil
+}
+
+type isRolloutResponse_End interface {
+	isRolloutResponse_End()
+}
+
+type RolloutResponse_Plan struct {
+	Plan *RolloutResponse_PlanRequest `protobuf:"bytes,3,opt,name=plan,proto3,oneof"`
+}
+
+type RolloutResponse_Result_ struct {
+	Result *RolloutResponse_Result `protobuf:"bytes,4,opt,name=result,proto3,oneof"`
+}
+
+func (*RolloutResponse_Plan) isRolloutResponse_End() {}
+
+func (*RolloutResponse_Result_) isRolloutResponse_End() {}
+
+type ReportTaskPollsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// IDs of Clouddriver tasks.
+	Tasks         []string `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportTaskPollsRequest) Reset() {
+	*x = ReportTaskPollsRequest{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportTaskPollsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportTaskPollsRequest) ProtoMessage() {}
+
+func (x *ReportTaskPollsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportTaskPollsRequest.ProtoReflect.Descriptor instead.
+func (*ReportTaskPollsRequest) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ReportTaskPollsRequest) GetTasks() []string {
+	if x != nil {
+		return x.Tasks
+	}
+	return nil
+}
+
+type ReportTaskPollsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportTaskPollsResponse) Reset() {
+	*x = ReportTaskPollsResponse{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportTaskPollsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportTaskPollsResponse) ProtoMessage() {}
+
+func (x *ReportTaskPollsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportTaskPollsResponse.ProtoReflect.Descriptor instead.
+func (*ReportTaskPollsResponse) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{7}
+}
+
 type WatchAccountsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The caller understands WatchAccountsResponse.unchanged.
@@ -302,7 +698,7 @@ type WatchAccountsRequest struct {
 
 func (x *WatchAccountsRequest) Reset() {
 	*x = WatchAccountsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[3]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -314,7 +710,7 @@ func (x *WatchAccountsRequest) String() string {
 func (*WatchAccountsRequest) ProtoMessage() {}
 
 func (x *WatchAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[3]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -327,7 +723,7 @@ func (x *WatchAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAccountsRequest.ProtoReflect.Descriptor instead.
 func (*WatchAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{3}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *WatchAccountsRequest) GetUnchanged() bool {
@@ -356,7 +752,7 @@ type WatchAccountsResponse struct {
 
 func (x *WatchAccountsResponse) Reset() {
 	*x = WatchAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[4]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -368,7 +764,7 @@ func (x *WatchAccountsResponse) String() string {
 func (*WatchAccountsResponse) ProtoMessage() {}
 
 func (x *WatchAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[4]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -381,7 +777,7 @@ func (x *WatchAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAccountsResponse.ProtoReflect.Descriptor instead.
 func (*WatchAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{4}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *WatchAccountsResponse) GetRevision() string {
@@ -441,7 +837,7 @@ type Capture struct {
 
 func (x *Capture) Reset() {
 	*x = Capture{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[5]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -453,7 +849,7 @@ func (x *Capture) String() string {
 func (*Capture) ProtoMessage() {}
 
 func (x *Capture) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[5]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -466,7 +862,7 @@ func (x *Capture) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Capture.ProtoReflect.Descriptor instead.
 func (*Capture) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{5}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Capture) GetStored() []string {
@@ -522,7 +918,7 @@ type NoticeAccountRequest struct {
 
 func (x *NoticeAccountRequest) Reset() {
 	*x = NoticeAccountRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[6]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -534,7 +930,7 @@ func (x *NoticeAccountRequest) String() string {
 func (*NoticeAccountRequest) ProtoMessage() {}
 
 func (x *NoticeAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[6]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -547,7 +943,7 @@ func (x *NoticeAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoticeAccountRequest.ProtoReflect.Descriptor instead.
 func (*NoticeAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{6}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *NoticeAccountRequest) GetName() string {
@@ -576,7 +972,7 @@ type NoticeAccountResponse struct {
 
 func (x *NoticeAccountResponse) Reset() {
 	*x = NoticeAccountResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[7]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -588,7 +984,7 @@ func (x *NoticeAccountResponse) String() string {
 func (*NoticeAccountResponse) ProtoMessage() {}
 
 func (x *NoticeAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[7]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -601,7 +997,7 @@ func (x *NoticeAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoticeAccountResponse.ProtoReflect.Descriptor instead.
 func (*NoticeAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{7}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *NoticeAccountResponse) GetTaken() bool {
@@ -632,7 +1028,7 @@ type ReportAccountsRequest struct {
 
 func (x *ReportAccountsRequest) Reset() {
 	*x = ReportAccountsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[8]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -644,7 +1040,7 @@ func (x *ReportAccountsRequest) String() string {
 func (*ReportAccountsRequest) ProtoMessage() {}
 
 func (x *ReportAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[8]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -657,7 +1053,7 @@ func (x *ReportAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ReportAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{8}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReportAccountsRequest) GetAccounts() []*structpb.Struct {
@@ -698,7 +1094,7 @@ type Credentials struct {
 
 func (x *Credentials) Reset() {
 	*x = Credentials{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[9]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -710,7 +1106,7 @@ func (x *Credentials) String() string {
 func (*Credentials) ProtoMessage() {}
 
 func (x *Credentials) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[9]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -723,7 +1119,7 @@ func (x *Credentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credentials.ProtoReflect.Descriptor instead.
 func (*Credentials) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{9}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Credentials) GetAccount() string {
@@ -771,7 +1167,7 @@ type ReportAccountsResponse struct {
 
 func (x *ReportAccountsResponse) Reset() {
 	*x = ReportAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[10]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -783,7 +1179,7 @@ func (x *ReportAccountsResponse) String() string {
 func (*ReportAccountsResponse) ProtoMessage() {}
 
 func (x *ReportAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[10]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -796,7 +1192,7 @@ func (x *ReportAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ReportAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{10}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReportAccountsResponse) GetMissing() []*MissingFiles {
@@ -816,7 +1212,7 @@ type MissingFiles struct {
 
 func (x *MissingFiles) Reset() {
 	*x = MissingFiles{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[11]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -828,7 +1224,7 @@ func (x *MissingFiles) String() string {
 func (*MissingFiles) ProtoMessage() {}
 
 func (x *MissingFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[11]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -841,7 +1237,7 @@ func (x *MissingFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingFiles.ProtoReflect.Descriptor instead.
 func (*MissingFiles) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{11}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *MissingFiles) GetAccount() string {
@@ -866,7 +1262,7 @@ type HoldNewAccountsRequest struct {
 
 func (x *HoldNewAccountsRequest) Reset() {
 	*x = HoldNewAccountsRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[12]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -878,7 +1274,7 @@ func (x *HoldNewAccountsRequest) String() string {
 func (*HoldNewAccountsRequest) ProtoMessage() {}
 
 func (x *HoldNewAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[12]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -891,7 +1287,7 @@ func (x *HoldNewAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldNewAccountsRequest.ProtoReflect.Descriptor instead.
 func (*HoldNewAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{12}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{17}
 }
 
 type HoldNewAccountsResponse struct {
@@ -904,7 +1300,7 @@ type HoldNewAccountsResponse struct {
 
 func (x *HoldNewAccountsResponse) Reset() {
 	*x = HoldNewAccountsResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[13]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -916,7 +1312,7 @@ func (x *HoldNewAccountsResponse) String() string {
 func (*HoldNewAccountsResponse) ProtoMessage() {}
 
 func (x *HoldNewAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[13]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -929,7 +1325,7 @@ func (x *HoldNewAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldNewAccountsResponse.ProtoReflect.Descriptor instead.
 func (*HoldNewAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{13}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *HoldNewAccountsResponse) GetComplete() bool {
@@ -955,14 +1351,16 @@ type Account struct {
 	// Names of Clouddriver's caching agents whose rows this account has, e.g. "prod/KubernetesCoreCachingAgent[1/1]".
 	CachingAgents []string `protobuf:"bytes,3,rep,name=caching_agents,json=cachingAgents,proto3" json:"caching_agents,omitempty"`
 	// Table types that those agents are authoritative for.
-	Types         []string `protobuf:"bytes,4,rep,name=types,proto3" json:"types,omitempty"`
+	Types []string `protobuf:"bytes,4,rep,name=types,proto3" json:"types,omitempty"`
+	// The account is a group, and the bridge supports Rollout for it.
+	Group         bool `protobuf:"varint,5,opt,name=group,proto3" json:"group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[14]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -974,7 +1372,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[14]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -987,7 +1385,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{14}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Account) GetName() string {
@@ -1018,6 +1416,13 @@ func (x *Account) GetTypes() []string {
 	return nil
 }
 
+func (x *Account) GetGroup() bool {
+	if x != nil {
+		return x.Group
+	}
+	return false
+}
+
 type GetStatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1026,7 +1431,7 @@ type GetStatusRequest struct {
 
 func (x *GetStatusRequest) Reset() {
 	*x = GetStatusRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[15]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1038,7 +1443,7 @@ func (x *GetStatusRequest) String() string {
 func (*GetStatusRequest) ProtoMessage() {}
 
 func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[15]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1051,7 +1456,7 @@ func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetStatusRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{15}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{20}
 }
 
 type GetStatusResponse struct {
@@ -1068,7 +1473,7 @@ type GetStatusResponse struct {
 
 func (x *GetStatusResponse) Reset() {
 	*x = GetStatusResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[16]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1080,7 +1485,7 @@ func (x *GetStatusResponse) String() string {
 func (*GetStatusResponse) ProtoMessage() {}
 
 func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[16]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1093,7 +1498,7 @@ func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusResponse.ProtoReflect.Descriptor instead.
 func (*GetStatusResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{16}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *GetStatusResponse) GetVersion() string {
@@ -1131,11 +1536,314 @@ func (x *GetStatusResponse) GetProblems() []string {
 	return nil
 }
 
+// Command is a write that Clouddriver would run, as in ExecuteRequest.
+type RolloutRequest_Command struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Arguments     []string               `protobuf:"bytes,1,rep,name=arguments,proto3" json:"arguments,omitempty"`
+	Stdin         []byte                 `protobuf:"bytes,2,opt,name=stdin,proto3" json:"stdin,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RolloutRequest_Command) Reset() {
+	*x = RolloutRequest_Command{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RolloutRequest_Command) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RolloutRequest_Command) ProtoMessage() {}
+
+func (x *RolloutRequest_Command) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RolloutRequest_Command.ProtoReflect.Descriptor instead.
+func (*RolloutRequest_Command) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{4, 0}
+}
+
+func (x *RolloutRequest_Command) GetArguments() []string {
+	if x != nil {
+		return x.Arguments
+	}
+	return nil
+}
+
+func (x *RolloutRequest_Command) GetStdin() []byte {
+	if x != nil {
+		return x.Stdin
+	}
+	return nil
+}
+
+// Plan is what the operation would do in one member.
+type RolloutRequest_Plan struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Member string                 `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
+	// Indexes into RolloutRequest.commands, in order.
+	Commands []uint32 `protobuf:"varint,2,rep,packed,name=commands,proto3" json:"commands,omitempty"`
+	// The exception that ended the operation, if any.
+	Error string `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	// A read failed because the member's agent is disconnected.
+	Disconnected  bool `protobuf:"varint,4,opt,name=disconnected,proto3" json:"disconnected,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RolloutRequest_Plan) Reset() {
+	*x = RolloutRequest_Plan{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RolloutRequest_Plan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RolloutRequest_Plan) ProtoMessage() {}
+
+func (x *RolloutRequest_Plan) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RolloutRequest_Plan.ProtoReflect.Descriptor instead.
+func (*RolloutRequest_Plan) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{4, 1}
+}
+
+func (x *RolloutRequest_Plan) GetMember() string {
+	if x != nil {
+		return x.Member
+	}
+	return ""
+}
+
+func (x *RolloutRequest_Plan) GetCommands() []uint32 {
+	if x != nil {
+		return x.Commands
+	}
+	return nil
+}
+
+func (x *RolloutRequest_Plan) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *RolloutRequest_Plan) GetDisconnected() bool {
+	if x != nil {
+		return x.Disconnected
+	}
+	return false
+}
+
+// PlanRequest asks for new plans.
+type RolloutResponse_PlanRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Members []string               `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
+	// The wave that is about to start, from 1.
+	Wave          uint32 `protobuf:"varint,2,opt,name=wave,proto3" json:"wave,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RolloutResponse_PlanRequest) Reset() {
+	*x = RolloutResponse_PlanRequest{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RolloutResponse_PlanRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RolloutResponse_PlanRequest) ProtoMessage() {}
+
+func (x *RolloutResponse_PlanRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RolloutResponse_PlanRequest.ProtoReflect.Descriptor instead.
+func (*RolloutResponse_PlanRequest) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{5, 0}
+}
+
+func (x *RolloutResponse_PlanRequest) GetMembers() []string {
+	if x != nil {
+		return x.Members
+	}
+	return nil
+}
+
+func (x *RolloutResponse_PlanRequest) GetWave() uint32 {
+	if x != nil {
+		return x.Wave
+	}
+	return 0
+}
+
+type RolloutResponse_Result struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Why the rollout failed; empty if it succeeded.
+	Error string `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
+	// The member that outputs are from.
+	Member string `protobuf:"bytes,2,opt,name=member,proto3" json:"member,omitempty"`
+	// One for each command of the member's plan. Empty if no command ran.
+	Outputs       []*RolloutResponse_Output `protobuf:"bytes,3,rep,name=outputs,proto3" json:"outputs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RolloutResponse_Result) Reset() {
+	*x = RolloutResponse_Result{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RolloutResponse_Result) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RolloutResponse_Result) ProtoMessage() {}
+
+func (x *RolloutResponse_Result) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RolloutResponse_Result.ProtoReflect.Descriptor instead.
+func (*RolloutResponse_Result) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{5, 1}
+}
+
+func (x *RolloutResponse_Result) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *RolloutResponse_Result) GetMember() string {
+	if x != nil {
+		return x.Member
+	}
+	return ""
+}
+
+func (x *RolloutResponse_Result) GetOutputs() []*RolloutResponse_Output {
+	if x != nil {
+		return x.Outputs
+	}
+	return nil
+}
+
+// Output is what kubectl would have returned.
+type RolloutResponse_Output struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Stdout        []byte                 `protobuf:"bytes,1,opt,name=stdout,proto3" json:"stdout,omitempty"`
+	Stderr        []byte                 `protobuf:"bytes,2,opt,name=stderr,proto3" json:"stderr,omitempty"`
+	Code          int32                  `protobuf:"varint,3,opt,name=code,proto3" json:"code,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RolloutResponse_Output) Reset() {
+	*x = RolloutResponse_Output{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RolloutResponse_Output) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RolloutResponse_Output) ProtoMessage() {}
+
+func (x *RolloutResponse_Output) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RolloutResponse_Output.ProtoReflect.Descriptor instead.
+func (*RolloutResponse_Output) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{5, 2}
+}
+
+func (x *RolloutResponse_Output) GetStdout() []byte {
+	if x != nil {
+		return x.Stdout
+	}
+	return nil
+}
+
+func (x *RolloutResponse_Output) GetStderr() []byte {
+	if x != nil {
+		return x.Stderr
+	}
+	return nil
+}
+
+func (x *RolloutResponse_Output) GetCode() int32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
 var File_fairlead_clouddriver_v1_clouddriver_proto protoreflect.FileDescriptor
 
 const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\n" +
-	")fairlead/clouddriver/v1/clouddriver.proto\x12\x17fairlead.clouddriver.v1\x1a\x1cgoogle/protobuf/struct.proto\"\xc7\x01\n" +
+	")fairlead/clouddriver/v1/clouddriver.proto\x12\x17fairlead.clouddriver.v1\x1a\x1cgoogle/protobuf/struct.proto\"\x86\x02\n" +
 	"\x0eExecuteRequest\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1c\n" +
 	"\targuments\x18\x02 \x03(\tR\targuments\x12\x14\n" +
@@ -1144,16 +1852,63 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"timeout_ms\x18\x04 \x01(\x04R\ttimeoutMs\x12\x12\n" +
 	"\x04user\x18\x05 \x01(\tR\x04user\x12\x1c\n" +
 	"\texecution\x18\x06 \x01(\tR\texecution\x12\x16\n" +
-	"\x06resume\x18\a \x01(\tR\x06resume\"\x9b\x01\n" +
+	"\x06resume\x18\a \x01(\tR\x06resume\x12=\n" +
+	"\bplanning\x18\b \x01(\v2!.fairlead.clouddriver.v1.PlanningR\bplanning\"@\n" +
+	"\bPlanning\x12\x1c\n" +
+	"\toperation\x18\x01 \x01(\tR\toperation\x12\x16\n" +
+	"\x06member\x18\x02 \x01(\tR\x06member\"\x9b\x01\n" +
 	"\x0fExecuteResponse\x12\x18\n" +
 	"\x06stdout\x18\x01 \x01(\fH\x00R\x06stdout\x12\x18\n" +
 	"\x06stderr\x18\x02 \x01(\fH\x00R\x06stderr\x123\n" +
 	"\x04exit\x18\x03 \x01(\v2\x1d.fairlead.clouddriver.v1.ExitH\x00R\x04exit\x12\x16\n" +
 	"\x06resume\x18\x04 \x01(\tR\x06resumeB\a\n" +
-	"\x05frame\"2\n" +
+	"\x05frame\"m\n" +
 	"\x04Exit\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x16\n" +
-	"\x06killed\x18\x02 \x01(\bR\x06killed\"4\n" +
+	"\x06killed\x18\x02 \x01(\bR\x06killed\x12\x16\n" +
+	"\x06shared\x18\x03 \x01(\bR\x06shared\x12!\n" +
+	"\fneeds_member\x18\x04 \x01(\bR\vneedsMember\"\xba\x04\n" +
+	"\x0eRolloutRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
+	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x1c\n" +
+	"\toperation\x18\x03 \x01(\tR\toperation\x12\x12\n" +
+	"\x04user\x18\x04 \x01(\tR\x04user\x12\x1c\n" +
+	"\texecution\x18\x05 \x01(\tR\texecution\x12\x12\n" +
+	"\x04task\x18\x06 \x01(\tR\x04task\x12\x15\n" +
+	"\x06age_ms\x18\a \x01(\x04R\x05ageMs\x12\x1a\n" +
+	"\brecorded\x18\b \x01(\bR\brecorded\x12K\n" +
+	"\bcommands\x18\t \x03(\v2/.fairlead.clouddriver.v1.RolloutRequest.CommandR\bcommands\x12B\n" +
+	"\x05plans\x18\n" +
+	" \x03(\v2,.fairlead.clouddriver.v1.RolloutRequest.PlanR\x05plans\x12!\n" +
+	"\fplanned_wave\x18\v \x01(\rR\vplannedWave\x1a=\n" +
+	"\aCommand\x12\x1c\n" +
+	"\targuments\x18\x01 \x03(\tR\targuments\x12\x14\n" +
+	"\x05stdin\x18\x02 \x01(\fR\x05stdin\x1at\n" +
+	"\x04Plan\x12\x16\n" +
+	"\x06member\x18\x01 \x01(\tR\x06member\x12\x1a\n" +
+	"\bcommands\x18\x02 \x03(\rR\bcommands\x12\x14\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\x12\"\n" +
+	"\fdisconnected\x18\x04 \x01(\bR\fdisconnected\"\xec\x03\n" +
+	"\x0fRolloutResponse\x12\x10\n" +
+	"\x03log\x18\x01 \x01(\tR\x03log\x12\x1a\n" +
+	"\brecorded\x18\x02 \x01(\bR\brecorded\x12J\n" +
+	"\x04plan\x18\x03 \x01(\v24.fairlead.clouddriver.v1.RolloutResponse.PlanRequestH\x00R\x04plan\x12I\n" +
+	"\x06result\x18\x04 \x01(\v2/.fairlead.clouddriver.v1.RolloutResponse.ResultH\x00R\x06result\x1a;\n" +
+	"\vPlanRequest\x12\x18\n" +
+	"\amembers\x18\x01 \x03(\tR\amembers\x12\x12\n" +
+	"\x04wave\x18\x02 \x01(\rR\x04wave\x1a\x81\x01\n" +
+	"\x06Result\x12\x14\n" +
+	"\x05error\x18\x01 \x01(\tR\x05error\x12\x16\n" +
+	"\x06member\x18\x02 \x01(\tR\x06member\x12I\n" +
+	"\aoutputs\x18\x03 \x03(\v2/.fairlead.clouddriver.v1.RolloutResponse.OutputR\aoutputs\x1aL\n" +
+	"\x06Output\x12\x16\n" +
+	"\x06stdout\x18\x01 \x01(\fR\x06stdout\x12\x16\n" +
+	"\x06stderr\x18\x02 \x01(\fR\x06stderr\x12\x12\n" +
+	"\x04code\x18\x03 \x01(\x05R\x04codeB\x05\n" +
+	"\x03end\".\n" +
+	"\x16ReportTaskPollsRequest\x12\x14\n" +
+	"\x05tasks\x18\x01 \x03(\tR\x05tasks\"\x19\n" +
+	"\x17ReportTaskPollsResponse\"4\n" +
 	"\x14WatchAccountsRequest\x12\x1c\n" +
 	"\tunchanged\x18\x01 \x01(\bR\tunchanged\"\xe7\x01\n" +
 	"\x15WatchAccountsResponse\x12\x1a\n" +
@@ -1201,23 +1956,26 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x16HoldNewAccountsRequest\"s\n" +
 	"\x17HoldNewAccountsResponse\x12\x1a\n" +
 	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x12<\n" +
-	"\baccounts\x18\x02 \x03(\v2 .fairlead.clouddriver.v1.AccountR\baccounts\"\x93\x01\n" +
+	"\baccounts\x18\x02 \x03(\v2 .fairlead.clouddriver.v1.AccountR\baccounts\"\xa9\x01\n" +
 	"\aAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
 	"\n" +
 	"definition\x18\x02 \x01(\v2\x17.google.protobuf.StructR\n" +
 	"definition\x12%\n" +
 	"\x0ecaching_agents\x18\x03 \x03(\tR\rcachingAgents\x12\x14\n" +
-	"\x05types\x18\x04 \x03(\tR\x05types\"\x12\n" +
+	"\x05types\x18\x04 \x03(\tR\x05types\x12\x14\n" +
+	"\x05group\x18\x05 \x01(\bR\x05group\"\x12\n" +
 	"\x10GetStatusRequest\"\xac\x01\n" +
 	"\x11GetStatusResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06agents\x18\x02 \x01(\rR\x06agents\x12\x1a\n" +
 	"\baccounts\x18\x03 \x01(\rR\baccounts\x12-\n" +
 	"\x12accounts_connected\x18\x04 \x01(\rR\x11accountsConnected\x12\x1a\n" +
-	"\bproblems\x18\x05 \x03(\tR\bproblems2\xa5\x05\n" +
+	"\bproblems\x18\x05 \x03(\tR\bproblems2\xfb\x06\n" +
 	"\x12ClouddriverService\x12^\n" +
-	"\aExecute\x12'.fairlead.clouddriver.v1.ExecuteRequest\x1a(.fairlead.clouddriver.v1.ExecuteResponse0\x01\x12p\n" +
+	"\aExecute\x12'.fairlead.clouddriver.v1.ExecuteRequest\x1a(.fairlead.clouddriver.v1.ExecuteResponse0\x01\x12^\n" +
+	"\aRollout\x12'.fairlead.clouddriver.v1.RolloutRequest\x1a(.fairlead.clouddriver.v1.RolloutResponse0\x01\x12t\n" +
+	"\x0fReportTaskPolls\x12/.fairlead.clouddriver.v1.ReportTaskPollsRequest\x1a0.fairlead.clouddriver.v1.ReportTaskPollsResponse\x12p\n" +
 	"\rWatchAccounts\x12-.fairlead.clouddriver.v1.WatchAccountsRequest\x1a..fairlead.clouddriver.v1.WatchAccountsResponse0\x01\x12v\n" +
 	"\x0fHoldNewAccounts\x12/.fairlead.clouddriver.v1.HoldNewAccountsRequest\x1a0.fairlead.clouddriver.v1.HoldNewAccountsResponse0\x01\x12n\n" +
 	"\rNoticeAccount\x12-.fairlead.clouddriver.v1.NoticeAccountRequest\x1a..fairlead.clouddriver.v1.NoticeAccountResponse\x12q\n" +
@@ -1236,55 +1994,75 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP() []byte {
 	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescData
 }
 
-var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_fairlead_clouddriver_v1_clouddriver_proto_goTypes = []any{
-	(*ExecuteRequest)(nil),          // 0: fairlead.clouddriver.v1.ExecuteRequest
-	(*ExecuteResponse)(nil),         // 1: fairlead.clouddriver.v1.ExecuteResponse
-	(*Exit)(nil),                    // 2: fairlead.clouddriver.v1.Exit
-	(*WatchAccountsRequest)(nil),    // 3: fairlead.clouddriver.v1.WatchAccountsRequest
-	(*WatchAccountsResponse)(nil),   // 4: fairlead.clouddriver.v1.WatchAccountsResponse
-	(*Capture)(nil),                 // 5: fairlead.clouddriver.v1.Capture
-	(*NoticeAccountRequest)(nil),    // 6: fairlead.clouddriver.v1.NoticeAccountRequest
-	(*NoticeAccountResponse)(nil),   // 7: fairlead.clouddriver.v1.NoticeAccountResponse
-	(*ReportAccountsRequest)(nil),   // 8: fairlead.clouddriver.v1.ReportAccountsRequest
-	(*Credentials)(nil),             // 9: fairlead.clouddriver.v1.Credentials
-	(*ReportAccountsResponse)(nil),  // 10: fairlead.clouddriver.v1.ReportAccountsResponse
-	(*MissingFiles)(nil),            // 11: fairlead.clouddriver.v1.MissingFiles
-	(*HoldNewAccountsRequest)(nil),  // 12: fairlead.clouddriver.v1.HoldNewAccountsRequest
-	(*HoldNewAccountsResponse)(nil), // 13: fairlead.clouddriver.v1.HoldNewAccountsResponse
-	(*Account)(nil),                 // 14: fairlead.clouddriver.v1.Account
-	(*GetStatusRequest)(nil),        // 15: fairlead.clouddriver.v1.GetStatusRequest
-	(*GetStatusResponse)(nil),       // 16: fairlead.clouddriver.v1.GetStatusResponse
-	nil,                             // 17: fairlead.clouddriver.v1.Credentials.FilesEntry
-	(*structpb.Struct)(nil),         // 18: google.protobuf.Struct
+	(*ExecuteRequest)(nil),              // 0: fairlead.clouddriver.v1.ExecuteRequest
+	(*Planning)(nil),                    // 1: fairlead.clouddriver.v1.Planning
+	(*ExecuteResponse)(nil),             // 2: fairlead.clouddriver.v1.ExecuteResponse
+	(*Exit)(nil),                        // 3: fairlead.clouddriver.v1.Exit
+	(*RolloutRequest)(nil),              // 4: fairlead.clouddriver.v1.RolloutRequest
+	(*RolloutResponse)(nil),             // 5: fairlead.clouddriver.v1.RolloutResponse
+	(*ReportTaskPollsRequest)(nil),      // 6: fairlead.clouddriver.v1.ReportTaskPollsRequest
+	(*ReportTaskPollsResponse)(nil),     // 7: fairlead.clouddriver.v1.ReportTaskPollsResponse
+	(*WatchAccountsRequest)(nil),        // 8: fairlead.clouddriver.v1.WatchAccountsRequest
+	(*WatchAccountsResponse)(nil),       // 9: fairlead.clouddriver.v1.WatchAccountsResponse
+	(*Capture)(nil),                     // 10: fairlead.clouddriver.v1.Capture
+	(*NoticeAccountRequest)(nil),        // 11: fairlead.clouddriver.v1.NoticeAccountRequest
+	(*NoticeAccountResponse)(nil),       // 12: fairlead.clouddriver.v1.NoticeAccountResponse
+	(*ReportAccountsRequest)(nil),       // 13: fairlead.clouddriver.v1.ReportAccountsRequest
+	(*Credentials)(nil),                 // 14: fairlead.clouddriver.v1.Credentials
+	(*ReportAccountsResponse)(nil),      // 15: fairlead.clouddriver.v1.ReportAccountsResponse
+	(*MissingFiles)(nil),                // 16: fairlead.clouddriver.v1.MissingFiles
+	(*HoldNewAccountsRequest)(nil),      // 17: fairlead.clouddriver.v1.HoldNewAccountsRequest
+	(*HoldNewAccountsResponse)(nil),     // 18: fairlead.clouddriver.v1.HoldNewAccountsResponse
+	(*Account)(nil),                     // 19: fairlead.clouddriver.v1.Account
+	(*GetStatusRequest)(nil),            // 20: fairlead.clouddriver.v1.GetStatusRequest
+	(*GetStatusResponse)(nil),           // 21: fairlead.clouddriver.v1.GetStatusResponse
+	(*RolloutRequest_Command)(nil),      // 22: fairlead.clouddriver.v1.RolloutRequest.Command
+	(*RolloutRequest_Plan)(nil),         // 23: fairlead.clouddriver.v1.RolloutRequest.Plan
+	(*RolloutResponse_PlanRequest)(nil), // 24: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	(*RolloutResponse_Result)(nil),      // 25: fairlead.clouddriver.v1.RolloutResponse.Result
+	(*RolloutResponse_Output)(nil),      // 26: fairlead.clouddriver.v1.RolloutResponse.Output
+	nil,                                 // 27: fairlead.clouddriver.v1.Credentials.FilesEntry
+	(*structpb.Struct)(nil),             // 28: google.protobuf.Struct
 }
 var file_fairlead_clouddriver_v1_clouddriver_proto_depIdxs = []int32{
-	2,  // 0: fairlead.clouddriver.v1.ExecuteResponse.exit:type_name -> fairlead.clouddriver.v1.Exit
-	14, // 1: fairlead.clouddriver.v1.WatchAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
-	5,  // 2: fairlead.clouddriver.v1.WatchAccountsResponse.capture:type_name -> fairlead.clouddriver.v1.Capture
-	18, // 3: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
-	9,  // 4: fairlead.clouddriver.v1.ReportAccountsRequest.credentials:type_name -> fairlead.clouddriver.v1.Credentials
-	17, // 5: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
-	11, // 6: fairlead.clouddriver.v1.ReportAccountsResponse.missing:type_name -> fairlead.clouddriver.v1.MissingFiles
-	14, // 7: fairlead.clouddriver.v1.HoldNewAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
-	18, // 8: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
-	0,  // 9: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
-	3,  // 10: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
-	12, // 11: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
-	6,  // 12: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
-	8,  // 13: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
-	15, // 14: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
-	1,  // 15: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
-	4,  // 16: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
-	13, // 17: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
-	7,  // 18: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
-	10, // 19: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
-	16, // 20: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
-	15, // [15:21] is the sub-list for method output_type
-	9,  // [9:15] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	1,  // 0: fairlead.clouddriver.v1.ExecuteRequest.planning:type_name -> fairlead.clouddriver.v1.Planning
+	3,  // 1: fairlead.clouddriver.v1.ExecuteResponse.exit:type_name -> fairlead.clouddriver.v1.Exit
+	22, // 2: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
+	23, // 3: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
+	24, // 4: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	25, // 5: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
+	19, // 6: fairlead.clouddriver.v1.WatchAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
+	10, // 7: fairlead.clouddriver.v1.WatchAccountsResponse.capture:type_name -> fairlead.clouddriver.v1.Capture
+	28, // 8: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
+	14, // 9: fairlead.clouddriver.v1.ReportAccountsRequest.credentials:type_name -> fairlead.clouddriver.v1.Credentials
+	27, // 10: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
+	16, // 11: fairlead.clouddriver.v1.ReportAccountsResponse.missing:type_name -> fairlead.clouddriver.v1.MissingFiles
+	19, // 12: fairlead.clouddriver.v1.HoldNewAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
+	28, // 13: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
+	26, // 14: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
+	0,  // 15: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
+	4,  // 16: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
+	6,  // 17: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
+	8,  // 18: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
+	17, // 19: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
+	11, // 20: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
+	13, // 21: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
+	20, // 22: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
+	2,  // 23: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
+	5,  // 24: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
+	7,  // 25: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
+	9,  // 26: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
+	18, // 27: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
+	12, // 28: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
+	15, // 29: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
+	21, // 30: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
+	23, // [23:31] is the sub-list for method output_type
+	15, // [15:23] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_clouddriver_v1_clouddriver_proto_init() }
@@ -1292,10 +2070,14 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_init() {
 	if File_fairlead_clouddriver_v1_clouddriver_proto != nil {
 		return
 	}
-	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[1].OneofWrappers = []any{
+	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[2].OneofWrappers = []any{
 		(*ExecuteResponse_Stdout)(nil),
 		(*ExecuteResponse_Stderr)(nil),
 		(*ExecuteResponse_Exit)(nil),
+	}
+	file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[5].OneofWrappers = []any{
+		(*RolloutResponse_Plan)(nil),
+		(*RolloutResponse_Result_)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1303,7 +2085,7 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc), len(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

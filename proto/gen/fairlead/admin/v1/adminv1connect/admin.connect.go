@@ -154,6 +154,12 @@ const (
 	AdminServiceDeleteGroupProcedure = "/fairlead.admin.v1.AdminService/DeleteGroup"
 	// AdminServiceSyncGroupProcedure is the fully-qualified name of the AdminService's SyncGroup RPC.
 	AdminServiceSyncGroupProcedure = "/fairlead.admin.v1.AdminService/SyncGroup"
+	// AdminServiceListRolloutsProcedure is the fully-qualified name of the AdminService's ListRollouts
+	// RPC.
+	AdminServiceListRolloutsProcedure = "/fairlead.admin.v1.AdminService/ListRollouts"
+	// AdminServiceAbortRolloutsProcedure is the fully-qualified name of the AdminService's
+	// AbortRollouts RPC.
+	AdminServiceAbortRolloutsProcedure = "/fairlead.admin.v1.AdminService/AbortRollouts"
 )
 
 // AdminServiceClient is a client for the fairlead.admin.v1.AdminService service.
@@ -249,14 +255,18 @@ type AdminServiceClient interface {
 	// ReleaseGroups lets groups go on that were stopped because changes failed in too many accounts (accounts.groupBrake): what failed until now counts no
 	// more. It needs an operator.
 	ReleaseGroups(context.Context, *connect.Request[v1.ReleaseGroupsRequest]) (*connect.Response[v1.ReleaseGroupsResponse], error)
-	// SetGroup makes a group, or changes one that was made so. It needs an operator, or account-manager of the group's name and of all accounts that its
-	// patterns cover.
+	// SetGroup creates or updates a group at run time. It requires the role operator, or account-manager of the group's name and of all account
+	// patterns of the current and the new definition.
 	SetGroup(context.Context, *connect.Request[v1.SetGroupRequest]) (*connect.Response[v1.SetGroupResponse], error)
-	// DeleteGroup takes such a group out of Clouddriver. Its accounts stay. It needs an operator, or account-manager of the group's name.
+	// DeleteGroup removes such a group from Clouddriver. Its members stay. It requires the same permissions as SetGroup.
 	DeleteGroup(context.Context, *connect.Request[v1.DeleteGroupRequest]) (*connect.Response[v1.DeleteGroupResponse], error)
-	// SyncGroup brings accounts to what their group was told last, where they lack it: those that joined it later, for instance. It needs an operator, or
-	// account-manager of the accounts that are named.
+	// SyncGroup rolls the group's last deployed state out to the members that lack it. It requires the same permissions as SetGroup.
 	SyncGroup(context.Context, *connect.Request[v1.SyncGroupRequest]) (*connect.Response[v1.SyncGroupResponse], error)
+	// ListRollouts lists the rollouts of a group, newest first.
+	ListRollouts(context.Context, *connect.Request[v1.ListRolloutsRequest]) (*connect.Response[v1.ListRolloutsResponse], error)
+	// AbortRollouts stops the running rollouts of a group. Members that already have the change keep it. It requires the same
+	// permissions as SetGroup.
+	AbortRollouts(context.Context, *connect.Request[v1.AbortRolloutsRequest]) (*connect.Response[v1.AbortRolloutsResponse], error)
 }
 
 // NewAdminServiceClient constructs a client for the fairlead.admin.v1.AdminService service. By
@@ -534,6 +544,18 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			connect.WithSchema(adminServiceMethods.ByName("SyncGroup")),
 			connect.WithClientOptions(opts...),
 		),
+		listRollouts: connect.NewClient[v1.ListRolloutsRequest, v1.ListRolloutsResponse](
+			httpClient,
+			baseURL+AdminServiceListRolloutsProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("ListRollouts")),
+			connect.WithClientOptions(opts...),
+		),
+		abortRollouts: connect.NewClient[v1.AbortRolloutsRequest, v1.AbortRolloutsResponse](
+			httpClient,
+			baseURL+AdminServiceAbortRolloutsProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("AbortRollouts")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -583,6 +605,8 @@ type adminServiceClient struct {
 	setGroup               *connect.Client[v1.SetGroupRequest, v1.SetGroupResponse]
 	deleteGroup            *connect.Client[v1.DeleteGroupRequest, v1.DeleteGroupResponse]
 	syncGroup              *connect.Client[v1.SyncGroupRequest, v1.SyncGroupResponse]
+	listRollouts           *connect.Client[v1.ListRolloutsRequest, v1.ListRolloutsResponse]
+	abortRollouts          *connect.Client[v1.AbortRolloutsRequest, v1.AbortRolloutsResponse]
 }
 
 // GetStatus calls fairlead.admin.v1.AdminService.GetStatus.
@@ -805,6 +829,16 @@ func (c *adminServiceClient) SyncGroup(ctx context.Context, req *connect.Request
 	return c.syncGroup.CallUnary(ctx, req)
 }
 
+// ListRollouts calls fairlead.admin.v1.AdminService.ListRollouts.
+func (c *adminServiceClient) ListRollouts(ctx context.Context, req *connect.Request[v1.ListRolloutsRequest]) (*connect.Response[v1.ListRolloutsResponse], error) {
+	return c.listRollouts.CallUnary(ctx, req)
+}
+
+// AbortRollouts calls fairlead.admin.v1.AdminService.AbortRollouts.
+func (c *adminServiceClient) AbortRollouts(ctx context.Context, req *connect.Request[v1.AbortRolloutsRequest]) (*connect.Response[v1.AbortRolloutsResponse], error) {
+	return c.abortRollouts.CallUnary(ctx, req)
+}
+
 // AdminServiceHandler is an implementation of the fairlead.admin.v1.AdminService service.
 type AdminServiceHandler interface {
 	// GetStatus tells how this bridge is.
@@ -898,14 +932,18 @@ type AdminServiceHandler interface {
 	// ReleaseGroups lets groups go on that were stopped because changes failed in too many accounts (accounts.groupBrake): what failed until now counts no
 	// more. It needs an operator.
 	ReleaseGroups(context.Context, *connect.Request[v1.ReleaseGroupsRequest]) (*connect.Response[v1.ReleaseGroupsResponse], error)
-	// SetGroup makes a group, or changes one that was made so. It needs an operator, or account-manager of the group's name and of all accounts that its
-	// patterns cover.
+	// SetGroup creates or updates a group at run time. It requires the role operator, or account-manager of the group's name and of all account
+	// patterns of the current and the new definition.
 	SetGroup(context.Context, *connect.Request[v1.SetGroupRequest]) (*connect.Response[v1.SetGroupResponse], error)
-	// DeleteGroup takes such a group out of Clouddriver. Its accounts stay. It needs an operator, or account-manager of the group's name.
+	// DeleteGroup removes such a group from Clouddriver. Its members stay. It requires the same permissions as SetGroup.
 	DeleteGroup(context.Context, *connect.Request[v1.DeleteGroupRequest]) (*connect.Response[v1.DeleteGroupResponse], error)
-	// SyncGroup brings accounts to what their group was told last, where they lack it: those that joined it later, for instance. It needs an operator, or
-	// account-manager of the accounts that are named.
+	// SyncGroup rolls the group's last deployed state out to the members that lack it. It requires the same permissions as SetGroup.
 	SyncGroup(context.Context, *connect.Request[v1.SyncGroupRequest]) (*connect.Response[v1.SyncGroupResponse], error)
+	// ListRollouts lists the rollouts of a group, newest first.
+	ListRollouts(context.Context, *connect.Request[v1.ListRolloutsRequest]) (*connect.Response[v1.ListRolloutsResponse], error)
+	// AbortRollouts stops the running rollouts of a group. Members that already have the change keep it. It requires the same
+	// permissions as SetGroup.
+	AbortRollouts(context.Context, *connect.Request[v1.AbortRolloutsRequest]) (*connect.Response[v1.AbortRolloutsResponse], error)
 }
 
 // NewAdminServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -1179,6 +1217,18 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 		connect.WithSchema(adminServiceMethods.ByName("SyncGroup")),
 		connect.WithHandlerOptions(opts...),
 	)
+	adminServiceListRolloutsHandler := connect.NewUnaryHandler(
+		AdminServiceListRolloutsProcedure,
+		svc.ListRollouts,
+		connect.WithSchema(adminServiceMethods.ByName("ListRollouts")),
+		connect.WithHandlerOptions(opts...),
+	)
+	adminServiceAbortRolloutsHandler := connect.NewUnaryHandler(
+		AdminServiceAbortRolloutsProcedure,
+		svc.AbortRollouts,
+		connect.WithSchema(adminServiceMethods.ByName("AbortRollouts")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/fairlead.admin.v1.AdminService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case AdminServiceGetStatusProcedure:
@@ -1269,6 +1319,10 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 			adminServiceDeleteGroupHandler.ServeHTTP(w, r)
 		case AdminServiceSyncGroupProcedure:
 			adminServiceSyncGroupHandler.ServeHTTP(w, r)
+		case AdminServiceListRolloutsProcedure:
+			adminServiceListRolloutsHandler.ServeHTTP(w, r)
+		case AdminServiceAbortRolloutsProcedure:
+			adminServiceAbortRolloutsHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -1452,4 +1506,12 @@ func (UnimplementedAdminServiceHandler) DeleteGroup(context.Context, *connect.Re
 
 func (UnimplementedAdminServiceHandler) SyncGroup(context.Context, *connect.Request[v1.SyncGroupRequest]) (*connect.Response[v1.SyncGroupResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.SyncGroup is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) ListRollouts(context.Context, *connect.Request[v1.ListRolloutsRequest]) (*connect.Response[v1.ListRolloutsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.ListRollouts is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) AbortRollouts(context.Context, *connect.Request[v1.AbortRolloutsRequest]) (*connect.Response[v1.AbortRolloutsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.AbortRollouts is not implemented"))
 }

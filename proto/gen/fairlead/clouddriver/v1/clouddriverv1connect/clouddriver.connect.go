@@ -44,6 +44,12 @@ const (
 	// ClouddriverServiceExecuteProcedure is the fully-qualified name of the ClouddriverService's
 	// Execute RPC.
 	ClouddriverServiceExecuteProcedure = "/fairlead.clouddriver.v1.ClouddriverService/Execute"
+	// ClouddriverServiceRolloutProcedure is the fully-qualified name of the ClouddriverService's
+	// Rollout RPC.
+	ClouddriverServiceRolloutProcedure = "/fairlead.clouddriver.v1.ClouddriverService/Rollout"
+	// ClouddriverServiceReportTaskPollsProcedure is the fully-qualified name of the
+	// ClouddriverService's ReportTaskPolls RPC.
+	ClouddriverServiceReportTaskPollsProcedure = "/fairlead.clouddriver.v1.ClouddriverService/ReportTaskPolls"
 	// ClouddriverServiceWatchAccountsProcedure is the fully-qualified name of the ClouddriverService's
 	// WatchAccounts RPC.
 	ClouddriverServiceWatchAccountsProcedure = "/fairlead.clouddriver.v1.ClouddriverService/WatchAccounts"
@@ -67,6 +73,12 @@ type ClouddriverServiceClient interface {
 	// at once and at least every 10 s, so that the plugin notices a dead bridge. An error of the call itself in place of the first
 	// frame means that the bridge could not take the command; nothing was started.
 	Execute(context.Context, *connect.Request[v1.ExecuteRequest]) (*connect.ServerStreamForClient[v1.ExecuteResponse], error)
+	// Rollout runs one Clouddriver operation on all members of a group. The plugin first plans the operation: it runs Clouddriver's own code,
+	// sends the reads to Execute with a Planning, and records the writes. The stream sends a frame immediately and at least every 10 s, and it
+	// ends with a plan request or a result. After a plan request or a broken stream, the plugin calls again with the same id, on any bridge.
+	Rollout(context.Context, *connect.Request[v1.RolloutRequest]) (*connect.ServerStreamForClient[v1.RolloutResponse], error)
+	// ReportTaskPolls reports that Orca polled the Clouddriver tasks of rollouts. Orca does not announce a cancellation; it only stops polling.
+	ReportTaskPolls(context.Context, *connect.Request[v1.ReportTaskPollsRequest]) (*connect.Response[v1.ReportTaskPollsResponse], error)
 	// WatchAccounts streams the accounts: the whole list at once and again whenever it changes, and a message at least every
 	// 10 s, so that the plugin notices a dead stream.
 	WatchAccounts(context.Context, *connect.Request[v1.WatchAccountsRequest]) (*connect.ServerStreamForClient[v1.WatchAccountsResponse], error)
@@ -98,6 +110,18 @@ func NewClouddriverServiceClient(httpClient connect.HTTPClient, baseURL string, 
 			httpClient,
 			baseURL+ClouddriverServiceExecuteProcedure,
 			connect.WithSchema(clouddriverServiceMethods.ByName("Execute")),
+			connect.WithClientOptions(opts...),
+		),
+		rollout: connect.NewClient[v1.RolloutRequest, v1.RolloutResponse](
+			httpClient,
+			baseURL+ClouddriverServiceRolloutProcedure,
+			connect.WithSchema(clouddriverServiceMethods.ByName("Rollout")),
+			connect.WithClientOptions(opts...),
+		),
+		reportTaskPolls: connect.NewClient[v1.ReportTaskPollsRequest, v1.ReportTaskPollsResponse](
+			httpClient,
+			baseURL+ClouddriverServiceReportTaskPollsProcedure,
+			connect.WithSchema(clouddriverServiceMethods.ByName("ReportTaskPolls")),
 			connect.WithClientOptions(opts...),
 		),
 		watchAccounts: connect.NewClient[v1.WatchAccountsRequest, v1.WatchAccountsResponse](
@@ -136,6 +160,8 @@ func NewClouddriverServiceClient(httpClient connect.HTTPClient, baseURL string, 
 // clouddriverServiceClient implements ClouddriverServiceClient.
 type clouddriverServiceClient struct {
 	execute         *connect.Client[v1.ExecuteRequest, v1.ExecuteResponse]
+	rollout         *connect.Client[v1.RolloutRequest, v1.RolloutResponse]
+	reportTaskPolls *connect.Client[v1.ReportTaskPollsRequest, v1.ReportTaskPollsResponse]
 	watchAccounts   *connect.Client[v1.WatchAccountsRequest, v1.WatchAccountsResponse]
 	holdNewAccounts *connect.Client[v1.HoldNewAccountsRequest, v1.HoldNewAccountsResponse]
 	noticeAccount   *connect.Client[v1.NoticeAccountRequest, v1.NoticeAccountResponse]
@@ -146,6 +172,16 @@ type clouddriverServiceClient struct {
 // Execute calls fairlead.clouddriver.v1.ClouddriverService.Execute.
 func (c *clouddriverServiceClient) Execute(ctx context.Context, req *connect.Request[v1.ExecuteRequest]) (*connect.ServerStreamForClient[v1.ExecuteResponse], error) {
 	return c.execute.CallServerStream(ctx, req)
+}
+
+// Rollout calls fairlead.clouddriver.v1.ClouddriverService.Rollout.
+func (c *clouddriverServiceClient) Rollout(ctx context.Context, req *connect.Request[v1.RolloutRequest]) (*connect.ServerStreamForClient[v1.RolloutResponse], error) {
+	return c.rollout.CallServerStream(ctx, req)
+}
+
+// ReportTaskPolls calls fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls.
+func (c *clouddriverServiceClient) ReportTaskPolls(ctx context.Context, req *connect.Request[v1.ReportTaskPollsRequest]) (*connect.Response[v1.ReportTaskPollsResponse], error) {
+	return c.reportTaskPolls.CallUnary(ctx, req)
 }
 
 // WatchAccounts calls fairlead.clouddriver.v1.ClouddriverService.WatchAccounts.
@@ -180,6 +216,12 @@ type ClouddriverServiceHandler interface {
 	// at once and at least every 10 s, so that the plugin notices a dead bridge. An error of the call itself in place of the first
 	// frame means that the bridge could not take the command; nothing was started.
 	Execute(context.Context, *connect.Request[v1.ExecuteRequest], *connect.ServerStream[v1.ExecuteResponse]) error
+	// Rollout runs one Clouddriver operation on all members of a group. The plugin first plans the operation: it runs Clouddriver's own code,
+	// sends the reads to Execute with a Planning, and records the writes. The stream sends a frame immediately and at least every 10 s, and it
+	// ends with a plan request or a result. After a plan request or a broken stream, the plugin calls again with the same id, on any bridge.
+	Rollout(context.Context, *connect.Request[v1.RolloutRequest], *connect.ServerStream[v1.RolloutResponse]) error
+	// ReportTaskPolls reports that Orca polled the Clouddriver tasks of rollouts. Orca does not announce a cancellation; it only stops polling.
+	ReportTaskPolls(context.Context, *connect.Request[v1.ReportTaskPollsRequest]) (*connect.Response[v1.ReportTaskPollsResponse], error)
 	// WatchAccounts streams the accounts: the whole list at once and again whenever it changes, and a message at least every
 	// 10 s, so that the plugin notices a dead stream.
 	WatchAccounts(context.Context, *connect.Request[v1.WatchAccountsRequest], *connect.ServerStream[v1.WatchAccountsResponse]) error
@@ -207,6 +249,18 @@ func NewClouddriverServiceHandler(svc ClouddriverServiceHandler, opts ...connect
 		ClouddriverServiceExecuteProcedure,
 		svc.Execute,
 		connect.WithSchema(clouddriverServiceMethods.ByName("Execute")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clouddriverServiceRolloutHandler := connect.NewServerStreamHandler(
+		ClouddriverServiceRolloutProcedure,
+		svc.Rollout,
+		connect.WithSchema(clouddriverServiceMethods.ByName("Rollout")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clouddriverServiceReportTaskPollsHandler := connect.NewUnaryHandler(
+		ClouddriverServiceReportTaskPollsProcedure,
+		svc.ReportTaskPolls,
+		connect.WithSchema(clouddriverServiceMethods.ByName("ReportTaskPolls")),
 		connect.WithHandlerOptions(opts...),
 	)
 	clouddriverServiceWatchAccountsHandler := connect.NewServerStreamHandler(
@@ -243,6 +297,10 @@ func NewClouddriverServiceHandler(svc ClouddriverServiceHandler, opts ...connect
 		switch r.URL.Path {
 		case ClouddriverServiceExecuteProcedure:
 			clouddriverServiceExecuteHandler.ServeHTTP(w, r)
+		case ClouddriverServiceRolloutProcedure:
+			clouddriverServiceRolloutHandler.ServeHTTP(w, r)
+		case ClouddriverServiceReportTaskPollsProcedure:
+			clouddriverServiceReportTaskPollsHandler.ServeHTTP(w, r)
 		case ClouddriverServiceWatchAccountsProcedure:
 			clouddriverServiceWatchAccountsHandler.ServeHTTP(w, r)
 		case ClouddriverServiceHoldNewAccountsProcedure:
@@ -264,6 +322,14 @@ type UnimplementedClouddriverServiceHandler struct{}
 
 func (UnimplementedClouddriverServiceHandler) Execute(context.Context, *connect.Request[v1.ExecuteRequest], *connect.ServerStream[v1.ExecuteResponse]) error {
 	return connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.Execute is not implemented"))
+}
+
+func (UnimplementedClouddriverServiceHandler) Rollout(context.Context, *connect.Request[v1.RolloutRequest], *connect.ServerStream[v1.RolloutResponse]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.Rollout is not implemented"))
+}
+
+func (UnimplementedClouddriverServiceHandler) ReportTaskPolls(context.Context, *connect.Request[v1.ReportTaskPollsRequest]) (*connect.Response[v1.ReportTaskPollsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls is not implemented"))
 }
 
 func (UnimplementedClouddriverServiceHandler) WatchAccounts(context.Context, *connect.Request[v1.WatchAccountsRequest], *connect.ServerStream[v1.WatchAccountsResponse]) error {

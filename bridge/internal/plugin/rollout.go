@@ -1,0 +1,117 @@
+package plugin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// The widths of the journal's columns.
+const (
+	maxRolloutIDLength = 32
+	maxTaskIDLength    = 64
+)
+
+// Groups runs whole Clouddriver operations on groups.
+type Groups interface {
+	// Rollout sends progress frames and then a plan request or a result. An error means that the plugin should call
+	// again. send is safe for concurrent use.
+	Rollout(ctx context.Context, request *clouddriverv1.RolloutRequest, send func(*clouddriverv1.RolloutResponse)) error
+	// PlanningRead runs a read that Clouddriver makes while the plugin plans an operation.
+	PlanningRead(ctx context.Context, group string, planning *clouddriverv1.Planning, op *linkv1.Operation,
+		output io.Writer) (*linkv1.Outcome, ReadScope, error)
+	// ReportTaskPolls records that Orca has polled tasks.
+	ReportTaskPolls(ctx context.Context, tasks []string) error
+}
+
+// ReadScope is whose state a planning read returns.
+type ReadScope int
+
+// The scopes of a planning read.
+const (
+	// MemberRead is answered by the member that the plan is for.
+	MemberRead ReadScope = iota
+	// SharedRead has the same answer for all members.
+	SharedRead
+	// NeedsMember was not run, because the plan is not for one member.
+	NeedsMember
+)
+
+// Rollout implements the service.
+func (s *Server) Rollout(ctx context.Context, request *connect.Request[clouddriverv1.RolloutRequest],
+	stream *connect.ServerStream[clouddriverv1.RolloutResponse]) error {
+	m := request.Msg
+	if m.GetId() == "" || len(m.GetId()) > maxRolloutIDLength {
+		return connect.NewError(connect.CodeInvalidArgument,
+			fmt.Errorf("id: must have 1 to %d characters", maxRolloutIDLength))
+	}
+	select {
+	case s.running <- struct{}{}:
+		defer func() { <-s.running }()
+	default:
+		return connect.NewError(connect.CodeUnavailable, fmt.Errorf("%d commands are already running", maximumOperations))
+	}
+	var sending sync.Mutex
+	send := func(frame *clouddriverv1.RolloutResponse) {
+		sending.Lock()
+		defer sending.Unlock()
+		_ = stream.Send(frame) // If the plugin is gone, ctx ends.
+	}
+	send(&clouddriverv1.RolloutResponse{})
+	ctx, cancel := context.WithCancel(WithCaller(ctx, Caller{User: m.GetUser(), Execution: m.GetExecution()}))
+	var keepAlive sync.WaitGroup
+	defer keepAlive.Wait()
+	defer cancel()
+	keepAlive.Go(func() {
+		ticker := time.NewTicker(repeatEvery)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-ticker.C:
+				send(&clouddriverv1.RolloutResponse{})
+			case <-s.stopping: // A rollout can take hours, so it moves to the next bridge instead of being drained.
+				cancel()
+				return
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	if err := s.o.Groups.Rollout(ctx, m, send); err != nil {
+		return connect.NewError(connect.CodeUnavailable, err)
+	}
+	return nil
+}
+
+// planningRead answers an Execute request that has a Planning.
+func (s *Server) planningRead(ctx context.Context, m *clouddriverv1.ExecuteRequest, op *linkv1.Operation, mutation bool,
+	output io.Writer) result {
+	if mutation {
+		return result{op: op, mutation: true, err: errors.New("a planning request must not change a cluster")}
+	}
+	outcome, scope, err := s.o.Groups.PlanningRead(ctx, m.GetAccount(), m.GetPlanning(), op, output)
+	return result{op: op, outcome: outcome, err: err, scope: scope}
+}
+
+// ReportTaskPolls implements the service.
+func (s *Server) ReportTaskPolls(ctx context.Context, request *connect.Request[clouddriverv1.ReportTaskPollsRequest],
+) (*connect.Response[clouddriverv1.ReportTaskPollsResponse], error) {
+	for _, task := range request.Msg.GetTasks() {
+		if task == "" || len(task) > maxTaskIDLength {
+			return nil, connect.NewError(connect.CodeInvalidArgument,
+				fmt.Errorf("tasks: an ID must have 1 to %d characters", maxTaskIDLength))
+		}
+	}
+	if err := s.o.Groups.ReportTaskPolls(ctx, request.Msg.GetTasks()); err != nil {
+		return nil, connect.NewError(connect.CodeUnavailable, err)
+	}
+	return connect.NewResponse(&clouddriverv1.ReportTaskPollsResponse{}), nil
+}
