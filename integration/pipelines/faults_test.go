@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -84,14 +85,45 @@ func prepareBadRollout(c *testCase) (stage object, laterWave map[int][]string) {
 	return c.deploy(c.gated(c.deployment(badImage))), c.snapshot(second, third)
 }
 
-// expectStopped asserts that the task of a stopped pipeline fails while the canary is still blocked, and that the
-// later wave is untouched after the canary has become healthy.
+// awaitRollout waits until the rollout of a pipeline satisfies a condition.
+func awaitRollout(c *testCase, e *execution, what string, holds func(*adminv1.Rollout) bool) (found *adminv1.Rollout) {
+	c.t.Helper()
+	must.NoError(c.t, testenv.Wait(c.ctx, func(ctx context.Context) error {
+		list, err := c.admin.ListRollouts(ctx,
+			connect.NewRequest(&adminv1.ListRolloutsRequest{Group: c.account, Limit: 100}))
+		if err != nil {
+			return err
+		}
+		for _, r := range list.Msg.GetRollouts() {
+			if r.GetExecution() == e.ID {
+				found = r
+				break
+			}
+		}
+		if found == nil || !holds(found) {
+			return fmt.Errorf("want a rollout that %s, got %v", what, found)
+		}
+		return nil
+	}))
+	return found
+}
+
+// expectStopped asserts that the rollout of a stopped pipeline pauses, and that it does not continue when the canary
+// becomes healthy. It then aborts the rollout.
 func expectStopped(c *testCase, e *execution, laterWave map[int][]string) {
 	c.t.Helper()
+	paused := func(r *adminv1.Rollout) bool { return strings.HasPrefix(r.GetReason(), "paused") }
+	awaitRollout(c, e, "is paused", paused)
+	c.openGate(canary)
+	r := awaitRollout(c, e, "is paused after a healthy canary", func(r *adminv1.Rollout) bool {
+		return paused(r) && r.GetWaves()[0].GetMembers()[0].GetState() == "healthy"
+	})
+	_, err := c.admin.AbortRollouts(c.ctx,
+		connect.NewRequest(&adminv1.AbortRolloutsRequest{Group: c.account, Id: r.GetId()}))
+	must.NoError(c.t, err)
 	if task := c.awaitTask(e); !task.Status.Failed {
 		c.t.Errorf("want a failed Clouddriver task, got %q", task.Status.Status)
 	}
-	c.openGate(canary)
 	c.expectIn(canary, healthyWeb(badImage)...)
 	c.expectUntouched(laterWave)
 }

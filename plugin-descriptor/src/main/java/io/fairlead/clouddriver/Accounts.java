@@ -100,6 +100,13 @@ final class Accounts implements DisposableBean, Runnable {
     }
   }
 
+  /** Whether the bridge rolls out whole operations for this account. */
+  boolean isGroup(String name) {
+    synchronized (lock) {
+      return known.containsKey(name) && known.get(name).path("group").asBoolean();
+    }
+  }
+
   Capture capture() {
     synchronized (lock) {
       return capture;

@@ -23,6 +23,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
+import java.util.concurrent.Callable;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -38,6 +39,7 @@ import org.slf4j.MDC;
  */
 final class AgentJobExecutor implements JobExecutor {
   static final String SCHEME = "agent://";
+  static final String USER = "X-SPINNAKER-USER", EXECUTION = "X-SPINNAKER-EXECUTION-ID";
   private static final Logger log = LoggerFactory.getLogger(AgentJobExecutor.class);
   private static final Set<String> READS = Set.of("get", "logs", "top", "rollout history");
   private static final Set<String> FLAGS_WITH_VALUE = Set.of("-o", "-v", "-n", "--namespace", "--output", "--request-timeout");
@@ -111,20 +113,14 @@ final class AgentJobExecutor implements JobExecutor {
   private <T> JobResult<T> run(JobRequest request, ReaderConsumer<T> consumer) {
     String account = request.getTokenizedCommand().get(0).substring(SCHEME.length());
     List<String> arguments = request.getTokenizedCommand().subList(1, request.getTokenizedCommand().size());
+    OperationRun planned = OperationRun.of(account);
+    if (planned != null) {
+      return answer(planned, arguments, request, consumer);
+    }
     boolean read = reads(arguments);
     Command command = new Command();
-    T output = null;
-    try {
-      command.message = message(account, arguments, request);
-      command.stream = bridge.stream("Execute", command.message, command.patience());
-      output = consumer.consume(new BufferedReader(new InputStreamReader(new Unclosed(command), StandardCharsets.UTF_8)));
-      command.transferTo(OutputStream.nullOutputStream()); // a consumer may leave before the end; the exit comes last
-    } catch (Exception e) {
-      command.failed(e, account, read);
-    } finally {
-      command.end();
-    }
-    boolean success = command.exited && command.code == 0 && command.failure == null;
+    T output = command.run(account, read, () -> message(account, arguments, request), consumer);
+    boolean success = command.succeeded();
     if (output == null) {
       output = nothing(consumer);
     }
@@ -146,22 +142,61 @@ final class AgentJobExecutor implements JobExecutor {
         .build();
   }
 
+  /** Answers a command of an operation on a group. It is never killed, because Clouddriver would then retry it for each member. */
+  private static <T> JobResult<T> answer(OperationRun run, List<String> arguments, JobRequest request, ReaderConsumer<T> consumer) {
+    try {
+      Answer answer = run.command(arguments, stdin(request));
+      T output = answer.success ? consumer.consume(new BufferedReader(new StringReader(answer.output))) : nothing(consumer);
+      return JobResult.<T>builder().result(answer.success ? JobResult.Result.SUCCESS : JobResult.Result.FAILURE).output(output).error(answer.error)
+          .killed(false).build();
+    } catch (IOException e) {
+      throw new JobExecutionException("Error parsing output of job", e);
+    }
+  }
+
+  /** Runs a read with the protocol's {@code Planning}. */
+  Answer plan(String group, List<String> arguments, Map<String, String> planning) {
+    Map<String, Object> message = message(group, arguments);
+    message.put("planning", planning);
+    Command command = new Command();
+    String output = command.run(group, true, () -> message, AgentJobExecutor::text);
+    Answer answer = new Answer(Objects.toString(output, ""), command.error(), command.succeeded());
+    answer.unanswered = !command.exited;
+    answer.killed = command.exit.path("killed").asBoolean();
+    answer.shared = command.exit.path("shared").asBoolean();
+    answer.needsMember = command.exit.path("needsMember").asBoolean();
+    return answer;
+  }
+
+  private static byte[] stdin(JobRequest request) throws IOException {
+    if (request.getInputStream() == null) {
+      return new byte[0];
+    }
+    byte[] stdin = request.getInputStream().readAllBytes();
+    if (request.getInputStream() instanceof ByteArrayInputStream) {
+      request.getInputStream().reset(); // Spinnaker 1.28 and 1.29 run the same request again
+    }
+    return stdin;
+  }
+
   private Map<String, Object> message(String account, List<String> arguments, JobRequest request) throws IOException {
+    Map<String, Object> message = message(account, arguments);
+    if (request.getInputStream() != null) {
+      message.put("stdin", stdin(request)); // base64 by Jackson, as the protocol has it
+    }
+    return message;
+  }
+
+  private Map<String, Object> message(String account, List<String> arguments) {
     Map<String, Object> message = new HashMap<>();
     message.put("account", account);
     message.put("arguments", arguments);
     message.put("timeoutMs", timeout.toMillis());
-    if (request.getInputStream() != null) {
-      message.put("stdin", request.getInputStream().readAllBytes()); // base64 by Jackson, as the protocol has it
-      if (request.getInputStream() instanceof ByteArrayInputStream) {
-        request.getInputStream().reset(); // Spinnaker 1.28 and 1.29 run the same request again
-      }
+    if (MDC.get(USER) != null) {
+      message.put("user", MDC.get(USER));
     }
-    if (MDC.get("X-SPINNAKER-USER") != null) {
-      message.put("user", MDC.get("X-SPINNAKER-USER"));
-    }
-    if (MDC.get("X-SPINNAKER-EXECUTION-ID") != null) {
-      message.put("execution", MDC.get("X-SPINNAKER-EXECUTION-ID"));
+    if (MDC.get(EXECUTION) != null) {
+      message.put("execution", MDC.get(EXECUTION));
     }
     return message;
   }
@@ -236,6 +271,27 @@ final class AgentJobExecutor implements JobExecutor {
     private int code;
     private boolean killed;
     private String failure;
+    private JsonNode exit = Bridge.JSON.createObjectNode();
+
+    /** Runs the command to its end. Returns what the consumer made of the output, or null if there was a failure before. */
+    <T> T run(String account, boolean read, Callable<Map<String, Object>> request, ReaderConsumer<T> consumer) {
+      T output = null;
+      try {
+        message = request.call();
+        stream = bridge.stream("Execute", message, patience());
+        output = consumer.consume(new BufferedReader(new InputStreamReader(new Unclosed(this), StandardCharsets.UTF_8)));
+        transferTo(OutputStream.nullOutputStream()); // a consumer may leave before the end; the exit comes last
+      } catch (Exception e) {
+        failed(e, account, read);
+      } finally {
+        end();
+      }
+      return output;
+    }
+
+    boolean succeeded() {
+      return exited && code == 0 && failure == null;
+    }
 
     /** How long the bridge may say nothing from now on. */
     Duration patience() {
@@ -292,8 +348,9 @@ final class AgentJobExecutor implements JobExecutor {
         error.write(more, 0, Math.min(more.length, MAXIMUM_ERROR - error.size()));
       } else if (frame.has("exit")) {
         exited = true;
-        code = frame.get("exit").path("code").asInt();
-        killed = frame.get("exit").path("killed").asBoolean();
+        exit = frame.get("exit");
+        code = exit.path("code").asInt();
+        killed = exit.path("killed").asBoolean();
       }
     }
 

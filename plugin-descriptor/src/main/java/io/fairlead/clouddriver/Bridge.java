@@ -26,9 +26,16 @@ import org.slf4j.LoggerFactory;
 /** Calls the bridge: {@code fairlead.clouddriver.v1.ClouddriverService} by the Connect protocol, in JSON. */
 final class Bridge {
   /** The bridge could not take a call: nothing was begun. */
-  static final class NotTaken extends IOException {
+  static class NotTaken extends IOException {
     NotTaken(String message, Throwable cause) {
       super(message, cause);
+    }
+  }
+
+  /** The bridge rejected the request itself, so a retry does not help. */
+  static final class Rejected extends NotTaken {
+    Rejected(String message) {
+      super(message, null);
     }
   }
 
@@ -162,7 +169,8 @@ final class Bridge {
     if (response.statusCode() != 200) {
       try (Body body = response.body()) {
         String said = new String(body.readNBytes(4096), StandardCharsets.UTF_8).trim();
-        throw new NotTaken("the bridge at " + settings.bridge + " refused: " + said + " (HTTP " + response.statusCode() + ")", null);
+        String message = "the bridge at " + settings.bridge + " refused: " + said + " (HTTP " + response.statusCode() + ")";
+        throw response.statusCode() < 500 ? new Rejected(message) : new NotTaken(message, null);
       }
     }
     return response.body();
@@ -225,7 +233,8 @@ final class Bridge {
       if (error.isMissingNode() || error.isNull()) {
         return null;
       }
-      throw new NotTaken("the bridge refused: " + error.path("message").asText() + " (" + error.path("code").asText() + ")", null);
+      String text = "the bridge refused: " + error.path("message").asText() + " (" + error.path("code").asText() + ")";
+      throw "unavailable".equals(error.path("code").asText()) ? new NotTaken(text, null) : new Rejected(text);
     }
 
     /** Reads the rest of an answer whose last message was read: only then can the connection serve another call. */

@@ -7,6 +7,7 @@ import com.netflix.spinnaker.credentials.definition.CredentialsDefinitionSource;
 import com.netflix.spinnaker.credentials.definition.CredentialsParser;
 import com.netflix.spinnaker.kork.plugins.api.spring.PrivilegedSpringPlugin;
 import java.lang.reflect.Constructor;
+import java.lang.reflect.Field;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.util.ArrayList;
@@ -15,6 +16,7 @@ import java.util.List;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.core.ResolvableType;
 import org.springframework.util.ClassUtils;
+import org.springframework.util.ReflectionUtils;
 
 /**
  * Everything of Clouddriver that this plugin touches. Run in 1.26, 1.27, 1.38 (clouddriver 5.95.0, Spring Boot 2.7) and 2026.2.3
@@ -23,14 +25,15 @@ import org.springframework.util.ClassUtils;
  * <pre>
  * by type  kork         PrivilegedSpringPlugin, CredentialsDefinitionSource, CredentialsDefinition, CredentialsParser,
  *                       AbstractCredentialsLoader, CredentialsRepository, Credentials
- *          clouddriver  JobExecutor, JobRequest, JobResult, JobExecutionException, ReaderConsumer
+ *          clouddriver  JobExecutor, JobRequest, JobResult, JobExecutionException, ReaderConsumer, AtomicOperation, Task, TaskRepository
  *          cats         Provider, ProviderRegistry, ProviderCache, Agent, CachingAgent, AgentDataType, AgentExecution, CacheResult
  *          Spring       bean factory, BeanPostProcessor, Environment, HealthIndicator (Spring Boot 2 and 3)
  *          others       Jackson's ObjectMapper, slf4j with its MDC
  * by name  clouddriver  KubernetesAccountProperties (getAccounts; 1.26: KubernetesConfigurationProperties), its ManagedAccount (made by
  *                       Jackson), KubernetesNamedAccountCredentials (made with KubernetesCredentials.Factory up to 1.27),
  *                       SqlUnknownAgentCleanupAgent (run), AccountDefinitionRepository (create, save, update, delete, listByType,
- *                       getByName), AccountDefinitionSource
+ *                       getByName), AccountDefinitionSource, OperationsController (its fields orchestrationProcessor and taskRepository),
+ *                       the Kubernetes operations (their field description, and its getCredentials)
  *          kork         ConfigFileService (getLocalPath)
  * </pre>
  */
@@ -45,6 +48,7 @@ final class Clouddriver {
   private static final String REPOSITORY_SOURCE = SECURITY + "AccountDefinitionSource";
   private static final String FILES = "com.netflix.spinnaker.kork.configserver.ConfigFileService";
   static final String UNKNOWN_AGENT_CLEANUP = "com.netflix.spinnaker.cats.sql.cache.SqlUnknownAgentCleanupAgent";
+  static final String OPERATIONS_CONTROLLER = "com.netflix.spinnaker.clouddriver.controllers.OperationsController";
   /** Name of the stock Kubernetes provider: its agents' rows are ours. */
   static final String PROVIDER_NAME = "kubernetes";
 
@@ -106,6 +110,18 @@ final class Clouddriver {
   /** Whether a bean is the repository of stored accounts. */
   static boolean isRepository(Object bean) {
     return ClassUtils.getAllInterfacesAsSet(bean).stream().anyMatch(i -> i.getName().equals(REPOSITORY));
+  }
+
+  /** Returns the account of a Kubernetes operation, or null for any other operation. */
+  static String accountOf(Object operation) {
+    Field field = operation.getClass().getName().startsWith(KUBERNETES) ? ReflectionUtils.findField(operation.getClass(), "description") : null;
+    Method getter = field == null ? null : ReflectionUtils.findMethod(field.getType(), "getCredentials");
+    if (getter == null) {
+      return null;
+    }
+    ReflectionUtils.makeAccessible(field);
+    Object credentials = ReflectionUtils.invokeMethod(getter, ReflectionUtils.getField(field, operation));
+    return credentials instanceof Credentials ? ((Credentials) credentials).getName() : null;
   }
 
   /** A stored account with the secrets to which it refers. */

@@ -68,11 +68,22 @@ public class FairleadPlugin extends PrivilegedSpringPlugin {
 
     // At once, so that it sees every bean.
     beans.addBeanPostProcessor(new BeanPostProcessor() {
+      private volatile AgentJobExecutor executor;
+
+      @Override
+      public Object postProcessBeforeInitialization(Object bean, String name) {
+        if (bean.getClass().getName().equals(Clouddriver.OPERATIONS_CONTROLLER)) {
+          new Rollouts(bridge, account -> beans.getBean(Accounts.class).isGroup(account), () -> executor).install(bean);
+        }
+        return bean;
+      }
+
       @Override
       public Object postProcessAfterInitialization(Object bean, String name) {
         if (bean instanceof JobExecutor) {
           log.info("Fairlead: commands of agents' accounts are taken from {} ({})", name, bean.getClass().getSimpleName());
-          return new AgentJobExecutor((JobExecutor) bean, bridge, settings.commandTimeout, Bridge.SILENCE);
+          executor = new AgentJobExecutor((JobExecutor) bean, bridge, settings.commandTimeout, Bridge.SILENCE);
+          return executor;
         }
         if (bean.getClass().getName().equals(Clouddriver.UNKNOWN_AGENT_CLEANUP)) {
           return beans.getBean(Anchors.class).guard(bean);

@@ -1,0 +1,171 @@
+package io.fairlead.clouddriver;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import com.netflix.spinnaker.clouddriver.data.task.Task;
+import com.netflix.spinnaker.clouddriver.data.task.TaskRepository;
+import com.netflix.spinnaker.clouddriver.orchestration.AtomicOperation;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Base64;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.UUID;
+import java.util.concurrent.CountDownLatch;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import org.slf4j.MDC;
+
+/**
+ * Runs a Clouddriver operation on a group as one rollout. It plans the operation, hands the plans to the bridge, and returns Clouddriver's own result.
+ * The bridge makes every change and every decision.
+ */
+final class GroupOperation implements AtomicOperation<Object> {
+  /** The phase of this class's lines in a task's log. It marks the task as a rollout for every replica of Clouddriver. */
+  static final String PHASE = "FAIRLEAD_ROLLOUT";
+  /** How long the bridge or its database may be unavailable before the rollout has started, and afterward. */
+  private static final Duration START_TIMEOUT = Duration.ofMinutes(2), RESUME_TIMEOUT = Duration.ofMinutes(5);
+  private static final Duration RETRY_INTERVAL = Duration.ofSeconds(1);
+  private static final Logger log = LoggerFactory.getLogger(GroupOperation.class);
+
+  /** Opens when the task is marked. */
+  final CountDownLatch marked = new CountDownLatch(1);
+
+  private final AtomicOperation<Object> stock;
+  private final String group;
+  private final Bridge bridge;
+  private final AgentJobExecutor executor;
+  private final Map<String, Object> request = new HashMap<>();
+  private Task task;
+  private long started;
+  private volatile boolean recorded;
+
+  GroupOperation(AtomicOperation<Object> stock, String group, Bridge bridge, AgentJobExecutor executor) {
+    this.stock = stock;
+    this.group = group;
+    this.bridge = bridge;
+    this.executor = executor;
+  }
+
+  @Override
+  public Object operate(List<Object> priorOutputs) {
+    started = System.nanoTime();
+    task = TaskRepository.threadLocalTask.get();
+    try {
+      task.updateStatus(PHASE, "group " + group + ": planning " + name());
+    } finally {
+      marked.countDown();
+    }
+    Plans plans = new Plans(group, () -> stock.operate(priorOutputs), this::read, task);
+    OperationRun all = plans.planForAll();
+    if (all != null && all.failure != null) {
+      throw all.failure;
+    }
+    if (all != null && all.writes.isEmpty()) {
+      return all.result;
+    }
+    request.putAll(Map.of("id", UUID.randomUUID().toString().replace("-", ""), "account", group, "operation", name(), "task", task.getId(),
+        "user", Objects.toString(MDC.get(AgentJobExecutor.USER), ""), "execution", Objects.toString(MDC.get(AgentJobExecutor.EXECUTION), "")));
+    while (true) {
+      plans.addTo(request);
+      JsonNode end = rollOut();
+      if (end.has("result")) {
+        return finish(plans, end.get("result"));
+      }
+      List<String> members = new ArrayList<>();
+      end.path("plan").path("members").forEach(member -> members.add(member.asText()));
+      plans.plan(members);
+      request.put("plannedWave", end.path("plan").path("wave").asInt());
+    }
+  }
+
+  private String name() {
+    return stock.getClass().getSimpleName();
+  }
+
+  private Object finish(Plans plans, JsonNode result) {
+    if (result.has("error")) {
+      throw new IllegalStateException(result.get("error").asText());
+    }
+    List<Answer> outputs = new ArrayList<>();
+    result.path("outputs").forEach(o -> outputs.add(new Answer(text(o.path("stdout")), text(o.path("stderr")), o.path("code").asInt() == 0)));
+    outputs.forEach(output -> Warnings.tell(output.error));
+    return plans.replay(result.path("member").asText(), outputs);
+  }
+
+  private static String text(JsonNode bytes) {
+    return new String(Base64.getDecoder().decode(bytes.asText()), StandardCharsets.UTF_8);
+  }
+
+  private Answer read(String member, List<String> arguments) {
+    long since = System.nanoTime();
+    while (true) {
+      Answer answer = executor.plan(group, arguments, Map.of("operation", name(), "member", member));
+      if (!answer.unanswered || !awaitRetry(since)) {
+        return answer;
+      }
+    }
+  }
+
+  /** Calls the bridge until a call ends with a plan request or a result. Any bridge continues the rollout. */
+  private JsonNode rollOut() {
+    long lost = 0;
+    while (true) {
+      request.put("ageMs", (System.nanoTime() - started) / 1_000_000);
+      request.put("recorded", recorded);
+      try (Bridge.Stream stream = bridge.stream("Rollout", request, Bridge.SILENCE)) {
+        for (JsonNode frame = stream.next(); frame != null; frame = stream.next()) {
+          if (frame.path("recorded").asBoolean()) {
+            recorded = true;
+            lost = 0;
+          }
+          if (frame.has("log")) {
+            report(frame.get("log").asText());
+          }
+          if (frame.has("plan") || frame.has("result")) {
+            stream.finish();
+            return frame;
+          }
+        }
+        throw new IOException("the bridge ended the rollout without a result");
+      } catch (IOException e) {
+        request.remove("plannedWave");
+        if (lost == 0) {
+          lost = System.nanoTime();
+          log.warn("Fairlead: the rollout to group \"{}\" waits for the bridge: {}", group, e.getMessage());
+          report("group " + group + ": waiting for the bridge: " + e.getMessage());
+        }
+        if (!recorded && e instanceof Bridge.Rejected || !awaitRetry(lost)) {
+          throw new IllegalStateException("group " + group + ": " + e.getMessage()
+              + (recorded ? "; some clusters may have the change, see \"fairlead group show " + group + "\"" : "; nothing was changed"), e);
+        }
+      }
+    }
+  }
+
+  /** Sleeps before the next attempt. Returns false if the bridge has been unavailable for too long. */
+  private boolean awaitRetry(long since) {
+    if (System.nanoTime() - since > (recorded ? RESUME_TIMEOUT : START_TIMEOUT).toNanos()) {
+      return false;
+    }
+    try {
+      Thread.sleep(RETRY_INTERVAL.toMillis());
+      return true;
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      return false;
+    }
+  }
+
+  private void report(String line) {
+    try {
+      task.updateStatus(PHASE, line);
+    } catch (RuntimeException e) {
+      // The task's database is unavailable, which the rollout survives. The line can quote a Secret, so it is not logged.
+      log.warn("Fairlead: failed to add the progress of a rollout to its task's log: {}", e.getClass().getName());
+    }
+  }
+}

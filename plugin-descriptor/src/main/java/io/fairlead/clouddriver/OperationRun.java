@@ -1,0 +1,71 @@
+package io.fairlead.clouddriver;
+
+import com.netflix.spinnaker.clouddriver.data.task.Task;
+import com.netflix.spinnaker.clouddriver.data.task.TaskRepository;
+import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.Base64;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.function.Function;
+import java.util.function.Supplier;
+
+/**
+ * One run of Clouddriver's own operation on a group. It changes nothing: its writes are recorded, and answered from a list of outputs or with their
+ * own input. While it runs, {@link AgentJobExecutor} passes it the group's commands from the same thread.
+ */
+final class OperationRun {
+  private static final ThreadLocal<OperationRun> CURRENT = new ThreadLocal<>();
+
+  private final String group;
+  private final Function<List<String>, Answer> reader;
+  private final List<Answer> outputs;
+
+  /** Each write, as the protocol's {@code Command}. */
+  final List<Map<String, Object>> writes = new ArrayList<>();
+  final Map<List<String>, Answer> reads = new HashMap<>();
+  boolean deploysManifests;
+  Object result;
+  RuntimeException failure;
+
+  OperationRun(String group, Function<List<String>, Answer> reader, List<Answer> outputs) {
+    this.group = group;
+    this.reader = reader;
+    this.outputs = outputs;
+  }
+
+  /** Returns the run on this thread if it is for the account, or null. */
+  static OperationRun of(String account) {
+    OperationRun run = CURRENT.get();
+    return run != null && run.group.equals(account) ? run : null;
+  }
+
+  /** Runs the operation with a task that receives its log. */
+  OperationRun run(Supplier<Object> operation, Task task) {
+    Task previous = TaskRepository.threadLocalTask.get();
+    CURRENT.set(this);
+    TaskRepository.threadLocalTask.set(task);
+    try {
+      result = operation.get();
+    } catch (RuntimeException e) {
+      failure = e;
+    } finally {
+      TaskRepository.threadLocalTask.set(previous);
+      CURRENT.remove();
+    }
+    return this;
+  }
+
+  Answer command(List<String> arguments, byte[] stdin) {
+    if (AgentJobExecutor.reads(arguments)) {
+      Answer answer = reader.apply(List.copyOf(arguments));
+      reads.put(List.copyOf(arguments), answer);
+      return answer;
+    }
+    String input = new String(stdin, StandardCharsets.UTF_8);
+    deploysManifests |= !input.isEmpty();
+    writes.add(Map.of("arguments", List.copyOf(arguments), "stdin", Base64.getEncoder().encodeToString(stdin)));
+    return writes.size() <= outputs.size() ? outputs.get(writes.size() - 1) : new Answer(input, "", true);
+  }
+}

@@ -1,0 +1,128 @@
+package io.fairlead.clouddriver;
+
+import com.netflix.spinnaker.clouddriver.data.task.Task;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.function.BiFunction;
+import java.util.function.Supplier;
+import org.slf4j.MDC;
+
+/**
+ * What one operation would do in the members of a group. A plan is a run of Clouddriver's own code in which a member answers the reads. An operation
+ * that reads nothing specific to a member has one plan for all of them.
+ */
+final class Plans {
+  /** The member of the plan for all members. */
+  private static final String ALL = "";
+  private static final int MAX_THREADS = 32;
+
+  private final String group;
+  private final Supplier<Object> operation;
+  /** Runs a planning read for a member. */
+  private final BiFunction<String, List<String>, Answer> reader;
+  /** The answers that are the same for all members. They never change, so that every plan chooses the same versions. */
+  private final Map<List<String>, Answer> shared = new ConcurrentHashMap<>();
+  private final Map<String, OperationRun> runs = new ConcurrentHashMap<>();
+  private final Map<String, Boolean> disconnected = new ConcurrentHashMap<>();
+  private final Task task;
+
+  Plans(String group, Supplier<Object> operation, BiFunction<String, List<String>, Answer> reader, Task task) {
+    this.group = group;
+    this.operation = operation;
+    this.reader = reader;
+    this.task = task;
+  }
+
+  /** Returns the plan for all members, or null if the operation needs one for each member. */
+  OperationRun planForAll() {
+    OperationRun run = run(ALL);
+    if (run.reads.values().stream().anyMatch(answer -> answer.needsMember)) {
+      return null;
+    }
+    runs.put(ALL, run);
+    return run;
+  }
+
+  /** Makes new plans for members. */
+  void plan(List<String> members) {
+    if (members.isEmpty()) {
+      return;
+    }
+    planMember(members.get(0)); // It fills the shared answers, each of which is a read of every member.
+    Map<String, String> context = Objects.requireNonNullElse(MDC.getCopyOfContextMap(), Map.of());
+    ExecutorService threads = Executors.newFixedThreadPool(MAX_THREADS);
+    try {
+      CompletableFuture.allOf(members.stream().skip(1).map(member -> CompletableFuture.runAsync(() -> {
+        MDC.setContextMap(context);
+        planMember(member);
+      }, threads)).toArray(CompletableFuture<?>[]::new)).join();
+    } finally {
+      threads.shutdown();
+    }
+  }
+
+  private void planMember(String member) {
+    OperationRun run = run(member);
+    disconnected.put(member, run.reads.values().stream().anyMatch(answer -> answer.killed));
+    if (!run.deploysManifests) {
+      run.reads.clear(); // They can be lists of all pods, and only a deploy is replayed.
+    }
+    runs.put(member, run);
+  }
+
+  private OperationRun run(String member) {
+    return new OperationRun(group, arguments -> read(member, arguments), List.of()).run(operation, muted(task));
+  }
+
+  private Answer read(String member, List<String> arguments) {
+    Answer answer = shared.get(arguments);
+    if (answer == null) {
+      answer = reader.apply(member, arguments);
+    }
+    return answer.shared && answer.success ? Objects.requireNonNullElse(shared.putIfAbsent(arguments, answer), answer) : answer;
+  }
+
+  /** Returns a task that ignores updates: the log must not show what was only planned. */
+  private static Task muted(Task task) {
+    return Proxies.wrap(Task.class, (method, arguments) -> method.getReturnType() == void.class ? null : method.invoke(task, arguments));
+  }
+
+  /** Adds the fields {@code commands} and {@code plans} to a request. */
+  void addTo(Map<String, Object> request) {
+    Map<Map<String, Object>, Integer> commands = new LinkedHashMap<>();
+    List<Map<String, Object>> plans = new ArrayList<>();
+    runs.forEach((member, run) -> {
+      if (run.failure != null) {
+        plans.add(Map.of("member", member, "error", Objects.toString(run.failure.getMessage(), run.failure.toString()).trim(),
+            "disconnected", disconnected.getOrDefault(member, false)));
+        return;
+      }
+      List<Integer> indexes = new ArrayList<>();
+      run.writes.forEach(write -> indexes.add(commands.computeIfAbsent(write, added -> commands.size())));
+      plans.add(Map.of("member", member, "commands", indexes));
+    });
+    request.put("commands", List.copyOf(commands.keySet()));
+    request.put("plans", plans);
+  }
+
+  /** Returns the result of the operation. It replays a member's plan with the outputs that the member really gave. */
+  Object replay(String member, List<Answer> outputs) {
+    OperationRun planned = runs.getOrDefault(member, runs.get(ALL));
+    if (planned == null || !planned.deploysManifests && !runs.containsKey(ALL)) {
+      return planned == null ? null : planned.result;
+    }
+    OperationRun run = new OperationRun(group,
+        arguments -> planned.reads.containsKey(arguments) ? planned.reads.get(arguments) : read(member, arguments), outputs).run(operation, task);
+    if (run.failure != null) {
+      throw run.failure;
+    }
+    return run.result;
+  }
+}
