@@ -31,6 +31,7 @@ type orcaClient struct{ rest testenv.REST }
 
 // execution is one run of a pipeline.
 type execution struct {
+	ID     string
 	Status string
 	Stages []stageExecution
 }
