@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -16,7 +17,10 @@ const (
 	maxFastWave = 3 * time.Second
 	// healthTTL is how long a member counts as healthy without another check.
 	healthTTL = 2 * time.Second
-	// planTTL is how long plans stay valid while the rollout is paused.
+	// verificationTTL is how long a round of checks of earlier waves allows changes. A member can get its change long
+	// after its wave started: after a pause, a database outage or a takeover, or in a wave above Config.MaxConcurrent.
+	verificationTTL = 10 * time.Second
+	// planTTL is how long plans stay valid while the rollout waits.
 	planTTL = 10 * time.Second
 )
 
@@ -25,8 +29,9 @@ type gate struct {
 	createdAt time.Time
 	// waveStartedAt and waveEndedAt are zero if this owner has not seen the event for the current wave.
 	waveStartedAt, waveEndedAt time.Time
-	// verifyFrom is the start of the current round of checks of earlier members.
-	verifyFrom time.Time
+	// verifyFrom is the start of the current round of checks of earlier members, and verifiedAt the end of the last
+	// round.
+	verifyFrom, verifiedAt time.Time
 	// stalePlans reports that the rollout has waited since its plans were made.
 	stalePlans bool
 	waveCount  int
@@ -69,11 +74,12 @@ func (m *Machine) explainWait(now time.Time) {
 	case m.journal.signals.BlockedBy != "":
 		reason = "waiting for the older rollout " + m.journal.signals.BlockedBy + " to stop"
 		m.gate.stalePlans = true
-	case m.paused(now):
+	case m.paused(now) && m.journal.signals.PollAge > PollTTL: // Otherwise, the signals may only be outdated.
 		reason = "paused: Orca stopped polling the task; the pipeline was canceled, paused or timed out, " +
 			"or Orca is restarting"
 	}
-	if reason != "" && now.Sub(m.gate.createdAt) > planTTL {
+	waiting := reason != "" || m.paused(now) || m.state.Count(Progressing) > 0
+	if waiting && now.Sub(m.gate.createdAt) > planTTL {
 		m.gate.stalePlans = true
 	}
 	if reason != m.state.Reason {
@@ -89,14 +95,16 @@ func (m *Machine) startNextWave(now time.Time) []Action {
 		g.waveEndedAt = now
 	}
 	needsPoll := wave > 1 && wave != m.cfg.PlannedWave && g.waveEndedAt.Sub(g.waveStartedAt) > maxFastWave
-	if !m.mayChange(now) || needsPoll && m.journal.signals.Polled && m.journal.polledAt.Before(g.waveEndedAt) {
+	needsPlans := m.cfg.Replan && (wave != m.cfg.PlannedWave || g.stalePlans)
+	if !m.mayChange(now) || needsPoll && m.journal.signals.Polled && m.journal.polledAt.Before(g.waveEndedAt) ||
+		needsPlans && m.awaitsPreviousOwner(now) {
 		g.verifyFrom = time.Time{}
 		return nil
 	}
-	if actions, verified := m.verify(now); !verified {
+	if actions, verified := m.verify(now, wave); !verified {
 		return actions
 	}
-	if m.cfg.Replan && (wave != m.cfg.PlannedWave || g.stalePlans) {
+	if needsPlans {
 		m.journal.required = m.journal.version
 		if m.journal.saved < m.journal.required || m.journal.inFlight {
 			return nil
@@ -112,19 +120,41 @@ func (m *Machine) startNextWave(now time.Time) []Action {
 	m.state.Started = wave
 	m.journal.version++
 	m.journal.required = m.journal.version
-	g.waveStartedAt, g.waveEndedAt, g.verifyFrom = now, time.Time{}, time.Time{}
+	g.waveStartedAt, g.waveEndedAt, g.verifyFrom, g.verifiedAt = now, time.Time{}, time.Time{}, now
 	return nil
 }
 
-// verify checks the members of earlier waves again. A member can crash, or be repaired by hand, after it was healthy.
-func (m *Machine) verify(now time.Time) (actions []Action, verified bool) {
-	if m.gate.verifyFrom.IsZero() {
-		m.gate.verifyFrom = now.Add(-healthTTL)
+// mayApply reports whether members of the current wave can be changed now. It returns the checks that must pass first.
+func (m *Machine) mayApply(now time.Time) (checks []Action, ok bool) {
+	switch {
+	case m.journal.saved < m.journal.required || !m.mayChange(now):
+		m.gate.verifyFrom = time.Time{}
+		return nil, false
+	case now.Sub(m.gate.verifiedAt) <= verificationTTL:
+		return nil, true
+	}
+	if checks, ok = m.verify(now, m.state.Started); ok {
+		m.gate.verifyFrom, m.gate.verifiedAt = time.Time{}, now
+	}
+	return checks, ok
+}
+
+// verify checks the members before a wave again. A member can crash, or be repaired by hand, after it was healthy.
+func (m *Machine) verify(now time.Time, wave int) (actions []Action, verified bool) {
+	g := &m.gate
+	if slices.ContainsFunc(m.state.Members, func(e Member) bool { return e.Wave < wave && e.Phase == Progressing }) {
+		// The other members' results would be outdated by the time that this member is healthy.
+		g.verifyFrom = time.Time{}
+		return nil, false
+	}
+	if g.verifyFrom.IsZero() {
+		g.verifyFrom = now.Add(-healthTTL)
 	}
 	verified = true
 	for i, member := range m.state.Members {
 		w := &m.work[i]
-		if member.Phase != Healthy || m.cfg.HealthTimeout == 0 || !w.busy && w.healthyAt.After(m.gate.verifyFrom) {
+		if member.Wave >= wave || member.Phase != Healthy || m.cfg.HealthTimeout == 0 ||
+			!w.busy && w.healthyAt.After(g.verifyFrom) {
 			continue
 		}
 		verified = false
@@ -134,4 +164,12 @@ func (m *Machine) verify(now time.Time) (actions []Action, verified bool) {
 		}
 	}
 	return actions, verified
+}
+
+// awaitsPreviousOwner reports whether a change that an earlier owner started may still reach a member. That owner can
+// be alive and within its lease. The rollout must not end until then, because a newer rollout would stop waiting and be
+// overwritten.
+func (m *Machine) awaitsPreviousOwner(now time.Time) bool {
+	return now.Sub(m.gate.createdAt) < SilenceTimeout &&
+		slices.ContainsFunc(m.work, func(w work) bool { return w.unsettled })
 }

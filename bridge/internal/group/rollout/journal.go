@@ -23,6 +23,8 @@ type journal struct {
 	version, saved int
 	// required is the version that the journal must have before the rollout continues.
 	required int
+	// resumed reports that an earlier owner has reached the journal.
+	resumed bool
 
 	inFlight    bool
 	sentVersion int
@@ -42,7 +44,7 @@ func (j *journal) fresh(now time.Time) bool {
 }
 
 func (j *journal) timeout() time.Duration {
-	if j.leaseFrom.IsZero() {
+	if j.leaseFrom.IsZero() && !j.resumed {
 		return firstWriteTimeout
 	}
 	return JournalTimeout

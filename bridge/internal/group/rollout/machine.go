@@ -41,6 +41,8 @@ type work struct {
 	passed bool
 	// resumed reports that an earlier owner marked the member as applying.
 	resumed bool
+	// unsettled reports that an earlier owner may still change the member.
+	unsettled bool
 	// justApplied reports that this owner applied the change and has not checked the member yet.
 	justApplied bool
 	healthyAt   time.Time
@@ -56,9 +58,12 @@ func New(now time.Time, cfg Config, members []Member) *Machine {
 // Resume returns a machine that continues from the state in the journal.
 func Resume(now time.Time, cfg Config, state State) *Machine {
 	m := newMachine(now, cfg, state)
-	m.accepted = true
+	m.accepted, m.journal.resumed = true, true
+	// An owner asks for new plans only after it has waited for the owners before it.
+	replanned := cfg.PlannedWave > state.Started
 	for i, member := range m.state.Members {
 		m.work[i].resumed = member.Phase == Applying
+		m.work[i].unsettled = member.Phase == Applying || member.Phase == Failed && member.Changed && !replanned
 	}
 	return m
 }
@@ -120,6 +125,7 @@ func (m *Machine) DryRunEnded(member string, r Result) {
 func (m *Machine) ApplyEnded(member string, r Result) {
 	i := m.index[member]
 	m.work[i].busy, m.work[i].justApplied = false, true
+	m.work[i].unsettled = m.work[i].unsettled && r.Verdict != Success
 	switch {
 	case r.Verdict != Success:
 		m.state.Members[i].Changed = !r.Untouched || m.work[i].resumed
@@ -226,7 +232,7 @@ func (m *Machine) advance(now time.Time) []Action {
 	}
 	m.expire(now)
 	if m.state.Stopping {
-		m.drain()
+		m.drain(now)
 		return nil
 	}
 	m.explainWait(now)
@@ -240,6 +246,7 @@ func (m *Machine) advance(now time.Time) []Action {
 	switch {
 	case !m.journal.fresh(now):
 		// The rollout may have been superseded, and its state must not become the group's desired state then.
+	case m.awaitsPreviousOwner(now):
 	case m.state.Count(Healthy, Applied) == 0:
 		m.end(Stopped)
 	case m.state.Count(Failed, Skipped) > 0:
@@ -252,8 +259,11 @@ func (m *Machine) advance(now time.Time) []Action {
 
 // runWave applies the change to the members of the current wave and checks their health.
 func (m *Machine) runWave(now time.Time) (actions []Action) {
-	free := m.cfg.MaxConcurrent - m.inFlight(Applying)
-	mayApply := m.journal.saved >= m.journal.required && m.mayChange(now)
+	busy, mayApply := m.inFlight(Applying), false
+	free := m.cfg.MaxConcurrent - busy
+	if m.state.Count(Applying) > busy {
+		actions, mayApply = m.mayApply(now)
+	}
 	for i, member := range m.state.Members {
 		switch w := &m.work[i]; {
 		case w.busy:
@@ -272,8 +282,8 @@ func (m *Machine) runWave(now time.Time) (actions []Action) {
 }
 
 // drain ends a stopping rollout once no change is in flight. A member is never left in the middle of its plan.
-func (m *Machine) drain() {
-	if m.inFlight(Applying) > 0 {
+func (m *Machine) drain(now time.Time) {
+	if m.inFlight(Applying) > 0 || m.awaitsPreviousOwner(now) {
 		return
 	}
 	started := 0

@@ -1,0 +1,206 @@
+package rollout
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+)
+
+// script drives one machine by hand. It answers each Save and collects the other actions.
+type script struct {
+	t       *testing.T
+	m       *Machine
+	now     time.Time
+	signals Signals
+	// databaseDown makes each Save fail.
+	databaseDown bool
+	actions      []Action
+}
+
+func scriptConfig() Config {
+	return Config{
+		Split:         func(members []string) [][]string { return canaryThen(2, members) },
+		MaxConcurrent: 1, HealthTimeout: time.Minute, LastWaveTimeout: time.Minute,
+	}
+}
+
+func newScript(t *testing.T, members ...Member) *script {
+	s := &script{t: t, now: time.Unix(1000, 0)}
+	s.m = New(s.now, scriptConfig(), members)
+	return s
+}
+
+// resumedScript resumes a rollout in which the canary "a" is healthy and "b" is in the second wave.
+func resumedScript(t *testing.T, cfg Config, b Phase) *script {
+	s := &script{t: t, now: time.Unix(1000, 0)}
+	state := State{Outcome: Running, Started: 1, Members: []Member{
+		{Name: "a", Wave: 1, Phase: Healthy, Changed: true},
+		{Name: "b", Wave: 2, Phase: b, Changed: b != Pending},
+	}}
+	if b != Pending {
+		state.Started = 2
+	}
+	s.m = Resume(s.now, cfg, state)
+	return s
+}
+
+// advance lets virtual time pass.
+func (s *script) advance(d time.Duration) {
+	for end := s.now.Add(d); s.now.Before(end); s.now = s.now.Add(TickInterval) {
+		for _, action := range s.m.Next(s.now) {
+			switch _, isSave := action.(Save); {
+			case !isSave:
+				s.actions = append(s.actions, action)
+			case s.databaseDown:
+				s.m.SaveFailed(s.now, "connection refused")
+			default:
+				s.m.Saved(s.signals)
+			}
+		}
+	}
+}
+
+// expect advances the time and compares the actions since the last expectation.
+func (s *script) expect(within time.Duration, want ...Action) {
+	s.t.Helper()
+	if s.advance(within); !reflect.DeepEqual(s.actions, want) {
+		s.t.Fatalf("actions = %+v, want %+v", s.actions, want)
+	}
+	s.actions = nil
+}
+
+func (s *script) expectFinish(within time.Duration, outcome Outcome, message string) State {
+	s.t.Helper()
+	s.advance(within)
+	state := s.m.State()
+	s.expect(0, Finish{State: state})
+	if state.Outcome != outcome || !strings.Contains(state.Error(false), message) {
+		s.t.Fatalf("result = %s, %q; want %s, %q", state.Outcome, state.Error(false), outcome, message)
+	}
+	return state
+}
+
+func verifyCanary() Check { return Check{Member: "a", Timeout: time.Minute, Verify: true} }
+
+func TestMachine_SkipsDryRunIfMemberAlreadyFailed(t *testing.T) {
+	s := newScript(t, Member{Name: "a", Phase: Pending},
+		Member{Name: "b", Phase: Failed, Problem: Problem{Reason: "out of scope"}})
+	s.expectFinish(time.Second, Refused, "1 of 2 clusters rejected the change; nothing was changed:\n  b: out of scope")
+}
+
+func TestMachine_RefusesIfAllMembersAreSkipped(t *testing.T) {
+	s := newScript(t, Member{Name: "a", Phase: Pending})
+	s.expect(time.Second, DryRun{Member: "a"})
+	s.m.DryRunEnded("a", untouched(Skip, "disconnected"))
+	s.expectFinish(time.Second, Refused, "no member is available; nothing was changed:\n  a: disconnected")
+}
+
+func TestMachine_RejectionDoesNotWaitForDatabase(t *testing.T) {
+	s := newScript(t, Member{Name: "a", Phase: Pending})
+	s.databaseDown = true
+	s.expect(time.Second, DryRun{Member: "a"})
+	s.m.DryRunEnded("a", failure("denied"))
+	s.expectFinish(time.Second, Refused, "a: denied")
+}
+
+func TestMachine_RejectedApplyLeavesMemberUnchanged(t *testing.T) {
+	s := newScript(t, Member{Name: "a", Phase: Pending})
+	s.expect(time.Second, DryRun{Member: "a"})
+	s.m.DryRunEnded("a", Result{Verdict: Success})
+	s.expect(time.Second, Apply{Member: "a"})
+	s.m.ApplyEnded("a", untouched(Failure, "denied"))
+	s.expectFinish(time.Second, Stopped, "0 of 1 clusters changed")
+}
+
+func TestMachine_NewRolloutGivesUpOnDatabaseEarly(t *testing.T) {
+	s := newScript(t, Member{Name: "a", Phase: Pending})
+	s.databaseDown = true
+	s.expect(time.Second, DryRun{Member: "a"})
+	s.m.DryRunEnded("a", Result{Verdict: Success})
+	s.expectFinish(firstWriteTimeout+time.Second, Refused, "the database has been unavailable for 1m0s")
+}
+
+func TestResume_WaitsForDatabaseLikePreviousOwner(t *testing.T) {
+	s := resumedScript(t, scriptConfig(), Pending)
+	s.databaseDown = true
+	s.expect(JournalTimeout - time.Second)
+	s.databaseDown = false
+	s.expect(2*time.Second, verifyCanary())
+}
+
+func TestResume_ChecksEarlierWavesBeforeApplying(t *testing.T) {
+	s := resumedScript(t, scriptConfig(), Applying)
+	s.expect(time.Second, verifyCanary())
+	s.m.CheckEnded(s.now, "a", Result{Verdict: Success})
+	s.expect(time.Second, Apply{Member: "b", Resumed: true})
+}
+
+func TestResume_StopWaitsForChangesOfPreviousOwner(t *testing.T) {
+	s := resumedScript(t, scriptConfig(), Applying)
+	s.signals.Stop = "aborted"
+	s.expect(SilenceTimeout - time.Second)
+	state := s.expectFinish(2*time.Second, Stopped, "b: the result is unknown")
+	if !state.Members[1].Changed {
+		t.Error("a member with an unknown result is not marked as changed")
+	}
+}
+
+func TestResume_FailedMemberDelaysReplanButNotNewPlans(t *testing.T) {
+	state := State{Outcome: Running, Started: 1, Members: []Member{
+		{Name: "a", Wave: 1, Phase: Failed, Changed: true}, {Name: "b", Wave: 2, Phase: Pending},
+	}}
+	cfg := scriptConfig()
+	cfg.MaxFailures, cfg.LastWaveTimeout, cfg.Replan, cfg.PlannedWave = 1, 0, true, 1
+	s := &script{t: t, now: time.Unix(1000, 0)}
+	s.m = Resume(s.now, cfg, state)
+	s.expect(SilenceTimeout - time.Second)
+	s.expect(2*time.Second, Replan{Wave: 2, Members: []string{"b"}})
+
+	cfg.PlannedWave = 2
+	s.m = Resume(s.now, cfg, state)
+	s.expect(time.Second, Apply{Member: "b"})
+	s.m.ApplyEnded("b", Result{Verdict: Success})
+	s.expectFinish(time.Second, Partial, "")
+}
+
+func TestMachine_ReplansAfterWaitingForEarlierWave(t *testing.T) {
+	cfg := scriptConfig()
+	cfg.Replan, cfg.PlannedWave = true, 2
+	s := resumedScript(t, cfg, Pending)
+	s.expect(time.Second, verifyCanary())
+	s.m.CheckProgressed("a", "0 of 1 replicas are ready")
+	s.expect(planTTL)
+	s.m.CheckEnded(s.now, "a", Result{Verdict: Success})
+	s.expect(time.Second, Replan{Wave: 2, Members: []string{"b"}})
+}
+
+func TestMachine_PausesAndThenAbandonsWithoutPolls(t *testing.T) {
+	s := resumedScript(t, scriptConfig(), Pending)
+	s.signals = Signals{Polled: true, PollAge: time.Minute}
+	s.expect(time.Second)
+	if line := s.m.State().Progress(); !strings.HasPrefix(line, "paused: Orca stopped polling") {
+		t.Errorf("progress = %q", line)
+	}
+	s.signals.PollAge = AbandonTimeout + time.Second
+	s.expectFinish(2*time.Second, Stopped, "(1 of 2 clusters changed, 1 not started): Orca has not polled the task")
+}
+
+func TestMachine_WaitsForNewPollAfterSlowWave(t *testing.T) {
+	s := resumedScript(t, scriptConfig(), Pending)
+	s.signals = Signals{Polled: true, PollAge: 4 * time.Second}
+	s.expect(3 * time.Second)
+	s.signals.PollAge = 0
+	s.expect(2*time.Second, verifyCanary())
+}
+
+func TestMachine_DoesNotBlameOrcaForSlowDatabase(t *testing.T) {
+	s := resumedScript(t, scriptConfig(), Progressing)
+	s.signals = Signals{Polled: true, PollAge: 4 * time.Second}
+	s.advance(time.Second)
+	s.m.Next(s.now) // This Save is not answered.
+	s.m.Next(s.now.Add(8 * time.Second))
+	if reason := s.m.State().Reason; strings.Contains(reason, "Orca") {
+		t.Errorf("reason = %q", reason)
+	}
+}
