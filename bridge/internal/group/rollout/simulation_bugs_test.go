@@ -1,0 +1,80 @@
+package rollout
+
+import (
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/internal/testing/seed"
+)
+
+// TestSimulation_FindsPlantedBugs shows that each invariant can fail. A planted bug tampers with the machine's fields
+// before each call of Next, so the production code needs no switches.
+func TestSimulation_FindsPlantedBugs(t *testing.T) {
+	const maxEpisodes = 20_000
+	for _, tc := range []struct {
+		name string
+		want rule
+		bug  func(o *owner)
+	}{
+		{"skips a member that rejects the dry run", rulePreflight, func(o *owner) {
+			for i, member := range o.m.state.Members {
+				if !o.m.accepted && member.Phase == Failed {
+					o.m.state.Members[i].Phase = Skipped
+				}
+			}
+		}},
+		{"does not wait for health", ruleWaves, func(o *owner) { o.m.cfg.HealthTimeout = 0 }},
+		{"does not check earlier waves again", ruleWaves, func(o *owner) {
+			for i := range o.m.work {
+				o.m.work[i].healthyAt = o.w.clock()
+			}
+		}},
+		{"keeps outdated plans", rulePlans, func(o *owner) { o.m.gate.stalePlans = false }},
+		{"forgets that an apply is resumed", ruleAtMostOnce, func(o *owner) {
+			for i := range o.m.work {
+				o.m.work[i].resumed = false
+			}
+		}},
+		{"tolerates any failure in the last wave", ruleSuccess, func(o *owner) {
+			if s := o.m.state; s.Started > 0 && s.Started == s.Waves() {
+				o.m.cfg.MaxFailures = len(s.Members)
+			}
+		}},
+		{"ignores missing polls", ruleStop, func(o *owner) { o.m.journal.signals.Polled = false }},
+		{"ignores a stop request", ruleStop, func(o *owner) {
+			if o.m.state.Reason == abortReason {
+				o.m.state.Stopping = false
+			}
+		}},
+		{"does not wait for an older rollout", ruleOrder, func(o *owner) { o.m.journal.signals.BlockedBy = "" }},
+		{"ends while the previous owner can change a member", ruleOrder, func(o *owner) {
+			for i := range o.m.work {
+				o.m.work[i].unsettled = false
+			}
+		}},
+		{"applies before the journal has the wave", ruleChanged, func(o *owner) { o.m.journal.required = 0 }},
+		{"never abandons a canceled rollout", ruleEnds, func(o *owner) {
+			if earliest := o.w.clock().Add(-time.Minute); o.m.journal.polledAt.Before(earliest) {
+				o.m.journal.polledAt = earliest
+			}
+		}},
+		{"treats an Orca restart as a cancellation", ruleSurvives, func(o *owner) {
+			if o.m.paused(o.w.clock()) {
+				o.m.Stop("canceled")
+			}
+		}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			first := seed.Get(t)
+			for i := range uint64(maxEpisodes) {
+				w := newWorld(first + i)
+				w.bug = tc.bug
+				if w.run(); w.violated == tc.want {
+					t.Logf("found in episode %d: %s", i+1, w.violation)
+					return
+				}
+			}
+			t.Errorf("%d episodes did not violate %q", maxEpisodes, tc.want)
+		})
+	}
+}

@@ -1,0 +1,143 @@
+package rollout
+
+import "time"
+
+// This file models how members answer (preflight.go, apply.go, resume.go and check.go of package group). A plan has one
+// step, and the driver's read before a change does not protect it, as for every object that is not a controller.
+
+func failure(reason string) Result { return Result{Problem: Problem{Reason: reason}} }
+
+func untouched(verdict Verdict, reason string) Result {
+	return Result{Problem: Problem{Reason: reason}, Verdict: verdict, Untouched: true}
+}
+
+// reaches reports whether the owner can send operations to a cluster. A new agent process does not connect to a bridge
+// that is gone or partitioned.
+func (o *owner) reaches(c *cluster) bool {
+	return o.w.now >= c.offlineUntil && (o.replacedAt == 0 || c.restartedAt < o.replacedAt)
+}
+
+func (o *owner) dryRun(a DryRun) {
+	w, t := o.w, o.r.targets[a.Member]
+	w.after(w.agentDelay(maxReadDelay), func() {
+		result := Result{Verdict: Success}
+		switch {
+		case !o.reaches(t.cluster) && w.skipAbsent:
+			w.reached[skippedMember]++
+			result, t.skipped = untouched(Skip, "disconnected"), true
+		case !o.reaches(t.cluster):
+			result = failure("disconnected")
+		case t.defect == rejectsDryRun:
+			w.reached[rejectedInPreflight]++
+			result = failure("denied")
+		default:
+			t.passed = true
+		}
+		o.deliver(func() { o.m.DryRunEnded(a.Member, result) })
+	})
+}
+
+// apply sends the change to an agent. The change takes effect even if the owner has crashed since.
+func (o *owner) apply(a Apply, report func(Result)) {
+	w, t := o.w, o.r.targets[a.Member]
+	process := t.process
+	if a.Resumed {
+		w.reached[resumedApply]++
+	}
+	if o.r.row != nil && o.r.row.owner != o {
+		w.reached[appliedByReplacedOwner]++
+	}
+	if o.r.wasPaused {
+		w.reached[continuedAfterPause]++
+	}
+	w.after(w.agentDelay(maxApplyDelay), func() {
+		result := untouched(Failure, "disconnected")
+		if o.reaches(t.cluster) && t.process == process {
+			result = o.execute(a, t)
+		}
+		w.after(w.agentDelay(maxReadDelay), func() {
+			if !result.Untouched && !o.reaches(t.cluster) {
+				result = failure("the result is unknown")
+			}
+			t.applied = t.applied || result.Verdict == Success
+			o.deliver(func() { report(result) })
+		})
+	})
+}
+
+func (o *owner) execute(a Apply, t *target) Result {
+	w := o.w
+	if t.ledgerProcess == t.process {
+		w.reached[answeredByLedger]++
+		return t.ledgerResult
+	}
+	if a.Resumed && t.waveProcess != t.process {
+		w.reached[resumedWithoutLedger]++
+		switch {
+		case w.idempotent && t.content == o.r:
+			return Result{Verdict: Success}
+		case !w.idempotent || t.effects > 0:
+			return failure("the result is unknown")
+		}
+	}
+	t.ledgerProcess, t.ledgerResult = t.process, Result{Verdict: Success}
+	switch t.defect {
+	case rejectsApply:
+		t.ledgerResult = untouched(Failure, "denied")
+	case changedSinceDryRun:
+		t.ledgerResult = untouched(Conflict, "changed after the rollout started")
+	case failsHalfway:
+		w.change(o.r, t)
+		t.content, t.ledgerResult = nil, failure("internal error")
+	default:
+		w.change(o.r, t)
+	}
+	return t.ledgerResult
+}
+
+func (w *world) change(r *request, t *target) {
+	w.logf("%s changes %s", r.id, t.name)
+	t.effects++
+	w.checkChange(r, t)
+	t.content, t.newest, t.readyAt = r, r, w.now+w.upTo(w.maxStartupDelay)
+}
+
+// check reads a member until it is healthy or has failed. reported is the last reason that the machine was told.
+func (o *owner) check(a Check, deadline time.Duration, reported string) {
+	w, t := o.w, o.r.targets[a.Member]
+	w.after(w.agentDelay(maxReadDelay), func() {
+		if o.ended {
+			return
+		}
+		result, waiting := Result{Verdict: Success}, ""
+		switch {
+		case w.now > deadline:
+			result = failure("not healthy in time")
+		case !o.reaches(t.cluster):
+			waiting = "disconnected"
+		case t.content != o.r:
+			if t.newest == o.r {
+				w.reached[repairDetected]++
+			}
+			result = Result{Verdict: Conflict, Problem: Problem{Reason: "no longer has this change"}}
+		case t.defect == crashLoops:
+			result = failure("CrashLoopBackOff")
+		case t.defect == neverHealthy || w.now < t.readyAt:
+			waiting = "0 of 1 replicas are ready"
+		default:
+			t.healthyAt = w.now
+		}
+		if waiting != "" {
+			if waiting != reported {
+				o.deliver(func() { o.m.CheckProgressed(a.Member, waiting) })
+			}
+			w.after(w.upTo(2*time.Second), func() { o.check(a, deadline, waiting) })
+			return
+		}
+		if result.Verdict != Success && t.healthyAt != 0 {
+			w.reached[verificationFailed]++
+		}
+		o.note(a.Member, result)
+		o.deliver(func() { o.m.CheckEnded(w.clock(), a.Member, result) })
+	})
+}
