@@ -167,8 +167,8 @@ func (m *Machine) verify(now time.Time, wave int) (actions []Action, verified bo
 }
 
 // awaitsPreviousOwner reports whether a change that an earlier owner started may still reach a member. That owner can
-// be alive and within its lease. The rollout must not end until then, because a newer rollout would stop waiting and be
-// overwritten.
+// be alive and within its lease. The rollout must not end until then, because a newer rollout would stop waiting and
+// be overwritten.
 func (m *Machine) awaitsPreviousOwner(now time.Time) bool {
 	return now.Sub(m.gate.createdAt) < SilenceTimeout &&
 		slices.ContainsFunc(m.work, func(w work) bool { return w.unsettled })

@@ -86,7 +86,8 @@ func verifyCanary() Check { return Check{Member: "a", Timeout: time.Minute, Veri
 func TestMachine_SkipsDryRunIfMemberAlreadyFailed(t *testing.T) {
 	s := newScript(t, Member{Name: "a", Phase: Pending},
 		Member{Name: "b", Phase: Failed, Problem: Problem{Reason: "out of scope"}})
-	s.expectFinish(time.Second, Refused, "1 of 2 clusters rejected the change; nothing was changed:\n  b: out of scope")
+	s.expectFinish(time.Second, Refused,
+		"1 of 2 clusters rejected the change; nothing was changed:\n  b: out of scope")
 }
 
 func TestMachine_RefusesIfAllMembersAreSkipped(t *testing.T) {

@@ -120,7 +120,7 @@ func crashBridge(w *world, r *request) {
 	}
 }
 
-// partitionBridge cuts an owner off from the plugin and the database, but not from the agents. The owner keeps running.
+// partitionBridge cuts an owner off from the plugin and the database, but not from the agents. It keeps running.
 func partitionBridge(w *world, r *request) {
 	if o := r.owner; o != nil && o.hasSaved {
 		o.partitionedUntil = w.now + w.upTo(90*time.Second)

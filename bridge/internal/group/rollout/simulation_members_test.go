@@ -2,8 +2,8 @@ package rollout
 
 import "time"
 
-// This file models how members answer (preflight.go, apply.go, resume.go and check.go of package group). A plan has one
-// step, and the driver's read before a change does not protect it, as for every object that is not a controller.
+// This file models how members answer (preflight.go, apply.go, resume.go and check.go of package group). A plan has
+// one step, and the driver's read before a change does not protect it, as for every object that is not a controller.
 
 func failure(reason string) Result { return Result{Problem: Problem{Reason: reason}} }
 
