@@ -167,7 +167,7 @@ func (s *site) refused(t *testing.T) {
 		must.NoError(t, second.MakeNamespace(ctx))
 	}
 	_, err := second.Deploy(ctx, second.Manifests(1, "one")...)
-	if err == nil || !strings.Contains(err.Error(), "1 of 3 clusters refuse this, and nothing was changed") ||
+	if err == nil || !strings.Contains(err.Error(), "1 of 3 clusters rejected the change; nothing was changed") ||
 		!strings.Contains(err.Error(), s.accounts[2]+": ") {
 		t.Errorf("the task says: %v", err)
 	}
@@ -227,7 +227,7 @@ func (s *site) failed(t *testing.T) {
 	one.App = "picky"
 	_, err := one.Deploy(ctx, s.web(one.App, "fast"))
 	if err == nil || !strings.Contains(err.Error(),
-		"stopped after wave 2 of 3; 2 of 3 clusters have the change, and 1 were not begun") ||
+		"rollout stopped in wave 2 of 3 (2 of 3 clusters changed, 1 not started)") ||
 		!strings.Contains(err.Error(), s.accounts[1]+": ") || !strings.Contains(err.Error(), "0 of 1 pods are ready") {
 		t.Errorf("the task says: %v", err)
 	}

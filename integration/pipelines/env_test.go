@@ -30,6 +30,8 @@ const (
 	quickGroup = "fleet-quick"
 	// tolerantGroup allows one member to fail.
 	tolerantGroup = "fleet-tolerant"
+	// quickTolerantGroup is a quickGroup that allows one member to fail.
+	quickTolerantGroup = "fleet-quick-tolerant"
 	// skipAbsentGroup is a quickGroup that leaves out disconnected members.
 	skipAbsentGroup = "fleet-skip-absent"
 	// freezableGroup is reserved for the case that freezes it.
@@ -109,11 +111,12 @@ func (s *suite) createGroups(t *testing.T) {
 	t.Helper()
 	ctx := must.Within(t, 3*time.Minute)
 	groups := map[string]object{
-		defaultGroup:    {"settle": "9m"},
-		quickGroup:      {"settle": "20s"},
-		tolerantGroup:   {"settle": "9m", "maximumFailures": 1},
-		skipAbsentGroup: {"settle": "20s", "skipAbsent": true},
-		freezableGroup:  {"settle": "9m"},
+		defaultGroup:       {"settle": "9m"},
+		quickGroup:         {"settle": "20s"},
+		tolerantGroup:      {"settle": "9m", "maximumFailures": 1},
+		quickTolerantGroup: {"settle": "20s", "maximumFailures": 1},
+		skipAbsentGroup:    {"settle": "20s", "skipAbsent": true},
+		freezableGroup:     {"settle": "9m"},
 	}
 	for name, group := range groups {
 		group["name"], group["waves"] = name, []int{1}

@@ -56,11 +56,14 @@ func TestGroupFaults(t *testing.T) {
 		{"blue_green_unready_in_last_wave", quickGroup, blueGreenUnreadyInLastWave},
 		{"failure_names_member", defaultGroup, failureNamesMember},
 		{"maximum_failures_in_last_wave", tolerantGroup, maximumFailuresInLastWave},
+		{"blue_green_leaves_out_failed_member", quickTolerantGroup, blueGreenLeavesOutFailedMember},
 
 		{"stateful_set_partition", quickGroup, statefulSetPartition},
 		{"stateful_set_on_delete", quickGroup, statefulSetOnDelete},
 
 		{"blue_green_with_different_pods", defaultGroup, blueGreenWithDifferentPods},
+		{"blue_green_with_different_versions", defaultGroup, blueGreenWithDifferentVersions},
+		{"undo_with_different_revisions", defaultGroup, undoWithDifferentRevisions},
 		{"source_capacity_per_member", defaultGroup, sourceCapacityPerMember},
 		{"different_config_map_versions", defaultGroup, differentConfigMapVersions},
 	} {
@@ -108,22 +111,30 @@ func awaitRollout(c *testCase, e *execution, what string, holds func(*adminv1.Ro
 	return found
 }
 
-// expectStopped asserts that the rollout of a stopped pipeline pauses, and that it does not continue when the canary
-// becomes healthy. It then aborts the rollout.
-func expectStopped(c *testCase, e *execution, laterWave map[int][]string) {
+func isPaused(r *adminv1.Rollout) bool { return strings.HasPrefix(r.GetReason(), "paused") }
+
+// abortWhenPaused waits until the rollout of a stopped pipeline has paused, aborts it, and waits for its task to fail.
+func abortWhenPaused(c *testCase, e *execution) {
 	c.t.Helper()
-	paused := func(r *adminv1.Rollout) bool { return strings.HasPrefix(r.GetReason(), "paused") }
-	awaitRollout(c, e, "is paused", paused)
-	c.openGate(canary)
-	r := awaitRollout(c, e, "is paused after a healthy canary", func(r *adminv1.Rollout) bool {
-		return paused(r) && r.GetWaves()[0].GetMembers()[0].GetState() == "healthy"
-	})
-	_, err := c.admin.AbortRollouts(c.ctx,
-		connect.NewRequest(&adminv1.AbortRolloutsRequest{Group: c.account, Id: r.GetId()}))
+	_, err := c.admin.AbortRollouts(c.ctx, connect.NewRequest(&adminv1.AbortRolloutsRequest{
+		Group: c.account, Id: awaitRollout(c, e, "is paused", isPaused).GetId(),
+	}))
 	must.NoError(c.t, err)
 	if task := c.awaitTask(e); !task.Status.Failed {
 		c.t.Errorf("want a failed Clouddriver task, got %q", task.Status.Status)
 	}
+}
+
+// expectStopped asserts that the rollout of a stopped pipeline pauses, and that it does not continue when the canary
+// becomes healthy.
+func expectStopped(c *testCase, e *execution, laterWave map[int][]string) {
+	c.t.Helper()
+	awaitRollout(c, e, "is paused", isPaused)
+	c.openGate(canary)
+	awaitRollout(c, e, "is paused after a healthy canary", func(r *adminv1.Rollout) bool {
+		return isPaused(r) && r.GetWaves()[0].GetMembers()[0].GetState() == "healthy"
+	})
+	abortWhenPaused(c, e)
 	c.expectIn(canary, healthyWeb(badImage)...)
 	c.expectUntouched(laterWave)
 }
@@ -309,6 +320,19 @@ func blueGreenUnreadyInLastWave(c *testCase) {
 	}
 }
 
+// The pipeline continues without the third member, whose old pods must keep their traffic.
+func blueGreenLeavesOutFailedMember(c *testCase) {
+	c.openGate(canary, second)
+	c.runToSuccess(c.deploy(c.service()), c.deployWithTraffic("bluegreen", c.replicaSet("web:1")))
+	c.runToSuccess(c.deployWithTraffic("bluegreen", c.gated(c.replicaSet("web:2"))))
+	for _, n := range []int{canary, second} {
+		c.expectIn(n, "Service front", "ReplicaSet web-v000 web:1 x2", "Pods web:1 ready x2",
+			"ReplicaSet web-v001 web:2 traffic x2", "Pods web:2 ready traffic x2")
+	}
+	c.expectIn(third, "Service front", "ReplicaSet web-v000 web:1 traffic x2", "Pods web:1 ready traffic x2",
+		"ReplicaSet web-v001 web:2 traffic x2", "Pods web:2 unready traffic x2")
+}
+
 // deployFailingInLastWave runs a Deployment that exceeds its progress deadline only in the third cluster.
 func deployFailingInLastWave(c *testCase, wantStatus string) *execution {
 	c.t.Helper()
@@ -360,6 +384,31 @@ func blueGreenWithDifferentPods(c *testCase) {
 	for _, n := range c.members {
 		c.expectIn(n, "Service front", "ReplicaSet web-v001 web:2 traffic x2", "Pods web:2 ready traffic x2",
 			fmt.Sprintf("ReplicaSet web-v000 web:1 x%d", n+1), fmt.Sprintf("Pods web:1 ready x%d", n+1))
+	}
+}
+
+// Only the second member has v001. Each member keeps the capacity of its own latest version.
+func blueGreenWithDifferentVersions(c *testCase) {
+	c.runToSuccess(c.deploy(c.service()), c.deployWithTraffic("bluegreen", c.replicaSet("web:1")))
+	c.runToSuccess(
+		c.deployWithTraffic("bluegreen", c.replicaSet("web:hotfix").withSpec("replicas", 3)).
+			on(c.clusters[second].account))
+	c.runToSuccess(c.deployWithTraffic("bluegreen",
+		c.replicaSet("web:2").withSpec("replicas", 1).withStrategy("use-source-capacity", "true")))
+	old := []string{"Service front", "ReplicaSet web-v000 web:1 x2", "Pods web:1 ready x2"}
+	for _, n := range []int{canary, third} {
+		c.expectIn(n, append(old, "ReplicaSet web-v002 web:2 traffic x2", "Pods web:2 ready traffic x2")...)
+	}
+	c.expectIn(second, append(old, "ReplicaSet web-v001 web:hotfix x3", "Pods web:hotfix ready x3",
+		"ReplicaSet web-v002 web:2 traffic x3", "Pods web:2 ready traffic x3")...)
+}
+
+func undoWithDifferentRevisions(c *testCase) {
+	c.runToSuccess(c.deploy(c.deployment("web:1")),
+		c.deploy(c.deployment("web:hotfix")).on(c.clusters[third].account), c.deploy(c.deployment("web:2")))
+	c.runToSuccess(c.undo())
+	for n, image := range []string{canary: "web:1", second: "web:1", third: "web:hotfix"} {
+		c.expectIn(n, healthyWeb(image)...)
 	}
 }
 

@@ -73,7 +73,9 @@ func deployHealthy(c *testCase) {
 func deployNeverReady(c *testCase) {
 	e := c.runToFailure(c.deploy(c.deployment(unreadyImage)).withTimeout(stageTimeout))
 	c.expectError(e, "timed out")
-	c.awaitTask(e)
+	if c.isGroup() {
+		abortWhenPaused(c, e)
+	}
 	c.expectOnlyInFirstWave("Deployment web web:unready x2", "Pods web:unready unready x2")
 }
 
