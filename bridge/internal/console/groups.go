@@ -1,11 +1,13 @@
 package console
 
 import (
+	"context"
 	"errors"
 	"net/http"
 
 	"connectrpc.com/connect"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -56,7 +58,14 @@ func (c *Console) lacking(v *visit) error { return c.syncGroup(v, true) }
 func (c *Console) sync(v *visit) error    { return c.syncGroup(v, false) }
 
 func (c *Console) syncGroup(v *visit, dry bool) error {
-	r, err := c.api.SyncGroup(v.Context(), connect.NewRequest(&adminv1.SyncGroupRequest{Group: v.PathValue("name"),
+	ctx := v.Context()
+	if !dry {
+		// A sync can take longer than a browser or a proxy waits, so only the end of the user's token cancels it.
+		var end func()
+		ctx, end = c.door.Enter(v.WithContext(context.WithoutCancel(ctx)), v.who)
+		defer end()
+	}
+	r, err := c.api.SyncGroup(ctx, connect.NewRequest(&adminv1.SyncGroupRequest{Group: v.PathValue("name"),
 		DryRun: dry}))
 	if err != nil {
 		return err
@@ -74,9 +83,10 @@ func (c *Console) showGroup(v *visit, sync *adminv1.SyncGroupResponse, synced bo
 			continue
 		}
 		p := groupPage{Group: g, Sync: sync, Synced: synced, May: maySetGroups(v)}
+		members := c.lastRolloutMembers(v.Context(), g)
 		for i, wave := range g.GetWaves() {
 			for _, account := range wave.GetAccounts() {
-				p.Members = append(p.Members, groupMember{account, i + 1, lastOf(g.GetLast(), account)})
+				p.Members = append(p.Members, groupMember{account, i + 1, memberStatus(members, account)})
 			}
 		}
 		for _, a := range sync.GetAccounts() {
@@ -89,16 +99,36 @@ func (c *Console) showGroup(v *visit, sync *adminv1.SyncGroupResponse, synced bo
 	return connect.NewError(connect.CodeNotFound, errors.New("there is no such group"))
 }
 
-// lastOf says whether an account has the last change of its group.
-func lastOf(last *adminv1.Group_Last, account string) string {
-	problem, ended := last.GetAccounts()[account]
-	switch {
-	case last == nil:
-		return ""
-	case !ended:
-		return "does not have it"
-	case problem != "":
-		return problem
+// lastRolloutMembers returns the members of a group's newest rollout by account, or nil if the rollout is unknown.
+func (c *Console) lastRolloutMembers(ctx context.Context, g *adminv1.Group) map[string]*adminv1.Rollout_Member {
+	if g.GetLast() == nil {
+		return nil
 	}
-	return "has it"
+	r, err := c.api.ListRollouts(ctx, connect.NewRequest(&adminv1.ListRolloutsRequest{Group: g.GetName(), Limit: 1}))
+	if err != nil || len(r.Msg.GetRollouts()) == 0 {
+		return nil // The rest of the page does not need the database.
+	}
+	last, members := r.Msg.GetRollouts()[0], map[string]*adminv1.Rollout_Member{}
+	for _, wave := range append(last.GetWaves(), &adminv1.Rollout_Wave{Members: last.GetWithoutWave()}) {
+		for _, m := range wave.GetMembers() {
+			members[m.GetAccount()] = m
+		}
+	}
+	return members
+}
+
+// memberStatus describes an account's state in the last rollout of its group.
+func memberStatus(members map[string]*adminv1.Rollout_Member, account string) string {
+	m := members[account]
+	switch phase := rollout.Phase(m.GetState()); {
+	case members == nil:
+		return ""
+	case m == nil || phase == rollout.Pending:
+		return "does not have it"
+	case phase == rollout.Healthy || phase == rollout.Applied:
+		return "has it"
+	case m.GetReason() == "":
+		return m.GetState()
+	}
+	return m.GetState() + ": " + m.GetReason()
 }

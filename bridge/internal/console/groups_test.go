@@ -14,8 +14,10 @@ func (w *world) group() {
 		`{"definition":"{\"name\":\"everywhere\",\"accounts\":[\"*\"]}"}`); code != http.StatusOK {
 		w.t.Fatal(code, said)
 	}
-	w.db.Exec(w.t, `INSERT INTO fairlead_group_change VALUES ('1', 'everywhere', 'apply', 'shop/ConfigMap settings',
- 'ada', '', 'b', 'o', 'partial', 1, '{}', '', NULL, 1, UNIX_TIMESTAMP() * 1000, UNIX_TIMESTAMP() * 1000, 'o')`)
+	w.db.Exec(w.t, `INSERT INTO fairlead_group_change (id, grp, verb, target, user, execution, bridge, owner, state,
+ waves, plan, command, version, began, seen, redacted_by) VALUES ('1', 'everywhere', 'apply',
+ 'shop/ConfigMap settings', 'ada', '', 'b', 'o', 'partial', 1, '{"waves":[["prod","broken"]]}', '', 1,
+ UNIX_TIMESTAMP() * 1000, UNIX_TIMESTAMP() * 1000, 'o')`)
 	w.db.Exec(w.t, `INSERT INTO fairlead_group_part VALUES ('1', 'prod', ''), ('1', 'broken', ?)`, planted)
 }
 

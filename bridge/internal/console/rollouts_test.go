@@ -1,0 +1,106 @@
+package console_test
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+func TestGroupPage_ShowsProgressingAndSkippedMembers(t *testing.T) {
+	w := newWorld(t)
+	w.agent("agent", "v0.1.0", nil, "prod", "late")
+	w.Until("the accounts are known", func() bool {
+		_, body := w.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
+		return strings.Contains(body, "late") && strings.Contains(body, "prod")
+	})
+	w.group()
+	w.db.Exec(t, `UPDATE fairlead_group_change SET state = 'running', plan = ?`, `{"rollout":{"members":[
+ {"name":"prod","wave":1,"phase":"progressing","reason":"0 of 1 replicas are available"},
+ {"name":"late","phase":"skipped","reason":"disconnected"}]}}`)
+	_, text := w.logIn(w.operator()).get("/console/groups/everywhere")
+	if strings.Contains(text, ">has it<") || !strings.Contains(text, "progressing: 0 of 1 replicas") ||
+		!strings.Contains(text, "skipped: disconnected") {
+		t.Errorf("want a progressing and a skipped member in\n%s", text)
+	}
+}
+
+// newSyncWorld has a group with a ConfigMap that its member "late" lacks. write answers that member's dry runs and
+// changes.
+func newSyncWorld(t *testing.T, write func() *linkv1.Failure) *world {
+	t.Helper()
+	const manifest = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"settings","namespace":"shop"}}`
+	w := newWorld(t)
+	addCluster := func(account string, handle func(*linkv1.Start) (string, *linkv1.Failure)) {
+		w.Agent(bridgetest.Hello("agent-"+account, account)).HandleOperations(handle)
+		w.Until("the account is connected", func() bool {
+			_, body := w.Post("/fairlead.admin.v1.AdminService/GetAccount", `{"name":"`+account+`"}`)
+			return strings.Contains(body, `"connected"`)
+		})
+	}
+	addCluster("prod", func(*linkv1.Start) (string, *linkv1.Failure) { return manifest, nil })
+	w.group()
+	transport := &http.Transport{DisableKeepAlives: true}
+	client := adminv1connect.NewAdminServiceClient(&http.Client{Transport: transport}, w.URL)
+	request := connect.NewRequest(&adminv1.ExecuteRequest{
+		Account: "everywhere", Arguments: strings.Fields("apply -o json -f -"), Stdin: []byte(manifest),
+	})
+	request.Header().Set("Authorization", "Bearer "+w.operator())
+	stream, err := client.Execute(t.Context(), request)
+	must.NoError(t, err)
+	for stream.Receive() {
+		t.Log(stream.Msg())
+	}
+	must.NoError(t, errors.Join(stream.Err(), stream.Close()))
+	addCluster("late", func(start *linkv1.Start) (string, *linkv1.Failure) {
+		op := start.GetOperation()
+		if op.GetRehearsal() == nil && op.GetApply() == nil {
+			return "", &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "NotFound", Code: 404}
+		}
+		return manifest, write()
+	})
+	return w
+}
+
+func TestGroupPage_ShowsSyncError(t *testing.T) {
+	w := newSyncWorld(t, func() *linkv1.Failure {
+		return &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "Forbidden", Code: 403, Message: planted}
+	})
+	_, text := w.logIn(w.operator()).post("/console/groups/everywhere/sync", url.Values{})
+	if !strings.Contains(text, "Sync failed: ") || !strings.Contains(text, "nothing was changed") ||
+		strings.Contains(text, "<script>document") {
+		t.Errorf("want the escaped error of the sync in\n%s", text)
+	}
+}
+
+func TestGroupPage_SyncOutlivesRequest(t *testing.T) {
+	ctx, disconnect := context.WithCancel(t.Context())
+	defer disconnect()
+	w := newSyncWorld(t, func() *linkv1.Failure {
+		disconnect()
+		return nil
+	})
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, w.URL+"/console/groups/everywhere/sync", nil)
+	must.NoError(t, err)
+	if response, err := w.logIn(w.operator()).Do(request); err == nil {
+		must.NoError(t, response.Body.Close())
+	}
+	var states []string
+	w.Until("the sync has ended", func() bool {
+		states = w.db.Strings(t, `SELECT state FROM fairlead_group_change WHERE verb = 'sync' AND state <> 'running'`)
+		return len(states) > 0
+	})
+	if states[0] != "complete" {
+		t.Errorf("the sync is %s after the browser disconnected, want complete", states[0])
+	}
+}
