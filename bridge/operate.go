@@ -34,6 +34,7 @@ func (b *Bridge) diagnose(ctx context.Context) []doctor.Finding {
 		Version:  b.version,
 		Now:      time.Now(),
 		Agents:   []doctor.Agent{},
+		Groups:   b.checkGroups(ctx),
 	}
 	seen := b.plugin.Calling()
 	p.Plugin = &doctor.Plugin{

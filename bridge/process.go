@@ -18,8 +18,8 @@ import (
 type process struct{ *Bridge }
 
 // GetStatus implements the service.
-func (p process) GetStatus(context.Context,
-	*connect.Request[adminv1.GetStatusRequest]) (*connect.Response[adminv1.GetStatusResponse], error) {
+func (p process) GetStatus(ctx context.Context,
+	_ *connect.Request[adminv1.GetStatusRequest]) (*connect.Response[adminv1.GetStatusResponse], error) {
 	keys := p.key.IDs()
 	rows, links := p.cache.Totals()
 	own, starting := p.ownProblems(), []string(nil)
@@ -28,7 +28,7 @@ func (p process) GetStatus(context.Context,
 	}
 	return connect.NewResponse(&adminv1.GetStatusResponse{
 		Version: p.version, Bridge: p.cfg.Name, Started: timestamppb.New(p.started), CaPin: p.trust.Pin(),
-		Sessions: p.listSessions(), Problems: slices.Concat(own, p.accountProblems(), starting),
+		Sessions: p.listSessions(), Problems: slices.Concat(own, p.accountProblems(), starting, p.groupProblems(ctx)),
 		RowsWritten: rows, LinksWritten: links, Operations: p.runner.count.Load(),
 		AgentsAddress: p.trust.agentsAddress(), SealingKey: keys[len(keys)-1], FormerKeys: keys[:len(keys)-1],
 		Bridges: p.bridges(slices.Concat(own, starting)), AgentsTlsNames: p.trust.certificateNames(),

@@ -58,6 +58,8 @@ type Patient struct {
 	Accounts map[string]string
 	// Unserved are the accounts that no agent serves.
 	Unserved []string
+	// Groups is nil if no groups are defined.
+	Groups *Groups
 	// Certificates that matter to agents.
 	Certificates []Certificate
 	// Profiles of Clouddriver.
@@ -176,7 +178,8 @@ func Names() (names []string) {
 }
 
 func checks() []check {
-	return slices.Concat(databaseChecks(), certificateChecks(), fleetChecks(), spinnakerChecks(), reachChecks())
+	return slices.Concat(databaseChecks(), certificateChecks(), fleetChecks(), groupChecks(), spinnakerChecks(),
+		reachChecks())
 }
 
 const databaseTime = 15 * time.Second

@@ -27,6 +27,7 @@ type Groups struct {
 func (g *Groups) ListGroups(ctx context.Context,
 	_ *connect.Request[adminv1.ListGroupsRequest]) (*connect.Response[adminv1.ListGroupsResponse], error) {
 	response := &adminv1.ListGroupsResponse{Stopped: g.Brake.Problem()}
+	databaseAvailable := true
 	for _, s := range g.Groups.States() {
 		shown := &adminv1.Group{Name: s.Name, Problem: s.Problem}
 		for _, wave := range s.Waves {
@@ -35,8 +36,12 @@ func (g *Groups) ListGroups(ctx context.Context,
 		if row, made := g.Rules.Made(s.Name); made {
 			shown.Definition, shown.Actor, shown.Since = row.Definition, row.Actor, answer.Time(row.Since)
 		}
-		// While the database is away, groups are shown without it.
-		shown.Last, _ = g.last(ctx, s.Name)
+		// Groups are listed without their last rollout if the database is unavailable. Only one query waits for it.
+		if databaseAvailable {
+			var err error
+			shown.Last, err = g.last(ctx, s.Name)
+			databaseAvailable = err == nil || !errors.Is(err, context.DeadlineExceeded) && !store.IsUnavailable(err)
+		}
 		response.Groups = append(response.Groups, shown)
 	}
 	return connect.NewResponse(response), nil

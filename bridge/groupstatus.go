@@ -1,0 +1,55 @@
+package bridge
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/doctor"
+	"github.com/fairlead/fairlead/bridge/internal/group/groupapi"
+)
+
+// This file reports on groups for "fairlead status" and "fairlead doctor". Rollouts must stay out of the probes and of
+// Clouddriver's /health: a failed deploy does not make the bridge unhealthy, and /health needs no authentication.
+
+// rolloutCheckTimeout limits the delay that a slow database adds to a status request.
+const rolloutCheckTimeout = 2 * time.Second
+
+var errDatabaseUnavailable = errors.New("the database is unavailable")
+
+// checkGroups returns the groups and rollouts that need attention, or nil if no groups are defined.
+func (b *Bridge) checkGroups(ctx context.Context) *doctor.Groups {
+	if len(b.groupRules.All()) == 0 {
+		return nil
+	}
+	groups := &doctor.Groups{Hidden: b.groups.Problems()}
+	if !b.ready.Load() || b.health.database.Load() != nil {
+		groups.RolloutsErr = errDatabaseUnavailable
+		return groups
+	}
+	ctx, cancel := context.WithTimeout(ctx, rolloutCheckTimeout)
+	defer cancel()
+	warnings, err := groupapi.RolloutWarnings(ctx, b.groups, b.store)
+	for _, w := range warnings {
+		groups.Rollouts = append(groups.Rollouts, doctor.Finding{Text: w.Text, Fix: w.Fix})
+	}
+	groups.RolloutsErr = err
+	return groups
+}
+
+// groupProblems returns the result of checkGroups as lines for "fairlead status".
+func (b *Bridge) groupProblems(ctx context.Context) []string {
+	groups := b.checkGroups(ctx)
+	if groups == nil {
+		return nil
+	}
+	problems := groups.Hidden
+	for _, f := range groups.Rollouts {
+		problems = append(problems, f.Text+"; "+f.Fix)
+	}
+	// An unavailable database is already reported as a problem of the bridge.
+	if err := groups.RolloutsErr; err != nil && !errors.Is(err, errDatabaseUnavailable) {
+		problems = append(problems, "cannot check rollouts: "+err.Error())
+	}
+	return problems
+}

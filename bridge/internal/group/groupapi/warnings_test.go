@@ -1,0 +1,44 @@
+package groupapi
+
+import (
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+func TestUnresolved_MatchesLaterSuccessOfSameResource(t *testing.T) {
+	const web, replicaSet = "shop/Deployment web and 2 more", "shop/ReplicaSet web-v003"
+	for _, c := range []struct {
+		name, halted, group, verb, target string
+		began                             int64
+		resolved                          bool
+	}{
+		{"undo", web, "eu", "undo rollout", "shop/deployment web", 2, true},
+		{"redeploy", web, "eu", "deploy", "shop/Deployment web and 1 more", 2, true},
+		{"sync", web, "eu", "sync", "shop/Deployment web", 2, true},
+		{"earlier deploy", web, "eu", "deploy", web, 0, false},
+		{"other group", web, "us", "deploy", web, 2, false},
+		{"other namespace", web, "eu", "deploy", "bank/Deployment web", 2, false},
+		{"other name", web, "eu", "deploy", "shop/Deployment web-2", 2, false},
+		{"scale", web, "eu", "scale", "shop/deployment web", 2, false},
+		{"next version", replicaSet, "eu", "deploy", "shop/ReplicaSet web-v004", 2, true},
+		{"delete of that version", replicaSet, "eu", "delete", "shop/replicaSet web-v003", 2, true},
+		{"delete of another version", replicaSet, "eu", "delete", "shop/replicaSet web-v001", 2, false},
+	} {
+		got := unresolved([]store.RolloutSummary{{Group: "eu", Verb: "deploy", Target: c.halted, Began: 1}},
+			[]store.RolloutSummary{{Group: c.group, Verb: c.verb, Target: c.target, Began: c.began}})
+		if resolved := len(got) == 0; resolved != c.resolved {
+			t.Errorf("%s: resolved = %t, want %t", c.name, resolved, c.resolved)
+		}
+	}
+}
+
+func TestUnresolved_ReportsNewestAttemptOnly(t *testing.T) {
+	got := unresolved([]store.RolloutSummary{
+		{ID: "new", Group: "eu", Verb: "deploy", Target: "shop/Deployment web", Began: 2},
+		{ID: "old", Group: "eu", Verb: "deploy", Target: "shop/Deployment web", Began: 1},
+	}, nil)
+	if len(got) != 1 || got[0].ID != "new" {
+		t.Errorf("got %v, want only the newest attempt", got)
+	}
+}
