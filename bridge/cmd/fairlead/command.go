@@ -205,8 +205,19 @@ func (c *caller) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		done := c.options.progress(os.Stderr, cmp.Or(c.options.doing, "waiting for "+c.options.bridge))
 		response, err := next(ctx, r)
 		done()
+		if connect.CodeOf(err) == connect.CodeUnimplemented && isRolloutProcedure(r.Spec().Procedure) {
+			return nil, &failure{exitUnreachable, fmt.Sprintf("the bridge at %s does not support this command; "+
+				"upgrade the bridge to the version of this CLI, or check that --bridge is its admin address",
+				c.options.bridge)}
+		}
 		return response, c.options.explain(err)
 	}
+}
+
+// isRolloutProcedure reports whether a procedure is one that bridges of release 0.2.0 and earlier lack.
+func isRolloutProcedure(procedure string) bool {
+	return procedure == adminv1connect.AdminServiceListRolloutsProcedure ||
+		procedure == adminv1connect.AdminServiceAbortRolloutsProcedure
 }
 
 func (c *caller) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {

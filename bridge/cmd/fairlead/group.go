@@ -54,7 +54,8 @@ func groupCommand(o *options) *cobra.Command {
 			return nil
 		},
 	})
-	group.AddCommand(groupSetCommand(o), groupDeleteCommand(o), groupSyncCommand(o))
+	group.AddCommand(groupSetCommand(o), groupDeleteCommand(o), groupSyncCommand(o), groupShowCommand(o),
+		groupStatusCommand(o), groupAbortCommand(o))
 	return group
 }
 
@@ -131,84 +132,6 @@ func groupDeleteCommand(o *options) *cobra.Command {
 			return nil
 		},
 	}
-}
-
-func groupSyncCommand(o *options) *cobra.Command {
-	request := &adminv1.SyncGroupRequest{}
-	sync := &cobra.Command{
-		Use:   "sync GROUP",
-		Short: "Bring accounts to what their group was told last",
-		Long: "Brings a group's accounts to what was deployed to the group last, where they lack it: accounts that joined later, or were left out. What they have\n" +
-			"already stays as it is. Nothing but this command does it.",
-		Example: "  fairlead group sync eu-shops --dry-run\n  fairlead group sync eu-shops --account shop-eu-18",
-		Args:    arguments(1, 1),
-		RunE: func(c *cobra.Command, args []string) error {
-			client, err := o.client()
-			if err != nil {
-				return err
-			}
-			request.Group = args[0]
-			response, err := client.SyncGroup(c.Context(), connect.NewRequest(request))
-			if err != nil {
-				return err
-			}
-			problems := 0
-			err = o.print(c.OutOrStdout(), response.Msg,
-				func(w io.Writer) { problems = printSync(w, response.Msg, request) })
-			if err == nil && problems > 0 {
-				err = fmt.Errorf("%d accounts are not as group %s was told", problems, request.GetGroup())
-			}
-			return err
-		},
-	}
-	sync.Flags().StringArrayVar(&request.Accounts, "account", nil, "only this account; may be repeated")
-	sync.Flags().BoolVar(&request.DryRun, "dry-run", false,
-		"only say what is lacking, and ask the clusters whether they would take it")
-	return sync
-}
-
-// printSync tells what accounts lacked, and returns how many still do.
-func printSync(w io.Writer, r *adminv1.SyncGroupResponse, asked *adminv1.SyncGroupRequest) (problems int) {
-	had, head := 0, false
-	for _, a := range r.GetAccounts() {
-		failed := false
-		for _, l := range a.GetLacked() {
-			if !head {
-				row(w, "ACCOUNT", "OBJECT", "WAS", "NOW")
-				head = true
-			}
-			was, now := "other", "as told"
-			if l.GetMissing() {
-				was = "missing"
-			}
-			switch {
-			case l.GetProblem() != "":
-				failed, now = true, l.GetProblem()
-				if !l.GetMissing() {
-					was = "unknown"
-				}
-			case asked.GetDryRun():
-				now = "would be as told"
-			}
-			row(w, a.GetName(), l.GetObject(), was, now)
-		}
-		if len(a.GetLacked()) == 0 {
-			had++
-		}
-		if failed {
-			problems++
-		}
-	}
-	if head {
-		fmt.Fprintln(w)
-	}
-	fmt.Fprintf(w, "%d of %d accounts had all %d objects that group %s was told.\n", had, len(r.GetAccounts()),
-		int(r.GetObjects())-len(r.GetOutdated()), asked.GetGroup())
-	if old := r.GetOutdated(); len(old) > 0 {
-		fmt.Fprintf(w, "Left as they are, because they changed in another way since; deploy them again: %s\n",
-			strings.Join(old, ", "))
-	}
-	return problems
 }
 
 func printGroups(w io.Writer, list []*adminv1.Group) {

@@ -34,14 +34,16 @@ func TestASyncSaysWhatAccountsLackedAndWhatTheyStillLack(t *testing.T) {
 		dry  bool
 		want []string
 	}{
-		{want: []string{"eu-2\tconfigmap/n/a\tmissing\tas told", "eu-2\tdeployment/n/b\tother\tas told",
+		{want: []string{"eu-2\tconfigmap/n/a\tmissing\tcreated", "eu-2\tdeployment/n/b\tdifferent\tupdated",
 			"eu-3\tconfigmap/n/a\tunknown\tits agent is away",
-			"1 of 3 accounts had all 2 objects that group eu was told.", "deploy them again: deployment/n/old"}},
-		{dry: true, want: []string{"missing\twould be as told"}},
+			"1 of 3 clusters already in sync (2 resources).", "deploy them again: deployment/n/old"}},
+		{dry: true, want: []string{"missing\twould be created"}},
 	} {
 		var out strings.Builder
-		if n := printSync(&out, response, &adminv1.SyncGroupRequest{Group: "eu", DryRun: c.dry}); n != 1 {
-			t.Errorf("%d accounts have problems", n)
+		request := &adminv1.SyncGroupRequest{Group: "eu", DryRun: c.dry}
+		printSync(&out, response, request)
+		if err := syncError(response, request); err == nil || !strings.HasPrefix(err.Error(), "1 cluster ") {
+			t.Errorf("got %v, want an error about 1 cluster", err)
 		}
 		for _, want := range c.want {
 			if !strings.Contains(out.String(), want) {

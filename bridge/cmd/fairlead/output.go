@@ -78,12 +78,15 @@ func row(w io.Writer, cells ...string) {
 	for i, c := range cells {
 		// A cell is one line without tabs, or the table breaks, and without what steers a terminal: much of it is what
 		// agents say.
-		if cells[i] = strings.Join(strings.Fields(strings.Map(shown, c)), " "); cells[i] == "" {
+		if cells[i] = oneLine(c); cells[i] == "" {
 			cells[i] = "-"
 		}
 	}
 	fmt.Fprintln(w, strings.Join(cells, "\t"))
 }
+
+// oneLine returns text as a single line without terminal control characters.
+func oneLine(text string) string { return strings.Join(strings.Fields(strings.Map(shown, text)), " ") }
 
 // legible is a text of several lines without what steers a terminal: agents, clusters and the database have their say
 // in it.

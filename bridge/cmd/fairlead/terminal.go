@@ -60,6 +60,8 @@ var colours = map[string]string{
 	"paused":      yellow, "released": yellow, "warning": yellow, "revoked": yellow, "expired": yellow,
 	"running":   yellow,
 	"cancelled": yellow, "absent": yellow, "connected (frozen)": yellow,
+
+	"healthy": green, "complete": green, "stopped": red, "interrupted": red, "partial": yellow, "progressing": yellow,
 }
 
 // painted colours the cells of a finished table, which stay where they are: the codes have no width. Only a terminal

@@ -1,0 +1,69 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/bridge/internal/shell"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+const rollbackHelp = `Clusters that were already changed keep the change. To roll back, run an Undo Rollout stage on
+the group; it restores only the changed clusters.`
+
+func groupAbortCommand(o *options) *cobra.Command {
+	var id string
+	abort := &cobra.Command{
+		Use:   "abort GROUP",
+		Short: "Stop a group's running rollouts",
+		Long: `Stop the running rollouts of a group. Changes in flight finish, no further cluster is changed,
+and the pipeline stage fails. It is not an error if no rollout is running.
+
+` + rollbackHelp,
+		Example: `  fairlead group abort eu-shops
+  fairlead group abort eu-shops --rollout ID`,
+		Args:              arguments(1, 1),
+		ValidArgsFunction: o.completeGroups,
+		RunE:              func(c *cobra.Command, args []string) error { return o.abortRollouts(c, args[0], id) },
+	}
+	o.addRolloutFlag(abort, &id, "stop only the rollout with this ID")
+	return abort
+}
+
+func (o *options) abortRollouts(c *cobra.Command, group, id string) error {
+	// The abort comes first, so that reading the details can neither delay nor prevent it.
+	response, err := ask(o, c, api.AbortRollouts, &adminv1.AbortRolloutsRequest{Group: group, Id: id})
+	if err != nil {
+		return explainNotFound(err, group, id)
+	}
+	rollouts, err := o.listRollouts(c.Context(), group, id)
+	if err != nil && id != "" && len(response.GetIds()) == 0 {
+		return err // A mistyped ID must not look like a rollout that has ended.
+	}
+	return o.print(c.OutOrStdout(), response, func(w io.Writer) {
+		switch {
+		case len(response.GetIds()) > 0:
+			printAborted(w, group, response.GetIds(), rollouts)
+		case id != "" && len(rollouts) > 0:
+			fmt.Fprintf(w, "Rollout %s is not running (state: %s); nothing was stopped.\n", id, rollouts[0].GetState())
+		default:
+			fmt.Fprintf(w, "No rollout is running in group %s; nothing was stopped.\n", group)
+		}
+	})
+}
+
+func printAborted(w io.Writer, group string, ids []string, rollouts []*adminv1.Rollout) {
+	for _, id := range ids {
+		line := "Stopping rollout " + id
+		if i := slices.IndexFunc(rollouts, func(r *adminv1.Rollout) bool { return r.GetId() == id }); i >= 0 {
+			changed, total := countChanged(rollouts[i])
+			line += fmt.Sprintf(" (%s): %d of %s changed", changeOf(rollouts[i]), changed, quantity(total, "cluster"))
+		}
+		fmt.Fprintln(w, oneLine(line)+".")
+	}
+	fmt.Fprintf(w, "\n%s\nRun \"fairlead group status %s --watch\" to wait for changes in flight.\n", rollbackHelp,
+		shell.Word(group))
+}

@@ -1,0 +1,159 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/structpb"
+
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// maxHistory is how many of the newest rollouts "group show" lists, in addition to older ones that still run.
+const maxHistory = 10
+
+func groupShowCommand(o *options) *cobra.Command {
+	var id string
+	show := &cobra.Command{
+		Use:   "show GROUP",
+		Short: "Show a group's members and its rollouts, wave by wave",
+		Long: `Show a group's members, its running rollouts (or else the newest one) wave by wave, and its
+recent rollouts.
+
+Members of a wave that have the same state and reason share a row. Use -o wide for one row
+per member.`,
+		Example: `  fairlead group show eu-shops
+  fairlead group show eu-shops -o wide
+  fairlead group show eu-shops --rollout ID -o json`,
+		Args:              arguments(1, 1),
+		ValidArgsFunction: o.completeGroups,
+		RunE:              func(c *cobra.Command, args []string) error { return o.showGroup(c, args[0], id) },
+	}
+	o.addRolloutFlag(show, &id, "show only the rollout with this ID")
+	return show
+}
+
+func (o *options) showGroup(c *cobra.Command, name, id string) error {
+	rollouts, err := o.listRollouts(c.Context(), name, id)
+	if err != nil {
+		return err
+	}
+	groups, err := ask(o, c, api.ListGroups, &adminv1.ListGroupsRequest{})
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(groups.GetGroups(), func(g *adminv1.Group) bool { return g.GetName() == name })
+	if i < 0 {
+		return groupNotFound(name)
+	}
+	group := groups.GetGroups()[i]
+	var history []*adminv1.Rollout
+	for n, r := range rollouts {
+		if n < maxHistory || isRunning(r) {
+			history = append(history, r)
+		}
+	}
+	document, err := groupDocument(group, history)
+	if err != nil {
+		return err
+	}
+	return o.print(c.OutOrStdout(), document, func(w io.Writer) {
+		now := time.Now()
+		o.printGroup(w, group, groups.GetStopped())
+		if len(history) == 0 {
+			fmt.Fprintln(w, "\nNo recent rollouts.")
+			return
+		}
+		for _, r := range currentRollouts(history) {
+			fmt.Fprintln(w)
+			o.printRollout(w, r, now)
+		}
+		if id == "" {
+			fmt.Fprintln(w, "\nRecent rollouts:")
+			printHistory(w, history, now)
+		}
+	})
+}
+
+// groupDocument returns {"group": …, "rollouts": […]} for JSON and YAML output.
+func groupDocument(group *adminv1.Group, rollouts []*adminv1.Rollout) (*structpb.Struct, error) {
+	document, err := toStruct(&adminv1.ListRolloutsResponse{Rollouts: rollouts})
+	if err != nil {
+		return nil, err
+	}
+	fields, err := toStruct(group)
+	if err != nil {
+		return nil, err
+	}
+	document.Fields["group"] = structpb.NewStructValue(fields)
+	return document, nil
+}
+
+func toStruct(m proto.Message) (*structpb.Struct, error) {
+	text, err := protojson.MarshalOptions{EmitUnpopulated: true}.Marshal(m)
+	if err != nil {
+		return nil, err
+	}
+	s := &structpb.Struct{}
+	return s, protojson.Unmarshal(text, s)
+}
+
+func (o *options) printGroup(w io.Writer, g *adminv1.Group, brake string) {
+	var members, sizes []string
+	for _, wave := range g.GetWaves() {
+		members = append(members, wave.GetAccounts()...)
+		sizes = append(sizes, fmt.Sprint(len(wave.GetAccounts())))
+	}
+	row(w, "GROUP", g.GetName())
+	if o.wide() {
+		row(w, "MEMBERS", strings.Join(members, ", "))
+	} else {
+		row(w, "MEMBERS", some(members))
+	}
+	row(w, "WAVE SIZES", strings.Join(sizes, ", "))
+	if g.GetProblem() != "" {
+		row(w, "PROBLEM", g.GetProblem())
+	}
+	if brake != "" {
+		row(w, "PROBLEM", "all "+brake)
+	}
+}
+
+func printHistory(w io.Writer, rollouts []*adminv1.Rollout, now time.Time) {
+	row(w, "ID", "AGE", "STATE", "CHANGED", "USER", "CHANGE")
+	for _, r := range rollouts {
+		changed, total := countChanged(r)
+		row(w, r.GetId(), strings.TrimSuffix(ago(r.GetStarted(), now), " ago"), r.GetState(),
+			fmt.Sprintf("%d/%d", changed, total), r.GetUser(), changeOf(r))
+	}
+}
+
+// completeGroups completes the names of all groups, including those that Clouddriver does not have.
+func (o *options) completeGroups(c *cobra.Command, args []string,
+	_ string) (names []cobra.Completion, _ cobra.ShellCompDirective) {
+	if len(args) > 0 {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	client, err := o.client()
+	if err != nil {
+		return nil, cobra.ShellCompDirectiveError
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), completionTimeout)
+	defer cancel()
+	response, err := client.ListGroups(ctx, connect.NewRequest(&adminv1.ListGroupsRequest{}))
+	if err != nil {
+		return nil, cobra.ShellCompDirectiveError
+	}
+	for _, group := range response.Msg.GetGroups() {
+		names = append(names, group.GetName())
+	}
+	return names, cobra.ShellCompDirectiveNoFileComp
+}

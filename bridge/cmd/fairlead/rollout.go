@@ -1,0 +1,187 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/shell"
+	"github.com/fairlead/fairlead/internal/ages"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// This file reads and prints rollouts for "group show", "group status" and "group abort".
+
+const (
+	// maxRollouts is the most that a bridge returns. A running rollout can be older than many finished ones.
+	maxRollouts = 100
+	// maxNamedMembers is how many members a row names.
+	maxNamedMembers = 5
+)
+
+// listRollouts returns the rollouts of a group, newest first, or only the one with an ID.
+func (o *options) listRollouts(ctx context.Context, group, id string) ([]*adminv1.Rollout, error) {
+	client, err := o.client()
+	if err != nil {
+		return nil, err
+	}
+	response, err := client.ListRollouts(ctx,
+		connect.NewRequest(&adminv1.ListRolloutsRequest{Group: group, Id: id, Limit: maxRollouts}))
+	if err != nil {
+		return nil, explainNotFound(err, group, id)
+	}
+	return response.Msg.GetRollouts(), nil
+}
+
+// explainNotFound adds the command that lists what exists to the error for an unknown group or rollout.
+func explainNotFound(err error, group, id string) error {
+	var known *failure
+	switch {
+	case !errors.As(err, &known) || known.code != exitNotFound:
+		return err
+	case id != "" && strings.Contains(known.text, "has no rollout"):
+		return &failure{exitNotFound,
+			fmt.Sprintf(`%s; run "fairlead group show %s" to list its rollouts`, known.text, shell.Word(group))}
+	}
+	return groupNotFound(group)
+}
+
+func groupNotFound(name string) error {
+	return &failure{exitNotFound, fmt.Sprintf(`group %q not found; run "fairlead group list" to list groups`, name)}
+}
+
+// addRolloutFlag adds --rollout, which completes the IDs of the group's rollouts.
+func (o *options) addRolloutFlag(c *cobra.Command, id *string, help string) {
+	c.Flags().StringVar(id, "rollout", "", help)
+	// This fails only for a flag that does not exist.
+	_ = c.RegisterFlagCompletionFunc("rollout",
+		func(c *cobra.Command, args []string, _ string) (ids []cobra.Completion, _ cobra.ShellCompDirective) {
+			if len(args) == 0 {
+				return nil, cobra.ShellCompDirectiveNoFileComp
+			}
+			ctx, cancel := context.WithTimeout(c.Context(), completionTimeout)
+			defer cancel()
+			rollouts, err := o.listRollouts(ctx, args[0], "")
+			if err != nil {
+				return nil, cobra.ShellCompDirectiveError
+			}
+			for _, r := range rollouts {
+				ids = append(ids, cobra.CompletionWithDesc(r.GetId(), oneLine(r.GetState()+": "+changeOf(r))))
+			}
+			return ids, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveKeepOrder
+		})
+}
+
+func isRunning(r *adminv1.Rollout) bool { return r.GetState() == string(rollout.Running) }
+
+func changeOf(r *adminv1.Rollout) string { return strings.TrimSpace(r.GetVerb() + " " + r.GetTarget()) }
+
+// currentRollouts returns the running rollouts of a list, or else its first one.
+func currentRollouts(list []*adminv1.Rollout) []*adminv1.Rollout {
+	running := slices.DeleteFunc(slices.Clone(list), func(r *adminv1.Rollout) bool { return !isRunning(r) })
+	if len(running) > 0 {
+		return running
+	}
+	return list[:min(len(list), 1)]
+}
+
+func countChanged(r *adminv1.Rollout) (changed, total int) {
+	for _, wave := range r.GetWaves() {
+		for _, m := range wave.GetMembers() {
+			if total++; m.GetChanged() {
+				changed++
+			}
+		}
+	}
+	return changed, total + len(r.GetWithoutWave())
+}
+
+// memberSet is the members of a wave that have the same state and reason.
+type memberSet struct {
+	state, reason string
+	changed       bool
+	names         []string
+}
+
+// foldMembers groups members by state and reason, in the order of their first appearance.
+func foldMembers(members []*adminv1.Rollout_Member) (sets []memberSet) {
+	for _, m := range members {
+		i := slices.IndexFunc(sets, func(s memberSet) bool {
+			return s.state == m.GetState() && s.reason == m.GetReason() && s.changed == m.GetChanged()
+		})
+		if i < 0 {
+			i = len(sets)
+			sets = append(sets, memberSet{state: m.GetState(), reason: m.GetReason(), changed: m.GetChanged()})
+		}
+		sets[i].names = append(sets[i].names, m.GetAccount())
+	}
+	return sets
+}
+
+// needsAttention reports whether the members failed, were skipped or keep the rollout waiting.
+func (s memberSet) needsAttention() bool {
+	return !slices.Contains([]rollout.Phase{rollout.Healthy, rollout.Applied, rollout.Pending}, rollout.Phase(s.state))
+}
+
+// label names the members, or only counts them if they are many and need no attention.
+func (s memberSet) label() string {
+	if len(s.names) > maxNamedMembers && !s.needsAttention() {
+		return quantity(len(s.names), "cluster")
+	}
+	return some(s.names)
+}
+
+func (o *options) printRollout(w io.Writer, r *adminv1.Rollout, now time.Time) {
+	changed, total := countChanged(r)
+	row(w, "ROLLOUT", r.GetId())
+	row(w, "CHANGE", changeOf(r))
+	row(w, "STATE", r.GetState())
+	for _, field := range [][2]string{
+		{"REASON", r.GetReason()}, {"USER", r.GetUser()}, {"EXECUTION", r.GetExecution()},
+	} {
+		if field[1] != "" {
+			row(w, field[0], field[1])
+		}
+	}
+	row(w, "STARTED", ago(r.GetStarted(), now))
+	if !isRunning(r) {
+		row(w, "DURATION", ages.Short(r.GetUpdated().AsTime().Sub(r.GetStarted().AsTime())))
+	}
+	row(w, "CHANGED", fmt.Sprintf("%d of %s", changed, quantity(total, "cluster")))
+	if total == 0 {
+		return
+	}
+	fmt.Fprintln(w)
+	row(w, "WAVE", "MEMBERS", "STATE", "CHANGED", "REASON")
+	truncated := false
+	for i, wave := range r.GetWaves() {
+		truncated = o.printWave(w, fmt.Sprint(i+1), wave.GetMembers()) || truncated
+	}
+	if o.printWave(w, "", r.GetWithoutWave()) || truncated {
+		fmt.Fprintln(w, "Use -o wide to list every member.")
+	}
+}
+
+// printWave reports whether it left out the name of a member that needs attention.
+func (o *options) printWave(w io.Writer, wave string, members []*adminv1.Rollout_Member) (truncated bool) {
+	yesNo := map[bool]string{true: "yes", false: "no"}
+	if o.wide() {
+		for _, m := range members {
+			row(w, wave, m.GetAccount(), m.GetState(), yesNo[m.GetChanged()], m.GetReason())
+		}
+		return false
+	}
+	for _, s := range foldMembers(members) {
+		row(w, wave, s.label(), s.state, yesNo[s.changed], s.reason)
+		truncated = truncated || s.needsAttention() && len(s.names) > maxNamedMembers
+	}
+	return truncated
+}
