@@ -57,7 +57,7 @@ func (f *fakeClusters) handle(start *linkv1.Start) (string, *linkv1.Failure) {
 	switch {
 	case op.GetGet() != nil:
 		if manifest, found := f.manifests[account+"/"+op.GetGet().GetName()]; found {
-			return manifest, nil
+			return withObservedGeneration(manifest), nil
 		}
 		return "", &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "NotFound", Code: 404,
 			Message: fmt.Sprintf("%q not found", op.GetGet().GetName())}
@@ -81,6 +81,12 @@ func (f *fakeClusters) handle(start *linkv1.Start) (string, *linkv1.Failure) {
 		f.writes = append(f.writes, fmt.Sprintf("scale %s to %d", op.GetScale().GetName(), op.GetScale().GetReplicas()))
 	}
 	return "", nil
+}
+
+// withObservedGeneration returns a manifest as a live object. A workload without replicas is then healthy.
+func withObservedGeneration(manifest string) string {
+	manifest = strings.Replace(manifest, `"metadata":{`, `"metadata":{"generation":1,`, 1)
+	return strings.TrimSuffix(manifest, "}") + `,"status":{"observedGeneration":1}}`
 }
 
 // written returns the applies and scales so far, sorted.

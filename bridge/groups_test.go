@@ -99,7 +99,8 @@ func TestAGroupThatSomebodyMakesIsAtAllBridgesWithinItsMakersRights(t *testing.T
 func TestACommandThatBrokeOffGoesOnWhereItWas(t *testing.T) {
 	t.Parallel()
 	invariant.AtMostOnce(t)
-	const web = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web"},"spec":{"replicas":1}}`
+	const web = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web","generation":1},` +
+		`"spec":{"replicas":1}}`
 	d := storetest.Start(t).Database(t)
 	cfg := bridgetest.Configure(t, d.DSN)
 	cfg.Accounts.Groups = config.Groups{{Name: "shops", Accounts: []string{"shop-*"},
@@ -114,8 +115,8 @@ func TestACommandThatBrokeOffGoesOnWhereItWas(t *testing.T) {
 		agent.HandleOperations(func(start *linkv1.Start) (string, *linkv1.Failure) {
 			if start.GetOperation().GetGet() != nil && ready.Load() {
 				reportedReady.Store(true)
-				return strings.TrimSuffix(web, "}") +
-					`,"status":{"replicas":1,"updatedReplicas":1,"availableReplicas":1}}`, nil
+				return strings.TrimSuffix(web, "}") + `,"status":{"observedGeneration":1,"replicas":1,` +
+					`"updatedReplicas":1,"readyReplicas":1,"availableReplicas":1}}`, nil
 			}
 			if start.GetOperation().GetApply() != nil && applied.Add(1) > 1 && !reportedReady.Load() {
 				t.Error("the change was applied again before the first wave was ready")
@@ -150,7 +151,7 @@ func TestACommandThatBrokeOffGoesOnWhereItWas(t *testing.T) {
 		resume = first.Msg().GetResume()
 	}
 	b.Until("the first wave has the change",
-		func() bool { return d.Count(t, "fairlead_group_part", "problem = ''") == 1 })
+		func() bool { return d.Count(t, "fairlead_group_change", "plan LIKE ?", `%"progressing"%`) == 1 })
 	breakOff()
 	_ = first.Close()
 	again, output, code := execute(must.Within(t, time.Minute), resume), "", int32(-1)

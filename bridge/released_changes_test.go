@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/receipt"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // verifyChanges checks that the bridge reads everything that recordChanges stored.
@@ -119,6 +120,16 @@ func verifyFreezes(t *testing.T, b *bridgetest.Bridge, install string) {
 func verifyDesiredState(t *testing.T, b *bridgetest.Bridge, install string) {
 	var want recordedDesiredState
 	readRecorded(t, install, "group-desired-state.json", &want)
+	// A sync applies only objects that some member still runs.
+	old := &fakeClusters{}
+	old.connect(t, b, want.MemberPrefix+"old")
+	for _, write := range want.Writes {
+		if manifest, isApply := strings.CutPrefix(write, "apply "); isApply {
+			old.handle(&linkv1.Start{Account: want.MemberPrefix + "old", Operation: &linkv1.Operation{
+				Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Manifests: []byte(manifest)}},
+			}})
+		}
+	}
 	member, cluster := want.MemberPrefix+"new", &fakeClusters{}
 	cluster.connect(t, b, member)
 	var response adminv1.SyncGroupResponse

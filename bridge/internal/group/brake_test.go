@@ -10,22 +10,26 @@ import (
 
 	dto "github.com/prometheus/client_model/go"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 func TestGroupsStopWhileChangesFailInTooManyAccounts(t *testing.T) {
-	w := newWorld(30)
-	w.fleet, w.failing = 100, 21
-	const why = "groups are stopped, because the last change failed in 21 of the 100 accounts that had one within 10m0s"
-	if _, problem := w.run(t, apply, true); len(w.rehearsed)+len(w.changed) > 0 || !strings.Contains(problem, why) {
-		t.Errorf("changed %v: %s", w.changed, problem)
-	}
-	for _, few := range [][2]int{{4, 4}, {100, 20}} {
-		w.fleet, w.failing, w.changed = few[0], few[1], nil
-		if _, problem := w.run(t, apply, true); len(w.changed) != 30 || problem != "" {
-			t.Errorf("with %d of %d: changed %v: %s", few[1], few[0], w.changed, problem)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(30)
+		w.fleet, w.failing = 100, 21
+		const why = "groups are stopped, because the last change failed in 21 of the 100 accounts that had one " +
+			"within 10m0s"
+		if _, problem := w.run(t, apply, true); len(w.rehearsed)+len(w.changed) > 0 || !strings.Contains(problem, why) {
+			t.Errorf("changed %v: %s", w.changed, problem)
 		}
-	}
+		for _, few := range [][2]int{{4, 4}, {100, 20}} {
+			w.fleet, w.failing, w.changed = few[0], few[1], nil
+			if _, problem := w.run(t, apply, true); len(w.changed) != 30 || problem != "" {
+				t.Errorf("with %d of %d: changed %v: %s", few[1], few[0], w.changed, problem)
+			}
+		}
+	})
 }
 
 func TestARolloutStopsWhenTheFleetBeginsToFailAndGoesOnAfterARelease(t *testing.T) {
@@ -42,8 +46,8 @@ func TestARolloutStopsWhenTheFleetBeginsToFailAndGoesOnAfterARelease(t *testing.
 			return nil, "", nil
 		}
 		outcome, err := g.Run(t.Context(), "shops", apply, true, io.Discard)
-		problem := (&answer{outcome: outcome, err: err}).problem(apply)
-		if len(w.changed) != 1 || !strings.Contains(problem, "stopped after wave 1 of 3") ||
+		problem := (&answer{outcome: outcome, err: err}).message(apply)
+		if len(w.changed) != 1 || !strings.Contains(problem, "stopped in wave 1 of 3") ||
 			!strings.Contains(problem, "failed in 9 of the 10") {
 			t.Errorf("changed %v: %s", w.changed, problem)
 		}
@@ -56,9 +60,9 @@ func TestARolloutStopsWhenTheFleetBeginsToFailAndGoesOnAfterARelease(t *testing.
 			t.Errorf("changed %v: %v %v", w.changed, outcome, err)
 		}
 		for _, c := range []struct {
-			end  ending
+			end  rollout.Outcome
 			want float64
-		}{{complete, 1}, {stopped, 1}, {refused, 0}, {partial, 0}} {
+		}{{rollout.Complete, 1}, {rollout.Stopped, 1}, {rollout.Refused, 0}, {rollout.Partial, 0}} {
 			var counted dto.Metric
 			if err := g.metrics.changes.WithLabelValues(string(c.end)).Write(&counted); err != nil ||
 				counted.GetCounter().GetValue() != c.want {

@@ -155,8 +155,8 @@ func TestChange_EnforcesMemberRestrictions(t *testing.T) {
 			`{"apiVersion":"example.com/v1","kind":"List","items":[{"kind":"Secret"}]}`, badKind},
 		{"field names are case-sensitive", applyArgs,
 			`{"kind":"ConfigMap","metadata":{"namespace":"kube-system","Namespace":"shop"}}`, badNamespace},
-		{"invalid manifest", applyArgs, `{"kind":`, "cannot check"},
-		{"manifest without a kind", applyArgs, `{"metadata":{"name":"a"}}`, "cannot check"},
+		{"invalid manifest", applyArgs, `{"kind":`, "a manifest is not a valid JSON or YAML object"},
+		{"manifest without a kind", applyArgs, `{"metadata":{"name":"a"}}`, "a manifest has no kind"},
 		{"create", "create -o json -f -", system, badNamespace},
 		{"replace", "replace -o json -f -", secret, badKind},
 		{"delete", "-n shop delete secret/a", "", badKind},
@@ -173,10 +173,10 @@ func TestChange_EnforcesMemberRestrictions(t *testing.T) {
 		"omit":  {OmitNamespaces: []string{"kube-system"}, OmitKinds: []string{"Secrets", "crontabs"}},
 	} {
 		for _, c := range cases {
-			t.Run(style+"/"+c.name, func(t *testing.T) {
+			runInWorld(t, style+"/"+c.name, func(t *testing.T, w *world) {
 				op, mutation, err := kubectl.Parse(strings.Fields(c.args), []byte(c.stdin))
 				must.NoError(t, err)
-				w := newWorld(3)
+				w.kubectl("*", applyOf(strings.Replace(workload("Deployment", "a", "1"), `"n"`, `"shop"`, 1)))
 				w.restrict(2, restrictions)
 				_, problem := w.run(t, op, mutation)
 				if c.want == "" {
@@ -185,7 +185,9 @@ func TestChange_EnforcesMemberRestrictions(t *testing.T) {
 					}
 					return
 				}
-				if !strings.Contains(problem, "shop-02: ") || !strings.Contains(problem, c.want) {
+				// An invalid manifest is rejected before any member is considered.
+				invalid := strings.HasPrefix(c.want, "a manifest")
+				if strings.Contains(problem, "shop-02: ") == invalid || !strings.Contains(problem, c.want) {
 					t.Errorf("error = %q, want %q for shop-02", problem, c.want)
 				}
 				if len(w.rehearsed)+len(w.changed) > 0 {
@@ -197,40 +199,44 @@ func TestChange_EnforcesMemberRestrictions(t *testing.T) {
 }
 
 func TestChange_EnforcesRestrictionsOfSkippedMember(t *testing.T) {
-	w := newWorld(3)
-	w.rules[0].SkipAbsent = true
-	w.restrict(1, &linkv1.Account{Namespaces: []string{"shop"}})
-	w.answers = func(member string, _ *linkv1.Operation) (*linkv1.Outcome, string, error) {
-		if member == "shop-01" {
-			return nil, "", absentError{}
-		}
-		return nil, "", nil
-	}
-	_, problem := w.run(t, applied("a", "1"), true)
-	if len(w.changed) > 0 || !strings.Contains(problem, `shop-01: namespace "n" is not allowed`) {
-		t.Errorf("changed %v: %s", w.changed, problem)
-	}
-}
-
-func TestChange_RechecksMemberBeforeItsWave(t *testing.T) {
-	for want, update := range map[string]func(*world){
-		`shop-02: namespace "n" is not allowed`: func(w *world) {
-			w.restrict(2, &linkv1.Account{OmitNamespaces: []string{"n"}})
-		},
-		"shop-02: cannot check": func(w *world) { w.accounts = w.accounts[:2] },
-	} {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(3)
-		w.answers = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
-			if member == "shop-00" && op.GetApply() != nil {
-				update(w)
+		w.rules[0].SkipAbsent = true
+		w.restrict(1, &linkv1.Account{Namespaces: []string{"shop"}})
+		w.answers = func(member string, _ *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			if member == "shop-01" {
+				return nil, "", absentError{}
 			}
 			return nil, "", nil
 		}
 		_, problem := w.run(t, applied("a", "1"), true)
-		if slices.Contains(w.changed, "shop-02") || !strings.Contains(problem, want) {
-			t.Errorf("changed %v with error %q, want %q", w.changed, problem, want)
+		if len(w.changed) > 0 || !strings.Contains(problem, `shop-01: namespace "n" is not allowed`) {
+			t.Errorf("changed %v: %s", w.changed, problem)
 		}
-	}
+	})
+}
+
+func TestChange_RechecksMemberBeforeItsWave(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for want, update := range map[string]func(*world){
+			`shop-02: namespace "n" is not allowed`: func(w *world) {
+				w.restrict(2, &linkv1.Account{OmitNamespaces: []string{"n"}})
+			},
+			"shop-02: cannot check": func(w *world) { w.accounts = w.accounts[:2] },
+		} {
+			w := newWorld(3)
+			w.answers = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+				if member == "shop-00" && op.GetApply() != nil {
+					update(w)
+				}
+				return nil, "", nil
+			}
+			_, problem := w.run(t, applied("a", "1"), true)
+			if slices.Contains(w.changed, "shop-02") || !strings.Contains(problem, want) {
+				t.Errorf("changed %v with error %q, want %q", w.changed, problem, want)
+			}
+		}
+	})
 }
 
 func TestChange_ResumeUsesCurrentRestrictions(t *testing.T) {
@@ -239,7 +245,7 @@ func TestChange_ResumeUsesCurrentRestrictions(t *testing.T) {
 		op := applied("a", "1")
 		resume := w.dies(t, op, "shop-02")
 		w.restrict(29, &linkv1.Account{OmitKinds: []string{"configMap"}})
-		w.accounts = append(w.accounts, newWorld(31).accounts[30]) // A new member is not part of the rollout.
+		w.addMember() // A new member is not part of the rollout.
 		_, problem := w.again(t, op, resume)
 		if slices.Contains(w.changed, "shop-29") || slices.Contains(w.changed, "shop-30") ||
 			!strings.Contains(problem, `shop-29: kind "configMap" is not allowed`) {
@@ -249,40 +255,41 @@ func TestChange_ResumeUsesCurrentRestrictions(t *testing.T) {
 }
 
 func TestSync_SkipsResourcesThatMemberDoesNotAllow(t *testing.T) {
-	w := newWorld(1)
-	for _, manifest := range []string{
-		manifestJSON("v1", "ConfigMap", "kube-system"),
-		manifestJSON("v1", "ConfigMap", "shop"),
-		manifestJSON("v1", "Secret", "shop"),
-	} {
-		if _, problem := w.run(t, applyOperation(manifest), true); problem != "" {
-			t.Fatal(problem)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(1)
+		for _, manifest := range []string{
+			manifestJSON("v1", "ConfigMap", "kube-system"),
+			manifestJSON("v1", "ConfigMap", "shop"),
+			manifestJSON("v1", "Secret", "shop"),
+		} {
+			if _, problem := w.run(t, applyOperation(manifest), true); problem != "" {
+				t.Fatal(problem)
+			}
 		}
-	}
-	w.accounts = newWorld(2).accounts
-	w.restrict(1, &linkv1.Account{Namespaces: []string{"shop"}, OmitKinds: []string{"secret"}})
-	want := []Synced{{Account: "shop-01", Lacked: []Lacking{
-		{Object: "configmap/kube-system/a",
-			Problem: `namespace "kube-system" is not allowed by the account's namespaces or omitNamespaces`},
-		{Object: "configmap/shop/a", Missing: true},
-		{Object: "secret/shop/a", Problem: `kind "secret" is not allowed by the account's kinds or omitKinds`},
-	}}}
-	for _, dryRun := range []bool{true, false} {
-		requests := 0
-		w.answers = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
-			requests++
-			if op.GetGet() != nil {
-				return refuses("NotFound", "not found"), "", nil
+		w.addMember()
+		w.restrict(1, &linkv1.Account{Namespaces: []string{"shop"}, OmitKinds: []string{"secret"}})
+		want := []Synced{{Account: "shop-01", Lacked: []Lacking{
+			{Object: "configmap/kube-system/a",
+				Problem: `namespace "kube-system" is not allowed by the account's namespaces or omitNamespaces`},
+			{Object: "configmap/shop/a", Missing: true},
+			{Object: "secret/shop/a", Problem: `kind "secret" is not allowed by the account's kinds or omitKinds`},
+		}}}
+		w.answers = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			text := strings.ToLower(op.String())
+			if member == "shop-01" && (strings.Contains(text, "kube-system") || strings.Contains(text, "secret")) {
+				t.Errorf("the member received a request that it does not allow: %s", op)
 			}
 			return nil, "", nil
 		}
-		got, _, _, err := w.groups().Sync(t.Context(), "shops", []string{"shop-01"}, dryRun)
-		must.NoError(t, err)
-		if diff := cmp.Diff(want, got); diff != "" {
-			t.Errorf("dry run %t (-want +got):\n%s", dryRun, diff)
+		for _, dryRun := range []bool{true, false} {
+			got, err := w.groups().Sync(t.Context(), "shops", []string{"shop-01"}, dryRun)
+			must.NoError(t, err)
+			if diff := cmp.Diff(want, got.Accounts); diff != "" {
+				t.Errorf("dry run %t (-want +got):\n%s", dryRun, diff)
+			}
 		}
-		if requests != 2 {
-			t.Errorf("dry run %t: %d requests, want one get and one apply", dryRun, requests)
+		if got := w.clusters["shop-01"].writes; !slices.Equal(got, []string{"create configmap/shop/a"}) {
+			t.Errorf("got the writes %v, want only the allowed ConfigMap", got)
 		}
-	}
+	})
 }

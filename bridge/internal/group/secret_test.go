@@ -5,7 +5,10 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -20,16 +23,20 @@ func TestJournal_StoresNoClusterMessageForSecrets(t *testing.T) {
 		failDryRun bool
 		summary    string
 	}{
-		{"dry run fails", true, "1 of 3 clusters refuse this, and nothing was changed"},
-		{"second wave fails", false, "stopped after wave 2 of"},
+		{"dry run fails", true, "1 of 3 clusters rejected the change; nothing was changed"},
+		{"second wave fails", false, "stopped in wave 2 of"},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			w := newWorld(3)
+		runInWorld(t, c.name, func(t *testing.T, w *world) {
 			w.answers = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 				if member == "shop-01" && (op.GetRehearsal() != nil) == c.failDryRun {
 					return refuses("Invalid", "patch: Invalid value: "+secretValue), "", nil
 				}
-				return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Warnings: []string{secretValue}}, "", nil
+				if op.GetGet() != nil {
+					return nil, "", nil
+				}
+				var output string
+				w.locked(func() { _, output = w.clusters[member].run(op) })
+				return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Warnings: []string{secretValue}}, output, nil
 			}
 			if _, problem := w.run(t, applySecret, true); !strings.Contains(problem, secretValue) {
 				t.Errorf("the caller got %q, want the cluster's message", problem)
@@ -38,19 +45,19 @@ func TestJournal_StoresNoClusterMessageForSecrets(t *testing.T) {
 				t.Fatalf("the journal has %d changes, want 1", len(w.journal))
 			}
 			for id, change := range w.journal {
-				first, err := w.groups().firstAnswer(&change)
-				if err != nil {
-					t.Fatal(err)
-				}
-				stored := fmt.Sprint(change.Plan, w.parts[id])
-				if first != nil {
-					stored += first.outcome.String()
+				outputs, err := w.groups().storedOutputs(change.GroupChange)
+				must.NoError(t, err)
+				stored := change.Plan + string(change.Detail)
+				if !c.failDryRun {
+					stored += outputs.steps[0].outcome.String()
 				}
 				if strings.Contains(stored, secretValue) {
 					t.Errorf("the journal holds the value: %s", stored)
 				}
-				if part := w.parts[id]["shop-01"]; !c.failDryRun && !strings.HasPrefix(part, "Invalid ") {
-					t.Errorf("the failed member has the problem %q, want its status reason", part)
+				list, err := w.groups().Rollouts(t.Context(), "shops", id, 1)
+				must.NoError(t, err)
+				if reason := list[0].Members[1].Reason; !strings.HasPrefix(reason, "Invalid ") {
+					t.Errorf("the failed member has the problem %q, want its status reason", reason)
 				}
 				if _, problem := w.again(t, applySecret, id); !strings.Contains(problem, c.summary) {
 					t.Errorf("the resumed change reports %q, want %q", problem, c.summary)
@@ -63,10 +70,24 @@ func TestJournal_StoresNoClusterMessageForSecrets(t *testing.T) {
 func TestJournal_ResumedSecretChangeCountsRedactedFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(30)
-		resume := w.dies(t, applySecret, "shop-02")
-		w.parts[resume]["shop-01"] = "Invalid (details omitted: may contain Secret data)"
+		w.rules[0].MaximumFailures = 1
+		b, ctx := w.crashable(t)
+		w.answers = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			switch {
+			case op.GetApply() == nil:
+			case member == "shop-01":
+				return refuses("Invalid", secretValue), "", nil
+			case member == "shop-02":
+				time.Sleep(2 * time.Second) // The failure is recorded.
+				w.locked(b.crash)
+			}
+			return nil, "", nil
+		}
+		var resume string
+		runOn(plugin.WithCall(ctx, plugin.Call{Resumable: func(id string) { resume = id }}), b.groups(), applySecret, true)
+		w.answers, w.rules[0].MaximumFailures = nil, 0
 		_, problem := w.again(t, applySecret, resume)
-		if !strings.Contains(problem, "shop-01: Invalid") || w.journal[resume].State != string(stopped) {
+		if !strings.Contains(problem, "shop-01: Invalid") || w.journal[resume].State != "stopped" {
 			t.Errorf("the resumed change is %s and reports %q", w.journal[resume].State, problem)
 		}
 	})
@@ -74,21 +95,23 @@ func TestJournal_ResumedSecretChangeCountsRedactedFailures(t *testing.T) {
 
 // The caller of a sync did not supply the manifests, so the caller must not see them quoted.
 func TestSync_ReportsNoClusterMessageForSecrets(t *testing.T) {
-	w := newWorld(1)
-	if _, problem := w.run(t, applySecret, true); problem != "" {
-		t.Fatal(problem)
-	}
-	w.answers = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
-		if op.GetGet() != nil {
-			return refuses("NotFound", "not found"), "", nil
+	inWorld(t, func(t *testing.T, w *world) {
+		if _, problem := w.run(t, applySecret, true); problem != "" {
+			t.Fatal(problem)
 		}
-		return refuses("Forbidden", "a webhook denied "+secretValue), "", nil
-	}
-	for _, dryRun := range []bool{true, false} {
-		result, _, _, err := w.groups().Sync(t.Context(), "shops", nil, dryRun)
-		if text := fmt.Sprint(result); err != nil || strings.Contains(text, secretValue) ||
-			!strings.Contains(text, "Forbidden") {
-			t.Errorf("dry run %t: %s, %v", dryRun, text, err)
+		w.addMember()
+		w.answers = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			if member != "shop-03" || op.GetGet() != nil {
+				return nil, "", nil
+			}
+			return refuses("Forbidden", "a webhook denied "+secretValue), "", nil
 		}
-	}
+		for _, dryRun := range []bool{true, false} {
+			result, err := w.groups().Sync(t.Context(), "shops", nil, dryRun)
+			if text := fmt.Sprint(result); err != nil || strings.Contains(text, secretValue) ||
+				!strings.Contains(text, "Forbidden") {
+				t.Errorf("dry run %t: %s, %v", dryRun, text, err)
+			}
+		}
+	})
 }

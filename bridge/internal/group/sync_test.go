@@ -1,9 +1,7 @@
 package group
 
 import (
-	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -12,148 +10,217 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func (w *world) PutGroupObject(_ context.Context, o store.GroupObject) error {
-	o.Told = int64(len(w.told))
-	w.told[o.Object] = o
-	return nil
-}
-
-func (w *world) ScaleGroupObject(_ context.Context, _, object string, replicas int32) error {
-	if o, has := w.told[object]; has {
-		o.Scaled, o.Stale = &replicas, o.Stale-1
-		w.told[object] = o
-	}
-	return nil
-}
-
-func (w *world) OutdateGroupObject(_ context.Context, _, object string) error {
-	if o, has := w.told[object]; has {
-		o.Stale++
-		w.told[object] = o
-	}
-	return nil
-}
-
-func (w *world) DeleteGroupObject(_ context.Context, _, object string) error {
-	delete(w.told, object)
-	return nil
-}
-
-func (w *world) GroupObjects(context.Context, string, int) ([]store.GroupObject, error) {
-	return slices.SortedFunc(maps.Values(w.told),
-		func(a, b store.GroupObject) int { return strings.Compare(a.Object, b.Object) }), nil
-}
-
-func (w *world) ForgetGroupObjects(context.Context, time.Duration, int) error { return nil }
-
 // applied makes a ConfigMap what it is to be.
-func applied(name, value string) *linkv1.Operation {
-	return &linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Manifests: fmt.Appendf(nil,
-		`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"namespace":"n","name":"%s"},"data":{"a":"%s"}}`, name, value)}}}
+func applied(name, value string) *linkv1.Operation { return applyOf(configMap(name, value)).op() }
+
+// sync syncs all members. w.changed then has only the changes of the sync.
+func (w *world) sync(t *testing.T) SyncResult {
+	t.Helper()
+	w.locked(func() { w.changed = nil })
+	result, err := w.groups().Sync(t.Context(), "shops", nil, false)
+	must.NoError(t, err)
+	return result
 }
 
-// tell has the group get three ConfigMaps that stay as they were told, or were scaled, and one that was patched.
-func (w *world) tell(t *testing.T) {
+// expectIdleSync checks that a sync changes nothing and reports the given objects as outdated.
+func (w *world) expectIdleSync(t *testing.T, outdated ...string) {
 	t.Helper()
-	scale := &linkv1.Operation{Operation: &linkv1.Operation_Scale{Scale: &linkv1.Scale{Kind: "configMap",
-		Namespace: "n", Name: "a", Replicas: 4}}}
-	gone := &linkv1.Operation{Operation: &linkv1.Operation_Delete{Delete: &linkv1.Delete{Kind: "configMap",
-		Namespace: "n", Name: "c"}}}
-	patch := &linkv1.Operation{Operation: &linkv1.Operation_Patch{Patch: &linkv1.Patch{Kind: "configMap",
-		Namespace: "n", Name: "d"}}}
-	for _, op := range []*linkv1.Operation{applied("a", "1"), applied("b", "1"), applied("b", "2"), applied("c", "1"),
-		applied("d", "1"), scale, gone, patch} {
-		if _, problem := w.run(t, op, true); problem != "" {
-			t.Fatal(problem)
-		}
+	if result := w.sync(t); len(w.changed) > 0 || !slices.Equal(result.Outdated, outdated) || result.Error != "" {
+		t.Errorf("the sync changed %v and returned %+v, want no change and the outdated %v", w.changed, result, outdated)
 	}
-	w.changed = nil
 }
 
 func TestAnAccountThatJoinsLaterGetsWhatTheGroupWasToldLast(t *testing.T) {
-	w := newWorld(3)
-	w.tell(t)
-	w.answers = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
-		get := op.GetGet()
-		switch {
-		case get == nil:
-			return nil, "", nil
-		case member == "shop-01" && get.GetName() == "a":
-			return refuses("NotFound", "there is none"), "", nil
-		case member == "shop-02":
-			return nil, "", absentError{}
+	inWorld(t, func(t *testing.T, w *world) {
+		for _, c := range []command{
+			web("1"), applyOf(configMap("b", "1")), applyOf(configMap("b", "2")), applyOf(configMap("c", "1")),
+			applyOf(configMap("d", "1")), inNamespace("scale deployment/web --replicas=4"),
+			inNamespace("delete configMap/c"), inNamespace("patch configMap d --type merge --patch {}"),
+		} {
+			_, problem := w.run(t, c.op(), true)
+			expectText(t, problem, "")
 		}
-		value := map[string]string{"a": "1", "b": "2"}[get.GetName()]
-		if member == "shop-00" {
-			value = "1" // its b is old
+		w.kubectl("shop-00", applyOf(configMap("b", "1")))
+		w.kubectl("shop-01", inNamespace("delete deployment/web"))
+		w.setConnected("shop-02", false)
+		w.changed, w.rules[0].SkipAbsent = nil, true
+		want := SyncResult{Objects: 3, Outdated: []string{"configmap/n/d"}, Accounts: []Synced{
+			{Account: "shop-00", Lacked: []Lacking{{Object: "configmap/n/b"}}},
+			{Account: "shop-01", Lacked: []Lacking{{Object: webKey, Missing: true}}},
+			{Account: "shop-02", Lacked: []Lacking{{Object: webKey, Problem: "its agent is not connected"}}},
+		}}
+		for _, dry := range []bool{true, false} {
+			result, err := w.groups().Sync(t.Context(), "shops", nil, dry)
+			if diff := cmp.Diff(want, result); diff != "" || err != nil || dry && len(w.changed) > 0 {
+				t.Errorf("dry run %t: changed %v, %v: %s", dry, w.changed, err, diff)
+			}
 		}
-		noted := strings.Replace(string(manifest(applied(get.GetName(), value))), `"metadata":{`,
-			`"metadata":{"annotations":{},`, 1)
-		return done(), fmt.Sprintf(`{"metadata":{"annotations":{"%s":%q}},"data":{"a":"changed"}}`, lastApplied, noted), nil
-	}
-	lacking := []Synced{
-		{Account: "shop-00", Lacked: []Lacking{{Object: "configmap/n/b"}}},
-		{Account: "shop-01", Lacked: []Lacking{{Object: "configmap/n/a", Missing: true}}},
-		{Account: "shop-02", Lacked: []Lacking{{Object: "configmap/n/a", Problem: "its agent is not connected"}}},
-	}
-	for _, dry := range []bool{true, false} {
-		result, objects, old, err := w.groups().Sync(t.Context(), "shops", nil, dry)
-		if diff := cmp.Diff(lacking, result); diff != "" || objects != 3 || !slices.Equal(old, []string{"configmap/n/d"}) ||
-			err != nil || dry && len(w.changed) > 0 {
-			t.Errorf("%d objects, %v are old, changed %v, %v: %s", objects, old, w.changed, err, diff)
+		if want := []string{"shop-00", "shop-01", "shop-01"}; !slices.Equal(w.changed, want) { // The last one scales.
+			t.Errorf("changed %v, want %v", w.changed, want)
 		}
-	}
-	slices.Sort(w.changed)
-	if want := []string{"shop-00", "shop-01", "shop-01"}; !slices.Equal(w.changed, want) { // the last was scaled, too
-		t.Errorf("changed %v, want %v", w.changed, want)
-	}
-	if result, _, _, err := w.groups().Sync(t.Context(), "shops", []string{"shop-01"}, true); len(result) != 1 ||
-		err != nil {
-		t.Errorf("%+v, %v", result, err)
-	}
-	for _, c := range []struct {
-		group, account string
-		want           error
-	}{{"x", "shop-01", ErrNoGroup}, {"shops", "x", ErrNoMember}} {
-		if _, _, _, err := w.groups().Sync(t.Context(), c.group, []string{c.account}, true); !errors.Is(err, c.want) {
-			t.Error(err)
+		w.expect(t, webKey, "4 4 4", replicas)
+		w.expect(t, "configmap/n/b", "2 2 2", data)
+		result, err := w.groups().Sync(t.Context(), "shops", []string{"shop-01"}, true)
+		if len(result.Accounts) != 1 || err != nil {
+			t.Errorf("%+v, %v", result, err)
 		}
-	}
+		for _, c := range []struct {
+			group, account string
+			want           error
+		}{{"x", "shop-01", ErrNoGroup}, {"shops", "x", ErrNoMember}} {
+			if _, err := w.groups().Sync(t.Context(), c.group, []string{c.account}, true); !errors.Is(err, c.want) {
+				t.Error(err)
+			}
+		}
+	})
 }
 
 func TestARolloutThatStoppedIsBroughtToNobody(t *testing.T) {
-	w := newWorld(3)
-	if _, problem := w.run(t, applied("a", "1"), true); problem != "" {
-		t.Fatal(problem)
-	}
-	w.answers = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
-		if op.GetApply() != nil && member == "shop-01" {
-			return refuses("InternalError", "no leader"), "", nil
-		}
-		return nil, "", nil
-	}
-	if _, problem := w.run(t, applied("a", "2"), true); problem == "" {
-		t.Fatal("nothing failed")
-	}
-	if _, _, old, err := w.groups().Sync(t.Context(), "shops", nil, true); len(old) != 1 || err != nil {
-		t.Errorf("%v, %v", old, err)
+	inWorld(t, func(t *testing.T, w *world) {
+		w.succeed(t, deploy(web("1")))
+		expectText(t, w.rollOut(t, deploy(web(crashing))), "stopped in wave 1")
+		w.addMember()
+		w.expectIdleSync(t, webKey)
+	})
+}
+
+func TestSync_NeverRollsBackAfterFailedDesiredStateWrite(t *testing.T) {
+	for name, c := range map[string]struct {
+		outage   time.Duration
+		outdated []string
+	}{"the write is retried": {30 * time.Second, nil}, "the write is lost": {time.Hour, []string{webKey}}} {
+		runInWorld(t, name, func(t *testing.T, w *world) {
+			w.succeed(t, deploy(web("1")))
+			w.failQueries(c.outage, rejected, "Put")
+			w.succeed(t, deploy(web("2")))
+			w.expectIdleSync(t, c.outdated...)
+			w.expect(t, webKey, "2 2 2", image)
+		})
 	}
 }
 
-func TestWhatIsNotNotedIsComparedByWhatTheManifestSays(t *testing.T) {
-	for live, want := range map[string]bool{
-		`{"kind":"A","spec":{"ports":[{"port":80,"protocol":"TCP"}],"more":1}}`: true,
-		`{"kind":"A","spec":{"ports":[{"port":81}]}}`:                           false,
-		`{"kind":"A","spec":{"ports":[{"port":80},{"port":81}]}}`:               false,
-		`{"kind":"A"}`: false,
-		`no JSON`:      false,
-	} {
-		if got := has([]byte(live), []byte(`{"kind":"A","spec":{"ports":[{"port":80}]}}`)); got != want {
-			t.Errorf("%s: %t", live, got)
-		}
+func TestSync_IgnoresStateOfRestoredDatabase(t *testing.T) {
+	for name, lagging := range map[string]string{"no member runs it": "", "a minority runs it": "shop-02"} {
+		runInWorld(t, name, func(t *testing.T, w *world) {
+			w.succeed(t, deploy(web("1")))
+			backup := maps.Clone(w.desired)
+			w.succeed(t, deploy(web("2")))
+			w.kubectl(lagging, web("1"))
+			w.desired = backup
+			w.addMember()
+			w.expectIdleSync(t, webKey)
+		})
 	}
+}
+
+func TestSync_IgnoresObjectRolledBackInMembers(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.succeed(t, deploy(web("1")))
+		w.succeed(t, deploy(web("2")))
+		w.kubectl("*", undoWeb()) // An undo keeps the last applied configuration.
+		w.addMember()
+		w.expectIdleSync(t, webKey)
+	})
+}
+
+func TestSync_NeverRerunsJobsOrPods(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.succeed(t, deploy(applyOf(workload("Job", "migrate", "1")), applyOf(workload("Pod", "check", "1"))))
+		w.kubectl("shop-01", inNamespace("delete job/migrate"), inNamespace("delete pod/check"))
+		w.expectIdleSync(t)
+	})
+}
+
+func TestSync_DoesNotRestoreObjectDeletedBySelector(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		labeled := applyOf(strings.Replace(configMap("a", "1"), `"metadata":{`, `"metadata":{"labels":{"app":"a"},`, 1))
+		w.succeed(t, deploy(labeled))
+		w.succeed(t, newStage("Delete", inNamespace("delete configMap -l app=a")))
+		w.kubectl("shop-00", labeled) // Even a member that still has it is no reason to restore it.
+		w.expectIdleSync(t)
+	})
+}
+
+// withTwoNewMembers deploys web and then adds shop-03 and shop-04.
+func (w *world) withTwoNewMembers(t *testing.T) {
+	t.Helper()
+	w.succeed(t, deploy(web("1")))
+	w.addMember()
+	w.addMember()
+}
+
+func TestSync_RunsPreflightOnAllMembersFirst(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.withTwoNewMembers(t)
+		w.rejectDryRuns("shop-04")
+		expectText(t, w.sync(t).Error, "nothing was changed", "shop-04: ", "exceeded quota")
+		w.expect(t, webKey, "1 1 1 - -", image)
+	})
+}
+
+func TestSync_StopsAtUnhealthyWave(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.withTwoNewMembers(t)
+		w.setBehavior("shop-03", crashing)
+		result := w.sync(t)
+		expectText(t, result.Error, "stopped in wave 1 of 2")
+		expectText(t, result.Accounts[3].Lacked[0].Problem, "0 of 2 pods are ready")
+		expectText(t, result.Accounts[4].Lacked[0].Problem, "not started")
+		w.expect(t, webKey, "1 1 1 1 -", image)
+	})
+}
+
+func TestSync_RespectsFreezeAndBrake(t *testing.T) {
+	for want, block := range map[string]func(*world){
+		"the group is frozen":       func(w *world) { w.frozen["shops"] = "frozen" },
+		"account shop-04 is frozen": func(w *world) { w.frozen["shop-04"] = "frozen" },
+		"groups are stopped":        func(w *world) { w.fleet, w.failing = 10, 10 },
+	} {
+		runInWorld(t, want, func(t *testing.T, w *world) {
+			w.withTwoNewMembers(t)
+			block(w)
+			expectText(t, w.sync(t).Error, want)
+			w.expect(t, webKey, "1 1 1 - -", image)
+		})
+	}
+}
+
+func TestSync_YieldsToNewerDeploy(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.withTwoNewMembers(t)
+		w.setBehavior("shop-03", crashing)
+		synced := make(chan SyncResult, 1)
+		go func() {
+			result, _ := w.groups().Sync(t.Context(), "shops", nil, false)
+			synced <- result
+		}()
+		time.Sleep(10 * time.Second)
+		deployed := w.start(t, deploy(web("2")))
+		w.setBehavior("shop-03", "")
+		expectText(t, (<-synced).Error, "superseded")
+		expectText(t, <-deployed, "")
+		w.expect(t, webKey, "2 2 2 2 2", image)
+	})
+}
+
+func TestSync_SendsCallerWithEveryOperation(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.succeed(t, deploy(web("1")))
+		w.succeed(t, newStage("Scale", inNamespace("scale deployment/web --replicas=4")))
+		w.addMember()
+		w.answers = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			if op.GetCaller().GetUser() != "grace" {
+				t.Errorf("an operation has the wrong caller: %s", op)
+			}
+			return nil, "", nil
+		}
+		_, err := w.groups().Sync(plugin.WithCaller(t.Context(), plugin.Caller{User: "grace"}), "shops", nil, false)
+		must.NoError(t, err)
+		w.expect(t, webKey, "4 4 4 4", replicas)
+	})
 }

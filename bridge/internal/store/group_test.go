@@ -67,12 +67,7 @@ func groupChanges(t *testing.T, d *storetest.DB) {
 		mine, err = s.KeepGroupChange(ctx, "1", "first")
 		is("kept", mine, true, err)
 	}
-	for _, problem := range []string{"away", ""} {
-		if err := s.PutGroupParts(ctx, "1", []store.GroupPart{{Account: "a", Problem: problem},
-			{Account: "b"}}); err != nil {
-			t.Fatal(err)
-		}
-	}
+	insertOldParts(t, d, "1", map[string]string{"a": "", "b": ""})
 	if parts, err := s.GroupParts(ctx, "1"); err != nil || len(parts) != 2 || parts[0].Problem != "" {
 		t.Errorf("%+v, %v", parts, err)
 	}
@@ -85,13 +80,17 @@ func groupChanges(t *testing.T, d *storetest.DB) {
 	is("taken by two", mine, false, err)
 	mine, err = s.SaveGroupChange(ctx, c)
 	is("saved by the former owner", mine, false, err)
+	if list, err := s.FindGroupChange(ctx, "1"); err != nil || len(list) != 1 || string(list[0].Printed) != "\x02" {
+		t.Errorf("%+v, %v", list, err)
+	}
 	for _, find := range []func() ([]store.GroupChange, error){
 		func() ([]store.GroupChange, error) { return s.FindGroupChange(ctx, "1") },
-		func() ([]store.GroupChange, error) { return s.LastGroupChange(ctx, "shops") },
+		func() ([]store.GroupChange, error) { return s.RecentGroupChanges(ctx, "shops", 1) },
+		func() ([]store.GroupChange, error) { return s.RunningGroupChanges(ctx, "shops") },
 		func() ([]store.GroupChange, error) { return s.SilentGroupChanges(ctx, -time.Second) },
 	} {
 		if list, err := find(); err != nil || len(list) != 1 || list[0].Owner != "second" || list[0].Bridge != "c" ||
-			list[0].Waves != 1 || string(list[0].Printed) != "\x02" || list[0].Target != c.Target {
+			list[0].Waves != 1 || list[0].Target != c.Target {
 			t.Errorf("%+v, %v", list, err)
 		}
 	}

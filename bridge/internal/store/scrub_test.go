@@ -22,6 +22,17 @@ func insertOldOperations(t *testing.T, d *storetest.DB, tuples ...string) {
  execution, bridge, agent, waited_ms, duration_ms, server_ms) VALUES (`+strings.Join(tuples, rest+",(")+rest)
 }
 
+// insertOldParts writes the problems of a rollout's members as release 0.2.0 did.
+func insertOldParts(t *testing.T, d *storetest.DB, id string, problems map[string]string) {
+	t.Helper()
+	var args []any
+	for account, problem := range problems {
+		args = append(args, id, account, problem)
+	}
+	d.Exec(t, `INSERT INTO fairlead_group_part (id, account, problem) VALUES (?, ?, ?)`+
+		strings.Repeat(", (?, ?, ?)", len(problems)-1), args...)
+}
+
 func checkScrubbed(t *testing.T, want int) func(int, error) {
 	return func(changed int, err error) {
 		t.Helper()
@@ -113,8 +124,8 @@ func scrubJournal(t *testing.T, d *storetest.DB) {
 		d.Exec(t, `INSERT INTO fairlead_group_change (id, grp, verb, target, user, execution, bridge, owner, state,
  waves, plan, command, version, began, seen) VALUES (?, 'g', ?, ?, '', '', 'b', 'old', 'stopped', 1, ?, '', 1, 1, 1)`,
 			id, verb, target, `{"waves":[["a","b","c"]],"said":"stopped after wave 1:\n  b: hunter2"}`)
-		must.NoError(t, s.PutGroupParts(ctx, id, []store.GroupPart{{Account: "a"},
-			{Account: "b", Problem: "Error from server (Forbidden): hunter2"}, {Account: "c", Problem: "hunter2"}}))
+		insertOldParts(t, d, id,
+			map[string]string{"a": "", "b": "Error from server (Forbidden): hunter2", "c": "hunter2"})
 	}
 	for id := range changes {
 		insert(fmt.Sprint(id), "apply", "n/ConfigMap first")
@@ -145,8 +156,7 @@ func scrubTakeover(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	must.NoError(t, s.BeginGroupChange(ctx, store.GroupChange{ID: "1", Verb: "apply", Target: "n/Pod a", Owner: "first",
 		State: "running", Plan: "{}", Command: []byte{1}}))
-	must.NoError(t, s.PutGroupParts(ctx, "1",
-		[]store.GroupPart{{Account: "a", Problem: "Error from server (Gone): x"}}))
+	insertOldParts(t, d, "1", map[string]string{"a": "Error from server (Gone): x"})
 	take := func(from, to string) {
 		t.Helper()
 		if mine, err := s.TakeGroupChange(ctx, "1", from, to, "b", "running"); !mine || err != nil {

@@ -1,0 +1,250 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+// plain seals nothing.
+type plain struct{}
+
+func (plain) Seal(_ string, secret []byte) ([]byte, error) { return secret, nil }
+func (plain) Open(_ string, sealed []byte) ([]byte, error) { return sealed, nil }
+
+var errDatabase = errors.New("the database is down")
+
+// fault is what happens to one query.
+type fault int
+
+const (
+	noFault fault = iota
+	// rejected fails without an effect, and ambiguous fails after the commit.
+	rejected
+	ambiguous
+)
+
+// database has the tables of the journal and the desired state. The world's mutex guards it. The real queries are
+// tested in package store.
+type database struct {
+	journal map[string]*journalRow
+	parts   map[string][]store.GroupPart
+	polls   map[string]time.Time
+	// desired is indexed by group and object.
+	desired map[[2]string]store.GroupObject
+	// fault may be nil. It gets the first word of a method, such as "Save", and runs with the world's mutex held.
+	fault func(query string) fault
+}
+
+type journalRow struct {
+	store.GroupChange
+
+	seen    time.Time
+	objects []string
+}
+
+func (r *journalRow) unfinished() bool { return r.State == "running" || r.State == interrupted }
+
+// query runs a query on behalf of a bridge.
+func (b *bridge) query(ctx context.Context, name string, run func()) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if err := cmp.Or(b.crashed(), ctx.Err()); err != nil {
+		return err
+	}
+	f := noFault
+	if b.fault != nil {
+		f = b.fault(name)
+	}
+	if f != rejected {
+		run()
+	}
+	if b.countCall(); f != noFault {
+		return errDatabase
+	}
+	return b.crashed()
+}
+
+func (b *bridge) BeginGroupChange(ctx context.Context, c store.GroupChange, objects ...string) error {
+	return b.query(ctx, "Begin", func() {
+		if b.journal[c.ID] == nil {
+			c.Began, c.Printed = time.Now().Add(-c.Age).UnixMilli(), nil
+			b.journal[c.ID] = &journalRow{GroupChange: c, seen: time.Now()}
+		}
+		b.journal[c.ID].objects = append(b.journal[c.ID].objects, objects...)
+	})
+}
+
+// update changes a row of an owner. Like the store, it reports false with every error.
+func (b *bridge) update(ctx context.Context, name, id, owner string, change func(*journalRow) bool) (bool, error) {
+	mine := false
+	err := b.query(ctx, name, func() {
+		if r := b.journal[id]; r != nil && r.Owner == owner && change(r) {
+			mine, r.seen = true, time.Now()
+		}
+	})
+	return mine && err == nil, err
+}
+
+func (b *bridge) SaveGroupChange(ctx context.Context, c store.GroupChange) (bool, error) {
+	return b.update(ctx, "Save", c.ID, c.Owner, func(r *journalRow) bool {
+		if r.State, r.Waves, r.Plan, r.Detail = c.State, c.Waves, c.Plan, c.Detail; c.Printed != nil {
+			r.Printed = c.Printed
+		}
+		return true
+	})
+}
+
+func (b *bridge) KeepGroupChange(ctx context.Context, id, owner string) (bool, error) {
+	return b.update(ctx, "Keep", id, owner, func(*journalRow) bool { return true })
+}
+
+func (b *bridge) TakeGroupChange(ctx context.Context, id, before, owner, name, state string) (bool, error) {
+	return b.update(ctx, "Take", id, before, func(r *journalRow) bool {
+		if !r.unfinished() {
+			return false
+		}
+		r.Owner, r.Bridge, r.State = owner, name, state
+		return true
+	})
+}
+
+func (b *bridge) StopGroupChange(ctx context.Context, id, reason string) error {
+	return b.query(ctx, "Stop", func() {
+		if r := b.journal[id]; r != nil && r.unfinished() {
+			r.StopReason = cmp.Or(r.StopReason, reason)
+		}
+	})
+}
+
+func (b *bridge) GroupChangeSignals(ctx context.Context, id string) (s store.RolloutSignals, err error) {
+	err = b.query(ctx, "Signals", func() {
+		s.StopReason = b.journal[id].StopReason
+		if at, polled := b.polls[b.journal[id].Task]; polled {
+			s.Polled, s.PollAge = true, time.Since(at)
+		}
+	})
+	return s, err
+}
+
+func (b *bridge) PutTaskPolls(ctx context.Context, tasks []string) error {
+	return b.query(ctx, "Polls", func() {
+		for _, task := range tasks {
+			b.polls[task] = time.Now()
+		}
+	})
+}
+
+// rows returns the matching rollouts, newest first.
+func (b *bridge) rows(ctx context.Context, name string, matches func(*journalRow) bool) ([]store.GroupChange, error) {
+	var list []store.GroupChange
+	err := b.query(ctx, name, func() {
+		for _, r := range b.journal {
+			if c := r.GroupChange; matches(r) {
+				c.Age, c.Silent = time.Since(time.UnixMilli(c.Began)), time.Since(r.seen)
+				list = append(list, c)
+			}
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	slices.SortFunc(list, func(a, b store.GroupChange) int {
+		return cmp.Or(cmp.Compare(b.Began, a.Began), cmp.Compare(a.ID, b.ID))
+	})
+	return list, nil
+}
+
+func (b *bridge) FindGroupChange(ctx context.Context, id string) ([]store.GroupChange, error) {
+	return b.rows(ctx, "Find", func(r *journalRow) bool { return r.ID == id })
+}
+
+func (b *bridge) RecentGroupChanges(ctx context.Context, group string, limit int) ([]store.GroupChange, error) {
+	list, err := b.rows(ctx, "Recent", func(r *journalRow) bool { return r.Group == group })
+	return list[:min(limit, len(list))], err
+}
+
+func (b *bridge) RunningGroupChanges(ctx context.Context, group string) ([]store.GroupChange, error) {
+	return b.rows(ctx, "Running", func(r *journalRow) bool { return r.Group == group && r.State == "running" })
+}
+
+func (b *bridge) PipelineGroupChanges(ctx context.Context, group, pipeline string) ([]store.GroupChange, error) {
+	return b.rows(ctx, "Pipeline", func(r *journalRow) bool { return r.Group == group && r.Pipeline == pipeline })
+}
+
+func (b *bridge) ObjectGroupChanges(ctx context.Context, group, object string, _ int) ([]store.GroupChange, error) {
+	return b.rows(ctx, "Object", func(r *journalRow) bool {
+		return r.Group == group && slices.Contains(r.objects, object)
+	})
+}
+
+func (b *bridge) ConcurrentGroupChanges(ctx context.Context, objects []string,
+	within time.Duration) ([]store.GroupChange, error) {
+	return b.rows(ctx, "Concurrent", func(r *journalRow) bool {
+		concurrent := r.State == "running" || r.State == interrupted && r.StopReason == "" ||
+			!r.unfinished() && r.State != "refused" && time.Since(r.seen) <= within
+		return concurrent && slices.ContainsFunc(objects, func(o string) bool { return slices.Contains(r.objects, o) })
+	})
+}
+
+func (b *bridge) SilentGroupChanges(ctx context.Context, silence time.Duration) ([]store.GroupChange, error) {
+	return b.rows(ctx, "Silent", func(r *journalRow) bool {
+		return r.State == "running" && time.Since(r.seen) > silence
+	})
+}
+
+func (b *bridge) GroupParts(ctx context.Context, id string) (parts []store.GroupPart, err error) {
+	err = b.query(ctx, "Parts", func() { parts = b.parts[id] })
+	return parts, err
+}
+
+func (*bridge) ForgetGroupChanges(context.Context, time.Duration, int) error { return nil }
+
+func (b *bridge) PutGroupObject(ctx context.Context, o store.GroupObject) error {
+	o.Told = time.Now().UnixMilli()
+	return b.query(ctx, "Put", func() { b.desired[[2]string{o.Group, o.Object}] = o })
+}
+
+func (b *bridge) updateObject(ctx context.Context, name, group, object string, change func(*store.GroupObject)) error {
+	return b.query(ctx, name, func() {
+		if o, found := b.desired[[2]string{group, object}]; found {
+			change(&o)
+			b.desired[[2]string{group, object}] = o
+		}
+	})
+}
+
+func (b *bridge) ScaleGroupObject(ctx context.Context, group, object string, replicas int32) error {
+	return b.updateObject(ctx, "Scale", group, object, func(o *store.GroupObject) {
+		o.Scaled, o.Stale = &replicas, max(0, o.Stale-1)
+	})
+}
+
+func (b *bridge) OutdateGroupObject(ctx context.Context, group, object string) error {
+	return b.updateObject(ctx, "Outdate", group, object, func(o *store.GroupObject) { o.Stale++ })
+}
+
+func (b *bridge) GroupObjectIsCurrent(ctx context.Context, group, object string) (current bool, err error) {
+	err = b.updateObject(ctx, "IsCurrent", group, object, func(o *store.GroupObject) { current = o.Stale == 0 })
+	return current, err
+}
+
+func (b *bridge) DeleteGroupObject(ctx context.Context, group, object string) error {
+	return b.query(ctx, "Delete", func() { delete(b.desired, [2]string{group, object}) })
+}
+
+func (b *bridge) GroupObjects(ctx context.Context, group string, _ int) (list []store.GroupObject, err error) {
+	err = b.query(ctx, "Objects", func() {
+		list = slices.SortedFunc(maps.Values(b.desired), func(a, b store.GroupObject) int {
+			return cmp.Or(cmp.Compare(a.Told, b.Told), cmp.Compare(a.Object, b.Object))
+		})
+	})
+	return slices.DeleteFunc(list, func(o store.GroupObject) bool { return o.Group != group }), err
+}
+
+func (*bridge) ForgetGroupObjects(context.Context, time.Duration, int) error { return nil }

@@ -1,0 +1,104 @@
+package plan
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+func decode(t *testing.T, text string) Object {
+	t.Helper()
+	o, err := Decode([]byte(text))
+	must.NoError(t, err)
+	return o
+}
+
+func TestFingerprint_IgnoresWhatControllersChange(t *testing.T) {
+	const (
+		deployment = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"uid":"u1","generation":1,` +
+			`"labels":{"l":"l1"},"annotations":{"deployment.kubernetes.io/revision":"r1"}},` +
+			`"spec":{"replicas":2,"paused":false,"template":{"image":"i1"}},"status":{"ready":0}}`
+		config = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{},"data":{"a":"v1"}}`
+		empty  = `{"apiVersion":"v1","kind":"Secret","metadata":{},"data":{}}`
+	)
+	for _, c := range []struct {
+		object, old, new         string
+		matches, template, whole bool
+	}{
+		{deployment, `"replicas":2`, `"replicas":9`, true, true, true},
+		{deployment, `"generation":1`, `"generation":2`, true, true, true},
+		{deployment, `"ready":0`, `"ready":2`, true, true, true},
+		{deployment, "r1", "r2", true, true, true},
+		{deployment, "l1", "l2", true, true, false},
+		{deployment, "false", "true", false, true, false},
+		{deployment, "i1", "i2", false, false, false},
+		{deployment, "u1", "u2", false, true, true},
+		{config, `"a":"v1"`, `"a":"v2"`, false, true, false},
+		{empty, `"data":{}`, `"data":{"token":"dA=="}`, true, true, false},
+	} {
+		a, b := decode(t, c.object).Fingerprint(), decode(t, strings.Replace(c.object, c.old, c.new, 1)).Fingerprint()
+		if a.Matches(b) != c.matches || (a.Template == b.Template) != c.template || (a.Whole == b.Whole) != c.whole {
+			t.Errorf("%s to %s: got %+v and %+v", c.old, c.new, a, b)
+		}
+		if a.Matches(Object(nil).Fingerprint()) {
+			t.Error("an object matches a missing one")
+		}
+	}
+}
+
+func TestObject_WasAppliedFrom(t *testing.T) {
+	const text = `{"kind":"A","metadata":{"name":"a"},"spec":{"ports":[{"port":80}]}}`
+	object := func(spec string) string { return `{"kind":"A","metadata":{"name":"a"},"spec":` + spec + `}` }
+	annotated := func(applied string) string {
+		return fmt.Sprintf(`{"metadata":{"annotations":{%q:%q}},"spec":{"changed":1}}`, LastAppliedAnnotation, applied)
+	}
+	for _, c := range []struct {
+		live string
+		want bool
+	}{
+		{object(`{"ports":[{"port":80,"protocol":"TCP"}],"more":1}`), true},
+		{object(`{"ports":[{"port":80.0}]}`), true},
+		{object(`{"ports":[{"port":81}]}`), false},
+		{object(`{"ports":[{"port":80},{"port":81}]}`), false},
+		{`{"kind":"A"}`, false},
+		{"no JSON", false},
+		{annotated(text), true},
+		{annotated(strings.Replace(text, `"name"`, `"annotations":{},"namespace":"n","name"`, 1)), true},
+		{annotated(object(`{"ports":[{"port":80}],"more":1}`)), false},
+	} {
+		live, _ := Decode([]byte(c.live)) // Invalid JSON is a missing object.
+		if got := live.WasAppliedFrom(decode(t, text)); got != c.want {
+			t.Errorf("%s: got %t", c.live, got)
+		}
+	}
+}
+
+func TestSameContent_IgnoresOnlyMetadata(t *testing.T) {
+	const text = `{"metadata":{"name":"a"},"data":{"a":1},"spec":{"volume":{"emptyDir":{}}}}`
+	for other, want := range map[string]bool{
+		strings.Replace(text, `"name":"a"`, `"name":"b"`, 1): true,
+		strings.Replace(text, `"a":1`, `"a":1.0`, 1):         true,
+		strings.Replace(text, `"a":1`, `"a":2`, 1):           false,
+		strings.Replace(text, `"a":1`, `"a":1,"b":2`, 1):     false,
+		"": false,
+	} {
+		if got := SameContent(text, other); got != want {
+			t.Errorf("%s: got %t", other, got)
+		}
+	}
+}
+
+func TestObject_Version(t *testing.T) {
+	for _, c := range []struct {
+		name, suffix string
+		want         int
+	}{{"web-v012", "v012", 12}, {"web-v1000", "v1000", 1000}, {"web", "v012", -1}, {"web-", "", -1}} {
+		o := decode(t, fmt.Sprintf(`{"metadata":{"name":%q,"annotations":{%q:"web",%q:%q}}}`, c.name, artifactName,
+			artifactVersion, c.suffix))
+		if _, version, versioned := o.Version(); versioned != (c.want >= 0) || versioned && version != c.want {
+			t.Errorf("%s: got %d, %t", c.name, version, versioned)
+		}
+	}
+}

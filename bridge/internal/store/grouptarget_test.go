@@ -1,0 +1,187 @@
+package store_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+func TestRolloutJournal_Queries(t *testing.T) {
+	server := storetest.Start(t)
+	for name, test := range map[string]func(*testing.T, *storetest.DB){
+		"begin can be repeated": beginIsRepeatable,
+		"concurrent rollouts":   concurrentRollouts,
+		"object and pipeline":   rolloutsOfObjectAndPipeline,
+		"stop requests":         stopRequests,
+		"task polls":            taskPolls,
+		"retention":             rolloutRetention,
+		"current objects":       currentObjects,
+	} {
+		t.Run(name, func(t *testing.T) { test(t, server.Database(t)) })
+	}
+}
+
+func newRollout(id, group, state string, age time.Duration) store.GroupChange {
+	return store.GroupChange{
+		ID: id, Group: group, State: state, Age: age, Owner: "owner", Plan: "{}", Pipeline: "pipeline-" + id,
+		Task: "task-" + id, Command: []byte("command"), Detail: []byte("detail"),
+	}
+}
+
+// rolloutIDs returns a function that extracts the IDs from the result of a query.
+func rolloutIDs(t *testing.T) func([]store.GroupChange, error) []string {
+	return func(list []store.GroupChange, err error) (ids []string) {
+		t.Helper()
+		must.NoError(t, err)
+		for _, c := range list {
+			ids = append(ids, c.ID)
+		}
+		return ids
+	}
+}
+
+func beginIsRepeatable(t *testing.T, d *storetest.DB) {
+	s, ctx, c := d.Open(t), t.Context(), newRollout("1", "shops", "running", time.Hour)
+	var objects []string
+	for i := range 1200 { // More than one statement.
+		objects = append(objects, fmt.Sprint(strings.Repeat("x", 500), i))
+	}
+	must.NoError(t, s.BeginGroupChange(ctx, c, objects...))
+	other := c
+	other.Owner = "other"
+	must.NoError(t, s.BeginGroupChange(ctx, other, objects...))
+	for _, c.Printed = range [][]byte{[]byte("output"), nil} {
+		if mine, err := s.SaveGroupChange(ctx, c); !mine || err != nil {
+			t.Fatalf("the first owner cannot save: %v", err)
+		}
+	}
+	list, err := s.FindGroupChange(ctx, "1")
+	if err != nil || len(list) != 1 || string(list[0].Printed) != "output" || list[0].Age < time.Hour {
+		t.Errorf("got %+v, %v; want the first output and the original age", list, err)
+	}
+	if n := d.Count(t, "fairlead_group_target", "TRUE"); n != len(objects) {
+		t.Errorf("got %d targets, want %d", n, len(objects))
+	}
+}
+
+func concurrentRollouts(t *testing.T, d *storetest.DB) {
+	s, ctx := d.Open(t), t.Context()
+	for id, state := range map[string]string{
+		"running": "running", "stopping": "running", "interrupted": "interrupted", "superseded": "interrupted",
+		"complete": "complete", "partial": "partial", "stopped": "stopped", "refused": "refused", "old": "complete",
+	} {
+		must.NoError(t, s.BeginGroupChange(ctx, newRollout(id, "group-"+id, state, 0), "a", "b"))
+	}
+	must.NoError(t, s.BeginGroupChange(ctx, newRollout("unrelated", "shops", "running", 0), "c"))
+	must.NoError(t, s.StopGroupChange(ctx, "stopping", "aborted"))
+	must.NoError(t, s.StopGroupChange(ctx, "superseded", "superseded"))
+	d.Exec(t, `UPDATE fairlead_group_change SET seen = 1 WHERE id IN ('old', 'running', 'interrupted')`)
+	list, err := s.ConcurrentGroupChanges(ctx, []string{"a", "b", "d"}, time.Hour)
+	got := slices.Sorted(slices.Values(rolloutIDs(t)(list, err)))
+	if want := strings.Fields("complete interrupted partial running stopped stopping"); !slices.Equal(got, want) {
+		t.Fatalf("got %v, want %v", got, want)
+	}
+	if string(list[0].Detail) != "detail" || list[0].Command != nil {
+		t.Errorf("got %+v, want the detail and no command", list[0])
+	}
+	if got := rolloutIDs(t)(s.ConcurrentGroupChanges(ctx, nil, time.Hour)); len(got) > 0 {
+		t.Errorf("got %v for no objects", got)
+	}
+}
+
+func rolloutsOfObjectAndPipeline(t *testing.T, d *storetest.DB) {
+	s, ctx, ids := d.Open(t), t.Context(), rolloutIDs(t)
+	for i, group := range []string{"shops", "shops", "banks", "shops"} {
+		c := newRollout(fmt.Sprint(i), group, "complete", time.Duration(9-i)*time.Hour)
+		if i > 0 {
+			c.Pipeline = "release"
+		}
+		must.NoError(t, s.BeginGroupChange(ctx, c, "a", fmt.Sprint("own-", i)))
+	}
+	for want, got := range map[string][]string{
+		"3 1 0": ids(s.ObjectGroupChanges(ctx, "shops", "a", 10)),
+		"3":     ids(s.ObjectGroupChanges(ctx, "shops", "a", 1)),
+		"1":     ids(s.ObjectGroupChanges(ctx, "shops", "own-1", 10)),
+		"3 1":   ids(s.PipelineGroupChanges(ctx, "shops", "release")),
+		"":      ids(s.RunningGroupChanges(ctx, "shops")),
+	} {
+		if strings.Join(got, " ") != want {
+			t.Errorf("got %v, want [%s]", got, want)
+		}
+	}
+}
+
+func stopRequests(t *testing.T, d *storetest.DB) {
+	s, ctx := d.Open(t), t.Context()
+	for state, want := range map[string]string{"running": "first", "interrupted": "first", "complete": ""} {
+		c := newRollout(state, "shops", state, 0)
+		must.NoError(t, s.BeginGroupChange(ctx, c))
+		must.NoError(t, s.StopGroupChange(ctx, c.ID, "first"))
+		must.NoError(t, s.StopGroupChange(ctx, c.ID, "second"))
+		_, err := s.SaveGroupChange(ctx, c) // The owner's writes must not clear the request.
+		must.NoError(t, err)
+		if signals, err := s.GroupChangeSignals(ctx, c.ID); err != nil || signals.StopReason != want {
+			t.Errorf("%s: got %+v, %v; want the reason %q", state, signals, err, want)
+		}
+	}
+	if _, err := s.GroupChangeSignals(ctx, "unknown"); err == nil {
+		t.Error("an unknown rollout has signals")
+	}
+}
+
+func taskPolls(t *testing.T, d *storetest.DB) {
+	s, ctx := d.Open(t), t.Context()
+	check := func(polled, recent bool) {
+		t.Helper()
+		signals, err := s.GroupChangeSignals(ctx, "1")
+		if err != nil || signals.Polled != polled || polled && (signals.PollAge < time.Hour) != recent {
+			t.Errorf("got %+v, %v; want polled %t and recent %t", signals, err, polled, recent)
+		}
+	}
+	must.NoError(t, s.BeginGroupChange(ctx, newRollout("1", "shops", "running", 0)))
+	must.NoError(t, s.PutTaskPolls(ctx, nil))
+	must.NoError(t, s.PutTaskPolls(ctx, []string{"task-2"}))
+	check(false, false)
+	must.NoError(t, s.PutTaskPolls(ctx, []string{"task-1", "task-2", "task-1"}))
+	check(true, true)
+	d.Exec(t, `UPDATE fairlead_task_poll SET polled = 1`)
+	check(true, false)
+	must.NoError(t, s.PutTaskPolls(ctx, []string{"task-1"}))
+	check(true, true)
+}
+
+func rolloutRetention(t *testing.T, d *storetest.DB) {
+	s, ctx := d.Open(t), t.Context()
+	must.NoError(t, s.BeginGroupChange(ctx, newRollout("old", "shops", "complete", 2*time.Hour), "a"))
+	must.NoError(t, s.BeginGroupChange(ctx, newRollout("new", "shops", "complete", 0), "a"))
+	must.NoError(t, s.PutTaskPolls(ctx, []string{"old", "new"}))
+	d.Exec(t, `UPDATE fairlead_group_target SET began = 1 WHERE id = 'old'`)
+	d.Exec(t, `UPDATE fairlead_task_poll SET polled = 1 WHERE task = 'old'`)
+	must.NoError(t, s.ForgetGroupChanges(ctx, time.Hour, 10))
+	for _, query := range []string{
+		"id FROM fairlead_group_change", "id FROM fairlead_group_target", "task FROM fairlead_task_poll",
+	} {
+		if got := d.Strings(t, "SELECT "+query); !slices.Equal(got, []string{"new"}) {
+			t.Errorf("%s: got %v, want [new]", query, got)
+		}
+	}
+}
+
+func currentObjects(t *testing.T, d *storetest.DB) {
+	s, ctx := d.Open(t), t.Context()
+	for _, object := range []string{"current", "outdated"} {
+		must.NoError(t, s.PutGroupObject(ctx, store.GroupObject{Group: "shops", Object: object, Sealed: []byte{1}}))
+	}
+	must.NoError(t, s.OutdateGroupObject(ctx, "shops", "outdated"))
+	for object, want := range map[string]bool{"current": true, "outdated": false, "missing": false} {
+		if got, err := s.GroupObjectIsCurrent(ctx, "shops", object); got != want || err != nil {
+			t.Errorf("%s: got %t, %v", object, got, err)
+		}
+	}
+}
