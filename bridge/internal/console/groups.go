@@ -7,7 +7,6 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -120,12 +119,12 @@ func (c *Console) lastRolloutMembers(ctx context.Context, g *adminv1.Group) map[
 // memberStatus describes an account's state in the last rollout of its group.
 func memberStatus(members map[string]*adminv1.Rollout_Member, account string) string {
 	m := members[account]
-	switch phase := rollout.Phase(m.GetState()); {
+	switch state := m.GetState(); {
 	case members == nil:
 		return ""
-	case m == nil || phase == rollout.Pending:
+	case m == nil || state == "pending":
 		return "does not have it"
-	case phase == rollout.Healthy || phase == rollout.Applied:
+	case state == "healthy" || state == "applied":
 		return "has it"
 	case m.GetReason() == "":
 		return m.GetState()
