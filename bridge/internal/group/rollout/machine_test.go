@@ -147,6 +147,30 @@ func TestResume_StopWaitsForChangesOfPreviousOwner(t *testing.T) {
 	}
 }
 
+func TestResume_PartialSuccessWaitsForChangesOfPreviousOwner(t *testing.T) {
+	cfg := scriptConfig()
+	cfg.MaxFailures, cfg.HealthTimeout = 1, 0
+	s := resumedScript(t, cfg, Applying)
+	s.expect(time.Second, Apply{Member: "b", Resumed: true})
+	s.m.ApplyEnded("b", untouched(Failure, "disconnected"))
+	s.expect(SilenceTimeout - 2*time.Second)
+	s.expectFinish(2*time.Second, Partial, "")
+}
+
+func TestMachine_AppliesNothingAfterLeaseExpires(t *testing.T) {
+	s := &script{t: t, now: time.Unix(1000, 0)}
+	s.m = Resume(s.now, scriptConfig(), State{Outcome: Running, Started: 1, Members: []Member{
+		{Name: "a", Wave: 1, Phase: Applying, Changed: true}, {Name: "b", Wave: 1, Phase: Applying, Changed: true},
+	}})
+	s.expect(time.Second, Apply{Member: "a", Resumed: true})
+	s.databaseDown = true
+	s.expect(maxStopDelay)
+	s.m.ApplyEnded("a", Result{Verdict: Success})
+	s.expect(time.Second, Check{Member: "a", Timeout: time.Minute})
+	s.databaseDown = false
+	s.expect(2*time.Second, Apply{Member: "b", Resumed: true})
+}
+
 func TestResume_FailedMemberDelaysReplanButNotNewPlans(t *testing.T) {
 	state := State{Outcome: Running, Started: 1, Members: []Member{
 		{Name: "a", Wave: 1, Phase: Failed, Changed: true}, {Name: "b", Wave: 2, Phase: Pending},

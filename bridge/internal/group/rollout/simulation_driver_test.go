@@ -63,6 +63,10 @@ func (w *world) call(r *request) {
 			for _, member := range found.state.Members {
 				o.failed[member.Name] = member.Phase == Failed
 			}
+			if w.outageAtTakeover {
+				w.outageAtTakeover = false
+				interruptDatabase(w, r)
+			}
 		}
 		w.logf("%s starts from %+v", o, o.m.state)
 		o.tick()
@@ -104,13 +108,16 @@ func (o *owner) step() {
 		o.suspend()
 		return
 	}
-	w, started := o.w, o.m.state.Started
+	w, started, outcome := o.w, o.m.state.Started, o.m.state.Outcome
 	if w.bug != nil {
 		w.bug(o)
 	}
 	actions := o.m.Next(w.clock())
 	if o.m.state.Started > started {
 		o.checkWaveStart()
+	}
+	if outcome == Running && o.m.state.Outcome.Succeeded() {
+		o.checkNotStopped()
 	}
 	for _, action := range actions {
 		o.start(action)

@@ -25,6 +25,10 @@ func allFaults() []fault {
 		{"bridge partition", 35, true, partitionBridge},
 		{"broken connection", 25, true, breakConnection},
 		{"short database outage", 30, true, interruptDatabase},
+		{"bridge crash and short database outage", 10, true, func(w *world, r *request) {
+			crashBridge(w, r)
+			w.outageAtTakeover = true
+		}},
 		{"Orca restart", 20, true, func(w *world, r *request) {
 			r.orcaDownUntil = max(r.orcaDownUntil, w.now+w.upTo(oneOf(w, 30*time.Second, time.Minute, 4*time.Minute)))
 		}},

@@ -87,6 +87,13 @@ func (o *owner) checkWaveStart() {
 	}
 }
 
+// checkNotStopped runs when a machine decides that its rollout has succeeded.
+func (o *owner) checkNotStopped() {
+	if stored := o.r.row; stored != nil && stored.stopReason != "" && o.w.now-stored.stoppedAt > maxStopDelay {
+		o.w.violate(ruleSuccess, "%s succeeds although it is %s", o, stored.stopReason)
+	}
+}
+
 // checkChange runs when a change takes effect in a cluster.
 func (w *world) checkChange(r *request, t *target) {
 	switch {

@@ -48,7 +48,9 @@ type world struct {
 	databaseDownUntil      time.Duration
 	// losesReplies reports that the database still runs statements during the current outage.
 	losesReplies bool
-	frozenSince  time.Duration
+	// outageAtTakeover reports that the database fails before the next resumed owner has written to it.
+	outageAtTakeover bool
+	frozenSince      time.Duration
 
 	// bug, if set, tampers with a machine before each call of Next.
 	bug       func(o *owner)
@@ -172,7 +174,7 @@ func (w *world) startRollout() {
 		r.targets[c.name] = t
 	}
 	w.requests = append(w.requests, r)
-	if w.chance(80) { // A rollout from the CLI has no task that Orca polls.
+	if w.chance(60) { // A rollout from the CLI has no task that Orca polls.
 		w.after(w.upTo(pollInterval), func() { w.poll(r) })
 	}
 	w.call(r)
