@@ -16,8 +16,8 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// apply runs the plan of one member.
-func (e *execution) apply(ctx context.Context, a rollout.Apply) rollout.Result {
+// apply runs the plan of one member. It asks mayChange just before the first change.
+func (e *execution) apply(ctx context.Context, a rollout.Apply, mayChange func() bool) rollout.Result {
 	member, p, detail := a.Member, e.plans[a.Member], e.member(a.Member)
 	defer e.setMember(member, detail)
 	if detail.Inherited {
@@ -34,6 +34,9 @@ func (e *execution) apply(ctx context.Context, a rollout.Apply) rollout.Result {
 	if r := e.recheck(ctx, a, detail); r.Verdict != rollout.Success {
 		r.Untouched = true
 		return r
+	}
+	if !mayChange() {
+		return rollout.Result{Verdict: rollout.Defer}
 	}
 	detail.Digest = p.Digest
 	results := &outputs{member: member}

@@ -30,7 +30,8 @@ type driver struct {
 	events  chan func()
 	running sync.WaitGroup
 	// writes counts the applies and saves in flight.
-	writes int
+	writes    int
+	suspended bool
 
 	lastLine     string
 	lastWave     int
@@ -97,7 +98,7 @@ func (d *driver) start(ctx context.Context, action rollout.Action) {
 				work, cancel = context.WithDeadline(work, deadline)
 			}
 			defer cancel()
-			r := d.apply(work, a)
+			r := d.apply(work, a, d.mayChange)
 			d.send(func() {
 				d.writes--
 				m.ApplyEnded(a.Member, r)
@@ -124,6 +125,18 @@ func (d *driver) start(ctx context.Context, action rollout.Action) {
 	}
 }
 
+// mayChange asks the machine from the goroutine of an action.
+func (d *driver) mayChange() bool {
+	answer := make(chan bool, 1)
+	d.send(func() { answer <- !d.suspended && d.machine.MayChange(time.Now()) })
+	select {
+	case allowed := <-answer:
+		return allowed
+	case <-d.work.Done():
+		return false
+	}
+}
+
 func (d *driver) send(event func()) {
 	select {
 	case d.events <- event:
@@ -133,6 +146,7 @@ func (d *driver) send(event func()) {
 
 // suspend lets the writes in flight end and records their results for the next owner.
 func (d *driver) suspend() {
+	d.suspended = true
 	timeout := time.NewTimer(suspendTimeout)
 	defer timeout.Stop()
 	for d.writes > 0 {

@@ -90,6 +90,7 @@ func (e *execution) update(ctx context.Context, state rollout.State) (mine bool,
 	if e.row.Printed, err = e.g.sealOutputs(e.id, outputs); err != nil {
 		return false, err
 	}
+	e.row.Sequence++
 	mine, err = e.g.Journal.SaveGroupChange(ctx, e.row)
 	if err == nil && outputs != nil {
 		e.mu.Lock()

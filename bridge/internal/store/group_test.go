@@ -67,6 +67,12 @@ func groupChanges(t *testing.T, d *storetest.DB) {
 		mine, err = s.KeepGroupChange(ctx, "1", "first")
 		is("kept", mine, true, err)
 	}
+	late := c
+	c.Sequence++
+	for _, save := range []store.GroupChange{c, late} {
+		mine, err := s.SaveGroupChange(ctx, save)
+		is("only the save with the higher sequence is stored", mine, save.Sequence == c.Sequence, err)
+	}
 	insertOldParts(t, d, "1", map[string]string{"a": "", "b": ""})
 	if parts, err := s.GroupParts(ctx, "1"); err != nil || len(parts) != 2 || parts[0].Problem != "" {
 		t.Errorf("%+v, %v", parts, err)

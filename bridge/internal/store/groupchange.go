@@ -21,6 +21,8 @@ type GroupChange struct {
 	// Waves is the number of started waves.
 	Waves int
 	Plan  string
+	// Sequence increases with each save, so that a save that timed out cannot commit after a later one.
+	Sequence int64
 	// StopReason asks the owner to stop.
 	StopReason string
 	// Command, Printed and Detail are sealed. Lists of rollouts leave them out.
@@ -64,8 +66,9 @@ func (s *Store) BeginGroupChange(ctx context.Context, c GroupChange, objects ...
 // nothing, once another process has taken the rollout over.
 func (s *Store) SaveGroupChange(ctx context.Context, c GroupChange) (mine bool, err error) {
 	return s.updateGroupChange(ctx,
-		`state = ?, waves = ?, plan = ?, detail = ?, printed = COALESCE(?, printed) WHERE id = ? AND owner = ?`,
-		c.State, c.Waves, c.Plan, c.Detail, c.Printed, c.ID, c.Owner)
+		`state = ?, waves = ?, plan = ?, detail = ?, printed = COALESCE(?, printed), seq = ?
+ WHERE id = ? AND owner = ? AND seq <= ?`,
+		c.State, c.Waves, c.Plan, c.Detail, c.Printed, c.Sequence, c.ID, c.Owner, c.Sequence)
 }
 
 // StopGroupChange asks the owner of an unfinished rollout to stop. The first reason is kept.
@@ -161,15 +164,15 @@ func (s *Store) SilentGroupChanges(ctx context.Context, silence time.Duration) (
 func (s *Store) groupChanges(ctx context.Context, blobs, condition string,
 	args ...any) (list []GroupChange, err error) {
 	err = s.eachRow(ctx, `SELECT id, grp, verb, target, user, execution, pipeline, task, bridge, owner, state, waves,
- plan, stop_reason, `+blobs+`, redacted_by = owner, began,
+ plan, seq, stop_reason, `+blobs+`, redacted_by = owner, began,
  CAST(`+now+` AS SIGNED) - began, CAST(`+now+` AS SIGNED) - seen FROM fairlead_group_change `+condition, args,
 		func(rows *sql.Rows) error {
 			var c GroupChange
 			var age, silent int64
 			var redacted bool
 			err := rows.Scan(&c.ID, &c.Group, &c.Verb, &c.Target, &c.User, &c.Execution, &c.Pipeline, &c.Task,
-				&c.Bridge, &c.Owner, &c.State, &c.Waves, &c.Plan, &c.StopReason, &c.Command, &c.Printed, &c.Detail,
-				&redacted, &c.Began, &age, &silent)
+				&c.Bridge, &c.Owner, &c.State, &c.Waves, &c.Plan, &c.Sequence, &c.StopReason, &c.Command, &c.Printed,
+				&c.Detail, &redacted, &c.Began, &age, &silent)
 			if !redacted && redact.MayHaveTouchedSecret(c.Verb, c.Target) {
 				c.Plan = redactPlan(c.Plan)
 			}

@@ -2,7 +2,7 @@ package rollout
 
 import "time"
 
-// Action is something that the caller of a Machine must do. Every action but Replan and Finish is answered by an event.
+// Action is something that the caller of a Machine must do. An event answers every action but Replan and Finish.
 type Action interface{ action() }
 
 // DryRun asks a member whether it accepts the change. The answer is Machine.DryRunEnded.
@@ -61,6 +61,9 @@ const (
 	// Conflict means that another writer changed an object of the rollout. It stops the rollout regardless of
 	// Config.MaxFailures.
 	Conflict
+	// Defer means that an Apply changed nothing, because Machine.MayChange was false just before its first change. The
+	// machine starts it again when it may.
+	Defer
 )
 
 // Result is the result of an action on a member.

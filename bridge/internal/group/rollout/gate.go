@@ -44,6 +44,10 @@ func (g *gate) waves(s State) int {
 	return g.waveCount
 }
 
+// MayChange reports whether an Apply in flight may make its first change now. An Apply can wait for an agent and read
+// objects first, and the rollout may have been stopped or paused in the meantime.
+func (m *Machine) MayChange(now time.Time) bool { return !m.state.Stopping && m.mayChange(now) }
+
 // mayChange reports whether the latest signals allow a change of a member.
 func (m *Machine) mayChange(now time.Time) bool {
 	return m.journal.fresh(now) && m.journal.signals.BlockedBy == "" && !m.paused(now)

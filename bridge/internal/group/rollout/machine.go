@@ -124,6 +124,10 @@ func (m *Machine) DryRunEnded(member string, r Result) {
 // ApplyEnded reports the result of an Apply.
 func (m *Machine) ApplyEnded(member string, r Result) {
 	i := m.index[member]
+	if r.Verdict == Defer {
+		m.work[i].busy = false
+		return
+	}
 	m.work[i].busy, m.work[i].justApplied = false, true
 	m.work[i].unsettled = m.work[i].unsettled && r.Verdict != Success
 	switch {

@@ -5,6 +5,7 @@ ALTER TABLE fairlead_group_change
   ADD COLUMN pipeline    varchar(64)  NOT NULL DEFAULT '' COMMENT 'the execution without stage and task',
   ADD COLUMN task        varchar(64)  NOT NULL DEFAULT '' COMMENT 'of Clouddriver',
   ADD COLUMN stop_reason varchar(512) NOT NULL DEFAULT '' COMMENT 'asks the owner to stop',
+  ADD COLUMN seq         bigint       NOT NULL DEFAULT 0 COMMENT 'of the last save',
   ADD COLUMN detail      mediumblob   COMMENT 'sealed: fingerprints of the objects in each member',
   ADD KEY pipeline_grp_idx (pipeline, grp),
   ADD KEY began_idx (began);
@@ -30,4 +31,4 @@ CREATE TABLE fairlead_task_poll (
 DROP TABLE fairlead_group_target, fairlead_task_poll;
 ALTER TABLE fairlead_group_change
   DROP KEY began_idx, DROP KEY pipeline_grp_idx,
-  DROP COLUMN detail, DROP COLUMN stop_reason, DROP COLUMN task, DROP COLUMN pipeline;
+  DROP COLUMN detail, DROP COLUMN seq, DROP COLUMN stop_reason, DROP COLUMN task, DROP COLUMN pipeline;

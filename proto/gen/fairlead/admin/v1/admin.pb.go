@@ -6994,7 +6994,7 @@ func (x *SyncGroupRequest) GetDryRun() bool {
 
 type SyncGroupResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// How many objects the group was told, at most 1,000, within 90 days.
+	// The number of objects in the group's desired state: at most 1,000, from the last 90 days.
 	Objects uint32 `protobuf:"varint,1,opt,name=objects,proto3" json:"objects,omitempty"`
 	// Those of them that have changed in another way since, such as by a patch or a rollout that stopped. They stay as they are; deploy them again.
 	Outdated []string                     `protobuf:"bytes,2,rep,name=outdated,proto3" json:"outdated,omitempty"`
@@ -7496,7 +7496,7 @@ type Group struct {
 	Definition string                 `protobuf:"bytes,4,opt,name=definition,proto3" json:"definition,omitempty"`
 	Actor      string                 `protobuf:"bytes,5,opt,name=actor,proto3" json:"actor,omitempty"`
 	Since      *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"`
-	// Its last change within a day; absent: there was none.
+	// The newest rollout of the last seven days, if any. ListRollouts has the details.
 	Last          *Group_Last `protobuf:"bytes,7,opt,name=last,proto3" json:"last,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7640,7 +7640,7 @@ type SyncGroupResponse_Lacking struct {
 	Object string `protobuf:"bytes,1,opt,name=object,proto3" json:"object,omitempty"`
 	// There was none; otherwise it was another version.
 	Missing bool `protobuf:"varint,2,opt,name=missing,proto3" json:"missing,omitempty"`
-	// Why it is still so; empty: it is as told now, or would be.
+	// Why the object was not synced or is not healthy; empty if it was synced, or would be.
 	Problem       string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
