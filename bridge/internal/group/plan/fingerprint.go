@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"maps"
 	"reflect"
+	"slices"
 	"strings"
 )
 
@@ -122,8 +123,29 @@ func (o Object) WasAppliedFrom(manifest Object) bool {
 	return equal(normalize(applied), normalize(manifest))
 }
 
-// equal reports whether two JSON values are the same, however their numbers are written.
-func equal(a, b any) bool { return covers(a, b) && covers(b, a) }
+// equal reports whether two JSON values are the same, however their numbers are written. An empty object differs from
+// a missing one: an empty selector matches everything.
+func equal(a, b any) bool {
+	switch a := a.(type) {
+	case map[string]any:
+		b, isMap := b.(map[string]any)
+		for key, value := range b {
+			if value != nil && a[key] == nil {
+				return false
+			}
+		}
+		for key, value := range a {
+			if !equal(value, b[key]) {
+				return false
+			}
+		}
+		return isMap
+	case []any:
+		b, isList := b.([]any)
+		return isList && slices.EqualFunc(a, b, equal)
+	}
+	return covers(b, a)
+}
 
 // covers reports whether a JSON value has every field of another one.
 func covers(have, want any) bool {

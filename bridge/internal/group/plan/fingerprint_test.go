@@ -65,6 +65,7 @@ func TestObject_WasAppliedFrom(t *testing.T) {
 		{`{"kind":"A"}`, false},
 		{"no JSON", false},
 		{annotated(text), true},
+		{annotated(object(`{"ports":[{"port":80}],"namespaceSelector":{}}`)), false},
 		{annotated(strings.Replace(text, `"name"`, `"annotations":{},"namespace":"n","name"`, 1)), true},
 		{annotated(object(`{"ports":[{"port":80}],"more":1}`)), false},
 	} {
@@ -82,6 +83,7 @@ func TestSameContent_IgnoresOnlyMetadata(t *testing.T) {
 		strings.Replace(text, `"a":1`, `"a":1.0`, 1):         true,
 		strings.Replace(text, `"a":1`, `"a":2`, 1):           false,
 		strings.Replace(text, `"a":1`, `"a":1,"b":2`, 1):     false,
+		strings.Replace(text, `"emptyDir":{}`, "", 1):        false,
 		"": false,
 	} {
 		if got := SameContent(text, other); got != want {

@@ -64,7 +64,8 @@ func TestNew_SplitsCommandsIntoSteps(t *testing.T) {
 		var got []string
 		for _, step := range planOf(t, c.lines...).Steps {
 			text := step.Ref.Key()
-			for flag, set := range map[string]bool{"recreate": step.Recreate, "traffic": step.Traffic, "secret": step.Secret} {
+			flags := map[string]bool{"recreate": step.Recreate, "traffic": step.Traffic, "secret": step.Secret}
+			for flag, set := range flags {
 				if set {
 					text += " " + flag
 				}
