@@ -47,9 +47,13 @@ func (e *execution) consultHistory(ctx context.Context) (replan bool, err error)
 		return false, err
 	}
 	isUndo := step.Op.GetRolloutUndo() != nil
+	// A rejected attempt changed nothing, so the attempt before it still counts.
+	last := slices.IndexFunc(history, func(r *record) bool {
+		return r.state.Outcome != rollout.Refused || r.row.Verb != e.verb
+	})
 	switch {
-	case len(history) > 0 && e.retries(history[0]):
-		e.previous = history[0]
+	case last >= 0 && e.retries(history[last]):
+		e.previous = history[last]
 		if e.detail.Restricted = e.previous.detail.Restricted; e.detail.Restricted {
 			e.members = slices.DeleteFunc(slices.Clone(e.members), func(name string) bool {
 				return e.previous.detail.Members[name] == nil
@@ -114,8 +118,10 @@ func (e *execution) inherit(member string, step plan.Step, live plan.Fingerprint
 		return tracked{}, false, nil
 	}
 	i := slices.IndexFunc(e.previous.state.Members, func(m rollout.Member) bool { return m.Name == member })
-	t, known := e.previous.detail.Members[member].find(step.Ref.Key())
-	if i < 0 || !known || !e.previous.state.Members[i].Changed {
+	detail := e.previous.detail.Members[member]
+	t, known := detail.find(step.Ref.Key())
+	// The previous attempt may have stopped before a member that an even earlier attempt changed.
+	if i < 0 || !known || !e.previous.state.Members[i].Changed && !detail.Inherited {
 		return tracked{}, false, nil
 	}
 	restart := step.Op.GetRolloutRestart() != nil
