@@ -123,7 +123,7 @@ func TestAGroupIsNotChangedWhileItOrOneOfItsAccountsIsFrozen(t *testing.T) {
 	}
 	for pattern, want := range map[string]string{
 		"all":     `account "all" is frozen until `,
-		"prod-us": "1 of 2 clusters refuse this, and nothing was changed",
+		"prod-us": "1 of 2 clusters rejected the change; nothing was changed",
 	} {
 		if code, said := b.Post("/fairlead.admin.v1.AdminService/FreezeAccounts", `{"patterns":["`+pattern+
 			`"],"until":"`+time.Now().Add(time.Hour).Format(time.RFC3339)+`","reason":"x"}`); code != http.StatusOK {

@@ -51,6 +51,7 @@ func (e *execution) apply(ctx context.Context, a rollout.Apply, mayChange func()
 			result = accepted(member)
 		}
 		if !result.ok() {
+			e.noteDisconnected(result)
 			r := e.stepFailure(member, step, result.problem(step.Op, step.Secret))
 			r.Untouched = i == 0 && result.changedNothing(step)
 			return r
@@ -69,6 +70,12 @@ func (e *execution) apply(ctx context.Context, a rollout.Apply, mayChange func()
 	return rollout.Result{Verdict: rollout.Success}
 }
 
+func (e *execution) noteDisconnected(a answer) {
+	if a.disconnected() {
+		e.anyDisconnected.Store(true)
+	}
+}
+
 // changedNothing reports whether a failed step certainly had no effect.
 func (a *answer) changedNothing(step plan.Step) bool {
 	failures := a.outcome.GetFailures()
@@ -81,7 +88,7 @@ func (a *answer) changedNothing(step plan.Step) bool {
 // dry run, and the rollout must not overwrite that newer change.
 func (e *execution) recheck(ctx context.Context, a rollout.Apply, detail *memberDetail) rollout.Result {
 	e.mu.Lock()
-	overlapped := e.detail.Overlapped
+	overlapped := e.detail.Overlapped[a.Member]
 	e.mu.Unlock()
 	for _, step := range e.plans[a.Member].Steps {
 		t, known := detail.Objects[step.Ref.Key()]
@@ -90,10 +97,15 @@ func (e *execution) recheck(ctx context.Context, a rollout.Apply, detail *member
 		}
 		live, answer := e.g.getBefore(ctx, time.Now().Add(reconnectTimeout), a.Member, t.Ref)
 		if !answer.ok() {
+			e.noteDisconnected(answer)
 			return e.stepFailure(a.Member, step, answer.problem(nil, step.Secret))
 		}
 		current := live.Fingerprint()
 		unchanged := t.Before.Content == current.Content || t.Expected != nil && t.Expected.Content == current.Content
+		if t.Expected == nil && step.Manifest != nil && live != nil {
+			// The dry run returned no object, and another rollout may have applied the same manifest since.
+			unchanged = unchanged || live.HasContent(step.Manifest)
+		}
 		// After a restart, a difference may be this rollout's own change.
 		maybeOwn := a.Resumed && (t.Expected == nil || step.Recreate)
 		switch {

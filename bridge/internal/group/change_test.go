@@ -138,7 +138,8 @@ func TestTheNextWaveWaitsUntilTheLastOneIsReady(t *testing.T) {
 			t.Errorf("changed %v: %s", w.changed, problem)
 		}
 		ready, w.changed = "2", nil
-		if output, problem := w.run(t, op, true); len(w.changed) != 3 || problem != "" || output != deployed("0") {
+		if output, problem := w.run(t, op, true); len(w.changed) != 3 || problem != "" ||
+			output != deployed("0") {
 			t.Errorf("changed %v: %s%s", w.changed, problem, output)
 		}
 	})

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -45,18 +46,24 @@ func (g *Groups) runCommand(ctx context.Context, r *Rule, members []string, op *
 	if err != nil {
 		return failure(fmt.Sprintf("group %s: %s; nothing was changed", r.Name, err)), nil
 	}
-	if op.GetRolloutUndo() == nil && existing == nil {
-		if req.earlier, err = g.pipelineState(ctx, r.Name, req.id); err != nil {
+	if op.GetRolloutUndo() == nil && (existing == nil || existing.unfinished()) {
+		switch req.earlier, err = g.pipelineState(ctx, r.Name, req.id); {
+		case err != nil && existing == nil:
 			return nil, &notStartedError{fmt.Errorf("group %s: %w; nothing was changed", r.Name, err)}
+		case err != nil:
+			return nil, fmt.Errorf("group %s: the command was interrupted: %w", r.Name, err)
 		}
 	}
 	req.setPlan(p, members, existing)
 	e := g.newExecution(ctx, req)
 	res, err := e.run(ctx, existing)
+	changed := slices.ContainsFunc(res.state.Members, func(m rollout.Member) bool { return m.Changed })
 	switch {
+	case err != nil && existing == nil && !e.recorded:
+		return nil, &notStartedError{fmt.Errorf("group %s: %w; nothing was changed", r.Name, err)}
 	case err != nil:
 		return nil, fmt.Errorf("group %s: %w", r.Name, err)
-	case res.state.Outcome == rollout.Refused && e.anyDisconnected.Load():
+	case res.failed != "" && !changed && (e.anyDisconnected.Load() || e.saveFailed):
 		// Clouddriver ignores an ordinary failure of the delete that precedes a recreate.
 		return nil, &notStartedError{errors.New(res.failed)}
 	case res.failed != "":

@@ -115,7 +115,7 @@ func (d *driver) start(ctx context.Context, action rollout.Action) {
 			signals, err := d.save(d.work, a)
 			d.send(func() {
 				d.writes--
-				if err != nil {
+				if d.saveFailed = err != nil; d.saveFailed {
 					m.SaveFailed(time.Now(), err.Error())
 				} else {
 					m.Saved(signals)

@@ -85,8 +85,10 @@ type execution struct {
 	// undoable limits an undo to the members that stopped rollouts changed. It is nil for no limit.
 	undoable map[string][]tracked
 	taken    atomic.Bool
-	// anyDisconnected reports that a member failed the dry run because its agent is disconnected.
+	// anyDisconnected reports that a member failed because its agent is disconnected.
 	anyDisconnected atomic.Bool
+	// saveFailed reports that the last write to the journal failed. Only the goroutine of drive uses it.
+	saveFailed bool
 
 	// Only one Save runs at a time, and only it uses these fields.
 	row      store.GroupChange

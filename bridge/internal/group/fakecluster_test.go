@@ -119,7 +119,8 @@ func (c *cluster) selectKeys(kind, namespace, selector string) (keys []string) {
 		panic(err)
 	}
 	for _, key := range slices.Sorted(maps.Keys(c.objects)) {
-		if strings.HasPrefix(key, objectKey(kind, namespace, "")) && parsed.Matches(labels.Set(c.objects[key].Labels())) {
+		if strings.HasPrefix(key, objectKey(kind, namespace, "")) &&
+			parsed.Matches(labels.Set(c.objects[key].Labels())) {
 			keys = append(keys, key)
 		}
 	}
@@ -259,7 +260,8 @@ func (c *cluster) withStatus(stored plan.Object) plan.Object {
 	case ref.RunsOnce() && image == failing:
 		o["status"] = fromJSON(`{"phase":"Failed","conditions":[{"type":"Failed","status":"True"}]}`)
 	case ref.RunsOnce():
-		o["status"] = fromJSON(`{"phase":"Succeeded","succeeded":1,"conditions":[{"type":"Complete","status":"True"}]}`)
+		o["status"] = fromJSON(`{"phase":"Succeeded","succeeded":1,` +
+			`"conditions":[{"type":"Complete","status":"True"}]}`)
 	}
 	return o
 }

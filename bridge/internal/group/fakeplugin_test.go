@@ -67,7 +67,8 @@ func undoWeb() command { return inNamespace("rollout undo deployment/web") }
 
 // appendArg is a JSON patch that shows how often it was applied.
 func appendArg() command {
-	return inNamespace(`patch deployment web --type json --patch [{"op":"add","path":"/spec/template/args/-","value":"x"}]`)
+	return inNamespace(`patch deployment web --type json --patch ` +
+		`[{"op":"add","path":"/spec/template/args/-","value":"x"}]`)
 }
 
 func recreate(kind, name, image string) []command {

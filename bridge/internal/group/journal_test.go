@@ -12,8 +12,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// dies runs a change whose bridge crashes right after one of the members has applied it. It returns the ID by which the
-// change can be resumed.
+// dies runs a change whose bridge crashes right after one of the members has applied it. It returns the ID by
+// which the change can be resumed.
 func (w *world) dies(t *testing.T, op *linkv1.Operation, at string) (resume string) {
 	t.Helper()
 	b, ctx := w.crashable(t)

@@ -37,12 +37,8 @@ func (e *execution) order(ctx context.Context, state rollout.State) (superseded,
 		if row.ID == e.id {
 			continue
 		}
-		overlaps, conflicts := e.g.compare(ctx, row, members, claims)
-		if overlaps {
-			e.mu.Lock()
-			e.detail.Overlapped = true
-			e.mu.Unlock()
-		}
+		changed, conflicts := e.g.compare(ctx, row, members, claims)
+		e.noteOverlap(changed)
 		newer := cmp.Or(cmp.Compare(row.Began, rows[own].Began), cmp.Compare(row.ID, e.id)) > 0
 		switch {
 		case !conflicts:
@@ -63,18 +59,36 @@ func (e *execution) order(ctx context.Context, state rollout.State) (superseded,
 	return "", blockedBy, nil
 }
 
-// compare reports whether another rollout has a member in common with this one, and whether it also conflicts with it.
-// A rollout that cannot be read conflicts.
+// compare reports whether another rollout conflicts with this one in one of its members. If so, it also returns the
+// members that the other rollout may have changed so far. A rollout that cannot be read conflicts.
 func (g *Groups) compare(ctx context.Context, row store.GroupChange, members []string,
-	claims map[string]string) (overlaps, conflicts bool) {
+	claims map[string]string) (changed []string, conflicts bool) {
 	other, err := g.decode(ctx, row)
 	if err != nil {
-		return true, true
+		return members, true
 	}
-	overlaps = slices.ContainsFunc(other.state.Members, func(m rollout.Member) bool {
-		return m.Wave > 0 && slices.Contains(members, m.Name)
-	})
-	return overlaps, overlaps && plan.Conflict(claims, other.detail.Claims)
+	if !plan.Conflict(claims, other.detail.Claims) {
+		return nil, false
+	}
+	for _, m := range other.state.Members {
+		if m.Wave > 0 && slices.Contains(members, m.Name) {
+			if conflicts = true; m.Changed {
+				changed = append(changed, m.Name)
+			}
+		}
+	}
+	return changed, conflicts
+}
+
+func (e *execution) noteOverlap(members []string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.detail.Overlapped == nil {
+		e.detail.Overlapped = map[string]bool{}
+	}
+	for _, member := range members {
+		e.detail.Overlapped[member] = true
+	}
 }
 
 // stopOlder asks an older rollout to stop, and reports whether it may still change members.

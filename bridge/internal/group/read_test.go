@@ -73,7 +73,8 @@ func TestARevisionIsOnlyChosenWhereItMeansTheSame(t *testing.T) {
 		t.Errorf("%s%s", problem, output)
 	}
 	w.answers = saying(map[string]string{"shop-00": "1\n2\n", "shop-01": "4\n5\n"})
-	if _, problem := w.run(t, history, false); !strings.Contains(problem, "shop-00 and shop-01 have different revisions") {
+	if _, problem := w.run(t, history, false); !strings.Contains(problem,
+		"shop-00 and shop-01 have different revisions") {
 		t.Error(problem)
 	}
 }

@@ -35,8 +35,8 @@ type detail struct {
 	Members map[string]*memberDetail `json:"members,omitempty"`
 	// Restricted reports that an undo is limited to the members that an earlier rollout changed.
 	Restricted bool `json:"restricted,omitempty"`
-	// Overlapped reports that another rollout may have changed the objects since the dry run.
-	Overlapped bool `json:"overlapped,omitempty"`
+	// Overlapped are the members that a conflicting rollout may have changed since the dry run.
+	Overlapped map[string]bool `json:"overlappedMembers,omitempty"`
 	// Outdated reports that the desired state was marked as outdated, and WasCurrent that it was current until then.
 	Outdated   bool `json:"outdated,omitempty"`
 	WasCurrent bool `json:"wasCurrent,omitempty"`

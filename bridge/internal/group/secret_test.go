@@ -84,7 +84,8 @@ func TestJournal_ResumedSecretChangeCountsRedactedFailures(t *testing.T) {
 			return nil, "", nil
 		}
 		var resume string
-		runOn(plugin.WithCall(ctx, plugin.Call{Resumable: func(id string) { resume = id }}), b.groups(), applySecret, true)
+		ctx = plugin.WithCall(ctx, plugin.Call{Resumable: func(id string) { resume = id }})
+		runOn(ctx, b.groups(), applySecret, true)
 		w.answers, w.rules[0].MaximumFailures = nil, 0
 		_, problem := w.again(t, applySecret, resume)
 		if !strings.Contains(problem, "shop-01: Invalid") || w.journal[resume].State != "stopped" {

@@ -31,7 +31,7 @@ func (w *world) sync(t *testing.T) SyncResult {
 func (w *world) expectIdleSync(t *testing.T, outdated ...string) {
 	t.Helper()
 	if result := w.sync(t); len(w.changed) > 0 || !slices.Equal(result.Outdated, outdated) || result.Error != "" {
-		t.Errorf("the sync changed %v and returned %+v, want no change and the outdated %v", w.changed, result, outdated)
+		t.Errorf("changed %v and got %+v, want no change and the outdated %v", w.changed, result, outdated)
 	}
 }
 
@@ -138,7 +138,7 @@ func TestSync_NeverRerunsJobsOrPods(t *testing.T) {
 
 func TestSync_DoesNotRestoreObjectDeletedBySelector(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		labeled := applyOf(strings.Replace(configMap("a", "1"), `"metadata":{`, `"metadata":{"labels":{"app":"a"},`, 1))
+		labeled := applyOf(strings.Replace(configMap("a", "1"), `"name"`, `"labels":{"app":"a"},"name"`, 1))
 		w.succeed(t, deploy(labeled))
 		w.succeed(t, newStage("Delete", inNamespace("delete configMap -l app=a")))
 		w.kubectl("shop-00", labeled) // Even a member that still has it is no reason to restore it.
@@ -177,8 +177,8 @@ func TestSync_StopsAtUnhealthyWave(t *testing.T) {
 
 func TestSync_RespectsFreezeAndBrake(t *testing.T) {
 	for want, block := range map[string]func(*world){
-		"the group is frozen":       func(w *world) { w.frozen["shops"] = "frozen" },
-		"account shop-04 is frozen": func(w *world) { w.frozen["shop-04"] = "frozen" },
+		"the group is frozen":       func(w *world) { w.freeze("shops") },
+		"account shop-04 is frozen": func(w *world) { w.freeze("shop-04") },
 		"groups are stopped":        func(w *world) { w.fleet, w.failing = 10, 10 },
 	} {
 		runInWorld(t, want, func(t *testing.T, w *world) {

@@ -63,7 +63,8 @@ func newWorld(accounts int) *world {
 
 func (w *world) addMember() {
 	name := fmt.Sprintf("shop-%02d", len(w.accounts))
-	w.accounts, w.clusters[name] = append(w.accounts, plugin.Account{Declared: &linkv1.Account{Name: name}}), newCluster()
+	w.accounts = append(w.accounts, plugin.Account{Declared: &linkv1.Account{Name: name}})
+	w.clusters[name] = newCluster()
 }
 
 // inWorld runs a test with a fake clock. The group has three members, one in each wave, and checks their health.
@@ -295,6 +296,8 @@ func (w *world) edit(member string, change func(*cluster)) {
 		w.clusters[member].touch()
 	})
 }
+
+func (w *world) freeze(name string) { w.locked(func() { w.frozen[name] = "frozen" }) }
 
 func (w *world) setBehavior(member, image string) {
 	w.edit(member, func(c *cluster) { c.behavior = image })

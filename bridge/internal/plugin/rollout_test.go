@@ -58,7 +58,9 @@ func serveGroups(t *testing.T, groups Groups, request func(*endpoint) *http.Requ
 // streamGroups returns the number of frames of a streaming call, and its error code.
 func streamGroups(t *testing.T, groups Groups, call string, message map[string]any) (frames int, code string) {
 	t.Helper()
-	response := serveGroups(t, groups, func(e *endpoint) *http.Request { return e.envelope(t.Context(), call, message) })
+	response := serveGroups(t, groups, func(e *endpoint) *http.Request {
+		return e.envelope(t.Context(), call, message)
+	})
 	for ; ; frames++ {
 		switch f := next(t, response.Body); {
 		case f.Error != nil:
