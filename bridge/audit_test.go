@@ -37,6 +37,7 @@ var changes = map[string]struct {
 		"ok"},
 	"DeleteGroup":            {`{"name":"gone"}`, "group.delete", "gone", "nobody made such a group"},
 	"SyncGroup":              {`{"group":"gone"}`, "group.sync", "gone", "there is no such group"},
+	"AbortRollouts":          {`{"group":"gone"}`, "group.abort", "gone", "there is no such group"},
 	"ReleaseGroups":          {`{}`, "group.release", "", "ok"},
 	"IssuePluginCertificate": {`{"csr":"eA=="}`, "plugin.certificate", "", "csr: is not a certificate request"},
 	"GetSupport":             {`{}`, "", "", ""},

@@ -22,7 +22,7 @@ import (
 var reads = []string{"GetStatus", "ListAccounts", "ListTokens", "ListAudit", "ListOperations", "ListOperationsModes",
 	"GetAccount", "ListAgents", "Diagnose", "ListDynamicAccounts",
 	"PlanMigration", "ListWaves", "GetActivity", "ListApplications", "GetApplication", "ListFreezes", "ListGroups",
-	"ListReceipts", "GetReceiptKey"}
+	"ListReceipts", "GetReceiptKey", "ListRollouts"}
 
 func TestRolesMayWhatTheyMayAndEveryChangeIsAudited(t *testing.T) {
 	t.Parallel()
