@@ -64,7 +64,10 @@ func (g *Groups) runCommand(ctx context.Context, r *Rule, members []string, op *
 	case err != nil:
 		return nil, fmt.Errorf("group %s: %w", r.Name, err)
 	case res.failed != "" && !changed && (e.anyDisconnected.Load() || e.saveFailed):
-		// Clouddriver ignores an ordinary failure of the delete that precedes a recreate.
+		return nil, &notStartedError{errors.New(res.failed)}
+	case res.failed != "" && changed && op.GetDelete().GetIgnoreNotFound():
+		// Clouddriver ignores an ordinary failure of the delete that precedes a recreate, and its apply would then
+		// succeed without running a Job again. This error fails the stage, and such a delete is safe to retry.
 		return nil, &notStartedError{errors.New(res.failed)}
 	case res.failed != "":
 		return failure(res.failed), nil

@@ -1,11 +1,13 @@
 package group
 
 import (
+	"io"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/kubectl"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -26,6 +28,22 @@ func TestRollout_StopDuringSlowReadLeavesMemberUntouched(t *testing.T) {
 		_, problem := w.run(t, applyOperation(manifestJSON("apps/v1", "Deployment", "shop")), true)
 		if !slices.Equal(w.changed, []string{"shop-00"}) || !strings.Contains(problem, "the group is frozen") {
 			t.Errorf("changed %v with error %q, want only the canary and the freeze", w.changed, problem)
+		}
+	})
+}
+
+func TestCommand_HalfFinishedDeleteFailsTheRecreate(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.kubectl("*", applyOf(workload("Job", "a", "1")))
+		w.answers = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			if op.GetDelete() != nil {
+				w.setConnected("shop-02", false)
+			}
+			return nil, "", nil
+		}
+		outcome, err := w.groups().Run(t.Context(), "shops", recreate("Job", "a", "1")[0].op(), true, io.Discard)
+		if a := (answer{outcome: outcome, err: err}); !kubectl.Killed(true, outcome, a.disconnected()) {
+			t.Errorf("got %v, %v; want a failure that the plugin turns into an exception", outcome, err)
 		}
 	})
 }

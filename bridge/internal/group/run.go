@@ -43,7 +43,7 @@ func (g *Groups) resolve(name string) (r *Rule, members []string, err error) {
 	return r, names(r.members(all)), nil
 }
 
-// notStartedError proves that nothing was changed, so Clouddriver may retry the command.
+// notStartedError tells Clouddriver that it may retry the command, usually because nothing was changed.
 type notStartedError struct{ error }
 
 func (*notStartedError) NotStarted() bool { return true }
