@@ -102,13 +102,16 @@ func (b *Bridge) prepare(ctx context.Context) (*identity.Authority, error) {
 			err = b.freezes.Read(ctx)
 		}
 		if err == nil {
+			err = b.groupRules.Read(ctx) // A complete list of accounts must include the stored groups.
+		}
+		if err == nil {
 			b.log.Info("certificate authority loaded", "pin", authority.Pin())
 			return authority, nil
 		}
 		if !store.IsUnavailable(err) {
 			return nil, err
 		}
-		b.log.Warn("certificate authority and freezes cannot be read yet", "error", err)
+		b.log.Warn("certificate authority, freezes and groups cannot be read yet", "error", err)
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()

@@ -54,6 +54,10 @@ func (g *Groups) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 		onRecorded: func() { send(&clouddriverv1.RolloutResponse{Recorded: true}) },
 		onProgress: func(line string) { send(&clouddriverv1.RolloutResponse{Log: line}) },
 	}
+	if _, complete := g.Accounts.List(); !complete {
+		// The groups are read before the accounts. Until then, a stored group would look deleted.
+		return errors.New("the bridge does not know all groups and accounts yet")
+	}
 	rule, members, err := g.resolve(m.GetAccount())
 	if err != nil {
 		return err

@@ -57,6 +57,15 @@ func TestRollout_RejectsMalformedRequest(t *testing.T) {
 	}
 }
 
+func TestRollout_RetriesUntilBridgeKnowsItsGroups(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.starting, w.rules = true, nil
+		if result, err := deploy(web("1")).call(t.Context(), w.groups()); err == nil {
+			t.Errorf("want a temporary error, got the result %v", result)
+		}
+	})
+}
+
 func pod(name string) command {
 	return applyOf(strings.Replace(workload("Pod", name, "1"), `"metadata":{`, `"metadata":{"labels":{"lb":"on"},`, 1))
 }
