@@ -50,7 +50,7 @@ func gateTier(unit []string) Plan {
 		Stage{Steps: unitSteps(unit, racesInGate)},
 		Stage{Jobs: jobs(), Steps: []Step{
 			suite("mainjob"), skipping(suite("compat"), "TestUpgrade_WithClouddriver"), pluginStep(),
-			suite("pluginhost"), suite("badinput"),
+			suite("replay"), suite("pluginhost"), suite("badinput"),
 		}},
 	)}
 }
@@ -66,7 +66,7 @@ func fullTier(unit []string) Plan {
 				moduleSuite("install"), suite("operations"), suite("dynamic"), suite("accounts"), suite("mainjob"),
 				suite("compat"), suite("groups"), mysqlStep(), suite("atmostonce"),
 				suite("poison"), suite("restart"), suite("bridges"), suite("pluginhost"), suite("badinput"),
-				pluginStep(), containerStep(),
+				suite("replay"), pluginStep(), containerStep(),
 				{Name: "fuzz-smoke", Script: `make -s fuzz FUZZTIME=1000x IN="` + parserDirs + `"`},
 			}},
 			// These suites depend on real heartbeats and timeouts, so each one has the machine to itself.
