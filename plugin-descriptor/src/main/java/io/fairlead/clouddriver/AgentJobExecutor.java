@@ -162,6 +162,7 @@ final class AgentJobExecutor implements JobExecutor {
     String output = command.run(group, true, () -> message, AgentJobExecutor::text);
     Answer answer = new Answer(Objects.toString(output, ""), command.error(), command.succeeded());
     answer.unanswered = !command.exited;
+    answer.rejected = command.rejected;
     answer.killed = command.exit.path("killed").asBoolean();
     answer.shared = command.exit.path("shared").asBoolean();
     answer.needsMember = command.exit.path("needsMember").asBoolean();
@@ -270,6 +271,7 @@ final class AgentJobExecutor implements JobExecutor {
     private boolean exited;
     private int code;
     private boolean killed;
+    private boolean rejected;
     private String failure;
     private JsonNode exit = Bridge.JSON.createObjectNode();
 
@@ -389,6 +391,7 @@ final class AgentJobExecutor implements JobExecutor {
       }
       boolean notBegun = e instanceof Bridge.NotTaken && !answered;
       killed = notBegun || read;
+      rejected = e instanceof Bridge.Rejected && !((Bridge.Rejected) e).exhausted;
       failure = "account \"" + account + "\": " + (e.getMessage() == null ? e : e.getMessage())
           + (notBegun ? "; the command was not started" : read ? "" : "; it may have changed the cluster: look at the object before you try again");
     }

@@ -8,6 +8,8 @@ final class Answer {
   boolean killed, shared, needsMember;
   /** The bridge did not answer. */
   boolean unanswered;
+  /** The bridge did not answer, and a retry does not help. */
+  boolean rejected;
 
   Answer(String output, String error, boolean success) {
     this.output = output;

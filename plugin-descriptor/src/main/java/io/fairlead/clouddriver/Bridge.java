@@ -34,8 +34,12 @@ final class Bridge {
 
   /** The bridge rejected the request itself, so a retry does not help. */
   static final class Rejected extends NotTaken {
-    Rejected(String message) {
+    /** The bridge is at one of its limits, which a small request may pass later. */
+    final boolean exhausted;
+
+    Rejected(String message, boolean exhausted) {
       super(message, null);
+      this.exhausted = exhausted;
     }
   }
 
@@ -170,7 +174,7 @@ final class Bridge {
       try (Body body = response.body()) {
         String said = new String(body.readNBytes(4096), StandardCharsets.UTF_8).trim();
         String message = "the bridge at " + settings.bridge + " refused: " + said + " (HTTP " + response.statusCode() + ")";
-        throw response.statusCode() < 500 ? new Rejected(message) : new NotTaken(message, null);
+        throw response.statusCode() < 500 ? new Rejected(message, response.statusCode() == 429) : new NotTaken(message, null);
       }
     }
     return response.body();
@@ -233,8 +237,9 @@ final class Bridge {
       if (error.isMissingNode() || error.isNull()) {
         return null;
       }
-      String text = "the bridge refused: " + error.path("message").asText() + " (" + error.path("code").asText() + ")";
-      throw "unavailable".equals(error.path("code").asText()) ? new NotTaken(text, null) : new Rejected(text);
+      String code = error.path("code").asText();
+      String text = "the bridge refused: " + error.path("message").asText() + " (" + code + ")";
+      throw "unavailable".equals(code) ? new NotTaken(text, null) : new Rejected(text, "resource_exhausted".equals(code));
     }
 
     /** Reads the rest of an answer whose last message was read: only then can the connection serve another call. */

@@ -28,7 +28,6 @@ final class GroupOperation implements AtomicOperation<Object> {
   static final String PHASE = "FAIRLEAD_ROLLOUT";
   /** How long the bridge or its database may be unavailable before the rollout has started, and afterward. */
   private static final Duration START_TIMEOUT = Duration.ofMinutes(2), RESUME_TIMEOUT = Duration.ofMinutes(5);
-  private static final Duration RETRY_INTERVAL = Duration.ofSeconds(1);
   private static final Logger log = LoggerFactory.getLogger(GroupOperation.class);
 
   /** Opens when the task is marked. */
@@ -38,16 +37,22 @@ final class GroupOperation implements AtomicOperation<Object> {
   private final String group;
   private final Bridge bridge;
   private final AgentJobExecutor executor;
+  private final Duration retryInterval;
   private final Map<String, Object> request = new HashMap<>();
   private Task task;
   private long started;
   private volatile boolean recorded;
+  /** A call broke, so the rollout may have started without the plugin's knowledge. */
+  private boolean mayHaveStarted;
+  /** The first read that the bridge did not answer. Clouddriver ignores some failed reads, so no plan is valid after it. */
+  private volatile Answer unanswered;
 
-  GroupOperation(AtomicOperation<Object> stock, String group, Bridge bridge, AgentJobExecutor executor) {
+  GroupOperation(AtomicOperation<Object> stock, String group, Bridge bridge, AgentJobExecutor executor, Duration retryInterval) {
     this.stock = stock;
     this.group = group;
     this.bridge = bridge;
     this.executor = executor;
+    this.retryInterval = retryInterval;
   }
 
   @Override
@@ -61,6 +66,7 @@ final class GroupOperation implements AtomicOperation<Object> {
     }
     Plans plans = new Plans(group, () -> stock.operate(priorOutputs), this::read, task);
     OperationRun all = plans.planForAll();
+    requireAnswers();
     if (all != null && all.failure != null) {
       throw all.failure;
     }
@@ -78,6 +84,7 @@ final class GroupOperation implements AtomicOperation<Object> {
       List<String> members = new ArrayList<>();
       end.path("plan").path("members").forEach(member -> members.add(member.asText()));
       plans.plan(members);
+      requireAnswers();
       request.put("plannedWave", end.path("plan").path("wave").asInt());
     }
   }
@@ -102,12 +109,27 @@ final class GroupOperation implements AtomicOperation<Object> {
 
   private Answer read(String member, List<String> arguments) {
     long since = System.nanoTime();
-    while (true) {
+    while (unanswered == null) {
       Answer answer = executor.plan(group, arguments, Map.of("operation", name(), "member", member));
-      if (!answer.unanswered || !awaitRetry(since)) {
+      if (!answer.unanswered) {
         return answer;
       }
+      if (!recorded && answer.rejected || !awaitRetry(since)) {
+        unanswered = answer;
+      }
     }
+    return unanswered;
+  }
+
+  private void requireAnswers() {
+    if (unanswered != null) {
+      throw bridgeFailure("planning failed: " + unanswered.error.trim(), null);
+    }
+  }
+
+  private IllegalStateException bridgeFailure(String reason, IOException cause) {
+    return new IllegalStateException("group " + group + ": " + reason + (recorded || mayHaveStarted
+        ? "; some clusters may have the change, see \"fairlead group show " + group + "\"" : "; nothing was changed"), cause);
   }
 
   /** Calls the bridge until a call ends with a plan request or a result. Any bridge continues the rollout. */
@@ -133,14 +155,14 @@ final class GroupOperation implements AtomicOperation<Object> {
         throw new IOException("the bridge ended the rollout without a result");
       } catch (IOException e) {
         request.remove("plannedWave");
+        mayHaveStarted |= !(e instanceof Bridge.NotTaken);
         if (lost == 0) {
           lost = System.nanoTime();
           log.warn("Fairlead: the rollout to group \"{}\" waits for the bridge: {}", group, e.getMessage());
           report("group " + group + ": waiting for the bridge: " + e.getMessage());
         }
         if (!recorded && e instanceof Bridge.Rejected || !awaitRetry(lost)) {
-          throw new IllegalStateException("group " + group + ": " + e.getMessage()
-              + (recorded ? "; some clusters may have the change, see \"fairlead group show " + group + "\"" : "; nothing was changed"), e);
+          throw bridgeFailure(e.getMessage(), e);
         }
       }
     }
@@ -152,7 +174,7 @@ final class GroupOperation implements AtomicOperation<Object> {
       return false;
     }
     try {
-      Thread.sleep(RETRY_INTERVAL.toMillis());
+      Thread.sleep(retryInterval.toMillis());
       return true;
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();

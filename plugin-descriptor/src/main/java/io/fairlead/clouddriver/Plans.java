@@ -100,7 +100,9 @@ final class Plans {
     List<Map<String, Object>> plans = new ArrayList<>();
     runs.forEach((member, run) -> {
       if (run.failure != null) {
-        plans.add(Map.of("member", member, "error", Objects.toString(run.failure.getMessage(), run.failure.toString()).trim(),
+        String message = Objects.toString(run.failure.getMessage(), "").trim();
+        // An empty error would mean that the member has nothing to do.
+        plans.add(Map.of("member", member, "error", message.isEmpty() ? run.failure.getClass().getName() : message,
             "disconnected", disconnected.getOrDefault(member, false)));
         return;
       }

@@ -31,6 +31,7 @@ import org.springframework.util.ReflectionUtils;
  */
 final class Rollouts {
   private static final Duration MARK_TIMEOUT = Duration.ofSeconds(2), REPORT_TIMEOUT = Duration.ofSeconds(5);
+  private static final Duration RETRY_INTERVAL = Duration.ofSeconds(1);
   private static final Logger log = LoggerFactory.getLogger(Rollouts.class);
 
   private final Bridge bridge;
@@ -91,7 +92,10 @@ final class Rollouts {
   @SuppressWarnings("unchecked")
   private Object wrap(Object operation) {
     String account = Clouddriver.accountOf(operation);
-    return account != null && isGroup.test(account) ? new GroupOperation((AtomicOperation<Object>) operation, account, bridge, executor.get()) : operation;
+    if (account == null || !isGroup.test(account)) {
+      return operation;
+    }
+    return new GroupOperation((AtomicOperation<Object>) operation, account, bridge, executor.get(), RETRY_INTERVAL);
   }
 
   /** Only Orca sends the ID of an execution. */

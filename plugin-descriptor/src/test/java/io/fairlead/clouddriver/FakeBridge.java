@@ -37,6 +37,10 @@ final class FakeBridge implements AutoCloseable {
   /** Lists of accounts to send; an empty text ends the stream. */
   final BlockingQueue<String> lists = new LinkedBlockingQueue<>();
   volatile Answer execute = (request, out) -> {};
+  /** The responses to Rollout calls, each used once. Any further call is rejected. */
+  final Queue<Answer> rollouts = new ConcurrentLinkedQueue<>();
+  /** The task IDs that ReportTaskPolls received. */
+  final BlockingQueue<String> polls = new LinkedBlockingQueue<>();
   /** What HoldNewAccounts sends; then it waits until the plugin goes. */
   volatile String held = list(false);
   volatile CountDownLatch let = new CountDownLatch(1);
@@ -84,6 +88,11 @@ final class FakeBridge implements AutoCloseable {
   private void serve() {
     String service = "/fairlead.clouddriver.v1.ClouddriverService/";
     server.createContext(service + "Execute", e -> stream(e, execute));
+    server.createContext(service + "Rollout", e -> stream(e, rollouts.isEmpty() ? error("invalid_argument") : rollouts.remove()));
+    server.createContext(service + "ReportTaskPolls", e -> unary(e, request -> {
+      request.path("tasks").forEach(task -> polls.add(task.asText()));
+      return "{}";
+    }));
     server.createContext(service + "WatchAccounts", e -> stream(e, (request, out) -> {
       for (String list = lists.take(); !list.isEmpty(); list = lists.take()) {
         envelope(out, 0, list);
@@ -163,6 +172,11 @@ final class FakeBridge implements AutoCloseable {
   static void exit(OutputStream out, String exit) {
     envelope(out, 0, "{\"exit\":" + exit + "}");
     envelope(out, 2, "{}");
+  }
+
+  /** Returns a response that consists of a Connect error. */
+  static Answer error(String code) {
+    return (request, out) -> envelope(out, 2, "{\"error\":{\"code\":\"" + code + "\",\"message\":\"no\"}}");
   }
 
   /** A complete list with what is said of Clouddriver's own accounts. */

@@ -1,0 +1,150 @@
+package io.fairlead.clouddriver;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertSame;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import com.netflix.spinnaker.clouddriver.data.task.InMemoryTaskRepository;
+import com.netflix.spinnaker.clouddriver.data.task.Task;
+import com.netflix.spinnaker.clouddriver.data.task.TaskRepository;
+import com.netflix.spinnaker.clouddriver.kubernetes.op.FakeOperation;
+import com.netflix.spinnaker.clouddriver.orchestration.AtomicOperation;
+import com.netflix.spinnaker.clouddriver.orchestration.OrchestrationProcessor;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.slf4j.MDC;
+
+@SuppressWarnings("rawtypes") // OrchestrationProcessor takes a list of raw operations.
+@Timeout(30)
+class RolloutsTest {
+  /** Has the private final fields of Clouddriver's OperationsController. */
+  static final class Controller {
+    private final OrchestrationProcessor orchestrationProcessor;
+    private final TaskRepository taskRepository;
+
+    Controller(OrchestrationProcessor orchestrationProcessor, TaskRepository taskRepository) {
+      this.orchestrationProcessor = orchestrationProcessor;
+      this.taskRepository = taskRepository;
+    }
+  }
+
+  /** Has a description with credentials, but is not in the package of the Kubernetes provider. */
+  static final class OtherProviderOperation extends FakeOperation {
+    OtherProviderOperation() {
+      super("fleet", () -> null);
+    }
+  }
+
+  @TempDir Path dir;
+  FakeBridge bridge;
+  Rollouts rollouts;
+  final TaskRepository tasks = new InMemoryTaskRepository();
+  final List<Object> processed = new ArrayList<>();
+  /** Runs the first operation in another thread, as Clouddriver does. */
+  final OrchestrationProcessor processor = (provider, operations, key) -> {
+    processed.addAll(operations);
+    AtomicOperation<?> first = operations.get(0);
+    Task task = tasks.create("ORCHESTRATION", provider + " " + key);
+    new Thread(() -> {
+      TaskRepository.threadLocalTask.set(task);
+      first.operate(List.of());
+    }).start();
+    return task;
+  };
+  final Controller controller = new Controller(processor, tasks);
+
+  @BeforeEach
+  void start() throws IOException {
+    bridge = new FakeBridge(dir);
+    rollouts = new Rollouts(new Bridge(bridge.settings()), "fleet"::equals, () -> null);
+    rollouts.install(controller);
+  }
+
+  @AfterEach
+  void stop() {
+    MDC.clear();
+    bridge.close();
+  }
+
+  Task process(AtomicOperation<?>... operations) {
+    return controller.orchestrationProcessor.process("kubernetes", List.of(operations), "key");
+  }
+
+  @Test
+  void wrapsOnlyKubernetesOperationsOnGroups() {
+    AtomicOperation<?> otherAccount = new FakeOperation("demo", () -> null);
+    AtomicOperation<?> otherProvider = new OtherProviderOperation();
+    Task task = process(otherAccount, new FakeOperation.Subclass("fleet"), otherProvider);
+    assertEquals(3, processed.size());
+    assertSame(otherAccount, processed.get(0));
+    assertTrue(processed.get(1) instanceof GroupOperation);
+    assertSame(otherProvider, processed.get(2));
+    assertEquals("kubernetes key", task.getStatus().getStatus());
+  }
+
+  @Test
+  void findsTheAccountOfKubernetesOperationsOnly() {
+    assertEquals("demo", Clouddriver.accountOf(new FakeOperation("demo", null)));
+    assertEquals("demo", Clouddriver.accountOf(new FakeOperation.Subclass("demo")));
+    assertNull(Clouddriver.accountOf(new FakeOperation(null, null)));
+    assertNull(Clouddriver.accountOf(new FakeOperation.Description()), "it has no field \"description\"");
+    assertNull(Clouddriver.accountOf(new OtherProviderOperation()));
+  }
+
+  @Test
+  void reportsOnlyPollsOfRolloutsWithAnExecutionId() throws InterruptedException {
+    Task unmarked = process(new FakeOperation("demo", () -> null));
+    Task polledByUser = process(new FakeOperation.Subclass("fleet"));
+    Task polledByOrca = process(new FakeOperation.Subclass("fleet"));
+    assertSame(polledByUser, controller.taskRepository.get(polledByUser.getId()));
+    MDC.put(AgentJobExecutor.EXECUTION, "execution-1");
+    assertNull(controller.taskRepository.get("unknown"));
+    assertSame(unmarked, controller.taskRepository.get(unmarked.getId()));
+    // Reports are sent in order, so a wrong one would arrive before the second correct one.
+    for (int poll = 0; poll < 2; poll++) {
+      assertSame(polledByOrca, controller.taskRepository.get(polledByOrca.getId()));
+      assertEquals(polledByOrca.getId(), bridge.polls.take());
+    }
+  }
+
+  @Test
+  void answersPollsWhileTheBridgeIsDown() {
+    Task task = process(new FakeOperation.Subclass("fleet"));
+    bridge.stop();
+    MDC.put(AgentJobExecutor.EXECUTION, "execution-1");
+    assertSame(task, controller.taskRepository.get(task.getId()));
+  }
+
+  @Test
+  void passesOnTheExceptionOfTheProcessor() {
+    assertThrows(IndexOutOfBoundsException.class, this::process);
+  }
+
+  @Test
+  void leavesAControllerWithOtherFieldsUnchanged() {
+    var withoutTasks = new Object() {
+      final OrchestrationProcessor orchestrationProcessor = processor;
+    };
+    var withoutProcessor = new Object() {
+      final TaskRepository taskRepository = tasks;
+    };
+    var withoutInterface = new Object() {
+      final Object orchestrationProcessor = processor;
+      final TaskRepository taskRepository = tasks;
+    };
+    List.of(withoutTasks, withoutProcessor, withoutInterface).forEach(rollouts::install);
+    assertSame(processor, withoutTasks.orchestrationProcessor);
+    assertSame(tasks, withoutProcessor.taskRepository);
+    assertSame(processor, withoutInterface.orchestrationProcessor);
+    assertSame(tasks, withoutInterface.taskRepository);
+  }
+}
