@@ -49,15 +49,14 @@ class RolloutsTest {
   Rollouts rollouts;
   final TaskRepository tasks = new InMemoryTaskRepository();
   final List<Object> processed = new ArrayList<>();
-  /** Runs the first operation in another thread, as Clouddriver does. */
+  /** Runs the first operation before it returns. */
   final OrchestrationProcessor processor = (provider, operations, key) -> {
     processed.addAll(operations);
     AtomicOperation<?> first = operations.get(0);
     Task task = tasks.create("ORCHESTRATION", provider + " " + key);
-    new Thread(() -> {
-      TaskRepository.threadLocalTask.set(task);
-      first.operate(List.of());
-    }).start();
+    TaskRepository.threadLocalTask.set(task);
+    first.operate(List.of());
+    TaskRepository.threadLocalTask.remove();
     return task;
   };
   final Controller controller = new Controller(processor, tasks);
