@@ -9,12 +9,14 @@ import (
 	"sync"
 	"testing"
 
+	"connectrpc.com/connect"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/fairlead/fairlead/integration/replay/recording"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
 )
 
@@ -103,11 +105,6 @@ func (c *recordedCase) save(proxy *recording.Proxy) {
 	must.NoError(c.t, scenario.Save(filepath.Join("..", "replay", "testdata", c.namespace+".yaml")))
 }
 
-// failingDeployment fails by itself, so the replay needs no short timeout that a healthy change could exceed.
-func (c *recordedCase) failingDeployment() object {
-	return c.deployment(unreadyImage).withSpec("progressDeadlineSeconds", 1)
-}
-
 func recordVersionedConfigMap(c *recordedCase) {
 	deploy := func(value string) object {
 		return c.deploy(c.configMap(value), c.deployment("web:1").mountingConfigMap("settings"), c.service())
@@ -125,7 +122,9 @@ func recordRejectedManifest(c *recordedCase) {
 
 func recordUnhealthyRecreate(c *recordedCase) {
 	c.run("deploy", succeeded, c.deploy(c.deployment("web:1")))
-	c.run("recreate", terminal, c.deploy(c.failingDeployment().withStrategy("recreate", "true")))
+	// This change fails by itself, so the group needs no short timeout that a healthy change could exceed.
+	failing := c.deployment(unreadyImage).withSpec("progressDeadlineSeconds", 1)
+	c.run("recreate", terminal, c.deploy(failing.withStrategy("recreate", "true")))
 }
 
 func recordFailedJob(c *recordedCase) {
@@ -162,7 +161,12 @@ func recordCancel(c *recordedCase) {
 func recordUndo(c *recordedCase) {
 	c.run("deploy 1", succeeded, c.deploy(c.deployment("web:1")))
 	c.run("deploy 2", succeeded, c.deploy(c.deployment("web:2")))
-	c.run("deploy bad", terminal, c.deploy(c.failingDeployment()))
+	id := c.name("deploy bad", c.startBlocked(c.deploy(c.deployment(unreadyImage)), unreadyImage))
+	r := awaitRollout(c.testCase, &execution{ID: id}, "exists", func(*adminv1.Rollout) bool { return true })
+	_, err := c.admin.AbortRollouts(c.ctx,
+		connect.NewRequest(&adminv1.AbortRolloutsRequest{Group: c.account, Id: r.GetId()}))
+	must.NoError(c.t, err)
+	c.awaitStatus(id, terminal)
 	c.run("undo", succeeded, c.undo())
 }
 

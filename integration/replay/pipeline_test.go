@@ -79,8 +79,9 @@ func (c *testCase) run(names ...string) {
 // namesMember returns a pattern for the account of cluster n.
 func (c *testCase) namesMember(n int) string { return `\b` + c.account(n) + `([^-\w]|$)` }
 
-// awaitRollout waits until the reason of an execution's rollout matches a pattern and its members have the states.
-func (c *testCase) awaitRollout(e *execution, reason string, states ...string) {
+// awaitRollout waits until the reason of an execution's rollout matches a pattern and its members have the states. It
+// returns the ID of the rollout.
+func (c *testCase) awaitRollout(e *execution, reason string, states ...string) (id string) {
 	c.t.Helper()
 	must.NoError(c.t, testenv.Wait(c.ctx, func(ctx context.Context) error {
 		list, err := c.admin.ListRollouts(ctx,
@@ -102,6 +103,8 @@ func (c *testCase) awaitRollout(e *execution, reason string, states ...string) {
 		if !regexp.MustCompile(reason).MatchString(rollouts[i].GetReason()) || !slices.Equal(got, states) {
 			return fmt.Errorf("want reason %q and members %q, got %v", reason, states, rollouts[i])
 		}
+		id = rollouts[i].GetId()
 		return nil
 	}))
+	return id
 }

@@ -6,11 +6,13 @@ import (
 	"sync"
 	"testing"
 
+	"connectrpc.com/connect"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
 // TestReplay runs all cases at the same time, whatever -parallel is, because they mostly wait.
@@ -129,7 +131,11 @@ func cancelPausesAndFixSupersedes(c *testCase) {
 func undoRestoresOnlyCanary(c *testCase) {
 	c.run("deploy 1", "deploy 2")
 	expectUntouched := c.snapshot(second, third)
-	c.awaitFailure(c.start("deploy bad"), c.namesMember(canary), "progress ?deadline")
+	bad := c.start("deploy bad")
+	id := c.awaitRollout(bad, "", "progressing", "pending", "pending")
+	_, err := c.admin.AbortRollouts(c.ctx, connect.NewRequest(&adminv1.AbortRolloutsRequest{Group: group, Id: id}))
+	must.NoError(c.t, err)
+	c.awaitFailure(bad, "abort")
 	c.expectIn(canary, "Deployment web web:unready")
 	c.run("undo")
 	c.expect("Deployment web web:2")
