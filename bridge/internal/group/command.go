@@ -101,7 +101,8 @@ func (g *Groups) findCommand(ctx context.Context, req request, id string) (*reco
 		case err != nil:
 			return nil, err
 		case r != nil && r.row.Group == req.rule.Name:
-			if stored, err := g.Sealer.Open(sealName(id), r.row.Command); err == nil && bytes.Equal(stored, req.command) {
+			stored, err := g.Sealer.Open(sealName(id), r.row.Command)
+			if err == nil && bytes.Equal(stored, req.command) {
 				return r, nil
 			}
 		}

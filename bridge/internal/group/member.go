@@ -118,7 +118,8 @@ func (g *Groups) get(ctx context.Context, member string, ref plan.Ref, afterVers
 	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	a := g.call(ctx, member, &linkv1.Operation{Operation: &linkv1.Operation_Get{Get: get}, Caller: callerOf(ctx)}, false)
+	op := &linkv1.Operation{Operation: &linkv1.Operation_Get{Get: get}, Caller: callerOf(ctx)}
+	a := g.call(ctx, member, op, false)
 	switch {
 	case a.notFound():
 		return nil, answer{member: member, outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}

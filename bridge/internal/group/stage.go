@@ -182,9 +182,8 @@ func describePlan(p *plan.Plan) string {
 // respond ends the stream with a request for plans or with the result.
 func (r *request) respond(res result, send func(*clouddriverv1.RolloutResponse)) {
 	if res.replan != nil {
-		send(&clouddriverv1.RolloutResponse{End: &clouddriverv1.RolloutResponse_Plan{
-			Plan: &clouddriverv1.RolloutResponse_PlanRequest{Members: res.replan.Members, Wave: uint32(res.replan.Wave)},
-		}})
+		ask := &clouddriverv1.RolloutResponse_PlanRequest{Members: res.replan.Members, Wave: uint32(res.replan.Wave)}
+		send(&clouddriverv1.RolloutResponse{End: &clouddriverv1.RolloutResponse_Plan{Plan: ask}})
 		return
 	}
 	for _, warning := range res.warnings {

@@ -57,7 +57,8 @@ func (s *Server) Rollout(ctx context.Context, request *connect.Request[clouddriv
 	case s.running <- struct{}{}:
 		defer func() { <-s.running }()
 	default:
-		return connect.NewError(connect.CodeUnavailable, fmt.Errorf("%d commands are already running", maximumOperations))
+		return connect.NewError(connect.CodeUnavailable,
+			fmt.Errorf("%d commands are already running", maximumOperations))
 	}
 	var sending sync.Mutex
 	send := func(frame *clouddriverv1.RolloutResponse) {

@@ -100,7 +100,8 @@ func SameContent(a, b string) bool {
 	}
 	first, errFirst := Decode([]byte(a))
 	second, errSecond := Decode([]byte(b))
-	return errFirst == nil && errSecond == nil && equal(map[string]any(first.Content()), map[string]any(second.Content()))
+	return errFirst == nil && errSecond == nil &&
+		equal(map[string]any(first.Content()), map[string]any(second.Content()))
 }
 
 // WasAppliedFrom reports whether a manifest is the last one that was applied to a live object. Without kubectl's

@@ -24,8 +24,8 @@ type Plan struct {
 	Steps    []Step
 	// Digest identifies the commands.
 	Digest string
-	// Claims maps the keys of the objects that the plan changes to a digest of the change. Two rollouts conflict if they
-	// claim the same key, unless both have the same non-empty digest: many pipelines apply the same Namespace.
+	// Claims maps the keys of the objects that the plan changes to a digest of the change. Two rollouts conflict if
+	// they claim the same key, unless both have the same non-empty digest: many pipelines apply one Namespace.
 	Claims map[string]string
 }
 
