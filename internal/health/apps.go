@@ -25,6 +25,10 @@ func checkDeploymentPods(w *workload) Status {
 	switch {
 	case s.UpdatedReplicas < desired:
 		return podsProgressing(s.UpdatedReplicas, desired, "updated")
+	case s.Replicas > s.UpdatedReplicas && s.AvailableReplicas < s.Replicas:
+		// The controller keeps the old pods until the new ones are available.
+		return progressing("%d of %d pods are not available, and old pods remain", s.Replicas-s.AvailableReplicas,
+			s.Replicas)
 	case s.Replicas > s.UpdatedReplicas:
 		return progressing("%d of %d pods still run an old version", s.Replicas-s.UpdatedReplicas, s.Replicas)
 	case s.ReadyReplicas < desired:

@@ -52,6 +52,7 @@ func TestFailuresInAWaveStopTheNextOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		failing := func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			if op.GetApply() != nil && (member == "shop-01" || member == "shop-02") {
+				time.Sleep(time.Millisecond) // Both members start before either failure stops the wave.
 				return refuses("InternalError", "no leader"), "", nil
 			}
 			return nil, "", nil

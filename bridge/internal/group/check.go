@@ -118,6 +118,10 @@ func (c *checker) observe(ctx context.Context, step plan.Step, afterVersion stri
 	}
 	live, a := c.g.get(ctx, c.name, t.Ref, afterVersion)
 	if !a.ok() {
+		// The agent ends a read at the deadline, possibly just before ctx ends. That must not replace the real reason.
+		if deadline, _ := ctx.Deadline(); time.Until(deadline) < retryInterval {
+			<-ctx.Done()
+		}
 		return observation{reason: t.Ref.String() + ": " + a.problem(nil, step.Secret).Reason}
 	}
 	current := live.Fingerprint()

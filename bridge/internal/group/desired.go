@@ -72,6 +72,10 @@ func (e *execution) updateDesiredState(ctx context.Context, state rollout.State)
 
 // outdate marks every object that the rollout changes as outdated.
 func (e *execution) outdate(ctx context.Context, steps []plan.Step) (err error) {
+	if len(steps) == 1 && (steps[0].Op.GetRolloutRestart() != nil || steps[0].Op.GetRolloutPause() != nil ||
+		steps[0].Op.GetRolloutResume() != nil) {
+		return nil // The manifest still describes the workload.
+	}
 	wasCurrent := false
 	if len(steps) == 1 && steps[0].Op.GetScale() != nil {
 		if wasCurrent, err = e.g.DesiredState.GroupObjectIsCurrent(ctx, e.rule.Name, steps[0].Ref.Key()); err != nil {

@@ -47,3 +47,43 @@ func TestCommand_HalfFinishedDeleteFailsTheRecreate(t *testing.T) {
 		}
 	})
 }
+
+func TestCheck_TimeoutKeepsTheLastRealReason(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		start := time.Now()
+		w.answers = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			if op.GetGet() == nil || time.Since(start) < 50*time.Second {
+				return nil, "", nil
+			}
+			// The agent gives up just before the bridge does.
+			time.Sleep(time.Until(start.Add(time.Minute - time.Millisecond)))
+			return &linkv1.Outcome{State: linkv1.Outcome_STATE_CANCELLED, Reason: "its time was over"}, "", nil
+		}
+		if problem := w.rollOut(t, deploy(web(crashing))); !strings.Contains(problem, "not healthy after 1m0s") ||
+			strings.Contains(problem, "its time was over") {
+			t.Errorf("error = %q, want the workload's reason", problem)
+		}
+	})
+}
+
+func TestRollout_OutlastsClouddriversCommandTimeout(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.rules[0].Settle = time.Hour
+		w.setBehavior("shop-00", crashing)
+		ended := w.start(t, deploy(web("1")))
+		time.Sleep(2 * stepTimeout)
+		w.setBehavior("shop-00", "")
+		expectText(t, <-ended, "")
+		w.expect(t, webKey, "1 1 1", image)
+	})
+}
+
+func TestRestart_KeepsDesiredStateCurrent(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.succeed(t, deploy(web("1")))
+		w.succeed(t, newStage("RollingRestart", inNamespace("rollout restart deployment/web")))
+		if o, found := w.desired[[2]string{"shops", webKey}]; !found || o.Stale > 0 {
+			t.Errorf("desired state = %+v, want the deployed manifest, not outdated", o)
+		}
+	})
+}

@@ -219,9 +219,14 @@ func (e *execution) selectMembers(ctx context.Context) (members []rollout.Member
 		if candidates, err = e.membersToUndo(ctx); err != nil {
 			return nil, nil, err
 		}
-		notes = append(notes, fmt.Sprintf("group %s: the last rollout of %s did not complete, so only the %d of %d "+
-			"clusters that still have its change are rolled back", e.rule.Name, e.target, len(candidates),
-			len(e.members)))
+		note := fmt.Sprintf("only the %d of %d clusters that still have its pod template are rolled back",
+			len(candidates), len(e.members))
+		if len(candidates) == 0 {
+			note = "nothing was rolled back, because no cluster has a pod template from it. An undo restores only " +
+				"pod templates; to restore replicas or other objects, or to go further back, deploy again"
+		}
+		notes = append(notes, fmt.Sprintf("group %s: a recent rollout of %s did not complete: %s", e.rule.Name,
+			e.target, note))
 	}
 	active, idle, outOfScope := 0, 0, e.outOfScope(ctx)
 	for _, name := range candidates {
@@ -258,10 +263,11 @@ func (e *execution) finish(ctx context.Context, state rollout.State) result {
 	if state.Outcome == rollout.Complete {
 		level = slog.LevelInfo
 	}
+	stored, _ := messages(e.rule.Name, state, false)
 	e.g.Log.Log(ctx, level, "rollout ended", "group", e.rule.Name, "rollout", e.id, "outcome", state.Outcome,
 		"change", e.verb+" "+e.target, "succeeded", state.Count(rollout.Healthy, rollout.Applied),
 		"failed", state.Count(rollout.Failed), "skipped", state.Count(rollout.Skipped),
-		"notStarted", state.Count(rollout.Pending), "reason", state.Reason, "duration", time.Since(e.requestedAt))
+		"notStarted", state.Count(rollout.Pending), "reason", stored, "duration", time.Since(e.requestedAt))
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	r := result{state: state, outputs: e.outputs}

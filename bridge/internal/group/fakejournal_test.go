@@ -179,7 +179,7 @@ func (b *bridge) PipelineGroupChanges(ctx context.Context, group, pipeline strin
 
 func (b *bridge) ObjectGroupChanges(ctx context.Context, group, object string, _ int) ([]store.GroupChange, error) {
 	return b.rows(ctx, "Object", func(r *journalRow) bool {
-		return r.Group == group && slices.Contains(r.objects, object)
+		return (group == "" || r.Group == group) && slices.Contains(r.objects, object)
 	})
 }
 

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -8,6 +9,8 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
 // This file has the changes that depend on earlier rollouts of their object: an undo, and the retry of a change that
@@ -42,7 +45,7 @@ func (e *execution) consultHistory(ctx context.Context) (replan bool, err error)
 	if waited, err := e.stopOlderFirst(ctx, step.Ref.Key()); err != nil || waited && e.replan {
 		return true, err
 	}
-	history, err := e.g.history(ctx, e.rule.Name, step.Ref.Key(), e.row.Pipeline)
+	history, err := e.g.history(ctx, e.rule.Name, e.members, step.Ref.Key())
 	if err != nil {
 		return false, err
 	}
@@ -60,33 +63,47 @@ func (e *execution) consultHistory(ctx context.Context) (replan bool, err error)
 			})
 		}
 	case isUndo:
-		e.undoable = undoable(history, step.Ref.Key())
+		e.undoable = undoable(history, e.members, step.Ref.Key())
 		e.detail.Restricted = e.undoable != nil
 	}
 	return false, nil
 }
 
-// history returns the earlier rollouts of an object, newest first. A rejected rollout counts only within its own
-// pipeline, whose rollback stage must then not undo an earlier, successful deploy.
-func (g *Groups) history(ctx context.Context, group, key, pipeline string) (history []*record, err error) {
+// history returns the earlier rollouts of an object that include any of the members, newest first. They may be from
+// any group. A rejected rollout counts only within its own pipeline, whose rollback stage must then not undo an
+// earlier, successful deploy.
+func (g *Groups) history(ctx context.Context, group string, members []string,
+	key string) (history []*record, err error) {
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
-	rows, err := g.Journal.ObjectGroupChanges(ctx, group, key, maxHistory)
-	if err != nil {
-		return nil, err
+	// The group is also asked for by name, so that busy groups with other members cannot crowd its rollouts out.
+	var rows []store.GroupChange
+	for _, name := range []string{group, ""} {
+		more, err := g.Journal.ObjectGroupChanges(ctx, name, key, maxHistory)
+		if err != nil {
+			return nil, err
+		}
+		rows = append(rows, more...)
 	}
-	for _, row := range rows {
+	slices.SortFunc(rows, func(a, b store.GroupChange) int {
+		return cmp.Or(cmp.Compare(b.Began, a.Began), cmp.Compare(a.ID, b.ID))
+	})
+	pipeline := pipelineID(plugin.CallerOf(ctx).Execution)
+	for _, row := range slices.CompactFunc(rows, func(a, b store.GroupChange) bool { return a.ID == b.ID }) {
 		if row.State == string(rollout.Refused) && (pipeline == "" || row.Pipeline != pipeline) {
 			continue
 		}
 		r, err := g.decode(ctx, row)
-		switch {
-		case err == nil:
+		if err != nil {
+			// The key of its detail may have been retired. Without the detail, no member counts as undoable.
+			row.Detail = nil
+			if r, err = g.decode(ctx, row); err != nil {
+				return nil, err
+			}
+		}
+		isMember := func(m rollout.Member) bool { return slices.Contains(members, m.Name) }
+		if slices.ContainsFunc(r.state.Members, isMember) {
 			history = append(history, r)
-		case rollout.Outcome(row.State) == rollout.Complete:
-			return history, nil // Its key has been retired. Nothing before a complete rollout matters.
-		default:
-			return nil, err
 		}
 	}
 	return history, nil
@@ -140,28 +157,34 @@ func (e *execution) inherit(member string, step plan.Step, live plan.Fingerprint
 		"member accounts directly", e.previous.row.ID, step.Ref)
 }
 
-// undoable returns, for each member, the pod template changes of the rollouts since an object was last the same in all
-// members. It returns nil if the last rollout that matters reached all members.
-func undoable(history []*record, key string) (changes map[string][]tracked) {
+// undoable returns, for each member, the pod template changes of the rollouts that did not complete since the member's
+// last successful one. It returns nil if there is no such rollout.
+func undoable(history []*record, members []string, key string) (changes map[string][]tracked) {
+	open := map[string]bool{}
+	for _, name := range members {
+		open[name] = true
+	}
 	for _, r := range history {
-		if slices.Contains([]string{"scale", "resize server group", "delete", "rollout pause", "pause rollout",
-			"rollout resume", "resume rollout"}, r.row.Verb) {
-			continue // It creates no revision.
-		}
-		if r.state.Outcome == rollout.Complete && !r.detail.Restricted {
-			break
-		}
-		if changes == nil {
-			changes = map[string][]tracked{}
+		createsNoRevision := slices.Contains([]string{"scale", "resize server group", "delete", "rollout pause",
+			"pause rollout", "rollout resume", "resume rollout"}, r.row.Verb)
+		// A restricted undo restored members. Undoing it would bring the stopped change back.
+		if createsNoRevision || r.detail.Restricted {
+			continue
 		}
 		for _, m := range r.state.Members {
+			if !open[m.Name] {
+				continue
+			}
+			if open[m.Name] = !r.state.Outcome.Succeeded(); r.state.Outcome == rollout.Complete {
+				continue
+			}
+			if changes == nil {
+				changes = map[string][]tracked{}
+			}
 			t, found := r.detail.Members[m.Name].find(key)
 			if found && m.Changed && t.Before != nil && (t.After == nil || t.After.Template != t.Before.Template) {
 				changes[m.Name] = append(changes[m.Name], t)
 			}
-		}
-		if r.state.Outcome == rollout.Partial && !r.detail.Restricted {
-			break
 		}
 	}
 	return changes

@@ -80,6 +80,19 @@ func TestUndo_RollsBackOnlyWhatStoppedRolloutsChanged(t *testing.T) {
 			expectText(t, w.rollOut(t, newStage("UndoRollout", undoWeb())), "stopped in wave 1")
 			w.setBehavior("shop-00", "")
 		}, "1 1 1"},
+		"second undo": {func(t *testing.T, w *world) {
+			stopIn(t, w, "shop-00", "3")
+			w.succeed(t, newStage("UndoRollout", undoWeb()))
+		}, "2 2 2"},
+		"stopped through another group": {func(t *testing.T, w *world) {
+			stopIn(t, w, "shop-00", "3")
+			moveToGroup(w, "other")
+		}, "2 2 2"},
+		"stopped through another group, then redeployed": {func(t *testing.T, w *world) {
+			stopIn(t, w, "shop-00", "3")
+			moveToGroup(w, "other")
+			w.succeed(t, deploy(web("4")))
+		}, "3 2 2"},
 		"rejected deploy in the same pipeline": {reject("release:deploy:1"), "2 2 2"},
 		"rejected deploy in another pipeline":  {reject("other:deploy:1"), "1 1 1"},
 	} {
@@ -91,6 +104,28 @@ func TestUndo_RollsBackOnlyWhatStoppedRolloutsChanged(t *testing.T) {
 			w.expect(t, webKey, c.want, image)
 		})
 	}
+}
+
+// moveToGroup makes all rollouts so far rollouts of another group with the same members.
+func moveToGroup(w *world, group string) {
+	w.locked(func() {
+		for _, row := range w.journal {
+			row.Group = group
+		}
+	})
+}
+
+func TestRetry_PatchesOnceThroughAnotherGroup(t *testing.T) {
+	invariant.AtMostOnce(t)
+	inWorld(t, func(t *testing.T, w *world) {
+		w.kubectl("*", web("1"))
+		w.setBehavior("shop-01", crashing)
+		expectText(t, w.rollOut(t, newStage("Patch", appendArg())), "stopped in wave 2")
+		w.setBehavior("shop-01", "")
+		moveToGroup(w, "other")
+		w.succeed(t, newStage("Patch", appendArg()))
+		w.expect(t, webKey, "[a x] [a x] [a x]", args)
+	})
 }
 
 func TestUndo_SupersedesRunningDeploy(t *testing.T) {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/internal/limits"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -56,7 +55,7 @@ func (g *Groups) readBefore(ctx context.Context, deadline time.Time, r *Rule, me
 			problems = append(problems, a.member+": the answers are too long to be merged; ask the account itself")
 		case a.ok():
 			found = append(found, a)
-		case a.notFound() && op.GetRolloutHistory() == nil:
+		case a.notFound():
 			missing = append(missing, a)
 		case a.disconnected() && r.SkipAbsent && journalErr == nil && !pipeline.unconfirmed[a.member]:
 		default:
@@ -67,7 +66,7 @@ func (g *Groups) readBefore(ctx context.Context, deadline time.Time, r *Rule, me
 	case len(problems) > 0:
 		return failure(fmt.Sprintf("group %s: %d of %d clusters did not answer%s", r.Name, len(problems), len(members),
 			rollout.List(problems)))
-	case len(found) == 0 && len(missing) > 0:
+	case len(missing) > 0 && (len(found) == 0 || op.GetRolloutHistory() != nil):
 		return missing[0].outcome
 	case len(found) == 0:
 		return failure(fmt.Sprintf("group %s: no member is connected", r.Name))
@@ -85,8 +84,8 @@ func (g *Groups) readBefore(ctx context.Context, deadline time.Time, r *Rule, me
 func (g *Groups) membersWithHistory(ctx context.Context, r *Rule, members []string,
 	op *linkv1.RolloutHistory) []string {
 	key := plan.Ref{Kind: op.GetKind(), Namespace: op.GetNamespace(), Name: op.GetName()}.Key()
-	history, err := g.history(ctx, r.Name, key, pipelineID(plugin.CallerOf(ctx).Execution))
-	changes := undoable(history, key)
+	history, err := g.history(ctx, r.Name, members, key)
+	changes := undoable(history, members, key)
 	changed := slices.DeleteFunc(slices.Clone(members), func(name string) bool { return len(changes[name]) == 0 })
 	if err != nil || len(changed) == 0 {
 		return members

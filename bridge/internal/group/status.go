@@ -67,7 +67,8 @@ func (r *record) reason() string {
 	case r.unfinished() && r.row.StopReason != "":
 		return "stopping: " + r.row.StopReason
 	case r.unfinished() && r.row.Silent > rollout.LeaseTTL:
-		return fmt.Sprintf("no progress from bridge %s for %s", r.row.Bridge, r.row.Silent.Round(time.Second))
+		return fmt.Sprintf("no progress from bridge %s or its Clouddriver for %s", r.row.Bridge,
+			r.row.Silent.Round(time.Second))
 	case r.unfinished():
 		return r.state.Reason
 	}

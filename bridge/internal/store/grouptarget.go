@@ -50,9 +50,10 @@ func (s *Store) ConcurrentGroupChanges(ctx context.Context, objects []string,
  AND id IN (SELECT id FROM {table} WHERE object IN ({list}))`}.sql("fairlead_group_target", "?", len(objects)), args...)
 }
 
-// ObjectGroupChanges returns the newest rollouts of one object in a group, newest first. It includes Detail.
+// ObjectGroupChanges returns the newest rollouts of one object, newest first, in one group or, for "", in all groups.
+// It includes Detail.
 func (s *Store) ObjectGroupChanges(ctx context.Context, group, object string, limit int) ([]GroupChange, error) {
-	return s.groupChanges(ctx, withDetail, `WHERE grp = ? AND id IN
+	return s.groupChanges(ctx, withDetail, `WHERE ? IN ('', grp) AND id IN
  (SELECT id FROM fairlead_group_target WHERE object = ?) ORDER BY began DESC, id LIMIT ?`,
 		group, targetHash(object), limit)
 }

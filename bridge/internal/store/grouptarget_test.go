@@ -107,6 +107,7 @@ func rolloutsOfObjectAndPipeline(t *testing.T, d *storetest.DB) {
 	for want, got := range map[string][]string{
 		"3 1 0": ids(s.ObjectGroupChanges(ctx, "shops", "a", 10)),
 		"3":     ids(s.ObjectGroupChanges(ctx, "shops", "a", 1)),
+		"0":     ids(s.ObjectGroupChanges(ctx, "", "own-0", 10)),
 		"1":     ids(s.ObjectGroupChanges(ctx, "shops", "own-1", 10)),
 		"3 1":   ids(s.PipelineGroupChanges(ctx, "shops", "release")),
 		"":      ids(s.RunningGroupChanges(ctx, "shops")),

@@ -64,7 +64,7 @@
     status: {observedGeneration: 2, replicas: 3, updatedReplicas: 1, readyReplicas: 2, availableReplicas: 2}
 
 - name: Deployment/old-pods-left
-  want: 'Progressing: 1 of 3 pods still run an old version'
+  want: 'Progressing: 1 of 3 pods are not available, and old pods remain'
   object:
     apiVersion: apps/v1
     kind: Deployment
