@@ -158,6 +158,8 @@ func (p plane) controllerFlags() []string {
 		"--leader-elect=false",
 		"--use-service-account-credentials=false",
 		"--controllers=*,-node-ipam-controller",
+		// Without kwok, nothing renews the leases of the simulated nodes.
+		"--node-monitor-grace-period=24h",
 		"--kube-api-qps=200", "--kube-api-burst=400", // tests wait for it; the default is 20
 		"--secure-port=0",
 	}
