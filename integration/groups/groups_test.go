@@ -156,6 +156,10 @@ func (s *site) waits(t *testing.T) {
 		name != s.accounts[2] {
 		t.Errorf("stable: %t, by %q", m.Status.Stable.State, name)
 	}
+	// Later rollouts of this Deployment wait for every cluster to be healthy.
+	_, err = s.clusters[2].AppsV1().Deployments(s.Namespace).Patch(ctx, s.App+"-web", types.MergePatchType,
+		[]byte(`{"spec":{"template":{"spec":{"nodeSelector":null}}}}`), metav1.PatchOptions{})
+	must.NoError(t, err)
 }
 
 func (s *site) refused(t *testing.T) {
