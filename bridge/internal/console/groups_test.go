@@ -43,8 +43,8 @@ func TestAGroupShowsWhichAccountsHaveItsLastChangeAndWhatTheyLack(t *testing.T) 
 	if strings.Contains(text, "Look for what accounts lack") || strings.Contains(text, "<script>document") {
 		t.Errorf("a viewer sees\n%s", text)
 	}
-	for path, want := range map[string]string{"lacking": "All accounts have what the group was told last",
-		"sync": "All accounts have what the group was told last"} {
+	for path, want := range map[string]string{"lacking": "All accounts are in sync",
+		"sync": "All accounts are in sync"} {
 		if code, text := operator.post("/console/groups/everywhere/"+path, url.Values{}); code != http.StatusOK ||
 			!strings.Contains(text, want) {
 			t.Errorf("%s: %d %s", path, code, text)

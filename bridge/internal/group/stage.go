@@ -135,7 +135,8 @@ func (r *request) setPlans(ctx context.Context, m *clouddriverv1.RolloutRequest,
 			r.plans[p.GetMember()], r.replan = memberPlan{Plan: parsed[key]}, true
 		}
 	}
-	r.describe()
+	r.setTarget(ctx)
+	r.skipMissingDisableTargets()
 	return nil
 }
 
@@ -149,30 +150,36 @@ func pick(commands []*linkv1.Operation, indexes []uint32) (picked []*linkv1.Oper
 	return picked, nil
 }
 
-// describe sets the target from the first plan that has steps.
-func (r *request) describe() {
+// setTarget sets the target from the first plan that has steps. The target stays empty if there is no such plan.
+func (r *request) setTarget(ctx context.Context) {
 	i := slices.IndexFunc(r.members, func(name string) bool {
 		return !r.plans[name].failed() && len(r.plans[name].Steps) > 0
 	})
-	if i < 0 {
+	if i >= 0 {
+		r.target = describePlan(ctx, r.plans[r.members[i]].Plan)
+	}
+}
+
+// skipMissingDisableTargets gives an empty plan to each member that lacks the object of a Disable stage, if another
+// member has it. Orca disables every old ReplicaSet that any member has; a member's own pipeline has no such stage.
+func (r *request) skipMissingDisableTargets() {
+	if r.verb != disableVerb || r.target == "" {
 		return
 	}
-	r.target = describePlan(r.plans[r.members[i]].Plan)
-	// Orca disables every old ReplicaSet that any member has. A member's own pipeline would have no such stage.
 	for name, p := range r.plans {
-		if r.verb == disableVerb && strings.HasPrefix(p.problem.Reason, "Could not find kubernetes manifest") {
+		if strings.HasPrefix(p.problem.Reason, "Could not find kubernetes manifest") {
 			r.plans[name] = memberPlan{Plan: &plan.Plan{}}
 		}
 	}
 }
 
 // describePlan names the first workload of a plan, or else its first object, and counts the other objects.
-func describePlan(p *plan.Plan) string {
+func describePlan(ctx context.Context, p *plan.Plan) string {
 	steps := slices.DeleteFunc(slices.Clone(p.Steps), func(s plan.Step) bool {
 		return s.Traffic || s.Recreate && s.Manifest == nil
 	})
 	main := max(0, slices.IndexFunc(steps, func(s plan.Step) bool { return s.Ref.IsWorkload() }))
-	_, _, target := operations.Describe(context.Background(), steps[main].Op)
+	_, _, target := operations.Describe(ctx, steps[main].Op)
 	if len(steps) > 1 {
 		target += fmt.Sprintf(" and %d more", len(steps)-1)
 	}

@@ -84,7 +84,7 @@ func (g *Groups) Sync(ctx context.Context, name string, accounts []string, dryRu
 		}
 		res.Accounts, req.plans[member] = append(res.Accounts, synced), p
 	}
-	req.describe()
+	req.setTarget(ctx)
 	e := g.newExecution(ctx, req)
 	state := rollout.State{Outcome: rollout.Complete}
 	if dryRun {

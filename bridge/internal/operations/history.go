@@ -41,7 +41,8 @@ const underWay = "running"
 
 // History writes a row for each operation: who, what, target, timings, outcome; no bodies and no secrets. A change has
 // its row soon after it was received, so that it is known even if its bridge dies, a read when it has ended. While the
-// database is away rows wait, bounded; what finds no room is counted and said. Reads are dropped before changes.
+// database is unavailable, rows wait in a bounded queue. Dropped rows are counted and logged, and reads are dropped
+// before changes.
 type History struct {
 	store     HistoryStore
 	bridge    string

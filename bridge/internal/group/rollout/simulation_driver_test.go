@@ -28,7 +28,7 @@ type owner struct {
 	replacedAt, suspendedAt time.Duration
 	partitionedUntil        time.Duration
 
-	// failed has the members whose failure the owner was told or read from the journal.
+	// failed has the members whose failure the owner received or read from the journal.
 	failed      map[string]bool
 	sawConflict bool
 }
@@ -170,7 +170,7 @@ func (o *owner) start(action Action) {
 	}
 }
 
-// note remembers what the owner was told about a member.
+// note records the result that the owner received for a member.
 func (o *owner) note(member string, result Result) {
 	o.w.logf("%s: %s answers %+v", o, member, result)
 	if result.Verdict != Success {

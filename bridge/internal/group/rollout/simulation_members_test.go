@@ -102,7 +102,7 @@ func (w *world) change(r *request, t *target) {
 	t.content, t.newest, t.readyAt = r, r, w.now+w.upTo(w.maxStartupDelay)
 }
 
-// check reads a member until it is healthy or has failed. reported is the last reason that the machine was told.
+// check reads a member until it is healthy or has failed. reported is the last reason sent to the machine.
 func (o *owner) check(a Check, deadline time.Duration, reported string) {
 	w, t := o.w, o.r.targets[a.Member]
 	w.after(w.agentDelay(maxReadDelay), func() {
