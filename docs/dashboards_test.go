@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestEachDashboardSaysWhatItAnswers(t *testing.T) {
+func TestMonitoringReadme_ListsEveryDashboard(t *testing.T) {
 	const folder = "../operator/monitoring"
 	page, err := os.ReadFile(filepath.Join(folder, "README.md"))
 	if err != nil {
@@ -20,7 +20,7 @@ func TestEachDashboardSaysWhatItAnswers(t *testing.T) {
 	for _, file := range files {
 		name := strings.TrimSuffix(filepath.Base(file), ".json")
 		if !strings.Contains(string(page), "\n| "+name+" | ") {
-			t.Errorf("%s/README.md does not say what %s answers", folder, name)
+			t.Errorf("%s/README.md does not describe the %s dashboard", folder, name)
 		}
 	}
 }

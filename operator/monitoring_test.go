@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write monitoring/prometheusrule.yml again")
+var update = flag.Bool("update", false, "regenerate monitoring/prometheusrule.yml")
 
-const ruleHeader = `# For the Prometheus Operator. Made of rules.yml by: go test ./operator -run PrometheusRule -update
+const ruleHeader = `# PrometheusRule for the Prometheus Operator. Generated from rules.yml by: go test ./operator -run PrometheusRule -update
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
@@ -19,7 +19,7 @@ metadata:
 spec:
 `
 
-func TestThePrometheusRuleHasTheAlertsOfTheRuleFile(t *testing.T) {
+func TestPrometheusRule_MatchesRuleFile(t *testing.T) {
 	const rules, object = "monitoring/rules.yml", "monitoring/prometheusrule.yml"
 	if *update {
 		made := []byte(ruleHeader)
@@ -34,6 +34,6 @@ func TestThePrometheusRuleHasTheAlertsOfTheRuleFile(t *testing.T) {
 	}
 	got := documents(t, object)[0]
 	if got["kind"] != "PrometheusRule" || !reflect.DeepEqual(got["spec"], documents(t, rules)[0]) {
-		t.Errorf("%s is not what %s says: go test ./operator -run PrometheusRule -update", object, rules)
+		t.Errorf("%s does not match %s; run: go test ./operator -run PrometheusRule -update", object, rules)
 	}
 }

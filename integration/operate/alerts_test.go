@@ -50,7 +50,6 @@ func TestAlertsAndDashboardsOnRealParts(t *testing.T) {
 			t.Errorf("no fault was produced for %s", rule.Name())
 		}
 	}
-	table(t, rows)
 }
 
 // load deploys through Clouddriver, changes things behind its back and deletes them, again and again, while everything
@@ -97,9 +96,9 @@ func (s *site) typical(p *prometheus, took time.Duration) {
 	}
 }
 
-// row is a line of the table in docs/runbooks/README.md.
+// row records how long an alert took to become pending and then to fire.
 type row struct {
-	what, alert string
+	alert       string
 	shown, held time.Duration
 }
 
@@ -124,7 +123,7 @@ func (s *site) fires(p *prometheus, f fault) row {
 	}); err != nil {
 		t.Fatalf("%s, and %s does not show it: %v", f.what, f.alert, err)
 	}
-	r := row{what: f.what, alert: f.alert, shown: time.Since(began)}
+	r := row{alert: f.alert, shown: time.Since(began)}
 	first := p.last
 	for !p.alerts[f.alert] {
 		if p.last.Sub(first) > 15*time.Minute {

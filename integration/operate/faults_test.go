@@ -39,7 +39,7 @@ const crowded = 40
 
 // fault is something that goes wrong, for real.
 type fault struct {
-	// what it is, for docs/runbooks/README.md.
+	// what describes the fault in the test's output.
 	what, alert string
 	// also are alerts that it makes fire too.
 	also []string

@@ -176,16 +176,23 @@ func undocumented(t *testing.T, expression string) (list []string) {
 }
 
 func TestEachAlertHasARunbookAndAsksForMetricsThatAreThere(t *testing.T) {
+	index, err := os.ReadFile("../../docs/runbooks/README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, rule := range load(t) {
 		page, err := os.ReadFile(filepath.Join("../../docs/runbooks", rule.Name()+".md"))
 		if err != nil {
 			t.Error(err)
 			continue
 		}
-		for _, part := range []string{"# " + rule.Name() + "\n", "## What it means", "## Look", "## Do"} {
+		for _, part := range []string{"# " + rule.Name() + "\n", "## Meaning", "## Impact", "## Diagnosis", "## Fix"} {
 			if !strings.Contains(string(page), part) {
 				t.Errorf("runbook of %s has no %q", rule.Name(), part)
 			}
+		}
+		if !strings.Contains(string(index), "| ["+rule.Name()+"]("+rule.Name()+".md) |") {
+			t.Errorf("docs/runbooks/README.md does not list %s", rule.Name())
 		}
 		if url := rule.Annotations().Get("runbook_url"); !strings.HasSuffix(url, "/docs/runbooks/"+rule.Name()+".md") {
 			t.Errorf("%s: runbook_url %q", rule.Name(), url)

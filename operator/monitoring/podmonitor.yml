@@ -1,4 +1,5 @@
-# For the Prometheus Operator: scrapes the bridges of every way to install them, in the namespace of Spinnaker. Your Prometheus may want a label (podMonitorSelector).
+# Scrapes sidecar and standalone bridges in the Spinnaker namespace. Requires the Prometheus Operator.
+# Add a label if your Prometheus sets podMonitorSelector.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
@@ -14,10 +15,10 @@ spec:
     - path: /metrics
       interval: 30s
       relabelings: &bridge
-        # By container and number: Halyard gives ports no names.
+        # Select by container name and port number, because Halyard does not name ports.
         - {sourceLabels: [__meta_kubernetes_pod_container_name], regex: fairlead-bridge, action: keep}
         - {sourceLabels: [__address__], regex: '(.+):\d+', replacement: '$1:9094', targetLabel: __address__}
-    # What agents send through their sessions. Leave it out where Prometheus scrapes agents itself (podMonitor of their chart).
+    # Agent metrics, forwarded by the bridge. Remove this endpoint if you scrape agents directly (podMonitor.enabled in the agent chart).
     - path: /metrics/agents
       interval: 1m
       relabelings: *bridge

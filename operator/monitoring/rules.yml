@@ -1,5 +1,5 @@
-# Alert rules for Fairlead's bridges and agents. This is a rule file; prometheusrule.yml has the same for the Prometheus Operator.
-# Each alert has a page in docs/runbooks/ of its name.
+# Prometheus alert rules for Fairlead bridges and agents. With the Prometheus Operator, use prometheusrule.yml instead.
+# Each alert has a runbook of the same name in docs/runbooks/.
 groups:
 - name: fairlead
   rules:
@@ -8,139 +8,139 @@ groups:
     for: 1m
     labels: {severity: critical}
     annotations:
-      summary: "Bridge {{ $labels.instance }} has no database."
-      description: "Deploys go on; what Spinnaker shows stands still, and changes wait in the agents."
+      summary: "Bridge {{ $labels.instance }} cannot reach the database."
+      description: "Deploys continue, but Spinnaker shows outdated resources. Agents queue cache updates until the database is available."
       runbook_url: https://github.com/fairlead/fairlead/blob/v0.1.0/docs/runbooks/FairleadBridgeDatabaseDown.md
   - alert: FairleadBridgeNotReady
     expr: fairlead_bridge_ready == 0
     for: 3m
     labels: {severity: critical}
     annotations:
-      summary: "Bridge {{ $labels.instance }} has not started completely."
-      description: "Its /readyz says what it waits for. Its Clouddriver has no accounts of agents yet."
+      summary: "Bridge {{ $labels.instance }} is not ready."
+      description: "Its Clouddriver has no agent accounts yet. The bridge's /readyz endpoint shows what it is waiting for."
       runbook_url: https://github.com/fairlead/fairlead/blob/v0.1.0/docs/runbooks/FairleadBridgeNotReady.md
   - alert: FairleadNoBridge
-    # A bridge that is gone takes its own series along.
+    # A stopped bridge exports no series, so only absent() can detect it.
     expr: absent(fairlead_bridge_info)
     for: 5m
     labels: {severity: critical}
     annotations:
-      summary: "Prometheus scrapes no bridge."
-      description: "None runs, or none is scraped any more: then no other alert about bridges and accounts can fire either."
+      summary: "Prometheus is not scraping any bridge."
+      description: "Either no bridge is running or scraping is broken. No other bridge or account alert can fire."
       runbook_url: https://github.com/fairlead/fairlead/blob/v0.1.0/docs/runbooks/FairleadNoBridge.md
   - alert: FairleadPluginNotCalling
-    # Over a network (bridges of their own) each Clouddriver calls one of the bridges.
+    # With standalone bridges, each Clouddriver connects to only one of them.
     expr: >-
       (fairlead_bridge_plugin_calling{from="pod"} == 0 and on (instance) fairlead_bridge_ready == 1)
       or max by (from) (fairlead_bridge_plugin_calling{from="network"}) == 0
     for: 5m
     labels: {severity: critical}
     annotations:
-      summary: "No Clouddriver calls {{ with $labels.instance }}bridge {{ . }}{{ else }}any bridge{{ end }}."
-      description: "The plugin is not loaded, cannot reach the bridge, or Clouddriver is down."
+      summary: "No Clouddriver is connected to {{ with $labels.instance }}bridge {{ . }}{{ else }}any bridge{{ end }}."
+      description: "Clouddriver is down, or the plugin is not loaded or cannot reach the bridge."
       runbook_url: https://github.com/fairlead/fairlead/blob/v0.1.0/docs/runbooks/FairleadPluginNotCalling.md
   - alert: FairleadAccountsWithoutAgent
-    # Every bridge sees all accounts.
+    # Every bridge reports all accounts, so use max instead of sum.
     expr: max(fairlead_bridge_accounts_unwell{why="agent_away"}) > 0
     for: 5m
     labels: {severity: warning}
     annotations:
-      summary: "{{ $value }} accounts have no agent."
-      description: "Deploys to them fail. fairlead_bridge_account_unwell_seconds and \"fairlead account list\" name them."
+      summary: "{{ $value }} accounts are disconnected."
+      description: "Deploys to these accounts fail because no agent is connected. Run \"fairlead account list --state disconnected\" to list them."
       runbook_url: https://github.com/fairlead/fairlead/blob/v0.1.0/docs/runbooks/FairleadAccountsWithoutAgent.md
   - alert: FairleadAccountsUnwell
     expr: max(fairlead_bridge_accounts_unwell{why="problem"}) > 0
     for: 5m
     labels: {severity: warning}
     annotations:
-      summary: "{{ $value }} accounts have problems although their agents are connected."
-      description: "\"fairlead account show\" says of each why, since when, and what to do."
+      summary: "{{ $value }} accounts are degraded."
+      description: "Their agents are connected but report problems. Run \"fairlead account show NAME\" for the cause and a suggested fix."
       runbook_url: https://github.com/fairlead/fairlead/blob/v0.1.0/docs/runbooks/FairleadAccountsUnwell.md
   - alert: FairleadAccountsRefused
-    # Every bridge tells of all. Sessions are renewed, which takes moments.
+    # Every bridge reports all accounts. max_over_time covers the brief gap when a session is renewed.
     expr: max(max_over_time(fairlead_bridge_accounts_unwell{why="refused"}[2m])) > 0
     for: 3m
     labels: {severity: warning}
     annotations:
-      summary: "{{ $value }} accounts are not given to agents that declare them."
-      description: "fairlead_bridge_account_unwell_seconds and \"fairlead account list\" name them, \"fairlead account show\" says why."
+      summary: "{{ $value }} accounts declared by agents were rejected."
+      description: "Run \"fairlead account list\" to find the accounts and \"fairlead account show NAME\" for the reason."
       runbook_url: https://github.com/fairlead/fairlead/blob/v0.1.0/docs/runbooks/FairleadAccountsRefused.md
   - alert: FairleadAgentsRefused
-    # Agents that are turned away come again and again. Single accounts that are refused have an alert of their own.
+    # Rejected agents keep retrying. FairleadAccountsRefused covers individual rejected accounts.
     expr: sum by (instance, what) (increase(fairlead_bridge_agents_refused_total{what=~"session|enrolment|protocol|revoked"}[10m])) > 0
     labels: {severity: warning}
     annotations:
-      summary: "Bridge {{ $labels.instance }} refuses agents ({{ $labels.what }})."
-      description: "Its log says who, what and why (\"agent refused\")."
+      summary: "Bridge {{ $labels.instance }} is rejecting agents ({{ $labels.what }})."
+      description: "Search the bridge log for \"agent rejected\" to find the agents and the reason."
       runbook_url: https://github.com/fairlead/fairlead/blob/v0.1.0/docs/runbooks/FairleadAgentsRefused.md
   - alert: FairleadAgentsTooOld
     expr: max(fairlead_bridge_agents_outdated{served="no"}) > 0
     labels: {severity: warning}
     annotations:
-      summary: "{{ $value }} agents are too old and are not served."
-      description: "\"fairlead agent list --outdated\" names them."
+      summary: "{{ $value }} agents were rejected because their version is no longer supported."
+      description: "Run \"fairlead agent list --outdated\" to list the agents, and upgrade them."
       runbook_url: https://github.com/fairlead/fairlead/blob/v0.1.0/docs/runbooks/FairleadAgentsTooOld.md
   - alert: FairleadAgentsFlapping
     expr: sum by (instance) (increase(fairlead_bridge_sessions_ended_total{code!~"drained|replaced"}[10m])) > 10
     labels: {severity: warning}
     annotations:
-      summary: "{{ $value | humanize }} sessions of bridge {{ $labels.instance }} broke within ten minutes."
-      description: "A network or load balancer that ends connections, or agents that restart."
+      summary: "Bridge {{ $labels.instance }} lost {{ $value | humanize }} agent sessions in ten minutes."
+      description: "A load balancer or the network is closing connections, or agents are restarting."
       runbook_url: https://github.com/fairlead/fairlead/blob/v0.1.0/docs/runbooks/FairleadAgentsFlapping.md
   - alert: FairleadCacheBehind
     expr: fairlead_bridge_cache_queue_oldest_seconds > 30
     for: 2m
     labels: {severity: warning}
     annotations:
-      summary: "Inventory waits for the database of bridge {{ $labels.instance }} for {{ $value | humanizeDuration }}."
-      description: "What Spinnaker shows is as old as that."
+      summary: "Cache updates on bridge {{ $labels.instance }} have been waiting {{ $value | humanizeDuration }} for the database."
+      description: "Spinnaker shows outdated resources until the queued updates are written."
       runbook_url: https://github.com/fairlead/fairlead/blob/v0.1.0/docs/runbooks/FairleadCacheBehind.md
   - alert: FairleadCacheDiffers
-    # The agent remembers over its sessions. Bridges show its metrics again within a minute of a new one.
+    # max_over_time covers the gap of up to a minute in forwarded metrics after an agent reconnects.
     expr: sum by (instance, agent) (max_over_time(fairlead_agent_kinds_differing[2m])) > 0
     labels: {severity: warning}
     annotations:
-      summary: "{{ $value }} kinds of agent {{ $labels.agent }}{{ $labels.instance }} still differ from their cluster after comparing them twice."
-      description: "\"fairlead account list -o wide\" has them as pending; the logs name account and kind (\"stays different\", \"stay different\")."
+      summary: "The cache of {{ $value }} resource kinds of agent {{ $labels.agent }}{{ $labels.instance }} still differs from the cluster after two comparisons."
+      description: "Spinnaker may show incorrect resources. \"fairlead account list -o wide\" lists the affected kinds as pending."
       runbook_url: https://github.com/fairlead/fairlead/blob/v0.1.0/docs/runbooks/FairleadCacheDiffers.md
   - alert: FairleadItemsRejected
     expr: sum by (instance, agent) (max_over_time(fairlead_agent_rows_missing[2m])) > 0
     labels: {severity: warning}
     annotations:
-      summary: "{{ $value }} objects or links of agent {{ $labels.agent }}{{ $labels.instance }} cannot be stored."
-      description: "They are missing in Spinnaker's views. The logs name them (\"cannot be stored\")."
+      summary: "{{ $value }} resources or relationships from agent {{ $labels.agent }}{{ $labels.instance }} cannot be cached."
+      description: "They are missing from Spinnaker. Search the agent and bridge logs for \"cannot be stored\"."
       runbook_url: https://github.com/fairlead/fairlead/blob/v0.1.0/docs/runbooks/FairleadItemsRejected.md
   - alert: FairleadOperationsFailing
-    # Failures that are the API server's answer (failed) are the user's business; these are not.
+    # Excludes errors returned by the API server (outcome "failed"), which are usually caused by the request.
     expr: >-
       sum by (instance) (rate(fairlead_bridge_operations_ended_total{outcome=~"absent|unknown|result_lost|not_started"}[10m]))
       / sum by (instance) (rate(fairlead_bridge_operations_ended_total[10m])) > 0.05
     for: 5m
     labels: {severity: warning}
     annotations:
-      summary: "{{ $value | humanizePercentage }} of the operations of bridge {{ $labels.instance }} got no result from an agent."
-      description: "\"fairlead operations --outcome absent\" names accounts; outcome unknown means that somebody has to look."
+      summary: "{{ $value | humanizePercentage }} of operations on bridge {{ $labels.instance }} ended without a result from an agent."
+      description: "Run \"fairlead operations --outcome absent\" to find the accounts. If an outcome is unknown, inspect the resource before retrying."
       runbook_url: https://github.com/fairlead/fairlead/blob/v0.1.0/docs/runbooks/FairleadOperationsFailing.md
   - alert: FairleadGroupIncomplete
     expr: sum by (instance) (increase(fairlead_bridge_group_changes_total{outcome="partial"}[15m])) > 0
     labels: {severity: warning}
     annotations:
-      summary: "Clusters of a group lack a change that the others have."
-      description: "The group allows that (skipAbsent, maximumFailures). The log of bridge {{ $labels.instance }} names group and clusters (\"a change has reached a group\")."
+      summary: "A group rollout succeeded without updating all clusters."
+      description: "Some clusters were skipped or failed, as skipAbsent or maximumFailures allows. Search the log of bridge {{ $labels.instance }} for \"rollout ended\" to find the group and the rollout ID."
       runbook_url: https://github.com/fairlead/fairlead/blob/v0.1.0/docs/runbooks/FairleadGroupIncomplete.md
   - alert: FairleadGroupsBraked
     expr: max(fairlead_bridge_groups_braked) > 0
     labels: {severity: critical}
     annotations:
-      summary: "Changes fail in too many accounts, and no group changes anything."
-      description: "\"fairlead group list\" says how many; \"fairlead operations --outcome failed\" says why."
+      summary: "The circuit breaker is blocking all group rollouts."
+      description: "Changes are failing in too many accounts. Run \"fairlead group list\" for the count and \"fairlead operations --outcome failed\" for the errors."
       runbook_url: https://github.com/fairlead/fairlead/blob/v0.1.0/docs/runbooks/FairleadGroupsBraked.md
   - alert: FairleadHistoryDropped
     expr: increase(fairlead_bridge_history_dropped_total[15m]) > 0
     labels: {severity: warning}
     annotations:
-      summary: "Bridge {{ $labels.instance }} could not keep all operations in the history."
-      description: "The database was away or too slow for longer than 4,096 operations."
+      summary: "Bridge {{ $labels.instance }} dropped records from the operation history."
+      description: "The queue of 4,096 records overflowed because the database was unavailable or too slow."
       runbook_url: https://github.com/fairlead/fairlead/blob/v0.1.0/docs/runbooks/FairleadHistoryDropped.md
   - alert: FairleadCertificateExpires
     expr: |
@@ -149,38 +149,38 @@ groups:
     for: 10m
     labels: {severity: critical}
     annotations:
-      summary: "The certificate of bridge {{ $labels.instance }}, or of a Clouddriver that calls it, expires in {{ $value | humanizeDuration }}."
-      description: "No agent connects afterwards, or Clouddriver has no bridge. `fairlead status` says which one it is."
+      summary: "The server or plugin certificate of bridge {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
+      description: "After expiration, agents or Clouddriver cannot connect. Run \"fairlead status\" to see which certificate is expiring."
       runbook_url: https://github.com/fairlead/fairlead/blob/v0.1.0/docs/runbooks/FairleadCertificateExpires.md
   - alert: FairleadAgentDisconnected
-    # Of agents that Prometheus scrapes itself.
+    # Applies only to agents that Prometheus scrapes directly.
     expr: fairlead_agent_connected == 0
     for: 5m
     labels: {severity: warning}
     annotations:
-      summary: "Agent {{ $labels.instance }} has no session with a bridge."
-      description: "Its /readyz says why."
+      summary: "Agent {{ $labels.instance }} is not connected to any bridge."
+      description: "The agent's /readyz endpoint shows the reason."
       runbook_url: https://github.com/fairlead/fairlead/blob/v0.1.0/docs/runbooks/FairleadAgentDisconnected.md
   - alert: FairleadAgentCredentials
     expr: sum by (instance, agent) (increase(fairlead_agent_credentials_reads_total{result="failed"}[10m])) > 3
     labels: {severity: warning}
     annotations:
-      summary: "Agent {{ $labels.agent }}{{ $labels.instance }} cannot read credentials of accounts."
-      description: "It goes on with the last good ones. Its /accounts and log say which and why."
+      summary: "Agent {{ $labels.agent }}{{ $labels.instance }} cannot read account credentials."
+      description: "The agent is using the last valid credentials. Its log and /accounts endpoint show the affected accounts and the error."
       runbook_url: https://github.com/fairlead/fairlead/blob/v0.1.0/docs/runbooks/FairleadAgentCredentials.md
   - alert: FairleadAgentWatchesDown
     expr: sum by (instance, agent) (fairlead_agent_watches{state=~"waiting|forbidden"}) > 0
     for: 10m
     labels: {severity: warning}
     annotations:
-      summary: "{{ $value }} kinds of agent {{ $labels.agent }}{{ $labels.instance }} are not watched."
-      description: "Its /watches says which and why; forbidden ones lack a right."
+      summary: "Agent {{ $labels.agent }}{{ $labels.instance }} cannot watch {{ $value }} resource kinds."
+      description: "The agent's /watches endpoint shows the kinds and errors. Kinds in the forbidden state need an RBAC permission."
       runbook_url: https://github.com/fairlead/fairlead/blob/v0.1.0/docs/runbooks/FairleadAgentWatchesDown.md
   - alert: FairleadAgentConfigRefused
     expr: fairlead_agent_config_valid == 0
     for: 2m
     labels: {severity: warning}
     annotations:
-      summary: "Agent {{ $labels.agent }}{{ $labels.instance }} goes on with an earlier configuration: its present file is wrong."
-      description: "Its log and /config say what is wrong with it."
+      summary: "Agent {{ $labels.agent }}{{ $labels.instance }} has an invalid configuration file."
+      description: "The agent is still using its previous configuration. Its log and /config endpoint show the error."
       runbook_url: https://github.com/fairlead/fairlead/blob/v0.1.0/docs/runbooks/FairleadAgentConfigRefused.md
