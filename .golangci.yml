@@ -48,7 +48,7 @@ linters:
         console:
           files: ["**/bridge/internal/console/*.go", "!$test"]
           list-mode: lax
-          allow: [github.com/fairlead/fairlead/bridge/internal/admin$, github.com/fairlead/fairlead/bridge/internal/identity$, github.com/fairlead/fairlead/bridge/internal/join$]
+          allow: [github.com/fairlead/fairlead/bridge/internal/accounthealth$, github.com/fairlead/fairlead/bridge/internal/admin$, github.com/fairlead/fairlead/bridge/internal/identity$, github.com/fairlead/fairlead/bridge/internal/join$]
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "the console knows the admin API alone"}
         armory:

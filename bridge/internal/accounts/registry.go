@@ -28,6 +28,8 @@ type Account struct {
 	ProblemSince time.Time
 	// LastSeen is when its last session ended, by the database's clock; zero: there was none.
 	LastSeen time.Time
+	// ConnectedSince is when the oldest open session that serves the account started, or zero if there is none.
+	ConnectedSince time.Time
 	// Sessions of this bridge that serve it, sorted.
 	Sessions []string
 	// Elsewhere are other bridges that have sessions of it, sorted.
@@ -201,14 +203,18 @@ func (r *Registry) decides() Given {
 func (r *Registry) view(a *account) Account {
 	name := a.Declared.GetName()
 	var sessions, bridges []string
+	var starts []int64
 	for _, s := range r.o.Directory.Here(name) {
-		sessions = append(sessions, s.Session)
+		sessions, starts = append(sessions, s.Session), append(starts, s.Since)
 	}
 	for _, s := range r.o.Directory.Elsewhere(name) {
-		bridges = append(bridges, s.Bridge)
+		bridges, starts = append(bridges, s.Bridge), append(starts, s.Since)
 	}
 	slices.Sort(bridges)
 	view := a.Account
+	if len(starts) > 0 {
+		view.ConnectedSince = time.UnixMilli(slices.Min(starts))
+	}
 	view.LastSeen, view.Sessions, view.Elsewhere = r.lastSeen(a), sessions, slices.Compact(bridges)
 	return view
 }

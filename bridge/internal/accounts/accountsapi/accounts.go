@@ -15,6 +15,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/answer"
 	"github.com/fairlead/fairlead/bridge/internal/dynamic"
@@ -67,14 +68,14 @@ func (l *Accounts) ListAccounts(ctx context.Context,
 	all, _, complete := l.Registry.List()
 	if !complete {
 		return nil, connect.NewError(connect.CodeUnavailable,
-			errors.New("the accounts are not known yet: the bridge has just started or cannot reach its database"))
+			errors.New("accounts are not loaded yet: the bridge is starting or cannot reach its database"))
 	}
 	ask, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	// An epoch of 0 says that it is not known: the list is worth more than its epochs.
 	epochs, err := l.Epochs(ask)
 	if err != nil {
-		l.Log.Debug("epochs could not be read", "error", err)
+		l.Log.Debug("failed to read account epochs", "error", err)
 	}
 	list := make([]*adminv1.Account, 0, len(all))
 	for _, a := range all {
@@ -92,6 +93,7 @@ func (l *Accounts) ListAccounts(ctx context.Context,
 	list = l.withRefused(l.withUnserved(list))
 	for _, a := range list {
 		a.Freeze = l.Freeze(a.GetName())
+		a.Health = string(accounthealth.Of(a))
 	}
 	slices.SortFunc(list, func(a, b *adminv1.Account) int { return strings.Compare(a.GetName(), b.GetName()) })
 	if r.Msg.GetFindings() {
@@ -137,6 +139,7 @@ func (l *Accounts) withUnserved(list []*adminv1.Account) []*adminv1.Account {
 			a = &adminv1.Account{Name: row.Name, State: strings.ToLower(row.State), Agent: row.Agent}
 			list = append(list, a)
 		}
+		a.Labels = row.Labels
 		if a.GetProblem() == "" && row.Reason != "" {
 			a.Problem, a.Since = row.Reason, timestamppb.New(dynamic.Since(row.Changed))
 		}
@@ -172,9 +175,10 @@ func (l *Accounts) account(a accounts.Account) *adminv1.Account {
 		ServerVersion: a.Facts.GetServerVersion(),
 		Problem:       a.Facts.GetProblem(),
 		Namespaces:    uint32(len(a.Facts.GetNamespaces())),
+		Labels:        a.Declared.GetLabels(),
 	}
 	if a.Connected() {
-		m.State = "connected"
+		m.State, m.ConnectedSince = "connected", timestamppb.New(a.ConnectedSince)
 	}
 	if !a.LastSeen.IsZero() {
 		m.LastSeen = timestamppb.New(a.LastSeen)
@@ -199,7 +203,7 @@ func (l *Accounts) RemoveAccount(ctx context.Context,
 	name := r.Msg.GetName()
 	if _, given := l.Given.Get(name); given {
 		return nil, connect.NewError(connect.CodeFailedPrecondition,
-			fmt.Errorf("account %q was given to its agent at run time: \"fairlead account delete %s\" takes it out",
+			fmt.Errorf("account %q is a dynamic account; delete its definition with \"fairlead account remove %s --yes\"",
 				name, shell.Word(name)))
 	}
 	deleted, found, err := l.Registry.Remove(ctx, name)
@@ -213,7 +217,7 @@ func (l *Accounts) RemoveAccount(ctx context.Context,
 }
 
 // besideArmory is the problem of an account that waits for the end of the Armory Scale Agent.
-const besideArmory = "the Armory Scale Agent serves it still: its caching here waits, so that Spinnaker shows nothing twice"
+const besideArmory = "the Armory Scale Agent still serves this account, so caching is paused to avoid duplicate resources in Spinnaker"
 
 // pauses says of accounts that they are paused.
 func (l *Accounts) pauses(list []*adminv1.Account) {
@@ -240,5 +244,5 @@ func (l *Accounts) released() (list []*adminv1.Account) {
 
 func unknownAccount(name string) error {
 	return connect.NewError(connect.CodeNotFound,
-		fmt.Errorf("account %q is not known; \"fairlead account list\" shows those that are", name))
+		fmt.Errorf("account %q not found; run \"fairlead account list\" to see all accounts", name))
 }

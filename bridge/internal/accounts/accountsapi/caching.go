@@ -52,7 +52,7 @@ func (c *Caching) ReleaseAccount(ctx context.Context,
 	deleted, found, err := c.Registry.Release(ctx, name)
 	if err != nil {
 		return nil, answer.Unavailable(fmt.Errorf(
-			"account %q is being released and its rows are not all gone yet; the bridge goes on, or say it again: %w",
+			"account %q is being released, but deleting its cached rows failed and will be retried: %w",
 			name, err))
 	}
 	if !found {
@@ -65,7 +65,7 @@ func (c *Caching) ReleaseAccount(ctx context.Context,
 func (c *Caching) unsealForStock(ctx context.Context, name string) error {
 	if err := c.Unseal(ctx, admin.CallerOf(ctx).Name, name); err != nil {
 		return answer.Unavailable(fmt.Errorf(
-			"account %q stays: its kubeconfig cannot be put back into Clouddriver's storage: %w", name, err))
+			"account %q was not released: failed to restore its kubeconfig in Clouddriver's database: %w", name, err))
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func (c *Caching) ResumeAccount(ctx context.Context,
 	}
 	if !found {
 		return nil, connect.NewError(connect.CodeNotFound,
-			fmt.Errorf("account %q is not released and not paused; \"fairlead account list\" shows those that are",
+			fmt.Errorf("account %q is not paused or released; run \"fairlead account list --state paused\" to see which accounts are",
 				name))
 	}
 	return connect.NewResponse(&adminv1.ResumeAccountResponse{}), nil
@@ -111,7 +111,7 @@ func (c *Caching) ResyncAccount(ctx context.Context,
 	ctx, cancel := context.WithTimeout(ctx, resyncTime)
 	defer cancel()
 	compared, err := c.Compare(ctx, name, kind)
-	c.Log.Info("account compared on demand", "account", name, "kind", kind, "groups", len(compared),
+	c.Log.Info("resynced account", "account", name, "kind", kind, "groups", len(compared),
 		"took", time.Since(began).Round(time.Millisecond).String(), "error", message(err))
 	if err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("account %q: %w", name, err))
@@ -135,15 +135,15 @@ func (c *Caching) ResyncAccount(ctx context.Context,
 func (c *Caching) maySync(name, kind string) error {
 	if strings.ContainsAny(kind, " /\t\n") {
 		return connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("kind: %q is none of Clouddriver's; write pod, replicaSet or Kind.group, as \"fairlead account list -o json\" shows them", kind))
+			fmt.Errorf("invalid kind %q; use a Clouddriver kind such as pod, replicaSet or Kind.group, as listed by \"fairlead account show\"", kind))
 	}
 	if since, released := c.Registry.Released()[name]; released {
 		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-			"account %q has been released to Clouddriver's own polling since %s; \"fairlead account resume %s\" takes it back", name, since.UTC().Format(time.RFC3339), shell.Word(name)))
+			"account %q was released to Clouddriver's built-in provider at %s; run \"fairlead account resume %s\" to serve it through its agent again", name, since.UTC().Format(time.RFC3339), shell.Word(name)))
 	}
 	if since, paused := c.Registry.Paused()[name]; paused {
 		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-			"account %q is paused since %s; \"fairlead account resume %s\" lets its caching go on", name,
+			"account %q has been paused since %s; run \"fairlead account resume %s\" to resume caching", name,
 			since.UTC().Format(time.RFC3339), shell.Word(name)))
 	}
 	account, known := c.Registry.Get(name)
@@ -154,11 +154,11 @@ func (c *Caching) maySync(name, kind string) error {
 		return nil
 	case len(account.Elsewhere) > 0:
 		return connect.NewError(connect.CodeFailedPrecondition,
-			fmt.Errorf("account %q is served by another bridge (%v): ask that one (--bridge)", name,
+			fmt.Errorf("account %q is served by another bridge (%v); select that bridge with --bridge", name,
 				account.Elsewhere[0]))
 	}
 	return connect.NewError(connect.CodeFailedPrecondition,
-		fmt.Errorf("account %q has no agent at the moment: all of it is compared when one connects", name))
+		fmt.Errorf("account %q is disconnected; it is resynced automatically when its agent reconnects", name))
 }
 
 func message(err error) string {

@@ -36,7 +36,7 @@ func (l *Accounts) GetAccount(ctx context.Context,
 	if known, ok := l.Registry.Get(name); ok {
 		text, err := protojson.MarshalOptions{Multiline: true}.Marshal(known.Declared)
 		if err != nil {
-			return nil, connect.NewError(connect.CodeInternal, fmt.Errorf("declaration of account %q: %w", name, err))
+			return nil, connect.NewError(connect.CodeInternal, fmt.Errorf("failed to encode the settings of account %q: %w", name, err))
 		}
 		response.Declaration = string(text)
 	}
@@ -48,9 +48,9 @@ func frozen(f *adminv1.Freeze) *adminv1.Finding {
 	return &adminv1.Finding{
 		Check: "frozen",
 		Level: "warning",
-		Text: fmt.Sprintf("changes are refused until %s, by %s: %s", f.GetUntil().AsTime().Format(time.RFC3339),
+		Text: fmt.Sprintf("changes are rejected until %s (frozen by %s: %s)", f.GetUntil().AsTime().Format(time.RFC3339),
 			f.GetActor(), f.GetReason()),
-		Fix:   fmt.Sprintf("it ends by itself; \"fairlead unfreeze %s\" ends it now", shell.Word(f.GetPattern())),
+		Fix:   fmt.Sprintf("wait for the freeze to expire, or lift it with \"fairlead unfreeze %s\"", shell.Word(f.GetPattern())),
 		Since: f.GetSince(),
 	}
 }
@@ -74,41 +74,44 @@ func findings(a *adminv1.Account, address string, isRefused bool) (list []*admin
 	switch a.GetState() {
 	case "paused":
 		if a.GetProblem() == besideArmory {
-			found("beside-armory", "warning", besideArmory+". Pipelines use the Armory Scale Agent",
-				fmt.Sprintf("switch its plugin off, and the caching begins by itself; \"fairlead account resume %s\" begins it now",
+			found("beside-armory", "warning", besideArmory+". Pipelines still deploy through the Armory Scale Agent",
+				fmt.Sprintf("disable the Armory plugin, and caching starts automatically. To start caching now, run \"fairlead account resume %s\"",
 					shell.Word(name)))
 			return list
 		}
-		found("paused", "warning", "its caching was paused: what Spinnaker shows of it stands still; deploys go on",
-			fmt.Sprintf("\"fairlead account resume %s\" lets it go on", shell.Word(name)))
+		found("paused", "warning", "caching is paused, so Spinnaker shows outdated resources. Deployments still work",
+			fmt.Sprintf("run \"fairlead account resume %s\" to resume caching", shell.Word(name)))
 	case "released":
 		found("released", "warning",
-			"it was handed back to Clouddriver's own polling, and agents that declare it are refused",
-			fmt.Sprintf("\"fairlead account resume %s\" takes it back", shell.Word(name)))
+			"the account was released to Clouddriver's built-in provider, and agents that declare it are rejected",
+			fmt.Sprintf("run \"fairlead account resume %s\" to serve the account through its agent again", shell.Word(name)))
 		return list
 	case "stale":
-		who, reach := "no agent ever served it", "the bridges"
+		who, reach := "no agent has connected for this account", "the bridges"
 		if a.GetAgent() != "" {
-			who = "its agent " + a.GetAgent() + " has no session with any bridge"
+			who = "agent " + a.GetAgent() + " is not connected to any bridge"
 		}
 		if address != "" {
 			reach = address
 		}
-		found("agent-away", "fault", who+": Spinnaker shows what was known last, and deploys fail",
-			fmt.Sprintf("look whether the agent's pod runs and what its log says (\"session\" in its /readyz): can it reach %s, and is its token good (\"fairlead token list\")? If the cluster is gone for good: \"fairlead account remove %s --yes\"", reach, shell.Word(name)))
+		found("agent-away", "fault", who+". Deployments fail, and Spinnaker shows the last known state",
+			fmt.Sprintf("check that the agent pod is running, that it can reach %s, and that its token is valid (\"fairlead token list\"). "+
+				"The agent's log and its /readyz endpoint show why it cannot connect. "+
+				"If the cluster was deleted, run \"fairlead account remove %s --yes\"", reach, shell.Word(name)))
 	}
 	switch problem := a.GetProblem(); {
 	case problem == "":
 	case isRefused:
 		found("refused", "fault", problem,
-			"if this agent is not to have the account, take it out of kubernetes.accounts in the agent's file")
+			"if this agent should not serve the account, remove the account from kubernetes.accounts in the agent configuration")
 	default:
 		found("problem", "fault", problem, remedy(problem))
 	}
 	if n := len(a.GetKindsPending()); n > 0 && a.GetState() == "connected" {
-		found("kinds-pending", "warning", fmt.Sprintf("%d of %d kinds do not agree with the cluster yet: %s", n,
+		found("kinds-pending", "warning", fmt.Sprintf("%d of %d kinds are not synced with the cluster yet: %s", n,
 			n+len(a.GetKindsLive()), strings.Join(a.GetKindsPending(), ", ")),
-			fmt.Sprintf("after a start this takes seconds to minutes. If it stays: \"fairlead account resync %s\" says of each what differs, and the agent's /watches which watch does not run", shell.Word(name)))
+			fmt.Sprintf("the initial sync can take a few minutes. If it does not finish, run \"fairlead account resync %s\" to see which kinds differ, "+
+				"and check the agent's /watches endpoint for failed watches", shell.Word(name)))
 	}
 	return list
 }
@@ -121,17 +124,17 @@ func remedy(problem string) string {
 		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(said, w) })
 	}
 	switch {
-	case has("what is new cannot be used"):
-		return "correct what it names, in the agent's file or in the kubeconfig: both are read again within " +
-			"seconds. Until then an agent that starts anew does not serve the account"
+	case has("the new configuration cannot be used", "what is new cannot be used"): // Agents up to 0.2.0 use the latter.
+		return "fix the error in the agent configuration or the kubeconfig. The agent reloads both within seconds. " +
+			"If the agent restarts before the fix, it stops serving the account"
 	case has("unauthorized", "401", "must be logged in", "credentials"):
-		return "the API server does not take the account's credentials: look at the kubeconfig, token or Vault path of the account in its agent's file; a new one is read within seconds, without a restart"
+		return "update the account's kubeconfig, token or Vault secret. The agent loads new credentials within seconds, without a restart"
 	case has("forbidden", "403", "cannot list", "cannot watch"):
-		return "the account's user lacks a right: give it the missing right (the chart's rbac.level and rbac.extraRules), or narrow the account's kinds and namespaces to what it may"
+		return "grant the agent the missing RBAC permission (Helm values rbac.level and rbac.extraRules), or limit the account to the kinds and namespaces that the agent can access"
 	case has("x509", "certificate", "tls") && !has("timeout"):
-		return "the API server's certificate does not fit: compare certificate-authority-data and the server's name in the account's kubeconfig with what the server shows"
+		return "check that certificate-authority-data and the server name in the account's kubeconfig match the API server's certificate"
 	case has("refused", "timeout", "no such host", "no route", "unreachable", "deadline", "eof"):
-		return "the agent cannot reach the API server: is it up, and may the agent's pod reach its address (network policy, firewall, proxy)?"
+		return "check that the API server is running, and that no network policy, firewall or proxy blocks the agent from reaching it"
 	}
-	return "the agent's log has more, under the account's name; its /accounts shows the account as the agent sees it"
+	return "search the agent's log for the account name, and check the agent's /accounts endpoint"
 }

@@ -749,9 +749,21 @@ type Account struct {
 	// As in GetAccountResponse; ListAccounts has them if it is asked for them.
 	Findings []*Finding `protobuf:"bytes,13,rep,name=findings,proto3" json:"findings,omitempty"`
 	// Why changes of it are refused, of several freezes the one that ends last; not set: they are not.
-	Freeze        *Freeze `protobuf:"bytes,14,opt,name=freeze,proto3" json:"freeze,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Freeze *Freeze `protobuf:"bytes,14,opt,name=freeze,proto3" json:"freeze,omitempty"`
+	// One of the following. If several apply, the first one.
+	//
+	//	disconnected  no agent serves the account, and operations fail
+	//	degraded      the account has another problem, such as rejected credentials
+	//	paused        the account was paused, released or deactivated
+	//	frozen        a freeze rejects changes
+	//	healthy
+	Health string `protobuf:"bytes,15,opt,name=health,proto3" json:"health,omitempty"`
+	// The labels that groups select by.
+	Labels map[string]string `protobuf:"bytes,16,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// When the oldest open session that serves the account started. Unset if no agent is connected.
+	ConnectedSince *timestamppb.Timestamp `protobuf:"bytes,17,opt,name=connected_since,json=connectedSince,proto3" json:"connected_since,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Account) Reset() {
@@ -878,6 +890,27 @@ func (x *Account) GetFindings() []*Finding {
 func (x *Account) GetFreeze() *Freeze {
 	if x != nil {
 		return x.Freeze
+	}
+	return nil
+}
+
+func (x *Account) GetHealth() string {
+	if x != nil {
+		return x.Health
+	}
+	return ""
+}
+
+func (x *Account) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+func (x *Account) GetConnectedSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ConnectedSince
 	}
 	return nil
 }
@@ -7592,7 +7625,7 @@ type SyncGroupResponse_Account struct {
 
 func (x *SyncGroupResponse_Account) Reset() {
 	*x = SyncGroupResponse_Account{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[124]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7604,7 +7637,7 @@ func (x *SyncGroupResponse_Account) String() string {
 func (*SyncGroupResponse_Account) ProtoMessage() {}
 
 func (x *SyncGroupResponse_Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[124]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7648,7 +7681,7 @@ type SyncGroupResponse_Lacking struct {
 
 func (x *SyncGroupResponse_Lacking) Reset() {
 	*x = SyncGroupResponse_Lacking{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7660,7 +7693,7 @@ func (x *SyncGroupResponse_Lacking) String() string {
 func (*SyncGroupResponse_Lacking) ProtoMessage() {}
 
 func (x *SyncGroupResponse_Lacking) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7706,7 +7739,7 @@ type Rollout_Wave struct {
 
 func (x *Rollout_Wave) Reset() {
 	*x = Rollout_Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7718,7 +7751,7 @@ func (x *Rollout_Wave) String() string {
 func (*Rollout_Wave) ProtoMessage() {}
 
 func (x *Rollout_Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7756,7 +7789,7 @@ type Rollout_Member struct {
 
 func (x *Rollout_Member) Reset() {
 	*x = Rollout_Member{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7768,7 +7801,7 @@ func (x *Rollout_Member) String() string {
 func (*Rollout_Member) ProtoMessage() {}
 
 func (x *Rollout_Member) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7829,7 +7862,7 @@ type Group_Last struct {
 
 func (x *Group_Last) Reset() {
 	*x = Group_Last{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7841,7 +7874,7 @@ func (x *Group_Last) String() string {
 func (*Group_Last) ProtoMessage() {}
 
 func (x *Group_Last) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7908,7 +7941,7 @@ type Group_Wave struct {
 
 func (x *Group_Wave) Reset() {
 	*x = Group_Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7920,7 +7953,7 @@ func (x *Group_Wave) String() string {
 func (*Group_Wave) ProtoMessage() {}
 
 func (x *Group_Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8012,7 +8045,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\bfindings\x18\x01 \x01(\bR\bfindings\x12\x19\n" +
 	"\bkinds_of\x18\x02 \x03(\tR\akindsOf\"N\n" +
 	"\x14ListAccountsResponse\x126\n" +
-	"\baccounts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.AccountR\baccounts\"\xf4\x03\n" +
+	"\baccounts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.AccountR\baccounts\"\xcc\x05\n" +
 	"\aAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
@@ -8031,7 +8064,13 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x05since\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x18\n" +
 	"\abridges\x18\f \x03(\tR\abridges\x126\n" +
 	"\bfindings\x18\r \x03(\v2\x1a.fairlead.admin.v1.FindingR\bfindings\x121\n" +
-	"\x06freeze\x18\x0e \x01(\v2\x19.fairlead.admin.v1.FreezeR\x06freeze\"'\n" +
+	"\x06freeze\x18\x0e \x01(\v2\x19.fairlead.admin.v1.FreezeR\x06freeze\x12\x16\n" +
+	"\x06health\x18\x0f \x01(\tR\x06health\x12>\n" +
+	"\x06labels\x18\x10 \x03(\v2&.fairlead.admin.v1.Account.LabelsEntryR\x06labels\x12C\n" +
+	"\x0fconnected_since\x18\x11 \x01(\v2\x1a.google.protobuf.TimestampR\x0econnectedSince\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"'\n" +
 	"\x11GetAccountRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\xa4\x01\n" +
 	"\x12GetAccountResponse\x124\n" +
@@ -8599,7 +8638,7 @@ func file_fairlead_admin_v1_admin_proto_rawDescGZIP() []byte {
 	return file_fairlead_admin_v1_admin_proto_rawDescData
 }
 
-var file_fairlead_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 131)
+var file_fairlead_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 132)
 var file_fairlead_admin_v1_admin_proto_goTypes = []any{
 	(*GetStatusRequest)(nil),               // 0: fairlead.admin.v1.GetStatusRequest
 	(*GetStatusResponse)(nil),              // 1: fairlead.admin.v1.GetStatusResponse
@@ -8720,200 +8759,203 @@ var file_fairlead_admin_v1_admin_proto_goTypes = []any{
 	(*ReleaseGroupsRequest)(nil),           // 116: fairlead.admin.v1.ReleaseGroupsRequest
 	(*ReleaseGroupsResponse)(nil),          // 117: fairlead.admin.v1.ReleaseGroupsResponse
 	(*Group)(nil),                          // 118: fairlead.admin.v1.Group
-	nil,                                    // 119: fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
-	nil,                                    // 120: fairlead.admin.v1.FoundAccounts.RefusedEntry
-	nil,                                    // 121: fairlead.admin.v1.DynamicAccount.LabelsEntry
-	nil,                                    // 122: fairlead.admin.v1.MigrationScope.ZonesEntry
-	nil,                                    // 123: fairlead.admin.v1.MigrationScope.KubeconfigsEntry
-	(*SyncGroupResponse_Account)(nil),      // 124: fairlead.admin.v1.SyncGroupResponse.Account
-	(*SyncGroupResponse_Lacking)(nil),      // 125: fairlead.admin.v1.SyncGroupResponse.Lacking
-	(*Rollout_Wave)(nil),                   // 126: fairlead.admin.v1.Rollout.Wave
-	(*Rollout_Member)(nil),                 // 127: fairlead.admin.v1.Rollout.Member
-	(*Group_Last)(nil),                     // 128: fairlead.admin.v1.Group.Last
-	(*Group_Wave)(nil),                     // 129: fairlead.admin.v1.Group.Wave
-	nil,                                    // 130: fairlead.admin.v1.Group.Last.AccountsEntry
-	(*timestamppb.Timestamp)(nil),          // 131: google.protobuf.Timestamp
+	nil,                                    // 119: fairlead.admin.v1.Account.LabelsEntry
+	nil,                                    // 120: fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
+	nil,                                    // 121: fairlead.admin.v1.FoundAccounts.RefusedEntry
+	nil,                                    // 122: fairlead.admin.v1.DynamicAccount.LabelsEntry
+	nil,                                    // 123: fairlead.admin.v1.MigrationScope.ZonesEntry
+	nil,                                    // 124: fairlead.admin.v1.MigrationScope.KubeconfigsEntry
+	(*SyncGroupResponse_Account)(nil),      // 125: fairlead.admin.v1.SyncGroupResponse.Account
+	(*SyncGroupResponse_Lacking)(nil),      // 126: fairlead.admin.v1.SyncGroupResponse.Lacking
+	(*Rollout_Wave)(nil),                   // 127: fairlead.admin.v1.Rollout.Wave
+	(*Rollout_Member)(nil),                 // 128: fairlead.admin.v1.Rollout.Member
+	(*Group_Last)(nil),                     // 129: fairlead.admin.v1.Group.Last
+	(*Group_Wave)(nil),                     // 130: fairlead.admin.v1.Group.Wave
+	nil,                                    // 131: fairlead.admin.v1.Group.Last.AccountsEntry
+	(*timestamppb.Timestamp)(nil),          // 132: google.protobuf.Timestamp
 }
 var file_fairlead_admin_v1_admin_proto_depIdxs = []int32{
-	131, // 0: fairlead.admin.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
+	132, // 0: fairlead.admin.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
 	3,   // 1: fairlead.admin.v1.GetStatusResponse.sessions:type_name -> fairlead.admin.v1.Session
 	2,   // 2: fairlead.admin.v1.GetStatusResponse.bridges:type_name -> fairlead.admin.v1.Bridge
-	131, // 3: fairlead.admin.v1.Bridge.started:type_name -> google.protobuf.Timestamp
-	131, // 4: fairlead.admin.v1.Session.since:type_name -> google.protobuf.Timestamp
+	132, // 3: fairlead.admin.v1.Bridge.started:type_name -> google.protobuf.Timestamp
+	132, // 4: fairlead.admin.v1.Session.since:type_name -> google.protobuf.Timestamp
 	6,   // 5: fairlead.admin.v1.ListAgentsResponse.agents:type_name -> fairlead.admin.v1.Agent
-	131, // 6: fairlead.admin.v1.Agent.since:type_name -> google.protobuf.Timestamp
+	132, // 6: fairlead.admin.v1.Agent.since:type_name -> google.protobuf.Timestamp
 	9,   // 7: fairlead.admin.v1.ListAccountsResponse.accounts:type_name -> fairlead.admin.v1.Account
-	131, // 8: fairlead.admin.v1.Account.last_seen:type_name -> google.protobuf.Timestamp
-	131, // 9: fairlead.admin.v1.Account.since:type_name -> google.protobuf.Timestamp
+	132, // 8: fairlead.admin.v1.Account.last_seen:type_name -> google.protobuf.Timestamp
+	132, // 9: fairlead.admin.v1.Account.since:type_name -> google.protobuf.Timestamp
 	12,  // 10: fairlead.admin.v1.Account.findings:type_name -> fairlead.admin.v1.Finding
 	94,  // 11: fairlead.admin.v1.Account.freeze:type_name -> fairlead.admin.v1.Freeze
-	9,   // 12: fairlead.admin.v1.GetAccountResponse.account:type_name -> fairlead.admin.v1.Account
-	12,  // 13: fairlead.admin.v1.GetAccountResponse.findings:type_name -> fairlead.admin.v1.Finding
-	131, // 14: fairlead.admin.v1.Finding.since:type_name -> google.protobuf.Timestamp
-	12,  // 15: fairlead.admin.v1.DiagnoseResponse.findings:type_name -> fairlead.admin.v1.Finding
-	131, // 16: fairlead.admin.v1.DiagnoseResponse.now:type_name -> google.protobuf.Timestamp
-	17,  // 17: fairlead.admin.v1.GetSupportResponse.files:type_name -> fairlead.admin.v1.SupportFile
-	30,  // 18: fairlead.admin.v1.ResyncAccountResponse.groups:type_name -> fairlead.admin.v1.ResyncedGroup
-	35,  // 19: fairlead.admin.v1.ListTokensResponse.tokens:type_name -> fairlead.admin.v1.Token
-	131, // 20: fairlead.admin.v1.Token.created:type_name -> google.protobuf.Timestamp
-	131, // 21: fairlead.admin.v1.Token.expires:type_name -> google.protobuf.Timestamp
-	131, // 22: fairlead.admin.v1.Token.last_used:type_name -> google.protobuf.Timestamp
-	42,  // 23: fairlead.admin.v1.ListAuditResponse.entries:type_name -> fairlead.admin.v1.AuditEntry
-	131, // 24: fairlead.admin.v1.AuditEntry.at:type_name -> google.protobuf.Timestamp
-	49,  // 25: fairlead.admin.v1.ListOperationsResponse.operations:type_name -> fairlead.admin.v1.Operation
-	131, // 26: fairlead.admin.v1.Operation.received:type_name -> google.protobuf.Timestamp
-	131, // 27: fairlead.admin.v1.Operation.sent:type_name -> google.protobuf.Timestamp
-	131, // 28: fairlead.admin.v1.Operation.started:type_name -> google.protobuf.Timestamp
-	131, // 29: fairlead.admin.v1.Operation.finished:type_name -> google.protobuf.Timestamp
-	131, // 30: fairlead.admin.v1.Operation.answered:type_name -> google.protobuf.Timestamp
-	52,  // 31: fairlead.admin.v1.ListOperationsModesResponse.modes:type_name -> fairlead.admin.v1.OperationsMode
-	131, // 32: fairlead.admin.v1.OperationsMode.since:type_name -> google.protobuf.Timestamp
-	119, // 33: fairlead.admin.v1.ListDynamicAccountsRequest.labels:type_name -> fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
-	60,  // 34: fairlead.admin.v1.ListDynamicAccountsResponse.accounts:type_name -> fairlead.admin.v1.DynamicAccount
-	59,  // 35: fairlead.admin.v1.ListDynamicAccountsResponse.found:type_name -> fairlead.admin.v1.FoundAccounts
-	131, // 36: fairlead.admin.v1.FoundAccounts.at:type_name -> google.protobuf.Timestamp
-	120, // 37: fairlead.admin.v1.FoundAccounts.refused:type_name -> fairlead.admin.v1.FoundAccounts.RefusedEntry
-	121, // 38: fairlead.admin.v1.DynamicAccount.labels:type_name -> fairlead.admin.v1.DynamicAccount.LabelsEntry
-	131, // 39: fairlead.admin.v1.DynamicAccount.created:type_name -> google.protobuf.Timestamp
-	131, // 40: fairlead.admin.v1.DynamicAccount.since:type_name -> google.protobuf.Timestamp
-	63,  // 41: fairlead.admin.v1.PutDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
-	60,  // 42: fairlead.admin.v1.DynamicResult.account:type_name -> fairlead.admin.v1.DynamicAccount
-	63,  // 43: fairlead.admin.v1.ChangeDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
-	69,  // 44: fairlead.admin.v1.MigrationScope.entries:type_name -> fairlead.admin.v1.MigrationEntry
-	122, // 45: fairlead.admin.v1.MigrationScope.zones:type_name -> fairlead.admin.v1.MigrationScope.ZonesEntry
-	123, // 46: fairlead.admin.v1.MigrationScope.kubeconfigs:type_name -> fairlead.admin.v1.MigrationScope.KubeconfigsEntry
-	68,  // 47: fairlead.admin.v1.PlanMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
-	72,  // 48: fairlead.admin.v1.PlanMigrationResponse.steps:type_name -> fairlead.admin.v1.MigrationStep
-	12,  // 49: fairlead.admin.v1.PlanMigrationResponse.settings:type_name -> fairlead.admin.v1.Finding
-	73,  // 50: fairlead.admin.v1.MigrationStep.secret:type_name -> fairlead.admin.v1.MigrationSecret
-	68,  // 51: fairlead.admin.v1.ApplyMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
-	76,  // 52: fairlead.admin.v1.ApplyMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
-	76,  // 53: fairlead.admin.v1.RollbackMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
-	81,  // 54: fairlead.admin.v1.ListWavesResponse.waves:type_name -> fairlead.admin.v1.Wave
-	131, // 55: fairlead.admin.v1.Wave.created:type_name -> google.protobuf.Timestamp
-	82,  // 56: fairlead.admin.v1.Wave.accounts:type_name -> fairlead.admin.v1.WaveAccount
-	131, // 57: fairlead.admin.v1.WaveAccount.changed:type_name -> google.protobuf.Timestamp
-	85,  // 58: fairlead.admin.v1.GetActivityResponse.minutes:type_name -> fairlead.admin.v1.Minute
-	131, // 59: fairlead.admin.v1.Minute.begins:type_name -> google.protobuf.Timestamp
-	88,  // 60: fairlead.admin.v1.ListApplicationsResponse.applications:type_name -> fairlead.admin.v1.Application
-	91,  // 61: fairlead.admin.v1.GetApplicationResponse.objects:type_name -> fairlead.admin.v1.CachedObject
-	131, // 62: fairlead.admin.v1.CachedObject.created:type_name -> google.protobuf.Timestamp
-	131, // 63: fairlead.admin.v1.CachedObject.changed:type_name -> google.protobuf.Timestamp
-	94,  // 64: fairlead.admin.v1.ListFreezesResponse.freezes:type_name -> fairlead.admin.v1.Freeze
-	131, // 65: fairlead.admin.v1.Freeze.until:type_name -> google.protobuf.Timestamp
-	131, // 66: fairlead.admin.v1.Freeze.since:type_name -> google.protobuf.Timestamp
-	131, // 67: fairlead.admin.v1.FreezeAccountsRequest.until:type_name -> google.protobuf.Timestamp
-	118, // 68: fairlead.admin.v1.ListGroupsResponse.groups:type_name -> fairlead.admin.v1.Group
-	124, // 69: fairlead.admin.v1.SyncGroupResponse.accounts:type_name -> fairlead.admin.v1.SyncGroupResponse.Account
-	113, // 70: fairlead.admin.v1.ListRolloutsResponse.rollouts:type_name -> fairlead.admin.v1.Rollout
-	131, // 71: fairlead.admin.v1.Rollout.started:type_name -> google.protobuf.Timestamp
-	131, // 72: fairlead.admin.v1.Rollout.updated:type_name -> google.protobuf.Timestamp
-	126, // 73: fairlead.admin.v1.Rollout.waves:type_name -> fairlead.admin.v1.Rollout.Wave
-	127, // 74: fairlead.admin.v1.Rollout.without_wave:type_name -> fairlead.admin.v1.Rollout.Member
-	129, // 75: fairlead.admin.v1.Group.waves:type_name -> fairlead.admin.v1.Group.Wave
-	131, // 76: fairlead.admin.v1.Group.since:type_name -> google.protobuf.Timestamp
-	128, // 77: fairlead.admin.v1.Group.last:type_name -> fairlead.admin.v1.Group.Last
-	125, // 78: fairlead.admin.v1.SyncGroupResponse.Account.lacked:type_name -> fairlead.admin.v1.SyncGroupResponse.Lacking
-	127, // 79: fairlead.admin.v1.Rollout.Wave.members:type_name -> fairlead.admin.v1.Rollout.Member
-	131, // 80: fairlead.admin.v1.Group.Last.began:type_name -> google.protobuf.Timestamp
-	130, // 81: fairlead.admin.v1.Group.Last.accounts:type_name -> fairlead.admin.v1.Group.Last.AccountsEntry
-	0,   // 82: fairlead.admin.v1.AdminService.GetStatus:input_type -> fairlead.admin.v1.GetStatusRequest
-	7,   // 83: fairlead.admin.v1.AdminService.ListAccounts:input_type -> fairlead.admin.v1.ListAccountsRequest
-	10,  // 84: fairlead.admin.v1.AdminService.GetAccount:input_type -> fairlead.admin.v1.GetAccountRequest
-	4,   // 85: fairlead.admin.v1.AdminService.ListAgents:input_type -> fairlead.admin.v1.ListAgentsRequest
-	22,  // 86: fairlead.admin.v1.AdminService.RemoveAccount:input_type -> fairlead.admin.v1.RemoveAccountRequest
-	24,  // 87: fairlead.admin.v1.AdminService.ReleaseAccount:input_type -> fairlead.admin.v1.ReleaseAccountRequest
-	20,  // 88: fairlead.admin.v1.AdminService.PauseAccount:input_type -> fairlead.admin.v1.PauseAccountRequest
-	26,  // 89: fairlead.admin.v1.AdminService.ResumeAccount:input_type -> fairlead.admin.v1.ResumeAccountRequest
-	28,  // 90: fairlead.admin.v1.AdminService.ResyncAccount:input_type -> fairlead.admin.v1.ResyncAccountRequest
-	31,  // 91: fairlead.admin.v1.AdminService.CreateToken:input_type -> fairlead.admin.v1.CreateTokenRequest
-	33,  // 92: fairlead.admin.v1.AdminService.ListTokens:input_type -> fairlead.admin.v1.ListTokensRequest
-	36,  // 93: fairlead.admin.v1.AdminService.RevokeToken:input_type -> fairlead.admin.v1.RevokeTokenRequest
-	38,  // 94: fairlead.admin.v1.AdminService.Execute:input_type -> fairlead.admin.v1.ExecuteRequest
-	40,  // 95: fairlead.admin.v1.AdminService.ListAudit:input_type -> fairlead.admin.v1.ListAuditRequest
-	43,  // 96: fairlead.admin.v1.AdminService.RotateKey:input_type -> fairlead.admin.v1.RotateKeyRequest
-	45,  // 97: fairlead.admin.v1.AdminService.ReplaceAuthority:input_type -> fairlead.admin.v1.ReplaceAuthorityRequest
-	47,  // 98: fairlead.admin.v1.AdminService.ListOperations:input_type -> fairlead.admin.v1.ListOperationsRequest
-	50,  // 99: fairlead.admin.v1.AdminService.ListOperationsModes:input_type -> fairlead.admin.v1.ListOperationsModesRequest
-	57,  // 100: fairlead.admin.v1.AdminService.ListDynamicAccounts:input_type -> fairlead.admin.v1.ListDynamicAccountsRequest
-	61,  // 101: fairlead.admin.v1.AdminService.PutDynamicAccounts:input_type -> fairlead.admin.v1.PutDynamicAccountsRequest
-	64,  // 102: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:input_type -> fairlead.admin.v1.ChangeDynamicAccountsRequest
-	70,  // 103: fairlead.admin.v1.AdminService.PlanMigration:input_type -> fairlead.admin.v1.PlanMigrationRequest
-	74,  // 104: fairlead.admin.v1.AdminService.ApplyMigration:input_type -> fairlead.admin.v1.ApplyMigrationRequest
-	77,  // 105: fairlead.admin.v1.AdminService.RollbackMigration:input_type -> fairlead.admin.v1.RollbackMigrationRequest
-	79,  // 106: fairlead.admin.v1.AdminService.ListWaves:input_type -> fairlead.admin.v1.ListWavesRequest
-	66,  // 107: fairlead.admin.v1.AdminService.DisconnectAgent:input_type -> fairlead.admin.v1.DisconnectAgentRequest
-	53,  // 108: fairlead.admin.v1.AdminService.SetOperationsMode:input_type -> fairlead.admin.v1.SetOperationsModeRequest
-	55,  // 109: fairlead.admin.v1.AdminService.IssuePluginCertificate:input_type -> fairlead.admin.v1.IssuePluginCertificateRequest
-	13,  // 110: fairlead.admin.v1.AdminService.Diagnose:input_type -> fairlead.admin.v1.DiagnoseRequest
-	15,  // 111: fairlead.admin.v1.AdminService.GetSupport:input_type -> fairlead.admin.v1.GetSupportRequest
-	18,  // 112: fairlead.admin.v1.AdminService.SetLogLevel:input_type -> fairlead.admin.v1.SetLogLevelRequest
-	83,  // 113: fairlead.admin.v1.AdminService.GetActivity:input_type -> fairlead.admin.v1.GetActivityRequest
-	86,  // 114: fairlead.admin.v1.AdminService.ListApplications:input_type -> fairlead.admin.v1.ListApplicationsRequest
-	89,  // 115: fairlead.admin.v1.AdminService.GetApplication:input_type -> fairlead.admin.v1.GetApplicationRequest
-	92,  // 116: fairlead.admin.v1.AdminService.ListFreezes:input_type -> fairlead.admin.v1.ListFreezesRequest
-	95,  // 117: fairlead.admin.v1.AdminService.FreezeAccounts:input_type -> fairlead.admin.v1.FreezeAccountsRequest
-	97,  // 118: fairlead.admin.v1.AdminService.UnfreezeAccounts:input_type -> fairlead.admin.v1.UnfreezeAccountsRequest
-	99,  // 119: fairlead.admin.v1.AdminService.ListReceipts:input_type -> fairlead.admin.v1.ListReceiptsRequest
-	101, // 120: fairlead.admin.v1.AdminService.GetReceiptKey:input_type -> fairlead.admin.v1.GetReceiptKeyRequest
-	103, // 121: fairlead.admin.v1.AdminService.ListGroups:input_type -> fairlead.admin.v1.ListGroupsRequest
-	116, // 122: fairlead.admin.v1.AdminService.ReleaseGroups:input_type -> fairlead.admin.v1.ReleaseGroupsRequest
-	105, // 123: fairlead.admin.v1.AdminService.SetGroup:input_type -> fairlead.admin.v1.SetGroupRequest
-	107, // 124: fairlead.admin.v1.AdminService.DeleteGroup:input_type -> fairlead.admin.v1.DeleteGroupRequest
-	109, // 125: fairlead.admin.v1.AdminService.SyncGroup:input_type -> fairlead.admin.v1.SyncGroupRequest
-	111, // 126: fairlead.admin.v1.AdminService.ListRollouts:input_type -> fairlead.admin.v1.ListRolloutsRequest
-	114, // 127: fairlead.admin.v1.AdminService.AbortRollouts:input_type -> fairlead.admin.v1.AbortRolloutsRequest
-	1,   // 128: fairlead.admin.v1.AdminService.GetStatus:output_type -> fairlead.admin.v1.GetStatusResponse
-	8,   // 129: fairlead.admin.v1.AdminService.ListAccounts:output_type -> fairlead.admin.v1.ListAccountsResponse
-	11,  // 130: fairlead.admin.v1.AdminService.GetAccount:output_type -> fairlead.admin.v1.GetAccountResponse
-	5,   // 131: fairlead.admin.v1.AdminService.ListAgents:output_type -> fairlead.admin.v1.ListAgentsResponse
-	23,  // 132: fairlead.admin.v1.AdminService.RemoveAccount:output_type -> fairlead.admin.v1.RemoveAccountResponse
-	25,  // 133: fairlead.admin.v1.AdminService.ReleaseAccount:output_type -> fairlead.admin.v1.ReleaseAccountResponse
-	21,  // 134: fairlead.admin.v1.AdminService.PauseAccount:output_type -> fairlead.admin.v1.PauseAccountResponse
-	27,  // 135: fairlead.admin.v1.AdminService.ResumeAccount:output_type -> fairlead.admin.v1.ResumeAccountResponse
-	29,  // 136: fairlead.admin.v1.AdminService.ResyncAccount:output_type -> fairlead.admin.v1.ResyncAccountResponse
-	32,  // 137: fairlead.admin.v1.AdminService.CreateToken:output_type -> fairlead.admin.v1.CreateTokenResponse
-	34,  // 138: fairlead.admin.v1.AdminService.ListTokens:output_type -> fairlead.admin.v1.ListTokensResponse
-	37,  // 139: fairlead.admin.v1.AdminService.RevokeToken:output_type -> fairlead.admin.v1.RevokeTokenResponse
-	39,  // 140: fairlead.admin.v1.AdminService.Execute:output_type -> fairlead.admin.v1.ExecuteResponse
-	41,  // 141: fairlead.admin.v1.AdminService.ListAudit:output_type -> fairlead.admin.v1.ListAuditResponse
-	44,  // 142: fairlead.admin.v1.AdminService.RotateKey:output_type -> fairlead.admin.v1.RotateKeyResponse
-	46,  // 143: fairlead.admin.v1.AdminService.ReplaceAuthority:output_type -> fairlead.admin.v1.ReplaceAuthorityResponse
-	48,  // 144: fairlead.admin.v1.AdminService.ListOperations:output_type -> fairlead.admin.v1.ListOperationsResponse
-	51,  // 145: fairlead.admin.v1.AdminService.ListOperationsModes:output_type -> fairlead.admin.v1.ListOperationsModesResponse
-	58,  // 146: fairlead.admin.v1.AdminService.ListDynamicAccounts:output_type -> fairlead.admin.v1.ListDynamicAccountsResponse
-	62,  // 147: fairlead.admin.v1.AdminService.PutDynamicAccounts:output_type -> fairlead.admin.v1.PutDynamicAccountsResponse
-	65,  // 148: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:output_type -> fairlead.admin.v1.ChangeDynamicAccountsResponse
-	71,  // 149: fairlead.admin.v1.AdminService.PlanMigration:output_type -> fairlead.admin.v1.PlanMigrationResponse
-	75,  // 150: fairlead.admin.v1.AdminService.ApplyMigration:output_type -> fairlead.admin.v1.ApplyMigrationResponse
-	78,  // 151: fairlead.admin.v1.AdminService.RollbackMigration:output_type -> fairlead.admin.v1.RollbackMigrationResponse
-	80,  // 152: fairlead.admin.v1.AdminService.ListWaves:output_type -> fairlead.admin.v1.ListWavesResponse
-	67,  // 153: fairlead.admin.v1.AdminService.DisconnectAgent:output_type -> fairlead.admin.v1.DisconnectAgentResponse
-	54,  // 154: fairlead.admin.v1.AdminService.SetOperationsMode:output_type -> fairlead.admin.v1.SetOperationsModeResponse
-	56,  // 155: fairlead.admin.v1.AdminService.IssuePluginCertificate:output_type -> fairlead.admin.v1.IssuePluginCertificateResponse
-	14,  // 156: fairlead.admin.v1.AdminService.Diagnose:output_type -> fairlead.admin.v1.DiagnoseResponse
-	16,  // 157: fairlead.admin.v1.AdminService.GetSupport:output_type -> fairlead.admin.v1.GetSupportResponse
-	19,  // 158: fairlead.admin.v1.AdminService.SetLogLevel:output_type -> fairlead.admin.v1.SetLogLevelResponse
-	84,  // 159: fairlead.admin.v1.AdminService.GetActivity:output_type -> fairlead.admin.v1.GetActivityResponse
-	87,  // 160: fairlead.admin.v1.AdminService.ListApplications:output_type -> fairlead.admin.v1.ListApplicationsResponse
-	90,  // 161: fairlead.admin.v1.AdminService.GetApplication:output_type -> fairlead.admin.v1.GetApplicationResponse
-	93,  // 162: fairlead.admin.v1.AdminService.ListFreezes:output_type -> fairlead.admin.v1.ListFreezesResponse
-	96,  // 163: fairlead.admin.v1.AdminService.FreezeAccounts:output_type -> fairlead.admin.v1.FreezeAccountsResponse
-	98,  // 164: fairlead.admin.v1.AdminService.UnfreezeAccounts:output_type -> fairlead.admin.v1.UnfreezeAccountsResponse
-	100, // 165: fairlead.admin.v1.AdminService.ListReceipts:output_type -> fairlead.admin.v1.ListReceiptsResponse
-	102, // 166: fairlead.admin.v1.AdminService.GetReceiptKey:output_type -> fairlead.admin.v1.GetReceiptKeyResponse
-	104, // 167: fairlead.admin.v1.AdminService.ListGroups:output_type -> fairlead.admin.v1.ListGroupsResponse
-	117, // 168: fairlead.admin.v1.AdminService.ReleaseGroups:output_type -> fairlead.admin.v1.ReleaseGroupsResponse
-	106, // 169: fairlead.admin.v1.AdminService.SetGroup:output_type -> fairlead.admin.v1.SetGroupResponse
-	108, // 170: fairlead.admin.v1.AdminService.DeleteGroup:output_type -> fairlead.admin.v1.DeleteGroupResponse
-	110, // 171: fairlead.admin.v1.AdminService.SyncGroup:output_type -> fairlead.admin.v1.SyncGroupResponse
-	112, // 172: fairlead.admin.v1.AdminService.ListRollouts:output_type -> fairlead.admin.v1.ListRolloutsResponse
-	115, // 173: fairlead.admin.v1.AdminService.AbortRollouts:output_type -> fairlead.admin.v1.AbortRolloutsResponse
-	128, // [128:174] is the sub-list for method output_type
-	82,  // [82:128] is the sub-list for method input_type
-	82,  // [82:82] is the sub-list for extension type_name
-	82,  // [82:82] is the sub-list for extension extendee
-	0,   // [0:82] is the sub-list for field type_name
+	119, // 12: fairlead.admin.v1.Account.labels:type_name -> fairlead.admin.v1.Account.LabelsEntry
+	132, // 13: fairlead.admin.v1.Account.connected_since:type_name -> google.protobuf.Timestamp
+	9,   // 14: fairlead.admin.v1.GetAccountResponse.account:type_name -> fairlead.admin.v1.Account
+	12,  // 15: fairlead.admin.v1.GetAccountResponse.findings:type_name -> fairlead.admin.v1.Finding
+	132, // 16: fairlead.admin.v1.Finding.since:type_name -> google.protobuf.Timestamp
+	12,  // 17: fairlead.admin.v1.DiagnoseResponse.findings:type_name -> fairlead.admin.v1.Finding
+	132, // 18: fairlead.admin.v1.DiagnoseResponse.now:type_name -> google.protobuf.Timestamp
+	17,  // 19: fairlead.admin.v1.GetSupportResponse.files:type_name -> fairlead.admin.v1.SupportFile
+	30,  // 20: fairlead.admin.v1.ResyncAccountResponse.groups:type_name -> fairlead.admin.v1.ResyncedGroup
+	35,  // 21: fairlead.admin.v1.ListTokensResponse.tokens:type_name -> fairlead.admin.v1.Token
+	132, // 22: fairlead.admin.v1.Token.created:type_name -> google.protobuf.Timestamp
+	132, // 23: fairlead.admin.v1.Token.expires:type_name -> google.protobuf.Timestamp
+	132, // 24: fairlead.admin.v1.Token.last_used:type_name -> google.protobuf.Timestamp
+	42,  // 25: fairlead.admin.v1.ListAuditResponse.entries:type_name -> fairlead.admin.v1.AuditEntry
+	132, // 26: fairlead.admin.v1.AuditEntry.at:type_name -> google.protobuf.Timestamp
+	49,  // 27: fairlead.admin.v1.ListOperationsResponse.operations:type_name -> fairlead.admin.v1.Operation
+	132, // 28: fairlead.admin.v1.Operation.received:type_name -> google.protobuf.Timestamp
+	132, // 29: fairlead.admin.v1.Operation.sent:type_name -> google.protobuf.Timestamp
+	132, // 30: fairlead.admin.v1.Operation.started:type_name -> google.protobuf.Timestamp
+	132, // 31: fairlead.admin.v1.Operation.finished:type_name -> google.protobuf.Timestamp
+	132, // 32: fairlead.admin.v1.Operation.answered:type_name -> google.protobuf.Timestamp
+	52,  // 33: fairlead.admin.v1.ListOperationsModesResponse.modes:type_name -> fairlead.admin.v1.OperationsMode
+	132, // 34: fairlead.admin.v1.OperationsMode.since:type_name -> google.protobuf.Timestamp
+	120, // 35: fairlead.admin.v1.ListDynamicAccountsRequest.labels:type_name -> fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
+	60,  // 36: fairlead.admin.v1.ListDynamicAccountsResponse.accounts:type_name -> fairlead.admin.v1.DynamicAccount
+	59,  // 37: fairlead.admin.v1.ListDynamicAccountsResponse.found:type_name -> fairlead.admin.v1.FoundAccounts
+	132, // 38: fairlead.admin.v1.FoundAccounts.at:type_name -> google.protobuf.Timestamp
+	121, // 39: fairlead.admin.v1.FoundAccounts.refused:type_name -> fairlead.admin.v1.FoundAccounts.RefusedEntry
+	122, // 40: fairlead.admin.v1.DynamicAccount.labels:type_name -> fairlead.admin.v1.DynamicAccount.LabelsEntry
+	132, // 41: fairlead.admin.v1.DynamicAccount.created:type_name -> google.protobuf.Timestamp
+	132, // 42: fairlead.admin.v1.DynamicAccount.since:type_name -> google.protobuf.Timestamp
+	63,  // 43: fairlead.admin.v1.PutDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
+	60,  // 44: fairlead.admin.v1.DynamicResult.account:type_name -> fairlead.admin.v1.DynamicAccount
+	63,  // 45: fairlead.admin.v1.ChangeDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
+	69,  // 46: fairlead.admin.v1.MigrationScope.entries:type_name -> fairlead.admin.v1.MigrationEntry
+	123, // 47: fairlead.admin.v1.MigrationScope.zones:type_name -> fairlead.admin.v1.MigrationScope.ZonesEntry
+	124, // 48: fairlead.admin.v1.MigrationScope.kubeconfigs:type_name -> fairlead.admin.v1.MigrationScope.KubeconfigsEntry
+	68,  // 49: fairlead.admin.v1.PlanMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
+	72,  // 50: fairlead.admin.v1.PlanMigrationResponse.steps:type_name -> fairlead.admin.v1.MigrationStep
+	12,  // 51: fairlead.admin.v1.PlanMigrationResponse.settings:type_name -> fairlead.admin.v1.Finding
+	73,  // 52: fairlead.admin.v1.MigrationStep.secret:type_name -> fairlead.admin.v1.MigrationSecret
+	68,  // 53: fairlead.admin.v1.ApplyMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
+	76,  // 54: fairlead.admin.v1.ApplyMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
+	76,  // 55: fairlead.admin.v1.RollbackMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
+	81,  // 56: fairlead.admin.v1.ListWavesResponse.waves:type_name -> fairlead.admin.v1.Wave
+	132, // 57: fairlead.admin.v1.Wave.created:type_name -> google.protobuf.Timestamp
+	82,  // 58: fairlead.admin.v1.Wave.accounts:type_name -> fairlead.admin.v1.WaveAccount
+	132, // 59: fairlead.admin.v1.WaveAccount.changed:type_name -> google.protobuf.Timestamp
+	85,  // 60: fairlead.admin.v1.GetActivityResponse.minutes:type_name -> fairlead.admin.v1.Minute
+	132, // 61: fairlead.admin.v1.Minute.begins:type_name -> google.protobuf.Timestamp
+	88,  // 62: fairlead.admin.v1.ListApplicationsResponse.applications:type_name -> fairlead.admin.v1.Application
+	91,  // 63: fairlead.admin.v1.GetApplicationResponse.objects:type_name -> fairlead.admin.v1.CachedObject
+	132, // 64: fairlead.admin.v1.CachedObject.created:type_name -> google.protobuf.Timestamp
+	132, // 65: fairlead.admin.v1.CachedObject.changed:type_name -> google.protobuf.Timestamp
+	94,  // 66: fairlead.admin.v1.ListFreezesResponse.freezes:type_name -> fairlead.admin.v1.Freeze
+	132, // 67: fairlead.admin.v1.Freeze.until:type_name -> google.protobuf.Timestamp
+	132, // 68: fairlead.admin.v1.Freeze.since:type_name -> google.protobuf.Timestamp
+	132, // 69: fairlead.admin.v1.FreezeAccountsRequest.until:type_name -> google.protobuf.Timestamp
+	118, // 70: fairlead.admin.v1.ListGroupsResponse.groups:type_name -> fairlead.admin.v1.Group
+	125, // 71: fairlead.admin.v1.SyncGroupResponse.accounts:type_name -> fairlead.admin.v1.SyncGroupResponse.Account
+	113, // 72: fairlead.admin.v1.ListRolloutsResponse.rollouts:type_name -> fairlead.admin.v1.Rollout
+	132, // 73: fairlead.admin.v1.Rollout.started:type_name -> google.protobuf.Timestamp
+	132, // 74: fairlead.admin.v1.Rollout.updated:type_name -> google.protobuf.Timestamp
+	127, // 75: fairlead.admin.v1.Rollout.waves:type_name -> fairlead.admin.v1.Rollout.Wave
+	128, // 76: fairlead.admin.v1.Rollout.without_wave:type_name -> fairlead.admin.v1.Rollout.Member
+	130, // 77: fairlead.admin.v1.Group.waves:type_name -> fairlead.admin.v1.Group.Wave
+	132, // 78: fairlead.admin.v1.Group.since:type_name -> google.protobuf.Timestamp
+	129, // 79: fairlead.admin.v1.Group.last:type_name -> fairlead.admin.v1.Group.Last
+	126, // 80: fairlead.admin.v1.SyncGroupResponse.Account.lacked:type_name -> fairlead.admin.v1.SyncGroupResponse.Lacking
+	128, // 81: fairlead.admin.v1.Rollout.Wave.members:type_name -> fairlead.admin.v1.Rollout.Member
+	132, // 82: fairlead.admin.v1.Group.Last.began:type_name -> google.protobuf.Timestamp
+	131, // 83: fairlead.admin.v1.Group.Last.accounts:type_name -> fairlead.admin.v1.Group.Last.AccountsEntry
+	0,   // 84: fairlead.admin.v1.AdminService.GetStatus:input_type -> fairlead.admin.v1.GetStatusRequest
+	7,   // 85: fairlead.admin.v1.AdminService.ListAccounts:input_type -> fairlead.admin.v1.ListAccountsRequest
+	10,  // 86: fairlead.admin.v1.AdminService.GetAccount:input_type -> fairlead.admin.v1.GetAccountRequest
+	4,   // 87: fairlead.admin.v1.AdminService.ListAgents:input_type -> fairlead.admin.v1.ListAgentsRequest
+	22,  // 88: fairlead.admin.v1.AdminService.RemoveAccount:input_type -> fairlead.admin.v1.RemoveAccountRequest
+	24,  // 89: fairlead.admin.v1.AdminService.ReleaseAccount:input_type -> fairlead.admin.v1.ReleaseAccountRequest
+	20,  // 90: fairlead.admin.v1.AdminService.PauseAccount:input_type -> fairlead.admin.v1.PauseAccountRequest
+	26,  // 91: fairlead.admin.v1.AdminService.ResumeAccount:input_type -> fairlead.admin.v1.ResumeAccountRequest
+	28,  // 92: fairlead.admin.v1.AdminService.ResyncAccount:input_type -> fairlead.admin.v1.ResyncAccountRequest
+	31,  // 93: fairlead.admin.v1.AdminService.CreateToken:input_type -> fairlead.admin.v1.CreateTokenRequest
+	33,  // 94: fairlead.admin.v1.AdminService.ListTokens:input_type -> fairlead.admin.v1.ListTokensRequest
+	36,  // 95: fairlead.admin.v1.AdminService.RevokeToken:input_type -> fairlead.admin.v1.RevokeTokenRequest
+	38,  // 96: fairlead.admin.v1.AdminService.Execute:input_type -> fairlead.admin.v1.ExecuteRequest
+	40,  // 97: fairlead.admin.v1.AdminService.ListAudit:input_type -> fairlead.admin.v1.ListAuditRequest
+	43,  // 98: fairlead.admin.v1.AdminService.RotateKey:input_type -> fairlead.admin.v1.RotateKeyRequest
+	45,  // 99: fairlead.admin.v1.AdminService.ReplaceAuthority:input_type -> fairlead.admin.v1.ReplaceAuthorityRequest
+	47,  // 100: fairlead.admin.v1.AdminService.ListOperations:input_type -> fairlead.admin.v1.ListOperationsRequest
+	50,  // 101: fairlead.admin.v1.AdminService.ListOperationsModes:input_type -> fairlead.admin.v1.ListOperationsModesRequest
+	57,  // 102: fairlead.admin.v1.AdminService.ListDynamicAccounts:input_type -> fairlead.admin.v1.ListDynamicAccountsRequest
+	61,  // 103: fairlead.admin.v1.AdminService.PutDynamicAccounts:input_type -> fairlead.admin.v1.PutDynamicAccountsRequest
+	64,  // 104: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:input_type -> fairlead.admin.v1.ChangeDynamicAccountsRequest
+	70,  // 105: fairlead.admin.v1.AdminService.PlanMigration:input_type -> fairlead.admin.v1.PlanMigrationRequest
+	74,  // 106: fairlead.admin.v1.AdminService.ApplyMigration:input_type -> fairlead.admin.v1.ApplyMigrationRequest
+	77,  // 107: fairlead.admin.v1.AdminService.RollbackMigration:input_type -> fairlead.admin.v1.RollbackMigrationRequest
+	79,  // 108: fairlead.admin.v1.AdminService.ListWaves:input_type -> fairlead.admin.v1.ListWavesRequest
+	66,  // 109: fairlead.admin.v1.AdminService.DisconnectAgent:input_type -> fairlead.admin.v1.DisconnectAgentRequest
+	53,  // 110: fairlead.admin.v1.AdminService.SetOperationsMode:input_type -> fairlead.admin.v1.SetOperationsModeRequest
+	55,  // 111: fairlead.admin.v1.AdminService.IssuePluginCertificate:input_type -> fairlead.admin.v1.IssuePluginCertificateRequest
+	13,  // 112: fairlead.admin.v1.AdminService.Diagnose:input_type -> fairlead.admin.v1.DiagnoseRequest
+	15,  // 113: fairlead.admin.v1.AdminService.GetSupport:input_type -> fairlead.admin.v1.GetSupportRequest
+	18,  // 114: fairlead.admin.v1.AdminService.SetLogLevel:input_type -> fairlead.admin.v1.SetLogLevelRequest
+	83,  // 115: fairlead.admin.v1.AdminService.GetActivity:input_type -> fairlead.admin.v1.GetActivityRequest
+	86,  // 116: fairlead.admin.v1.AdminService.ListApplications:input_type -> fairlead.admin.v1.ListApplicationsRequest
+	89,  // 117: fairlead.admin.v1.AdminService.GetApplication:input_type -> fairlead.admin.v1.GetApplicationRequest
+	92,  // 118: fairlead.admin.v1.AdminService.ListFreezes:input_type -> fairlead.admin.v1.ListFreezesRequest
+	95,  // 119: fairlead.admin.v1.AdminService.FreezeAccounts:input_type -> fairlead.admin.v1.FreezeAccountsRequest
+	97,  // 120: fairlead.admin.v1.AdminService.UnfreezeAccounts:input_type -> fairlead.admin.v1.UnfreezeAccountsRequest
+	99,  // 121: fairlead.admin.v1.AdminService.ListReceipts:input_type -> fairlead.admin.v1.ListReceiptsRequest
+	101, // 122: fairlead.admin.v1.AdminService.GetReceiptKey:input_type -> fairlead.admin.v1.GetReceiptKeyRequest
+	103, // 123: fairlead.admin.v1.AdminService.ListGroups:input_type -> fairlead.admin.v1.ListGroupsRequest
+	116, // 124: fairlead.admin.v1.AdminService.ReleaseGroups:input_type -> fairlead.admin.v1.ReleaseGroupsRequest
+	105, // 125: fairlead.admin.v1.AdminService.SetGroup:input_type -> fairlead.admin.v1.SetGroupRequest
+	107, // 126: fairlead.admin.v1.AdminService.DeleteGroup:input_type -> fairlead.admin.v1.DeleteGroupRequest
+	109, // 127: fairlead.admin.v1.AdminService.SyncGroup:input_type -> fairlead.admin.v1.SyncGroupRequest
+	111, // 128: fairlead.admin.v1.AdminService.ListRollouts:input_type -> fairlead.admin.v1.ListRolloutsRequest
+	114, // 129: fairlead.admin.v1.AdminService.AbortRollouts:input_type -> fairlead.admin.v1.AbortRolloutsRequest
+	1,   // 130: fairlead.admin.v1.AdminService.GetStatus:output_type -> fairlead.admin.v1.GetStatusResponse
+	8,   // 131: fairlead.admin.v1.AdminService.ListAccounts:output_type -> fairlead.admin.v1.ListAccountsResponse
+	11,  // 132: fairlead.admin.v1.AdminService.GetAccount:output_type -> fairlead.admin.v1.GetAccountResponse
+	5,   // 133: fairlead.admin.v1.AdminService.ListAgents:output_type -> fairlead.admin.v1.ListAgentsResponse
+	23,  // 134: fairlead.admin.v1.AdminService.RemoveAccount:output_type -> fairlead.admin.v1.RemoveAccountResponse
+	25,  // 135: fairlead.admin.v1.AdminService.ReleaseAccount:output_type -> fairlead.admin.v1.ReleaseAccountResponse
+	21,  // 136: fairlead.admin.v1.AdminService.PauseAccount:output_type -> fairlead.admin.v1.PauseAccountResponse
+	27,  // 137: fairlead.admin.v1.AdminService.ResumeAccount:output_type -> fairlead.admin.v1.ResumeAccountResponse
+	29,  // 138: fairlead.admin.v1.AdminService.ResyncAccount:output_type -> fairlead.admin.v1.ResyncAccountResponse
+	32,  // 139: fairlead.admin.v1.AdminService.CreateToken:output_type -> fairlead.admin.v1.CreateTokenResponse
+	34,  // 140: fairlead.admin.v1.AdminService.ListTokens:output_type -> fairlead.admin.v1.ListTokensResponse
+	37,  // 141: fairlead.admin.v1.AdminService.RevokeToken:output_type -> fairlead.admin.v1.RevokeTokenResponse
+	39,  // 142: fairlead.admin.v1.AdminService.Execute:output_type -> fairlead.admin.v1.ExecuteResponse
+	41,  // 143: fairlead.admin.v1.AdminService.ListAudit:output_type -> fairlead.admin.v1.ListAuditResponse
+	44,  // 144: fairlead.admin.v1.AdminService.RotateKey:output_type -> fairlead.admin.v1.RotateKeyResponse
+	46,  // 145: fairlead.admin.v1.AdminService.ReplaceAuthority:output_type -> fairlead.admin.v1.ReplaceAuthorityResponse
+	48,  // 146: fairlead.admin.v1.AdminService.ListOperations:output_type -> fairlead.admin.v1.ListOperationsResponse
+	51,  // 147: fairlead.admin.v1.AdminService.ListOperationsModes:output_type -> fairlead.admin.v1.ListOperationsModesResponse
+	58,  // 148: fairlead.admin.v1.AdminService.ListDynamicAccounts:output_type -> fairlead.admin.v1.ListDynamicAccountsResponse
+	62,  // 149: fairlead.admin.v1.AdminService.PutDynamicAccounts:output_type -> fairlead.admin.v1.PutDynamicAccountsResponse
+	65,  // 150: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:output_type -> fairlead.admin.v1.ChangeDynamicAccountsResponse
+	71,  // 151: fairlead.admin.v1.AdminService.PlanMigration:output_type -> fairlead.admin.v1.PlanMigrationResponse
+	75,  // 152: fairlead.admin.v1.AdminService.ApplyMigration:output_type -> fairlead.admin.v1.ApplyMigrationResponse
+	78,  // 153: fairlead.admin.v1.AdminService.RollbackMigration:output_type -> fairlead.admin.v1.RollbackMigrationResponse
+	80,  // 154: fairlead.admin.v1.AdminService.ListWaves:output_type -> fairlead.admin.v1.ListWavesResponse
+	67,  // 155: fairlead.admin.v1.AdminService.DisconnectAgent:output_type -> fairlead.admin.v1.DisconnectAgentResponse
+	54,  // 156: fairlead.admin.v1.AdminService.SetOperationsMode:output_type -> fairlead.admin.v1.SetOperationsModeResponse
+	56,  // 157: fairlead.admin.v1.AdminService.IssuePluginCertificate:output_type -> fairlead.admin.v1.IssuePluginCertificateResponse
+	14,  // 158: fairlead.admin.v1.AdminService.Diagnose:output_type -> fairlead.admin.v1.DiagnoseResponse
+	16,  // 159: fairlead.admin.v1.AdminService.GetSupport:output_type -> fairlead.admin.v1.GetSupportResponse
+	19,  // 160: fairlead.admin.v1.AdminService.SetLogLevel:output_type -> fairlead.admin.v1.SetLogLevelResponse
+	84,  // 161: fairlead.admin.v1.AdminService.GetActivity:output_type -> fairlead.admin.v1.GetActivityResponse
+	87,  // 162: fairlead.admin.v1.AdminService.ListApplications:output_type -> fairlead.admin.v1.ListApplicationsResponse
+	90,  // 163: fairlead.admin.v1.AdminService.GetApplication:output_type -> fairlead.admin.v1.GetApplicationResponse
+	93,  // 164: fairlead.admin.v1.AdminService.ListFreezes:output_type -> fairlead.admin.v1.ListFreezesResponse
+	96,  // 165: fairlead.admin.v1.AdminService.FreezeAccounts:output_type -> fairlead.admin.v1.FreezeAccountsResponse
+	98,  // 166: fairlead.admin.v1.AdminService.UnfreezeAccounts:output_type -> fairlead.admin.v1.UnfreezeAccountsResponse
+	100, // 167: fairlead.admin.v1.AdminService.ListReceipts:output_type -> fairlead.admin.v1.ListReceiptsResponse
+	102, // 168: fairlead.admin.v1.AdminService.GetReceiptKey:output_type -> fairlead.admin.v1.GetReceiptKeyResponse
+	104, // 169: fairlead.admin.v1.AdminService.ListGroups:output_type -> fairlead.admin.v1.ListGroupsResponse
+	117, // 170: fairlead.admin.v1.AdminService.ReleaseGroups:output_type -> fairlead.admin.v1.ReleaseGroupsResponse
+	106, // 171: fairlead.admin.v1.AdminService.SetGroup:output_type -> fairlead.admin.v1.SetGroupResponse
+	108, // 172: fairlead.admin.v1.AdminService.DeleteGroup:output_type -> fairlead.admin.v1.DeleteGroupResponse
+	110, // 173: fairlead.admin.v1.AdminService.SyncGroup:output_type -> fairlead.admin.v1.SyncGroupResponse
+	112, // 174: fairlead.admin.v1.AdminService.ListRollouts:output_type -> fairlead.admin.v1.ListRolloutsResponse
+	115, // 175: fairlead.admin.v1.AdminService.AbortRollouts:output_type -> fairlead.admin.v1.AbortRolloutsResponse
+	130, // [130:176] is the sub-list for method output_type
+	84,  // [84:130] is the sub-list for method input_type
+	84,  // [84:84] is the sub-list for extension type_name
+	84,  // [84:84] is the sub-list for extension extendee
+	0,   // [0:84] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_admin_v1_admin_proto_init() }
@@ -8932,7 +8974,7 @@ func file_fairlead_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_admin_v1_admin_proto_rawDesc), len(file_fairlead_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   131,
+			NumMessages:   132,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

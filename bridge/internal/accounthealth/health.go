@@ -1,0 +1,91 @@
+// Package accounthealth classifies accounts for the admin API, the CLI and the console, so that all three agree.
+//
+// Health reports whether an account works. Connection reports only whether an agent serves it: an account whose
+// credentials are rejected is connected and degraded. An unknown state is never healthy.
+package accounthealth
+
+import (
+	"slices"
+	"strings"
+
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// Health is the value of the health field of an account.
+type Health string
+
+// If several values apply to an account, it has the first of Disconnected, Degraded, Paused and Frozen.
+const (
+	// Healthy means that an agent serves the account and reports no problem.
+	Healthy Health = "healthy"
+	// Degraded means that the account has a problem other than a missing agent, such as rejected credentials.
+	Degraded Health = "degraded"
+	// Disconnected means that an agent should serve the account and none does.
+	Disconnected Health = "disconnected"
+	// Paused means that the account is intentionally not cached: it was paused, released or deactivated.
+	Paused Health = "paused"
+	// Frozen means that the account works, but a freeze rejects changes.
+	Frozen Health = "frozen"
+)
+
+// All returns every value, the most severe first.
+func All() []Health { return []Health{Disconnected, Degraded, Paused, Frozen, Healthy} }
+
+// String returns the name to display, such as "Healthy".
+func (h Health) String() string {
+	if h == "" {
+		return ""
+	}
+	return strings.ToUpper(string(h[:1])) + string(h[1:])
+}
+
+// NeedsAttention reports whether the account fails for a reason that nobody chose.
+func (h Health) NeedsAttention() bool { return h == Degraded || h == Disconnected }
+
+// Of returns the health that the bridge reported. It derives the health from the other fields if the bridge reported
+// none, as 0.2.0 and earlier do, or a value that this version does not know.
+func Of(a *adminv1.Account) Health {
+	if reported := Health(a.GetHealth()); slices.Contains(All(), reported) {
+		return reported
+	}
+	switch a.GetState() {
+	case "connected":
+		switch {
+		case a.GetProblem() != "":
+			return Degraded
+		case a.GetFreeze() != nil:
+			return Frozen
+		}
+		return Healthy
+	case "paused":
+		// During a migration, the problem only explains the pause.
+		if a.GetProblem() != "" && !strings.HasPrefix(a.GetProblem(), "the Armory Scale Agent ") {
+			return Degraded
+		}
+		return Paused
+	case "released", "inactive", "to_deactivate", "deactivating", "deleting":
+		return Paused
+	case "delete_failed":
+		return Degraded
+	}
+	return Disconnected
+}
+
+// Connection returns a label for whether an agent serves the account.
+func Connection(a *adminv1.Account) string {
+	switch a.GetState() {
+	case "connected", "paused":
+		return "Connected"
+	case "released":
+		return "Released"
+	case "refused":
+		return "Rejected"
+	case "to_migrate", "activating":
+		return "Connecting"
+	case "inactive", "failed":
+		return "Not assigned"
+	case "to_deactivate", "deactivating", "deleting", "delete_failed":
+		return "Removing"
+	}
+	return "Disconnected"
+}
