@@ -108,6 +108,7 @@ func (h *History) row(e ended) store.Operation {
 		Execution: caller.Execution,
 		Bridge:    h.bridge,
 		Agent:     e.instance,
+		AgentName: e.agentName,
 		Digest:    e.digest,
 	}
 }

@@ -65,7 +65,7 @@ func historyRows(t *testing.T, d *storetest.DB) {
 		}
 		outcomes[o.Outcome] = o.Reason
 		if o.User != "ada" || o.Execution != "01EXECUTION" || o.Verb != "apply" || o.Target != "web/ConfigMap s" ||
-			!o.Mutation || o.Bridge != "bridge" || o.Agent != "i" ||
+			!o.Mutation || o.Bridge != "bridge" || o.Agent != "i" || o.AgentName != "agent" ||
 			time.Since(time.UnixMilli(o.Started)).Abs() > time.Minute {
 			t.Errorf("%+v", o)
 		}
@@ -81,7 +81,7 @@ func historyRows(t *testing.T, d *storetest.DB) {
 		t.Errorf("outcomes %v", outcomes)
 	}
 	if n := d.Count(t, "fairlead_operation",
-		"account = 'b' AND outcome = 'absent' AND verb = 'get' AND target = 'n/pod x' AND user = '' AND NOT mutation"); n != 1 {
+		"account = 'b' AND outcome = 'absent' AND verb = 'get' AND target = 'n/pod x' AND user = '' AND NOT mutation AND agent_name = ''"); n != 1 {
 		t.Errorf("%d rows of the absent one", n)
 	}
 }

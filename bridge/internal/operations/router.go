@@ -49,6 +49,7 @@ type ended struct {
 	mutation     bool
 	digest       []byte // a change's
 	instance     string
+	agentName    string
 	outcome      *linkv1.Outcome
 	err          error
 	// When it was received, given to an agent, told by it and answered; zero: never.
@@ -186,6 +187,8 @@ type call struct {
 	wake     chan struct{}
 	output   [][]byte
 	finished *link.Finished
+	// agentName is the name of the agent that was last sent the operation.
+	agentName string
 }
 
 // maximumOperation is what fits into a frame to an agent, with room for what is around it.
@@ -257,6 +260,9 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 		outcome, err = nil, r.absent(account, began)
 	}
 	record.instance, record.outcome, record.err = finished.Instance, outcome, err
+	if finished.Instance != "" {
+		record.agentName = r.agentName(c)
+	}
 	record.sent, record.told, record.answered = finished.Sent, finished.Told, time.Now()
 	r.cfg.History.add(record)
 	r.metrics.observe(record)
@@ -338,6 +344,12 @@ func (r *Router) take(c *call) ([][]byte, *link.Finished) {
 	chunks := c.output
 	c.output = nil
 	return chunks, c.finished
+}
+
+func (r *Router) agentName(c *call) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return c.agentName
 }
 
 func (r *Router) cancel(id, reason string) {

@@ -13,6 +13,8 @@ type Stream struct {
 	// Ignored is told of frames about operations that the agent does not have: late, nobody waits for it any more;
 	// foreign, it is another agent's. May be nil; set it before the first Received.
 	Ignored func(operation string, foreign bool)
+	// AgentName is recorded in the history of the operations that the stream sends. Set it before the first Next.
+	AgentName string
 
 	router            *Router
 	session, instance string
@@ -53,6 +55,10 @@ func (s *Stream) Next() *linkv1.OperationDown {
 		}
 	}
 	if frame := s.router.tracker.Next(time.Now(), s.session); frame != nil {
+		// The name is recorded now, because the session may be gone when the operation ends.
+		if c := s.router.calls[frame.GetId()]; c != nil && frame.GetStart() != nil {
+			c.agentName = s.AgentName
+		}
 		return frame
 	}
 	return s.nextRelayed()

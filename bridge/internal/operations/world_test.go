@@ -93,6 +93,7 @@ type agent struct {
 func (w *world) connect(session, instance string, names ...string) agent {
 	w.t.Helper()
 	a := agent{w.Open(session, instance), w.t}
+	a.AgentName = "agent"
 	w.directory.Open(session, &linkv1.Agent{Name: "agent", Instance: instance}, identity.Identity{}, func(string) {})
 	for _, name := range names {
 		w.Serve(session, name, true)

@@ -105,6 +105,8 @@ func (c *Client) find(ctx context.Context, accounts []string) []store.Agent {
 type relay struct {
 	session, instance string
 	endpoint          endpoint
+	// agentName is empty if the session was found by asking the other bridge, while the database was unavailable.
+	agentName string
 	// Guarded by Client.mu. open: the router has it.
 	accounts map[string]bool
 	open     bool
@@ -122,7 +124,8 @@ func (c *Client) serve(s store.Agent) *relay {
 		if len(c.relays) >= maximumRelays {
 			return nil
 		}
-		y = &relay{session: s.Session, endpoint: endpoint{s.Bridge, s.Address}, accounts: map[string]bool{}}
+		y = &relay{session: s.Session, agentName: s.Agent, endpoint: endpoint{s.Bridge, s.Address},
+			accounts: map[string]bool{}}
 		c.relays[s.Session] = y
 	}
 	for _, account := range s.Accounts {
@@ -249,6 +252,7 @@ func (c *Client) enter(y *relay) *operations.Stream {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	frames := c.o.Router.Open(y.key(), y.instance)
+	frames.AgentName = y.agentName
 	y.open = true
 	for account := range y.accounts {
 		c.o.Router.Serve(y.key(), account, false)

@@ -118,7 +118,7 @@ func (e *session) inventory(stream agentv1.AgentService_InventoryServer) error {
 func (e *session) operations(stream agentv1.AgentService_OperationsServer) error {
 	defer e.cancel()
 	s := e.service.cfg.Router.Open(e.id, e.process())
-	s.Ignored = e.ignoredOperation
+	s.Ignored, s.AgentName = e.ignoredOperation, e.name()
 	relay := e.service.counts.loops.relay
 	// The session may have left the routing before it was opened here.
 	defer e.service.cfg.Router.Lost(e.id)

@@ -21,7 +21,8 @@ type Operation struct {
 	// Execution is Orca's.
 	Execution string
 	Bridge    string
-	Agent     string
+	// Agent identifies the agent process. AgentName is the agent's name, and is empty in rows of older bridges.
+	Agent, AgentName string
 	// Age is how long ago it began when it is stored; Started is what the database made of it, in milliseconds since
 	// 1970.
 	Age     time.Duration
@@ -43,22 +44,22 @@ type Operation struct {
 func (s *Store) PutOperations(ctx context.Context, list []Operation) error {
 	for len(list) > 0 {
 		n := min(len(list), statementRows)
-		args := make([]any, 0, 19*n)
+		args := make([]any, 0, 20*n)
 		for _, o := range list[:n] {
 			args = append(args, o.ID, clip.Text(o.Account, 90), clip.Text(o.Verb, 32), clip.Text(o.Target, 512), o.Mutation,
 				clip.Text(o.User, 255), clip.Text(o.Execution, 64), clip.Text(o.Bridge, 190),
 				clip.Text(o.Agent, 255), o.Age.Milliseconds(), milliseconds(o.Waited), milliseconds(o.Begun),
 				milliseconds(o.Ended), milliseconds(o.Duration),
 				o.Server.Milliseconds(), clip.Text(o.Outcome, 32), clip.Text(o.Reason, 1024), o.Digest,
-				o.SecretFree)
+				o.SecretFree, clip.Text(o.AgentName, 255))
 		}
 		if _, err := s.db.ExecContext(ctx, statement{text: `INSERT INTO {table}
  (id, account, verb, target, mutation, user, execution, bridge, agent, started, waited_ms, begun_ms, ended_ms, duration_ms, server_ms, outcome, reason, digest,
- secret_free) VALUES {list}
+ secret_free, agent_name) VALUES {list}
  ON DUPLICATE KEY UPDATE agent = VALUES(agent), waited_ms = VALUES(waited_ms), begun_ms = VALUES(begun_ms), ended_ms = VALUES(ended_ms),
  duration_ms = VALUES(duration_ms), server_ms = VALUES(server_ms), outcome = VALUES(outcome), reason = VALUES(reason),
- secret_free = VALUES(secret_free)`}.
-			sql("fairlead_operation", "(?,?,?,?,?,?,?,?,?,"+now+"-?,?,?,?,?,?,?,?,?,?)", n), args...); err != nil {
+ secret_free = VALUES(secret_free), agent_name = VALUES(agent_name)`}.
+			sql("fairlead_operation", "(?,?,?,?,?,?,?,?,?,"+now+"-?,?,?,?,?,?,?,?,?,?,?)", n), args...); err != nil {
 			return fmt.Errorf("store operations: %w", err)
 		}
 		list = list[n:]
@@ -145,7 +146,7 @@ func (s *Store) Changes(ctx context.Context, within time.Duration, after Place, 
 // operations reads what a condition leaves.
 func (s *Store) operations(ctx context.Context, condition string, args []any) ([]Operation, error) {
 	rows, err := s.db.QueryContext(ctx, `SELECT id, account, verb, target, mutation, user, execution, bridge, agent, started, waited_ms, begun_ms, ended_ms, duration_ms, server_ms, outcome, reason, digest,
- secret_free FROM fairlead_operation`+condition, args...)
+ secret_free, agent_name FROM fairlead_operation`+condition, args...)
 	if err != nil {
 		return nil, fmt.Errorf("list operations: %w", err)
 	}
@@ -156,7 +157,7 @@ func (s *Store) operations(ctx context.Context, condition string, args []any) ([
 		var waited, begun, ended, duration, server int64
 		if err := rows.Scan(&o.ID, &o.Account, &o.Verb, &o.Target, &o.Mutation, &o.User, &o.Execution, &o.Bridge,
 			&o.Agent, &o.Started, &waited, &begun, &ended, &duration, &server, &o.Outcome, &o.Reason, &o.Digest,
-			&o.SecretFree); err != nil {
+			&o.SecretFree, &o.AgentName); err != nil {
 			return nil, err
 		}
 		o.Reason = o.redactedReason()

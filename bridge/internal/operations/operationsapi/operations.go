@@ -126,6 +126,7 @@ func shown(op *store.Operation) *adminv1.Operation {
 		Execution: op.Execution,
 		Bridge:    op.Bridge,
 		Agent:     op.Agent,
+		AgentName: op.AgentName,
 		Outcome:   op.Outcome,
 		Reason:    op.Reason,
 		Received:  at(0),

@@ -3174,7 +3174,9 @@ type Operation struct {
 	ServerMs uint64 `protobuf:"varint,17,opt,name=server_ms,json=serverMs,proto3" json:"server_ms,omitempty"`
 	// Of a change, in hex: the SHA-256 of its manifests as they were sent. Of other commands it is that of their JSON (fairlead.link.v1.Operation without caller),
 	// with sorted keys and without spaces. Empty for Secrets: whoever guesses what one holds could find out by it.
-	Sha256        string `protobuf:"bytes,18,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	Sha256 string `protobuf:"bytes,18,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	// The name of the agent that received the operation, as in Agent.agent. Empty if no agent received it, or if an earlier bridge version recorded it.
+	AgentName     string `protobuf:"bytes,19,opt,name=agent_name,json=agentName,proto3" json:"agent_name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3331,6 +3333,13 @@ func (x *Operation) GetServerMs() uint64 {
 func (x *Operation) GetSha256() string {
 	if x != nil {
 		return x.Sha256
+	}
+	return ""
+}
+
+func (x *Operation) GetAgentName() string {
+	if x != nil {
+		return x.AgentName
 	}
 	return ""
 }
@@ -8213,7 +8222,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x16ListOperationsResponse\x12<\n" +
 	"\n" +
 	"operations\x18\x01 \x03(\v2\x1c.fairlead.admin.v1.OperationR\n" +
-	"operations\"\xd2\x04\n" +
+	"operations\"\xf1\x04\n" +
 	"\tOperation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x12\n" +
@@ -8233,7 +8242,9 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\bfinished\x18\x0f \x01(\v2\x1a.google.protobuf.TimestampR\bfinished\x126\n" +
 	"\banswered\x18\x10 \x01(\v2\x1a.google.protobuf.TimestampR\banswered\x12\x1b\n" +
 	"\tserver_ms\x18\x11 \x01(\x04R\bserverMs\x12\x16\n" +
-	"\x06sha256\x18\x12 \x01(\tR\x06sha256\"\x1c\n" +
+	"\x06sha256\x18\x12 \x01(\tR\x06sha256\x12\x1d\n" +
+	"\n" +
+	"agent_name\x18\x13 \x01(\tR\tagentName\"\x1c\n" +
 	"\x1aListOperationsModesRequest\"y\n" +
 	"\x1bListOperationsModesResponse\x12!\n" +
 	"\fdefault_mode\x18\x01 \x01(\tR\vdefaultMode\x127\n" +
