@@ -1,4 +1,4 @@
-# What fairlead-agent.yaml is configured by. BRIDGE, PIN, CLUSTER and TOKEN are yours to write; or `fairlead agent join` prints it complete.
+# Configuration for fairlead-agent.yaml. Replace BRIDGE, PIN, CLUSTER and TOKEN, or run `fairlead agent join` to print a complete version.
 apiVersion: v1
 kind: ConfigMap
 metadata:

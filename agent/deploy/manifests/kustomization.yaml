@@ -1,6 +1,7 @@
-# Makes fairlead-agent.yaml, the agent in one file: kubectl kustomize . >fairlead-agent.yaml. It wants a namespace, a
-# ConfigMap fairlead-agent and a Secret fairlead-agent-token, which `fairlead agent join` prints; configuration.yaml shows them. For another namespace than
-# fairlead, replace that word in "namespace: fairlead" and in "fairlead-agent-deploy.fairlead".
+# Generates the single-file manifest: kubectl kustomize . >fairlead-agent.yaml
+# The manifest requires a namespace, the ConfigMap fairlead-agent and the Secret fairlead-agent-token.
+# `fairlead agent join` prints them, and configuration.yaml shows an example. To use a different namespace,
+# replace "fairlead" in "namespace: fairlead" and in the suffix of "fairlead-agent-deploy.fairlead".
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: fairlead-agent
-description: An agent of Fairlead, which lets Spinnaker deploy to, and show, Kubernetes clusters that it cannot reach.
+description: The Fairlead agent, which lets Spinnaker deploy to and monitor Kubernetes clusters without inbound access to them.
 type: application
 version: 0.1.0
 appVersion: 0.1.0

@@ -1,90 +1,98 @@
-# Values of the chart fairlead-agent. `fairlead agent join` prints a command line with those that an agent needs at least:
-# bridge.address, bridge.caPin, token and accounts. values.schema.json says what each may be.
+# Values for the fairlead-agent chart. `fairlead agent join` prints a Helm command with the required values:
+# bridge.address, bridge.caPin, token and accounts. Values are validated against values.schema.json.
 
 bridge:
-  # HOST:PORT of the bridges, or of the load balancer before them. Needed.
+  # Address of the bridges or their load balancer, as HOST:PORT. Required.
   address: ""
-  # How the agent knows a bridge: the hash of its CA ("sha256:…", CA PIN of `fairlead status`; of several, with commas) ...
+  # CA pin that verifies the bridge ("sha256:…", from `fairlead status`). Separate multiple pins with commas.
   caPin: ""
-  # ... or a Secret with the CA's certificate, for bridges that have certificates of your own.
+  # Alternative to caPin for bridges that use your own certificates: a Secret with the CA certificate.
   ca: {secretName: "", key: ca.crt}
-  # The name in the bridge's certificate, where it is not the host of the address.
+  # Server name in the bridge certificate, if it differs from the host in address.
   serverName: ""
-  # Without TLS: only where something else encrypts (a service mesh).
+  # Disable TLS. Use this only if the traffic is already encrypted, for example by a service mesh.
   plaintext: false
-  # TLS ends on the way (Envoy, a cloud load balancer): both sides prove themselves inside the stream. Needs caPin; ca is the proxy's then.
+  # Set if a proxy (such as Envoy or a cloud load balancer) terminates TLS. The agent and the bridge then authenticate
+  # each other inside the gRPC stream. Requires caPin. In this mode, ca is the CA of the proxy.
   proxied: false
 
-# How a bridge knows the agent: an enrolment token, here or in a Secret that exists. One that was made with --uses needs certificateSecret too: the name of
-# a Secret, made by the agent, in which it keeps its certificate; it gets a Role for that ...
+# The agent authenticates with one of token, clientCertificate and serviceAccountToken.
+# Enrollment token, either inline (value) or in an existing Secret (secretName).
+# A token created with --uses also requires certificateSecret, the name of a Secret in which the agent stores
+# its certificate. The agent creates that Secret, and the chart grants the necessary Role.
 token: {value: "", secretName: "", key: token, certificateSecret: ""}
-# ... or a client certificate, in a Secret of type kubernetes.io/tls (cert-manager makes them) ...
+# Client certificate in a Secret of type kubernetes.io/tls, for example from cert-manager.
 clientCertificate: {secretName: ""}
-# ... or a token of its own service account, for the audience that the bridge's agents.serviceAccounts names.
+# Service account token. The audience must match agents.serviceAccounts in the bridge configuration.
 serviceAccountToken: {audience: "", expirationSeconds: 3600}
 
-# The accounts, as armory-agent.yml has them (kubernetes.accounts). serviceAccount: true is the cluster that the agent runs in. An account
-# that has its kubeconfig by one of the two keys below gets its kubeconfigFile by itself. A running agent follows changes of accounts: without any, all that it had leave Clouddriver.
+# Accounts, in the format of kubernetes.accounts in armory-agent.yml. Set serviceAccount: true for the cluster that the
+# agent runs in. The chart sets kubeconfigFile automatically for accounts that use kubeconfigSecret or kubeconfigs.
+# A running agent reloads this list. An empty list removes all of the agent's accounts from Clouddriver.
 accounts: []
 # - name: prod-eu
 #   serviceAccount: true
 
-# Kubeconfigs of other clusters: a Secret with one key for each account that has no other credentials. Running agents follow it ...
+# Secret with kubeconfigs for other clusters, with one key for each account that has no other credentials.
+# Running agents reload the Secret when it changes.
 kubeconfigSecret: ""
-# ... or account -> the Secret and key that hold it. A change here starts new pods, which know nothing of accounts that are gone: take an account
-# out of accounts first, and out of here when it has left Clouddriver.
+# Alternative to kubeconfigSecret: a map from account name to the Secret and key that contain its kubeconfig.
+# Changing this map restarts the pods, and new pods cannot detect removed accounts. To remove an account, first delete
+# it from accounts. Delete it from this map after it has disappeared from Clouddriver.
 kubeconfigs: {}
 #  prod-us: {secretName: prod-us, key: kubeconfig}
 
-# Everything else of armory-agent.yml; laid over what the values above say.
+# Additional agent configuration (armory-agent.yml). These settings override the values above.
 config: {}
 
 replicas: 1
 
 rbac:
-  # Roles for the agent's own service account, and so for the accounts with serviceAccount: true; without such an account, extraRules alone.
+  # Create RBAC roles for the agent's service account, which accounts with serviceAccount: true use.
+  # If there is no such account, only extraRules are granted.
   create: true
-  # view: Clouddriver shows the cluster, and cannot change it.
-  # deploy: and deploys workloads and what belongs to them.
-  # admin: and everything else (cluster-admin).
+  # view: read-only access.
+  # deploy: view, plus permission to deploy workloads and related resources.
+  # admin: full access (cluster-admin).
   level: deploy
-  # Only these namespaces, by Roles instead of a ClusterRole. Each account with serviceAccount: true must name no others
-  # (namespaces), with onlyNamespacedResources: true.
+  # Limit access to these namespaces, using Roles instead of a ClusterRole. Each account with serviceAccount: true must
+  # set onlyNamespacedResources: true and list only these namespaces in its namespaces setting.
   namespaces: []
-  # Further rules beside those of the level, for instance for custom resources.
+  # Additional RBAC rules, for example for custom resources.
   extraRules: []
-  # For config.kubernetes.impersonate: the agent may act as any user and group of the cluster. Restrict it by extraRules with resourceNames instead,
-  # where that is too much.
+  # Allow the agent to impersonate any user or group, for config.kubernetes.impersonate.
+  # To allow only specific users or groups, use extraRules with resourceNames instead.
   impersonate: false
 
 serviceAccount: {create: true, name: "", annotations: {}}
 
-# What happens at `helm uninstall`: the accounts leave Clouddriver, with what is cached of them. Without it they stay, stale.
+# Remove the accounts and their cached resources from Clouddriver on `helm uninstall`.
+# If false, the accounts remain in Clouddriver as disconnected.
 uninstall: {removeAccounts: true}
 
 image:
   repository: ghcr.io/fairlead/fairlead-agent
-  # The chart's appVersion, if empty. A digest ("sha256:…") wins.
+  # Defaults to the chart's appVersion. A digest ("sha256:…") takes precedence over the tag.
   tag: ""
   digest: ""
   pullPolicy: IfNotPresent
-  # Secrets in the agent's namespace: [{name: registry}]
+  # Image pull Secrets in the agent's namespace, for example [{name: registry}].
   pullSecrets: []
 
-# The agent's way out. exclude is NO_PROXY; the API server of its own cluster is always in it.
+# Outbound proxy. exclude sets NO_PROXY, which always includes the API server of the agent's own cluster.
 proxy: {http: "", https: "", exclude: ""}
 extraEnv: []
 
-# The agent needs about 40 MiB, and 300 bytes for each object that it watches.
+# The agent needs about 40 MiB of memory, plus 300 bytes for each watched resource.
 resources:
   requests: {cpu: 50m, memory: 128Mi}
   limits: {memory: 512Mi}
 
-# minAvailable or maxUnavailable; only with more than one replica.
+# Set minAvailable or maxUnavailable. Applies only with more than one replica.
 podDisruptionBudget: {enabled: true, minAvailable: 1}
-# Others reach the agent's metrics alone, and not its pages, which name accounts and operations.
+# Allow ingress only to the metrics port. The other endpoints expose account names and operations.
 networkPolicy: {enabled: false}
-# For the Prometheus Operator.
+# Create a PodMonitor for the Prometheus Operator.
 podMonitor: {enabled: false, interval: 30s, labels: {}}
 
 podLabels: {}

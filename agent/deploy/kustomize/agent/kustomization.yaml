@@ -1,5 +1,6 @@
-# Agent mode: in the cluster that it serves, with the rights of its own service account.
-# Write fairlead-agent.yml and token (one line, made by `fairlead token create`), then: kubectl apply -k ../namespace && kubectl apply -k .
+# Agent mode: the agent runs in the target cluster and uses its own service account.
+# Edit fairlead-agent.yml, write the token from `fairlead token create` to the file named token, then run:
+#   kubectl apply -k ../namespace && kubectl apply -k .
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: fairlead
@@ -8,7 +9,8 @@ resources:
 components:
   - ../components/rbac-deploy   # or rbac-view, rbac-admin
 configMapGenerator:
-  # Under one name, so that the running agent follows its accounts; docs/accounts.md names the few keys that need a new pod (kubectl rollout restart).
+  # The name has no hash suffix, so the running agent reloads account changes. A few settings require
+  # `kubectl rollout restart`; see docs/accounts.md.
   - name: fairlead-agent
     files: [fairlead-agent.yml]
     options: {disableNameSuffixHash: true}
@@ -16,7 +18,7 @@ secretGenerator:
   - name: fairlead-agent-token
     files: [token]
 replacements:
-  # Roles of the whole cluster are called by the namespace, so that each agent of a cluster has its own.
+  # Cluster-wide RBAC names include the namespace, so that several agents can run in one cluster.
   - source: {kind: ServiceAccount, name: fairlead-agent, fieldPath: metadata.namespace}
     targets:
       - select: {group: rbac.authorization.k8s.io}

@@ -1,4 +1,4 @@
-# An agent without accounts and rights: agent/, infrastructure/ and spinnaker-service/ build upon it.
+# Base agent with no accounts or permissions, used by agent/, infrastructure/ and spinnaker-service/.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

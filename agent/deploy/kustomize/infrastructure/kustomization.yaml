@@ -1,5 +1,6 @@
-# Infrastructure mode: in a cluster of its own, for clusters that it reaches by kubeconfigs.
-# Write fairlead-agent.yml and token (one line, made by `fairlead token create`), then: kubectl apply -k ../namespace && kubectl apply -k .
+# Infrastructure mode: the agent runs in a separate cluster and uses kubeconfigs to access the target clusters.
+# Edit fairlead-agent.yml, write the token from `fairlead token create` to the file named token, then run:
+#   kubectl apply -k ../namespace && kubectl apply -k .
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: fairlead
@@ -8,14 +9,15 @@ resources:
 components:
   - ../components/kubeconfigs
 configMapGenerator:
-  # Under one name, so that the running agent follows its accounts; docs/accounts.md names the few keys that need a new pod (kubectl rollout restart).
+  # The name has no hash suffix, so the running agent reloads account changes. A few settings require
+  # `kubectl rollout restart`; see docs/accounts.md.
   - name: fairlead-agent
     files: [fairlead-agent.yml]
     options: {disableNameSuffixHash: true}
 secretGenerator:
   - name: fairlead-agent-token
     files: [token]
-  # One file for each account, named as the account.
+  # One file per account, named after the account.
   - name: fairlead-agent-kubeconfigs
     files: [kubeconfigs/CLUSTER]
     options: {disableNameSuffixHash: true}

@@ -1,4 +1,5 @@
-# A namespace of the agent's own. It is applied by itself, so that deleting an agent leaves it, and whatever else is there.
+# A dedicated namespace for the agent. Apply it separately, so that deleting the agent does not delete the namespace
+# or other resources in it.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

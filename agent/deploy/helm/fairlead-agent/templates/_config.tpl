@@ -1,43 +1,43 @@
-{{/* What has to be so, said at install and not by a pod that does not start. */}}
+{{/* Validates the values, so that errors appear at install time instead of at pod startup. */}}
 {{- define "fairlead-agent.check" -}}
 {{- if not .Values.bridge.address -}}
-{{- fail "bridge.address: is not set; HOST:PORT of the bridges (fairlead agent join prints a command with everything that is needed)" -}}
+{{- fail "bridge.address is required; set it to the HOST:PORT of the bridges (fairlead agent join prints a complete install command)" -}}
 {{- end -}}
 {{- if not (or .Values.bridge.caPin .Values.bridge.ca.secretName .Values.bridge.plaintext) -}}
-{{- fail "bridge.caPin: is not set; the agent must know its bridge: give the CA PIN that fairlead status shows, or bridge.ca.secretName" -}}
+{{- fail "bridge.caPin is required to verify the bridge; set it to the CA pin from fairlead status, or set bridge.ca.secretName" -}}
 {{- end -}}
 {{- if not (or (include "fairlead-agent.tokenSecret" .) .Values.clientCertificate.secretName .Values.serviceAccountToken.audience) -}}
-{{- fail "token: is not set; give token.value (fairlead token create makes one), token.secretName, clientCertificate.secretName, or serviceAccountToken.audience" -}}
+{{- fail "token is required; set token.value (from fairlead token create), token.secretName, clientCertificate.secretName or serviceAccountToken.audience" -}}
 {{- end -}}
 {{- if and .Values.token.certificateSecret (not (include "fairlead-agent.tokenSecret" .)) -}}
-{{- fail "token.certificateSecret: means nothing without an enrolment token (token.value or token.secretName)" -}}
+{{- fail "token.certificateSecret requires an enrollment token (token.value or token.secretName)" -}}
 {{- end -}}
 {{- if and .Values.bridge.proxied (not .Values.bridge.caPin) -}}
-{{- fail "bridge.proxied: needs bridge.caPin, by which the bridge behind the proxy is known" -}}
+{{- fail "bridge.proxied requires bridge.caPin to verify the bridge behind the proxy" -}}
 {{- end -}}
 {{- if and .Values.bridge.proxied .Values.serviceAccountToken.audience -}}
-{{- fail "serviceAccountToken.audience: what ends TLS on the way (bridge.proxied) could use the token as its own; use token or clientCertificate" -}}
+{{- fail "serviceAccountToken.audience cannot be used with bridge.proxied, because the proxy that terminates TLS could reuse the token; use token or clientCertificate" -}}
 {{- end -}}
 {{- if and .Values.token.value .Values.token.secretName -}}
-{{- fail "token.value and token.secretName: give one of them" -}}
+{{- fail "token.value and token.secretName are mutually exclusive" -}}
 {{- end -}}
 {{- if dig "clouddriver" "auth" "token" "" (.Values.config | default dict) -}}
-{{- fail "config.clouddriver.auth.token: would stand in a ConfigMap for everybody to read; use token.value or token.secretName" -}}
+{{- fail "config.clouddriver.auth.token would expose the token in a ConfigMap; use token.value or token.secretName" -}}
 {{- end -}}
 {{- if has (dig "server" "host" "" (.Values.config | default dict)) (list "localhost" "127.0.0.1" "::1") -}}
-{{- fail "config.server.host: the kubelet asks for health at the pod's address; leave it out" -}}
+{{- fail "config.server.host must not be set, because the kubelet sends health probes to the pod IP" -}}
 {{- end -}}
 {{- $names := dict -}}
 {{- range .Values.accounts -}}
-{{- if hasKey $names .name -}}{{- fail (printf "accounts: %q is there twice" .name) -}}{{- end -}}
+{{- if hasKey $names .name -}}{{- fail (printf "accounts: duplicate account %q" .name) -}}{{- end -}}
 {{- $_ := set $names .name true -}}
 {{- if and $.Values.rbac.create $.Values.rbac.namespaces .serviceAccount -}}
 {{- if not (and .namespaces .onlyNamespacedResources) -}}
-{{- fail (printf "accounts: %q needs namespaces and onlyNamespacedResources: true, because rbac.namespaces gives the agent no more than Roles" .name) -}}
+{{- fail (printf "accounts: %q must set namespaces and onlyNamespacedResources: true, because rbac.namespaces grants only namespaced Roles" .name) -}}
 {{- end -}}
 {{- range $namespace := .namespaces -}}
 {{- if not (has $namespace $.Values.rbac.namespaces) -}}
-{{- fail (printf "accounts: namespace %q is not among rbac.namespaces, the agent would have no rights there" $namespace) -}}
+{{- fail (printf "accounts: namespace %q is not in rbac.namespaces, so the agent would have no permissions in it" $namespace) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
@@ -79,8 +79,8 @@
 {{- toYaml (mergeOverwrite $config (deepCopy .Values.config)) -}}
 {{- end }}
 
-{{/* What a running agent does not follow: when it changes, new pods start. Other changes must not start any: an account that is taken out leaves Clouddriver
-only if the agent that had it sees that. */}}
+{{/* Settings that a running agent cannot reload, so changing them restarts the pods. Other changes must not cause a restart:
+an account is removed from Clouddriver only if the running agent sees the removal. */}}
 {{- define "fairlead-agent.fixed" -}}
 {{- $config := include "fairlead-agent.config" . | fromYaml -}}
 {{- toYaml (omit $config "kubernetes" "secrets") }}
@@ -88,13 +88,13 @@ only if the agent that had it sees that. */}}
 {{- .Values.token.value }}
 {{- end }}
 
-{{/* The level of rights that the agent's service account needs: none where no account is the cluster that the agent runs in. */}}
+{{/* The RBAC level for the agent's service account. None is needed unless an account uses the agent's own cluster. */}}
 {{- define "fairlead-agent.level" -}}
 {{- if contains "serviceAccount: true" (include "fairlead-agent.config" .) }}{{ .Values.rbac.level }}{{ end -}}
 {{- end }}
 
-{{/* Whether the agent speaks to the API server of its own cluster: for such an account, for what it keeps in Secrets or reads there, or to log in to Vault.
-One without any account may have had such a one: its pod stays as it is, so that it sees that the account has gone. */}}
+{{/* Whether the agent needs its own cluster's API server: to serve that cluster, to read or write Secrets, or to log in to Vault.
+Also true with no accounts, so that removing the last account does not restart the pod before the agent sees the removal. */}}
 {{- define "fairlead-agent.usesServiceAccount" -}}
 {{- $config := include "fairlead-agent.config" . -}}
 {{- $others := or .Values.kubeconfigs .Values.kubeconfigSecret -}}

@@ -2,7 +2,7 @@
 {{- default .Chart.Name .Values.nameOverride | trunc 63 | trimSuffix "-" -}}
 {{- end }}
 
-{{/* At most 52 characters, so that suffixes and a Job's pods find room within 63. */}}
+{{/* Truncated to 52 characters, so that names with suffixes and Job pod names fit in 63. */}}
 {{- define "fairlead-agent.fullname" -}}
 {{- if .Values.fullnameOverride -}}
 {{- .Values.fullnameOverride | trunc 52 | trimSuffix "-" -}}
@@ -42,7 +42,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- end -}}
 {{- end }}
 
-{{/* The Secret with the enrolment token; empty when the agent shows a certificate instead. */}}
+{{/* The Secret with the enrollment token. Empty if the agent uses a client certificate. */}}
 {{- define "fairlead-agent.tokenSecret" -}}
 {{- if .Values.token.secretName -}}
 {{- .Values.token.secretName -}}

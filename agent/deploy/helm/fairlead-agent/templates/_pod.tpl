@@ -1,4 +1,4 @@
-{{/* What the agent and its leave have in common. */}}
+{{/* Pod settings shared by the agent and the uninstall Job. */}}
 {{- define "fairlead-agent.podSecurity" -}}
 runAsNonRoot: true
 runAsUser: 65532
@@ -23,7 +23,7 @@ capabilities: {drop: [ALL]}
 - {name: HTTPS_PROXY, value: {{ . | quote }}}
 {{- end }}
 {{- if or .Values.proxy.http .Values.proxy.https .Values.proxy.exclude }}
-# Kubernetes puts in the address of the pod's own API server, which no proxy reaches.
+# Kubernetes substitutes the in-cluster API server address, which must bypass the proxy.
 - {name: NO_PROXY, value: {{ printf "$(KUBERNETES_SERVICE_HOST),%s" .Values.proxy.exclude | trimSuffix "," | quote }}}
 {{- end }}
 {{- with .Values.extraEnv }}
@@ -89,7 +89,7 @@ capabilities: {drop: [ALL]}
       {{- range $account, $at := .Values.kubeconfigs }}
       - secret:
           name: {{ $at.secretName }}
-          # One that is missing is its account's loss alone.
+          # A missing Secret affects only its own account.
           optional: true
           items: [{key: {{ default "kubeconfig" $at.key | quote }}, path: {{ $account | quote }}}]
       {{- end }}

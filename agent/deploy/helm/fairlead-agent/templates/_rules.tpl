@@ -1,7 +1,7 @@
-{{/* The rules of a level: "view" or "deploy"; "": the extra ones alone. cluster: also those that only a ClusterRole can have. */}}
+{{/* RBAC rules for a level: "view", "deploy", or "" for extraRules only. With cluster set, includes cluster-scoped rules. */}}
 {{- define "fairlead-agent.rules" -}}
 {{- if .level -}}
-# What Clouddriver shows.
+# Resources that Clouddriver displays.
 - apiGroups: [""]
   resources: [pods, services, endpoints, configmaps, serviceaccounts, persistentvolumeclaims, replicationcontrollers, events]
   verbs: [get, list, watch]
@@ -30,7 +30,7 @@
   resources: [pods]
   verbs: [get, list]
 {{- if .cluster }}
-# What it knows of the cluster itself.
+# Cluster metadata.
 - apiGroups: [""]
   resources: [namespaces, nodes, persistentvolumes]
   verbs: [get, list, watch]
@@ -42,7 +42,7 @@
   verbs: [get, list, watch]
 {{- end }}
 {{- if eq .level "deploy" }}
-# What it deploys. Secrets can be read too: an apply begins with that.
+# Resources that Clouddriver deploys. Secrets are also readable, because apply reads a resource first.
 - apiGroups: [""]
   resources: [pods, services, configmaps, secrets, serviceaccounts, persistentvolumeclaims, replicationcontrollers]
   verbs: [get, list, watch, create, update, patch, delete]

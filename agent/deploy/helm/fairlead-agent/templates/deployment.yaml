@@ -14,7 +14,7 @@ spec:
         {{- include "fairlead-agent.labels" . | nindent 8 }}
         {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{- end }}
       annotations:
-        # A changed token, or configuration that a running agent does not follow, starts new pods.
+        # Restart the pods when the token or a non-reloadable setting changes.
         checksum/config: {{ include "fairlead-agent.fixed" . | sha256sum }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{- end }}
     spec:
@@ -37,7 +37,7 @@ spec:
           ports:
             - {name: health, containerPort: {{ int $config.server.port }}}
             - {name: metrics, containerPort: {{ int $config.prometheus.port }}}
-          # Ready: it has a session with a bridge. Alive: it answers; what ails a cluster is no reason to restart.
+          # The agent is ready when it is connected to a bridge. Cluster problems do not fail the liveness probe.
           readinessProbe:
             httpGet: {path: /readyz, port: health}
             periodSeconds: 10

@@ -1,5 +1,5 @@
 {{- if .Values.uninstall.removeAccounts }}
-# Before everything else is deleted, the accounts are taken out of Clouddriver, with what is cached of them.
+# Removes the accounts and their cached resources from Clouddriver before the release is deleted.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -24,7 +24,7 @@ spec:
     spec:
       restartPolicy: Never
       serviceAccountName: {{ include "fairlead-agent.serviceAccount" . }}
-      # It speaks to a bridge only, and to the API server for the certificate that is kept there.
+      # The Job contacts the API server only to access the stored agent certificate.
       automountServiceAccountToken: {{ ne .Values.token.certificateSecret "" }}
       securityContext: {{- include "fairlead-agent.podSecurity" . | nindent 8 }}
       {{- with .Values.image.pullSecrets }}

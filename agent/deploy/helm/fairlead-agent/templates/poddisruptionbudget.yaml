@@ -14,7 +14,7 @@ spec:
   {{- end }}
   {{- end }}
   {{- if semverCompare ">=1.27-0" .Capabilities.KubeVersion.Version }}
-  # Agents are ready while they have a session: nodes can be drained although no bridge can be reached.
+  # Agents are ready only while connected. Allow node drains even when no bridge is reachable.
   unhealthyPodEvictionPolicy: AlwaysAllow
   {{- end }}
   selector:

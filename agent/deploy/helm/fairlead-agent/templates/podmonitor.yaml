@@ -15,6 +15,6 @@ spec:
       path: /metrics
       interval: {{ .Values.podMonitor.interval }}
       relabelings:
-        # What bridges and dashboards call the agent.
+        # The agent name that bridges and dashboards use.
         - {sourceLabels: [__meta_kubernetes_pod_name], targetLabel: agent}
 {{- end }}

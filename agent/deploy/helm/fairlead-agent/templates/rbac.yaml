@@ -20,7 +20,7 @@ rules: {{- include "fairlead-agent.rules" (dict "level" $level "cluster" false "
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  # A binding's role cannot be changed, so that each level has a binding of its own.
+  # roleRef is immutable, so each level has a separate binding.
   name: {{ $name }}-{{ default "extra" $level }}
   namespace: {{ $namespace }}
   labels: {{- $labels | nindent 4 }}
@@ -44,7 +44,7 @@ rules: {{- include "fairlead-agent.rules" (dict "level" $level "cluster" true "e
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  # A binding's role cannot be changed, so that each level has a binding of its own.
+  # roleRef is immutable, so each level has a separate binding.
   name: {{ .Release.Namespace }}-{{ $name }}-{{ default "extra" $level }}
   labels: {{- $labels | nindent 4 }}
 roleRef:
@@ -77,7 +77,7 @@ roleRef:
 {{- end }}
 {{- with .Values.token.certificateSecret }}
 ---
-# Where the agent keeps its certificate. A rule for create cannot name the Secret.
+# Access to the Secret that stores the agent certificate. RBAC cannot restrict create by resource name.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

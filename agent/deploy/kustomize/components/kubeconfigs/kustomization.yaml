@@ -1,5 +1,5 @@
-# Kubeconfigs from the Secret fairlead-agent-kubeconfigs, one key for each account, in /kubeconfigfiles. The agent's own service
-# account has no rights, and its token is not mounted.
+# Mounts kubeconfigs from the Secret fairlead-agent-kubeconfigs (one key per account) at /kubeconfigfiles.
+# The agent's service account has no permissions, and its token is not mounted.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

@@ -1,7 +1,8 @@
-# A client certificate in place of the enrolment token: the Secret fairlead-agent-client, of type kubernetes.io/tls, as cert-manager makes
-# it, in /etc/fairlead/client. fairlead-agent.yml then has, in place of clouddriver.auth:
+# Authenticates the agent with a client certificate instead of an enrollment token. Mounts the Secret fairlead-agent-client
+# (type kubernetes.io/tls, for example from cert-manager) at /etc/fairlead/client. In fairlead-agent.yml, replace clouddriver.auth with:
 #   clouddriver.tls: {pin: "PIN", clientCertFile: /etc/fairlead/client/tls.crt, clientKeyFile: /etc/fairlead/client/tls.key}
-# and kustomization.yaml no secretGenerator. Which accounts the certificate is for stands in the bridges' agents.certificates (docs/identity.md).
+# Remove the secretGenerator from kustomization.yaml. List the certificate's accounts in agents.certificates in the
+# bridge configuration (see docs/identity.md).
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

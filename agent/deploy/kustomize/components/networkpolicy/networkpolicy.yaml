@@ -1,5 +1,5 @@
-# Others reach the agent's metrics alone. Its other pages name accounts and operations; the node's probes and kubectl port-forward
-# still reach them. What the agent itself dials is not limited.
+# Allows ingress only to the metrics port, because the other endpoints expose account names and operations.
+# Kubelet probes and kubectl port-forward still work. Egress is not restricted.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

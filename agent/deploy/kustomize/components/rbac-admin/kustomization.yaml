@@ -1,4 +1,4 @@
-# Clouddriver may do everything.
+# Grants full access to the cluster.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

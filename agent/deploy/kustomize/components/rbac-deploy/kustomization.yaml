@@ -1,4 +1,4 @@
-# Clouddriver deploys workloads and what belongs to them.
+# Grants permission to deploy workloads and related resources.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

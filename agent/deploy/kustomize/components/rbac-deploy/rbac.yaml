@@ -3,7 +3,7 @@ kind: ClusterRole
 metadata:
   name: fairlead-agent-deploy.fairlead
 rules:
-  # What Clouddriver shows.
+  # Resources that Clouddriver displays.
   - apiGroups: [""]
     resources: [pods, services, endpoints, configmaps, serviceaccounts, persistentvolumeclaims, replicationcontrollers, events]
     verbs: [get, list, watch]
@@ -31,7 +31,7 @@ rules:
   - apiGroups: [metrics.k8s.io]
     resources: [pods]
     verbs: [get, list]
-  # What it knows of the cluster itself.
+  # Cluster metadata.
   - apiGroups: [""]
     resources: [namespaces, nodes, persistentvolumes]
     verbs: [get, list, watch]
@@ -41,7 +41,7 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses]
     verbs: [get, list, watch]
-  # What it deploys. Secrets can be read too: an apply begins with that.
+  # Resources that Clouddriver deploys. Secrets are also readable, because apply reads a resource first.
   - apiGroups: [""]
     resources: [pods, services, configmaps, secrets, serviceaccounts, persistentvolumeclaims, replicationcontrollers]
     verbs: [get, list, watch, create, update, patch, delete]

@@ -1,4 +1,4 @@
-# Clouddriver shows the cluster, and cannot change it.
+# Grants read-only access to the cluster.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

@@ -3,7 +3,7 @@ kind: ClusterRole
 metadata:
   name: fairlead-agent-view.fairlead
 rules:
-  # What Clouddriver shows.
+  # Resources that Clouddriver displays.
   - apiGroups: [""]
     resources: [pods, services, endpoints, configmaps, serviceaccounts, persistentvolumeclaims, replicationcontrollers, events]
     verbs: [get, list, watch]
@@ -31,7 +31,7 @@ rules:
   - apiGroups: [metrics.k8s.io]
     resources: [pods]
     verbs: [get, list]
-  # What it knows of the cluster itself.
+  # Cluster metadata.
   - apiGroups: [""]
     resources: [namespaces, nodes, persistentvolumes]
     verbs: [get, list, watch]
