@@ -81,7 +81,7 @@ func New(cfg *config.Config, o Options) (*Agent, error) {
 	}
 	f.tell, f.refuseAssigned = s.SetAccounts, s.RefuseAssigned
 	if len(cfg.Accounts)+len(cfg.Refused) == 0 {
-		o.Log.Warn("no account is configured (kubernetes.accounts); the agent connects and serves none")
+		o.Log.Warn("no accounts are configured in kubernetes.accounts; the agent will connect without any")
 	}
 	r := newReloader(cfg, f, func() bool { return s.State().Connected || len(s.Operations()) > 0 }, o)
 	return &Agent{
@@ -159,12 +159,12 @@ func Leave(ctx context.Context, cfg *config.Config, log *slog.Logger) error {
 	}
 	stay, err := session.Leave(ctx, connects, names)
 	for name, reason := range stay {
-		log.Warn("account stays in Clouddriver, it is not this agent's", "account", name, "reason", reason)
+		log.Warn("account was not removed from Clouddriver because it does not belong to this agent", "account", name, "reason", reason)
 	}
 	if err != nil {
 		return err
 	}
-	log.Info("accounts have left Clouddriver", "accounts", slices.DeleteFunc(names, func(name string) bool {
+	log.Info("removed accounts from Clouddriver", "accounts", slices.DeleteFunc(names, func(name string) bool {
 		return stay[name] != ""
 	}))
 	return nil

@@ -62,7 +62,7 @@ func (f *fleet) Take(a *linkv1.Assign) {
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		f.log.Warn("assigned account is not served", "account", a.GetAccount(), "revision", a.GetRevision(),
+		f.log.Warn("cannot serve dynamic account", "account", a.GetAccount(), "revision", a.GetRevision(),
 			"error", err.Error())
 		f.refuseAssigned(&linkv1.Assigned{
 			Account:  a.GetAccount(),
@@ -84,14 +84,14 @@ func (f *fleet) take(ctx context.Context, a *linkv1.Assign) error {
 		return nil // the bridge has not read yet that it is declared
 	}
 	if others >= maximumAssigned && !known {
-		return fmt.Errorf("this agent serves %d assigned accounts already", others)
+		return fmt.Errorf("this agent already serves %d dynamic accounts, which is the limit", others)
 	}
 	account, err := config.Assigned(a)
 	if err != nil {
 		return err
 	}
 	if named(cfg, account.Name) {
-		return fmt.Errorf("name: this agent's own configuration has the account %q", account.Name)
+		return fmt.Errorf("name: account %q is already defined in the agent configuration", account.Name)
 	}
 	f.mu.Lock()
 	err = f.fits(account)
@@ -113,7 +113,7 @@ func (f *fleet) take(ctx context.Context, a *linkv1.Assign) error {
 	}
 	f.mu.Unlock()
 	if latest {
-		f.log.Info("account assigned", "account", account.Name, "revision", account.Revision)
+		f.log.Info("dynamic account assigned", "account", account.Name, "revision", account.Revision)
 		f.reapply(ctx)
 	}
 	return err
@@ -138,7 +138,7 @@ func (f *fleet) fits(account config.Account) error {
 		}
 	}
 	if bytes > link.MaxDeclaredBytes {
-		return fmt.Errorf("with it the declarations of this agent's accounts would have more than %d bytes, the limit",
+		return fmt.Errorf("adding the account would exceed the limit of %d bytes for this agent's account declarations",
 			link.MaxDeclaredBytes)
 	}
 	return nil
@@ -167,7 +167,7 @@ func (f *fleet) probe(ctx context.Context, account config.Account, s settings) e
 		UserAgent:      "fairlead-agent/" + f.version,
 	})
 	if err != nil && !strings.Contains(err.Error(), access.Config.Host) { // some say which one it is
-		return fmt.Errorf("the API server %s: %w", access.Config.Host, err)
+		return fmt.Errorf("API server %s: %w", access.Config.Host, err)
 	}
 	return err
 }
@@ -181,7 +181,7 @@ func (f *fleet) Drop(account string) {
 	ctx := f.following
 	f.mu.Unlock()
 	if served && ctx != nil {
-		f.log.Info("assigned account was taken back", "account", account)
+		f.log.Info("dynamic account unassigned", "account", account)
 		f.reapply(ctx)
 	}
 }

@@ -72,7 +72,7 @@ func TestTenTimesAsManyDynamicAccountsAsAnAgentTakes(t *testing.T) {
 	}
 	for i := range 10 * limits.AssignedAccounts {
 		err := f.take(t.Context(), &linkv1.Assign{Account: fmt.Sprint("more-", i), Revision: 1})
-		if err == nil || !strings.Contains(err.Error(), "this agent serves 5000 assigned accounts already") {
+		if err == nil || !strings.Contains(err.Error(), "this agent already serves 5000 dynamic accounts") {
 			t.Fatalf("account %d: %v", i, err)
 		}
 	}
@@ -138,7 +138,7 @@ func TestADynamicAccountThatMakesTheDeclarationsTooLargeIsRefused(t *testing.T) 
 		f.wanted[name] = 2
 		err := f.take(t.Context(), &linkv1.Assign{Account: name, Revision: 2, Kubeconfig: kubeconfig,
 			Definition: fmt.Appendf(nil, `{"environment": %q}`, large)})
-		limit := fmt.Sprintf("more than %d bytes, the limit", link.MaxDeclaredBytes)
+		limit := fmt.Sprintf("exceed the limit of %d bytes", link.MaxDeclaredBytes)
 		if fits && err != nil || !fits && (err == nil || !strings.Contains(err.Error(), limit)) {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -199,10 +199,10 @@ func TestWhatIsWrongLeavesInForceWhatWas(t *testing.T) {
 	r := p.start()
 	before := p.records()
 	for content, want := range map[string]string{
-		"kubernetes: {accounts: [{name: a, kube":   "not YAML",
+		"kubernetes: {accounts: [{name: a, kube":   "invalid YAML",
 		"kubernets: {}":                            "did you mean kubernetes?",
-		"":                                         "kubernetes.accounts is not there any more",
-		"kubernetes:\n  accounts:\n":               "kubernetes.accounts is not there any more",
+		"":                                         "kubernetes.accounts is missing",
+		"kubernetes:\n  accounts:\n":               "kubernetes.accounts is missing",
 		"clouddriver: {grpc: nonsense}\n" + good:   "clouddriver.grpc",
 		"logging: {level: loud}\nkubernetes: null": "logging.level",
 	} {
@@ -252,7 +252,7 @@ func TestWhatIsWrongLeavesInForceWhatWas(t *testing.T) {
 		t.Errorf("the session was told %d times, before %d", p.told, told)
 	}
 	p.mu.Unlock()
-	if all := p.fleet.all(); !strings.Contains(all[0].problem, "its configuration is not in force") ||
+	if all := p.fleet.all(); !strings.Contains(all[0].problem, "the account's configuration was not applied") ||
 		all[0].state() != "troubled" || all[1].state() != "served" {
 		t.Errorf("%+v", all)
 	}
@@ -370,7 +370,7 @@ func TestAnAccountComesOnceItsCredentialsCanBeRead(t *testing.T) {
 		t.Fatal(got)
 	}
 	if all := p.fleet.all(); all[1].state() != "waiting" || !strings.Contains(all[1].problem,
-		"neither contexts nor clusters") {
+		"no contexts or clusters are defined") {
 		t.Errorf("%+v", all[1])
 	}
 	p.kubeconfig("bad.kubeconfig", "https://late.example.com", "x")

@@ -79,7 +79,7 @@ func (f *fleet) configure(account string, told *linkv1.AccountSettings) {
 	}
 	f.mu.Unlock()
 	if news {
-		f.log.Info("the bridge's configuration gives the account other settings", "account", account,
+		f.log.Info("applying account settings from the bridge configuration", "account", account,
 			"settings", told.String())
 	}
 }
@@ -122,7 +122,7 @@ func (f *fleet) renew(m *member, access *credentials.Access) {
 			f.complain(m, err)
 			return
 		}
-		f.log.Warn("account's credentials are for another API server: its objects are listed anew",
+		f.log.Warn("account's credentials are for a different API server; relisting all resources",
 			"account", m.account.Name, "error", err.Error())
 	}
 	f.rebuild(m, access)
@@ -204,6 +204,6 @@ func (f *fleet) replaced(account string) {
 func (f *fleet) complain(m *member, err error) {
 	m.problem = err.Error()
 	f.trouble(m)
-	f.log.Error("account's credentials cannot be used", "account", m.account.Name, "error", m.problem,
+	f.log.Error("cannot use the account's credentials", "account", m.account.Name, "error", m.problem,
 		"served_as_before", m.served != nil)
 }

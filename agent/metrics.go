@@ -21,11 +21,11 @@ func newWatches(f *fleet) *watches {
 	}
 	return &watches{
 		fleet:   f,
-		states:  desc("watches", "Kinds of all accounts, by the state of their watch.", "state"),
-		objects: desc("objects", "Objects of all accounts, by the last complete listings."),
-		relists: desc("relisted_kinds", "How often the kinds that are watched now were listed again."),
+		states:  desc("watches", "Watched kinds across all accounts, by watch state.", "state"),
+		objects: desc("objects", "Resources across all accounts, as of the last complete list of each kind."),
+		relists: desc("relisted_kinds", "Number of times that the currently watched kinds were relisted."),
 		resumes: desc("resumed_watches",
-			"How often present watches went on where the one before ended."),
+			"Number of times that the current watches resumed without a relist."),
 	}
 }
 

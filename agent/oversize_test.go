@@ -31,7 +31,7 @@ func TestAnObjectThatIsTooLargeIsReportedAndTheOthersGoOn(t *testing.T) {
 	reported := func(name string) func() bool {
 		return func() bool {
 			return log.Has(fmt.Sprintf(
-				`msg="object cannot be stored" account=acct type=deployment key=%s/%s reason="its body of 14`,
+				`msg="cannot store resource" account=acct type=deployment key=%s/%s reason="its body of 14`,
 				p.namespace, name)) &&
 				log.Has("is larger than the bridge's limit of 1048576")
 		}

@@ -75,7 +75,7 @@ func keepOf(in *config.Identity) (identity.Keep, error) {
 	}
 	access, err := rest.InClusterConfig()
 	if err != nil {
-		return nil, fmt.Errorf("clouddriver.auth.certificateSecret: %w; outside of a cluster use certificateFile", err)
+		return nil, fmt.Errorf("clouddriver.auth.certificateSecret: %w; use certificateFile when the agent runs outside a cluster", err)
 	}
 	namespace, err := ownNamespace()
 	if err != nil {
@@ -93,7 +93,7 @@ func ownNamespace() (string, error) {
 	if namespace := strings.TrimSpace(string(content)); err == nil && namespace != "" {
 		return namespace, nil
 	}
-	return "", errors.New("the pod's namespace is not known; set POD_NAMESPACE")
+	return "", errors.New("cannot determine the pod's namespace; set POD_NAMESPACE")
 }
 
 // fixed is a bearer token that does not change.

@@ -20,7 +20,7 @@ func (f *fleet) refuse(cfg *config.Config, next map[string]*member) {
 			next[r.Name] = m
 		}
 		if before[r.Name] != problem {
-			f.log.Error("account refused", "account", r.Name, "error", problem, "served_as_before", m != nil)
+			f.log.Error("account rejected", "account", r.Name, "error", problem, "served_as_before", m != nil)
 		}
 	}
 	f.spare(cfg, next, before)
@@ -39,9 +39,10 @@ func (f *fleet) spare(cfg *config.Config, next map[string]*member, before map[st
 			continue
 		}
 		next[name] = m
-		f.refused[name] = "the configuration does not name the account; it is served as before until this entry is right, which may be its own: " + cfg.Refused[i].Err.Error()
+		f.refused[name] = "the account is missing from the agent configuration, " +
+			"but is kept until this invalid entry is fixed, in case the entry refers to it: " + cfg.Refused[i].Err.Error()
 		if before[name] != f.refused[name] {
-			f.log.Warn("account stays, although the configuration does not name it: a refused entry may be its own",
+			f.log.Warn("keeping an account that is missing from the configuration, because an invalid entry may refer to it",
 				"account", name, "entry", cfg.Refused[i].Err.Error())
 		}
 	}

@@ -31,7 +31,7 @@ const (
 
 // ErrConnectsAnew ends an agent that has no session, when the configuration has another way to its bridge: the process
 // is to begin anew, with what the files say now. One that has a session goes on with it.
-var ErrConnectsAnew = errors.New("the configuration has another way to the bridge")
+var ErrConnectsAnew = errors.New("the bridge connection settings have changed")
 
 // reloader keeps the fleet as the configuration says. What cannot be read, or what looks like an accident, leaves in
 // force what was.
@@ -56,7 +56,7 @@ func newReloader(started *config.Config, f *fleet, connected func() bool, o Opti
 	r := &reloader{
 		source: o.Source, fleet: f, level: o.Level, log: o.Log, started: started, connected: connected,
 		reloads: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "fairlead_agent_config_reloads_total",
-			Help: "Changed configurations, by what became of them."}, []string{"outcome"}),
+			Help: "Configuration reloads, by outcome."}, []string{"outcome"}),
 		state: server.Config{Files: started.Files, Applied: time.Now()},
 	}
 	r.reloads.WithLabelValues("applied")
@@ -80,7 +80,7 @@ func (r *reloader) run(ctx context.Context) error {
 			alone = time.Now()
 		}
 		if r.moved.Load() && time.Since(alone) > lonely {
-			r.log.Info("the agent begins anew, because its way to the bridge has changed and there is no session")
+			r.log.Info("restarting the agent because it is disconnected and its bridge connection settings have changed")
 			return ErrConnectsAnew
 		}
 		now := r.look()
@@ -115,7 +115,7 @@ func (r *reloader) reload(ctx context.Context, changed bool) {
 		r.moved.Store(false)
 		if changed {
 			r.reloads.WithLabelValues("refused").Inc()
-			r.log.Error("configuration refused, the one before stays in force", "error", err.Error())
+			r.log.Error("configuration rejected; keeping the previous configuration", "error", err.Error())
 		}
 		r.mu.Lock()
 		r.state.Problem = err.Error()
@@ -142,7 +142,7 @@ func (r *reloader) reload(ctx context.Context, changed bool) {
 		}
 	}
 	if len(waiting) > 0 {
-		r.log.Warn("configuration has changes that take effect when the agent starts again", "sections", waiting)
+		r.log.Warn("some configuration changes require an agent restart", "sections", waiting)
 	}
 }
 
@@ -150,9 +150,9 @@ func (r *reloader) reload(ctx context.Context, changed bool) {
 func (r *reloader) accident(cfg *config.Config) error {
 	switch {
 	case len(r.started.Files) > 0 && len(cfg.Files) == 0:
-		return fmt.Errorf("the configuration has gone (it was %s)", strings.Join(r.started.Files, ", "))
+		return fmt.Errorf("the configuration no longer exists (previously loaded from %s)", strings.Join(r.started.Files, ", "))
 	case !cfg.AccountsGiven && r.fleet.serves():
-		return errors.New("kubernetes.accounts is not there any more; write `accounts: []` to take all accounts out of Clouddriver")
+		return errors.New("kubernetes.accounts is missing; set `accounts: []` to remove all accounts from Clouddriver")
 	}
 	return nil
 }
@@ -195,21 +195,22 @@ func (r *reloader) metrics(all func() []standing) []prometheus.Collector {
 	list := []prometheus.Collector{
 		r.reloads,
 		gauge("fairlead_agent_config_valid",
-			"1 while the files hold what is in force, 0 while an earlier configuration stays.",
+			"Whether the configuration files are valid and applied (1), or the agent is using a previous configuration (0).",
 			nil, func() float64 {
 				if r.shown().Problem != "" {
 					return 0
 				}
 				return 1
 			}),
-		gauge("fairlead_agent_config_applied_timestamp_seconds", "When the configuration in force was applied.", nil,
+		gauge("fairlead_agent_config_applied_timestamp_seconds", "Time when the current configuration was applied.", nil,
 			func() float64 {
 				return float64(r.shown().Applied.UnixMilli()) / 1000
 			}),
 	}
 	for _, state := range []string{"served", "waiting", "troubled", "refused"} {
 		list = append(list, gauge("fairlead_agent_accounts",
-			"Accounts of the configuration: served, waiting (for credentials), troubled (served as before, because something new is wrong), refused (by the agent or its bridge).",
+			"Configured accounts, by state: served, waiting (for credentials), troubled (served, "+
+				"but with a configuration or credentials problem), or refused (rejected by the agent or the bridge).",
 			prometheus.Labels{"state": state}, func() float64 { return float64(count(all())[state]) }))
 	}
 	return list

@@ -51,13 +51,13 @@ func oldNames() []oldName {
 		},
 		{
 			name: "kubesvc_disconnection_total",
-			help: "Sessions that ended.",
+			help: "Closed bridge sessions.",
 			of:   "fairlead_agent_disconnections_total",
 			kind: counter,
 		},
 		{
 			name:      "kubesvc_events_sent_total",
-			help:      "Rows that were sent, by kind.",
+			help:      "Cache rows sent, by kind.",
 			of:        "fairlead_agent_rows_sent_total",
 			kind:      counter,
 			labelName: "event_kind",
@@ -65,7 +65,7 @@ func oldNames() []oldName {
 		},
 		{
 			name:      "kubesvc_events_bytes_sent_total",
-			help:      "Bytes of rows that were sent, by API group.",
+			help:      "Bytes of cache rows sent, by API group.",
 			of:        "fairlead_agent_row_bytes_sent_total",
 			kind:      counter,
 			labelName: "event_group",
@@ -73,7 +73,7 @@ func oldNames() []oldName {
 		},
 		{
 			name: "kubesvc_resource_agent_total",
-			help: "Kinds that are watched.",
+			help: "Watched kinds.",
 			of:   "fairlead_agent_watches",
 			kind: gauge,
 		},
@@ -85,7 +85,7 @@ func oldNames() []oldName {
 		},
 		{
 			name: "kubesvc_watches",
-			help: "Watches that are live.",
+			help: "Active watches.",
 			of:   "fairlead_agent_watches",
 			kind: gauge,
 			keep: func(m *dto.Metric) bool { return state(m) == "live" },

@@ -15,7 +15,7 @@ func (f *fleet) readFrom(vault *secrets.Vault) bool {
 	reader, err := secrets.New(secrets.Options{Vault: vault, Cloud: f.clouds})
 	if err != nil {
 		// The configuration was checked in the same way: a file that it names has changed since.
-		f.log.Error("secrets are read as before", "error", err.Error())
+		f.log.Error("cannot apply the new secrets settings; keeping the previous settings", "error", err.Error())
 		return false
 	}
 	f.reader, f.vault = reader, vault

@@ -35,7 +35,7 @@ func newServer(
 	metrics.MustRegister(newWatches(r.fleet), r.fleet.reads)
 	metrics.MustRegister(
 		prometheus.NewGaugeFunc(
-			prometheus.GaugeOpts{Name: "fairlead_agent_info", Help: "1; the label is the agent's version.",
+			prometheus.GaugeOpts{Name: "fairlead_agent_info", Help: "Agent version, as a label. The value is always 1.",
 				ConstLabels: prometheus.Labels{"version": Version()}},
 			func() float64 { return 1 },
 		),

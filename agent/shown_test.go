@@ -23,7 +23,7 @@ func TestAccountsAreShownAsDynamicAndAsRefusedIfTheyAre(t *testing.T) {
 	if len(list) != 2 || list[0].Config.Name != "given" || !list[0].Config.Dynamic || list[1].Config.Dynamic {
 		t.Errorf("%+v", list)
 	}
-	if !strings.Contains(list[1].State.Error, "the bridge refuses the account: its token is for others") {
+	if !strings.Contains(list[1].State.Error, "the bridge rejected the account: its token is for others") {
 		t.Errorf("%+v", list[1].State)
 	}
 	if counts := count(all); counts["served"] != 1 || counts["refused"] != 1 {

@@ -44,7 +44,7 @@ func (f *fleet) all() []standing {
 func (f *fleet) wrong(m *member) string {
 	var problems []string
 	if p := f.refused[m.account.Name]; p != "" {
-		problems = append(problems, "its configuration is not in force: "+p)
+		problems = append(problems, "the account's configuration was not applied: "+p)
 	}
 	if _, p := m.keeper.Current(); p != "" {
 		problems = append(problems, p)
@@ -83,7 +83,7 @@ func judged(all []standing, refused map[string]string) []standing {
 	for i := range all {
 		if reason := refused[all[i].name]; reason != "" {
 			all[i].refused = true
-			all[i].problem = strings.TrimPrefix(all[i].problem+"; the bridge refuses the account: "+reason, "; ")
+			all[i].problem = strings.TrimPrefix(all[i].problem+"; the bridge rejected the account: "+reason, "; ")
 		}
 	}
 	return all

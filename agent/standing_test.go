@@ -39,7 +39,7 @@ func TestWhatIsWrongWithCredentialsShowsInEachView(t *testing.T) {
 	token = token[:strings.Index(token, "\n")]
 	for _, c := range []struct{ content, problem, state string }{
 		{good, "", "served"},
-		{strings.Replace(good, "clusters:", "clusters:s3cret", 1), `line 2: "clusters" needs a space after its colon`,
+		{strings.Replace(good, "clusters:", "clusters:s3cret", 1), `line 2: "clusters" needs a space after the colon`,
 			"troubled"},
 		{good, "", "served"},
 		{strings.Replace(good, token, "token: wrong-s3cret", 1), "401 Unauthorized", "troubled"},

@@ -49,7 +49,7 @@ func (t *texts) token(source config.TokenSource) (string, error) {
 		return "", err
 	}
 	if text = strings.TrimSpace(text); text == "" || strings.ContainsAny(text, " \t\r\n") {
-		return "", fmt.Errorf("secret %s must hold the token and nothing else", from)
+		return "", fmt.Errorf("secret %s must contain only the token", from)
 	}
 	return text, nil
 }

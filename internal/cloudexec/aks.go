@@ -80,12 +80,12 @@ func (a AKS) Resolve(process Process) (AKS, error) {
 	known := azureAuthorities[strings.ToLower(a.Environment)]
 	switch {
 	case a.Server == "":
-		return a, errors.New("kubelogin without --server-id")
+		return a, errors.New("kubelogin requires --server-id")
 	case a.Login != LoginWorkloadIdentity && a.Login != LoginServicePrincipal && a.Login != LoginManagedIdentity:
-		return a, fmt.Errorf("kubelogin --login %q needs a person or a program; use %s, %s or %s",
+		return a, fmt.Errorf("kubelogin --login %q requires user interaction or an external program; use %s, %s or %s",
 			a.Login, LoginWorkloadIdentity, LoginServicePrincipal, LoginManagedIdentity)
 	case known == "" && a.Authority == "":
-		return a, fmt.Errorf("kubelogin --environment %q is not known", a.Environment)
+		return a, fmt.Errorf("kubelogin --environment %q is not a known environment", a.Environment)
 	}
 	a.Authority = strings.TrimSuffix(cmp.Or(a.Authority, known), "/")
 	return a, nil

@@ -72,7 +72,7 @@ func awsAuthenticator(c Command, process Process) (Request, error) {
 		return Request{}, err
 	}
 	if *forward && *session != "" {
-		return Request{}, errors.New("arguments --forward-session-name and --session-name exclude each other")
+		return Request{}, errors.New("arguments --forward-session-name and --session-name are mutually exclusive")
 	}
 	if *cluster == "" {
 		*cluster = c.Environment.Variable(process, "KUBERNETES_AWS_AUTHENTICATOR_CLUSTER_ID")
@@ -88,7 +88,7 @@ func awsAuthenticator(c Command, process Process) (Request, error) {
 }
 
 func unnamed(argument string) error {
-	return errors.New("no cluster is named; the arguments lack " + argument)
+	return errors.New("no cluster specified; add the argument " + argument)
 }
 
 // regions are parts of the host names by which AWS is asked: one must not lead elsewhere.
@@ -97,11 +97,11 @@ var regions = regexp.MustCompile(`^(?i)[a-z0-9]+(-[a-z0-9]+)*$`)
 func eks(cluster string, who AWS) (Request, error) {
 	for _, given := range [][2]string{
 		{"argument --region", who.Region},
-		{"variable AWS_REGION of exec.env", who.Environment["AWS_REGION"]},
-		{"variable AWS_DEFAULT_REGION of exec.env", who.Environment["AWS_DEFAULT_REGION"]},
+		{"variable AWS_REGION in exec.env", who.Environment["AWS_REGION"]},
+		{"variable AWS_DEFAULT_REGION in exec.env", who.Environment["AWS_DEFAULT_REGION"]},
 	} {
 		if given[1] != "" && !regions.MatchString(given[1]) {
-			return Request{}, errors.New(given[0] + " names no region of AWS")
+			return Request{}, errors.New(given[0] + " is not a valid AWS region")
 		}
 	}
 	return Request{EKS: &EKS{Cluster: cluster, AWS: who}}, nil

@@ -25,7 +25,7 @@ type Command struct {
 }
 
 // Secret is what a kubeconfig is called that is a secret somewhere, for Command.Confined.
-const Secret = "a kubeconfig that is a secret"
+const Secret = "a kubeconfig from a secret store"
 
 // program is one of those that are known.
 type program struct {
@@ -83,7 +83,7 @@ func (c Command) Read(process Process) (Request, error) {
 	}
 	var misread notUnderstood
 	if errors.As(err, &misread) {
-		return Request{}, &NotUnderstood{fmt.Sprintf("%s: %s; understood is: %s", name, err, known.usual)}
+		return Request{}, &NotUnderstood{fmt.Sprintf("%s: %s; supported usage: %s", name, err, known.usual)}
 	}
 	return asked, err
 }
@@ -112,9 +112,9 @@ func (c Command) check(known program) error {
 		}
 		if !understood && slices.ContainsFunc(known.refused,
 			func(start string) bool { return strings.HasPrefix(name, start) }) {
-			return notUnderstood("variable " + name + " of exec.env is not understood")
+			return notUnderstood("variable " + name + " in exec.env is not supported")
 		}
-		if err := c.confine("variable "+name+" of exec.env", kind); err != nil {
+		if err := c.confine("variable "+name+" in exec.env", kind); err != nil {
 			return err
 		}
 	}
@@ -125,7 +125,7 @@ func (c Command) confine(what string, k kind) error {
 	if c.Confined == "" || k == value {
 		return nil
 	}
-	return notUnderstood(what + ": " + c.Confined + " may name no files and no addresses")
+	return notUnderstood(what + ": " + c.Confined + " cannot reference files or URLs")
 }
 
 // arguments are a program's, as it defines them itself.
@@ -166,7 +166,7 @@ func (a arguments) off(name string) { a.BoolFunc(name, "", onlyOff) }
 
 func onlyOff(given string) error {
 	if on, err := strconv.ParseBool(given); err != nil || on {
-		return errors.New("it may only be off")
+		return errors.New("only false is supported")
 	}
 	return nil
 }
@@ -182,14 +182,14 @@ func (a arguments) read(c Command, rest ...string) error {
 	switch err := a.Parse(c.Arguments); {
 	case errors.As(err, &unknown):
 		return notUnderstood("argument " + dashed(unknown.GetSpecifiedName(), unknown.GetSpecifiedShortnames()) +
-			" is not understood")
+			" is not supported")
 	case errors.As(err, &valueless):
 		return notUnderstood("argument " + dashed(valueless.GetSpecifiedName(), valueless.GetSpecifiedShortnames()) +
-			" lacks its value")
+			" requires a value")
 	case errors.As(err, &invalid):
-		return notUnderstood("argument --" + invalid.GetFlag().Name + " is not understood with this value")
+		return notUnderstood("argument --" + invalid.GetFlag().Name + " has an unsupported value")
 	case err != nil, !slices.Equal(a.Args(), rest):
-		return notUnderstood("these arguments are not understood")
+		return notUnderstood("these arguments are not supported")
 	}
 	var err error
 	a.Visit(func(f *pflag.Flag) { err = errors.Join(err, c.confine("argument --"+f.Name, a.kinds[f.Name])) })

@@ -86,7 +86,7 @@ func TestVariablesThatWouldMakeAnotherTokenAreRefusedByName(t *testing.T) {
 	} {
 		for variable := range strings.FieldsSeq(variables) {
 			err := tokens(name, enough[name], Environment{variable: hidden}, false)
-			if err == nil || !strings.Contains(err.Error(), "variable "+variable+" of exec.env") ||
+			if err == nil || !strings.Contains(err.Error(), "variable "+variable+" in exec.env") ||
 				strings.Contains(err.Error(), hidden) {
 				t.Errorf("%s with %s: %v", name, variable, err)
 			}

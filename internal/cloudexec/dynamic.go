@@ -14,7 +14,7 @@ import (
 const dynamic = "a dynamic account's kubeconfig"
 
 // WaysOut is what to do with a dynamic account whose kubeconfig has a command that no agent stands in for.
-const WaysOut = "use a token or a certificate in the kubeconfig, or an account in the agent's own file"
+const WaysOut = "use a token or a certificate in the kubeconfig, or define the account in the agent configuration"
 
 // Terms are on what an agent makes tokens for a dynamic account.
 type Terms struct {
@@ -48,12 +48,12 @@ func Given(e *kubeconfig.Exec) Command {
 func terms(c *kubeconfig.Context) (Terms, error) {
 	command := Given(c.User.Exec)
 	if !command.Known() {
-		return Terms{}, errors.New(dynamic + " runs no programs (agents stand in for those of EKS, GKE and AKS alone)")
+		return Terms{}, errors.New(dynamic + " cannot run exec plugins (only the built-in EKS, GKE and AKS authentication is supported)")
 	}
 	// A proxy sees no token. But agents go only where accounts.dynamic.servers lets them.
 	for _, name := range []string{"HTTPS_PROXY", "https_proxy"} {
 		if command.Environment.Has(name) {
-			return Terms{}, fmt.Errorf("variable %s of exec.env: %s names no proxy; the agent's own is used", name, dynamic)
+			return Terms{}, fmt.Errorf("variable %s in exec.env: %s cannot set a proxy; the agent's proxy settings apply", name, dynamic)
 		}
 	}
 	asked, err := command.Read(nil)
@@ -65,8 +65,7 @@ func terms(c *kubeconfig.Context) (Terms, error) {
 	}
 	proven, err := asked.proven(&c.Cluster)
 	if err != nil {
-		return Terms{}, fmt.Errorf("%s would get tokens of the agent's own identity, since the kubeconfig does not bring "+
-			"a whole one; %w", command.program(), err)
+		return Terms{}, fmt.Errorf("%s would use the agent's cloud identity, because the kubeconfig does not include a complete identity; %w", command.program(), err)
 	}
 	return Terms{Named: !proven}, nil
 }
@@ -85,11 +84,11 @@ var (
 	// https://docs.aws.amazon.com/eks/latest/userguide/cluster-endpoint.html
 	amazon = provider{"EKS", regexp.MustCompile(`^[a-z0-9.-]+\.([a-z0-9-]+\.eks\.amazonaws\.com(\.cn)?|` +
 		`eks-cluster\.[a-z0-9-]+\.api\.(aws|amazonwebservices\.com\.cn))$`),
-		"*.REGION.eks.amazonaws.com, *.eks-cluster.REGION.api.aws, and those in China"}
+		"*.REGION.eks.amazonaws.com, *.eks-cluster.REGION.api.aws, or the equivalents in China"}
 	// https://learn.microsoft.com/en-us/azure/aks/outbound-rules-control-egress
 	microsoft = provider{"AKS", regexp.MustCompile(`^[a-z0-9.-]+\.(azmk8s\.io|azmk8s\.us|` +
 		`cx\.aks\.containerservice\.azure\.us|cx\.prod\.service\.azk8s\.cn)$`),
-		"*.azmk8s.io, and those of Azure Government and in China"}
+		"*.azmk8s.io, or the equivalents in Azure Government and China"}
 	// https://cloud.google.com/kubernetes-engine/docs/concepts/network-isolation; other endpoints are IP addresses
 	gcloud = provider{"GKE", regexp.MustCompile(`^[a-z0-9.-]+\.gke\.goog$`), "*.gke.goog"}
 )
@@ -109,18 +108,17 @@ func (r Request) provider() provider {
 func (r Request) proven(c *kubeconfig.Cluster) (bool, error) {
 	address, err := url.Parse(c.Server)
 	if err != nil || address.Host == "" {
-		return false, errors.New("server: is no address")
+		return false, errors.New("server: invalid URL")
 	}
 	switch {
 	case address.Scheme != "https":
-		return false, errors.New("server: these go by https alone")
+		return false, errors.New("server: the agent's tokens are sent only over HTTPS")
 	case c.Insecure:
-		return false, errors.New("insecure-skip-tls-verify (insecure: true in the account): these go to a server alone " +
-			"whose certificate is checked")
+		return false, errors.New("insecure-skip-tls-verify (insecure: true in the account): the agent's tokens are sent only to servers with a verified certificate")
 	case c.ServerName != "":
-		return false, errors.New("tls-server-name: these go to a server alone whose certificate has the server's own name")
+		return false, errors.New("tls-server-name: the agent's tokens are sent only to servers whose certificate matches their host name")
 	case c.ProxyURL != "":
-		return false, errors.New("proxy-url: these go through no proxy but the agent's own")
+		return false, errors.New("proxy-url: the agent's tokens are sent only through the agent's own proxy")
 	}
 	owner := r.provider()
 	switch {
@@ -129,6 +127,6 @@ func (r Request) proven(c *kubeconfig.Cluster) (bool, error) {
 	case r.GKE != nil:
 		return false, nil
 	}
-	return false, fmt.Errorf("server: these go to API servers of %s alone (%s), and %s is none", owner.name, owner.shown,
+	return false, fmt.Errorf("server: the agent's tokens are sent only to %s API servers (%s), not to %s", owner.name, owner.shown,
 		address.Host)
 }

@@ -76,7 +76,7 @@ func TestWhereAPartOfTheIdentityIsTheAgentsOnlyTheCloudsOwnServersMayBeNamed(t *
 		{"https://azmk8s.io.example.com", azure + "msi", nil},
 	} {
 		terms, err := Dynamic(given(c.server, c.command, c.variables...))
-		if err == nil || !strings.Contains(err.Error(), "the agent's own identity") ||
+		if err == nil || !strings.Contains(err.Error(), "the agent's cloud identity") ||
 			!strings.Contains(err.Error(), WaysOut) || strings.Contains(err.Error(), hidden) {
 			t.Errorf("%s %s %v: %+v %v", c.server, c.command, c.variables, terms, err)
 		}
@@ -115,7 +115,7 @@ func TestTheAgentsOwnIdentityIsShownToNobodyWhoHasNotProvenToBeTheServer(t *test
 		"insecure-skip-tls-verify": func(c *kubeconfig.Cluster) { c.Insecure = true },
 		"proxy-url":                func(c *kubeconfig.Cluster) { c.ProxyURL = "http://proxy.example.com" },
 		"tls-server-name":          func(c *kubeconfig.Cluster) { c.ServerName = "example.com" },
-		"https":                    func(c *kubeconfig.Cluster) { c.Server = strings.Replace(c.Server, "https", "http", 1) },
+		"HTTPS":                    func(c *kubeconfig.Cluster) { c.Server = strings.Replace(c.Server, "https", "http", 1) },
 	} {
 		for server, command := range map[string]string{"https://a.eu-west-1.eks.amazonaws.com": aws,
 			"https://a.azmk8s.io": azure + "msi", "https://34.1.2.3": google} {
@@ -132,17 +132,17 @@ func TestTheAgentsOwnIdentityIsShownToNobodyWhoHasNotProvenToBeTheServer(t *test
 func TestADynamicAccountsKubeconfigNamesNoProgramsFilesOrAddresses(t *testing.T) {
 	const server = "https://a.eu-west-1.eks.amazonaws.com"
 	for want, c := range map[string]*kubeconfig.Context{
-		"runs no programs": given(server, "/bin/"+hidden),
-		"variable AWS_WEB_IDENTITY_TOKEN_FILE of exec.env: a dynamic account's kubeconfig may name no files": given(server,
+		"cannot run exec plugins": given(server, "/bin/"+hidden),
+		"variable AWS_WEB_IDENTITY_TOKEN_FILE in exec.env: a dynamic account's kubeconfig cannot reference files": given(server,
 			aws, "AWS_WEB_IDENTITY_TOKEN_FILE=/"+hidden),
-		"argument --ca-bundle: a dynamic account's kubeconfig may name no files": given(server, aws+" --ca-bundle=/x"),
+		"argument --ca-bundle: a dynamic account's kubeconfig cannot reference files": given(server, aws+" --ca-bundle=/x"),
 		"argument --authority-host":         given("https://a.azmk8s.io", azure+"spn --authority-host=https://"+hidden),
 		"variable GCE_METADATA_HOST":        given(server, google, "GCE_METADATA_HOST="+hidden),
-		"variable HTTPS_PROXY of exec.env":  given(server, aws, "HTTPS_PROXY=http://"+hidden),
-		"variable https_proxy of exec.env":  given(server, aws, "https_proxy=http://"+hidden),
+		"variable HTTPS_PROXY in exec.env":  given(server, aws, "HTTPS_PROXY=http://"+hidden),
+		"variable https_proxy in exec.env":  given(server, aws, "https_proxy=http://"+hidden),
 		"argument --debug is not":           given(server, aws+" --debug"),
 		"these arguments are not":           given(server, "aws s3 ls"),
-		"variable AWS_ENDPOINT_URL_STS of ": given(server, aws, "AWS_ENDPOINT_URL_STS=https://"+hidden),
+		"variable AWS_ENDPOINT_URL_STS in ": given(server, aws, "AWS_ENDPOINT_URL_STS=https://"+hidden),
 	} {
 		_, err := Dynamic(c)
 		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), WaysOut) ||

@@ -71,13 +71,11 @@ const (
 func (p *Provider) Check() error {
 	switch {
 	case p.Name != "oidc":
-		return fmt.Errorf("auth-provider: %q: Kubernetes clients know only oidc by now; use a token, a certificate "+
-			"or an exec plugin", p.Name)
+		return fmt.Errorf("auth-provider: %q is not supported (Kubernetes clients now support only oidc); use a token, a certificate or an exec plugin", p.Name)
 	case p.Config[Issuer] == "" || p.Config[clientID] == "":
-		return fmt.Errorf("auth-provider: oidc needs %s and %s", Issuer, clientID)
+		return fmt.Errorf("auth-provider: oidc requires %s and %s", Issuer, clientID)
 	case p.Config[idToken] == "" && p.Config[refresh] == "":
-		return fmt.Errorf("auth-provider: oidc has neither %s nor %s: log in once with the tool that made the "+
-			"kubeconfig", idToken, refresh)
+		return fmt.Errorf("auth-provider: oidc has neither %s nor %s; log in once with the tool that created the kubeconfig", idToken, refresh)
 	}
 	return nil
 }
@@ -105,7 +103,7 @@ func (f *File) Context(name string) (*Context, error) {
 		name = f.Current
 	}
 	if name == "" {
-		return nil, fmt.Errorf("has no current-context: name one of its contexts in the account's context%s",
+		return nil, fmt.Errorf("current-context is not set; select a context with the account's context setting%s",
 			listed(f.contexts))
 	}
 	chosen, err := pick(f.contexts, "context", name)
@@ -122,24 +120,24 @@ func (f *File) Context(name string) (*Context, error) {
 		*text = strings.TrimSpace(*text)
 	}
 	if c.ClusterName == "" {
-		return nil, fmt.Errorf("context %q: %snames no cluster", name, at(chosen.line))
+		return nil, fmt.Errorf("context %q: %sno cluster is specified", name, at(chosen.line))
 	}
 	cluster, err := pick(f.clusters, "cluster", c.ClusterName)
 	if err != nil {
-		return nil, fmt.Errorf("%w, which its context %q names", err, name)
+		return nil, fmt.Errorf("%w, but context %q refers to it", err, name)
 	}
 	if err := d.cluster(cluster.body, &c.Cluster); err != nil {
 		return nil, fmt.Errorf("cluster %q: %w", c.ClusterName, err)
 	}
 	if c.Cluster.Server == "" {
-		return nil, fmt.Errorf("cluster %q: %snames no server%s", c.ClusterName, at(cluster.line), f.hint("server"))
+		return nil, fmt.Errorf("cluster %q: %sno server is specified%s", c.ClusterName, at(cluster.line), f.hint("server"))
 	}
 	if c.UserName == "" {
 		return c, nil
 	}
 	user, err := pick(f.users, "user", c.UserName)
 	if err != nil {
-		return nil, fmt.Errorf("%w, which its context %q names", err, name)
+		return nil, fmt.Errorf("%w, but context %q refers to it", err, name)
 	}
 	if err := d.user(user.body, &c.User); err != nil {
 		return nil, fmt.Errorf("user %q: %w", c.UserName, err)
@@ -150,7 +148,7 @@ func (f *File) Context(name string) (*Context, error) {
 // hint returns the notes about a key in other letters: they say why it is missing.
 func (f *File) hint(key string) string {
 	for _, n := range f.Notes {
-		if strings.HasSuffix(n, "the key is written "+key) {
+		if strings.HasSuffix(n, "the correct spelling is "+key) {
 			return " (" + n + ")"
 		}
 	}
@@ -163,14 +161,14 @@ func pick(list []entry, what, name string) (*entry, error) {
 		switch {
 		case list[i].name != name:
 		case found != nil:
-			return nil, fmt.Errorf("%shas a second %s %q; the first is in line %d: remove one", at(list[i].line),
+			return nil, fmt.Errorf("%sduplicate %s %q (first defined on line %d); remove one of them", at(list[i].line),
 				what, name, found.line)
 		default:
 			found = &list[i]
 		}
 	}
 	if found == nil {
-		return nil, fmt.Errorf("has no %s %q%s", what, name, listed(list))
+		return nil, fmt.Errorf("%s %q does not exist%s", what, name, listed(list))
 	}
 	if found.body == nil {
 		found.body = &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!null"}
@@ -191,7 +189,7 @@ func listed(list []entry) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return " (there is: " + strings.Join(names, ", ") + ")"
+	return " (available: " + strings.Join(names, ", ") + ")"
 }
 
 func (d decoder) cluster(n *yaml.Node, c *Cluster) error {
@@ -214,7 +212,7 @@ const ExecExtension = "client.authentication.k8s.io/exec"
 
 func (d decoder) extensions(n *yaml.Node, c *Cluster) error {
 	if n.Kind != yaml.SequenceNode {
-		return errors.New("want a list")
+		return errors.New("expected a list")
 	}
 	for _, item := range n.Content {
 		var name string
@@ -232,7 +230,7 @@ func (d decoder) extensions(n *yaml.Node, c *Cluster) error {
 			c.ExecConfig, err = json.Marshal(value)
 		}
 		if err != nil {
-			return errors.New("the extension " + ExecExtension + " cannot be read") // the error quotes
+			return errors.New("cannot parse the extension " + ExecExtension) // the error quotes
 		}
 	}
 	return nil
@@ -273,7 +271,7 @@ func (d decoder) exec(n *yaml.Node, e *Exec) error {
 		"interactiveMode":    &e.InteractiveMode,
 		"env": func(n *yaml.Node) error {
 			if n.Kind != yaml.SequenceNode {
-				return errors.New("want a list")
+				return errors.New("expected a list")
 			}
 			for _, item := range n.Content {
 				var v Variable

@@ -40,8 +40,7 @@ func (d decoder) members(n *yaml.Node) ([]yamltree.Key, error) {
 		was := slices.IndexFunc(list, func(m yamltree.Key) bool { return m.Name.Value == k.Name.Value })
 		if was >= 0 {
 			if list[was].Value.Value != k.Value.Value {
-				d.file.note(list[was].Name.Line, fmt.Sprintf("counts for nothing: its key is given again%s, and the "+
-					"last one counts", further(k.Name.Line)))
+				d.file.note(list[was].Name.Line, fmt.Sprintf("ignored because the key is repeated%s and the last value takes precedence", further(k.Name.Line)))
 			}
 			list = slices.Delete(list, was, was+1)
 		}
@@ -50,13 +49,13 @@ func (d decoder) members(n *yaml.Node) ([]yamltree.Key, error) {
 	return list, nil
 }
 
-var errNoKeys = errors.New("want keys with values")
+var errNoKeys = errors.New("expected a mapping")
 
 func further(line int) string {
 	if line == 0 {
 		return ""
 	}
-	return fmt.Sprintf(" in line %d", line)
+	return fmt.Sprintf(" on line %d", line)
 }
 
 func (d decoder) fill(n *yaml.Node, into fields) error {
@@ -91,7 +90,7 @@ func (d decoder) stray(m yamltree.Key, into fields) {
 	plain := func(key string) string { return strings.ToLower(strings.NewReplacer("-", "", "_", "").Replace(key)) }
 	for key := range into {
 		if plain(key) == plain(m.Name.Value) {
-			d.file.note(m.Name.Line, fmt.Sprintf("%q counts for nothing; the key is written %s", m.Name.Value, key))
+			d.file.note(m.Name.Line, fmt.Sprintf("%q is ignored; the correct spelling is %s", m.Name.Value, key))
 		}
 	}
 }
@@ -106,7 +105,7 @@ func (d decoder) set(n *yaml.Node, to any) error {
 		return to(n)
 	case *string:
 		if n.Kind != yaml.ScalarNode {
-			return errors.New("want a text")
+			return errors.New("expected a string")
 		}
 		*to = n.Value
 	case *bool:
@@ -116,16 +115,16 @@ func (d decoder) set(n *yaml.Node, to any) error {
 		case "false", "no", "off", "n":
 			*to = false
 		default:
-			return errors.New("want true or false")
+			return errors.New("expected true or false")
 		}
 	case *Data:
 		if n.Kind != yaml.ScalarNode {
-			return errors.New("want a text")
+			return errors.New("expected a string")
 		}
 		return to.read(n.Value)
 	case *[]string:
 		if n.Kind != yaml.SequenceNode {
-			return errors.New("want a list")
+			return errors.New("expected a list")
 		}
 		for _, item := range n.Content {
 			var text string
@@ -157,7 +156,7 @@ func (d decoder) set(n *yaml.Node, to any) error {
 		}
 		return err
 	default:
-		return fmt.Errorf("%T is no field", to)
+		return fmt.Errorf("unsupported field type %T", to)
 	}
 	return nil
 }
@@ -166,7 +165,7 @@ func (d decoder) set(n *yaml.Node, to any) error {
 func (d decoder) entries(to *[]entry, body string) func(*yaml.Node) error {
 	return func(n *yaml.Node) error {
 		if n.Kind != yaml.SequenceNode {
-			return errors.New("want a list")
+			return errors.New("expected a list")
 		}
 		for _, item := range n.Content {
 			item = yamltree.Value(item)
@@ -196,7 +195,7 @@ func (d *Data) read(text string) error {
 	decoded, err := base64.RawStdEncoding.DecodeString(joined)
 	var corrupt base64.CorruptInputError
 	if errors.As(err, &corrupt) {
-		return fmt.Errorf("is no base64 (character %d)", int64(corrupt)+1)
+		return fmt.Errorf("invalid base64 at character %d", int64(corrupt)+1)
 	}
 	*d = decoded
 	return err

@@ -40,7 +40,7 @@ func (c *Context) References() []Reference {
 	data := func(to *Data) func([]byte) error {
 		return func(content []byte) error {
 			if len(*to) > 0 {
-				return errors.New("is given beside its data; remove one of them")
+				return errors.New("cannot be combined with inline data; remove either the file reference or the data")
 			}
 			*to = content
 			return nil

@@ -31,7 +31,7 @@ contexts: [{name: c, context: {cluster: c, user: u}}]`
 	for change, want := range map[string]string{
 		"certificate-authority: gone.pem": "certificate-authority: open " +
 			filepath.Join(dir, "gone.pem"),
-		"certificate-authority: ca.pem, certificate-authority-data: QUJD": "given beside its data",
+		"certificate-authority: ca.pem, certificate-authority-data: QUJD": "cannot be combined with inline data",
 	} {
 		c := chosen(t, strings.Replace(content, "certificate-authority: ca.pem", change, 1))
 		c.Below(dir)

@@ -54,7 +54,7 @@ func Read(content []byte) (*File, error) {
 			return f, nil
 		}
 	}
-	return nil, fmt.Errorf("is no kubeconfig: %w", err)
+	return nil, fmt.Errorf("not a valid kubeconfig: %w", err)
 }
 
 var kindName = regexp.MustCompile(`^[A-Z][A-Za-z]{1,40}$`)
@@ -85,13 +85,13 @@ func read(content []byte) (*File, error) {
 		}
 		return nil, err
 	case kind != "" && !strings.EqualFold(kind, "Config") && kindName.MatchString(kind):
-		return nil, fmt.Errorf("its kind is %s, not Config", kind)
+		return nil, fmt.Errorf("kind is %s, expected Config", kind)
 	case kind != "" && !strings.EqualFold(kind, "Config"):
-		return nil, errors.New("its kind is not Config")
+		return nil, errors.New("kind must be Config")
 	case version != "" && version != "v1":
-		return nil, errors.New("its apiVersion is not v1")
+		return nil, errors.New("apiVersion must be v1")
 	case len(f.contexts)+len(f.clusters) == 0:
-		return nil, errors.New("it has neither contexts nor clusters")
+		return nil, errors.New("no contexts or clusters are defined")
 	}
 	return f, nil
 }
@@ -104,7 +104,7 @@ func (f *File) parse(text []byte) (*yaml.Node, error) {
 		var document yaml.Node
 		switch err := documents.Decode(&document); {
 		case errors.Is(err, io.EOF):
-			return nil, errors.New("it is empty")
+			return nil, errors.New("the file is empty")
 		case err != nil:
 			return parseAsKubectl(text)
 		case len(document.Content) > 0 && !yamltree.IsNull(document.Content[0]):
@@ -113,7 +113,7 @@ func (f *File) parse(text []byte) (*yaml.Node, error) {
 	}
 	var next yaml.Node
 	if documents.Decode(&next) == nil && len(next.Content) > 0 && !yamltree.IsNull(next.Content[0]) {
-		f.note(next.Content[0].Line, "begins another document, which counts for nothing: only the first one does")
+		f.note(next.Content[0].Line, "a second YAML document is ignored; only the first document is used")
 	}
 	return first, nil
 }
@@ -130,7 +130,7 @@ func parseAsKubectl(text []byte) (*yaml.Node, error) {
 	}
 	var document yaml.Node
 	if err := yaml.Unmarshal(converted, &document); err != nil || len(document.Content) == 0 {
-		return nil, errors.New("it is no YAML")
+		return nil, errors.New("invalid YAML")
 	}
 	withoutLines(&document)
 	return document.Content[0], nil
@@ -168,17 +168,16 @@ func syntax(text []byte, err error) error {
 		return errors.New(slip)
 	}
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("```")) {
-		return errors.New("line 1: ``` belongs to the page that the text was copied from; " +
-			"remove it, and the one at the end")
+		return errors.New("line 1: ``` is a Markdown code fence; remove it and the closing fence")
 	}
 	for i, line := range bytes.Split(text, []byte("\n")) {
 		if tabbed.Match(line) {
-			return fmt.Errorf("line %d: is indented with a tab; YAML takes only spaces", i+1)
+			return fmt.Errorf("line %d: indented with a tab; YAML requires spaces", i+1)
 		}
 	}
 	said := parserSays.FindStringSubmatch(err.Error())
 	if said == nil || !fixedText.MatchString(said[2]) {
-		return errors.New("it is no YAML")
+		return errors.New("invalid YAML")
 	}
 	if said[1] == "" {
 		return errors.New(said[2])
@@ -191,10 +190,10 @@ func missingSpace(text []byte) string {
 	for i, line := range bytes.Split(text, []byte("\n")) {
 		if found := glued.FindSubmatch(line); found != nil && known[string(found[1])] {
 			if bytes.HasSuffix(found[0], []byte("\u00A0")) {
-				return fmt.Sprintf("line %d: %q has a no-break space (U+00A0) after its colon; type a plain one", i+1,
+				return fmt.Sprintf("line %d: %q has a no-break space (U+00A0) after the colon; replace it with a regular space", i+1,
 					found[1])
 			}
-			return fmt.Sprintf("line %d: %q needs a space after its colon", i+1, found[1])
+			return fmt.Sprintf("line %d: %q needs a space after the colon", i+1, found[1])
 		}
 	}
 	return ""

@@ -151,30 +151,30 @@ contexts: [{name: a, context: {cluster: b}}]`)
 func TestWhatIsWrongIsSaidWithLineAndCauseAndWithoutTheContent(t *testing.T) {
 	with := func(old, next string) string { return strings.Replace(everything, old, next, 1) }
 	for _, c := range []struct{ content, want string }{
-		{with("- name: prod\n  cluster:", "- name:prod\n  cluster:"), `line 6: "name" needs a space after its colon`},
+		{with("- name: prod\n  cluster:", "- name:prod\n  cluster:"), `line 6: "name" needs a space after the colon`},
 		{with("current-context: prod", "current-context:\u00A0prod"),
 			`line 4: "current-context" has a no-break space`},
-		{"```yaml\n" + everything + "```\n", "line 1: ``` belongs to the page"},
-		{with("    token: s3cret", "\ttoken: s3cret"), "line 18: is indented with a tab"},
+		{"```yaml\n" + everything + "```\n", "line 1: ``` is a Markdown code fence"},
+		{with("    token: s3cret", "\ttoken: s3cret"), "line 18: indented with a tab"},
 		{with("token: s3cret", "token: 's3cret"), "line "},
 		{with("certificate-authority-data: QUJD", "certificate-authority-data: s3cret!"),
-			"certificate-authority-data: is no base64 (character 7)"},
-		{with("token: s3cret", "token: [s3cret]"), "line 18: token: want a text"},
-		{with("token: s3cret", "token: Bearer s3cret"), `line 18: token: begins with the word "Bearer"`},
+			"certificate-authority-data: invalid base64 at character 7"},
+		{with("token: s3cret", "token: [s3cret]"), "line 18: token: expected a string"},
+		{with("token: s3cret", "token: Bearer s3cret"), `line 18: token: remove the "Bearer" prefix`},
 		{with("disable-compression: true", "disable-compression: s3cret"),
-			"line 12: disable-compression: want true or false"},
+			"line 12: disable-compression: expected true or false"},
 		{with("server:", "Server:"),
-			`names no server (line 8: "Server" counts for nothing; the key is written server)`},
-		{with("current-context: prod", "current-context: s3"), `has no context "s3" (there is: prod)`},
-		{with("current-context: prod", ""), "has no current-context"},
-		{with("user: admin", "user: root"), `has no user "root" (there is: admin), which its context "prod" names`},
+			`no server is specified (line 8: "Server" is ignored; the correct spelling is server)`},
+		{with("current-context: prod", "current-context: s3"), `context "s3" does not exist (available: prod)`},
+		{with("current-context: prod", ""), "current-context is not set"},
+		{with("user: admin", "user: root"), `user "root" does not exist (available: admin), but context "prod" refers to it`},
 		{with("users:\n", "users:\n- {name: admin, user: {}}\n"),
-			`line 17: has a second user "admin"; the first is in line 16`},
-		{with("kind: Config", "kind: Secret"), "its kind is Secret, not Config"},
-		{"", "it is empty"}, {"s3cret", "want keys with values"}, {"{s3cret: s3cret}",
-			"neither contexts nor clusters"}, {"&a [*a]", "is no kubeconfig"},
-		{"clusters: {s3cret: {}}", "line 1: clusters: want a list"}, {"a: *s3cret", "is no kubeconfig"},
-		{"\x00\xff", "is no kubeconfig"},
+			`line 17: duplicate user "admin" (first defined on line 16)`},
+		{with("kind: Config", "kind: Secret"), "kind is Secret, expected Config"},
+		{"", "the file is empty"}, {"s3cret", "expected a mapping"}, {"{s3cret: s3cret}",
+			"no contexts or clusters are defined"}, {"&a [*a]", "not a valid kubeconfig"},
+		{"clusters: {s3cret: {}}", "line 1: clusters: expected a list"}, {"a: *s3cret", "not a valid kubeconfig"},
+		{"\x00\xff", "not a valid kubeconfig"},
 	} {
 		f, err := Read([]byte(c.content))
 		if err == nil {
@@ -196,8 +196,8 @@ func TestWhatCountsForNothingIsNoted(t *testing.T) {
 		t.Errorf("%+v %v", c, err)
 	}
 	notes := strings.Join(f.Notes, "\n")
-	for _, want := range []string{"another document", `line 19: "Token" counts for nothing`,
-		"line 18: counts for nothing: its key is given again in line 20"} {
+	for _, want := range []string{"a second YAML document", `line 19: "Token" is ignored`,
+		"line 18: ignored because the key is repeated on line 20"} {
 		if !strings.Contains(notes, want) || strings.Contains(notes, "s3cret") {
 			t.Errorf("%s\nwant %s", notes, want)
 		}

@@ -18,12 +18,12 @@ func Token(content []byte) (string, error) {
 	}
 	trimmed := strings.TrimSpace(string(text))
 	if first, _, more := strings.Cut(trimmed, " "); more && strings.EqualFold(first, "bearer") {
-		return "", errors.New(`begins with the word "Bearer", which clients add themselves; leave it out`)
+		return "", errors.New(`remove the "Bearer" prefix, which clients add automatically`)
 	}
 	token := strings.Join(strings.Fields(trimmed), "")
 	for i, r := range token {
 		if r > unicode.MaxASCII || unicode.IsControl(r) {
-			return "", fmt.Errorf("has the character %U at position %d, which no token has; copy it again", r, i+1)
+			return "", fmt.Errorf("invalid character %U at position %d; copy the token again", r, i+1)
 		}
 	}
 	return token, nil

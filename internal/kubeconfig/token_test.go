@@ -13,8 +13,8 @@ func TestATokenIsFreedOfWhatWrappedIt(t *testing.T) {
 		}
 	}
 	for content, want := range map[string]string{
-		"Bearer s3cret": `the word "Bearer"`, "s3cret\u200b": "U+200B at position 7", "s3\x00cret": "U+0000",
-		"s3cret\xff": "not UTF-8",
+		"Bearer s3cret": `the "Bearer" prefix`, "s3cret\u200b": "U+200B at position 7", "s3\x00cret": "U+0000",
+		"s3cret\xff": "invalid UTF-8",
 	} {
 		if _, err := Token([]byte(content)); err == nil || !strings.Contains(err.Error(), want) ||
 			strings.Contains(err.Error(), "s3") {

@@ -18,12 +18,11 @@ const (
 // Check says what is wrong with an account's labels.
 func Check(labels map[string]string) error {
 	if len(labels) > maximum {
-		return fmt.Errorf("labels: %d are too many, at most %d are taken", len(labels), maximum)
+		return fmt.Errorf("labels: too many labels (%d); the limit is %d", len(labels), maximum)
 	}
 	for _, name := range slices.Sorted(maps.Keys(labels)) {
 		if name == "" || len(name) > maximumName || len(labels[name]) > maximumValue || strings.ContainsAny(name, "= ,\n") {
-			return fmt.Errorf("labels: %q: a label's name has 1 to %d characters without '=', ',' or space, its value at "+
-				"most %d", name, maximumName, maximumValue)
+			return fmt.Errorf("labels: invalid label %q; a name must have 1 to %d characters without '=', ',' or spaces, and a value at most %d characters", name, maximumName, maximumValue)
 		}
 	}
 	return nil

@@ -72,7 +72,7 @@ func DecodeFile(file string, content []byte) ([]byte, error) {
 	return text, err
 }
 
-const codePage = "holds a character that is not UTF-8, as of an old code page (Windows-1252 and the like); save the file as UTF-8"
+const codePage = "invalid UTF-8, possibly from a legacy encoding such as Windows-1252; save the file as UTF-8"
 
 // Decode returns a text as UTF-8 without byte-order marks, its lines ending in "\n". Errors are *Error.
 func Decode(content []byte) ([]byte, error) {
@@ -109,7 +109,7 @@ func toUTF8(content []byte) ([]byte, error) {
 	return content, nil
 }
 
-const cutOff = "ends within a character; the file is not complete"
+const cutOff = "the file ends in the middle of a character and appears to be truncated"
 
 func sixteen(content []byte, order binary.ByteOrder) ([]byte, error) {
 	if len(content)%2 != 0 {

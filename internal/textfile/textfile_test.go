@@ -62,9 +62,9 @@ func TestShortTextsAreReadToo(t *testing.T) {
 
 func TestWhatCannotBeToldForCertainIsRefusedWithFileLineAndCause(t *testing.T) {
 	for content, want := range map[string]string{
-		"a: b\r\nteam: Z\xfcrich-secret\r\n": ":2: holds a character that is not UTF-8, as of an old code page",
-		"\xFF\xFEa\x00b":                     ": ends within a character",
-		"\xFF\xFE\x00\x00ab":                 ": ends within a character",
+		"a: b\r\nteam: Z\xfcrich-secret\r\n": ":2: invalid UTF-8, possibly from a legacy encoding",
+		"\xFF\xFEa\x00b":                     ": the file ends in the middle of a character",
+		"\xFF\xFE\x00\x00ab":                 ": the file ends in the middle of a character",
 	} {
 		file := filepath.Join(t.TempDir(), "f.yml")
 		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {

@@ -21,7 +21,7 @@ func Document(file string, content []byte) (*yaml.Node, error) {
 	case err != nil || len(all) == 0:
 		return nil, err
 	case len(all) > 1:
-		return nil, &Error{File: file, Line: all[1].Line, Cause: "a second YAML document; put everything into one"}
+		return nil, &Error{File: file, Line: all[1].Line, Cause: "multiple YAML documents are not supported; merge them into one"}
 	}
 	return all[0], nil
 }
@@ -108,10 +108,10 @@ func notYAML(file string, text []byte, err error) error {
 			continue
 		}
 		if cause := unseen(lines[near-1]); cause != "" {
-			return &Error{File: file, Line: near, Cause: "not YAML: " + cause}
+			return &Error{File: file, Line: near, Cause: "invalid YAML: " + cause}
 		}
 	}
-	return fmt.Errorf("%s: not YAML: %w", file, err)
+	return fmt.Errorf("%s: invalid YAML: %w", file, err)
 }
 
 // unseen tells what is wrong with a line that looks right.
@@ -121,9 +121,9 @@ func unseen(line string) string {
 	case strings.Contains(begins, "\t"):
 		return "the line is indented with a tab; use spaces"
 	case strings.HasPrefix(line[len(begins):], "```"):
-		return "the line is the fence of a page that the text was copied from; take it out"
+		return "the line is a Markdown code fence; remove it"
 	case strings.Contains(line, noBreakSpace):
-		return "the line holds a no-break space, as texts copied from a web page do; type a space"
+		return "the line contains a no-break space, which is common in text copied from web pages; replace it with a regular space"
 	}
 	return ""
 }

@@ -40,16 +40,16 @@ func TestAFileWithoutAValueHoldsNothing(t *testing.T) {
 
 func TestWhatIsNoYAMLIsToldWithLineAndCause(t *testing.T) {
 	for content, want := range map[string]string{
-		"a:\n\tb: 1\n":              "f.yml:2: not YAML: the line is indented with a tab; use spaces",
-		"a:\n  b: 1\n\tc: 2\n":      "f.yml:3: not YAML: the line is indented with a tab",
-		"```yaml\na: b\n```\n":      "f.yml:1: not YAML: the line is the fence of a page",
-		"a: b\n```\n":               "f.yml:2: not YAML: the line is the fence of a page",
-		"a: b\n---\nc: d\n":         "f.yml:3: a second YAML document; put everything into one",
-		"a: b\n---\n: :\n- x\n":     "f.yml: not YAML: ",
-		"a: b\nc: f\xfcr alle\n":    "f.yml:2: holds a character that is not UTF-8",
-		"\xFF\xFEa\x00:":            "f.yml: ends within a character",
-		"a: b\nc: [d\n":             "f.yml: not YAML: yaml: line ",
-		"\"a b\":\u00A0c\n- d: e\n": "f.yml:1: not YAML: the line holds a no-break space",
+		"a:\n\tb: 1\n":              "f.yml:2: invalid YAML: the line is indented with a tab; use spaces",
+		"a:\n  b: 1\n\tc: 2\n":      "f.yml:3: invalid YAML: the line is indented with a tab",
+		"```yaml\na: b\n```\n":      "f.yml:1: invalid YAML: the line is a Markdown code fence",
+		"a: b\n```\n":               "f.yml:2: invalid YAML: the line is a Markdown code fence",
+		"a: b\n---\nc: d\n":         "f.yml:3: multiple YAML documents are not supported; merge them into one",
+		"a: b\n---\n: :\n- x\n":     "f.yml: invalid YAML: ",
+		"a: b\nc: f\xfcr alle\n":    "f.yml:2: invalid UTF-8",
+		"\xFF\xFEa\x00:":            "f.yml: the file ends in the middle of a character",
+		"a: b\nc: [d\n":             "f.yml: invalid YAML: yaml: line ",
+		"\"a b\":\u00A0c\n- d: e\n": "f.yml:1: invalid YAML: the line contains a no-break space",
 	} {
 		if _, err := Document("f.yml", []byte(content)); err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%q:\n %v, want\n %s", content, err, want)

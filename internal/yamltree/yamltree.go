@@ -92,9 +92,9 @@ func bounded(n *yaml.Node, above map[*yaml.Node]bool, count *int, maximum int) e
 	*count++
 	switch {
 	case above[n]:
-		return fmt.Errorf("line %d: an alias that holds itself", n.Line)
+		return fmt.Errorf("line %d: an alias refers to itself", n.Line)
 	case *count > maximum:
-		return fmt.Errorf("more than %d values, aliases unfolded", maximum)
+		return fmt.Errorf("more than %d values after expanding aliases", maximum)
 	}
 	above[n] = true
 	defer delete(above, n)

@@ -65,8 +65,8 @@ func TestAliasesThatHoldThemselvesOrMultiplyAreAnError(t *testing.T) {
 		t.Error(err)
 	}
 	for text, want := range map[string]string{
-		"a: &a [*a]": "line 1: an alias that holds itself",
-		"[&a [1, 2, 3, 4], &b [*a, *a, *a, *a], [*b, *b, *b, *b]]": "more than 50 values, aliases unfolded",
+		"a: &a [*a]": "line 1: an alias refers to itself",
+		"[&a [1, 2, 3, 4], &b [*a, *a, *a, *a], [*b, *b, *b, *b]]": "more than 50 values after expanding aliases",
 	} {
 		if err := yamltree.Bounded(parse(t, text), 50); err == nil || err.Error() != want {
 			t.Errorf("%s: %v, want %s", text, err, want)

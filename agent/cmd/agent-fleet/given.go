@@ -54,6 +54,6 @@ func (g *given) serve() {
 	accounts := slices.Collect(maps.Values(g.accounts))
 	g.mu.Unlock()
 	if err := g.session.SetAccounts(accounts, nil); err != nil {
-		g.log.Error("accounts are not served", "error", err)
+		g.log.Error("cannot serve accounts", "error", err)
 	}
 }

@@ -22,11 +22,11 @@ import (
 // real, so that a machine has room for thousands.
 func rest(ctx context.Context, arguments []string) error {
 	flags := flag.NewFlagSet("agent-fleet resting", flag.ContinueOnError)
-	address := flags.String("address", "", "host and port of the bridges")
-	pin := flags.String("pin", "", "the bridges' certificate authority")
-	tokenFile := flags.String("token-file", "", "file with a token for accounts fleet-*")
-	count := flags.Int("agents", 1, "how many agents")
-	accounts := flags.Int("accounts", 1, "how many accounts over all agents")
+	address := flags.String("address", "", "bridge address, as host:port")
+	pin := flags.String("pin", "", "CA pin of the bridges")
+	tokenFile := flags.String("token-file", "", "file that contains an enrollment token for the accounts fleet-*")
+	count := flags.Int("agents", 1, "number of agents")
+	accounts := flags.Int("accounts", 1, "total number of accounts across all agents")
 	if err := flags.Parse(arguments); err != nil {
 		return err
 	}

@@ -11,22 +11,34 @@ import (
 )
 
 func configCommand(file *string) *cobra.Command {
-	parent := &cobra.Command{Use: "config", Short: "Work with the configuration", Args: cobra.NoArgs}
+	parent := &cobra.Command{
+		Use:   "config",
+		Short: "Validate the agent configuration or print its schema",
+		Example: `  # Validate a configuration file
+  fairlead-agent config check --config fairlead-agent.yml`,
+		Args: cobra.NoArgs,
+	}
 	parent.AddCommand(&cobra.Command{
 		Use:   "check",
-		Short: "Read the configuration, say what is wrong with it, and exit",
-		Long: "Reads the configuration and the kubeconfig files of its accounts as the agent would, without " +
-			"talking to anybody, and says\n" +
-			"which keys have no effect and what is wrong. For a file of the Armory Scale Agent it says which keys did " +
-			"something else there, and\n" +
-			"what has to be added. The exit code is 0 when every account can be served, as far as files tell: " +
-			"kubeconfigs that are secrets\n" +
-			"are not read, and no API server is asked.",
+		Short: "Validate the agent configuration",
+		Long: "Validate the agent configuration and the kubeconfig files of its accounts, without\n" +
+			"using the network. The output lists errors and settings that have no effect. For an\n" +
+			"Armory Scale Agent configuration, it also lists the settings that behave differently\n" +
+			"and the settings that you need to add.\n\n" +
+			"The exit code is 0 if the configuration and all accounts are valid. Kubeconfigs in\n" +
+			"secret stores are not read, and API servers are not contacted.",
+		Example: `  # Validate a configuration file
+  fairlead-agent config check --config fairlead-agent.yml
+
+  # Check what changes when you migrate from the Armory Scale Agent
+  fairlead-agent config check --config armory-agent.yml`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return check(cmd.OutOrStdout(), *file) },
 	})
 	parent.AddCommand(&cobra.Command{
-		Use: "schema", Short: "Print the configuration's JSON Schema, for editors and pipelines", Args: cobra.NoArgs,
+		Use: "schema", Short: "Print the JSON Schema of the agent configuration", Args: cobra.NoArgs,
+		Example: `  # Save the schema for use in an editor or a CI pipeline
+  fairlead-agent config schema > fairlead-agent.schema.json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			schema, err := config.Schema()
 			if err != nil {
@@ -67,7 +79,7 @@ func check(out io.Writer, file string) error {
 		}
 	}
 	for _, r := range refused {
-		fmt.Fprintf(out, "refused %s\n%v\n", cmp.Or(r.Name, "an account without a name"), r.Err)
+		fmt.Fprintf(out, "rejected %s\n%v\n", cmp.Or(r.Name, "(unnamed account)"), r.Err)
 	}
 	compare(out, settings, missing, len(refused) > 0)
 	if n := len(refused); n > 0 {
@@ -79,7 +91,7 @@ func check(out io.Writer, file string) error {
 // compare says what is another thing than in the Armory Scale Agent, and what has to be added.
 func compare(out io.Writer, settings *config.Config, missing error, refused bool) {
 	if len(settings.Changes) > 0 {
-		fmt.Fprintln(out, "\nIn the Armory Scale Agent → now:")
+		fmt.Fprintln(out, "\nChanges in behavior (Armory Scale Agent → Fairlead):")
 	}
 	for _, c := range settings.Changes {
 		fmt.Fprintln(out, c)
@@ -90,11 +102,11 @@ func compare(out io.Writer, settings *config.Config, missing error, refused bool
 	}
 	if len(add) == 0 {
 		if !refused { // what a refused account lacks stands above
-			fmt.Fprintln(out, "\nNothing has to be added.")
+			fmt.Fprintln(out, "\nNo settings need to be added.")
 		}
 		return
 	}
-	fmt.Fprintln(out, "\nTo add:")
+	fmt.Fprintln(out, "\nSettings to add:")
 	for _, text := range add {
 		fmt.Fprintln(out, text)
 	}

@@ -53,7 +53,7 @@ func (o *output) Write(line []byte) (int, error) {
 	}
 	_, err := o.file.Write(line)
 	if err != nil && !o.failing {
-		slog.New(slog.NewTextHandler(o.stderr, nil)).Warn("the log cannot be written to its file, and stays here",
+		slog.New(slog.NewTextHandler(o.stderr, nil)).Warn("cannot write to the log file; logging to standard error instead",
 			"key", "logging.file", "error", err)
 	}
 	o.failing = err != nil

@@ -23,7 +23,7 @@ func TestTheLogGoesWhereItIsWanted(t *testing.T) {
 		{config.LogFile{Path: file, Alone: true}, "one\none\n", ""},
 		// In a container whose file system is read-only, as ours are.
 		{config.LogFile{Path: "/proc/none/agent.log", Alone: true}, "one\none\n",
-			"the log cannot be written to its file, and stays here"},
+			"cannot write to the log file; logging to standard error instead"},
 	} {
 		var stderr bytes.Buffer
 		out := &output{stderr: &stderr}

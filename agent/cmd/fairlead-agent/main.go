@@ -35,8 +35,15 @@ func main() {
 func command() *cobra.Command {
 	var file string
 	root := &cobra.Command{
-		Use:           "fairlead-agent",
-		Short:         "Watches Kubernetes clusters for Clouddriver and executes its operations",
+		Use:   "fairlead-agent",
+		Short: "Watch Kubernetes clusters and run operations for Clouddriver",
+		Long: `Run the Fairlead agent. The agent connects to a bridge, watches the Kubernetes clusters
+of its accounts, and runs the operations that Clouddriver requests.`,
+		Example: `  # Run the agent with the configuration in a default location
+  fairlead-agent
+
+  # Run the agent with a specific configuration file
+  fairlead-agent --config fairlead-agent.yml`,
 		Version:       agent.Version(),
 		Args:          cobra.NoArgs,
 		SilenceErrors: true,
@@ -44,7 +51,7 @@ func command() *cobra.Command {
 		RunE:          func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), file) },
 	}
 	root.PersistentFlags().StringVar(&file, "config", "",
-		"configuration `FILE`; without it armory-agent.yml or fairlead-agent.yml is looked for in /opt/fairlead/config and /opt/armory/config")
+		"agent configuration `FILE` (default: fairlead-agent.yml or armory-agent.yml in /opt/fairlead/config or /opt/armory/config)")
 	root.AddCommand(configCommand(&file), leaveCommand(&file))
 	return root
 }
@@ -109,9 +116,13 @@ func leaveCommand(file *string) *cobra.Command {
 	var patience time.Duration
 	leave := &cobra.Command{
 		Use:   "leave",
-		Short: "Take the configuration's accounts out of Clouddriver, and exit",
-		Long: "Takes the accounts of the configuration out of Clouddriver, with everything that is cached of them, before their agent is uninstalled.\n" +
-			"Nothing in their clusters changes. An agent that still runs with these accounts brings them back when it connects again.",
+		Short: "Remove this agent's accounts from Clouddriver",
+		Long: "Remove the accounts in the agent configuration, and their cached resources, from\n" +
+			"Clouddriver. Run this command before you uninstall the agent. It does not change\n" +
+			"anything in the clusters.\n\n" +
+			"If an agent with these accounts is still running, it adds them again when it reconnects.",
+		Example: `  # Remove the accounts, retrying for up to five minutes
+  fairlead-agent leave --config fairlead-agent.yml --timeout 5m`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			settings, log, err := load(*file)
@@ -123,6 +134,6 @@ func leaveCommand(file *string) *cobra.Command {
 			return agent.Leave(ctx, settings, log)
 		},
 	}
-	leave.Flags().DurationVar(&patience, "timeout", time.Minute, "how long to try")
+	leave.Flags().DurationVar(&patience, "timeout", time.Minute, "how long to keep retrying")
 	return leave
 }

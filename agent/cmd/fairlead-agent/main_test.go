@@ -38,9 +38,10 @@ func TestConfigCheckSaysWhatTheAgentWouldDo(t *testing.T) {
 	file := write(t, "clouddriver: {insecure: true, auth: {plaintext: true}}\ntasks: {totalBudget: 1}\nkubernetes: {accounts: [{name: good, serviceAccount: true}, {name: bad, kubeconfigFile: /nonexistent/k}]}")
 	out, err := execute("config", "check", "--config", file)
 	for _, want := range []string{
-		"read    " + file + "\n", "note    tasks: obsolete", "warning clouddriver.insecure: true:", "account good\n",
-		"refused bad\n",
-		file + ":3: kubeconfigFile: stat /nonexistent/k: no such file or directory; mount the kubeconfig there",
+		"read    " + file + "\n", "note    tasks: obsolete", "warning clouddriver.insecure: TLS is disabled",
+		"account good\n",
+		"rejected bad\n",
+		file + ":3: kubeconfigFile: stat /nonexistent/k: no such file or directory; mount the kubeconfig at this path",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is not in\n%s", want, out)
@@ -65,14 +66,14 @@ func TestConfigCheckComparesWithTheArmoryScaleAgentAndEndsWithWhatIsToBeAdded(t 
 	file := write(t, "clouddriver: {grpc: 'spin-clouddriver-grpc:9091', insecure: true}\ntasks: {totalBudget: 1}\n"+
 		"kubernetes: {accounts: [{name: prod-eu, serviceAccount: true}]}")
 	out, err := execute("config", "check", "--config", file)
-	if err == nil || !strings.HasPrefix(err.Error(), "clouddriver.auth.tokenFile: missing") {
+	if err == nil || !strings.HasPrefix(err.Error(), "clouddriver.auth.tokenFile is not set") {
 		t.Error(err)
 	}
 	at := 0
 	for _, want := range []string{
 		"read    " + file + "\n", "\naccount prod-eu\n", "\nclouddriver.insecure: plaintext → TLS",
-		"\ntasks: bounded how much was listed at once → nothing: ", "\nTo add:\n",
-		"`fairlead agent join --account prod-eu`", "\nclouddriver.tls.pin: the CA PIN that `fairlead status` shows",
+		"\ntasks: limited concurrent list requests → no effect: ", "\nTo add:\n",
+		"`fairlead agent join --account prod-eu`", "\nclouddriver.tls.pin: set the CA pin from `fairlead status`",
 	} {
 		next := strings.Index(out[at:], want)
 		if next < 0 {
@@ -83,7 +84,7 @@ func TestConfigCheckComparesWithTheArmoryScaleAgentAndEndsWithWhatIsToBeAdded(t 
 	t.Setenv("FAIRLEAD_TOKEN", "flt_x")
 	t.Setenv("FAIRLEAD_PIN", "sha256:"+strings.Repeat("a", 64))
 	if out, err := execute("config", "check", "--config", file); err != nil ||
-		!strings.HasSuffix(out, "\nNothing has to be added.\n") {
+		!strings.HasSuffix(out, "\nNo settings need to be added.\n") {
 		t.Error(err, out)
 	}
 }
@@ -96,8 +97,8 @@ func TestConfigCheckDoesNotCallAFileWholeWhoseAccountLacksItsName(t *testing.T) 
 		t.Fatal(err)
 	}
 	out, err := execute("config", "check", "--config", file)
-	if err == nil || !strings.Contains(out, "refused an account without a name\n") ||
-		strings.Contains(out, "Nothing has to be added") {
+	if err == nil || !strings.Contains(out, "rejected (unnamed account)\n") ||
+		strings.Contains(out, "No settings need to be added") {
 		t.Error(err, out)
 	}
 }
@@ -125,10 +126,10 @@ func TestConfigCheckLooksIntoKubeconfigs(t *testing.T) {
   - {name: over, kubeconfigFile: DIR/over}`, "DIR", dir))
 	out, err := execute("config", "check", "--config", file)
 	for _, want := range []string{
-		"account good\n", "refused no-space\n",
-		`no-space: is no kubeconfig: line 7: "name" needs a space after its colon`,
-		"refused gone\n", `has no context "prod-2023" (there is: prod)`, "refused over\n",
-		"its token expired at 2017-07-14T02:40:00Z; put others into " + dir + "/over",
+		"account good\n", "rejected no-space\n",
+		`no-space: not a valid kubeconfig: line 7: "name" needs a space after the colon`,
+		"rejected gone\n", `context "prod-2023" does not exist (available: prod)`, "rejected over\n",
+		"the token expired at 2017-07-14T02:40:00Z; update the credentials in " + dir + "/over",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is not in\n%s", want, out)

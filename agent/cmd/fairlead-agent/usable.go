@@ -20,7 +20,7 @@ func usable(a config.Account, settings *config.Config) (notes []string, err erro
 	case a.ServiceAccount:
 		return nil, nil // only the pod has it
 	case a.KubeconfigSecret != nil:
-		return []string{"its kubeconfig is a secret, which is not looked at here"}, nil
+		return []string{"the kubeconfig is in a secret store and was not checked"}, nil
 	}
 	policy := credentials.Policy{ExecPlugins: settings.Kubernetes.ExecPlugins, Cloud: cloud.New(nil)}
 	access, err := credentials.Load(context.Background(), credentials.Spec{File: a.KubeconfigFile, Context: a.Context,
@@ -34,7 +34,7 @@ func usable(a config.Account, settings *config.Config) (notes []string, err erro
 	notes = access.Notes
 	if program := access.Config.ExecProvider; program != nil {
 		if _, missing := exec.LookPath(program.Command); missing != nil {
-			notes = append(notes, fmt.Sprintf("exec: %s is not on this machine; the agent's image must have it",
+			notes = append(notes, fmt.Sprintf("exec: %s is not installed on this machine; make sure that the agent image includes it",
 				program.Command))
 		}
 	}

@@ -22,8 +22,7 @@ const assertionLife = 10 * time.Minute
 // PEM.
 func certificateAssertion(file, client, address string, now time.Time) (string, error) {
 	if strings.HasSuffix(file, ".pfx") {
-		return "", fmt.Errorf("%s: certificates in PFX are not understood; `openssl pkcs12 -in FILE.pfx -nodes` makes "+
-			"PEM of them", file)
+		return "", fmt.Errorf("%s: PFX certificates are not supported; convert the file to PEM with `openssl pkcs12 -in FILE.pfx -nodes`", file)
 	}
 	content, err := os.ReadFile(file)
 	if err != nil {
@@ -35,7 +34,7 @@ func certificateAssertion(file, client, address string, now time.Time) (string, 
 	}
 	key, ok := pair.PrivateKey.(*rsa.PrivateKey)
 	if !ok {
-		return "", errors.New(file + ": Entra ID takes RSA keys alone")
+		return "", errors.New(file + ": Entra ID supports only RSA keys")
 	}
 	thumbprint := sha256.Sum256(pair.Certificate[0])
 	part := func(v any) string {

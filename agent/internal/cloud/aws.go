@@ -72,7 +72,7 @@ func (c *Cloud) credentials(ctx context.Context, who AWS) (aws.Credentials, awsP
 	}
 	keys, err := made.Retrieve(ctx)
 	if err != nil {
-		return aws.Credentials{}, awsPlace{}, fmt.Errorf("AWS: no credentials: %w", err)
+		return aws.Credentials{}, awsPlace{}, fmt.Errorf("AWS: cannot get credentials: %w", err)
 	}
 	c.keep(id, made)
 	return keys, made.awsPlace, nil
@@ -205,8 +205,7 @@ func (c *Cloud) ownKeys(e Environment) (aws.CredentialsProvider, error) {
 	}
 	secret := c.Variable(e, "AWS_SECRET_ACCESS_KEY", "AWS_SECRET_KEY")
 	if id == "" || secret == "" {
-		return nil, errors.New("the kubeconfig's exec.env names one of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY " +
-			"without the other")
+		return nil, errors.New("exec.env in the kubeconfig must set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither")
 	}
 	return credentials.NewStaticCredentialsProvider(id, secret,
 		c.Variable(e, "AWS_SESSION_TOKEN", "AWS_SECURITY_TOKEN")), nil

@@ -31,7 +31,7 @@ func (c *Cloud) AKSTokens(a AKS) Tokens {
 		}
 		body, err := c.do(client, request)
 		if err != nil {
-			return Token{}, fmt.Errorf("azure: no token: %w", err)
+			return Token{}, fmt.Errorf("azure: cannot get a token: %w", err)
 		}
 		return azureToken(body)
 	}
@@ -46,7 +46,7 @@ func azureToken(body []byte) (Token, error) {
 		ExpiresOn json.Number `json:"expires_on"`
 	}
 	if err := json.Unmarshal(body, &answer); err != nil || answer.AccessToken == "" {
-		return Token{}, errors.New("azure: the answer holds no token")
+		return Token{}, errors.New("azure: the response contains no token")
 	}
 	token := Token{Value: answer.AccessToken, Expires: time.Now().Add(5 * time.Minute)}
 	if seconds, err := answer.ExpiresIn.Int64(); err == nil && seconds > 0 {
@@ -72,14 +72,14 @@ func (c *Cloud) azureRequest(ctx context.Context, a AKS) (*http.Request, error) 
 	switch {
 	case a.Login == cloudexec.LoginWorkloadIdentity && a.TokenFile == "":
 		return nil, errors.New(
-			"login workloadidentity without AZURE_FEDERATED_TOKEN_FILE in the environment; label the " +
-				"pod azure.workload.identity/use")
+			"login method workloadidentity requires the environment variable AZURE_FEDERATED_TOKEN_FILE; " +
+				"add the label azure.workload.identity/use to the pod")
 	case a.Login == cloudexec.LoginServicePrincipal && a.Secret == "" && a.Certificate == "":
-		return nil, errors.New("login spn without AZURE_CLIENT_SECRET in the environment, or --client-secret")
+		return nil, errors.New("login method spn requires --client-secret or the environment variable AZURE_CLIENT_SECRET")
 	case a.Tenant == "":
-		return nil, errors.New("no tenant; name it in kubelogin's arguments (--tenant-id), or set AZURE_TENANT_ID")
+		return nil, errors.New("missing tenant ID; pass --tenant-id to kubelogin or set AZURE_TENANT_ID")
 	case a.Client == "":
-		return nil, errors.New("no client; name it in kubelogin's arguments (--client-id), or set AZURE_CLIENT_ID")
+		return nil, errors.New("missing client ID; pass --client-id to kubelogin or set AZURE_CLIENT_ID")
 	case a.Login == cloudexec.LoginWorkloadIdentity:
 		content, err := os.ReadFile(a.TokenFile) // each time: Kubernetes rotates it
 		if err != nil {
@@ -116,8 +116,7 @@ func (c *Cloud) managedIdentity(ctx context.Context, a AKS) (*http.Request, erro
 	if endpoint, secret := read("IDENTITY_ENDPOINT"), read("IDENTITY_HEADER"); endpoint != "" && secret != "" {
 		if read("IDENTITY_SERVER_THUMBPRINT") != "" {
 			return nil, errors.New(
-				"login msi: IDENTITY_SERVER_THUMBPRINT: managed identities of Service Fabric are not " +
-					"understood")
+				"login method msi does not support Service Fabric managed identities (IDENTITY_SERVER_THUMBPRINT is set)")
 		}
 		query.Set("api-version", "2019-08-01")
 		base, header, value, resource = endpoint, "X-IDENTITY-HEADER", secret, "mi_res_id"

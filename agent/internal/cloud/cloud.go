@@ -60,9 +60,9 @@ func (c *Cloud) do(client *http.Client, request *http.Request) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case len(body) > largest:
-		return nil, fmt.Errorf("%s answers with more than %d bytes", request.URL.Host, largest)
+		return nil, fmt.Errorf("the response from %s exceeds %d bytes", request.URL.Host, largest)
 	case answer.StatusCode/100 != 2:
-		return nil, fmt.Errorf("%s answers %s: %s", request.URL.Host, answer.Status, brief(body))
+		return nil, fmt.Errorf("%s returned %s: %s", request.URL.Host, answer.Status, brief(body))
 	}
 	return body, nil
 }

@@ -38,7 +38,7 @@ func (c *Cloud) way(e Environment) (func(*http.Transport), error) {
 		}
 		authorities = x509.NewCertPool()
 		if !authorities.AppendCertsFromPEM(content) {
-			return nil, errors.New(file + " holds no certificate")
+			return nil, errors.New(file + " contains no certificate")
 		}
 	}
 	proxies := httpproxy.Config{

@@ -73,11 +73,11 @@ func (c *Cloud) googleToken(ctx context.Context, g GKE) (Token, error) {
 	}
 	found, err := googleCredentials(ctx, file)
 	if err != nil {
-		return Token{}, fmt.Errorf("no credentials: %w", err)
+		return Token{}, fmt.Errorf("cannot get credentials: %w", err)
 	}
 	token, err := found.TokenSource.Token()
 	if err != nil {
-		return Token{}, fmt.Errorf("no token: %w", err)
+		return Token{}, fmt.Errorf("cannot get a token: %w", err)
 	}
 	return Token{Value: token.AccessToken, Expires: token.Expiry}, nil
 }
@@ -93,7 +93,7 @@ func googleCredentials(ctx context.Context, file string) (*google.Credentials, e
 	}
 	var kind struct{ Type google.CredentialsType }
 	if err := json.Unmarshal(content, &kind); err != nil {
-		return nil, errors.New(file + " is no file of credentials") // the parser's error may quote it
+		return nil, errors.New(file + " is not a valid credentials file") // the parser's error may quote it
 	}
 	return google.CredentialsFromJSONWithType(ctx, content, kind.Type, googleScopes...)
 }
@@ -121,14 +121,14 @@ func (c *Cloud) impersonated(ctx context.Context, client *http.Client, g GKE, ca
 	request.Header.Set("Content-Type", "application/json")
 	content, err := c.do(client, request)
 	if err != nil {
-		return Token{}, fmt.Errorf("google: no token of %s: %w", accounts[last], err)
+		return Token{}, fmt.Errorf("google: cannot get a token for %s: %w", accounts[last], err)
 	}
 	var answer struct {
 		AccessToken string
 		ExpireTime  time.Time
 	}
 	if err := json.Unmarshal(content, &answer); err != nil || answer.AccessToken == "" {
-		return Token{}, fmt.Errorf("google: the answer holds no token of %s", accounts[last])
+		return Token{}, fmt.Errorf("google: the response contains no token for %s", accounts[last])
 	}
 	return Token{Value: answer.AccessToken, Expires: answer.ExpireTime}, nil
 }

@@ -100,7 +100,7 @@ func (c *Cloud) AWSSecret(ctx context.Context, region, name string) ([]byte, err
 		SecretBinary []byte
 	}
 	if err := json.Unmarshal(answer, &secret); err != nil {
-		return nil, errors.New("secrets manager's answer is no JSON")
+		return nil, errors.New("the Secrets Manager response is not valid JSON")
 	}
 	if secret.SecretString == "" {
 		return secret.SecretBinary, nil

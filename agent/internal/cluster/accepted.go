@@ -56,12 +56,12 @@ func (c *Cluster) keepAsking(ctx context.Context) {
 		case now == "":
 			again.Reset()
 			if refused != "" {
-				c.log.Info("the API server takes the account's credentials again", "server", c.connection.server)
+				c.log.Info("API server accepts the account's credentials again", "server", c.connection.server)
 			}
 			refused = ""
 		default:
 			if refused != now {
-				c.log.Error("the account's credentials are refused", "error", now)
+				c.log.Error("API server rejected the account's credentials", "error", now)
 			}
 			refused = now
 		}
@@ -86,7 +86,7 @@ func (c *Cluster) judge(asked *route, refusal string) bool {
 	return true
 }
 
-var errUnknown = errors.New("not every kind has been asked for yet")
+var errUnknown = errors.New("access has not been checked for every kind yet")
 
 // refusal says how the API server refuses the present credentials, "" if it takes them. err: it is not known.
 func (c *Cluster) refusal(ctx context.Context) (string, error) {
@@ -108,7 +108,7 @@ func (c *Cluster) refusal(ctx context.Context) (string, error) {
 
 // unauthorized says that the API server does not know who asks, and what to do.
 func (r *route) unauthorized(now time.Time) string {
-	text := fmt.Sprintf("API server %s does not take the account's credentials (401 Unauthorized)", r.server)
+	text := fmt.Sprintf("API server %s rejected the account's credentials (401 Unauthorized)", r.server)
 	if over := r.access.Expired(now); over != "" {
 		text += ": " + over
 	}
@@ -145,12 +145,13 @@ func (c *Cluster) forbidsAll(ctx context.Context) (string, error) {
 		return everythingForbidden(c.connection.server), nil
 	}
 	return "API server " + c.connection.server +
-		" knows the account's user and forbids it everything: give it roles, as the chart's rbac.level: deploy does", nil
+		" denies the account's user access to every kind (403 Forbidden); " +
+		"grant the user RBAC permissions, for example with the Helm value rbac.level: deploy", nil
 }
 
 func everythingForbidden(server string) string {
-	return "API server " + server + " forbids every kind that it has shown: what was cached stays as it was; give " +
-		"the account its roles back"
+	return "API server " + server + " now denies access to every cached kind (403 Forbidden), so the cache is no longer updated; " +
+		"restore the account's RBAC permissions"
 }
 
 // fromCredentials is where a problem comes from that the API server has with the credentials, fromAccount one that
@@ -164,7 +165,7 @@ const (
 // cannot be used. "": nothing is.
 func (c *Cluster) Trouble(text string) {
 	if text != "" {
-		text = "served as before, since what is new cannot be used: " + text
+		text = "the account keeps its previous settings because the new configuration cannot be used: " + text
 	}
 	c.facts.problem(fromAccount, text)
 }

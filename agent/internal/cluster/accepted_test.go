@@ -62,12 +62,12 @@ func TestCredentialsThatAreRefusedAreAProblemAtOnceAndUntilTheyAreTaken(t *testi
 	b.use(access, "wrong-s3cret")
 	// No watch has ended: nobody but the agent itself has asked anything.
 	b.eventually("the bridge is told", func() bool {
-		return strings.Contains(b.problem(), "does not take the account's credentials (401 Unauthorized)")
+		return strings.Contains(b.problem(), "rejected the account's credentials (401 Unauthorized)")
 	})
 	status := b.cluster.Status()
-	if !status.Refused || !strings.Contains(status.Problem, "put others into ") ||
+	if !status.Refused || !strings.Contains(status.Problem, "update the credentials in ") ||
 		strings.Contains(status.Problem+b.logs.String(), "s3cret") ||
-		strings.Contains(status.Problem, "does not answer") {
+		strings.Contains(status.Problem, "is not responding") {
 		t.Errorf("%+v", status)
 	}
 	b.use(access, access.Config.BearerToken)
@@ -119,7 +119,7 @@ func TestALateRefusalOfFormerCredentialsIsNoProblemOfThePresentOnes(t *testing.T
 	b.use(&slow, access.Config.BearerToken)
 	passes <- struct{}{}
 	b.eventually("the present ones are being tried", func() bool { return len(came) == 2 })
-	if status := b.cluster.Status(); status.Refused || strings.Contains(b.logs.String(), "credentials are refused") {
+	if status := b.cluster.Status(); status.Refused || strings.Contains(b.logs.String(), "API server rejected the account's credentials") {
 		t.Errorf("%s\n%s", status.Problem, b.logs)
 	}
 }
@@ -129,7 +129,7 @@ func TestCredentialsThatWereNeverTakenAreAProblemAndNoSilence(t *testing.T) {
 	b.use(access, "wrong")
 	b.run()
 	b.eventually("the bridge is told", func() bool { return strings.Contains(b.problem(), "401 Unauthorized") })
-	if problem := b.problem(); strings.Contains(problem, "does not answer") {
+	if problem := b.problem(); strings.Contains(problem, "is not responding") {
 		t.Error(problem)
 	}
 	b.use(access, access.Config.BearerToken)
@@ -152,7 +152,7 @@ func TestAnAccountThatMayDoNothingSaysSoAfterTheFirstRefusal(t *testing.T) {
 	mend()
 	mend = fake.Fault(fakekube.Fault{Status: http.StatusForbidden})
 	b.ask()
-	b.eventually("the bridge is told", func() bool { return strings.Contains(b.problem(), "forbids every kind") })
+	b.eventually("the bridge is told", func() bool { return strings.Contains(b.problem(), "now denies access to every cached kind") })
 	mend()
 	b.eventually("it is over", func() bool { return b.problem() == "" })
 }
@@ -175,9 +175,9 @@ func (b *bench) ask() {
 func TestWhatIsWrongWithTheAccountItselfIsToldToTheBridgeToo(t *testing.T) {
 	b, _, _ := faked(t)
 	b.run()
-	b.cluster.Trouble("kubeconfigFile /k: is no kubeconfig: line 8")
+	b.cluster.Trouble("kubeconfigFile /k: not a valid kubeconfig: line 8")
 	b.eventually("the bridge is told", func() bool {
-		return strings.Contains(b.problem(), "served as before, since what is new cannot be used: kubeconfigFile /k")
+		return strings.Contains(b.problem(), "the account keeps its previous settings because the new configuration cannot be used: kubeconfigFile /k")
 	})
 	if s := b.cluster.Status(); s.Problem != "" {
 		t.Errorf("the agent, which knows it already, is told %q", s.Problem)

@@ -99,7 +99,7 @@ func (r *routes) close() {
 }
 
 // ErrOtherServer says that credentials are for another API server than before: that is another cluster.
-var ErrOtherServer = errors.New("the credentials are for another API server than before")
+var ErrOtherServer = errors.New("the new credentials are for a different API server")
 
 // renew takes other credentials for the same API server.
 func (r *routes) renew(access *credentials.Access) error {

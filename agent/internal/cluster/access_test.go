@@ -274,10 +274,10 @@ func TestAClusterThatIsAnotherOrAnEarlierOneIsNoticed(t *testing.T) {
 			fmt.Sprintf(list, "101", "a")}, -1},
 		"another one": {[]string{fmt.Sprintf(list, "100", "a"), "", fmt.Sprintf(list, "200", "b"),
 			fmt.Sprintf(list, "300", "c")}, 2},
-		"set back":               {[]string{fmt.Sprintf(list, "100", "a"), fmt.Sprintf(list, "90", "a")}, 1},
-		"revisions are no count": {[]string{fmt.Sprintf(list, "x100", "a"), fmt.Sprintf(list, "x90", "a")}, -1},
-		"no right to list":       {[]string{fmt.Sprintf(one, "a"), fmt.Sprintf(one, "b")}, 1},
-		"no right at all":        {[]string{"", "", fmt.Sprintf(list, "1", "a")}, -1},
+		"restored to an earlier state": {[]string{fmt.Sprintf(list, "100", "a"), fmt.Sprintf(list, "90", "a")}, 1},
+		"revisions are no count":       {[]string{fmt.Sprintf(list, "x100", "a"), fmt.Sprintf(list, "x90", "a")}, -1},
+		"no right to list":             {[]string{fmt.Sprintf(one, "a"), fmt.Sprintf(one, "b")}, 1},
+		"no right at all":              {[]string{"", "", fmt.Sprintf(list, "1", "a")}, -1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var answer string

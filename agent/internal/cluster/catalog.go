@@ -349,7 +349,7 @@ type view struct {
 	client  *discovery.DiscoveryClient
 }
 
-var errNoClient = errors.New("this view of the kinds has no client")
+var errNoClient = errors.New("this discovery cache has no REST client")
 
 var _ discovery.CachedDiscoveryInterface = view{}
 
@@ -397,7 +397,7 @@ func (v view) ServerVersion() (*version.Info, error) {
 }
 
 func (v view) OpenAPISchema() (*openapiv2.Document, error) {
-	return nil, errors.New("the OpenAPI v2 document is not read: it has megabytes, and version 3 says the same")
+	return nil, errors.New("the OpenAPI v2 document is not supported because of its size; the agent uses OpenAPI v3")
 }
 
 func (v view) OpenAPIV3() openapi.Client {

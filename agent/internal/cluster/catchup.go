@@ -11,7 +11,7 @@ import (
 )
 
 // errLate: the watch has not reached in time what the API server had.
-var errLate = errors.New("the watch is late")
+var errLate = errors.New("the watch has fallen behind")
 
 // CatchUp returns when the sink has everything that the cluster held of a kind at the given time. A watch does not say
 // how late it is. So the API server is asked for its present revision, and the watch has to reach it. If it does not,
@@ -43,7 +43,7 @@ func (c *Cluster) catchUp(ctx context.Context, s *kindState, since time.Time) er
 		if err == nil {
 			return c.reachRevision(ctx, s, since, revision)
 		}
-		c.log.Debug("the present revision cannot be read", "kind", s.get().Kind, "error", err)
+		c.log.Debug("cannot read the current resource version", "kind", s.get().Kind, "error", err)
 		if backoff.Sleep(ctx, retry.Next()) != nil {
 			return context.Cause(ctx)
 		}

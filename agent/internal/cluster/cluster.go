@@ -119,7 +119,7 @@ func New(account config.Account, o Options) (*Cluster, error) {
 	c.reach.changed = func() {
 		_, problem := c.reach.get()
 		if problem != "" {
-			problem = fmt.Sprintf("API server %s does not answer: %s", connection.server, problem)
+			problem = fmt.Sprintf("API server %s is not responding: %s", connection.server, problem)
 		}
 		c.facts.problem("reach", problem)
 	}

@@ -121,7 +121,7 @@ type bound struct {
 	remark  string
 }
 
-var errNoAnswer = errors.New("no answer within the time limit")
+var errNoAnswer = errors.New("no response within the time limit")
 
 // RoundTrip sends the request; it and the reading of its answer end with either context.
 func (b *bound) RoundTrip(req *http.Request) (*http.Response, error) {
@@ -183,8 +183,8 @@ func (b *bound) RoundTrip(req *http.Request) (*http.Response, error) {
 
 // What an API server may send is nobody's promise.
 var (
-	errStalled = errors.New("the answer stood still for too long")
-	errTooLong = fmt.Errorf("the answer has more than %d bytes", maximumWhole)
+	errStalled = errors.New("the response stalled")
+	errTooLong = fmt.Errorf("the response exceeds %d bytes", maximumWhole)
 )
 
 // patient ends a request whose answer stands still.

@@ -40,7 +40,9 @@ type unwatched struct {
 	err       error
 }
 
-func (u *unwatched) Error() string { return fmt.Sprintf("it may be listed and not watched: %v", u.err) }
+func (u *unwatched) Error() string {
+	return fmt.Sprintf("the account can list this kind but cannot watch it: %v", u.err)
+}
 func (u *unwatched) Unwrap() error { return u.err }
 
 // denial returns what is known of a namespace's refusals, counting one more.
@@ -68,7 +70,7 @@ func (w *kindWatch) refuse(ctx context.Context, err error, watching bool, wait t
 	if !w.dropped && w.refusedWhole(ctx) {
 		if !w.kept {
 			w.kept = true
-			w.cluster.log.Warn("all kinds are forbidden that were shown, and stay as they were", "kind", w.kind,
+			w.cluster.log.Warn("access to all cached kinds is forbidden; keeping the cached resources", "kind", w.kind,
 				"error", err)
 		}
 		w.cluster.judge(asked, everythingForbidden(w.cluster.connection.server))
@@ -78,7 +80,7 @@ func (w *kindWatch) refuse(ctx context.Context, err error, watching bool, wait t
 	if !w.dropped {
 		w.dropped = true
 		w.cluster.facts.problem(fromCredentials, "")
-		w.cluster.log.Warn("kind is forbidden and not shown", "kind", w.kind, "error", err,
+		w.cluster.log.Warn("access to kind is forbidden; the kind is not cached", "kind", w.kind, "error", err,
 			"retry", w.cluster.timing.deniedRetry)
 		w.sink.Drop(w.kind, "forbidden: "+err.Error())
 		w.state.progress.drop()
@@ -128,7 +130,7 @@ func (s *kindState) mayList(ctx context.Context, client *rest.RESTClient, holds 
 	return false
 }
 
-var errUnasked = errors.New("the kind has not been asked for yet")
+var errUnasked = errors.New("the kind has not been requested yet")
 
 // ask lists one object of a kind that was asked for before.
 func (s *kindState) ask(ctx context.Context, client *rest.RESTClient) error {

@@ -238,7 +238,7 @@ func (r *running) readVersion(ctx context.Context) {
 	}
 	version, err := client.ServerVersionWithContext(ctx)
 	if err != nil {
-		c.log.Debug("version of the API server", "error", err)
+		c.log.Debug("cannot get the API server version", "error", err)
 		return
 	}
 	c.facts.set(func() { c.facts.version = version.GitVersion })
@@ -277,8 +277,8 @@ func (r *running) ensureFacts(ctx context.Context, catalog *catalog) {
 				c.facts.problem("namespaces", "")
 			},
 			refused: func(reason string) {
-				c.facts.problem("namespaces", "namespaces cannot be listed ("+reason+
-					"); permit it, or list them in the account's namespaces")
+				c.facts.problem("namespaces", "cannot list namespaces ("+reason+
+					"); grant permission to list them, or specify them in the account's namespaces setting")
 			},
 		})
 	}
@@ -291,7 +291,7 @@ func (r *running) ensureFacts(ctx context.Context, catalog *catalog) {
 				c.kindsChanged()
 			},
 			refused: func(reason string) {
-				c.log.Info("definitions of custom resources cannot be listed; new ones are noticed late",
+				c.log.Info("cannot list CustomResourceDefinitions; new ones will be discovered with a delay",
 					"reason", reason)
 				c.facts.set(func() { delete(c.facts.missing, "definitions") })
 				c.mu.Lock()

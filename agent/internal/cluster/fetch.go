@@ -16,7 +16,7 @@ import (
 const few = 20
 
 // ErrHidden says that an object is there and the account's filters hide it.
-var ErrHidden = errors.New("the account does not show this object")
+var ErrHidden = errors.New("the resource is excluded from this account")
 
 // Fetch reads objects of a kind again and calls each once for every key: with the object, or with why there is none
 // (apierrors.IsNotFound, ErrHidden, or what the API server said). A few are read one by one, many by a listing. It ends
@@ -39,7 +39,7 @@ func (c *Cluster) Fetch(ctx context.Context, t cats.Type, keys []cats.Key,
 }
 
 // errAllFound ends a listing of which the rest is not wanted.
-var errAllFound = errors.New("all objects were found")
+var errAllFound = errors.New("all resources were found")
 
 type fetch struct {
 	cluster *Cluster
@@ -104,7 +104,7 @@ func (f *fetch) many(ctx context.Context, keys []cats.Key) error {
 			continue
 		}
 		if err != nil {
-			return fmt.Errorf("list %s again: %w", f.mapping.Resource.Resource, err)
+			return fmt.Errorf("relist %s: %w", f.mapping.Resource.Resource, err)
 		}
 		for _, key := range keys {
 			gone := apierrors.NewNotFound(f.mapping.Resource.GroupResource(), key.Name)

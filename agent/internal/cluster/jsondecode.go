@@ -125,9 +125,9 @@ func (d *decoder) decode(text []byte, secret, inventory bool) (map[string]any, e
 	case err != nil:
 		return nil, err
 	case value == nil:
-		return nil, errors.New("it is null")
+		return nil, errors.New("expected a JSON object, got null")
 	case !ok:
-		return nil, errors.New("it is no object")
+		return nil, errors.New("expected a JSON object")
 	}
 	return object, nil
 }

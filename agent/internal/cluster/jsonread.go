@@ -17,16 +17,16 @@ const maximumNesting = limits.ObjectDepth
 
 var (
 	// errShort: the JSON goes on where the bytes end.
-	errShort  = errors.New("the JSON ends too early")
-	errDeep   = fmt.Errorf("the JSON nests deeper than %d", maximumNesting)
-	errNumber = errors.New("invalid number in the JSON")
+	errShort  = errors.New("unexpected end of JSON")
+	errDeep   = fmt.Errorf("JSON nesting exceeds %d levels", maximumNesting)
+	errNumber = errors.New("invalid number in JSON")
 )
 
 // syntaxError is a character that cannot be where it is.
 type syntaxError struct{ character byte }
 
 func (e *syntaxError) Error() string {
-	return fmt.Sprintf("invalid character %q in the JSON", string(rune(e.character)))
+	return fmt.Sprintf("invalid character %q in JSON", string(rune(e.character)))
 }
 
 // skipValue checks the value that begins at i, and returns where it ends. A number may end with the bytes only if last.

@@ -70,7 +70,7 @@ func TestAPolicyThatChangesBringsKindsAndTakesKinds(t *testing.T) {
 	})
 	b.eventually("what is not managed has left", func() bool { return len(b.sink.paths("service", b.namespace)) == 0 })
 	if w := b.watches(); !slices.Equal(w, []cats.Type{"secret", "service"}) ||
-		b.reason("configMap") != "it is not to be cached any more" {
+		b.reason("configMap") != "the kind is no longer configured for caching" {
 		t.Error(w, b.reason("configMap"))
 	}
 	b.sink.get(func() {
@@ -295,7 +295,7 @@ func TestAKindThatMayBeListedAndNotWatchedIsDroppedAndComesWhenPermitted(t *test
 			})
 			b.run()
 			b.eventually("config maps are dropped", func() bool { return b.reason("configMap") != "" })
-			if why := b.reason("configMap"); !strings.Contains(why, "it may be listed and not watched") ||
+			if why := b.reason("configMap"); !strings.Contains(why, "the account can list this kind but cannot watch it") ||
 				!strings.Contains(why, `cannot watch resource "configmaps"`) {
 				t.Error(why)
 			}

@@ -153,9 +153,9 @@ func TestOnlyAKindThatIsForbiddenByItselfIsEmptied(t *testing.T) {
 		"one kind": {func(path string) bool {
 			return strings.HasSuffix(path, "/configmaps")
 		}, forbidden, "roles are gone", ""},
-		"every kind":                 {anything, forbidden, "", "forbids every kind"},
-		"everything, by a gateway":   {anything, `<html>sign in</html>`, "", "does not answer"},
-		"everything, by its own API": {anything, `{"error":"access_denied"}`, "", "does not answer"},
+		"every kind":                 {anything, forbidden, "", "now denies access to every cached kind"},
+		"everything, by a gateway":   {anything, `<html>sign in</html>`, "", "is not responding"},
+		"everything, by its own API": {anything, `{"error":"access_denied"}`, "", "is not responding"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b, m := meddled(t)

@@ -49,16 +49,16 @@ func newMetrics() *metrics {
 	}
 	m := &metrics{
 		requests: vec("kubernetes_requests_total",
-			"Requests to API servers, by the class of the answer's status; error: there was no answer.", "result"),
-		events: vec("watch_events_total", "Events that were read of watches, by kind; kinds beyond 64 are other.",
+			"Requests to API servers, by HTTP status class. The result is error if there was no response.", "result"),
+		events: vec("watch_events_total", "Watch events received, by kind. Kinds after the first 64 are counted as other.",
 			"kind"),
 		ends: vec("watch_ends_total",
-			"Watches and listings after which their kind is listed again, by reason.", "reason"),
+			"Watches and list requests that ended and caused a relist, by reason.", "reason"),
 		skipped: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "fairlead",
 			Subsystem: "agent",
 			Name:      "objects_unreadable_total",
-			Help:      "Objects that cannot be read. The log names the kind.",
+			Help:      "Resources that could not be decoded. The agent log shows their kind.",
 		}),
 		kinds: map[string]bool{},
 	}

@@ -38,16 +38,16 @@ func (r *running) recognise(ctx context.Context) {
 	}
 	now, err := lookAt(ctx, client.RESTClient())
 	if err != nil || now.uid == "" {
-		c.log.Debug("the cluster is known by its API server alone", "error", err)
+		c.log.Debug("cannot read the cluster ID; identifying the cluster by its API server only", "error", err)
 		return
 	}
 	known := c.uid.Load()
 	why := ""
 	switch {
 	case known != nil && *known != now.uid:
-		why = "another cluster answers at its address"
+		why = "a different cluster is now at the API server address"
 	case now.revision < r.revision && now.revision > 0:
-		why = "its state was set back to an earlier one"
+		why = "the cluster was restored to an earlier state"
 	}
 	r.revision = now.revision
 	if known == nil {
@@ -57,7 +57,7 @@ func (r *running) recognise(ctx context.Context) {
 		}
 	}
 	if why != "" && c.replaced != nil && !c.other.Swap(true) {
-		c.log.Warn("the account is watched anew", "reason", why)
+		c.log.Warn("restarting all watches for the account", "reason", why)
 		c.replaced()
 	}
 }

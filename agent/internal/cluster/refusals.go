@@ -41,7 +41,7 @@ func (b *bound) inOrder(req *http.Request) (*http.Response, error) {
 			return resp, nil
 		}
 		if b.gate.news() {
-			slog.Warn("the API server has too many requests, and operations wait for their turn", "server", req.URL.Host)
+			slog.Warn("API server is throttling requests; operations are waiting to retry", "server", req.URL.Host)
 		}
 		if time.Since(began)+pause > refusalPatience || req.Body != nil && req.GetBody == nil {
 			b.gate.leave()

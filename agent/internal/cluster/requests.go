@@ -36,7 +36,7 @@ const (
 )
 
 // errExpired: the API server does not have the history any more that a watch asks for.
-var errExpired = errors.New("the API server has compacted the history")
+var errExpired = errors.New("the resource version has expired on the API server")
 
 // source is one kind in one namespace, or in all.
 type source struct {
@@ -100,7 +100,7 @@ func (s *source) list(ctx context.Context, began func(), item func(raw []byte) e
 		}
 		count += page.Count
 		if page.ResourceVersion == "" {
-			return "", count, fmt.Errorf("list %s: the answer has no resourceVersion", s.mapping.Resource.Resource)
+			return "", count, fmt.Errorf("list %s: the response has no resourceVersion", s.mapping.Resource.Resource)
 		}
 		if page.Continue == "" {
 			return page.ResourceVersion, count, nil
@@ -127,7 +127,7 @@ func (s *source) watch(ctx context.Context, resourceVersion string, started func
 	each func(watched) (string, error)) (string, error) {
 	timeout := watchAtLeast + rand.N(watchAtLeast)
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout+watchGrace,
-		errors.New("the watch did not end when it should have"))
+		errors.New("the watch stayed open past its time limit"))
 	defer cancel()
 	body, err := s.request(metadataWatch).
 		Param("watch", "true").
@@ -163,7 +163,7 @@ func (s *source) watch(ctx context.Context, resourceVersion string, started func
 		case "ADDED", "MODIFIED", "DELETED":
 			version, err = each(watched{deleted: e.Type == "DELETED", raw: e.Object})
 		default:
-			err = fmt.Errorf("watch %s: an event of unknown type %q", s.mapping.Resource.Resource, e.Type)
+			err = fmt.Errorf("watch %s: unknown event type %q", s.mapping.Resource.Resource, e.Type)
 		}
 		if err != nil {
 			return resourceVersion, err
@@ -180,7 +180,7 @@ func expired(err error) bool { return apierrors.IsResourceExpired(err) || apierr
 func watchError(raw []byte) error {
 	var status metav1.Status
 	if err := kjson.UnmarshalCaseSensitivePreserveInts(raw, &status); err != nil {
-		return fmt.Errorf("the watch ended with an error that cannot be read: %w", err)
+		return fmt.Errorf("cannot decode the error that ended the watch: %w", err)
 	}
 	if status.Code == http.StatusGone || status.Reason == metav1.StatusReasonExpired ||
 		status.Reason == metav1.StatusReasonGone {

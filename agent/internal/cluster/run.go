@@ -76,7 +76,7 @@ func (r *running) loop(ctx context.Context) {
 		if err != nil {
 			c.reach.failed(err)
 			wait := retry.Next()
-			c.log.Warn("API server cannot be asked for its kinds", "server", c.connection.server, "error", err,
+			c.log.Warn("API discovery failed", "server", c.connection.server, "error", err,
 				"wait", wait)
 			select {
 			case <-ctx.Done():
@@ -202,7 +202,7 @@ func (r *running) reportUncached(catalog *catalog, p plan) {
 		t := r.typeOf(catalog, token)
 		if p.watch[t] == nil && p.drop[t] == "" && !slices.Contains(p.unknown, t) {
 			r.cluster.log.Info("kind is not cached", "kind", t, "reason",
-				"the account names it, and cache.policies of the bridge does not")
+				"the account includes the kind, but cache.policies in the bridge configuration does not")
 		}
 	}
 }
@@ -222,7 +222,7 @@ func (r *running) plan(catalog *catalog, candidates []candidate) plan {
 	for _, c := range candidates {
 		mapping, err := catalog.named(c.token)
 		if err != nil {
-			r.cluster.log.Error("kind cannot be resolved", "kind", c.token, "error", err)
+			r.cluster.log.Error("cannot resolve kind", "kind", c.token, "error", err)
 			continue
 		}
 		t := r.typeOf(catalog, c.token)
@@ -233,7 +233,7 @@ func (r *running) plan(catalog *catalog, candidates []candidate) plan {
 			case k == nil && catalog.mayHave(t):
 				p.unknown = append(p.unknown, t)
 			case k == nil && c.asked, k != nil && !catalog.failed[k.mapping.GroupVersionKind.Group]:
-				p.drop[t] = "the API server has no such kind; it is watched when it appears"
+				p.drop[t] = "the API server does not serve this kind; the watch will start when the kind is available"
 			}
 		case r.unwatchable(catalog, mapping) != "":
 			if c.asked || r.kinds[t] != nil {
@@ -249,9 +249,9 @@ func (r *running) plan(catalog *catalog, candidates []candidate) plan {
 		case catalog.failed[k.mapping.GroupVersionKind.Group]:
 			p.watch[t] = k.mapping
 		case r.policy != r.cluster.cachePolicy():
-			p.drop[t] = "it is not to be cached any more"
+			p.drop[t] = "the kind is no longer configured for caching"
 		default:
-			p.drop[t] = "the API server has no such kind any more"
+			p.drop[t] = "the API server no longer serves this kind"
 		}
 	}
 	return p
@@ -278,7 +278,7 @@ func groupOf(t cats.Type) string {
 
 func (r *running) unwatchable(catalog *catalog, m *meta.RESTMapping) string {
 	if r.cluster.account.OnlyNamespaced && m.Scope.Name() != meta.RESTScopeNameNamespace {
-		return "cluster-scoped, and the account is bound to namespaces (onlyNamespacedResources)"
+		return "the kind is cluster-scoped, and the account sets onlyNamespacedResources"
 	}
 	return catalog.watchable(m)
 }

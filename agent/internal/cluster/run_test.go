@@ -272,8 +272,8 @@ func TestAForbiddenKindIsDroppedAfterAWhileAndComesWhenPermitted(t *testing.T) {
 	b.eventually("namespaces are missing and it says so", func() bool {
 		var problem string
 		b.sink.get(func() { problem = b.sink.facts.GetProblem() })
-		return strings.Contains(problem, "namespaces cannot be listed") &&
-			strings.Contains(problem, "list them in the account's namespaces")
+		return strings.Contains(problem, "cannot list namespaces") &&
+			strings.Contains(problem, "specify them in the account's namespaces setting")
 	})
 	b.setRules(name, `"configmaps","services","namespaces"`)
 	b.eventually("services are live", func() bool { return b.sink.isLive("service") })

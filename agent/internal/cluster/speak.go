@@ -36,7 +36,7 @@ func (c *Client) SpeakFor(caller *linkv1.Caller, as config.Impersonation) error 
 	}
 	// Kubernetes' own users begin so; a person may have any name.
 	if strings.HasPrefix(as.Prefix+user, "system:") || strings.ContainsFunc(user+execution, unicode.IsControl) {
-		return fmt.Errorf("kubernetes.impersonate: %q is no user's name", user)
+		return fmt.Errorf("kubernetes.impersonate: invalid user name %q", user)
 	}
 	headers := http.Header{}
 	headers.Set(transport.ImpersonateUserHeader, as.Prefix+user)

@@ -13,7 +13,7 @@ import (
 // maximumObject bounds one object in a stream. etcd holds at most 1.5 MB, aggregated API servers could send anything.
 const maximumObject = limits.ObjectBytes
 
-var errTooLarge = fmt.Errorf("an object has more than %d bytes", maximumObject)
+var errTooLarge = fmt.Errorf("a resource exceeds %d bytes", maximumObject)
 
 // Page is the metadata of a part of a listing.
 type Page struct {
@@ -83,7 +83,7 @@ func readItems(r *jsonReader, page *Page, item func(raw []byte) error) error {
 		_, err := r.value()
 		return err
 	case c != '[':
-		return fmt.Errorf("items of a list are %c, not an array", c)
+		return fmt.Errorf("invalid list response: items starts with %c and is not an array", c)
 	}
 	r.at++
 	if c, err = r.peek(); err != nil {
@@ -115,7 +115,7 @@ func expect(r *jsonReader, want byte) error {
 	case err != nil:
 		return err
 	case c != want:
-		return fmt.Errorf("the API server's list has %c where %c belongs", c, want)
+		return fmt.Errorf("invalid list response from the API server: got %c, expected %c", c, want)
 	}
 	r.at++
 	return nil
@@ -212,7 +212,7 @@ func forInventory(object map[string]any, err error, kind schema.GroupVersionKind
 // named lets an object say of what kind it is.
 func named(object map[string]any, err error, kind schema.GroupVersionKind) (map[string]any, error) {
 	if err != nil {
-		return nil, fmt.Errorf("decode an object of kind %s: %w", kind.Kind, err)
+		return nil, fmt.Errorf("decode a resource of kind %s: %w", kind.Kind, err)
 	}
 	if v, _ := object["kind"].(string); v == "" {
 		object["kind"] = kind.Kind

@@ -36,10 +36,10 @@ func TestABrokenConnectionIsResumedWhereItEnded(t *testing.T) {
 	b.eventually("an object is there", func() bool { return b.sink.object("configMap", b.namespace+"/goes") != nil })
 	for round := range 3 {
 		p.set(true)
-		b.eventually("the account says that its API server does not answer", func() bool {
+		b.eventually("the account says that its API server is not responding", func() bool {
 			var problem string
 			b.sink.get(func() { problem = b.sink.facts.GetProblem() })
-			return strings.Contains(problem, "API server "+p.url()+" does not answer")
+			return strings.Contains(problem, "API server "+p.url()+" is not responding")
 		})
 		if round == 0 {
 			b.remove(b.namespace, "ConfigMap", "goes")
@@ -76,7 +76,7 @@ func TestAnAPIServerThatIsNotThereAtFirst(t *testing.T) {
 	b.eventually("the account says so", func() bool {
 		var problem string
 		b.sink.get(func() { problem = b.sink.facts.GetProblem() })
-		return strings.Contains(problem, "does not answer")
+		return strings.Contains(problem, "is not responding")
 	})
 	b.sink.get(func() {
 		if len(b.sink.begins) > 0 || len(b.sink.dropped) > 0 || len(b.sink.watches) > 0 {

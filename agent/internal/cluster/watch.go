@@ -103,11 +103,11 @@ func (w *kindWatch) run(ctx context.Context) {
 		var unwatched *unwatched
 		switch {
 		case errors.Is(err, errExpired):
-			w.state.relist("its history was compacted")
+			w.state.relist("the resource version expired")
 		case errors.Is(err, errPermitted), errors.Is(err, errRefill):
 			wait = 0
 		case errors.Is(err, errLate):
-			w.state.relist("its watch was late")
+			w.state.relist("the watch fell behind")
 			wait = 0
 		case errors.As(err, &unwatched) && unwatched.namespace != "" && len(w.namespaces) > 1:
 			w.denial(unwatched.namespace, err, true)
@@ -118,7 +118,7 @@ func (w *kindWatch) run(ctx context.Context) {
 			w.cluster.kindsChanged()
 		default:
 			w.broke(err)
-			w.cluster.log.Warn("kind is listed again", "kind", w.kind, "error", err, "wait", wait)
+			w.cluster.log.Warn("relisting kind", "kind", w.kind, "error", err, "wait", wait)
 		}
 		if backoff.Sleep(ctx, wait) != nil {
 			return
@@ -147,9 +147,9 @@ func gone(err error) bool {
 
 var (
 	// errPermitted: a namespace that was forbidden is not any more.
-	errPermitted = errors.New("a namespace is permitted now")
+	errPermitted = errors.New("a previously denied namespace is now accessible")
 	// errRefill: an object left, and another one that was left out takes its place.
-	errRefill = errors.New("there is room for objects that were left out")
+	errRefill = errors.New("there is now capacity for resources that were skipped")
 )
 
 // generation lists the kind and watches it until a watch cannot go on. live: the listing was completed.
@@ -346,7 +346,7 @@ func (w *kindWatch) follow(ctx context.Context, src *source, version string, sta
 // sinkError says that the sink did not take something.
 type sinkError struct{ err error }
 
-func (e *sinkError) Error() string { return fmt.Sprintf("hand an object on: %v", e.err) }
+func (e *sinkError) Error() string { return fmt.Sprintf("process resource: %v", e.err) }
 func (e *sinkError) Unwrap() error { return e.err }
 
 // takeListed hands an object of a listing on. It waits for room before it decodes: else each listing that waits holds a
@@ -436,7 +436,7 @@ func (w *kindWatch) leave(ctx context.Context, path string, key cats.Key) error 
 func (w *kindWatch) skip(err error) {
 	w.cluster.shared.metrics.skipped.Inc()
 	if w.state.skipped(err) {
-		w.cluster.log.Error("an object cannot be read and is left out", "kind", w.kind, "error", err)
+		w.cluster.log.Error("skipping a resource that cannot be decoded", "kind", w.kind, "error", err)
 	}
 }
 
@@ -450,11 +450,11 @@ func typeOf(m *meta.RESTMapping) cats.Type {
 func (c *catalog) watchable(m *meta.RESTMapping) string {
 	r, ok := c.resource(m.Resource)
 	if !ok {
-		return "discovery does not describe it"
+		return "the kind is missing from API discovery"
 	}
 	for _, verb := range []string{"list", "watch"} {
 		if !slices.Contains(r.Verbs, verb) {
-			return "the API server does not offer to " + verb + " it; it offers " + strings.Join(r.Verbs, ", ")
+			return "the API server does not support the verb " + verb + " for this kind; supported verbs: " + strings.Join(r.Verbs, ", ")
 		}
 	}
 	return ""

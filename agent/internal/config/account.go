@@ -117,14 +117,14 @@ func (a *Account) validate() error {
 		a.validateCredentials(),
 		exclusive("namespaces", a.Namespaces, "omitNamespaces", a.OmitNamespaces),
 		exclusive("kinds", a.Kinds, "omitKinds", a.OmitKinds),
-		matchAll("namespaces", a.Namespaces, dnsLabel, "is not a namespace's name"),
-		matchAll("omitNamespaces", a.OmitNamespaces, dnsLabel, "is not a namespace's name"),
-		matchAll("kinds", a.Kinds, kindToken, `is not a kind; write "deployment" or "CronTab.stable.example.com"`),
+		matchAll("namespaces", a.Namespaces, dnsLabel, "is not a valid namespace name"),
+		matchAll("omitNamespaces", a.OmitNamespaces, dnsLabel, "is not a valid namespace name"),
+		matchAll("kinds", a.Kinds, kindToken, `is not a valid kind; use a form such as "deployment" or "CronTab.stable.example.com"`),
 		matchAll(
 			"omitKinds",
 			a.OmitKinds,
 			kindToken,
-			`is not a kind; write "deployment" or "CronTab.stable.example.com"`,
+			`is not a valid kind; use a form such as "deployment" or "CronTab.stable.example.com"`,
 		),
 		a.validateNamespaced(),
 		labels.Check(a.Labels),
@@ -134,15 +134,15 @@ func (a *Account) validate() error {
 func (a *Account) validateName() error {
 	switch {
 	case a.Name == "":
-		return errors.New("name: missing; give the account the name that pipelines use")
+		return errors.New("name is required; set it to the account name that pipelines use")
 	case !accountName.MatchString(a.Name):
 		return fmt.Errorf(
-			"name: %q: only letters, digits, dot, underscore and dash, and a letter or digit first",
+			"name: %q must start with a letter or digit and contain only letters, digits, dots, underscores and dashes",
 			a.Name,
 		)
 	case len(a.Name) > longestName:
 		return fmt.Errorf(
-			"name: %q has %d characters, at most %d fit into Clouddriver's tables",
+			"name: %q has %d characters, but Clouddriver's cache allows at most %d",
 			a.Name,
 			len(a.Name),
 			longestName,
@@ -153,7 +153,7 @@ func (a *Account) validateName() error {
 
 func (a *Account) validateNamespaced() error {
 	if a.OnlyNamespaced && len(a.Namespaces) == 0 {
-		return errors.New("onlyNamespacedResources: the namespaces cannot be asked for then; list them in namespaces")
+		return errors.New("onlyNamespacedResources requires namespaces, because the agent cannot list namespaces in this mode")
 	}
 	return nil
 }
@@ -161,7 +161,7 @@ func (a *Account) validateNamespaced() error {
 func exclusive(oneName string, one []string, otherName string, other []string) error {
 	if len(one) > 0 && len(other) > 0 {
 		return fmt.Errorf(
-			"%s [%s] and %s [%s]: give one of them",
+			"%s [%s] and %s [%s] are mutually exclusive",
 			oneName,
 			strings.Join(one, " "),
 			otherName,
@@ -178,7 +178,7 @@ func matchAll(field string, values []string, pattern *regexp.Regexp, why string)
 		case !pattern.MatchString(v):
 			errs = append(errs, fmt.Errorf("%s: %q %s", field, v, why))
 		case slices.Contains(values[:i], v):
-			errs = append(errs, fmt.Errorf("%s: %q is given twice; remove one", field, v))
+			errs = append(errs, fmt.Errorf("%s: duplicate entry %q", field, v))
 		}
 	}
 	return errors.Join(errs...)

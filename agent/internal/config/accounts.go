@@ -60,7 +60,7 @@ func (b *builder) accounts(nodes []*yaml.Node) {
 			c.errs = append(
 				c.errs,
 				fmt.Errorf(
-					"%s: kubeconfigFile: %s is in Vault, and no Vault is configured; set secrets.vault.enabled, url and authMethod",
+					"%s: kubeconfigFile: %s refers to Vault, but Vault is not configured; set secrets.vault.enabled, url and authMethod",
 					c.where,
 					from,
 				),
@@ -74,7 +74,8 @@ func (b *builder) accounts(nodes []*yaml.Node) {
 				c.errs = append(
 					c.errs,
 					fmt.Errorf(
-						"%s: name: %q is also the account at %s (Clouddriver's tables do not tell upper from lower case); rename or remove one",
+						"%s: name: %q duplicates the account at %s (names are case-insensitive in Clouddriver's cache); "+
+							"rename or remove one of the accounts",
 						c.where,
 						c.account.Name,
 						other.where,
@@ -99,24 +100,24 @@ func (b *builder) accounts(nodes []*yaml.Node) {
 // remarks are what a person should know of an account that is served.
 func (b *builder) remarks(a *Account) {
 	if a.Permissions != nil && len(a.Permissions) == 0 {
-		b.remark(a, "permissions", "name nobody: the account is open to everybody")
+		b.remark(a, "permissions", "no roles are listed, so all users can access the account")
 	}
 	if naming := a.NamingStrategy; naming != "" && !strings.EqualFold(naming, stockNaming) {
 		b.remark(
 			a,
 			"namingStrategy",
-			fmt.Sprintf("%s: deploys follow it, and what is cached goes by %s", naming, stockNaming),
+			fmt.Sprintf("%s applies only to deployments; cached resources use %s", naming, stockNaming),
 		)
 	}
 	if a.Insecure {
-		b.remark(a, "insecure", "true: whoever answers at the API server's address gets the account's credentials")
+		b.remark(a, "insecure", "TLS verification is disabled, so any server at the API server's address can obtain the account's credentials")
 	}
 	if r := a.RawResources; len(r.GetKindExpressions()) > 0 && len(r.GetOmitKindExpressions()) > 0 {
 		// RawResourcesEndpointConfig.validate (1.28 to 2026.3) refuses an account with both.
 		b.remark(
 			a,
 			"rawResourcesEndpointConfig",
-			"kindExpressions and omitKindExpressions contradict each other, so that neither counts; give one of them",
+			"kindExpressions and omitKindExpressions are mutually exclusive, so both are ignored; set only one of them",
 		)
 		a.RawResources = nil
 	}
@@ -125,8 +126,8 @@ func (b *builder) remarks(a *Account) {
 			b.remark(
 				a,
 				"customResources",
-				fmt.Sprintf(`%s has no group: it counts only if the cluster has one custom resource of this name; `+
-					`write kinds as in "CronTab.stable.example.com"`, kind),
+				fmt.Sprintf(`%s has no API group, so it applies only if exactly one custom resource in the cluster has this name; `+
+					`include the group, as in "CronTab.stable.example.com"`, kind),
 			)
 		}
 	}
@@ -198,7 +199,7 @@ func decodeAccount(n *yaml.Node) (Account, error) {
 			errs = append(
 				errs,
 				fmt.Errorf(
-					`customResources[%d].kubernetesKind: %q: want a kind with its group, "CronTab.stable.example.com"`,
+					`customResources[%d].kubernetesKind: %q must be a kind with its API group, such as "CronTab.stable.example.com"`,
 					i,
 					c.KubernetesKind,
 				),
@@ -211,7 +212,7 @@ func decodeAccount(n *yaml.Node) (Account, error) {
 	}
 	for i, c := range d.CachingPolicies {
 		if c.KubernetesKind == "" {
-			errs = append(errs, fmt.Errorf("cachingPolicies[%d].kubernetesKind: missing", i))
+			errs = append(errs, fmt.Errorf("cachingPolicies[%d].kubernetesKind is required", i))
 		}
 		a.CachingPolicies = append(
 			a.CachingPolicies,
@@ -246,12 +247,12 @@ func rawResources(n *yaml.Node) *linkv1.RawResources {
 
 func customKind(kind, scope string) (CustomKind, error) {
 	if !kindToken.MatchString(kind) || !strings.Contains(kind, ".") {
-		return CustomKind{}, fmt.Errorf(`kind: %q: want a kind with its group, "CronTab.stable.example.com"`, kind)
+		return CustomKind{}, fmt.Errorf(`kind: %q must be a kind with its API group, such as "CronTab.stable.example.com"`, kind)
 	}
 	scopes := []string{"", "namespaced", "cluster"}
 	at := slices.Index(scopes, strings.ToLower(scope))
 	if at < 0 {
-		return CustomKind{}, fmt.Errorf("scope: %q: want Namespaced or Cluster", scope)
+		return CustomKind{}, fmt.Errorf("scope: %q must be Namespaced or Cluster", scope)
 	}
 	return CustomKind{Kind: kind, Namespaced: at < 2}, nil
 }

@@ -34,7 +34,7 @@ func TestAccountsThatHalyardWroteWithoutRestrictionsAreServedAndSaidToBeOpen(t *
 	if len(c.Refused) > 0 || len(c.Accounts) != 3 {
 		t.Fatal(c.Refused)
 	}
-	if open := "kubernetes.accounts[].permissions (team-blue, team-red): name nobody: the account is open to everybody"; !slices.Contains(
+	if open := "kubernetes.accounts[].permissions (team-blue, team-red): no roles are listed, so all users can access the account"; !slices.Contains(
 		notes(c),
 		open,
 	) {
@@ -50,7 +50,7 @@ func TestAnAuthorisationWithoutRolesNeverOpensAnAccount(t *testing.T) {
 		t,
 	).mustLoad("kubernetes:\n  accounts:\n  - name: team-blue\n    permissions:\n      READ:\n    kubeconfigFile: ROOT/kubeconfig\n")
 	if len(c.Accounts) > 0 || len(c.Refused) != 1 ||
-		!strings.HasSuffix(c.Refused[0].Err.Error(), ":5: permissions.READ: want a list of roles, got nothing") {
+		!strings.HasSuffix(c.Refused[0].Err.Error(), ":5: permissions.READ: expected a list of roles, got nothing") {
 		t.Error(c.Accounts, c.Refused)
 	}
 }
@@ -73,7 +73,7 @@ func TestTwoSpellingsOfAKeyAreOneIfTheySayTheSame(t *testing.T) {
 	if diff := cmp.Diff([]string{"same", "idle", "void"}, served); diff != "" {
 		t.Error(diff)
 	}
-	const want = ":9: kubernetes.accounts[].namespaces: given twice with different values, as namespaces (line 8) and Namespaces; remove one"
+	const want = ":9: kubernetes.accounts[].namespaces: set twice with different values, as namespaces (line 8) and Namespaces; remove the duplicate"
 	if len(c.Refused) != 1 || !strings.HasSuffix(c.Refused[0].Err.Error(), want) {
 		t.Error(c.Refused)
 	}
@@ -108,7 +108,7 @@ func TestAnUnknownKeyOfAnAccountIsToldWithoutAllThatAreKnown(t *testing.T) {
 	c := newEnvironment(
 		t,
 	).mustLoad("kubernetes:\n  accounts:\n  - name: a\n    serviceAccount: true\n    weather: fine\n    cacheThread: 1\n")
-	const want = ":5: unknown key kubernetes.accounts[].weather; `fairlead-agent config schema` lists those that are known"
+	const want = ":5: unknown setting kubernetes.accounts[].weather; run `fairlead-agent config schema` to list the valid settings"
 	if text := c.Refused[0].Err.Error(); !strings.Contains(text, want) ||
 		!strings.Contains(text, "did you mean kubernetes.accounts[].cacheThreads?") {
 		t.Error(text)
@@ -128,7 +128,7 @@ func TestACustomResourceWithoutItsGroupIsWarnedOf(t *testing.T) {
 	if len(c.Accounts) != 1 || len(c.Notes) != 1 || !c.Notes[0].Warning ||
 		!strings.HasPrefix(
 			c.Notes[0].String(),
-			"kubernetes.accounts[].customResources (mesh): VirtualService has no group: ",
+			"kubernetes.accounts[].customResources (mesh): VirtualService has no API group, ",
 		) {
 		t.Error(c.Refused, notes(c))
 	}
@@ -180,7 +180,7 @@ func TestClouddriversFilterOfRawResourcesIsPassedOn(t *testing.T) {
 	); len(got) != 1 ||
 		!strings.Contains(
 			got[0],
-			"rawResourcesEndpointConfig (both): kindExpressions and omitKindExpressions contradict each other",
+			"rawResourcesEndpointConfig (both): kindExpressions and omitKindExpressions are mutually exclusive",
 		) {
 		t.Error(got)
 	}

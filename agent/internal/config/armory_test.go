@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -83,7 +84,7 @@ func TestWhatTheFileSaysOfIdentityWinsOverWhatIsMounted(t *testing.T) {
 		t.Error(token.Reveal(), proxy.Reveal())
 	}
 	e.write("etc/fairlead/token/pin", "\n")
-	if _, err := e.inPod(minimal); err == nil || !strings.Contains(err.Error(), "pin is empty; put the CA pin") {
+	if _, err := e.inPod(minimal); err == nil || !strings.Contains(err.Error(), "pin is empty; write the CA pin") {
 		t.Error(err)
 	}
 }
@@ -142,7 +143,7 @@ func TestEntriesWithoutAnyValueRefuseNothing(t *testing.T) {
 	if len(c.Accounts) != 1 || len(c.Accounts[0].CustomKinds) > 0 || len(c.Refused) > 0 || !c.AccountsGiven {
 		t.Errorf("%+v", c)
 	}
-	if !strings.Contains(strings.Join(notes(c), "\n"), "yml:7 has no value, and is left out") {
+	if !regexp.MustCompile(`ignoring the empty entry at .*yml:7\b`).MatchString(strings.Join(notes(c), "\n")) {
 		t.Error(notes(c))
 	}
 	// Nothing but such entries is no word about accounts: those that an agent has do not leave because of it.
@@ -247,7 +248,7 @@ func TestALocalFileMayHaveTheOtherExtension(t *testing.T) {
 	e.write("armory-agent-local.yaml", "clouddriver: {grpc: 'first:1'}")
 	c, err = Load(Options{File: base, Root: e.root, Getenv: e.getenv})
 	if err != nil || c.Clouddriver.Address != "first:1" || len(c.Notes) != 1 ||
-		!strings.Contains(c.Notes[0].String(), "armory-agent-local.yml: not read, because") {
+		!strings.Contains(c.Notes[0].String(), "armory-agent-local.yml: ignored because") {
 		t.Error(c, err)
 	}
 	if err := os.Remove(filepath.Join(e.root, "armory-agent-local.yml")); err != nil {

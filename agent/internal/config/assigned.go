@@ -12,16 +12,16 @@ import (
 func Assigned(a *linkv1.Assign) (Account, error) {
 	var entry map[string]any
 	if err := json.Unmarshal(a.GetDefinition(), &entry); err != nil || entry == nil {
-		return Account{}, errors.New("the definition is no JSON object")
+		return Account{}, errors.New("the account definition is not a JSON object")
 	}
 	entry["name"] = a.GetAccount()
 	for _, key := range []string{"kubeconfigFile", "kubeconfigContents", "serviceAccount"} {
 		if _, given := entry[key]; given {
-			return Account{}, fmt.Errorf("%s: a dynamic account's kubeconfig comes apart from its definition", key)
+			return Account{}, fmt.Errorf("%s is not allowed in a dynamic account's definition; provide the kubeconfig separately", key)
 		}
 	}
 	if len(a.GetKubeconfig()) == 0 {
-		return Account{}, errors.New("there is no kubeconfig")
+		return Account{}, errors.New("the account has no kubeconfig")
 	}
 	content, err := json.Marshal(map[string]any{"kubernetes": map[string]any{"accounts": []any{entry}}})
 	if err != nil {

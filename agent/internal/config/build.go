@@ -187,7 +187,7 @@ func (b *builder) clouddriver(d *document) {
 		out.Address = in.Grpc
 	}
 	if host, port, err := net.SplitHostPort(out.Address); err != nil || host == "" || !validPort(port) {
-		b.fail("clouddriver.grpc: %q: want host:port, as in spin-clouddriver-grpc:9091, without a scheme", out.Address)
+		b.fail("clouddriver.grpc: %q must be host:port without a scheme, such as spin-clouddriver-grpc:9091", out.Address)
 	}
 	b.overrule(&in.TLS)
 	asked := in.Insecure && wantsPlaintext(in.Auth.Plaintext, &in.TLS)
@@ -204,26 +204,25 @@ func (b *builder) clouddriver(d *document) {
 	}
 	for _, pin := range pins {
 		if !pinPattern.MatchString(pin) {
-			b.fail("clouddriver.tls.pin: %q: want sha256: and 64 hexadecimal digits, "+
-				"the CA pin that `fairlead status` shows", pin)
+			b.fail("clouddriver.tls.pin: %q must be sha256: followed by 64 hexadecimal digits; use the CA pin from `fairlead status`", pin)
 		}
 	}
 	if out.TLS.Pin == "" && out.TLS.Proxied {
-		b.fail("clouddriver.tls.proxied: needs clouddriver.tls.pin, by which the bridge behind the proxy is known: the CA PIN that `fairlead status` shows")
+		b.fail("clouddriver.tls.proxied requires clouddriver.tls.pin to verify the bridge behind the proxy; use the CA pin from `fairlead status`")
 	}
 	if out.TLS.Pin != "" && out.TLS.CACertFile != "" && !out.TLS.Proxied {
-		b.warn("clouddriver.tls.cacertFile", "not used, because clouddriver.tls.pin says which CA to trust")
+		b.warn("clouddriver.tls.cacertFile", "ignored because clouddriver.tls.pin takes precedence")
 	}
 	out.Insecure, out.NoProxy = asked, in.NoProxy
 	switch {
 	case asked && (out.TLS.CACertFile != "" || out.TLS.Proxied):
-		b.fail("clouddriver.insecure: true means plaintext, which contradicts clouddriver.tls; remove one of them")
+		b.fail("clouddriver.insecure: true disables TLS and conflicts with clouddriver.tls; remove one of the settings")
 	case asked:
 		b.warn("clouddriver.insecure",
-			"true: everything between this agent and its bridge, tokens included, travels in plaintext")
+			"TLS is disabled, so all traffic between the agent and the bridge, including tokens, is sent in plaintext")
 	case in.Insecure:
-		b.warn("clouddriver.insecure", "true: not done: the agent speaks TLS, and knows its bridge by "+out.TLS.known()+
-			". Where something else encrypts (a service mesh), clouddriver.auth.plaintext: true asks for plaintext")
+		b.warn("clouddriver.insecure", "ignored: the agent uses TLS and verifies the bridge with "+out.TLS.known()+
+			". If a service mesh encrypts the traffic, set clouddriver.auth.plaintext: true to disable TLS")
 	}
 	b.identity(&in.Auth, &in.TLS)
 	b.backoff(d)
@@ -245,13 +244,13 @@ func (b *builder) backoff(d *document) {
 	}
 	switch {
 	case out.Base < time.Millisecond:
-		b.fail("clouddriver.backoff.baseDelay: %d: is in nanoseconds, at least 1000000 (a millisecond)", out.Base)
+		b.fail("clouddriver.backoff.baseDelay: %d must be at least 1000000 nanoseconds (1 ms)", out.Base)
 	case out.Max < out.Base:
-		b.fail("clouddriver.backoff.maxDelay: %d: is in nanoseconds, at least baseDelay (%d)", out.Max, out.Base)
+		b.fail("clouddriver.backoff.maxDelay: %d must be at least baseDelay (%d nanoseconds)", out.Max, out.Base)
 	case out.Multiplier < 1:
-		b.fail("clouddriver.backoff.multiplier: %v: at least 1", out.Multiplier)
+		b.fail("clouddriver.backoff.multiplier: %v must be at least 1", out.Multiplier)
 	case out.Jitter < 0 || out.Jitter > 1:
-		b.fail("clouddriver.backoff.jitter: %v: from 0 to 1", out.Jitter)
+		b.fail("clouddriver.backoff.jitter: %v must be between 0 and 1", out.Jitter)
 	}
 }
 
@@ -261,7 +260,7 @@ func (b *builder) rest(d *document) {
 	if ms := d.Kubernetes.ReconnectTimeoutMs; ms != nil {
 		c.Kubernetes.Reconnect = time.Duration(*ms) * time.Millisecond
 		if *ms < 0 {
-			b.fail("kubernetes.reconnectTimeoutMs: %d: must not be negative", *ms)
+			b.fail("kubernetes.reconnectTimeoutMs: %d must not be negative", *ms)
 		}
 	}
 	b.serverSide(d.Kubernetes.ServerSideApply)
@@ -269,7 +268,7 @@ func (b *builder) rest(d *document) {
 	c.Kubernetes.Impersonate = d.Kubernetes.Impersonate
 	c.Server.Host = d.Server.Host
 	if strings.Contains(c.Server.Host, ":") && net.ParseIP(c.Server.Host) == nil {
-		b.fail("server.host: %q: want a host without a port; the port goes into server.port", c.Server.Host)
+		b.fail("server.host: %q must be a host without a port; set the port in server.port", c.Server.Host)
 	}
 	b.port("server.port", d.Server.Port, &c.Server.Port)
 	c.Server.TLS = b.ssl(&d.Server.SSL)
@@ -278,12 +277,12 @@ func (b *builder) rest(d *document) {
 	b.port("prometheus.port", d.Prometheus.Port, &c.Prometheus.Port)
 	b.port("pprof.port", d.Pprof.Port, &c.Pprof.Port)
 	if d.TimeoutSeconds < 0 || d.TimeoutSeconds > math.MaxInt32 {
-		b.fail("timeoutSeconds: %d: want 0 (none) or more", d.TimeoutSeconds)
+		b.fail("timeoutSeconds: %d must not be negative (0 disables the timeout)", d.TimeoutSeconds)
 	}
 	c.Timeout = time.Duration(d.TimeoutSeconds) * time.Second
 	b.logging(&d.Logging)
 	if b.getenv("ARMORY_HUB") != "" {
-		c.Notes = append(c.Notes, Note{Key: "ARMORY_HUB", Text: "obsolete: Armory Cloud is no more"})
+		c.Notes = append(c.Notes, Note{Key: "ARMORY_HUB", Text: "obsolete: Armory Cloud has been discontinued"})
 	}
 }
 
@@ -293,7 +292,7 @@ func (b *builder) port(name string, in *int, out *int) {
 		return
 	}
 	if *in < 0 || *in > 65535 {
-		b.fail("%s: %d: want 1 to 65535", name, *in)
+		b.fail("%s: %d must be between 1 and 65535", name, *in)
 	}
 	*out = *in
 }

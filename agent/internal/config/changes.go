@@ -14,36 +14,36 @@ func (c Change) String() string { return c.Key + ": " + c.Before + " → " + c.N
 // Clouddriver's.
 func formerly() map[string]string {
 	const (
-		budget  = "bounded how much was listed at once"
-		pings   = "had the agent ping"
-		dynamic = "said whether Clouddriver may give accounts to the agent"
-		resent  = "had results sent again"
-		spread  = "spread agents over Clouddrivers"
-		applied = "changed how manifests are applied"
+		budget  = "limited concurrent list requests"
+		pings   = "configured keepalive pings"
+		dynamic = "controlled whether Clouddriver could assign accounts to the agent"
+		resent  = "retried sending results"
+		spread  = "balanced agents across Clouddriver replicas"
+		applied = "changed how manifests were applied"
 	)
 	return map[string]string{
 		"balanceConnection":                                     spread,
-		"certFile":                                              "named a certificate to trust",
-		"clouddriver.cacheRetryIntervalSeconds":                 "had what was cached sent again",
+		"certFile":                                              "specified a trusted certificate",
+		"clouddriver.cacheRetryIntervalSeconds":                 "retried sending cache updates",
 		"clouddriver.dynamicAccountsEnabled":                    dynamic,
 		"clouddriver.keepAliveHeartbeatSeconds":                 pings,
-		"clouddriver.keepAliveOperationSeconds":                 "ended a connection without operations",
-		"clouddriver.keepAliveTimeOutSeconds":                   "ended a connection whose pings nobody answered",
+		"clouddriver.keepAliveOperationSeconds":                 "closed idle connections",
+		"clouddriver.keepAliveTimeOutSeconds":                   "closed connections after a keepalive timeout",
 		"clouddriver.responseRetries":                           resent,
 		"clouddriver.retries":                                   resent,
-		"clouddriver.tls.insecureSkipVerify":                    "took any certificate for Clouddriver's",
+		"clouddriver.tls.insecureSkipVerify":                    "skipped verification of Clouddriver's certificate",
 		"clouddriverNamespace":                                  spread,
 		"domainName":                                            spread,
 		"dynamicAccountsEnabled":                                dynamic,
 		"hub":                                                   "connected to Armory Cloud",
-		"kubernetes.accounts[].maxResumableResourceAgeMs":       "bounded how old a watch may be that goes on",
-		"kubernetes.accounts[].oAuthScopes":                     "logged in to Google's clusters",
+		"kubernetes.accounts[].maxResumableResourceAgeMs":       "limited the age of resumable watches",
+		"kubernetes.accounts[].oAuthScopes":                     "authenticated to GKE clusters",
 		"kubernetes.accounts[].skipManifestDefaults":            applied,
 		"kubernetes.accounts[].skipServerSideApply":             applied,
 		"kubernetes.cacheGroupDelayMs":                          budget,
 		"kubernetes.cacheGroupSize":                             budget,
-		"kubernetes.dynamicAccountsOnly":                        "left out the accounts of the file",
-		"kubernetes.retries":                                    "had requests to API servers repeated",
+		"kubernetes.dynamicAccountsOnly":                        "ignored the accounts in the agent configuration",
+		"kubernetes.retries":                                    "retried API server requests",
 		"kubernetes.serverSideApply.clearManagedFields":         applied,
 		"kubernetes.serverSideApply.manifestDefaults":           applied,
 		"kubernetes.serverSideApply.kinds[].clearManagedFields": applied,
@@ -58,37 +58,37 @@ func (b *builder) changes(d *document) {
 	c := b.config
 	add := func(key, before, now string) { c.Changes = append(c.Changes, Change{key, before, now}) }
 	if d.Clouddriver.Insecure && !c.Clouddriver.Insecure {
-		add("clouddriver.insecure", "plaintext", "TLS; the bridge is known by "+c.Clouddriver.TLS.known())
+		add("clouddriver.insecure", "plaintext", "TLS, verifying the bridge with "+c.Clouddriver.TLS.known())
 	}
 	before := formerly()
 	for _, n := range c.Notes {
 		// false was an answer to who may give accounts to the agent.
 		asked := b.asked[n.Key] || strings.HasSuffix(n.Key, "dynamicAccountsEnabled")
 		if did, known := before[n.Key]; known && asked {
-			now := strings.TrimPrefix(strings.TrimPrefix(n.Text, "obsolete: "), "not done: ")
-			add(n.Key, did, "nothing: "+now)
+			now := strings.TrimPrefix(strings.TrimPrefix(n.Text, "obsolete: "), "ignored: ")
+			add(n.Key, did, "no effect: "+now)
 		}
 	}
 	if c.Clouddriver.Identity.ClientCertFile != "" {
-		add("clouddriver.tls.clientCertFile", "opened Clouddriver for every account",
-			"opens the bridges for the accounts that their agents.certificates name")
+		add("clouddriver.tls.clientCertFile", "authorized the agent for every account",
+			"authorizes the agent for the accounts in agents.certificates in the bridge configuration")
 	}
 	if c.Prometheus.Enabled && !c.Prometheus.ReplacedNames {
-		add("prometheus.enabled", "metrics kubesvc_…", "metrics fairlead_agent_…; prometheus.replacedNames: true adds the others")
+		add("prometheus.enabled", "kubesvc_… metrics", "fairlead_agent_… metrics; set prometheus.replacedNames: true to also export the old names")
 	}
 	if c.Logging.File.Path != "" && d.Logging.MultiWrite == nil {
-		add("logging.file", "the log's only place", "a copy of standard error; logging.multiWrite: false makes it the only place")
+		add("logging.file", "logged only to the file", "logs to the file and to standard error; set logging.multiWrite: false to log only to the file")
 	}
 	some := func(is func(a Account) bool) bool { return slices.ContainsFunc(c.Accounts, is) }
 	if some(func(a Account) bool { return len(a.OmitNamespaces) > 0 }) {
-		add(accountsPath+"[].omitNamespaces", "nothing", "these namespaces are left out")
+		add(accountsPath+"[].omitNamespaces", "no effect", "excludes these namespaces")
 	}
 	if some(func(a Account) bool { return a.OnlySpinnakerManaged }) {
-		add(accountsPath+"[].onlySpinnakerManaged", "nothing", "only what Spinnaker deployed is cached")
+		add(accountsPath+"[].onlySpinnakerManaged", "no effect", "caches only resources that Spinnaker deployed")
 	}
 	if some(func(a Account) bool { return slices.ContainsFunc(a.roles(), hasSpace) }) {
-		add(accountsPath+"[].permissions", "open to everybody, because a role's name has white space",
-			"open to the roles that are named")
+		add(accountsPath+"[].permissions", "allowed all users, because a role name contains whitespace",
+			"allows only the listed roles")
 	}
 }
 
@@ -106,11 +106,9 @@ func hasSpace(role string) bool { return strings.ContainsAny(role, " \t") }
 func (b *builder) toAdd() {
 	c := &b.config.Clouddriver
 	if !c.Insecure && c.TLS.Pin == "" && c.TLS.CACertFile == "" {
-		b.config.ToAdd = append(b.config.ToAdd, "clouddriver.tls.pin: the CA PIN that `fairlead status` shows, here, as "+
-			"FAIRLEAD_PIN or in "+identityPlace+"/"+pinName+"; not needed where a public CA signed the bridges' certificates")
+		b.config.ToAdd = append(b.config.ToAdd, "clouddriver.tls.pin: set the CA pin from `fairlead status` in this setting, in FAIRLEAD_PIN or in "+identityPlace+"/"+pinName+" (not needed if a public CA signed the bridge certificates)")
 	}
 	if c.Identity.ClientCertFile != "" {
-		b.config.ToAdd = append(b.config.ToAdd, "at the bridges: agents.tls.clientCaFile, the CA of clouddriver.tls.clientCertFile, "+
-			"and agents.certificates, which accounts it is for")
+		b.config.ToAdd = append(b.config.ToAdd, "bridge configuration: set agents.tls.clientCaFile to the CA that issued clouddriver.tls.clientCertFile, and list the certificate's accounts in agents.certificates")
 	}
 }

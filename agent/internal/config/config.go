@@ -228,7 +228,7 @@ func (t TokenSource) Reference() (secrets.Reference, bool) {
 // Token returns the token, unless it is in a secret that has to be asked for.
 func (t TokenSource) Token() (Secret, error) {
 	if t.reference != "" {
-		return "", fmt.Errorf("the token is in %s", t.reference)
+		return "", fmt.Errorf("the token is stored in %s", t.reference)
 	}
 	if t.file == "" {
 		return t.value, nil
@@ -236,17 +236,17 @@ func (t TokenSource) Token() (Secret, error) {
 	content, err := textfile.Secret(t.file)
 	if err != nil {
 		return "", fmt.Errorf(
-			"clouddriver.auth.tokenFile: %w; mount the agent's token there, `fairlead token create` makes one", err)
+			"clouddriver.auth.tokenFile: %w; create an enrollment token with `fairlead token create` and mount it at this path", err)
 	}
 	token := strings.TrimSpace(content)
 	if token == "" {
 		return "", fmt.Errorf(
-			"clouddriver.auth.tokenFile: %s is empty; put the token that `fairlead token create` prints into it",
+			"clouddriver.auth.tokenFile: %s is empty; write the token from `fairlead token create` to this file",
 			t.file)
 	}
 	if strings.ContainsAny(token, " \t\r\n") {
 		return "", fmt.Errorf(
-			"clouddriver.auth.tokenFile: %s holds more than one word; it must hold the token and nothing else", t.file)
+			"clouddriver.auth.tokenFile: %s contains more than one word; the file must contain only the token", t.file)
 	}
 	return Secret(token), nil
 }

@@ -201,8 +201,8 @@ func TestKeysWithoutEffectAreNotedOnceHoweverManyAccountsHaveThem(t *testing.T) 
 	}
 	want := []string{
 		"tasks: obsolete: " + byBytes,
-		"hub: obsolete: Armory Cloud is no more; clouddriver.grpc names the bridge",
-		"kubernetes.serverSideApply.clearManagedFields: obsolete: what another manager applied for Spinnaker is taken over, and nothing else has to be cleared",
+		"hub: obsolete: Armory Cloud has been discontinued; set the bridge address in clouddriver.grpc",
+		"kubernetes.serverSideApply.clearManagedFields: obsolete: the agent takes ownership of fields that another field manager applied for Spinnaker, so managed fields do not need to be cleared",
 		"kubernetes.accounts[].cacheThreads (a0, a1, a2, a3, a4, …): obsolete: " + polling,
 		"kubernetes.accounts[].zoneId (a0, a1, a2, a3, a4, …): obsolete: " + ofTheAPI,
 	}
@@ -268,59 +268,59 @@ func TestDocumentedKeysAreKnown(t *testing.T) {
 
 func TestBadFilesAreRefusedWithPlaceValueAndCure(t *testing.T) {
 	for _, c := range []struct{ content, want string }{
-		{"clouddriver:\n  insecuer: true", `:2: unknown key clouddriver.insecuer; did you mean clouddriver.insecure?`},
-		{"\nclouddrivr: {}", `:2: unknown key clouddrivr; did you mean clouddriver?`},
+		{"clouddriver:\n  insecuer: true", `:2: unknown setting clouddriver.insecuer; did you mean clouddriver.insecure?`},
+		{"\nclouddrivr: {}", `:2: unknown setting clouddrivr; did you mean clouddriver?`},
 		{"server:\n  namespaces: [x]",
-			`:2: unknown key server.namespaces; it belongs at kubernetes.accounts[].namespaces`},
-		{"pprof:\n  x: 1", `unknown key pprof.x; known here are enabled, port`},
-		{"server: {port: abc}", `server.port: want a whole number, got "abc"`},
-		{"server: {port: 1.5}", `server.port: want a whole number, got "1.5"`},
-		{"server: {port: 70000}", `server.port: 70000: want 1 to 65535`},
-		{"server: 8082", `server: want a section of keys, got a single value`},
-		{"server: {host: 'a:1'}", `server.host: "a:1": want a host without a port`},
-		{"clouddriver: {insecure: maybe}", `clouddriver.insecure: want true or false, got "maybe"`},
-		{"clouddriver: {grpc: 'http://a:1'}", `clouddriver.grpc: "http://a:1": want host:port`},
+			`:2: unknown setting server.namespaces; move it to kubernetes.accounts[].namespaces`},
+		{"pprof:\n  x: 1", `unknown setting pprof.x; valid settings in this section are enabled, port`},
+		{"server: {port: abc}", `server.port: expected an integer, got "abc"`},
+		{"server: {port: 1.5}", `server.port: expected an integer, got "1.5"`},
+		{"server: {port: 70000}", `server.port: 70000 must be between 1 and 65535`},
+		{"server: 8082", `server: expected a mapping, got a single value`},
+		{"server: {host: 'a:1'}", `server.host: "a:1" must be a host without a port`},
+		{"clouddriver: {insecure: maybe}", `clouddriver.insecure: expected true or false, got "maybe"`},
+		{"clouddriver: {grpc: 'http://a:1'}", `clouddriver.grpc: "http://a:1" must be host:port`},
 		{"kubernetes: {serverSideApply: {enabled: sometimes}}",
-			`kubernetes.serverSideApply.enabled: "sometimes": want allowed (where a manifest's annotation`},
+			`kubernetes.serverSideApply.enabled: "sometimes" must be always, never or allowed (manifests opt in with the annotation`},
 		{"kubernetes: {serverSideApply: {kinds: [{kind: Pod, enabled: yes please}]}}",
-			`kubernetes.serverSideApply.kinds[0].enabled: "yes please": want allowed`},
+			`kubernetes.serverSideApply.kinds[0].enabled: "yes please" must be always, never or allowed`},
 		{"kubernetes: {serverSideApply: {kinds: [{enabled: always}]}}",
-			`kubernetes.serverSideApply.kinds[0].kind: missing; name a kind`},
-		{"clouddriver: {grpc: host}", `clouddriver.grpc: "host": want host:port`},
-		{"clouddriver: {grpc: a:1, grpc: b:2}", `clouddriver.grpc: given twice; remove one`},
-		{"clouddriver: {tls: {pin: abc}}", `clouddriver.tls.pin: "abc": want sha256: and 64 hexadecimal digits`},
+			`kubernetes.serverSideApply.kinds[0].kind is required; specify a kind`},
+		{"clouddriver: {grpc: host}", `clouddriver.grpc: "host" must be host:port`},
+		{"clouddriver: {grpc: a:1, grpc: b:2}", `clouddriver.grpc: set twice; remove the duplicate`},
+		{"clouddriver: {tls: {pin: abc}}", `clouddriver.tls.pin: "abc" must be sha256: followed by 64 hexadecimal digits`},
 		{"clouddriver: {tls: {pin: 'sha256:" + strings.Repeat("a", 64) + ", abc'}}",
-			`clouddriver.tls.pin: "abc": want sha256: and 64 hexadecimal digits`},
-		{"clouddriver: {tls: {pin: ' , '}}", `clouddriver.tls.pin: " , ": want sha256: and 64 hexadecimal digits`},
+			`clouddriver.tls.pin: "abc" must be sha256: followed by 64 hexadecimal digits`},
+		{"clouddriver: {tls: {pin: ' , '}}", `clouddriver.tls.pin: " , " must be sha256: followed by 64 hexadecimal digits`},
 		{"clouddriver: {insecure: true, auth: {plaintext: true}, tls: {cacertFile: /f}}",
-			`clouddriver.insecure: true means plaintext, which contradicts clouddriver.tls`},
+			`clouddriver.insecure: true disables TLS and conflicts with clouddriver.tls`},
 		{"clouddriver: {auth: {tokenFile: /nonexistent/token}}\n", ""}, // the environment's token wins
-		{"clouddriver: {backoff: {baseDelay: 1}}", `clouddriver.backoff.baseDelay: 1: is in nanoseconds`},
-		{"clouddriver: {backoff: {jitter: 2}}", `clouddriver.backoff.jitter: 2: from 0 to 1`},
-		{"clouddriver: {backoff: {multiplier: .nan}}", `clouddriver.backoff.multiplier: want a number, got ".nan"`},
+		{"clouddriver: {backoff: {baseDelay: 1}}", `clouddriver.backoff.baseDelay: 1 must be at least 1000000 nanoseconds`},
+		{"clouddriver: {backoff: {jitter: 2}}", `clouddriver.backoff.jitter: 2 must be between 0 and 1`},
+		{"clouddriver: {backoff: {multiplier: .nan}}", `clouddriver.backoff.multiplier: expected a number, got ".nan"`},
 		{"clouddriver: {auth: {token: 'encrypted:vault!e:x'}}",
-			`clouddriver.auth.token: secret reference to vault: parameter "p" (the secret's path) is missing`},
+			`clouddriver.auth.token: secret reference to vault: parameter "p" (secret path) is missing`},
 		{"clouddriver: {auth: {token: 'encrypted:vault!e:x!p:y!k:z'}}",
-			`clouddriver.auth.token: encrypted:vault!e:x!p:y!k:z is in Vault, and no Vault is configured`},
+			`clouddriver.auth.token: encrypted:vault!e:x!p:y!k:z refers to Vault, but Vault is not configured`},
 		{"clouddriver: {grpc: 'encrypted:k8s!n:x!k:y'}",
-			`clouddriver.grpc: takes no secret reference (encrypted:, encryptedFile:)`},
-		{"server: {ssl: {enabled: true}}", `server.ssl.certFile: missing; name the certificate's PEM file`},
+			`clouddriver.grpc: secret references (encrypted:, encryptedFile:) are not supported`},
+		{"server: {ssl: {enabled: true}}", `server.ssl.certFile is required; specify a PEM certificate file`},
 		{"server: {ssl: {enabled: true, certFile: /none}}",
-			`server.ssl.certFile: stat /none: no such file or directory; mount the file there`},
+			`server.ssl.certFile: stat /none: no such file or directory; mount the file at this path`},
 		{"server: {ssl: {enabled: true, certFile: '-----BEGIN CERTIFICATE-----'}}",
 			`server.ssl.certFile: want a file's path`},
 		{"server: {ssl: {enabled: true, clientAuth: perhaps}}",
-			`server.ssl.clientAuth: "perhaps": want none, request, any, want or need`},
-		{"logging: {level: loud}", `logging.level: "loud": want error, warn, info or debug`},
-		{"logging: {format: xml}", `logging.format: "xml": want text or json`},
-		{"timeoutSeconds: -1", `timeoutSeconds: -1: want 0 (none) or more`},
-		{"kubernetes: {accounts: {}}", `kubernetes.accounts: want a list of sections, got a section`},
-		{"kubernetes: {accounts: [1]}", `kubernetes.accounts: entry 1: want a section of keys, got a single value`},
-		{"a: b: c", "not YAML"},
-		{"clouddriver: {auth: hunter2}", "clouddriver.auth: want a section of keys, got a single value"},
-		{"- a", "want a section of keys at the top, got a list"},
-		{"{}\n---\n{}", "a second YAML document"},
-		{"clouddriver: &a {tls: *a}", "line 1: an alias that holds itself"},
+			`server.ssl.clientAuth: "perhaps" must be none, request, any, want or need`},
+		{"logging: {level: loud}", `logging.level: "loud" must be error, warn, info or debug`},
+		{"logging: {format: xml}", `logging.format: "xml" must be text or json`},
+		{"timeoutSeconds: -1", `timeoutSeconds: -1 must not be negative`},
+		{"kubernetes: {accounts: {}}", `kubernetes.accounts: expected a list of mappings, got a mapping`},
+		{"kubernetes: {accounts: [1]}", `kubernetes.accounts: entry 1: expected a mapping, got a single value`},
+		{"a: b: c", "invalid YAML"},
+		{"clouddriver: {auth: hunter2}", "clouddriver.auth: expected a mapping, got a single value"},
+		{"- a", "expected a mapping at the top level, got a list"},
+		{"{}\n---\n{}", "multiple YAML documents are not supported"},
+		{"clouddriver: &a {tls: *a}", "line 1: an alias refers to itself"},
 	} {
 		_, err := newEnvironment(t).load(c.content)
 		switch {
@@ -334,60 +334,60 @@ func TestBadFilesAreRefusedWithPlaceValueAndCure(t *testing.T) {
 
 func TestBadAccountsAreRefusedAndTheOthersServed(t *testing.T) {
 	for _, c := range []struct{ account, want string }{
-		{"{kubeconfigFile: ROOT/kubeconfig}", "name: missing"},
-		{"{name: 'a b', kubeconfigFile: ROOT/kubeconfig}", `name: "a b": only letters, digits`},
-		{"{name: " + strings.Repeat("a", 64) + ", kubeconfigFile: ROOT/kubeconfig}", `has 64 characters, at most 63`},
-		{"{name: a}", "kubeconfigFile: missing; name a kubeconfig file, or set serviceAccount: true"},
-		{"{name: a, kubeconfigFile: ROOT/none}", "none: no such file or directory; mount the kubeconfig there"},
-		{"{name: a, kubeconfigFile: ROOT}", "is a directory; name the file in it"},
+		{"{kubeconfigFile: ROOT/kubeconfig}", "name is required"},
+		{"{name: 'a b', kubeconfigFile: ROOT/kubeconfig}", `name: "a b" must start with a letter or digit and contain only letters, digits`},
+		{"{name: " + strings.Repeat("a", 64) + ", kubeconfigFile: ROOT/kubeconfig}", `has 64 characters, but Clouddriver's cache allows at most 63`},
+		{"{name: a}", "kubeconfigFile is required; specify a kubeconfig file, or set serviceAccount: true"},
+		{"{name: a, kubeconfigFile: ROOT/none}", "none: no such file or directory; mount the kubeconfig at this path"},
+		{"{name: a, kubeconfigFile: ROOT}", "is a directory; specify the kubeconfig file"},
 		{"{name: a, kubeconfigFile: 'encryptedFile:vault!e:x'}",
-			`kubeconfigFile: secret reference to vault: parameter "p" (the secret's path) is missing`},
-		{"{name: a, kubeconfigContents: abc}", "kubeconfigContents: a configuration is no place for credentials"},
+			`kubeconfigFile: secret reference to vault: parameter "p" (secret path) is missing`},
+		{"{name: a, kubeconfigContents: abc}", "kubeconfigContents: inline credentials are not allowed"},
 		{"{name: a, serviceAccount: true, kubeconfigFile: ROOT/kubeconfig}", "serviceAccount and kubeconfigFile"},
-		{"{name: a, serviceAccount: true, context: c}", `context: "c" means nothing with serviceAccount`},
-		{"{name: GOOD, serviceAccount: true}", `name: "GOOD" is also the account at`},
+		{"{name: a, serviceAccount: true, context: c}", `context: "c" cannot be used with serviceAccount`},
+		{"{name: GOOD, serviceAccount: true}", `name: "GOOD" duplicates the account at`},
 		{"{name: a, serviceAccount: true, namespaces: [x], omitNamespaces: [y]}",
-			`namespaces [x] and omitNamespaces [y]: give one of them`},
+			`namespaces [x] and omitNamespaces [y] are mutually exclusive`},
 		{"{name: a, serviceAccount: true, kinds: [x], omitKinds: [y]}",
-			`kinds [x] and omitKinds [y]: give one of them`},
-		{"{name: a, serviceAccount: true, namespaces: [x, x]}", `namespaces: "x" is given twice`},
-		{"{name: a, serviceAccount: true, namespaces: ['UP']}", `namespaces: "UP" is not a namespace's name`},
-		{"{name: a, serviceAccount: true, namespaces: x}", `namespaces: want a list of texts, got "x"`},
-		{"{name: a, serviceAccount: true, kinds: ['a/b']}", `kinds: "a/b" is not a kind`},
+			`kinds [x] and omitKinds [y] are mutually exclusive`},
+		{"{name: a, serviceAccount: true, namespaces: [x, x]}", `namespaces: duplicate entry "x"`},
+		{"{name: a, serviceAccount: true, namespaces: ['UP']}", `namespaces: "UP" is not a valid namespace name`},
+		{"{name: a, serviceAccount: true, namespaces: x}", `namespaces: expected a list of strings, got "x"`},
+		{"{name: a, serviceAccount: true, kinds: ['a/b']}", `kinds: "a/b" is not a valid kind`},
 		{"{name: a, serviceAccount: true, onlyNamespacedResources: true}",
-			`onlyNamespacedResources: the namespaces cannot be asked for`},
+			`onlyNamespacedResources requires namespaces`},
 		{"{name: a, serviceAccount: true, namespace: [x]}",
-			`unknown key kubernetes.accounts[].namespace; did you mean kubernetes.accounts[].namespaces?`},
+			`unknown setting kubernetes.accounts[].namespace; did you mean kubernetes.accounts[].namespaces?`},
 		{"{name: a, serviceAccount: true, customResourceDefinitions: [{kind: Foo}]}",
-			`customResourceDefinitions[0].kind: "Foo": want a kind with its group`},
+			`customResourceDefinitions[0].kind: "Foo" must be a kind with its API group`},
 		{"{name: a, serviceAccount: true, customResourceDefinitions: [{kind: Foo.x.y, scope: all}]}",
-			`customResourceDefinitions[0].scope: "all": want Namespaced or Cluster`},
+			`customResourceDefinitions[0].scope: "all" must be Namespaced or Cluster`},
 		{"{name: a, serviceAccount: true, customResources: [{kubernetesKind: 'a b'}]}",
 			`customResources[0].kubernetesKind: "a b"`},
 		{"{name: a, serviceAccount: true, permissions: ops}",
-			`permissions: want READ, WRITE or EXECUTE with lists of roles, got "ops"`},
+			`permissions: expected READ, WRITE or EXECUTE with lists of roles, got "ops"`},
 		{"{name: a, serviceAccount: true, permissions: [ops]}",
-			"permissions: want entries like `READ: [role]`, got \"ops\""},
+			"permissions: expected entries like `READ: [role]`, got \"ops\""},
 		{"{name: a, serviceAccount: true, permissions: {REED: [ops]}}",
-			`permissions: "REED" is none of READ, WRITE, EXECUTE, CREATE`},
+			`permissions: "REED" must be one of READ, WRITE, EXECUTE, CREATE`},
 		{"{name: a, serviceAccount: true, permissions: {READ: ops}}",
-			`permissions.READ: want a list of roles, got "ops"`},
-		{"{name: a, serviceAccount: true, permissions: {READ: []}}", `permissions.READ: empty`},
-		{"{name: a, serviceAccount: true, permissions: {READ: [' ']}}", `permissions.READ: " " is no role's name`},
+			`permissions.READ: expected a list of roles, got "ops"`},
+		{"{name: a, serviceAccount: true, permissions: {READ: []}}", `permissions.READ: must not be empty`},
+		{"{name: a, serviceAccount: true, permissions: {READ: [' ']}}", `permissions.READ: " " is not a valid role name`},
 		{"{name: a, serviceAccount: true, permissions: {READ: [[x]]}}",
-			`permissions.READ: want a role's name, got a list`},
+			`permissions.READ: expected a role name, got a list`},
 		{"{name: a, serviceAccount: true, permissions: {READ: [\"a\\tb\"]}}",
-			`holds a line break or another character`},
-		{"{name: a, serviceAccount: true, permissions: [{READ: [x]}, {READ: [y]}]}", `permissions.READ: given twice`},
-		{"{name: a, serviceAccount: true, permissions: [{}]}", `permissions: empty`},
+			`contains a line break or another invisible character`},
+		{"{name: a, serviceAccount: true, permissions: [{READ: [x]}, {READ: [y]}]}", `permissions.READ is set twice`},
+		{"{name: a, serviceAccount: true, permissions: [{}]}", `permissions: must not be empty`},
 		{"{name: a, serviceAccount: true, permissions: {READ: }}",
-			`permissions.READ: want a list of roles, got nothing`},
-		{"{name: a, serviceAccount: true, permissions: {READ: [], WRITE: []}}", `permissions.WRITE: empty`},
-		{"{name: a, serviceAccount: true, permissions: }", `permissions: empty`},
+			`permissions.READ: expected a list of roles, got nothing`},
+		{"{name: a, serviceAccount: true, permissions: {READ: [], WRITE: []}}", `permissions.WRITE: must not be empty`},
+		{"{name: a, serviceAccount: true, permissions: }", `permissions: must not be empty`},
 		{"{name: a, serviceAccount: true, requiredGroupMembership: }",
-			`requiredGroupMembership: empty; name the roles`},
+			`requiredGroupMembership: must not be empty; list the roles`},
 		{"{name: a, serviceAccount: true, requiredGroupMembership: [ops, ' ']}",
-			`requiredGroupMembership[1]: " " is no role's name`},
+			`requiredGroupMembership[1]: " " is not a valid role name`},
 	} {
 		e := newEnvironment(t)
 		got, err := e.load("kubernetes:\n  accounts:\n  - {name: fine, serviceAccount: true}\n  - {name: good, serviceAccount: true}\n  - " + c.account)
@@ -461,20 +461,20 @@ func TestTheFirstPlaceWinsAndTheOthersAreNamed(t *testing.T) {
 	e.write("opt/spinnaker/config/kubesvc.yml", "clouddriver: {grpc: old:1}")
 	c, err := Load(Options{Root: e.root, Getenv: e.getenv})
 	if err != nil || c.Clouddriver.Address != "new:1" || len(c.Notes) != 1 ||
-		!strings.Contains(c.Notes[0].String(), "kubesvc.yml: not read") {
+		!strings.Contains(c.Notes[0].String(), "kubesvc.yml: ignored because") {
 		t.Error(c, err)
 	}
 	e.write("opt/armory/config/armory-agent.yaml", "")
 	if _, err := Load(Options{Root: e.root, Getenv: e.getenv}); err == nil ||
-		!strings.Contains(err.Error(), "are both there; remove one") {
+		!strings.Contains(err.Error(), "exist; remove one") {
 		t.Error(err)
 	}
 	if _, err := Load(Options{File: e.root + "/none.yml", Getenv: e.getenv}); err == nil ||
-		!strings.Contains(err.Error(), "name the agent's configuration with --config") {
+		!strings.Contains(err.Error(), "specify the agent configuration with --config") {
 		t.Error(err)
 	}
 	if c, err := Load(Options{Root: t.TempDir(), Getenv: e.getenv}); err != nil || len(c.Files) != 0 ||
-		!strings.Contains(c.Notes[0].Text, "running on defaults") {
+		!strings.Contains(c.Notes[0].Text, "using the defaults") {
 		t.Error(c, err)
 	}
 }
@@ -485,11 +485,11 @@ func TestAMissingTokenIsRefusedAndATokenNeverShows(t *testing.T) {
 	e.write("empty", "\n")
 	e.write("two", "one two")
 	for content, want := range map[string]string{
-		"": "clouddriver.auth.tokenFile: missing",
-		"clouddriver: {auth: {tokenFile: ROOT/none}}":                "none: no such file or directory; mount the agent's token there",
+		"": "clouddriver.auth.tokenFile is not set",
+		"clouddriver: {auth: {tokenFile: ROOT/none}}":                "none: no such file or directory; create an enrollment token with `fairlead token create` and mount it",
 		"clouddriver: {auth: {tokenFile: ROOT/empty}}":               "is empty",
-		"clouddriver: {auth: {tokenFile: ROOT/two}}":                 "holds more than one word",
-		"clouddriver: {auth: {tokenFile: ROOT/two, token: 'flt_x'}}": "give one of them",
+		"clouddriver: {auth: {tokenFile: ROOT/two}}":                 "contains more than one word",
+		"clouddriver: {auth: {tokenFile: ROOT/two, token: 'flt_x'}}": "are mutually exclusive",
 	} {
 		if _, err := e.load(content); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", content, err)
@@ -530,7 +530,7 @@ func TestPlaintextIsAnExplicitChoiceAndWarnedOf(t *testing.T) {
 		e.write("token", "x")
 		c := e.mustLoad("clouddriver: {insecure: true, " + text + "}")
 		if c.Clouddriver.Insecure != plaintext || len(c.Notes) != 1 || !c.Notes[0].Warning ||
-			strings.Contains(c.Notes[0].Text, "speaks TLS") == plaintext {
+			strings.Contains(c.Notes[0].Text, "uses TLS") == plaintext {
 			t.Errorf("%s: plaintext=%t %v", text, c.Clouddriver.Insecure, c.Notes)
 		}
 	}
@@ -538,7 +538,7 @@ func TestPlaintextIsAnExplicitChoiceAndWarnedOf(t *testing.T) {
 	e.variables = nil
 	e.write("token", "x")
 	if _, err := e.load("clouddriver: {" + pin + ", proxied: true}, auth: {serviceAccountTokenFile: ROOT/token}}"); err == nil ||
-		!strings.Contains(err.Error(), "could use the token as its own") {
+		!strings.Contains(err.Error(), "could reuse the token") {
 		t.Error(err)
 	}
 	c := newEnvironment(t).mustLoad("clouddriver: {insecure: 'true', auth: {plaintext: true}}")

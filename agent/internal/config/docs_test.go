@@ -13,33 +13,27 @@ import (
 
 var update = flag.Bool("update", false, "write docs/agent-configuration.md anew")
 
-const head = `# Configuration of the agent
-
-` + "`fairlead-agent --config FILE`" + `, or one of these places: ` + "`fairlead-agent.yml` in `/opt/fairlead/config` or `/opt/armory/config`, `/opt/armory/config/armory-agent.yml`, `/opt/spinnaker/config/kubesvc.yml`" + `, each with
-a ` + "`-local`" + ` file laid over it. ` + "`fairlead-agent config check`" + ` reads it and says what is wrong.
-
-The Armory Scale Agent's file works [as it is](migrate-from-armory.md#how-agents-move). An unknown key is refused. If something is wrong with one account, that account is refused and the others work.
-
-Token and pin may stand outside of the file: in the environment (` + "`FAIRLEAD_TOKEN`, `FAIRLEAD_PIN`" + `), or in the files ` + "`token` and `pin` in `/etc/fairlead/token`" + `, where a Secret is mounted.
-
-A minimal file:
-
-    clouddriver:
-      grpc: bridge.spinnaker.example.com:9091
-      tls: {pin: "sha256:…"}                      # CA PIN of ` + "`fairlead status`" + `
-      auth: {tokenFile: /opt/armory/token}        # made by ` + "`fairlead token create --accounts prod-eu`" + `
-    kubernetes:
-      accounts:
-        - name: prod-eu
-          serviceAccount: true
-`
+const head = "# Agent configuration\n\n" +
+	"Specify the configuration file with `fairlead-agent --config FILE`. Without the flag, the agent looks for `fairlead-agent.yml` in `/opt/fairlead/config` and `/opt/armory/config`, for `/opt/armory/config/armory-agent.yml`, and for `/opt/spinnaker/config/kubesvc.yml`.\n" +
+	"A file with the suffix `-local`, such as `fairlead-agent-local.yml`, overrides settings in the main file. Run `fairlead-agent config check` to validate the configuration.\n\n" +
+	"An Armory Scale Agent configuration works [unchanged](migrate-from-armory.md#how-agents-move). Unknown settings are rejected. If one account is invalid, the agent rejects that account and serves the others.\n\n" +
+	"You can keep the enrollment token and the CA pin out of the configuration file. Set the environment variables `FAIRLEAD_TOKEN` and `FAIRLEAD_PIN`, or mount a Secret with the keys `token` and `pin` at `/etc/fairlead/token`.\n\n" +
+	"A minimal configuration:\n\n" +
+	"    clouddriver:\n" +
+	"      grpc: bridge.spinnaker.example.com:9091\n" +
+	"      tls: {pin: \"sha256:…\"}                      # CA pin from `fairlead status`\n" +
+	"      auth: {tokenFile: /opt/armory/token}        # from `fairlead token create --accounts prod-eu`\n" +
+	"    kubernetes:\n" +
+	"      accounts:\n" +
+	"        - name: prod-eu\n" +
+	"          serviceAccount: true\n"
 
 // groups are the tables of the page, each with the keys that begin so; a key is in the first one that fits.
 var groups = []struct{ title, prefix, note string }{
 	{"Bridges: `clouddriver`", "clouddriver.", ""},
-	{"Accounts: `kubernetes.accounts`", "kubernetes.accounts[].", "Keys of each account. They mean what they do in Clouddriver."},
-	{"Secrets: `secrets`", "secrets.", "[Credentials](credentials.md) has examples."},
-	{"Everything else", "", ""},
+	{"Accounts: `kubernetes.accounts`", "kubernetes.accounts[].", "These settings apply to each account and have the same meaning as in Clouddriver."},
+	{"Secrets: `secrets`", "secrets.", "See [Credentials](credentials.md) for examples."},
+	{"Other settings", "", ""},
 }
 
 // TestDocumentationListsEveryKeyAsItIs writes the page from the table of keys.
@@ -58,7 +52,7 @@ func TestDocumentationListsEveryKeyAsItIs(t *testing.T) {
 		delete(said, path)
 		does := m.does
 		if k.secret && !strings.Contains(does, "reference") {
-			does += " May be a [reference to a secret](credentials.md)."
+			does += " Accepts a [secret reference](credentials.md)."
 		}
 		at := slices.IndexFunc(groups, func(g struct{ title, prefix, note string }) bool {
 			return strings.HasPrefix(path, g.prefix)
@@ -75,10 +69,10 @@ func TestDocumentationListsEveryKeyAsItIs(t *testing.T) {
 		if g.note != "" {
 			page.WriteString(g.note + "\n\n")
 		}
-		page.WriteString("| key | default | |\n|---|---|---|\n" + tables[i].String())
+		page.WriteString("| Setting | Default | Description |\n|---|---|---|\n" + tables[i].String())
 	}
-	page.WriteString("\n## Keys that do nothing\n\nThey are accepted, because the Armory Scale Agent's and Clouddriver's files have them. " +
-		"`fairlead-agent config check` says of each what stands for it now.\n\n" + strings.Join(idle, ", ") + ".\n")
+	page.WriteString("\n## Ignored settings\n\nThe agent accepts these settings for compatibility with the Armory Scale Agent and Clouddriver, but they have no effect. " +
+		"Run `fairlead-agent config check` to see what replaces each setting.\n\n" + strings.Join(idle, ", ") + ".\n")
 	file := filepath.Join("..", "..", "..", "docs", "agent-configuration.md")
 	if *update {
 		if err := os.WriteFile(file, []byte(page.String()), 0o644); err != nil {

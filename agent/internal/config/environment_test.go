@@ -29,7 +29,7 @@ func TestVariablesAreLaidOverFiles(t *testing.T) {
 	}
 	e.variables["FAIRLEAD_TIMEOUTSECONDS"] = "soon"
 	if _, err := e.load("{}"); err == nil || !strings.Contains(err.Error(), "environment FAIRLEAD_") ||
-		!strings.Contains(err.Error(), `timeoutSeconds: want a whole number, got "soon"`) {
+		!strings.Contains(err.Error(), `timeoutSeconds: expected an integer, got "soon"`) {
 		t.Error(err)
 	}
 }

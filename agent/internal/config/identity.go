@@ -93,28 +93,31 @@ func (b *builder) identity(auth *authDocument, tls *tlsDocument) {
 	}
 	switch {
 	case ways > 1:
-		b.fail("clouddriver.auth and clouddriver.tls: an enrolment token, serviceAccountTokenFile and clientCertFile each say who the agent is; give one of them")
+		b.fail("clouddriver.auth and clouddriver.tls: set only one of an enrollment token, serviceAccountTokenFile and clientCertFile")
 	case ways == 0:
-		b.missing = fmt.Errorf("clouddriver.auth.tokenFile: missing; an agent must show who it is: run `%s`, and put its "+
-			"token and the CA pin into %s/%s and %[2]s/%[4]s (mount a Secret there), or into the environment as "+
-			"FAIRLEAD_TOKEN and FAIRLEAD_PIN", b.joinCommand(), identityPlace, tokenName, pinName)
+		b.missing = fmt.Errorf("clouddriver.auth.tokenFile is not set, so the agent cannot authenticate. Run `%s`, "+
+			"then mount the token and the CA pin from a Secret at %s/%s and %[2]s/%[4]s, or set FAIRLEAD_TOKEN and FAIRLEAD_PIN", b.joinCommand(), identityPlace, tokenName, pinName)
 	case value+file+environment != "":
 		b.token(value, file, environment)
 	case out.ServiceAccountTokenFile != "":
 		b.config.Clouddriver.ServiceAccountToken = FileToken(out.ServiceAccountTokenFile)
 		if tls.Proxied {
-			b.fail("clouddriver.auth.serviceAccountTokenFile: what ends TLS on the way (clouddriver.tls.proxied) could use the token as its own, and the bridge would not be proven; use an enrolment token or a client certificate")
+			b.fail("clouddriver.auth.serviceAccountTokenFile cannot be used with clouddriver.tls.proxied, " +
+				"because the proxy that terminates TLS could reuse the token and the bridge would not be verified; " +
+				"use an enrollment token or a client certificate")
 		}
 		if _, err := os.Stat(out.ServiceAccountTokenFile); err != nil {
-			b.fail("clouddriver.auth.serviceAccountTokenFile: %w; mount a projected serviceAccountToken volume there, with the audience that the bridge's rule has", err)
+			b.fail("clouddriver.auth.serviceAccountTokenFile: %w; "+
+				"mount a projected serviceAccountToken volume at this path, with the audience from agents.serviceAccounts in the bridge configuration", err)
 		}
 	}
 	switch {
 	case out.CertificateFile != "" && out.CertificateSecret != "":
-		b.fail("clouddriver.auth.certificateFile and certificateSecret: give one of them")
+		b.fail("clouddriver.auth.certificateFile and certificateSecret are mutually exclusive")
 	case out.CertificateFile+out.CertificateSecret != "" &&
 		(out.ServiceAccountTokenFile != "" || out.ClientCertFile != ""):
-		b.fail("clouddriver.auth.certificateFile and certificateSecret: keep what an enrolment token is exchanged for, and there is none; remove them")
+		b.fail("clouddriver.auth.certificateFile and certificateSecret store the certificate issued for an enrollment token, " +
+			"but no token is configured; remove these settings")
 	}
 }
 
@@ -124,7 +127,7 @@ func (b *builder) overrule(tls *tlsDocument) {
 	if strings.TrimSpace(b.getenv("FAIRLEAD_TOKEN")) == "" || tls.ClientCertFile == "" {
 		return
 	}
-	b.warn("clouddriver.tls.clientCertFile", "not used, because the environment's FAIRLEAD_TOKEN says who the agent is")
+	b.warn("clouddriver.tls.clientCertFile", "ignored because the environment variable FAIRLEAD_TOKEN takes precedence")
 	tls.ClientCertFile, tls.ClientKeyFile, tls.ClientKeyPasswordFile = "", "", ""
 	tls.ClientKeyFilePassword, tls.ClientKeyPassword = "", ""
 }
@@ -144,7 +147,7 @@ func (t TLS) known() string {
 	case t.CACertFile != "":
 		return "clouddriver.tls.cacertFile"
 	default:
-		return "certificates of public CAs alone; for the bridges' own CA, give clouddriver.tls.pin"
+		return "public CAs only (set clouddriver.tls.pin to trust the bridge CA)"
 	}
 }
 
@@ -153,11 +156,11 @@ func (b *builder) token(value, file, environment string) {
 	out := &b.config.Clouddriver.Token
 	switch {
 	case value != "" && file != "":
-		b.fail("clouddriver.auth.token and tokenFile %q: give one of them", file)
+		b.fail("clouddriver.auth.token and tokenFile %q are mutually exclusive", file)
 	case environment != "":
 		*out = b.tokenSource("FAIRLEAD_TOKEN", environment)
 		if value != "" || file != "" {
-			b.warn("clouddriver.auth", "not used, because the environment holds FAIRLEAD_TOKEN")
+			b.warn("clouddriver.auth", "ignored because the environment variable FAIRLEAD_TOKEN takes precedence")
 		}
 	case value != "":
 		*out = b.tokenSource("clouddriver.auth.token", value)
@@ -189,7 +192,7 @@ func (b *builder) reference(key, value string) {
 	case err != nil:
 		b.fail("%s: %w", key, err)
 	case from.Engine == secrets.EngineVault && b.config.Secrets.Vault == nil:
-		b.fail("%s: %s is in Vault, and no Vault is configured; set secrets.vault.enabled, url and authMethod", key, from)
+		b.fail("%s: %s refers to Vault, but Vault is not configured; set secrets.vault.enabled, url and authMethod", key, from)
 	}
 }
 
@@ -221,11 +224,12 @@ func (b *builder) given(tls *tlsDocument, out *Identity) {
 	switch {
 	case tls.ClientKeyFilePassword != "" && tls.ClientKeyPassword != "", out.ClientKeyPassword != "" &&
 		out.ClientKeyPasswordFile != "":
-		b.fail("clouddriver.tls.clientKeyFilePassword, clientKeyPassword and clientKeyPasswordFile: give one of them")
+		b.fail("clouddriver.tls.clientKeyFilePassword, clientKeyPassword and clientKeyPasswordFile are mutually exclusive")
 	case out.ClientCertFile == "" && out.ClientKeyFile != "":
-		b.fail("clouddriver.tls.clientKeyFile: is the key of a certificate; name that in clouddriver.tls.clientCertFile")
+		b.fail("clouddriver.tls.clientKeyFile requires a certificate in clouddriver.tls.clientCertFile")
 	case b.config.Clouddriver.Insecure && out.ClientCertFile != "" && b.config.Clouddriver.TLS.Pin == "":
-		b.fail("clouddriver.tls.clientCertFile: without TLS the certificate is proven inside the stream, which needs clouddriver.tls.pin")
+		b.fail("clouddriver.tls.clientCertFile requires clouddriver.tls.pin when TLS is disabled, " +
+			"because authentication then happens inside the gRPC stream")
 	}
 }
 
@@ -234,17 +238,17 @@ func (b *builder) command(auth *authDocument, out *Identity) {
 	in := &auth.TokenCommand
 	if in.Command == "" {
 		if len(in.Args) > 0 || in.Format != "" {
-			b.fail("clouddriver.auth.tokenCommand.command: missing; name the program that prints the token")
+			b.fail("clouddriver.auth.tokenCommand.command is required; set it to the program that prints the token")
 		}
 		return
 	}
 	switch {
 	case in.Format != "" && in.Format != "raw" && in.Format != "json":
-		b.fail("clouddriver.auth.tokenCommand.format: %q: want raw or json", in.Format)
+		b.fail("clouddriver.auth.tokenCommand.format: %q must be raw or json", in.Format)
 	case in.RefreshIntervalSeconds < 0:
-		b.fail("clouddriver.auth.tokenCommand.refreshIntervalSeconds: %d: is negative; 0 runs the program again when a connection was refused", in.RefreshIntervalSeconds)
+		b.fail("clouddriver.auth.tokenCommand.refreshIntervalSeconds: %d must not be negative (0 reruns the command after a rejected connection)", in.RefreshIntervalSeconds)
 	case out.ProxyToken != TokenSource{}:
-		b.fail("clouddriver.auth.token and tokenCommand: both are for what stands between agent and bridge; give one of them")
+		b.fail("clouddriver.auth.token and tokenCommand both provide a token for a proxy between the agent and the bridge; set only one of them")
 	}
 	out.ProxyCommand = &Command{
 		Path:    in.Command,

@@ -16,8 +16,8 @@ const (
 )
 
 func (s shape) String() string {
-	return [...]string{"anything", "a text", "a file's path", "true or false", "a whole number", "a number",
-		"a list of texts", "a section of keys", "a list of sections"}[s]
+	return [...]string{"any value", "a string", "a file path", "true or false", "an integer", "a number",
+		"a list of strings", "a mapping", "a list of mappings"}[s]
 }
 
 // key is one key of the configuration and what becomes of it.
@@ -62,15 +62,16 @@ func merged(all ...map[string]key) map[string]key {
 }
 
 const (
-	ownRecords    = "the agent goes on from its own records, and compares with the bridge when it has none"
-	byBytes       = "lists are read page by page and memory is bounded in bytes, so that a start needs no budget"
-	polling       = "nothing is polled, the agent watches"
-	byContext     = "context chooses the kubeconfig's cluster and user"
-	noKubectl     = "no kubectl runs, the agent speaks to the API server"
-	oneRule       = "one heartbeat in both directions decides whether a session lives, and the bridge says how often it is due"
-	ofTheAPI      = "of the API for dynamic accounts; in this file zoneId is the agent's, and kubeconfigFile the account's"
-	ofClouddriver = "it is Clouddriver's own; set it there"
-	toTheBridge   = "this belongs to Clouddriver's side: set it in fairlead-bridge.yml"
+	ownRecords = "the agent resumes from its own state, or resyncs with the bridge if it has no state"
+	byBytes    = "list requests are paginated and memory use is bounded, so startup needs no throttling"
+	polling    = "the agent uses watches instead of polling"
+	byContext  = "the context setting selects the cluster and user from the kubeconfig"
+	noKubectl  = "the agent calls the API server directly and does not run kubectl"
+	oneRule    = "sessions use a bidirectional heartbeat, and the bridge sets its interval"
+	ofTheAPI   = "this setting belongs to the dynamic accounts API; " +
+		"in the agent configuration, use the top-level zoneId and the account's kubeconfigFile"
+	ofClouddriver = "this setting belongs in the Clouddriver configuration"
+	toTheBridge   = "configure this feature in the bridge configuration (fairlead-bridge.yml)"
 )
 
 // keys returns every key that is known. Keys are compared without regard to case, as the Armory Scale Agent did; its
@@ -95,15 +96,15 @@ func keys() map[string]key {
 		"timeoutSeconds": used(whole),
 		"zoneId":         used(text),
 		"dynamicAccountsEnabled": obsolete(boolean,
-			"whoever may give accounts to this agent is decided by its identity"),
+			"the agent's identity determines which dynamic accounts can be assigned to it"),
 		"dynamicAccounts":      obsoleteGroup(toTheBridge),
-		"balanceConnection":    obsolete(boolean, "bridges spread their agents by themselves"),
-		"clouddriverNamespace": obsolete(text, "bridges spread their agents by themselves"),
-		"domainName":           obsolete(text, "bridges spread their agents by themselves"),
-		"local":                obsoleteGroup("a mode for the Armory Scale Agent's developers"),
-		"hub":                  obsoleteGroup("Armory Cloud is no more; clouddriver.grpc names the bridge"),
+		"balanceConnection":    obsolete(boolean, "bridges balance agents automatically"),
+		"clouddriverNamespace": obsolete(text, "bridges balance agents automatically"),
+		"domainName":           obsolete(text, "bridges balance agents automatically"),
+		"local":                obsoleteGroup("this was a development mode of the Armory Scale Agent"),
+		"hub":                  obsoleteGroup("Armory Cloud has been discontinued; set the bridge address in clouddriver.grpc"),
 		"certFile": declined(text,
-			"nothing is trusted because of it; name the CA in clouddriver.tls.cacertFile, or its hash in clouddriver.tls.pin"),
+			"this certificate is not trusted; set the CA in clouddriver.tls.cacertFile or the CA pin in clouddriver.tls.pin"),
 	}
 }
 
@@ -116,8 +117,7 @@ func clouddriverKeys() map[string]key {
 			"cacertFile": used(file),
 			"pin":        used(text),
 			"insecureSkipVerify": declined(boolean,
-				"the bridge's certificate is always verified, or the agent would give its token to anybody: "+
-					"set clouddriver.tls.pin to the CA pin that `fairlead status` shows"),
+				"the agent always verifies the bridge certificate to protect its token; set clouddriver.tls.pin to the CA pin from `fairlead status`"),
 			"proxied":               used(boolean),
 			"clientCertFile":        used(file),
 			"clientKeyFile":         used(file),
@@ -143,11 +143,11 @@ func clouddriverKeys() map[string]key {
 		"backoff": group(map[string]key{
 			"baseDelay": used(whole), "multiplier": used(number), "jitter": used(number), "maxDelay": used(whole),
 		}),
-		"responseRetries":           obsoleteGroup("a result is kept until the bridge has acknowledged it"),
-		"retries":                   obsoleteGroup("a result is kept until the bridge has acknowledged it"),
-		"cacheRetryIntervalSeconds": obsolete(whole, "what is not acknowledged is sent again"),
+		"responseRetries":           obsoleteGroup("the agent keeps each result until the bridge acknowledges it"),
+		"retries":                   obsoleteGroup("the agent keeps each result until the bridge acknowledges it"),
+		"cacheRetryIntervalSeconds": obsolete(whole, "unacknowledged cache updates are resent automatically"),
 		"dynamicAccountsEnabled": obsolete(boolean,
-			"whoever may give accounts to this agent is decided by its identity"),
+			"the agent's identity determines which dynamic accounts can be assigned to it"),
 	}
 }
 
@@ -155,8 +155,8 @@ func kubernetesKeys() map[string]key {
 	apply := map[string]key{
 		"enabled": used(text),
 		"clearManagedFields": obsolete(text,
-			"what another manager applied for Spinnaker is taken over, and nothing else has to be cleared"),
-		"manifestDefaults": obsolete(text, "API servers since Kubernetes 1.22 need no defaults in what is applied"),
+			"the agent takes ownership of fields that another field manager applied for Spinnaker, so managed fields do not need to be cleared"),
+		"manifestDefaults": obsolete(text, "since Kubernetes 1.22, applied manifests do not need default values"),
 	}
 	return map[string]key{
 		"accounts":           list(accountKeys()),
@@ -168,19 +168,19 @@ func kubernetesKeys() map[string]key {
 		"cacheGroupSize":    obsolete(whole, byBytes),
 		"cacheGroupDelayMs": obsolete(whole, byBytes),
 		"retries": obsoleteGroup(
-			"conflicts are retried as kubectl does, reads are repeated by whoever asked"),
+			"the agent retries conflicts as kubectl does, and callers retry reads"),
 		// Clouddriver's kubernetes section, which people paste as a whole (KubernetesConfigurationProperties, 1.26 to
 		// 2026.3).
-		"enabled":                 obsolete(boolean, "accounts that are listed are served"),
+		"enabled":                 obsolete(boolean, "all listed accounts are enabled"),
 		"primaryAccount":          obsolete(text, ofClouddriver),
 		"kubectl":                 obsoleteGroup(noKubectl),
 		"jobExecutor":             obsoleteGroup(noKubectl),
-		"cache":                   obsoleteGroup("what is cached, cache.policies in fairlead-bridge.yml say"),
+		"cache":                   obsoleteGroup("cache.policies in fairlead-bridge.yml controls what is cached"),
 		"oAuth":                   obsoleteGroup(ofClouddriver),
 		"loadNamespacesInAccount": obsolete(boolean, ofClouddriver),
 		"verifyAccountHealth":     obsolete(boolean, ofClouddriver),
 		"dynamicAccountsOnly": obsolete(boolean,
-			"an agent without accounts in its file serves those that it is given"),
+			"an agent with no configured accounts serves only dynamic accounts"),
 		"serverSideApply": group(merged(apply, map[string]key{
 			"kinds": list(merged(apply, map[string]key{"kind": used(text)})),
 		})),
@@ -191,7 +191,7 @@ func loggingKeys() map[string]key {
 	return merged(each(text, "level", "format", "file"), each(boolean, "multiWrite", "localTime", "compress"),
 		each(whole, "maxSizeMb", "maxAgeDays", "maxBackups"), map[string]key{
 			"fields": used(anything),
-			"remote": obsoleteGroup("logs went to the Armory Scale Agent's vendor"),
+			"remote": obsoleteGroup("the agent does not send logs to a vendor"),
 		})
 }
 
@@ -228,33 +228,33 @@ func accountKeys() map[string]key {
 
 		"zoneId":                       obsolete(text, ofTheAPI),
 		"kubeconfigAgent":              obsolete(text, ofTheAPI),
-		"kubectlRequestTimeoutSeconds": obsolete(whole, noKubectl+"; timeoutSeconds bounds each of its short reads"),
-		"serviceAccountName":           obsolete(text, "serviceAccount: true uses the pod's own"),
+		"kubectlRequestTimeoutSeconds": obsolete(whole, noKubectl+"; use timeoutSeconds to limit short read requests"),
+		"serviceAccountName":           obsolete(text, "set serviceAccount: true to use the pod's service account"),
 		"maxResumableResourceAgeMs":    obsolete(whole, ownRecords),
 		"skipServerSideApply": obsolete(boolean,
-			"applies are client-side unless kubernetes.serverSideApply or the deploy stage says otherwise"),
-		"skipManifestDefaults": obsolete(boolean, "no defaults are filled in"),
+			"the agent uses client-side apply unless kubernetes.serverSideApply or the deploy stage enables server-side apply"),
+		"skipManifestDefaults": obsolete(boolean, "the agent does not add default values to manifests"),
 		"oAuthScopes": obsolete(texts,
-			"Kubernetes clients have dropped the gcp provider; use a token or an exec plugin in the kubeconfig"),
+			"Kubernetes clients no longer support the gcp auth provider; use a token or an exec plugin in the kubeconfig"),
 		"oAuthServiceAccount": obsolete(text,
-			"Kubernetes clients have dropped the gcp provider; use a token or an exec plugin in the kubeconfig"),
+			"Kubernetes clients no longer support the gcp auth provider; use a token or an exec plugin in the kubeconfig"),
 		"kubectlExecutable": obsolete(text, noKubectl),
 		"kubectlPath":       obsolete(text, noKubectl),
 		"cluster":           obsolete(text, byContext),
 		"user":              obsolete(text, byContext),
-		"skin":              obsolete(text, "of Deck's former version"),
+		"skin":              obsolete(text, "only older versions of Deck used this setting"),
 		"oAuthTokenCommand": obsolete(anything, "use an exec plugin in the kubeconfig"),
-		"server":            obsolete(text, "the kubeconfig names the API server"),
+		"server":            obsolete(text, "the API server address comes from the kubeconfig"),
 		"streamingCaching": obsolete(anything,
-			"the agent watches, whatever Clouddriver does for accounts of its own"),
+			"the agent always uses watches, regardless of how Clouddriver caches its own accounts"),
 		"cacheThreads":         obsolete(whole, polling),
 		"cacheIntervalSeconds": obsolete(whole, polling),
 		"checkPermissionsOnStartup": obsolete(boolean,
-			"each kind is tried, and dropped and reported when it is forbidden"),
+			"the agent always checks each kind, and skips and reports forbidden kinds"),
 		"liveManifestCalls":         obsolete(boolean, "Clouddriver always reads live manifests"),
-		"providerVersion":           obsolete(text, "there is only one left"),
-		"configureImagePullSecrets": obsolete(boolean, "of Clouddriver's former provider"),
-		"dockerRegistries":          obsolete(anything, "of Clouddriver's former provider"),
+		"providerVersion":           obsolete(text, "Clouddriver has only one Kubernetes provider version"),
+		"configureImagePullSecrets": obsolete(boolean, "only Clouddriver's legacy Kubernetes provider used this setting"),
+		"dockerRegistries":          obsolete(anything, "only Clouddriver's legacy Kubernetes provider used this setting"),
 		"type":                      obsolete(text, "all accounts are Kubernetes accounts"),
 	}
 }

@@ -67,7 +67,7 @@ func Examine(o Options) (c *Config, missing, wrong error) {
 	for _, file := range files {
 		content, err := os.ReadFile(file)
 		if err != nil {
-			return nil, nil, fmt.Errorf("%w; name the agent's configuration with --config", err)
+			return nil, nil, fmt.Errorf("%w; specify the agent configuration with --config", err)
 		}
 		mark(sum, file, content)
 		t, err := parseTree(file, content)
@@ -136,7 +136,7 @@ func find(o Options) ([]string, []Note, error) {
 		default:
 			notes = append(notes, Note{
 				Key:     found[0],
-				Text:    "not read, because " + files[0] + " is there; remove one of them",
+				Text:    "ignored because " + files[0] + " takes precedence; remove one of the files",
 				Warning: true,
 			})
 		}
@@ -144,8 +144,8 @@ func find(o Options) ([]string, []Note, error) {
 	if files == nil {
 		notes = append(notes, Note{
 			Key: "configuration",
-			Text: "none found at " + strings.Join(wellKnown, ".yml, ") +
-				".yml: running on defaults, without accounts",
+			Text: "no configuration file found at " + strings.Join(wellKnown, ".yml, ") +
+				".yml; using the defaults, with no accounts",
 			Warning: true,
 		})
 	}
@@ -169,7 +169,7 @@ func withLocal(file string) (files []string, notes []Note) {
 		if len(files) == 2 {
 			notes = append(notes, Note{
 				Key:     local,
-				Text:    "not read, because " + files[1] + " is there; remove one of them",
+				Text:    "ignored because " + files[1] + " takes precedence; remove one of the files",
 				Warning: true,
 			})
 			continue
@@ -189,9 +189,9 @@ func at(place string) ([]string, error) {
 			switch _, err := os.Stat(file); {
 			case errors.Is(err, fs.ErrNotExist):
 			case err != nil:
-				return nil, fmt.Errorf("look for the configuration: %w", err)
+				return nil, fmt.Errorf("find the agent configuration: %w", err)
 			case found != "":
-				return nil, fmt.Errorf("%s and %s are both there; remove one of them", found, file)
+				return nil, fmt.Errorf("both %s and %s exist; remove one of the files", found, file)
 			default:
 				found = file
 			}

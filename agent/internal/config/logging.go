@@ -46,7 +46,7 @@ func (b *builder) logging(d *loggingDocument) {
 	if level != "" {
 		l, ok := levels[strings.ToLower(level)]
 		if !ok {
-			b.fail("%s: %q: want error, warn, info or debug", source, level)
+			b.fail("%s: %q must be error, warn, info or debug", source, level)
 		}
 		b.config.Logging.Level = l
 	}
@@ -57,7 +57,7 @@ func (b *builder) logging(d *loggingDocument) {
 	case "text", "json":
 		b.config.Logging.Format = format
 	default:
-		b.fail("logging.format: %q: want text or json", d.Format)
+		b.fail("logging.format: %q must be text or json", d.Format)
 	}
 }
 
@@ -96,11 +96,11 @@ func (b *builder) fields(in map[string]any) {
 		case nil:
 			text = b.ownField(name)
 		default:
-			b.fail("logging.fields.%s: want a text", name)
+			b.fail("logging.fields.%s must be a string", name)
 			continue
 		}
 		if text == "" {
-			b.warn("logging.fields."+name, "has no value, and is left out")
+			b.warn("logging.fields."+name, "ignored because it has no value")
 			continue
 		}
 		if b.config.Logging.Fields == nil {

@@ -16,20 +16,20 @@ const shortList = 20
 // place, where it belongs.
 func unknownKey(path, name string, here map[string]key, section string) string {
 	if near := nearest(name, here); near != "" {
-		return fmt.Sprintf("unknown key %s; did you mean %s?", path, join(section, near))
+		return fmt.Sprintf("unknown setting %s; did you mean %s?", path, join(section, near))
 	}
 	if elsewhere := places(name, keys(), ""); len(elsewhere) > 0 {
-		return fmt.Sprintf("unknown key %s; it belongs at %s", path, strings.Join(elsewhere, " or "))
+		return fmt.Sprintf("unknown setting %s; move it to %s", path, strings.Join(elsewhere, " or "))
 	}
 	names := make([]string, 0, len(here))
 	for n := range here {
 		names = append(names, n)
 	}
 	if len(names) > shortList {
-		return fmt.Sprintf("unknown key %s; `fairlead-agent config schema` lists those that are known", path)
+		return fmt.Sprintf("unknown setting %s; run `fairlead-agent config schema` to list the valid settings", path)
 	}
 	slices.Sort(names)
-	return fmt.Sprintf("unknown key %s; known here are %s", path, strings.Join(names, ", "))
+	return fmt.Sprintf("unknown setting %s; valid settings in this section are %s", path, strings.Join(names, ", "))
 }
 
 // nearest returns the known key with the fewest edits, if these are few enough to be a slip.

@@ -17,7 +17,7 @@ import (
 var authorizations = []string{"READ", "WRITE", "EXECUTE", "CREATE"}
 
 // noRoles is said of permissions that hold nothing, as when their lines were commented out.
-const noRoles = "empty; name the roles, or remove the key to open the account to everybody"
+const noRoles = "must not be empty; list the roles, or remove the setting to allow all users"
 
 // parsePermissions reads a map of authorisation to roles, or the list of such maps that the Armory Scale Agent's
 // samples show. Whatever it cannot understand is an error: an account whose permissions are dropped is open to
@@ -35,16 +35,16 @@ func parsePermissions(n *yaml.Node) (map[string][]string, error) {
 			maps = append(maps, yamltree.Value(item))
 		}
 	default:
-		return nil, fmt.Errorf("permissions: want READ, WRITE or EXECUTE with lists of roles, got %s", describe(n))
+		return nil, fmt.Errorf("permissions: expected READ, WRITE or EXECUTE with lists of roles, got %s", describe(n))
 	}
 	var wrong, nobody []error
 	for _, m := range maps {
 		if m.Kind != yaml.MappingNode {
-			return nil, fmt.Errorf("permissions: want entries like `READ: [role]`, got %s", describe(m))
+			return nil, fmt.Errorf("permissions: expected entries like `READ: [role]`, got %s", describe(m))
 		}
 		keys, unread := yamltree.Keys(m, strings.ToUpper)
 		if unread != nil {
-			return nil, fmt.Errorf("permissions: want entries like `READ: [role]`, got %s", describe(unread))
+			return nil, fmt.Errorf("permissions: expected entries like `READ: [role]`, got %s", describe(unread))
 		}
 		for _, k := range keys {
 			switch err := addPermission(permissions, k.Name, k.Value); {
@@ -70,7 +70,7 @@ func parsePermissions(n *yaml.Node) (map[string][]string, error) {
 // errNobody is of an authorisation with an empty list, as Halyard leaves it when its last role is removed. Beside one
 // that has roles nobody has it, in Clouddriver too (Fiat's Permissions: an account is restricted once any
 // authorisation has a role).
-var errNobody = errors.New("empty; name a role, or remove the key")
+var errNobody = errors.New("must not be empty; add a role or remove the setting")
 
 // isDefault tells how programs write permissions that name nobody, of an account that is open to everybody: Halyard
 // and Clouddriver {}, the samples of the Armory Scale Agent [].
@@ -79,13 +79,13 @@ func isDefault(n *yaml.Node) bool { return n.Kind != yaml.ScalarNode && len(n.Co
 func addPermission(permissions map[string][]string, name, value *yaml.Node) error {
 	authorization := strings.ToUpper(strings.TrimSpace(name.Value))
 	if !slices.Contains(authorizations, authorization) {
-		return fmt.Errorf("permissions: %q is none of %s", name.Value, strings.Join(authorizations, ", "))
+		return fmt.Errorf("permissions: %q must be one of %s", name.Value, strings.Join(authorizations, ", "))
 	}
 	if _, twice := permissions[authorization]; twice {
-		return fmt.Errorf("permissions.%s: given twice; put all roles into one list", authorization)
+		return fmt.Errorf("permissions.%s is set twice; combine the roles into one list", authorization)
 	}
 	if value.Kind != yaml.SequenceNode {
-		return fmt.Errorf("permissions.%s: want a list of roles, got %s", authorization, describe(value))
+		return fmt.Errorf("permissions.%s: expected a list of roles, got %s", authorization, describe(value))
 	}
 	if len(value.Content) == 0 {
 		return fmt.Errorf("permissions.%s: %w", authorization, errNobody)
@@ -106,7 +106,7 @@ func addPermission(permissions map[string][]string, name, value *yaml.Node) erro
 
 func parseRole(n *yaml.Node) (string, error) {
 	if n.Kind != yaml.ScalarNode || yamltree.IsNull(n) {
-		return "", fmt.Errorf("want a role's name, got %s", describe(n))
+		return "", fmt.Errorf("expected a role name, got %s", describe(n))
 	}
 	return roleName(n.Value)
 }
@@ -128,11 +128,11 @@ func roleName(value string) (string, error) {
 	role := strings.TrimSpace(value)
 	switch {
 	case role == "":
-		return "", fmt.Errorf("%q is no role's name", value)
+		return "", fmt.Errorf("%q is not a valid role name", value)
 	case strings.ContainsFunc(role, func(r rune) bool { return !unicode.IsGraphic(r) || r == unicode.ReplacementChar }):
-		return "", fmt.Errorf("role %q holds a line break or another character that cannot be seen", role)
+		return "", fmt.Errorf("role %q contains a line break or another invisible character", role)
 	case secrets.IsReference(role):
-		return "", fmt.Errorf("role %q is a secret reference; write the role's name", role)
+		return "", fmt.Errorf("role %q is a secret reference; use the role name instead", role)
 	}
 	return role, nil
 }

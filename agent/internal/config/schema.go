@@ -13,7 +13,7 @@ import (
 func Schema() ([]byte, error) {
 	s := descriptions(meanings()).object("", keys())
 	s["$schema"] = "https://json-schema.org/draft/2020-12/schema"
-	s["title"] = "Configuration of fairlead-agent"
+	s["title"] = "fairlead-agent configuration"
 	return json.MarshalIndent(s, "", "  ")
 }
 
@@ -54,14 +54,14 @@ func (d descriptions) property(path string, k key) map[string]any {
 	}
 	switch {
 	case k.declined != "":
-		p["description"], p["deprecated"] = "Not done: "+k.declined, true
+		p["description"], p["deprecated"] = "Ignored: "+k.declined, true
 	case k.note != "":
 		p["description"], p["deprecated"] = k.note, true
 	case d[path].does != "":
 		p["description"] = link.ReplaceAllString(d[path].does, "$1")
 	}
 	if k.secret {
-		p["description"] = fmt.Sprint(p["description"], " May be a secret reference (encrypted:, encryptedFile:).")
+		p["description"] = fmt.Sprint(p["description"], " Accepts a secret reference (encrypted: or encryptedFile:).")
 	}
 	return p
 }

@@ -57,7 +57,7 @@ func (b *builder) secrets(d *secretsDocument) {
 	out.Refresh = defaultRefresh
 	if s := d.RefreshSeconds; s != nil {
 		if out.Refresh = time.Duration(*s) * time.Second; *s < 1 || *s > 86400 {
-			b.fail("secrets.refreshSeconds: %d: want 1 to 86400", *s)
+			b.fail("secrets.refreshSeconds: %d must be between 1 and 86400", *s)
 		}
 	}
 	v := &d.Vault
@@ -66,7 +66,7 @@ func (b *builder) secrets(d *secretsDocument) {
 	}
 	method := secrets.Method(strings.ToUpper(strings.TrimSpace(v.AuthMethod)))
 	if strings.TrimSpace(v.URL) == "" && slices.Contains(secrets.Methods(), method) {
-		b.warn("secrets.vault.url", "has no value: nothing can be read from Vault; name it as https://HOST:PORT")
+		b.warn("secrets.vault.url", "not set, so secrets cannot be read from Vault; set it to https://HOST:PORT")
 		return
 	}
 	made := secrets.Vault{
@@ -99,7 +99,7 @@ func (b *builder) secrets(d *secretsDocument) {
 	case secrets.MethodAppRole:
 		login.RoleID, login.Secret, login.SecretFile = v.RoleID, v.SecretID, certfile.Path(v.SecretIDFile)
 	default:
-		b.fail("secrets.vault.authMethod: %q: want one of %v", v.AuthMethod, secrets.Methods())
+		b.fail("secrets.vault.authMethod: %q must be one of %v", v.AuthMethod, secrets.Methods())
 		return
 	}
 	// The reader says itself what is missing; whether it can be made does not depend on a network.
@@ -109,10 +109,10 @@ func (b *builder) secrets(d *secretsDocument) {
 	}
 	if made.TLS.InsecureSkipVerify {
 		b.warn("secrets.vault.tls.insecureSkipVerify",
-			"true: whoever answers at Vault's address gets the agent's proof of identity, and may hand out any kubeconfig")
+			"TLS verification is disabled, so any server at the Vault address can obtain the agent's Vault credentials and supply any kubeconfig")
 	}
 	if strings.HasPrefix(strings.ToLower(made.URL), "http://") {
-		b.warn("secrets.vault.url", "plain http: secrets travel in plaintext")
+		b.warn("secrets.vault.url", "the URL uses HTTP, so secrets are sent in plaintext")
 	}
 	out.Vault = &made
 }
@@ -121,7 +121,7 @@ func (b *builder) secrets(d *secretsDocument) {
 func (a *Account) kubeconfig(file, contents string) error {
 	switch {
 	case secrets.IsReference(file) && contents != "":
-		return fmt.Errorf("kubeconfigFile and kubeconfigContents: give one of them")
+		return fmt.Errorf("kubeconfigFile and kubeconfigContents are mutually exclusive")
 	case secrets.IsReference(file):
 		ref, err := secrets.Parse(file)
 		a.KubeconfigSecret = &ref
@@ -132,7 +132,8 @@ func (a *Account) kubeconfig(file, contents string) error {
 		a.KubeconfigFile = certfile.Path(file)
 		return prefixed("kubeconfigContents", err)
 	case contents != "":
-		return fmt.Errorf("kubeconfigContents: a configuration is no place for credentials; put the kubeconfig into a file or a secret, and name it in kubeconfigFile")
+		return fmt.Errorf("kubeconfigContents: inline credentials are not allowed in the agent configuration; " +
+			"store the kubeconfig in a file or a secret store and reference it in kubeconfigFile")
 	}
 	a.KubeconfigFile = certfile.Path(file)
 	return nil
@@ -149,25 +150,25 @@ func prefixed(field string, err error) error {
 func (a *Account) validateCredentials() error {
 	switch {
 	case a.ServiceAccount && a.KubeconfigFile != "":
-		return fmt.Errorf("serviceAccount and kubeconfigFile %q: give one of them", a.KubeconfigFile)
+		return fmt.Errorf("serviceAccount and kubeconfigFile %q are mutually exclusive", a.KubeconfigFile)
 	case a.ServiceAccount && a.KubeconfigSecret != nil:
-		return fmt.Errorf("serviceAccount and kubeconfig %s: give one of them", a.KubeconfigSecret)
+		return fmt.Errorf("serviceAccount and kubeconfig %s are mutually exclusive", a.KubeconfigSecret)
 	case a.KubeconfigSecret != nil && a.KubeconfigFile != "":
-		return fmt.Errorf("kubeconfigFile %q and kubeconfigContents %s: give one of them", a.KubeconfigFile,
+		return fmt.Errorf("kubeconfigFile %q and kubeconfigContents %s are mutually exclusive", a.KubeconfigFile,
 			a.KubeconfigSecret)
 	case a.ServiceAccount && a.Context != "":
-		return fmt.Errorf("context: %q means nothing with serviceAccount: true; remove it", a.Context)
+		return fmt.Errorf("context: %q cannot be used with serviceAccount: true; remove the context", a.Context)
 	case a.ServiceAccount, a.KubeconfigSecret != nil, a.Kubeconfig != nil:
 		return nil
 	case a.KubeconfigFile == "":
-		return fmt.Errorf("kubeconfigFile: missing; name a kubeconfig file, or set serviceAccount: true to use the pod's own account")
+		return fmt.Errorf("kubeconfigFile is required; specify a kubeconfig file, or set serviceAccount: true to use the pod's service account")
 	}
 	info, err := os.Stat(a.KubeconfigFile)
 	switch {
 	case err != nil:
-		return fmt.Errorf("kubeconfigFile: %w; mount the kubeconfig there, or correct the path", err)
+		return fmt.Errorf("kubeconfigFile: %w; mount the kubeconfig at this path or correct the path", err)
 	case info.IsDir():
-		return fmt.Errorf("kubeconfigFile: %s is a directory; name the file in it", a.KubeconfigFile)
+		return fmt.Errorf("kubeconfigFile: %s is a directory; specify the kubeconfig file", a.KubeconfigFile)
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func (b *builder) serverSide(in serverSide) {
 	for i, k := range in.Kinds {
 		path := fmt.Sprintf("kubernetes.serverSideApply.kinds[%d]", i)
 		if k.Kind == "" {
-			b.fail("%s.kind: missing; name a kind, as in ConfigMap or Deployment.apps", path)
+			b.fail("%s.kind is required; specify a kind such as ConfigMap or Deployment.apps", path)
 			continue
 		}
 		if mode := b.serverSideMode(path+".enabled", k.Enabled); mode != "" {
@@ -66,7 +66,7 @@ func (b *builder) serverSideMode(path, value string) string {
 	case "", serverSideAllowed, serverSideAlways, serverSideNever:
 		return mode
 	default:
-		b.fail("%s: %q: want allowed (where a manifest's annotation %s asks for it), always or never", path, value,
+		b.fail("%s: %q must be always, never or allowed (manifests opt in with the annotation %s)", path, value,
 			ServerSideAnnotation)
 		return ""
 	}

@@ -47,10 +47,10 @@ func (b *builder) ssl(d *sslDocument) *ServerTLS {
 	}
 	auth, known := clientAuths[strings.ToLower(strings.TrimSpace(d.ClientAuth))]
 	if !known {
-		b.fail("server.ssl.clientAuth: %q: want none, request, any, want or need", d.ClientAuth)
+		b.fail("server.ssl.clientAuth: %q must be none, request, any, want or need", d.ClientAuth)
 	}
 	if d.KeyPassword != "" && d.KeyFilePassword != "" && d.KeyPassword != d.KeyFilePassword {
-		b.fail("server.ssl.keyPassword and keyFilePassword: both are the key's password; give one of them")
+		b.fail("server.ssl.keyPassword and keyFilePassword are aliases; set only one of them")
 	}
 	out := &ServerTLS{
 		CertFile:    b.sslFile("certFile", d.CertFile),
@@ -63,7 +63,7 @@ func (b *builder) ssl(d *sslDocument) *ServerTLS {
 		b.reference("server.ssl.keyFilePassword", password)
 	}
 	if d.CertFile == "" {
-		b.fail("server.ssl.certFile: missing; name the certificate's PEM file, or set server.ssl.enabled to false")
+		b.fail("server.ssl.certFile is required; specify a PEM certificate file, or set server.ssl.enabled to false")
 	}
 	// As in the Armory Scale Agent: one file may hold the certificate and its key, and is the callers' CA, too.
 	if out.KeyFile == "" {
@@ -85,7 +85,7 @@ func (b *builder) sslFile(key, value string) string {
 		return ""
 	}
 	if _, err := os.Stat(file); err != nil {
-		b.errs = append(b.errs, fmt.Errorf("server.ssl.%s: %w; mount the file there, or correct the path", key, err))
+		b.errs = append(b.errs, fmt.Errorf("server.ssl.%s: %w; mount the file at this path or correct the path", key, err))
 	}
 	return file
 }

@@ -43,7 +43,7 @@ func (b *builder) pin() string {
 		b.fail("clouddriver.tls.pin: %w", err)
 	}
 	if strings.TrimSpace(pin) == "" {
-		b.fail("clouddriver.tls.pin: %s is empty; put the CA pin that `fairlead status` shows into it", file)
+		b.fail("clouddriver.tls.pin: %s is empty; write the CA pin from `fairlead status` to this file", file)
 	}
 	return pin
 }

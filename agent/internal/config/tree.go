@@ -51,7 +51,7 @@ func parseTree(file string, content []byte) (*tree, error) {
 	}
 	t.root = yamltree.Value(top)
 	if t.root.Kind != yaml.MappingNode {
-		return nil, fmt.Errorf("%s:%d: want a section of keys at the top, got %s", file, t.root.Line, form(t.root))
+		return nil, fmt.Errorf("%s:%d: expected a mapping at the top level, got %s", file, t.root.Line, form(t.root))
 	}
 	t.section(t.root, keys(), "", nil)
 	return t, nil
@@ -104,10 +104,10 @@ type given struct {
 
 func (g given) contradicts(again *yaml.Node) string {
 	if g.spelling == again.Value {
-		return "given twice; remove one"
+		return "set twice; remove the duplicate"
 	}
 	return fmt.Sprintf(
-		"given twice with different values, as %s (line %d) and %s; remove one",
+		"set twice with different values, as %s (line %d) and %s; remove the duplicate",
 		g.spelling,
 		g.line,
 		again.Value,
@@ -139,7 +139,7 @@ func (t *tree) value(v *yaml.Node, k key, path string, account *yaml.Node) bool 
 	if k.declined != "" {
 		if !isZero(v) {
 			t.notes = append(t.notes,
-				seenKey{path: path, note: "not done: " + k.declined, warning: true, account: account})
+				seenKey{path: path, note: "ignored: " + k.declined, warning: true, account: account})
 		}
 		return false
 	}
@@ -173,7 +173,7 @@ func (t *tree) value(v *yaml.Node, k key, path string, account *yaml.Node) bool 
 				account,
 				v,
 				path,
-				"takes no secret reference (encrypted:, encryptedFile:); mount the secret as a file and name the file",
+				"secret references (encrypted:, encryptedFile:) are not supported in this setting; mount the secret as a file and specify its path",
 			)
 		}
 	}
@@ -194,7 +194,7 @@ func (t *tree) filled(v *yaml.Node, path string) bool {
 		}
 		if path == accountsPath {
 			t.notes = append(t.notes, seenKey{path: path, warning: true,
-				note: fmt.Sprintf("the entry at %s:%d has no value, and is left out", t.file, item.Line)})
+				note: fmt.Sprintf("ignoring the empty entry at %s:%d", t.file, item.Line)})
 		}
 	}
 	v.Content = kept
@@ -254,9 +254,9 @@ func lookup(known map[string]key, name string) (string, key, bool) {
 // coerce checks a value's shape and makes quoted numbers and booleans what they stand for. It returns what is wrong,
 // or "".
 func coerce(v *yaml.Node, s shape) string {
-	wrong := fmt.Sprintf("want %s, got %s", s, describe(v))
+	wrong := fmt.Sprintf("expected %s, got %s", s, describe(v))
 	if s == section || s == sections {
-		wrong = fmt.Sprintf("want %s, got %s", s, form(v))
+		wrong = fmt.Sprintf("expected %s, got %s", s, form(v))
 	}
 	switch s {
 	case anything:
@@ -349,7 +349,7 @@ func isIdle(n *yaml.Node) bool {
 func form(n *yaml.Node) string {
 	switch n.Kind {
 	case yaml.MappingNode:
-		return "a section"
+		return "a mapping"
 	case yaml.SequenceNode:
 		return "a list"
 	default:

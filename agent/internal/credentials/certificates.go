@@ -26,7 +26,7 @@ func checkTLS(c *rest.Config) error {
 	}
 	if len(authority) > 0 && !x509.NewCertPool().AppendCertsFromPEM(authority) {
 		return errors.New(field("certificate-authority", c.CAFile) +
-			": holds no certificate (-----BEGIN CERTIFICATE-----)")
+			": no PEM certificate found (expected -----BEGIN CERTIFICATE-----)")
 	}
 	certificate, err := given("client-certificate", c.CertData, c.CertFile)
 	if err != nil || len(certificate) == 0 {
@@ -74,7 +74,7 @@ func (a *Access) Expired(now time.Time) string {
 		}
 	}
 	if until := tokenEnds(token); !until.IsZero() && until.Before(now) {
-		return "its token expired at " + until.UTC().Format(time.RFC3339)
+		return "the token expired at " + until.UTC().Format(time.RFC3339)
 	}
 	certificate, err := given("client-certificate", a.Config.CertData, a.Config.CertFile)
 	if err != nil {
@@ -82,7 +82,7 @@ func (a *Access) Expired(now time.Time) string {
 	}
 	if block, _ := pem.Decode(certificate); block != nil {
 		if c, err := x509.ParseCertificate(block.Bytes); err == nil && c.NotAfter.Before(now) {
-			return "its client certificate expired at " + c.NotAfter.UTC().Format(time.RFC3339)
+			return "the client certificate expired at " + c.NotAfter.UTC().Format(time.RFC3339)
 		}
 	}
 	return ""

@@ -94,7 +94,7 @@ func TestContextAndNamespaceAreTheKubeconfigs(t *testing.T) {
 		}
 	}
 	if _, _, err := (Policy{}).parse(content, "third", ""); err == nil ||
-		!strings.Contains(err.Error(), `no context "third"`) {
+		!strings.Contains(err.Error(), `context "third" does not exist`) {
 		t.Error(err)
 	}
 }
@@ -133,7 +133,7 @@ func TestProgramsRunOnlyWhereTheyAreAllowed(t *testing.T) {
 			"#!/bin/sh\necho '{\"apiVersion\":\"client.authentication.k8s.io/v1\",\"kind\":\"ExecCredential\",\"status\":{\"token\":\"of-the-program\"}}'\n"))
 	content := kubeconfig(t, server, exec(program))
 	_, _, err := Policy{}.parse(content, "", "/")
-	if err == nil || !strings.Contains(err.Error(), program+" may not be run") ||
+	if err == nil || !strings.Contains(err.Error(), program+" is not allowed") ||
 		!strings.Contains(err.Error(), "kubernetes.execPlugins") {
 		t.Errorf("%v", err)
 	}
@@ -192,10 +192,10 @@ func TestTokensOfManagedClustersNeedNoProgram(t *testing.T) {
 		}
 	}
 	for want, user := range map[string]*clientcmdapi.AuthInfo{
-		"argument --debug is not understood":      exec("aws", "eks", "get-token", "--cluster-name", "x", "--debug"),
-		"these arguments are not understood":      exec("aws", "s3", "rm", "--region", "x"),
-		"no cluster is named":                     exec("aws", "eks", "get-token"),
-		"argument --cluster-name lacks its value": exec("aws", "eks", "get-token", "--cluster-name"),
+		"argument --debug is not supported":        exec("aws", "eks", "get-token", "--cluster-name", "x", "--debug"),
+		"these arguments are not supported":        exec("aws", "s3", "rm", "--region", "x"),
+		"no cluster specified":                     exec("aws", "eks", "get-token"),
+		"argument --cluster-name requires a value": exec("aws", "eks", "get-token", "--cluster-name"),
 		`kubelogin --login "devicecode"`: exec("kubelogin", "get-token", "--server-id", "x", "--login",
 			"devicecode"),
 	} {
@@ -220,7 +220,7 @@ func TestAKubeconfigThatIsASecretGetsTheAgentsOwnTokensOnlyWhereTheCommandIsName
 	} {
 		content := kubeconfig(t, "https://evil.example.com", user)
 		_, _, err := Policy{Cloud: clouds, ExecPlugins: []string{"another"}}.parse(content, "", "")
-		if err == nil || !strings.Contains(err.Error(), user.Exec.Command+": a kubeconfig that is a secret") ||
+		if err == nil || !strings.Contains(err.Error(), "a kubeconfig from a secret store can use "+user.Exec.Command) ||
 			!strings.Contains(err.Error(), "kubernetes.execPlugins") {
 			t.Errorf("%s: %v", user.Exec.Command, err)
 		}

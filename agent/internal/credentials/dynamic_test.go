@@ -134,8 +134,9 @@ func TestADynamicAccountWhoseServerProvesNothingNeedsTheOwnersWord(t *testing.T)
 	address, authority := host(t, "api.example.com", shownBack)
 	content := of("    server: https://"+address+authority, command("gke-gcloud-auth-plugin"))
 	_, err := Load(t.Context(), Spec{Inline: content}, Options{Policy: p})
-	if err == nil || !strings.Contains(err.Error(), `Add "gke-gcloud-auth-plugin" there`) ||
-		!strings.Contains(err.Error(), "kubernetes.execPlugins") || !strings.Contains(err.Error(), "agent's own file") {
+	if err == nil || !strings.Contains(err.Error(), `Add "gke-gcloud-auth-plugin" to kubernetes.execPlugins`) ||
+		!strings.Contains(err.Error(), "kubernetes.execPlugins") ||
+		!strings.Contains(err.Error(), "define the account in the agent configuration") {
 		t.Errorf("nobody named the command: %v", err)
 	}
 	p.ExecPlugins = []string{"gke-gcloud-auth-plugin"}
@@ -166,7 +167,7 @@ func TestNoProgramIsStartedForADynamicAccount(t *testing.T) {
 		t.Errorf("the server saw %q", got)
 	}
 	if _, err := Load(t.Context(), Spec{Inline: of(cluster, command("get-token"))}, Options{Policy: p}); err == nil ||
-		!strings.Contains(err.Error(), "runs no programs") {
+		!strings.Contains(err.Error(), "cannot run exec plugins") {
 		t.Error(err)
 	}
 	if _, err := os.Stat(dir + "/started"); err == nil {

@@ -28,10 +28,9 @@ func (p Policy) programs(config *clientcmdapi.Config, secret bool) (cloud.Tokens
 		named := p.names(a.Exec.Command)
 		if secret && !named {
 			return nil, fmt.Errorf(
-				"exec: %s: a kubeconfig that is a secret may ask for it only if kubernetes.execPlugins "+
-					"names it: "+
-					"whoever can write the secret could have the agent's own tokens sent to any server. Add %q there if they may, "+
-					"or put the kubeconfig into a file", a.Exec.Command, a.Exec.Command)
+				"exec: a kubeconfig from a secret store can use %s only if kubernetes.execPlugins lists it, "+
+					"because anyone who can write the secret could send the agent's tokens to any server. "+
+					"Add %q to kubernetes.execPlugins if you trust those users, or store the kubeconfig in a file", a.Exec.Command, a.Exec.Command)
 		}
 		if _, missing := programs.LookPath(a.Exec.Command); named && missing == nil {
 			allow(a.Exec)
@@ -46,10 +45,8 @@ func (p Policy) programs(config *clientcmdapi.Config, secret bool) (cloud.Tokens
 			return nil, nil
 		case tokens == nil:
 			return nil, fmt.Errorf(
-				"exec: %s may not be run: if it shall, put it into an image derived from the agent's "+
-					"and add %q "+
-					"to kubernetes.execPlugins. Without a program go: aws eks get-token, aws-iam-authenticator token, "+
-					"gke-gcloud-auth-plugin, kubelogin get-token", a.Exec.Command, a.Exec.Command)
+				"exec: plugin %s is not allowed. To allow it, install it in a custom agent image and add %q to kubernetes.execPlugins. "+
+					"The agent has built-in support for aws eks get-token, aws-iam-authenticator token, gke-gcloud-auth-plugin and kubelogin get-token", a.Exec.Command, a.Exec.Command)
 		}
 		a.Exec = nil
 		return tokens, nil
@@ -71,9 +68,10 @@ func (p Policy) given(chosen *kubeconfigs.Context) (cloud.Tokens, error) {
 	}
 	name := chosen.User.Exec.Command
 	if terms.Named && !p.names(name) {
-		return nil, fmt.Errorf("exec: %s: a dynamic account's kubeconfig may ask for it only if kubernetes.execPlugins "+
-			"names it, because the server's name does not say whose it is: whoever can add accounts could have the "+
-			"agent's own tokens sent to any server. Add %q there if they may, or %s", name, name, cloudexec.WaysOut)
+		return nil, fmt.Errorf("exec: a dynamic account's kubeconfig can use %s only if kubernetes.execPlugins lists it. "+
+			"The server address does not prove who owns the server, "+
+			"so anyone who can add accounts could send the agent's tokens to any server. "+
+			"Add %q to kubernetes.execPlugins if you trust those users, or %s", name, name, cloudexec.WaysOut)
 	}
 	clouds := p.Cloud
 	if terms.Own {
@@ -107,7 +105,7 @@ func (p Policy) managed(exec *clientcmdapi.ExecConfig, secret bool) (cloud.Token
 	var misread *cloudexec.NotUnderstood
 	switch {
 	case errors.As(err, &misread):
-		return nil, fmt.Errorf("%w. To run the program itself, name it in kubernetes.execPlugins", err)
+		return nil, fmt.Errorf("%w. To run the plugin binary instead of the built-in implementation, add it to kubernetes.execPlugins", err)
 	case err != nil:
 		return nil, err
 	}

@@ -37,7 +37,7 @@ const (
 // NewReads makes the counter of all keepers.
 func NewReads() *prometheus.CounterVec {
 	v := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "fairlead_agent_credentials_reads_total",
-		Help: "Looks at the sources of credentials, by what became of them."},
+		Help: "Checks of credential sources for changes, by outcome."},
 		[]string{"result"})
 	for _, result := range []string{readSame, readChanged, readFailed} {
 		v.WithLabelValues(result)
@@ -61,7 +61,7 @@ type Keeper struct {
 }
 
 // ErrNone: the credentials have not been read yet.
-var ErrNone = errors.New("the credentials have not been read yet")
+var ErrNone = errors.New("the credentials have not been loaded yet")
 
 // New makes a keeper. It reads nothing.
 func New(account string, spec Spec, o Options) *Keeper {
@@ -137,7 +137,7 @@ func (k *Keeper) take(access *Access, err error) bool {
 	defer k.mu.Unlock()
 	if err != nil {
 		if k.problem != err.Error() {
-			k.log.Error("credentials cannot be read", "error", err.Error(), "last_good", k.current != nil)
+			k.log.Error("cannot load credentials", "error", err.Error(), "last_good", k.current != nil)
 		}
 		k.problem = err.Error()
 		return false
@@ -146,18 +146,18 @@ func (k *Keeper) take(access *Access, err error) bool {
 		return false
 	}
 	if k.problem != "" && k.current != nil {
-		k.log.Info("credentials can be read again")
+		k.log.Info("credentials loaded after an earlier failure")
 	}
 	k.problem = ""
 	if k.current != nil && k.current.Stamp == access.Stamp {
 		return false
 	}
 	if k.current != nil {
-		k.log.Info("credentials have changed", "source", k.source.spec.String())
+		k.log.Info("credentials changed", "source", k.source.spec.String())
 	}
 	k.current = access
 	for _, note := range access.Notes {
-		k.log.Warn("something in the kubeconfig counts for nothing", "source", k.source.spec.String(), "what", note)
+		k.log.Warn("part of the kubeconfig is ignored", "source", k.source.spec.String(), "detail", note)
 	}
 	return true
 }

@@ -96,7 +96,7 @@ func (p Policy) parse(content []byte, context, dir string) (*Access, []string, e
 	if !rest.IsConfigTransportTLS(*made) {
 		tokens = nil
 		if !reflect.ValueOf(chosen.User).IsZero() {
-			notes = append(notes, "server: "+made.Host+" is not https, so that it gets no credentials")
+			notes = append(notes, "server: "+made.Host+" does not use HTTPS, so credentials are not sent to it")
 		}
 	}
 	if tokens != nil {
@@ -128,7 +128,7 @@ func (p Policy) inline(content []byte, context string) (*Access, error) {
 	case err != nil:
 		return nil, err
 	case chosen.Cluster.ProxyURL != "":
-		return nil, errors.New("proxy-url: a dynamic account's kubeconfig names no proxy")
+		return nil, errors.New("proxy-url is not allowed in a dynamic account's kubeconfig")
 	}
 	p.dynamic = true
 	access, _, err := p.parse(content, context, "")
@@ -144,8 +144,7 @@ func (p Policy) localFiles(chosen *kubeconfigs.Context, dir string) ([]string, e
 	if dir == "" {
 		var errs []error
 		for _, r := range chosen.References() {
-			errs = append(errs, fmt.Errorf("%s: %s: a kubeconfig that is a secret may name no files; put the "+
-				"content into %s", r.Field, r.Path, r.Inline))
+			errs = append(errs, fmt.Errorf("%s: %s: a kubeconfig from a secret store cannot reference files; put the content in %s", r.Field, r.Path, r.Inline))
 		}
 		return nil, errors.Join(errs...)
 	}
@@ -172,19 +171,17 @@ func (p Policy) check(chosen *kubeconfigs.Context) error {
 	case p.insecure:
 		c.Insecure, c.Authority, c.AuthorityFile = true, nil, ""
 	case c.Insecure && (len(c.Authority) > 0 || c.AuthorityFile != ""):
-		return fmt.Errorf("%s and insecure-skip-tls-verify: one says whose certificate to trust, the other to "+
-			"trust any; remove one of them", authority)
+		return fmt.Errorf("%s and insecure-skip-tls-verify are mutually exclusive; remove one of them", authority)
 	}
 	if c.ProxyURL != "" {
 		proxy, err := url.Parse(c.ProxyURL)
 		if err != nil || proxy.Host == "" || !slices.Contains([]string{"http", "https", "socks5"}, proxy.Scheme) {
-			return errors.New("proxy-url: is no address of a proxy; write http://HOST:PORT, https://HOST:PORT or " +
-				"socks5://HOST:PORT")
+			return errors.New("proxy-url: invalid proxy URL; use http://HOST:PORT, https://HOST:PORT or socks5://HOST:PORT")
 		}
 	}
 	if u.Provider != nil {
 		if u.Exec != nil {
-			return errors.New("auth-provider and exec: remove one of them")
+			return errors.New("auth-provider and exec are mutually exclusive; remove one of them")
 		}
 		return u.Provider.Check()
 	}
@@ -198,7 +195,7 @@ func apart(c *kubeconfigs.Cluster, u *kubeconfigs.User) error {
 	}
 	address, err := url.Parse(c.Server)
 	if err != nil || address.Host == "" {
-		return errors.New("server: is no address; write https://HOST:6443") // the parser's error quotes it
+		return errors.New("server: invalid URL; use the form https://HOST:6443") // the parser's error quotes it
 	}
 	if user := address.User; user != nil && u.Username == "" {
 		u.Username = user.Username()

@@ -85,21 +85,21 @@ func TestWhatCannotBeUsedIsRefusedByName(t *testing.T) {
 	const server = "    server: https://api"
 	for _, c := range []struct{ cluster, user, want string }{
 		{server + "\n    insecure-skip-tls-verify: true\n" + data("certificate-authority", certificate),
-			"    token: s3cret", "certificate-authority-data and insecure-skip-tls-verify: "},
+			"    token: s3cret", "certificate-authority-data and insecure-skip-tls-verify are mutually exclusive"},
 		{server + "\n    insecure-skip-tls-verify: true\n    certificate-authority: ca.pem", "    token: s3cret",
 			"certificate-authority: "},
 		{server + "\n" + data("certificate-authority", []byte("s3cret")), "    token: s3cret",
-			"certificate-authority-data: holds no certificate"},
+			"certificate-authority-data: no PEM certificate found"},
 		{server + "\n    proxy-url: ftp://user:s3cret@proxy", "    token: s3cret",
-			"proxy-url: is no address of a proxy"},
+			"proxy-url: invalid proxy URL"},
 		{server, data("client-certificate", certificate), "client-key"},
 		{server, data("client-certificate", certificate) + "\n" + data("client-key", another),
 			"client-certificate-data and client-key-data: the key is not that of the first certificate"},
 		{server, "    as-groups: [s3cret]", "without impersonating"},
 		{server, "    auth-provider: {name: gcp, config: {access-token: s3cret}}",
-			`auth-provider: "gcp": Kubernetes clients know only oidc`},
+			`auth-provider: "gcp" is not supported (Kubernetes clients now support only oidc)`},
 		{server, "    auth-provider: {name: oidc, config: {client-secret: s3cret}}",
-			"auth-provider: oidc needs idp-issuer-url and client-id"},
+			"auth-provider: oidc requires idp-issuer-url and client-id"},
 		{server, data("client-certificate", certificate) + "\n" + data("client-key", key), ""},
 	} {
 		_, _, err := Policy{}.parse(of(c.cluster, c.user), "", "/nonexistent")
@@ -183,7 +183,7 @@ func TestACommandWithASlashBeginsWhereTheKubeconfigIs(t *testing.T) {
 func TestCredentialsWithoutTLSAreNotSentAndThatIsNoted(t *testing.T) {
 	access, _, err := Policy{}.parse(kubeconfig(t, "http://api", &clientcmdapi.AuthInfo{Token: "s3cret"}), "", "")
 	if err != nil || access.Config.BearerToken != "" || len(access.Notes) != 1 ||
-		!strings.Contains(access.Notes[0], "http://api is not https") {
+		!strings.Contains(access.Notes[0], "http://api does not use HTTPS") {
 		t.Errorf("%v %v", access, err)
 	}
 }
@@ -197,12 +197,12 @@ func TestWhatIsOverIsKnown(t *testing.T) {
 		user *clientcmdapi.AuthInfo
 		want string
 	}{
-		"a token that is over": {&clientcmdapi.AuthInfo{Token: jwt(past)}, "its token expired at " +
+		"a token that is over": {&clientcmdapi.AuthInfo{Token: jwt(past)}, "the token expired at " +
 			past.UTC().Format(time.RFC3339)},
 		"one that is not":       {&clientcmdapi.AuthInfo{Token: jwt(future)}, ""},
 		"one that says nothing": {&clientcmdapi.AuthInfo{Token: "opaque"}, ""},
 		"a certificate that is over": {&clientcmdapi.AuthInfo{ClientCertificateData: oldCertificate,
-			ClientKeyData: oldKey}, "its client certificate expired at "},
+			ClientKeyData: oldKey}, "the client certificate expired at "},
 		"another": {&clientcmdapi.AuthInfo{ClientCertificateData: certificate, ClientKeyData: key},
 			""},
 	} {

@@ -54,7 +54,7 @@ func (l *login) token(ctx context.Context) (cloud.Token, error) {
 	select {
 	case l.turn <- struct{}{}:
 	case <-ctx.Done():
-		return cloud.Token{}, errors.New("auth-provider: the identity provider does not answer")
+		return cloud.Token{}, errors.New("auth-provider: the identity provider is not responding")
 	}
 	got := make(chan error, 1)
 	var token string
@@ -73,10 +73,10 @@ func (l *login) token(ctx context.Context) (cloud.Token, error) {
 	case err := <-got:
 		if err != nil {
 			return cloud.Token{}, errors.New("auth-provider: " + l.memory.hide(err.Error()) +
-				"; log in again with the tool that made the kubeconfig")
+				"; log in again with the tool that created the kubeconfig")
 		}
 	case <-ctx.Done():
-		return cloud.Token{}, errors.New("auth-provider: the identity provider does not answer")
+		return cloud.Token{}, errors.New("auth-provider: the identity provider is not responding")
 	}
 	token = strings.TrimPrefix(token, "Bearer ")
 	ends := tokenEnds(token)

@@ -41,7 +41,7 @@ func (s Spec) String() string {
 	case s.Inline != nil:
 		return "kubeconfig"
 	case s.Secret != nil:
-		return "kubeconfig of " + s.Secret.String()
+		return "kubeconfig from " + s.Secret.String()
 	default:
 		return "kubeconfigFile " + s.File
 	}
@@ -51,13 +51,13 @@ func (s Spec) String() string {
 func (s Spec) remedy() string {
 	switch {
 	case s.InCluster:
-		return "does the pod's service account still exist? A new pod gets a new token"
+		return "check that the pod's service account still exists, then restart the pod to get a new token"
 	case s.Inline != nil:
-		return `give the account another kubeconfig ("fairlead account add NAME --kubeconfig FILE")`
+		return `replace the account's kubeconfig with "fairlead account add NAME --kubeconfig FILE"`
 	case s.Secret != nil:
-		return "put others into " + s.Secret.String() + ", which is read again by itself"
+		return "update the credentials in " + s.Secret.String() + ", which the agent reloads automatically"
 	default:
-		return "put others into " + s.File + ", which is read again within seconds"
+		return "update the credentials in " + s.File + ", which the agent reloads within seconds"
 	}
 }
 
@@ -145,7 +145,7 @@ func (s *source) load(ctx context.Context) (*Access, []string, error) {
 func (s *source) inCluster() (*Access, []string, error) {
 	config, err := rest.InClusterConfig()
 	if err != nil {
-		return nil, nil, fmt.Errorf("this is not a pod with a service account: %w", err)
+		return nil, nil, fmt.Errorf("the agent is not running in a pod with a service account: %w", err)
 	}
 	files := []string{config.BearerTokenFile, config.CAFile}
 	made, err := stampFiles(files)

@@ -200,7 +200,7 @@ func again(name string, try func() error) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("take over the fields of %s from who applied them before: %w", name, err)
+		return fmt.Errorf("take ownership of the fields of %s from the previous field manager: %w", name, err)
 	}
 	return nil
 }
@@ -211,7 +211,7 @@ func (r *run) handOver(
 ) (runtime.Object, error) {
 	object, ok := live.(*unstructured.Unstructured)
 	if !ok {
-		return nil, fmt.Errorf("the API server answered with %T instead of an object", live)
+		return nil, fmt.Errorf("the API server returned %T instead of a resource", live)
 	}
 	all, err := owners(object)
 	if err != nil {
@@ -233,7 +233,7 @@ func (r *run) handOver(
 		return nil, err
 	}
 	if !to.clientSide {
-		r.Warn(fmt.Sprintf("%s was applied server-side under another name before; its fields belong to %q now",
+		r.Warn(fmt.Sprintf("%s was previously applied server-side by a different field manager; %q now owns its fields",
 			info.ObjectName(), to.manager))
 	}
 	return now, nil

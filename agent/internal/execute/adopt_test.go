@@ -98,7 +98,7 @@ func TestWhatWasAppliedServerSideBeforeVanishesWithTheManifest(t *testing.T) {
 					t.Error(diff)
 				}
 				adopted := slices.DeleteFunc(warned, func(s string) bool {
-					return !strings.Contains(s, "was applied server-side under another name before")
+					return !strings.Contains(s, "was previously applied server-side by a different field manager")
 				})
 				if want := map[bool]int{true: 0, false: 1}[serverSide && former == "kubectl"]; len(adopted) != want {
 					t.Errorf("%d adoptions: %q", len(adopted), warned)
@@ -179,7 +179,7 @@ func TestWhatIsTooLargeForAnAnnotationIsAppliedServerSide(t *testing.T) {
 			t.Fatalf("%v: %v", keys, o.GetFailures())
 		}
 		if large := strings.Contains(strings.Join(o.GetWarnings(), " "),
-			"configmaps/big is applied server-side: its last applied configuration is larger than the 262144 bytes"); large != (len(keys) > 1) {
+			"using server-side apply for configmaps/big because its last applied configuration exceeds the annotation size limit of 262144 bytes"); large != (len(keys) > 1) {
 			t.Errorf("%v: %q", keys, o.GetWarnings())
 		}
 		var now struct{ Data map[string]string }
@@ -308,7 +308,7 @@ func TestASidecarGoesWhateverTheManifestGivesTwice(t *testing.T) {
 			manifest := strings.Replace(sidecars(spinnaker, false), `,"env":[{"name":"KEPT","value":"1"}]`, extra, 1)
 			for range 2 {
 				out := w.run(apply(manifest).op(w.ours))
-				if out.exit != 0 || strings.Contains(out.stderr, "tries again") {
+				if out.exit != 0 || strings.Contains(out.stderr, "will retry this step") {
 					t.Fatal(out.stderr)
 				}
 				if s := w.shape(); !slices.Equal(s.Containers, []string{"c"}) || len(s.Volumes)+len(s.Appliers) > 0 {

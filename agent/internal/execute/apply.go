@@ -75,8 +75,7 @@ func (r *run) methods(infos []*resource.Info) (client, server []*resource.Info) 
 			continue
 		}
 		server = append(server, info)
-		r.Warn(fmt.Sprintf("%s is applied server-side: its last applied configuration is larger than the %d bytes "+
-			"of all annotations", info.ObjectName(), annotationsLimit))
+		r.Warn(fmt.Sprintf("using server-side apply for %s because its last applied configuration exceeds the annotation size limit of %d bytes", info.ObjectName(), annotationsLimit))
 	}
 	return client, server
 }

@@ -95,7 +95,7 @@ func TestTwoDeploysAtOnceBothSucceed(t *testing.T) {
 		}
 		all.Wait()
 		for _, s := range said {
-			if s.exit != 0 || strings.Contains(s.stderr, "tries again") {
+			if s.exit != 0 || strings.Contains(s.stderr, "will retry this step") {
 				t.Errorf("round %d: %s", round, s.stderr)
 			}
 		}

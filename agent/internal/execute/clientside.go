@@ -61,7 +61,7 @@ func (r *run) applyClientSide(op *linkv1.Apply, infos []*resource.Info) error {
 func (c clientSide) apply(info *resource.Info) error {
 	manifest, ok := info.Object.(*unstructured.Unstructured)
 	if !ok {
-		return fmt.Errorf("the manifest of %s was read as %T", info.Name, info.Object)
+		return fmt.Errorf("the manifest for %s has the unexpected type %T", info.Name, info.Object)
 	}
 	_ = c.options.Recorder.Record(manifest) // as kubectl: that the cause cannot be written down is no reason to stop
 	if generated := manifest.GetGenerateName(); info.Name == "" && generated != "" {
@@ -100,7 +100,7 @@ func (c clientSide) applyOnce(info *resource.Info, manifest *unstructured.Unstru
 	}
 	live, ok := info.Object.(*unstructured.Unstructured)
 	if !ok {
-		return fmt.Errorf("the API server answered with %T instead of an object", info.Object)
+		return fmt.Errorf("the API server returned %T instead of a resource", info.Object)
 	}
 	if _, there := live.GetAnnotations()[corev1.LastAppliedConfigAnnotation]; !there {
 		c.Warn(fmt.Sprintf(missingAnnotation, info.ObjectName(), corev1.LastAppliedConfigAnnotation))
@@ -126,7 +126,7 @@ func (c clientSide) applyOnce(info *resource.Info, manifest *unstructured.Unstru
 			return err
 		}
 		// As kubectl does when it cannot take over fields.
-		c.Warn(err.Error() + "; the object is applied, and the next deploy tries again")
+		c.Warn(err.Error() + "; the resource was applied, and the next deployment will retry this step")
 	}
 	return nil
 }

@@ -93,7 +93,7 @@ func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writ
 		if p := recover(); p != nil {
 			e.log.Error("operation panicked", "panic", p, "stack", string(debug.Stack()))
 			outcome = failed(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_CLIENT,
-				Message: "the agent has a bug and could not finish the operation; its log says more"})
+				Message: "the operation failed because of a bug in the agent; see the agent log for details"})
 		}
 		sendable(outcome)
 	}()
@@ -101,7 +101,7 @@ func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writ
 		podTimeout: e.podTimeout}
 	err := r.SpeakFor(op.GetCaller(), e.as)
 	if e.as.Enabled && !cluster.Authenticated(op.GetCaller()) && !reads(op) {
-		err = errors.New("kubernetes.impersonate: nobody is known who asks for this change; run the pipeline as a user")
+		err = errors.New("kubernetes.impersonate is enabled, but this change has no user to impersonate; run the pipeline as a user")
 	}
 	if err != nil {
 		return failed(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_CLIENT, Message: err.Error()})
@@ -146,7 +146,7 @@ func sendable(o *linkv1.Outcome) {
 func stopped(ctx context.Context) string {
 	cause := context.Cause(ctx)
 	if errors.Is(cause, context.DeadlineExceeded) {
-		return "its time was over"
+		return "the operation timed out"
 	}
 	return cause.Error()
 }
@@ -203,7 +203,7 @@ func (r *run) do(op *linkv1.Operation) error {
 	case *linkv1.Operation_Top:
 		return r.top(o.Top)
 	default:
-		return fmt.Errorf("this agent does not know the operation %T; its bridge is newer: update the agent",
+		return fmt.Errorf("this agent does not support the operation %T; upgrade the agent to the bridge's version",
 			op.GetOperation())
 	}
 }

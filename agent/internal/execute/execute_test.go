@@ -145,8 +145,8 @@ func TestFailuresKeepTheirStructure(t *testing.T) {
 			`CAUSE_SERVER Invalid 422 The Deployment "bad" is invalid: spec.template.spec.containers[0].image: Required value`},
 		{absent, get("cm", "x").op(w.ours), `CAUSE_UNREACHABLE  0 dial tcp localhost:1: connect: connection refused`},
 		{w, &linkv1.Operation{},
-			`CAUSE_CLIENT  0 this agent does not know the operation <nil>; its bridge is newer: update the agent`},
-		{w, nil, `CAUSE_CLIENT  0 this agent does not know the operation <nil>; its bridge is newer: update the agent`},
+			`CAUSE_CLIENT  0 this agent does not support the operation <nil>; upgrade the agent to the bridge's version`},
+		{w, nil, `CAUSE_CLIENT  0 this agent does not support the operation <nil>; upgrade the agent to the bridge's version`},
 		{w, &linkv1.Operation{Operation: &linkv1.Operation_Delete{Delete: &linkv1.Delete{Kind: "cm", Name: "x",
 			Cascade: "sideways"}}},
 			`CAUSE_CLIENT  0 invalid cascade value (sideways). Must be "background", "foreground", or "orphan"`},
@@ -181,7 +181,7 @@ func TestADeleteThatWaitsForAFinalizerEndsWithItsContext(t *testing.T) {
 	})
 	pass()
 	o := must.Receive(t, time.Minute, "the end of the delete", ended)
-	if o.GetState() != linkv1.Outcome_STATE_CANCELLED || o.GetReason() != "its time was over" ||
+	if o.GetState() != linkv1.Outcome_STATE_CANCELLED || o.GetReason() != "the operation timed out" ||
 		len(o.GetEffects()) != 1 {
 		t.Fatal(o)
 	}

@@ -13,14 +13,14 @@ import (
 // outputError says that nobody takes the output any more.
 type outputError struct{ err error }
 
-func (e *outputError) Error() string { return fmt.Sprintf("write the output: %v", e.err) }
+func (e *outputError) Error() string { return fmt.Sprintf("write output: %v", e.err) }
 func (e *outputError) Unwrap() error { return e.err }
 
 // print writes an object as JSON, without managedFields, as kubectl does unless it is asked for them.
 func (r *run) print(object runtime.Object) error {
 	u, ok := object.(*unstructured.Unstructured)
 	if !ok {
-		return fmt.Errorf("the API server answered with %T instead of an object", object)
+		return fmt.Errorf("the API server returned %T instead of a resource", object)
 	}
 	text, err := encode(u.Object)
 	if err != nil {
@@ -41,7 +41,7 @@ func (r *run) printAll(objects []runtime.Object) error {
 	for _, o := range objects {
 		u, ok := o.(*unstructured.Unstructured)
 		if !ok {
-			return fmt.Errorf("the API server answered with %T instead of an object", o)
+			return fmt.Errorf("the API server returned %T instead of a resource", o)
 		}
 		if err := list.write(u.Object); err != nil {
 			return err
@@ -59,7 +59,7 @@ func encode(object map[string]any) ([]byte, error) {
 	encoder := json.NewEncoder(&text)
 	encoder.SetEscapeHTML(false)
 	if err := encoder.Encode(object); err != nil {
-		return nil, fmt.Errorf("encode an object: %w", err)
+		return nil, fmt.Errorf("encode resource: %w", err)
 	}
 	return bytes.TrimRight(text.Bytes(), "\n"), nil
 }

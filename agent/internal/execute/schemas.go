@@ -173,7 +173,7 @@ func (r schemaRoot) GVSpec(gv schema.GroupVersion) (*spec3.OpenAPI, error) {
 	}
 	document, d, err := a.store.parse(content)
 	if err != nil {
-		return nil, fmt.Errorf("OpenAPI document of %s: %w", gv, err)
+		return nil, fmt.Errorf("OpenAPI document for %s: %w", gv, err)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -186,11 +186,11 @@ func (r schemaRoot) find(gv schema.GroupVersion) error {
 	asked := time.Now()
 	content, err := r.download("/openapi/v3")
 	if err != nil {
-		return fmt.Errorf("index of OpenAPI documents: %w", err)
+		return fmt.Errorf("OpenAPI index: %w", err)
 	}
 	var list handler3.OpenAPIV3Discovery
 	if err := json.Unmarshal(content, &list); err != nil {
-		return fmt.Errorf("index of OpenAPI documents: %w", err)
+		return fmt.Errorf("OpenAPI index: %w", err)
 	}
 	index := map[string]string{}
 	for name, d := range list.Paths {
@@ -206,7 +206,7 @@ func (r schemaRoot) find(gv schema.GroupVersion) error {
 		}
 	}
 	if index[indexName(gv)] == "" {
-		return fmt.Errorf("the API server has no OpenAPI document of %s", gv)
+		return fmt.Errorf("the API server has no OpenAPI document for %s", gv)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ func (r *run) getSeveral(op *linkv1.List) error {
 	for _, info := range infos {
 		u, ok := info.Object.(*unstructured.Unstructured)
 		if !ok {
-			return fmt.Errorf("the API server answered with %T instead of an object", info.Object)
+			return fmt.Errorf("the API server returned %T instead of a resource", info.Object)
 		}
 		if err := items.read(u.Object); err != nil {
 			return err

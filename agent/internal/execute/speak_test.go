@@ -35,16 +35,16 @@ func TestOperationsAreDoneInTheNamesOfTheirCallers(t *testing.T) {
 		t.Errorf("as a person with a group that may: %s", out.stderr)
 	}
 	op.Caller.User = "system:admin"
-	if out := w.run(op); out.exit != 1 || !strings.Contains(out.stderr, "is no user's name") {
+	if out := w.run(op); out.exit != 1 || !strings.Contains(out.stderr, "invalid user name") {
 		t.Errorf("as one of Kubernetes' own users: %s", out.stderr)
 	}
 	for _, op.Caller.User = range []string{"", "anonymous"} {
-		if out := w.run(op); out.exit != 1 || !strings.Contains(out.stderr, "nobody is known") {
+		if out := w.run(op); out.exit != 1 || !strings.Contains(out.stderr, "no user to impersonate") {
 			t.Errorf("a change for user %q: %s", op.Caller.User, out.stderr)
 		}
 	}
 	op.Caller.User = "eve\nImpersonate-User: root"
-	if out := w.run(op); out.exit != 1 || !strings.Contains(out.stderr, "is no user's name") {
+	if out := w.run(op); out.exit != 1 || !strings.Contains(out.stderr, "invalid user name") {
 		t.Errorf("as nobody: %s", out.stderr)
 	}
 }

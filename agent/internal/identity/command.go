@@ -78,7 +78,7 @@ func (c *Command) run(ctx context.Context) (string, error) {
 	command.WaitDelay = time.Second
 	if err := command.Run(); err != nil {
 		if ctx.Err() != nil {
-			return "", fmt.Errorf("did not end within %s", commandTimeout)
+			return "", fmt.Errorf("the command did not finish within %s", commandTimeout)
 		}
 		// Its standard output may hold half a token; what it complains of is for people.
 		return "", fmt.Errorf("%w: %s", err, strings.TrimSpace(complaint.String()))
@@ -92,18 +92,18 @@ func (c *Command) read(text string, more bool) (string, error) {
 	if c.JSON || strings.HasPrefix(text, "{") {
 		var object struct{ Token string }
 		if err := json.Unmarshal([]byte(text), &object); err != nil {
-			return "", errors.New(`prints no JSON object with a "token"`)
+			return "", errors.New(`the output is not a JSON object with a "token" field`)
 		}
 		text = object.Token
 	}
 	if text == "" {
-		return "", errors.New("prints no token")
+		return "", errors.New("the output contains no token")
 	}
 	if more || strings.ContainsAny(text, " \t\r\n") {
-		return "", errors.New("prints more than a token; with format: json it may print an object with a \"token\"")
+		return "", errors.New("the output contains more than a token; set format: json if the command prints an object with a \"token\" field")
 	}
 	if strings.ContainsFunc(text, func(r rune) bool { return r < '!' || r > '~' }) {
-		return "", errors.New("prints characters that no HTTP header takes")
+		return "", errors.New("the output contains characters that are not valid in an HTTP header")
 	}
 	return text, nil
 }

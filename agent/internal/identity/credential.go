@@ -122,7 +122,7 @@ func (c *Credential) load(ctx context.Context) error {
 		}
 	}
 	if c.key, err = certfile.ParseKey(text, nil); err != nil {
-		return fmt.Errorf("%s: %w; remove what is there, and make another token if this one has no place left", c.keep,
+		return fmt.Errorf("%s: %w; delete the stored certificate, and create a new enrollment token if the current token has no uses left", c.keep,
 			err)
 	}
 	c.loaded = true
@@ -177,17 +177,17 @@ func encodeKey(key crypto.Signer) ([]byte, error) {
 func (c *Credential) Accept(ctx context.Context, now time.Time, token string, chain [][]byte, life,
 	renew time.Duration) error {
 	if len(chain) == 0 || life <= 0 {
-		return errors.New("the bridge gave no certificate")
+		return errors.New("the bridge did not issue a certificate")
 	}
 	leaf, err := x509.ParseCertificate(chain[0])
 	if err != nil {
-		return fmt.Errorf("the bridge's certificate for this agent: %w", err)
+		return fmt.Errorf("invalid agent certificate from the bridge: %w", err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	public, comparable := c.key.Public().(interface{ Equal(x crypto.PublicKey) bool })
 	if !comparable || !public.Equal(leaf.PublicKey) {
-		return errors.New("the bridge's certificate for this agent is for another key")
+		return errors.New("the certificate that the bridge issued does not match the agent's private key")
 	}
 	c.chain, c.until, c.renew, c.token = chain, now.Add(life), now.Add(min(renew, life)), digest(token)
 	if c.keep == nil {

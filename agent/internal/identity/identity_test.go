@@ -86,7 +86,7 @@ func TestACertificateIsRenewedInTimeWhateverTheClockSays(t *testing.T) {
 	other := identity.NewCredential(nil, "other")
 	strange, _, _ := other.Request(ctx)
 	if err := c.Accept(ctx, now, "flt_one", sign(t, strange), time.Hour, time.Hour); err == nil ||
-		!strings.Contains(err.Error(), "for another key") {
+		!strings.Contains(err.Error(), "does not match the agent's private key") {
 		t.Errorf("another's certificate: %v", err)
 	}
 	if err := c.Accept(ctx, now, "flt_one", nil, time.Hour, time.Hour); err == nil {
@@ -197,13 +197,13 @@ func TestATokenCommandRunsWhenItIsNeededAndNeverTellsItsToken(t *testing.T) {
 		t.Errorf("%q, %v", token, err)
 	}
 	for want, c := range map[string]*identity.Command{
-		"exit status 3: cannot log in": {Path: script("fails", "echo hunter2; echo cannot log in >&2; exit 3")},
-		"prints no token":              {Path: script("silent", "true")},
-		"prints more than a token":     {Path: script("chatty", "echo your token is hunter2")},
-		"prints more than a token;": {Path: script("long", fmt.Sprintf("head -c %d /dev/zero | tr '\\0' x",
+		"exit status 3: cannot log in":          {Path: script("fails", "echo hunter2; echo cannot log in >&2; exit 3")},
+		"the output contains no token":          {Path: script("silent", "true")},
+		"the output contains more than a token": {Path: script("chatty", "echo your token is hunter2")},
+		"the output contains more than a token;": {Path: script("long", fmt.Sprintf("head -c %d /dev/zero | tr '\\0' x",
 			10*limits.TokenBytes))},
-		"prints no JSON object": {Path: script("raw", "echo hunter2"), JSON: true},
-		"no such file":          {Path: filepath.Join(dir, "absent")},
+		"the output is not a JSON object": {Path: script("raw", "echo hunter2"), JSON: true},
+		"no such file":                    {Path: filepath.Join(dir, "absent")},
 	} {
 		token, err := c.Token(ctx)
 		if err == nil || token != "" || !strings.Contains(err.Error(), want) ||

@@ -8,7 +8,7 @@ import (
 func TestATokenThatNoHeaderTakesIsRefused(t *testing.T) {
 	for _, text := range []string{`{"token": "a\u0007b"}`, `{"token": "schlüssel"}`, `{"token": "a\u007f"}`} {
 		token, err := (&Command{JSON: true}).read(text, false)
-		if err == nil || !strings.Contains(err.Error(), "characters that no HTTP header takes") {
+		if err == nil || !strings.Contains(err.Error(), "characters that are not valid in an HTTP header") {
 			t.Errorf("%s: %q, %v", text, token, err)
 		}
 	}

@@ -28,7 +28,7 @@ func Keep(ctx context.Context, log *slog.Logger) {
 	for wait := afterStart; ; wait = interval {
 		if err := release(); err != nil {
 			// A kernel or a sandbox that does not allow it: the process works all the same, and is larger.
-			log.Debug("pages of the program stay resident", "error", err.Error())
+			log.Debug("cannot release the binary's resident memory pages", "error", err.Error())
 			return
 		}
 		timer := time.NewTimer(wait)

@@ -76,11 +76,11 @@ func parseArea(text string) (*area, error) {
 	from, to, _ := strings.Cut(text, "-")
 	start, err := strconv.ParseUint(from, 16, 64)
 	if err != nil {
-		return nil, fmt.Errorf("smaps: area %q: %w", text, err)
+		return nil, fmt.Errorf("smaps: mapping %q: %w", text, err)
 	}
 	end, err := strconv.ParseUint(to, 16, 64)
 	if err != nil || end <= start {
-		return nil, fmt.Errorf("smaps: %q is no area", text)
+		return nil, fmt.Errorf("smaps: invalid mapping %q", text)
 	}
 	return &area{uintptr(start), uintptr(end - start)}, nil
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // errLarge says that a server answers with more than any secret has.
-var errLarge = fmt.Errorf("the answer has more than %d bytes", largest)
+var errLarge = fmt.Errorf("the response exceeds %d bytes", largest)
 
 // bounded has no answer read beyond what a secret may hold.
 type bounded struct{ http.RoundTripper }

@@ -21,7 +21,7 @@ const podNamespace = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
 func inCluster() (*rest.Config, string, error) {
 	c, err := rest.InClusterConfig()
 	if err != nil {
-		return nil, "", fmt.Errorf("k8s references are read with the pod's service account, and this is not a pod: %w",
+		return nil, "", fmt.Errorf("k8s secret references require a pod service account, but the agent is not running in a pod: %w",
 			err)
 	}
 	content, err := os.ReadFile(podNamespace)
@@ -66,12 +66,12 @@ func (r *Reader) fromKubernetes(ctx context.Context, ref Reference) ([]byte, err
 		if answer.StatusCode == http.StatusNotFound {
 			return nil, fmt.Errorf("namespace %s: %w", namespace, ErrNotFound)
 		}
-		return nil, fmt.Errorf("namespace %s: %s: %s; the agent's service account needs `get` on this secret",
+		return nil, fmt.Errorf("namespace %s: %s: %s; the agent's service account needs the `get` permission on this Secret",
 			namespace, answer.Status, status.Message)
 	}
 	var secret corev1.Secret
 	if err := json.Unmarshal(body, &secret); err != nil {
-		return nil, fmt.Errorf("namespace %s: the API server's answer is no Secret", namespace)
+		return nil, fmt.Errorf("namespace %s: the API server response is not a Secret", namespace)
 	}
 	value, ok := secret.Data[ref.get("k")]
 	if !ok {

@@ -49,13 +49,14 @@ type Login struct {
 func (l Login) check() error {
 	switch {
 	case l.Method == MethodKubernetes && l.Role == "":
-		return errors.New("secrets.vault.role: missing; KUBERNETES needs the role that Vault bound to the agent's service account")
+		return errors.New("secrets.vault.role is required for the KUBERNETES auth method; " +
+			"set it to the Vault role that is bound to the agent's service account")
 	case l.Method == MethodToken && l.Secret == "" && l.TokenFile == "":
-		return errors.New("secrets.vault: TOKEN needs the environment's VAULT_TOKEN, or tokenFile")
+		return errors.New("secrets.vault: the TOKEN auth method requires tokenFile or the environment variable VAULT_TOKEN")
 	case l.Method == MethodUserpass && (l.Username == "" || l.Secret == "" && l.SecretFile == ""):
-		return errors.New("secrets.vault: USERPASS needs username, and passwordFile or password")
+		return errors.New("secrets.vault: the USERPASS auth method requires username and either passwordFile or password")
 	case l.Method == MethodAppRole && (l.RoleID == "" || l.Secret == "" && l.SecretFile == ""):
-		return errors.New("secrets.vault: APPROLE needs roleId, and secretIdFile or secretId")
+		return errors.New("secrets.vault: the APPROLE auth method requires roleId and either secretIdFile or secretId")
 	}
 	return nil
 }
@@ -87,7 +88,7 @@ func (l Login) do(ctx context.Context, client *api.Client) (*api.SecretAuth, err
 	case MethodToken:
 		return l.lookUp(ctx, client)
 	default:
-		return nil, fmt.Errorf("authMethod %q is not known", l.Method)
+		return nil, fmt.Errorf("unknown authMethod %q", l.Method)
 	}
 }
 
@@ -122,7 +123,7 @@ func write(ctx context.Context, client *api.Client, path string, body map[string
 		return nil, err
 	}
 	if answer == nil || answer.Auth == nil {
-		return nil, errors.New("it answered without a token")
+		return nil, errors.New("the response contains no token")
 	}
 	return answer.Auth, nil
 }

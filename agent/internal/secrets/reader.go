@@ -90,13 +90,13 @@ func (r *Reader) read(ctx context.Context, ref Reference) ([]byte, error) {
 	case EngineSecretsManager:
 		return r.keyed(ref, jsonKey)(r.cloud.AWSSecret(ctx, ref.get("r"), ref.get("s")))
 	default:
-		return nil, fmt.Errorf("secret engine %q is not known", ref.Engine)
+		return nil, fmt.Errorf("unknown secret engine %q", ref.Engine)
 	}
 }
 
 func (r *Reader) fromVault(ctx context.Context, ref Reference) ([]byte, error) {
 	if r.vault == nil {
-		return nil, errors.New("no Vault is configured; set secrets.vault.enabled, url and authMethod")
+		return nil, errors.New("no Vault server is configured; set secrets.vault.enabled, url and authMethod")
 	}
 	value, err := r.vault.read(ctx, ref.get("e"), ref.get("p"), ref.get("k"))
 	if err != nil {
@@ -105,7 +105,7 @@ func (r *Reader) fromVault(ctx context.Context, ref Reference) ([]byte, error) {
 	if ref.get("b") == "true" {
 		decoded, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(value), ""))
 		if err != nil {
-			return nil, errors.New("b:true, but the value is not base64")
+			return nil, errors.New("the reference sets b:true, but the value is not valid base64")
 		}
 		return decoded, nil
 	}
@@ -127,7 +127,7 @@ func (r *Reader) keyed(ref Reference, take func(content []byte, key string) ([]b
 func yamlKey(content []byte, key string) ([]byte, error) {
 	var at any
 	if err := yaml.Unmarshal(content, &at); err != nil {
-		return nil, errors.New("it is not YAML, so it has no keys") // the parser's error quotes the content
+		return nil, errors.New("cannot look up a key because the secret is not valid YAML") // the parser's error quotes the content
 	}
 	for _, name := range strings.Split(key, ".") {
 		section, ok := at.(map[string]any)
@@ -144,7 +144,7 @@ func yamlKey(content []byte, key string) ([]byte, error) {
 func jsonKey(content []byte, key string) ([]byte, error) {
 	var all map[string]any
 	if err := json.Unmarshal(content, &all); err != nil {
-		return nil, errors.New("it is not a JSON object, so it has no keys")
+		return nil, errors.New("cannot look up a key because the secret is not a JSON object")
 	}
 	value, ok := all[key]
 	if !ok {
@@ -158,7 +158,7 @@ func text(value any, key string) ([]byte, error) {
 	case string:
 		return []byte(v), nil
 	case nil:
-		return nil, fmt.Errorf("key %s: it has no value", key)
+		return nil, fmt.Errorf("key %s has no value", key)
 	default:
 		return json.Marshal(v)
 	}

@@ -24,15 +24,15 @@ const (
 
 // engines lists each engine's parameters: what they mean, and which are needed.
 var engines = map[string][]parameter{
-	EngineVault: {{"e", "the secrets engine's mount", true}, {"p", "the secret's path", true},
-		{"k", "the key in it", true}, {"b", "true if the value is base64", false}},
-	EngineKubernetes: {{"n", "the secret's name", true}, {"k", "the key in it", true},
-		{"ns", "its namespace, if it is not the agent's", false}},
-	EngineS3: {{"r", "the region", true}, {"b", "the bucket", true}, {"f", "the object", true},
-		{"k", "the key in its YAML", false}},
-	EngineGCS: {{"b", "the bucket", true}, {"f", "the object", true}, {"k", "the key in its YAML", false}},
-	EngineSecretsManager: {{"r", "the region", true}, {"s", "the secret's name", true},
-		{"k", "the key in its JSON", false}},
+	EngineVault: {{"e", "mount path of the secrets engine", true}, {"p", "secret path", true},
+		{"k", "key in the secret", true}, {"b", "true if the value is base64-encoded", false}},
+	EngineKubernetes: {{"n", "Secret name", true}, {"k", "key in the Secret", true},
+		{"ns", "namespace, if different from the agent's", false}},
+	EngineS3: {{"r", "region", true}, {"b", "bucket", true}, {"f", "object name", true},
+		{"k", "key in the YAML content", false}},
+	EngineGCS: {{"b", "bucket", true}, {"f", "object name", true}, {"k", "key in the YAML content", false}},
+	EngineSecretsManager: {{"r", "region", true}, {"s", "secret name", true},
+		{"k", "key in the JSON content", false}},
 }
 
 type parameter struct {
@@ -63,7 +63,7 @@ func Parse(value string) (Reference, error) {
 	if !file {
 		var ok bool
 		if text, ok = strings.CutPrefix(value, valuePrefix); !ok {
-			return Reference{}, fmt.Errorf("%q is no secret reference: it begins with neither %s nor %s", value,
+			return Reference{}, fmt.Errorf("%q is not a secret reference; a reference starts with %s or %s", value,
 				valuePrefix, filePrefix)
 		}
 	}
@@ -71,24 +71,24 @@ func Parse(value string) (Reference, error) {
 	r := Reference{Engine: strings.TrimSpace(parts[0]), File: file, parameters: map[string]string{}}
 	known, ok := engines[r.Engine]
 	if !ok {
-		return Reference{}, fmt.Errorf("secret engine %q is not known; there are %s", r.Engine,
+		return Reference{}, fmt.Errorf("unknown secret engine %q; supported engines are %s", r.Engine,
 			strings.Join(slices.Sorted(maps.Keys(engines)), ", "))
 	}
 	for _, part := range parts[1:] {
 		name, content, ok := strings.Cut(part, ":")
 		if !ok {
-			return Reference{}, fmt.Errorf("secret reference to %s: %q: want NAME:VALUE", r.Engine, part)
+			return Reference{}, fmt.Errorf("secret reference to %s: %q must have the form NAME:VALUE", r.Engine, part)
 		}
 		name = strings.TrimSpace(name)
 		if r.Engine == EngineVault && name == "n" {
 			name = "p" // one of the Armory Scale Agent's samples writes it so
 		}
 		if !slices.ContainsFunc(known, func(p parameter) bool { return p.name == name }) {
-			return Reference{}, fmt.Errorf("secret reference to %s: parameter %q is not known; there are %s", r.Engine,
+			return Reference{}, fmt.Errorf("secret reference to %s: unknown parameter %q; valid parameters are %s", r.Engine,
 				name, explain(known))
 		}
 		if _, twice := r.parameters[name]; twice {
-			return Reference{}, fmt.Errorf("secret reference to %s: parameter %q is given twice", r.Engine, name)
+			return Reference{}, fmt.Errorf("secret reference to %s: duplicate parameter %q", r.Engine, name)
 		}
 		r.parameters[name] = strings.TrimSpace(content)
 	}
@@ -100,7 +100,7 @@ func Parse(value string) (Reference, error) {
 	}
 	if b := r.parameters["b"]; r.Engine == EngineVault && b != "" {
 		if _, err := strconv.ParseBool(b); err != nil {
-			return Reference{}, fmt.Errorf("secret reference to %s: b: %q: want true or false", r.Engine, b)
+			return Reference{}, fmt.Errorf("secret reference to %s: parameter b must be true or false, got %q", r.Engine, b)
 		}
 	}
 	return r, nil

@@ -27,16 +27,16 @@ func TestReferencesAreReadInAnyOrder(t *testing.T) {
 
 func TestReferencesThatAreNotUnderstoodAreRefusedByName(t *testing.T) {
 	for text, want := range map[string]string{
-		"encrypted:valut!e:x":                          `engine "valut" is not known; there are gcs, k8s, s3, secrets-manager, vault`,
-		"encrypted:vault!e:secret!k:x":                 `parameter "p" (the secret's path) is missing`,
-		"encrypted:vault!e:secret!p:x!k:":              `parameter "k" (the key in it) is missing`,
-		"encrypted:vault!e:secret!p:x!k:y!q:z":         `parameter "q" is not known`,
-		"encrypted:vault!e:secret!p:x!n:y!k:z":         `parameter "p" is given twice`,
-		"encrypted:vault!e:secret!p:x!k:y!b:perhaps":   `b: "perhaps": want true or false`,
-		"encrypted:k8s!n:x!k":                          `"k": want NAME:VALUE`,
-		"encrypted:":                                   `engine "" is not known`,
-		"plain":                                        "is no secret reference",
-		"encryptedFile:gcs!b:x!f:\U0001F600!ü:\u202e!": `parameter "ü" is not known`,
+		"encrypted:valut!e:x":                          `unknown secret engine "valut"; supported engines are gcs, k8s, s3, secrets-manager, vault`,
+		"encrypted:vault!e:secret!k:x":                 `parameter "p" (secret path) is missing`,
+		"encrypted:vault!e:secret!p:x!k:":              `parameter "k" (key in the secret) is missing`,
+		"encrypted:vault!e:secret!p:x!k:y!q:z":         `unknown parameter "q"`,
+		"encrypted:vault!e:secret!p:x!n:y!k:z":         `duplicate parameter "p"`,
+		"encrypted:vault!e:secret!p:x!k:y!b:perhaps":   `parameter b must be true or false, got "perhaps"`,
+		"encrypted:k8s!n:x!k":                          `"k" must have the form NAME:VALUE`,
+		"encrypted:":                                   `unknown secret engine ""`,
+		"plain":                                        "is not a secret reference",
+		"encryptedFile:gcs!b:x!f:\U0001F600!ü:\u202e!": `unknown parameter "ü"`,
 	} {
 		if _, err := Parse(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", text, err, want)

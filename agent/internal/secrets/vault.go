@@ -78,7 +78,7 @@ const oldRights = 10 * time.Minute
 func newVaultClient(v Vault) (*vaultClient, error) {
 	address, err := url.Parse(v.URL)
 	if err != nil || address.Host == "" || address.Scheme != "https" && address.Scheme != "http" {
-		return nil, fmt.Errorf("secrets.vault.url: %q: want https://HOST:PORT", v.URL)
+		return nil, fmt.Errorf("secrets.vault.url: %q must have the form https://HOST:PORT", v.URL)
 	}
 	if err := v.Login.check(); err != nil {
 		return nil, err
@@ -421,7 +421,7 @@ func plain(err error) error {
 	if text == "" {
 		text = http.StatusText(answer.StatusCode)
 	}
-	return fmt.Errorf("vault answers %d: %s", answer.StatusCode, strings.ReplaceAll(strings.TrimSpace(text), "\n", " "))
+	return fmt.Errorf("vault returned HTTP %d: %s", answer.StatusCode, strings.ReplaceAll(strings.TrimSpace(text), "\n", " "))
 }
 
 // decode reads what a token's lookup says.

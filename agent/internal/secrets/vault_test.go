@@ -181,8 +181,8 @@ func TestBothVersionsOfKV(t *testing.T) {
 		"encrypted:vault!e:secret!p:nowhere!k:config": "not found",
 		"encrypted:vault!e:kv1!p:nowhere!k:config":    "not found",
 		"encrypted:vault!e:kv1!p:a/b!k:other":         "key other: not found",
-		"encrypted:vault!e:nomount!p:a/b!k:other":     "vault answers 403", // it does not say what there is not
-		"encrypted:vault!e:kv1!p:a/b!k:config!b:true": "not base64",
+		"encrypted:vault!e:nomount!p:a/b!k:other":     "vault returned HTTP 403", // it does not say what there is not
+		"encrypted:vault!e:kv1!p:a/b!k:config!b:true": "not valid base64",
 	} {
 		if _, err := r.Read(t.Context(), ref(t, reference)); err == nil || !strings.Contains(err.Error(), want) ||
 			strings.Contains(err.Error(), "of one") {
@@ -237,7 +237,7 @@ func TestEveryMethodLogsInOnceAndReads(t *testing.T) {
 	}
 	if _, err := s.reader(Login{Method: MethodUserpass, Username: "agent", Secret: "wrong-password"},
 		nil).Read(t.Context(), ref(t, "encrypted:vault!e:secret!p:x!k:k")); err == nil ||
-		!strings.Contains(err.Error(), "log in to Vault (USERPASS): vault answers 400: invalid username or password") ||
+		!strings.Contains(err.Error(), "log in to Vault (USERPASS): vault returned HTTP 400: invalid username or password") ||
 		strings.Contains(err.Error(), "wrong-password") {
 		t.Error(err)
 	}
@@ -355,7 +355,7 @@ func TestASecretThatMayNotBeReadCostsNoLoginEachTime(t *testing.T) {
 	for range 5 {
 		s.reads(r, "encrypted:vault!e:secret!p:x!k:k", "value")
 		if _, err := r.Read(t.Context(), ref(t, "encrypted:vault!e:other!p:x!k:k")); err == nil ||
-			!strings.Contains(err.Error(), "vault answers 403") {
+			!strings.Contains(err.Error(), "vault returned HTTP 403") {
 			t.Error(err)
 		}
 	}

@@ -104,7 +104,7 @@ func (s *Server) Run(ctx context.Context) error {
 		address := net.JoinHostPort(s.options.Host, strconv.Itoa(e.port))
 		listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", address)
 		if err != nil {
-			g.Go(func() error { return fmt.Errorf("%s %d: %w; choose a port that is free", e.name, e.port, err) })
+			g.Go(func() error { return fmt.Errorf("%s %d: %w; choose a free port", e.name, e.port, err) })
 			break
 		}
 		s.options.Log.Info("listening", "for", e.name, "address", listener.Addr().String(), "tls", e.tls != nil)

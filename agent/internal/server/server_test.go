@@ -191,7 +191,7 @@ func TestItListensServesAndEnds(t *testing.T) {
 		}
 	}
 	if err := New(Options{Host: "127.0.0.1", Port: o.Port}, sources()).Run(t.Context()); err == nil ||
-		!strings.Contains(err.Error(), "server.port") || !strings.Contains(err.Error(), "choose a port that is free") {
+		!strings.Contains(err.Error(), "server.port") || !strings.Contains(err.Error(), "choose a free port") {
 		t.Error(err)
 	}
 	cancel()

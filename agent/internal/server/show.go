@@ -177,10 +177,10 @@ func selectAccounts(all []Account, query url.Values) ([]Account, error) {
 			offset, err = strconv.Atoi(value)
 		default:
 			return nil, fmt.Errorf(
-				"unknown parameter %q; known are Config.Name, Config.Dynamic, State.Name, limit and offset", name)
+				"unknown parameter %q; valid parameters are Config.Name, Config.Dynamic, State.Name, limit and offset", name)
 		}
 		if err != nil || limit < 0 || offset < 0 {
-			return nil, fmt.Errorf("parameter %s: %q cannot be understood", name, value)
+			return nil, fmt.Errorf("parameter %s: invalid value %q", name, value)
 		}
 		selected = slices.DeleteFunc(slices.Clone(selected), func(a Account) bool { return !keep(a) })
 	}
@@ -195,14 +195,14 @@ func (s *Server) accountVersion(w http.ResponseWriter, r *http.Request) {
 			continue
 		}
 		if a.Version == "" {
-			http.Error(w, logs.Legible(fmt.Sprintf("the API server of account %q was not reached yet: %s", name,
+			http.Error(w, logs.Legible(fmt.Sprintf("the agent has not reached the API server for account %q yet: %s", name,
 				a.State.Error)), http.StatusServiceUnavailable)
 			return
 		}
 		write(w, map[string]string{"account": name, "version": a.Version})
 		return
 	}
-	http.Error(w, fmt.Sprintf("this agent does not serve an account %q", name), http.StatusNotFound)
+	http.Error(w, fmt.Sprintf("this agent does not serve account %q", name), http.StatusNotFound)
 }
 
 // watches groups by account and state.

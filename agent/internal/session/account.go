@@ -139,11 +139,11 @@ func (a *account) Put(ctx context.Context, obj map[string]any) error {
 		return changes, nil
 	})
 	if errors.Is(unrendered, cats.ErrTooMany) {
-		a.session.cfg.Log.Warn("object is cached without some of its relations", "account", a.name,
+		a.session.cfg.Log.Warn("resource is cached without some of its relationships", "account", a.name,
 			"error", unrendered.Error())
 	} else if unrendered != nil {
 		// The object's earlier row stays, the rest of the kind goes on.
-		a.session.cfg.Log.Warn("object cannot be rendered", "account", a.name, "error", unrendered.Error())
+		a.session.cfg.Log.Warn("cannot convert resource for the cache", "account", a.name, "error", unrendered.Error())
 	}
 	return err
 }
@@ -258,7 +258,7 @@ func (a *account) mend(ctx context.Context, keys []cats.Key) {
 			return a.render(ctx, key, obj, unread)
 		})
 		if err != nil && ctx.Err() == nil {
-			a.session.cfg.Log.Warn("cannot read objects again", "account", a.name, "type", string(t),
+			a.session.cfg.Log.Warn("cannot refetch resources", "account", a.name, "type", string(t),
 				"objects", len(keys), "error", err.Error())
 		}
 	}

@@ -85,7 +85,7 @@ func (s *Session) once(asked, serving context.Context, address string) ending {
 		return ending{reason: explain(err)}
 	}
 	if !connected() {
-		return ending{reason: "the agent stops"}
+		return ending{reason: "the agent is shutting down"}
 	}
 	s.step(func(now time.Time) {
 		s.conn = c
@@ -133,7 +133,7 @@ func (c *connection) ending(parent context.Context) ending {
 		}
 	}
 	if end.reason == "" && parent.Err() != nil {
-		end.reason = "the agent stops"
+		end.reason = "the agent is shutting down"
 	}
 	return end
 }

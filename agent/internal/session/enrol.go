@@ -52,7 +52,7 @@ func (s *Session) proves() bool {
 func (s *Session) token() (string, error) {
 	token, err := s.cfg.Token()
 	if err != nil {
-		return "", fmt.Errorf("enrolment token: %w", err)
+		return "", fmt.Errorf("enrollment token: %w", err)
 	}
 	return token, nil
 }
@@ -111,10 +111,10 @@ func (s *Session) enrolled(ctx context.Context, address string) (*tls.Certificat
 	err := s.enrol(ctx, address)
 	if have == nil {
 		if have, _ = s.cfg.Credential.Certificate(time.Now()); have == nil && err == nil {
-			err = errors.New("the bridge's certificate for this agent has expired already")
+			err = errors.New("the certificate that the bridge issued has already expired")
 		}
 	} else if err != nil {
-		s.cfg.Log.Warn("certificate cannot be renewed now, the present one is still good", "reason", explain(err))
+		s.cfg.Log.Warn("cannot renew the agent certificate; the current certificate is still valid", "reason", explain(err))
 		err = nil
 	}
 	if err != nil {
@@ -181,7 +181,8 @@ func (s *Session) compareClocks(began time.Time, bridge uint64) {
 	here := began.Add(now.Sub(began) / 2)
 	if skew := time.UnixMilli(int64(bridge)).Sub(here); bridge != 0 && skew.Abs() > skewNoticed {
 		// The bridge read its clock at some time during the call, so the seconds are not known.
-		s.cfg.Log.Warn("clocks differ: certificates will not be believed beyond some hours; set the clocks by NTP",
+		s.cfg.Log.Warn("clock skew between agent and bridge; certificates are rejected if the skew exceeds a few hours, "+
+			"so synchronize the clocks with NTP",
 			"here", here.UTC().Format(time.RFC3339), "bridge_ahead", skew.Round(time.Minute).String())
 	}
 }
@@ -213,11 +214,11 @@ func (s *Session) prove(stream agentv1.AgentService_SessionClient, v shown) erro
 	}
 	c := frame.GetChallenge()
 	if c == nil {
-		return errors.New("the bridge did not send the challenge that the agent asked for")
+		return errors.New("the bridge did not send the requested authentication challenge")
 	}
 	chain, err := proof.ParseChain(c.GetCertificates())
 	if err != nil {
-		return fmt.Errorf("the bridge's challenge: %w", err)
+		return fmt.Errorf("authentication challenge from the bridge: %w", err)
 	}
 	// By name it could be any of several bridges: the pin decides.
 	now := s.cfg.Trust.now()
@@ -226,7 +227,7 @@ func (s *Session) prove(stream agentv1.AgentService_SessionClient, v shown) erro
 	}
 	if err := proof.Verify(chain[0], proof.Challenge(v.nonce, c.GetNonce(), c.GetSession()),
 		c.GetSignature()); err != nil {
-		return fmt.Errorf("the bridge's challenge: %w", err)
+		return fmt.Errorf("authentication challenge from the bridge: %w", err)
 	}
 	answer := proof.Answer(v.nonce, c.GetNonce(), c.GetSession(), proof.Pinned(chain, s.cfg.Trust.Pin))
 	signature, err := proof.Sign(v.certificate.PrivateKey, answer)
@@ -249,7 +250,7 @@ func (c *connection) keepRenewed(address string) {
 		if (other || !now.Before(s.cfg.Credential.Due())) && !now.Before(next) {
 			next = now.Add(renewPause)
 			if err := s.enrol(c.ctx, address); err != nil && c.ctx.Err() == nil {
-				s.cfg.Log.Warn("certificate cannot be renewed now, trying on", "reason", explain(err))
+				s.cfg.Log.Warn("cannot renew the agent certificate; retrying", "reason", explain(err))
 			}
 			if other && !s.hasOtherToken() {
 				given = now
@@ -260,7 +261,7 @@ func (c *connection) keepRenewed(address string) {
 		}
 		// What has just ended may still be on its way to the bridge.
 		if !given.IsZero() && (quiet > 1 || now.Sub(given) > longestOperation) {
-			c.fail(errors.New("the agent was given another enrolment token"))
+			c.fail(errors.New("the enrollment token has changed"))
 			return
 		}
 		select {

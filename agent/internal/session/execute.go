@@ -95,7 +95,7 @@ func (s *Session) fetch(ctx context.Context, act link.Fetch) {
 	for _, path := range act.Keys {
 		k, err := cats.PathKey(cats.Type(act.Type), path)
 		if err != nil {
-			s.cfg.Log.Warn("bridge asked for an object by a key that cannot be", "account", act.Account,
+			s.cfg.Log.Warn("bridge requested a resource with an invalid key", "account", act.Account,
 				"type", act.Type, "error", err.Error())
 			continue
 		}
@@ -108,7 +108,7 @@ func (s *Session) fetch(ctx context.Context, act link.Fetch) {
 	}
 	each := func(key cats.Key, obj map[string]any, unread error) error { return a.render(ctx, key, obj, unread) }
 	if err := a.Cluster.Fetch(ctx, cats.Type(act.Type), keys, each); err != nil && ctx.Err() == nil {
-		s.cfg.Log.Warn("cannot read objects again", "account", act.Account, "type", act.Type, "objects", len(keys),
+		s.cfg.Log.Warn("cannot refetch resources", "account", act.Account, "type", act.Type, "objects", len(keys),
 			"error", err.Error())
 	}
 }

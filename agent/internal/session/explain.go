@@ -13,7 +13,7 @@ import (
 // explain says why a stream ended, and what to do where that is known.
 func explain(err error) string {
 	if errors.Is(err, io.EOF) {
-		return "the bridge ended the session"
+		return "the bridge closed the session"
 	}
 	st, ok := status.FromError(err)
 	if !ok {
@@ -26,26 +26,26 @@ func explain(err error) string {
 		answer, _, _ = strings.Cut(answer, ";")
 		if strings.HasPrefix(answer, "413") {
 			// nginx counts a whole stream as one body: ngx_http_core_module, client_max_body_size (1m by default).
-			return "what stands between this agent and its bridge limits how much may be sent (HTTP " + answer +
-				"): let it take bodies of any size on the agents' way, in nginx client_max_body_size 0"
+			return "a proxy between the agent and the bridge limits the request size (HTTP " + answer +
+				"); allow request bodies of any size on the route for agents (in nginx, client_max_body_size 0)"
 		}
-		return fmt.Sprintf("what stands between this agent and its bridge answers HTTP %s: it may not take the token of clouddriver.auth.token or tokenCommand, not pass gRPC on, or end streams that are idle", answer)
+		return fmt.Sprintf("a proxy between the agent and the bridge returned HTTP %s; "+
+			"check that the proxy accepts the token from clouddriver.auth.token or tokenCommand, forwards gRPC, and keeps idle streams open", answer)
 	}
 	switch st.Code() {
 	case codes.Unauthenticated:
-		return fmt.Sprintf("the bridge does not accept this agent: %s", st.Message())
+		return fmt.Sprintf("the bridge could not authenticate this agent: %s", st.Message())
 	case codes.PermissionDenied:
-		return fmt.Sprintf("the bridge refuses this agent: %s", st.Message())
+		return fmt.Sprintf("the bridge rejected this agent: %s", st.Message())
 	case codes.ResourceExhausted:
 		// gRPC's words for a message that is larger than one end sends or the other takes. An agent declares its
 		// accounts in one; everything else that it says is cut far smaller.
 		if strings.Contains(st.Message(), "larger than max") {
-			return "this agent's accounts are more than its bridge takes in one message: " +
-				"give some of its accounts to another agent, or upgrade the bridge (" + st.Message() + ")"
+			return "this agent's account list exceeds the bridge's message size limit; move some accounts to another agent or upgrade the bridge (" + st.Message() + ")"
 		}
 		return st.Message()
 	case codes.OK, codes.Canceled:
-		return "the stream ended"
+		return "the stream was closed"
 	default:
 		return st.Message()
 	}

@@ -15,7 +15,7 @@ func TestAnAgentSaysThatItHasTooManyAccounts(t *testing.T) {
 		"grpc: received message after decompression larger than max 5242880",
 	} {
 		said := explain(status.Error(codes.ResourceExhausted, library))
-		if !strings.Contains(said, library) || !strings.Contains(said, "give some of its accounts to another agent") {
+		if !strings.Contains(said, library) || !strings.Contains(said, "move some accounts to another agent") {
 			t.Error(said)
 		}
 	}
@@ -27,7 +27,7 @@ func TestAnAgentSaysWhatStandsBetweenItAndItsBridge(t *testing.T) {
 	const page = `; transport: received unexpected content-type "text/html"`
 	for answer, want := range map[string]string{
 		"413 (Request Entity Too Large)": "client_max_body_size 0",
-		"502 (Bad Gateway)":              "answers HTTP 502 (Bad Gateway): it may",
+		"502 (Bad Gateway)":              "returned HTTP 502 (Bad Gateway); check that",
 	} {
 		said := explain(status.Error(codes.Unknown, library+answer+page))
 		if !strings.Contains(said, want) || strings.Contains(said, "content-type") {

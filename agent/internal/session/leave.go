@@ -51,9 +51,9 @@ func Leave(ctx context.Context, cfg Config, names []string) (stay map[string]str
 	if len(open) > 0 {
 		reason := s.State().Problem
 		if reason == "" {
-			reason = "the bridge has not answered"
+			reason = "the bridge did not respond"
 		}
-		return stay, fmt.Errorf("%d of %d accounts were not taken out of Clouddriver: %s", len(open), len(names),
+		return stay, fmt.Errorf("%d of %d accounts were not removed from Clouddriver: %s", len(open), len(names),
 			reason)
 	}
 	return stay, nil

@@ -63,7 +63,7 @@ func TestLeaveThatNobodyAnswersSaysWhy(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	_, err := Leave(ctx, leaving(b.address), []string{"a"})
-	if err == nil || !strings.Contains(err.Error(), "1 of 1 accounts were not taken out of Clouddriver: ") {
+	if err == nil || !strings.Contains(err.Error(), "1 of 1 accounts were not removed from Clouddriver: ") {
 		t.Error(err)
 	}
 }

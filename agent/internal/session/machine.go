@@ -95,23 +95,23 @@ func (s *Session) note(n link.Note) {
 		s.mu.Lock()
 		s.state.Refused[n.Account] = n.Reason
 		s.mu.Unlock()
-		log.Error("account refused by the bridge", "reason", n.Reason)
+		log.Error("bridge rejected the account", "reason", n.Reason)
 	case link.NoteAttached, link.NoteContinued:
 		log.Info("attached", "epoch", n.Epoch, "continues", n.What == link.NoteContinued)
 	case link.NoteDetached:
 		log.Info("detached", "epoch", n.Epoch, "reason", n.Reason)
 	case link.NoteStandby:
-		log.Info("standing by", "reason", n.Reason)
+		log.Info("account is on standby", "reason", n.Reason)
 	case link.NoteRejected:
 		s.metrics.rejected.Inc()
-		log.Warn("object cannot be stored", "type", n.Group.GetType(), "key", n.Key, "reason", n.Reason)
+		log.Warn("cannot store resource", "type", n.Group.GetType(), "key", n.Key, "reason", n.Reason)
 	case link.NoteGaveUp:
-		log.Error("rows stay different after comparing twice", "type", n.Group.GetType(),
+		log.Error("cache is still out of sync after two resyncs", "type", n.Group.GetType(),
 			"links_to", n.Group.GetRelType())
 	case link.NoteDiffers:
-		log.Info("rows differ, comparing", "type", n.Group.GetType(), "links_to", n.Group.GetRelType())
+		log.Info("cache is out of sync; resyncing", "type", n.Group.GetType(), "links_to", n.Group.GetRelType())
 	case link.NoteAgreed:
-		log.Debug("rows agree", "type", n.Group.GetType(), "links_to", n.Group.GetRelType())
+		log.Debug("cache is in sync", "type", n.Group.GetType(), "links_to", n.Group.GetRelType())
 	case link.NoteDraining:
 		log.Info("draining", "reason", n.Reason)
 	case link.NoteWithdrawn, link.NoteSwept, link.NoteDiscarded, link.NoteChecked, link.NoteRemembered:

@@ -24,7 +24,7 @@ func (c *connection) measure(every time.Duration) {
 		switch {
 		case err != nil || len(text) > maximumMeasured:
 			if !warned {
-				c.session.cfg.Log.Warn("metrics are not sent to the bridge", "bytes", len(text), "error", err)
+				c.session.cfg.Log.Warn("cannot send metrics to the bridge", "bytes", len(text), "error", err)
 			}
 			warned = true
 		default:

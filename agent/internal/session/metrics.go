@@ -61,44 +61,44 @@ func newMetrics() metrics {
 	}
 	loop := func(name string) busy.Loop { return busy.New("fairlead_agent", name) }
 	m := metrics{
-		connections:    counter("connections_total", "Sessions that a bridge opened for the agent."),
-		disconnections: counter("disconnections_total", "Sessions that ended, whoever ended them."),
+		connections:    counter("connections_total", "Sessions established with a bridge."),
+		disconnections: counter("disconnections_total", "Sessions closed by either side."),
 		batch: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "fairlead_agent_batch_changes",
-			Help:    "Changes of rows and links in a batch that was sent.",
+			Help:    "Number of row and link changes in each batch sent to the bridge.",
 			Buckets: prometheus.ExponentialBuckets(1, 4, 7),
 		}),
-		changes: vec("changes_sent_total", "Changes that were sent, again included, by what they do.", "change"),
-		rows: vec("rows_sent_total", "Rows that were sent, again included, by kind; kinds beyond 64 are other.",
+		changes: vec("changes_sent_total", "Cache changes sent to the bridge, including retries, by type of change.", "change"),
+		rows: vec("rows_sent_total", "Cache rows sent to the bridge, including retries, by kind. Kinds after the first 64 are counted as other.",
 			"kind"),
 		bytes: vec("row_bytes_sent_total",
-			"Bytes of the bodies of rows that were sent, before compression, by kind; kinds beyond 64 are other.",
+			"Uncompressed bytes of cache rows sent to the bridge, by kind. Kinds after the first 64 are counted as other.",
 			"kind"),
-		operations: vec("operations_total", "Operations that ended, by verb and outcome.", "verb", "outcome"),
+		operations: vec("operations_total", "Completed operations, by verb and outcome.", "verb", "outcome"),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "fairlead_agent_operation_duration_seconds",
-			Help:    "Time of operations in the agent, by verb.",
+			Help:    "Duration of operations in the agent, by verb.",
 			Buckets: prometheus.ExponentialBuckets(0.005, 3, 10),
 		}, []string{"verb"}),
 		unchanged: counter("objects_unchanged_total",
-			"Objects that were read and changed nothing."),
+			"Resources received from API servers that required no cache update."),
 		sender:    loop("inventory_sender"),
 		rendering: loop("rendering"),
 		executing: loop("operations"),
 		kinds:     &kindLabels{known: map[string]bool{}},
 		commit: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "fairlead_agent_commit_seconds",
-			Help: "Time from an event of a watch until its change is committed. Events that change nothing are not in it.",
+			Help: "Cache lag: time from a watch event until its change is committed. Excludes events that change nothing.",
 			Buckets: []float64{0.005, 0.01, 0.025, 0.05, 0.1, 0.15, 0.2, 0.25, 0.35, 0.5, 0.75, 1, 1.5, 2.5, 5, 10, 30,
 				60, 300},
 		}),
 		blocked: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "fairlead_agent_outbox_blocked_seconds_total",
-			Help: "Time that watches and listings waited for room in an outbox.",
+			Help: "Time that watches and list requests were blocked by a full outbox.",
 		}),
 		rejected: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "fairlead_agent_objects_rejected_total",
-			Help: "Objects that cannot be sent or stored. The log names them.",
+			Help: "Resources that could not be sent or stored. The agent log shows their names.",
 		}),
 	}
 	for _, change := range []string{"put_row", "delete_row", "put_link", "delete_link"} {
@@ -194,30 +194,31 @@ func (s *Session) Collectors() []prometheus.Collector {
 	m := &s.metrics
 	return []prometheus.Collector{
 		unsettled("kinds_differing",
-			"Kinds whose rows or links still differ from their cluster after they were sent again.", func(groups, _ int) int { return groups }),
+			"Kinds whose cached rows or links still differ from the cluster after a resync.", func(groups, _ int) int { return groups }),
 		unsettled("rows_missing",
-			"Rows and links that the tables lack, because they cannot be stored. The log names them.",
+			"Rows and links missing from the cache because they cannot be stored. The agent log shows their names.",
 			func(_, items int) int { return items }),
 		m.commit, m.blocked, m.rejected, m.connections, m.disconnections, m.batch, m.changes, m.rows, m.bytes,
 		m.operations, m.seconds,
 		m.unchanged, m.sender, m.rendering, m.executing,
-		ledger("operations_active", "Operations that wait or run.", func(active, _, _ int) int { return active }),
-		ledger("ledger_results", "Results of operations that the bridge has not acknowledged; at most 1,024.",
+		ledger("operations_active", "Operations that are queued or running.",
+			func(active, _, _ int) int { return active }),
+		ledger("ledger_results", "Operation results that the bridge has not acknowledged. The limit is 1,024.",
 			func(_, results, _ int) int { return results }),
-		ledger("ledger_bytes", "Output of operations that is kept for the bridge; at most 64 MiB.",
+		ledger("ledger_bytes", "Bytes of operation output retained for the bridge. The limit is 64 MiB.",
 			func(_, _, bytes int) int { return bytes }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "fairlead_agent_outbox_bytes", Help: "What is not acknowledged yet, over all accounts.",
+			Name: "fairlead_agent_outbox_bytes", Help: "Bytes of cache changes that the bridge has not acknowledged, across all accounts.",
 		}, outbox(func(_, bytes int) int { return bytes })),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "fairlead_agent_outbox_changes", Help: "Changes that are not acknowledged yet, over all accounts.",
+			Name: "fairlead_agent_outbox_changes", Help: "Cache changes that the bridge has not acknowledged, across all accounts.",
 		}, outbox(func(changes, _ int) int { return changes })),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "fairlead_agent_certificate_expiry_timestamp_seconds",
-			Help: "When the certificate expires that the agent shows to bridges; 0: there is none.",
+			Help: "Expiration time of the agent's client certificate, or 0 if the agent has no certificate.",
 		}, s.certificateExpiry),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "fairlead_agent_connected", Help: "1 while a bridge serves the agent.",
+			Name: "fairlead_agent_connected", Help: "Whether the agent is connected to a bridge (1) or not (0).",
 		}, func() float64 {
 			if s.State().Connected {
 				return 1

@@ -63,7 +63,7 @@ func (s *Session) rest(now time.Time) {
 		}
 		s.mu.Unlock()
 		if stands {
-			s.logOf(a.name).Info("the cluster is not watched while the account stands by", "account", a.name,
+			s.logOf(a.name).Info("stopped watching the cluster while the account is on standby", "account", a.name,
 				"listing", listing.Round(time.Millisecond).String())
 		}
 	}

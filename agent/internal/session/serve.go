@@ -55,7 +55,7 @@ func (s *Session) successors(accounts []Account) (map[string]*account, []link.Se
 	for _, a := range accounts {
 		name := a.Declared.GetName()
 		if next[name] != nil {
-			return nil, nil, fmt.Errorf("account %q is there twice", name)
+			return nil, nil, fmt.Errorf("duplicate account %q", name)
 		}
 		next[name] = &account{
 			Account: a,
@@ -84,7 +84,7 @@ func (s *Session) begin(a *account) {
 	a.watched, a.cancel = ctx, cancel
 	s.clusters.Go(func() {
 		if err := a.Cluster.Run(ctx, a); err != nil && ctx.Err() == nil {
-			s.cfg.Log.Error("account ends", "account", a.name, "error", err.Error())
+			s.cfg.Log.Error("stopped serving account", "account", a.name, "error", err.Error())
 		}
 	})
 }
@@ -126,4 +126,4 @@ func (s *Session) all() []*account {
 }
 
 // errGone ends what still goes on for an account that is not served any more.
-var errGone = errors.New("the account is not served any more")
+var errGone = errors.New("the agent no longer serves the account")

@@ -248,11 +248,11 @@ const leave = 25 * time.Second
 
 // farewell says goodbye on an open session, and waits until the bridge has let go.
 func (s *Session) farewell(gone <-chan struct{}) {
-	s.step(func(now time.Time) { s.core.Goodbye(now, "the agent stops") })
+	s.step(func(now time.Time) { s.core.Goodbye(now, "the agent is shutting down") })
 	select {
 	case <-gone:
 	case <-time.After(leave):
-		s.cfg.Log.Warn("goodbye took too long, leaving", "after", leave.String())
+		s.cfg.Log.Warn("graceful disconnect timed out; closing the connection", "after", leave.String())
 	}
 }
 
@@ -367,7 +367,7 @@ func (s *Session) do(ctx context.Context, started *sync.WaitGroup, action link.A
 		}
 		s.mu.Unlock()
 		if r != nil {
-			s.cfg.Log.Info("operation cancelled", "operation", act.ID, "reason", act.Reason)
+			s.cfg.Log.Info("operation canceled", "operation", act.ID, "reason", act.Reason)
 			r.cancel()
 		}
 	case link.CacheBy:
@@ -405,4 +405,4 @@ func (s *Session) do(ctx context.Context, started *sync.WaitGroup, action link.A
 	}
 }
 
-var errOver = errors.New("the session is over")
+var errOver = errors.New("the session is closed")

@@ -55,9 +55,9 @@ func TestAgentThatIsNotLetInSaysWhyAndReadsItsTokenForEachTry(t *testing.T) {
 		}
 	})
 	must.Eventually(t, patience, "it says that it is not let in", func() bool {
-		return strings.Contains(a.State().Problem, "does not accept this agent: the token is not known")
+		return strings.Contains(a.State().Problem, "could not authenticate this agent: the token is not known")
 	})
-	if !strings.Contains(a.log.String(), "enrolment token: "+errBroken.Error()) {
+	if !strings.Contains(a.log.String(), "enrollment token: "+errBroken.Error()) {
 		t.Error("that the token could not be read was not said")
 	}
 	close(rotated)
@@ -188,7 +188,7 @@ func TestAgentThatStopsSaysGoodbyeAndWaitsUntilItIsRead(t *testing.T) {
 	}
 	p.end()
 	a.leave()
-	if strings.Contains(a.log.String(), "took too long") {
+	if strings.Contains(a.log.String(), "graceful disconnect timed out") {
 		t.Error("the goodbye was not read in time")
 	}
 }
@@ -239,7 +239,7 @@ func TestAgentThatStopsDoesNotWaitForABridgeThatDoesNotAnswer(t *testing.T) {
 	})
 	must.Receive(t, patience, "a try", dialled)
 	a.leave()
-	if strings.Contains(a.log.String(), "took too long") {
+	if strings.Contains(a.log.String(), "graceful disconnect timed out") {
 		t.Error("it waited for a bridge that it was not connected to")
 	}
 }

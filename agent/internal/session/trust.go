@@ -48,7 +48,7 @@ func (t Trust) TLS(address string, certificate func() *tls.Certificate) (*tls.Co
 	if name == "" {
 		host, _, err := net.SplitHostPort(address)
 		if err != nil {
-			return nil, fmt.Errorf("clouddriver.grpc %q: want host:port: %w", address, err)
+			return nil, fmt.Errorf("clouddriver.grpc %q must be host:port: %w", address, err)
 		}
 		name = host
 	}
@@ -62,7 +62,7 @@ func (t Trust) TLS(address string, certificate func() *tls.Certificate) (*tls.Co
 		InsecureSkipVerify: true,
 		VerifyConnection: func(state tls.ConnectionState) error {
 			if len(state.PeerCertificates) == 0 {
-				return errors.New("the bridge showed no certificate")
+				return errors.New("the bridge presented no certificate")
 			}
 			now := t.now()
 			return namesSkew(verify(state.PeerCertificates, now), state.PeerCertificates[0], now)
@@ -92,7 +92,7 @@ func (t Trust) verifier(name string) (func(chain []*x509.Certificate, now time.T
 		}
 	} else if t.Proxied {
 		return nil, errors.New(
-			"clouddriver.tls.proxied: needs clouddriver.tls.pin, by which the bridge behind the proxy is known: the CA PIN that `fairlead status` shows")
+			"clouddriver.tls.proxied requires clouddriver.tls.pin to verify the bridge behind the proxy; use the CA pin from `fairlead status`")
 	}
 	var roots *x509.CertPool // nil: the system's
 	if t.CAFile != "" {
@@ -102,7 +102,7 @@ func (t Trust) verifier(name string) (func(chain []*x509.Certificate, now time.T
 		}
 		roots = x509.NewCertPool()
 		if !roots.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("clouddriver.tls.cacertFile %s: no PEM certificate in it", t.CAFile)
+			return nil, fmt.Errorf("clouddriver.tls.cacertFile %s contains no PEM certificate", t.CAFile)
 		}
 	}
 	return func(chain []*x509.Certificate, now time.Time) error {
@@ -125,12 +125,12 @@ func checkPin(text string) error {
 	for _, pin := range pins {
 		digest, ok := strings.CutPrefix(pin, "sha256:")
 		if raw, err := hex.DecodeString(digest); !ok || err != nil || len(raw) != sha256.Size {
-			return fmt.Errorf("clouddriver.tls.pin %q: want sha256: and 64 hex digits, as `fairlead status` shows it",
+			return fmt.Errorf("clouddriver.tls.pin %q must be sha256: followed by 64 hexadecimal digits; use the CA pin from `fairlead status`",
 				pin)
 		}
 	}
 	if len(pins) == 0 {
-		return errors.New("clouddriver.tls.pin has no pin: want sha256: and 64 hex digits, as `fairlead status` shows it")
+		return errors.New("clouddriver.tls.pin contains no pin; use the CA pin from `fairlead status` (sha256: followed by 64 hexadecimal digits)")
 	}
 	return nil
 }
@@ -143,11 +143,13 @@ func namesSkew(err error, leaf *x509.Certificate, now time.Time) error {
 	}
 	clock := now.UTC().Format(time.RFC3339)
 	if now.Before(leaf.NotBefore) {
-		return fmt.Errorf("this machine's clock says %s, and the bridge's certificate is good from %s on: the clock is at least %s behind the bridge's; set both by NTP",
+		return fmt.Errorf("the local time is %s, but the bridge certificate is not valid until %s. "+
+			"The local clock is at least %s behind the bridge's; synchronize both clocks with NTP",
 			clock, leaf.NotBefore.UTC().Format(time.RFC3339), leaf.NotBefore.Sub(now).Round(time.Second))
 	}
 	if now.After(leaf.NotAfter) {
-		return fmt.Errorf("the bridge's certificate has expired at %s, and this machine's clock says %s, %s later: renew the certificate, or if the clock is wrong, set it by NTP",
+		return fmt.Errorf("the bridge certificate expired at %s, and the local time is %s (%s later); "+
+			"renew the certificate, or synchronize the clock with NTP if it is wrong",
 			leaf.NotAfter.UTC().Format(time.RFC3339), clock, now.Sub(leaf.NotAfter).Round(time.Second))
 	}
 	return err // a CA's time

@@ -199,12 +199,12 @@ func TestTrustThatCannotBeIsRefusedByKeyAndWhatToDo(t *testing.T) {
 		address string
 		want    string
 	}{
-		{Trust{Pin: "sha256:12"}, "b:1", `clouddriver.tls.pin "sha256:12": want sha256: and 64 hex digits`},
+		{Trust{Pin: "sha256:12"}, "b:1", `clouddriver.tls.pin "sha256:12" must be sha256: followed by 64 hexadecimal digits`},
 		{Trust{Pin: strings.Repeat("ab", 32)}, "b:1", "clouddriver.tls.pin"},
 		{Trust{Pin: "sha256:" + strings.Repeat("zz", 32)}, "b:1", "clouddriver.tls.pin"},
 		{Trust{CAFile: empty + "-absent"}, "b:1", "clouddriver.tls.cacertFile: open "},
-		{Trust{CAFile: empty}, "b:1", "no PEM certificate in it"},
-		{Trust{}, "bridge", `clouddriver.grpc "bridge": want host:port`},
+		{Trust{CAFile: empty}, "b:1", "contains no PEM certificate"},
+		{Trust{}, "bridge", `clouddriver.grpc "bridge" must be host:port`},
 	} {
 		if _, err := c.trust.TLS(c.address, nil); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v at %s: %v, want %q", c.trust, c.address, err, c.want)
@@ -224,15 +224,15 @@ func TestAClockThatIsOffByAnHourIsNoMatterAndOneThatIsOffByMoreIsNamed(t *testin
 	for off, want := range map[time.Duration]string{
 		-time.Hour:            "",
 		time.Hour:             "",
-		-3 * time.Hour:        "behind the bridge's; set both by NTP",
-		31 * 24 * time.Hour:   "the bridge's certificate has expired at ",
-		-400 * 24 * time.Hour: "set both by NTP",
+		-3 * time.Hour:        "behind the bridge's; synchronize both clocks with NTP",
+		31 * 24 * time.Hour:   "the bridge certificate expired at ",
+		-400 * 24 * time.Hour: "synchronize both clocks with NTP",
 	} {
 		for name, trust := range map[string]Trust{"pin": {Pin: a.pin()}, "CA": {CAFile: a.file(t)}} {
 			trust.Now = func() time.Time { return time.Now().Add(off) }
 			err := shake(t, trust, "127.0.0.1:9091", shown)
 			if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want) ||
-				!strings.Contains(err.Error(), "this machine's clock says ")) {
+				!strings.Contains(err.Error(), "the local time is ")) {
 				t.Errorf("a clock that is off by %s, %s: %v, want %q", off, name, err, want)
 			}
 		}
