@@ -14,15 +14,52 @@ import (
 	"time"
 )
 
-var update = flag.Bool("update", false, "write limits.md anew")
+var update = flag.Bool("update", false, "regenerate limits.md and the port table and diagram")
 
 const (
 	limitsFile   = "../internal/limits/limits.go"
 	limitsHeader = `# Limits
 
-What is beyond a limit is refused or left out, with words that say so, and everything else goes on. Limits that an install may want to change are keys of the
-[bridge's configuration](bridge-configuration.md): ` + "`agents.maximumSessions…`, `accounts.maximum…`, `cache.maximum…`, `cache.queueBytes`, and `accounts.policies` for what one account may ask of its cluster.\n"
+## Configurable limits
+
+The [bridge configuration reference](bridge-configuration.md) lists the defaults.
+
+| Limit | Setting |
+|---|---|
+`
+	fixedLimitsHeader = `
+## Fixed limits
+
+No setting changes the following limits.
+`
 )
+
+// configurableLimits are the limits that bridge settings control.
+var configurableLimits = []struct{ limit, setting string }{
+	{"Agents per bridge", "agents.maximumSessions"},
+	{"Agents per identity", "agents.maximumSessionsOfIdentity"},
+	{"Accounts", "accounts.maximum"},
+	{"Accounts per identity", "accounts.maximumOfIdentity"},
+	{"Total size of account declarations", "accounts.maximumBytes"},
+	{"Size of account declarations per identity", "accounts.maximumBytesOfIdentity"},
+	{"API server request rate and concurrency", "accounts.policies"},
+	{"Size of a cached resource", "cache.maximumBodyBytes"},
+	{"Applications per account", "cache.maximumApplications"},
+	{"Relationships per account", "cache.maximumLinks"},
+	{"Size of the cache write queue", "cache.queueBytes"},
+}
+
+func TestLimitsPage_NamesExistingSettings(t *testing.T) {
+	reference, err := os.ReadFile("bridge-configuration.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range configurableLimits {
+		if !strings.Contains(string(reference), "| `"+c.setting+"` |") {
+			t.Errorf("bridge-configuration.md does not list %s", c.setting)
+		}
+	}
+}
 
 func TestTheLimitsAreThoseOfTheCode(t *testing.T) {
 	want := limitsPage(t)
@@ -32,7 +69,7 @@ func TestTheLimitsAreThoseOfTheCode(t *testing.T) {
 		}
 	}
 	if page, err := os.ReadFile("limits.md"); err != nil || string(page) != want {
-		t.Errorf("limits.md is not what %s says (go test ./docs -update): %v", limitsFile, err)
+		t.Errorf("limits.md does not match %s (run go test ./docs -update): %v", limitsFile, err)
 	}
 }
 
@@ -51,26 +88,39 @@ func limitsPage(t *testing.T) string {
 	}
 	var page strings.Builder
 	page.WriteString(limitsHeader)
+	for _, c := range configurableLimits {
+		fmt.Fprintf(&page, "| %s | `%s` |\n", c.limit, c.setting)
+	}
+	page.WriteString(fixedLimitsHeader)
 	for _, declared := range file.Decls {
 		group, ok := declared.(*ast.GenDecl)
 		if !ok || group.Tok != token.CONST {
 			continue
 		}
-		fmt.Fprintf(&page, "\n## %s\n\n| what | at most | beyond |\n|---|---|---|\n",
+		fmt.Fprintf(&page, "\n### %s\n\n| Limit | Maximum | When exceeded |\n|---|---|---|\n",
 			strings.TrimSuffix(strings.TrimSpace(group.Doc.Text()), "."))
 		for _, spec := range group.Specs {
 			limit := spec.(*ast.ValueSpec)
 			name := limit.Names[0].Name
 			what, beyond, said := strings.Cut(strings.Join(strings.Fields(limit.Doc.Text()), " "), ": ")
-			what, is := strings.CutPrefix(what, name+" is ")
+			what, is := strings.CutPrefix(what, name+" is the ")
 			if !said || !is {
-				t.Errorf("%s: want a comment %q", name, name+" is WHAT: WHAT HAPPENS BEYOND IT.")
+				t.Errorf("%s: want a comment %q", name, name+" is the LIMITED QUANTITY: WHAT HAPPENS WHEN IT IS EXCEEDED.")
 			}
 			value := checked.Scope().Lookup(name).(*types.Const)
-			fmt.Fprintf(&page, "| %s | %s | %s |\n", what, amount(name, value), strings.TrimSuffix(beyond, "."))
+			fmt.Fprintf(&page, "| %s | %s | %s |\n", capitalize(strings.TrimPrefix(what, "number of ")),
+				amount(name, value), capitalize(strings.TrimSuffix(beyond, ".")))
 		}
 	}
 	return page.String()
+}
+
+// capitalize returns ASCII text with its first letter in uppercase.
+func capitalize(text string) string {
+	if text == "" {
+		return ""
+	}
+	return strings.ToUpper(text[:1]) + text[1:]
 }
 
 // clock gives the constants their package time: its source need not be there.

@@ -26,18 +26,18 @@ const (
 	bridgeProgram, agentProgram = "bridge", "agent"
 	portsPage                   = "security.md"
 	portsBegin, portsEnd        = "<!-- ports: written by go test ./docs -update -->\n", "<!-- end of ports -->\n"
-	openPort                    = "nothing"
+	openPort                    = "none"
 )
 
 // dialledPorts are all of them. The first two stand between agent and bridge in the picture.
 var dialledPorts = []dialled{
-	{bridgeProgram, 9091, "agents", "TLS", "TLS; the agent pins the bridges' CA",
-		"[enrolment token, certificate or service-account token](identity.md)"},
-	{bridgeProgram, 9092, "Clouddriver's plugin", "loopback, or mutual TLS", "none on loopback, else mutual TLS",
-		"[a secret on a shared volume, or a certificate](identity.md#the-plugins-endpoint)"},
-	{bridgeProgram, 9093, "other bridges", "mutual TLS", "mutual TLS 1.3", "a certificate that only bridges have"},
-	{bridgeProgram, 8082, "fairlead, browsers, probes", "HTTPS", "HTTPS; HTTP from the same host",
-		"[a token with a role](people.md); probes need none"},
+	{bridgeProgram, 9091, "agents", "TLS", "TLS; the agent pins the bridge CA",
+		"[enrollment token, certificate or service account token](identity.md)"},
+	{bridgeProgram, 9092, "Clouddriver plugin", "loopback or mutual TLS", "none on loopback, otherwise mutual TLS",
+		"[shared secret or client certificate](identity.md#the-plugins-endpoint)"},
+	{bridgeProgram, 9093, "other bridges", "mutual TLS", "mutual TLS 1.3", "bridge certificate"},
+	{bridgeProgram, 8082, "CLI, console, probes", "HTTPS", "HTTPS; HTTP is allowed from localhost",
+		"[user token](people.md); none for probes"},
 	{bridgeProgram, 9094, "Prometheus", "HTTP", "none", openPort},
 	{agentProgram, 8082, "probes, kubectl port-forward", "HTTP", "none", openPort},
 	{agentProgram, 8008, "Prometheus", "HTTP", "none", openPort},
@@ -51,7 +51,7 @@ type dials struct {
 
 var dialsOthers = []dials{
 	{agentProgram, "API servers", 0},
-	{agentProgram, "vaults and clouds of its file", 0},
+	{agentProgram, "secret stores, cloud APIs", 0},
 	{bridgeProgram, "MySQL", 3306},
 	{bridgeProgram, "Fiat", 7003},
 }
@@ -125,15 +125,15 @@ func written(t *testing.T, file, want string) {
 		}
 	}
 	if have, err := os.ReadFile(file); err != nil || string(have) != want {
-		t.Errorf("%s is not what the ports say (go test ./docs -update): %v", file, err)
+		t.Errorf("%s is out of date (run go test ./docs -update): %v", file, err)
 	}
 }
 
 func portsTable() string {
 	var table strings.Builder
-	table.WriteString("| port | of | who connects | encryption | proof of identity |\n|---|---|---|---|---|\n")
+	table.WriteString("| Port | Component | Clients | Encryption | Authentication |\n|---|---|---|---|---|\n")
 	for _, p := range dialledPorts {
-		by := strings.NewReplacer("fairlead", "`fairlead`", "kubectl port-forward", "`kubectl port-forward`").Replace(p.by)
+		by := strings.ReplaceAll(p.by, "kubectl port-forward", "`kubectl port-forward`")
 		fmt.Fprintf(&table, "| %d | %s | %s | %s | %s |\n", p.port, p.on, by, p.encryption, p.proof)
 	}
 	return table.String()
@@ -152,7 +152,7 @@ const (
 func portsPicture() string {
 	var svg strings.Builder
 	fmt.Fprintf(&svg, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" role="img" aria-labelledby="title">
-<title id="title">Who dials which port of agents and bridges</title>
+<title id="title">Network connections and ports of agents and bridges</title>
 <style>
 svg { --ground: #ffffff; --line: #57606a; --text: #1f2328; --box: #ddf4ff; --edge: #0969da }
 @media (prefers-color-scheme: dark) {

@@ -1,136 +1,136 @@
-// Package limits has every limit on size, number, nesting and rate of what agents, clusters, people and Clouddriver
-// send, but for those that a bridge's configuration sets. docs/limits.md is made of it: each group is a section, and of
-// each comment the part before the colon says what is limited, the rest what happens beyond it.
+// Package limits defines the fixed limits on the size, count, depth and rate of all input. Configurable limits are
+// bridge settings instead. docs/limits.md is generated from this file: each const block is a section, and each comment
+// has the form "NAME is the LIMITED QUANTITY: WHAT HAPPENS WHEN IT IS EXCEEDED."
 package limits
 
 import "time"
 
-// What agents send.
+// Agent input.
 const (
-	// FrameBytes is one message of an agent, with the declarations of all its accounts: the agent leaves out accounts,
-	// and logs it.
+	// FrameBytes is the size of an agent message, including all account declarations: the agent omits accounts and logs
+	// it.
 	FrameBytes = 16 << 20
-	// AccountsOfAgent is how many accounts one agent may declare: it leaves out the others, and logs it.
+	// AccountsOfAgent is the number of accounts that an agent declares: the agent omits the rest and logs it.
 	AccountsOfAgent = 10_000
-	// AssignedAccounts is how many dynamic accounts one agent takes: further ones are given to another agent.
+	// AssignedAccounts is the number of dynamic accounts per agent: the rest go to other agents.
 	AssignedAccounts = 5000
-	// NameBytes is the name of an agent's process: the session ends, and both log why.
+	// NameBytes is the length of an agent name: the session is closed.
 	NameBytes = 253
-	// AccountNameBytes is the name of an account: it is refused, with the reason.
+	// AccountNameBytes is the length of an account name: the account is rejected.
 	AccountNameBytes = 63 // the names that Clouddriver's tables make of it fit
-	// DeclarationBytes is the declaration of one account: the agent leaves it out, and logs it.
+	// DeclarationBytes is the size of an account declaration: the agent omits the account and logs it.
 	DeclarationBytes = 1 << 20
-	// FactsBytes is what an agent tells of one cluster (namespaces, kinds): the account's problem says to bind it to
-	// namespaces.
+	// FactsBytes is the size of a cluster's namespace and kind lists: the account reports a problem; restrict it to
+	// fewer namespaces.
 	FactsBytes = 1 << 20
-	// FactsOfAgentBytes is the same of all its clusters: the account's problem says to give it to another agent.
+	// FactsOfAgentBytes is the total size of an agent's namespace and kind lists: the account reports a problem; move
+	// it to another agent.
 	FactsOfAgentBytes = 64 << 20
-	// ChangesAtOnce is how many rows one write of an agent may change: the session ends, and both log why.
+	// ChangesAtOnce is the number of rows changed by one cache update: the session is closed.
 	ChangesAtOnce = 100_000
-	// Tables is how many tables bridges make, one for each kind: objects of further kinds are rejected.
+	// Tables is the number of cache tables (one per kind): additional kinds are rejected.
 	Tables = 4000
-	// KindsOfAccount is how many custom kinds an account has tables for: objects of further kinds are rejected.
+	// KindsOfAccount is the number of custom kinds per account: additional kinds are rejected.
 	KindsOfAccount = 1500
-	// BodyDepth is how deep a cached object may nest, as in Clouddriver: the object is rejected.
+	// BodyDepth is the nesting depth of a cached resource: the resource is rejected.
 	BodyDepth = 500
-	// BodyNumberLength is how many characters a number in it may have: the object is rejected.
+	// BodyNumberLength is the length of a number in a cached resource: the resource is rejected.
 	BodyNumberLength = 500
-	// BodyNameBytes is the name of a field in it: the object is rejected.
+	// BodyNameBytes is the length of a field name in a cached resource: the resource is rejected.
 	BodyNameBytes = 40_000
-	// MetricsBytes is an agent's metrics as text: they are left out.
+	// MetricsBytes is the size of an agent's metrics: the metrics are dropped.
 	MetricsBytes = 128 << 10
-	// MetricSeries is how many series they may have: further ones are left out.
+	// MetricSeries is the number of metric series per agent: additional series are dropped.
 	MetricSeries = 500
-	// AgentsWithMetrics is how many agents' metrics a bridge shows: those of further agents are left out.
+	// AgentsWithMetrics is the number of agents whose metrics a bridge exports: additional agents are omitted.
 	AgentsWithMetrics = 5000
-	// SessionsASecond is how many sessions begin at a bridge in a second: further ones wait for their turn.
+	// SessionsASecond is the number of new sessions per second per bridge: additional sessions are queued.
 	SessionsASecond = 100
-	// SessionsASecondEach is how many of them are of one identity: further ones wait for their turn.
+	// SessionsASecondEach is the number of new sessions per second per identity: additional sessions are queued.
 	SessionsASecondEach = 80
-	// SessionWait is how long a session waits for its turn: it is refused, and tries again.
+	// SessionWait is the queue time of a new session: the agent is rejected and retries.
 	SessionWait = 3 * time.Second
 )
 
-// Who has not said yet who it is.
+// Unauthenticated connections.
 const (
-	// UnidentifiedBytes is what a bridge reads of a connection: it waits, and is closed after its time.
+	// UnidentifiedBytes is the data read per connection: reading pauses until the connection times out.
 	UnidentifiedBytes = 128 << 10
-	// AllUnidentifiedBytes is the same of all such connections: those that sent more than an agent does wait.
+	// AllUnidentifiedBytes is the data read across all connections: reading pauses on connections that have sent 16 KiB
+	// or more.
 	AllUnidentifiedBytes = 32 << 20
-	// UnidentifiedTime is how long such a connection lasts: it is closed.
+	// UnidentifiedTime is the time to authenticate: the connection is closed.
 	UnidentifiedTime = 30 * time.Second
-	// Unidentified is how many there may be: the oldest is closed.
+	// Unidentified is the number of connections: the oldest connection is closed.
 	Unidentified = 2000
-	// CertificateRequestBytes is a request for a certificate: it is refused.
+	// CertificateRequestBytes is the size of a certificate signing request: the request is rejected.
 	CertificateRequestBytes = 16 << 10
-	// ChainCertificates is how many certificates one may show: the connection is refused.
+	// ChainCertificates is the length of a client certificate chain: the connection is rejected.
 	ChainCertificates = 8
-	// CertificateBytes is each of them: the connection is refused.
+	// CertificateBytes is the size of a client certificate: the connection is rejected.
 	CertificateBytes = 64 << 10
-	// RSABits is the longest RSA key that is looked at: the connection is refused.
+	// RSABits is the RSA key size in bits: the connection is rejected.
 	RSABits = 8192
 )
 
-// What clusters send to agents.
+// Cluster and credential input.
 const (
-	// ObjectBytes is one object: its kind is not cached, and the account's problem says so.
+	// ObjectBytes is the size of a resource: its kind is not cached, and the account reports a problem.
 	ObjectBytes = 16 << 20 // etcd takes 1.5 MiB
-	// AnswerBytes is an answer that is read as a whole, such as the list of kinds: the account's problem says so.
+	// AnswerBytes is the size of a buffered response, such as API discovery: the account reports a problem.
 	AnswerBytes = 32 << 20
-	// ObjectDepth is how deep an object may nest, the API server's own limit: its kind is not cached, and the account's
-	// problem says so.
+	// ObjectDepth is the nesting depth of a resource: its kind is not cached, and the account reports a problem.
 	ObjectDepth = 10_000
-	// Named is how many owners, and how many services, an object is related to: further ones are left out, and the
-	// agent logs it.
+	// Named is the number of owners or Services related to a resource: the agent omits the rest and logs it.
 	Named = 1000
-	// SecretBytes is a secret, or another answer of a vault or a cloud: the account's problem says so.
+	// SecretBytes is the size of a secret store or cloud API response: the account reports a problem.
 	SecretBytes = 4 << 20
-	// TokenBytes is what a tokenCommand prints: the agent's log says so.
+	// TokenBytes is the size of the tokenCommand output: the agent logs an error.
 	TokenBytes = 16 << 10
 )
 
-// What people and Clouddriver send.
+// User and Clouddriver input.
 const (
-	// RequestBytes is one request, at the admin API and at the plugin's endpoint: it is refused with HTTP 413.
+	// RequestBytes is the size of an admin API or plugin request: the request is rejected with HTTP 413.
 	RequestBytes = 24 << 20
-	// FormBytes is what a page of the console sends, a kubeconfig at most: it is refused with this number.
+	// FormBytes is the size of a console form: the form is rejected.
 	FormBytes = 2 << 20
-	// GroupOutputBytes is what the accounts of groups answer at one time: the command fails, and says to ask the
-	// accounts themselves.
+	// GroupOutputBytes is the total buffered output of group members: the command fails; query the accounts
+	// individually.
 	GroupOutputBytes = 64 << 20
-	// OperationBytes is what an operation brings to an agent, with its manifests: it is refused with this number.
+	// OperationBytes is the size of an operation, including manifests: the operation is rejected.
 	OperationBytes = FrameBytes - 64<<10
-	// Operations is how many a bridge has under way: a further one is refused, and did not begin.
+	// Operations is the number of concurrent operations per bridge: additional operations are rejected.
 	Operations = 4096
-	// OperationTime is how long a command may take: it is cancelled.
+	// OperationTime is the duration of a command: the command is canceled.
 	OperationTime = 24 * time.Hour
-	// KubeconfigBytes is the kubeconfig of a dynamic account: it is refused with this number.
+	// KubeconfigBytes is the size of a dynamic account's kubeconfig: the account is rejected.
 	KubeconfigBytes = 256 << 10
-	// DefinitionBytes is the rest of its definition: it is refused with this number.
+	// DefinitionBytes is the size of a dynamic account's other settings: the account is rejected.
 	DefinitionBytes = 256 << 10
-	// AccountsAtOnce is how many dynamic accounts one request may be about: it is refused with this number.
+	// AccountsAtOnce is the number of dynamic accounts per request: the request is rejected.
 	AccountsAtOnce = 1000
-	// EntriesAtOnce is how many accounts the files of one migration may have: it is refused with this number.
+	// EntriesAtOnce is the number of accounts in one migration's files: the request is rejected.
 	EntriesAtOnce = 5000
-	// TokenUses is the most that --uses of a token may be: it is refused with this number.
+	// TokenUses is the value of --uses for a token: the request is rejected.
 	TokenUses = 10_000
-	// ConfigurationValues is how many values an agent's file has, aliases unfolded: the file is refused, and the former
-	// one stays in force.
+	// ConfigurationValues is the number of values in an agent configuration, with YAML aliases expanded: the agent
+	// keeps its previous configuration.
 	ConfigurationValues = 1_000_000
 )
 
-// Who calls by HTTP: the admin API, the plugin's endpoint, and an agent's ports.
+// HTTP connections.
 const (
-	// AdminConnections is how many connections the admin API has: the one that has been idle for longest is closed.
+	// AdminConnections is the number of admin API connections: the longest-idle connection is closed.
 	AdminConnections = 1024
-	// PluginConnections is how many the plugin's endpoint has, two for each operation: likewise.
+	// PluginConnections is the number of plugin connections (two per operation): the longest-idle connection is closed.
 	PluginConnections = 2 * Operations
-	// AgentConnections is how many each port of an agent has: likewise.
+	// AgentConnections is the number of connections per agent port: the longest-idle connection is closed.
 	AgentConnections = 256
-	// UnreadBodyTime is how long the body of a refused request may take: the connection is closed.
+	// UnreadBodyTime is the time to drain a rejected request: the connection is closed.
 	UnreadBodyTime = 10 * time.Second
-	// CallerSilence is how long a caller may be silent: the connection is closed.
+	// CallerSilence is the client idle time: the connection is closed.
 	CallerSilence = time.Minute
-	// RequestTime is how long a request may take to arrive: the connection is closed.
+	// RequestTime is the time to receive a request: the connection is closed.
 	RequestTime = 10 * time.Minute
 )
