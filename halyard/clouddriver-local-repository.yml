@@ -1,5 +1,5 @@
-# In place of clouddriver-local.yml, where Clouddriver itself may fetch the plugin at its start: without an init container and without the
-# volume fairlead-plugin.
+# Use this file instead of clouddriver-local.yml to have Clouddriver download the plugin at startup.
+# The fairlead-plugin init container and volume are then not needed.
 spinnaker:
   extensibility:
     repositories:

@@ -1,4 +1,4 @@
-# ~/.hal/default/profiles/clouddriver-local.yml: what Clouddriver is told. If you have this file already, merge these keys into it.
+# Copy to ~/.hal/default/profiles/clouddriver-local.yml. If that file exists, merge these settings into it.
 spinnaker:
   extensibility:
     plugins:

@@ -1,4 +1,4 @@
-# ~/.hal/config: these keys of deploymentEnvironment, in your deployment configuration. Merge them with those that it has: a key may occur only once.
+# Merge these settings into deploymentEnvironment in ~/.hal/config. Do not create duplicate keys.
 deploymentEnvironment:
   initContainers:
     spin-clouddriver:
@@ -7,7 +7,7 @@ deploymentEnvironment:
         volumeMounts:
           - name: fairlead-plugin
             mountPath: /opt/plugin/target
-  # Spreads the pods, so that losing a node stops only one. In a highly available Clouddriver the bridges of -rw have the agents.
+  # Spread the pods across nodes. With a split Clouddriver, agents connect to the -rw pods.
   affinity:
     spin-clouddriver:
       podAntiAffinity:
@@ -23,32 +23,33 @@ deploymentEnvironment:
       - name: fairlead-bridge
         dockerImage: ghcr.io/fairlead/fairlead-bridge:0.1.0
         port: 9091
-        # Shared with Clouddriver's container: the secret that the plugin shows to the bridge.
+        # Shared with the Clouddriver container. Holds the secret that authenticates the plugin to the bridge.
         mountPath: /var/run/fairlead
-        # Key and password: kubectl create secret generic fairlead-keys, see README.md.
+        # The encryption key and the database password. To create this Secret, see docs/install.md.
         secretVolumeMounts:
           - secretName: fairlead-keys
             mountPath: /etc/fairlead
-        # bridge-config.yml, see README.md. Halyard cannot mark a volume as optional: the pod waits for this ConfigMap.
+        # Created by operator/bridge-config.yml. Halyard has no optional volumes, so the pod requires this ConfigMap.
         configMapVolumeMounts:
           - configMapName: fairlead-bridge-config
             mountPath: /etc/fairlead-bridge
         env:
-          # The database of Clouddriver's sql.connectionPools.default; always the writer.
+          # The database from Clouddriver's sql.connectionPools.default. Use the writer, not a replica.
           FAIRLEAD_DATABASE_DSN: clouddriver_migrate@tcp(mysql:3306)/clouddriver
           FAIRLEAD_DATABASE_PASSWORD_FILE: /etc/fairlead/database-password
-          # If the Secret fairlead-keys has the CA of the database:
+          # Uncomment if the fairlead-keys Secret contains the database's CA certificate:
           # FAIRLEAD_DATABASE_CA_FILE: /etc/fairlead/database-ca
           FAIRLEAD_KEY_FILE: /etc/fairlead/key
           FAIRLEAD_PLUGIN_SECRET_FILE: /var/run/fairlead/secret
           FAIRLEAD_PLUGIN_OUTLIVE: 11m
           FAIRLEAD_ADMIN_ADDRESS: ":8082"
           FAIRLEAD_ADMIN_TOKEN_FILE: /var/run/fairlead/admin-token
-          # Port 8008 is that of Spinnaker's monitoring daemon, where metric stores are on.
+          # Not port 8008, which Spinnaker's monitoring daemon uses.
           FAIRLEAD_METRICS_ADDRESS: ":9094"
-          # The ConfigMap fairlead-bridge-config, for policies and what else is not said here; variables win over it.
+          # The bridge configuration, from the fairlead-bridge-config ConfigMap. Environment variables take precedence.
           FAIRLEAD_CONFIG: /etc/fairlead-bridge/fairlead-bridge.yml
-          # Fiat hears of new accounts at once. It does no harm where there is no Fiat.
+          # The bridge notifies Fiat of new accounts immediately. Safe to keep if you do not run Fiat.
           FAIRLEAD_FIAT_URL: http://spin-fiat:7003
-          # The names by which agents reach the bridge; add those of your load balancer. `fairlead agent join` gives agents the first one.
+          # Host names in the bridge's TLS certificate. Add the name of your load balancer.
+          # `fairlead agent join` uses the first name by default.
           FAIRLEAD_AGENTS_TLS_NAMES: spin-clouddriver-grpc.spinnaker.svc,spin-clouddriver-grpc.spinnaker.svc.cluster.local,spin-clouddriver-grpc.spinnaker,spin-clouddriver-grpc

@@ -1,19 +1,19 @@
-# ~/.hal/default/service-settings/clouddriver.yml, where the bridges have a Deployment of their own (docs/own-bridges.md).
+# For standalone bridges (docs/own-bridges.md), copy to ~/.hal/default/service-settings/clouddriver.yml.
 kubernetes:
   volumes:
-    # The init container puts the plugin there.
+    # The init container copies the plugin to this volume.
     - id: fairlead-plugin
       type: emptyDir
       mountPath: /opt/clouddriver/lib/plugins
-    # By its id Halyard finds the Secret, too.
+    # Halyard also uses the id as the name of the Secret.
     - id: fairlead-plugin-certificate
       type: secret
       mountPath: /etc/fairlead-plugin
-    # The last known accounts, for a start without a bridge.
+    # Stores the last known account list, so that Clouddriver can start without a bridge.
     - id: fairlead
       type: emptyDir
       mountPath: /var/run/fairlead
-  # The user of Clouddriver's images.
+  # 10111 is the user in Clouddriver's images.
   securityContext:
     runAsUser: 10111
     fsGroup: 10111

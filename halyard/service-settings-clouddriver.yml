@@ -1,12 +1,14 @@
-# ~/.hal/default/service-settings/clouddriver.yml
+# Copy to ~/.hal/default/service-settings/clouddriver.yml. If that file exists, merge these settings into it.
 kubernetes:
   volumes:
-    # The init container puts the plugin into Halyard's plugins-root-path. For a directory or volume of your own: docs/install.md#other-plugins
+    # The init container copies the plugin to this volume, which is mounted at Halyard's plugins-root-path.
+    # If you use other plugins, see docs/install.md#other-plugins
     - id: fairlead-plugin
       type: emptyDir
       mountPath: /opt/clouddriver/plugins
   # imagePullSecrets: [registry]
-  # One user for Clouddriver and the bridge: they share a secret that only its owner may read. 10111 is the user of Clouddriver's images.
+  # Run Clouddriver and the bridge as the same user, because only the owner can read the shared plugin secret.
+  # 10111 is the user in Clouddriver's images.
   securityContext:
     runAsUser: 10111
     fsGroup: 10111

@@ -2,7 +2,7 @@ ARG BASE=gcr.io/distroless/static-debian12:nonroot
 FROM ${BASE}
 ARG VERSION REVISION CREATED
 LABEL org.opencontainers.image.title="fairlead-agent" \
-      org.opencontainers.image.description="Watches Kubernetes clusters for Spinnaker's Clouddriver and executes its operations" \
+      org.opencontainers.image.description="Watches Kubernetes clusters and runs operations for Spinnaker Clouddriver" \
       org.opencontainers.image.source="https://github.com/fairlead/fairlead" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.version="${VERSION}" \

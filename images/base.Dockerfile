@@ -1,5 +1,5 @@
-# A base for where no image registry can be reached: certificates of public authorities, a user, /tmp. In the open, a distroless image has the
-# same: see build.
+# A minimal base image for builds without registry access. It contains CA certificates, users and /tmp.
+# If you can reach a registry, use a distroless image instead (BASE in images/build).
 FROM scratch
 COPY rootfs /
 USER 65532:65532

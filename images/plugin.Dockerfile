@@ -2,7 +2,7 @@ ARG BASE=gcr.io/distroless/static-debian12:nonroot
 FROM ${BASE}
 ARG VERSION REVISION CREATED
 LABEL org.opencontainers.image.title="clouddriver-plugin" \
-      org.opencontainers.image.description="Copies the Fairlead plugin to /opt/plugin/target, as an init container of Clouddriver" \
+      org.opencontainers.image.description="Clouddriver init container that copies the Fairlead plugin to /opt/plugin/target" \
       org.opencontainers.image.source="https://github.com/fairlead/fairlead" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.version="${VERSION}" \

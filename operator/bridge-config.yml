@@ -1,4 +1,5 @@
-# The configuration file of the bridges: kubectl -n spinnaker edit configmap fairlead-bridge-config. Applying this again would undo that.
+# The bridge configuration. Edit it with: kubectl -n spinnaker edit configmap fairlead-bridge-config
+# Applying this file again overwrites your edits.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -6,13 +7,13 @@ metadata:
   namespace: spinnaker
 data:
   fairlead-bridge.yml: |
-    # What bridges do beyond what the variables of their container say, which win. docs/bridge-configuration.md has all keys.
-    # Policies are followed while bridges run, within two minutes. Anything else counts when they start again.
+    # Bridge configuration. See docs/bridge-configuration.md for all settings. Environment variables take precedence.
+    # Changes to policies and groups take effect within two minutes. Other settings require a restart.
     #
     # cache:
     #   policies:
     #     - accounts: ["*"]
-    #       all: true               # every kind, custom resources among them
+    #       all: true               # cache every kind, including custom resources
     # accounts:
     #   policies:
     #     - accounts: ["prod-*"]

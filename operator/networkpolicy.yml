@@ -1,6 +1,8 @@
-# Who reaches the bridges' ports, for every way to install them, in the namespace of Spinnaker: kubectl apply -n spinnaker -f networkpolicy.yml.
-# The admin API (8082) is for kubectl port-forward and the node's probes, which no policy holds up; add a rule for it where others call it.
-# Beside Clouddriver.
+# NetworkPolicies for the bridge ports, for all install methods: kubectl apply -n spinnaker -f networkpolicy.yml
+# The admin API (8082) has no rule, because policies do not block kubectl port-forward or kubelet probes.
+# Add a rule if other clients call the admin API.
+#
+# For sidecar bridges.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -13,15 +15,15 @@ spec:
         values: [clouddriver, clouddriver-rw, clouddriver-ro, clouddriver-ro-deck, clouddriver-caching]
   policyTypes: [Ingress]
   ingress:
-    # Agents come from anywhere, by TLS and with an identity.
+    # Agents can connect from any address. They use TLS and must authenticate.
     - ports: [{port: 9091, protocol: TCP}]
     - ports: [{port: 9093, protocol: TCP}]
       from: [{podSelector: {matchExpressions: *clouddriver}}]
-    # Clouddriver's own port, and what scrapes it and the bridge.
+    # The Clouddriver API, and the metrics ports of Clouddriver and the bridge.
     - ports: [{port: 7002, protocol: TCP}, {port: 8008, protocol: TCP}, {port: 9094, protocol: TCP}]
       from: [{namespaceSelector: {}}]
 ---
-# In a Deployment of their own.
+# For standalone bridges.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -32,7 +34,7 @@ spec:
   policyTypes: [Ingress]
   ingress:
     - ports: [{port: 9091, protocol: TCP}]
-    # Clouddriver's plugin.
+    # Connections from the Clouddriver plugin.
     - ports: [{port: 9092, protocol: TCP}]
       from:
         - podSelector:

@@ -1,7 +1,9 @@
-# How agents reach the bridges while the Armory Scale Agent's plugin runs in the same pods: spin-clouddriver-grpc and port 9091 are
-# that plugin's. The bridges have FAIRLEAD_AGENTS_ADDRESS ":9191" then, and fairlead-grpc.spinnaker among FAIRLEAD_AGENTS_TLS_NAMES.
-# networkpolicy.yml, if you use it, has to allow port 9191 as it does 9091.
-# The selector is {app: spin, cluster: spin-clouddriver-rw} where Clouddriver is split, and {app.kubernetes.io/name: clouddriver} with spinnaker-kustomize.
+# The Service for Fairlead agents while the Armory Scale Agent plugin runs in the same pods. Armory keeps
+# spin-clouddriver-grpc and port 9091. On the bridge, set FAIRLEAD_AGENTS_ADDRESS to ":9191" and add
+# fairlead-grpc.spinnaker to FAIRLEAD_AGENTS_TLS_NAMES.
+# If you use networkpolicy.yml, allow port 9191 in addition to 9091.
+# For a split Clouddriver, change the selector to {app: spin, cluster: spin-clouddriver-rw}.
+# With spinnaker-kustomize, change it to {app.kubernetes.io/name: clouddriver}.
 apiVersion: v1
 kind: Service
 metadata:

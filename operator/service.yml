@@ -1,6 +1,6 @@
-# How agents reach the bridges. A pod that is not ready is reached too: that Clouddriver is not ready is no reason to lose agents.
-# For agents outside of this cluster, a Service like this one with type: LoadBalancer, on layer 4: nothing between ends TLS.
-# appProtocol: https would have the balancer of AKS send HTTP health checks, which all nodes would fail.
+# The Service that agents connect to. It includes unready pods, so agents can connect while Clouddriver is not ready.
+# For agents in other clusters, set type: LoadBalancer and use a layer 4 load balancer with TLS passthrough.
+# Keep appProtocol: tcp. With https, the AKS load balancer sends HTTP health checks, which fail on every node.
 apiVersion: v1
 kind: Service
 metadata:

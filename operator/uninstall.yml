@@ -1,5 +1,6 @@
-# The last step of an uninstall, once no bridge runs: drops the tables that bridges made in Clouddriver's database, and what is left there of accounts
-# that were not handed back. Give it the database and the image that the bridges had. The job fails if anything is left; its log says what.
+# The last step of an uninstall. Run this Job after all bridges have stopped. It drops the Fairlead tables from
+# Clouddriver's database and deletes the cached data of any remaining agent accounts.
+# Set the same database address and image that the bridges used. If data remains, the Job logs it and fails.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -26,7 +27,7 @@ spec:
           env:
             - {name: FAIRLEAD_DATABASE_DSN, value: "clouddriver_migrate@tcp(mysql:3306)/clouddriver"}
             - {name: FAIRLEAD_DATABASE_PASSWORD_FILE, value: /etc/fairlead/database-password}
-            # If the Secret fairlead-keys has the CA of the database:
+            # Uncomment if the fairlead-keys Secret contains the database's CA certificate:
             # - {name: FAIRLEAD_DATABASE_CA_FILE, value: /etc/fairlead/database-ca}
           securityContext:
             allowPrivilegeEscalation: false
@@ -42,6 +43,6 @@ spec:
           secret:
             secretName: fairlead-keys
             defaultMode: 0440
-            # Without the key, which the Job does not need. database-ca may be missing.
+            # The Job does not need the encryption key. database-ca is optional.
             items: [{key: database-password, path: database-password}, {key: database-ca, path: database-ca}]
             optional: true

@@ -1,4 +1,5 @@
-# Fairlead beside Armory: a patch for each Deployment of Clouddriver. kustomization.yaml finds it by these first words.
+# Fairlead beside Armory: a patch for each Clouddriver Deployment.
+# Do not change the first line. kustomization.yaml uses it to identify this patch.
 spec:
   template:
     spec:
@@ -6,9 +7,10 @@ spec:
         - name: fairlead-bridge
           env:
             - {name: FAIRLEAD_AGENTS_ADDRESS, value: ":9191"}
-            # These two win over bridge.yml. For agents in other clusters, advertise your load balancer, and add its name.
+            # The next two variables override bridge.yml. For agents in other clusters, advertise your
+            # load balancer's address and add its host name to the TLS names.
             - {name: FAIRLEAD_AGENTS_ADVERTISE, value: "fairlead-grpc.spinnaker:9091"}
             - {name: FAIRLEAD_AGENTS_TLS_NAMES, value: "fairlead-grpc.spinnaker,fairlead-admin.spinnaker"}
-          # That port is Armory's. The Service fairlead-grpc leads to ours by its number.
+          # Armory uses port 9091. The fairlead-grpc Service targets port 9191 by number.
           ports:
             - {containerPort: 9091, $patch: delete}

@@ -1,5 +1,6 @@
-# Fairlead while the Armory Scale Agent's plugin runs in the same pods, and keeps port 9091 and the Service spin-clouddriver-grpc.
-# Name this component after the one of ../spinnakerservice, whose service.yml you replace by ../service-beside-armory.yml.
+# Runs Fairlead alongside the Armory Scale Agent plugin, which keeps port 9091 and the spin-clouddriver-grpc Service.
+# List this component after ../spinnakerservice, and replace that component's service.yml with
+# ../service-beside-armory.yml.
 # See docs/migrate-from-armory.md.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
@@ -8,7 +9,7 @@ configMapGenerator:
     behavior: merge
     files: [beside.yml]
 patches:
-  # "no matches for Id Service…fairlead-grpc" means that service.yml was not replaced.
+  # If kustomize reports "no matches for Id Service…fairlead-grpc", service.yml was not replaced.
   - patch: |
       apiVersion: v1
       kind: Service

@@ -1,4 +1,4 @@
-# Bridges in a Deployment of their own. Clouddriver's plugin calls them by TLS, with certificates on both sides (docs/own-bridges.md).
+# Standalone bridges. The Clouddriver plugin connects to them with mutual TLS. See docs/own-bridges.md.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -14,9 +14,9 @@ spec:
     spec:
       # imagePullSecrets: [{name: registry}]
       automountServiceAccountToken: false
-      # Commands may end, and agents go to the other bridge.
+      # Allows time for operations to finish and for agents to move to another bridge.
       terminationGracePeriodSeconds: 60
-      # Spreads the pods, so that losing a node stops only one.
+      # Spread the pods across nodes, so that a node failure affects only one pod.
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -28,10 +28,10 @@ spec:
         - name: fairlead-bridge
           image: ghcr.io/fairlead/fairlead-bridge:0.1.0
           env:
-            # The database of Clouddriver's sql.connectionPools.default; always the writer.
+            # The database from Clouddriver's sql.connectionPools.default. Use the writer, not a replica.
             - {name: FAIRLEAD_DATABASE_DSN, value: "clouddriver_migrate@tcp(mysql:3306)/clouddriver"}
             - {name: FAIRLEAD_DATABASE_PASSWORD_FILE, value: /etc/fairlead/database-password}
-            # If the Secret fairlead-keys has the CA of the database:
+            # Uncomment if the fairlead-keys Secret contains the database's CA certificate:
             # - {name: FAIRLEAD_DATABASE_CA_FILE, value: /etc/fairlead/database-ca}
             - {name: FAIRLEAD_KEY_FILE, value: /etc/fairlead/key}
             - {name: FAIRLEAD_PLUGIN_ADDRESS, value: ":9092"}
@@ -40,11 +40,13 @@ spec:
             - {name: FAIRLEAD_ADMIN_ADDRESS, value: ":8082"}
             - {name: FAIRLEAD_ADMIN_TOKEN_FILE, value: /var/run/fairlead/admin-token}
             - {name: FAIRLEAD_METRICS_ADDRESS, value: ":9094"}
-            # The ConfigMap fairlead-bridge-config (bridge-config.yml), for policies and what else is not said here; variables win over it.
+            # The bridge configuration, from the fairlead-bridge-config ConfigMap. Environment variables take precedence.
             - {name: FAIRLEAD_CONFIG, value: /etc/fairlead-bridge/fairlead-bridge.yml}
-            # Fiat hears of new accounts at once. It does no harm where there is no Fiat. With Halyard or an operator it is spin-fiat.
+            # The bridge notifies Fiat of new accounts immediately. Safe to keep if you do not run Fiat.
+            # With Halyard or an operator, use http://spin-fiat:7003.
             - {name: FAIRLEAD_FIAT_URL, value: "http://fiat:7003"}
-            # The names by which agents reach the bridge; add those of your load balancer. `fairlead agent join` gives agents the first one.
+            # Host names in the bridge's TLS certificate. Add the name of your load balancer.
+            # `fairlead agent join` uses the first name by default.
             - {name: FAIRLEAD_AGENTS_TLS_NAMES, value: "fairlead-bridge-grpc.spinnaker.svc,fairlead-bridge-grpc.spinnaker.svc.cluster.local,fairlead-bridge-grpc.spinnaker,fairlead-bridge-grpc"}
           ports:
             - {name: grpc, containerPort: 9091}
@@ -74,17 +76,17 @@ spec:
             - {name: fairlead-config, mountPath: /etc/fairlead-bridge, readOnly: true}
             - {name: fairlead, mountPath: /var/run/fairlead}
       volumes:
-        # The token of the admin API.
+        # Stores the admin API token.
         - name: fairlead
           emptyDir: {}
-        # Key and password: kubectl create secret generic fairlead-keys, see docs/install.md.
+        # The encryption key and the database password. To create this Secret, see docs/install.md.
         - name: fairlead-keys
           secret: {secretName: fairlead-keys, defaultMode: 0440}
-        # The pod starts without it.
+        # The pod can start without this ConfigMap.
         - name: fairlead-config
           configMap: {name: fairlead-bridge-config, optional: true}
 ---
-# How Clouddriver's plugin reaches the bridges.
+# The Service that the Clouddriver plugin connects to.
 apiVersion: v1
 kind: Service
 metadata:
@@ -94,8 +96,9 @@ spec:
   ports:
     - {name: plugin, port: 9092, targetPort: plugin, protocol: TCP, appProtocol: https}
 ---
-# How agents reach them. For agents outside of this cluster, a Service like this one with type: LoadBalancer, on layer 4: nothing between ends TLS.
-# appProtocol: https would have the balancer of AKS send HTTP health checks, which all nodes would fail.
+# The Service that agents connect to.
+# For agents in other clusters, set type: LoadBalancer and use a layer 4 load balancer with TLS passthrough.
+# Keep appProtocol: tcp. With https, the AKS load balancer sends HTTP health checks, which fail on every node.
 apiVersion: v1
 kind: Service
 metadata:
@@ -106,7 +109,7 @@ spec:
   ports:
     - {name: grpc, port: 9091, targetPort: grpc, protocol: TCP, appProtocol: tcp}
 ---
-# One of them stays while nodes are drained.
+# Keeps a bridge available while nodes are drained.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -5,7 +5,7 @@ metadata:
 spec:
   template:
     spec:
-      # So that Clouddriver may read the certificate; spinnaker-kustomize has it, too.
+      # Lets Clouddriver read the plugin certificate. spinnaker-kustomize sets the same group.
       securityContext: {fsGroup: 10111}
       initContainers:
         - name: fairlead-plugin
@@ -31,7 +31,7 @@ spec:
           emptyDir: {}
         - name: fairlead
           emptyDir: {}
+        # The pod does not start until this Secret exists. Create it with:
         # fairlead plugin certificate --secret fairlead-plugin-certificate | kubectl apply -f -
-        # The pod waits until it is there.
         - name: fairlead-certificate
           secret: {secretName: fairlead-plugin-certificate, defaultMode: 0440}

@@ -1,5 +1,6 @@
-# Bridges in a Deployment of their own, for spinnaker-kustomize, instead of the component kustomize/ with its sidecar: put this directory into
-# components/ and name it last under components: in kustomization.yml. bridges.yml alone is for other installs: kubectl apply -f.
+# Standalone bridges for spinnaker-kustomize. Use this component instead of kustomize/, which adds a sidecar.
+# Copy this directory into components/ and list it last under components: in kustomization.yml.
+# For other install methods, see docs/own-bridges.md.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:
@@ -7,12 +8,12 @@ resources:
 configMapGenerator:
   - name: clouddriver-fairlead
     files: [files/clouddriver.yml]
-  # Edit the file and apply. The name stays, so that bridges follow it and nothing starts again.
+  # The name has no hash suffix, so bridges reload the file when you apply a change, and pods do not restart.
   - name: fairlead-bridge-config
     files: [files/fairlead-bridge.yml]
     options: {disableNameSuffixHash: true}
 patches:
-  # Where Spring looks for it: a directory below Clouddriver's configuration.
+  # Spring loads the file from a subdirectory of Clouddriver's configuration directory.
   - target: {group: apps, version: v1, kind: Deployment, name: clouddriver}
     patch: |-
       - op: add
@@ -21,5 +22,5 @@ patches:
           configMap:
             name: clouddriver-fairlead
             items: [{key: clouddriver.yml, path: fairlead/clouddriver.yml}]
-  # Puts its volumes first, so that it comes last.
+  # This patch must come last, because it inserts volumes before the one that the previous patch expects at index 0.
   - path: deployment.yml

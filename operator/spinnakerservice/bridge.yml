@@ -1,4 +1,5 @@
-# Fairlead's bridge: a patch for each Deployment of Clouddriver. Keep this line, by which kustomization.yaml knows it.
+# Fairlead's bridge: a patch for each Clouddriver Deployment.
+# Do not change the first line. kustomization.yaml uses it to identify this patch.
 spec:
   template:
     spec:
@@ -21,24 +22,25 @@ spec:
         - name: fairlead-bridge
           image: ghcr.io/fairlead/fairlead-bridge:0.1.0
           env:
-            # The database of Clouddriver's sql.connectionPools.default; always the writer.
+            # The database from Clouddriver's sql.connectionPools.default. Use the writer, not a replica.
             - {name: FAIRLEAD_DATABASE_DSN, value: "clouddriver_migrate@tcp(mysql:3306)/clouddriver"}
             - {name: FAIRLEAD_DATABASE_PASSWORD_FILE, value: /etc/fairlead/database-password}
-            # If the Secret fairlead-keys has the CA of the database:
+            # Uncomment if the fairlead-keys Secret contains the database's CA certificate:
             # - {name: FAIRLEAD_DATABASE_CA_FILE, value: /etc/fairlead/database-ca}
             - {name: FAIRLEAD_KEY_FILE, value: /etc/fairlead/key}
             - {name: FAIRLEAD_PLUGIN_SECRET_FILE, value: /var/run/fairlead/secret}
-            # Less than terminationGracePeriodSeconds of the pod, 720.
+            # Must be shorter than the pod's terminationGracePeriodSeconds (720).
             - {name: FAIRLEAD_PLUGIN_OUTLIVE, value: 11m}
             - {name: FAIRLEAD_ADMIN_ADDRESS, value: ":8082"}
             - {name: FAIRLEAD_ADMIN_TOKEN_FILE, value: /var/run/fairlead/admin-token}
-            # Port 8008 is that of Spinnaker's monitoring daemon, where metric stores are on.
+            # Not port 8008, which Spinnaker's monitoring daemon uses.
             - {name: FAIRLEAD_METRICS_ADDRESS, value: ":9094"}
-            # The ConfigMap fairlead-bridge-config (files/fairlead-bridge.yml), for policies and what else is not said here; variables win over it.
+            # The bridge configuration, from the fairlead-bridge-config ConfigMap. Environment variables take precedence.
             - {name: FAIRLEAD_CONFIG, value: /etc/fairlead-bridge/fairlead-bridge.yml}
-            # Fiat hears of new accounts at once. It does no harm where there is no Fiat.
+            # The bridge notifies Fiat of new accounts immediately. Safe to keep if you do not run Fiat.
             - {name: FAIRLEAD_FIAT_URL, value: "http://spin-fiat:7003"}
-            # The names by which agents reach the bridge; add those of your load balancer. `fairlead agent join` gives agents the first one.
+            # Host names in the bridge's TLS certificate. Add the name of your load balancer.
+            # `fairlead agent join` uses the first name by default.
             - {name: FAIRLEAD_AGENTS_TLS_NAMES, value: "spin-clouddriver-grpc.spinnaker.svc,spin-clouddriver-grpc.spinnaker.svc.cluster.local,spin-clouddriver-grpc.spinnaker,spin-clouddriver-grpc"}
           ports:
             - {name: grpc, containerPort: 9091}
@@ -55,7 +57,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           securityContext:
-            # The user of Clouddriver's images: they share a secret that only its owner may read.
+            # Run as the same user as Clouddriver, because only the owner can read the shared plugin secret.
             runAsUser: 10111
             runAsGroup: 10111
             runAsNonRoot: true
@@ -73,12 +75,12 @@ spec:
       volumes:
         - name: fairlead-plugin
           emptyDir: {}
-        # The secret between plugin and bridge, and the last known accounts.
+        # Stores the secret that the plugin and the bridge share, and the last known account list.
         - name: fairlead
           emptyDir: {}
-        # Key and password: kubectl create secret generic fairlead-keys, see README.md.
+        # The encryption key and the database password. To create this Secret, see docs/install.md.
         - name: fairlead-keys
           secret: {secretName: fairlead-keys, defaultMode: 0440}
-        # The pod starts without it.
+        # The pod can start without this ConfigMap.
         - name: fairlead-config
           configMap: {name: fairlead-bridge-config, optional: true}

@@ -1,8 +1,9 @@
-# What differs between Clouddriver's services: a second patch for each. The operator ignores those of services that you do not have.
-# Each spreads the pods over nodes, and names the bridge last, so that kubectl takes Clouddriver's container where none is named.
+# One additional patch for each Clouddriver service. The operator ignores patches for services that you do not run.
+# Each patch spreads the pods across nodes, and lists the bridge last so that kubectl defaults to the Clouddriver container.
 #
-# The jar is mounted as one file, so that other plugins stay: in Halyard's plugin directory, and in the one of Armory's guides.
-# If your plugins-root-path is a third one, write it here instead of /opt/clouddriver/plugins.
+# The jar is mounted as a single file, so it does not hide other plugins. It is mounted in both Halyard's plugin
+# directory and the directory that Armory's guides use.
+# If you use a different plugins-root-path, replace /opt/clouddriver/plugins with that path.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -14,7 +15,7 @@ data:
     spec:
       template:
         metadata:
-          # The Service for agents selects it.
+          # The Service for agents selects this label.
           labels: {fairlead.io/agents: "true"}
         spec:
           topologySpreadConstraints:
@@ -35,7 +36,7 @@ data:
     spec:
       template:
         metadata:
-          # The Service for agents selects it.
+          # The Service for agents selects this label.
           labels: {fairlead.io/agents: "true"}
         spec:
           topologySpreadConstraints:

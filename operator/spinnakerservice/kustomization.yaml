@@ -1,12 +1,13 @@
-# Fairlead for a SpinnakerService of either operator, with one Clouddriver or a split one. Name this directory under components: in your
-# kustomization.yaml. It adds to your patches and profiles, and replaces none. Needs kustomize 5 (kubectl 1.27).
+# The Fairlead component for a SpinnakerService. It supports both operators and a split Clouddriver, and preserves
+# your patches and profiles. List this directory under components: in your kustomization.yaml.
+# Requires kustomize 5 (kubectl 1.27) or later.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:
   - service.yml
   - clouddriver.yml
 configMapGenerator:
-  # Edit the file and apply. The name stays, so that bridges follow it and nothing starts again.
+  # The name has no hash suffix, so bridges reload the file when you apply a change, and pods do not restart.
   - name: fairlead-bridge-config
     namespace: spinnaker
     files: [files/fairlead-bridge.yml]
@@ -17,7 +18,8 @@ configMapGenerator:
 patches:
   - target: {kind: SpinnakerService}
     path: profile.yml
-# A merge patch would replace a list of yours, and a JSON patch fails without one. These append, and make the list if there is none.
+# These replacements append to your patch lists, and create a list if it is missing. A merge patch would overwrite
+# an existing list, and a JSON patch would fail on a missing list.
 replacements:
   - source: {kind: ConfigMap, name: fairlead-patches, fieldPath: "data.[bridge.yml]"}
     targets:

@@ -1,4 +1,4 @@
-# Merged into the profile of all Clouddrivers. It fits a SpinnakerService of any name, and of both operators' groups.
+# Merged into the profile of every Clouddriver service. Applies to any SpinnakerService name and to both operators.
 apiVersion: spinnaker.io/v1alpha2
 kind: SpinnakerService
 metadata:

@@ -1,13 +1,13 @@
-# How agents reach the bridges. A pod that is not ready is reached too: that Clouddriver is not ready is no reason to lose agents.
-# For agents outside of this cluster, a Service like this one with type: LoadBalancer, on layer 4: nothing between ends TLS.
-# appProtocol: https would have the balancer of AKS send HTTP health checks, which all nodes would fail.
+# The Service that agents connect to. It includes unready pods, so agents can connect while Clouddriver is not ready.
+# For agents in other clusters, set type: LoadBalancer and use a layer 4 load balancer with TLS passthrough.
+# Keep appProtocol: tcp. With https, the AKS load balancer sends HTTP health checks, which fail on every node.
 apiVersion: v1
 kind: Service
 metadata:
   name: spin-clouddriver-grpc
   namespace: spinnaker
 spec:
-  # The pods of spin-clouddriver, or of spin-clouddriver-rw where Clouddriver is split (clouddriver.yml).
+  # Selects the spin-clouddriver pods, or the spin-clouddriver-rw pods of a split Clouddriver (see clouddriver.yml).
   selector: {fairlead.io/agents: "true"}
   publishNotReadyAddresses: true
   ports:

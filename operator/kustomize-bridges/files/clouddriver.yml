@@ -1,4 +1,4 @@
-# Laid over Clouddriver's other configuration.
+# These settings are merged into Clouddriver's configuration.
 kubernetes:
   enabled: true
 spinnaker:
@@ -12,5 +12,5 @@ spinnaker:
           certificateFile: /etc/fairlead-plugin/tls.crt
           keyFile: /etc/fairlead-plugin/tls.key
           caFile: /etc/fairlead-plugin/ca.crt
-          # The last known accounts, for a start without a bridge.
+          # Stores the last known account list, so that Clouddriver can start without a bridge.
           stateDir: /var/run/fairlead

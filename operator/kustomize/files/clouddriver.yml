@@ -1,4 +1,4 @@
-# Laid over Clouddriver's other configuration.
+# These settings are merged into Clouddriver's configuration.
 spinnaker:
   extensibility:
     plugins-root-path: /opt/clouddriver/lib/plugins

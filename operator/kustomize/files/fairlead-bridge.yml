@@ -1,10 +1,10 @@
-# What bridges do beyond what the variables of their container say, which win. docs/bridge-configuration.md has all keys.
-# Policies are followed while bridges run, within two minutes. Anything else counts when they start again.
+# Bridge configuration. See docs/bridge-configuration.md for all settings. Environment variables take precedence.
+# Changes to policies and groups take effect within two minutes. Other settings require a restart.
 #
 # cache:
 #   policies:
 #     - accounts: ["*"]
-#       all: true               # every kind, custom resources among them
+#       all: true               # cache every kind, including custom resources
 # accounts:
 #   policies:
 #     - accounts: ["prod-*"]
