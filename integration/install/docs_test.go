@@ -12,7 +12,7 @@ import (
 
 // guides are the pages whose commands are run, each page from its first block to its last.
 var guides = []string{"docs/install.md", "docs/own-bridges.md", "docs/high-availability.md", "halyard/README.md",
-	operatorGuide, "docs/upgrade.md", "docs/tested.md"}
+	operatorGuide, "docs/upgrade.md"}
 
 // commands are a page's blocks for a shell that are to be run; each other one says why it is not.
 func commands(page, text string) (blocks []string, err error) {
@@ -49,17 +49,16 @@ func commands(page, text string) (blocks []string, err error) {
 }
 
 func TestEachBlockOfCommandsIsRunOrSaysWhyNot(t *testing.T) {
-	run, all := 0, 0
+	run := 0
 	for _, page := range guides {
 		text := read(t, filepath.Join("../..", page))
 		blocks, err := commands(page, text)
 		must.NoError(t, err)
 		run += len(blocks)
-		all += strings.Count(text, "\n```sh\n")
 	}
-	if said := fmt.Sprintf("Of the %d blocks of commands in the install pages, the suite runs %d as they stand", all,
-		run); !strings.Contains(strings.Join(strings.Fields(read(t, testedFile)), " "), said) {
-		t.Errorf("%s does not say: %s", testedFile, said)
+	// A block that loses its marker or its fence would otherwise silently stop being tested.
+	if run != 12 {
+		t.Errorf("the guides have %d blocks marked <!-- run -->, want 12", run)
 	}
 	for _, text := range []string{"```sh\nrm -rf /\n```\n", "<!-- not run: -->\n```sh\na\n```\n",
 		"<!-- run -->\n\nText.\n```sh\na\n```\n"} {

@@ -24,7 +24,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-const highlyAvailablePath = "Halyard, high availability (deploy: -rw, views: -ro)"
+const highlyAvailablePath = "Halyard, high availability"
 
 // ghost is a row of a caching agent that nobody has: when it is gone, Clouddriver's clean-up has been there.
 const ghost = "kubernetes.v2:infrastructure:pod:ghost:nowhere:ghost"

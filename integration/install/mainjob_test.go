@@ -99,10 +99,6 @@ func TestMainJobOnEachInstallPathInEachMode(t *testing.T) {
 	table.check(t)
 	t.Logf("%d main jobs in %d Clouddrivers took %s, environments included", len(table), clouddrivers,
 		took.Round(time.Second))
-	if !matrix.Full() && !t.Failed() && len(table) == clouddrivers*len(modes) {
-		timesTable.put(t, "| `-env="+*environment+"` |", fmt.Sprintf(" %d in %d Clouddrivers | %.0f s |", len(table),
-			clouddrivers, took.Seconds()))
-	}
 }
 
 // followsItsFile edits the ConfigMap as people do, and waits until the bridge has what it says: the main jobs are done

@@ -23,7 +23,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-const repositoryPath = "Halyard, plugin from its repository"
+const repositoryPath = "Halyard, plugin repository"
 
 // TestClouddriverFetchesThePluginFromItsRepository has a real Clouddriver download the plugin from a plugins.json as a
 // release makes it, with the profile for that; deploys with it; and does not start with a bundle whose hash is another

@@ -32,7 +32,7 @@ var spinnakerPaths = []spinnakerPath{{name: "Halyard", deployment: byHalyard},
 	{name: "Operator", deployment: byOperator}, {name: "spinnaker-kustomize", deployment: byKustomize}}
 
 // ownBridges has the bridges in a Deployment of their own.
-var ownBridges = spinnakerPath{"bridges of their own", func(t *testing.T) (*appsv1.Deployment, []*object) {
+var ownBridges = spinnakerPath{"standalone bridges", func(t *testing.T) (*appsv1.Deployment, []*object) {
 	all := kustomizeComponent(t, "kustomize-bridges")
 	return deploymentOf(t, all, "clouddriver"), all
 }, func(t *testing.T, all []*object) *appsv1.Deployment { return deploymentOf(t, all, "fairlead-bridge") }}

@@ -28,31 +28,29 @@ type measurements []measured
 const testedFile = "../../docs/tested.md"
 
 // guideTable is a table of the guide that tests write with -update, between two comments.
-type guideTable struct{ begin, head string }
+type guideTable struct{ file, begin, head string }
 
 const tableEnd = "<!-- end of table -->\n"
 
 var (
-	testedTable = guideTable{"<!-- tested: written by go test -update -->\n",
-		"| install path | Clouddriver | " + strings.Join(modes, " | ") + " |\n|---|---|" +
+	testedTable = guideTable{testedFile, "<!-- tested: written by go test -update -->\n",
+		"| Install method | Clouddriver | " + strings.Join(modes, " | ") + " |\n|---|---|" +
 			strings.Repeat("---|", len(modes)) + "\n"}
-	timesTable = guideTable{"<!-- times: written by go test -update -->\n",
-		"| environment | main jobs | time |\n|---|---|---|\n"}
-	imagesTable = guideTable{"<!-- images: written by go test -env=container -update -->\n",
-		"| image | compressed |\n|---|---|\n"}
+	imagesTable = guideTable{"../../docs/benchmarks.md", "<!-- images: written by go test -env=container -update -->\n",
+		"| Image | Compressed size |\n|---|---|\n"}
 )
 
 // read is the guide around the table, and the table's rows.
 func (g guideTable) read(t *testing.T) (before string, rows []string, after string) {
 	t.Helper()
-	before, table, found := strings.Cut(read(t, testedFile), g.begin)
+	before, table, found := strings.Cut(read(t, g.file), g.begin)
 	table, after, ended := strings.Cut(table, tableEnd)
 	if !found || !ended {
-		t.Fatalf("%s has no table between %q and %q", testedFile, g.begin, tableEnd)
+		t.Fatalf("%s has no table between %q and %q", g.file, g.begin, tableEnd)
 	}
 	table, ours := strings.CutPrefix(table, g.head)
 	if !ours {
-		t.Fatalf("the table of %s begins with other columns than %q", testedFile, g.head)
+		t.Fatalf("the table of %s begins with other columns than %q", g.file, g.head)
 	}
 	return before, strings.FieldsFunc(table, func(r rune) bool { return r == '\n' }), after
 }
@@ -69,7 +67,7 @@ func (g guideTable) put(t *testing.T, key, values string) string {
 	}
 	switch {
 	case !*update && i < 0:
-		t.Errorf("%s has no row %q: go test -update writes it", testedFile, key)
+		t.Errorf("%s has no row %q: go test -update writes it", g.file, key)
 		return ""
 	case !*update:
 		return was
@@ -79,12 +77,12 @@ func (g guideTable) put(t *testing.T, key, values string) string {
 		rows[i] = key + values
 	}
 	slices.Sort(rows)
-	must.NoError(t, os.WriteFile(testedFile,
+	must.NoError(t, os.WriteFile(g.file,
 		[]byte(before+g.begin+g.head+strings.Join(rows, "\n")+"\n"+tableEnd+after), 0o644))
 	return was
 }
 
-// check shows what was measured, and has it stand in the guide's table.
+// check logs the measured times, and verifies that the support matrix lists each combination that was run.
 func (ms measurements) check(t *testing.T) {
 	t.Helper()
 	var said strings.Builder
@@ -92,15 +90,15 @@ func (ms measurements) check(t *testing.T) {
 		fmt.Fprintf(&said, "%-36s %-7s %-18s deploy %4d ms, shown %4d ms later\n", m.path, m.version, m.mode,
 			m.deployed.Milliseconds(), m.shown.Milliseconds())
 		if *environment == "container" {
-			continue // the table's times are those of processes
+			continue // the process environment writes the matrix
 		}
 		_, rows, _ := testedTable.read(t)
 		cells := modeCells(rows, m.row())
 		mode := slices.Index(modes, m.mode)
 		if !*update && cells[mode] == "" {
-			t.Errorf("%s has no times of %s in mode %s: go test -update writes them", testedFile, m.row(), m.mode)
+			t.Errorf("%s does not list %s in mode %s: run go test -update", testedFile, m.row(), m.mode)
 		}
-		cells[mode] = fmt.Sprintf("%d, %d ms", m.deployed.Milliseconds(), m.shown.Milliseconds())
+		cells[mode] = "yes"
 		testedTable.put(t, m.row(), " "+strings.Join(cells, " | ")+" |")
 	}
 	t.Logf("times:\n%s", &said)
@@ -159,16 +157,8 @@ func TestGuideSaysWhatWasTested(t *testing.T) {
 	_, rows, _ := testedTable.read(t)
 	for _, m := range wanted {
 		if modeCells(rows, m.row())[slices.Index(modes, m.mode)] == "" {
-			t.Errorf("%s has no times of %s in mode %s: run FAIRLEAD_TEST_MATRIX=full go test -update to add them",
+			t.Errorf("%s does not list %s in mode %s: run FAIRLEAD_TEST_MATRIX=full go test -update",
 				testedFile, m.row(), m.mode)
-		}
-	}
-	_, times, _ := timesTable.read(t)
-	for _, environment := range []string{"process", "container"} {
-		if !slices.ContainsFunc(times, func(r string) bool {
-			return strings.HasPrefix(r, "| `-env="+environment+"` |")
-		}) {
-			t.Errorf("%s does not say what the suite takes with -env=%s", testedFile, environment)
 		}
 	}
 }

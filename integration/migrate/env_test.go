@@ -1,6 +1,6 @@
 // Package migrate asserts, with a real Clouddriver, a real cluster and the tables that the Armory Scale Agent leaves,
 // that a wave of its accounts moves over while deploys run, that cached views stay what they are, and that the wave
-// can be taken back. docs/migrate-from-armory.md shows what was typed: -update writes it anew.
+// can be taken back. testdata/transcript.golden has the expected CLI output; -update regenerates it.
 package migrate
 
 import (
@@ -27,13 +27,9 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-var update = flag.Bool("update", false, "write the transcript into the documentation")
+var update = flag.Bool("update", false, "regenerate the golden transcript")
 
-const (
-	page        = "../../docs/migrate-from-armory.md"
-	beginMarker = "<!-- transcript: go test ./integration/migrate -update -->\n"
-	endMarker   = "<!-- end of transcript -->\n"
-)
+const transcriptFile = "testdata/transcript.golden"
 
 // site is an environment in whose database the Armory Scale Agent has accounts.
 type site struct {
@@ -133,24 +129,19 @@ func (s *site) types(ctx context.Context, code int, args string) string {
 var ages, begun, further = regexp.MustCompile(`\b\d+[smh] ago +`), regexp.MustCompile(`BEGUN +`),
 	regexp.MustCompile(`(?m)^demo-stock-1 .*\n(demo-stock-[2-7] .*\n)+`)
 
-// documented compares what was typed with the documentation, or writes it there.
-func (s *site) documented() {
+// checkTranscript compares the commands run so far, and their output, with the golden file.
+func (s *site) checkTranscript() {
 	s.t.Helper()
 	text := begun.ReplaceAllString(ages.ReplaceAllString(s.transcript.String(), "9s ago  "), "BEGUN   ")
 	text = further.ReplaceAllString(text, "…\n")
-	shown := beginMarker + "```\n" + strings.TrimRight(regexp.MustCompile(`(?m)[ \t]+$`).ReplaceAllString(text, ""),
-		"\n") + "\n```\n" + endMarker
-	content, err := os.ReadFile(page)
-	must.NoError(s.t, err)
-	from, to := strings.Index(string(content), beginMarker), strings.Index(string(content), endMarker)
-	if from < 0 || to < from {
-		s.t.Fatalf("%s has no place for the transcript", page)
-	}
-	to += len(endMarker)
+	got := strings.TrimRight(regexp.MustCompile(`(?m)[ \t]+$`).ReplaceAllString(text, ""), "\n") + "\n"
 	if *update {
-		must.NoError(s.t, os.WriteFile(page, []byte(string(content[:from])+shown+string(content[to:])), 0o644))
-	} else if string(content[from:to]) != shown {
-		s.t.Errorf("%s does not show what is typed and answered (-update writes it):\n%s", page, shown)
+		must.NoError(s.t, os.WriteFile(transcriptFile, []byte(got), 0o644))
+	}
+	want, err := os.ReadFile(transcriptFile)
+	must.NoError(s.t, err)
+	if got != string(want) {
+		s.t.Errorf("the transcript differs from %s (run with -update to regenerate it):\n%s", transcriptFile, got)
 	}
 }
 

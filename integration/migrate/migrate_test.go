@@ -71,7 +71,7 @@ func TestAWaveMovesOverUnderLoadAndBack(t *testing.T) {
 	s.same(ctx, shop, before, "after the wave")
 
 	s.types(ctx, 0, "migrate armory --rollback --wave 1 --yes")
-	s.documented()
+	s.checkTranscript()
 	s.deployed(ctx, load, polled, 3)
 	took, failures := load.Stop()
 	for _, f := range failures {
