@@ -34,8 +34,17 @@ func main() {
 func command() *cobra.Command {
 	var file string
 	root := &cobra.Command{
-		Use:           "fairlead-bridge",
-		Short:         "Connects a Clouddriver to the agents in its clusters",
+		Use:   "fairlead-bridge",
+		Short: "Run the bridge that connects Clouddriver to Fairlead agents",
+		Long: `Run the bridge that connects Clouddriver to Fairlead agents.
+
+The bridge writes cluster resources to Clouddriver's cache and routes operations to agents.
+Environment variables override settings in the configuration file.`,
+		Example: `  # Start the bridge
+  fairlead-bridge --config fairlead-bridge.yml
+
+  # Override a setting with an environment variable
+  FAIRLEAD_LOG_LEVEL=debug fairlead-bridge --config fairlead-bridge.yml`,
 		Version:       bridge.Version(),
 		Args:          cobra.NoArgs,
 		SilenceUsage:  true,
@@ -43,51 +52,84 @@ func command() *cobra.Command {
 		RunE:          func(c *cobra.Command, _ []string) error { return run(c.Context(), file, c.ErrOrStderr()) },
 	}
 	root.PersistentFlags().StringVar(&file, "config", os.Getenv("FAIRLEAD_CONFIG"),
-		"configuration file (FAIRLEAD_CONFIG); without one, the environment alone counts")
+		"path to the bridge configuration (env FAIRLEAD_CONFIG); if unset, only environment variables are used")
 
-	config := &cobra.Command{Use: "config", Short: "The configuration"}
+	config := &cobra.Command{
+		Use:   "config",
+		Short: "Validate the bridge configuration and list its settings",
+		Example: `  fairlead-bridge config check --config fairlead-bridge.yml
+  fairlead-bridge config keys`,
+	}
 	config.AddCommand(
 		&cobra.Command{
-			Use:   "check",
-			Short: "Tell what is wrong with the configuration, without starting",
-			Args:  cobra.NoArgs,
+			Use:     "check",
+			Short:   "Validate the bridge configuration without starting the bridge",
+			Example: `  fairlead-bridge config check --config fairlead-bridge.yml`,
+			Args:    cobra.NoArgs,
 			RunE: func(c *cobra.Command, _ []string) error {
 				if _, err := bridge.LoadConfig(file); err != nil {
 					return err
 				}
-				_, err := fmt.Fprintln(c.OutOrStdout(), "The configuration is fine.")
+				_, err := fmt.Fprintln(c.OutOrStdout(), "The configuration is valid.")
 				return err
 			},
 		},
-		&cobra.Command{Use: "keys", Short: "List every key, its variable and its default", Args: cobra.NoArgs,
-			RunE: func(c *cobra.Command, _ []string) error { return printKeys(c.OutOrStdout()) }})
+		&cobra.Command{
+			Use:   "keys",
+			Short: "List all settings with their environment variables and defaults",
+			Example: `  # List the database settings
+  fairlead-bridge config keys | grep ^database`,
+			Args: cobra.NoArgs,
+			RunE: func(c *cobra.Command, _ []string) error { return printKeys(c.OutOrStdout()) },
+		})
 
-	key := &cobra.Command{Use: "key", Short: "The key that seals what bridges keep in the database"}
+	key := &cobra.Command{
+		Use:   "key",
+		Short: "Manage the encryption key for secrets in the database",
+		Example: `  # Create the key for a new installation
+  fairlead-bridge key create bridge.key
+
+  # Rotate the key. Copy the file to every bridge after each change.
+  fairlead-bridge key add bridge.key
+  fairlead key rotate
+  fairlead-bridge key drop bridge.key --yes`,
+	}
 	key.AddCommand(&cobra.Command{
-		Use:   "create FILE",
-		Short: "Make a key file; never replaces one",
-		Args:  cobra.ExactArgs(1),
-		RunE:  func(_ *cobra.Command, args []string) error { return bridge.CreateKey(args[0]) },
+		Use:     "create FILE",
+		Short:   "Create an encryption key file",
+		Long:    `Create an encryption key file. An existing file is never overwritten.`,
+		Example: `  fairlead-bridge key create bridge.key`,
+		Args:    cobra.ExactArgs(1),
+		RunE:    func(_ *cobra.Command, args []string) error { return bridge.CreateKey(args[0]) },
 	})
 	key.AddCommand(
 		&cobra.Command{
 			Use:   "add FILE",
-			Short: "Add a new key to a key file; it seals from then on, the former keys still open",
-			Args:  cobra.ExactArgs(1),
+			Short: "Add a new encryption key to a key file",
+			Long: `Add a new encryption key to a key file.
+
+Bridges encrypt with the newest key and can still decrypt with the older keys.`,
+			Example: `  fairlead-bridge key add bridge.key`,
+			Args:    cobra.ExactArgs(1),
 			RunE: func(c *cobra.Command, args []string) error {
 				id, err := bridge.AddKey(args[0])
 				if err != nil {
 					return err
 				}
 				_, err = fmt.Fprintf(c.OutOrStdout(),
-					"Key %s was added. Give every bridge the file as it is now, then seal everything with the new key: fairlead key rotate\n", id)
+					"Added key %s. Copy the updated file to every bridge, then run \"fairlead key rotate\" to re-encrypt all secrets.\n", id)
 				return err
 			},
 		},
 		&cobra.Command{
 			Use:   "show FILE",
-			Short: "Print a key file: the keys themselves, to keep a copy where a container has no other program",
-			Args:  cobra.ExactArgs(1),
+			Short: "Print the encryption keys in a key file",
+			Long: `Print the encryption keys in a key file. The output is secret.
+
+Use this command to back up the keys from a container that has no shell.`,
+			Example: `  # Back up the key file
+  (umask 077; fairlead-bridge key show bridge.key > backup.key)`,
+			Args: cobra.ExactArgs(1),
 			RunE: func(c *cobra.Command, args []string) error {
 				content, err := os.ReadFile(args[0])
 				if err != nil {
@@ -106,21 +148,27 @@ func dropCommand() *cobra.Command {
 	var yes bool
 	drop := &cobra.Command{
 		Use:   "drop FILE",
-		Short: "Leave the newest key alone in a key file, once \"fairlead key rotate\" has sealed everything with it",
-		Args:  cobra.ExactArgs(1),
+		Short: "Remove all but the newest key from a key file",
+		Long: `Remove all but the newest key from a key file.
+
+Run "fairlead key rotate" first to re-encrypt all secrets with the newest key.
+Keep a copy of the file to restore older database backups.`,
+		Example: `  fairlead-bridge key drop bridge.key --yes`,
+		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if !yes {
-				return fmt.Errorf("what only the former keys of %s can open would be lost: run \"fairlead key rotate\" first, keep a copy for dumps of the database from before that, then say --yes", args[0])
+				return fmt.Errorf("secrets encrypted with the older keys in %s would become unreadable; "+
+					`run "fairlead key rotate" first, keep a copy of the file for older database backups, then pass --yes`, args[0])
 			}
 			dropped, err := bridge.DropKeys(args[0])
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(c.OutOrStdout(), "Keys that went: %s\n", strings.Join(dropped, ", "))
+			_, err = fmt.Fprintf(c.OutOrStdout(), "Removed keys: %s\n", strings.Join(dropped, ", "))
 			return err
 		},
 	}
-	drop.Flags().BoolVar(&yes, "yes", false, "do it")
+	drop.Flags().BoolVar(&yes, "yes", false, "confirm that the older keys should be removed")
 	return drop
 }
 
@@ -133,11 +181,11 @@ func run(ctx context.Context, file string, errors io.Writer) error {
 	log := bridge.NewLog(cfg, errors)
 	slog.SetDefault(log)
 	if cfg.Absent() {
-		log.Warn("there is no configuration file, the environment alone counts; policies are taken as soon as it is there",
+		log.Warn("configuration file not found; using environment variables only, and loading policies once the file exists",
 			"file", cfg.File)
 	}
 	for _, note := range cfg.Notes {
-		log.Warn("configuration of an earlier release", "key", note)
+		log.Warn("configuration uses a deprecated setting", "key", note)
 	}
 	b, err := bridge.New(cfg, bridge.Version(), log)
 	if err != nil {
@@ -153,7 +201,7 @@ func run(ctx context.Context, file string, errors io.Writer) error {
 
 func printKeys(out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "KEY\tVARIABLE\tDEFAULT\tVALUES")
+	fmt.Fprintln(w, "SETTING\tVARIABLE\tDEFAULT\tTYPE")
 	for _, k := range bridge.ConfigKeys() {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", k.Path, k.Environment(), k.Default, k.Kind())
 	}

@@ -29,7 +29,7 @@ func TestTheProgramChecksItsConfigurationAndMakesKeys(t *testing.T) {
 	if _, err := execute(t, "key", "create", key); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := execute(t, "key", "create", key); err == nil || !strings.Contains(err.Error(), "stays as it is") {
+	if _, err := execute(t, "key", "create", key); err == nil || !strings.Contains(err.Error(), "was not overwritten") {
 		t.Errorf("made again: %v", err)
 	}
 	content, err := os.ReadFile(key)
@@ -43,13 +43,13 @@ func TestTheProgramChecksItsConfigurationAndMakesKeys(t *testing.T) {
 		}
 	}
 	write("keyFile: " + key + "\ndatabase: {dsn: u@tcp(h)/d}\nplugin: {secretFile: ./s}\nadmin: {tokenFile: ./t}\n")
-	if out, err := execute(t, "config", "check", "--config", file); err != nil || !strings.Contains(out, "is fine") {
+	if out, err := execute(t, "config", "check", "--config", file); err != nil || !strings.Contains(out, "is valid") {
 		t.Errorf("%s, %v", out, err)
 	}
 	write("keyFiles: x\n")
 	for _, args := range [][]string{{"config", "check", "--config", file}, {"--config", file}} {
 		if _, err := execute(t, args...); err == nil ||
-			!strings.Contains(err.Error(), file+":1: keyFiles: no such key; did you mean keyFile?") {
+			!strings.Contains(err.Error(), file+":1: keyFiles: unknown setting; did you mean keyFile?") {
 			t.Errorf("%v: %v", args, err)
 		}
 	}
