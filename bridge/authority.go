@@ -15,7 +15,7 @@ import (
 func (t *trust) ReplaceAuthority(ctx context.Context, step identity.Step) (*identity.Authority, error) {
 	present := t.authority.Load()
 	if present == nil {
-		return nil, fmt.Errorf("%w: the bridge has just started", identity.ErrUnavailable)
+		return nil, fmt.Errorf("%w: the bridge is still starting", identity.ErrUnavailable)
 	}
 	if step == "" {
 		if err := t.readAuthority(ctx); err != nil { // another bridge may have done a step a moment ago
@@ -32,7 +32,7 @@ func (t *trust) ReplaceAuthority(ctx context.Context, step identity.Step) (*iden
 	if err != nil {
 		return nil, err
 	}
-	t.log.Info("certificate authority", "step", string(step), "pin", next.Pin(), "next", next.NextPin(),
+	t.log.Info("CA rotation step completed", "step", string(step), "pin", next.Pin(), "next", next.NextPin(),
 		"former", next.FormerPins())
 	t.follow(next)
 	return next, nil
@@ -48,7 +48,8 @@ func (t *trust) pluginsBefore(ctx context.Context, replaced time.Time) error {
 	for _, t := range tokens {
 		ended := t.Revoked != 0 || t.Expires != 0 && t.Remaining <= 0
 		if identity.IsPlugins(t.Role) && !ended && time.UnixMilli(t.Created).Before(replaced) {
-			return fmt.Errorf("%w: the plugin's certificate %s (%s) is of the former one; make another one with \"fairlead plugin certificate\", then \"fairlead token revoke %s\"",
+			return fmt.Errorf("%w: plugin certificate %s (%s) was issued by the previous CA; "+
+				`create a new certificate with "fairlead plugin certificate", then run "fairlead token revoke %s"`,
 				identity.ErrSuccession, t.ID, t.Description, t.ID)
 		}
 	}

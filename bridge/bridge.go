@@ -143,7 +143,7 @@ func (b *Bridge) build() (err error) {
 // Run serves until ctx ends, then drains: operations end, agents go elsewhere. It returns when everything has stopped.
 func (b *Bridge) Run(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, b.store.Close()) }()
-	b.log.Info("bridge starts", "bridge", b.cfg.Name, "version", b.version, "database", b.store.Address())
+	b.log.Info("starting bridge", "bridge", b.cfg.Name, "version", b.version, "database", b.store.Address())
 	// What runs outlives ctx: it is needed to drain. A part that fails ends all others.
 	group, running := errgroup.WithContext(context.WithoutCancel(ctx))
 	running, stop := context.WithCancel(running)
@@ -175,7 +175,7 @@ func (b *Bridge) Run(ctx context.Context) (err error) {
 	})
 	err = group.Wait()
 	if err == nil {
-		b.log.Info("bridge has stopped")
+		b.log.Info("bridge stopped")
 	}
 	return err
 }

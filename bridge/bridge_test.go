@@ -219,7 +219,7 @@ func outage(t *testing.T, server *storetest.Server) {
 	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
 	b.Until("it answers", func() bool { code, _ := b.Get("/livez"); return code == http.StatusOK })
 	if code, body := b.Get("/readyz"); code != http.StatusServiceUnavailable ||
-		!strings.Contains(body, "waits for its database") {
+		!strings.Contains(body, "is waiting for the database") {
 		t.Errorf("readyz without a database: %d %s", code, body)
 	}
 	stopped(syscall.SIGCONT)
@@ -236,7 +236,7 @@ func outage(t *testing.T, server *storetest.Server) {
 	resumed = false
 	b.Until("it says that the database is away", func() bool {
 		_, body := b.Get("/healthz")
-		return strings.Contains(body, "has not answered for")
+		return strings.Contains(body, "has been unavailable for")
 	})
 	if code, _ := b.Get("/readyz"); code != http.StatusOK {
 		t.Errorf("readyz without a database, once started: %d", code)
@@ -294,7 +294,7 @@ func otherKey(t *testing.T, server *storetest.Server) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := b.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "sealed with another key file") {
+	if err := b.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "the CA in the database was encrypted with a different key") {
 		t.Error(err)
 	}
 }

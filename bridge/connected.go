@@ -24,9 +24,8 @@ func (b *Bridge) listAgents(ctx context.Context) (list []*adminv1.Agent, warning
 	look, cancel := context.WithTimeout(ctx, directoryTime)
 	defer cancel()
 	if err := b.directory.Look(look); err != nil {
-		b.log.Debug("agents of other bridges are listed as they were, the database cannot be read", "error", err)
-		warning = "the database cannot be read, so agents of other bridges may be missing or gone; " +
-			`"fairlead doctor" looks for the cause`
+		b.log.Debug("cannot read the database; using the last known agents of other bridges", "error", err)
+		warning = `cannot read the database, so the list of agents on other bridges may be out of date; run "fairlead doctor" to find the cause`
 	}
 	list = b.turnedAway()
 	for _, a := range b.directory.Agents() {

@@ -32,7 +32,7 @@ func keyFindings(ctx context.Context, cfg *config.Config, s *store.Store) []doct
 			Check: "key-file",
 			Level: doctor.Fault,
 			Text:  err.Error(),
-			Fix:   "give the bridge the key file of the install; for a new one: fairlead-bridge key create FILE",
+			Fix:   `mount this installation's encryption key file in the bridge; for a new installation, run "fairlead-bridge key create FILE"`,
 		}}
 	}
 	err = s.Reach(ctx)
@@ -44,20 +44,20 @@ func keyFindings(ctx context.Context, cfg *config.Config, s *store.Store) []doct
 		return []doctor.Finding{{
 			Check: "key-file",
 			Level: doctor.Fault,
-			Text: fmt.Sprintf("the key file %s does not open what bridges keep in %s: %v", cfg.KeyFile, s.Address(),
+			Text: fmt.Sprintf("key file %s cannot decrypt the secrets in database %s: %v", cfg.KeyFile, s.Address(),
 				err),
-			Fix: "give all bridges of an install the same key file; if it is lost: docs/runbooks/lost-key.md",
+			Fix: "use the same key file for all bridges of an installation; if the file is lost, see docs/runbooks/lost-key.md",
 		}}
 	case err != nil:
 		return []doctor.Finding{{
 			Check: "key-file",
 			Level: doctor.Skipped,
-			Text:  "the database does not answer, or no bridge has started on it yet",
+			Text:  "the database is unavailable, or no bridge has initialized it yet",
 		}}
 	}
 	return []doctor.Finding{{
 		Check: "key-file",
 		Level: doctor.OK,
-		Text:  "the key file opens what bridges keep in the database",
+		Text:  "the key file decrypts the secrets in the database",
 	}}
 }

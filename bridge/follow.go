@@ -53,24 +53,24 @@ func (b *Bridge) reload() {
 	cfg, err := LoadConfig(b.cfg.File)
 	b.health.fileRefused.Store(err != nil)
 	if err != nil {
-		b.log.Error("configuration refused, the one before stays in force", "file", b.cfg.File, "error", err.Error())
+		b.log.Error("invalid configuration; keeping the previous configuration", "file", b.cfg.File, "error", err.Error())
 		return
 	}
 	if next := policiesOf(cfg); !reflect.DeepEqual(next, b.policies.Load()) {
 		b.policies.Store(next)
-		b.log.Info("other policies for accounts are in force", "file", b.cfg.File)
+		b.log.Info("account policies reloaded", "file", b.cfg.File)
 		b.doubt(cfg)
 		b.sessions.Reconsider()
 		b.registry.Shown()
 	}
 	if !reflect.DeepEqual(withoutPolicies(cfg), withoutPolicies(b.cfg)) {
-		b.log.Warn("the configuration has changes that take effect when the bridge starts again", "file", b.cfg.File)
+		b.log.Warn("some configuration changes require a bridge restart", "file", b.cfg.File)
 	}
 }
 
 func (b *Bridge) doubt(cfg *config.Config) {
 	for _, doubt := range cfg.Doubts() {
-		b.log.Warn("the configuration may have a typing error", "doubt", doubt)
+		b.log.Warn("possible typo in the configuration", "detail", doubt)
 	}
 }
 

@@ -57,7 +57,7 @@ func newTrust(cfg *config.Config, key *identity.Key, s *store.Store, log *slog.L
 		Namespace: "fairlead",
 		Subsystem: "bridge",
 		Name:      "certificate_expiry_timestamp_seconds",
-		Help:      "When the certificate that agents see expires; 0: there is none yet.",
+		Help:      "Expiry time of the certificate that the bridge presents to agents, or 0 if there is no certificate yet.",
 	}, t.certificateExpiry))
 	return t, t.read()
 }
@@ -152,7 +152,7 @@ func (t *trust) certificate() (*tls.Certificate, error) {
 	if own := t.own.Load(); own != nil {
 		return (*own)()
 	}
-	return nil, errors.New("the bridge has just started and has no certificate yet")
+	return nil, errors.New("the bridge is still starting and has no certificate yet")
 }
 
 // pluginCertificate is what a plugin sees that calls over a network.
@@ -163,7 +163,7 @@ func (t *trust) pluginCertificate() (*tls.Certificate, error) {
 	if own := t.ownForPlugin.Load(); own != nil {
 		return (*own)()
 	}
-	return nil, errors.New("the bridge has just started and has no certificate yet")
+	return nil, errors.New("the bridge is still starting and has no certificate yet")
 }
 
 // pluginRemote is how the plugin is known that calls over a network; nil: it calls by loopback.
@@ -188,7 +188,7 @@ func (t *trust) IssueForPlugin(ctx context.Context, csr []byte, life time.Durati
 	top, lasts := authorityOf(shown)
 	if top == nil || !lasts && t.cfg.Plugin.TLS.CAFile == "" {
 		return "", nil, nil,
-			errors.New("plugin.tls.certFile has a certificate without its CA, which the plugin has to trust: set plugin.tls.caFile")
+			errors.New("plugin.tls.certFile does not include the CA certificate that the plugin must trust; set plugin.tls.caFile")
 	}
 	return made.ID, made.Certificate, top.Raw, nil
 }
@@ -205,7 +205,7 @@ func (t *trust) prover() func() (*tls.Certificate, error) {
 func (t *trust) adopt(authority *identity.Authority) {
 	host, err := os.Hostname()
 	if err != nil {
-		t.log.Warn("this host's name is not known and not in the certificate", "error", err)
+		t.log.Warn("cannot determine the hostname; omitting it from the certificate", "error", err)
 	}
 	names := t.cfg.Agents.TLSNames
 	if alone, _, err := net.SplitHostPort(t.cfg.Agents.Own); err == nil && alone != "" {
@@ -297,10 +297,10 @@ func (t *trust) problems() (list []string) {
 		}
 		if err := p.pair.Problem(); err != nil {
 			list = append(list, fmt.Sprintf(
-				"the present content of %s.tls.certFile and keyFile is not in use, the former is: %v", p.section, err))
+				"cannot reload %s.tls.certFile and keyFile, so the previous certificate is still in use: %v", p.section, err))
 		}
 		if left := time.Until(p.pair.Get().Leaf.NotAfter); left < 72*time.Hour {
-			list = append(list, fmt.Sprintf("the certificate of %s.tls.certFile expires in %s: %s cannot connect then",
+			list = append(list, fmt.Sprintf("the certificate in %s.tls.certFile expires in %s, after which %s cannot connect",
 				p.section, left.Round(time.Minute), p.whose))
 		}
 	}

@@ -28,22 +28,22 @@ func (b *Bridge) registerMetrics() {
 	}
 	b.metrics.MustRegister(
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		gauge("info", "1; the label is the bridge's version.", prometheus.Labels{"version": b.version}, func() float64 {
+		gauge("info", "Always 1. The version label is the bridge version.", prometheus.Labels{"version": b.version}, func() float64 {
 			return 1
 		}),
-		gauge("ready", "1 once the bridge has started completely.", nil, func() float64 {
+		gauge("ready", "Whether the bridge has finished starting (1) or not (0).", nil, func() float64 {
 			return oneIf(b.ready.Load())
 		}),
-		gauge("database_up", "1 while the database answers.", nil, func() float64 {
+		gauge("database_up", "Whether the database is available (1) or not (0).", nil, func() float64 {
 			return oneIf(b.health.database.Load() == nil)
 		}),
-		gauge("config_valid", "0 while the configuration file is wrong, and earlier settings stay in force.", nil,
+		gauge("config_valid", "Whether the configuration file is valid (1) or not (0). While it is invalid, the previous settings stay in effect.", nil,
 			func() float64 { return oneIf(!b.health.fileRefused.Load()) }),
-		gauge("sessions", "Agents that have a session at this bridge.", nil, func() float64 {
+		gauge("sessions", "Agents connected to this bridge.", nil, func() float64 {
 			return float64(len(b.sessions.Sessions()))
 		}),
 		gauge("agents_outdated",
-			"Agents that should be upgraded, by whether they are served.",
+			"Agents that should be upgraded, by whether the bridge still accepts them.",
 			prometheus.Labels{"served": "yes"}, func() float64 {
 				old := 0
 				for _, s := range b.sessions.Sessions() {
@@ -54,37 +54,37 @@ func (b *Bridge) registerMetrics() {
 				return float64(old)
 			}),
 		gauge("agents_outdated",
-			"Agents that should be upgraded, by whether they are served.",
+			"Agents that should be upgraded, by whether the bridge still accepts them.",
 			prometheus.Labels{"served": "no"}, func() float64 {
 				return float64(len(b.sessions.TurnedAway()))
 			}),
-		gauge("forwarded_agents", "Agents whose metrics are at /metrics/agents of this bridge.", nil, func() float64 {
+		gauge("forwarded_agents", "Agents whose metrics this bridge serves at /metrics/agents.", nil, func() float64 {
 			return float64(b.agentMetrics.Agents())
 		}),
 		gauge("plugin_calling",
-			"1 while a Clouddriver's plugin calls, as one that lives always does.", prometheus.Labels{"from": pluginFrom(b.cfg)}, func() float64 { return oneIf(b.plugin.Calling().Now) }),
+			"Whether a Clouddriver plugin is connected to this bridge (1) or not (0). A running plugin stays connected.", prometheus.Labels{"from": pluginFrom(b.cfg)}, func() float64 { return oneIf(b.plugin.Calling().Now) }),
 		gauge("plugin_certificate_expiry_timestamp_seconds",
-			"When the first certificate of a plugin expires; 0: there is none, as beside Clouddriver.", nil, func() float64 {
+			"Earliest expiry time of any plugin certificate, or 0 if there is none (as with a sidecar bridge).", nil, func() float64 {
 				if end := b.plugin.CertificateEnd(); !end.IsZero() {
 					return float64(end.Unix())
 				}
 				return 0
 			}),
-		gauge("history_waiting", "Rows of the history of operations that wait for the database; at most 4,096.", nil,
+		gauge("history_waiting", "Operation history rows queued for the database (at most 4,096).", nil,
 			func() float64 { return float64(b.history.Waiting()) }),
 		&accountMetrics{bridge: b},
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Namespace: "fairlead",
 			Subsystem: "bridge",
 			Name:      "operations_total",
-			Help:      "Operations that callers asked for.",
+			Help:      "Operations requested by callers.",
 		},
 			func() float64 { return float64(b.runner.count.Load()) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Namespace: "fairlead",
 			Subsystem: "bridge",
 			Name:      "history_dropped_total",
-			Help:      "Operations that found no room in the history while the database was away.",
+			Help:      "Operations dropped from the history because the queue was full while the database was unavailable.",
 		}, func() float64 { return float64(b.history.Dropped()) }),
 	)
 }
@@ -105,18 +105,18 @@ const maximumUnwell = 100
 
 var (
 	accountsDesc = prometheus.NewDesc("fairlead_bridge_accounts",
-		"Accounts by state: connected, stale (no agent serves it), paused (its cache stands still), released (Clouddriver polls it).", []string{"state"}, nil)
+		"Accounts by state: connected, stale (disconnected), paused (caching is paused) or released (served by the built-in Kubernetes provider).", []string{"state"}, nil)
 	unwellDesc = prometheus.NewDesc("fairlead_bridge_account_unwell_seconds",
-		"For how long an account is unwell, and why: agent_away, problem (of its cluster or credentials), refused (an agent may not have it). The 100 longest.", []string{"account", "why"}, nil)
-	unwellCountDesc = prometheus.NewDesc("fairlead_bridge_accounts_unwell", "Accounts that are unwell, by why.",
+		"How long an account has been unhealthy, by reason: agent_away (disconnected), problem (cluster or credentials error) or refused (rejected by the bridge). Limited to the 100 longest durations.", []string{"account", "why"}, nil)
+	unwellCountDesc = prometheus.NewDesc("fairlead_bridge_accounts_unwell", "Unhealthy accounts, by reason.",
 		[]string{"why"}, nil)
 	dynamicDesc = prometheus.NewDesc("fairlead_bridge_dynamic_accounts",
-		"Accounts added at run time, by state; every bridge tells of all.", []string{"state"}, nil)
+		"Dynamic accounts by state. Every bridge reports all dynamic accounts.", []string{"state"}, nil)
 	scanFailedDesc = prometheus.NewDesc("fairlead_bridge_scan_failed",
-		"1 while Clouddriver's accounts cannot be read, by source, at the bridge whose turn it is.",
+		"Whether the scan of Clouddriver's accounts is failing (1) or not (0), by source. Reported by the bridge that runs the scan.",
 		[]string{"source"}, nil)
 	scanRefusedDesc = prometheus.NewDesc("fairlead_bridge_scan_refused_accounts",
-		"Accounts of Clouddriver that patterns name and that cannot be taken, by source, at the bridge whose turn it is.",
+		"Clouddriver accounts that match the scan patterns but cannot be imported, by source. Reported by the bridge that runs the scan.",
 		[]string{"source"}, nil)
 )
 

@@ -92,16 +92,16 @@ func Examine(ctx context.Context, cfg *config.Config, profiles []doctor.Profile)
 			Check: "database-password",
 			Level: doctor.Fault,
 			Text:  err.Error(),
-			Fix:   "mount the Secret with the password there, readable by the bridge's user",
+			Fix:   "mount the Secret with the password at that path, and make it readable by the bridge's user",
 		}}, doctor.Examine(ctx, p)...)
 	}
 	opened, err := store.Open(store.Options{DSN: cfg.Database.DSN, Password: cfg.Database.Password, MaxConnections: 1})
 	if err != nil {
 		found := doctor.Finding{Check: "database-dsn", Level: doctor.Fault, Text: err.Error(),
-			Fix: "write database.dsn as user@tcp(host:3306)/database"}
+			Fix: "set database.dsn in the format user@tcp(host:3306)/database"}
 		if errors.Is(err, store.ErrAuthorities) {
 			found.Check = "database-ca"
-			found.Fix = "mount the database's CA bundle where database.caFile says, in PEM (docs/install.md#mysql)"
+			found.Fix = "mount the database's CA bundle, in PEM format, at the path in database.caFile (see docs/install.md#mysql)"
 		}
 		return append([]doctor.Finding{found}, doctor.Examine(ctx, p)...)
 	}
@@ -122,7 +122,7 @@ func (b *Bridge) support(ctx context.Context) []*adminv1.SupportFile {
 	var files []*adminv1.SupportFile
 	add := func(name string, content []byte, err error) {
 		if err != nil {
-			content = fmt.Appendf(nil, "could not be had: %v\n", err)
+			content = fmt.Appendf(nil, "failed to collect: %v\n", err)
 		}
 		content = redactor.Redact(content)
 		files = append(files, &adminv1.SupportFile{Name: name, Content: content[:min(len(content), maximumFile)]})

@@ -19,7 +19,7 @@ func (b *Bridge) Outliving(ctx context.Context) context.Context {
 	outliving, end := context.WithCancel(context.WithoutCancel(ctx))
 	context.AfterFunc(ctx, func() {
 		defer end()
-		b.log.Info("told to stop; Clouddriver may end its tasks first", "within", b.cfg.Plugin.Outlive)
+		b.log.Info("shutdown requested; waiting for Clouddriver to finish its tasks", "within", b.cfg.Plugin.Outlive)
 		limited, cancel := context.WithTimeout(outliving, b.cfg.Plugin.Outlive)
 		defer cancel()
 		b.plugin.AwaitQuiet(limited, clouddriverGone)

@@ -45,7 +45,7 @@ func (b *Bridge) reachable(ctx context.Context, listening string) string {
 	// No packet is sent: a datagram socket only asks for the route.
 	route, err := (&net.Dialer{}).DialContext(ctx, "udp", b.store.Host())
 	if err != nil {
-		b.log.Warn("the address for other bridges is not known, they cannot use this one's agents; set peers.advertise",
+		b.log.Warn("cannot determine this bridge's peer address, so other bridges cannot reach its agents; set peers.advertise",
 			"error", err)
 		return ""
 	}

@@ -145,7 +145,7 @@ func TestAnAgentThatStartsAnewServesWhatWasBeforeAChangeThatDoesNotWork(t *testi
 	}
 	bad := agent.given("prod")
 	agent.refuses(bad, "Unauthorized")
-	says(b, "prod", `"ACTIVE"`, "what was before still is: agent-1: Unauthorized")
+	says(b, "prod", `"ACTIVE"`, "the previous revision is still active: agent-1: Unauthorized")
 
 	agent.leaves()
 	agent = come(t, b, "agent-1", "eu")
@@ -179,7 +179,7 @@ func TestAServedAccountMovesToAnotherZoneAtOnceIfAnybodyIsThere(t *testing.T) {
 	says(b, "prod", `"ACTIVE"`)
 	if code, said := b.Ask(http.MethodPut, "/v1/accounts/prod",
 		definition("prod", `,"zoneId":"su"`)); code != http.StatusConflict ||
-		!strings.Contains(said, "no agent of zone") {
+		!strings.Contains(said, "no agent is connected in zone") {
 		t.Errorf("a zone that nobody is in: %d %s", code, said)
 	}
 	if code, said := b.Ask(http.MethodPut, "/v1/accounts/prod",

@@ -354,7 +354,7 @@ func TestANameThatBecomesFreeIsTakenByTheNextScan(t *testing.T) {
 	newStorage(t, d).put("take-a", definition("take-a"), 1)
 	b.Until("it is refused", func() bool {
 		_, said := b.Get("/v1/accounts")
-		return strings.Contains(said, "in its own configuration")
+		return strings.Contains(said, "already defined in an agent configuration")
 	})
 	if code, said := b.Post("/fairlead.admin.v1.AdminService/RemoveAccount",
 		`{"name":"take-a"}`); code != http.StatusOK {
@@ -376,7 +376,7 @@ func TestAStoredKubeconfigIsReplacedByAReferenceAndPutBack(t *testing.T) {
 	b.Until("it is taken", func() bool { code, _ := b.Get("/v1/accounts/take-a"); return code == http.StatusOK })
 	b.Until("a reference to nothing is refused", func() bool {
 		_, answer := b.Get("/v1/accounts")
-		return strings.Contains(answer, "that is not there")
+		return strings.Contains(answer, "an account that does not exist")
 	})
 	b.Until("what is refused is measured", func() bool {
 		return measured(b, `scan_refused_accounts{source="stored"} 1`) && measured(b, `scan_failed{source="stored"} 0`)

@@ -111,7 +111,7 @@ func (b *Bridge) prepare(ctx context.Context) (*identity.Authority, error) {
 		if !store.IsUnavailable(err) {
 			return nil, err
 		}
-		b.log.Warn("certificate authority, freezes and groups cannot be read yet", "error", err)
+		b.log.Warn("cannot load the CA, freezes and groups yet", "error", err)
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()
@@ -168,12 +168,12 @@ func (b *Bridge) serveAgents(ctx context.Context, leave func()) error {
 		return fmt.Errorf("agents endpoint: %w", err)
 	case <-ctx.Done():
 	}
-	b.log.Info("bridge drains: agents are sent elsewhere, operations may end", "within", drainTime)
+	b.log.Info("draining: redirecting agents and waiting for running operations", "within", drainTime)
 	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTime)
 	defer cancel()
 	var answered sync.WaitGroup
 	answered.Go(leave)
-	b.sessions.Drain(drain, "the bridge stops")
+	b.sessions.Drain(drain, "the bridge is shutting down")
 	answered.Wait()
 	server.Stop()
 	if err := <-ended; err != nil && !errors.Is(err, grpc.ErrServerStopped) {

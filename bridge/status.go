@@ -56,10 +56,10 @@ func (b *Bridge) watchDatabase(ctx context.Context) error {
 			return nil
 		case err == nil && before != nil:
 			b.health.database.Store(nil)
-			b.log.Info("database answers again", "away", time.Since(before.since).Round(time.Second))
+			b.log.Info("database is available again", "downtime", time.Since(before.since).Round(time.Second))
 		case err != nil && before == nil:
 			b.health.database.Store(&outage{since: time.Now(), err: err})
-			b.log.Warn("database does not answer", "database", b.store.Address(), "error", err)
+			b.log.Warn("database is unavailable", "database", b.store.Address(), "error", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -75,9 +75,9 @@ func (b *Bridge) isReady() (ready bool, reason string) {
 	case b.ready.Load():
 		return true, ""
 	case b.trust.authority.Load() == nil:
-		return false, "the bridge waits for its database"
+		return false, "the bridge is waiting for the database"
 	}
-	return false, "the bridge has not read the accounts yet"
+	return false, "the bridge has not loaded the accounts yet"
 }
 
 // sidecarStartLimit is a little more than the plugin waits for its first accounts.
@@ -99,27 +99,28 @@ func (b *Bridge) problems() []string { return append(b.ownProblems(), b.accountP
 // ownProblems are those of the bridge and of what it depends on.
 func (b *Bridge) ownProblems() (list []string) {
 	if o := b.health.database.Load(); o != nil {
-		list = append(list, fmt.Sprintf("the database %s has not answered for %s: %v", b.store.Address(),
+		list = append(list, fmt.Sprintf("the database %s has been unavailable for %s: %v", b.store.Address(),
 			time.Since(o.since).Round(time.Second), o.err))
 	} else if b.trust.authority.Load() != nil && !b.health.templates.Load() &&
 		time.Since(b.started) > templatesPatience {
-		list = append(list, "Clouddriver has not made its cats_v1 template tables yet, so that nothing can be cached: has Clouddriver started, and with sql.cache.enabled?")
+		list = append(list, "nothing can be cached because Clouddriver has not created its cats_v1 template tables; "+
+			"check that Clouddriver has started with sql.cache.enabled")
 	}
 	if o := b.health.metrics.Load(); o != nil {
 		list = append(list, fmt.Sprintf(
-			"nobody can scrape metrics: metrics.address: %v; free the port, or set another one and start anew", o.err))
+			"cannot serve metrics on metrics.address: %v; free the port, or set another address and restart the bridge", o.err))
 	}
 	if b.health.fileRefused.Load() {
 		// Not the error itself: it quotes the file, and Clouddriver's /health shows problems to everybody.
-		list = append(list, fmt.Sprintf("the configuration file is wrong: the bridge keeps its earlier settings, and "+
-			"would not start again; \"fairlead config check --bridge-config %s\" says why", b.cfg.File))
+		list = append(list, fmt.Sprintf("the configuration file is invalid; the bridge is using its previous settings and would fail to restart. "+
+			`For details, run "fairlead config check --bridge-config %s"`, b.cfg.File))
 	}
 	list = append(list, b.trust.problems()...)
 	if problem := b.plugin.Problem(); problem != "" {
 		list = append(list, problem)
 	}
 	if age := b.cache.Oldest(); age > doctor.MaximumBacklog {
-		list = append(list, fmt.Sprintf("inventory has waited for the database for %s", age.Round(time.Second)))
+		list = append(list, fmt.Sprintf("cache updates have been waiting for the database for %s", age.Round(time.Second)))
 	}
 	return list
 }
@@ -139,7 +140,7 @@ func (b *Bridge) accountProblems() (list []string) {
 	case broken == 1:
 		list = append(list, "account "+example)
 	case broken > 1:
-		list = append(list, fmt.Sprintf("%d accounts do not work, among them %s", broken, example))
+		list = append(list, fmt.Sprintf("%d accounts are degraded, including %s", broken, example))
 	}
 	return list
 }
@@ -223,7 +224,7 @@ func (b *Bridge) listenForMetrics(ctx context.Context) net.Listener {
 		}
 		if b.health.metrics.Load() == nil {
 			b.health.metrics.Store(&outage{since: time.Now(), err: err})
-			b.log.Error("nobody can scrape metrics", "metrics.address", b.cfg.Metrics.Address, "error", err)
+			b.log.Error("cannot serve metrics", "metrics.address", b.cfg.Metrics.Address, "error", err)
 		}
 		select {
 		case <-ctx.Done():

@@ -38,10 +38,10 @@ func (t *trust) keepHouse(ctx context.Context) error {
 	defer forget.Stop()
 	for {
 		if err := t.tellKeys(ctx); err != nil && ctx.Err() == nil {
-			t.log.Debug("bridges could not tell each other which keys they have", "error", err)
+			t.log.Debug("failed to exchange encryption key IDs with other bridges", "error", err)
 		}
 		if err := t.readAuthority(ctx); err != nil && !store.IsUnavailable(err) && ctx.Err() == nil {
-			t.log.Warn("the certificate authority could not be read again, the present one stays in use", "error", err)
+			t.log.Warn("failed to reload the CA; keeping the current CA", "error", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -60,7 +60,7 @@ func (t *trust) forget(ctx context.Context, what string, age time.Duration,
 	for ctx.Err() == nil {
 		n, err := batch(ctx, age.Milliseconds(), forgetBatch)
 		if err != nil && ctx.Err() == nil {
-			t.log.Debug("old rows could not be deleted", "of", what, "error", err)
+			t.log.Debug("failed to delete expired rows", "kind", what, "error", err)
 		}
 		if err != nil || n < forgetBatch {
 			return

@@ -43,7 +43,7 @@ func TestAccountsWaitWhileTheArmoryScaleAgentServesThem(t *testing.T) {
 		}
 		return len(waits) == 3
 	})
-	if said := waits["moved-a"]; !strings.Contains(said, "the Armory Scale Agent serves it still") {
+	if said := waits["moved-a"]; !strings.Contains(said, "the Armory Scale Agent still serves the account") {
 		t.Errorf("the agent is told %q", said)
 	}
 	var shown string
@@ -134,7 +134,7 @@ func TestPreparedAccountsAreCachedOnceTheArmoryScaleAgentIsOff(t *testing.T) {
 	apply(`,"prepare":true`)
 	agent.serves(agent.given("given"))
 	agent.Hears("that it waits", func(f *linkv1.SessionDown) bool {
-		return strings.Contains(f.GetDetached().GetReason(), "the Armory Scale Agent serves it still")
+		return strings.Contains(f.GetDetached().GetReason(), "the Armory Scale Agent still serves the account")
 	})
 	b.Clouddriver()
 	attached(agent.Agent, "given")

@@ -141,7 +141,7 @@ func releaseBesideCleanup(t *testing.T, d *storetest.DB) {
 		t.Errorf("released again: %v, %v", found, err)
 	}
 	if err := one.HoldNew(t.Context(), func([]accounts.Account) error { return errors.New("it runs") }); err == nil ||
-		!strings.Contains(err.Error(), `account "a" was handed back`) {
+		!strings.Contains(err.Error(), `account "a" was released to Clouddriver`) {
 		t.Errorf("a cleanup while Clouddriver may not know its account yet: %v", err)
 	}
 }
@@ -150,14 +150,14 @@ func verdicts(t *testing.T, d *storetest.DB) {
 	r := start(t, d, "b", &remover{})
 	reasons := declare(t, r, scope{"prod", "Prod", "-", strings.Repeat("p", 3)}, "prod", "Prod", "other",
 		"-x", strings.Repeat("p", 64), "", "prod/x", strings.Repeat("p", 63))
-	for i, want := range []string{"", "differ in more than case", `does not cover account "other"`, "must begin with",
-		"64 characters", "must begin with", "must begin with", ""} {
+	for i, want := range []string{"", "differ by more than case", `does not cover account "other"`, "must start with",
+		"64 characters", "must start with", "must start with", ""} {
 		if want == "" && reasons[i] != "" || !strings.Contains(reasons[i], want) {
 			t.Errorf("account %d: %q, want %q", i, reasons[i], want)
 		}
 	}
 	if reasons := declare(t, r, scope{"P"}, "PROD"); !strings.Contains(reasons[0],
-		`differs only in case from account "prod"`) {
+		`differs from account "prod" only by case`) {
 		t.Errorf("PROD beside prod: %q", reasons[0])
 	}
 	if got := names(r); len(got) != 2 {
@@ -336,7 +336,7 @@ func resumedMeanwhile(t *testing.T, d *storetest.DB) {
 			t.Errorf("%t, %v", found, err)
 		}
 	}
-	if _, _, err := r.Release(t.Context(), "a"); err == nil || !strings.Contains(err.Error(), "was resumed while") {
+	if _, _, err := r.Release(t.Context(), "a"); err == nil || !strings.Contains(err.Error(), "was resumed during the release") {
 		t.Error(err)
 	}
 	if _, known := r.Get("a"); !known || !slices.Equal(works.removed, []string{"a"}) {

@@ -38,8 +38,8 @@ func (r *Registry) contest(agent *linkv1.Agent, d *linkv1.Account) string {
 		clear(r.contested)
 	}
 	r.contested[me] = d
-	return fmt.Sprintf("name: account %q is another cluster already, which agent %s declared (%s there, %s here): choose another name. If the name shall be this cluster's from now on, "+
-		"stop agents that have it for the other one, and run \"fairlead account remove %s --yes\"",
+	return fmt.Sprintf("name: account %q already belongs to a different cluster, declared by agent %s (existing cluster %s, this cluster %s); choose another name. "+
+		`To reassign the name to this cluster, stop the agents that use it for the other cluster and run "fairlead account remove %s --yes"`,
 		me.account, known.Agent, brief(known.Declared.GetCluster()), brief(d.GetCluster()), shell.Word(me.account))
 }
 

@@ -31,8 +31,8 @@ func TestANameIsBoundToItsClusterWhetherItsAgentIsThereOrNot(t *testing.T) {
 	}
 	serves(r, "s1", "prod")
 	reason := asks(t, r, "staging", staging())
-	for _, want := range []string{`account "prod"`, "agent host of prod", "ca:aa there", "ca:cc here",
-		"choose another name", `"fairlead account remove prod --yes"`} {
+	for _, want := range []string{`account "prod"`, "agent host of prod", "existing cluster ca:aa",
+		"this cluster ca:cc", "choose another name", `"fairlead account remove prod --yes"`} {
 		if !strings.Contains(reason, want) {
 			t.Errorf("%q lacks %q", reason, want)
 		}

@@ -41,7 +41,7 @@ func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope
 		reason := refuse(d.GetName(), scope)
 		policy := r.policy(d.GetName())
 		if other, twice := seen[store.Folded(d.GetName())]; twice && reason == "" {
-			reason = fmt.Sprintf("name: the agent declares %q and %q; names must differ in more than case", other,
+			reason = fmt.Sprintf("name: the agent declares both %q and %q; account names must differ by more than case", other,
 				d.GetName())
 		}
 		if reason == "" {
@@ -92,10 +92,10 @@ func placed(agent *linkv1.Agent, d *linkv1.Account) *linkv1.Account {
 func CheckName(name string) string {
 	switch {
 	case !nameForm.MatchString(name):
-		return fmt.Sprintf("name: %q must begin with a letter or digit and hold letters, digits, '.', '_' and '-' only",
+		return fmt.Sprintf("name: %q must start with a letter or digit and contain only letters, digits, '.', '_' and '-'",
 			name)
 	case len(name) > maximumName:
-		return fmt.Sprintf("name: has %d characters, %d are the limit", len(name), maximumName)
+		return fmt.Sprintf("name: too long (%d characters, maximum %d)", len(name), maximumName)
 	}
 	return ""
 }
@@ -151,7 +151,7 @@ func (r *Registry) declare(ctx context.Context, agent *linkv1.Agent, identity st
 	// messages.
 	text, err := encode(d, next.broughtBy)
 	if err != nil {
-		return fmt.Sprintf("the declaration of account %q cannot be stored: %v", name, err), nil
+		return fmt.Sprintf("cannot store the declaration of account %q: %v", name, err), nil
 	}
 	var admission store.Admission
 	if given := r.decides(); d.GetDynamic() != 0 && given != nil {
@@ -165,7 +165,7 @@ func (r *Registry) declare(ctx context.Context, agent *linkv1.Agent, identity st
 		return differsInCase(name, r.holder(name)), nil
 	}
 	if store.IsData(err) {
-		return fmt.Sprintf("the declaration of account %q cannot be stored: %v", name, err), nil
+		return fmt.Sprintf("cannot store the declaration of account %q: %v", name, err), nil
 	}
 	if err != nil {
 		return "", err
@@ -195,7 +195,7 @@ func (r *Registry) GroupConflict(ctx context.Context, name string) (reason strin
 }
 
 func differsInCase(name, other string) string {
-	return fmt.Sprintf("name: %q differs only in case from account %q, and Clouddriver's tables cannot keep the two apart: choose another name", name, other)
+	return fmt.Sprintf("name: %q differs from account %q only by case, and Clouddriver's tables are case-insensitive; choose another name", name, other)
 }
 
 // holder is the known account whose name is the same but for case.
@@ -240,7 +240,7 @@ func (r *Registry) SetFacts(ctx context.Context, facts *linkv1.Facts) error {
 	}
 	text, err := protojson.Marshal(facts)
 	if err != nil {
-		return fmt.Errorf("facts of account %q: %w", name, err)
+		return fmt.Errorf("cluster information of account %q: %w", name, err)
 	}
 	revision, err := r.o.Store.PutFacts(ctx, name, string(text))
 	if err != nil {

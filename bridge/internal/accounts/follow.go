@@ -53,7 +53,7 @@ func (r *Registry) Find(ctx context.Context, name string) (Account, bool) {
 	r.polling.Lock()
 	if !r.looked.After(asked) {
 		if err := r.look(ctx); err != nil {
-			r.o.Log.Debug("an account that is not known cannot be looked for", "account", name, "error", err)
+			r.o.Log.Debug("failed to look up an unknown account", "account", name, "error", err)
 		}
 	}
 	r.polling.Unlock()
@@ -176,7 +176,7 @@ func (r *Registry) take(before uint64, revisions map[string]uint64, rows []store
 		}
 		a, err := fromRow(row)
 		if err != nil {
-			r.o.Log.Error("account in the database cannot be read", "account", row.Name, "error", err)
+			r.o.Log.Error("failed to decode an account from the database", "account", row.Name, "error", err)
 			continue
 		}
 		r.put(row.Name, a)

@@ -35,7 +35,7 @@ func (r *Registry) expire(ctx context.Context) error {
 		now = database
 	}
 	return each(ctx, r.expired(now), func(ctx context.Context, name string) error {
-		r.o.Log.Warn("account is taken out, because no agent has served it for longer than accounts.removeAfter",
+		r.o.Log.Warn("removing account: disconnected for longer than accounts.removeAfter",
 			"account", name, "after", r.o.RemoveAfter.String())
 		_, _, err := r.Remove(ctx, name)
 		return err

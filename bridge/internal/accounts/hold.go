@@ -32,7 +32,7 @@ func (r *Registry) HoldNew(ctx context.Context, held func(leaving []Account) err
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
 		defer cancel()
 		if err := r.o.Store.EndHold(ctx, holder); err != nil {
-			r.o.Log.Warn("new accounts are attached a minute late", "error", err)
+			r.o.Log.Warn("failed to release the cleanup lock; new accounts may be delayed by up to a minute", "error", err)
 		}
 	}()
 	if err := r.poll(ctx); err != nil {
@@ -41,7 +41,7 @@ func (r *Registry) HoldNew(ctx context.Context, held func(leaving []Account) err
 	if account, err := r.o.Store.HandedOver(ctx, handOver); err != nil {
 		return err
 	} else if account != "" {
-		return fmt.Errorf("account %q was handed back to Clouddriver less than %s ago, and may not be known there yet",
+		return fmt.Errorf("account %q was released to Clouddriver less than %s ago, and Clouddriver may not have loaded it yet",
 			account, handOver)
 	}
 	leaving, err := r.leaving(ctx)
@@ -60,7 +60,7 @@ func (r *Registry) HoldNew(ctx context.Context, held func(leaving []Account) err
 		case <-ticker.C:
 		}
 		if err := r.o.Store.Hold(ctx, holder, holdFor); err != nil {
-			r.o.Log.Warn("new accounts may be attached while Clouddriver cleans up", "error", err)
+			r.o.Log.Warn("failed to renew the cleanup lock; new accounts may be attached during Clouddriver's cleanup", "error", err)
 		}
 	}
 }

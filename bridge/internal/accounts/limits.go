@@ -56,16 +56,18 @@ func (r *Registry) exceeds(identity string, isNew bool, more int) (reason string
 		existingAreFree bool
 	}{
 		{"accounts.maximumOfIdentity", l.AccountsOfIdentity, own.accounts + 1, identity, "accounts", true},
-		{"accounts.maximum", l.Accounts, all.accounts + 1, "this install", "accounts", true},
-		{"accounts.maximumBytesOfIdentity", l.BytesOfIdentity, own.bytes + more, identity, "bytes of declarations",
+		{"accounts.maximum", l.Accounts, all.accounts + 1, "this installation", "accounts", true},
+		{"accounts.maximumBytesOfIdentity", l.BytesOfIdentity, own.bytes + more, identity,
+			"bytes of account declarations", false},
+		{"accounts.maximumBytes", l.Bytes, all.bytes + more, "this installation", "bytes of account declarations",
 			false},
-		{"accounts.maximumBytes", l.Bytes, all.bytes + more, "this install", "bytes of declarations", false},
 	} {
 		if limit.most == 0 || limit.then <= limit.most || limit.existingAreFree && !isNew {
 			continue
 		}
 		r.limited.WithLabelValues(limit.key).Inc()
-		return fmt.Sprintf("with it %s would have %d %s, and %s allows %d: take out accounts that nobody needs (\"fairlead account remove\"), or raise %[4]s at every bridge",
+		return fmt.Sprintf("limit exceeded: %s would have %d %s, but %s is %d; "+
+			`remove unused accounts with "fairlead account remove", or raise %[4]s on every bridge`,
 			limit.whose, limit.then, limit.ofWhat, limit.key, limit.most)
 	}
 	return ""
@@ -76,7 +78,7 @@ func newLimited(r prometheus.Registerer) *prometheus.CounterVec {
 		Namespace: "fairlead",
 		Subsystem: "bridge",
 		Name:      "accounts_over_limit_total",
-		Help:      "Accounts that were refused because of a limit, by the limit's key.",
+		Help:      "Accounts rejected because a limit was exceeded, by the setting that defines the limit.",
 	}, []string{"key"})
 	for _, key := range []string{"accounts.maximum", "accounts.maximumBytes", "accounts.maximumOfIdentity",
 		"accounts.maximumBytesOfIdentity"} {

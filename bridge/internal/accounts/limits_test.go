@@ -18,7 +18,7 @@ func TestTheNameOfAnAccountHasLimits(t *testing.T) {
 		t.Error(problem)
 	}
 	if problem := accounts.CheckName(strings.Repeat("n", 10*limits.AccountNameBytes)); !strings.Contains(problem,
-		"630 characters, 63 are the limit") {
+		"630 characters, maximum 63") {
 		t.Errorf("%q", problem)
 	}
 }
@@ -31,7 +31,7 @@ func TestAnIdentityThatBringsTooManyAccountsKeepsWhatItHasAndHindersNobody(t *te
 	a, b := scope{"a"}, scope{"b"}
 	refused := func(reason, key string) {
 		t.Helper()
-		if !strings.Contains(reason, "raise "+key+" at every bridge") {
+		if !strings.Contains(reason, "raise "+key+" on every bridge") {
 			t.Errorf("want a refusal that names %s, got %q", key, reason)
 		}
 	}

@@ -23,7 +23,7 @@ func (r *Registry) Pause(ctx context.Context, name string) (found bool, err erro
 	delete(r.waiting, name)
 	r.stored++
 	r.mu.Unlock()
-	r.o.Log.Info("caching of account paused", "account", name)
+	r.o.Log.Info("account caching paused", "account", name)
 	return true, nil
 }
 
@@ -37,7 +37,7 @@ func (r *Registry) unpause(ctx context.Context, name string) (found bool, err er
 	delete(r.waiting, name)
 	r.stored++
 	r.mu.Unlock()
-	r.o.Log.Info("caching of account goes on", "account", name)
+	r.o.Log.Info("account caching resumed", "account", name)
 	return true, nil
 }
 
@@ -53,10 +53,10 @@ func (r *Registry) Rests(name string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if _, waits := r.waiting[name]; waits {
-		return "the Armory Scale Agent serves it still"
+		return "the Armory Scale Agent still serves the account"
 	}
 	if _, paused := r.paused[name]; paused {
-		return "its caching is paused"
+		return "caching is paused for the account"
 	}
 	return ""
 }

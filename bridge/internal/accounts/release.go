@@ -45,14 +45,14 @@ func (r *Registry) Release(ctx context.Context, name string) (deleted int, found
 		return deleted, true, err
 	}
 	if _, is := still[name]; !is {
-		return deleted, true, fmt.Errorf("account %q was resumed while it was being released: it stays with its agent",
+		return deleted, true, fmt.Errorf("account %q was resumed during the release and is still served by its agent",
 			name)
 	}
 	if err := r.awaitCleanup(ctx, name); err != nil {
 		return deleted, true, err
 	}
 	more, _, err := r.Remove(ctx, name)
-	r.o.Log.Info("account released to Clouddriver's own polling", "account", name, "rows", deleted+more)
+	r.o.Log.Info("account released to the built-in Kubernetes provider", "account", name, "rows", deleted+more)
 	return deleted + more, true, err
 }
 
@@ -65,7 +65,7 @@ func (r *Registry) awaitCleanup(ctx context.Context, name string) error {
 			return err
 		}
 		if time.Since(began) > cleanupPatience {
-			r.o.Log.Warn("Clouddriver's cleanup goes on: it may delete what the first poll writes, and the next poll writes it again",
+			r.o.Log.Warn("Clouddriver's cleanup is still running and may delete the results of the first poll; the next poll restores them",
 				"account", name)
 			return nil
 		}
@@ -128,7 +128,7 @@ func (r *Registry) refuseReleased(name string) string {
 	if !r.IsReleased(name) {
 		return ""
 	}
-	return fmt.Sprintf("account %q was released to Clouddriver's own polling; \"fairlead account resume %s\" takes it back", name, shell.Word(name))
+	return fmt.Sprintf(`account %q was released to Clouddriver's built-in Kubernetes provider; run "fairlead account resume %s" to return it to its agent`, name, shell.Word(name))
 }
 
 // takeReleases replaces what is known of releases. The lock is held.

@@ -36,7 +36,7 @@ func (r *Registry) wait(ctx context.Context, d *linkv1.Account) error {
 	r.waiting[name] = r.paused[name]
 	r.stored++
 	r.mu.Unlock()
-	r.o.Log.Warn("account is not cached yet, because the Armory Scale Agent serves it", "account", name)
+	r.o.Log.Warn("account is not cached yet because the Armory Scale Agent still serves it", "account", name)
 	return nil
 }
 
@@ -65,7 +65,7 @@ func (r *Registry) endWaits(ctx context.Context) error {
 	}
 	r.stored++
 	r.mu.Unlock()
-	r.o.Log.Info("the Armory Scale Agent does not serve accounts any more, and their caching begins",
+	r.o.Log.Info("starting to cache accounts that the Armory Scale Agent no longer serves",
 		"accounts", len(names))
 	return nil
 }

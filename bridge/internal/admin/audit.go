@@ -83,7 +83,7 @@ func (a *Audit) Note(ctx context.Context, c *Change, err error) {
 		Outcome: clip.Text(outcome, 1024),
 	})
 	if failed != nil {
-		a.log.Warn("the audit trail could not be written; this entry is in the log alone", "action", c.Action,
+		a.log.Warn("failed to write to the audit trail; the entry is recorded only in this log", "action", c.Action,
 			"error", failed)
 	}
 }

@@ -37,5 +37,5 @@ func (c Caller) manages() bool { return c.IsOperator() || c.Role == identity.Rol
 
 // Lacks is the error of a caller who may not do something; right says what that needs.
 func (c Caller) Lacks(right string) error {
-	return connect.NewError(connect.CodePermissionDenied, fmt.Errorf("%s: %s has the role %s", right, c.Name, c.Role))
+	return connect.NewError(connect.CodePermissionDenied, fmt.Errorf("%s; %s has the %s role", right, c.Name, c.Role))
 }

@@ -111,8 +111,12 @@ func fromHere(r *http.Request) bool {
 }
 
 var errInClear = errors.New(
-	`other hosts are answered by https alone, for the token and what it opens could be read on the way: take one that was sent for known, and write https:// in the place of http://. ` +
-		`The certificate is of the CA that agents pin: "fairlead --pin" takes the CA PIN of "fairlead status"; for other programs /ca.crt has the CA, through "kubectl port-forward". admin.plaintext at the bridge allows http from everywhere`)
+	"the admin API requires HTTPS from other hosts; " +
+		"use https:// instead of http://, and treat any token already sent as compromised. " +
+		"The server certificate is issued by the CA that agents pin. " +
+		`For the CLI, pass the CA PIN from "fairlead status" to "fairlead --pin". ` +
+		`For other clients, download /ca.crt through "kubectl port-forward". ` +
+		"To allow HTTP from any host, set admin.plaintext in the bridge configuration")
 
 // shielded refuses what comes from another host in clear.
 func (s *Server) shielded(next http.Handler) http.Handler {
@@ -122,8 +126,8 @@ func (s *Server) shielded(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		s.o.Log.Warn("call refused", "path", r.URL.Path, "remote", r.RemoteAddr, "reason",
-			"it came in clear from another host")
+		s.o.Log.Warn("request rejected", "path", r.URL.Path, "remote", r.RemoteAddr, "reason",
+			"plaintext request from another host")
 		if refuse.IsSupported(r) {
 			_ = refuse.Write(w, r, connect.NewError(connect.CodePermissionDenied, errInClear)) // the caller may be gone
 			return

@@ -67,7 +67,7 @@ func (s *Server) problems(r *http.Request) []string {
 	if len(list) == 0 || s.trusts(r) {
 		return list
 	}
-	return []string{fmt.Sprintf(`%d problems: "fairlead status" names them, and so does this page to who shows a token`,
+	return []string{fmt.Sprintf(`%d problems; for details, run "fairlead status" or request this page with a token`,
 		len(list))}
 }
 

@@ -34,7 +34,7 @@ type Door struct {
 func (d Door) Know(ctx context.Context, token string) (identity.Identity, error) {
 	id, err := d.server.know(ctx, strings.TrimSpace(token))
 	if err != nil {
-		d.server.o.Log.Warn("login refused", "reason", err.Error())
+		d.server.o.Log.Warn("login rejected", "reason", err.Error())
 	}
 	return id, err
 }

@@ -26,10 +26,10 @@ type Change struct {
 
 // What calls need.
 const (
-	OperatorOnly = "this needs the role operator"
-	managerOnly  = "this needs the role operator or account-manager"
-	RevokesToken = "this needs the role operator, or account-manager of all accounts of an agents' token"
-	ManagesGroup = "this needs the role operator, or account-manager of the group's name and of all its accounts"
+	OperatorOnly = "this action requires the operator role"
+	managerOnly  = "this action requires the operator or account-manager role"
+	RevokesToken = "this action requires the operator role, or the account-manager role for all accounts of the enrollment token"
+	ManagesGroup = "this action requires the operator role, or the account-manager role for the group name and all member accounts"
 )
 
 // changes tells what a request does; nil: it only reads, which every role may. A request that is not known here is
@@ -40,7 +40,7 @@ func changes(p Caller, procedure string, message any) *Change {
 			Action: action,
 			Target: name,
 			May:    p.May(name),
-			Right:  fmt.Sprintf("account %q: this needs the role operator, or account-manager of it", name),
+			Right:  fmt.Sprintf("account %q: this action requires the operator role, or the account-manager role for the account", name),
 		}
 	}
 	// The request does not include the group's current definition, so the handler must also check that
@@ -80,7 +80,7 @@ func changes(p Caller, procedure string, message any) *Change {
 		}
 		if m.GetRole() == "" {
 			c.May, c.Right = p.Covers(m.GetAccounts()),
-				"this needs the role operator, or account-manager of all these accounts"
+				"this action requires the operator role, or the account-manager role for all selected accounts"
 		}
 		return c
 	case *adminv1.RevokeTokenRequest:
@@ -92,7 +92,7 @@ func changes(p Caller, procedure string, message any) *Change {
 			Target: m.GetPattern(),
 			Detail: "mode=" + m.GetMode(),
 			May:    p.Covers([]string{m.GetPattern()}),
-			Right:  "this needs the role operator, or account-manager of all these accounts",
+			Right:  "this action requires the operator role, or the account-manager role for all selected accounts",
 		}
 	case *adminv1.FreezeAccountsRequest:
 		return &Change{
@@ -100,14 +100,14 @@ func changes(p Caller, procedure string, message any) *Change {
 			Target: strings.Join(m.GetPatterns(), ","),
 			Detail: fmt.Sprintf("until=%s reason=%s", m.GetUntil().AsTime().Format(time.RFC3339), m.GetReason()),
 			May:    p.Covers(m.GetPatterns()),
-			Right:  "this needs the role operator, or account-manager of all these accounts",
+			Right:  "this action requires the operator role, or the account-manager role for all selected accounts",
 		}
 	case *adminv1.UnfreezeAccountsRequest:
 		return &Change{
 			Action: "account.unfreeze",
 			Target: strings.Join(m.GetPatterns(), ","),
 			May:    p.Covers(m.GetPatterns()),
-			Right:  "this needs the role operator, or account-manager of all these accounts",
+			Right:  "this action requires the operator role, or the account-manager role for all selected accounts",
 		}
 	case *adminv1.SetGroupRequest:
 		var g struct {
@@ -149,7 +149,7 @@ func changes(p Caller, procedure string, message any) *Change {
 			Action: "dynamic.put",
 			Target: strings.Join(list, ","),
 			May:    p.Covers(list),
-			Right:  "this needs the role operator, or account-manager of all these accounts",
+			Right:  "this action requires the operator role, or the account-manager role for all selected accounts",
 		}
 	case *adminv1.ChangeDynamicAccountsRequest:
 		return &Change{
@@ -157,7 +157,7 @@ func changes(p Caller, procedure string, message any) *Change {
 			Target: strings.Join(m.GetNames(), ","),
 			Detail: m.GetChange(),
 			May:    p.Covers(m.GetNames()),
-			Right:  "this needs the role operator, or account-manager of all these accounts",
+			Right:  "this action requires the operator role, or the account-manager role for all selected accounts",
 		}
 	case *adminv1.ApplyMigrationRequest:
 		patterns := m.GetScope().GetAccounts()
@@ -166,7 +166,7 @@ func changes(p Caller, procedure string, message any) *Change {
 			Target: strings.Join(patterns, ","),
 			Detail: fmt.Sprintf("prepare=%t files=%d", m.GetScope().GetPrepare(), len(m.GetScope().GetEntries())),
 			May:    p.Covers(patterns),
-			Right:  "this needs the role operator, or account-manager of all these accounts",
+			Right:  "this action requires the operator role, or the account-manager role for all selected accounts",
 		}
 	case *adminv1.RollbackMigrationRequest:
 		// A wave may hold accounts of several managers: which of them this one may change is asked for each.
@@ -176,7 +176,7 @@ func changes(p Caller, procedure string, message any) *Change {
 			Detail: fmt.Sprintf("wave=%d force=%t", m.GetWave(), m.GetForce()),
 			May: p.IsOperator() || p.manages() && m.GetWave() != 0 && len(m.GetAccounts()) == 0 ||
 				p.Covers(m.GetAccounts()),
-			Right: "this needs the role operator, or account-manager of these accounts",
+			Right: "this action requires the operator role, or the account-manager role for all selected accounts",
 		}
 	case *adminv1.DisconnectAgentRequest:
 		return &Change{

@@ -74,9 +74,9 @@ func (s *Server) Run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("admin.address: %w", err)
 	}
-	s.o.Log.Info("listening for operators", "address", listener.Addr().String(), "tokenFile", s.o.TokenFile)
+	s.o.Log.Info("listening for admin API requests", "address", listener.Addr().String(), "tokenFile", s.o.TokenFile)
 	if s.o.Plaintext {
-		s.o.Log.Warn("admin.plaintext is set: operators' tokens and kubeconfigs may cross the network unencrypted",
+		s.o.Log.Warn("admin.plaintext is set: user tokens and kubeconfigs may cross the network unencrypted",
 			"address", listener.Addr().String())
 	}
 	return s.serve(ctx, listener)
@@ -97,8 +97,9 @@ func (s *Server) Handler() http.Handler {
 		connect.WithReadMaxBytes(maximumRequestBytes),
 		connect.WithInterceptors(roles{s.o.Audit}),
 		connect.WithRecover(func(_ context.Context, spec connect.Spec, _ http.Header, p any) error {
-			s.o.Log.Error("panic in a call", "procedure", spec.Procedure, "panic", p, "stack", string(debug.Stack()))
-			return connect.NewError(connect.CodeInternal, errors.New("the bridge failed on this call, see its log"))
+			s.o.Log.Error("panic while handling a request", "procedure", spec.Procedure,
+				"panic", p, "stack", string(debug.Stack()))
+			return connect.NewError(connect.CodeInternal, errors.New("internal error; see the bridge log"))
 		}))
 	guarded.Handle(path, api)
 	Mount(guarded, s.o.Audit, s.o.Routes)

@@ -28,7 +28,7 @@ const tokenMinimum = 16
 // readToken reads the token of a file, which it makes, readable by its owner alone, if it is absent.
 func readToken(file string) (string, error) {
 	if file == "" {
-		return "", errors.New("is not set: name a file; it is made if it is absent")
+		return "", errors.New("required setting is missing; specify a file path (the file is created if it does not exist)")
 	}
 	content, err := textfile.Secret(file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -44,12 +44,12 @@ func readToken(file string) (string, error) {
 		return "", err
 	}
 	if info.Mode().Perm()&0o007 != 0 {
-		return "", fmt.Errorf("%s: every user may read it (mode %04o): chmod 0600 it", file, info.Mode().Perm())
+		return "", fmt.Errorf("%s is world-readable (mode %04o); restrict it with chmod 0600", file, info.Mode().Perm())
 	}
 	token := strings.TrimSpace(content)
 	if len(token) < tokenMinimum {
 		return "", fmt.Errorf(
-			"%s: %d characters are too few for a token, at least %d are needed; delete the file and start again, a new one is made then", file, len(token), tokenMinimum)
+			"%s: token is too short (%d characters, minimum %d); delete the file and restart the bridge to generate a new token", file, len(token), tokenMinimum)
 	}
 	return token, nil
 }
@@ -77,13 +77,13 @@ func makeToken(file string) error {
 }
 
 var errWrongToken = errors.New(
-	`the admin token is missing or wrong: send "Authorization: Bearer TOKEN" with the token of the bridge's admin.tokenFile, one of "fairlead token create --role ROLE", or one of the identity provider of admin.oidc`)
+	`the admin token is missing or invalid; send "Authorization: Bearer TOKEN" with the token in the bridge's admin.tokenFile, a user token from "fairlead token create --role ROLE", or a token from an identity provider in admin.oidc`)
 
 // EndedError is the cause of a context whose caller may do nothing any more.
 type EndedError struct{ who string }
 
 func (e EndedError) Error() string {
-	return e.who + " was revoked or has expired, and what it was doing is cancelled"
+	return e.who + " was revoked or has expired, so the request was canceled"
 }
 
 // during is the context of a call, which ends when the caller's token does.
@@ -106,7 +106,7 @@ func during(ctx context.Context, who identity.Identity) (context.Context, func()
 	}
 }
 
-var errNotChecked = errors.New("the admin token cannot be checked at the moment; the bridge's log says why")
+var errNotChecked = errors.New("cannot verify the admin token right now; see the bridge log")
 
 // guard lets calls of people through whose token is known, and notes who they are.
 func (s *Server) guard(next http.Handler) http.Handler {
@@ -121,7 +121,7 @@ func (s *Server) guard(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r.WithContext(WithCaller(ctx, Caller{id, remote})))
 			return
 		}
-		s.o.Log.Warn("call refused", "path", r.URL.Path, "remote", r.RemoteAddr, "reason", err.Error())
+		s.o.Log.Warn("request rejected", "path", r.URL.Path, "remote", r.RemoteAddr, "reason", err.Error())
 		code, status := connect.CodeUnauthenticated, http.StatusUnauthorized
 		if errors.Is(err, identity.ErrUnavailable) {
 			// Why is in the log: it may name the database or an issuer, and the caller may be anybody.
@@ -165,7 +165,7 @@ func (s *Server) know(ctx context.Context, token string) (identity.Identity, err
 	}
 	if errors.Is(err, identity.ErrUnauthenticated) {
 		// What is wrong with it is said in the log; the caller may be anybody.
-		s.o.Log.Info("token refused", "reason", err.Error())
+		s.o.Log.Info("token rejected", "reason", err.Error())
 		return id, errWrongToken
 	}
 	if err == nil && id.Role == "" {

@@ -42,7 +42,7 @@ func JSON(w http.ResponseWriter, v any) { JSONWith(w, http.StatusOK, v) }
 func JSONWith(w http.ResponseWriter, status int, v any) {
 	text, err := json.Marshal(v)
 	if err != nil { // nothing that is answered has what JSON lacks
-		status, text = http.StatusInternalServerError, []byte(`{"error":"the answer cannot be written"}`)
+		status, text = http.StatusInternalServerError, []byte(`{"error":"failed to encode the response"}`)
 	}
 	write(w, status, append(text, '\n'))
 }
@@ -58,7 +58,7 @@ func write(w http.ResponseWriter, status int, document []byte) {
 func Proto(w http.ResponseWriter, status int, m proto.Message) {
 	text, err := protojson.MarshalOptions{EmitUnpopulated: true}.Marshal(m)
 	if err != nil {
-		Reason(w, http.StatusInternalServerError, "the answer cannot be written")
+		Reason(w, http.StatusInternalServerError, "failed to encode the response")
 		return
 	}
 	write(w, status, text)
@@ -103,7 +103,7 @@ func Number(r *http.Request, name string, otherwise, maximum int) (int, error) {
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 0 || n > maximum {
-		return 0, fmt.Errorf("%s: %q is no number from 0 to %d", name, text, maximum)
+		return 0, fmt.Errorf("%s: %q must be an integer between 0 and %d", name, text, maximum)
 	}
 	return n, nil
 }

@@ -50,10 +50,10 @@ func (list *AccountPolicies) read(r *reader, n *yaml.Node, path string) {
 		r.members(item, at, map[string]func(string, *yaml.Node){
 			"accounts": func(at string, n *yaml.Node) { r.decode(n, at, "a list of patterns", &p.Accounts) },
 			"logLevel": func(at string, n *yaml.Node) {
-				r.decode(n, at, "a level", &p.LogLevel)
+				r.decode(n, at, "a log level", &p.LogLevel)
 				p.LogLevel = strings.ToLower(p.LogLevel)
 				if !levels[p.LogLevel] {
-					r.problem(n, "%s: %q is none of debug, info, warn, error", at, p.LogLevel)
+					r.problem(n, "%s: %q must be one of debug, info, warn, error", at, p.LogLevel)
 				}
 			},
 			"limits": func(at string, n *yaml.Node) { r.limits(n, at, &p.Limits) },
@@ -66,11 +66,11 @@ func (list *AccountPolicies) read(r *reader, n *yaml.Node, path string) {
 func (r *reader) limits(n *yaml.Node, path string, l *AccountLimits) {
 	number := func(most uint32, into *uint32) func(string, *yaml.Node) {
 		return func(at string, n *yaml.Node) {
-			r.decode(n, at, "a whole number above zero", into)
+			r.decode(n, at, "a positive integer", into)
 			if *into < 1 || *into > most {
 				r.problem(
 					n,
-					"%s: %s is not between 1 and %d; leave the key out for the agent's own limit",
+					"%s: %s must be between 1 and %d; omit the setting to use the agent's default",
 					at,
 					n.Value,
 					most,
@@ -93,11 +93,11 @@ var levels = map[string]bool{"debug": true, "info": true, "warn": true, "error":
 // checkPatterns complains of patterns of names that cannot match.
 func (r *reader) checkPatterns(n *yaml.Node, path string, patterns []string) {
 	if len(patterns) == 0 {
-		r.problem(n, `%s.accounts: at least one pattern is needed; "*" stands for every account`, path)
+		r.problem(n, `%s.accounts: at least one pattern is required; use "*" to match all accounts`, path)
 	}
 	for _, pattern := range patterns {
 		if !accountPattern.MatchString(pattern) {
-			r.problem(n, "%s.accounts: pattern %q may hold letters, digits, '.', '_', '-' and '*' only", path, pattern)
+			r.problem(n, "%s.accounts: pattern %q may contain only letters, digits, '.', '_', '-' and '*'", path, pattern)
 		}
 	}
 }
@@ -114,7 +114,7 @@ func (s *Scan) check() (problems []error) {
 				problems = append(
 					problems,
 					fmt.Errorf(
-						"%s%s: pattern %q may hold letters, digits, '.', '_', '-' and '*' only; it is no regular expression",
+						"%s%s: pattern %q may contain only letters, digits, '.', '_', '-' and '*'; regular expressions are not supported",
 						at,
 						list.name,
 						pattern,
@@ -124,10 +124,10 @@ func (s *Scan) check() (problems []error) {
 		}
 	}
 	if s.Interval < time.Second || s.Interval > 24*time.Hour {
-		problems = append(problems, fmt.Errorf("%sinterval: %s is not between 1s and 24h", at, s.Interval))
+		problems = append(problems, fmt.Errorf("%sinterval: %s must be between 1s and 24h", at, s.Interval))
 	}
 	if s.Batch < 1 || s.Batch > 10_000 {
-		problems = append(problems, fmt.Errorf("%sbatch: %d is not between 1 and 10000", at, s.Batch))
+		problems = append(problems, fmt.Errorf("%sbatch: %d must be between 1 and 10000", at, s.Batch))
 	}
 	return problems
 }

@@ -49,14 +49,14 @@ func TestAccountPoliciesThatAreWrongNameLineKeyAndFix(t *testing.T) {
 		`{logLevel: info}`:    {"at least one pattern"},
 		`{accounts: ["a b"]}`: {`pattern "a b"`},
 		`{accounts: ["*"], loglevl: info}`: {
-			"fairlead-bridge.yml:12: accounts.policies[0].loglevl: no such key", "did you mean logLevel?"},
-		`{accounts: ["*"], logLevel: trace}`:                   {`"trace" is none of debug, info, warn, error`},
-		`{accounts: ["*"], limits: {operationsAtOnce: 0}}`:     {"operationsAtOnce: 0 is not between 1 and"},
-		`{accounts: ["*"], limits: {requestsPerSecond: fast}}`: {"want a whole number above zero"},
+			"fairlead-bridge.yml:12: accounts.policies[0].loglevl: unknown setting", "did you mean logLevel?"},
+		`{accounts: ["*"], logLevel: trace}`:                   {`"trace" must be one of debug, info, warn, error`},
+		`{accounts: ["*"], limits: {operationsAtOnce: 0}}`:     {"operationsAtOnce: 0 must be between 1 and"},
+		`{accounts: ["*"], limits: {requestsPerSecond: fast}}`: {"expected a positive integer"},
 		`{accounts: ["*"], limits: {requestPerSecond: 5}}`:     {"did you mean requestsPerSecond?"},
 		`{accounts: ["*"], limits: {requestBurst: 5000000}}`:   {"between 1 and 100000"},
-		`{accounts: ["*"], limits: 5}`:                         {"limits: want a section"},
-		`{accounts: ["*"], limits: {}}, {accounts: [], kinds: 1}`: {"policies[1].kinds: no such key",
+		`{accounts: ["*"], limits: 5}`:                         {"limits: expected a mapping"},
+		`{accounts: ["*"], limits: {}}, {accounts: [], kinds: 1}`: {"policies[1].kinds: unknown setting",
 			"policies[1].accounts: at least one"},
 	} {
 		_, err := parse(minimal+"accounts:\n  policies:\n    [\n     "+policy+"]\n", nil)

@@ -14,7 +14,7 @@ import (
 type unsetError struct{ path, fix string }
 
 func (e unsetError) Error() string {
-	return fmt.Sprintf("%s: is not set; %s (or set %s)", e.path, e.fix, find(e.path).Environment())
+	return fmt.Sprintf("%s: required setting is missing; %s (or set %s)", e.path, e.fix, find(e.path).Environment())
 }
 
 // Verdict is what Check finds in a file.
@@ -68,7 +68,7 @@ func (c *Config) Doubts() (doubts []string) {
 			}
 			if meant := spelling.Nearest(kind, known, min(len(kind)/2, 3)); meant != "" {
 				doubts = append(doubts, fmt.Sprintf(
-					"cache.policies[%d]: %q is no kind that Clouddriver knows; did you mean %s?", i, kind, meant))
+					"cache.policies[%d]: Clouddriver has no kind %q; did you mean %s?", i, kind, meant))
 			}
 		}
 	}

@@ -272,7 +272,7 @@ func parse(file string, content []byte, environment func(string) (string, bool),
 	for i := range keys {
 		if k := &keys[i]; k.Default != "" {
 			if err := set(k.field(c), k.Default); err != nil {
-				problems = append(problems, fmt.Errorf("default of %s: %w", k.Path, err))
+				problems = append(problems, fmt.Errorf("default value of %s: %w", k.Path, err))
 			}
 		}
 	}

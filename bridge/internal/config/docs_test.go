@@ -9,14 +9,14 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write docs/bridge-configuration.md anew")
+var update = flag.Bool("update", false, "regenerate docs/bridge-configuration.md")
 
-// policies describes cache.policies, whose members are not in the table of keys.
-const policies = `
+// policies describes cache.policies, whose members are not in the table of keys. A ~ stands for a backtick.
+var policies = strings.ReplaceAll(`
 ## What is cached
 
-Without policies, these are cached: deployments, replica sets, stateful sets, daemon sets, jobs, cron jobs, pods, services, ingresses, network policies.
-` + "`cache.policies`" + ` says otherwise, by patterns of account names. The first policy that covers an account holds.
+By default, Fairlead caches Deployments, ReplicaSets, StatefulSets, DaemonSets, Jobs, CronJobs, Pods, Services, Ingresses and NetworkPolicies.
+Use ~cache.policies~ to change this per account. The first policy that matches the account name applies.
 
     cache:
       policies:
@@ -31,23 +31,23 @@ Without policies, these are cached: deployments, replica sets, stateful sets, da
       - accounts: ["*"]
         all: true
 
-| key | in Clouddriver and the Armory Scale Agent | |
+| Setting | Clouddriver and Armory Scale Agent equivalent | Description |
 |---|---|---|
-| ` + "`accounts`" + ` | | Patterns, ` + "`*`" + ` for any characters. Mandatory. |
-| ` + "`kinds`" + ` | ` + "`cacheKinds`" + ` | These kinds instead of the default ones. |
-| ` + "`all`" + ` | ` + "`cacheAll`" + ` | Every kind that Clouddriver knows, and all custom resources, those that are defined later included. |
-| ` + "`omitKinds`" + ` | ` + "`cacheOmitKinds`" + ` | Left out of either. |
-| ` + "`onlySpinnakerManaged`" + ` | the same | Only objects that Spinnaker deployed; the others do not leave their cluster. |
-| ` + "`customResources`" + ` | the same | How Clouddriver treats custom resources, for kinds that the account's own configuration does not name. |
-| ` + "`cachingPolicies`" + ` | the same | At most so many objects of a kind, the first ones by namespace and name. |
+| ~accounts~ | | Required. Account name patterns, with ~*~ as a wildcard. |
+| ~kinds~ | ~cacheKinds~ | Kinds to cache instead of the defaults. |
+| ~all~ | ~cacheAll~ | Cache every kind that Clouddriver supports and all custom resources, including CRDs installed later. |
+| ~omitKinds~ | ~cacheOmitKinds~ | Kinds to exclude. |
+| ~onlySpinnakerManaged~ | same name | Cache only resources that Spinnaker deployed. The agent does not send other resources. |
+| ~customResources~ | same name | How Clouddriver handles custom resources. The account's own configuration takes precedence for the kinds that it lists. |
+| ~cachingPolicies~ | same name | Maximum number of cached resources of a kind, selected in order of namespace and name. |
 
-* A kind is cached if the policy and the account both have it: the agent's file narrows it further by ` + "`kinds`, `omitKinds`" + ` and filters.
-* Events are cached if ` + "`kinds`" + ` names them or ` + "`all`" + ` is true, and are removed after two hours.
-* Instead of Clouddriver's ` + "`kubernetes.cache.checkApplicationInFront50`, use `onlySpinnakerManaged`" + `. It also leaves out what somebody else deployed for an application of Spinnaker.
+* A kind is cached only if both the policy and the account allow it. The agent configuration can restrict caching further with ~kinds~, ~omitKinds~ and filters.
+* Events are cached if ~kinds~ includes them or ~all~ is true. Cached events are removed after two hours.
+* Use ~onlySpinnakerManaged~ instead of Clouddriver's ~kubernetes.cache.checkApplicationInFront50~. Unlike Clouddriver's setting, it also excludes resources that other tools deployed for a Spinnaker application.
 
 ## How accounts are served
 
-` + "`accounts.policies`" + ` gives log level and limits in the same way. Requests are limited for each API server: accounts of an agent that share one share its limits, and the strictest policy holds.
+Use ~accounts.policies~ to set the log level and limits per account. The first matching policy applies. Request limits are per API server: if several of an agent's accounts use the same API server, they share the strictest limits.
 
     accounts:
       policies:
@@ -55,25 +55,27 @@ Without policies, these are cached: deployments, replica sets, stateful sets, da
         logLevel: debug
         limits: {requestsPerSecond: 100, requestsAtOnce: 20, operationsAtOnce: 8}
 
-| key | default | |
+| Setting | Default | Description |
 |---|---|---|
-| ` + "`accounts`" + ` | | Patterns, as above. Mandatory. |
-| ` + "`logLevel`" + ` | the agent's | ` + "`debug`, `info`, `warn` or `error`" + `: what the agent logs about the account. |
-| ` + "`limits.requestsPerSecond`, `.requestBurst`" + ` | 1000, 2000 | Requests of operations to the API server, and how many at once after a pause: by default those of two seconds. |
-| ` + "`limits.requestsAtOnce`" + ` | 100 | Such requests that wait for an answer. |
-| ` + "`limits.operationsAtOnce`" + ` | 64 | Operations under way; others wait. |
-| ` + "`limits.inventoryRequestsPerSecond`, `.inventoryRequestBurst`" + ` | 40, 80 | Requests of lists and watches. |
+| ~accounts~ | | Required. Account name patterns, with ~*~ as a wildcard. |
+| ~logLevel~ | the agent's level | The agent's log level for the account: ~debug~, ~info~, ~warn~ or ~error~. |
+| ~limits.requestsPerSecond~, ~.requestBurst~ | 1000, 2000 | Rate limit and burst for API server requests made by operations. The burst defaults to twice the rate. |
+| ~limits.requestsAtOnce~ | 100 | Maximum number of concurrent API server requests made by operations. |
+| ~limits.operationsAtOnce~ | 64 | Maximum number of concurrent operations. Additional operations are queued. |
+| ~limits.inventoryRequestsPerSecond~, ~.inventoryRequestBurst~ | 40, 80 | Rate limit and burst for list and watch requests. |
 
 ## Changing policies
 
-A bridge looks at its file every few seconds. Other ` + "`cache.policies`, `accounts.policies` and `accounts.groups`" + ` are in force at once; other kinds and filters have the account's objects listed again.
-A file that is wrong changes nothing, and the log says why. Other keys, and environment variables, wait for a restart of the bridge.
-`
+The bridge checks its configuration file every few seconds. Changes to ~cache.policies~, ~accounts.policies~ and ~accounts.groups~ take effect immediately. Changing kinds or filters makes the agent list the account's resources again.
+If the file is invalid, the bridge logs the error and keeps its previous configuration. Changes to other settings and to environment variables require a restart.
+`, "~", "`")
 
 func TestDocumentationListsEveryKeyAsItIs(t *testing.T) {
 	var page strings.Builder
-	page.WriteString("# Configuration of the bridge\n\n`fairlead-bridge --config fairlead-bridge.yml`; `fairlead-bridge config check` reads it and says what is wrong. " +
-		"Every key may also be given as an environment variable, which wins over the file. Unknown keys are refused.\n\n| key | variable | default | |\n|---|---|---|---|\n")
+	page.WriteString("# Bridge configuration\n\nStart the bridge with `fairlead-bridge --config fairlead-bridge.yml`. " +
+		"To validate the file without starting the bridge, run `fairlead-bridge config check --config fairlead-bridge.yml`. " +
+		"Every setting has an environment variable that overrides the file. Unknown settings are rejected.\n\n" +
+		"| Setting | Environment variable | Default | Description |\n|---|---|---|---|\n")
 	for _, k := range Keys() {
 		value := k.Default
 		if value != "" {
@@ -94,6 +96,6 @@ func TestDocumentationListsEveryKeyAsItIs(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(have) != page.String() {
-		t.Error("docs/bridge-configuration.md is not what the table of keys says; go test ./bridge/internal/config -update")
+		t.Error("docs/bridge-configuration.md is out of date; run go test ./bridge/internal/config -update")
 	}
 }

@@ -48,7 +48,7 @@ func (r *reader) section(n *yaml.Node, path string) {
 			r.value(find(full), value)
 		case r.former(name, value, full):
 		default:
-			r.problem(name, "%s: no such key%s", full, nearest(full))
+			r.problem(name, "%s: unknown setting%s", full, nearest(full))
 		}
 	})
 }
@@ -58,18 +58,18 @@ func (r *reader) keys(
 	n *yaml.Node, path string, spelt func(path string) string, read func(name, value *yaml.Node, path string),
 ) {
 	if n.Kind != yaml.MappingNode {
-		r.problem(n, "%s: want a section of keys", cmp.Or(path, "the file"))
+		r.problem(n, "%s: expected a mapping", cmp.Or(path, "top level"))
 		return
 	}
 	keys, unread := yamltree.Keys(n, strings.ToLower)
 	if unread != nil {
-		r.problem(unread, "%s: want a section of keys behind <<", cmp.Or(path, "the file"))
+		r.problem(unread, "%s: expected a mapping after <<", cmp.Or(path, "top level"))
 	}
 	seen := map[string]bool{}
 	for _, k := range keys {
 		full := spelt(strings.TrimPrefix(path+"."+k.Name.Value, "."))
 		if seen[full] {
-			r.problem(k.Name, "%s: given twice; remove one", full)
+			r.problem(k.Name, "%s: duplicate setting; remove one of the entries", full)
 			continue
 		}
 		seen[full] = true
@@ -95,7 +95,7 @@ func (r *reader) value(k *Key, n *yaml.Node) {
 		*list = nil
 		for _, item := range n.Content {
 			if item = yamltree.Value(item); item.Kind != yaml.ScalarNode || yamltree.IsNull(item) {
-				r.problem(item, "%s: want a list of texts", k.Path)
+				r.problem(item, "%s: expected a list of strings", k.Path)
 				return
 			}
 			*list = append(*list, item.Value)
@@ -105,7 +105,7 @@ func (r *reader) value(k *Key, n *yaml.Node) {
 			r.problem(n, "%s: %w", k.Path, err)
 		}
 	default:
-		r.problem(n, "%s: want %s", k.Path, kind(field))
+		r.problem(n, "%s: expected %s", k.Path, kind(field))
 	}
 }
 
@@ -151,7 +151,7 @@ func nearest(path string) string {
 		}
 	}
 	if best == "" {
-		return "; \"fairlead-bridge config keys\" lists them"
+		return `; run "fairlead-bridge config keys" to list all settings`
 	}
 	return fmt.Sprintf("; did you mean %s?", best)
 }

@@ -19,14 +19,14 @@ var (
 func (r *reader) former(name, value *yaml.Node, path string) bool {
 	for was, is := range renamed {
 		if strings.EqualFold(was, path) {
-			r.note(name, "%s is called %s now", was, is)
+			r.note(name, "%s has been renamed to %s", was, is)
 			r.value(find(is), value)
 			return true
 		}
 	}
 	for was, why := range gone {
 		if strings.EqualFold(was, path) {
-			r.note(name, "%s has no effect any more: %s", was, why)
+			r.note(name, "%s no longer has any effect: %s", was, why)
 			return true
 		}
 	}

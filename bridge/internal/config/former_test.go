@@ -22,16 +22,16 @@ func TestKeysOfReleasesAreTakenWithANote(t *testing.T) {
 	renamed = map[string]string{"log.verbosity": "log.level", "logs.level": "log.level"}
 	gone = map[string]string{"cache.polling": "nothing is polled"}
 	for text, note := range map[string]string{
-		"log: {Verbosity: debug}":                           "fairlead-bridge.yml:1: log.verbosity is called log.level now",
-		"logs: {level: debug}":                              "fairlead-bridge.yml:1: logs.level is called log.level now",
-		"log: {level: debug}\ncache: {polling: {every: 5}}": "fairlead-bridge.yml:2: cache.polling has no effect any more: nothing is polled",
+		"log: {Verbosity: debug}":                           "fairlead-bridge.yml:1: log.verbosity has been renamed to log.level",
+		"logs: {level: debug}":                              "fairlead-bridge.yml:1: logs.level has been renamed to log.level",
+		"log: {level: debug}\ncache: {polling: {every: 5}}": "fairlead-bridge.yml:2: cache.polling no longer has any effect: nothing is polled",
 	} {
 		c, err := taken(text)
 		if err != nil || c.Log.Level != "debug" || strings.Join(c.Notes, "") != note {
 			t.Errorf("%s: level %q, notes %q, %v", text, c.Log.Level, c.Notes, err)
 		}
 	}
-	if _, err := taken("log: {verbose: true}"); err == nil || !strings.Contains(err.Error(), "no such key") {
+	if _, err := taken("log: {verbose: true}"); err == nil || !strings.Contains(err.Error(), "unknown setting") {
 		t.Errorf("a key that no release had: %v", err)
 	}
 }

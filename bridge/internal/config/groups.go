@@ -62,11 +62,11 @@ func (list *Groups) read(r *reader, n *yaml.Node, path string) {
 			"accounts": func(at string, n *yaml.Node) { r.decode(n, at, "a list of patterns", &g.Accounts) },
 			"except":   func(at string, n *yaml.Node) { r.decode(n, at, "a list of patterns", &g.Except) },
 			"zones":    func(at string, n *yaml.Node) { r.decode(n, at, "a list of patterns", &g.Zones) },
-			"labels":   func(at string, n *yaml.Node) { r.decode(n, at, "names and patterns of values", &g.Labels) },
+			"labels":   func(at string, n *yaml.Node) { r.decode(n, at, "a mapping of label names to patterns", &g.Labels) },
 			"waves":    func(at string, n *yaml.Node) { g.Waves = r.waves(n, at) },
 			"maximumFailures": func(at string, n *yaml.Node) {
 				var most uint32
-				r.decode(n, at, "a whole number", &most)
+				r.decode(n, at, "an integer", &most)
 				g.MaximumFailures = int(most)
 			},
 			"skipAbsent":  func(at string, n *yaml.Node) { r.decode(n, at, "true or false", &g.SkipAbsent) },
@@ -83,16 +83,16 @@ func (list *Groups) read(r *reader, n *yaml.Node, path string) {
 
 func (r *reader) wait(n *yaml.Node, path string, into *time.Duration) {
 	if err := set(into, n.Value); err != nil || *into < 0 {
-		r.problem(n, "%s: %q is not a duration such as 3m; 0s does not wait", path, n.Value)
+		r.problem(n, "%s: invalid duration %q; use a value such as 3m, or 0s to skip the wait", path, n.Value)
 	}
 }
 
 func (r *reader) checkGroup(n *yaml.Node, path string, g *Group, before []Group) {
 	if !accountPattern.MatchString(g.Name) || strings.Contains(g.Name, "*") {
-		r.problem(n, "%s.name: %q is no account's name; give the group the name that pipelines use", path, g.Name)
+		r.problem(n, "%s.name: %q is not a valid account name; use the name that pipelines will deploy to", path, g.Name)
 	}
 	if slices.ContainsFunc(before, func(other Group) bool { return strings.EqualFold(other.Name, g.Name) }) {
-		r.problem(n, "%s.name: %q is another group's name, too; rename one", path, g.Name)
+		r.problem(n, "%s.name: duplicate group name %q; rename one of the groups", path, g.Name)
 	}
 	r.checkPatterns(n, path, g.Accounts)
 	if len(g.Except) > 0 {
@@ -110,7 +110,7 @@ func (r *reader) waves(n *yaml.Node, path string) (waves []Wave) {
 		switch {
 		case strings.EqualFold(text, "all") && i == len(given)-1:
 		case err != nil || number < 1 || isShare && number > 100:
-			r.problem(n, "%s: %q is neither a number of accounts nor a share such as 10%%", path, text)
+			r.problem(n, "%s: %q must be a number of accounts or a percentage such as 10%%", path, text)
 		case isShare:
 			waves = append(waves, Wave{Share: float64(number) / 100})
 		default:
@@ -127,7 +127,7 @@ func ParseGroup(definition string) (g Group, err error) {
 		return g, errors.New(strings.NewReplacer("rules[0].", "", "rules[0]: ", "").Replace(err.Error()))
 	}
 	if len(list) != 1 {
-		return g, errors.New("want one group")
+		return g, errors.New("expected exactly one group")
 	}
 	return list[0], nil
 }

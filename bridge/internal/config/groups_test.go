@@ -52,7 +52,7 @@ func TestAGroupThatSomebodyMakesIsWrittenAsInTheFile(t *testing.T) {
 	}
 	for definition, want := range map[string]string{
 		`{"name":"eu"}`:          "accounts: at least one pattern",
-		`{"name":"e u"`:          "is not a list",
+		`{"name":"e u"`:          "expected a list",
 		`{"name":"a"},{"x":"b"}`: "",
 	} {
 		if _, err := ParseGroup(definition); err == nil || !strings.Contains(err.Error(), want) {
@@ -63,14 +63,14 @@ func TestAGroupThatSomebodyMakesIsWrittenAsInTheFile(t *testing.T) {
 
 func TestGroupsThatMakeNoSenseAreRefused(t *testing.T) {
 	for groups, want := range map[string]string{
-		`  - {accounts: ["*"]}`:                                        `accounts.groups[0].name: "" is no account's name`,
-		`  - {name: "eu-*", accounts: ["*"]}`:                          `accounts.groups[0].name: "eu-*" is no account's name`,
+		`  - {accounts: ["*"]}`:                                        `accounts.groups[0].name: "" is not a valid account name`,
+		`  - {name: "eu-*", accounts: ["*"]}`:                          `accounts.groups[0].name: "eu-*" is not a valid account name`,
 		`  - {name: eu}`:                                               "accounts.groups[0].accounts: at least one pattern",
-		`  - {name: eu, accounts: ["*"], waves: [many]}`:               `accounts.groups[0].waves: "many" is neither a number`,
-		`  - {name: eu, accounts: ["*"], waves: [200%]}`:               `accounts.groups[0].waves: "200%" is neither`,
-		`  - {name: eu, accounts: ["*"], settle: soon}`:                `accounts.groups[0].settle: "soon" is not a duration`,
+		`  - {name: eu, accounts: ["*"], waves: [many]}`:               `accounts.groups[0].waves: "many" must be a number`,
+		`  - {name: eu, accounts: ["*"], waves: [200%]}`:               `accounts.groups[0].waves: "200%" must be a number`,
+		`  - {name: eu, accounts: ["*"], settle: soon}`:                `accounts.groups[0].settle: invalid duration "soon"`,
 		`  - {name: eu, accounts: ["*"], wave: [1]}`:                   "did you mean waves?",
-		"  - {name: eu, accounts: [a]}\n  - {name: EU, accounts: [b]}": `accounts.groups[1].name: "EU" is another group's`,
+		"  - {name: eu, accounts: [a]}\n  - {name: EU, accounts: [b]}": `accounts.groups[1].name: duplicate group name "EU"`,
 	} {
 		if _, err := groupsOf(t, groups+"\n"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s\nsays %v\nwant %s", groups, err, want)

@@ -20,9 +20,9 @@ type rules interface {
 // CertificateRules are agents.certificates.
 type CertificateRules []identity.CertificateRule
 
-func (*CertificateRules) kind() string    { return "a list of rules for certificates" }
-func (*ServiceAccountRules) kind() string { return "a list of rules for service-account tokens" }
-func (*PeopleRules) kind() string         { return "a list of rules for people's tokens" }
+func (*CertificateRules) kind() string    { return "a list of certificate rules" }
+func (*ServiceAccountRules) kind() string { return "a list of service account token rules" }
+func (*PeopleRules) kind() string         { return "a list of OIDC token rules" }
 
 func (list *CertificateRules) read(r *reader, n *yaml.Node, path string) {
 	*list = nil
@@ -77,14 +77,14 @@ func (list *PeopleRules) read(r *reader, n *yaml.Node, path string) {
 		rule := identity.TokenRule{Claim: "groups"}
 		at := fmt.Sprintf("%s[%d]", path, i)
 		known := issuerKeys(r, &rule)
-		known["claim"] = func(at string, n *yaml.Node) { r.decode(n, at, "the name of a claim", &rule.Claim) }
+		known["claim"] = func(at string, n *yaml.Node) { r.decode(n, at, "a claim name", &rule.Claim) }
 		known["values"] = func(at string, n *yaml.Node) { r.decode(n, at, "a list of patterns", &rule.Values) }
 		known["role"] = func(at string, n *yaml.Node) { r.decode(n, at, "a role", &rule.Role) }
 		known["accounts"] = func(at string, n *yaml.Node) { r.decode(n, at, "a list of patterns", &rule.Accounts) }
 		r.members(item, at, known)
 		err := rule.Check()
 		if rule.Role == "" {
-			err = errors.Join(err, fmt.Errorf("role: is not set; give one of %s", identity.Roles))
+			err = errors.Join(err, fmt.Errorf("role: required setting is missing; must be one of %s", identity.Roles))
 		}
 		if err != nil {
 			r.problem(item, "%s: %w", at, err)
@@ -96,7 +96,7 @@ func (list *PeopleRules) read(r *reader, n *yaml.Node, path string) {
 // issuerKeys are what rules for tokens have in common.
 func issuerKeys(r *reader, rule *identity.TokenRule) map[string]func(string, *yaml.Node) {
 	text := func(into *string) func(string, *yaml.Node) {
-		return func(at string, n *yaml.Node) { r.decode(n, at, "a text", into) }
+		return func(at string, n *yaml.Node) { r.decode(n, at, "a string", into) }
 	}
 	return map[string]func(string, *yaml.Node){
 		"issuer": text(&rule.Issuer), "audience": text(&rule.Audience), "jwks": text(&rule.JWKS),
@@ -109,7 +109,7 @@ func issuerKeys(r *reader, rule *identity.TokenRule) map[string]func(string, *ya
 func parseRules(into rules, text string) error {
 	var document yaml.Node
 	if err := yaml.Unmarshal([]byte(text), &document); err != nil || len(document.Content) == 0 {
-		return errors.New("is not a list of rules in YAML or JSON")
+		return errors.New("expected a list of rules in YAML or JSON")
 	}
 	r := &reader{file: "value"}
 	into.read(r, document.Content[0], "rules")
@@ -121,19 +121,20 @@ func (c *Config) checkIdentity() (problems []error) {
 	bad := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
 	t, p := &c.Agents.TLS, &c.Plugin.TLS
 	if (t.CertFile == "") != (t.KeyFile == "") {
-		bad("agents.tls.certFile and agents.tls.keyFile: give both, or neither for the bridges' own certificates")
+		bad("agents.tls.certFile and agents.tls.keyFile: must be set together; omit both to use a certificate from the built-in CA")
 	}
 	if t.CertFile == "" && t.KeyPasswordFile+t.CAFile != "" {
-		bad("agents.tls.keyPasswordFile and agents.tls.caFile: mean nothing without agents.tls.certFile")
+		bad("agents.tls.keyPasswordFile and agents.tls.caFile: require agents.tls.certFile")
 	}
 	if c.Agents.Plaintext && t.CertFile+t.ClientCAFile != "" && !c.Agents.Proxied {
-		bad("agents.plaintext: true means that there is no TLS here, which contradicts agents.tls; remove one of them, or set agents.proxied for identities inside the stream")
+		bad("agents.plaintext: true disables TLS and conflicts with agents.tls; remove one of them, or set agents.proxied if a proxy terminates TLS")
 	}
 	if (t.ClientCAFile == "") != (len(c.Agents.Certificates) == 0) {
-		bad("agents.tls.clientCaFile and agents.certificates: give both; the one says whose certificates are believed, the other which accounts their holders have")
+		bad("agents.tls.clientCaFile and agents.certificates: must be set together; " +
+			"the first lists the trusted CAs, and the second maps certificates to accounts")
 	}
 	if t.ClientCRLFile != "" && t.ClientCAFile == "" {
-		bad("agents.tls.clientCrlFile: means nothing without agents.tls.clientCaFile; the bridges' own certificates are revoked with \"fairlead token revoke\"")
+		bad(`agents.tls.clientCrlFile: requires agents.tls.clientCaFile; to revoke a certificate from the built-in CA, run "fairlead token revoke"`)
 	}
 	problems = append(problems, c.checkPlugin()...)
 	for _, f := range []struct{ path, file string }{
@@ -154,13 +155,13 @@ func (c *Config) checkIdentity() (problems []error) {
 		}
 	}
 	if n := c.Cache.MaximumApplications; n < 1 {
-		bad("cache.maximumApplications: %d is not above zero", n)
+		bad("cache.maximumApplications: %d must be greater than 0", n)
 	}
 	if n := c.Cache.MaximumLinks; n < 1 {
-		bad("cache.maximumLinks: %d is not above zero", n)
+		bad("cache.maximumLinks: %d must be greater than 0", n)
 	}
 	if c.Admin.AuditRetention <= 0 {
-		bad("admin.auditRetention: %s is not above zero", c.Admin.AuditRetention)
+		bad("admin.auditRetention: %s must be greater than 0", c.Admin.AuditRetention)
 	}
 	return problems
 }
@@ -172,28 +173,30 @@ func (c *Config) checkPlugin() (problems []error) {
 	if !c.Plugin.MutualTLS {
 		if len(p.Names)+len(p.ClientNames) > 0 ||
 			p.CertFile+p.KeyFile+p.KeyPasswordFile+p.CAFile+p.ClientCAFile+p.ClientCRLFile != "" {
-			bad("plugin.tls: means nothing without plugin.mutualTLS: true")
+			bad("plugin.tls: requires plugin.mutualTLS: true")
 		}
 		return problems
 	}
 	if c.Plugin.SecretFile != "" {
-		bad("plugin.secretFile: with plugin.mutualTLS the plugin is known by its certificate and shows no secret; take one of them out")
+		bad("plugin.secretFile: conflicts with plugin.mutualTLS, which authenticates the plugin by certificate; remove one of the two settings")
 	}
 	if (p.CertFile == "") != (p.KeyFile == "") {
-		bad("plugin.tls.certFile and plugin.tls.keyFile: give both, or neither for the bridges' own certificates")
+		bad("plugin.tls.certFile and plugin.tls.keyFile: must be set together; omit both to use a certificate from the built-in CA")
 	}
 	if p.CertFile == "" && p.KeyPasswordFile+p.CAFile != "" {
-		bad("plugin.tls.keyPasswordFile and plugin.tls.caFile: mean nothing without plugin.tls.certFile")
+		bad("plugin.tls.keyPasswordFile and plugin.tls.caFile: require plugin.tls.certFile")
 	}
 	if (p.ClientCAFile == "") != (len(p.ClientNames) == 0) {
-		bad("plugin.tls.clientCaFile and plugin.tls.clientNames: give both; the one says whose certificates are believed, the other which of them are a plugin's")
+		bad("plugin.tls.clientCaFile and plugin.tls.clientNames: must be set together; " +
+			"the first lists the trusted CAs, and the second selects the plugin's certificates")
 	}
 	if p.ClientCRLFile != "" && p.ClientCAFile == "" {
-		bad("plugin.tls.clientCrlFile: means nothing without plugin.tls.clientCaFile; the bridges' own certificates are revoked with \"fairlead token revoke\"")
+		bad(`plugin.tls.clientCrlFile: requires plugin.tls.clientCaFile; to revoke a certificate from the built-in CA, run "fairlead token revoke"`)
 	}
 	for _, name := range p.ClientNames {
 		if strings.Trim(name, "*") == "" {
-			bad("plugin.tls.clientNames: %q fits every certificate of the CA, and who gets in may run commands on every account; write the plugin's name", name)
+			bad("plugin.tls.clientNames: %q matches every certificate from the CA, so any certificate holder could run commands on every account; "+
+				"specify the name in the plugin's certificate", name)
 		}
 	}
 	return problems

@@ -93,13 +93,13 @@ func (r *reader) customResource(n *yaml.Node, path string) CustomResource {
 	c := CustomResource{Namespaced: true} // as Clouddriver's class has it
 	r.members(n, path, map[string]func(string, *yaml.Node){
 		"kubernetesKind": func(at string, n *yaml.Node) { r.decode(n, at, "a kind", &c.KubernetesKind) },
-		"spinnakerKind":  func(at string, n *yaml.Node) { r.decode(n, at, "a kind of Spinnaker's", &c.SpinnakerKind) },
+		"spinnakerKind":  func(at string, n *yaml.Node) { r.decode(n, at, "a Spinnaker kind", &c.SpinnakerKind) },
 		"deployPriority": func(at string, n *yaml.Node) { r.decode(n, at, "a number", &c.DeployPriority) },
 		"versioned":      func(at string, n *yaml.Node) { r.decode(n, at, "true or false", &c.Versioned) },
 		"namespaced":     func(at string, n *yaml.Node) { r.decode(n, at, "true or false", &c.Namespaced) },
 	})
 	if !kindForm.MatchString(c.KubernetesKind) || !strings.Contains(c.KubernetesKind, ".") {
-		r.problem(n, `%s.kubernetesKind: %q: want a kind with its group, "CronTab.stable.example.com"`, path,
+		r.problem(n, `%s.kubernetesKind: %q must include the API group, as in "CronTab.stable.example.com"`, path,
 			c.KubernetesKind)
 	}
 	return c
@@ -109,16 +109,16 @@ func (r *reader) cachingPolicy(n *yaml.Node, path string) (c CachingPolicy) {
 	r.members(n, path, map[string]func(string, *yaml.Node){
 		"kubernetesKind": func(at string, n *yaml.Node) { r.decode(n, at, "a kind", &c.KubernetesKind) },
 		"maxEntriesPerAgent": func(at string, n *yaml.Node) {
-			r.decode(n, at, "a whole number above zero",
+			r.decode(n, at, "a positive integer",
 				&c.MaxEntriesPerAgent)
 		},
 	})
 	if !kindForm.MatchString(c.KubernetesKind) {
-		r.problem(n, `%s.kubernetesKind: %q is not a kind; write "pod" or "CronTab.stable.example.com"`, path,
+		r.problem(n, `%s.kubernetesKind: invalid kind %q; use a name such as "pod" or "CronTab.stable.example.com"`, path,
 			c.KubernetesKind)
 	}
 	if c.MaxEntriesPerAgent == 0 {
-		r.problem(n, "%s.maxEntriesPerAgent: is not set; give the most objects to cache, or leave the kind out by omitKinds", path)
+		r.problem(n, "%s.maxEntriesPerAgent: required setting is missing; set the maximum number of resources to cache, or exclude the kind with omitKinds", path)
 	}
 	return c
 }
@@ -126,12 +126,12 @@ func (r *reader) cachingPolicy(n *yaml.Node, path string) (c CachingPolicy) {
 func (r *reader) checkPolicy(n *yaml.Node, path string, p *CachePolicy) {
 	r.checkPatterns(n, path, p.Accounts)
 	if p.All && len(p.Kinds) > 0 {
-		r.problem(n, "%s: all: true and kinds contradict each other; give one of them", path)
+		r.problem(n, `%s: "all: true" and "kinds" are mutually exclusive; remove one of them`, path)
 	}
 	for field, kinds := range map[string][]string{"kinds": p.Kinds, "omitKinds": p.OmitKinds} {
 		for _, kind := range kinds {
 			if !kindForm.MatchString(kind) {
-				r.problem(n, `%s.%s: %q is not a kind; write "deployment" or "CronTab.stable.example.com"`, path, field,
+				r.problem(n, `%s.%s: invalid kind %q; use a name such as "deployment" or "CronTab.stable.example.com"`, path, field,
 					kind)
 			}
 		}
@@ -144,7 +144,7 @@ func (r *reader) items(n *yaml.Node, path string) []*yaml.Node {
 		return nil
 	}
 	if n.Kind != yaml.SequenceNode {
-		r.problem(n, "%s: want a list", path)
+		r.problem(n, "%s: expected a list", path)
 		return nil
 	}
 	items := make([]*yaml.Node, len(n.Content))
@@ -171,7 +171,7 @@ func (r *reader) members(n *yaml.Node, path string, known map[string]func(path s
 			read(full, value)
 			return
 		}
-		r.problem(name, "%s: no such key; there are %s%s", full, strings.Join(all, ", "), alike(key, all))
+		r.problem(name, "%s: unknown setting (valid settings: %s)%s", full, strings.Join(all, ", "), alike(key, all))
 	})
 }
 
@@ -193,7 +193,7 @@ func (r *reader) decode(n *yaml.Node, path, want string, into any) {
 		return
 	}
 	if err := decodeInto(into, n); err != nil {
-		r.problem(n, "%s: want %s", path, want)
+		r.problem(n, "%s: expected %s", path, want)
 	}
 }
 

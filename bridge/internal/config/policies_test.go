@@ -53,19 +53,19 @@ func TestTheFirstPolicyThatCoversAnAccountHolds(t *testing.T) {
 
 func TestPoliciesThatMakeNoSenseAreRefusedWithPlaceAndFix(t *testing.T) {
 	for content, want := range map[string]string{
-		"x":                              "fairlead-bridge.yml:2: cache.policies: want a list",
-		"[x]":                            "fairlead-bridge.yml:2: cache.policies[0]: want a section of keys",
-		"[{}]":                           `cache.policies[0].accounts: at least one pattern is needed; "*" stands for every account`,
-		"[{accounts: [a b]}]":            `cache.policies[0].accounts: pattern "a b" may hold`,
-		"[{accounts: [a], kind: [pod]}]": "cache.policies[0].kind: no such key; there are accounts, all, cachingPolicies, customResources, kinds, omitKinds, onlySpinnakerManaged",
-		"[{accounts: [a], all: maybe}]":  "cache.policies[0].all: want true or false",
-		"[{accounts: [a], all: true, kinds: [pod]}]":                                                      "all: true and kinds contradict each other; give one of them",
-		"[{accounts: [a], kinds: ['a b']}]":                                                               `cache.policies[0].kinds: "a b" is not a kind`,
-		"[{accounts: [a], customResources: [{kubernetesKind: CronTab}]}]":                                 `cache.policies[0].customResources[0].kubernetesKind: "CronTab": want a kind with its group`,
-		"[{accounts: [a], cachingPolicies: [{kubernetesKind: pod}]}]":                                     "cache.policies[0].cachingPolicies[0].maxEntriesPerAgent: is not set",
-		"[{accounts: [a], cachingPolicies: [{kubernetesKind: pod, maxEntriesPerAgent: -1}]}]":             "maxEntriesPerAgent: want a whole number above zero",
+		"x":                              "fairlead-bridge.yml:2: cache.policies: expected a list",
+		"[x]":                            "fairlead-bridge.yml:2: cache.policies[0]: expected a mapping",
+		"[{}]":                           `cache.policies[0].accounts: at least one pattern is required; use "*" to match all accounts`,
+		"[{accounts: [a b]}]":            `cache.policies[0].accounts: pattern "a b" may contain only`,
+		"[{accounts: [a], kind: [pod]}]": "cache.policies[0].kind: unknown setting (valid settings: accounts, all, cachingPolicies, customResources, kinds, omitKinds, onlySpinnakerManaged",
+		"[{accounts: [a], all: maybe}]":  "cache.policies[0].all: expected true or false",
+		"[{accounts: [a], all: true, kinds: [pod]}]":                                                      `"all: true" and "kinds" are mutually exclusive; remove one of them`,
+		"[{accounts: [a], kinds: ['a b']}]":                                                               `cache.policies[0].kinds: invalid kind "a b"`,
+		"[{accounts: [a], customResources: [{kubernetesKind: CronTab}]}]":                                 `cache.policies[0].customResources[0].kubernetesKind: "CronTab" must include the API group`,
+		"[{accounts: [a], cachingPolicies: [{kubernetesKind: pod}]}]":                                     "cache.policies[0].cachingPolicies[0].maxEntriesPerAgent: required setting is missing",
+		"[{accounts: [a], cachingPolicies: [{kubernetesKind: pod, maxEntriesPerAgent: -1}]}]":             "maxEntriesPerAgent: expected a positive integer",
 		"[{accounts: [a], accounts: [b]}]":                                                                "already defined",
-		"[{accounts: [a], cachingPolicies: [{kubernetesKind: pod, maxEntriesPerAgent: 1, nonsense: 2}]}]": "cachingPolicies[0].nonsense: no such key",
+		"[{accounts: [a], cachingPolicies: [{kubernetesKind: pod, maxEntriesPerAgent: 1, nonsense: 2}]}]": "cachingPolicies[0].nonsense: unknown setting",
 	} {
 		_, err := parse("cache:\n  policies: "+content+"\n"+minimal, nil)
 		if err == nil || !strings.Contains(err.Error(), want) && want != "already defined" {

@@ -60,10 +60,10 @@ func (d *Directory) Follow(ctx context.Context, interval time.Duration, what str
 			return nil
 		}
 		if err != nil && !failing {
-			d.o.Log.Warn("database cannot be read, going on with what is known", "what", what, "error", err)
+			d.o.Log.Warn("cannot read the database; continuing with the last known state", "what", what, "error", err)
 		}
 		if err == nil && failing {
-			d.o.Log.Info("database can be read again", "what", what)
+			d.o.Log.Info("database reads have recovered", "what", what)
 		}
 		failing = err != nil
 		select {
@@ -97,7 +97,7 @@ func (d *Directory) start(ctx context.Context) bool {
 		if err == nil {
 			return true
 		}
-		d.o.Log.Debug("this bridge could not be announced yet", "error", err)
+		d.o.Log.Debug("failed to register this bridge; will retry", "error", err)
 		select {
 		case <-ctx.Done():
 			return false
@@ -113,7 +113,7 @@ func (d *Directory) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
 	defer cancel()
 	if err := d.o.Store.StopBridge(ctx, d.o.Bridge); err != nil {
-		d.o.Log.Warn("this bridge's rows stay in the database until it starts again", "error", err)
+		d.o.Log.Warn("failed to deregister this bridge from the database", "error", err)
 	}
 }
 
@@ -151,7 +151,7 @@ func (d *Directory) Look(ctx context.Context) error {
 	}
 	<-d.tables
 	for _, closes := range closing {
-		closes("a person asked for it")
+		closes("disconnect requested by a user")
 	}
 	return err
 }
@@ -258,7 +258,7 @@ func (d *Directory) keep(ctx context.Context) error {
 		case <-d.differs:
 		}
 		if err := d.attempt(ctx, attemptTime, "sessions", d.write); err != nil && ctx.Err() == nil {
-			d.o.Log.Debug("sessions could not be stored", "error", err)
+			d.o.Log.Debug("failed to store sessions", "error", err)
 		}
 	}
 }
@@ -363,7 +363,7 @@ func newFailures(r prometheus.Registerer) *prometheus.CounterVec {
 		Namespace: "fairlead",
 		Subsystem: "bridge",
 		Name:      "directory_errors_total",
-		Help:      "Looks at accounts, sessions and bridges in the database that failed.",
+		Help:      "Failed database polls for accounts, sessions and bridges.",
 	}, []string{"what"})
 	for _, what := range []string{"accounts", "applications", "removals", "grace", "bridges", "sessions"} {
 		v.WithLabelValues(what)

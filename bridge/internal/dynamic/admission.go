@@ -38,7 +38,7 @@ func (*Service) Admission() store.Admission { return Admits }
 func Admits(state string, listed bool) string {
 	switch s := State(state); {
 	case s == "":
-		return "the dynamic account is not known any more"
+		return "the dynamic account no longer exists"
 	// those that are to be tried again may come back to the agents that had them
 	case s.wanted(), s == ToMigrate, s == Failed, s.Leaving() && listed:
 		return ""

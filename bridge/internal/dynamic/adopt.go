@@ -24,7 +24,7 @@ func (s *Service) Adopt(ctx context.Context, w Wish, d Definition) (store.Dynami
 	return s.change(ctx, w, d.Name, s.replace(), func(row *store.Dynamic) ([]byte, error) {
 		if row.Origin == "" {
 			return nil, fmt.Errorf(
-				"account %q was added by a call (%s), which what Clouddriver has does not change: %w", d.Name,
+				"account %q was added through the API (%s) and cannot be overwritten by an import from Clouddriver: %w", d.Name,
 				row.Source, ErrExists)
 		}
 		return s.renew(row, w, d)
@@ -46,7 +46,7 @@ func (s *Service) resource(ctx context.Context, row store.Dynamic, w Wish) (err 
 			return err
 		}
 	}
-	return fmt.Errorf("account %q changes all the time, try again", row.Name)
+	return fmt.Errorf("account %q is being modified concurrently; try again", row.Name)
 }
 
 // Kubeconfig opens the kubeconfig of an account.

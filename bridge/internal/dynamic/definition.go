@@ -124,7 +124,7 @@ func parse(content []byte, servers []string, strange func(map[string]json.RawMes
 	var raw map[string]json.RawMessage
 	if err := json.Unmarshal(content, &raw); err != nil {
 		// The error may quote a credential.
-		return Definition{}, errors.New("an account is a JSON object")
+		return Definition{}, errors.New("an account must be a JSON object")
 	}
 	d := Definition{}
 	raw, unknown, err := spelt(raw)
@@ -142,7 +142,7 @@ func parse(content []byte, servers []string, strange func(map[string]json.RawMes
 	for _, t := range texts {
 		if value, given := raw[t.key]; given {
 			if json.Unmarshal(value, t.to) != nil {
-				return d, fmt.Errorf("%s: has the wrong type", t.key)
+				return d, fmt.Errorf("%s: invalid type", t.key)
 			}
 			if t.key != "context" {
 				delete(raw, t.key)
@@ -154,17 +154,17 @@ func parse(content []byte, servers []string, strange func(map[string]json.RawMes
 	}
 	switch {
 	case kind != "" && kind != "kubernetes":
-		return d, fmt.Errorf("type: %q: want kubernetes", kind)
+		return d, fmt.Errorf("type: %q must be kubernetes", kind)
 	case own:
 		return d, errors.New(
-			"serviceAccount: true is the agent's own service account, which only the agent's own file may give; a dynamic account has a kubeconfig",
+			"serviceAccount: true is allowed only in the agent configuration; a dynamic account requires a kubeconfig",
 		)
 	case file != "":
 		return d, errors.New(
-			"kubeconfigFile: a dynamic account's kubeconfig is no file; put its content into kubeconfigContents",
+			"kubeconfigFile: not supported for dynamic accounts; put the file's contents in kubeconfigContents",
 		)
 	case kubeconfig == "" && agents == "":
-		return d, errors.New("kubeconfigContents: missing; put the kubeconfig there")
+		return d, errors.New("kubeconfigContents: required field is missing")
 	case agents != "":
 		kubeconfig = agents // another one for the agent than for Clouddriver, which has no use for its own here
 	}
@@ -177,7 +177,8 @@ func parse(content []byte, servers []string, strange func(map[string]json.RawMes
 	}
 	if IsReference(kubeconfig) {
 		return d, errors.New(
-			"kubeconfigContents: is a reference to a secret, which only Clouddriver resolves; a dynamic account's kubeconfig is given inline (it is stored sealed), or stays in an agent's own file, which takes references",
+			"kubeconfigContents: secret references are not supported for dynamic accounts; " +
+				"provide the kubeconfig inline (it is stored encrypted), or define the account in the agent configuration, which supports references",
 		)
 	}
 	if err := d.keys(raw); err != nil {
@@ -219,7 +220,7 @@ func spelt(raw map[string]json.RawMessage) (known, unknown map[string]json.RawMe
 		if before, twice := known[names[at]]; twice && !bytes.Equal(before, value) &&
 			!slices.Contains(dropped, names[at]) {
 			return nil, nil, fmt.Errorf(
-				"%s: given twice with different values, once as %s; remove one",
+				"%s: also set as %s with a different value; remove one of them",
 				names[at],
 				key,
 			)
@@ -234,9 +235,9 @@ func strange(unknown map[string]json.RawMessage) error {
 	var problems []string
 	for _, key := range slices.Sorted(maps.Keys(unknown)) {
 		if meant := config.Slip(key, slices.Concat(used, own)); meant != "" {
-			problems = append(problems, fmt.Sprintf("%s: no such key of an account; did you mean %s?", key, meant))
+			problems = append(problems, fmt.Sprintf("%s: unknown account field; did you mean %s?", key, meant))
 		} else if asks(unknown[key]) {
-			problems = append(problems, key+": no such key of an account")
+			problems = append(problems, key+": unknown account field")
 		}
 	}
 	if len(problems) > 0 {
@@ -271,7 +272,7 @@ func (d *Definition) keys(raw map[string]json.RawMessage) error {
 	}
 	for _, pair := range [][2]string{{"namespaces", "omitNamespaces"}, {"kinds", "omitKinds"}} {
 		if some(kept[pair[0]]) && some(kept[pair[1]]) {
-			return fmt.Errorf("%s and %s: give one of them", pair[0], pair[1])
+			return fmt.Errorf("%s and %s are mutually exclusive", pair[0], pair[1])
 		}
 	}
 	if !some(kept["permissions"]) {
@@ -280,13 +281,13 @@ func (d *Definition) keys(raw map[string]json.RawMessage) error {
 			kept["permissions"],
 		); len(value) > 0 && !bytes.Equal(value, []byte("{}")) &&
 			!bytes.Equal(value, []byte("[]")) {
-			return errors.New("permissions: want READ, WRITE or EXECUTE with lists of roles")
+			return errors.New("permissions: expected READ, WRITE or EXECUTE, each with a list of roles")
 		}
 		delete(kept, "permissions")
 	}
 	text, err := json.Marshal(kept)
 	if err == nil && len(text) > maximumDefinition {
-		err = fmt.Errorf("has %d bytes without its kubeconfig, at most %d are taken", len(text), maximumDefinition)
+		err = fmt.Errorf("the definition is too large (%d bytes without the kubeconfig, maximum %d)", len(text), maximumDefinition)
 	}
 	d.JSON = string(text)
 	return err

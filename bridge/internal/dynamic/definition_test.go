@@ -68,22 +68,22 @@ func TestKubeconfigsThatAreNotInlineAreRefusedByFieldAndWithoutQuotingThem(t *te
 		{with(server, `"auth-provider":`+oidc("https://idp", `,"idp-certificate-authority":"/x"`)), "", nil,
 			"idp-certificate-authority: "},
 		{with(server, `"auth-provider":`+oidc("https://idp", "")), "", []string{"https://a"},
-			"idp-issuer-url: https://idp is not among"},
+			"idp-issuer-url: https://idp is not allowed by"},
 		{with(server, `"auth-provider":`+oidc("https://idp", "")), "", nil, ""},
 		{with(server+`,"colour":"blue"`, token), "", nil, ""},
 		{with(server+`,"proxy-url":"http://s3cret"`, token), "", nil, "proxy-url: "},
-		{with(server, ``), "", nil, "neither token"},
+		{with(server, ``), "", nil, "token or client-certificate-data is required"},
 		{with(`"server":"http://a"`, token), "", nil, "in plaintext"},
 		{with(`"server":"http://a"`, token), "", []string{"http://a"}, ""},
-		{with(`"server":"https://user:s3cret@a"`, token), "", nil, "is no address"},
-		{with(`"server":"file:///etc/s3cret"`, token), "", nil, "is no address"},
+		{with(`"server":"https://user:s3cret@a"`, token), "", nil, "invalid URL"},
+		{with(`"server":"file:///etc/s3cret"`, token), "", nil, "invalid URL"},
 		{with(server, token), "", []string{"https://*.example.com"}, "accounts.dynamic.servers"},
 		{with(`"server":"https://A.Example.com"`, token), "", []string{"https://*.example.com"}, ""},
 		{with(`"server":"https://evil.com/.example.com"`, token), "", []string{"https://*.example.com"},
 			"accounts.dynamic.servers"},
 		{with(`"server":"https://evil.com#.example.com"`, token), "", []string{"https://*.example.com"},
 			"accounts.dynamic.servers"},
-		{strings.Repeat("s3cret", MaximumKubeconfig), "", nil, "at most"},
+		{strings.Repeat("s3cret", MaximumKubeconfig), "", nil, "too large"},
 		{"&a [*a]", "", nil, "is no kubeconfig"},
 		{"\x00\xff", "", nil, "is no kubeconfig"},
 	} {
@@ -131,21 +131,21 @@ func TestDefinitionsAreTakenAsClouddriverAndTheReplacedProductWriteThem(t *testi
 		t.Errorf("%+v, %v", d, err)
 	}
 	for want, members := range map[string]map[string]any{
-		"did you mean kubeconfigFile?":   {"kubeconfgFile": "x"},
-		"did you mean namespaces?":       {"namspaces": []string{}},
-		"given twice with different":     {"Namespaces": []string{"a"}, "namespaces": []string{"b"}},
-		"no such key of an account; wet": {"weather": "fine", "wet": true},
-		"agent's own":                    {"serviceAccount": true},
-		"is no file":                     {"kubeconfigFile": "/etc/k"},
-		"want kubernetes":                {"type": "aws"},
-		"missing":                        {"kubeconfigContents": ""},
-		"letters, digits":                {"name": "a/b"},
-		"are the limit":                  {"name": strings.Repeat("a", 64)},
-		"give one of them":               {"kinds": []string{"pod"}, "omitKinds": []string{"job"}},
-		"has the wrong type":             {"zoneId": 1},
-		"permissions: want":              {"permissions": "s3cret"},
-		"a label's name":                 {"labels": map[string]string{"a=b": "c"}},
-		"kubeconfigContents:":            {"kubeconfigContents": "s3cret"},
+		"did you mean kubeconfigFile?":    {"kubeconfgFile": "x"},
+		"did you mean namespaces?":        {"namspaces": []string{}},
+		"with a different value":          {"Namespaces": []string{"a"}, "namespaces": []string{"b"}},
+		"unknown account field; wet":      {"weather": "fine", "wet": true},
+		"only in the agent configuration": {"serviceAccount": true},
+		"kubeconfigFile: not supported":   {"kubeconfigFile": "/etc/k"},
+		"must be kubernetes":              {"type": "aws"},
+		"missing":                         {"kubeconfigContents": ""},
+		"letters, digits":                 {"name": "a/b"},
+		"too long":                        {"name": strings.Repeat("a", 64)},
+		"mutually exclusive":              {"kinds": []string{"pod"}, "omitKinds": []string{"job"}},
+		"invalid type":                    {"zoneId": 1},
+		"permissions: expected":           {"permissions": "s3cret"},
+		"a label's name":                  {"labels": map[string]string{"a=b": "c"}},
+		"kubeconfigContents:":             {"kubeconfigContents": "s3cret"},
 	} {
 		if _, err := Parse(
 			account(members),
@@ -182,7 +182,7 @@ func TestAKeyThatAnotherReleaseHasMoreKeepsNoAccountOut(t *testing.T) {
 		account(`"somethingNew": {"enabled": true, "threads": 4}, "kind": "x"`),
 		nil,
 	); err != nil ||
-		d.JSON != `{"kinds":["pod"]}` || !strings.Contains(d.Ignored, "somethingNew: no such key") ||
+		d.JSON != `{"kinds":["pod"]}` || !strings.Contains(d.Ignored, "somethingNew: unknown account field") ||
 		!strings.Contains(d.Ignored, "did you mean kinds?") {
 		t.Errorf("of Clouddriver's own: %s, %q, %v", d.JSON, d.Ignored, err)
 	}

@@ -52,8 +52,8 @@ func (s *Service) giveFormer(ctx context.Context, due map[string][]*session) err
 			err = json.Unmarshal(content, &was)
 		}
 		if err != nil {
-			s.o.Log.Warn("what was in force before the last change cannot be given to agents", "account", name,
-				"error", fmt.Errorf("open it: %w", err))
+			s.o.Log.Warn("cannot load the account's previous revision for agents", "account", name,
+				"error", fmt.Errorf("decrypt previous revision: %w", err))
 		}
 		s.sendFormer(name, was, err == nil, sessions)
 	}

@@ -22,7 +22,7 @@ const MaximumKubeconfig = limits.KubeconfigBytes
 // characters; none: every https one. Errors never quote it, but for names of fields, contexts, clusters and users.
 func Narrow(content []byte, context string, servers []string) ([]byte, error) {
 	if len(content) > MaximumKubeconfig {
-		return nil, fmt.Errorf("has %d bytes, at most %d are taken", len(content), MaximumKubeconfig)
+		return nil, fmt.Errorf("too large (%d bytes, maximum %d)", len(content), MaximumKubeconfig)
 	}
 	file, err := kubeconfig.Read(content)
 	if err != nil {
@@ -42,18 +42,18 @@ func Narrow(content []byte, context string, servers []string) ([]byte, error) {
 func check(chosen *kubeconfig.Context, servers []string) error {
 	c, u := &chosen.Cluster, &chosen.User
 	if files := chosen.References(); len(files) > 0 {
-		return fmt.Errorf("%s: a dynamic account's kubeconfig names no files; put the content into %s",
+		return fmt.Errorf("%s: the kubeconfig of a dynamic account cannot reference files; put the file's contents in %s",
 			files[0].Field, files[0].Inline)
 	}
 	switch {
 	case c.ProxyURL != "":
-		return errors.New("proxy-url: a dynamic account's kubeconfig names no proxy; the agent's HTTPS_PROXY is used")
+		return errors.New("proxy-url: not supported for dynamic accounts; set HTTPS_PROXY on the agent instead")
 	case u.Exec != nil:
 		if _, err := cloudexec.Dynamic(chosen); err != nil {
 			return err
 		}
 	case u.Token == "" && len(u.Certificate) == 0 && u.Username == "" && u.Provider == nil:
-		return errors.New("has neither token nor client-certificate-data")
+		return errors.New("token or client-certificate-data is required")
 	}
 	if u.Provider != nil {
 		if err := u.Provider.Check(); err != nil {
@@ -78,7 +78,7 @@ func beyond(agent *linkv1.Agent, content []byte) string {
 	if chosen, err := file.Context(""); err != nil || chosen.User.Exec == nil {
 		return ""
 	}
-	return fmt.Sprintf("exec: this agent's release (%s) makes no tokens for dynamic accounts: upgrade it, or %s",
+	return fmt.Sprintf("exec: agent version %s cannot generate tokens for dynamic accounts; upgrade the agent, or %s",
 		agent.GetVersion(), cloudexec.WaysOut)
 }
 
@@ -87,7 +87,7 @@ func checkServer(field, server string, allowed []string) error {
 	address, err := url.Parse(server)
 	if err != nil || address.Host == "" || address.User != nil || address.Scheme != "https" &&
 		address.Scheme != "http" {
-		return fmt.Errorf("%s: is no address; write https://HOST:6443", field)
+		return fmt.Errorf("%s: invalid URL; use the format https://HOST:6443", field)
 	}
 	origin := strings.ToLower(address.Scheme + "://" + address.Host)
 	for _, pattern := range allowed {
@@ -97,11 +97,10 @@ func checkServer(field, server string, allowed []string) error {
 	}
 	switch {
 	case len(allowed) > 0:
-		return fmt.Errorf("%s: %s is not among accounts.dynamic.servers (%s)", field, origin,
+		return fmt.Errorf("%s: %s is not allowed by accounts.dynamic.servers (%s)", field, origin,
 			strings.Join(allowed, ", "))
 	case address.Scheme != "https":
-		return fmt.Errorf("%s: %s would get the credentials in plaintext: use https, or allow it by "+
-			"accounts.dynamic.servers", field, origin)
+		return fmt.Errorf("%s: credentials would be sent to %s in plaintext; use HTTPS, or allow the server in accounts.dynamic.servers", field, origin)
 	}
 	return nil
 }

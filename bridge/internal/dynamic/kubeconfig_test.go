@@ -110,8 +110,8 @@ func TestAnAgentThatMakesNoTokensIsNotGivenTheKubeconfigOfACloud(t *testing.T) {
 	if len(given) != 3 || given["cloud to of-0.1.0"] {
 		t.Errorf("given: %v", given)
 	}
-	if said := s.answers["cloud"]["of-0.1.0"].Problem; !strings.Contains(said, "this agent's release (v0.1.0)") ||
-		!strings.Contains(said, "upgrade it") || !strings.Contains(said, cloudexec.WaysOut) {
+	if said := s.answers["cloud"]["of-0.1.0"].Problem; !strings.Contains(said, "agent version v0.1.0") ||
+		!strings.Contains(said, "upgrade the agent") || !strings.Contains(said, cloudexec.WaysOut) {
 		t.Errorf("it is said: %q", said)
 	}
 }

@@ -35,10 +35,10 @@ func (s *Service) leave(ctx context.Context, row store.Dynamic) {
 		if ctx.Err() == nil {
 			e := Event{Kind: Left}
 			if err != nil {
-				e = Event{Kind: LeaveFailed, Reason: "take it out of Clouddriver: " + err.Error()}
+				e = Event{Kind: LeaveFailed, Reason: "failed to remove the account from Clouddriver: " + err.Error()}
 			}
 			if err := s.insist(ctx, row.Name, e); err != nil {
-				s.o.Log.Warn("dynamic account could not leave yet", "account", row.Name, "error", err)
+				s.o.Log.Warn("failed to remove dynamic account from Clouddriver; will retry", "account", row.Name, "error", err)
 			}
 		} // else a bridge goes on when the time is over
 		s.mu.Lock()

@@ -129,12 +129,12 @@ const released = "it was released to Clouddriver's own polling"
 // unserved says why nobody serves an account that is in Clouddriver.
 func unserved(a Account, w World) string {
 	if w.Released {
-		return fmt.Sprintf(`%s; "fairlead account resume %s" takes it back`, released, shell.Word(a.Name))
+		return fmt.Sprintf(`%s; run "fairlead account resume %s" to return it to its agent`, released, shell.Word(a.Name))
 	}
 	if w.Refused != "" {
-		return "no agent serves it, and commands fail until one does; what is cached stays: " + w.Refused
+		return "no agent serves the account, so operations fail (cached resources are kept): " + w.Refused
 	}
-	return fmt.Sprintf("no agent of %s is connected; what is cached stays, and commands fail until one is back",
+	return fmt.Sprintf("no agent is connected for %s; cached resources are kept, but operations fail until an agent reconnects",
 		a.Place)
 }
 
@@ -211,8 +211,9 @@ func whyNone(a Account, agents []store.Agent) string {
 	case len(agents) == 0:
 		return "no agent is connected"
 	case len(zones) > 0:
-		return fmt.Sprintf("no agent of zone %q is connected; those whose identity allows account %q are in zone %s",
+		return fmt.Sprintf("no agent is connected in zone %q; the agents authorized for account %q are in zone %s",
 			a.Zone, a.Name, strings.Join(slices.Compact(zones), ", "))
 	}
-	return fmt.Sprintf("none of the %d connected agents has an identity that allows account %q: give one a token of \"fairlead token create --accounts %s\"", len(agents), a.Name, shell.Word(a.Name))
+	return fmt.Sprintf("none of the %d connected agents is authorized for account %q; "+
+		`create an enrollment token for an agent with "fairlead token create --accounts %s"`, len(agents), a.Name, shell.Word(a.Name))
 }

@@ -28,7 +28,7 @@ func TestAgentsAreChosenByIdentityAndZoneOnePlaceAtATime(t *testing.T) {
 		{"none is left", Account{Name: "prod-eu", Tried: []string{"zone a", "zone b"}}, agents, ""},
 		{"the zone that is wanted", Account{Name: "prod-eu", Zone: "b"}, agents, "zone b"},
 		{"a zone without agents", Account{Name: "prod-eu", Zone: "x"}, agents,
-			`no agent of zone "x" is connected; those whose identity allows account "prod-eu" are in zone "a", "b"`},
+			`no agent is connected in zone "x"; the agents authorized for account "prod-eu" are in zone "a", "b"`},
 		{"nobody allowed", Account{Name: "dev"}, agents[:1], `none of the 1 connected agents`},
 		{"nobody there", Account{Name: "dev"}, nil, "no agent is connected"},
 	} {
@@ -119,7 +119,7 @@ func TestAnAccountThatWasReleasedSaysSoAndNotThatItsAgentIsAway(t *testing.T) {
 		t.Errorf("it is said again: %+v", e)
 	}
 	// Taken back, while its agent is away.
-	if e, _ := Next(a, World{}); e.Kind != Refused || !strings.Contains(e.Reason, "no agent of zone eu is connected") {
+	if e, _ := Next(a, World{}); e.Kind != Refused || !strings.Contains(e.Reason, "no agent is connected for zone eu") {
 		t.Errorf("%+v", e)
 	}
 }
@@ -127,7 +127,7 @@ func TestAnAccountThatWasReleasedSaysSoAndNotThatItsAgentIsAway(t *testing.T) {
 func TestAChangeOfAnAccountThatNobodyServesSaysSo(t *testing.T) {
 	a := Account{Name: "prod", State: Orphaned, Place: "zone eu", Agent: "agent", Revision: 4, Former: 3}
 	e, any := Next(a, World{})
-	if !any || e.Kind != Refused || !strings.Contains(e.Reason, "no agent of zone eu is connected") {
+	if !any || e.Kind != Refused || !strings.Contains(e.Reason, "no agent is connected for zone eu") {
 		t.Errorf("%+v", e)
 	}
 	if e, any := Next(a, World{Agents: []store.Agent{agent("agent", "eu", "*")}}); any {

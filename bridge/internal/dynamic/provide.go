@@ -129,7 +129,7 @@ func (s *Service) note(m *session, row store.Dynamic, problem string) {
 		return
 	}
 	if problem != "" {
-		s.o.Log.Warn("agent does not serve a dynamic account", "account", row.Name, "revision", row.Revision,
+		s.o.Log.Warn("agent cannot serve dynamic account", "account", row.Name, "revision", row.Revision,
 			"agent", m.Agent.GetName(), "reason", problem)
 	}
 	s.hear(said)
@@ -215,7 +215,7 @@ func (s *Service) provide(ctx context.Context) error {
 	for name, sessions := range due {
 		plain, err := s.o.Key.Open(store.SecretPrefix+name, sealed[name])
 		if err != nil && len(sealed[name]) > 0 {
-			s.o.Log.Error("kubeconfig cannot be opened", "account", name, "error", err)
+			s.o.Log.Error("failed to decrypt kubeconfig", "account", name, "error", err)
 		}
 		s.give(name, revisions[name], plain, err, sessions)
 	}
@@ -283,9 +283,9 @@ func (s *Service) give(name string, revision uint64, kubeconfig []byte, problem 
 		reason := beyond(m.Agent, kubeconfig)
 		switch {
 		case errors.Is(problem, identity.ErrWrongKey):
-			reason = "the kubeconfig was sealed with another key than those of the bridge's keyFile"
+			reason = "the kubeconfig was encrypted with a key that is not in the bridge's keyFile"
 		case problem != nil:
-			reason = "the kubeconfig cannot be opened"
+			reason = "cannot decrypt the kubeconfig"
 		}
 		if reason != "" {
 			s.note(m, row, reason)

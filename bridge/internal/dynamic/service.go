@@ -130,7 +130,7 @@ func (s *Service) Run(ctx context.Context) error {
 		registry := s.o.Registry.Changed()
 		again, err := s.turn(ctx, &r, ticked)
 		if err != nil && ctx.Err() == nil && !failing {
-			s.o.Log.Warn("dynamic accounts stay as they are, the database cannot be asked", "error", err)
+			s.o.Log.Warn("cannot reconcile dynamic accounts: database query failed", "error", err)
 		}
 		failing, ticked = err != nil, false
 		if again && err == nil {

@@ -211,7 +211,7 @@ func TestWhatAnotherBridgeDecidedAMomentAgoHoldsForAgentsThatComeNow(t *testing.
 		}
 		return verdicts[0].GetReason()
 	}
-	for name, want := range map[string]string{"deleted": "not known any more", "deactivated": "is INACTIVE",
+	for name, want := range map[string]string{"deleted": "no longer exists", "deactivated": "is INACTIVE",
 		"leaving": "is DELETING", "activated": ""} {
 		if got := declare(name); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: %q, want %q", name, got, want)

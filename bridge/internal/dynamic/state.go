@@ -136,7 +136,7 @@ const (
 )
 
 // ErrNotNow says that a person's wish does not go with the account's state.
-var ErrNotNow = errors.New("not now")
+var ErrNotNow = errors.New("operation not allowed")
 
 // Result is what an event brought about.
 type Result struct {
@@ -154,9 +154,9 @@ func Step(a Account, e Event) (Result, error) {
 	m, known := table[a.State][e.Kind]
 	switch {
 	case !known:
-		return Result{}, fmt.Errorf("account %q: no rule for %q in state %q", a.Name, e.Kind, a.State)
+		return Result{}, fmt.Errorf("account %q: no transition for event %q in state %q", a.Name, e.Kind, a.State)
 	case m.refuse != "":
-		return Result{}, fmt.Errorf("account %q is %s: %s: %w", a.Name, a.State, m.refuse, ErrNotNow)
+		return Result{}, fmt.Errorf("%w: account %q is %s; %s", ErrNotNow, a.Name, a.State, m.refuse)
 	case m.to == "":
 		return Result{Account: a}, nil
 	case (e.Kind == Served || e.Kind == Refused) && e.Revision != a.Revision &&

@@ -38,11 +38,11 @@ func TestTheTableIsDocumentedAsItIs(t *testing.T) {
 		for _, kind := range Kinds() {
 			switch m := table[state][kind]; {
 			case m.refuse != "":
-				b.WriteString(" refused |")
+				b.WriteString(" rejected |")
 			case m.to == "":
 				b.WriteString(" |")
 			case m.to == state:
-				b.WriteString(" stays |")
+				b.WriteString(" same state |")
 			default:
 				fmt.Fprintf(&b, " %s |", m.to)
 			}

@@ -16,8 +16,8 @@ type move struct {
 }
 
 const (
-	leaving  = "it is on its way out of Clouddriver; wait until it is INACTIVE"
-	vanished = "it is being deleted; add it again when it is gone"
+	leaving  = "wait until it is INACTIVE"
+	vanished = "wait until the deletion completes, then add the account again"
 )
 
 // table is the whole life of an account: README.md shows it, and a test compares the two. A missing
@@ -226,7 +226,7 @@ func elsewhere(a *Account, e Event) time.Duration {
 }
 
 func late(a *Account, _ Event) time.Duration {
-	return elsewhere(a, Event{Reason: fmt.Sprintf("%s: no agent declared it within %s", a.Place, ActivateTime)})
+	return elsewhere(a, Event{Reason: fmt.Sprintf("%s: no agent accepted the account within %s", a.Place, ActivateTime)})
 }
 
 // again tries all places anew.
@@ -247,7 +247,7 @@ func fail(a *Account, e Event) time.Duration {
 
 // keepFormer: the new revision is not taken, the former one goes on.
 func keepFormer(a *Account, e Event) time.Duration {
-	a.Reason = "the last change is not in force, what was before still is: " + e.Reason
+	a.Reason = "the last change was not applied, and the previous revision is still active: " + e.Reason
 	return never
 }
 

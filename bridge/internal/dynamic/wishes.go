@@ -15,19 +15,19 @@ import (
 
 // Errors of wishes. Their texts are for people.
 var (
-	ErrUnknown = errors.New("no such dynamic account")
-	ErrExists  = errors.New("the account exists")
+	ErrUnknown = errors.New("dynamic account not found")
+	ErrExists  = errors.New("the account already exists")
 	// ErrTaken: a group has the name, or an account whose name differs only in case.
-	ErrTaken = errors.New("the name is taken")
+	ErrTaken = errors.New("the name is already in use")
 	// ErrOwn: an agent's own file has an account of that name.
-	ErrOwn = errors.New("an agent has the account in its own configuration")
+	ErrOwn = errors.New("the account is already defined in an agent configuration")
 	// ErrPlace: no agent could serve it in the zone that is wanted.
-	ErrPlace = errors.New("the account stays where it is")
+	ErrPlace = errors.New("the account was not moved")
 	// ErrReference: a new account's kubeconfig refers to one that is not there.
 	ErrReference = errors.New(
-		"kubeconfigContents: refers to the sealed kubeconfig of an account that is not there; put the kubeconfig itself there")
+		"kubeconfigContents: references the encrypted kubeconfig of an account that does not exist; provide the kubeconfig itself")
 	// ErrNotYet: the bridge has just started or cannot reach its database.
-	ErrNotYet = errors.New("the dynamic accounts are not known yet")
+	ErrNotYet = errors.New("dynamic accounts have not been loaded yet")
 )
 
 // Wish is what somebody wants with one account.
@@ -81,7 +81,7 @@ func (s *Service) Add(ctx context.Context, w Wish, d Definition, activate bool) 
 		}
 		if errors.Is(err, store.ErrTaken) {
 			return row, fmt.Errorf(
-				"account %q differs only in case from one that is there, and Clouddriver's tables cannot keep the two apart: choose another name: %w", d.Name, ErrTaken)
+				"account %q: %w with different capitalization, and Clouddriver's tables are case-insensitive; choose another name", d.Name, ErrTaken)
 		}
 		return row, err
 	}
@@ -105,7 +105,7 @@ func (s *Service) free(name string) error {
 	case exists:
 		return fmt.Errorf("account %q: %w", name, ErrExists)
 	case there && known.Declared.GetDynamic() == 0:
-		return fmt.Errorf("account %q: %w (agent %s): take it out there first, or choose another name", name, ErrOwn,
+		return fmt.Errorf("account %q: %w (agent %s); remove it from that configuration first, or choose another name", name, ErrOwn,
 			known.Agent)
 	}
 	return nil
@@ -188,7 +188,7 @@ func (s *Service) change(ctx context.Context, w Wish, name string, e Event,
 			return next, nil
 		}
 	}
-	return store.Dynamic{}, fmt.Errorf("account %q changes all the time, try again", name)
+	return store.Dynamic{}, fmt.Errorf("account %q is being modified concurrently; try again", name)
 }
 
 // movable says why an account that is served must not get another zone: nobody would serve it. While no agent at all is

@@ -106,7 +106,7 @@ func (s *Service) trail(ctx context.Context, who string, kind Kind, before, afte
 	if before.State == after.State && before.Reason == after.Reason && kind == Due {
 		return // a bridge goes on with what it does
 	}
-	s.o.Log.Info("dynamic account", "account", before.Name, "event", string(kind), "from", before.State,
+	s.o.Log.Info("dynamic account updated", "account", before.Name, "event", string(kind), "from", before.State,
 		"to", after.State, "place", after.Place, "revision", after.Revision, "reason", after.Reason, "actor", who)
 	detail := before.State + " → " + after.State + " revision=" + strconv.FormatUint(after.Revision, 10)
 	if after.Place != "" {
@@ -125,7 +125,7 @@ func (s *Service) trail(ctx context.Context, who string, kind Kind, before, afte
 		Outcome: clip.Text(outcome, 1024),
 	}
 	if err := s.o.Store.PutAudit(ctx, entry); err != nil {
-		s.o.Log.Warn("the audit trail could not be written; this entry is in the log alone", "account", before.Name,
+		s.o.Log.Warn("failed to write to the audit trail; the entry is recorded only in this log", "account", before.Name,
 			"error", err)
 	}
 }

@@ -102,7 +102,7 @@ func (s *Syncer) Run(ctx context.Context) error {
 				continue
 			}
 			if absent == attempts {
-				s.o.Log.Info("there is no Fiat to be told of changed accounts", "fiat", s.o.URL)
+				s.o.Log.Info("Fiat not found; skipping role sync", "fiat", s.o.URL)
 			}
 			known, left = now, ""
 			continue
@@ -110,7 +110,7 @@ func (s *Syncer) Run(ctx context.Context) error {
 		absent = 0
 		if err != nil {
 			if !failing {
-				s.o.Log.Warn("fiat cannot be told of changed accounts, trying on", "fiat", s.o.URL,
+				s.o.Log.Warn("failed to sync Fiat roles; will retry", "fiat", s.o.URL,
 					"error", err.Error())
 			}
 			failing = true
@@ -202,6 +202,6 @@ func (s *Syncer) sync(ctx context.Context) (told bool, err error) {
 		return false, fmt.Errorf("POST %s/roles/sync: %s: %s", s.o.URL, answer.Status,
 			strings.Join(strings.Fields(string(body)), " "))
 	}
-	s.o.Log.Info("fiat was told of changed accounts", "fiat", s.o.URL)
+	s.o.Log.Info("synced Fiat roles after account changes", "fiat", s.o.URL)
 	return true, nil
 }

@@ -209,7 +209,7 @@ func TestWhereThereIsNoFiatABridgeSaysSoOnceAndStopsCalling(t *testing.T) {
 		p.set(true, account("three"))
 		p.call()
 	})
-	if log := p.log.String(); strings.Count(log, "there is no Fiat") != 1 || strings.Contains(log, "level=WARN") {
+	if log := p.log.String(); strings.Count(log, "Fiat not found") != 1 || strings.Contains(log, "level=WARN") {
 		t.Errorf("the log has\n%s", log)
 	}
 }

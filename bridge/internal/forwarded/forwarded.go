@@ -82,13 +82,13 @@ func New(r prometheus.Registerer) *Store {
 			Namespace: "fairlead",
 			Subsystem: "bridge",
 			Name:      "forwarded_metrics_refused_total",
-			Help:      "Agents' metrics that were not taken: too many, too large, not theirs, or unreadable.",
+			Help:      "Agent metrics rejected because they were too many, too large, malformed or not agent metrics.",
 		}),
 		contested: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "fairlead",
 			Subsystem: "bridge",
 			Name:      "forwarded_metrics_contested_total",
-			Help:      "Agents' metrics that were left out, because most other agents give the name another type.",
+			Help:      "Agent metrics dropped because most other agents report the same name with a different type.",
 		}),
 	}
 	if r != nil {
@@ -101,13 +101,13 @@ func New(r prometheus.Registerer) *Store {
 func (s *Store) Put(from Agent, text []byte) error {
 	if len(text) > MaximumBytes {
 		s.refused.Inc()
-		return fmt.Errorf("%d bytes of metrics; at most %d are taken", len(text), MaximumBytes)
+		return fmt.Errorf("metrics are too large (%d bytes, maximum %d)", len(text), MaximumBytes)
 	}
 	parser := expfmt.NewTextParser(model.LegacyValidation)
 	parsed, err := parser.TextToMetricFamilies(bytes.NewReader(text))
 	if err != nil {
 		s.refused.Inc()
-		return fmt.Errorf("metrics cannot be read: %w", err)
+		return fmt.Errorf("cannot parse metrics: %w", err)
 	}
 	families := make([]*dto.MetricFamily, 0, len(parsed))
 	for _, f := range parsed {
@@ -126,11 +126,11 @@ func (s *Store) Put(from Agent, text []byte) error {
 	from.Name = clean(from.Name)
 	if !s.hold(held{from, kept}) {
 		s.refused.Inc()
-		return fmt.Errorf("metrics of %d agents are held already", s.limit)
+		return fmt.Errorf("the bridge already stores metrics for the maximum of %d agents", s.limit)
 	}
 	if left > 0 {
 		s.refused.Add(float64(left))
-		return fmt.Errorf("%d of %d metrics were not taken", left, len(families))
+		return fmt.Errorf("%d of %d metrics were rejected", left, len(families))
 	}
 	return nil
 }

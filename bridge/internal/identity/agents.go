@@ -51,7 +51,8 @@ func (a *Agents) Identify(ctx context.Context, s Shown) (Identity, error) {
 	case LooksLikeJWT(s.Token):
 		if a.c.ServiceAccounts == nil {
 			return Identity{}, refused(
-				"the agent shows a Kubernetes service-account token, and this bridge has no rule for such tokens: set agents.serviceAccounts, or give the agent an enrolment token")
+				"the agent presented a Kubernetes service account token, but this bridge has no rules for service account tokens; " +
+					"set agents.serviceAccounts, or give the agent an enrollment token")
 		}
 		return a.c.ServiceAccounts.Identify(ctx, s.Token)
 	case s.Token != "":
@@ -83,7 +84,8 @@ func (a *Agents) certificate(ctx context.Context, chain []*x509.Certificate, now
 	}
 	if a.c.Given == nil {
 		return Identity{}, refused(
-			"the client certificate %s is of another CA (%s) than the bridges', and this bridge takes no others: set agents.tls.clientCaFile and agents.certificates, or let the agent enrol with a token",
+			"the client certificate %s was issued by an untrusted CA (%s); "+
+				"set agents.tls.clientCaFile and agents.certificates to trust that CA, or enroll the agent with a token",
 			Subject(leaf.RawSubject), Subject(leaf.RawIssuer))
 	}
 	if err := a.c.Given.verify(chain, now); err != nil {
@@ -92,7 +94,8 @@ func (a *Agents) certificate(ctx context.Context, chain []*x509.Certificate, now
 	patterns := patternsFor(a.c.Certificates, leaf)
 	if len(patterns) == 0 {
 		return Identity{}, refused(
-			"no rule of agents.certificates is about the client certificate %s, issued by %s: add one, or give the agent another certificate (clouddriver.tls.clientCertFile)", Subject(leaf.RawSubject), Subject(leaf.RawIssuer))
+			"no rule in agents.certificates matches the client certificate %s, issued by %s; "+
+				"add a rule, or give the agent another certificate (clouddriver.tls.clientCertFile)", Subject(leaf.RawSubject), Subject(leaf.RawIssuer))
 	}
 	return Identity{
 		Name:     "certificate " + clip.Bytes(Subject(leaf.RawSubject), 200),
@@ -126,7 +129,7 @@ var (
 	ofAgents = owner{cas: "agents.tls.clientCaFile",
 		another: "give the agent another certificate (clouddriver.tls.clientCertFile)"}
 	ofPlugins = owner{cas: "plugin.tls.clientCaFile",
-		another: "give the plugin another certificate (certificateFile; \"fairlead plugin certificate\" makes one)"}
+		another: `give the plugin another certificate (create one with "fairlead plugin certificate" and set certificateFile)`}
 )
 
 // unfit words why a certificate is not taken.
@@ -136,14 +139,14 @@ func unfit(c *x509.Certificate, err error, now time.Time, of owner) string {
 	name := Subject(c.RawSubject)
 	switch {
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && now.Before(c.NotBefore):
-		return fmt.Sprintf("%s is good from %s on only, and this bridge's clock says %s: set the clocks by NTP", name,
+		return fmt.Sprintf("%s is not valid until %s (bridge time: %s); synchronize the clocks with NTP", name,
 			stamp(c.NotBefore), stamp(now))
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return fmt.Sprintf("%s has expired at %s, and this bridge's clock says %s: %s, or if a clock is wrong, set it by NTP", name, stamp(c.NotAfter), stamp(now), of.another)
+		return fmt.Sprintf("%s expired at %s (bridge time: %s); %s, or synchronize the clocks with NTP", name, stamp(c.NotAfter), stamp(now), of.another)
 	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
-		return fmt.Sprintf("%s is not for clients: its extended key usage lacks clientAuth; %s", name, of.another)
+		return fmt.Sprintf("%s is not valid for client authentication (no clientAuth extended key usage); %s", name, of.another)
 	case errors.As(err, &unknown):
-		return fmt.Sprintf("%s is of a CA (%s) that is neither the bridges' nor in %s: add the CA there, or %s", name,
+		return fmt.Sprintf("%s was issued by an untrusted CA (%s); add the CA to %s, or %s", name,
 			Subject(c.RawIssuer), of.cas, of.another)
 	}
 	return fmt.Sprintf("%s: %v; %s", name, err, of.another)

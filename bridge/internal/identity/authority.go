@@ -50,7 +50,7 @@ func LoadAuthority(ctx context.Context, secrets Secrets, key *Key) (*Authority, 
 	}
 	if !found {
 		if sealed, err = makeAuthority(key, time.Now()); err != nil {
-			return nil, fmt.Errorf("make the certificate authority: %w", err)
+			return nil, fmt.Errorf("generate CA: %w", err)
 		}
 		if sealed, err = secrets.OfferSecret(ctx, authoritySecret, sealed); err != nil {
 			return nil, err
@@ -73,8 +73,9 @@ func openAuthority(key *Key, sealed []byte) (*Authority, error) {
 	text, err := key.Open(authoritySecret, sealed)
 	if errors.Is(err, ErrWrongKey) {
 		return nil, fmt.Errorf(
-			"the database's certificate authority was sealed with another key file: give this bridge the key file of the other bridges. "+
-				"If it is lost, docs/runbooks/lost-key.md says what to do: row %q of table fairlead_secret has to go, the next start makes a new authority, and every agent needs its new pin. (%w)", authoritySecret, err)
+			"the CA in the database was encrypted with a different key; "+
+				"give this bridge the same key file as the other bridges. "+
+				"If the key is lost, follow docs/runbooks/lost-key.md: delete row %q from table fairlead_secret, restart to generate a new CA, and give every agent the new pin (%w)", authoritySecret, err)
 	}
 	if err != nil {
 		return nil, err
@@ -180,7 +181,7 @@ func (s *renewing) get(now time.Time) (*tls.Certificate, error) {
 	}
 	made, err := s.issue(now)
 	if err != nil {
-		return nil, fmt.Errorf("make the bridge's certificate: %w", err)
+		return nil, fmt.Errorf("issue bridge certificate: %w", err)
 	}
 	s.current, s.renew = made, now.Add(serverLife*2/3)
 	return made, nil

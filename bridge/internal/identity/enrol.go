@@ -54,14 +54,14 @@ type Enrolled struct {
 
 // errNotKept says that a token for a number of agents is shown by one that would need it again at its next start.
 var errNotKept = errors.New(
-	"this enrolment token is for a number of agents, and this agent forgets its certificate when it stops, so that it could not come back: " +
-		"let it keep the certificate (clouddriver.auth.certificateFile or certificateSecret), or use a token that was made without --uses")
+	"this enrollment token has limited uses, but the agent does not persist its certificate and could not reconnect after a restart; " +
+		"set clouddriver.auth.certificateFile or certificateSecret, or use a token created without --uses")
 
 // Enrol exchanges a token, or a certificate that is renewed by its own key, for a new certificate.
 func (a *Agents) Enrol(ctx context.Context, e Enrolment) (Enrolled, error) {
 	authority := a.c.Authority()
 	if authority == nil {
-		return Enrolled{}, fmt.Errorf("%w: the bridge has just started", ErrUnavailable)
+		return Enrolled{}, fmt.Errorf("%w: the bridge is still starting", ErrUnavailable)
 	}
 	request, err := parseRequest(e.Request)
 	if err != nil {
@@ -86,7 +86,7 @@ func (a *Agents) Enrol(ctx context.Context, e Enrolment) (Enrolled, error) {
 	now := time.Now()
 	der, err := authority.issueAgent(id.TokenID, request.PublicKey, now)
 	if err != nil {
-		return Enrolled{}, fmt.Errorf("make the agent's certificate: %w", err)
+		return Enrolled{}, fmt.Errorf("issue agent certificate: %w", err)
 	}
 	return Enrolled{Identity: id, Certificates: [][]byte{der, authority.certificate.Raw}, Lifetime: agentLife}, nil
 }
@@ -100,14 +100,14 @@ func (a *Agents) renews(ctx context.Context, authority *Authority, der []byte,
 	}
 	c, err := x509.ParseCertificate(der)
 	if err != nil {
-		return Identity{}, refused("the certificate to renew cannot be read: %v", err)
+		return Identity{}, refused("cannot parse the certificate to renew: %v", err)
 	}
 	tokenID, err := authority.holder(c, agentHost, c.NotBefore.Add(time.Second))
 	if err != nil {
-		return Identity{}, refused("the certificate to renew is not one that these bridges gave: %v", err)
+		return Identity{}, refused("cannot verify the certificate to renew: %v", err)
 	}
 	if string(c.RawSubjectPublicKeyInfo) != string(request.RawSubjectPublicKeyInfo) {
-		return Identity{}, refused("the certificate to renew belongs to another key than the request")
+		return Identity{}, refused("the certificate to renew does not match the key in the signing request")
 	}
 	return a.c.Tokens.Behind(ctx, tokenID)
 }
@@ -117,25 +117,25 @@ const maximumRequest = limits.CertificateRequestBytes
 
 func parseRequest(der []byte) (*x509.CertificateRequest, error) {
 	if len(der) > maximumRequest {
-		return nil, fmt.Errorf("csr: has %d bytes, at most %d are taken", len(der), maximumRequest)
+		return nil, fmt.Errorf("csr: too large (%d bytes, maximum %d)", len(der), maximumRequest)
 	}
 	request, err := x509.ParseCertificateRequest(der)
 	if err != nil {
-		return nil, errors.New("csr: is not a certificate request (PKCS #10, DER)")
+		return nil, errors.New("csr: not a valid certificate signing request (PKCS #10, DER)")
 	}
 	switch key := request.PublicKey.(type) {
 	case *ecdsa.PublicKey, ed25519.PublicKey:
 	case *rsa.PublicKey:
 		if bits := key.N.BitLen(); bits < rsaMinimum || bits > proof.MaximumRSA {
-			return nil, fmt.Errorf("csr: an RSA key of %d bits is not taken, it must have %d to %d", bits, rsaMinimum,
+			return nil, fmt.Errorf("csr: unsupported RSA key size of %d bits; must be between %d and %d", bits, rsaMinimum,
 				proof.MaximumRSA)
 		}
 	default:
-		return nil, fmt.Errorf("csr: keys of type %T are not taken", request.PublicKey)
+		return nil, fmt.Errorf("csr: unsupported key type %T", request.PublicKey)
 	}
 	// Only now: the time that a signature takes grows with the square of the key.
 	if err := request.CheckSignature(); err != nil {
-		return nil, errors.New("csr: its signature is not by its key")
+		return nil, errors.New("csr: the signature does not match the public key")
 	}
 	return request, nil
 }
@@ -165,7 +165,7 @@ func (a *Authority) issueClient(kind, tokenID string, key any, life time.Duratio
 }
 
 // errNotOurs says that the authority has not made a certificate.
-var errNotOurs = errors.New("it is not of the bridges' CA")
+var errNotOurs = errors.New("not issued by the built-in CA")
 
 // holder returns the token behind a certificate of the authority, which must be that of an agent or a plugin, as kind
 // says.
@@ -186,14 +186,14 @@ func (a *Authority) holder(c *x509.Certificate, kind string, now time.Time) (tok
 			return id, nil
 		}
 	}
-	return "", fmt.Errorf("it is not that of %s", article(kind))
+	return "", fmt.Errorf("not issued to %s", article(kind))
 }
 
 func article(kind string) string {
 	if kind == agentHost {
 		return "an agent"
 	}
-	return "a plugin: \"fairlead plugin certificate\" makes one"
+	return `a plugin (see "fairlead plugin certificate")`
 }
 
 // redemption words why a token gave nothing.
@@ -208,7 +208,8 @@ func redemption(id string, r store.Redemption, uses int) error {
 	case store.RedeemUsedUp:
 		return &Refusal{closed: true,
 			Reason: fmt.Sprintf(
-				"the enrolment token %s was used by %d agents already, as many as it is for: make another one with \"fairlead token create --accounts PATTERN\" and put it where the agent's clouddriver.auth.tokenFile points", id, uses)}
+				"the enrollment token %s has reached its limit of %d uses; "+
+					`create a new token with "fairlead token create --accounts PATTERN" and save it in the agent's clouddriver.auth.tokenFile`, id, uses)}
 	}
 	return ErrUnauthenticated
 }

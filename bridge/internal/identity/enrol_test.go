@@ -114,28 +114,29 @@ func enrolment(t *testing.T, d, anothers *storetest.DB) {
 	}{
 		"another key": {
 			second(bridge.Enrol(ctx, identity.Enrolment{Certificate: enrolled.Certificates[0],
-				Request: csr(t, ecKey(t))})), "belongs to another key"},
+				Request: csr(t, ecKey(t))})), "does not match the key"},
 		"the CA's own": {
 			second(bridge.Enrol(ctx, identity.Enrolment{Certificate: enrolled.Certificates[1], Request: csr(t, key)})),
-			"not one that these bridges gave"},
+			"cannot verify the certificate to renew"},
 		"another install's": {
 			second(other.Enrol(ctx, identity.Enrolment{Certificate: otherChain[0], Request: csr(t, key)})),
-			"not one that these bridges gave"},
+			"cannot verify the certificate to renew"},
 		"no certificate": {
 			second(bridge.Enrol(ctx, identity.Enrolment{Certificate: []byte("x"), Request: csr(t, key)})),
-			"cannot be read"},
+			"cannot parse the certificate"},
 		"no request": {second(bridge.Enrol(ctx, identity.Enrolment{Token: token, Request: []byte("x")})),
-			"is not a certificate request"},
+			"not a valid certificate signing request"},
 		"a short key": {second(bridge.Enrol(ctx, identity.Enrolment{Token: token, Request: csr(t, small)})),
-			"an RSA key of 1024 bits is not taken"},
+			"unsupported RSA key size of 1024 bits"},
 		"a huge request": {
 			second(bridge.Enrol(ctx, identity.Enrolment{Token: token, Request: make([]byte, 1<<20)})),
-			"csr: has 1048576 bytes"},
+			"csr: too large (1048576 bytes"},
 		"nothing": {second(bridge.Enrol(ctx, identity.Enrolment{Request: csr(t, key)})),
 			"missing, unknown"},
 		"a wrong token": {second(bridge.Enrol(ctx, identity.Enrolment{Token: "flt_wrong", Request: csr(t, key)})),
 			"missing, unknown"},
-		"another's at a stop": {second(other.Identify(ctx, identity.Shown{Certificates: chain})), "is of another CA"},
+		"another's at a stop": {second(other.Identify(ctx, identity.Shown{Certificates: chain})),
+			"issued by an untrusted CA"},
 	} {
 		if c.err == nil || !errors.Is(c.err, identity.ErrUnauthenticated) || !strings.Contains(c.err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, c.err, c.want)
@@ -168,12 +169,12 @@ func oneKey(t *testing.T, d *storetest.DB) {
 		t.Fatal(err)
 	}
 	if _, err := bridge.Identify(ctx, identity.Shown{Token: token}); err == nil ||
-		!strings.Contains(err.Error(), "has to be exchanged") {
+		!strings.Contains(err.Error(), "must be exchanged") {
 		t.Errorf("shown by itself: %v", err)
 	}
 	first := csr(t, ecKey(t))
 	if _, err := bridge.Enrol(ctx, identity.Enrolment{Token: token, Request: first}); err == nil ||
-		!strings.Contains(err.Error(), "forgets its certificate") {
+		!strings.Contains(err.Error(), "does not persist its certificate") {
 		t.Errorf("an agent that keeps nothing: %v", err)
 	}
 	for range 2 {
@@ -184,7 +185,7 @@ func oneKey(t *testing.T, d *storetest.DB) {
 	}
 	if _, err := bridge.Enrol(ctx, identity.Enrolment{Token: token, Request: csr(t, ecKey(t)),
 		Kept: true}); err == nil ||
-		!strings.Contains(err.Error(), "was used by 1 agents") {
+		!strings.Contains(err.Error(), "has reached its limit of 1 uses") {
 		t.Errorf("another key: %v", err)
 	}
 	// Its time was for the first coming: who has come stays.

@@ -47,7 +47,7 @@ func (t *Tokens) Run(ctx context.Context) error {
 	var last look
 	for {
 		if err := t.poll(ctx, &last); err != nil && ctx.Err() == nil {
-			t.log.Debug("tokens could not be read", "error", err)
+			t.log.Debug("failed to read tokens", "error", err)
 			// Without the database, time goes on.
 			t.mu.Lock()
 			t.expire(time.Now())

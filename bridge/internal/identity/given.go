@@ -43,7 +43,7 @@ func (g *Given) verify(chain []*x509.Certificate, now time.Time) error {
 func (g *Given) revoked(way []*x509.Certificate) error {
 	for _, c := range way {
 		if since, revoked := g.Revoked.Since(c); revoked {
-			return fmt.Errorf("its CA (%s) revoked serial number %s at %s", Subject(c.RawIssuer),
+			return fmt.Errorf("revoked by its CA (%s), serial number %s, at %s", Subject(c.RawIssuer),
 				c.SerialNumber.Text(16), stamp(since))
 		}
 	}
@@ -79,17 +79,17 @@ func (g *Given) watch(chain []*x509.Certificate, believed time.Time, of owner) f
 // Problems says what is wrong with the files, which keys of the configuration name.
 func (g *Given) Problems(casKey, listsKey string) (list []string) {
 	if err := g.CAs.Problem(); err != nil {
-		list = append(list, fmt.Sprintf("the present content of %s is not in use, the former is: %v", casKey, err))
+		list = append(list, fmt.Sprintf("cannot reload %s, so the previous contents are still in use: %v", casKey, err))
 	}
 	if g.Revoked == nil {
 		return list
 	}
 	if err := g.Revoked.Problem(); err != nil {
-		list = append(list, fmt.Sprintf("the present content of %s is not in use, the former is: %v", listsKey, err))
+		list = append(list, fmt.Sprintf("cannot reload %s, so the previous contents are still in use: %v", listsKey, err))
 	}
 	if next := g.Revoked.NextUpdate(); !next.IsZero() && time.Now().After(next) {
 		list = append(list, fmt.Sprintf(
-			"%s should have been renewed by %s: certificates that were revoked since are still believed", listsKey,
+			"%s was due for an update at %s; certificates revoked since then are still trusted", listsKey,
 			stamp(next)))
 	}
 	return list

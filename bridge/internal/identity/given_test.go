@@ -96,7 +96,7 @@ func TestARevokedCertificateOpensNothingAndWhatItOpenedEnds(t *testing.T) {
 			Certificates: []identity.CertificateRule{rule}})
 		if _, err := agents.Identify(t.Context(), identity.Shown{Certificates: holder(2)}); !errors.Is(err,
 			identity.ErrUnauthenticated) ||
-			!strings.Contains(err.Error(), "its CA (CN=CA) revoked serial number 2 at ") {
+			!strings.Contains(err.Error(), "revoked by its CA (CN=CA), serial number 2, at ") {
 			t.Errorf("a revoked one: %v", err)
 		}
 		who, err := agents.Identify(t.Context(), identity.Shown{Certificates: holder(3)})
@@ -109,7 +109,7 @@ func TestARevokedCertificateOpensNothingAndWhatItOpenedEnds(t *testing.T) {
 		}
 		revoke(2, 3)
 		if err := who.Recheck(); !errors.Is(err, identity.ErrUnauthenticated) ||
-			!strings.Contains(err.Error(), "revoked serial number 3") {
+			!strings.Contains(err.Error(), "serial number 3, at ") {
 			t.Errorf("it was revoked meanwhile: %v", err)
 		}
 		revoke()
@@ -120,12 +120,12 @@ func TestARevokedCertificateOpensNothingAndWhatItOpenedEnds(t *testing.T) {
 		saveCAs(t, cas, other)
 		time.Sleep(2 * time.Second)
 		if err := who.Recheck(); !errors.Is(err, identity.ErrUnauthenticated) ||
-			!strings.Contains(err.Error(), "neither the bridges' nor in agents.tls.clientCaFile") {
+			!strings.Contains(err.Error(), "add the CA to agents.tls.clientCaFile") {
 			t.Errorf("its CA was taken out: %v", err)
 		}
 		time.Sleep(2 * time.Minute)
 		if list := given.Problems("cas", "lists"); len(list) != 1 ||
-			!strings.Contains(list[0], "lists should have been renewed by") {
+			!strings.Contains(list[0], "lists was due for an update at") {
 			t.Errorf("problems: %q", list)
 		}
 	})
@@ -173,12 +173,12 @@ func TestPluginsAreKnownByTheirCertificates(t *testing.T) {
 		t.Fatal(err)
 	}
 	refuses("an agent", chainOf(t, enrolled.Certificates[0]),
-		`it is not that of a plugin: "fairlead plugin certificate" makes one`)
+		`not issued to a plugin (see "fairlead plugin certificate")`)
 	if _, err := agents.Identify(t.Context(), identity.Shown{Certificates: chain}); !errors.Is(err,
-		identity.ErrUnauthenticated) || !strings.Contains(err.Error(), "it is not that of an agent") {
+		identity.ErrUnauthenticated) || !strings.Contains(err.Error(), "not issued to an agent") {
 		t.Errorf("a plugin among agents: %v", err)
 	}
-	refuses("nothing", nil, "shows no client certificate")
+	refuses("nothing", nil, "presented no client certificate")
 	uri, _ := url.Parse("spiffe://prod.example/ns/spinnaker/sa/clouddriver")
 	caKey := ecKey(t)
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "CA"},
@@ -187,10 +187,10 @@ func TestPluginsAreKnownByTheirCertificates(t *testing.T) {
 	given := []*x509.Certificate{certified(t, &x509.Certificate{SerialNumber: big.NewInt(2),
 		Subject: pkix.Name{CommonName: "clouddriver"}, URIs: []*url.URL{uri}, NotAfter: time.Now().Add(time.Hour),
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}, ca, pluginKey, caKey)}
-	refuses("another CA", given, "is of another CA (CN=CA) than the bridges'")
+	refuses("another CA", given, "issued by an untrusted CA (CN=CA); set plugin.tls.clientCaFile")
 	plugins.Given = &identity.Given{CAs: caFile(t, ca)}
 	plugins.Names = []string{"spiffe://prod.example/ns/other/*"}
-	refuses("another name", given, "fits plugin.tls.clientNames")
+	refuses("another name", given, "matches plugin.tls.clientNames")
 	plugins.Names = []string{"spiffe://prod.example/ns/spinnaker/*"}
 	if who, err := plugins.Identify(t.Context(), given); err != nil || !who.Until.Equal(given[0].NotAfter) {
 		t.Errorf("a given certificate: %+v, %v", who, err)
@@ -201,7 +201,7 @@ func TestPluginsAreKnownByTheirCertificates(t *testing.T) {
 		URIs:        []*url.URL{{Scheme: "fairlead", Host: "plugin", Path: "/" + issued.ID}},
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
 	refuses("self-made", []*x509.Certificate{certified(t, self, self, pluginKey, pluginKey)},
-		"neither the bridges' nor")
+		"add the CA to plugin.tls.clientCaFile")
 
 	if err := tokens.Revoke(t.Context(), issued.ID); err != nil {
 		t.Fatal(err)
@@ -216,9 +216,9 @@ func TestPluginsAreKnownByTheirCertificates(t *testing.T) {
 	for want, c := range map[string]struct {
 		csr  []byte
 		life time.Duration
-	}{"csr: is not a certificate request": {[]byte("x"), 0},
-		"ttl: 1m0s is not between": {csr(t, pluginKey), time.Minute},
-		"ttl: 87600h0m0s is not":   {csr(t, pluginKey), 87600 * time.Hour}} {
+	}{"csr: not a valid certificate signing request": {[]byte("x"), 0},
+		"ttl: 1m0s must be between":       {csr(t, pluginKey), time.Minute},
+		"ttl: 87600h0m0s must be between": {csr(t, pluginKey), 87600 * time.Hour}} {
 		if _, err := plugins.Issue(t.Context(), c.csr, c.life, ""); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}

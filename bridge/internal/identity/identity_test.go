@@ -48,7 +48,7 @@ func TestKeyFileIsMadeOnceAndReadableByItsOwnerAlone(t *testing.T) {
 		t.Errorf("mode %v, %v", info.Mode(), err)
 	}
 	before, _ := os.ReadFile(file)
-	if err := identity.CreateKey(file); err == nil || !strings.Contains(err.Error(), "stays as it is") {
+	if err := identity.CreateKey(file); err == nil || !strings.Contains(err.Error(), "was not overwritten") {
 		t.Errorf("made again: %v", err)
 	}
 	if after, _ := os.ReadFile(file); string(after) != string(before) {
@@ -65,7 +65,7 @@ func TestWrongKeyFilesAreRefusedWithWhatToDo(t *testing.T) {
 	for file, want := range map[string]string{
 		"":                           `"fairlead-bridge key create FILE"`,
 		filepath.Join(dir, "absent"): `"fairlead-bridge key create ` + filepath.Join(dir, "absent"),
-		short:                        "does not hold 32 bytes",
+		short:                        "must be 32 base64-encoded bytes",
 		dir:                          "is a directory",
 	} {
 		if _, err := identity.ReadKey(file); err == nil || !strings.Contains(err.Error(), want) ||
@@ -81,7 +81,7 @@ func TestKeyThatEveryUserMayReadIsRefusedButForOneInASecretsVolume(t *testing.T)
 		t.Fatal(err)
 	}
 	if _, err := identity.ReadKey(file); err == nil ||
-		!strings.Contains(err.Error(), "every user may read it (mode 0644)") {
+		!strings.Contains(err.Error(), "is world-readable (mode 0644)") {
 		t.Errorf("a file of mode 0644: %v", err)
 	}
 	link := filepath.Join(t.TempDir(), "key")
@@ -206,7 +206,7 @@ func wrongKey(t *testing.T, d *storetest.DB) {
 		t.Fatal(err)
 	}
 	if _, err := identity.LoadAuthority(t.Context(), s, other); !errors.Is(err, identity.ErrWrongKey) ||
-		!strings.Contains(err.Error(), "key file of the other bridges") {
+		!strings.Contains(err.Error(), "same key file as the other bridges") {
 		t.Error(err)
 	}
 }

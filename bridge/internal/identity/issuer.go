@@ -41,10 +41,10 @@ type TokenRule struct {
 // Check tells what is wrong with a rule.
 func (r *TokenRule) Check() error {
 	if u, err := url.Parse(r.Issuer); err != nil || r.Issuer == "" || u.Scheme == "" {
-		return fmt.Errorf("issuer: %q is not the address that tokens carry as \"iss\"", r.Issuer)
+		return fmt.Errorf(`issuer: %q must be the URL in the tokens' "iss" claim`, r.Issuer)
 	}
 	if r.Audience == "" {
-		return errors.New("audience: is not set; without it a token made for another service would be taken here")
+		return errors.New("audience: required setting is missing; without an audience, tokens issued for other services would be accepted")
 	}
 	given := 0
 	for _, s := range []string{r.JWKSFile, r.JWKS, r.JWKSURL} {
@@ -53,17 +53,17 @@ func (r *TokenRule) Check() error {
 		}
 	}
 	if given > 1 {
-		return errors.New("jwks, jwksFile, jwksURL: give one of them")
+		return errors.New("jwks, jwksFile and jwksURL are mutually exclusive")
 	}
 	if len(r.Values) == 0 {
-		return errors.New("nothing says whose tokens it is about; \"*\" is everybody whom the issuer knows")
+		return errors.New(`the rule must specify which tokens it matches; use "*" to match every token from the issuer`)
 	}
 	if r.Role != "" && !r.Role.known() {
-		return fmt.Errorf("role: %q is none of %s", r.Role, Roles)
+		return fmt.Errorf("role: %q must be one of %s", r.Role, Roles)
 	}
 	if r.Role == RoleViewer || r.Role == RoleOperator {
 		if len(r.Accounts) > 0 {
-			return fmt.Errorf("accounts: a %s has every account; leave them out", r.Role)
+			return fmt.Errorf("accounts: must be omitted for the %s role, which applies to all accounts", r.Role)
 		}
 		return nil
 	}
@@ -118,7 +118,7 @@ func newTokenRule(r TokenRule) (*tokenRule, error) {
 		}
 		pool := x509.NewCertPool()
 		if !pool.AppendCertsFromPEM(content) {
-			return nil, fmt.Errorf("caFile: %s: no PEM certificate in it", r.CAFile)
+			return nil, fmt.Errorf("caFile: no PEM certificate found in %s", r.CAFile)
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
 	}
@@ -175,7 +175,7 @@ func (r *tokenRule) ready(ctx context.Context) (*oidc.IDTokenVerifier, error) {
 	case r.asking <- struct{}{}:
 		defer func() { <-r.asking }()
 	case <-ctx.Done():
-		return nil, fmt.Errorf("the issuer has not answered yet: %w", ctx.Err())
+		return nil, fmt.Errorf("no response from the issuer yet: %w", ctx.Err())
 	}
 	if verifier, err := r.known(); verifier != nil || err != nil {
 		return verifier, err
@@ -250,14 +250,14 @@ func (s *Issuers) Identify(ctx context.Context, token string) (Identity, error) 
 		return Identity{}, unfit
 	case known:
 		return Identity{}, refused(
-			"no rule is about tokens of issuer %s with subject %s: add the subject to one (agents.serviceAccounts, admin.oidc)", issuer, clip.Bytes(subject, 200))
+			"no rule matches tokens from issuer %s with subject %s; add the subject to a rule in agents.serviceAccounts or admin.oidc", issuer, clip.Bytes(subject, 200))
 	}
-	return Identity{}, refused("tokens of issuer %q are not known here: no rule of this bridge names the issuer",
+	return Identity{}, refused("unknown token issuer %q: no rule in the bridge configuration matches the issuer",
 		clip.Bytes(issuer, 200))
 }
 
 func unfetched(issuer string, err error) error {
-	return fmt.Errorf("%w: the keys of issuer %s cannot be fetched: %w", ErrUnavailable, issuer, err)
+	return fmt.Errorf("%w: cannot fetch the keys of issuer %s: %w", ErrUnavailable, issuer, err)
 }
 
 // higher is the role that may more.
@@ -273,16 +273,17 @@ func (r *tokenRule) explain(err error, audiences []string) error {
 	var expired *oidc.TokenExpiredError
 	switch {
 	case errors.As(err, &expired):
-		return refused("the token of issuer %s has expired at %s, and this bridge's clock says %s: the file that it is read from is not renewed, or a clock is wrong and has to be set by NTP", r.Issuer, stamp(expired.Expiry), stamp(time.Now()))
+		return refused("the token from issuer %s expired at %s (bridge time: %s); "+
+			"check that the token file is being refreshed and that the clocks are synchronized with NTP", r.Issuer, stamp(expired.Expiry), stamp(time.Now()))
 	case strings.Contains(err.Error(), "before the nbf"):
-		return refused("the token of issuer %s is good from a later time on only than this bridge's clock says, which is %s: set the clocks by NTP", r.Issuer, stamp(time.Now()))
+		return refused("the token from issuer %s is not valid yet (bridge time: %s); synchronize the clocks with NTP", r.Issuer, stamp(time.Now()))
 	case strings.Contains(err.Error(), "audience"):
-		return refused("the token of issuer %s is for audience %s, the rule wants %q: set the audience of the projected token", r.Issuer, strings.Join(audiences, ", "), r.Audience)
+		return refused("the token from issuer %s has audience %s, but the rule requires %q; set the audience of the projected token", r.Issuer, strings.Join(audiences, ", "), r.Audience)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled),
 		strings.Contains(err.Error(), "fetching keys"):
 		return unfetched(r.Issuer, err)
 	}
-	return refused("the token of issuer %s is not good: its signature is by none of the issuer's keys, or it is damaged", r.Issuer)
+	return refused("the token from issuer %s is invalid: it is malformed or not signed by any of the issuer's keys", r.Issuer)
 }
 
 // fits tells whether a claim of a verified token is one that the rule is about.

@@ -39,7 +39,7 @@ func (k fixedKeys) VerifySignature(_ context.Context, token string) ([]byte, err
 			return payload, nil
 		}
 	}
-	return nil, errors.New("no key verifies it")
+	return nil, errors.New("no key matches the signature")
 }
 
 // fileKeys are read again when their file changes.
@@ -90,7 +90,7 @@ func (k *fileKeys) get() (*jose.JSONWebKeySet, error) {
 func parseKeys(content []byte) (*jose.JSONWebKeySet, error) {
 	var set jose.JSONWebKeySet
 	if err := json.Unmarshal(content, &set); err != nil {
-		return nil, errors.New("is not a JSON Web Key Set, as \"kubectl get --raw /openid/v1/jwks\" prints it")
+		return nil, errors.New(`not a valid JSON Web Key Set; expected the output of "kubectl get --raw /openid/v1/jwks"`)
 	}
 	// Only what verifies: a symmetric key in a file that is not secret would let everybody sign.
 	kept := set.Keys[:0]
@@ -100,7 +100,7 @@ func parseKeys(content []byte) (*jose.JSONWebKeySet, error) {
 		}
 	}
 	if set.Keys = kept; len(kept) == 0 {
-		return nil, errors.New("holds no public key")
+		return nil, errors.New("no public key found")
 	}
 	return &set, nil
 }
@@ -114,7 +114,7 @@ type sparing struct {
 // RoundTrip implements http.RoundTripper.
 func (s *sparing) RoundTrip(r *http.Request) (*http.Response, error) {
 	if !s.limit.Allow() {
-		return nil, errors.New("the issuer was asked a moment ago")
+		return nil, errors.New("requests to the issuer are rate limited")
 	}
 	return s.next.RoundTrip(r)
 }

@@ -51,7 +51,7 @@ type sealingKey struct {
 func ReadKey(file string) (*Key, error) {
 	if file == "" {
 		return nil, errors.New(
-			"keyFile: is not set. It seals what the bridges keep in the database. Make one with \"fairlead-bridge key create FILE\", give it to every bridge of this install, and set keyFile: FILE")
+			`keyFile: required setting is missing; create an encryption key with "fairlead-bridge key create FILE" and set keyFile to that file on every bridge`)
 	}
 	keys, err := readKeys(file)
 	if err != nil {
@@ -65,11 +65,11 @@ func readKeys(file string) ([]sealingKey, error) {
 	text, err := textfile.Secret(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf(
-			"%s does not exist. Make it with \"fairlead-bridge key create %s\", or copy it from another bridge of this install", file, shell.Word(file))
+			`%s does not exist; create it with "fairlead-bridge key create %s", or copy it from another bridge in this installation`, file, shell.Word(file))
 	}
 	if errors.Is(err, fs.ErrPermission) {
 		return nil, fmt.Errorf(
-			"%s: this process may not read it (it runs as user %d): make it the file's owner, or in Kubernetes set the pod's securityContext.fsGroup", file, os.Getuid())
+			"%s is not readable by user %d; change the file's owner, or in Kubernetes set the pod's securityContext.fsGroup", file, os.Getuid())
 	}
 	if err != nil {
 		return nil, err
@@ -80,7 +80,7 @@ func readKeys(file string) ([]sealingKey, error) {
 	}
 	if info.Mode().Perm()&0o007 != 0 && !inSecretVolume(file) {
 		return nil, fmt.Errorf(
-			"%s: every user may read it (mode %04o): chmod 0600 it, or in Kubernetes set defaultMode: 0440 of the Secret's volume", file, info.Mode().Perm())
+			"%s is world-readable (mode %04o); restrict it with chmod 0600, or in Kubernetes set defaultMode: 0440 on the Secret volume", file, info.Mode().Perm())
 	}
 	var keys []sealingKey
 	for line := range strings.Lines(text) {
@@ -90,13 +90,13 @@ func readKeys(file string) ([]sealingKey, error) {
 		key, err := parseKey(line)
 		if err != nil {
 			return nil, fmt.Errorf(
-				"%s does not hold %d bytes in base64 in each line, as \"fairlead-bridge key create\" writes them", file,
+				`%s is not a valid key file: each line must be %d base64-encoded bytes, as written by "fairlead-bridge key create"`, file,
 				KeyBytes)
 		}
 		keys = append(keys, key)
 	}
 	if len(keys) == 0 {
-		return nil, fmt.Errorf("%s does not hold %d bytes in base64, as \"fairlead-bridge key create\" writes them",
+		return nil, fmt.Errorf(`%s is not a valid key file: expected %d base64-encoded bytes, as written by "fairlead-bridge key create"`,
 			file, KeyBytes)
 	}
 	return keys, nil
@@ -117,7 +117,7 @@ func inSecretVolume(file string) bool {
 func parseKey(line string) (sealingKey, error) {
 	key, err := base64.StdEncoding.DecodeString(line)
 	if err != nil || len(key) != KeyBytes {
-		return sealingKey{}, errors.New("not a key")
+		return sealingKey{}, errors.New("invalid key")
 	}
 	block, err := aes.NewCipher(key)
 	if err != nil {
@@ -141,7 +141,8 @@ func CreateKey(file string) error {
 	}
 	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%s exists and stays as it is: what it sealed could not be read with a new key. \"fairlead-bridge key add %s\" adds one", file, shell.Word(file))
+		return fmt.Errorf("%s already exists and was not overwritten, because a new key could not decrypt existing secrets; "+
+			`to add a key, run "fairlead-bridge key add %s"`, file, shell.Word(file))
 	}
 	if err != nil {
 		return err
@@ -170,7 +171,7 @@ func AddKey(file string) (id string, err error) {
 	}
 	if len(keys) >= 8 {
 		return "", fmt.Errorf(
-			"%s holds %d keys already; seal everything with the newest (\"fairlead key rotate\") and drop the others (\"fairlead-bridge key drop\")", file, len(keys))
+			`%s already contains %d keys; re-encrypt all secrets with "fairlead key rotate", then remove the older keys with "fairlead-bridge key drop"`, file, len(keys))
 	}
 	return hex.EncodeToString(added.id[:]), replaceKeys(file, strings.TrimRight(text, "\n")+"\n"+line)
 }
@@ -251,7 +252,7 @@ const (
 )
 
 // ErrWrongKey says that something was sealed with another key, or changed since.
-var ErrWrongKey = errors.New("sealed with another key")
+var ErrWrongKey = errors.New("encrypted with a different key")
 
 // Share takes which keys the bridges have (SealedStore.KeyIDs). The newest key that all of them have seals from then
 // on: what another one sealed, some bridge could not open.
@@ -333,7 +334,7 @@ func (k *Key) open(name string, sealed []byte) ([]byte, error) {
 			}
 		}
 	default:
-		return nil, fmt.Errorf("%s is sealed in a way that this version does not know", name)
+		return nil, fmt.Errorf("%s uses an encryption format that this version does not support", name)
 	}
 	for _, key := range keys {
 		n := key.aead.NonceSize()
@@ -345,7 +346,7 @@ func (k *Key) open(name string, sealed []byte) ([]byte, error) {
 		}
 	}
 	if ids != "" && len(keys) == 0 {
-		return nil, fmt.Errorf("%s: %w, of id %s, which is not in the key file", name, ErrWrongKey, ids)
+		return nil, fmt.Errorf("%s: %w (ID %s) that is not in the key file", name, ErrWrongKey, ids)
 	}
 	return nil, fmt.Errorf("%s: %w", name, ErrWrongKey)
 }

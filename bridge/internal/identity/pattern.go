@@ -13,11 +13,11 @@ var patternForm = regexp.MustCompile(`^[A-Za-z0-9._*-]+$`)
 // CheckPatterns tells what is wrong with patterns of account names.
 func CheckPatterns(patterns []string) error {
 	if len(patterns) == 0 {
-		return errors.New("accounts: at least one pattern is needed; * stands for any characters, \"*\" alone for every account")
+		return errors.New(`accounts: at least one pattern is required; * is a wildcard, and "*" matches all accounts`)
 	}
 	for _, p := range patterns {
 		if !patternForm.MatchString(p) {
-			return fmt.Errorf("accounts: pattern %q may hold letters, digits, '.', '_', '-' and '*' only", p)
+			return fmt.Errorf("accounts: pattern %q may contain only letters, digits, '.', '_', '-' and '*'", p)
 		}
 	}
 	return nil

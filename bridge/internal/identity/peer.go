@@ -49,7 +49,7 @@ func (a *Authority) PeerClientConfig(self, peer string) *tls.Config {
 		InsecureSkipVerify: true,
 		VerifyConnection: func(state tls.ConnectionState) error {
 			if len(state.PeerCertificates) == 0 {
-				return errors.New("the other bridge shows no certificate")
+				return errors.New("the peer bridge presented no certificate")
 			}
 			if _, err := state.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: a.pool(),
 				KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}); err != nil {
@@ -57,7 +57,7 @@ func (a *Authority) PeerClientConfig(self, peer string) *tls.Config {
 			}
 			name, err := PeerName(state)
 			if err == nil && name != peer {
-				err = fmt.Errorf("the certificate is that of bridge %q, not of %q", name, peer)
+				err = fmt.Errorf("the certificate belongs to bridge %q, not %q", name, peer)
 			}
 			return err
 		},
@@ -92,5 +92,5 @@ func PeerName(state tls.ConnectionState) (string, error) {
 			}
 		}
 	}
-	return "", errors.New("the certificate is not that of a bridge")
+	return "", errors.New("the certificate does not belong to a bridge")
 }

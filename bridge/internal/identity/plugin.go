@@ -43,7 +43,8 @@ func PluginTLS(certificate func() (*tls.Certificate, error)) *tls.Config {
 func (p *Plugins) Identify(ctx context.Context, chain []*x509.Certificate) (Identity, error) {
 	if len(chain) == 0 {
 		return Identity{}, refused(
-			"the plugin shows no client certificate: \"fairlead plugin certificate\" makes one, and certificateFile, keyFile and caFile of the plugin name it")
+			"the plugin presented no client certificate; " +
+				`create one with "fairlead plugin certificate" and set the plugin's certificateFile, keyFile and caFile`)
 	}
 	leaf, now := chain[0], time.Now()
 	authority := p.Authority()
@@ -51,9 +52,9 @@ func (p *Plugins) Identify(ctx context.Context, chain []*x509.Certificate) (Iden
 		tokenID, err := authority.holder(leaf, pluginHost, now)
 		if err == nil {
 			id, err := p.Tokens.behind(ctx, tokenID, rolePlugin,
-				"the plugin's certificate %s is not known any more: \"fairlead plugin certificate\" makes another one")
+				`the plugin certificate %s is no longer registered; create a new one with "fairlead plugin certificate"`)
 			if errors.Is(err, ErrUnauthenticated) {
-				err = refused("the plugin's certificate %s was revoked or has expired: \"fairlead plugin certificate\" makes another one", tokenID)
+				err = refused(`the plugin certificate %s was revoked or has expired; create a new one with "fairlead plugin certificate"`, tokenID)
 			}
 			id.Name, id.Until = "plugin certificate "+tokenID, leaf.NotAfter
 			return id, err
@@ -64,10 +65,11 @@ func (p *Plugins) Identify(ctx context.Context, chain []*x509.Certificate) (Iden
 	}
 	if p.Given == nil {
 		if authority == nil {
-			return Identity{}, fmt.Errorf("%w: the bridge waits for its database", ErrUnavailable)
+			return Identity{}, fmt.Errorf("%w: the bridge is waiting for the database", ErrUnavailable)
 		}
 		return Identity{}, refused(
-			"the client certificate %s is of another CA (%s) than the bridges', and this bridge takes no others: set plugin.tls.clientCaFile and plugin.tls.clientNames, or make one with \"fairlead plugin certificate\"",
+			"the client certificate %s was issued by an untrusted CA (%s); "+
+				`set plugin.tls.clientCaFile and plugin.tls.clientNames to trust that CA, or create a certificate with "fairlead plugin certificate"`,
 			Subject(leaf.RawSubject), Subject(leaf.RawIssuer))
 	}
 	if err := p.Given.verify(chain, now); err != nil {
@@ -79,7 +81,8 @@ func (p *Plugins) Identify(ctx context.Context, chain []*x509.Certificate) (Iden
 	}
 	if !fits(p.Names, names) {
 		return Identity{}, refused(
-			"none of the names of the client certificate %s (%q) fits plugin.tls.clientNames: add one there, or give the plugin another certificate (certificateFile)", Subject(leaf.RawSubject), names)
+			"no name in the client certificate %s (%q) matches plugin.tls.clientNames; "+
+				"add a name to that setting, or give the plugin another certificate (certificateFile)", Subject(leaf.RawSubject), names)
 	}
 	return Identity{
 		Name:    "certificate " + clip.Bytes(Subject(leaf.RawSubject), 200),
@@ -109,14 +112,14 @@ func (p *Plugins) Issue(ctx context.Context, csr []byte, life time.Duration, des
 	case err != nil:
 		return Issued{}, invalid("%v", err)
 	case life < time.Hour || life > pluginLifeMost:
-		return Issued{}, invalid("ttl: %s is not between 1h and %s", life, pluginLifeMost)
+		return Issued{}, invalid("ttl: %s must be between 1h and %s", life, pluginLifeMost)
 	case len(description) > maximumDescription:
-		return Issued{}, invalid("description: %d bytes are too many, %d are the limit", len(description),
+		return Issued{}, invalid("description: too long (%d bytes, maximum %d)", len(description),
 			maximumDescription)
 	}
 	authority := p.Authority()
 	if authority == nil {
-		return Issued{}, fmt.Errorf("%w: the bridge has just started", ErrUnavailable)
+		return Issued{}, fmt.Errorf("%w: the bridge is still starting", ErrUnavailable)
 	}
 	id, _, err := p.Tokens.put(ctx, NewToken{Role: rolePlugin, TTL: life, Description: description})
 	if err != nil {
@@ -124,7 +127,7 @@ func (p *Plugins) Issue(ctx context.Context, csr []byte, life time.Duration, des
 	}
 	der, err := authority.issueClient(pluginHost, id, request.PublicKey, life, time.Now())
 	if err != nil {
-		return Issued{}, fmt.Errorf("make the plugin's certificate: %w", err)
+		return Issued{}, fmt.Errorf("issue plugin certificate: %w", err)
 	}
 	return Issued{ID: id, Certificate: der}, nil
 }

@@ -29,10 +29,10 @@ func ReceiptKey(ctx context.Context, secrets Secrets, key *Key) (ed25519.Private
 	}
 	seed, err := key.Open(receiptsSecret, sealed)
 	if err != nil {
-		return nil, fmt.Errorf("the key of receipts: %w", err)
+		return nil, fmt.Errorf("receipt signing key: %w", err)
 	}
 	if len(seed) != ed25519.SeedSize {
-		return nil, errors.New("the key of receipts is not one of Ed25519")
+		return nil, errors.New("the receipt signing key is not an Ed25519 key")
 	}
 	return ed25519.NewKeyFromSeed(seed), nil
 }

@@ -7,7 +7,8 @@ import (
 
 // ErrUnauthenticated says that what was shown proves nothing.
 var ErrUnauthenticated = errors.New(
-	"the enrolment token is missing, unknown, expired or revoked: make one with \"fairlead token create --accounts PATTERN\" and put it where the agent's clouddriver.auth.tokenFile points")
+	"the enrollment token is missing, unknown, expired or revoked; " +
+		`create a new token with "fairlead token create --accounts PATTERN" and save it in the agent's clouddriver.auth.tokenFile`)
 
 // Refusal is ErrUnauthenticated with the reason, in words for the agent's log. Only who has shown something real is
 // told more than the general text.
@@ -29,9 +30,9 @@ func refused(format string, arguments ...any) error {
 }
 
 func revokedToken(id string) error {
-	return refused("the enrolment token %s was revoked: make another one with \"fairlead token create --accounts PATTERN\" and put it where the agent's clouddriver.auth.tokenFile points", id)
+	return refused(`the enrollment token %s was revoked; create a new token with "fairlead token create --accounts PATTERN" and save it in the agent's clouddriver.auth.tokenFile`, id)
 }
 
 func expiredToken(id string) error {
-	return refused("the enrolment token %s has expired: make another one with \"fairlead token create --accounts PATTERN\" and put it where the agent's clouddriver.auth.tokenFile points", id)
+	return refused(`the enrollment token %s has expired; create a new token with "fairlead token create --accounts PATTERN" and save it in the agent's clouddriver.auth.tokenFile`, id)
 }

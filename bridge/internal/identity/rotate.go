@@ -18,10 +18,10 @@ type SealedStore interface {
 }
 
 // ErrNotYet says that a rotation has to wait for something that a person does.
-var ErrNotYet = errors.New("the key cannot be rotated yet")
+var ErrNotYet = errors.New("the encryption key cannot be rotated yet")
 
 // ErrSuccession is the ErrNotYet of a certificate authority.
-const ErrSuccession notYet = "the certificate authority cannot be replaced yet"
+const ErrSuccession notYet = "the CA rotation cannot proceed yet"
 
 type notYet string
 
@@ -42,7 +42,7 @@ func Rotate(ctx context.Context, s SealedStore, key *Key) (id string, sealed int
 	}
 	if without := lacking(holders, id); len(without) > 0 {
 		return id, 0, fmt.Errorf(
-			"%w: key %s is not in the key file of %s. Give every bridge the same file; it is read again by itself within half a minute",
+			"%w: key %s is missing from the key file of %s; copy the same file to every bridge (bridges reload it automatically within 30 seconds)",
 			ErrNotYet, id, strings.Join(without, ", "))
 	}
 	key.Share(holders)
@@ -73,7 +73,9 @@ func Rotate(ctx context.Context, s SealedStore, key *Key) (id string, sealed int
 	if len(lost) > 0 {
 		slices.Sort(lost)
 		return id, sealed, fmt.Errorf(
-			"%d secrets were %w than those of the key file, and are lost with it: %s. They are left as they are, and everything else is sealed with key %s now; docs/runbooks/lost-key.md says how to store them again",
+			"%d secrets were %w that is not in the key file, and were left unchanged: %s. "+
+				"All other secrets are now encrypted with key %s. "+
+				"To recreate the unreadable secrets, see docs/runbooks/lost-key.md",
 			len(lost), ErrWrongKey, clip.Bytes(strings.Join(lost, ", "), 64<<10), id)
 	}
 	return id, sealed, nil

@@ -33,7 +33,7 @@ func (r *CertificateRule) Compile() error {
 		return err
 	}
 	if len(r.Subject)+len(r.Issuer)+len(r.DNS)+len(r.URI) == 0 {
-		return errors.New("nothing says whose certificates it is about; give at least one of subject, issuer, dns, uri")
+		return errors.New("the rule must specify which certificates it matches; set at least one of subject, issuer, dns, uri")
 	}
 	var err error
 	if r.subject, err = compile("subject", r.Subject); err != nil {
@@ -44,7 +44,7 @@ func (r *CertificateRule) Compile() error {
 	}
 	for _, p := range append(append([]string(nil), r.DNS...), r.URI...) {
 		if p == "" || strings.Trim(p, "*") == "" {
-			return fmt.Errorf("pattern %q fits everything or nothing", p)
+			return fmt.Errorf("pattern %q matches everything or nothing", p)
 		}
 	}
 	return nil
@@ -55,10 +55,10 @@ func compile(what string, texts []string) ([]filter, error) {
 	for _, text := range texts {
 		e, err := regexp.Compile(text)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %q is not a regular expression (RE2): %w", what, text, err)
+			return nil, fmt.Errorf("%s: %q is not a valid regular expression (RE2): %w", what, text, err)
 		}
 		if e.MatchString("") {
-			return nil, fmt.Errorf("%s: %q fits everything; write what the name must hold", what, text)
+			return nil, fmt.Errorf("%s: %q matches everything; use a more specific expression", what, text)
 		}
 		list = append(list, newFilter(e))
 	}

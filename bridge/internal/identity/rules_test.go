@@ -76,12 +76,12 @@ func TestRulesForCertificatesFitWhatTheyName(t *testing.T) {
 		}
 	}
 	for want, rule := range map[string]identity.CertificateRule{
-		"at least one pattern":         {Subject: []string{"x"}},
-		"nothing says whose":           {Accounts: []string{"a"}},
-		"is not a regular expression":  {Accounts: []string{"a"}, Subject: []string{"("}},
-		"fits everything; write what":  {Accounts: []string{"a"}, Issuer: []string{".*"}},
-		"fits everything or nothing":   {Accounts: []string{"a"}, DNS: []string{"*"}},
-		"may hold letters, digits, '.": {Accounts: []string{"a b"}, DNS: []string{"x"}},
+		"at least one pattern":                 {Subject: []string{"x"}},
+		"must specify which":                   {Accounts: []string{"a"}},
+		"is not a valid regular expression":    {Accounts: []string{"a"}, Subject: []string{"("}},
+		"matches everything; use a more":       {Accounts: []string{"a"}, Issuer: []string{".*"}},
+		"matches everything or nothing":        {Accounts: []string{"a"}, DNS: []string{"*"}},
+		"may contain only letters, digits, '.": {Accounts: []string{"a b"}, DNS: []string{"x"}},
 	} {
 		if err := rule.Compile(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v, want %q", rule, err, want)
@@ -249,11 +249,11 @@ func TestTokensOfAnIssuerProveWhatTheRulesSay(t *testing.T) {
 		runtime.Gosched()
 	}
 	for want, token := range map[string]string{
-		"is for audience other":  i.token("other", time.Hour, map[string]any{"groups": "sre"}),
-		"has expired at":         i.token("fairlead", -time.Hour, map[string]any{"groups": "sre"}),
-		"no rule is about":       i.token("fairlead", time.Hour, map[string]any{"groups": "guests"}),
-		"are not known here":     other.token("fairlead", time.Hour, nil),
-		"its signature is by no": unsigned(i.token("fairlead", time.Hour, map[string]any{"groups": "sre"})),
+		"has audience other":   i.token("other", time.Hour, map[string]any{"groups": "sre"}),
+		"expired at":           i.token("fairlead", -time.Hour, map[string]any{"groups": "sre"}),
+		"no rule matches":      i.token("fairlead", time.Hour, map[string]any{"groups": "guests"}),
+		"unknown token issuer": other.token("fairlead", time.Hour, nil),
+		"not signed by any":    unsigned(i.token("fairlead", time.Hour, map[string]any{"groups": "sre"})),
 	} {
 		if _, err := people.Identify(ctx, token); !errors.Is(err, identity.ErrUnauthenticated) ||
 			!strings.Contains(err.Error(), want) {
@@ -307,17 +307,17 @@ func TestTokensOfAnIssuerProveWhatTheRulesSay(t *testing.T) {
 func TestRulesForTokensThatMakeNoSenseAreRefused(t *testing.T) {
 	good := identity.TokenRule{Issuer: "https://i", Audience: "a", Values: []string{"x"}, Accounts: []string{"a"}}
 	for want, change := range map[string]func(r *identity.TokenRule){
-		"issuer: ":              func(r *identity.TokenRule) { r.Issuer = "i" },
-		"audience: is not set":  func(r *identity.TokenRule) { r.Audience = "" },
-		"give one of them":      func(r *identity.TokenRule) { r.JWKS, r.JWKSURL = "{}", "https://i" },
-		"nothing says whose":    func(r *identity.TokenRule) { r.Values = nil },
-		"role: ":                func(r *identity.TokenRule) { r.Role = "root" },
-		"has every account":     func(r *identity.TokenRule) { r.Role = identity.RoleViewer },
-		"at least one pattern":  func(r *identity.TokenRule) { r.Accounts = nil },
-		"jwks: is not a JSON":   func(r *identity.TokenRule) { r.JWKS = "x" },
-		"jwks: holds no public": func(r *identity.TokenRule) { r.JWKS = `{"keys":[{"kty":"oct","k":"c2VjcmV0"}]}` },
-		"jwksFile: ":            func(r *identity.TokenRule) { r.JWKSFile = "/nowhere" },
-		"caFile: ":              func(r *identity.TokenRule) { r.CAFile = "/nowhere" },
+		"issuer: ":               func(r *identity.TokenRule) { r.Issuer = "i" },
+		"audience: required":     func(r *identity.TokenRule) { r.Audience = "" },
+		"mutually exclusive":     func(r *identity.TokenRule) { r.JWKS, r.JWKSURL = "{}", "https://i" },
+		"must specify which":     func(r *identity.TokenRule) { r.Values = nil },
+		"role: ":                 func(r *identity.TokenRule) { r.Role = "root" },
+		"must be omitted":        func(r *identity.TokenRule) { r.Role = identity.RoleViewer },
+		"at least one pattern":   func(r *identity.TokenRule) { r.Accounts = nil },
+		"jwks: not a valid JSON": func(r *identity.TokenRule) { r.JWKS = "x" },
+		"jwks: no public key":    func(r *identity.TokenRule) { r.JWKS = `{"keys":[{"kty":"oct","k":"c2VjcmV0"}]}` },
+		"jwksFile: ":             func(r *identity.TokenRule) { r.JWKSFile = "/nowhere" },
+		"caFile: ":               func(r *identity.TokenRule) { r.CAFile = "/nowhere" },
 	} {
 		r := good
 		change(&r)

@@ -92,11 +92,11 @@ func (a *Authority) Equal(other *Authority) bool {
 func parseAuthority(text []byte) (*Authority, error) {
 	pair, err := tls.X509KeyPair(text, text)
 	if err != nil {
-		return nil, fmt.Errorf("the database's certificate authority: %w", err)
+		return nil, fmt.Errorf("load CA from the database: %w", err)
 	}
 	private, ok := pair.PrivateKey.(*ecdsa.PrivateKey)
 	if !ok {
-		return nil, fmt.Errorf("the database's certificate authority has a key of type %T", pair.PrivateKey)
+		return nil, fmt.Errorf("the CA in the database has unsupported key type %T", pair.PrivateKey)
 	}
 	a := &Authority{certificate: pair.Leaf, key: private}
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
@@ -116,7 +116,7 @@ func parseAuthority(text []byte) (*Authority, error) {
 			}
 		}
 		if err != nil {
-			return nil, fmt.Errorf("the database's %s certificate authority: %w", state, err)
+			return nil, fmt.Errorf("load CA (%s) from the database: %w", state, err)
 		}
 		a.relatives = append(a.relatives, r)
 	}
@@ -130,7 +130,7 @@ func signingKey(der []byte) (*ecdsa.PrivateKey, error) {
 	}
 	private, ok := key.(*ecdsa.PrivateKey)
 	if !ok {
-		return nil, fmt.Errorf("its key is of type %T", key)
+		return nil, fmt.Errorf("unsupported key type %T", key)
 	}
 	return private, nil
 }
@@ -188,10 +188,10 @@ func (a *Authority) after(step Step, now time.Time) (*Authority, error) {
 	case StepReplace:
 		switch {
 		case coming == nil:
-			return nil, fmt.Errorf("%w: there is none to come; prepare one, and give its pin to every agent", ErrSuccession)
+			return nil, fmt.Errorf(`%w: there is no next CA; run "fairlead ca generate" and give the new pin to every agent`, ErrSuccession)
 		case now.Sub(coming.since) < learned:
 			return nil, fmt.Errorf(
-				"%w: some bridges may not have read it yet; say it again in half a minute, when every agent has its pin", ErrSuccession)
+				"%w: some bridges may not have loaded the next CA; make sure that every agent has the new pin, and try again in 30 seconds", ErrSuccession)
 		}
 		next.certificate, next.key = coming.certificate, coming.key
 		next.relatives = []relative{{certificate: a.certificate, state: stateFormer, since: now}}
@@ -203,7 +203,7 @@ func (a *Authority) after(step Step, now time.Time) (*Authority, error) {
 		return next, nil
 	case StepFinish:
 		if coming != nil && len(a.FormerPins()) == 0 {
-			return nil, fmt.Errorf("%w: another one is prepared and not in use yet; replace the present one first",
+			return nil, fmt.Errorf(`%w: the next CA is not active; run "fairlead ca activate" first`,
 				ErrSuccession)
 		}
 		for _, r := range a.relatives {
@@ -211,13 +211,13 @@ func (a *Authority) after(step Step, now time.Time) (*Authority, error) {
 				next.relatives = append(next.relatives, r)
 			} else if left := agentLife - now.Sub(r.since); left > 0 {
 				return nil, fmt.Errorf(
-					"%w: agents may have certificates of the former one for %s more, and renew them by themselves",
+					"%w: agent certificates from the previous CA may be valid for another %s; agents renew their certificates automatically",
 					ErrSuccession, left.Round(time.Minute))
 			}
 		}
 		return next, nil
 	}
-	return nil, fmt.Errorf("step %q is none of %s, %s and %s", step, StepPrepare, StepReplace, StepFinish)
+	return nil, fmt.Errorf("step %q must be one of %s, %s, %s", step, StepPrepare, StepReplace, StepFinish)
 }
 
 // Since is when the authority in use took the place of another one that is still believed; zero: there is none.
@@ -260,7 +260,7 @@ func Succeed(ctx context.Context, secrets interface {
 	}
 	done, err := secrets.ReplaceSecret(ctx, authoritySecret, before, sealed)
 	if err == nil && !done {
-		err = fmt.Errorf("%w: somebody else changed it at the same time; say it again", ErrSuccession)
+		err = fmt.Errorf("%w: the CA was modified concurrently; try again", ErrSuccession)
 	}
 	return next, err
 }

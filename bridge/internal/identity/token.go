@@ -29,9 +29,9 @@ const PersonPrefix = "fla_"
 
 var (
 	// ErrUnavailable says that nobody knows at the moment whether a token is good.
-	ErrUnavailable = errors.New("the enrolment token cannot be checked at the moment")
+	ErrUnavailable = errors.New("cannot verify the enrollment token right now")
 	// ErrNoToken says that there is no token of an id.
-	ErrNoToken = errors.New("no such token")
+	ErrNoToken = errors.New("token not found")
 )
 
 const (
@@ -108,9 +108,10 @@ func (i Identity) Refuses(account string) string {
 	case i.Allows(account):
 		return ""
 	case i.Rules != "":
-		return fmt.Sprintf("%s does not cover account %q: the rules of the bridges' %s give it %s; add the account to one of them", i.Name, account, i.Rules, patterns)
+		return fmt.Sprintf("%s is not authorized for account %q: the bridge's %s rules allow only %s; add the account to a rule", i.Name, account, i.Rules, patterns)
 	}
-	return fmt.Sprintf("the enrolment token %s does not cover account %q: it is for %s; make one with \"fairlead token create --accounts %s\" and put it where the agent's clouddriver.auth.tokenFile points",
+	return fmt.Sprintf("the enrollment token %s is not authorized for account %q (it allows %s); "+
+		`create a new token with "fairlead token create --accounts %s" and save it in the agent's clouddriver.auth.tokenFile`,
 		i.TokenID, account, patterns, shell.Word(patterns+","+account))
 }
 
@@ -167,20 +168,20 @@ func (n NewToken) Check() error {
 			return err
 		}
 	} else if len(n.Patterns) > 0 {
-		return fmt.Errorf("accounts: a %s has every account; leave them out", n.Role)
+		return fmt.Errorf("accounts: must be omitted for the %s role, which applies to all accounts", n.Role)
 	}
 	switch {
 	case !n.Role.known() && n.Role != "":
-		return fmt.Errorf("role: %q is none of %s", n.Role, Roles)
+		return fmt.Errorf("role: %q must be one of %s", n.Role, Roles)
 	case n.Role != "" && n.Uses != 0:
-		return errors.New("uses: only tokens of agents have a number of uses")
+		return errors.New("uses: applies only to enrollment tokens")
 	case n.Uses < 0 || n.Uses > maximumUses:
-		return fmt.Errorf("uses: %d is not between 1 and %d; leave it out for any number of agents", n.Uses,
+		return fmt.Errorf("uses: %d must be between 1 and %d; omit it for unlimited uses", n.Uses,
 			maximumUses)
 	case n.TTL < 0:
-		return fmt.Errorf("ttl: %s is negative; leave it out for a token that does not expire", n.TTL)
+		return fmt.Errorf("ttl: %s must not be negative; omit it for a token that never expires", n.TTL)
 	case len(n.Description) > maximumDescription:
-		return fmt.Errorf("description: %d bytes are too many, %d are the limit", len(n.Description),
+		return fmt.Errorf("description: too long (%d bytes, maximum %d)", len(n.Description),
 			maximumDescription)
 	}
 	return nil
@@ -262,7 +263,7 @@ func (t *Tokens) Authenticate(ctx context.Context, text string) (Identity, error
 	}
 	if found.Uses != 0 {
 		return Identity{}, refused(
-			"the enrolment token %s is for %d agents and has to be exchanged for a certificate, which this agent does not do: give it a token that was made without --uses", found.ID, found.Uses)
+			"the enrollment token %s is limited to %d agents and must be exchanged for a certificate, but this agent did not request one; use a token created without --uses", found.ID, found.Uses)
 	}
 	return t.identity(found)
 }
@@ -301,7 +302,8 @@ func (t *Tokens) Redeem(ctx context.Context, text string, key [32]byte, kept boo
 // Behind returns what the token of an id proves that an agent's certificate names.
 func (t *Tokens) Behind(ctx context.Context, id string) (Identity, error) {
 	return t.behind(ctx, id, "",
-		"the enrolment token %s, which this certificate came of, is not there any more: make another one with \"fairlead token create --accounts PATTERN\"")
+		"the enrollment token %s that was used to issue this certificate no longer exists; "+
+			`create a new token with "fairlead token create --accounts PATTERN"`)
 }
 
 // behind is Behind for tokens of a role; gone words that there is none of that id.
@@ -309,7 +311,7 @@ func (t *Tokens) behind(ctx context.Context, id string, role Role, gone string) 
 	known, there := t.snapshot(func() *token { return t.byID[id] })
 	if !there {
 		if !t.limit.Allow() {
-			return Identity{}, fmt.Errorf("%w: too many unknown tokens are being tried", ErrUnavailable)
+			return Identity{}, fmt.Errorf("%w: too many attempts with unknown tokens", ErrUnavailable)
 		}
 		found, ok, err := t.store.TokenByID(ctx, id)
 		if err != nil {
@@ -335,7 +337,7 @@ func (t *Tokens) find(ctx context.Context, text, prefix string) (token, error) {
 	known, there := t.snapshot(func() *token { return t.byHash[hash] })
 	if !there {
 		if !t.limit.Allow() {
-			return token{}, fmt.Errorf("%w: too many unknown tokens are being tried", ErrUnavailable)
+			return token{}, fmt.Errorf("%w: too many attempts with unknown tokens", ErrUnavailable)
 		}
 		found, ok, err := t.store.TokenByHash(ctx, hash)
 		if err != nil {

@@ -26,7 +26,7 @@ func (c *Client) ask(ctx context.Context, accounts []string) (found []store.Agen
 		all.Go(func() {
 			sessions, err := c.askOne(ctx, endpoint{b.Name, b.Address}, accounts)
 			if err != nil {
-				c.o.Log.Debug("a bridge does not say which agents it has", "bridge", b.Name, "address", b.Address,
+				c.o.Log.Debug("failed to list the agents of a peer bridge", "bridge", b.Name, "address", b.Address,
 					"error", err)
 				return
 			}

@@ -95,7 +95,7 @@ func (c *Client) find(ctx context.Context, accounts []string) []store.Agent {
 	defer cancel()
 	found, err := c.o.Directory.AtOthers(look, accounts)
 	if err != nil {
-		c.o.Log.Debug("directory of sessions cannot be read, asking the other bridges", "error", err)
+		c.o.Log.Debug("cannot read sessions from the database; querying peer bridges instead", "error", err)
 		found = c.ask(ctx, accounts)
 	}
 	return slices.DeleteFunc(found, func(a store.Agent) bool { return a.Address == "" })
@@ -178,7 +178,7 @@ func (c *Client) run(ctx context.Context, y *relay) {
 	began := time.Now()
 	err := c.move(ctx, y)
 	if err != nil && ctx.Err() == nil {
-		c.o.Log.Info("relay to another bridge ended", "bridge", y.endpoint.bridge, "address", y.endpoint.address,
+		c.o.Log.Info("relay to peer bridge closed", "bridge", y.endpoint.bridge, "address", y.endpoint.address,
 			"session", y.session,
 			"age", time.Since(began).Round(time.Millisecond).String(), "reason", err.Error())
 		if time.Since(began) < lookInterval {

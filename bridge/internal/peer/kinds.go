@@ -41,7 +41,7 @@ func (c *Client) Kinds(ctx context.Context, accounts []string, found func(accoun
 		all.Go(func() {
 			var err error
 			if answers[i], err = c.kindsAt(ctx, endpoint{b.Name, b.Address}, accounts); err != nil {
-				c.o.Log.Debug("a bridge does not say how far its cache is", "bridge", b.Name, "address", b.Address,
+				c.o.Log.Debug("failed to get the cache status of a peer bridge", "bridge", b.Name, "address", b.Address,
 					"error", err)
 			}
 		})

@@ -422,7 +422,7 @@ func strangers(t *testing.T, server *storetest.Server) {
 		t.Errorf("a bridge is refused: %v", err)
 	}
 	if err := dial(there.authority.PeerClientConfig("here", "another")); err == nil ||
-		!strings.Contains(err.Error(), `bridge "there", not of "another"`) {
+		!strings.Contains(err.Error(), `bridge "there", not "another"`) {
 		t.Errorf("the bridge of another name is called: %v", err)
 	}
 	anonymous := there.authority.PeerClientConfig("here", "there")

@@ -56,7 +56,7 @@ func (s *Server) Relay(stream grpc.BidiStreamingServer[peerv1.RelayRequest, peer
 		return err
 	}
 	if first.GetOpen() == nil {
-		return status.Error(codes.InvalidArgument, "the first request must open")
+		return status.Error(codes.InvalidArgument, "the first request must open the relay")
 	}
 	relay, err := s.router.Relay(first.GetOpen().GetSession())
 	if err != nil {

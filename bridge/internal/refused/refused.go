@@ -39,7 +39,7 @@ type Account struct {
 }
 
 func (a Account) String() string {
-	return fmt.Sprintf("agent %s declares it and is refused: %s", a.Agent, a.Reason)
+	return fmt.Sprintf("declared by agent %s but rejected: %s", a.Agent, a.Reason)
 }
 
 // Store keeps refusals (store.Store).
@@ -146,7 +146,7 @@ func (a *Accounts) Run(ctx context.Context) error {
 	for {
 		err := a.look(ctx)
 		if err != nil && ctx.Err() == nil && !failing {
-			a.log.Warn("accounts that are refused are told as they were, the database cannot be asked", "error", err)
+			a.log.Warn("cannot read rejected accounts from the database; using the last known list", "error", err)
 		}
 		failing = err != nil
 		select {

@@ -72,7 +72,7 @@ func (v *Views) ListApplications(ctx context.Context,
 	m := r.Msg
 	if m.GetLimit() > maximumApplications {
 		return nil, connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("limit: %d; at most %d", m.GetLimit(), maximumApplications))
+			fmt.Errorf("limit: %d exceeds the maximum of %d", m.GetLimit(), maximumApplications))
 	}
 	limit := cmp.Or(int(m.GetLimit()), defaultApplications)
 	wanted := store.LogicalRows{
@@ -123,7 +123,7 @@ func accountsOf(agents []string) (accounts []string) {
 func (v *Views) GetApplication(ctx context.Context,
 	r *connect.Request[adminv1.GetApplicationRequest]) (*connect.Response[adminv1.GetApplicationResponse], error) {
 	if r.Msg.GetName() == "" {
-		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("name: is empty"))
+		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("name: must not be empty"))
 	}
 	response := &adminv1.GetApplicationResponse{}
 	members := map[cats.Type][]string{cats.Applications: {applicationID(r.Msg.GetName())}}

@@ -88,7 +88,7 @@ type Dynamic struct {
 	Audit *admin.Audit
 }
 
-var errDisabled = errors.New("accounts.dynamic.disabled is set: no account is added, changed or deleted at run time")
+var errDisabled = errors.New("dynamic accounts cannot be added, changed or deleted because accounts.dynamic.disabled is set")
 
 // PutAll stores accounts, each for itself.
 func (d *Dynamic) PutAll(ctx context.Context, definitions []json.RawMessage, p Putting) ([]*adminv1.DynamicResult,
@@ -109,10 +109,10 @@ func (d *Dynamic) MayChange(n int) error {
 	case d.Disabled:
 		return connect.NewError(connect.CodeFailedPrecondition, errDisabled)
 	case n == 0:
-		return connect.NewError(connect.CodeInvalidArgument, errors.New("the list is empty: name at least one account"))
+		return connect.NewError(connect.CodeInvalidArgument, errors.New("the list is empty; specify at least one account"))
 	case n > maximumAccounts:
 		return connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("%d accounts are too many for one call, at most %d are taken", n, maximumAccounts))
+			fmt.Errorf("too many accounts in one request (%d, maximum %d)", n, maximumAccounts))
 	}
 	return nil
 }
@@ -153,7 +153,7 @@ func (d *Dynamic) Denied(ctx context.Context, action, name string) *adminv1.Dyna
 	if name == "" || admin.CallerOf(ctx).May(name) {
 		return nil
 	}
-	err := fmt.Errorf("account %q: this needs the role operator, or account-manager of it", name)
+	err := fmt.Errorf("account %q: this action requires the operator role, or the account-manager role for the account", name)
 	d.Audit.Note(ctx, &admin.Change{Action: action, Target: name}, err)
 	return &adminv1.DynamicResult{Name: name, Code: CodeDenied, Reason: err.Error()}
 }
@@ -233,13 +233,13 @@ func (d *Dynamic) matching(names []string) (list []string, unknown []*adminv1.Dy
 			unknown = append(unknown, &adminv1.DynamicResult{
 				Name:   name,
 				Code:   CodeUnknown,
-				Reason: "matches no dynamic account",
+				Reason: "no matching dynamic account",
 			})
 		}
 	}
 	if len(list) == 0 {
 		return nil, nil, connect.NewError(connect.CodeNotFound,
-			fmt.Errorf("%s: matches no dynamic account", strings.Join(names, ", ")))
+			fmt.Errorf("%s: no matching dynamic account", strings.Join(names, ", ")))
 	}
 	return list, unknown, nil
 }
@@ -346,8 +346,9 @@ func (d *Dynamic) listDynamic(m *adminv1.ListDynamicAccountsRequest) ([]*adminv1
 		return nil, connect.NewError(connect.CodeUnavailable, dynamic.ErrNotYet)
 	}
 	if state := dynamic.State(strings.ToUpper(m.GetState())); state != "" && !slices.Contains(dynamic.States(), state) {
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("state: %q is none of %s", m.GetState(),
-			dynamic.States()))
+		return nil, connect.NewError(connect.CodeInvalidArgument,
+			fmt.Errorf("state: %q must be one of %s", m.GetState(),
+				dynamic.States()))
 	}
 	var list []*adminv1.DynamicAccount
 	for _, row := range rows {
@@ -419,7 +420,7 @@ func (d *Dynamic) ChangeDynamicAccounts(ctx context.Context,
 	kind := dynamic.Kind(m.GetChange())
 	if kind != dynamic.Activate && kind != dynamic.Deactivate && kind != dynamic.Delete {
 		return nil, connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("change: %q is none of activate, deactivate, delete, seal, unseal", m.GetChange()))
+			fmt.Errorf("change: %q must be one of activate, deactivate, delete, seal, unseal", m.GetChange()))
 	}
 	results, err := d.Change(ctx, m.GetNames(), kind, m.GetZone(), m.GetDryRun(), milliseconds(m.GetWaitMs()))
 	if err != nil {

@@ -64,7 +64,7 @@ func (d *Dynamic) restList(w http.ResponseWriter, r *http.Request) {
 	for _, label := range query["label"] {
 		name, value, found := strings.Cut(label, "=")
 		if !found {
-			answer.Reason(w, http.StatusBadRequest, fmt.Sprintf("label: %q: write label=NAME=VALUE", label))
+			answer.Reason(w, http.StatusBadRequest, fmt.Sprintf("label: invalid value %q; use label=NAME=VALUE", label))
 			return
 		}
 		m.Labels[name] = value
@@ -112,14 +112,14 @@ func options(r *http.Request) (Putting, error) {
 		if text := r.URL.Query().Get(name); text != "" {
 			var err error
 			if *to, err = strconv.ParseBool(text); err != nil {
-				errs = append(errs, fmt.Errorf("%s: %q is neither true nor false", name, text))
+				errs = append(errs, fmt.Errorf("%s: %q must be true or false", name, text))
 			}
 		}
 	}
 	if text := r.URL.Query().Get("wait"); text != "" {
 		var err error
 		if p.Wait, err = time.ParseDuration(text); err != nil || p.Wait < 0 || p.Wait > maximumWait {
-			errs = append(errs, fmt.Errorf("wait: %q is no duration up to %s; write 10s", text, maximumWait))
+			errs = append(errs, fmt.Errorf("wait: %q must be a duration of at most %s, such as 10s", text, maximumWait))
 		}
 	}
 	return p, errors.Join(errs...)
@@ -135,13 +135,13 @@ func (d *Dynamic) restPost(w http.ResponseWriter, r *http.Request) {
 func (d *Dynamic) restPut(w http.ResponseWriter, r *http.Request) {
 	definitions, list, err := ReadDefinitions(r)
 	if err == nil && (list || len(definitions) != 1) {
-		err = errors.New("want one account; POST /v1/accounts takes a list")
+		err = errors.New("expected a single account; to send a list, use POST /v1/accounts")
 	}
 	if err == nil {
 		var named struct{ Name string }
 		name := r.PathValue("name")
 		if json.Unmarshal(definitions[0], &named) == nil && named.Name != name {
-			err = fmt.Errorf("name: %q in the body is not %q of the path", named.Name, name)
+			err = fmt.Errorf("name: %q in the request body does not match %q in the path", named.Name, name)
 		}
 	}
 	d.restStore(w, r, definitions, err)
@@ -209,23 +209,23 @@ func ReadDefinitions(r *http.Request) (definitions []json.RawMessage, list bool,
 		return nil, false, errLarge
 	}
 	if err != nil {
-		return nil, false, errors.New("the body cannot be read")
+		return nil, false, errors.New("cannot read the request body")
 	}
 	content = bytes.TrimSpace(content)
 	if len(content) > 0 && content[0] == '[' {
 		definitions, err := ReadList[json.RawMessage](bytes.NewReader(content))
 		if err != nil && !errors.Is(err, ErrTooMany) {
-			err = errors.New("the body is no JSON") // its words may quote a credential
+			err = errors.New("the request body is not valid JSON") // its words may quote a credential
 		}
 		return definitions, true, err
 	}
 	if !json.Valid(content) || len(content) == 0 || content[0] != '{' {
-		return nil, false, errors.New("the body is no JSON object and no list of them")
+		return nil, false, errors.New("the request body must be a JSON object or a list of objects")
 	}
 	return []json.RawMessage{content}, false, nil
 }
 
-var errLarge = fmt.Errorf("the body has more than %d bytes", limits.RequestBytes)
+var errLarge = fmt.Errorf("the request body exceeds %d bytes", limits.RequestBytes)
 
 // Unread answers a call whose body was not understood.
 func Unread(w http.ResponseWriter, err error) {
@@ -237,14 +237,14 @@ func Unread(w http.ResponseWriter, err error) {
 }
 
 // ErrTooMany says that a list has more accounts than one call takes.
-var ErrTooMany = fmt.Errorf("more than %d accounts are too many for one call", maximumAccounts)
+var ErrTooMany = fmt.Errorf("too many accounts in one request (maximum %d)", maximumAccounts)
 
 // ReadList reads a JSON list of accounts. It stops at the first one too many: in memory a list of small entries is many
 // times its text.
 func ReadList[T any](r io.Reader) (list []T, err error) {
 	decoder := json.NewDecoder(r)
 	if begin, err := decoder.Token(); err != nil || begin != json.Delim('[') {
-		return nil, errors.Join(err, errors.New("want a list"))
+		return nil, errors.Join(err, errors.New("expected a list"))
 	}
 	for decoder.More() {
 		if len(list) == maximumAccounts {
@@ -260,7 +260,7 @@ func ReadList[T any](r io.Reader) (list []T, err error) {
 		return nil, err
 	}
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
-		return nil, errors.New("something follows the list")
+		return nil, errors.New("unexpected data after the list")
 	}
 	return list, nil
 }

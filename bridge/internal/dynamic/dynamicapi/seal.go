@@ -30,7 +30,7 @@ const (
 	changeUnseal = "unseal"
 )
 
-var errNoTrial = errors.New("dry_run: sealing cannot be tried: leave it out to do it")
+var errNoTrial = errors.New("dry_run: not supported for seal and unseal")
 
 // sealAccounts seals or unseals what Clouddriver has stored of accounts, each for itself. names may be patterns.
 func (d *Dynamic) sealAccounts(ctx context.Context, names []string, seal, history bool) ([]*adminv1.DynamicResult,
@@ -81,7 +81,8 @@ func (d *Dynamic) sealed(ctx context.Context, name string) *adminv1.DynamicResul
 		Name: name,
 		Code: CodeConflict,
 		Reason: fmt.Sprintf(
-			"account %q: Clouddriver has stored a reference to this kubeconfig, which would be lost: delete the account in Clouddriver (DELETE /credentials/%s), or put the kubeconfig back first (fairlead account unseal %s)", name, url.PathEscape(name), shell.Word(name)),
+			"account %q: Clouddriver stores only a reference to this kubeconfig, so the kubeconfig would be lost; "+
+				`delete the account in Clouddriver (DELETE /credentials/%s), or restore the kubeconfig first with "fairlead account unseal %s"`, name, url.PathEscape(name), shell.Word(name)),
 	}
 }
 
@@ -90,7 +91,7 @@ func (d *Dynamic) restSeal(seal bool) func(http.ResponseWriter, *http.Request) {
 	return func(w http.ResponseWriter, r *http.Request) {
 		history, err := strconv.ParseBool(r.URL.Query().Get("history"))
 		if err != nil && r.URL.Query().Has("history") {
-			answer.Reason(w, http.StatusBadRequest, fmt.Sprintf("history: %q is neither true nor false",
+			answer.Reason(w, http.StatusBadRequest, fmt.Sprintf("history: %q must be true or false",
 				r.URL.Query().Get("history")))
 			return
 		}

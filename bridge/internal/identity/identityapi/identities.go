@@ -46,7 +46,7 @@ func (i *Identities) CreateToken(ctx context.Context,
 	m := r.Msg
 	if m.GetTtlSeconds() > math.MaxInt64/uint64(time.Second) {
 		return nil, connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("ttl_seconds: %d is too long", m.GetTtlSeconds()))
+			fmt.Errorf("ttl_seconds: %d is too large", m.GetTtlSeconds()))
 	}
 	wanted := identity.NewToken{
 		Patterns:    m.GetAccounts(),
@@ -92,7 +92,7 @@ func (i *Identities) RevokeToken(ctx context.Context,
 	err := i.Tokens.Revoke(ctx, r.Msg.GetId())
 	if errors.Is(err, identity.ErrNoToken) {
 		return nil, connect.NewError(connect.CodeNotFound,
-			fmt.Errorf("%w; \"fairlead token list\" shows those that are there", err))
+			fmt.Errorf(`%w; run "fairlead token list" to see existing tokens`, err))
 	}
 	if err != nil {
 		return nil, answer.Unavailable(err)
@@ -124,7 +124,7 @@ func (i *Identities) IssuePluginCertificate(
 ) (*connect.Response[adminv1.IssuePluginCertificateResponse], error) {
 	life := r.Msg.GetTtlSeconds()
 	if life > math.MaxInt64/uint64(time.Second) {
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("ttl_seconds: %d is too long", life))
+		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("ttl_seconds: %d is too large", life))
 	}
 	id, certificate, ca, err := i.Trust.IssueForPlugin(ctx, r.Msg.GetCsr(), time.Duration(life)*time.Second,
 		r.Msg.GetDescription())
@@ -143,7 +143,7 @@ func (i *Identities) ReplaceAuthority(ctx context.Context,
 	step := identity.Step(r.Msg.GetStep())
 	if step != "" && step != identity.StepPrepare && step != identity.StepReplace && step != identity.StepFinish {
 		return nil, connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("step: %q is none of prepare, replace and finish", step))
+			fmt.Errorf("step: %q must be one of prepare, replace, finish", step))
 	}
 	authority, err := i.Trust.ReplaceAuthority(ctx, step)
 	switch {
@@ -172,6 +172,6 @@ func (i *Identities) RotateKey(ctx context.Context,
 	case err != nil:
 		return nil, answer.Unavailable(err)
 	}
-	i.Log.Info("everything is sealed with the newest key", "key", id, "sealed", strconv.Itoa(sealed))
+	i.Log.Info("re-encrypted all secrets with the newest key", "key", id, "secrets", strconv.Itoa(sealed))
 	return connect.NewResponse(&adminv1.RotateKeyResponse{KeyId: id, Sealed: uint32(sealed)}), nil
 }
