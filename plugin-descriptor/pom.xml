@@ -6,7 +6,7 @@
   <artifactId>fairlead-clouddriver-plugin</artifactId>
   <version>0.1.0</version>
   <name>Fairlead plugin for Clouddriver</name>
-  <description>The seam between a stock Clouddriver and its Fairlead bridge.</description>
+  <description>Connects an unmodified Clouddriver to the Fairlead bridge.</description>
   <licenses>
     <license><name>Apache-2.0</name><url>https://www.apache.org/licenses/LICENSE-2.0.txt</url></license>
   </licenses>

@@ -53,7 +53,7 @@ func Check(object map[string]any) Status {
 	apiVersion, _ := object["apiVersion"].(string)
 	kind, _ := object["kind"].(string)
 	if apiVersion == "" || kind == "" {
-		return progressing("object has no apiVersion or kind")
+		return progressing("resource has no apiVersion or kind")
 	}
 	rule := findRule(apiVersion, kind)
 	if rule == nil {

@@ -17,7 +17,7 @@ func New(prefix, loop string) Loop {
 	return Loop{prometheus.NewCounter(prometheus.CounterOpts{
 		Name:        prefix + "_loop_busy_seconds_total",
 		ConstLabels: prometheus.Labels{"loop": loop},
-		Help:        "Time that loops worked instead of waiting, by loop.",
+		Help:        "Time spent working rather than waiting, by loop.",
 	})}
 }
 

@@ -132,7 +132,7 @@ func (r *record) problem() error {
 	if !r.long {
 		return nil
 	}
-	return fmt.Errorf("%w: %s, %d characters are the limit", ErrTooLong, r.key(), MaximumIDLength)
+	return fmt.Errorf("%w: %s (limit: %d characters)", ErrTooLong, r.key(), MaximumIDLength)
 }
 
 // state records that r is present with this body, and what it states.
@@ -232,7 +232,7 @@ func (inv *Inventory) Problems() []Problem {
 	for t, table := range inv.tables {
 		if len(t) > MaximumTypeLength && table.rows.count > 0 {
 			problems = append(problems, Problem{Key{Type: t}, fmt.Sprintf(
-				"links to this kind cannot be written: its name has %d characters, %d are the limit", len(t),
+				"cannot write links to this kind: its name has %d characters, and the limit is %d", len(t),
 				MaximumTypeLength)})
 		}
 	}
@@ -248,7 +248,7 @@ func (inv *Inventory) Problems() []Problem {
 			for _, r := range rivals {
 				if !r.live && !r.long {
 					problems = append(problems,
-						Problem{r.key(), "MySQL takes its id for that of " + f.winner(r).key().String()})
+						Problem{r.key(), "in MySQL, the ID collides with the ID of " + f.winner(r).key().String()})
 				}
 			}
 		}

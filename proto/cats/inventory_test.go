@@ -330,7 +330,7 @@ func TestOfNamesThatMySQLTakesForOneTheFirstIsWritten(t *testing.T) {
 	expect(t, mustPut(t, inv, role("ädmin", "2")))
 	problems := inv.Problems()
 	if len(problems) != 2 || problems[0].Key.Name != "admin" ||
-		problems[1].Reason != "MySQL takes its id for that of role ns/Admin" {
+		problems[1].Reason != "in MySQL, the ID collides with the ID of role ns/Admin" {
 		t.Errorf("problems are %v", problems)
 	}
 	expect(t, lines(inv.Delete(Key{"role", "ns", "Admin"})), "delete row role ns/Admin")
@@ -372,7 +372,7 @@ func TestWhatDoesNotFitIsReported(t *testing.T) {
 		t.Errorf("problems are of %s", got)
 	}
 	_, _ = inv.Put(manifest(t, "infrastructure.golden-cluster.x-example.com/v1", "ManagedControlPlaneTemplate", "ns/x"))
-	if p := inv.Problems()[0]; !strings.Contains(p.Reason, "64 are the limit") {
+	if p := inv.Problems()[0]; !strings.Contains(p.Reason, "the limit is 64") {
 		t.Errorf("problem of a long kind is %v", p)
 	}
 }
@@ -384,20 +384,20 @@ func TestObjectsThatAreNoneAreRefused(t *testing.T) {
 	}
 	pod := manifest(t, "v1", "Pod", "ns/p")
 	for want, object := range map[string]map[string]any{
-		"object has no kind":                     {},
-		`object of kind "Pod" has no apiVersion`: {"kind": "Pod"},
-		`object of kind "Pod" has no metadata`:   {"kind": "Pod", "apiVersion": "v1", "metadata": 7},
-		"has no metadata.name":                   {"kind": "Pod", "apiVersion": "v1", "metadata": map[string]any{}},
-		"name of one of Clouddriver's own tables": {"kind": "clusters", "apiVersion": "v1",
+		"resource has no kind":                     {},
+		`resource of kind "Pod" has no apiVersion`: {"kind": "Pod"},
+		`resource of kind "Pod" has no metadata`:   {"kind": "Pod", "apiVersion": "v1", "metadata": 7},
+		"has no metadata.name":                     {"kind": "Pod", "apiVersion": "v1", "metadata": map[string]any{}},
+		"conflicts with the name of a Clouddriver table": {"kind": "clusters", "apiVersion": "v1",
 			"metadata": map[string]any{"name": "x"}},
 		"metadata.annotations is []interface {}": manifest(t, "v1", "Pod", "ns/p", `{"metadata":{"annotations":[]}}`),
 		"metadata.ownerReferences is string": manifest(t, "v1", "Pod", "ns/p",
 			`{"metadata":{"ownerReferences":"x"}}`),
-		"nests too deep": {"kind": "Pod", "apiVersion": "v1", "metadata": pod["metadata"],
+		"nested too deeply": {"kind": "Pod", "apiVersion": "v1", "metadata": pod["metadata"],
 			"spec": deep},
-		"value of type chan int is none of JSON": {"kind": "Pod", "apiVersion": "v1", "metadata": pod["metadata"],
+		"value of type chan int cannot be encoded as JSON": {"kind": "Pod", "apiVersion": "v1", "metadata": pod["metadata"],
 			"spec": make(chan int)},
-		"number NaN is none of JSON": {"kind": "Pod", "apiVersion": "v1", "metadata": pod["metadata"],
+		"number NaN cannot be encoded as JSON": {"kind": "Pod", "apiVersion": "v1", "metadata": pod["metadata"],
 			"spec": []any{nan()}},
 	} {
 		inv := NewInventory("a", Options{})

@@ -15,7 +15,7 @@ import (
 // maximumDepth bounds how deep an object may nest; the API server's own limit is 10,000.
 const maximumDepth = limits.ObjectDepth
 
-var errDepth = errors.New("object nests too deep")
+var errDepth = errors.New("resource is nested too deeply")
 
 // encoder writes canonical JSON: keys in byte order, no white space, members that are null left out (as Clouddriver's
 // mapper does; null elements of lists stay), numbers exact.
@@ -43,7 +43,7 @@ func (e *encoder) value(v any) error {
 		return e.float(v)
 	case json.Number:
 		if !validNumber(string(v)) {
-			return fmt.Errorf("number %q is no JSON", string(v))
+			return fmt.Errorf("%q is not a valid JSON number", string(v))
 		}
 		e.out = append(e.out, v...)
 	case int:
@@ -53,7 +53,7 @@ func (e *encoder) value(v any) error {
 	case uint64:
 		e.out = strconv.AppendUint(e.out, v, 10)
 	default:
-		return fmt.Errorf("value of type %T is none of JSON", v)
+		return fmt.Errorf("a value of type %T cannot be encoded as JSON", v)
 	}
 	return nil
 }
@@ -158,7 +158,7 @@ func (e *encoder) list(l []any) error {
 // float writes the shortest digits that read back as the same number.
 func (e *encoder) float(f float64) error {
 	if math.IsNaN(f) || math.IsInf(f, 0) {
-		return fmt.Errorf("number %v is none of JSON", f)
+		return fmt.Errorf("number %v cannot be encoded as JSON", f)
 	}
 	format := byte('f')
 	if abs := math.Abs(f); abs != 0 && (abs < 1e-6 || abs >= 1e21) {

@@ -14,7 +14,7 @@ const MaximumIDLength = 352
 const MaximumTypeLength = 64
 
 // ErrTooLong says that an id does not fit into Clouddriver's tables.
-var ErrTooLong = errors.New("id is too long")
+var ErrTooLong = errors.New("ID is too long")
 
 // Key names a row within an account.
 type Key struct {
@@ -37,7 +37,7 @@ func (k Key) String() string {
 func (k Key) ID(account string) (string, error) {
 	id := string(appendID(nil, account, k))
 	if n := utf16Length(id); n > MaximumIDLength {
-		return "", fmt.Errorf("%w: %s has %d characters, %d are the limit", ErrTooLong, k, n, MaximumIDLength)
+		return "", fmt.Errorf("%w: %s has %d characters, and the limit is %d", ErrTooLong, k, n, MaximumIDLength)
 	}
 	return id, nil
 }
@@ -90,7 +90,7 @@ func ParseID(id string) (account string, k Key, err error) {
 		!Type(parts[2]).logical():
 		return parts[3], Key{Type: Type(parts[2]), Scope: parts[4], Name: parts[5]}, nil
 	}
-	return "", Key{}, fmt.Errorf("id %q is none of Clouddriver's Kubernetes provider", id)
+	return "", Key{}, fmt.Errorf("ID %q does not belong to Clouddriver's Kubernetes provider", id)
 }
 
 // Path returns scope "/" name, as snapshots list rows (Entry.Key). A slash in the scope, which only an application's

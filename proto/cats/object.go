@@ -33,23 +33,23 @@ type object struct {
 func KeyOf(obj map[string]any) (Key, error) {
 	kind, _ := obj["kind"].(string)
 	if kind == "" {
-		return Key{}, errors.New("object has no kind")
+		return Key{}, errors.New("resource has no kind")
 	}
 	apiVersion, _ := obj["apiVersion"].(string)
 	if apiVersion == "" {
-		return Key{}, fmt.Errorf("object of kind %q has no apiVersion", kind)
+		return Key{}, fmt.Errorf("resource of kind %q has no apiVersion", kind)
 	}
 	meta, _ := obj["metadata"].(map[string]any)
 	if meta == nil {
-		return Key{}, fmt.Errorf("object of kind %q has no metadata", kind)
+		return Key{}, fmt.Errorf("resource of kind %q has no metadata", kind)
 	}
 	name, _ := meta["name"].(string)
 	if name == "" {
-		return Key{}, fmt.Errorf("object of kind %q has no metadata.name", kind)
+		return Key{}, fmt.Errorf("resource of kind %q has no metadata.name", kind)
 	}
 	t := TypeOf(apiVersion, kind)
 	if t.logical() {
-		return Key{}, fmt.Errorf("kind %q has the name of one of Clouddriver's own tables", kind)
+		return Key{}, fmt.Errorf("kind %q conflicts with the name of a Clouddriver table", kind)
 	}
 	namespace, _ := meta["namespace"].(string)
 	return Key{Type: t, Scope: namespace, Name: name}, nil
@@ -88,7 +88,7 @@ func (inv *Inventory) parse(obj map[string]any) (*object, error) {
 const maximumNamed = limits.Named
 
 // ErrTooMany says that an object is cached, but not related to all that it names.
-var ErrTooMany = errors.New("too many are named")
+var ErrTooMany = errors.New("too many references")
 
 // distinct sorts a list, takes out repetitions, and what is beyond the limit.
 func distinct[T comparable](o *object, list []T, compare func(a, b T) int) []T {
@@ -106,7 +106,7 @@ func (o *object) problem() error {
 	if !o.tooMany {
 		return nil
 	}
-	return fmt.Errorf("%w: %s is related to the first %d owners and services only", ErrTooMany, o.key, maximumNamed)
+	return fmt.Errorf("%w: %s is linked to only the first %d owners and services", ErrTooMany, o.key, maximumNamed)
 }
 
 // readOwners follows KubernetesCacheDataConverter.ownerReferenceRelationships: owners are looked for in the object's

@@ -37,11 +37,11 @@ func Parse(certificates, key, password []byte) (*tls.Certificate, error) {
 		}
 	}
 	if len(out.Certificate) == 0 {
-		return nil, errors.New("no certificate in PEM (-----BEGIN CERTIFICATE-----) is in it")
+		return nil, errors.New("no PEM certificate found (-----BEGIN CERTIFICATE-----)")
 	}
 	var err error
 	if out.Leaf, err = x509.ParseCertificate(out.Certificate[0]); err != nil {
-		return nil, fmt.Errorf("the first certificate: %w", err)
+		return nil, fmt.Errorf("parse the first certificate: %w", err)
 	}
 	private, err := ParseKey(key, password)
 	if err != nil {
@@ -49,7 +49,7 @@ func Parse(certificates, key, password []byte) (*tls.Certificate, error) {
 	}
 	public, comparable := private.Public().(interface{ Equal(x crypto.PublicKey) bool })
 	if !comparable || !public.Equal(out.Leaf.PublicKey) {
-		return nil, errors.New("the key is not that of the first certificate")
+		return nil, errors.New("the private key does not match the first certificate")
 	}
 	out.PrivateKey = private
 	return out, nil
@@ -60,7 +60,7 @@ func ParseKey(text, password []byte) (crypto.Signer, error) {
 	for rest := text; ; {
 		var block *pem.Block
 		if block, rest = pem.Decode(rest); block == nil {
-			return nil, errors.New("no private key in PEM (-----BEGIN PRIVATE KEY-----) is in it")
+			return nil, errors.New("no PEM private key found (-----BEGIN PRIVATE KEY-----)")
 		}
 		if !strings.HasSuffix(block.Type, "PRIVATE KEY") {
 			continue // EC keys often come with their parameters, and keys with their certificates
@@ -78,8 +78,8 @@ func ParseKey(text, password []byte) (crypto.Signer, error) {
 }
 
 var (
-	errNoPassword    = errors.New("the key is encrypted and no password is given")
-	errWrongPassword = errors.New("the key cannot be decrypted: the password is wrong, or the file is damaged")
+	errNoPassword    = errors.New("the key is encrypted, but no password was provided")
+	errWrongPassword = errors.New("cannot decrypt the key: the password is incorrect or the file is corrupt")
 )
 
 func parseBlock(block *pem.Block, password []byte) (any, error) {
@@ -115,7 +115,7 @@ func parseBlock(block *pem.Block, password []byte) (any, error) {
 		return key, damaged(err)
 	}
 	return nil, fmt.Errorf(
-		"a %q in PEM is not a private key that can be read; convert it with \"openssl pkcs8 -topk8\"", block.Type)
+		"unsupported PEM private key type %q; convert the key with \"openssl pkcs8 -topk8\"", block.Type)
 }
 
 // damaged words an error without what the file holds.
@@ -123,7 +123,7 @@ func damaged(err error) error {
 	if err == nil {
 		return nil
 	}
-	return errors.New("the private key is damaged, or of another kind than its PEM says")
+	return errors.New("the private key is corrupt or does not match its PEM type")
 }
 
 // Files name a certificate with its key.
@@ -275,7 +275,7 @@ func readAll(name string) ([]*x509.Certificate, error) {
 		list = append(list, c)
 	}
 	if len(list) == 0 {
-		return nil, fmt.Errorf("%s: no certificate in PEM (-----BEGIN CERTIFICATE-----) is in it", name)
+		return nil, fmt.Errorf("%s: no PEM certificate found (-----BEGIN CERTIFICATE-----)", name)
 	}
 	return list, nil
 }

@@ -84,7 +84,8 @@ func TestKeysAreReadInEachFormThatPeopleHave(t *testing.T) {
 		if c.password == nil {
 			continue
 		}
-		for wrong, want := range map[string]string{"": "no password is given", "hunter3": "cannot be decrypted"} {
+		for wrong, want := range map[string]string{"": "no password was provided",
+			"hunter3": "cannot decrypt the key"} {
 			if _, err := certfile.ParseKey(c.text, []byte(wrong)); err == nil || !strings.Contains(err.Error(), want) ||
 				strings.Contains(err.Error(), "hunter") {
 				t.Errorf("%s with password %q: %v", name, wrong, err)
@@ -96,13 +97,13 @@ func TestKeysAreReadInEachFormThatPeopleHave(t *testing.T) {
 func TestFilesThatMakeNoSenseAreRefusedInWords(t *testing.T) {
 	e, other := ec(t), ec(t)
 	for name, c := range map[string]struct{ certificates, key []byte }{
-		"no certificate in PEM":        {[]byte("x"), encoded(t, e)},
-		"no private key in PEM":        {selfSigned(t, e, "x"), []byte("x")},
-		"not that of the first":        {selfSigned(t, e, "x"), encoded(t, other)},
-		"the first certificate":        {block("CERTIFICATE", []byte("x")), encoded(t, e)},
-		"the private key is damaged":   {selfSigned(t, e, "x"), block("PRIVATE KEY", []byte("x"))},
-		"convert it with":              {selfSigned(t, e, "x"), block("OPENSSH PRIVATE KEY", []byte("x"))},
-		"or of another kind than its ": {selfSigned(t, e, "x"), block("RSA PRIVATE KEY", []byte("x"))},
+		"no PEM certificate found":   {[]byte("x"), encoded(t, e)},
+		"no PEM private key found":   {selfSigned(t, e, "x"), []byte("x")},
+		"does not match the first":   {selfSigned(t, e, "x"), encoded(t, other)},
+		"the first certificate":      {block("CERTIFICATE", []byte("x")), encoded(t, e)},
+		"the private key is corrupt": {selfSigned(t, e, "x"), block("PRIVATE KEY", []byte("x"))},
+		"convert the key with":       {selfSigned(t, e, "x"), block("OPENSSH PRIVATE KEY", []byte("x"))},
+		"or does not match its ":     {selfSigned(t, e, "x"), block("RSA PRIVATE KEY", []byte("x"))},
 	} {
 		if _, err := certfile.Parse(c.certificates, c.key, nil); err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("%q: %v", name, err)

@@ -16,7 +16,8 @@ const (
 // Misplaced tells a value that stands where a file's path belongs and is none; "": it may be one. People put the secret
 // itself there, and errors about files quote their paths: this one does not.
 func Misplaced(value string) string {
-	const instead = "want a file's path, which begins with / or ./ unless the file is there already; what is there is not shown, because it may be the secret itself: put that into a file, and name the file"
+	const instead = "must be a file path that exists or begins with / or ./ (the value is hidden because it may be a secret); " +
+		"save the secret to a file and specify that file's path"
 	value = Path(value)
 	begins := strings.HasPrefix(value, "/") || strings.HasPrefix(value, "./") || strings.HasPrefix(value, "../")
 	if !begins && len(value) <= longestPath {

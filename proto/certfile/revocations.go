@@ -92,7 +92,7 @@ func (r *Revocations) read() error {
 	signed := 0
 	for _, list := range lists {
 		if !r.pool.signed(list) {
-			value.strange = fmt.Errorf("%s: the list of %s is not signed by a CA of %s", r.name, list.Issuer,
+			value.strange = fmt.Errorf("%s: the revocation list issued by %s is not signed by a CA in %s", r.name, list.Issuer,
 				r.pool.name)
 			if r.value != nil {
 				maps.Copy(value.since, r.value.of(string(list.RawIssuer)))
@@ -128,7 +128,7 @@ func parseLists(content []byte) (lists []*x509.RevocationList, err error) {
 			break
 		}
 		if block.Type != "X509 CRL" {
-			return nil, fmt.Errorf("a %q in PEM is not a revocation list (-----BEGIN X509 CRL-----)", block.Type)
+			return nil, fmt.Errorf("PEM block %q is not a revocation list (-----BEGIN X509 CRL-----)", block.Type)
 		}
 		list, err := x509.ParseRevocationList(block.Bytes)
 		if err != nil {
@@ -142,7 +142,7 @@ func parseLists(content []byte) (lists []*x509.RevocationList, err error) {
 	list, err := x509.ParseRevocationList(content)
 	if err != nil {
 		return nil, errors.New(
-			"no certificate revocation list is in it, neither in PEM (-----BEGIN X509 CRL-----) nor in DER")
+			"no certificate revocation list found in PEM (-----BEGIN X509 CRL-----) or DER format")
 	}
 	return []*x509.RevocationList{list}, nil
 }

@@ -68,10 +68,10 @@ func TestRevocationListsAreReadAnewAndOnlyThoseOfTheCAsCount(t *testing.T) {
 		save(cas, block("CERTIFICATE", one.certificate.Raw), block("CERTIFICATE", two.certificate.Raw))
 		pool := must[*certfile.Pool](t)(certfile.OpenPool(cas))
 		for want, content := range map[string][]byte{
-			"no certificate revocation list":         []byte("x"),
-			"is not a revocation list":               block("CERTIFICATE", one.certificate.Raw),
-			"is not signed by a CA of " + cas:        block("X509 CRL", stranger.revokes(7)),
-			"neither in PEM (-----BEGIN X509 CRL---": nil,
+			"no certificate revocation list":       []byte("x"),
+			"is not a revocation list":             block("CERTIFICATE", one.certificate.Raw),
+			"is not signed by a CA in " + cas:      block("X509 CRL", stranger.revokes(7)),
+			"found in PEM (-----BEGIN X509 CRL---": nil,
 		} {
 			save(lists, content)
 			if _, err := certfile.OpenRevocations(lists, pool); err == nil || !strings.Contains(err.Error(), want) {

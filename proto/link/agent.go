@@ -85,7 +85,7 @@ const maximumBackoff = time.Hour
 func (c *AgentConfig) complete() error {
 	switch {
 	case c.Agent.GetInstance() == "":
-		return errors.New("link: agent: Agent.Instance is empty; give each process start its own random one")
+		return errors.New("link: agent: Agent.Instance is empty; generate a random value each time the process starts")
 	case c.Rand == nil:
 		return errors.New("link: agent: Rand is missing")
 	}

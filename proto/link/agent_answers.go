@@ -52,7 +52,7 @@ func (a *Agent) current(account string, epoch uint64) *agentAccount {
 // acknowledge lets go of what is committed. That makes room in the outbox, so the shell may read its watch again.
 func (acc *agentAccount) acknowledge(a *Agent, seq uint64) {
 	if seq > acc.seq {
-		a.broken(fmt.Sprintf("the bridge acknowledged step %d of account %q, and only %d were sent", seq, acc.name,
+		a.broken(fmt.Sprintf("the bridge acknowledged step %d of account %q, but only %d were sent", seq, acc.name,
 			acc.seq))
 		return
 	}
@@ -140,7 +140,7 @@ func (acc *agentAccount) want(a *Agent, w *linkv1.Want) {
 		return
 	}
 	if acc.wants+len(w.GetKeys()) > maximumWanted {
-		a.broken(fmt.Sprintf("the bridge wants more than %d items of account %q", maximumWanted, acc.name))
+		a.broken(fmt.Sprintf("the bridge requested more than %d items of account %q", maximumWanted, acc.name))
 		return
 	}
 	onTheWay := acc.onTheWay(g)

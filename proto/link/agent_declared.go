@@ -63,15 +63,15 @@ func (a *Agent) leaveOut() {
 			bytes := DeclaredBytes(acc.declared)
 			switch {
 			case bytes > maximumAccount:
-				a.beyond(acc, fmt.Sprintf("its declaration has more than %d bytes, the limit of one account",
+				a.beyond(acc, fmt.Sprintf("the account declaration exceeds the limit of %d bytes",
 					maximumAccount))
 			case count == 0:
 				a.beyond(acc, fmt.Sprintf(
-					"this agent has more than %d accounts, the limit: give some of them to another agent",
+					"this agent exceeds the limit of %d accounts; move some accounts to another agent",
 					limits.AccountsOfAgent))
 			case bytes > room:
 				a.beyond(acc, fmt.Sprintf(
-					"the declarations of this agent's accounts have more than the %d bytes that its bridge takes in one message: give some of them to another agent",
+					"this agent's account declarations exceed the bridge's message size limit of %d bytes; move some accounts to another agent",
 					a.session.frameBytes()))
 			default:
 				count, room = count-1, room-bytes

@@ -63,15 +63,15 @@ func TestAnAgentDeclaresWhatItsBridgeTakesAndSaysWhatItLeavesOut(t *testing.T) {
 		says            string
 	}{
 		"a bridge": {10_000, 2_000, &linkv1.Welcome{MaximumBodyBytes: 1 << 20, MaximumFrameBytes: 16 << 20}, 16 << 20,
-			8_000, "more than the 16777216 bytes that its bridge takes"},
+			8_000, "exceed the bridge's message size limit of 16777216 bytes"},
 		"a bridge of 0.1.0": {4_000, 2_000, &linkv1.Welcome{MaximumBodyBytes: 1 << 20}, 5 << 20, 2_500,
-			"more than the 5242880 bytes that its bridge takes"},
+			"exceed the bridge's message size limit of 5242880 bytes"},
 		"one of small bodies": {4_000, 2_000, &linkv1.Welcome{MaximumBodyBytes: 64 << 10}, 4<<20 + 64<<10, 2_000,
-			"more than the 4259840 bytes that its bridge takes"},
+			"exceed the bridge's message size limit of 4259840 bytes"},
 		"more accounts than a bridge takes": {limits.AccountsOfAgent + 1, 1, &linkv1.Welcome{}, 4 << 20,
-			limits.AccountsOfAgent, "more than 10000 accounts"},
+			limits.AccountsOfAgent, "exceeds the limit of 10000 accounts"},
 		"accounts that are too large": {3, limits.DeclarationBytes, &linkv1.Welcome{}, 4 << 20, 0,
-			"more than 1048576 bytes, the limit of one account"},
+			"account declaration exceeds the limit of 1048576 bytes"},
 	} {
 		a, _ := declaring(t, c.accounts, 0, c.bytes)
 		a.Connected(epochStart)

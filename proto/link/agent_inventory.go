@@ -163,7 +163,7 @@ func (acc *agentAccount) quarantine(a *Agent, set *changeSet) {
 		}
 		acc.box.drop(set, i)
 		acc.reject(a, it.group, rowKey(it.key.from), bodyHash(body),
-			fmt.Sprintf("its body of %d bytes is larger than the bridge's limit of %d", len(body), most))
+			fmt.Sprintf("body of %d bytes exceeds the bridge's limit of %d", len(body), most))
 	}
 }
 

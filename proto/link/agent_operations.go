@@ -15,7 +15,7 @@ func (a *Agent) ReceivedOperation(now time.Time, frame *linkv1.OperationDown) {
 	a.session.live.hear(a.now)
 	l, id := &a.ledger, frame.GetId()
 	if id == "" {
-		a.broken("the bridge sent an operation frame without an id")
+		a.broken("the bridge sent an operation frame without an ID")
 		return
 	}
 	switch f := frame.GetFrame().(type) {

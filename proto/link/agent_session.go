@@ -62,7 +62,7 @@ func (a *Agent) Lost(now time.Time, _ string) {
 func (a *Agent) Goodbye(now time.Time, reason string) {
 	a.tell(now)
 	if reason == "" {
-		reason = "the agent stops"
+		reason = "the agent is shutting down"
 	}
 	a.leaving = reason
 	a.ledger.leave(reason)
@@ -129,12 +129,12 @@ func (a *Agent) receiveWelcome(w *linkv1.Welcome) {
 		return
 	case bridge < a.cfg.MinimumCapability:
 		a.end(Disconnect{Code: linkv1.Close_CODE_REFUSED, Final: true, Reason: fmt.Sprintf(
-			"bridge %q has capability %d and this agent needs at least %d: upgrade the bridge", w.GetBridge(), bridge,
+			"bridge %q has capability level %d, but this agent requires at least %d; upgrade the bridge", w.GetBridge(), bridge,
 			a.cfg.MinimumCapability)})
 		return
 	case w.GetCatsFormat() < a.cfg.OldestFormat || w.GetCatsFormat() > a.cfg.Format:
 		a.end(Disconnect{Code: linkv1.Close_CODE_REFUSED, Final: true, Reason: fmt.Sprintf(
-			"bridge %q stores cache format %d and this agent renders %d to %d: upgrade the older one", w.GetBridge(),
+			"bridge %q uses cache format %d, but this agent supports %d to %d; upgrade whichever is older", w.GetBridge(),
 			w.GetCatsFormat(), a.cfg.OldestFormat, a.cfg.Format)})
 		return
 	}
@@ -224,7 +224,7 @@ func (a *Agent) tickSession() {
 	}
 	if s.live.silent(a.now) {
 		a.end(Disconnect{Code: linkv1.Close_CODE_SILENCE,
-			Reason: fmt.Sprintf("nothing was heard from the bridge for %s", a.now.Sub(s.live.heard))})
+			Reason: fmt.Sprintf("no data received from the bridge for %s", a.now.Sub(s.live.heard))})
 		return
 	}
 	s.beatDue = s.beatDue || s.live.due(a.now)

@@ -193,12 +193,12 @@ func TestBridgeThatBreaksTheProtocolIsLeft(t *testing.T) {
 				&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Ack{Ack: &linkv1.Ack{Account: "prod", Epoch: 1,
 					Seq: 7}}})
 		},
-		"wants more than": func(a *Agent, now time.Time) {
+		"requested more than": func(a *Agent, now time.Time) {
 			a.ReceivedInventory(now,
 				&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Want{Want: &linkv1.Want{Account: "prod", Epoch: 1,
 					Group: podGroup.message(), Keys: keys}}})
 		},
-		"without an id": func(a *Agent, now time.Time) { a.ReceivedOperation(now, &linkv1.OperationDown{}) },
+		"without an ID": func(a *Agent, now time.Time) { a.ReceivedOperation(now, &linkv1.OperationDown{}) },
 	} {
 		a, now := connectedAgent(t, LedgerConfig{})
 		a.ReceivedSession(now, attached)

@@ -59,13 +59,13 @@ type BridgeConfig struct {
 func (c *BridgeConfig) complete() error {
 	switch {
 	case c.Session == "":
-		return errors.New("link: bridge: Session is empty; give each session its own id")
+		return errors.New("link: bridge: Session is empty; each session needs a unique ID")
 	case c.Secret == "":
-		return errors.New("link: bridge: Secret is empty; give each session its own random one")
+		return errors.New("link: bridge: Secret is empty; each session needs a random secret")
 	case c.Rand == nil:
 		return errors.New("link: bridge: Rand is missing")
 	case c.LinkID == nil:
-		return errors.New("link: bridge: LinkID is missing; it is cats.Link.ID")
+		return errors.New("link: bridge: LinkID is missing; set it to cats.Link.ID")
 	}
 	setDefault(&c.OldestFormat, c.Format)
 	setDefault(&c.Capability, Current)
@@ -87,7 +87,7 @@ func (c *BridgeConfig) complete() error {
 	setDefault(&c.Backlog, 1024)
 	setDefault(&c.Accounts, limits.AccountsOfAgent)
 	if c.Silence < c.Heartbeat {
-		return fmt.Errorf("link: bridge: Silence %s is shorter than Heartbeat %s: idle sessions would end", c.Silence,
+		return fmt.Errorf("link: bridge: Silence %s is shorter than Heartbeat %s, so idle sessions would time out", c.Silence,
 			c.Heartbeat)
 	}
 	return nil

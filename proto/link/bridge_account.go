@@ -114,7 +114,7 @@ func (b *Bridge) AttachDone(now time.Time, r AttachResult) {
 		return
 	}
 	if r.StandBy == "" && r.HeldBy != "" {
-		r.StandBy = "agent " + r.HeldBy + " has it"
+		r.StandBy = "agent " + r.HeldBy + " is caching the account"
 	}
 	switch {
 	case !acc.accepted:
@@ -222,7 +222,7 @@ func (b *Bridge) again(acc *bridgeAccount, reason string) {
 func (b *Bridge) Fenced(now time.Time, account string, epoch uint64) {
 	b.tell(now)
 	if acc := b.accounts[account]; acc.isAt(epoch) {
-		b.again(acc, whyAgain("fence", true, nil))
+		b.again(acc, whyAgain("fence check", true, nil))
 	}
 }
 

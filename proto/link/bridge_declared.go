@@ -18,7 +18,7 @@ func (b *Bridge) declare(accounts []*linkv1.Account, removed []string) {
 	}
 	for _, name := range removed {
 		if len(name) > maximumName {
-			b.broken(fmt.Sprintf("the agent removed an account with a name of %d bytes, %d are the limit", len(name),
+			b.broken(fmt.Sprintf("the agent removed an account with a name of %d bytes (limit %d)", len(name),
 				maximumName))
 			return
 		}
@@ -31,12 +31,12 @@ func (b *Bridge) declare(accounts []*linkv1.Account, removed []string) {
 		name := declared.GetName()
 		if size := proto.Size(declared); len(name) > maximumName || size > maximumAccount {
 			b.broken(fmt.Sprintf(
-				"the agent declared an account of %d bytes with a name of %d, %d and %d are the limits", size,
+				"the agent declared an account of %d bytes with a name of %d bytes (the limits are %d and %d)", size,
 				len(name), maximumAccount, maximumName))
 			return
 		}
 		if name == "" || b.accounts[name] != nil {
-			b.broken(fmt.Sprintf("the agent declared account %q without a name or twice", name))
+			b.broken(fmt.Sprintf("the agent declared account %q with an empty or duplicate name", name))
 			return
 		}
 		acc := before[name]
@@ -51,7 +51,7 @@ func (b *Bridge) declare(accounts []*linkv1.Account, removed []string) {
 		b.order = append(b.order, acc)
 	}
 	for _, name := range sortedNames(before) {
-		b.withdraw(before[name], "the agent no longer declares it")
+		b.withdraw(before[name], "the agent no longer declares the account")
 	}
 	b.removed = append(b.removed, removed...)
 	b.askRegistry()

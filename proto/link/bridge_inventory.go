@@ -26,7 +26,7 @@ func (b *Bridge) ReceivedInventory(now time.Time, frame *linkv1.InventoryUp) {
 		return
 	}
 	if b.held >= b.cfg.Window {
-		b.broken(fmt.Sprintf("the agent sent inventory beyond its credit of %d bytes", b.cfg.Window))
+		b.broken(fmt.Sprintf("the agent sent more inventory than its flow control window of %d bytes allows", b.cfg.Window))
 		return
 	}
 	b.held += bytes
@@ -36,10 +36,10 @@ func (b *Bridge) ReceivedInventory(now time.Time, frame *linkv1.InventoryUp) {
 		b.owed += bytes
 		b.act(Note{What: NoteDiscarded, Account: frame.GetAccount(), Epoch: frame.GetEpoch()})
 	case frame.GetSeq() > acc.next:
-		b.broken(fmt.Sprintf("the agent sent step %d of account %q where %d was next", frame.GetSeq(), acc.name,
+		b.broken(fmt.Sprintf("the agent sent step %d of account %q, but step %d was expected", frame.GetSeq(), acc.name,
 			acc.next))
 	case frame.GetStep() == nil:
-		b.broken(fmt.Sprintf("step %d of account %q is of a kind that this bridge does not know", frame.GetSeq(),
+		b.broken(fmt.Sprintf("step %d of account %q has a type that this bridge does not support", frame.GetSeq(),
 			acc.name))
 	default:
 		acc.next++
@@ -65,7 +65,7 @@ func (b *Bridge) handle(acc *bridgeAccount) {
 		case *linkv1.InventoryUp_Digest:
 			key := groupOf(s.Digest.GetGroup())
 			if !acc.knows(key) {
-				b.broken(fmt.Sprintf("the agent compares more than %d groups of account %q, or one without a type",
+				b.broken(fmt.Sprintf("the agent is comparing more than %d cache groups of account %q, or a group without a type",
 					maximumGroups, acc.name))
 				return
 			}
@@ -91,7 +91,7 @@ const maximumChanges = limits.ChangesAtOnce
 func (b *Bridge) write(acc *bridgeAccount, s step) {
 	changes := s.frame.GetBatch().GetChanges()
 	if len(changes) > maximumChanges {
-		b.broken(fmt.Sprintf("step %d of account %q holds %d changes, %d are the limit", s.frame.GetSeq(), acc.name,
+		b.broken(fmt.Sprintf("step %d of account %q contains %d changes (limit %d)", s.frame.GetSeq(), acc.name,
 			len(changes), maximumChanges))
 		return
 	}
@@ -99,7 +99,7 @@ func (b *Bridge) write(acc *bridgeAccount, s step) {
 		key, ok := itemOf(c)
 		if !ok {
 			b.broken(fmt.Sprintf(
-				"step %d of account %q holds a change without a type, or of a kind that this bridge does not know",
+				"step %d of account %q contains a change that has no type or that this bridge does not support",
 				s.frame.GetSeq(), acc.name))
 			return
 		}
@@ -202,7 +202,7 @@ func (b *Bridge) written(acc *bridgeAccount, r WriteResult) {
 
 func whyAgain(what string, fenced bool, err error) string {
 	if fenced {
-		return what + ": the account was paused or attached elsewhere, or the database is an older one"
+		return what + " rejected: the account was paused or attached elsewhere, or the database was restored to an earlier state"
 	}
 	return fmt.Sprintf("%s failed: %v", what, err)
 }
@@ -329,7 +329,7 @@ func (b *Bridge) EntriesDone(now time.Time, r EntriesResult) {
 		return
 	}
 	if r.Err != nil {
-		b.again(acc, whyAgain("reading a group", false, r.Err))
+		b.again(acc, whyAgain("reading a cache group", false, r.Err))
 		return
 	}
 	acc.pages.load(r.Entries)

@@ -22,14 +22,14 @@ func (b *Bridge) ReceivedSession(now time.Time, frame *linkv1.SessionUp) {
 		return
 	}
 	if b.out.len() > 8*b.cfg.Accounts {
-		b.end(linkv1.Close_CODE_PROTOCOL, "the agent does not read the answers to its accounts")
+		b.end(linkv1.Close_CODE_PROTOCOL, "the agent is not reading the responses to its account declarations")
 		return
 	}
 	switch f := frame.GetFrame().(type) {
 	case *linkv1.SessionUp_Hello:
 		b.broken("the agent sent a second hello")
 	case *linkv1.SessionUp_Proof:
-		b.broken("the agent sent a proof that nobody asked for")
+		b.broken("the agent sent an unrequested identity proof")
 	case *linkv1.SessionUp_Accounts:
 		b.declare(f.Accounts.GetAccounts(), f.Accounts.GetRemoved())
 	case *linkv1.SessionUp_Facts:
@@ -57,24 +57,24 @@ func (b *Bridge) receiveHello(h *linkv1.Hello) {
 		b.broken("the agent's first frame was not hello")
 	case agent < b.cfg.MinimumCapability:
 		b.Close(b.now, linkv1.Close_CODE_REFUSED, fmt.Sprintf(
-			"agent version %q has capability %d and this bridge needs at least %d: upgrade the agent",
+			"agent version %q has capability level %d, but this bridge requires at least %d; upgrade the agent",
 			h.GetAgent().GetVersion(), agent, b.cfg.MinimumCapability), 0)
 	case Capability(h.GetMinimumCapability()) > b.cfg.Capability:
 		b.Close(b.now, linkv1.Close_CODE_REFUSED, fmt.Sprintf(
-			"agent version %q needs a bridge of capability %d and this one has %d: upgrade the bridge",
+			"agent version %q requires a bridge with capability level %d, but this bridge has %d; upgrade the bridge",
 			h.GetAgent().GetVersion(), h.GetMinimumCapability(), b.cfg.Capability), 0)
 	case newest < b.cfg.OldestFormat:
 		b.Close(b.now, linkv1.Close_CODE_REFUSED, fmt.Sprintf(
-			"agent version %q renders cache format %d and this bridge takes %d and later: upgrade the agent",
+			"agent version %q uses cache format %d, but this bridge requires %d or later; upgrade the agent",
 			h.GetAgent().GetVersion(), newest, b.cfg.OldestFormat), 0)
 	case h.GetCatsFormat() > b.cfg.Format:
 		b.Close(b.now, linkv1.Close_CODE_REFUSED, fmt.Sprintf(
-			"agent version %q renders cache format %d and this bridge takes up to %d: upgrade the bridge",
+			"agent version %q uses cache format %d, but this bridge supports up to %d; upgrade the bridge",
 			h.GetAgent().GetVersion(), h.GetCatsFormat(), b.cfg.Format), 0)
 	case h.GetAgent().GetInstance() == "":
-		b.broken("the agent's hello names no instance")
+		b.broken("the agent's hello has no instance ID")
 	case len(h.GetAgent().GetInstance()) > maximumName:
-		b.broken(fmt.Sprintf("the agent's hello names an instance of %d bytes, %d are the limit",
+		b.broken(fmt.Sprintf("the agent's hello has an instance ID of %d bytes (limit %d)",
 			len(h.GetAgent().GetInstance()), maximumName))
 	default:
 		b.welcome(h)
@@ -136,7 +136,7 @@ func (b *Bridge) receiveFacts(f *linkv1.Facts) {
 	if size > maximumFacts {
 		f = &linkv1.Facts{Account: f.GetAccount(),
 			Problem: fmt.Sprintf(
-				"what the agent knows of the cluster has %d bytes, and %d are the limit: bind the account to namespaces", size, maximumFacts)}
+				"the cluster information reported by the agent is %d bytes, which exceeds the limit of %d; restrict the account to specific namespaces", size, maximumFacts)}
 		size = 0
 	}
 	if acc != nil {
@@ -144,14 +144,14 @@ func (b *Bridge) receiveFacts(f *linkv1.Facts) {
 			b.facts -= size
 			f = &linkv1.Facts{Account: f.GetAccount(),
 				Problem: fmt.Sprintf(
-					"what the agent knows of its clusters has more than %d bytes: give some of its accounts to another agent", maximumAllFacts)}
+					"the cluster information for all of this agent's accounts exceeds %d bytes; move some accounts to another agent", maximumAllFacts)}
 			size = 0
 		}
 		acc.factBytes = size
 	}
 	switch {
 	case acc == nil:
-		b.act(Note{What: NoteDiscarded, Account: f.GetAccount(), Reason: "facts of an account that is not declared"})
+		b.act(Note{What: NoteDiscarded, Account: f.GetAccount(), Reason: "cluster information for an undeclared account"})
 	case acc.accepted:
 		b.act(StoreFacts{Facts: f})
 	default:
@@ -206,7 +206,7 @@ func (b *Bridge) Leaving() bool { return b.leaving && !b.ended }
 func (b *Bridge) Busy(now time.Time, busy bool) {
 	b.tell(now)
 	if b.leaving && !busy {
-		b.Close(b.now, linkv1.Close_CODE_DRAINED, "the agent left", 0)
+		b.Close(b.now, linkv1.Close_CODE_DRAINED, "the agent disconnected", 0)
 	}
 }
 
@@ -253,14 +253,14 @@ func (b *Bridge) Tick(now time.Time) {
 	case b.ended:
 		return
 	case b.live.silent(b.now):
-		b.Close(b.now, linkv1.Close_CODE_SILENCE, fmt.Sprintf("nothing was heard from the agent for %s",
+		b.Close(b.now, linkv1.Close_CODE_SILENCE, fmt.Sprintf("no data received from the agent for %s",
 			b.now.Sub(b.live.heard)), 0)
 		return
 	case b.draining && !b.now.Before(b.drainUntil):
-		b.Close(b.now, linkv1.Close_CODE_DRAINED, "the grace of the drain is over", 0)
+		b.Close(b.now, linkv1.Close_CODE_DRAINED, "the drain grace period expired", 0)
 		return
 	case !b.draining && !b.until.IsZero() && !b.now.Before(b.until):
-		b.Drain(b.now, nil, "the session is old enough to be balanced again")
+		b.Drain(b.now, nil, "the session reached its maximum age and is being rebalanced")
 	}
 	if b.retry.due(b.now) && !b.declaring {
 		b.askRegistry()

@@ -78,31 +78,31 @@ func batchFrame(seq uint64, changes ...*linkv1.Change) *linkv1.InventoryUp {
 func TestAgentThatBreaksTheProtocolIsClosed(t *testing.T) {
 	invariant.Fencing(t)
 	for what, feed := range map[string]func(b *Bridge){
-		"second hello":     func(b *Bridge) { b.ReceivedSession(epochStart, helloFrame()) },
-		"twice":            func(b *Bridge) { declareFrame(b, "a", "a") },
-		"without a name":   func(b *Bridge) { declareFrame(b, "") },
-		"more than 3":      func(b *Bridge) { declareFrame(b, "a", "b", "c", "d") },
-		"where 1 was next": func(b *Bridge) { b.ReceivedInventory(epochStart, batchFrame(2)) },
-		"does not know": func(b *Bridge) {
+		"second hello":                        func(b *Bridge) { b.ReceivedSession(epochStart, helloFrame()) },
+		`"a" with an empty or duplicate name`: func(b *Bridge) { declareFrame(b, "a", "a") },
+		`"" with an empty or duplicate name`:  func(b *Bridge) { declareFrame(b, "") },
+		"more than 3":                         func(b *Bridge) { declareFrame(b, "a", "b", "c", "d") },
+		"but step 1 was expected":             func(b *Bridge) { b.ReceivedInventory(epochStart, batchFrame(2)) },
+		"does not support": func(b *Bridge) {
 			b.ReceivedInventory(epochStart, &linkv1.InventoryUp{Account: "prod", Epoch: 1, Seq: 1})
 		},
-		"change without": func(b *Bridge) { b.ReceivedInventory(epochStart, batchFrame(1, &linkv1.Change{})) },
+		"change that has no type": func(b *Bridge) { b.ReceivedInventory(epochStart, batchFrame(1, &linkv1.Change{})) },
 		"without its first page": func(b *Bridge) {
 			b.ReceivedInventory(epochStart, pageFrame(1, false, true))
 		},
-		"order of their keys": func(b *Bridge) {
+		"not in key order": func(b *Bridge) {
 			b.ReceivedInventory(epochStart, pageFrame(1, true, true, "ns/b",
 				"ns/a"))
 		},
-		"or one without a type": func(b *Bridge) {
+		"or a group without a type": func(b *Bridge) {
 			b.ReceivedInventory(epochStart, &linkv1.InventoryUp{Account: "prod", Epoch: 1, Seq: 1,
 				Step: &linkv1.InventoryUp_Digest{}})
 		},
-		"or of one without a type": func(b *Bridge) {
+		"or of a group without a type": func(b *Bridge) {
 			b.ReceivedInventory(epochStart, &linkv1.InventoryUp{Account: "prod", Epoch: 1, Seq: 1,
 				Step: &linkv1.InventoryUp_Page{Page: &linkv1.Page{Begin: true}}})
 		},
-		"beyond its credit": func(b *Bridge) {
+		"than its flow control window": func(b *Bridge) {
 			for i := range uint64(10) {
 				b.ReceivedInventory(epochStart, batchFrame(i+1, putRow(podType, "a", make([]byte, 600))))
 			}
@@ -172,7 +172,7 @@ func TestWhatAnAgentSaysIsBounded(t *testing.T) {
 		&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "prod",
 			Problem: strings.Repeat("a", 2<<20)}}})
 	if f := find[StoreFacts](bridgeActions(b)); len(f) != 1 ||
-		!strings.Contains(f[0].Facts.GetProblem(), "are the limit: bind the account to namespaces") {
+		!strings.Contains(f[0].Facts.GetProblem(), "; restrict the account to specific namespaces") {
 		t.Errorf("facts without end: %v", f)
 	}
 }
@@ -527,7 +527,7 @@ func TestAProgramMayStillNameTheAgentThatHasAnAccount(t *testing.T) {
 	b.AttachDone(epochStart, AttachResult{Account: "prod", HeldBy: "other"})
 	notes := find[Note](bridgeActions(b))
 	if !slices.ContainsFunc(notes, func(n Note) bool {
-		return n.What == NoteStandby && n.Reason == "agent other has it"
+		return n.What == NoteStandby && n.Reason == "agent other is caching the account"
 	}) {
 		t.Errorf("the agent does not stand by: %+v", notes)
 	}

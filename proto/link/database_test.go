@@ -85,7 +85,7 @@ func (d *database) attach(a Attach, live bool) AttachResult {
 	case d.away:
 		return AttachResult{Account: a.Account, Err: errAway}
 	case live && t.holder != a.Instance:
-		return AttachResult{Account: a.Account, StandBy: "agent " + t.holder + " has it"}
+		return AttachResult{Account: a.Account, StandBy: "agent " + t.holder + " is caching the account"}
 	}
 	r := AttachResult{Account: a.Account, Continues: t.holder == a.Instance && t.epoch == a.ResumeEpoch && t.epoch > 0}
 	t.epoch = max(t.epoch, a.ResumeEpoch) + 1

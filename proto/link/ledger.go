@@ -166,17 +166,17 @@ func (l *ledger) start(now time.Time, id string, s *linkv1.Start, served bool) {
 		e.deadline = later(e.deadline, m.until.Add(-l.cfg.Retain))
 		l.conclude(e, &linkv1.Outcome{State: m.state, Reason: m.reason})
 	case s.GetOutputOffset() > 0:
-		l.conclude(e, lost("the output before the point where it should go on is not kept"))
+		l.conclude(e, lost("the output needed to resume the operation is no longer available"))
 	case l.leaving != "":
 		l.conclude(e, ending(l.leaving))
 	case !served, s.GetOperation() == nil: // or was asked for by its id alone
 		l.conclude(e, ending("this agent does not serve account "+e.account))
 	case s.GetDeadlineMs() == 0:
-		l.conclude(e, notStarted("its deadline had passed"))
+		l.conclude(e, notStarted("the deadline had already been exceeded"))
 	case e.mutation && len(l.marks)+l.mutations > l.cfg.Marks:
-		l.conclude(e, notStarted("the agent remembers as many changes as it can; try again later"))
+		l.conclude(e, notStarted("the agent has reached its limit of tracked changes; retry later"))
 	case !l.admits(e.account):
-		l.conclude(e, notStarted("the agent has too much to do for account "+e.account+"; try again later"))
+		l.conclude(e, notStarted("the agent has too many pending operations for account "+e.account+"; retry later"))
 	default:
 		e.limit = s.GetOutputCredit()
 		e.window = max(min(e.limit, maximumWindow), minRoom)
@@ -290,7 +290,7 @@ func (l *ledger) remove(e *entry) {
 	l.mutations--
 	m := mark{
 		state:  linkv1.Outcome_STATE_RESULT_LOST,
-		reason: "it ended, and its result is not kept any more",
+		reason: "the operation finished, but the agent no longer has its result",
 		until:  e.deadline.Add(l.cfg.Retain),
 	}
 	if e.outcome.GetState() == linkv1.Outcome_STATE_NOT_STARTED {
@@ -308,12 +308,12 @@ func (l *ledger) cancel(now time.Time, id, reason string) {
 			// Its Start may still come, by a stream that breaks its promise: it must not begin then.
 			l.marks[id] = mark{
 				state:  linkv1.Outcome_STATE_NOT_STARTED,
-				reason: "it was cancelled before it began",
+				reason: "canceled before it started",
 				until:  now.Add(l.cfg.Retain),
 			}
 		}
 	case e.state == entryWaiting:
-		l.conclude(e, notStarted("it was cancelled before it began: "+reason))
+		l.conclude(e, notStarted("canceled before it started: "+reason))
 	case e.state == entryRunning:
 		l.stop(e, reason)
 	}
@@ -321,7 +321,7 @@ func (l *ledger) cancel(now time.Time, id, reason string) {
 
 // received forgets a result that the caller has. One that still runs is nobody's any more.
 func (l *ledger) received(id string) {
-	const reason = "nobody waits for it"
+	const reason = "the caller is no longer waiting for the result"
 	e := l.entries[id]
 	if e == nil {
 		return
@@ -348,7 +348,7 @@ func (l *ledger) finish(now time.Time, id string, outcome *linkv1.Outcome) {
 		return
 	}
 	if outcome == nil {
-		outcome = &linkv1.Outcome{State: linkv1.Outcome_STATE_UNKNOWN, Reason: "the agent did not say how it ended"}
+		outcome = &linkv1.Outcome{State: linkv1.Outcome_STATE_UNKNOWN, Reason: "the agent did not report a result"}
 	}
 	if e.outcome != nil {
 		outcome = e.outcome
@@ -403,9 +403,9 @@ func (l *ledger) tick(now time.Time) {
 		switch {
 		case now.Before(e.deadline):
 		case e.state == entryWaiting:
-			l.conclude(e, notStarted("its deadline passed before it began"))
+			l.conclude(e, notStarted("the deadline was exceeded before the operation started"))
 		default:
-			l.stop(e, "its deadline passed")
+			l.stop(e, "the deadline was exceeded")
 		}
 	}
 	if now.Sub(l.swept) < sweepInterval {

@@ -10,7 +10,7 @@ import (
 // loseOutput gives up an output that cannot be delivered whole. A read is stopped, its caller may ask again; a change
 // runs on, and only that it ended is told.
 func (l *ledger) loseOutput(e *entry) {
-	const reason = "its output was dropped to make room"
+	const reason = "the agent discarded the output to free memory"
 	l.discard(e)
 	e.sent = e.produced
 	switch {

@@ -170,7 +170,7 @@ func (o *Operations) Cancel(now time.Time, id, reason string) {
 	op.endAt = earlier(op.Deadline, now).Add(o.cfg.Grace)
 	switch {
 	case op.instance == "" && !op.sent:
-		o.finish(op, notStarted("it was cancelled before it began: "+reason), false)
+		o.finish(op, notStarted("canceled before it started: "+reason), false)
 		o.compact()
 	case op.sent:
 		o.line(op.session, line{kind: cancelLine, op: op, wire: op.wire})
@@ -252,7 +252,7 @@ func (o *Operations) output(op *openOperation, out *linkv1.Output) error {
 		return &ProtocolError{Operation: op.ID, What: "output is missing: " + strconv.FormatUint(offset-op.received,
 			10) + " bytes"}
 	case offset+uint64(len(data)) > op.granted:
-		return &ProtocolError{Operation: op.ID, What: "output goes beyond its credit"}
+		return &ProtocolError{Operation: op.ID, What: "output exceeds the flow control window"}
 	case offset+uint64(len(data)) <= op.received:
 		return nil
 	}
@@ -417,24 +417,24 @@ func (o *Operations) tickOne(now time.Time, op *openOperation) {
 	over := !now.Before(op.Deadline)
 	switch {
 	case !begun && over:
-		o.finish(op, notStarted("its deadline passed before it began"), op.session == nil)
+		o.finish(op, notStarted("the deadline was exceeded before the operation started"), op.session == nil)
 	case !begun && op.session == nil && !now.Before(op.absentAt):
-		o.finish(op, notStarted("no agent serves the account now"), true)
+		o.finish(op, notStarted("no agent is currently serving the account"), true)
 	case begun && op.cancelled && !now.Before(op.endAt), begun && over && op.session == nil:
 		o.finish(op, o.unknown(op), false)
 	case begun && op.Mutation && op.session == nil && !now.Before(op.since.Add(o.cfg.Gone)) && o.served(op.Account):
 		o.finish(op, &linkv1.Outcome{State: linkv1.Outcome_STATE_UNKNOWN,
-			Reason: "the agent process that began it went away, and another one serves the account now: it may have had its effect or not"}, false)
+			Reason: "the agent process that started the operation disconnected, and another process now serves the account"}, false)
 	case begun && over && !op.cancelled:
 		// The agent stops it by its own clock; it may still tell how it ended.
-		o.Cancel(now, op.ID, "its deadline passed")
+		o.Cancel(now, op.ID, "the deadline was exceeded")
 	}
 }
 
 func (o *Operations) unknown(op *openOperation) *linkv1.Outcome {
 	if op.Mutation {
 		return &linkv1.Outcome{State: linkv1.Outcome_STATE_UNKNOWN,
-			Reason: "its agent did not answer in time: it may have had its effect or not"}
+			Reason: "the agent did not respond in time, and the change may or may not have been applied"}
 	}
-	return &linkv1.Outcome{State: linkv1.Outcome_STATE_CANCELLED, Reason: "its agent did not answer in time"}
+	return &linkv1.Outcome{State: linkv1.Outcome_STATE_CANCELLED, Reason: "the agent did not respond in time"}
 }

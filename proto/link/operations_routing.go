@@ -114,7 +114,7 @@ func (o *Operations) Returned(now time.Time, session, wire string) {
 			op.sentAt = time.Time{}
 		}
 		if op.fresh && op.cancelled {
-			o.finish(op, notStarted("it was cancelled before it began: "+op.cancel), false)
+			o.finish(op, notStarted("canceled before it started: "+op.cancel), false)
 		}
 	}
 	o.recall(now, s, func(*openOperation) bool { return true })
@@ -198,7 +198,7 @@ func (o *Operations) assign(now time.Time, op *openOperation) {
 			return
 		}
 		if op.received > 0 {
-			o.finish(op, lost("the agent that ran it went away in the middle of its output"), false)
+			o.finish(op, lost("the agent disconnected while sending the output"), false)
 			return
 		}
 		o.becomeUnbegun(op)

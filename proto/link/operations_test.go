@@ -235,7 +235,7 @@ func TestBrokenOutputEndsTheSession(t *testing.T) {
 	if err := output(7, "x"); err == nil || !strings.Contains(err.Error(), "missing") {
 		t.Fatal(err)
 	}
-	if err := output(5, "0123456789"); err == nil || !strings.Contains(err.Error(), "credit") {
+	if err := output(5, "0123456789"); err == nil || !strings.Contains(err.Error(), "flow control window") {
 		t.Fatal(err)
 	}
 	if err := output(^uint64(0)-1, "0123456789"); err == nil {
@@ -373,7 +373,7 @@ func TestCallerOfAChangeIsToldWhenItsProcessIsGoneAndAnotherServes(t *testing.T)
 	o.Tick(now.Add(time.Minute))
 	f, ok := o.NextEvent().(Finished)
 	if !ok || f.Outcome.GetState() != linkv1.Outcome_STATE_UNKNOWN ||
-		!strings.Contains(f.Outcome.GetReason(), "went away") {
+		!strings.Contains(f.Outcome.GetReason(), "disconnected") {
 		t.Fatalf("%+v", f)
 	}
 	if frame := o.Next(now.Add(time.Minute), "s2"); frame != nil {

@@ -142,7 +142,7 @@ func (b *Bridge) receiveCompared(f *linkv1.Compared) {
 		for _, g := range groups {
 			key := groupOf(g)
 			if !acc.knows(key) {
-				b.broken(fmt.Sprintf("the agent has compared more than %d groups of account %q, or one without a type",
+				b.broken(fmt.Sprintf("the agent compared more than %d cache groups of account %q, or a group without a type",
 					maximumGroups, acc.name))
 				return
 			}
@@ -343,7 +343,7 @@ func (b *Bridge) page(acc *bridgeAccount, s step, page *linkv1.Page) {
 	if page.GetBegin() {
 		if !acc.knows(key) {
 			b.broken(fmt.Sprintf(
-				"the agent sends snapshots of more than %d groups of account %q, or of one without a type",
+				"the agent sent snapshots of more than %d cache groups of account %q, or of a group without a type",
 				maximumGroups, acc.name))
 			return
 		}
@@ -364,7 +364,7 @@ func (b *Bridge) page(acc *bridgeAccount, s step, page *linkv1.Page) {
 	}
 	for _, e := range page.GetEntries() {
 		if e.GetKey() <= acc.pages.last {
-			b.broken(fmt.Sprintf("the pages of group %s/%s of account %q are not in the order of their keys", key.typ,
+			b.broken(fmt.Sprintf("the pages of group %s/%s of account %q are not in key order", key.typ,
 				key.rel, acc.name))
 			return
 		}

@@ -237,7 +237,7 @@ func (c *Control) Level() string {
 // SetLevel changes the level until the process ends. It returns the former one.
 func (c *Control) SetLevel(level string) (before string, err error) {
 	if c == nil {
-		return "", fmt.Errorf("this process's log has no level that can be changed")
+		return "", fmt.Errorf("the log level of this process cannot be changed")
 	}
 	before = c.Level()
 	for _, l := range []slog.Level{slog.LevelDebug, slog.LevelInfo, slog.LevelWarn, slog.LevelError} {
@@ -246,7 +246,7 @@ func (c *Control) SetLevel(level string) (before string, err error) {
 			return before, nil
 		}
 	}
-	return before, fmt.Errorf("level: %q is none of debug, info, warn, error", level)
+	return before, fmt.Errorf("invalid level %q: must be debug, info, warn, or error", level)
 }
 
 // Toggle changes between debug and the level of the start, and returns the new one.

@@ -98,7 +98,7 @@ func TestTheLevelChangesWhileTheProcessRuns(t *testing.T) {
 		session.Debug("two")
 	}
 	if _, err := control.SetLevel("loud"); err == nil ||
-		!strings.Contains(err.Error(), `"loud" is none of debug, info, warn, error`) {
+		!strings.Contains(err.Error(), `"loud": must be debug, info, warn, or error`) {
 		t.Error(err)
 	}
 	if strings.Contains(out.String(), "one") || strings.Count(out.String(), "msg=two session=s") != 50 {

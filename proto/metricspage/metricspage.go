@@ -15,7 +15,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-var update = flag.Bool("update-metrics", false, "write the section of docs/metrics.md anew")
+var update = flag.Bool("update-metrics", false, "regenerate the section of docs/metrics.md")
 
 // Check compares a section of the page with what was gathered. Typical values are by name; each metric must have one,
 // and none may be left over. Metrics of the runtime (go_*, process_*, promhttp_*) are Prometheus' own and not listed.
@@ -40,7 +40,7 @@ func Check(t *testing.T, file, section string, families []*dto.MetricFamily, typ
 			strings.ReplaceAll(f.GetHelp(), "|", "\\|"), value)
 	}
 	for name := range typical {
-		t.Errorf("metric %s is documented and not there", name)
+		t.Errorf("metric %s is documented but not registered", name)
 	}
 	begin, end := "<!-- "+section+" -->\n", "<!-- end of "+section+" -->\n"
 	content, err := os.ReadFile(file)
@@ -59,7 +59,7 @@ func Check(t *testing.T, file, section string, families []*dto.MetricFamily, typ
 		return
 	}
 	if have != rows.String() {
-		t.Errorf("%s is not what the registry has; go test with -update-metrics writes it. Wanted:\n%s", file,
+		t.Errorf("%s does not match the registry; run go test with -update-metrics to regenerate it. Want:\n%s", file,
 			rows.String())
 	}
 }

@@ -101,7 +101,7 @@ func Sign(key crypto.PrivateKey, message []byte) ([]byte, error) {
 }
 
 // ErrSignature says that a signature is not that of the message by the key.
-var ErrSignature = errors.New("the signature does not fit")
+var ErrSignature = errors.New("invalid signature")
 
 // Verify checks a signature that Sign made.
 func Verify(c *x509.Certificate, message, signature []byte) error {
@@ -136,19 +136,19 @@ const (
 // ParseChain reads certificates as frames carry them, at least one.
 func ParseChain(raw [][]byte) ([]*x509.Certificate, error) {
 	if len(raw) == 0 || len(raw) > maximumChain {
-		return nil, fmt.Errorf("%d certificates, 1 to %d are wanted", len(raw), maximumChain)
+		return nil, fmt.Errorf("got %d certificates, expected 1 to %d", len(raw), maximumChain)
 	}
 	chain := make([]*x509.Certificate, 0, len(raw))
 	for _, der := range raw {
 		if len(der) > maximumCertificate {
-			return nil, fmt.Errorf("certificate: has %d bytes, at most %d are taken", len(der), maximumCertificate)
+			return nil, fmt.Errorf("certificate of %d bytes exceeds the limit of %d", len(der), maximumCertificate)
 		}
 		c, err := x509.ParseCertificate(der)
 		if err != nil {
 			return nil, fmt.Errorf("certificate: %w", err)
 		}
 		if key, is := c.PublicKey.(*rsa.PublicKey); is && key.N.BitLen() > MaximumRSA {
-			return nil, fmt.Errorf("certificate: an RSA key of %d bits is not taken, at most %d are", key.N.BitLen(),
+			return nil, fmt.Errorf("certificate has an RSA key of %d bits, which exceeds the limit of %d", key.N.BitLen(),
 				MaximumRSA)
 		}
 		chain = append(chain, c)
@@ -157,7 +157,7 @@ func ParseChain(raw [][]byte) ([]*x509.Certificate, error) {
 }
 
 // ErrPin says that a bridge shows another CA than the pinned one.
-var ErrPin = errors.New("the bridge's CA is not the pinned one")
+var ErrPin = errors.New("the bridge's CA does not match the pin")
 
 // Pins are those of a text: several stand side by side, with commas or spaces between them, while one CA takes
 // another's place.
@@ -180,7 +180,7 @@ func Pinned(chain []*x509.Certificate, pins string) string {
 // must be for; "": the pin alone decides, for where a proxy's name is dialled and not the bridge's.
 func VerifyPinned(chain []*x509.Certificate, pin, name string, now time.Time) error {
 	if len(chain) == 0 {
-		return errors.New("the bridge showed no certificate")
+		return errors.New("the bridge presented no certificate")
 	}
 	roots, between, pinned, known := x509.NewCertPool(), x509.NewCertPool(), false, Pins(pin)
 	for _, c := range chain {
@@ -194,9 +194,10 @@ func VerifyPinned(chain []*x509.Certificate, pin, name string, now time.Time) er
 	if !pinned {
 		top := chain[len(chain)-1]
 		if len(chain) == 1 && !top.IsCA {
-			return fmt.Errorf("%w: it shows its own certificate alone, without the CA's; let the bridge, or what ends TLS before it, send the whole chain (agents.tls.caFile at the bridge)", ErrPin)
+			return fmt.Errorf("%w: the bridge presented its certificate without the CA certificate; "+
+				"configure the bridge (agents.tls.caFile), or the proxy that terminates TLS, to send the full chain", ErrPin)
 		}
-		return fmt.Errorf("%w: it shows %s, clouddriver.tls.pin says %s; compare with `fairlead status` on the bridge",
+		return fmt.Errorf("%w: the bridge presented %s, but clouddriver.tls.pin is %s; compare with `fairlead status` on the bridge",
 			ErrPin, Pin(top), pin)
 	}
 	_, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between, DNSName: name, CurrentTime: now})

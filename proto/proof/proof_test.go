@@ -149,9 +149,9 @@ func TestTenTimesOfWhatAPeerMayShow(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, raw := range map[string][][]byte{
-		"80 certificates, 1 to 8":         make([][]byte, 10*limits.ChainCertificates),
-		"has 655360 bytes, at most 65536": {make([]byte, 10*limits.CertificateBytes)},
-		"81920 bits":                      {long},
+		"80 certificates, expected 1 to 8":           make([][]byte, 10*limits.ChainCertificates),
+		"of 655360 bytes exceeds the limit of 65536": {make([]byte, 10*limits.CertificateBytes)},
+		"81920 bits": {long},
 	} {
 		if _, err := proof.ParseChain(raw); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)

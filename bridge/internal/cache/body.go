@@ -35,13 +35,13 @@ func checkBody(account string, key cats.Key, id string, body []byte) error {
 		case "ttlSeconds":
 			return r.skip()
 		}
-		return fmt.Errorf("body has a field %q that Clouddriver does not know", clip.Text(string(name), longestShown))
+		return fmt.Errorf("body has unknown field %q", clip.Text(string(name), longestShown))
 	})
 	if err == nil {
 		err = r.end()
 	}
 	if err == nil && seen != 7 {
-		err = errors.New("body lacks id, attributes or relationships")
+		err = errors.New("body is missing id, attributes, or relationships")
 	}
 	return err
 }
@@ -64,9 +64,9 @@ func (r *reader) attributes(key cats.Key) error {
 			}
 		}
 		if logical {
-			return fmt.Errorf("attribute %q does not belong to %s", clip.Text(string(name), longestShown), key.Type)
+			return fmt.Errorf("attribute %q is not valid for type %s", clip.Text(string(name), longestShown), key.Type)
 		}
-		return fmt.Errorf("attribute %q is not one of Clouddriver's", clip.Text(string(name), longestShown))
+		return fmt.Errorf("unknown attribute %q", clip.Text(string(name), longestShown))
 	})
 	if err != nil {
 		return fmt.Errorf("attributes: %w", err)
@@ -100,7 +100,7 @@ func (r *reader) attribute(key cats.Key, name string) error {
 func (r *reader) moniker(name []byte) error {
 	switch string(name) {
 	case "app", "cluster", "detail", "stack":
-		_, err := r.text("a field of the moniker")
+		_, err := r.text("moniker field")
 		return err
 	case "sequence":
 		if null, err := r.null(); null || err != nil {
@@ -111,16 +111,16 @@ func (r *reader) moniker(name []byte) error {
 			_, err = strconv.ParseInt(string(digits), 10, 32)
 		}
 		if err != nil {
-			return errors.New("moniker sequence is not an integer of 32 bits")
+			return errors.New("moniker sequence is not a 32-bit integer")
 		}
 		return nil
 	}
-	return fmt.Errorf("moniker has a field %q that Clouddriver does not know", clip.Text(string(name), longestShown))
+	return fmt.Errorf("moniker has unknown field %q", clip.Text(string(name), longestShown))
 }
 
 func (r *reader) relationship(account string, typ []byte) error {
-	err := r.list("its value", func(r *reader) error {
-		id, err := r.text("an id")
+	err := r.list("value", func(r *reader) error {
+		id, err := r.text("ID")
 		if err != nil {
 			return err
 		}
@@ -129,7 +129,7 @@ func (r *reader) relationship(account string, typ []byte) error {
 			return err
 		}
 		if owner != "" && owner != account {
-			return fmt.Errorf("id %q belongs to another account", clip.Text(string(id), longestShown))
+			return fmt.Errorf("ID %q belongs to another account", clip.Text(string(id), longestShown))
 		}
 		return nil
 	})
@@ -149,7 +149,7 @@ func (r *reader) wants(name, want string) error {
 		return err
 	}
 	if !alike(got, want) {
-		return fmt.Errorf("%s is %q, its key says %q", name, clip.Text(string(got), longestShown),
+		return fmt.Errorf("%s is %q, but the cache key has %q", name, clip.Text(string(got), longestShown),
 			clip.Text(want, longestShown))
 	}
 	return nil

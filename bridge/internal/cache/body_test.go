@@ -109,7 +109,7 @@ func compareMembers(t *testing.T, object []byte) {
 		return err
 	})
 	if err != nil {
-		return // no object, or a name that comes twice
+		return // no object, or a name that duplicate field
 	}
 	want := map[string]json.RawMessage{}
 	if err := json.Unmarshal(object, &want); err != nil {
@@ -179,7 +179,7 @@ func TestANameThatComesTwiceIsFoundAmongManyAndBehindAnEscape(t *testing.T) {
 			r := &reader{data: []byte(object + twice + ":0}")}
 			if err := r.object(func([]byte) error {
 				return r.skip()
-			}); err == nil || !strings.Contains(err.Error(), "comes twice") {
+			}); err == nil || !strings.Contains(err.Error(), "duplicate field") {
 				t.Errorf("%s after %d names: %v", twice, count, err)
 			}
 		}

@@ -101,11 +101,11 @@ type capped struct {
 
 func (w *Writer) capped() []capped {
 	return []capped{
-		{w.caps.applications, "applications, the limit (cache.maximumApplications)", func(it *item) bool {
+		{w.caps.applications, "applications (cache.maximumApplications)", func(it *item) bool {
 			return it.link == nil && it.typ == cats.Applications
 		},
 			func(u *usage) *quantity { return &u.applications }, w.countApplications, w.presentRows},
-		{w.caps.links, "links, the limit (cache.maximumLinks)", func(it *item) bool { return it.link != nil },
+		{w.caps.links, "links (cache.maximumLinks)", func(it *item) bool { return it.link != nil },
 			func(u *usage) *quantity { return &u.links }, w.countLinks, w.presentLinks},
 	}
 }
@@ -135,7 +135,7 @@ func (w *Writer) hold(ctx context.Context, t *task) {
 		for i := range t.items {
 			if it := &t.items[i]; it.put && c.is(it) && beyond[it.identity()] {
 				t.rejected = append(t.rejected,
-					it.rejection(t.account, t.epoch, fmt.Sprintf("the account has %d %s", c.limit, c.what)))
+					it.rejection(t.account, t.epoch, fmt.Sprintf("the account has reached its limit of %d %s", c.limit, c.what)))
 				t.bytes -= it.bytes()
 				continue
 			}
@@ -184,7 +184,7 @@ func (w *Writer) beyond(ctx context.Context, account string, c capped, puts []*i
 		}
 	}
 	if len(beyond) > 0 && !q.over {
-		w.o.Log.Warn("account has reached a limit; what goes beyond it is rejected", "account", account, "there", q.sum,
+		w.o.Log.Warn("account reached a cache limit; additional items are rejected", "account", account, "count", q.sum,
 			"limit", c.limit)
 	}
 	q.over = len(beyond) > 0

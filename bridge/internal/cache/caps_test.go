@@ -41,9 +41,9 @@ func TestOneAccountCannotFillTheTables(t *testing.T) {
 	if partly.Err != nil || len(partly.Rejected) != 2 {
 		t.Errorf("%v, rejected %v", partly.Err, partly.Rejected)
 	}
-	rejects(greedy, "greedy", "has 5 applications, the limit (cache.maximumApplications)", application("greedy", 6),
+	rejects(greedy, "greedy", "has reached its limit of 5 applications (cache.maximumApplications)", application("greedy", 6),
 		application("greedy", 7))
-	rejects(greedy, "greedy", "has 5 links, the limit (cache.maximumLinks)", link(6))
+	rejects(greedy, "greedy", "has reached its limit of 5 links (cache.maximumLinks)", link(6))
 	// Everything else goes on, and so do others.
 	b.mustWrite("greedy", greedy, put("greedy", pod("p"), "1"), remove(pod("p")))
 	b.mustWrite("modest", modest, application("modest", 3), connect(key("applications", "", "app-0"), pod("p")))
@@ -106,7 +106,8 @@ func TestOnlyKindsOfThePolicyGetTables(t *testing.T) {
 			r := b.write(account, epoch, put(account, of(typ), "1"), connect(of("deployment"), of(typ)),
 				connect(of(typ), of("deployment")))
 			if r.Err != nil || len(r.Rejected) != 3 ||
-				!strings.Contains(r.Rejected[0].GetReason(), "is not cached for this account: cache.policies") {
+				!strings.Contains(r.Rejected[0].GetReason(), "is not cached for this account: ") ||
+				!strings.HasSuffix(r.Rejected[0].GetReason(), " cache.policies") {
 				t.Errorf("%s, %s: %v %v", account, typ, r.Err, r.Rejected)
 			}
 		}

@@ -55,7 +55,7 @@ func (w *Writer) work(ctx context.Context) error {
 }
 
 // errLocked is the outcome of a task that has not ended: somebody else has a row of its account locked.
-var errLocked = errors.New("a row that the account's write needs is locked by somebody else")
+var errLocked = errors.New("a row needed for this account's write is locked by another transaction")
 
 // end tells how tasks ended and gives back what they held: the room first, so that whoever is told finds it, and the
 // accounts last, or another worker could end their next tasks before. Those that wait for a lock go back to the queue.
@@ -83,7 +83,7 @@ func (w *Writer) end(tasks []*task, outcomes []outcome) {
 		t.done(o)
 	}
 	for _, account := range w.queue.free(ended, waiting) {
-		w.o.Log.Warn("somebody else has rows of an account locked in the database: its inventory waits, that of others does not",
+		w.o.Log.Warn("another transaction has locked rows of this account; its cache updates are delayed, other accounts are not affected",
 			"account", account)
 	}
 }
@@ -124,7 +124,7 @@ func (w *Writer) commit(ctx context.Context, tasks []*task) []outcome {
 		}
 		w.metrics.retries.WithLabelValues("failure").Inc()
 		if time.Since(said) > quiet {
-			w.o.Log.Warn("cache write failed and is tried again", "error", err, "accounts", len(tasks))
+			w.o.Log.Warn("cache write failed; retrying", "error", err, "accounts", len(tasks))
 			said = time.Now()
 		}
 		_ = backoff.Sleep(ctx, pause/2+rand.N(pause))
@@ -183,11 +183,11 @@ func (w *Writer) isolate(ctx context.Context, tasks []*task, cause error) []outc
 	}
 	t := tasks[0]
 	if len(t.items) <= 1 {
-		w.o.Log.Warn("the database refuses a row", "account", t.account, "error", cause)
+		w.o.Log.Warn("database rejected a row", "account", t.account, "error", cause)
 		var o outcome
 		for i := range t.items {
 			o.rejected = append(o.rejected, t.items[i].rejection(t.account, t.epoch,
-				"the database refuses it: "+cause.Error()))
+				"rejected by the database: "+cause.Error()))
 		}
 		return []outcome{o}
 	}

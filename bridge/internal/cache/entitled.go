@@ -68,15 +68,15 @@ func (e *entitlement) check(t cats.Type) error {
 	case t == cats.Applications, t == cats.Clusters, e.admitted[t]:
 		return nil
 	case e.omitted[name]:
-		return fmt.Errorf("type %s is not cached for this account: cache.policies leaves it out", t)
+		return fmt.Errorf("type %s is not cached for this account: excluded by cache.policies", t)
 	case e.named[name], e.all && t.Native():
 		return nil
 	case len(e.admitted) < e.others:
 		e.admitted[t] = true
 		return nil
 	case e.all:
-		return fmt.Errorf("type %s cannot be stored: the account has %d custom kinds already, as many as one may have",
+		return fmt.Errorf("cannot store type %s: the account has reached its limit of %d custom kinds",
 			t, maximumKinds)
 	}
-	return fmt.Errorf("type %s is not cached for this account: cache.policies does not name it", t)
+	return fmt.Errorf("type %s is not cached for this account: not listed in cache.policies", t)
 }

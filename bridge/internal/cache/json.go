@@ -22,13 +22,13 @@ const (
 )
 
 var (
-	errJSON      = errors.New("body is not JSON")
-	errUTF8      = errors.New("body is not UTF-8")
-	errSurrogate = errors.New("body holds half a surrogate pair, which is no character")
-	errDepth     = fmt.Errorf("body nests deeper than %d levels", maximumDepth)
-	errNumber    = fmt.Errorf("body holds a number of more than %d characters", maximumNumber)
-	errName      = fmt.Errorf("body holds a field name of more than %d bytes", maximumName)
-	errObject    = errors.New("an object is expected where something else is")
+	errJSON      = errors.New("body is not valid JSON")
+	errUTF8      = errors.New("body is not valid UTF-8")
+	errSurrogate = errors.New("body contains an unpaired surrogate")
+	errDepth     = fmt.Errorf("body is nested deeper than %d levels", maximumDepth)
+	errNumber    = fmt.Errorf("body contains a number longer than %d characters", maximumNumber)
+	errName      = fmt.Errorf("body contains a field name longer than %d bytes", maximumName)
+	errObject    = errors.New("expected a JSON object")
 )
 
 // reader reads a body once, from its first byte to its last. Each method reads one value, and whatever they read is
@@ -142,7 +142,7 @@ func (r *reader) object(f func(name []byte) error) error {
 			}
 		}
 		if !seen.add(raw) {
-			return fmt.Errorf("field %q comes twice", clip.Text(string(raw), longestShown))
+			return fmt.Errorf("duplicate field %q", clip.Text(string(raw), longestShown))
 		}
 		return f(raw)
 	})

@@ -44,7 +44,7 @@ func (r *reader) manifest(key cats.Key) error {
 		return errors.New("manifest: metadata is missing")
 	case cats.TypeOf(string(apiVersion), string(kind)) != key.Type:
 		return fmt.Errorf(
-			"manifest: is of kind %q of %q, its key says %s",
+			"manifest has kind %q and apiVersion %q, but the cache key has type %s",
 			clip.Text(string(kind), longestShown),
 			clip.Text(string(apiVersion), longestShown),
 			key.Type,
@@ -84,10 +84,10 @@ func (r *reader) metadata(key cats.Key) error {
 	case err != nil:
 		return fmt.Errorf("metadata: %w", err)
 	case !alike(name, key.Name):
-		return fmt.Errorf("metadata: name is %q, its key says %q", clip.Text(string(name), longestShown),
+		return fmt.Errorf("metadata.name is %q, but the cache key has %q", clip.Text(string(name), longestShown),
 			clip.Text(key.Name, longestShown))
 	case !alike(namespace, key.Scope):
-		return fmt.Errorf("metadata: namespace is %q, its key says %q", clip.Text(string(namespace), longestShown),
+		return fmt.Errorf("metadata.namespace is %q, but the cache key has %q", clip.Text(string(namespace), longestShown),
 			clip.Text(key.Scope, longestShown))
 	}
 	return nil
@@ -102,7 +102,7 @@ func (r *reader) time(name string) error {
 		return err
 	}
 	if _, err := time.Parse(time.RFC3339, string(t)); err != nil {
-		return fmt.Errorf("%s %q is no time", name, clip.Text(string(t), longestShown))
+		return fmt.Errorf("%s %q is not a valid timestamp", name, clip.Text(string(t), longestShown))
 	}
 	return nil
 }
@@ -114,7 +114,7 @@ func (r *reader) texts(name string) error {
 	}
 	return r.object(func([]byte) error {
 		if r.peek() != '"' {
-			return fmt.Errorf("%s holds something that is not a text", name)
+			return fmt.Errorf("%s contains a value that is not a string", name)
 		}
 		return r.skip()
 	})
@@ -128,7 +128,7 @@ func (r *reader) owners() error {
 		return r.object(func(name []byte) (err error) {
 			switch string(name) {
 			case "apiVersion", "kind", "name", "uid":
-				_, err = r.text("a field of an owner")
+				_, err = r.text("owner reference field")
 			default:
 				err = r.skip()
 			}

@@ -42,48 +42,48 @@ func newMetrics(r prometheus.Registerer, q *queue, workers int) *metrics {
 	}
 	m := &metrics{
 		rows: counter("rows_put_total",
-			"Rows that were committed to Clouddriver's tables, unchanged ones included."),
+			"Rows committed to Clouddriver's cache tables, including unchanged rows."),
 		links: counter("links_put_total",
-			"Links that were committed to Clouddriver's tables, unchanged ones included."),
+			"Links committed to Clouddriver's cache tables, including unchanged links."),
 		sameRows: counter("rows_skipped_total",
-			"Rows that were there already with the same body and were left as they are, at least."),
+			"Rows skipped because the stored body was identical (a lower bound)."),
 		sameLinks: counter("links_skipped_total",
-			"Links that were there already and were left as they are."),
-		deletes:  counter("deletes_total", "Deletions of rows and links that were committed."),
-		rejected: counter("rejected_total", "Rows and links that cannot be stored; agents are told."),
+			"Links skipped because they already existed."),
+		deletes:  counter("deletes_total", "Row and link deletions committed."),
+		rejected: counter("rejected_total", "Rows and links that could not be stored and were reported back to the agent."),
 		fenced: counter("fenced_total",
-			"Writes that were refused because a later session had attached the account."),
-		failed: counter("failed_total", "Writes that the database refused for good; their sessions start over."),
+			"Writes rejected because a newer session had attached the account."),
+		failed: counter("failed_total", "Writes that failed with a permanent database error and restarted their session's cache sync."),
 		verified: counter("verified_total",
-			"Rows and links that were read whole to compare them."),
+			"Rows and links read in full for comparison with the cluster."),
 		retries: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: namespace,
 			Subsystem: "cache",
 			Name:      "retries_total",
-			Help:      "Transactions that ran again, after a conflict with another one or a failure.",
+			Help:      "Transactions retried after a conflict or a failure.",
 		}, []string{"cause"}),
 		seconds: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Namespace: namespace,
 			Subsystem: "cache",
 			Name:      "transaction_duration_seconds",
-			Help:      "Time of a committed transaction.",
+			Help:      "Duration of committed transactions.",
 			Buckets:   prometheus.ExponentialBuckets(0.001, 2, 14),
 		}),
 		writes: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Namespace: namespace,
 			Subsystem: "cache",
 			Name:      "transaction_writes",
-			Help:      "Writes that shared a transaction.",
+			Help:      "Number of writes batched into each transaction.",
 			Buckets:   prometheus.ExponentialBuckets(1, 2, 10),
 		}),
 	}
 	m.busy = prometheus.NewGauge(prometheus.GaugeOpts{Namespace: namespace, Subsystem: "cache", Name: "workers_busy",
-		Help: "Transactions that are being written."})
+		Help: "Transactions in progress."})
 	limit := prometheus.NewGauge(prometheus.GaugeOpts{
 		Namespace: namespace,
 		Subsystem: "cache",
 		Name:      "workers",
-		Help:      "Transactions that may be written at once (cache.workers).",
+		Help:      "Maximum number of concurrent transactions (cache.workers).",
 	})
 	limit.Set(float64(workers))
 	m.worked = busy.New(namespace, "cache_worker")
@@ -104,19 +104,19 @@ func newMetrics(r prometheus.Registerer, q *queue, workers int) *metrics {
 	}
 	r.MustRegister(m.rows, m.links, m.sameRows, m.sameLinks, m.worked, m.deletes, m.rejected, m.fenced, m.failed,
 		m.verified, m.retries, m.seconds, m.writes, m.busy, limit,
-		gauge("bytes", "Bytes of inventory that wait or are being written.", func(s queueStats) float64 {
+		gauge("bytes", "Bytes of inventory queued or being written.", func(s queueStats) float64 {
 			return float64(s.bytes)
 		}),
-		gauge("changes", "Rows and links that wait or are being written.", func(s queueStats) float64 {
+		gauge("changes", "Rows and links queued or being written.", func(s queueStats) float64 {
 			return float64(s.changes)
 		}),
-		gauge("writes", "Writes that wait or are being written.", func(s queueStats) float64 {
+		gauge("writes", "Writes queued or in progress.", func(s queueStats) float64 {
 			return float64(s.writes)
 		}),
 		gauge("saturation_ratio",
-			"How full the queue is; at 1 agents wait.",
+			"Fraction of the write queue in use. At 1, agents have to wait.",
 			func(s queueStats) float64 { return s.saturation }),
-		gauge("oldest_seconds", "Age of the oldest write that has not ended.", func(s queueStats) float64 {
+		gauge("oldest_seconds", "Age of the oldest unfinished write.", func(s queueStats) float64 {
 			if s.oldest.IsZero() {
 				return 0
 			}
@@ -126,7 +126,7 @@ func newMetrics(r prometheus.Registerer, q *queue, workers int) *metrics {
 			Namespace: namespace,
 			Subsystem: "cache_queue",
 			Name:      "blocked_seconds_total",
-			Help:      "Time that sessions waited for room in the queue.",
+			Help:      "Time that sessions spent waiting for space in the write queue.",
 		}, func() float64 { return q.look().blocked.Seconds() }))
 	return m
 }

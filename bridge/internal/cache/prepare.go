@@ -31,7 +31,7 @@ func (w *Writer) prepare(write Write) *task {
 	for _, change := range write.Changes {
 		it, err := w.item(write.Account, change)
 		if types[it.typ] = true; err == nil && len(types) > maximumTypes {
-			err = fmt.Errorf("the write is about more than %d kinds", maximumTypes)
+			err = fmt.Errorf("the write contains more than %d kinds", maximumTypes)
 		}
 		if err != nil {
 			t.rejected = append(t.rejected, it.rejection(t.account, t.epoch, err.Error()))
@@ -60,7 +60,7 @@ func (w *Writer) item(account string, change *linkv1.Change) (item, error) {
 	case *linkv1.Change_DeleteLink:
 		return w.linkItem(account, c.DeleteLink)
 	}
-	return item{}, errors.New("the change is of a kind that this bridge does not know")
+	return item{}, errors.New("the change type is not supported by this bridge")
 }
 
 func (w *Writer) putRow(account string, row *linkv1.Row) (item, error) {
@@ -74,7 +74,7 @@ func (w *Writer) putRow(account string, row *linkv1.Row) (item, error) {
 	}
 	body := row.GetBody()
 	if len(body) > w.o.MaximumBody {
-		return it, fmt.Errorf("body has %d bytes, %d are the limit (cache.maximumBodyBytes)", len(body),
+		return it, fmt.Errorf("body of %d bytes exceeds the limit of %d (cache.maximumBodyBytes)", len(body),
 			w.o.MaximumBody)
 	}
 	if err := checkBody(account, key, it.row.ID, body); err != nil {
@@ -107,13 +107,13 @@ func (w *Writer) linkItem(account string, l *linkv1.Link) (item, error) {
 		}
 	}
 	if len(link.To.Type) > cats.MaximumTypeLength {
-		return it, fmt.Errorf("links to type %s cannot be stored: it is longer than %d characters", link.To.Type,
+		return it, fmt.Errorf("cannot store links to type %s: the type name is longer than %d characters", link.To.Type,
 			cats.MaximumTypeLength)
 	}
 	relAgent := w.relAgent(account, link.To.Type)
 	if !strings.HasPrefix(relAgent, string(link.To.Type)+":"+account+"/") {
 		return it, fmt.Errorf(
-			"links to type %s cannot be stored: with the account's name it is too long for Clouddriver's rel_agent column", link.To.Type)
+			"cannot store links to type %s: the type and account names together are too long for Clouddriver's rel_agent column", link.To.Type)
 	}
 	from, err := link.From.ID(account)
 	if err != nil {
@@ -130,17 +130,17 @@ func (w *Writer) linkItem(account string, l *linkv1.Link) (item, error) {
 // checkType lets through what can be a kind: an agent's word becomes the name of a table.
 func (w *Writer) checkType(t cats.Type) error {
 	if t == "" || len(t) > 253 {
-		return fmt.Errorf("type %q is not a kind", clip.Text(string(t), longestShown))
+		return fmt.Errorf("type %q is not a valid kind", clip.Text(string(t), longestShown))
 	}
 	for i := range len(t) {
 		c := t[i]
 		if c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || i > 0 && (c >= '0' && c <= '9' || c == '.' || c == '-') {
 			continue
 		}
-		return fmt.Errorf("type %q is not a kind", clip.Text(string(t), longestShown))
+		return fmt.Errorf("type %q is not a valid kind", clip.Text(string(t), longestShown))
 	}
 	if known, room := w.tables.has(w.rowTable(t)); !known && !room {
-		return fmt.Errorf("type %s gets no table: %d kinds have tables already", t, maximumTables)
+		return fmt.Errorf("cannot create a table for type %s: the limit of %d kinds with tables has been reached", t, maximumTables)
 	}
 	return nil
 }

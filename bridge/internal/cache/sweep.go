@@ -89,7 +89,7 @@ func (w *Writer) drain(ctx context.Context, fence store.Fence, find func() ([]it
 		}
 		// What is there again at once is somebody else's, who would keep us busy for ever.
 		if items[0].identity() == first {
-			w.o.Log.Warn("rows are there again after they were deleted, and stay: does a Clouddriver still poll the account?", "account", fence.Account, "first", first, "at_least", len(items))
+			w.o.Log.Warn("deleted rows reappeared and were left in place; check whether a Clouddriver still polls this account", "account", fence.Account, "first", first, "at_least", len(items))
 			return deleted, nil
 		}
 		first = items[0].identity()
@@ -233,9 +233,9 @@ func (w *Writer) cameBack(ctx context.Context, account string) error {
 		return err
 	}
 	if fences[account].Holder == "" {
-		return fmt.Errorf("remove account %q: somebody else removes it too; it is tried again", account)
+		return fmt.Errorf("remove account %q: another removal is in progress; will retry", account)
 	}
-	w.o.Log.Info("account came back while it was being removed", "account", account)
+	w.o.Log.Info("account was declared again while it was being removed", "account", account)
 	return nil
 }
 

@@ -130,7 +130,7 @@ func collided(t *task, rows []store.Row) (list []*linkv1.Rejected) {
 		for i := range t.items {
 			if it := &t.items[i]; it.put && it.link == nil && it.row.ID == r.ID && it.row.Agent == r.Agent {
 				list = append(list, it.rejection(t.account, t.epoch,
-					"a row is there whose id MySQL takes for the same (its names differ only in case or accents)"))
+					"the ID conflicts with an existing row in MySQL (the names differ only in case or accents)"))
 				break
 			}
 		}

@@ -18,7 +18,7 @@ import (
 )
 
 // ErrFenced says that the account's caching belongs to a later attach: nothing was written.
-var ErrFenced = errors.New("another session has attached the account since")
+var ErrFenced = errors.New("a newer session has attached the account")
 
 // ErrStopped says that the writer has stopped.
 var ErrStopped = errors.New("the cache writer has stopped")

@@ -181,7 +181,7 @@ func (r *Rule) account(all []plugin.Account) (account plugin.Account, problem st
 	case len(members) == 0:
 		return account, "no account matches " + r.wanted()
 	case !somebody:
-		return account, "no role may use all its accounts; give them a role in common"
+		return account, "no role has permission to use all member accounts; give the accounts a common role"
 	case emptyScope != "":
 		return account, emptyScope
 	}

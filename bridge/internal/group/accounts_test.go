@@ -25,7 +25,7 @@ func TestNobodyMayUseAGroupWhoMayNotUseAllItsAccounts(t *testing.T) {
 		"two restricted": {members: []permissions{{"READ": roles("ops", "dev"), "WRITE": roles("ops", "dev")},
 			{"READ": roles("Dev", "qa"), "WRITE": roles("qa")}}, want: map[string][]string{"READ": {"dev"}}},
 		"nobody": {members: []permissions{{"READ": roles("ops")}, {"READ": roles("qa")}, nil},
-			problem: "no role may use all its accounts"},
+			problem: "no role has permission to use all member accounts"},
 	} {
 		w := newWorld(len(c.members))
 		for i, p := range c.members {

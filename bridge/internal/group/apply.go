@@ -58,7 +58,7 @@ func (e *execution) apply(ctx context.Context, a rollout.Apply, mayChange func()
 		}
 		if failed := e.track(ctx, step, detail, result); !failed.ok() {
 			problem := failed.problem(nil, step.Secret)
-			return e.stepFailure(member, step, reason("the change was applied but cannot be read: %s", problem.Reason))
+			return e.stepFailure(member, step, reason("the change was applied, but the result cannot be read: %s", problem.Reason))
 		}
 		results.add(step, result)
 	}

@@ -46,7 +46,7 @@ func NewBrake(store BrakeStore, percent func() int, metrics prometheus.Registere
 		Namespace: "fairlead",
 		Subsystem: "bridge",
 		Name:      "groups_braked",
-		Help:      "1 while groups change nothing, because changes fail in too many accounts (`accounts.groupBrake`).",
+		Help:      "1 while the circuit breaker blocks group changes because too many accounts are failing (`accounts.groupBrake`).",
 	}, func() float64 {
 		if b.Problem() != "" {
 			return 1
@@ -77,8 +77,7 @@ func (b *Brake) Problem() string {
 	if !b.holds {
 		return ""
 	}
-	return fmt.Sprintf("groups are stopped, because the last change failed in %d of the %d accounts that had one within %s "+
-		"(\"fairlead group release\" lets them go on)", b.failing, b.changed, brakeWithin)
+	return fmt.Sprintf("the circuit breaker for groups is open because the latest change failed in %d of the %d accounts changed within %s (run \"fairlead group reset\" to reset it)", b.failing, b.changed, brakeWithin)
 }
 
 // refusal is Problem as it is at this moment.
@@ -122,9 +121,9 @@ func (b *Brake) look(ctx context.Context, fresh time.Duration) {
 	b.mu.Unlock()
 	switch {
 	case holds && !before:
-		b.log.Warn("groups are stopped: changes fail in too many accounts", "failing", failing, "changed", changed,
+		b.log.Warn("circuit breaker opened; group changes are blocked because too many accounts are failing", "failing", failing, "changed", changed,
 			"within", brakeWithin.String())
 	case before && !holds:
-		b.log.Info("groups go on", "failing", failing, "changed", changed)
+		b.log.Info("circuit breaker closed; group changes are allowed again", "failing", failing, "changed", changed)
 	}
 }

@@ -18,8 +18,8 @@ func TestGroupsStopWhileChangesFailInTooManyAccounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(30)
 		w.fleet, w.failing = 100, 21
-		const why = "groups are stopped, because the last change failed in 21 of the 100 accounts that had one " +
-			"within 10m0s"
+		const why = "the circuit breaker for groups is open because the latest change failed in " +
+			"21 of the 100 accounts changed within 10m0s"
 		if _, problem := w.run(t, apply, true); len(w.rehearsed)+len(w.changed) > 0 || !strings.Contains(problem, why) {
 			t.Errorf("changed %v: %s", w.changed, problem)
 		}

@@ -150,7 +150,7 @@ func TestAPartOfTheAccountsIsNeverTakenForTheGroup(t *testing.T) {
 	w := newWorld(3)
 	w.starting = true
 	if _, problem := w.run(t, apply, true); len(w.rehearsed)+len(w.changed) != 0 ||
-		!strings.Contains(problem, "does not know all accounts yet") {
+		!strings.Contains(problem, "has not loaded all accounts yet") {
 		t.Errorf("changed %v: %s", w.changed, problem)
 	}
 }
@@ -169,7 +169,7 @@ func TestWhatMembersAnswerIsBoundedAndGivenUp(t *testing.T) {
 		logs := &linkv1.Operation{Operation: &linkv1.Operation_Logs{Logs: &linkv1.Logs{}}}
 		outcome, err := g.Run(t.Context(), "shops", logs, false, io.Discard)
 		problem := (&answer{outcome: outcome, err: err}).message(nil)
-		if !strings.Contains(problem, "too long to be merged") {
+		if !strings.Contains(problem, "too large to merge") {
 			t.Errorf("%.200s", problem)
 		}
 		if _, err := g.Run(t.Context(), "shops", apply, true, io.Discard); err != nil || len(w.changed) != 3 {

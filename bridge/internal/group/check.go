@@ -57,7 +57,7 @@ func (e *execution) check(ctx context.Context, a rollout.Check, report func(reas
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	reason := "it could not be read"
+	reason := "the resource could not be read"
 	for verify := a.Verify; ctx.Err() == nil; verify = true {
 		step, o := c.inspect(ctx, verify)
 		if o.result != nil {

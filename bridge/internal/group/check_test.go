@@ -175,11 +175,11 @@ func TestRollout_ContinuesWhileAutoscalerChangesReplicas(t *testing.T) {
 }
 
 func TestRollout_ChecksHealthWhenOutputDoesNotFit(t *testing.T) {
-	for _, name := range []string{"shared buffer is full", "answer is too long", "answer is empty"} {
+	for _, name := range []string{"shared buffer is full", "response is too large", "answer is empty"} {
 		runInWorld(t, name, func(t *testing.T, w *world) {
 			g, output := w.groups(), ""
 			g.buffered.Store(limits.GroupOutputBytes)
-			if name == "answer is too long" {
+			if name == "response is too large" {
 				output = strings.Repeat("x", limits.ObjectBytes+1)
 			}
 			w.answers = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {

@@ -110,7 +110,7 @@ func (g *Groups) findCommand(ctx context.Context, req request, id string) (*reco
 	}
 }
 
-var errNotInJournal = errors.New("its rollout is not in the journal; check which clusters have the change")
+var errNotInJournal = errors.New("the rollout is not in the journal; check which clusters have the change")
 
 // commandHash identifies a command regardless of its caller.
 func commandHash(op *linkv1.Operation) []byte {

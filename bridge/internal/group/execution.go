@@ -19,7 +19,7 @@ import (
 )
 
 // errTaken ends an execution whose rollout another process has taken over.
-var errTaken = errors.New("another bridge has taken the rollout over")
+var errTaken = errors.New("another bridge has taken over the rollout")
 
 // request is a rollout as its source describes it.
 type request struct {
@@ -222,8 +222,8 @@ func (e *execution) selectMembers(ctx context.Context) (members []rollout.Member
 		note := fmt.Sprintf("only the %d of %d clusters that still have its pod template are rolled back",
 			len(candidates), len(e.members))
 		if len(candidates) == 0 {
-			note = "nothing was rolled back, because no cluster has a pod template from it. An undo restores only " +
-				"pod templates; to restore replicas or other objects, or to go further back, deploy again"
+			note = "nothing was rolled back, because no cluster has a pod template from that rollout. " +
+				"An undo restores only pod templates; to restore replicas or other resources, or to go further back, deploy again"
 		}
 		notes = append(notes, fmt.Sprintf("group %s: a recent rollout of %s did not complete: %s", e.rule.Name,
 			e.target, note))

@@ -56,7 +56,7 @@ func (g *Groups) Loop(ctx context.Context) error {
 	defer ticker.Stop()
 	for {
 		if err := g.sweep(ctx); err != nil && ctx.Err() == nil {
-			g.Log.Debug("failed to clean up the journal of rollouts", "error", err.Error())
+			g.Log.Debug("failed to clean up the rollout journal", "error", err.Error())
 		}
 		select {
 		case <-ctx.Done():

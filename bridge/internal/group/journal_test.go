@@ -63,7 +63,7 @@ func TestAnotherBridgeGoesOnWithAChangeAndNoAccountGetsItTwice(t *testing.T) {
 			resume string
 		}{{other, resume}, {apply, "unknown"}} {
 			if _, problem := w.again(t, lost.op, lost.resume); len(w.changed) != 30 ||
-				!strings.Contains(problem, "its rollout is not in the journal") {
+				!strings.Contains(problem, "the rollout is not in the journal") {
 				t.Errorf("%s: changed %v", problem, w.changed)
 			}
 		}
@@ -78,7 +78,7 @@ func TestAnAgentThatStartedAnewIsAskedAgainOnlyForWhatMayBeDoneTwice(t *testing.
 			op      *linkv1.Operation
 			problem string
 			times   int
-		}{{apply, "", 2}, {restart, "the result is unknown", 1}} {
+		}{{apply, "", 2}, {restart, "outcome unknown", 1}} {
 			w := newWorld(3)
 			w.kubectl("*", web("1"))
 			resume := w.dies(t, c.op, "shop-01")

@@ -35,7 +35,7 @@ const (
 	maxReasonLength = 1024
 )
 
-var errOutputTooLong = errors.New("the cluster's answer is too long")
+var errOutputTooLong = errors.New("the cluster's response is too large")
 
 // answer is the result of one operation on one member.
 type answer struct {
@@ -148,7 +148,7 @@ func (a *answer) object() (plan.Object, error) {
 	}
 	o, err := plan.Decode(a.output)
 	if err != nil {
-		return nil, errors.New("the cluster's answer is not an object")
+		return nil, errors.New("the cluster's response is not a JSON object")
 	}
 	return o, nil
 }

@@ -54,7 +54,7 @@ func mergeLists(answers []answer) ([]byte, error) {
 	for _, a := range answers {
 		var list struct{ Items []json.RawMessage }
 		if err := json.Unmarshal(a.output, &list); err != nil {
-			return nil, fmt.Errorf("%s: the answer is not a list: %w", a.member, err)
+			return nil, fmt.Errorf("%s: the response is not a list: %w", a.member, err)
 		}
 		for _, item := range list.Items {
 			var o struct {
@@ -65,7 +65,7 @@ func mergeLists(answers []answer) ([]byte, error) {
 				}
 			}
 			if err := json.Unmarshal(item, &o); err != nil {
-				return nil, fmt.Errorf("%s: an item is not an object: %w", a.member, err)
+				return nil, fmt.Errorf("%s: a list item is not a JSON object: %w", a.member, err)
 			}
 			key := strings.Join([]string{o.APIVersion, o.Kind, o.Metadata.Namespace, o.Metadata.Name}, "/")
 			lastApplied := o.Metadata.Annotations[plan.LastAppliedAnnotation]

@@ -14,8 +14,8 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 		Namespace: "fairlead",
 		Subsystem: "bridge",
 		Name:      "group_changes_total",
-		Help: "Changes of groups that ended, by outcome: complete, partial (clusters were left out or failed, which the " +
-			"group allows), refused (nothing was changed), stopped (before all clusters had it).",
+		Help: "Finished group changes, by outcome: complete, partial (clusters were skipped or failed within the group's limits), " +
+			"refused (nothing was changed), stopped (before all clusters were updated).",
 	}, []string{"outcome"})}
 	for _, outcome := range []rollout.Outcome{rollout.Complete, rollout.Partial, rollout.Refused, rollout.Stopped} {
 		m.changes.WithLabelValues(string(outcome)) // so that the first increase is seen

@@ -43,7 +43,7 @@ func (e *execution) order(ctx context.Context, state rollout.State) (superseded,
 		switch {
 		case !conflicts:
 		case e.sync && row.State != interrupted:
-			return fmt.Sprintf("rollout %s (%s %s) changes the same objects", row.ID, row.Verb, row.Target), "", nil
+			return fmt.Sprintf("rollout %s (%s %s) changes the same resources", row.ID, row.Verb, row.Target), "", nil
 		case newer && row.Verb != syncVerb:
 			return supersededBy(row), "", nil
 		default:

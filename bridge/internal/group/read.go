@@ -52,7 +52,7 @@ func (g *Groups) readBefore(ctx context.Context, deadline time.Time, r *Rule, me
 		defer g.buffered.Add(-int64(len(a.output)))
 		switch {
 		case a.truncated:
-			problems = append(problems, a.member+": the answers are too long to be merged; ask the account itself")
+			problems = append(problems, a.member+": the responses are too large to merge; query the member account directly")
 		case a.ok():
 			found = append(found, a)
 		case a.notFound():
@@ -64,7 +64,7 @@ func (g *Groups) readBefore(ctx context.Context, deadline time.Time, r *Rule, me
 	}
 	switch {
 	case len(problems) > 0:
-		return failure(fmt.Sprintf("group %s: %d of %d clusters did not answer%s", r.Name, len(problems), len(members),
+		return failure(fmt.Sprintf("group %s: %d of %d clusters did not respond%s", r.Name, len(problems), len(members),
 			rollout.List(problems)))
 	case len(missing) > 0 && (len(found) == 0 || op.GetRolloutHistory() != nil):
 		return missing[0].outcome

@@ -34,7 +34,7 @@ func TestWhoWaitsForAGroupWaitsForTheSlowest(t *testing.T) {
 	w.answers = func(member string, _ *linkv1.Operation) (*linkv1.Outcome, string, error) {
 		return nil, "", absentError{}
 	}
-	if _, problem := w.run(t, get, false); !strings.Contains(problem, "3 of 3 clusters did not answer") {
+	if _, problem := w.run(t, get, false); !strings.Contains(problem, "3 of 3 clusters did not respond") {
 		t.Error(problem)
 	}
 }

@@ -95,7 +95,7 @@ func TestResume_NeverPatchesTwiceWithoutLedger(t *testing.T) {
 		if problem := w.rollOut(t, s); problem == "" {
 			w.expect(t, webKey, "[a x] [a x] [a x]", args)
 		} else {
-			expectText(t, problem, "the result is unknown")
+			expectText(t, problem, "outcome unknown")
 		}
 		for name, c := range w.clusters {
 			if len(c.writes) > 1 {

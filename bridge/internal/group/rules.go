@@ -17,8 +17,8 @@ const maximumRules = 200
 
 // ErrInFile says that a group is in the configuration, where only its file changes it; ErrNoRule that nobody made one.
 var (
-	ErrInFile = errors.New("it is in the bridges' configuration (accounts.groups); change it there")
-	ErrNoRule = errors.New("nobody made such a group; \"fairlead group list\" shows all")
+	ErrInFile = errors.New("defined in the bridge configuration (accounts.groups); change it there")
+	ErrNoRule = errors.New("not found; run \"fairlead group list\" to see all groups")
 	// ErrInvalid says that a definition makes no sense, or goes beyond what there may be.
 	ErrInvalid = errors.New("nothing was changed")
 )
@@ -117,7 +117,7 @@ func (r *Rules) Read(ctx context.Context) error {
 	for _, row := range rows {
 		rule, err := r.parse(row.Definition)
 		if err != nil { // a newer bridge may have stored what this one does not know
-			r.log.Warn("a group is left out, because this bridge does not understand it", "group", row.Name,
+			r.log.Warn("skipping a group whose definition this bridge cannot parse", "group", row.Name,
 				"error", err.Error())
 			continue
 		}
@@ -183,7 +183,7 @@ func (r *Rules) create(ctx context.Context, row store.Group) error {
 		}
 	}
 	if len(others) >= maximumRules {
-		return fmt.Errorf("%w: there are %d groups, and at most %d may be made", ErrInvalid, len(others), maximumRules)
+		return fmt.Errorf("%w: %d groups exist, and the limit is %d", ErrInvalid, len(others), maximumRules)
 	}
 	account, err := r.store.AccountNamed(ctx, row.Name)
 	if err != nil {

@@ -35,7 +35,7 @@ func (g *Groups) resolve(name string) (r *Rule, members []string, err error) {
 	if !complete {
 		// Some of the members would be mistaken for all of them.
 		return nil, nil, &notStartedError{
-			fmt.Errorf("group %q: the bridge does not know all accounts yet; nothing was done", name)}
+			fmt.Errorf("group %q: the bridge has not loaded all accounts yet; nothing was changed", name)}
 	}
 	if _, problem := r.account(all); problem != "" {
 		return nil, nil, nil

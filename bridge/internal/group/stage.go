@@ -56,7 +56,7 @@ func (g *Groups) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 	}
 	if _, complete := g.Accounts.List(); !complete {
 		// The groups are read before the accounts. Until then, a stored group would look deleted.
-		return errors.New("the bridge does not know all groups and accounts yet")
+		return errors.New("the bridge has not loaded all groups and accounts yet")
 	}
 	rule, members, err := g.resolve(m.GetAccount())
 	if err != nil {

@@ -86,7 +86,7 @@ func (s *survey) load(ctx context.Context, group string) error {
 		o, err := s.decode(ctx, row)
 		switch {
 		case err != nil:
-			return fmt.Errorf("object %s: %w", row.Object, err)
+			return fmt.Errorf("resource %s: %w", row.Object, err)
 		case o.step.Ref.RunsOnce(): // Release 0.2.0 stored Jobs and Pods.
 		case row.Stale > 0:
 			s.outdated = append(s.outdated, row.Object)

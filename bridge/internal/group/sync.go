@@ -18,8 +18,8 @@ const syncVerb = "sync"
 
 // Errors for a group or a member that does not exist.
 var (
-	ErrNoGroup  = errors.New("there is no such group")
-	ErrNoMember = errors.New("it is not a member of the group")
+	ErrNoGroup  = errors.New("no such group")
+	ErrNoMember = errors.New("not a member of group")
 )
 
 // SyncResult is the result of Sync.
@@ -61,7 +61,7 @@ func (g *Groups) Sync(ctx context.Context, name string, accounts []string, dryRu
 	}
 	all, complete := g.Accounts.List()
 	if !complete {
-		return SyncResult{}, fmt.Errorf("group %q: the bridge does not know all accounts yet", name)
+		return SyncResult{}, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", name)
 	}
 	members := names(req.rule.members(all))
 	for _, account := range accounts {

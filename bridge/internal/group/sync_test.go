@@ -177,9 +177,9 @@ func TestSync_StopsAtUnhealthyWave(t *testing.T) {
 
 func TestSync_RespectsFreezeAndBrake(t *testing.T) {
 	for want, block := range map[string]func(*world){
-		"the group is frozen":       func(w *world) { w.freeze("shops") },
-		"account shop-04 is frozen": func(w *world) { w.freeze("shop-04") },
-		"groups are stopped":        func(w *world) { w.fleet, w.failing = 10, 10 },
+		"the group is frozen":                    func(w *world) { w.freeze("shops") },
+		"account shop-04 is frozen":              func(w *world) { w.freeze("shop-04") },
+		"the circuit breaker for groups is open": func(w *world) { w.fleet, w.failing = 10, 10 },
 	} {
 		runInWorld(t, want, func(t *testing.T, w *world) {
 			w.withTwoNewMembers(t)

@@ -151,13 +151,13 @@ func (f *flags) parse(arguments []string) ([]string, error) {
 	if err := f.set.ParseAll(arguments, take); err != nil {
 		var unknown *pflag.NotExistError
 		if errors.As(err, &unknown) && slices.Contains(credentialFlags, unknown.GetSpecifiedName()) {
-			return nil, refuse("--%s is not accepted: the account's agent decides which cluster it talks to, and as whom", unknown.GetSpecifiedName())
+			return nil, refuse("--%s is not allowed: the account's agent determines the cluster and the credentials", unknown.GetSpecifiedName())
 		}
 		if errors.As(err, &unknown) {
-			return nil, refuse("%v (%s takes %s)", err, f.set.Name(), f.names())
+			return nil, refuse("%v (%s supports %s)", err, f.set.Name(), f.names())
 		}
 		if errors.Is(err, pflag.ErrHelp) {
-			return nil, refuse("help is not available here")
+			return nil, refuse("help is not supported on this account")
 		}
 		return nil, refuse("%v", err)
 	}
@@ -167,7 +167,7 @@ func (f *flags) parse(arguments []string) ([]string, error) {
 	for _, s := range []string{f.namespace, f.labelSelector, f.fieldSelector, f.fieldManager, f.logs.container,
 		f.logs.sinceTime} {
 		if strings.ContainsAny(s, "\x00\n") {
-			return nil, refuse("%q: control characters are not accepted", s)
+			return nil, refuse("%q: control characters are not allowed", s)
 		}
 	}
 	return f.set.Args(), nil
@@ -195,9 +195,9 @@ func (f *flags) requireJSON() error {
 	case "json":
 		return nil
 	case "":
-		return refuse("%s: -o json is required, other output is not supported", f.set.Name())
+		return refuse("%s: -o json is required; other output formats are not supported", f.set.Name())
 	default:
-		return refuse("%s: -o %s is not supported, only -o json is", f.set.Name(), f.output)
+		return refuse("%s: -o %s is not supported; use -o json", f.set.Name(), f.output)
 	}
 }
 

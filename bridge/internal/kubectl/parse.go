@@ -31,15 +31,15 @@ var notBuilt = []string{
 func Parse(arguments []string, stdin []byte) (op *linkv1.Operation, mutation bool, err error) {
 	at := findVerb(arguments)
 	if at < 0 {
-		return nil, false, refuse("no verb in the command line; supported are %s", supported())
+		return nil, false, refuse("no command specified; supported commands: %s", supported())
 	}
 	name := arguments[at]
 	parse, known := verbs[name]
 	if !known {
 		if slices.Contains(notBuilt, name) {
-			return nil, false, refuse("%s is not supported on this account; supported are %s", name, supported())
+			return nil, false, refuse("%s is not supported on this account; supported commands: %s", name, supported())
 		}
-		return nil, false, refuse("unknown command %q; supported are %s", name, supported())
+		return nil, false, refuse("unknown command %q; supported commands: %s", name, supported())
 	}
 	rest := slices.Concat(arguments[:at], arguments[at+1:])
 	op, err = parse(newFlags(name), rest, stdin)
@@ -138,7 +138,7 @@ func parseGet(f *flags, arguments []string, _ []byte) (*linkv1.Operation, error)
 		return nil, refuse("name cannot be provided when a selector is specified")
 	}
 	if len(kinds) != 1 {
-		return nil, refuse("get: one kind with a name is supported, got %s %s", strings.Join(kinds, ","), name)
+		return nil, refuse("get: a name can be combined with only one kind, got %s %s", strings.Join(kinds, ","), name)
 	}
 	return &linkv1.Operation{Operation: &linkv1.Operation_Get{Get: &linkv1.Get{
 		Kind: kinds[0], Namespace: f.namespace, Name: name,
@@ -234,7 +234,7 @@ func parseDelete(f *flags, arguments []string, _ []byte) (*linkv1.Operation, err
 	}
 	switch {
 	case len(kinds) != 1:
-		return nil, refuse("delete: one kind at a time is supported, got %s", strings.Join(kinds, ","))
+		return nil, refuse("delete: only one kind at a time is supported, got %s", strings.Join(kinds, ","))
 	case name == "" && f.labelSelector == "":
 		return nil, refuse("resource(s) were provided, but no name was specified")
 	case name != "" && f.labelSelector != "":

@@ -18,7 +18,7 @@ func Render(op *linkv1.Operation, outcome *linkv1.Outcome, err error) (stdout, s
 		diagnostics.WriteString("Flag --record has been deprecated, --record will be removed in the future\n")
 	}
 	if err == nil && outcome == nil {
-		err = errors.New("no outcome was given for the operation")
+		err = errors.New("the operation returned no outcome")
 	}
 	if err != nil {
 		return "", diagnostics.String() + errorLine(err.Error()), 1
@@ -101,28 +101,28 @@ func recorded(op *linkv1.Operation) bool {
 func unfinished(op *linkv1.Operation, outcome *linkv1.Outcome) string {
 	reason := outcome.GetReason()
 	if reason == "" {
-		reason = "no reason was given"
+		reason = "no reason reported"
 	}
 	look := ""
 	if mutates(op) {
-		look = "; it may have changed the cluster: look at the object before you try again"
+		look = "; the cluster may have been changed, so check the resource before you retry"
 	}
 	switch outcome.GetState() {
 	case linkv1.Outcome_STATE_DONE:
 		return ""
 	case linkv1.Outcome_STATE_NOT_STARTED:
-		return "the operation was not started, nothing was changed: " + reason
+		return "the operation was not started and nothing was changed: " + reason
 	case linkv1.Outcome_STATE_RESULT_LOST:
 		if mutates(op) {
-			look = "; it did run: look at the object before you try again"
+			look = "; the operation did run, so check the resource before you retry"
 		}
 		return "the operation's result was lost: " + reason + look
 	case linkv1.Outcome_STATE_CANCELLED:
-		return "the operation was stopped before its end: " + reason + look
+		return "the operation was canceled before it finished: " + reason + look
 	case linkv1.Outcome_STATE_UNKNOWN:
-		return "what became of the operation is not known: " + reason + look
+		return "outcome unknown: " + reason + look
 	default:
-		return fmt.Sprintf("the operation ended in a state that this bridge does not know (%d): %s%s",
+		return fmt.Sprintf("the operation ended in a state that this bridge does not recognize (%d): %s%s",
 			outcome.GetState(), reason, look)
 	}
 }

@@ -15,11 +15,11 @@ func target(verb string, rest []string) (kinds []string, name string, err error)
 	case len(rest) == 0:
 		return nil, "", refuse("You must provide one or more resources by argument or filename.")
 	case len(rest) > 2:
-		return nil, "", refuse("%s: one name at a time is supported, got %s", verb, strings.Join(rest[1:], " "))
+		return nil, "", refuse("%s: only one name at a time is supported, got %s", verb, strings.Join(rest[1:], " "))
 	}
 	for _, a := range rest {
 		if a == "" || strings.ContainsAny(a, " \t\r\n\x00") {
-			return nil, "", refuse("%s: %q is neither a kind nor a name", verb, a)
+			return nil, "", refuse("%s: %q is not a valid kind or name", verb, a)
 		}
 	}
 	if strings.Contains(rest[0], "/") {
@@ -69,7 +69,7 @@ func (f *flags) getSeveral(rest []string) (*linkv1.Operation, error) {
 	}
 	pairs := rest
 	if len(rest)*len(rest[0]) > severalBytes {
-		return nil, refuse("get: %d objects are too many for one command line", len(rest))
+		return nil, refuse("get: too many resources in one command (%d)", len(rest))
 	}
 	if !strings.Contains(rest[0], "/") {
 		pairs = make([]string, 0, len(rest)-1)

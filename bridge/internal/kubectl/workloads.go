@@ -48,7 +48,7 @@ func parseLogs(f *flags, arguments []string, _ []byte) (*linkv1.Operation, error
 		}
 	}
 	if logs.Name == "" || strings.ContainsAny(logs.Name, " \t\r\n\x00") {
-		return nil, refuse("logs: %q is not a name", logs.Name)
+		return nil, refuse("logs: invalid name %q", logs.Name)
 	}
 	if f.logs.tail != -1 {
 		logs.TailLines = &f.logs.tail
@@ -145,12 +145,12 @@ func parseRollout(f *flags, arguments []string, _ []byte) (*linkv1.Operation, er
 		return nil, err
 	}
 	if len(rest) == 0 {
-		return nil, refuse("rollout: one of history, undo, pause, resume, restart is required")
+		return nil, refuse("rollout: a subcommand is required (history, undo, pause, resume, or restart)")
 	}
 	action, rest := rest[0], rest[1:]
 	for flag, owner := range map[string]string{"revision": "history", "to-revision": "undo"} {
 		if f.set.Changed(flag) && action != owner {
-			return nil, refuse("unknown flag: --%s (of rollout %s)", flag, action)
+			return nil, refuse("unknown flag: --%s (for rollout %s)", flag, action)
 		}
 	}
 	if len(rest) == 0 {
@@ -178,7 +178,7 @@ func parseRollout(f *flags, arguments []string, _ []byte) (*linkv1.Operation, er
 	case "restart":
 		return &linkv1.Operation{Operation: &linkv1.Operation_RolloutRestart{RolloutRestart: rollout}}, nil
 	default:
-		return nil, refuse("rollout %s is not supported on this account; supported are history, undo, pause, resume, restart", action)
+		return nil, refuse("rollout %s is not supported on this account; supported subcommands: history, undo, pause, resume, restart", action)
 	}
 }
 
@@ -202,7 +202,7 @@ func parseTop(f *flags, arguments []string, _ []byte) (*linkv1.Operation, error)
 	case len(rest) == 2:
 		top.Pod = rest[1]
 		if top.Pod == "" || strings.ContainsAny(top.Pod, "/ \t\r\n\x00") {
-			return nil, refuse("top: %q is not a pod's name", top.Pod)
+			return nil, refuse("top: invalid pod name %q", top.Pod)
 		}
 	}
 	return &linkv1.Operation{Operation: &linkv1.Operation_Top{Top: top}}, nil
@@ -215,7 +215,7 @@ func one(verb string, rest []string) (kind, name string, err error) {
 		return "", "", err
 	}
 	if len(kinds) != 1 {
-		return "", "", refuse("%s: one kind at a time is supported, got %s", verb, strings.Join(kinds, ","))
+		return "", "", refuse("%s: only one kind at a time is supported, got %s", verb, strings.Join(kinds, ","))
 	}
 	if name == "" {
 		return "", "", refuse("%s: a name is required, got only %q", verb, kinds[0])

@@ -31,7 +31,8 @@ func (e *AbsentError) Error() string {
 		waited = fmt.Sprintf("; waited %s", e.Waited.Round(time.Second))
 	}
 	if len(e.Elsewhere) > 0 {
-		return fmt.Sprintf("agent for account %q is connected to bridge %s, which this bridge does not reach%s; nothing was changed; see peers.address and peers.advertise there",
+		return fmt.Sprintf("agent for account %q is connected to bridge %s, which is unreachable from this bridge%s; "+
+			"nothing was changed. Check peers.address and peers.advertise on that bridge",
 			e.Account, strings.Join(e.Elsewhere, ", "), waited)
 	}
 	return fmt.Sprintf("agent for account %q is not connected (%s)%s; nothing was changed", e.Account, seen, waited)
@@ -44,7 +45,7 @@ func (e *AbsentError) NotStarted() bool { return true }
 type busyError struct{ err error }
 
 func (e *busyError) Error() string {
-	return "this bridge is too busy, the operation was not started: " + e.err.Error()
+	return "the operation was not started because this bridge is overloaded: " + e.err.Error()
 }
 func (e *busyError) Unwrap() error    { return e.err }
 func (e *busyError) NotStarted() bool { return true }

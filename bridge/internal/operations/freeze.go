@@ -128,7 +128,7 @@ func (f *Freezes) Read(ctx context.Context) error {
 
 // Run follows what other bridges set, until ctx ends. While the database is away the last known freezes hold.
 func (f *Freezes) Run(ctx context.Context) error {
-	return follow(ctx, f.Read, "freezes of accounts", f.log)
+	return follow(ctx, f.Read, "account freezes", f.log)
 }
 
 // FrozenError says that an account may not be changed now. It does not say that the change may be given to somebody
@@ -139,7 +139,7 @@ type FrozenError struct {
 }
 
 func (e *FrozenError) Error() string {
-	return fmt.Sprintf("account %q is frozen until %s by %s, nothing was changed: %s", e.Account,
+	return fmt.Sprintf("account %q is frozen until %s by %s; nothing was changed. Reason: %s", e.Account,
 		clock(time.UnixMilli(e.Freeze.Until)), e.Freeze.Actor, e.Freeze.Reason)
 }
 

@@ -128,7 +128,7 @@ func TestARefusalSaysWhoFrozeTheAccountUntilWhenAndWhy(t *testing.T) {
 		err := &FrozenError{Account: "prod", Freeze: store.Freeze{Until: until.UnixMilli(), Actor: "ada",
 			Reason: "<b>migration</b> 100%s"}}
 		if want := `account "prod" is frozen until ` + want +
-			` by ada, nothing was changed: <b>migration</b> 100%s`; err.Error() != want {
+			` by ada; nothing was changed. Reason: <b>migration</b> 100%s`; err.Error() != want {
 			t.Errorf("%s\nwant %s", err, want)
 		}
 	}
@@ -168,7 +168,7 @@ func frozenAccount(t *testing.T, d *storetest.DB) {
 	})
 	list, err := w.store.Operations(t.Context(), store.OperationFilter{Outcome: "refused", Verb: "apply", Limit: 10})
 	if err != nil || len(list) != 1 || list[0].Target != "Secret s" || !list[0].Mutation ||
-		list[0].Waited >= 0 || !strings.HasSuffix(list[0].Reason, "by ada, nothing was changed: migration") {
+		list[0].Waited >= 0 || !strings.HasSuffix(list[0].Reason, "by ada; nothing was changed. Reason: migration") {
 		t.Errorf("%+v, %v", list, err)
 	}
 	minutes, err := w.store.OperationMinutes(t.Context(), time.Hour)

@@ -166,7 +166,7 @@ func (h *History) finish(ctx context.Context, batch []entry) {
 			return
 		}
 		if !h.write(ctx, batch) {
-			h.log.Warn("operations that ended last are not in the history: the database did not take them before the bridge stopped",
+			h.log.Warn("the most recent operations were not saved to the history before the bridge stopped",
 				"operations", len(batch)+h.queue.len())
 			return
 		}
@@ -179,7 +179,7 @@ func (h *History) forget(ctx context.Context) {
 	for {
 		n, err := h.store.ForgetOperations(ctx, h.retention, forgetLimit)
 		if err != nil && ctx.Err() == nil {
-			h.log.Warn("cannot forget old operations", "error", err.Error())
+			h.log.Warn("failed to delete old operations from the history", "error", err.Error())
 		}
 		if err != nil || n < forgetLimit {
 			return
@@ -213,13 +213,13 @@ func (h *History) write(ctx context.Context, batch []entry) bool {
 		case err == nil:
 			if n := h.Dropped() - h.said; n > 0 {
 				h.said += n
-				h.log.Warn("operations are missing in the history: while the database was away more of them ended than can wait", "operations", n)
+				h.log.Warn("operations were dropped from the history because the queue overflowed while the database was unavailable", "operations", n)
 			}
 			return true
 		case ctx.Err() != nil:
 			return false
 		}
-		h.log.Warn("operations wait for the history", "operations", len(batch)+h.queue.len(),
+		h.log.Warn("failed to write the operation history; retrying", "operations", len(batch)+h.queue.len(),
 			"next_try", wait.String(), "error", err.Error())
 		select {
 		case <-ctx.Done():
@@ -251,7 +251,7 @@ func (h *History) put(ctx context.Context, batch []entry) error {
 		err := h.store.PutOperations(ctx, []store.Operation{row})
 		switch {
 		case store.IsData(err):
-			h.log.Error("operation cannot be stored in the history", "operation", row.ID, "account", row.Account,
+			h.log.Error("failed to store an operation in the history", "operation", row.ID, "account", row.Account,
 				"error", err.Error())
 		case err != nil:
 			return err
@@ -307,13 +307,13 @@ func stateWord(state linkv1.Outcome_State) string {
 func withoutExcerpt(message string) string {
 	if end := strings.LastIndex(message, "\nfor: "); end >= 0 &&
 		strings.Contains(message[:end], "error when applying patch:") {
-		message = "error when applying a patch (left out) to " + message[end+len("\nfor: "):]
+		message = "error when applying a patch (omitted) to " + message[end+len("\nfor: "):]
 	}
 	if strings.HasPrefix(message, "unable to parse ") {
 		return "the patch cannot be parsed"
 	}
 	if before, _, quoted := strings.Cut(message, " of ...|"); quoted {
-		return before + " (the excerpt of the manifest is left out)"
+		return before + " (manifest excerpt omitted)"
 	}
 	return message
 }

@@ -58,7 +58,7 @@ func historyRows(t *testing.T, d *storetest.DB) {
 	outcomes := map[string]string{}
 	for _, o := range list {
 		if strings.HasPrefix(o.Reason, "InternalError") {
-			if want := `InternalError error when applying a patch (left out) to "STDIN": failed calling webhook`; o.Reason != want {
+			if want := `InternalError error when applying a patch (omitted) to "STDIN": failed calling webhook`; o.Reason != want {
 				t.Errorf("%q, want %q", o.Reason, want)
 			}
 			continue
@@ -101,7 +101,7 @@ func refusedRow(t *testing.T, d *storetest.DB) {
 		return d.Count(t, "fairlead_operation", "TRUE") == 4
 	})
 	must.Eventually(t, patience, "it is said", func() bool {
-		return strings.Contains(log.String(), "operation cannot be stored in the history") &&
+		return strings.Contains(log.String(), "failed to store an operation in the history") &&
 			strings.Contains(log.String(), "operation=op2")
 	})
 }
@@ -151,7 +151,7 @@ func TestHistoryIsBoundedWhileTheDatabaseIsAwayAndSaysWhatIsMissing(t *testing.T
 		h.add(ended{id: fmt.Sprint(i), account: "a", verb: "get", outcome: done(), ctx: t.Context()})
 	}
 	must.Eventually(t, patience, "it is said that they wait", func() bool {
-		return strings.Contains(log.String(), "operations wait for the history")
+		return strings.Contains(log.String(), "failed to write the operation history")
 	})
 	if h.Dropped() < 1000 {
 		t.Errorf("%d of %d found no room, at most %d may wait", h.Dropped(), all, historyQueue+historyBatch)
@@ -162,7 +162,7 @@ func TestHistoryIsBoundedWhileTheDatabaseIsAwayAndSaysWhatIsMissing(t *testing.T
 	must.Eventually(t, patience, "all that had room are stored", func() bool {
 		return database.count()+int(h.Dropped()) == all
 	})
-	if want := fmt.Sprintf("operations=%d", h.Dropped()); !strings.Contains(log.String(), "missing in the history") ||
+	if want := fmt.Sprintf("operations=%d", h.Dropped()); !strings.Contains(log.String(), "dropped from the history") ||
 		!strings.Contains(log.String(), want) {
 		t.Errorf("it is not said that %s are missing", want)
 	}
@@ -176,7 +176,7 @@ func TestHistorySaysWhatABridgeThatStopsCouldNotStore(t *testing.T) {
 		h.add(ended{id: fmt.Sprint(i), account: "a", verb: "get", outcome: done(), ctx: t.Context()})
 	}
 	stop()
-	if text := log.String(); !strings.Contains(text, "operations that ended last are not in the history") ||
+	if text := log.String(); !strings.Contains(text, "the most recent operations were not saved to the history") ||
 		!strings.Contains(text, "operations=3") {
 		t.Error(text)
 	}

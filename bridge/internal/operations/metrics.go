@@ -25,21 +25,22 @@ func newMetrics(registry prometheus.Registerer, r *Router) *metrics {
 			Subsystem: "bridge",
 			Name:      "operation_duration_seconds",
 			Buckets:   buckets,
-			Help:      "Time of operations as Clouddriver sees it, by verb and outcome.",
+			Help:      "Duration of operations as seen by Clouddriver, by verb and outcome.",
 		}, []string{"verb", "outcome"}),
 		hops: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Namespace: "fairlead",
 			Subsystem: "bridge",
 			Name:      "operation_hop_seconds",
 			Buckets:   buckets,
-			Help:      "Time of operations by hop: wait (until an agent had it), way (there and back, and in its queue), agent (running there), server (the API server's part of agent).",
+			Help: "Duration of operations by hop: wait (until sent to an agent), way (network round trip and agent queue), " +
+				"agent (execution in the agent), server (the part of the execution spent in the API server).",
 		}, []string{"hop"}),
 	}
 	m.ended = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Namespace: "fairlead",
 		Subsystem: "bridge",
 		Name:      "operations_ended_total",
-		Help:      "Operations that ended, by outcome.",
+		Help:      "Finished operations, by outcome.",
 	}, []string{"outcome"})
 	for _, outcome := range outcomes() {
 		m.ended.WithLabelValues(outcome)
@@ -66,10 +67,10 @@ func newMetrics(registry prometheus.Registerer, r *Router) *metrics {
 		})
 	}
 	registry.MustRegister(m.seconds, m.hops, m.ended,
-		gauge("operations_open", "Operations that somebody waits for; at most 4,096.", func() int {
+		gauge("operations_open", "Operations in progress (at most 4,096).", func() int {
 			return len(r.calls)
 		}),
-		gauge("operations_unserved_accounts", "Accounts with an operation that waits for an agent.", func() int {
+		gauge("operations_unserved_accounts", "Accounts with an operation waiting for an agent.", func() int {
 			return len(r.tracker.Unserved())
 		}))
 	return m

@@ -85,7 +85,7 @@ func (m *Modes) Read(ctx context.Context) error {
 
 // Run follows what other bridges set, until ctx ends. While the database is away the last known modes hold.
 func (m *Modes) Run(ctx context.Context) error {
-	return follow(ctx, m.Read, "modes of operations", m.log)
+	return follow(ctx, m.Read, "operation modes", m.log)
 }
 
 // follow reads what people set at run time every followInterval, until ctx ends.
@@ -97,7 +97,7 @@ func follow(ctx context.Context, read func(context.Context) error, what string, 
 		err := read(attempt)
 		cancel()
 		if err != nil && !failing && ctx.Err() == nil {
-			log.Warn(what+" cannot be read, going on with what is known", "error", err.Error())
+			log.Warn("failed to read "+what+"; using the last known values", "error", err.Error())
 		}
 		failing = err != nil
 		select {

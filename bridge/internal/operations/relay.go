@@ -22,9 +22,9 @@ const (
 
 var (
 	// ErrNoSession says that a session is not, or no longer, at this bridge.
-	ErrNoSession = errors.New("the session is not at this bridge")
+	ErrNoSession = errors.New("the session is not connected to this bridge")
 	// ErrSlow says that another bridge does not read what it asked for.
-	ErrSlow = errors.New("the other bridge does not read what it asked for")
+	ErrSlow = errors.New("the peer bridge is not reading the output that it requested")
 )
 
 // Relay is another bridge's way to the agent of a session of this bridge. Frames pass through; ids, credit and results
@@ -78,7 +78,7 @@ func (y *Relay) Received(frame *linkv1.OperationDown) error {
 	case y.ended != nil:
 		return y.ended
 	case id == "" || r.tracker.Knows(id):
-		return fmt.Errorf("operation %q is not the other bridge's", id)
+		return fmt.Errorf("operation %q does not belong to the peer bridge", id)
 	case len(s.down) >= relayFrames:
 		return ErrSlow
 	case start != nil && s.draining:

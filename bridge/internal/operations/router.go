@@ -213,7 +213,8 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 		return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE,
 			Failures: []*linkv1.Failure{{Cause: linkv1.Failure_CAUSE_CLIENT,
 				Message: fmt.Sprintf(
-					"the command and its manifests have %d bytes, and an agent takes %d at once: nothing was sent, split them", size, maximumOperation)}}}, nil
+					"the command and its manifests are %d bytes, which exceeds the agent's limit of %d; "+
+						"nothing was changed. Split the manifests into smaller deployments", size, maximumOperation)}}}, nil
 	}
 	began := time.Now()
 	wait := r.cfg.AbsentWait
@@ -302,7 +303,7 @@ func (r *Router) wait(ctx context.Context, id string, c *call, output io.Writer)
 		for _, chunk := range chunks {
 			if failed == nil {
 				if _, failed = output.Write(chunk); failed != nil {
-					r.cancel(id, "the caller no longer reads")
+					r.cancel(id, "the caller stopped reading the output")
 				}
 			}
 			r.step(func(time.Time) { r.tracker.Consumed(id, len(chunk)) })
@@ -326,16 +327,16 @@ func (r *Router) wait(ctx context.Context, id string, c *call, output io.Writer)
 		case <-late:
 			r.forget(id)
 			return link.Finished{ID: id, Outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_UNKNOWN,
-				Reason: cancelReason(ctx) + " and its agent did not say how it ended"}}, failed
+				Reason: cancelReason(ctx) + " and the agent did not report a result"}}, failed
 		}
 	}
 }
 
 func cancelReason(ctx context.Context) string {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return "the deadline passed"
+		return "the deadline was exceeded"
 	}
-	return "the caller is gone"
+	return "the caller disconnected"
 }
 
 func (r *Router) take(c *call) ([][]byte, *link.Finished) {

@@ -36,11 +36,11 @@ func (s *Server) Execute(ctx context.Context, request *connect.Request[clouddriv
 		defer func() { <-s.running }()
 	default:
 		return connect.NewError(connect.CodeResourceExhausted,
-			fmt.Errorf("%d commands are running already, this one was not started", maximumOperations))
+			fmt.Errorf("the command was not started because %d commands are already running", maximumOperations))
 	}
 	m, out := request.Msg, &frames{stream: stream}
 	if m.GetAccount() == "" {
-		return connect.NewError(connect.CodeInvalidArgument, errors.New("account: is empty"))
+		return connect.NewError(connect.CodeInvalidArgument, errors.New("account is required"))
 	}
 	started := time.Now()
 	return s.end(m, out, started, s.answer(ctx, m, out))
@@ -116,7 +116,7 @@ func (s *Server) run(ctx context.Context, account string, op *linkv1.Operation, 
 			s.o.Log.Error("panic in an operation", "account", account, "operation", operationName(op), "panic", p,
 				"stack", string(debug.Stack()))
 			outcome, err = &linkv1.Outcome{State: linkv1.Outcome_STATE_UNKNOWN,
-				Reason: "the bridge failed on it, see its log"}, nil
+				Reason: "internal error in the bridge (see the bridge log)"}, nil
 		}
 	}()
 	return s.o.Runner.Run(ctx, account, op, mutation, out)
@@ -153,7 +153,7 @@ func (s *Server) end(m *clouddriverv1.ExecuteRequest, out *frames, started time.
 	exit := &clouddriverv1.Exit{Code: int32(code), Killed: code != 0 && !namespaces(r.op) && m.GetResume() == "" &&
 		kubectl.Killed(r.mutation, r.outcome, notStarted(r.err))}
 	exit.Shared, exit.NeedsMember = r.scope == SharedRead, r.scope == NeedsMember
-	s.o.Log.Debug("command ended", "account", m.GetAccount(), "operation", operationName(r.op), "exit", code,
+	s.o.Log.Debug("command finished", "account", m.GetAccount(), "operation", operationName(r.op), "exit", code,
 		"killed", exit.Killed,
 		"duration", time.Since(started), "user", m.GetUser(), "execution", m.GetExecution())
 	if err := out.text(stdout, stderr); err != nil {
@@ -166,9 +166,9 @@ func (s *Server) end(m *clouddriverv1.ExecuteRequest, out *frames, started time.
 // Clouddriver may try again.
 func unknown(account string, complete bool) error {
 	if !complete {
-		return &unstarted{fmt.Errorf("account %q is not known yet: the bridge has just started or cannot reach its database; nothing was changed", account)}
+		return &unstarted{fmt.Errorf("account %q is not known yet because the bridge has just started or cannot reach its database; nothing was changed", account)}
 	}
-	return fmt.Errorf("account %q is not known to this bridge: no agent declares it (see \"fairlead account list\")",
+	return fmt.Errorf("account %q is not known to this bridge because no agent declares it (see \"fairlead account list\")",
 		account)
 }
 
@@ -193,7 +193,7 @@ type overdue struct {
 func (o *overdue) Error() string {
 	text := fmt.Sprintf("no result from account %q within %s", o.account, o.after)
 	if o.mutation {
-		text += "; it may have changed the cluster: look at the object before you try again"
+		text += " (outcome unknown); the cluster may have been changed, so check the resource before you retry"
 	}
 	return text
 }
@@ -217,7 +217,7 @@ func namespaces(op *linkv1.Operation) bool {
 func answerNamespaces(a Account, op *linkv1.Operation, out *frames) result {
 	r := result{op: op, outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}
 	if len(a.Facts.GetNamespaces()) == 0 {
-		reason := cmp.Or(a.Facts.GetProblem(), "its agent has not reported the cluster's namespaces yet")
+		reason := cmp.Or(a.Facts.GetProblem(), "the agent has not reported the cluster's namespaces yet")
 		r.outcome, r.err = nil, &unstarted{fmt.Errorf("account %q: %s", a.Declared.GetName(), reason)}
 		return r
 	}

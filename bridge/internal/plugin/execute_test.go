@@ -77,10 +77,10 @@ func TestFailuresAreTextAndExitCodeNotErrorsOfTheCall(t *testing.T) {
 		{"--request-timeout=5 -o json get pod overdue", "error: no result from account \"a\" within 5s\n",
 			"code=1 killed=true"},
 		{"--request-timeout=5 delete pod overdue",
-			"error: no result from account \"a\" within 1m0s; it may have changed the cluster: look at the object before you try again\n", "code=1 killed=<nil>"},
+			"error: no result from account \"a\" within 1m0s (outcome unknown); the cluster may have been changed, so check the resource before you retry\n", "code=1 killed=<nil>"},
 		{"delete pod stopped",
-			"error: the operation was stopped before its end: deadline; it may have changed the cluster: look at the object before you try again\n", "code=1 killed=<nil>"},
-		{"exec web", "error: exec is not supported on this account; supported are apply, create, delete, get, logs, patch, replace, rollout, scale, top\n", "code=1 killed=<nil>"},
+			"error: the operation was canceled before it finished: deadline; the cluster may have been changed, so check the resource before you retry\n", "code=1 killed=<nil>"},
+		{"exec web", "error: exec is not supported on this account; supported commands: apply, create, delete, get, logs, patch, replace, rollout, scale, top\n", "code=1 killed=<nil>"},
 	} {
 		if x := e.execute(get("a", strings.Fields(test.line)...)); x != (execution{stderr: test.stderr,
 			exit: test.exit}) {
@@ -245,7 +245,7 @@ func TestAPanicEndsTheCallAlone(t *testing.T) {
 			panic("oh")
 		}))
 	if x := e.execute(get("a", "delete", "pod", "x")); x.exit != "code=1 killed=<nil>" ||
-		!strings.Contains(x.stderr, "it may have changed the cluster") {
+		!strings.Contains(x.stderr, "the cluster may have been changed") {
 		t.Errorf("%+v", x)
 	}
 	if x := e.execute(get("a", "logs")); x.exit != "code=1 killed=<nil>" {

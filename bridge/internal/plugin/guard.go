@@ -23,7 +23,7 @@ func (s *Server) guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		refused := func(reason string) {
 			s.refusals.Inc()
-			s.o.Log.Warn("call refused", "path", r.URL.Path, "remote", r.RemoteAddr, "reason", reason)
+			s.o.Log.Warn("request rejected", "path", r.URL.Path, "remote", r.RemoteAddr, "reason", reason)
 		}
 		refuse := func(status int, text string) {
 			refused(text)
@@ -32,7 +32,7 @@ func (s *Server) guard(next http.Handler) http.Handler {
 		switch {
 		case s.o.Remote == nil && !loopbackName(r.Host):
 			refuse(http.StatusForbidden,
-				"permission_denied: Host "+r.Host+" is not a loopback name: call 127.0.0.1 or localhost")
+				"permission_denied: Host "+r.Host+" is not a loopback name; use 127.0.0.1 or localhost")
 			return
 		case r.Method != http.MethodPost:
 			w.Header().Set("Allow", http.MethodPost)
@@ -46,7 +46,7 @@ func (s *Server) guard(next http.Handler) http.Handler {
 		who, err := s.identify(r)
 		switch {
 		case errors.Is(err, identity.ErrUnavailable):
-			s.o.Log.Warn("caller cannot be known at the moment", "path", r.URL.Path, "remote", r.RemoteAddr,
+			s.o.Log.Warn("temporarily unable to authenticate the caller", "path", r.URL.Path, "remote", r.RemoteAddr,
 				"error", err)
 			_ = writer.Write(w, r, connect.NewError(connect.CodeUnavailable, err))
 			return

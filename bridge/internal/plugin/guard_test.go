@@ -115,12 +115,12 @@ func TestBadOptionsAreNamed(t *testing.T) {
 		return file
 	}
 	for _, test := range []struct{ address, file, want string }{
-		{"0.0.0.0:9092", "x", "needs plugin.mutualTLS"},
-		{":9092", "x", "needs plugin.mutualTLS"},
+		{"0.0.0.0:9092", "x", "set plugin.mutualTLS"},
+		{":9092", "x", "set plugin.mutualTLS"},
 		{"9092", "x", `plugin.address "9092"`},
 		{"127.0.0.1:0", "", "plugin.secretFile"},
 		{"127.0.0.1:0", filepath.Join(dir, "missing", "secret"), "no such file or directory"},
-		{"127.0.0.1:0", write("short", "short\n", 0o600), "too few for a secret"},
+		{"127.0.0.1:0", write("short", "short\n", 0o600), "the secret is too short"},
 		{"127.0.0.1:0", write("open", "long-enough-for-a-secret", 0o604), "chmod 0600"},
 	} {
 		_, err := New(Options{Address: test.address, SecretFile: test.file, Log: slog.New(slog.DiscardHandler)})

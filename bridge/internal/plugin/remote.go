@@ -57,7 +57,7 @@ func watched(ctx context.Context, who identity.Identity, accounts bool) (context
 		}
 	}()
 	return ctx, func() {
-		cancel(errors.New("the call is over"))
+		cancel(errors.New("the request has finished"))
 		<-done
 	}
 }
@@ -87,5 +87,6 @@ func (s *Server) Problem() string {
 	if end := s.CertificateEnd(); end.IsZero() || time.Until(end) >= expirySoon {
 		return ""
 	}
-	return fmt.Sprintf("the %s of Clouddriver's plugin expires at %s: \"fairlead plugin certificate\" makes another one", e.name, e.end.UTC().Format(time.RFC3339))
+	return fmt.Sprintf("the plugin's %s expires at %s; run \"fairlead plugin certificate\" to issue a new one",
+		e.name, e.end.UTC().Format(time.RFC3339))
 }

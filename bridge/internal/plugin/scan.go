@@ -52,7 +52,8 @@ func (s *Server) ReportAccounts(_ context.Context,
 		content, err := json.Marshal(account.AsMap())
 		if err != nil {
 			// the error may quote it
-			return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("an account is no JSON"))
+			return nil, connect.NewError(connect.CodeInvalidArgument,
+				errors.New("an account definition is not valid JSON"))
 		}
 		if definitions[name] == nil {
 			definitions[name] = content

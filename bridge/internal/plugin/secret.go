@@ -61,7 +61,7 @@ func (s secret) read() (string, error) {
 		return "", fmt.Errorf("plugin.secretFile: %w", err)
 	}
 	if info.Mode().Perm()&0o007 != 0 {
-		return "", fmt.Errorf("plugin.secretFile %s: every user may use it (mode %04o): chmod 0600 it", s.file,
+		return "", fmt.Errorf("plugin.secretFile %s is accessible to all users (mode %04o); run chmod 0600 on the file", s.file,
 			info.Mode().Perm())
 	}
 	content, err := textfile.Secret(s.file)
@@ -71,7 +71,8 @@ func (s secret) read() (string, error) {
 	value := strings.TrimSpace(content)
 	if len(value) < secretMinimum {
 		return "", fmt.Errorf(
-			"plugin.secretFile %s: %d characters are too few for a secret, at least %d are needed; delete the file and a new one is made at the next start", s.file, len(value), secretMinimum)
+			"plugin.secretFile %s: the secret is too short (%d characters, minimum %d); "+
+				"delete the file and restart the bridge to generate a new secret", s.file, len(value), secretMinimum)
 	}
 	return value, nil
 }

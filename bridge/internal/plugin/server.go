@@ -40,7 +40,7 @@ const (
 )
 
 var errWrongSecret = errors.New(
-	"the secret is missing or wrong: plugin and bridge must read the same file (plugin.secretFile of the bridge, secretFile of the plugin)")
+	"the shared secret is missing or incorrect; the bridge (plugin.secretFile) and the plugin (secretFile) must read the same file")
 
 // Options are what a Server needs.
 type Options struct {
@@ -95,7 +95,7 @@ func New(o Options) (*Server, error) {
 			Namespace: "fairlead",
 			Subsystem: "bridge",
 			Name:      "plugin_refused_total",
-			Help:      "Plugins' calls that were refused; the log says whose and why.",
+			Help:      "Plugin requests that were rejected. The log has the caller and the reason.",
 		}),
 	}
 	if o.Metrics != nil {
@@ -106,10 +106,11 @@ func New(o Options) (*Server, error) {
 		return made, nil
 	case !loopbackName(host):
 		return nil, fmt.Errorf(
-			"plugin.address %q: is not a loopback address (127.0.0.1:9092), and what is called over a network needs plugin.mutualTLS: true", o.Address)
+			"plugin.address %q is not a loopback address; "+
+				"use one such as 127.0.0.1:9092, or set plugin.mutualTLS: true to accept network connections", o.Address)
 	case o.SecretFile == "":
 		return nil, errors.New(
-			"plugin.secretFile: a file is needed, on a volume that Clouddriver's container mounts too")
+			"plugin.secretFile is required and must be on a volume that the Clouddriver container also mounts")
 	}
 	made.secret, err = newSecret(o.SecretFile)
 	return made, err
@@ -145,7 +146,7 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 	stop := context.AfterFunc(ctx, func() { close(s.stopping) })
 	defer stop()
 	err := httplimits.Serve(ctx, server, listener, maximumConnections, drainFor, func() {
-		s.o.Log.Warn("operations of Clouddriver did not end in time and are cancelled", "waited", drainFor)
+		s.o.Log.Warn("canceling Clouddriver operations that did not finish before shutdown", "waited", drainFor)
 		cancel()
 	})
 	if err != nil {
@@ -160,8 +161,9 @@ func (s *Server) Handler() http.Handler {
 	mux.Handle(clouddriverv1connect.NewClouddriverServiceHandler(s,
 		connect.WithReadMaxBytes(maximumRequestBytes),
 		connect.WithRecover(func(_ context.Context, spec connect.Spec, _ http.Header, p any) error {
-			s.o.Log.Error("panic in a call", "procedure", spec.Procedure, "panic", p, "stack", string(debug.Stack()))
-			return connect.NewError(connect.CodeInternal, errors.New("the bridge failed on this call, see its log"))
+			s.o.Log.Error("panic while handling a request", "procedure", spec.Procedure, "panic", p,
+				"stack", string(debug.Stack()))
+			return connect.NewError(connect.CodeInternal, errors.New("internal error in the bridge (see the bridge log)"))
 		}),
 	))
 	return s.guard(s.callers.counted(mux))

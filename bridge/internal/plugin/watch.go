@@ -15,7 +15,7 @@ import (
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
-var errStops = errors.New("the bridge stops")
+var errStops = errors.New("the bridge is shutting down")
 
 // WatchAccounts implements the service: the whole list at once and at each change, and a message every repeatEvery.
 func (s *Server) WatchAccounts(ctx context.Context, request *connect.Request[clouddriverv1.WatchAccountsRequest],
@@ -43,7 +43,7 @@ func (s *Server) WatchAccounts(ctx context.Context, request *connect.Request[clo
 		}
 		// Changes come in herds (a bridge starts and hundreds of agents connect): one list for many.
 		if !s.pause(ctx, calmFor, nil, nil) || !s.pause(ctx, repeatEvery, changed, asked) {
-			return connect.NewError(connect.CodeUnavailable, fmt.Errorf("the stream of accounts ends: %w",
+			return connect.NewError(connect.CodeUnavailable, fmt.Errorf("account stream closed: %w",
 				cmp.Or(context.Cause(ctx), errStops)))
 		}
 		select {
@@ -137,7 +137,7 @@ func (s *Server) add(list *clouddriverv1.WatchAccountsResponse, accounts []Accou
 	for _, a := range accounts {
 		m, err := message(a)
 		if err != nil {
-			s.o.Log.Error("account cannot be told to Clouddriver", "account", a.Declared.GetName(), "error", err)
+			s.o.Log.Error("failed to send an account to Clouddriver", "account", a.Declared.GetName(), "error", err)
 			list.Complete = false
 			continue
 		}

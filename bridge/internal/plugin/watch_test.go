@@ -98,7 +98,7 @@ func TestAStoppingBridgeEndsTheStreamAtOnce(t *testing.T) {
 		go func() { defer close(stopped); e.stop() }()
 		f := next(t, response.Body)
 		if !f.end || f.Error == nil || f.Error.Code != "unavailable" ||
-			f.Error.Message != "the stream of accounts ends: the bridge stops" {
+			f.Error.Message != "account stream closed: the bridge is shutting down" {
 			t.Errorf("%+v", f.Error)
 		}
 		<-stopped

@@ -28,8 +28,7 @@ type Credentials struct {
 }
 
 // errUntold says that the plugin has not told yet what a definition refers to.
-var errUntold = errors.New("only Clouddriver can read it, and its plugin has not told it yet (a plugin that is older " +
-	"than this bridge never does)")
+var errUntold = errors.New("only Clouddriver can read the kubeconfig, and the plugin has not reported it yet (upgrade the plugin if it is older than the bridge)")
 
 // reference names the key by which a definition refers to its credentials; "": it has them itself, or none.
 func reference(definition []byte) string {
@@ -77,8 +76,8 @@ func (c Credentials) missing() (paths []string) {
 }
 
 // errQuoted stands for a problem that may quote a secret.
-var errQuoted = errors.New("it cannot be read, and Clouddriver's reason is not shown, because it may quote the secret; a " +
-	"reference to a kubeconfig's text (encrypted:, secret://) belongs in kubeconfigContents")
+var errQuoted = errors.New("Clouddriver cannot read the kubeconfig (the error is hidden because it may contain the secret); " +
+	"a reference to kubeconfig contents (encrypted:, secret://) belongs in kubeconfigContents")
 
 // longestProblem is more than a reason with a path takes, and less than a kubeconfig in base64.
 const longestProblem = 400
@@ -118,7 +117,7 @@ func (c Credentials) into(definition []byte) ([]byte, error) {
 	}
 	var raw map[string]json.RawMessage
 	if err := json.Unmarshal(definition, &raw); err != nil {
-		return nil, errors.New("its definition is no JSON object") // the error may quote a credential
+		return nil, errors.New("the account definition is not a JSON object") // the error may quote a credential
 	}
 	for _, key := range []string{"serviceAccount", "kubeconfigFile", "context"} {
 		delete(raw, key)

@@ -55,7 +55,7 @@ func (s *Scanner) Found(ctx context.Context) ([]Found, error) {
 			continue // accounts.dynamic.scan was taken out
 		}
 		if err := json.Unmarshal([]byte(row.Found), &f.found); err != nil {
-			return nil, fmt.Errorf("what was found in source %q: %w", row.Source, err)
+			return nil, fmt.Errorf("decode the scan results of source %q: %w", row.Source, err)
 		}
 		list = append(list, f)
 	}
@@ -71,7 +71,7 @@ func (s *Scanner) publish(ctx context.Context, source Source, f found) error {
 		return err
 	}
 	if f.Taken+f.Deleted > 0 {
-		s.o.Log.Info("accounts were looked for", "source", string(source), "seen", f.Seen, "matching", f.Matching,
+		s.o.Log.Info("account scan finished", "source", string(source), "seen", f.Seen, "matching", f.Matching,
 			"taken", f.Taken, "deleted", f.Deleted, "waiting", f.Waiting, "refused", len(f.Refused))
 	}
 	return s.o.Store.PutScan(ctx, store.Scan{Source: string(source), Bridge: s.o.Bridge, Found: string(text)})

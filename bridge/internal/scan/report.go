@@ -24,9 +24,9 @@ const (
 )
 
 // ErrNoPlugin says that nobody tells which accounts Clouddriver has.
-var ErrNoPlugin = errors.New("the plugin in this bridge's Clouddriver does not say which accounts it has: " +
-	"\"fairlead doctor\" tells whether it is connected; one that is older than the bridge has to be updated. " +
-	"Of bridges in a Deployment of their own, only one may run for this (docs/dynamic-accounts.md)")
+var ErrNoPlugin = errors.New("the plugin has not reported Clouddriver's accounts to this bridge. " +
+	"Run \"fairlead doctor\" to check that the plugin is connected, and upgrade the plugin if it is older than the bridge. " +
+	"With standalone bridges, this feature requires a single bridge replica (docs/dynamic-accounts.md)")
 
 // Report is what Clouddriver's plugin says.
 type Report struct {

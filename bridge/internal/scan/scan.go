@@ -95,7 +95,7 @@ func (s *Scanner) Run(ctx context.Context) error {
 			end, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 			defer cancel()
 			if err := s.o.Store.EndScans(end, s.o.Bridge); err != nil {
-				s.o.Log.Debug("turns to look for accounts end by themselves", "error", err)
+				s.o.Log.Debug("failed to release the account scan leases; they will expire", "error", err)
 			}
 			return nil
 		case <-ticker.C:
@@ -121,13 +121,13 @@ func (s *Scanner) look(parent context.Context, source Source) {
 	s.said[source] = text
 	s.mu.Unlock()
 	if err != nil && text != before {
-		s.o.Log.Warn("accounts cannot be looked for; those that were taken stay", "source", string(source),
+		s.o.Log.Warn("account scan failed; previously imported accounts are kept", "source", string(source),
 			"error", err)
 	}
 }
 
 // errNotNow says that there is nothing to look through at this bridge.
-var errNotNow = errors.New("not now")
+var errNotNow = errors.New("nothing to scan on this bridge")
 
 func (s *Scanner) scan(ctx context.Context, source Source) error {
 	rows, complete := s.o.Dynamic.List()

@@ -19,7 +19,7 @@ func (s *Scanner) Seal(ctx context.Context, who, name string, history bool) erro
 	row, known := s.o.Dynamic.Get(name)
 	if state := dynamic.State(row.State); known && Stored.From(row.Origin) && state != dynamic.Active &&
 		state != dynamic.Orphaned {
-		return fmt.Errorf("account %q is %s: Clouddriver's own kubectl needs the kubeconfig until agents serve the account; try again when it is %s: %w", name, state, dynamic.Active, ErrSeal)
+		return fmt.Errorf("account %q is %s, and Clouddriver's kubectl needs the kubeconfig until an agent serves the account; retry when the account is %s: %w", name, state, dynamic.Active, ErrSeal)
 	}
 	reference := dynamic.Reference(name)
 	var scrubbed *string
@@ -70,14 +70,14 @@ func (s *Scanner) replace(ctx context.Context, who, name string, scrubbed *strin
 	case !known:
 		return fmt.Errorf("account %q: %w", name, dynamic.ErrUnknown)
 	case !Stored.From(row.Origin) || leaving(row):
-		return fmt.Errorf("account %q does not follow one that Clouddriver has stored (accounts.dynamic.scan.stored): %w", name, ErrSeal)
+		return fmt.Errorf("account %q was not imported from Clouddriver's account storage (accounts.dynamic.scan.stored): %w", name, ErrSeal)
 	}
 	stored, there, err := s.o.Store.StoredAccount(ctx, name)
 	switch {
 	case err != nil:
 		return err
 	case !there || !unchanged(row.Origin, storedOrigin(stored.Modified)):
-		return fmt.Errorf("account %q has just been changed or deleted in Clouddriver; try again when the next scan has seen it: %w", name, ErrSeal)
+		return fmt.Errorf("account %q was just changed or deleted in Clouddriver; retry after the next scan: %w", name, ErrSeal)
 	}
 	var body map[string]json.RawMessage
 	var present string
@@ -101,7 +101,7 @@ func (s *Scanner) replace(ctx context.Context, who, name string, scrubbed *strin
 		return err
 	}
 	if !done {
-		return fmt.Errorf("account %q has just been changed in Clouddriver; try again: %w", name, ErrSeal)
+		return fmt.Errorf("account %q was just changed in Clouddriver; retry the command: %w", name, ErrSeal)
 	}
 	// Its time of change is another now; a scan would notice too.
 	_, err = s.take(ctx, Stored, name, row.Source)

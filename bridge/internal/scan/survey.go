@@ -121,7 +121,7 @@ func (s *Scanner) Survey(ctx context.Context) ([]*Account, error) {
 	var list []*Account
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if a := all[name]; s.o.Rules.excepts(name) {
-			a.Problem = errors.New("accounts.dynamic.scan.except names it")
+			a.Problem = errors.New("excluded by accounts.dynamic.scan.except")
 		}
 		list = append(list, all[name])
 	}

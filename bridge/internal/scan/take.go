@@ -23,7 +23,7 @@ func (s *Scanner) take(ctx context.Context, source Source, name, by string) (ref
 	}
 	d, err := a.parse(s.o.Servers)
 	if err == nil && d.Name != name {
-		err = fmt.Errorf("name: its definition has another one, %q", d.Name)
+		err = fmt.Errorf("name: the account definition has a different name, %q", d.Name)
 	}
 	if err == nil {
 		_, err = s.o.Dynamic.Adopt(ctx, dynamic.Wish{
@@ -42,7 +42,7 @@ func (s *Scanner) take(ctx context.Context, source Source, name, by string) (ref
 		}
 	}
 	if err == nil && d.Ignored != "" {
-		s.o.Log.Warn("keys of an account are ignored, as Clouddriver does", "account", name, "source", string(source),
+		s.o.Log.Warn("ignoring account settings that Clouddriver also ignores", "account", name, "source", string(source),
 			"keys", d.Ignored)
 	}
 	s.mu.Lock()
@@ -57,7 +57,7 @@ func (s *Scanner) take(ctx context.Context, source Source, name, by string) (ref
 		origin = ""
 	}
 	if before := s.refused[source][name]; before.reason != err.Error() {
-		s.o.Log.Warn("account is left to Clouddriver's own kubectl", "account", name, "source", string(source),
+		s.o.Log.Warn("account was not imported and remains with the built-in Kubernetes provider", "account", name, "source", string(source),
 			"reason", err)
 	}
 	s.refused[source][name] = refusal{origin, err.Error()}
@@ -88,7 +88,7 @@ func (s *Scanner) leave(ctx context.Context, source Source, missing []string, li
 	for _, name := range missing {
 		before, known := s.missing[source][name]
 		if !known {
-			s.o.Log.Warn("account is not where it was taken from any more", "account", name, "source", string(source))
+			s.o.Log.Warn("imported account no longer exists in its source", "account", name, "source", string(source))
 		}
 		if !known || listed == 0 { // an empty listing says nothing of it
 			before = now

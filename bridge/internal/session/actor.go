@@ -173,11 +173,11 @@ func (a *actor) declare(ctx context.Context, act link.Declare) {
 		older, claimed := e.service.greet(e)
 		if claimed {
 			e.refuse(refusedProcess, "",
-				"the agent calls its process by the name of one with another identity: it gets nothing that is that one's")
+				"the agent uses the instance ID of an agent with a different identity; it will not receive that agent's operations")
 		}
 		if older != nil {
 			older.step(func(now time.Time) {
-				older.core.Close(now, linkv1.Close_CODE_REPLACED, "a newer session of the same process took over", 0)
+				older.core.Close(now, linkv1.Close_CODE_REPLACED, "replaced by a newer session of the same agent process", 0)
 			})
 		}
 	}
@@ -196,7 +196,7 @@ func (a *actor) declare(ctx context.Context, act link.Declare) {
 		verdicts = append(verdicts, gone...)
 	}
 	if err != nil && ctx.Err() == nil {
-		e.log.Warn("accounts cannot be looked at now, trying on", "accounts", len(act.Accounts),
+		e.log.Warn("failed to process the agent's accounts; retrying", "accounts", len(act.Accounts),
 			"removed", len(act.Removed), "error", err.Error())
 	}
 	e.step(func(now time.Time) { e.core.DeclareDone(now, verdicts, err) })
@@ -207,7 +207,7 @@ func (a *actor) saveFacts(ctx context.Context, account string) {
 	for f := a.session.nextFacts(account); f != nil; f = a.session.nextFacts(account) {
 		if err := a.session.service.cfg.Accounts.SetFacts(ctx, f); err != nil {
 			if a.session.notSaved(f) && ctx.Err() == nil {
-				a.session.log.Warn("cannot store what is known of a cluster, trying on", "account", account,
+				a.session.log.Warn("failed to store cluster information; retrying", "account", account,
 					"error", err.Error())
 			}
 			return
@@ -225,10 +225,10 @@ func (a *actor) leftovers(ctx context.Context, n link.Note) {
 	}, n.Group)
 	switch {
 	case err != nil && ctx.Err() == nil && !errors.Is(err, cache.ErrFenced):
-		a.session.log.Warn("cannot delete rows of former polling", "account", n.Account, "group", groupName(n.Group),
+		a.session.log.Warn("failed to delete rows left by Clouddriver's polling", "account", n.Account, "group", groupName(n.Group),
 			"error", err.Error())
 	case deleted > 0:
-		a.session.log.Info("rows of former polling deleted", "account", n.Account, "group", groupName(n.Group),
+		a.session.log.Info("deleted rows left by Clouddriver's polling", "account", n.Account, "group", groupName(n.Group),
 			"rows", deleted)
 	}
 }

@@ -41,7 +41,7 @@ func (a admission) wait(ctx context.Context, subject string) error {
 	for _, l := range []*rate.Limiter{a.of(subject), a.all} {
 		if err := l.Wait(ctx); err != nil {
 			return status.Error(codes.Unavailable,
-				"too many agents connect to this bridge at once; this one's turn comes later")
+				"too many agents are connecting to this bridge; retry later")
 		}
 	}
 	return nil

@@ -129,7 +129,8 @@ func (b *balancing) round(now time.Time) {
 	mine := b.s.greeted()
 	if b.learn(mine, now) {
 		for _, name := range b.forsaken.note(b.s.elsewhere()) {
-			b.s.cfg.Log.Info("no agent comes to a bridge; it has no share of them until one does", "bridge", name)
+			b.s.cfg.Log.Info("no agents are connecting to a bridge; excluding it from rebalancing until an agent connects",
+				"bridge", name)
 		}
 	}
 	all, others := len(mine), b.s.elsewhere()
@@ -151,7 +152,7 @@ func (b *balancing) round(now time.Time) {
 		b.sent[e.instance()] = now
 		e.drain(to.next(), "another bridge has fewer agents")
 	}
-	b.s.cfg.Log.Info("agents are sent away, as other bridges have fewer", "agents", n, "of", len(mine))
+	b.s.cfg.Log.Info("moving agents to bridges that have fewer agents", "agents", n, "total", len(mine))
 }
 
 // learn looks where those went that were sent away a while ago, and tells whether there were any.
@@ -178,7 +179,7 @@ func (b *balancing) learn(mine []*session, now time.Time) bool {
 	switch {
 	case back > 0 && back >= 4*went:
 		b.pause = min(max(2*b.pause, time.Minute), maximumPause)
-		b.s.cfg.Log.Warn("agents that were sent to other bridges come back: what stands before the bridges does not balance", "back", back, "of", back+went, "next_try", b.pause.String())
+		b.s.cfg.Log.Warn("agents that were moved to other bridges reconnected here; the load balancer is not distributing connections", "returned", back, "total", back+went, "next_try", b.pause.String())
 	case went > 0:
 		b.pause = balanceInterval
 	}

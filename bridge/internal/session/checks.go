@@ -173,7 +173,7 @@ func (s *Service) sweepLeftovers(ctx context.Context) {
 	found, err := s.cfg.Cache.Leftovers(ctx, func(account string) bool { return holders[account] != nil })
 	if err != nil {
 		if ctx.Err() == nil {
-			s.cfg.Log.Warn("cannot look for rows of former polling, trying later", "error", err.Error())
+			s.cfg.Log.Warn("failed to check for rows left by Clouddriver's polling; will retry", "error", err.Error())
 		}
 		return
 	}

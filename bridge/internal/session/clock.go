@@ -74,7 +74,7 @@ func (e *session) tick(ticks int) {
 	e.step(func(now time.Time) {
 		if until := e.identity.Until; !until.IsZero() && now.After(until) {
 			// Not a reason to end anything: the agent has newer ones by now, and shows them when it connects again.
-			e.core.Drain(now, nil, "the identity that the session was opened with has expired")
+			e.core.Drain(now, nil, "the credentials that opened the session have expired")
 		}
 		e.core.Tick(now)
 		leaving = e.core.Leaving()
@@ -87,7 +87,7 @@ func (e *session) tick(ticks int) {
 		e.step(func(now time.Time) { e.core.Busy(now, busy) })
 	}
 	if err := e.disowned(); err != nil {
-		e.log.Warn("session ends: its identity is no longer valid", "agent", e.name(), "identity", e.identity.ID(),
+		e.log.Warn("closing session because the agent's identity is no longer valid", "agent", e.name(), "identity", e.identity.ID(),
 			"reason", err.Error())
 		e.service.refusals.WithLabelValues(refusedRevocation).Inc()
 		e.step(func(now time.Time) { e.core.Close(now, linkv1.Close_CODE_REFUSED, err.Error(), 0) })

@@ -34,7 +34,7 @@ func TestAnAgentThatIsRefusedThousandsOfAccountsDoesNotFillTheLog(t *testing.T) 
 			t.Errorf("of %s the log has %d lines", name, n)
 		}
 	}
-	if !strings.Contains(out.String(), "account-9 ") || !strings.Contains(out.String(), "only counted") {
+	if !strings.Contains(out.String(), "account-9 ") || !strings.Contains(out.String(), "counted but not logged") {
 		t.Error("the log does not say which accounts were refused, or that there are more")
 	}
 }

@@ -65,5 +65,5 @@ func (s *Service) rests(account string) (reason string) {
 	if known, _ := s.cfg.Accounts.Get(account); known.Declared.GetDynamic() == 0 {
 		return "" // an agent has it in its own file
 	}
-	return "it leaves Clouddriver"
+	return "the account is being removed from Clouddriver"
 }

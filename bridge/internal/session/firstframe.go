@@ -31,7 +31,7 @@ func firstFrame(ctx context.Context) (*linkv1.SessionUp, error) {
 	stream, ok := grpc.ServerTransportStreamFromContext(ctx).(unread)
 	if !ok {
 		// An update of gRPC cannot open the door unnoticed.
-		return nil, status.Error(codes.Internal, "this bridge cannot read a proof: gRPC's streams have changed")
+		return nil, status.Error(codes.Internal, "this bridge cannot read the identity proof because of an incompatible gRPC library version")
 	}
 	// One byte says whether the message is compressed, four how long it is.
 	var header [5]byte
@@ -55,19 +55,19 @@ func firstFrame(ctx context.Context) (*linkv1.SessionUp, error) {
 	}
 	frame := &linkv1.SessionUp{}
 	if err := proto.Unmarshal(plain, frame); err != nil {
-		return nil, status.Error(codes.InvalidArgument, "the proof cannot be read: "+err.Error())
+		return nil, status.Error(codes.InvalidArgument, "cannot read the identity proof: "+err.Error())
 	}
 	return frame, nil
 }
 
 var errTooLarge = status.Error(codes.InvalidArgument,
-	fmt.Sprintf("the proof is too large: at most %d bytes are read", unidentifiedBytes))
+	fmt.Sprintf("the identity proof exceeds the limit of %d bytes", unidentifiedBytes))
 
 func unpackFirst(name string, message io.Reader) (plain []byte, err error) {
 	compressor := encoding.GetCompressor(name)
 	if compressor == nil {
 		return nil, status.Errorf(codes.Unimplemented,
-			"the proof is compressed with %q, which this bridge does not know", name)
+			"the identity proof uses unsupported compression %q", name)
 	}
 	unpacked, err := compressor.Decompress(message)
 	if err == nil {
@@ -77,7 +77,7 @@ func unpackFirst(name string, message io.Reader) (plain []byte, err error) {
 		}
 	}
 	if err != nil {
-		return nil, status.Error(codes.InvalidArgument, "the proof cannot be unpacked: "+err.Error())
+		return nil, status.Error(codes.InvalidArgument, "cannot decompress the identity proof: "+err.Error())
 	}
 	if len(plain) > unidentifiedBytes {
 		return nil, errTooLarge

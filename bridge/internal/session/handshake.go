@@ -56,11 +56,12 @@ func unfinished(err error) error {
 	var plain tls.RecordHeaderError
 	switch {
 	case errors.As(err, &alert) && alert.Op == "remote error":
-		return errors.New("the agent does not take this bridge's certificate (" + alert.Err.Error() +
-			"), and its log says why: compare its clouddriver.tls.pin with CA PIN of \"fairlead status\", " +
-			"its clouddriver.tls.cacertFile with the CA of agents.tls.certFile, and its clock with this bridge's")
+		return errors.New("the agent rejected this bridge's certificate (" + alert.Err.Error() +
+			"); see the agent log for the reason. Check that the agent's clouddriver.tls.pin matches the CA pin in \"fairlead status\", " +
+			"that its clouddriver.tls.cacertFile contains the CA of agents.tls.certFile, and that both clocks are correct")
 	case errors.As(err, &plain):
-		return errors.New("what came is not TLS: take clouddriver.insecure out of the agent's configuration; if something between it and this bridge ends TLS, set clouddriver.tls.proxied there and agents.proxied here")
+		return errors.New("the connection does not use TLS; remove clouddriver.insecure from the agent configuration. " +
+			"If a proxy terminates TLS, set clouddriver.tls.proxied on the agent and agents.proxied on the bridge")
 	}
 	return nil
 }

@@ -67,7 +67,7 @@ func TestABridgeTellsOfAgentsThatBreakOffBeforeTheySayWhoTheyAre(t *testing.T) {
 		"another pin": {func(conn net.Conn) error {
 			return tls.Client(conn,
 				&tls.Config{InsecureSkipVerify: true, VerifyConnection: func(tls.ConnectionState) error {
-					return errors.New("not the pinned one")
+					return errors.New("does not match the pin")
 				}}).HandshakeContext(t.Context())
 		}, []string{"what=handshake", "remote=127.0.0.1", "bad certificate", "clouddriver.tls.pin", "fairlead status",
 			"clouddriver.tls.cacertFile", "clock"}},

@@ -71,8 +71,9 @@ func (s *Service) shown(ctx context.Context) (identity.Shown, error) {
 	}
 	if shown.Token == "" && len(shown.Certificates) == 0 && one(ctx, proof.NonceMetadata) == "" {
 		return shown, status.Error(codes.Unauthenticated,
-			"the agent shows neither an enrolment token nor a client certificate; `fairlead token create` makes a token for clouddriver.auth.tokenFile. "+
-				"If it does have a certificate, something between agent and bridge ends TLS: set clouddriver.tls.proxied at the agent and agents.proxied at the bridge")
+			"the agent presented neither an enrollment token nor a client certificate; "+
+				"create a token with `fairlead token create` and set clouddriver.auth.tokenFile. "+
+				"If the agent has a certificate, a proxy is terminating TLS; set clouddriver.tls.proxied on the agent and agents.proxied on the bridge")
 	}
 	return shown, nil
 }
@@ -90,11 +91,12 @@ func one(ctx context.Context, key string) string {
 func (s *Service) challenge(stream agentv1.AgentService_SessionServer, agentNonce string) ([]*x509.Certificate, error) {
 	if s.cfg.Prover == nil {
 		return nil, status.Error(codes.FailedPrecondition,
-			"this bridge proves identities by TLS itself: where something between agent and bridge ends TLS, set agents.proxied at the bridge; else take clouddriver.tls.proxied out of the agent's configuration")
+			"this bridge authenticates agents with mutual TLS. If a proxy terminates TLS, set agents.proxied on the bridge; "+
+				"otherwise remove clouddriver.tls.proxied from the agent configuration")
 	}
 	nonce, err := hex.DecodeString(agentNonce)
 	if err != nil || len(nonce) != proof.NonceBytes {
-		return nil, status.Errorf(codes.InvalidArgument, "metadata %s: want %d bytes in hex", proof.NonceMetadata,
+		return nil, status.Errorf(codes.InvalidArgument, "metadata %s: expected %d hex-encoded bytes", proof.NonceMetadata,
 			proof.NonceBytes)
 	}
 	own, err := s.cfg.Prover()
@@ -118,13 +120,13 @@ func (s *Service) challenge(stream agentv1.AgentService_SessionServer, agentNonc
 	}
 	chain, err := proof.ParseChain(answer.GetCertificates())
 	if err != nil {
-		return nil, status.Error(codes.InvalidArgument, "proof: "+err.Error())
+		return nil, status.Error(codes.InvalidArgument, "identity proof: "+err.Error())
 	}
 	if err := proof.Verify(chain[0], proof.Answer(nonce, c.GetNonce(), c.GetSession(), pinOf(own)),
 		answer.GetSignature()); err != nil {
 		return nil, status.Error(codes.Unauthenticated,
-			"proof: "+err.Error()+
-				": it is not by the certificate's key, or not for this session of these bridges (clouddriver.tls.pin)")
+			"identity proof: "+err.Error()+
+				" (not signed with the certificate's key, or signed for another session or bridge; check clouddriver.tls.pin)")
 	}
 	return chain, nil
 }
@@ -147,7 +149,7 @@ func (s *Service) answer(stream agentv1.AgentService_SessionServer) (*linkv1.Pro
 			return nil, r.err
 		}
 		if r.frame.GetProof() == nil {
-			return nil, status.Error(codes.InvalidArgument, "the agent asked for a challenge and did not answer it")
+			return nil, status.Error(codes.InvalidArgument, "the agent requested a challenge but did not answer it")
 		}
 		return r.frame.GetProof(), nil
 	case <-time.After(proofTime):
@@ -206,7 +208,7 @@ func (s *Service) Enrol(ctx context.Context, r *agentv1.EnrolRequest) (*agentv1.
 // refused counts and logs what was not let in.
 func (s *Service) refused(what, remote string, err error) {
 	s.refusals.WithLabelValues(what).Inc()
-	s.cfg.Log.Warn("agent refused", "what", what, "remote", remote, "reason", err.Error())
+	s.cfg.Log.Warn("agent rejected", "what", what, "remote", remote, "reason", err.Error())
 }
 
 func pinOf(c *tls.Certificate) string {

@@ -43,8 +43,8 @@ func (a *actor) remove(ctx context.Context, names []string) ([]*linkv1.AccountVe
 			break
 		}
 		if len(others) > 0 {
-			verdict.Reason = "another agent serves it: " + others[0].Agent
-			e.log.Info("account stays, although an agent has it no more: another one serves it", "account", name,
+			verdict.Reason = "another agent serves the account: " + others[0].Agent
+			e.log.Info("keeping an account that an agent removed, because another agent still serves it", "account", name,
 				"agent", e.name(), "served_by", others[0].Agent)
 			stay, verdicts = append(stay, name), append(verdicts, verdict)
 			continue
@@ -66,7 +66,8 @@ func (a *actor) remove(ctx context.Context, names []string) ([]*linkv1.AccountVe
 func (a *actor) lookAgain(ctx context.Context, names []string) {
 	select {
 	case <-ctx.Done():
-		a.session.log.Warn("session ended before it was known whether other agents still have accounts that this one gave up; one that nobody has stays as stale", "accounts", names)
+		a.session.log.Warn("session ended before the bridge could check whether other agents serve the removed accounts; "+
+			"accounts without an agent remain as disconnected", "accounts", names)
 		return
 	case <-time.After(a.session.service.cfg.Grace):
 	}
@@ -77,14 +78,14 @@ func (a *actor) lookAgain(ctx context.Context, names []string) {
 			_, _, err = cfg.Accounts.Remove(ctx, name)
 		}
 		if err != nil && ctx.Err() == nil {
-			a.session.log.Warn("account that its agents have given up may stay; `fairlead account remove` takes it out", "account", name, "error", err.Error())
+			a.session.log.Warn("failed to remove an account that its agents no longer declare; run `fairlead account remove NAME --yes` to remove it", "account", name, "error", err.Error())
 		}
 	}
 }
 
 // errUnplaced says that an agent has just connected: it is asked about again in a moment.
 var errUnplaced = errors.New(
-	"one of its agents has just connected, and its bridge has still to tell which release it is of")
+	"one of the account's agents just connected, and its bridge has not yet reported which installation it belongs to")
 
 // others are the sessions of other agents that serve an account. A session that never declared one speaks for agents
 // that are being uninstalled (`fairlead-agent leave`): these still run, and do not count.
@@ -134,7 +135,7 @@ func (e *session) missed(account string) {
 		if !declared {
 			e.step(func(now time.Time) {
 				e.core.Drain(now, nil,
-					"an account was removed that the agent may still have")
+					"an account that the agent may still declare was removed")
 			})
 		}
 	})

@@ -156,18 +156,20 @@ var attempts = []attempt{
 					Name: "x"}, Body: []byte("{}")}}})
 		}},
 	{message: "Change.delete_row", name: "Deletion of a row by a key that tries to leave the account",
-		outcome: "the deletion is rejected", counted: "item", logged: "is not a kind", do: func(t *testing.T, f *foes) {
+		outcome: "the deletion is rejected", counted: "item", logged: "is not a valid kind",
+		do: func(t *testing.T, f *foes) {
 			f.reject(t, &linkv1.Change{Change: &linkv1.Change_DeleteRow{DeleteRow: &linkv1.Key{Type: "pod:yours",
 				Scope: "n", Name: "web"}}})
 		}},
 	{message: "Change.delete_link", name: "Deletion of a link of a type that is none",
-		outcome: "the deletion is rejected", counted: "item", logged: "is not a kind", do: func(t *testing.T, f *foes) {
+		outcome: "the deletion is rejected", counted: "item", logged: "is not a valid kind",
+		do: func(t *testing.T, f *foes) {
 			f.reject(t, &linkv1.Change{
 				Change: &linkv1.Change_DeleteLink{DeleteLink: &linkv1.Link{From: &linkv1.Key{Type: "pod:yours",
 					Scope: "n", Name: "web"}, To: &linkv1.Key{Type: "clusters", Scope: "a", Name: "b"}}}})
 		}},
 	{message: "Change.put_link", name: "Row and link of a kind that cache.policies does not name",
-		outcome: "rejected, no table is made", counted: "item", logged: "cache.policies does not name it",
+		outcome: "rejected, no table is made", counted: "item", logged: "not listed in cache.policies",
 		do: func(t *testing.T, f *foes) {
 			f.reject(t, &linkv1.Change{
 				Change: &linkv1.Change_PutLink{PutLink: &linkv1.Link{From: &linkv1.Key{Type: "Forged.example.com",
@@ -177,13 +179,14 @@ var attempts = []attempt{
 			}
 		}},
 	{message: "Change.put_link", name: "Link of a type that is none", outcome: "the link is rejected", counted: "item",
-		logged: "is not a kind", do: func(t *testing.T, f *foes) {
+		logged: "is not a valid kind",
+		do: func(t *testing.T, f *foes) {
 			f.reject(t, &linkv1.Change{
 				Change: &linkv1.Change_PutLink{PutLink: &linkv1.Link{From: &linkv1.Key{Type: "pod", Scope: "ns",
 					Name: "x"}, To: &linkv1.Key{Type: "clusters` WHERE 1", Scope: "a", Name: "b"}}}})
 		}},
 	{message: "InventoryUp.batch", name: "Batch at an epoch that was never given",
-		outcome: "dropped, the present epoch goes on", counted: "epoch", logged: "no such epoch was given",
+		outcome: "dropped, the present epoch goes on", counted: "epoch", logged: "the epoch was not assigned",
 		do: func(t *testing.T, f *foes) {
 			f.otherEpoch(t, f.own+7)
 		}},
@@ -194,19 +197,19 @@ var attempts = []attempt{
 		}},
 	{message: "OperationUp.output", name: "Output of another's operation",
 		outcome: "ignored, its own agent's answer counts", counted: "operation",
-		logged: "another agent has this operation", do: func(t *testing.T, f *foes) {
+		logged: "the operation is assigned to another agent", do: func(t *testing.T, f *foes) {
 			f.forgesAnswer(t, &linkv1.OperationUp{
 				Frame: &linkv1.OperationUp_Output{Output: &linkv1.Output{Data: []byte("forged")}}})
 		}},
 	{message: "OperationUp.outcome", name: "Outcome of another's operation",
 		outcome: "ignored, its own agent's answer counts", counted: "operation",
-		logged: "another agent has this operation", do: func(t *testing.T, f *foes) {
+		logged: "the operation is assigned to another agent", do: func(t *testing.T, f *foes) {
 			f.forgesAnswer(t, &linkv1.OperationUp{
 				Frame: &linkv1.OperationUp_Outcome{Outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}})
 		}},
 	{message: "OperationUp.outcome", name: "Outcome of an operation that nobody has",
 		outcome: "ignored; ordinary when its caller has gone", counted: "late",
-		logged: "frame of an operation that nobody waits for", do: func(_ *testing.T, f *foes) {
+		logged: "frame for an operation that is no longer awaited", do: func(_ *testing.T, f *foes) {
 			f.operations.say(&linkv1.OperationUp{Id: "guessed",
 				Frame: &linkv1.OperationUp_Outcome{Outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}})
 		}},
@@ -217,7 +220,7 @@ var attempts = []attempt{
 		}},
 	{message: "SessionUp.hello", name: "the other's process is claimed to get its operations",
 		outcome: "the claimant is another process: nothing reaches it", counted: "process",
-		logged: "by the name of one with another identity", do: func(t *testing.T, f *foes) {
+		logged: "instance ID of an agent with a different identity", do: func(t *testing.T, f *foes) {
 			ended := f.w.begin(t, "yours")
 			id := must.ReceiveFirst(t, patience, "the victim has the operation", f.victimsTasks.down,
 				func(d *linkv1.OperationDown) bool {
@@ -243,14 +246,14 @@ var attempts = []attempt{
 			f.attacker.closed(linkv1.Close_CODE_PROTOCOL)
 		}},
 	{message: "AgentService.Inventory", name: "Inventory stream with a guessed secret", outcome: "UNAUTHENTICATED",
-		counted: "stream", logged: "no such session here", do: func(t *testing.T, f *foes) {
+		counted: "stream", logged: "no such session on this bridge", do: func(t *testing.T, f *foes) {
 			f.attacker.secret = strings.Repeat("0", len(f.attacker.secret))
 			if _, open := <-f.attacker.inventory().down; open {
 				t.Error("it is open")
 			}
 		}},
 	{message: "AgentService.Operations", name: "Operations stream with a guessed secret", outcome: "UNAUTHENTICATED",
-		counted: "stream", logged: "no such session here", do: func(t *testing.T, f *foes) {
+		counted: "stream", logged: "no such session on this bridge", do: func(t *testing.T, f *foes) {
 			f.attacker.secret = strings.Repeat("0", len(f.attacker.secret))
 			if _, open := <-f.attacker.operations().down; open {
 				t.Error("it is open")
@@ -267,7 +270,7 @@ var attempts = []attempt{
 			}
 		}},
 	{message: "AgentService.Session", name: "a session without identity", outcome: "UNAUTHENTICATED",
-		counted: "session", logged: "neither an enrolment token nor a client certificate",
+		counted: "session", logged: "neither an enrollment token nor a client certificate",
 		do: func(t *testing.T, f *foes) {
 			a := f.w.open("")
 			a.listen()

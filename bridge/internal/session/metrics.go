@@ -38,7 +38,7 @@ func newRefusals(r prometheus.Registerer) *prometheus.CounterVec {
 		Namespace: "fairlead",
 		Subsystem: "bridge",
 		Name:      "agents_refused_total",
-		Help:      "What agents were refused; the log says who and why.",
+		Help:      "Agent requests that were rejected. The log has the agent and the reason.",
 	}, []string{"what"})
 	for _, what := range []string{refusedHandshake, refusedSession, refusedEnrolment, refusedStream, refusedAccount,
 		refusedRemoval, refusedFacts, refusedInventory, refusedItem, refusedEpoch, refusedOperation, refusedProcess,
@@ -108,21 +108,21 @@ func newCounts(r prometheus.Registerer) *counts {
 			Namespace: "fairlead",
 			Subsystem: "bridge",
 			Name:      "sessions_opened_total",
-			Help:      "Sessions that agents opened at this bridge.",
+			Help:      "Agent sessions opened on this bridge.",
 		}),
-		ended: vec("sessions_ended_total", "Sessions that ended, by why; drained ones were sent elsewhere.",
+		ended: vec("sessions_ended_total", "Sessions that ended, by reason. Drained sessions were asked to reconnect to another bridge.",
 			"code", endings...),
 		lasted: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Namespace: "fairlead",
 			Subsystem: "bridge",
 			Name:      "session_age_seconds",
-			Help:      "How long sessions lasted that ended.",
+			Help:      "Duration of sessions that ended.",
 			Buckets:   []float64{1, 10, 60, 300, 900, 1800, 3600, 86400},
 		}),
 		attached: vec("attaches_total",
-			"Accounts whose caching a session took over; everything is compared of those that are not continued.", "how", "continued", "compared"),
+			"Times that a session took over caching an account: continued (resumed from the previous state) or compared (full resync).", "how", "continued", "compared"),
 		groups: vec("comparisons_total",
-			"Comparisons of a kind's rows with its cluster, by how they ended; those that gave_up still differ.", "result", "agreed", "differed", "gave_up"),
+			"Comparisons of a kind's cached rows with the cluster, by result. With gave_up, the rows still differ.", "result", "agreed", "differed", "gave_up"),
 	}
 	if r != nil {
 		r.MustRegister(c.opened, c.ended, c.lasted, c.attached, c.groups)
@@ -177,6 +177,6 @@ func (e *session) measured(text []byte) {
 		Identity: e.identity.ID(),
 	}, text); err != nil && !e.unmeasured {
 		e.unmeasured = true
-		e.log.Warn("metrics of an agent were left out", "agent", e.name(), "reason", err.Error())
+		e.log.Warn("dropped agent metrics", "agent", e.name(), "reason", err.Error())
 	}
 }

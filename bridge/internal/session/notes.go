@@ -53,24 +53,24 @@ func (t *notes) tell(n link.Note) {
 		e.handOver(n.Account)
 	case link.NoteStandby:
 		cfg.Router.Serve(e.id, n.Account, false)
-		e.log.Info("the agent stands by for an account", "account", n.Account, "reason", n.Reason)
+		e.log.Info("agent is on standby for an account", "account", n.Account, "reason", n.Reason)
 	case link.NoteRejected:
 		e.service.refusals.WithLabelValues(refusedItem).Inc()
-		e.log.Warn("item cannot be stored", "account", n.Account, "group", groupName(n.Group), "key", n.Key,
+		e.log.Warn("cache item cannot be stored", "account", n.Account, "group", groupName(n.Group), "key", n.Key,
 			"reason", n.Reason)
 	case link.NoteDiffers:
-		e.log.Info("group differs, comparing", "account", n.Account, "group", groupName(n.Group))
+		e.log.Info("cached rows differ from the cluster; resyncing", "account", n.Account, "group", groupName(n.Group))
 	case link.NoteGaveUp:
-		e.log.Error("group stays different after comparing twice", "account", n.Account, "group", groupName(n.Group))
+		e.log.Error("cached rows still differ from the cluster after two resyncs", "account", n.Account, "group", groupName(n.Group))
 	case link.NoteSwept:
-		e.log.Info("rows swept", "account", n.Account, "group", groupName(n.Group), "rows", n.Key)
+		e.log.Info("deleted obsolete cache rows", "account", n.Account, "group", groupName(n.Group), "rows", n.Key)
 	case link.NoteDiscarded:
 		if !e.serves(n.Account) {
 			t.foreign(n, refusedInventory, "the session does not serve this account")
 			return
 		}
 		if n.Epoch > t.epochs[n.Account] {
-			t.foreign(n, refusedEpoch, "no such epoch was given to this session")
+			t.foreign(n, refusedEpoch, "the epoch was not assigned to this session")
 			return
 		}
 		e.service.refusals.WithLabelValues(refusedLate).Inc()
@@ -97,7 +97,7 @@ func (t *notes) foreign(n link.Note, what, reason string) {
 	}
 	if key := what + " " + n.Account; !t.warned[key] && len(t.warned) < maximumForeign {
 		t.warned[key] = true
-		e.refuse(what, n.Account, reason+"; further frames of the kind are only counted", "epoch", n.Epoch)
+		e.refuse(what, n.Account, reason+"; further frames of this type are counted but not logged", "epoch", n.Epoch)
 		return
 	}
 	e.service.refusals.WithLabelValues(what).Inc()
@@ -124,9 +124,9 @@ func (e *session) refuse(what, account, reason string, more ...any) {
 		return
 	}
 	if last {
-		reason += "; more of the kind is only counted in the next minutes"
+		reason += "; similar rejections are counted but not logged for the next few minutes"
 	}
-	e.log.Warn("agent refused",
+	e.log.Warn("agent rejected",
 		append([]any{"what", what, "agent", e.name(), "identity", e.identity.ID(), "account", account,
 			"reason", reason}, more...)...)
 }

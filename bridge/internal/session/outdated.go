@@ -87,13 +87,13 @@ func (s *Service) TurnedAway() []TurnedAway {
 func Outdated(agent *linkv1.Agent, bridge string) string {
 	switch can := link.Capability(agent.GetCapability()); {
 	case can < link.Oldest:
-		return fmt.Sprintf("it is not served: it has capability %d, and this bridge needs at least %d", can,
+		return fmt.Sprintf("not supported: the agent has capability level %d, and this bridge requires at least %d", can,
 			link.Oldest)
 	case can < link.Current:
-		return fmt.Sprintf("it has capability %d, and this bridge has %d: it is served, without what is newer", can,
+		return fmt.Sprintf("supported without newer features: the agent has capability level %d, and this bridge has %d", can,
 			link.Current)
 	case older(agent.GetVersion(), bridge):
-		return fmt.Sprintf("it is %s, and this bridge is %s: it is served", agent.GetVersion(), bridge)
+		return fmt.Sprintf("supported, but the agent (%s) is older than this bridge (%s)", agent.GetVersion(), bridge)
 	}
 	return ""
 }

@@ -12,7 +12,7 @@ import (
 	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
 )
 
-var errPacked = status.Error(codes.Unimplemented, "enrolment takes no compressed request")
+var errPacked = status.Error(codes.Unimplemented, "compressed enrollment requests are not supported")
 
 // Register has a server serve agents. Whoever reaches the port may call Enrol, and gRPC reads the request before
 // anybody can ask who sent it. A compressed one of some hundred bytes may unpack to megabytes, so it is refused unread;

@@ -118,7 +118,7 @@ func TestAHundredProofsThatUnpackToMegabytesAtOnceAreRefusedBeforeTheyAreUnpacke
 	for range times {
 		all.Go(func() {
 			if err := proves(t, client); status.Code(err) != codes.InvalidArgument ||
-				!strings.Contains(err.Error(), "too large") {
+				!strings.Contains(err.Error(), "exceeds the limit") {
 				t.Errorf("a proof that unpacks to 4 MiB: %v", err)
 			}
 		})
@@ -153,10 +153,10 @@ func TestAProofThatIsNoneIsRefusedByWhatIsWrongWithIt(t *testing.T) {
 		return certificate, nil
 	}})
 	for want, says := range map[string]packed{
-		"too large":                 make(packed, unidentifiedBytes+1),
-		"cannot be unpacked":        packed("no zstd"),
-		"did not answer it":         pack(t, &linkv1.SessionUp{}),
-		"the proof cannot be read:": squeeze(t, []byte{0xff}),
+		"exceeds the limit":                    make(packed, unidentifiedBytes+1),
+		"cannot decompress the identity proof": packed("no zstd"),
+		"did not answer it":                    pack(t, &linkv1.SessionUp{}),
+		"cannot read the identity proof:":      squeeze(t, []byte{0xff}),
 	} {
 		if err := proves(t, strangerAt(t, s, says)); status.Code(err) != codes.InvalidArgument ||
 			!strings.Contains(err.Error(), want) {

@@ -21,11 +21,11 @@ type Resynced struct {
 
 // Errors of Resync.
 var (
-	ErrNotHere   = errors.New("no session of this bridge has the account's caching")
-	ErrNoKind    = errors.New("nothing of that kind is cached")
-	ErrDetached  = errors.New("the account was detached meanwhile; all of it is compared when it is attached again")
-	errUnderWay  = errors.New("a resync of the account is under way")
-	errNotInTime = errors.New("not all of it was compared in time")
+	ErrNotHere   = errors.New("no session on this bridge is caching the account")
+	ErrNoKind    = errors.New("no resources of that kind are cached")
+	ErrDetached  = errors.New("the account was detached during the resync; it will be fully resynced when it is attached again")
+	errUnderWay  = errors.New("a resync of the account is already in progress")
+	errNotInTime = errors.New("the resync timed out")
 )
 
 // resync is a comparison that somebody waits for.
@@ -63,7 +63,7 @@ func (s *Service) Resync(ctx context.Context, account, kind string) ([]Resynced,
 		list = append(list, *g)
 	}
 	if errors.Is(r.err, errNotInTime) {
-		return list, fmt.Errorf("%w: %d groups were not, among them %s; is their watch running?", r.err, len(r.pending),
+		return list, fmt.Errorf("%w with %d cache groups pending, including %s; check that the agent is watching them", r.err, len(r.pending),
 			firstGroup(r.pending))
 	}
 	return list, r.err

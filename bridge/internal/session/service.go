@@ -270,21 +270,21 @@ func (s *Service) find(ctx context.Context, open func(*session) *bool) (*session
 	given := md.Get("fairlead-session")
 	if len(given) != 1 {
 		return nil, s.refusedStream(ctx, status.Error(codes.Unauthenticated,
-			"metadata fairlead-session: want the secret of the session's Welcome"))
+			"metadata fairlead-session: expected the secret from the session's Welcome message"))
 	}
 	s.mu.Lock()
 	e := s.bySecret[given[0]]
 	s.mu.Unlock()
 	if e == nil {
 		return nil, s.refusedStream(ctx, status.Error(codes.Unauthenticated,
-			"metadata fairlead-session: no such session here; open a Session first. "+
-				"What balances load between agents and bridges must send all streams of a connection to one bridge"))
+			"metadata fairlead-session: no such session on this bridge; open a Session stream first. "+
+				"A load balancer must send all streams of a connection to the same bridge"))
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if *open(e) {
 		return nil, s.refusedStream(ctx, status.Error(codes.AlreadyExists,
-			"this stream of the session is open already"))
+			"this stream is already open for the session"))
 	}
 	*open(e) = true
 	s.unidentified.know(ctx) // a proxy may send each stream on a connection of its own
@@ -321,7 +321,7 @@ func (s *Service) admit(e *session) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.draining {
-		return status.Error(codes.Unavailable, "this bridge stops")
+		return status.Error(codes.Unavailable, "this bridge is shutting down")
 	}
 	if reason := s.crowded(subject); reason != "" {
 		err := status.Error(codes.ResourceExhausted, reason)
@@ -335,12 +335,12 @@ func (s *Service) admit(e *session) error {
 
 // crowded says which limit keeps an identity from another session; "": none does. The lock is held.
 func (s *Service) crowded(subject string) string {
-	const advice = "%s %d sessions at this bridge, as many as %s allows: end agents that nobody needs, or raise %[3]s"
+	const advice = "%s %d sessions on this bridge, the limit set by %s; stop unused agents or raise %[3]s"
 	if most := s.cfg.MaximumSessionsOfIdentity; most > 0 && s.ofIdentity[subject] >= most {
 		return fmt.Sprintf(advice, subject+" has", most, "agents.maximumSessionsOfIdentity")
 	}
 	if most := s.cfg.MaximumSessions; most > 0 && len(s.bySecret) >= most {
-		return fmt.Sprintf(advice, "all agents have", most, "agents.maximumSessions")
+		return fmt.Sprintf(advice, "agents have a total of", most, "agents.maximumSessions")
 	}
 	return ""
 }

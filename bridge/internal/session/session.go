@@ -148,7 +148,7 @@ func (e *session) run() error {
 	e.service.clock.stop(e)
 	e.acts.End()
 	e.actor.calls.Wait()
-	e.step(func(now time.Time) { e.core.Lost(now, "the session's stream ended") })
+	e.step(func(now time.Time) { e.core.Lost(now, "the session stream was closed") })
 	e.tells.End()
 	e.leave()
 	return err
@@ -174,7 +174,7 @@ func whileOpen[F any](e *session, send func(*F) error) func(*F) error {
 		case err := <-sent:
 			return err
 		case <-time.After(lastWords):
-			return status.Error(codes.Unavailable, "the session is over")
+			return status.Error(codes.Unavailable, "the session has ended")
 		}
 	}
 }

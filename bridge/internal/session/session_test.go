@@ -331,7 +331,7 @@ func facts(t *testing.T, d *storetest.DB) {
 	tell("lost")
 	tell("kept")
 	w.until("it is said that they could not be stored", func() bool {
-		return w.log.Has("cannot store what is known of a cluster")
+		return w.log.Has("failed to store cluster information")
 	})
 	d.Exec(t, "RENAME TABLE away TO fairlead_account")
 	w.until("they are stored", stored("kept"))

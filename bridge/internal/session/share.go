@@ -181,8 +181,8 @@ func (h *sharing) rescue(standing map[string][]*session, serving map[string][]*s
 }
 
 func (h *sharing) give(e *session, fence store.Fence, account string, over uint64) {
-	e.log.Info("account is given to an agent that stood by", "account", account, "agent", e.name(), "former_holder",
-		fence.Holder, "former_epoch", fence.Epoch)
+	e.log.Info("account failed over to a standby agent", "account", account, "agent", e.name(), "previous_holder",
+		fence.Holder, "previous_epoch", fence.Epoch)
 	e.grant(account, over)
 }
 
@@ -220,7 +220,7 @@ func (e *session) vacate(accounts []string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(e.ctx), vacateTime)
 	defer cancel()
 	if err := e.service.cfg.Fences.Vacate(ctx, e.instance(), accounts); err != nil {
-		e.log.Debug("an agent that has ended still counts as holder of its accounts", "error", err)
+		e.log.Debug("failed to release the accounts of a stopped agent", "error", err)
 	}
 	wake.Up(e.service.wakeShare)
 }

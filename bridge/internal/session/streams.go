@@ -148,10 +148,10 @@ func (e *session) operations(stream agentv1.AgentService_OperationsServer) error
 func (e *session) ignoredOperation(operation string, foreign bool) {
 	if !foreign {
 		e.service.refusals.WithLabelValues(refusedLate).Inc()
-		e.log.Debug("frame of an operation that nobody waits for ignored", "operation", operation)
+		e.log.Debug("ignoring a frame for an operation that is no longer awaited", "operation", operation)
 		return
 	}
-	e.refuse(refusedOperation, "", "another agent has this operation", "operation", operation)
+	e.refuse(refusedOperation, "", "the operation is assigned to another agent", "operation", operation)
 }
 
 // pump sends what next gives until the session or the stream is over.
@@ -167,7 +167,7 @@ func pump[F any](session, stream context.Context, wakeup <-chan struct{}, next f
 		select {
 		case <-wakeup:
 		case <-session.Done():
-			return status.Error(codes.Unavailable, "the session is over")
+			return status.Error(codes.Unavailable, "the session has ended")
 		case <-stream.Done():
 			return stream.Err()
 		}

@@ -56,7 +56,7 @@ func (a *actor) attach(ctx context.Context, act link.Attach) {
 		result.StandBy = reason
 	} else if over == 0 {
 		if holder := e.service.hold(e, act.Account, act.Instance); holder != "" {
-			result.StandBy = "agent " + holder + " caches it"
+			result.StandBy = "agent " + holder + " is caching the account"
 		}
 	}
 	if result.StandBy == "" {
@@ -71,12 +71,12 @@ func (a *actor) attach(ctx context.Context, act link.Attach) {
 		})
 		result.Epoch, result.Continues = done.Epoch, done.Continues
 		if done.HeldBy != "" {
-			result.StandBy = "an agent at bridge " + done.HeldBy + " caches it"
+			result.StandBy = "an agent on bridge " + done.HeldBy + " is caching the account"
 		}
 	}
 	switch {
 	case result.Err != nil && ctx.Err() == nil:
-		e.log.Warn("account cannot be attached now, trying on", "account", act.Account, "error", result.Err.Error())
+		e.log.Warn("failed to attach account; retrying", "account", act.Account, "error", result.Err.Error())
 	case result.Err == nil && result.StandBy == "" && over != 0:
 		e.service.displace(e, before, act.Account)
 	}

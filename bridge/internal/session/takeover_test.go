@@ -68,7 +68,7 @@ func withdrawn(t *testing.T, d *storetest.DB) {
 		other.attached(fmt.Sprint("c", i))
 		other.cut()
 	}
-	if w.log.Has("cannot be looked at now") {
+	if w.log.Has("failed to process the agent's accounts") {
 		t.Error("agents that declare the same new account at one moment disturb each other")
 	}
 	holder.say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{Removed: []string{"b"}}}})

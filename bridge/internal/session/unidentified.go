@@ -26,7 +26,7 @@ const (
 	maximumUnidentified  = limits.Unidentified
 )
 
-var errUnidentified = errors.New("nobody on this connection has said who it is, and it has sent too much")
+var errUnidentified = errors.New("the connection sent too much data before authenticating")
 
 // unidentified are the connections on which nobody is known yet, by their remote address.
 type unidentified struct {

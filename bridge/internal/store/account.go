@@ -30,7 +30,7 @@ func Folded(name string) string { return strings.ToLower(name) }
 func (s *Store) AccountRevisions(ctx context.Context) (map[string]uint64, error) {
 	rows, err := s.db.QueryContext(ctx, accountRevisions.sql("fairlead_account", "", 0))
 	if err != nil {
-		return nil, fmt.Errorf("revisions of accounts: %w", err)
+		return nil, fmt.Errorf("read account revisions: %w", err)
 	}
 	defer rows.Close()
 	list := map[string]uint64{}
@@ -56,7 +56,7 @@ func (s *Store) AccountsDigest(ctx context.Context) (digest string, err error) {
  SUM(CRC32(CONCAT_WS(' ', name, removing, revision)))) FROM fairlead_account FORCE INDEX (name_revision_idx)`).
 		Scan(&digest)
 	if err != nil {
-		return "", fmt.Errorf("revisions of accounts: %w", err)
+		return "", fmt.Errorf("read account revisions: %w", err)
 	}
 	return digest, nil
 }
@@ -70,7 +70,7 @@ func (s *Store) Accounts(ctx context.Context, names []string) ([]Account, error)
 			statement{text: `SELECT name, declaration, facts, agent, last_seen, removing, revision FROM {table} WHERE name IN ({list})`}.
 				sql("fairlead_account", "?", n), anys(names[:n])...)
 		if err != nil {
-			return nil, fmt.Errorf("accounts: %w", err)
+			return nil, fmt.Errorf("list accounts: %w", err)
 		}
 		if list, err = collectAccounts(list, rows); err != nil {
 			return nil, err
@@ -206,7 +206,7 @@ func (s *Store) PutFacts(ctx context.Context, name, facts string) (revision uint
 		return err
 	})
 	if err != nil {
-		return 0, fmt.Errorf("store facts of account %q: %w", name, err)
+		return 0, fmt.Errorf("store cluster information for account %q: %w", name, err)
 	}
 	return revision, nil
 }
@@ -239,7 +239,7 @@ func (s *Store) StockNames(ctx context.Context, table, name string) ([]string, e
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("accounts like %q in %s: %w", name, table, err)
+		return nil, fmt.Errorf("find accounts similar to %q in %s: %w", name, table, err)
 	}
 	var others []string
 	for _, agent := range agents {

@@ -92,7 +92,7 @@ func (s *Store) ConnectedDigest(ctx context.Context) (digest string, err error) 
  (SELECT COUNT(*) n, SUM(CRC32(CONCAT_WS(' ', session, bridge, closing))) total FROM fairlead_agent) a,
  (SELECT COUNT(*) n, SUM(CRC32(CONCAT_WS(' ', session, bridge, account))) total FROM fairlead_session) s`).Scan(&digest)
 	if err != nil {
-		return "", fmt.Errorf("look at who is connected: %w", err)
+		return "", fmt.Errorf("check connected agents: %w", err)
 	}
 	return digest, nil
 }
@@ -120,7 +120,7 @@ func (s *Store) AgentsOf(ctx context.Context, accounts []string) ([]Agent, error
 			return nil
 		})
 		if err != nil {
-			return nil, fmt.Errorf("list sessions of accounts: %w", err)
+			return nil, fmt.Errorf("list account sessions: %w", err)
 		}
 	}
 	list := make([]Agent, 0, len(known))
@@ -160,7 +160,7 @@ func (s *Store) PutAgents(ctx context.Context, agents []Agent) error {
 		if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_session (account, session, bridge, agent, instance,
  version, capability, since) VALUES `+strings.Repeat(`, (?, ?, ?, ?, ?, ?, ?, `+now+`)`, len(part))[2:]+
 			` ON DUPLICATE KEY UPDATE bridge = VALUES(bridge)`, slices.Concat(part...)...); err != nil {
-			return fmt.Errorf("store accounts of agents: %w", err)
+			return fmt.Errorf("store agent accounts: %w", err)
 		}
 	}
 	return nil
@@ -175,7 +175,7 @@ func (s *Store) EndServing(ctx context.Context, session string, accounts []strin
 				append([]any{session}, anys(part)...)...)
 		})
 		if err != nil {
-			return fmt.Errorf("end session %s: %w", session, err)
+			return fmt.Errorf("delete session %s: %w", session, err)
 		}
 	}
 	return nil
@@ -187,7 +187,7 @@ func (s *Store) EndAgents(ctx context.Context, sessions []string) error {
 		for _, table := range []string{"fairlead_answer", "fairlead_agent"} {
 			if _, err := s.db.ExecContext(ctx, `DELETE FROM `+table+` WHERE session IN (`+
 				strings.Repeat(",?", len(part))[1:]+`)`, anys(part)...); err != nil {
-				return fmt.Errorf("end agents: %w", err)
+				return fmt.Errorf("delete agent sessions: %w", err)
 			}
 		}
 	}
@@ -199,7 +199,7 @@ func (s *Store) CloseAgent(ctx context.Context, agent string) (int64, error) {
 	done, err := s.db.ExecContext(ctx,
 		`UPDATE fairlead_agent SET closing = TRUE WHERE (agent = ? OR instance = ?) AND NOT closing`, agent, agent)
 	if err != nil {
-		return 0, fmt.Errorf("close agent %q: %w", agent, err)
+		return 0, fmt.Errorf("disconnect agent %q: %w", agent, err)
 	}
 	return done.RowsAffected()
 }

@@ -43,8 +43,8 @@ func strangeColumns(columns []string) string {
 			said = append(said, what+strings.Join(rest, ", "))
 		}
 	}
-	name("lacks the columns ", armoryRead, columns)
-	name("has columns that are not understood: ", columns, slices.Concat([]string{"name"}, armoryRead, armoryUnread))
+	name("is missing the columns ", armoryRead, columns)
+	name("has the unrecognized columns ", columns, slices.Concat([]string{"name"}, armoryRead, armoryUnread))
 	return strings.Join(said, "; and ")
 }
 
@@ -60,7 +60,7 @@ func (s *Store) ArmoryAccounts(ctx context.Context) ([]ArmoryAccount, error) {
 		return nil, err
 	}
 	if !slices.Contains(columns, "name") {
-		return nil, fmt.Errorf("accounts of the Armory Scale Agent: kubesvc_accounts has no column name, but %s",
+		return nil, fmt.Errorf("read Armory Scale Agent accounts: kubesvc_accounts has no \"name\" column (found %s)",
 			strings.Join(columns, ", "))
 	}
 	selected := []string{"name"}
@@ -85,7 +85,7 @@ func (s *Store) ArmoryAccounts(ctx context.Context) ([]ArmoryAccount, error) {
 			list = append(list, a)
 			return err
 		}); err != nil {
-			return nil, fmt.Errorf("accounts of the Armory Scale Agent (kubesvc_accounts): %w", err)
+			return nil, fmt.Errorf("read Armory Scale Agent accounts (kubesvc_accounts): %w", err)
 		}
 		if full = len(list)-n == armoryPage; full {
 			after = list[len(list)-1].Name
@@ -110,7 +110,7 @@ func (s *Store) ArmoryNames(ctx context.Context) ([]string, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("accounts of the Armory Scale Agent (kubesvc_accounts): %w", err)
+		return nil, fmt.Errorf("read Armory Scale Agent accounts (kubesvc_accounts): %w", err)
 	}
 	return names, nil
 }
@@ -133,7 +133,7 @@ func (s *Store) ServedByArmory(ctx context.Context, accounts []string) (map[stri
 	}
 	running, err := s.WrittenByArmoryPlugin(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("whether the Armory Scale Agent's plugin runs: %w", err)
+		return nil, fmt.Errorf("check whether the Armory Scale Agent plugin is running: %w", err)
 	}
 	if len(running) == 0 {
 		clear(served)
@@ -154,7 +154,7 @@ func (s *Store) inUseByArmory(ctx context.Context, accounts []string) ([]string,
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("accounts of the Armory Scale Agent (kubesvc_accounts): %w", err)
+		return nil, fmt.Errorf("read Armory Scale Agent accounts (kubesvc_accounts): %w", err)
 	}
 	return names, nil
 }
@@ -173,7 +173,7 @@ func (s *Store) addArmoryAgents(ctx context.Context, list []ArmoryAccount) error
 			return err
 		})
 	if err != nil && !IsNoTable(err) && !isNoColumn(err) { // agents only tell people where an account is
-		return fmt.Errorf("agents of the Armory Scale Agent (kubesvc_assignments): %w", err)
+		return fmt.Errorf("read Armory Scale Agent assignments (kubesvc_assignments): %w", err)
 	}
 	for i := range list {
 		list[i].Agents = agents[list[i].Name]
@@ -193,7 +193,7 @@ func (s *Store) CachedAccounts(ctx context.Context, table string) ([]string, err
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("accounts in %s: %w", table, err)
+		return nil, fmt.Errorf("list accounts in %s: %w", table, err)
 	}
 	var names []string
 	for _, agent := range agents {

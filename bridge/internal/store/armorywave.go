@@ -42,7 +42,7 @@ func (s *Store) CreateWave(ctx context.Context, actor string, patterns []string)
 	done, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_wave (actor, patterns, created) VALUES (?, ?, `+now+`)`,
 		actor, string(text))
 	if err != nil {
-		return 0, fmt.Errorf("make a wave: %w", err)
+		return 0, fmt.Errorf("create wave: %w", err)
 	}
 	id, err := done.LastInsertId()
 	return uint64(id), err
@@ -60,7 +60,7 @@ func (s *Store) OpenWave(ctx context.Context, patterns []string) (id uint64, fou
 		return 0, false, nil
 	}
 	if err != nil {
-		return 0, false, fmt.Errorf("find a wave: %w", err)
+		return 0, false, fmt.Errorf("find wave: %w", err)
 	}
 	return id, true, nil
 }
@@ -76,7 +76,7 @@ func (s *Store) HoldInWave(ctx context.Context, a WaveAccount) (held WaveAccount
 	}
 	list, err := s.waveAccounts(ctx, `held = ?`, a.Account)
 	if err != nil || len(list) == 0 {
-		return held, errors.Join(err, fmt.Errorf("account %q of wave %d was taken back at this moment", a.Account,
+		return held, errors.Join(err, fmt.Errorf("account %q of wave %d was rolled back concurrently", a.Account,
 			a.Wave))
 	}
 	return list[0], nil
@@ -144,7 +144,7 @@ func (s *Store) waveAccounts(ctx context.Context, condition string, args ...any)
 			return err
 		})
 	if err != nil {
-		return nil, fmt.Errorf("accounts of waves: %w", err)
+		return nil, fmt.Errorf("list wave accounts: %w", err)
 	}
 	return list, nil
 }
@@ -154,7 +154,7 @@ func (s *Store) waveAccounts(ctx context.Context, condition string, args ...any)
 func (s *Store) HoldCaching(ctx context.Context, account string) error {
 	if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_pause (account, since, why) VALUES (?, `+now+
 		`, 'armory') ON DUPLICATE KEY UPDATE since = since`, account); err != nil {
-		return fmt.Errorf("hold the caching of account %q: %w", account, err)
+		return fmt.Errorf("suspend caching for account %q: %w", account, err)
 	}
 	return nil
 }

@@ -302,12 +302,12 @@ func (s *Store) EnsureTables(ctx context.Context, names ...string) error {
 		_, err := s.db.ExecContext(ctx, "SELECT 1 FROM "+quote(name)+" LIMIT 0")
 		if IsNoTable(err) {
 			if err = s.templatesDone(ctx); err != nil {
-				return fmt.Errorf("make table %s: %w", name, err)
+				return fmt.Errorf("create table %s: %w", name, err)
 			}
 			_, err = s.db.ExecContext(ctx, "CREATE TABLE IF NOT EXISTS "+quote(name)+" LIKE "+quote(template))
 		}
 		if err != nil {
-			return fmt.Errorf("make table %s: %w", name, err)
+			return fmt.Errorf("create table %s: %w", name, err)
 		}
 	}
 	return nil
@@ -321,7 +321,7 @@ func (s *Store) HasTable(ctx context.Context, names ...string) (bool, error) {
 			return true, nil
 		}
 		if !IsNoTable(err) {
-			return false, fmt.Errorf("look for table %s: %w", name, err)
+			return false, fmt.Errorf("check for table %s: %w", name, err)
 		}
 	}
 	return false, nil

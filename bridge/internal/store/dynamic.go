@@ -31,7 +31,7 @@ type Dynamic struct {
 }
 
 // ErrExists says that a name is held already.
-var ErrExists = errors.New("the name exists")
+var ErrExists = errors.New("the name already exists")
 
 // SecretPrefix stands before the names of dynamic accounts where their kubeconfigs are among everything that is sealed.
 const SecretPrefix = "kubeconfig/"
@@ -42,7 +42,7 @@ const FormerPrefix = "former/"
 // Clock is what the database's clock says, in milliseconds since 1970.
 func (s *Store) Clock(ctx context.Context) (clock int64, err error) {
 	if err := s.db.QueryRowContext(ctx, `SELECT `+now).Scan(&clock); err != nil {
-		return 0, fmt.Errorf("the database's clock: %w", err)
+		return 0, fmt.Errorf("read the database clock: %w", err)
 	}
 	return clock, nil
 }
@@ -54,7 +54,7 @@ func (s *Store) DynamicVersions(ctx context.Context) (versions map[string]uint64
 	}
 	rows, err := s.db.QueryContext(ctx, `SELECT name, version FROM fairlead_dynamic`)
 	if err != nil {
-		return nil, 0, fmt.Errorf("versions of dynamic accounts: %w", err)
+		return nil, 0, fmt.Errorf("read dynamic account versions: %w", err)
 	}
 	defer rows.Close()
 	versions = map[string]uint64{}
@@ -76,7 +76,7 @@ func (s *Store) DynamicDigest(ctx context.Context) (digest string, err error) {
  (SELECT COUNT(*) n, SUM(CRC32(CONCAT_WS(' ', name, version))) total FROM fairlead_dynamic) d,
  (SELECT MAX(at) latest FROM fairlead_answer) a`).Scan(&digest)
 	if err != nil {
-		return "", fmt.Errorf("versions of dynamic accounts: %w", err)
+		return "", fmt.Errorf("read dynamic account versions: %w", err)
 	}
 	return digest, nil
 }
@@ -95,7 +95,7 @@ func (s *Store) Dynamics(ctx context.Context, names []string) ([]Dynamic, error)
 				return err
 			})
 		if err != nil {
-			return nil, fmt.Errorf("dynamic accounts: %w", err)
+			return nil, fmt.Errorf("list dynamic accounts: %w", err)
 		}
 	}
 	return list, nil
@@ -127,7 +127,7 @@ func (s *Store) Kubeconfigs(ctx context.Context, names []string) (sealed map[str
 			return err
 		})
 		if err != nil {
-			return nil, nil, fmt.Errorf("kubeconfigs: %w", err)
+			return nil, nil, fmt.Errorf("read kubeconfigs: %w", err)
 		}
 	}
 	return sealed, revisions, nil
@@ -146,7 +146,7 @@ func (s *Store) Formers(ctx context.Context, names []string) (map[string][]byte,
 			return err
 		})
 		if err != nil {
-			return nil, fmt.Errorf("former kubeconfigs: %w", err)
+			return nil, fmt.Errorf("read previous kubeconfigs: %w", err)
 		}
 	}
 	return sealed, nil

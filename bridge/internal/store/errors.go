@@ -51,7 +51,7 @@ const (
 var ErrNoTable = errors.New("no such table")
 
 // ErrTaken says that a name is held by one that differs only in case.
-var ErrTaken = errors.New("a name that differs only in case exists")
+var ErrTaken = errors.New("a name that differs only in case already exists")
 
 func number(err error) uint16 {
 	var e *mysql.MySQLError

@@ -38,7 +38,7 @@ func (s *Store) Freezes(ctx context.Context) ([]Freeze, error) {
 // PutFreezes stores freezes, all or none. One with the same pattern is replaced, and those that are over go.
 func (s *Store) PutFreezes(ctx context.Context, list []Freeze) error {
 	if _, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_freeze WHERE until <= `+now); err != nil {
-		return fmt.Errorf("forget freezes that are over: %w", err)
+		return fmt.Errorf("delete expired freezes: %w", err)
 	}
 	args := make([]any, 0, 4*len(list))
 	for _, f := range list {

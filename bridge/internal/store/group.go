@@ -30,7 +30,7 @@ func (s *Store) ReleaseBrake(ctx context.Context, actor string) error {
 	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_brake (id, released, actor) VALUES (1, `+now+`, ?)
  ON DUPLICATE KEY UPDATE released = VALUES(released), actor = VALUES(actor)`, actor)
 	if err != nil {
-		return fmt.Errorf("release the brake of groups: %w", err)
+		return fmt.Errorf("reset the circuit breaker: %w", err)
 	}
 	return nil
 }

@@ -99,7 +99,7 @@ func (s *Store) updateGroupChange(ctx context.Context, rest string, args ...any)
 	result, err := s.db.ExecContext(ctx,
 		`UPDATE fairlead_group_change SET version = version + 1, seen = `+now+`, `+rest, args...)
 	if err != nil {
-		return false, fmt.Errorf("store how far a change of a group came: %w", err)
+		return false, fmt.Errorf("store rollout progress: %w", err)
 	}
 	n, err := result.RowsAffected()
 	return n > 0, err
@@ -122,7 +122,7 @@ func (s *Store) GroupParts(ctx context.Context, id string) (parts []GroupPart, e
 			return err
 		})
 	if err != nil {
-		return nil, fmt.Errorf("read parts of a change of a group: %w", err)
+		return nil, fmt.Errorf("read rollout data: %w", err)
 	}
 	return parts, nil
 }
@@ -207,7 +207,7 @@ func (s *Store) ForgetGroupChanges(ctx context.Context, age time.Duration, limit
 		err = s.forgetRolloutIndexes(ctx, age)
 	}
 	if err != nil {
-		return fmt.Errorf("forget changes of groups: %w", err)
+		return fmt.Errorf("delete old rollouts: %w", err)
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 // ErrHeld: the account was never attached before, and has to wait until Clouddriver's cleanup of unknown agents' rows
 // has ended.
 var ErrHeld = errors.New(
-	"a cleanup of unknown agents' rows runs in Clouddriver at this moment; a new account waits for its end")
+	"Clouddriver is cleaning up the rows of unknown caching agents; new accounts wait until the cleanup finishes")
 
 // Hold keeps accounts that were never attached from being attached, at any bridge, for so long; holder, of at most 190
 // characters, is of one cleanup. An account that is attached afterwards, or whose attach is under way, has been
@@ -21,7 +21,7 @@ func (s *Store) Hold(ctx context.Context, holder string, d time.Duration) error 
 		` + ?) ON DUPLICATE KEY UPDATE held_until = VALUES(held_until)`,
 		holder, d.Milliseconds())
 	if err != nil {
-		return fmt.Errorf("hold new accounts: %w", err)
+		return fmt.Errorf("block new accounts: %w", err)
 	}
 	return nil
 }
@@ -30,7 +30,7 @@ func (s *Store) Hold(ctx context.Context, holder string, d time.Duration) error 
 func (s *Store) EndHold(ctx context.Context, holder string) error {
 	if _, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_hold WHERE bridge = ? OR held_until < `+now,
 		holder); err != nil {
-		return fmt.Errorf("let new accounts go: %w", err)
+		return fmt.Errorf("unblock new accounts: %w", err)
 	}
 	return nil
 }

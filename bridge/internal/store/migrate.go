@@ -32,7 +32,7 @@ func (s *Store) Migrate(ctx context.Context) error {
 	}
 	var version string
 	if err := s.db.QueryRowContext(ctx, "SELECT VERSION()").Scan(&version); err != nil {
-		return fmt.Errorf("ask for the server's version: %w", err)
+		return fmt.Errorf("query the database server version: %w", err)
 	}
 	s.mysql.Store(!strings.Contains(strings.ToLower(version), "mariadb"))
 	return nil
@@ -46,14 +46,14 @@ func (s *Store) migrate(ctx context.Context, files fs.FS) (err error) {
 	db := sql.OpenDB(s.patient)
 	defer func() { err = errors.Join(err, db.Close()) }()
 	defer time.AfterFunc(migrationIsLong, func() {
-		s.log.Warn("the database is still being migrated; a large table takes minutes", "database", s.address)
+		s.log.Warn("database migration is still running; large tables can take several minutes", "database", s.address)
 	}).Stop()
 	provider, err := goose.NewProvider(goose.DialectMySQL, db, files,
 		goose.WithTableName(schemaTable), goose.WithDisableGlobalRegistry(true),
 		goose.WithSlog(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		// It has not spoken to the database yet: two files of one number, for example.
-		return permanentError{fmt.Errorf("this program's own migrations cannot be used, install another version: %w",
+		return permanentError{fmt.Errorf("the migrations built into this binary are invalid; install another version: %w",
 			err)}
 	}
 	// Not goose's own locker: goose v3.29 looks for pending migrations before it takes it, and then fails when another
@@ -75,8 +75,8 @@ func (s *Store) migrate(ctx context.Context, files fs.FS) (err error) {
 	switch {
 	case err != nil && (isSchema(err) || strings.Contains(err.Error(), "missing (out-of-order) migration")):
 		return permanentError{
-			fmt.Errorf("migrate the fairlead_* tables: %w: they are not as this version's migrations left them; "+
-				"undo what was changed by hand, or restore them and %s", err, schemaTable)}
+			fmt.Errorf("migrate the fairlead_* tables: %w (the schema does not match this version's migrations); "+
+				"revert any manual changes, or restore these tables and %s from a backup", err, schemaTable)}
 	case err != nil:
 		return fmt.Errorf("migrate the fairlead_* tables: %w", err)
 	}
@@ -112,7 +112,7 @@ func (s *Store) complete(ctx context.Context, db *sql.DB, files fs.FS, migration
 			return err
 		}
 	}
-	s.log.Info("a migration was completed that had been broken off", "migration", migration.Path)
+	s.log.Info("completed an interrupted migration", "migration", migration.Path)
 	_, err = s.db.ExecContext(ctx, `INSERT INTO `+schemaTable+` (version_id, is_applied) VALUES (?, TRUE)`,
 		migration.Version)
 	return err
@@ -155,7 +155,7 @@ const (
 // that its migrations do.
 func (s *Store) WaitForTemplates(ctx context.Context) error {
 	return s.persist(ctx,
-		"Clouddriver's cats_v1 template tables (Clouddriver makes them when it starts for the first time)",
+		"Clouddriver's cats_v1 template tables (created when Clouddriver first starts)",
 		s.templatesDone)
 }
 
@@ -172,7 +172,7 @@ func (s *Store) templatesDone(ctx context.Context) error {
 	}
 	done, err := s.indexExists(ctx, rowTemplate, lastIndex)
 	if err == nil && !done {
-		err = fmt.Errorf("table %s is not as Clouddriver needs it yet, its migrations are under way: %w", rowTemplate,
+		err = fmt.Errorf("table %s is not ready because Clouddriver's migrations are still running: %w", rowTemplate,
 			ErrNoTable)
 	}
 	return err
@@ -195,7 +195,7 @@ func (s *Store) persist(ctx context.Context, what string, f func(context.Context
 		err := f(ctx)
 		if err == nil {
 			if !said.IsZero() {
-				s.log.Info("no longer waiting", "for", what, "database", s.address,
+				s.log.Info("finished waiting", "for", what, "database", s.address,
 					"waited", time.Since(began).Round(time.Millisecond))
 			}
 			return nil

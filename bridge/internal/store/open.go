@@ -63,7 +63,7 @@ func Open(o Options) (*Store, error) {
 		return nil, fmt.Errorf("database DSN: %w", err)
 	}
 	if cfg.DBName == "" {
-		return nil, errors.New("database DSN names no database: write USER@tcp(HOST:3306)/clouddriver")
+		return nil, errors.New("database DSN has no database name; use the form USER@tcp(HOST:3306)/clouddriver")
 	}
 	if err := prepareConnections(cfg, o.Password); err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ func Open(o Options) (*Store, error) {
 const authorities = "caFile"
 
 // ErrAuthorities is in the error of Open when the file of caFile cannot be used.
-var ErrAuthorities = errors.New("the database's authorities")
+var ErrAuthorities = errors.New("cannot load the database CA certificates")
 
 // prepareConnections has the password and the authorities that a server is known by looked up for each connection.
 func prepareConnections(cfg *mysql.Config, password func() (string, error)) error {
@@ -194,7 +194,7 @@ func (s *Store) reach(ctx context.Context, within time.Duration) error {
 	defer cancel()
 	err := s.Ping(hurried)
 	if ctx.Err() == nil && errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("database %s does not answer within %s: is it running, and reachable from here?", s.address,
+		return fmt.Errorf("database %s did not respond within %s; check that it is running and reachable", s.address,
 			within)
 	}
 	if err != nil {

@@ -201,7 +201,7 @@ func (s *Store) ForgetOperations(ctx context.Context, age time.Duration, limit i
 	n, err := affected(ctx, s.db, `DELETE FROM fairlead_operation WHERE started < `+now+
 		` - ? ORDER BY started LIMIT ?`, age.Milliseconds(), limit)
 	if err != nil {
-		return 0, fmt.Errorf("forget operations: %w", err)
+		return 0, fmt.Errorf("delete old operations: %w", err)
 	}
 	return n, nil
 }
@@ -217,7 +217,7 @@ type Mode struct {
 func (s *Store) Modes(ctx context.Context) ([]Mode, error) {
 	rows, err := s.db.QueryContext(ctx, `SELECT pattern, mode, since FROM fairlead_mode ORDER BY pattern`)
 	if err != nil {
-		return nil, fmt.Errorf("list modes of operations: %w", err)
+		return nil, fmt.Errorf("list operation modes: %w", err)
 	}
 	defer rows.Close()
 	var list []Mode
@@ -241,7 +241,7 @@ func (s *Store) SetMode(ctx context.Context, pattern, mode string) error {
  ON DUPLICATE KEY UPDATE since = IF(mode = VALUES(mode), since, VALUES(since)), mode = VALUES(mode)`, pattern, mode)
 	}
 	if err != nil {
-		return fmt.Errorf("set mode of operations: %w", err)
+		return fmt.Errorf("set operation mode: %w", err)
 	}
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrPaused says that somebody has an account's caching stand still.
-var ErrPaused = errors.New("the account's caching is paused")
+var ErrPaused = errors.New("caching is paused for the account")
 
 // Pause lets nobody attach an account until Unpause, and takes its fence from whoever has it: what is cached stays as
 // it is.
@@ -34,13 +34,13 @@ func (s *Store) Unpause(ctx context.Context, account string) (bool, error) {
 // Paused returns the accounts that are paused, with the time in milliseconds since 1970. Those that WaitForArmory
 // paused are in both.
 func (s *Store) Paused(ctx context.Context) (paused, waiting map[string]int64, err error) {
-	if paused, err = s.moments(ctx, "paused accounts", `SELECT account, since FROM fairlead_pause`); err != nil {
+	if paused, err = s.moments(ctx, "list paused accounts", `SELECT account, since FROM fairlead_pause`); err != nil {
 		return nil, nil, err
 	}
 	if len(paused) == 0 {
 		return paused, nil, nil
 	}
-	waiting, err = s.moments(ctx, "waiting accounts", `SELECT account, since FROM fairlead_pause WHERE why = 'armory'`)
+	waiting, err = s.moments(ctx, "list waiting accounts", `SELECT account, since FROM fairlead_pause WHERE why = 'armory'`)
 	return paused, waiting, err
 }
 
@@ -52,7 +52,7 @@ func (s *Store) WaitForArmory(ctx context.Context, account string) (waits bool, 
  AND NOT EXISTS (SELECT 1 FROM fairlead_wave_account WHERE held = ?)
  ON DUPLICATE KEY UPDATE since = fairlead_pause.since`, account, account, account)
 	if err != nil {
-		return false, fmt.Errorf("have account %q wait for the Armory Scale Agent: %w", account, err)
+		return false, fmt.Errorf("mark account %q as waiting for the Armory Scale Agent: %w", account, err)
 	}
 	n, err := done.RowsAffected()
 	return n > 0, err
@@ -68,7 +68,7 @@ func (s *Store) EndWaits(ctx context.Context, accounts []string) error {
 			`DELETE FROM fairlead_pause WHERE why = 'armory' AND account` + list,
 		} {
 			if _, err := s.db.ExecContext(ctx, statement, anys(part)...); err != nil {
-				return fmt.Errorf("end the wait for the Armory Scale Agent: %w", err)
+				return fmt.Errorf("stop waiting for the Armory Scale Agent: %w", err)
 			}
 		}
 	}

@@ -25,7 +25,7 @@ func TestADatabaseThatIsSilentIsNamedSoon(t *testing.T) {
 	}
 	defer s.Close()
 	err = s.ReachWithin(t.Context(), 20*time.Millisecond)
-	if err == nil || !strings.Contains(err.Error(), silent.Addr().String()+"/clouddriver does not answer within 20ms") {
+	if err == nil || !strings.Contains(err.Error(), silent.Addr().String()+"/clouddriver did not respond within 20ms") {
 		t.Errorf("it says %v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

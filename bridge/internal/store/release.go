@@ -9,7 +9,7 @@ import (
 )
 
 // ErrReleased says that an account was handed back to Clouddriver's own polling.
-var ErrReleased = errors.New("the account is released to Clouddriver's own polling")
+var ErrReleased = errors.New("the account was released to the built-in Kubernetes provider")
 
 // Release lets nobody attach an account from now on. Whoever has it keeps it until the fence is taken from them.
 func (s *Store) Release(ctx context.Context, account string) error {
@@ -28,7 +28,7 @@ func (s *Store) HandOver(ctx context.Context, account string) (held bool, err er
 		err = s.db.QueryRowContext(ctx, `SELECT COUNT(*) > 0 FROM fairlead_hold WHERE held_until > `+now).Scan(&held)
 	}
 	if err != nil {
-		return false, fmt.Errorf("hand account %q over: %w", account, err)
+		return false, fmt.Errorf("hand over account %q: %w", account, err)
 	}
 	return held, nil
 }
@@ -41,7 +41,7 @@ func (s *Store) HandedOver(ctx context.Context, ago time.Duration) (account stri
 		return "", nil
 	}
 	if err != nil {
-		return "", fmt.Errorf("accounts that were released lately: %w", err)
+		return "", fmt.Errorf("list recently released accounts: %w", err)
 	}
 	return account, nil
 }
@@ -57,5 +57,5 @@ func (s *Store) Resume(ctx context.Context, account string) (bool, error) {
 
 // Released returns the accounts that are released, with the time in milliseconds since 1970.
 func (s *Store) Released(ctx context.Context) (map[string]int64, error) {
-	return s.moments(ctx, "released accounts", `SELECT account, since FROM fairlead_release`)
+	return s.moments(ctx, "list released accounts", `SELECT account, since FROM fairlead_release`)
 }

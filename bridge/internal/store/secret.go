@@ -30,7 +30,7 @@ func (s *Store) OfferSecret(ctx context.Context, name string, sealed []byte) ([]
 	}
 	kept, found, err := s.Secret(ctx, name)
 	if err == nil && !found {
-		err = fmt.Errorf("secret %s went away", name)
+		err = fmt.Errorf("secret %s was deleted concurrently", name)
 	}
 	return kept, err
 }
@@ -103,7 +103,7 @@ func (s *Store) SetKeyIDs(ctx context.Context, bridge, ids string) error {
 func (s *Store) KeyIDs(ctx context.Context) (map[string]string, error) {
 	rows, err := s.db.QueryContext(ctx, `SELECT b.name, b.key_ids FROM fairlead_bridge b WHERE `+alive, silence())
 	if err != nil {
-		return nil, fmt.Errorf("list bridges' keys: %w", err)
+		return nil, fmt.Errorf("list bridge keys: %w", err)
 	}
 	defer rows.Close()
 	all := map[string]string{}

@@ -157,12 +157,12 @@ func (s *Store) ForgetTokens(ctx context.Context, age int64, limit int) (deleted
 	if _, err := s.db.ExecContext(ctx,
 		statement{text: `DELETE FROM {table} WHERE token IN ({list})`}.sql("fairlead_token_use", "?", len(ids)),
 		anys(ids)...); err != nil {
-		return 0, fmt.Errorf("forget uses of tokens: %w", err)
+		return 0, fmt.Errorf("delete old token uses: %w", err)
 	}
 	done, err := s.db.ExecContext(ctx, statement{text: `DELETE FROM {table} WHERE id IN ({list})`}.sql("fairlead_token",
 		"?", len(ids)), anys(ids)...)
 	if err != nil {
-		return 0, fmt.Errorf("forget tokens: %w", err)
+		return 0, fmt.Errorf("delete old tokens: %w", err)
 	}
 	return done.RowsAffected()
 }
@@ -176,7 +176,7 @@ func scanToken(row interface{ Scan(...any) error }) (Token, error) {
 		return Token{}, err
 	}
 	if copy(t.Hash[:], hash) != len(t.Hash) {
-		return Token{}, fmt.Errorf("token %s: hash of %d bytes", t.ID, len(hash))
+		return Token{}, fmt.Errorf("token %s: invalid hash length of %d bytes", t.ID, len(hash))
 	}
 	if err := json.Unmarshal([]byte(patterns), &t.Patterns); err != nil {
 		return Token{}, fmt.Errorf("token %s: patterns: %w", t.ID, err)

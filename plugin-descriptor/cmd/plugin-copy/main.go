@@ -15,9 +15,9 @@ import (
 )
 
 func main() {
-	from := flag.String("from", "/plugin", "where the plugin's jar is")
+	from := flag.String("from", "/plugin", "directory that contains the plugin jar")
 	to := flag.String("to", "/opt/plugin/target",
-		"where it is copied to: a volume that Clouddriver's container mounts in its plugins-root-path")
+		"destination directory: a volume that the Clouddriver container mounts under its plugins-root-path")
 	flag.Parse()
 	if err := copyPlugin(os.Stdout, *from, *to); err != nil {
 		fmt.Fprintln(os.Stderr, "plugin-copy:", err)
@@ -33,10 +33,10 @@ func copyPlugin(out io.Writer, from, to string) error {
 		return err
 	}
 	if len(jars) != 1 {
-		return fmt.Errorf("%s holds %d jars, want the plugin's alone", from, len(jars))
+		return fmt.Errorf("%s contains %d jars; expected only the plugin jar", from, len(jars))
 	}
 	if info, err := os.Stat(to); err != nil || !info.IsDir() {
-		return fmt.Errorf("%s is no directory: mount the volume there that Clouddriver mounts in its plugins-root-path",
+		return fmt.Errorf("%s is not a directory; mount the volume that Clouddriver uses under its plugins-root-path at this path",
 			to)
 	}
 	entries, err := os.ReadDir(to)

@@ -39,14 +39,15 @@ func TestPluginReplacesTheOneOfAnEarlierVersionAndLeavesOthersAlone(t *testing.T
 
 func TestPluginThatCannotBeCopiedSaysWhatToMount(t *testing.T) {
 	from := t.TempDir()
-	if err := copyPlugin(io.Discard, from, t.TempDir()); err == nil || !strings.Contains(err.Error(), "holds 0 jars") {
+	if err := copyPlugin(io.Discard, from, t.TempDir()); err == nil ||
+		!strings.Contains(err.Error(), "contains 0 jars") {
 		t.Error(err)
 	}
 	if err := os.WriteFile(filepath.Join(from, "a.jar"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := copyPlugin(io.Discard, from, filepath.Join(from, "nowhere")); err == nil ||
-		!strings.Contains(err.Error(), "mount the volume there") {
+		!strings.Contains(err.Error(), "mount the volume that Clouddriver uses") {
 		t.Error(err)
 	}
 }

@@ -43,11 +43,11 @@ type release struct {
 }
 
 func main() {
-	jar := flag.String("jar", "", "the plugin's jar")
-	prefix := flag.String("url", "", "where the bundle will be found: its URL without the file's name")
-	out := flag.String("out", "", "directory for the bundle")
-	index := flag.String("index", "", "the repository's plugins.json, which gets the release; earlier ones are kept")
-	date := flag.String("date", time.Now().UTC().Format(time.DateOnly), "date of the release")
+	jar := flag.String("jar", "", "path to the plugin jar")
+	prefix := flag.String("url", "", "base URL that the bundle will be served from, without the file name")
+	out := flag.String("out", "", "output directory for the bundle")
+	index := flag.String("index", "", "plugins.json file to add the release to; earlier releases are kept")
+	date := flag.String("date", time.Now().UTC().Format(time.DateOnly), "release date")
 	flag.Parse()
 	if err := run(*jar, *prefix, *out, *index, *date); err != nil {
 		fmt.Fprintln(os.Stderr, "plugin-release:", err)
@@ -57,7 +57,7 @@ func main() {
 
 func run(jar, prefix, out, index, date string) error {
 	if jar == "" || prefix == "" || out == "" || index == "" {
-		return errors.New("-jar, -url, -out and -index are needed")
+		return errors.New("-jar, -url, -out, and -index are required")
 	}
 	day, err := time.Parse(time.DateOnly, date)
 	if err != nil {
@@ -119,7 +119,7 @@ func manifestOf(jar []byte) (map[string]string, error) {
 	}
 	for _, key := range []string{"Plugin-Id", "Plugin-Version", "Plugin-Provider", "Plugin-Class"} {
 		if entries[key] == "" {
-			return nil, fmt.Errorf("the manifest has no %s: this is not a plugin", key)
+			return nil, fmt.Errorf("not a plugin jar: the manifest has no %s", key)
 		}
 	}
 	return entries, nil
@@ -199,7 +199,7 @@ func add(known []plugin, manifest map[string]string, r release) []plugin {
 	}
 	p := &known[at]
 	p.Provider, p.ProjectURL = manifest["Plugin-Provider"], manifest["Plugin-Provider"]
-	p.Description = "The seam between a stock Clouddriver and its Fairlead bridge."
+	p.Description = "Connects an unmodified Clouddriver to the Fairlead bridge."
 	kept := []release{r}
 	for _, old := range p.Releases {
 		if old.Version != r.Version {

@@ -167,7 +167,7 @@ func (m *Machine) fail(i int, r Result) {
 	m.set(i, Failed, r.Problem)
 	switch {
 	case r.Verdict == Conflict:
-		m.Stop("an object of the rollout was changed by someone else")
+		m.Stop("a resource in the rollout was changed by someone else")
 	case m.state.Count(Failed) > m.cfg.MaxFailures:
 		m.Stop("")
 	}
@@ -295,7 +295,7 @@ func (m *Machine) drain(now time.Time) {
 		switch member := &m.state.Members[i]; {
 		case member.Phase != Applying:
 		case m.work[i].resumed:
-			m.set(i, Failed, Problem{Reason: "the result is unknown, because the bridge stopped during the change"})
+			m.set(i, Failed, Problem{Reason: "outcome unknown: the bridge stopped during the change"})
 		default:
 			member.Phase, member.Changed = Pending, false
 		}

@@ -141,7 +141,7 @@ func TestResume_StopWaitsForChangesOfPreviousOwner(t *testing.T) {
 	s := resumedScript(t, scriptConfig(), Applying)
 	s.signals.Stop = "aborted"
 	s.expect(SilenceTimeout - time.Second)
-	state := s.expectFinish(2*time.Second, Stopped, "b: the result is unknown")
+	state := s.expectFinish(2*time.Second, Stopped, "b: outcome unknown")
 	if !state.Members[1].Changed {
 		t.Error("a member with an unknown result is not marked as changed")
 	}

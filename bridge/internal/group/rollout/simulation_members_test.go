@@ -57,7 +57,7 @@ func (o *owner) apply(a Apply, report func(Result)) {
 		}
 		w.after(w.agentDelay(maxReadDelay), func() {
 			if !result.Untouched && !o.reaches(t.cluster) {
-				result = failure("the result is unknown")
+				result = failure("outcome unknown")
 			}
 			t.applied = t.applied || result.Verdict == Success
 			o.deliver(func() { report(result) })
@@ -77,7 +77,7 @@ func (o *owner) execute(a Apply, t *target) Result {
 		case w.idempotent && t.content == o.r:
 			return Result{Verdict: Success}
 		case !w.idempotent || t.effects > 0:
-			return failure("the result is unknown")
+			return failure("outcome unknown")
 		}
 	}
 	t.ledgerProcess, t.ledgerResult = t.process, Result{Verdict: Success}

@@ -34,7 +34,7 @@ func (o *Operations) Execute(ctx context.Context, r *connect.Request[adminv1.Exe
 		return err
 	}
 	if m.GetAccount() == "" {
-		return connect.NewError(connect.CodeInvalidArgument, errors.New("account: is empty"))
+		return connect.NewError(connect.CodeInvalidArgument, errors.New("account is required"))
 	}
 	runner, err := o.selectRunner(ctx, m.GetAccount())
 	if err != nil {
@@ -44,7 +44,7 @@ func (o *Operations) Execute(ctx context.Context, r *connect.Request[adminv1.Exe
 	op, mutation, err := kubectl.Parse(m.GetArguments(), m.GetStdin())
 	if err != nil {
 		stdout, stderr, exit := kubectl.Render(op, nil, err)
-		c.Detail = "a command line that is not one of Clouddriver's"
+		c.Detail = "unsupported command line"
 		o.Audit.Note(ctx, c, failed(exit))
 		return out.end(stdout, stderr, exit)
 	}
@@ -68,7 +68,7 @@ func (o *Operations) Execute(ctx context.Context, r *connect.Request[adminv1.Exe
 	if out.err != nil {
 		return out.err // the caller is gone
 	}
-	o.Log.Info("operator's command ended", "account", m.GetAccount(), "mutation", mutation, "exit", exit,
+	o.Log.Info("operator command finished", "account", m.GetAccount(), "mutation", mutation, "exit", exit,
 		"duration", time.Since(began))
 	return out.end(stdout, stderr, exit)
 }
@@ -87,7 +87,7 @@ func (o *Operations) selectRunner(ctx context.Context, name string) (Runner, err
 		return o.GroupRunner, nil
 	case complete:
 		return nil, connect.NewError(connect.CodeNotFound,
-			fmt.Errorf("account %q is not known; \"fairlead account list\" shows those that are", name))
+			fmt.Errorf("account %q not found; run \"fairlead account list\" to see all accounts", name))
 	}
 	return o.Runner, nil
 }

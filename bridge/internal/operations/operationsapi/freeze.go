@@ -106,7 +106,7 @@ func (f *Freezing) FreezeAccounts(ctx context.Context,
 	}
 	if left := time.Until(until.AsTime()); until == nil || left <= 0 || left > longestFreeze {
 		return nil, connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("until: %s is not within the next 366 days; say when the freeze ends",
+			fmt.Errorf("until: %s must be within the next 366 days",
 				until.AsTime().Format(time.RFC3339)))
 	}
 	if err := f.authorizeGroups(ctx, r.Msg.GetPatterns()); err != nil {
@@ -144,7 +144,7 @@ func (f *Freezing) UnfreezeAccounts(ctx context.Context,
 	for _, pattern := range patterns {
 		if !slices.ContainsFunc(list, func(known store.Freeze) bool { return known.Pattern == pattern }) {
 			return nil, connect.NewError(connect.CodeNotFound,
-				fmt.Errorf("pattern %q is not frozen, nothing was changed%s", pattern, covering(list, pattern)))
+				fmt.Errorf("pattern %q is not frozen; nothing was changed%s", pattern, covering(list, pattern)))
 		}
 	}
 	if err := f.Freezes.Delete(ctx, patterns); err != nil {
@@ -162,9 +162,9 @@ func covering(list []store.Freeze, account string) string {
 		}
 	}
 	if len(patterns) == 0 {
-		return "; \"fairlead freeze list\" shows what is"
+		return ". Run \"fairlead freeze list\" to see active freezes"
 	}
-	return "; it is covered by " + strings.Join(patterns, ", ")
+	return ". The pattern is covered by the freeze on " + strings.Join(patterns, ", ")
 }
 
 func checkPatterns(patterns []string) error {
@@ -172,7 +172,7 @@ func checkPatterns(patterns []string) error {
 		return err
 	}
 	if len(patterns) > maximumPatterns {
-		return fmt.Errorf("patterns: %d, at most %d at once; * stands for any characters", len(patterns),
+		return fmt.Errorf("too many patterns (%d, limit %d); use * as a wildcard", len(patterns),
 			maximumPatterns)
 	}
 	for _, pattern := range patterns {
@@ -187,11 +187,11 @@ func checkPatterns(patterns []string) error {
 func checkReason(reason string) error {
 	switch n := utf8.RuneCountInString(reason); {
 	case reason == "":
-		return errors.New("reason: is empty; say why, for those whose changes are refused")
+		return errors.New("reason is required; it is shown to users whose changes are rejected")
 	case n > maximumReason:
-		return fmt.Errorf("reason: has %d characters, at most %d", n, maximumReason)
+		return fmt.Errorf("reason is too long (%d characters, limit %d)", n, maximumReason)
 	case strings.ContainsFunc(reason, func(r rune) bool { return !unicode.IsPrint(r) }):
-		return errors.New("reason: has line breaks or other characters that cannot be shown; write one line")
+		return errors.New("reason must be a single line of printable characters")
 	}
 	return nil
 }

@@ -37,16 +37,16 @@ func TestAFreezeIsTakenWithWhoAskedForItOrRefusedWithTheField(t *testing.T) {
 	past, far := &timestamppb.Timestamp{Seconds: 1_577_836_800}, &timestamppb.Timestamp{Seconds: 2_934_208_800}
 	a, many := []string{"a"}, strings.Fields(strings.Repeat("a ", 101))
 	for want, r := range map[string]*adminv1.FreezeAccountsRequest{
-		"at least one pattern is needed":          {Until: soon, Reason: "r"},
-		`pattern "prod *" may hold`:               {Patterns: []string{"prod *"}, Until: soon, Reason: "r"},
-		"is longer than 90 characters":            {Patterns: []string{strings.Repeat("a", 91)}, Until: soon, Reason: "r"},
-		"patterns: 101, at most 100":              {Patterns: many, Until: soon, Reason: "r"},
-		"reason: is empty":                        {Patterns: a, Until: soon, Reason: " \n"},
-		"reason: has line breaks":                 {Patterns: a, Until: soon, Reason: "x\x1b[31m\ny"},
-		"reason: has 501 characters":              {Patterns: a, Until: soon, Reason: strings.Repeat("ä", 501)},
-		"until: 1970-01-01T00:00:00Z is not":      {Patterns: a, Reason: "r"},
-		"until: 2020-01-01T00:00:00Z is not with": {Patterns: a, Reason: "r", Until: past},
-		"until: 2062-12-24T18:00:00Z is not with": {Patterns: a, Reason: "r", Until: far},
+		"at least one pattern is needed":             {Until: soon, Reason: "r"},
+		`pattern "prod *" may hold`:                  {Patterns: []string{"prod *"}, Until: soon, Reason: "r"},
+		"is longer than 90 characters":               {Patterns: []string{strings.Repeat("a", 91)}, Until: soon, Reason: "r"},
+		"too many patterns (101, limit 100)":         {Patterns: many, Until: soon, Reason: "r"},
+		"reason is required":                         {Patterns: a, Until: soon, Reason: " \n"},
+		"reason must be a single line":               {Patterns: a, Until: soon, Reason: "x\x1b[31m\ny"},
+		"reason is too long (501 characters":         {Patterns: a, Until: soon, Reason: strings.Repeat("ä", 501)},
+		"until: 1970-01-01T00:00:00Z must be within": {Patterns: a, Reason: "r"},
+		"until: 2020-01-01T00:00:00Z must be within": {Patterns: a, Reason: "r", Until: past},
+		"until: 2062-12-24T18:00:00Z must be within": {Patterns: a, Reason: "r", Until: far},
 	} {
 		if _, err := f.FreezeAccounts(ctx, connect.NewRequest(r)); connect.CodeOf(err) != connect.CodeInvalidArgument ||
 			!strings.Contains(err.Error(), want) || known.list != nil {
@@ -60,8 +60,8 @@ func TestAFreezeIsTakenWithWhoAskedForItOrRefusedWithTheField(t *testing.T) {
 		t.Errorf("%+v, %v", known.list, err)
 	}
 	for want, patterns := range map[string][]string{
-		`pattern "prod-eu" is not frozen, nothing was changed; it is covered by "prod-*"`:         {"a", "prod-eu"},
-		`pattern "test" is not frozen, nothing was changed; "fairlead freeze list" shows what is`: {"test"},
+		`pattern "prod-eu" is not frozen; nothing was changed. The pattern is covered by the freeze on "prod-*"`: {"a", "prod-eu"},
+		`pattern "test" is not frozen; nothing was changed. Run "fairlead freeze list" to see active freezes`:    {"test"},
 	} {
 		if _, err := f.UnfreezeAccounts(ctx, connect.NewRequest(
 			&adminv1.UnfreezeAccountsRequest{Patterns: patterns})); connect.CodeOf(err) != connect.CodeNotFound ||

@@ -78,7 +78,7 @@ func (o *Operations) ListOperations(ctx context.Context,
 	m := r.Msg
 	if m.GetLimit() > maximumOperations || m.GetOffset() > maximumOffset {
 		return nil, connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("limit: %d, offset: %d; at most %d and %d: narrow it by account, user, execution or time",
+			fmt.Errorf("limit %d or offset %d is too large (the maximums are %d and %d); filter by account, user, execution, or time",
 				m.GetLimit(), m.GetOffset(), maximumOperations, maximumOffset))
 	}
 	limit := int(m.GetLimit())
@@ -168,11 +168,11 @@ func (o *Operations) SetOperationsMode(ctx context.Context,
 	}
 	if mode != "" && !operations.ValidMode(mode) {
 		return nil, connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("mode: %q is neither failover nor distributed", mode))
+			fmt.Errorf("invalid mode %q: must be failover or distributed", mode))
 	}
 	if err := o.Modes.Set(ctx, pattern, mode); err != nil {
 		return nil, answer.Unavailable(err)
 	}
-	o.Log.Info("mode of operations was set", "accounts", pattern, "mode", mode)
+	o.Log.Info("operation mode changed", "accounts", pattern, "mode", mode)
 	return connect.NewResponse(&adminv1.SetOperationsModeResponse{}), nil
 }

@@ -60,7 +60,8 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
       String name = known.path("name").asText();
       String same = ownNames.get(fold(name));
       if (same != null && !same.equals(name)) {
-        once("Fairlead: account \"{}\" of an agent is refused: Clouddriver's configuration has \"{}\", and their rows would mix; rename one", name, same);
+        once("Fairlead: rejected agent account \"{}\" because its cache rows would collide "
+            + "with account \"{}\" in Clouddriver's configuration; rename one of them", name, same);
         continue;
       }
       CredentialsDefinition account = make(name, known.path("definition"));
@@ -72,7 +73,7 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
     made.keySet().retainAll(names(bridges));
     for (CredentialsDefinition account : own) {
       if (names.contains(account.getName())) {
-        once("Fairlead: account \"{}\" of Clouddriver's configuration is replaced by the agent's of the same name{}", account.getName(), "");
+        once("Fairlead: account \"{}\" in Clouddriver's configuration is replaced by the agent account with the same name{}", account.getName(), "");
       } else {
         all.add(account);
       }
@@ -88,8 +89,8 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
       try {
         m.account = (CredentialsDefinition) LENIENT.convertValue(definition, managedAccount);
       } catch (IllegalArgumentException e) {
-        log.error("Fairlead: account \"{}\": Clouddriver cannot read its definition, {}: {}", name,
-            m.account == null ? "it is left out" : "the last good one stays", e.getMessage());
+        log.error("Fairlead: Clouddriver cannot read the definition of account \"{}\" ({}): {}", name,
+            m.account == null ? "skipping the account" : "keeping the last valid definition", e.getMessage());
       }
     }
     return m.account;

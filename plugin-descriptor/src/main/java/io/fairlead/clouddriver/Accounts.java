@@ -47,7 +47,7 @@ final class Accounts implements DisposableBean, Runnable {
   private boolean awaited; // the start has waited for the first list
   private boolean complete; // known was a complete list once in this process's life
   private boolean connected;
-  private String problem = "the bridge has not been heard yet";
+  private String problem = "no response from the bridge yet";
   private JsonNode status;
 
   /** The view of the load that this thread makes: one cell, empty until the load has looked. */
@@ -174,13 +174,14 @@ final class Accounts implements DisposableBean, Runnable {
       Duration limit = startTimeout();
       long end = System.nanoTime() + limit.toNanos();
       if (!complete) {
-        log.info("Fairlead: waiting at most {}s for the accounts of the bridge at {}", limit.toSeconds(), bridge.address());
+        log.info("Fairlead: waiting up to {}s for accounts from the bridge at {}", limit.toSeconds(), bridge.address());
       }
       while (!complete && !stopped && waitUntil(end)) {
         // The condition does the waiting.
       }
       if (!complete) {
-        log.error("Fairlead: no complete list of accounts came within {}s ({}); starting with {} last known ones, others follow when it does",
+        log.error("Fairlead: did not receive a complete account list within {}s ({}); "
+            + "starting with the {} last known accounts and loading the rest when the list arrives",
             limit.toSeconds(), problem, known.size());
       }
       awaited = true;
@@ -239,7 +240,7 @@ final class Accounts implements DisposableBean, Runnable {
             status = now;
           }
         }
-        lost("the bridge ended the stream of accounts");
+        lost("the bridge closed the account stream");
       } catch (Throwable e) { // an error too (memory may run out for a moment): nobody else would hear the bridge
         lost(e.getMessage() == null ? e.toString() : e.getMessage());
       }
@@ -255,7 +256,7 @@ final class Accounts implements DisposableBean, Runnable {
   private void lost(String why) {
     synchronized (lock) {
       if (!stopped && !why.equals(problem)) {
-        log.warn("Fairlead: bridge at {}: {}; {} accounts are kept as they are", bridge.address(), why, known.size());
+        log.warn("Fairlead: bridge at {} is unavailable: {}; keeping the {} known accounts", bridge.address(), why, known.size());
       }
       connected = false;
       problem = why;
@@ -277,14 +278,14 @@ final class Accounts implements DisposableBean, Runnable {
         lock.notifyAll();
       }
       if (!connected) {
-        log.info("Fairlead: bridge at {} is heard", bridge.address());
+        log.info("Fairlead: connected to the bridge at {}", bridge.address());
       }
       connected = true;
-      problem = whole ? null : "the bridge does not know all accounts yet (its database is away, or it has just started)";
+      problem = whole ? null : "the bridge has not loaded all accounts yet (it has just started, or its database is unavailable)";
       boolean first = whole && !complete;
       complete |= whole;
       if (!next.equals(known) || first || captured) {
-        log.info("Fairlead: {} accounts (revision {}, {}), {} before", next.size(), list.path("revision").asText(), whole ? "complete" : "not complete", known.size());
+        log.info("Fairlead: received {} accounts (revision {}, {}), previously {}", next.size(), list.path("revision").asText(), whole ? "complete" : "incomplete", known.size());
         known = next;
         version++;
         lock.notifyAll();
@@ -328,7 +329,8 @@ final class Accounts implements DisposableBean, Runnable {
       Files.move(temporary, file, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
       stored = now;
     } catch (IOException | UnsupportedOperationException e) {
-      log.error("Fairlead: accounts cannot be kept in {}: {}. A start without the bridge would lack them: set {}stateDir to a directory that Clouddriver may write",
+      log.error("Fairlead: cannot save accounts to {}: {}. "
+          + "They will be missing if Clouddriver starts while the bridge is unavailable. Set {}stateDir to a writable directory",
           file, e, Settings.PREFIX);
       stored = now; // said once for each list
     }
@@ -338,16 +340,16 @@ final class Accounts implements DisposableBean, Runnable {
     try {
       JsonNode content = Bridge.JSON.readTree(Files.readString(file));
       if (!content.path("accounts").isArray()) {
-        throw new IOException("there is no list of accounts in it");
+        throw new IOException("the file contains no account list");
       }
       add(content.get("accounts"), known);
       capture = new Capture(content.path("capture"));
       content.path("expected").forEach(name -> expected.add(name.asText()));
-      log.info("Fairlead: {} last known accounts read from {}", known.size(), file);
+      log.info("Fairlead: loaded {} last known accounts from {}", known.size(), file);
     } catch (NoSuchFileException e) {
-      log.info("Fairlead: no accounts are known from before ({} does not exist)", file);
+      log.info("Fairlead: no saved accounts ({} does not exist)", file);
     } catch (IOException | RuntimeException e) {
-      log.error("Fairlead: last known accounts cannot be read from {}: {}", file, e.toString());
+      log.error("Fairlead: cannot read the last known accounts from {}: {}", file, e.toString());
     }
   }
 

@@ -84,7 +84,7 @@ final class AgentJobExecutor implements JobExecutor {
       if (reason == null) {
         throw e;
       }
-      log.warn("Fairlead: a command of an account of Clouddriver's own cannot be started: {}", reason);
+      log.warn("Fairlead: cannot start a command for an account of the built-in Kubernetes provider: {}", reason);
       return JobResult.<T>builder().result(JobResult.Result.FAILURE).output(nothing(consumer)).error("error: " + reason + "\n").killed(false).build();
     }
   }
@@ -207,7 +207,7 @@ final class AgentJobExecutor implements JobExecutor {
     try {
       return consumer.consume(new BufferedReader(new StringReader("")));
     } catch (IOException e) {
-      throw new JobExecutionException("Error parsing output of job: even no output cannot be read", e);
+      throw new JobExecutionException("Error parsing output of job: cannot parse empty output", e);
     }
   }
 
@@ -327,7 +327,7 @@ final class AgentJobExecutor implements JobExecutor {
         stream.patience(patience());
         frame = stream.next();
         if (frame == null) {
-          throw new IOException("the bridge ended the answer without an exit code");
+          throw new IOException("the bridge closed the response without an exit code");
         }
       } catch (IOException e) {
         if (resume == null) {
@@ -358,7 +358,7 @@ final class AgentJobExecutor implements JobExecutor {
 
     /** Has the bridge, once it is back, or another one go on with the command. */
     private void goOn(IOException reason) throws IOException {
-      log.warn("Fairlead: the bridge went away in a command for account \"{}\", which another one can go on with: {}", message.get("account"), reason.getMessage());
+      log.warn("Fairlead: lost the connection to the bridge during a command for account \"{}\"; trying to resume the command: {}", message.get("account"), reason.getMessage());
       lost = lost == 0 ? System.nanoTime() : lost;
       stream.close();
       while (true) {
@@ -376,7 +376,7 @@ final class AgentJobExecutor implements JobExecutor {
           Thread.currentThread().interrupt();
           throw reason;
         } catch (IOException e) {
-          log.debug("Fairlead: no bridge goes on with the command yet", e);
+          log.debug("Fairlead: no bridge has resumed the command yet", e);
         }
       }
     }
@@ -386,14 +386,14 @@ final class AgentJobExecutor implements JobExecutor {
       if (exited) {
         // The command has ended; it is its output that the consumer cannot read. Half of an answer is worth nothing, but of a
         // failed command what it said on standard error is the better text.
-        failure = code != 0 ? null : "account \"" + account + "\": the output cannot be read: " + e;
+        failure = code != 0 ? null : "account \"" + account + "\": cannot read the output: " + e;
         return;
       }
       boolean notBegun = e instanceof Bridge.NotTaken && !answered;
       killed = notBegun || read;
       rejected = e instanceof Bridge.Rejected && !((Bridge.Rejected) e).exhausted;
       failure = "account \"" + account + "\": " + (e.getMessage() == null ? e : e.getMessage())
-          + (notBegun ? "; the command was not started" : read ? "" : "; it may have changed the cluster: look at the object before you try again");
+          + (notBegun ? "; the command was not started" : read ? "" : " (outcome unknown); the cluster may have been changed, so check the resource before you retry");
     }
 
     String error() {

@@ -65,7 +65,7 @@ final class Anchors implements Provider {
   /** Stands in for the cleanup bean. */
   Object guard(Object cleanup) {
     Class<?>[] interfaces = ClassUtils.getAllInterfaces(cleanup);
-    log.info("Fairlead: {} is guarded", cleanup.getClass().getSimpleName());
+    log.info("Fairlead: protecting agent accounts' cache rows from {}", cleanup.getClass().getSimpleName());
     return Proxy.newProxyInstance(cleanup.getClass().getClassLoader(), interfaces, (proxy, method, arguments) ->
         method.getName().equals("run") && method.getParameterCount() == 0
             ? run(() -> invoke(cleanup, method, arguments))
@@ -91,12 +91,12 @@ final class Anchors implements Provider {
       held = bridge.stream("HoldNewAccounts", Map.of(), PATIENCE);
       JsonNode list = held.next();
       if (list == null || !list.path("complete").asBoolean()) {
-        throw new IOException("the bridge does not know all accounts");
+        throw new IOException("the bridge has not loaded all accounts");
       }
       cleaning.set(anchors(list));
       return held;
     } catch (IOException e) {
-      log.warn("Fairlead: the cleanup of unknown agents' rows is held back: the list of accounts is not complete ({})", e.getMessage());
+      log.warn("Fairlead: postponing the cleanup of unknown caching agents' rows because the account list is incomplete ({})", e.getMessage());
       if (held != null) {
         held.close();
       }
@@ -138,7 +138,7 @@ final class Anchors implements Provider {
 
     @Override
     public CacheResult loadData(ProviderCache cache) {
-      throw new UnsupportedOperationException(name + " has its rows from a bridge");
+      throw new UnsupportedOperationException(name + " does not run; the Fairlead bridge writes its cache rows");
     }
 
     @Override

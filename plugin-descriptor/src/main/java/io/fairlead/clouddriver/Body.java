@@ -110,7 +110,7 @@ final class Body extends InputStream implements BodySubscriber<Body> {
     }
     if (next == null) {
       silent.run();
-      throw new HttpTimeoutException("nothing was heard from the bridge for " + patience.toSeconds() + "s");
+      throw new HttpTimeoutException("no data received from the bridge for " + patience.toSeconds() + "s");
     }
     if (next == END) {
       ended = true;

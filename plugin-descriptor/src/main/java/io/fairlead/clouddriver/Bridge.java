@@ -92,7 +92,7 @@ final class Bridge {
       if (http == null || !Arrays.deepEquals(present, files)) {
         HttpClient next = client().sslContext(Certificates.context(present[0], present[1], present[2])).build();
         if (files != null) {
-          log.info("Fairlead: new certificates are in use for the bridge at {}", settings.bridge);
+          log.info("Fairlead: loaded new certificates for the bridge at {}", settings.bridge);
         }
         http = next;
         files = present;
@@ -100,13 +100,13 @@ final class Bridge {
       said = "";
       return http;
     } catch (IOException | GeneralSecurityException e) {
-      String problem = "the certificates for the bridge at " + settings.bridge + " cannot be read: " + (e instanceof GeneralSecurityException ? e.getMessage() : e)
-          + "; \"fairlead plugin certificate\" makes certificateFile (" + settings.certificateFile + "), keyFile (" + settings.keyFile + ") and caFile (" + settings.caFile + ")";
+      String problem = "cannot read the certificates for the bridge at " + settings.bridge + ": " + (e instanceof GeneralSecurityException ? e.getMessage() : e)
+          + "; run \"fairlead plugin certificate\" to create certificateFile (" + settings.certificateFile + "), keyFile (" + settings.keyFile + ") and caFile (" + settings.caFile + ")";
       if (http == null) {
         throw new NotTaken(problem, e);
       }
       if (!problem.equals(said)) {
-        log.warn("Fairlead: {}; the former ones stay in use", problem);
+        log.warn("Fairlead: {}; continuing to use the previous certificates", problem);
         said = problem;
       }
       return http;
@@ -157,15 +157,15 @@ final class Bridge {
       }
       response = client.send(request.build(), info -> new Body(patience, () -> renew(client)));
     } catch (SSLHandshakeException e) {
-      throw new NotTaken("the bridge at " + settings.bridge + " and this plugin do not agree on TLS: " + reason(e)
-          + " (is its certificate of a CA in " + settings.caFile + ", and is the host's name among plugin.tls.names?)", e);
+      throw new NotTaken("TLS handshake with the bridge at " + settings.bridge + " failed: " + reason(e)
+          + " (check that the bridge certificate is signed by a CA in " + settings.caFile + " and that the host name is listed in plugin.tls.names)", e);
     } catch (ConnectException | HttpConnectTimeoutException e) {
-      throw new NotTaken("the bridge at " + settings.bridge + " cannot be reached (is its container running?)", e);
+      throw new NotTaken("the bridge at " + settings.bridge + " is unreachable (check that its container is running)", e);
     } catch (HttpTimeoutException e) {
       renew(client);
-      throw new IOException("the bridge at " + settings.bridge + " has not answered for " + timeout.toSeconds() + "s", e);
+      throw new IOException("the bridge at " + settings.bridge + " did not respond within " + timeout.toSeconds() + "s", e);
     } catch (IllegalArgumentException e) {
-      throw new NotTaken("setting " + Settings.PREFIX + "bridge \"" + settings.bridge + "\" is not a URL: " + e.getMessage(), e);
+      throw new NotTaken("setting " + Settings.PREFIX + "bridge \"" + settings.bridge + "\" is not a valid URL: " + e.getMessage(), e);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw new IOException("interrupted", e);
@@ -173,7 +173,7 @@ final class Bridge {
     if (response.statusCode() != 200) {
       try (Body body = response.body()) {
         String said = new String(body.readNBytes(4096), StandardCharsets.UTF_8).trim();
-        String message = "the bridge at " + settings.bridge + " refused: " + said + " (HTTP " + response.statusCode() + ")";
+        String message = "the bridge at " + settings.bridge + " rejected the request: " + said + " (HTTP " + response.statusCode() + ")";
         throw response.statusCode() < 500 ? new Rejected(message, response.statusCode() == 429) : new NotTaken(message, null);
       }
     }
@@ -194,7 +194,7 @@ final class Bridge {
     try {
       return Files.readString(settings.secretFile).trim();
     } catch (IOException e) {
-      throw new NotTaken("the secret cannot be read from " + settings.secretFile + " (the bridge makes it at its start; both containers must mount it): " + e, e);
+      throw new NotTaken("cannot read the shared secret from " + settings.secretFile + " (the bridge creates it at startup, and both containers must mount it): " + e, e);
     }
   }
 
@@ -220,14 +220,14 @@ final class Bridge {
         flags = in.readUnsignedByte();
         int length = in.readInt();
         if (length < 0 || length > MAXIMUM_ENVELOPE || (flags & COMPRESSED) != 0) {
-          throw new IOException("what answers is not a bridge: envelope of " + length + " bytes with flags " + flags);
+          throw new IOException("the response is not from a Fairlead bridge: envelope of " + length + " bytes with flags " + flags);
         }
         content = in.readNBytes(length);
         if (content.length < length) {
           throw new EOFException();
         }
       } catch (EOFException e) {
-        throw new IOException("the bridge broke the answer off", e);
+        throw new IOException("the response from the bridge was cut off", e);
       }
       JsonNode message = JSON.readTree(content);
       if ((flags & END) == 0) {
@@ -238,7 +238,7 @@ final class Bridge {
         return null;
       }
       String code = error.path("code").asText();
-      String text = "the bridge refused: " + error.path("message").asText() + " (" + code + ")";
+      String text = "the bridge rejected the request: " + error.path("message").asText() + " (" + code + ")";
       throw "unavailable".equals(code) ? new NotTaken(text, null) : new Rejected(text, "resource_exhausted".equals(code));
     }
 

@@ -68,10 +68,10 @@ final class Certificates {
     try {
       list = CertificateFactory.getInstance("X.509").generateCertificates(new ByteArrayInputStream(pem));
     } catch (CertificateException e) {
-      throw new GeneralSecurityException(setting + ": not certificates in PEM", e);
+      throw new GeneralSecurityException(setting + ": invalid PEM certificates", e);
     }
     if (list.isEmpty()) {
-      throw new GeneralSecurityException(setting + ": no certificate in PEM (-----BEGIN CERTIFICATE-----) is in it");
+      throw new GeneralSecurityException(setting + ": no PEM certificate found (-----BEGIN CERTIFICATE-----)");
     }
     return list;
   }
@@ -79,7 +79,7 @@ final class Certificates {
   private static PrivateKey key(byte[] pem, PublicKey partner) throws GeneralSecurityException {
     Matcher found = KEY.matcher(new String(pem, StandardCharsets.ISO_8859_1));
     if (!found.find()) {
-      throw new GeneralSecurityException("keyFile: no private key in PEM (-----BEGIN PRIVATE KEY-----) is in it");
+      throw new GeneralSecurityException("keyFile: no PEM private key found (-----BEGIN PRIVATE KEY-----)");
     }
     if (found.group(1).startsWith("ENCRYPTED") || found.group(2).contains("ENCRYPTED")) {
       throw new GeneralSecurityException("keyFile: the key is encrypted; decrypt it with \"openssl pkcs8 -topk8 -nocrypt\"");
@@ -98,9 +98,9 @@ final class Certificates {
       }
     } catch (GeneralSecurityException | IllegalArgumentException e) {
       // Its text may hold a part of the key.
-      throw new GeneralSecurityException("keyFile: the private key is damaged, or not that of certificateFile");
+      throw new GeneralSecurityException("keyFile: the private key is corrupt or does not match certificateFile");
     }
-    throw new GeneralSecurityException("keyFile: the key is not that of certificateFile");
+    throw new GeneralSecurityException("keyFile: the private key does not match certificateFile");
   }
 
   /** PKCS #1 and EC keys, cert-manager's default, are PKCS #8 without a header: it holds the algorithm, which the public key names too. */

@@ -131,13 +131,13 @@ final class Clouddriver {
       byName.setAccessible(true); // its class may not be public
       Object account = byName.invoke(repository, name);
       if (account == null) {
-        throw new IllegalStateException("it is not stored any more");
+        throw new IllegalStateException("the account is no longer stored");
       }
       return account;
     } catch (InvocationTargetException e) {
       throw new IllegalStateException(e.getCause().getMessage(), e.getCause());
     } catch (ReflectiveOperationException e) {
-      throw new IllegalStateException("this Clouddriver's repository of accounts has no getByName", e);
+      throw new IllegalStateException("this Clouddriver's account repository has no getByName method", e);
     }
   }
 
@@ -172,7 +172,7 @@ final class Clouddriver {
     }
     Constructor<?> maker = Arrays.stream(credentials.getConstructors())
         .filter(c -> c.getParameterCount() == 2 && c.getParameterTypes()[0] == managedAccount).findFirst()
-        .orElseThrow(() -> new IllegalStateException("Fairlead: this Clouddriver has no way to make " + credentials.getName()));
+        .orElseThrow(() -> new IllegalStateException("Fairlead: this Clouddriver has no supported constructor for " + credentials.getName()));
     Object factory = beans.getBeanProvider(maker.getParameterTypes()[1]).getIfAvailable();
     return factory == null ? null : account -> {
       try {

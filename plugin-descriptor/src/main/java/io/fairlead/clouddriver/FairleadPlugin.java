@@ -37,7 +37,7 @@ public class FairleadPlugin extends PrivilegedSpringPlugin {
     try {
       clouddriver = new Clouddriver(beans);
     } catch (ClassNotFoundException e) {
-      log.error("Fairlead: this Clouddriver has no Kubernetes provider ({}), the plugin does nothing", e.getMessage());
+      log.error("Fairlead: the plugin is disabled because this Clouddriver has no Kubernetes provider ({})", e.getMessage());
       add(beans, "fairleadHealthIndicator", Refused.class, () -> new Refused(List.of("this Clouddriver has no Kubernetes provider: " + e.getMessage())));
       return;
     }
@@ -45,13 +45,13 @@ public class FairleadPlugin extends PrivilegedSpringPlugin {
     List<String> obstacles = Preconditions.obstacles(environment);
     if (!obstacles.isEmpty()) {
       // Clouddriver goes on without agents: what it served before, it serves.
-      obstacles.forEach(obstacle -> log.error("Fairlead does nothing: {}", obstacle));
+      obstacles.forEach(obstacle -> log.error("Fairlead is disabled: {}", obstacle));
       add(beans, "fairleadHealthIndicator", Refused.class, () -> new Refused(obstacles));
       return;
     }
     Settings settings = Settings.read(environment);
     Bridge bridge = new Bridge(settings);
-    log.info("Fairlead {}: bridge {}, known by {}, state {}", pluginWrapper.getDescriptor().getVersion(),
+    log.info("Fairlead {}: bridge {}, credentials {}, state directory {}", pluginWrapper.getDescriptor().getVersion(),
         settings.bridge, settings.certificateFile == null ? settings.secretFile : settings.certificateFile,
         settings.stateDir);
 
@@ -81,7 +81,7 @@ public class FairleadPlugin extends PrivilegedSpringPlugin {
       @Override
       public Object postProcessAfterInitialization(Object bean, String name) {
         if (bean instanceof JobExecutor) {
-          log.info("Fairlead: commands of agents' accounts are taken from {} ({})", name, bean.getClass().getSimpleName());
+          log.info("Fairlead: intercepting commands for agent accounts from {} ({})", name, bean.getClass().getSimpleName());
           executor = new AgentJobExecutor((JobExecutor) bean, bridge, settings.commandTimeout, Bridge.SILENCE);
           return executor;
         }

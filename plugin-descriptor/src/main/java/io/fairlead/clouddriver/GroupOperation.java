@@ -129,7 +129,7 @@ final class GroupOperation implements AtomicOperation<Object> {
 
   private IllegalStateException bridgeFailure(String reason, IOException cause) {
     return new IllegalStateException("group " + group + ": " + reason + (recorded || mayHaveStarted
-        ? "; some clusters may have the change, see \"fairlead group show " + group + "\"" : "; nothing was changed"), cause);
+        ? "; some clusters may have been changed, see \"fairlead group show " + group + "\"" : "; nothing was changed"), cause);
   }
 
   /** Calls the bridge until a call ends with a plan request or a result. Any bridge continues the rollout. */
@@ -158,7 +158,7 @@ final class GroupOperation implements AtomicOperation<Object> {
         mayHaveStarted |= !(e instanceof Bridge.NotTaken);
         if (lost == 0) {
           lost = System.nanoTime();
-          log.warn("Fairlead: the rollout to group \"{}\" waits for the bridge: {}", group, e.getMessage());
+          log.warn("Fairlead: the rollout to group \"{}\" is waiting for the bridge: {}", group, e.getMessage());
           report("group " + group + ": waiting for the bridge: " + e.getMessage());
         }
         if (!recorded && e instanceof Bridge.Rejected || !awaitRetry(lost)) {
@@ -187,7 +187,7 @@ final class GroupOperation implements AtomicOperation<Object> {
       task.updateStatus(PHASE, line);
     } catch (RuntimeException e) {
       // The task's database is unavailable, which the rollout survives. The line can quote a Secret, so it is not logged.
-      log.warn("Fairlead: failed to add the progress of a rollout to its task's log: {}", e.getClass().getName());
+      log.warn("Fairlead: failed to add rollout progress to the task log: {}", e.getClass().getName());
     }
   }
 }

@@ -16,21 +16,22 @@ final class Preconditions {
     List<String> found = new ArrayList<>(Settings.obstacles(env));
     // Two plugins that both take the place of kubectl and of the account source would each undo what the other does.
     if (is(env, "spinnaker.extensibility.plugins.Armory.Kubesvc.enabled")) {
-      found.add("the plugin Armory.Kubesvc is active: set spinnaker.extensibility.plugins.Armory.Kubesvc.enabled to false (" + GUIDE + "#armory)");
+      found.add("the Armory.Kubesvc plugin is enabled; set spinnaker.extensibility.plugins.Armory.Kubesvc.enabled to false (" + GUIDE + "#armory)");
     }
     if (is(env, "armory.kubesvc.enabled")) {
-      found.add("the Scale Agent that is built into this Clouddriver is active: set armory.kubesvc.enabled to false (" + GUIDE + "#armory)");
+      found.add("the Armory Scale Agent built into this Clouddriver is enabled; set armory.kubesvc.enabled to false (" + GUIDE + "#armory)");
     }
     // The bridges write the tables of Clouddriver's SQL cache.
     if (!is(env, "sql.enabled") || "false".equals(env.getProperty("sql.cache.enabled", "false").trim())) {
-      found.add("Clouddriver's cache is not in SQL, and agents' inventory is written there: set sql.enabled and sql.cache.enabled to true with a MySQL database, "
-          + "and redis.cache.enabled to false (" + GUIDE + "#mysql)");
+      found.add("Fairlead requires Clouddriver's SQL cache on MySQL; "
+          + "set sql.enabled and sql.cache.enabled to true, and redis.cache.enabled to false (" + GUIDE + "#mysql)");
       return found;
     }
     String url = env.getProperty("sql.connectionPools.default.jdbcUrl", env.getProperty("sql.connection-pools.default.jdbc-url", ""));
     // What does not begin with jdbc: is a reference to a secret, which Clouddriver reads later.
     if (url.startsWith("jdbc:") && !url.startsWith("jdbc:mysql:") && !url.startsWith("jdbc:mariadb:") && !url.startsWith("jdbc:aws-wrapper:mysql:")) {
-      found.add("Clouddriver's database is not MySQL (sql.connectionPools.default.jdbcUrl begins with \"" + url.split("//", 2)[0] + "\"): bridges write MySQL's and MariaDB's dialect only ("
+      found.add("Clouddriver's database is not MySQL (sql.connectionPools.default.jdbcUrl begins with \"" + url.split("//", 2)[0] + "\"); "
+          + "the bridge supports only MySQL and MariaDB ("
           + GUIDE + "#mysql)");
     }
     return found;

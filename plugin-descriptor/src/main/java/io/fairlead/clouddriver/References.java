@@ -80,7 +80,7 @@ final class References {
       ObjectNode files = Bridge.JSON.createObjectNode();
       for (String path : wanted.getOrDefault(name, Set.of())) {
         if (directory == null) {
-          throw new IOException("the kubeconfig names the file " + path + ", but it comes from a secret, and such a one may name no files");
+          throw new IOException("the kubeconfig references the file " + path + ", but a kubeconfig that comes from a secret must not reference files");
         }
         files.put(path, content(directory.resolve(path)));
       }
@@ -125,7 +125,7 @@ final class References {
     String host = environment.apply("KUBERNETES_SERVICE_HOST");
     String port = environment.apply("KUBERNETES_SERVICE_PORT");
     if (host == null || port == null) {
-      throw new IOException("Clouddriver runs in no pod: KUBERNETES_SERVICE_HOST is not set");
+      throw new IOException("Clouddriver is not running in a pod (KUBERNETES_SERVICE_HOST is not set)");
     }
     ObjectNode config = Bridge.JSON.createObjectNode().put("apiVersion", "v1").put("kind", "Config").put("current-context", "pod");
     config.putArray("clusters").addObject().put("name", "pod").putObject("cluster")

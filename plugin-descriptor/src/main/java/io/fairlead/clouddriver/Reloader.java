@@ -57,7 +57,7 @@ final class Reloader implements SmartInitializingSingleton, DisposableBean, Runn
     AbstractCredentialsLoader<Credentials> loader = loaders.get();
     CredentialsParser<CredentialsDefinition, Credentials> parser = parsers.get();
     if (loader == null || parser == null) {
-      log.error("Fairlead: Clouddriver's Kubernetes provider is off (kubernetes.enabled): accounts of agents cannot be used");
+      log.error("Fairlead: agent accounts cannot be used because Clouddriver's Kubernetes provider is disabled (kubernetes.enabled)");
       return;
     }
     long seen = -1;
@@ -75,7 +75,7 @@ final class Reloader implements SmartInitializingSingleton, DisposableBean, Runn
       } catch (InterruptedException e) {
         return;
       } catch (Throwable e) { // an error too: nobody else would load accounts
-        log.error("Fairlead: accounts could not be reloaded, next try in {}s", RETRY.toSeconds(), e);
+        log.error("Fairlead: failed to reload accounts; retrying in {}s", RETRY.toSeconds(), e);
       }
     }
   }
@@ -88,9 +88,9 @@ final class Reloader implements SmartInitializingSingleton, DisposableBean, Runn
       try {
         loader.load();
         loaded = true;
-        log.info("Fairlead: Clouddriver loaded its accounts, {} are there", loader.getCredentialsRepository().getAll().size());
+        log.info("Fairlead: Clouddriver loaded {} accounts", loader.getCredentialsRepository().getAll().size());
       } catch (Throwable e) {
-        log.error("Fairlead: Clouddriver's loader gave up, accounts are saved one by one", e);
+        log.error("Fairlead: Clouddriver's account loader failed; saving accounts individually", e);
       }
     }
     Set<String> names = new HashSet<>();
@@ -117,15 +117,15 @@ final class Reloader implements SmartInitializingSingleton, DisposableBean, Runn
       Credentials credentials = parser.parse(account);
       if (credentials == null) {
         refused.add(name);
-        log.error("Fairlead: account \"{}\" is refused by Clouddriver as it is declared, the lines above say why", name);
+        log.error("Fairlead: Clouddriver rejected the definition of account \"{}\"; see the preceding log lines for the reason", name);
         return true;
       }
       loader.getCredentialsRepository().save(credentials);
       refused.remove(name);
-      log.info("Fairlead: account \"{}\" was saved by itself", name);
+      log.info("Fairlead: saved account \"{}\" individually", name);
       return true;
     } catch (Throwable e) {
-      log.error("Fairlead: account \"{}\" cannot be put into Clouddriver, next try in {}s: {}", name, RETRY.toSeconds(), e.toString());
+      log.error("Fairlead: failed to add account \"{}\" to Clouddriver; retrying in {}s: {}", name, RETRY.toSeconds(), e.toString());
       return false;
     }
   }

@@ -52,7 +52,7 @@ final class Rollouts {
     Field processor = ReflectionUtils.findField(controller.getClass(), "orchestrationProcessor");
     Field tasks = ReflectionUtils.findField(controller.getClass(), null, TaskRepository.class);
     if (processor == null || tasks == null || !processor.getType().isInterface()) {
-      log.error("Fairlead: {} is not as expected, so groups roll out one command at a time and do not notice canceled pipelines", controller.getClass());
+      log.error("Fairlead: unsupported implementation of {}; groups will roll out one command at a time and will not detect canceled pipelines", controller.getClass());
       return;
     }
     ReflectionUtils.makeAccessible(processor);
@@ -114,7 +114,7 @@ final class Rollouts {
         bridge.call("ReportTaskPolls", Map.of("tasks", tasks), REPORT_TIMEOUT);
       }
     } catch (IOException e) {
-      log.debug("Fairlead: failed to report Orca's polls; the rollouts pause until the next one", e);
+      log.debug("Fairlead: failed to report Orca's polls; rollouts pause until the next report", e);
     }
   }
 }

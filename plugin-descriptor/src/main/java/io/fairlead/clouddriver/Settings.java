@@ -70,7 +70,7 @@ final class Settings {
       try {
         Path.of(env.getProperty(PREFIX + name, "").trim());
       } catch (InvalidPathException e) {
-        return List.of(PREFIX + name + ": is no path here: " + e.getReason() + " (letters beyond ASCII need a locale in UTF-8)");
+        return List.of(PREFIX + name + ": invalid path: " + e.getReason() + " (non-ASCII characters require a UTF-8 locale)");
       }
     }
     String bridge = env.getProperty(PREFIX + "bridge", BRIDGE).trim();
@@ -82,16 +82,17 @@ final class Settings {
     }
     boolean https = "https".equalsIgnoreCase(address.getScheme());
     if (address.getHost() == null || !https && !"http".equalsIgnoreCase(address.getScheme())) {
-      return List.of(PREFIX + "bridge: \"" + bridge + "\" is no address; write " + BRIDGE + " for a bridge in the same pod, or https://HOST:9092");
+      return List.of(PREFIX + "bridge: \"" + bridge + "\" is not a valid address; use " + BRIDGE + " for a bridge in the same pod, or https://HOST:9092");
     }
     if (!https) {
-      return loopback(address.getHost()) ? List.of() : List.of(PREFIX + "bridge: \"" + bridge + "\" is not in this pod, and over a network only https is spoken, with certificates on both sides: "
-          + "write https://, set plugin.mutualTLS at the bridge, and certificateFile, keyFile and caFile here (" + Preconditions.IDENTITY + ")");
+      return loopback(address.getHost()) ? List.of() : List.of(PREFIX + "bridge: \"" + bridge + "\" is outside this pod and requires mutual TLS. "
+          + "Use https://, set plugin.mutualTLS on the bridge, and set certificateFile, keyFile, and caFile on the plugin (" + Preconditions.IDENTITY + ")");
     }
     List<String> found = new ArrayList<>();
     for (String name : List.of("certificateFile", "keyFile", "caFile")) {
       if (file(env, name) == null) {
-        found.add(PREFIX + name + ": is not set, and the bridge is called by https; \"fairlead plugin certificate\" makes the three files (" + Preconditions.IDENTITY + ")");
+        found.add(PREFIX + name + ": required when the bridge address uses https; "
+            + "run \"fairlead plugin certificate\" to create the certificate, key, and CA files (" + Preconditions.IDENTITY + ")");
       }
     }
     return found;
@@ -111,7 +112,7 @@ final class Settings {
       }
     } catch (NumberFormatException e) { // said below
     }
-    log.error("Fairlead: {} is \"{}\", a whole number from 1 to {} is needed; {} is used", key, value, most, otherwise);
+    log.error("Fairlead: {} is \"{}\" but must be an integer from 1 to {}; using {}", key, value, most, otherwise);
     return otherwise;
   }
 
@@ -130,6 +131,6 @@ final class Settings {
         }
       }
     }
-    unknown.forEach(name -> log.warn("Fairlead: {} is not a setting of this plugin and has no effect; known are {}", name, KEYS));
+    unknown.forEach(name -> log.warn("Fairlead: ignoring unknown setting {}; valid settings are {}", name, KEYS));
   }
 }

@@ -81,7 +81,7 @@ final class Storage implements SmartInitializingSingleton, DisposableBean, Runna
 
   /** Stands in for the repository bean. Its methods go by their names: {@code save} is of 1.29. */
   Object guard(Object repository) {
-    log.info("Fairlead: stored accounts are followed ({})", repository.getClass().getSimpleName());
+    log.info("Fairlead: watching stored accounts ({})", repository.getClass().getSimpleName());
     stored = name -> Clouddriver.storedAccount(repository, name);
     return Proxy.newProxyInstance(repository.getClass().getClassLoader(), ClassUtils.getAllInterfaces(repository), (proxy, method, arguments) -> {
       int count = arguments == null ? 0 : arguments.length;
@@ -159,10 +159,10 @@ final class Storage implements SmartInitializingSingleton, DisposableBean, Runna
       accounts.expectNot(name);
       String reason = answer.path("reason").asText();
       if (!reason.isEmpty()) {
-        log.warn("Fairlead: stored account \"{}\" is left to Clouddriver's own kubectl: {}", name, reason);
+        log.warn("Fairlead: stored account \"{}\" remains with the built-in Kubernetes provider: {}", name, reason);
       }
     } catch (IOException e) {
-      log.warn("Fairlead: the bridge has not heard that stored account \"{}\" has changed, its next look will show it: {}", name, e.getMessage());
+      log.warn("Fairlead: failed to notify the bridge that stored account \"{}\" changed; the next scan will detect the change: {}", name, e.getMessage());
     }
   }
 
@@ -181,7 +181,8 @@ final class Storage implements SmartInitializingSingleton, DisposableBean, Runna
       }
       if (sealed(definition)) {
         if (said.add(name)) {
-          log.warn("Fairlead: stored account \"{}\" is left out: its kubeconfig is sealed at the bridge, and agents do not serve it (\"fairlead account unseal {}\" puts it back)", name, name);
+          log.warn("Fairlead: skipping stored account \"{}\" because its kubeconfig is sealed in the bridge and no agent serves it "
+              + "(run \"fairlead account unseal {}\" to restore the kubeconfig)", name, name);
         }
         continue;
       }
@@ -233,7 +234,7 @@ final class Storage implements SmartInitializingSingleton, DisposableBean, Runna
       } catch (Throwable e) { // an error too: nobody else would tell the bridge
         if (!stopped && !problem.equals(String.valueOf(e.getMessage()))) {
           problem = String.valueOf(e.getMessage());
-          log.warn("Fairlead: the bridge could not be told which accounts Clouddriver has", e);
+          log.warn("Fairlead: failed to report Clouddriver's accounts to the bridge", e);
         }
       }
     }

@@ -26,7 +26,7 @@ final class Warnings {
     } catch (RuntimeException e) {
       // The task's store is away. The cluster was changed, and the operation must not count as failed for that.
       // Warnings can quote a Secret, and the exception can quote the warnings, so neither is logged.
-      log.warn("Fairlead: failed to add the warnings of a command to its task's log: {}", e.getClass().getName());
+      log.warn("Fairlead: failed to add command warnings to the task log: {}", e.getClass().getName());
     }
   }
 

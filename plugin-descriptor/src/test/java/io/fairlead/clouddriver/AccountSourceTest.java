@@ -133,7 +133,7 @@ class AccountSourceTest {
     bridge.lists.add(FakeBridge.list(false, "c"));
     eventually(() -> accounts.known().size() == 3);
     assertEquals("a b c", names(source));
-    assertTrue(accounts.problem().contains("does not know all accounts"));
+    assertTrue(accounts.problem().contains("has not loaded all accounts"));
     bridge.lists.add(FakeBridge.list(true, "c"));
     eventually(() -> names(source).equals("c"));
   }

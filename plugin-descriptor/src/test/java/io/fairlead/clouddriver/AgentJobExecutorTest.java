@@ -365,7 +365,7 @@ class AgentJobExecutorTest {
     bridge.execute = (request, out) -> FakeBridge.envelope(out, 2, "{\"error\":{\"code\":\"unauthenticated\",\"message\":\"wrong secret\"}}");
     JobResult<String> result = executor.runJob(request("agent://a", "apply"));
     assertTrue(result.isKilled());
-    assertEquals("error: account \"a\": the bridge refused: wrong secret (unauthenticated); the command was not started\n", result.getError());
+    assertEquals("error: account \"a\": the bridge rejected the request: wrong secret (unauthenticated); the command was not started\n", result.getError());
     bridge.status = 403;
     assertTrue(executor.runJob(request("agent://a", "apply")).isKilled());
   }
@@ -379,7 +379,7 @@ class AgentJobExecutorTest {
     assertEquals("", read.getOutput());
     JobResult<String> mutation = executor.runJob(request("agent://a", "--namespace=get", "-v", "9", "delete", "pod/get"));
     assertFalse(mutation.isKilled());
-    assertTrue(mutation.getError().contains("it may have changed the cluster"), mutation.getError());
+    assertTrue(mutation.getError().contains("the cluster may have been changed"), mutation.getError());
   }
 
   @Test
@@ -398,7 +398,7 @@ class AgentJobExecutorTest {
     JobResult<String> result = retryWithLongerTimeout(
         // The executor adds a grace period of 30 seconds to the command's timeout.
         timeout -> apply(timeout.minusSeconds(30), Duration.ofHours(1)),
-        (timeout, r) -> r.getError().contains("nothing was heard") || r.getError().contains("has not answered"));
+        (timeout, r) -> r.getError().contains("no data received") || r.getError().contains("did not respond within"));
     assertEquals(JobResult.Result.FAILURE, result.getResult());
     assertFalse(result.isKilled());
   }
@@ -424,11 +424,11 @@ class AgentJobExecutorTest {
       FakeBridge.envelope(out, 0, "{}");
       new CountDownLatch(1).await();
     };
-    assertUnknownAfterSilence(commandTimeout, "nothing was heard from the bridge");
+    assertUnknownAfterSilence(commandTimeout, "no data received from the bridge for");
     bridge.stop();
     int port = URI.create(bridge.settings().bridge).getPort();
     try (ServerSocket mute = new ServerSocket(port, 0, InetAddress.getLoopbackAddress())) {
-      assertUnknownAfterSilence(commandTimeout, mute.getLocalPort() + " has not answered");
+      assertUnknownAfterSilence(commandTimeout, mute.getLocalPort() + " did not respond within");
     }
   }
 
@@ -436,9 +436,9 @@ class AgentJobExecutorTest {
   private void assertUnknownAfterSilence(Duration commandTimeout, String reason) {
     JobResult<String> result = retryWithLongerTimeout(
         silence -> apply(commandTimeout, silence),
-        (silence, r) -> r.getError().contains(reason + " for " + silence.toSeconds() + "s"));
+        (silence, r) -> r.getError().contains(reason + " " + silence.toSeconds() + "s"));
     assertFalse(result.isKilled());
-    assertTrue(result.getError().contains("it may have changed the cluster"), result.getError());
+    assertTrue(result.getError().contains("the cluster may have been changed"), result.getError());
   }
 
   private JobResult<String> apply(Duration commandTimeout, Duration silence) {

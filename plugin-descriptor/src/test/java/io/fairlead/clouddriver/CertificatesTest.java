@@ -110,13 +110,13 @@ class CertificatesTest {
     Pair one = new Pair(dir, "one", "EC", "256", "127.0.0.1");
     Pair two = new Pair(dir, "two", "EC", "256", "127.0.0.1");
     byte[] nonsense = "nonsense".getBytes(StandardCharsets.US_ASCII);
-    refused("certificateFile: not certificates", nonsense, one.pkcs8(), one.crt());
-    refused("certificateFile: no certificate", new byte[0], one.pkcs8(), one.crt());
+    refused("certificateFile: invalid PEM certificates", nonsense, one.pkcs8(), one.crt());
+    refused("certificateFile: no PEM certificate", new byte[0], one.pkcs8(), one.crt());
     refused("caFile: no", one.crt(), one.pkcs8(), new byte[0]);
-    refused("keyFile: no private key", one.crt(), nonsense, one.crt());
-    refused("keyFile: the key is not that of certificateFile", one.crt(), two.pkcs8(), one.crt());
-    refused("keyFile: the private key is damaged", one.crt(), pem("PRIVATE KEY", "hunter2".getBytes(StandardCharsets.US_ASCII)), one.crt());
-    refused("keyFile: the private key is damaged", one.crt(), pem("EC PRIVATE KEY", "hunter2".getBytes(StandardCharsets.US_ASCII)), one.crt());
+    refused("keyFile: no PEM private key", one.crt(), nonsense, one.crt());
+    refused("keyFile: the private key does not match certificateFile", one.crt(), two.pkcs8(), one.crt());
+    refused("keyFile: the private key is corrupt", one.crt(), pem("PRIVATE KEY", "hunter2".getBytes(StandardCharsets.US_ASCII)), one.crt());
+    refused("keyFile: the private key is corrupt", one.crt(), pem("EC PRIVATE KEY", "hunter2".getBytes(StandardCharsets.US_ASCII)), one.crt());
     refused("keyFile: the key is encrypted", one.crt(), pem("ENCRYPTED PRIVATE KEY", "hunter2".getBytes(StandardCharsets.US_ASCII)), one.crt());
   }
 
@@ -136,7 +136,7 @@ class CertificatesTest {
     try (Listening bridge = new Listening(Certificates.context(server.crt(), server.pkcs8(), clients)); Listening other = new Listening(Certificates.context(elsewhere.crt(), elsewhere.pkcs8(), clients))) {
       // The state of a Secret's volume that is not there yet.
       Bridge plugin = new Bridge(settings(bridge));
-      notTaken("the certificates for the bridge at " + bridge.address() + " cannot be read", plugin);
+      notTaken("cannot read the certificates for the bridge at " + bridge.address(), plugin);
       save(first.crt(), first.pkcs8(), server.crt());
       assertEquals("first", who(plugin));
       // Renewed while it runs; half of a change, and one that makes no sense, leave the former in use.
@@ -150,9 +150,9 @@ class CertificatesTest {
 
       // The bridge is another one, or at another address than its certificate says.
       save(first.crt(), first.pkcs8(), first.crt());
-      notTaken("do not agree on TLS", new Bridge(settings(bridge)));
+      notTaken("TLS handshake with the bridge", new Bridge(settings(bridge)));
       save(first.crt(), first.pkcs8(), elsewhere.crt());
-      notTaken("is the host's name among plugin.tls.names?", new Bridge(settings(other)));
+      notTaken("the host name is listed in plugin.tls.names", new Bridge(settings(other)));
     }
   }
 

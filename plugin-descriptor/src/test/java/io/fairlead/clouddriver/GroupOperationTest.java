@@ -315,7 +315,7 @@ class GroupOperationTest {
   @Test
   void failsWithoutRetryIfTheBridgeRejectsTheRollout() {
     bridge.rollouts.addAll(List.of(FakeBridge.error("unavailable"), FakeBridge.error("unimplemented")));
-    assertEquals("group fleet: the bridge refused: no (unimplemented); nothing was changed", failureOf(this::deploy));
+    assertEquals("group fleet: the bridge rejected the request: no (unimplemented); nothing was changed", failureOf(this::deploy));
     assertEquals(2, rollouts().size());
   }
 
@@ -324,7 +324,7 @@ class GroupOperationTest {
   void doesNotClaimThatNothingChangedAfterABrokenStream() {
     bridge.rollouts.addAll(List.of(frames("{}"), FakeBridge.error("unauthenticated")));
     String failure = failureOf(this::deploy);
-    assertTrue(failure.endsWith("some clusters may have the change, see \"fairlead group show fleet\""), failure);
+    assertTrue(failure.endsWith("some clusters may have been changed, see \"fairlead group show fleet\""), failure);
   }
 
   @Test

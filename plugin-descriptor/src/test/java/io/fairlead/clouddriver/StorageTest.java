@@ -372,10 +372,10 @@ class StorageTest {
     hears(FakeBridge.captures("{\"stored\":[\"*\"],\"referring\":[\"take-a\",\"take-gone\",\"take-lost\"]}"), () -> accounts.capture().reports());
     JsonNode credentials = told().path("credentials");
     assertEquals("tokenFile: /etc/passwd", new String(credentials.get(0).path("kubeconfig").binaryValue()));
-    assertEquals("it is not stored any more", credentials.get(1).path("problem").asText());
+    assertEquals("the account is no longer stored", credentials.get(1).path("problem").asText());
     assertEquals("the vault is sealed", credentials.get(2).path("problem").asText());
     JsonNode refused = told().path("credentials").get(0);
-    assertTrue(refused.path("problem").asText().contains("may name no files") && !refused.has("kubeconfig"), refused.toString());
+    assertTrue(refused.path("problem").asText().contains("must not reference files") && !refused.has("kubeconfig"), refused.toString());
   }
 
   @Test
