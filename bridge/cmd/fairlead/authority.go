@@ -13,55 +13,64 @@ import (
 func authorityCommand(o *options) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "ca",
-		Short: "The bridges' own certificate authority, and how another one takes its place",
-		Long: "Another certificate authority takes the place of the one in use without an interruption, in three steps: prepare, replace, finish.\n" +
-			"It is about the one that bridges make by themselves; where agents.tls.certFile is set, docs/identity.md says how.",
+		Short: "Show or rotate the bridge certificate authority (CA)",
+		Long: `Show or rotate the CA that the bridges generate automatically. Rotation causes no downtime and has
+three steps: generate, activate, and retire.
+
+If agents.tls.certFile is set, you manage the CA yourself. See docs/identity.md.`,
 	}
 	for _, step := range []struct {
-		step, name, short string
-		show              func(io.Writer, *adminv1.ReplaceAuthorityResponse)
+		// step is the name in the API. It is also the released name of the command, which stays as a hidden command.
+		step, name, short, example string
+		show                       func(io.Writer, *adminv1.ReplaceAuthorityResponse)
 	}{
-		{"", "show", "Tell which is in use, which comes, and which are still believed", showAuthorities},
-		{"prepare", "prepare", "Make the one to come", showPrepared},
-		{"replace", "replace", "Have bridges use the one to come", showReplaced},
-		{"finish", "finish", "Forget the former one", showFinished},
+		{"", "show", "Show the active, next, and previous CAs", "Show the pins of all trusted CAs", showAuthorities},
+		{"prepare", "generate", "Generate the next CA", "Start a rotation and print the pins for agents", showPrepared},
+		{"replace", "activate", "Activate the next CA", "Switch CAs after every agent has both pins", showReplaced},
+		{"finish", "retire", "Stop trusting previous CAs", "Finish the rotation a day after activation", showFinished},
 	} {
+		run := func(c *cobra.Command, _ []string) error {
+			answer, err := ask(o, c, api.ReplaceAuthority, &adminv1.ReplaceAuthorityRequest{Step: step.step})
+			if err != nil {
+				return err
+			}
+			return o.print(c.OutOrStdout(), answer, func(w io.Writer) { step.show(w, answer) })
+		}
+		example := fmt.Sprintf("  # %s\n  fairlead ca %s", step.example, step.name)
 		c.AddCommand(&cobra.Command{
-			Use: step.name, Short: step.short, Args: arguments(0, 0),
-			RunE: func(c *cobra.Command, _ []string) error {
-				answer, err := ask(o, c, api.ReplaceAuthority, &adminv1.ReplaceAuthorityRequest{Step: step.step})
-				if err != nil {
-					return err
-				}
-				return o.print(c.OutOrStdout(), answer, func(w io.Writer) { step.show(w, answer) })
-			},
+			Use: step.name, Short: step.short, Example: example, Args: arguments(0, 0), RunE: run,
 		})
+		if step.step != "" {
+			c.AddCommand(&cobra.Command{
+				Use: step.step, Short: step.short, Example: example, Args: arguments(0, 0), RunE: run, Hidden: true,
+			})
+		}
 	}
 	return c
 }
 
 func showAuthorities(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
-	row(w, "in use", m.GetPin())
+	row(w, "Active CA", m.GetPin())
 	if m.GetNextPin() != "" {
-		row(w, "to come", m.GetNextPin())
+		row(w, "Next CA", m.GetNextPin())
 	}
 	if former := m.GetFormerPins(); len(former) > 0 {
-		row(w, "still believed", strings.Join(former, " "))
+		row(w, "Previous CA (still trusted)", strings.Join(former, " "))
 	}
 }
 
 func showPrepared(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
-	fmt.Fprintf(w, "Give every agent both pins (clouddriver.tls.pin, bridge.caPin of the chart):\n  %s\n"+
-		"and a Clouddriver that calls its bridge over a network this certificate too, in the plugin's caFile:\n%s"+
-		"Then: fairlead ca replace\n", pinsForAgents(m), m.GetNextCertificate())
+	fmt.Fprintf(w, "Configure both pins on every agent (clouddriver.tls.pin, or bridge.caPin in the Helm chart):\n  %s\n"+
+		"If Clouddriver connects to standalone bridges, add this certificate to the plugin's caFile:\n%s"+
+		"Then run: fairlead ca activate\n", pinsForAgents(m), m.GetNextCertificate())
 }
 
 func showReplaced(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
-	fmt.Fprintf(w, "Bridges show agents %s from now on. A day later: fairlead ca finish\n", m.GetPin())
+	fmt.Fprintf(w, "The bridges now use CA %s. Wait one day, then run: fairlead ca retire\n", m.GetPin())
 }
 
 func showFinished(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
-	fmt.Fprintf(w, "Every former one is forgotten. What agents need from now on: %s\n", pinsForAgents(m))
+	fmt.Fprintf(w, "Previous CAs are no longer trusted. Agents now need only: %s\n", pinsForAgents(m))
 }
 
 // pinsForAgents are those that agents have to know: without the one to come, the next step locks them out.
