@@ -16,18 +16,27 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-const adoptLong = `Says of each Kubernetes account that Clouddriver serves by itself whether agents can serve it, and moves them,
-some at a time, while pipelines run.
+const adoptLong = `Migrate accounts from Clouddriver's built-in Kubernetes provider to agents, in waves, while
+pipelines keep running. Without --apply or --rollback, show the plan: each account is ready, already
+migrated, or blocked. A blocked account is listed with the reason and the fix.
 
-  fairlead adopt                                 ready, here already, or blocked: why, and what to do
-  fairlead adopt --apply --accounts 'prod-*'     move a tenth, watch it for half a minute, move the next tenth
-  fairlead adopt --rollback --yes                take them back
+Clouddriver's configuration and stored accounts are not modified. While an agent serves an account,
+Clouddriver's definition is inactive, but changes to that definition are synced to the agent.
+A rollback reactivates the definition.
 
-Nothing in Clouddriver's configuration or storage is changed: its own entries rest while agents serve the
-accounts, are followed when they change, and are in force again when accounts are taken back. --apply stops at the
-first trouble: an account that is not usable in time, views that are not live, an operation that failed. The same
-command goes on where it was, also after Ctrl-C: what was moved has to be usable, and the last wave is watched again.
-To go on without an account that is not usable: fairlead account deactivate NAME.`
+--apply stops if an account is not usable in time, its cache is not live, or an operation on it
+fails. Run the same command again to resume, also after Ctrl-C. The command then checks that all
+migrated accounts are usable and monitors the last wave again. To continue without an unusable
+account, run "fairlead account deactivate NAME".`
+
+const adoptExample = `  # Show which accounts can be migrated
+  fairlead adopt
+
+  # Migrate production accounts 10% at a time, monitoring each wave for 30 seconds
+  fairlead adopt --apply --accounts 'prod-*'
+
+  # Return all adopted accounts to the built-in provider
+  fairlead adopt --rollback --yes`
 
 // adopting are the flags of "adopt".
 type adopting struct {
@@ -40,12 +49,13 @@ type adopting struct {
 func adoptCommand(o *options) *cobra.Command {
 	var a adopting
 	adopt := &cobra.Command{
-		Use:   "adopt [--apply | --rollback]",
-		Short: "Have agents serve the accounts that Clouddriver serves by itself, wave by wave, and back",
-		Long:  adoptLong,
+		Use:     "adopt [--apply | --rollback]",
+		Short:   "Migrate accounts from the built-in Kubernetes provider to agents",
+		Long:    adoptLong,
+		Example: adoptExample,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return fmt.Errorf("%q is too much; accounts are named by --accounts %s", args[0],
+				return fmt.Errorf("unexpected argument %q; use --accounts %s to select accounts", args[0],
 					shell.Word(strings.Join(args, ",")))
 			}
 			return nil
@@ -53,13 +63,13 @@ func adoptCommand(o *options) *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error { return a.run(o, c) },
 	}
 	flags := adopt.Flags()
-	flags.BoolVar(&a.apply, "apply", false, "move accounts")
-	flags.BoolVar(&a.rollback, "rollback", false, "take accounts back that were moved")
-	flags.BoolVar(&a.yes, "yes", false, "with --rollback: do it")
-	flags.StringSliceVar(&a.accounts, "accounts", []string{"*"}, "patterns of accounts, * for any characters")
-	flags.StringVar(&a.wave, "wave", "10%", "with --apply: how many accounts at a time, or which share of them")
-	flags.DurationVar(&a.wait, "wait", 2*time.Minute, "with --apply: how long a wave may take until it is usable")
-	flags.DurationVar(&a.watch, "watch", 30*time.Second, "with --apply: how long a wave has to go well before the next one")
+	flags.BoolVar(&a.apply, "apply", false, "migrate the accounts that are ready")
+	flags.BoolVar(&a.rollback, "rollback", false, "return migrated accounts to the built-in provider")
+	flags.BoolVar(&a.yes, "yes", false, "confirm --rollback")
+	flags.StringSliceVar(&a.accounts, "accounts", []string{"*"}, "account name patterns (* is a wildcard)")
+	flags.StringVar(&a.wave, "wave", "10%", "wave size for --apply, as a number or a percentage of accounts")
+	flags.DurationVar(&a.wait, "wait", 2*time.Minute, "how long --apply waits for a wave to become usable")
+	flags.DurationVar(&a.watch, "watch", 30*time.Second, "how long --apply monitors a wave before starting the next")
 	adopt.MarkFlagsMutuallyExclusive("apply", "rollback")
 	return adopt
 }
@@ -68,18 +78,18 @@ func adoptCommand(o *options) *cobra.Command {
 func (a *adopting) check(c *cobra.Command) error {
 	for _, flag := range []string{"wave", "wait", "watch"} {
 		if c.Flags().Changed(flag) && !a.apply {
-			return usage("--%s: is for --apply; --accounts says which accounts are meant", flag)
+			return usage("--%s can be used only with --apply; use --accounts to select accounts", flag)
 		}
 	}
 	switch err := identity.CheckPatterns(a.accounts); {
 	case err != nil:
 		return usage("--%v", err)
 	case a.wait < 0:
-		return usage("--wait: %s: want a time that is not negative (2m)", a.wait)
+		return usage("--wait must not be negative, got %s", a.wait)
 	case a.watch < 0:
-		return usage("--watch: %s: want a time that is not negative (30s)", a.watch)
+		return usage("--watch must not be negative, got %s", a.watch)
 	case a.rollback && !a.yes:
-		return usage("--rollback: Clouddriver's own kubectl has to reach these clusters again; say --yes to do it")
+		return usage("--rollback requires Clouddriver to have direct access to these clusters again; pass --yes to confirm")
 	}
 	_, err := portion(a.wave, 1)
 	return err
@@ -96,7 +106,7 @@ func (a *adopting) run(o *options, c *cobra.Command) error {
 	if a.rollback {
 		return a.takeBack(o, c, client)
 	}
-	o.doing = "asks Clouddriver for its accounts"
+	o.doing = "listing Clouddriver's accounts"
 	response, err := client.PlanMigration(c.Context(),
 		connect.NewRequest(&adminv1.PlanMigrationRequest{Scope: a.scope(0)}))
 	o.doing = ""
@@ -118,7 +128,7 @@ func portion(text string, all int) (uint32, error) {
 	number, share := strings.CutSuffix(strings.TrimSpace(text), "%")
 	n, err := strconv.ParseUint(strings.TrimSpace(number), 10, 31)
 	if err != nil || n == 0 || share && n > 100 {
-		return 0, usage("--wave: %q: want a number of accounts (25) or a share (10%%)", text)
+		return 0, usage("invalid --wave %q: expected a number of accounts (25) or a percentage (10%%)", text)
 	}
 	if share {
 		n = (uint64(all)*n + 99) / 100
@@ -129,10 +139,10 @@ func portion(text string, all int) (uint32, error) {
 func (a *adopting) showPlan(o *options, c *cobra.Command, plan *adminv1.PlanMigrationResponse) error {
 	err := o.print(c.OutOrStdout(), plan, func(w io.Writer) {
 		if len(plan.GetSteps()) > 0 {
-			row(w, "ACCOUNT", "PLAN", "NOW", "BECOMES")
+			row(w, "ACCOUNT", "PLAN", "CURRENT", "TARGET")
 		}
 		for _, s := range plan.GetSteps() {
-			row(w, s.GetAccount(), s.GetVerdict(), s.GetNow(), s.GetBecomes())
+			row(w, s.GetAccount(), verdictLabel(s.GetVerdict()), s.GetNow(), s.GetBecomes())
 		}
 	})
 	if err != nil {
@@ -146,17 +156,17 @@ func (a *adopting) showPlan(o *options, c *cobra.Command, plan *adminv1.PlanMigr
 	if !o.forPrograms() {
 		out := c.OutOrStdout()
 		if len(plan.GetSteps()) == 0 {
-			fmt.Fprintln(out, "Clouddriver has no such account by itself.")
+			fmt.Fprintln(out, "No matching accounts found in the built-in Kubernetes provider.")
 			return nil
 		}
-		fmt.Fprintf(out, "\n%d ready, %d here already, %d blocked.\n", counts["ready"], counts["here"], blocked)
+		fmt.Fprintf(out, "\n%d ready, %d already migrated, %d blocked.\n", counts["ready"], counts["here"], blocked)
 		obstacles(out, plan.GetSteps())
 		if counts["ready"] > 0 {
-			fmt.Fprintln(out, "\nTo move what is ready: "+a.command("--apply"))
+			fmt.Fprintln(out, "\nTo migrate the ready accounts: "+a.command("--apply"))
 		}
 	}
 	if blocked > 0 {
-		return &failure{exitFault, fmt.Sprintf("%d accounts are blocked; --apply leaves them as they are", blocked)}
+		return blockedFailure(blocked)
 	}
 	return nil
 }
@@ -180,7 +190,7 @@ func obstacles(w io.Writer, steps []*adminv1.MigrationStep) {
 	slices.SortStableFunc(order, func(a, b obstacle) int { return len(names[b]) - len(names[a]) })
 	for _, what := range order {
 		fmt.Fprintf(w, "\n%d blocked (%s): %s.\n", len(names[what]), few(names[what]), what.problem)
-		fmt.Fprintf(w, "  To do: %s.\n", what.fix)
+		fmt.Fprintf(w, "  Fix: %s.\n", what.fix)
 	}
 }
 
@@ -195,7 +205,7 @@ func (a *adopting) command(flags string) string {
 // resumable says of a command that was interrupted, or has lost its bridge, that it may be repeated.
 func resumable(o *options, err error) error {
 	if o.codeOf(err) == exitUnreachable {
-		return &failure{exitUnreachable, err.Error() + "\nWhat has begun goes on in the bridges, and so does the same command."}
+		return &failure{exitUnreachable, err.Error() + "\n" + resumeHelp}
 	}
 	return again(o, err)
 }

@@ -19,10 +19,10 @@ func TestAdoptSaysOfEachAccountOfClouddriverWhetherAgentsCanServeIt(t *testing.T
 	o.agent("eu")
 
 	o.types(exitFault, "adopt", "own-1 ready in Clouddriver's configuration dynamic, any zone",
-		"3 ready, 0 here already, 3 blocked.", "2 blocked (own-exec, own-exec-2):",
+		"3 ready, 0 already migrated, 3 blocked.", "2 blocked (own-exec, own-exec-2):",
 		"1 blocked (own-file): kubeconfigFile:")
 	o.types(0, "adopt --accounts own-1 -o json", `"verdict": "ready"`)
-	o.types(0, "adopt --accounts nobody", "Clouddriver has no such account")
+	o.types(0, "adopt --accounts nobody", "No matching accounts found")
 }
 
 func TestHowManyAccountsAWaveHas(t *testing.T) {
@@ -44,10 +44,10 @@ func TestHowManyAccountsAWaveHas(t *testing.T) {
 
 func TestAdoptRefusesFlagsThatItWouldNotFollow(t *testing.T) {
 	for args, want := range map[string]string{
-		"adopt --rollback --yes --wave 1":    "--wave: is for --apply",
+		"adopt --rollback --yes --wave 1":    "--wave can be used only with --apply",
 		"adopt --rollback":                   "--yes",
-		"adopt --watch 1m":                   "--watch: is for --apply",
-		"adopt --apply --wait -1s":           "--wait: -1s",
+		"adopt --watch 1m":                   "--watch can be used only with --apply",
+		"adopt --apply --wait -1s":           "--wait must not be negative, got -1s",
 		"adopt --rollback --yes --accounts=": "--accounts: at least one pattern",
 		"adopt --accounts prod/eu":           `--accounts: pattern "prod/eu"`,
 		"adopt --apply prod-eu":              "--accounts prod-eu",

@@ -29,7 +29,7 @@ func (a *adopting) takeBack(o *options, c *cobra.Command, client api) error {
 	began, back := time.Now(), 0
 	all := &adminv1.RollbackMigrationResponse{}
 	for part := range slices.Chunk(names, wave.BackAtOnce) {
-		o.doing = fmt.Sprintf("%d of %d taken back, %d on their way", back, len(names), len(part))
+		o.doing = fmt.Sprintf("%d of %d rolled back, %d in progress", back, len(names), len(part))
 		response, err := client.RollbackMigration(c.Context(),
 			connect.NewRequest(&adminv1.RollbackMigrationRequest{Accounts: part}))
 		if err != nil {
@@ -42,12 +42,12 @@ func (a *adopting) takeBack(o *options, c *cobra.Command, client api) error {
 		}
 		all.Results = append(all.Results, response.Msg.GetResults()...)
 		if len(names) > wave.BackAtOnce {
-			fmt.Fprintf(o.notes(c), "%d of %d taken back after %s.\n", back, len(names),
+			fmt.Fprintf(o.notes(c), "%d of %d rolled back after %s.\n", back, len(names),
 				time.Since(began).Round(time.Second))
 		}
 	}
 	if len(all.GetResults()) == 0 {
-		return &failure{exitNotFound, "no such account was moved by \"fairlead adopt\", or all are back already"}
+		return &failure{exitNotFound, "nothing to roll back: no matching account is currently migrated by \"fairlead adopt\""}
 	}
 	return tookBack(o, c, all)
 }

@@ -53,7 +53,7 @@ func (w *advance) usable(accounts []string, began time.Time) error {
 			return w.stopped(fmt.Sprintf("%d of %d accounts are not usable after %s", len(lacks), len(accounts), w.wait),
 				lacks)
 		}
-		w.says(fmt.Sprintf("%d of %d moved, %d on their way… %s", w.moved(), len(w.ready), len(lacks),
+		w.says(fmt.Sprintf("%d of %d migrated, %d pending… %s", w.moved(), len(w.ready), len(lacks),
 			time.Since(w.began).Round(time.Second)))
 		if err := w.pause(waveInterval); err != nil {
 			return err
@@ -70,10 +70,10 @@ func (w *advance) stopped(what string, lacks []lack) error {
 		fmt.Fprintf(&text, "  %s %s\n", line(l.account), l.reason)
 	}
 	if len(lacks) > most {
-		fmt.Fprintf(&text, "  and %d more: \"fairlead account list\" has all\n", len(lacks)-most)
+		fmt.Fprintf(&text, "  and %d more (see \"fairlead account list\")\n", len(lacks)-most)
 	}
-	return fmt.Errorf("%sMend that, or leave an account to Clouddriver (fairlead account deactivate %s); "+
-		"then the same command goes on.\nTo take all back: %s", &text, shell.Word(lacks[0].account),
+	return fmt.Errorf("%sFix the problem, or return the account to Clouddriver with \"fairlead account deactivate %s\".\n"+
+		"Then run the same command again to resume.\nTo roll back all accounts: %s", &text, shell.Word(lacks[0].account),
 		w.command("--rollback --yes"))
 }
 
@@ -100,17 +100,25 @@ func (w *advance) lacks(accounts []string) (lacks []lack, err error) {
 func lackOf(a *adminv1.Account) string {
 	switch {
 	case a == nil:
-		return "is not there any more: it was taken back, or deleted"
+		return "no longer exists: it was rolled back or removed"
 	case a.GetProblem() != "":
-		return fmt.Sprintf("is %s: %s", a.GetState(), line(a.GetProblem()))
+		return fmt.Sprintf("is %s: %s", connectionLabel(a), line(a.GetProblem()))
 	case a.GetState() != "connected":
-		return "is " + a.GetState()
+		return "is " + connectionLabel(a)
 	case len(a.GetKindsPending()) > 0:
-		return "is not cached whole yet: " + line(few(a.GetKindsPending()))
+		return "is not fully cached yet; pending kinds: " + line(few(a.GetKindsPending()))
 	case len(a.GetKindsLive()) == 0:
-		return "is not cached whole yet"
+		return "is not fully cached yet"
 	}
 	return ""
+}
+
+// connectionLabel returns the account's state as it is shown to users.
+func connectionLabel(a *adminv1.Account) string {
+	if a.GetState() == "stale" {
+		return "disconnected"
+	}
+	return a.GetState()
 }
 
 // well watches a wave: its accounts stay as they are, and what is done on them succeeds.
@@ -121,7 +129,7 @@ func (w *advance) well(accounts []string, began time.Time) error {
 		case err != nil:
 			return err
 		case len(lacks) > 0:
-			return w.stopped("it went wrong after the move", lacks)
+			return w.stopped("accounts became unhealthy after the migration", lacks)
 		}
 		seen, err := w.failed(accounts, began)
 		if err != nil {
@@ -131,7 +139,7 @@ func (w *advance) well(accounts []string, began time.Time) error {
 			w.operations += seen
 			return nil
 		}
-		w.says(fmt.Sprintf("%d of %d moved, %d are watched, %d operations on them… %s", w.moved(), len(w.ready),
+		w.says(fmt.Sprintf("%d of %d migrated, monitoring %d (operations: %d)… %s", w.moved(), len(w.ready),
 			len(accounts), seen, time.Since(w.began).Round(time.Second)))
 		if err := w.pause(min(lookInterval, time.Until(until))); err != nil {
 			return err
@@ -158,8 +166,8 @@ func (w *advance) failed(accounts []string, since time.Time) (seen int, err erro
 			}
 			seen++
 			if troubles[p.GetOutcome()] {
-				return 0, fmt.Errorf("account %s: %s of %s: %s: %s\n"+
-					"If that is its pipeline's own fault, the same command goes on.\nTo take all back: %s",
+				return 0, fmt.Errorf("account %s: %s of %s did not succeed (%s): %s\n"+
+					"If the failure is unrelated to the migration, run the same command again to resume.\nTo roll back all accounts: %s",
 					line(p.GetAccount()), line(p.GetVerb()), line(p.GetTarget()), p.GetOutcome(), line(p.GetReason()),
 					w.command("--rollback --yes"))
 			}

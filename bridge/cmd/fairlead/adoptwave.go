@@ -57,7 +57,7 @@ func (a *adopting) move(o *options, c *cobra.Command, client api, plan *adminv1.
 		return err
 	}
 	if trouble == nil && len(w.ready)+here == 0 {
-		return &failure{exitNotFound, "nothing was moved"}
+		return &failure{exitNotFound, "no accounts were migrated"}
 	}
 	return resumable(o, trouble)
 }
@@ -81,8 +81,8 @@ func (w *advance) run(size uint32) error {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(w.o.notes(w.c), "%d of %d: %d accounts usable and live after %s, well for %s.\n", w.moved(),
-			len(w.ready), count, usable.Round(100*time.Millisecond), w.watch)
+		fmt.Fprintf(w.o.notes(w.c), "%d of %d migrated: %s usable after %s, healthy for %s.\n", w.moved(),
+			len(w.ready), quantity(count, "account"), usable.Round(100*time.Millisecond), w.watch)
 	}
 	return nil
 }
@@ -96,8 +96,8 @@ func (w *advance) resume(size uint32) error {
 	if _, err := w.prove(w.open[:min(count, int(size))], time.Now()); err != nil {
 		return err
 	}
-	fmt.Fprintf(w.o.notes(w.c), "%d accounts that were moved before are usable, the last wave was well for %s.\n", count,
-		w.watch)
+	fmt.Fprintf(w.o.notes(w.c), "Resuming: %s already migrated and usable, last wave healthy for %s.\n",
+		quantity(count, "account"), w.watch)
 	return nil
 }
 
@@ -113,7 +113,7 @@ func (w *advance) look() error {
 		case state == "" || w.passed[a.GetAccount()]:
 		case state == dynamic.Deleting || state == dynamic.DeleteFailed:
 			w.open = nil
-			return fmt.Errorf("account %s is being taken back or deleted; when it is gone, the same command goes on",
+			return fmt.Errorf("account %s is being rolled back or removed; wait for that to finish, then run the same command again",
 				line(a.GetAccount()))
 		case state == dynamic.Inactive || state.Leaving():
 			w.resting = append(w.resting, a.GetAccount())
@@ -135,7 +135,8 @@ func (w *advance) apply(size uint32) error {
 	before := len(w.left)
 	for _, r := range response.Msg.GetResults() {
 		if w.left[r.GetAccount()] && !r.GetDone() {
-			return fmt.Errorf("account %s: %s; the same command goes on", line(r.GetAccount()), line(r.GetReason()))
+			return fmt.Errorf("account %s: %s; run the same command again to resume", line(r.GetAccount()),
+				line(r.GetReason()))
 		}
 		delete(w.left, r.GetAccount())
 	}
@@ -143,7 +144,7 @@ func (w *advance) apply(size uint32) error {
 	case response.Msg.GetLeft() == 0:
 		w.left = nil // what was not among the results is gone from Clouddriver
 	case len(w.left) == before:
-		return errors.New("no account could be moved; \"fairlead adopt\" says why")
+		return errors.New("no account could be migrated; run \"fairlead adopt\" to see why")
 	}
 	return nil
 }
@@ -164,20 +165,20 @@ func (w *advance) report(plan *adminv1.PlanMigrationResponse, here int) error {
 	if w.o.forPrograms() {
 		return w.o.print(out, w.results(plan), func(io.Writer) {})
 	}
-	fmt.Fprintf(out, "%d of %d accounts moved in %s, %d were here already, %d are blocked; %d operations on moved ones.\n",
+	fmt.Fprintf(out, "%d of %d accounts migrated in %s (%d already migrated, %d blocked). Operations observed: %d.\n",
 		w.moved(), len(w.ready), time.Since(w.began).Round(time.Second), here,
 		len(plan.GetSteps())-len(w.ready)-here, w.operations)
 	named := func(names []string, what string) {
 		if len(names) > 0 {
-			fmt.Fprintf(out, "%d accounts are %s: %s.\n", len(names), what,
+			fmt.Fprintf(out, "%s %s: %s.\n", quantity(len(names), "account"), what,
 				line(few(slices.Sorted(slices.Values(names)))))
 		}
 	}
-	named(w.open, "moved, and were not found well yet")
-	named(w.resting, "deactivated, and Clouddriver serves them")
+	named(w.open, "migrated but not yet verified")
+	named(w.resting, "deactivated and served by Clouddriver")
 	obstacles(out, plan.GetSteps())
 	if w.id != 0 {
-		fmt.Fprintf(out, "\nTo look at them: fairlead migrate armory --list --wave %d\nTo take them back: %s\n", w.id,
+		fmt.Fprintf(out, "\nTo list the accounts: fairlead migrate armory --list --wave %d\nTo roll back: %s\n", w.id,
 			w.command("--rollback --yes"))
 	}
 	return nil
@@ -190,15 +191,15 @@ func (w *advance) results(plan *adminv1.PlanMigrationResponse) *adminv1.ApplyMig
 		r := &adminv1.MigrationResult{Account: s.GetAccount()}
 		switch name := s.GetAccount(); {
 		case slices.Contains(w.open, name):
-			r.Reason = "it is moved, and was not found well yet"
+			r.Reason = "migrated but not yet verified"
 		case slices.Contains(w.resting, name):
-			r.Reason = "it is deactivated"
+			r.Reason = "the account is deactivated"
 		case w.passed[name] || s.GetVerdict() == "here":
 			r.Done = true
 		case s.GetProblem() != "":
-			r.Reason = s.GetProblem() + ". To do: " + s.GetFix()
+			r.Reason = s.GetProblem() + ". Fix: " + s.GetFix()
 		default:
-			r.Reason = "it is not moved yet"
+			r.Reason = "not migrated yet"
 		}
 		all.Results = append(all.Results, r)
 	}

@@ -118,7 +118,7 @@ func (a *adoption) interrupted(procedure, args string) string {
 	c.SetOut(&out)
 	c.SetArgs(strings.Fields(args))
 	if err := c.ExecuteContext(ctx); o.codeOf(err) != exitInterrupted ||
-		!strings.Contains(textOf(err), "the same command goes on") {
+		!strings.Contains(textOf(err), "Run the same command again to resume") {
 		a.t.Fatalf("fairlead %s: %v\n%s", args, err, &out)
 	}
 	return out.String()
@@ -128,26 +128,26 @@ func TestAnAdoptionThatWasInterruptedGoesOnWithTheWaveThatItWasWatching(t *testi
 	a := beginAdoption(t)
 	const apply = "adopt --apply --accounts own-* --wave 50% --watch 0s --wait 0s"
 	said := a.interrupted(adminv1connect.AdminServiceListOperationsProcedure, apply)
-	if !strings.Contains(said, "2 accounts are moved, and were not found well yet: own-1, own-2.") {
+	if !strings.Contains(said, "2 accounts migrated but not yet verified: own-1, own-2.") {
 		t.Errorf("at Ctrl-C it says\n%s", said)
 	}
 
 	// The wave went wrong while nobody watched: no other one follows it.
 	a.set(func() { a.behind = "own-2" })
-	a.types(exitFailed, apply, "0 of 2 accounts moved", "1 of 2 accounts are not usable",
-		"own-2 is not cached whole yet",
+	a.types(exitFailed, apply, "0 of 2 accounts migrated", "1 of 2 accounts are not usable",
+		"own-2 is not fully cached yet",
 		"fairlead account deactivate own-2", "fairlead adopt --rollback --yes --accounts 'own-*'")
-	a.types(0, "adopt --accounts own-*", "own-1 here in Clouddriver's configuration wave 1 has it",
-		"2 ready, 2 here already", "fairlead adopt --apply --accounts 'own-*'")
+	a.types(0, "adopt --accounts own-*", "own-1 migrated in Clouddriver's configuration migrated in wave 1",
+		"2 ready, 2 already migrated", "fairlead adopt --apply --accounts 'own-*'")
 
 	// Its share is of all accounts, as before.
 	a.types(0, "account deactivate own-2 --wait 0s")
-	a.types(0, apply, "1 accounts that were moved before are usable", "2 of 2: 2 accounts usable and live",
-		"2 of 2 accounts moved", "1 accounts are deactivated, and Clouddriver serves them: own-2.")
+	a.types(0, apply, "1 account already migrated and usable", "2 of 2 migrated: 2 accounts usable after",
+		"2 of 2 accounts migrated", "1 account deactivated and served by Clouddriver: own-2.")
 
 	// Without anything left to move, the last wave is looked at all the same.
 	a.set(func() { a.behind = "own-4" })
-	a.types(exitFailed, apply, "own-4 is not cached whole yet")
+	a.types(exitFailed, apply, "own-4 is not fully cached yet")
 	a.set(func() { a.behind = "" })
 	out, _, err := fairlead(t, strings.Fields(apply+" -o json")...)
 	var report struct{ Results []struct{ Done bool } }
@@ -161,7 +161,7 @@ func TestAnAdoptionThatWasInterruptedGoesOnWithTheWaveThatItWasWatching(t *testi
 	a.d.Exec(t, "INSERT INTO fairlead_wave (actor, patterns, created) VALUES "+
 		strings.Repeat(`,('somebody', '["x"]', 1)`, 250)[1:])
 	a.interrupted(adminv1connect.AdminServiceRollbackMigrationProcedure, "adopt --rollback --yes")
-	a.types(0, "adopt --rollback --yes", "own-1 taken back", "4 of 4 accounts are as they were before")
-	a.types(exitNotFound, "adopt --rollback --yes", "no such account was moved")
-	a.types(0, "adopt", "4 ready, 0 here already")
+	a.types(0, "adopt --rollback --yes", "own-1 rolled back", "4 of 4 accounts rolled back")
+	a.types(exitNotFound, "adopt --rollback --yes", "nothing to roll back")
+	a.types(0, "adopt", "4 ready, 0 already migrated")
 }

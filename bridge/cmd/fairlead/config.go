@@ -16,23 +16,31 @@ import (
 )
 
 func configCommand(o *options) *cobra.Command {
-	parent := &cobra.Command{Use: "config", Short: "Work with configuration"}
+	parent := &cobra.Command{Use: "config", Short: "Validate configuration files"}
 	var bridgeFile string
 	check := &cobra.Command{
 		Use:   "check [PROFILE...]",
-		Short: "Say what is wrong with a bridge's file, and what becomes of the settings of the Armory Scale Agent's plugin in profiles of Clouddriver",
-		Long: "Reads profiles of Clouddriver (clouddriver-local.yml, or a SpinnakerService) and says for each setting of the Armory Scale Agent's plugin (kubesvc, armory.kubesvc) where it moved,\n" +
-			"why it is obsolete, or why it cannot be had; with --bridge-config also a bridge's file. It talks to nobody. The exit code is 6 when something is refused,\n" +
-			"unknown or wrong.\n\nAn agent's file is checked by `fairlead-agent config check`.",
+		Short: "Validate a bridge configuration or the Armory settings in Clouddriver profiles",
+		Long: `Check the Armory Scale Agent plugin settings (kubesvc and armory.kubesvc) in Clouddriver profiles or
+a SpinnakerService manifest. Each setting is reported as moved, obsolete, unsupported, or unknown.
+With --bridge-config, also validate a bridge configuration.
+
+This command runs offline. It exits with code 6 if a setting is unsupported, unknown, or invalid.
+To validate an agent configuration, run "fairlead-agent config check".`,
+		Example: `  # Validate a bridge configuration
+  fairlead config check --bridge-config fairlead-bridge.yml
+
+  # Show the Fairlead equivalent of each Armory plugin setting
+  fairlead config check clouddriver-local.yml`,
 		Args: func(_ *cobra.Command, files []string) error {
 			if len(files) == 0 && bridgeFile == "" {
-				return fmt.Errorf("no file is named: write profiles of Clouddriver, or --bridge-config fairlead-bridge.yml")
+				return fmt.Errorf("no file to check: specify Clouddriver profiles or --bridge-config fairlead-bridge.yml")
 			}
 			return nil
 		},
 		RunE: func(c *cobra.Command, files []string) error { return o.checkConfig(c, bridgeFile, files) },
 	}
-	check.Flags().StringVar(&bridgeFile, "bridge-config", "", "a bridge's fairlead-bridge.yml")
+	check.Flags().StringVar(&bridgeFile, "bridge-config", "", "bridge configuration file to validate")
 	parent.AddCommand(check)
 	return parent
 }
@@ -53,11 +61,11 @@ func (o *options) checkConfig(c *cobra.Command, bridgeFile string, files []strin
 			add(bridgeFile, "doubtful", doubt)
 		}
 		if len(verdict.Problems)+len(verdict.Doubts) == 0 {
-			quiet = append(quiet, bridgeFile+"\tfine")
+			quiet = append(quiet, bridgeFile+"\tok")
 		}
 		if len(verdict.Unset) > 0 {
-			add(bridgeFile, "note", "the bridge's container has to set "+strings.Join(verdict.Unset, ", ")+
-				", as those of the install pages do")
+			add(bridgeFile, "note", "the bridge container must set "+strings.Join(verdict.Unset, ", ")+
+				" (the provided manifests already do)")
 		}
 	}
 	for _, file := range files {
@@ -73,7 +81,7 @@ func (o *options) checkConfig(c *cobra.Command, bridgeFile string, files []strin
 			return err
 		}
 		if len(found) == 0 {
-			quiet = append(quiet, file+"\tno setting of the Armory Scale Agent's plugin")
+			quiet = append(quiet, file+"\tno Armory Scale Agent plugin settings found")
 		}
 		for _, s := range found {
 			if s.Fate == settings.Refused || s.Fate == settings.Unknown {
@@ -87,16 +95,30 @@ func (o *options) checkConfig(c *cobra.Command, bridgeFile string, files []strin
 			fmt.Fprintln(w, line)
 		}
 		for _, f := range response.GetFindings() {
-			row(w, f.GetCheck(), f.GetLevel(), f.GetText())
+			row(w, f.GetCheck(), settingLabel(f.GetLevel()), f.GetText())
 		}
 	})
 	switch {
 	case err != nil || open == 0:
 		return err
 	case open == 1:
-		return &failure{exitFault, "1 setting is refused, unknown or wrong"}
+		return &failure{exitFault, "1 setting is unsupported, unknown, or invalid"}
 	}
-	return &failure{exitFault, fmt.Sprintf("%d settings are refused, unknown or wrong", open)}
+	return &failure{exitFault, fmt.Sprintf("%d settings are unsupported, unknown, or invalid", open)}
+}
+
+// settingLabel returns the level of a configuration finding as it is shown in tables. JSON output keeps the released
+// value.
+func settingLabel(level string) string {
+	switch level {
+	case "wrong":
+		return "error"
+	case "doubtful":
+		return "warning"
+	case string(settings.Refused):
+		return "unsupported"
+	}
+	return level
 }
 
 // otherFile says what a file is by its name when it is no profile of Clouddriver: as a profile it would have nothing
@@ -105,9 +127,9 @@ func otherFile(file string) string {
 	switch name := filepath.Base(file); {
 	case strings.HasPrefix(name, "armory-agent"), strings.HasPrefix(name, "fairlead-agent"),
 		strings.HasPrefix(name, "kubesvc"):
-		return ": this is an agent's file: `fairlead-agent config check --config " + file + "`"
+		return " is an agent configuration; check it with `fairlead-agent config check --config " + file + "`"
 	case strings.HasPrefix(name, "fairlead-bridge"):
-		return ": this is a bridge's file: `fairlead config check --bridge-config " + file + "`"
+		return " is a bridge configuration; check it with `fairlead config check --bridge-config " + file + "`"
 	}
 	return ""
 }

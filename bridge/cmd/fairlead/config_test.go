@@ -25,7 +25,7 @@ func TestConfigCheckGoesThroughAProfile(t *testing.T) {
 		return out.String(), err
 	}
 	out, err := check("armory:\n  kubesvc:\n    cluster: kubernetes\n    cache: {operationWaitMs: 60000, cacheKind: [x]}\n")
-	if err == nil || err.Error() != "1 setting is refused, unknown or wrong" {
+	if err == nil || err.Error() != "1 setting is unsupported, unknown, or invalid" {
 		t.Error(err)
 	}
 	for _, want := range []string{"clouddriver-local.yml:3", "obsolete", "operations.absentWait",
@@ -35,7 +35,7 @@ func TestConfigCheckGoesThroughAProfile(t *testing.T) {
 		}
 	}
 	if out, err := check("kubernetes: {enabled: true}\n"); err != nil ||
-		!strings.Contains(out, "no setting of the Armory Scale Agent's plugin") {
+		!strings.Contains(out, "no Armory Scale Agent plugin settings found") {
 		t.Error(out, err)
 	}
 }
@@ -64,12 +64,12 @@ func TestConfigCheckTakesABridgesFileWithoutTheVariablesOfItsContainer(t *testin
 		lines          []string
 	}{
 		"as installs have it": {"cache: {policies: [{accounts: ['*'], kinds: [pods, cm, lease, Foo.example.com]}]}", "",
-			[]string{"fine", "FAIRLEAD_KEY_FILE, FAIRLEAD_DATABASE_DSN"}},
+			[]string{"  ok", "FAIRLEAD_KEY_FILE, FAIRLEAD_DATABASE_DSN"}},
 		"a misspelt kind": {"cache: {policies: [{accounts: ['*'], kinds: [configMapp]}]}", "",
 			[]string{"did you mean configMap?", "FAIRLEAD_KEY_FILE"}},
-		"two mistakes": {"log: {level: loud, format: xml}", "2 settings are refused, unknown or wrong",
+		"two mistakes": {"log: {level: loud, format: xml}", "2 settings are unsupported, unknown, or invalid",
 			[]string{"log.level", "log.format", "FAIRLEAD_KEY_FILE"}},
-		"a misspelt key": {"cahce: {}", "1 setting is refused, unknown or wrong", []string{"did you mean cache?"}},
+		"a misspelt key": {"cahce: {}", "1 setting is unsupported, unknown, or invalid", []string{"did you mean cache?"}},
 	} {
 		file := filepath.Join(t.TempDir(), "fairlead-bridge.yml")
 		if err := os.WriteFile(file, []byte(c.content), 0o600); err != nil {

@@ -9,6 +9,7 @@ import (
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
+	"github.com/fairlead/fairlead/bridge/internal/wave"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -24,57 +25,74 @@ type migrating struct {
 	wait                 time.Duration
 }
 
-const migrateLong = `Moves accounts of the Armory agent plugin over, wave by wave, and back. Its tables (kubesvc_…) are read and never changed.
+const migrateLong = `Migrate accounts from the Armory Scale Agent in waves, or roll a wave back. Armory's kubesvc_*
+tables are read but never modified.
 
-  1. What would happen to some accounts; exit code 6 says that one is blocked, and the table says what to do:
-       fairlead migrate armory --plan --accounts 'team-a-*'
-  2. Move them, and wait until agents serve them. What is blocked stays; the same command goes on after Ctrl-C, and moves what was blocked then:
-       fairlead migrate armory --apply --accounts 'team-a-*'
-  3. Look at waves, and take one back: its accounts leave, and what they were before is in force again:
-       fairlead migrate armory --list
-       fairlead migrate armory --rollback --wave 3 --yes
+--plan shows what would happen to each account. It exits with code 6 if an account is blocked, and
+prints the fix. --apply migrates the accounts that are ready and waits until agents serve them. Run
+it again to resume after Ctrl-C, or to migrate accounts that are no longer blocked. --list shows the
+waves. --rollback restores a wave's accounts to their state before the migration.
 
-Accounts that the Armory Scale Agent has as dynamic ones become dynamic accounts here. Those of an agent's file come with that agent, once it is ours: its
-armory-agent.yml stays as it is. --agent-config armory-agent.yml tells of files whose agents were never connected; with --inline their kubeconfigs are read here, and the
-accounts are given to agents. --profile clouddriver-local.yml tells of Clouddriver's own accounts, and says what becomes of its kubesvc settings.
+Armory's dynamic accounts become Fairlead dynamic accounts. An account defined in armory-agent.yml
+migrates when you replace that agent with a Fairlead agent, which reads the file unchanged.
 
-While the Armory Scale Agent's plugin is still on, --apply --prepare gives accounts to agents without writing Clouddriver's cache: deploys can be tried (fairlead kubectl), and
-caching begins by itself once a Clouddriver runs without that plugin.`
+Use --agent-config to include agents that never connected. Add --inline to read their kubeconfigs
+from this machine and migrate their accounts as dynamic accounts. Use --profile to include
+Clouddriver's own accounts in the plan and to check its kubesvc settings.
+
+While the Armory plugin is still enabled, use --apply --prepare. Accounts are assigned to agents but
+not cached, so you can test deployments with "fairlead kubectl". Caching starts automatically once
+a Clouddriver runs without the Armory plugin.`
+
+const migrateExample = `  # Show the plan for one team's accounts
+  fairlead migrate armory --plan --accounts 'team-a-*'
+
+  # Migrate those accounts
+  fairlead migrate armory --apply --accounts 'team-a-*'
+
+  # Roll back wave 3
+  fairlead migrate armory --rollback --wave 3 --yes`
+
+const (
+	noArmoryAccounts = "No matching accounts found in the Armory Scale Agent's tables or in --agent-config files."
+	resumeHelp       = "Changes that already started continue on the bridges. Run the same command again to resume."
+)
 
 func migrateCommand(o *options) *cobra.Command {
-	parent := &cobra.Command{Use: "migrate", Short: "Move over from another product"}
+	parent := &cobra.Command{Use: "migrate", Short: "Migrate from the Armory Scale Agent"}
 	var m migrating
 	armory := &cobra.Command{
-		Use:   "armory --plan | --apply | --rollback | --list",
-		Short: "Move the Armory agent plugin's accounts over, wave by wave, and back",
-		Long:  migrateLong,
-		Args:  cobra.NoArgs,
-		RunE:  func(c *cobra.Command, _ []string) error { return m.run(o, c) },
+		Use:     "armory --plan | --apply | --rollback | --list",
+		Short:   "Migrate accounts from the Armory Scale Agent in waves",
+		Long:    migrateLong,
+		Example: migrateExample,
+		Args:    cobra.NoArgs,
+		RunE:    func(c *cobra.Command, _ []string) error { return m.run(o, c) },
 	}
 	flags := armory.Flags()
-	flags.BoolVar(&m.plan, "plan", false, "say what would happen, and do nothing")
-	flags.BoolVar(&m.apply, "apply", false, "move accounts")
-	flags.BoolVar(&m.rollback, "rollback", false, "take accounts back that were moved")
-	flags.BoolVar(&m.list, "list", false, "the waves, and how their accounts are")
+	flags.BoolVar(&m.plan, "plan", false, "show the migration plan without changing anything")
+	flags.BoolVar(&m.apply, "apply", false, "migrate the accounts that are ready")
+	flags.BoolVar(&m.rollback, "rollback", false, "roll back migrated accounts")
+	flags.BoolVar(&m.list, "list", false, "list waves and the status of their accounts")
 	flags.StringSliceVar(&m.scope.Accounts, "accounts", nil,
-		"patterns of accounts, * for any characters; with --plan: all, unless it says otherwise")
-	flags.Uint64Var(&m.wave, "wave", 0, "with --rollback and --list: this wave")
+		"account name patterns (* is a wildcard); --plan defaults to all accounts")
+	flags.Uint64Var(&m.wave, "wave", 0, "wave number for --rollback or --list")
 	flags.StringSliceVar(&m.agentFiles, "agent-config", nil,
-		"armory-agent.yml of agents whose accounts the database does not have")
+		"armory-agent.yml files with accounts that are not in the database")
 	flags.BoolVar(&m.inline, "inline", false,
-		"give the accounts of --agent-config to agents, with the kubeconfigs that lie here")
+		"migrate --agent-config accounts as dynamic accounts, using local kubeconfigs")
 	flags.StringVar(&m.kubeconfigs, "kubeconfigs", "",
-		"a directory of kubeconfigs, each named as its account: they are taken instead of those in kubesvc_accounts")
-	flags.StringSliceVar(&m.profiles, "profile", nil, "profiles of Clouddriver, or a SpinnakerService")
+		"directory of kubeconfigs, named by account, that override those in kubesvc_accounts")
+	flags.StringSliceVar(&m.profiles, "profile", nil, "Clouddriver profiles or a SpinnakerService manifest")
 	flags.StringToStringVar(&m.scope.Zones, "zone", nil,
-		"OLD=NEW: what a zone of the Armory Scale Agent is now; OLD= for any zone")
+		"rename an Armory zone as OLD=NEW (OLD= allows any zone)")
 	flags.BoolVar(&m.scope.Prepare, "prepare", false,
-		"with --plan and --apply, while the Armory Scale Agent's plugin is on: caching waits until it is off")
+		"defer caching until the Armory plugin is disabled (with --plan or --apply)")
 	flags.BoolVar(&m.scope.OldPluginOff, "old-plugin-off", false,
-		"the Armory Scale Agent's plugin is off, though no Clouddriver calls this bridge, and its tables were written within the last ten minutes")
-	flags.DurationVar(&m.wait, "wait", 2*time.Minute, "with --apply: how long to wait until accounts are usable")
-	flags.BoolVar(&m.force, "force", false, "with --rollback: also accounts that were changed since")
-	flags.BoolVar(&m.yes, "yes", false, "with --rollback: do it")
+		"assume that the Armory plugin is disabled, even if it wrote to its tables in the last 10 minutes")
+	flags.DurationVar(&m.wait, "wait", 2*time.Minute, "how long --apply waits for accounts to become usable")
+	flags.BoolVar(&m.force, "force", false, "also roll back accounts that changed after the migration")
+	flags.BoolVar(&m.yes, "yes", false, "confirm --rollback")
 	armory.MarkFlagsMutuallyExclusive("plan", "apply", "rollback", "list")
 	armory.MarkFlagsOneRequired("plan", "apply", "rollback", "list")
 	parent.AddCommand(armory, migrateValuesCommand())
@@ -84,13 +102,13 @@ func migrateCommand(o *options) *cobra.Command {
 func (m *migrating) run(o *options, c *cobra.Command) error {
 	switch {
 	case m.apply && len(m.scope.Accounts) == 0:
-		return usage("--accounts: say which ones; '*' for all")
+		return usage("--apply requires --accounts; use '*' for all accounts")
 	case m.rollback && m.wave == 0 && len(m.scope.Accounts) == 0:
-		return usage("--rollback: say which --wave (see --list), or which --accounts")
+		return usage("--rollback requires --wave (see --list) or --accounts")
 	case m.rollback && !m.yes:
-		return usage("--rollback: takes accounts out of Clouddriver that have no entry of their own there; say --yes to do it")
+		return usage("--rollback removes accounts from Spinnaker unless Clouddriver has its own definition of them; pass --yes to confirm")
 	case m.inline && len(m.agentFiles) == 0:
-		return usage("--inline: of which --agent-config?")
+		return usage("--inline requires --agent-config")
 	}
 	switch {
 	case m.plan:
@@ -145,31 +163,43 @@ func (m *migrating) showPlan(o *options, c *cobra.Command) error {
 	}
 	err = o.print(c.OutOrStdout(), answer, func(w io.Writer) { printPlan(w, answer, counts) })
 	if err == nil && counts["blocked"] > 0 {
-		err = &failure{exitFault, fmt.Sprintf("%d accounts are blocked; --apply leaves them as they are",
-			counts["blocked"])}
+		err = blockedFailure(counts["blocked"])
 	}
 	return err
 }
 
+// blockedFailure returns the error for a plan with n blocked accounts.
+func blockedFailure(n int) error {
+	return &failure{exitFault, quantity(n, "account") + " blocked; --apply skips blocked accounts"}
+}
+
+// verdictLabel returns a plan's verdict as it is shown in tables. JSON output keeps the released value.
+func verdictLabel(verdict string) string {
+	if verdict == "here" {
+		return "migrated"
+	}
+	return verdict
+}
+
 func printPlan(w io.Writer, plan *adminv1.PlanMigrationResponse, counts map[string]int) {
 	if len(plan.GetSteps()) == 0 {
-		fmt.Fprintln(w, "The Armory Scale Agent has no such account, and no file names one.")
+		fmt.Fprintln(w, noArmoryAccounts)
 	} else {
-		row(w, "ACCOUNT", "PLAN", "NOW", "BECOMES")
+		row(w, "ACCOUNT", "PLAN", "CURRENT", "TARGET")
 	}
 	notes := map[string][]string{}
 	for _, s := range plan.GetSteps() {
-		row(w, s.GetAccount(), s.GetVerdict(), s.GetNow(), s.GetBecomes())
+		row(w, s.GetAccount(), verdictLabel(s.GetVerdict()), s.GetNow(), s.GetBecomes())
 		for _, note := range s.GetNotes() {
 			notes[note] = append(notes[note], s.GetAccount())
 		}
 	}
 	if len(plan.GetSteps()) > 0 {
-		fmt.Fprintf(w, "\n%d ready, %d here already, %d blocked.\n", counts["ready"], counts["here"], counts["blocked"])
+		fmt.Fprintf(w, "\n%d ready, %d already migrated, %d blocked.\n", counts["ready"], counts["here"], counts["blocked"])
 	}
 	for _, s := range plan.GetSteps() {
 		if s.GetProblem() != "" {
-			fmt.Fprintf(w, "\n%s: %s.\n  To do: %s.\n", line(s.GetAccount()), line(s.GetProblem()), line(s.GetFix()))
+			fmt.Fprintf(w, "\n%s: %s.\n  Fix: %s.\n", line(s.GetAccount()), line(s.GetProblem()), line(s.GetFix()))
 		}
 	}
 	for _, s := range plan.GetSteps() { // in the order of accounts, each once
@@ -182,10 +212,10 @@ func printPlan(w io.Writer, plan *adminv1.PlanMigrationResponse, counts map[stri
 	}
 	if len(plan.GetSettings()) > 0 {
 		fmt.Fprintln(w)
-		row(w, "SETTING", "FATE", "WHERE")
+		row(w, "SETTING", "STATUS", "DETAILS")
 	}
 	for _, f := range plan.GetSettings() {
-		row(w, f.GetCheck(), f.GetLevel(), f.GetText())
+		row(w, f.GetCheck(), settingLabel(f.GetLevel()), f.GetText())
 	}
 }
 
@@ -216,7 +246,7 @@ func (m *migrating) takeBack(o *options, c *cobra.Command) error {
 	}
 	if len(response.Msg.GetResults()) == 0 {
 		return &failure{exitNotFound,
-			"no wave holds such accounts (any more); \"fairlead migrate armory --list\" shows what was moved"}
+			"nothing to roll back: no wave contains a matching account; run \"fairlead migrate armory --list\" to see the waves"}
 	}
 	return tookBack(o, c, response.Msg)
 }
@@ -233,12 +263,13 @@ func tookBack(o *options, c *cobra.Command, response *adminv1.RollbackMigrationR
 	err := o.print(c.OutOrStdout(), response, func(w io.Writer) {
 		row(w, "ACCOUNT", "RESULT", "REASON")
 		for _, r := range list {
-			row(w, r.GetAccount(), map[bool]string{true: "taken back", false: "left"}[r.GetDone()], r.GetReason())
+			row(w, r.GetAccount(), map[bool]string{true: standsBack, false: "not rolled back"}[r.GetDone()],
+				r.GetReason())
 		}
-		fmt.Fprintf(w, "\n%d of %d accounts are as they were before.\n", len(list)-left, len(list))
+		fmt.Fprintf(w, "\n%d of %d accounts rolled back.\n", len(list)-left, len(list))
 	})
 	if err == nil && left > 0 {
-		err = fmt.Errorf("%d of %d accounts were not taken back", left, len(list))
+		err = fmt.Errorf("%d of %d accounts were not rolled back", left, len(list))
 	}
 	return err
 }
@@ -246,8 +277,7 @@ func tookBack(o *options, c *cobra.Command, response *adminv1.RollbackMigrationR
 // again says of an interrupted command that it may be repeated.
 func again(o *options, err error) error {
 	if err != nil && o.codeOf(err) == exitInterrupted {
-		return &failure{exitInterrupted,
-			"interrupted: what has begun goes on in the bridges, and the same command goes on where it was"}
+		return &failure{exitInterrupted, "interrupted\n" + resumeHelp}
 	}
 	return err
 }
@@ -267,7 +297,7 @@ func (m *migrating) listWaves(o *options, c *cobra.Command) error {
 	}
 	waves := response.Msg.GetWaves()
 	if m.wave != 0 && len(waves) == 0 {
-		return &failure{exitNotFound, fmt.Sprintf("there is no wave %d", m.wave)}
+		return &failure{exitNotFound, fmt.Sprintf("wave %d not found", m.wave)}
 	}
 	return o.print(c.OutOrStdout(), response.Msg, func(w io.Writer) {
 		if m.wave != 0 {
@@ -280,20 +310,29 @@ func (m *migrating) listWaves(o *options, c *cobra.Command) error {
 
 func printWaves(w io.Writer, waves []*adminv1.Wave, now time.Time) {
 	if len(waves) == 0 {
-		fmt.Fprintln(w, "Nothing was moved yet; \"fairlead migrate armory --plan\" shows what could be.")
+		fmt.Fprintln(w, "No waves found. Run \"fairlead migrate armory --plan\" to see which accounts can be migrated.")
 		return
 	}
-	row(w, "WAVE", "BEGUN", "BY", "ACCOUNTS", "MOVED", "USABLE", "NOT YET", "TAKEN BACK")
+	row(w, "WAVE", "STARTED", "USER", "PATTERNS", "ACCOUNTS", "USABLE", "NOT READY", "ROLLED BACK")
 	for _, wave := range waves {
 		n := counted(wave.GetAccounts())
 		row(w, fmt.Sprint(wave.GetWave()), ago(wave.GetCreated(), now), wave.GetActor(),
-			strings.Join(wave.GetAccountsAsked(), ","), fmt.Sprint(len(wave.GetAccounts())),
+			wavePatterns(wave), fmt.Sprint(len(wave.GetAccounts())),
 			fmt.Sprint(n.usable+n.stored), fmt.Sprint(n.failed+n.waiting), fmt.Sprint(n.back))
 	}
 }
 
+// wavePatterns returns the account patterns of a wave, and marks the waves of "fairlead adopt".
+func wavePatterns(w *adminv1.Wave) string {
+	patterns := w.GetAccountsAsked()
+	if len(patterns) > 0 && patterns[0] == wave.OfClouddriver {
+		return strings.Join(patterns[1:], ",") + " (adopt)"
+	}
+	return strings.Join(patterns, ",")
+}
+
 func printWave(w io.Writer, wave *adminv1.Wave) {
-	row(w, "ACCOUNT", "RESULT", "STATE", "AT", "REASON")
+	row(w, "ACCOUNT", "RESULT", "STATE", "LOCATION", "REASON")
 	for _, a := range wave.GetAccounts() {
 		result, reason := stands(a)
 		row(w, a.GetAccount(), result, a.GetState(), a.GetPlace(), reason)

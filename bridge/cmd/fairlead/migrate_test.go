@@ -130,19 +130,20 @@ func TestAWaveIsPlannedMovedAndTakenBackAndTheOldTablesStayAsTheyAre(t *testing.
 	o.types(exitFault, "migrate armory --plan --accounts team-a-1", "no agent is connected")
 	o.agent("eu")
 	// team-a-3 was served by nobody
-	o.types(exitFault, "migrate armory --plan --accounts team-a-*", "the Armory Scale Agent's plugin still runs", "--prepare",
-		"1 ready, 0 here already, 4 blocked")
+	o.types(exitFault, "migrate armory --plan --accounts team-a-*", "the Armory Scale Agent plugin is still running", "--prepare",
+		"1 ready, 0 already migrated, 4 blocked")
 	o.types(exitFault, "migrate armory --plan --old-plugin-off",
-		"team-a-1 ready dynamic, agent old-1, zone eu dynamic, zone eu", "team-a-own blocked its agent's file",
+		"team-a-1 ready dynamic, agent old-1, zone eu dynamic, zone eu", "team-a-own blocked agent configuration",
 		"exec: ",
-		"team-b-1 blocked", `--zone us=NEW`, "3 ready, 0 here already, 4 blocked")
-	o.types(0, "migrate armory --list", "Nothing was moved yet")
+		"team-b-1 blocked", `--zone us=NEW`, "3 ready, 0 already migrated, 4 blocked")
+	o.types(0, "migrate armory --list", "No waves found")
 
 	// A wave with half failures.
 	o.types(exitFailed, "migrate armory --apply --old-plugin-off --accounts team-a-* --wait 1m",
 		"team-a-1 usable zone eu", "team-a-2 usable", "team-a-3 stored", "team-a-own blocked", "team-a-exec blocked",
 		"Wave 1: 2 usable, 1 stored, 0 failed")
-	o.types(0, "migrate armory --apply --old-plugin-off --accounts team-a-1", "team-a-1 here", "wave 1 has it")
+	o.types(0, "migrate armory --apply --old-plugin-off --accounts team-a-1", "team-a-1 migrated",
+		"migrated in wave 1")
 	// again: nothing new
 	o.types(exitFailed, "migrate armory --apply --old-plugin-off --accounts team-a-* --wait 1m", "Wave 1: 2 usable")
 	o.types(0, "account dynamic", "team-a-3 INACTIVE")
@@ -151,20 +152,20 @@ func TestAWaveIsPlannedMovedAndTakenBackAndTheOldTablesStayAsTheyAre(t *testing.
 		"team-b-1 usable zone us2", "team-b-sick failed", "Unauthorized", "Wave 2: 1 usable, 0 stored, 1 failed")
 	o.types(0, "migrate armory --list", "2 ", "team-b-* 2 1 1 0", "team-a-* 3 3 0 0")
 	o.types(0, "migrate armory --list --wave 2", "team-b-sick failed FAILED")
-	o.types(exitNotFound, "migrate armory --list --wave 9", "there is no wave 9")
+	o.types(exitNotFound, "migrate armory --list --wave 9", "wave 9 not found")
 
 	// What was changed since is left to a person; what was deleted since is back already.
-	o.types(exitUsage, "migrate armory --rollback --wave 1", "say --yes")
+	o.types(exitUsage, "migrate armory --rollback --wave 1", "pass --yes")
 	if code, said := o.Ask("PUT", "/v1/accounts/team-a-2",
 		`{"name":"team-a-2","namespaces":["shop"],"kubeconfigContents":`+asJSON(t, oldKubeconfig)+`}`); code != 200 {
 		t.Fatal(code, said)
 	}
 	o.types(0, "account delete team-a-3 --yes", "gone")
-	o.types(exitFailed, "migrate armory --rollback --wave 1 --yes", "team-a-1 taken back",
-		"team-a-2 left it was changed since", "team-a-3 taken back", "2 of 3 accounts")
-	o.types(0, "migrate armory --rollback --accounts team-a-* --force --yes", "team-a-2 taken back", "1 of 1 accounts")
-	o.types(exitNotFound, "migrate armory --rollback --wave 1 --yes", "no wave holds")
-	o.types(0, "migrate armory --rollback --wave 2 --yes", "2 of 2 accounts are as they were")
+	o.types(exitFailed, "migrate armory --rollback --wave 1 --yes", "team-a-1 rolled back",
+		"team-a-2 not rolled back the account was modified after the migration", "team-a-3 rolled back", "2 of 3 accounts")
+	o.types(0, "migrate armory --rollback --accounts team-a-* --force --yes", "team-a-2 rolled back", "1 of 1 accounts")
+	o.types(exitNotFound, "migrate armory --rollback --wave 1 --yes", "no wave contains a matching account")
+	o.types(0, "migrate armory --rollback --wave 2 --yes", "2 of 2 accounts rolled back")
 	o.types(0, "account dynamic", "There is no such account")
 	o.types(0, "migrate armory --list", "team-a-* 3 0 0 3")
 	// And forth again: a wave of its own.
@@ -182,8 +183,8 @@ func TestAWaveIsPlannedMovedAndTakenBackAndTheOldTablesStayAsTheyAre(t *testing.
 	o.d.Exec(t, "ALTER TABLE kubesvc_accounts CHANGE definition def blob, MODIFY dynamic varchar(5), DROP zone_id")
 	o.d.Exec(t, "UPDATE kubesvc_accounts SET dynamic = 'true'")
 	o.d.Exec(t, "DROP TABLE kubesvc_assignments")
-	o.types(exitFault, "migrate armory --plan --accounts team-a-exec", "its definition in kubesvc_accounts is empty",
-		"kubesvc_accounts lacks the columns definition, zone_id; and has columns that are not understood: def")
+	o.types(exitFault, "migrate armory --plan --accounts team-a-exec", "the account definition in kubesvc_accounts is empty",
+		"kubesvc_accounts is missing the columns definition, zone_id; and has the unrecognized columns def")
 }
 
 func TestWhatWasPreparedIsServedWithoutBeingCachedUntilItIsApplied(t *testing.T) {
@@ -197,16 +198,16 @@ func TestWhatWasPreparedIsServedWithoutBeingCachedUntilItIsApplied(t *testing.T)
 		t.Errorf("its caching is attached %d times", n)
 	}
 	// kubesvc tables were written
-	o.types(exitFailed, "migrate armory --apply --accounts prod", "prod prepared", "still runs")
+	o.types(exitFailed, "migrate armory --apply --accounts prod", "prod prepared", "is still running")
 	o.types(0, "migrate armory --apply --old-plugin-off --accounts prod --wait 1m", "prod usable")
 	o.Until("its caching is attached", func() bool { return attached() == 1 })
-	o.types(0, "migrate armory --rollback --wave 1 --yes", "prod taken back")
+	o.types(0, "migrate armory --rollback --wave 1 --yes", "prod rolled back")
 	if n := o.d.Count(t, "fairlead_pause", "TRUE"); n != 0 {
 		t.Errorf("%d accounts are paused", n)
 	}
 	// Taken back while it is prepared: nothing keeps its caching the next time.
 	o.types(0, "migrate armory --apply --prepare --accounts prod --wait 1m", "prod prepared")
-	o.types(0, "migrate armory --rollback --wave 2 --yes", "prod taken back")
+	o.types(0, "migrate armory --rollback --wave 2 --yes", "prod rolled back")
 	if n := o.d.Count(t, "fairlead_pause", "TRUE"); n != 0 {
 		t.Errorf("%d accounts are paused", n)
 	}
@@ -288,7 +289,7 @@ func TestFilesTellOfAccountsThatTheDatabaseDoesNotHave(t *testing.T) {
 		"kubernetes:\n  accounts:\n  - name: filed\nkubesvc:\n  cluster: kubernetes\n  cache: {operationWaitMs: 60000}\n")
 	o.types(exitFault, "migrate armory --plan --agent-config "+agent+" --profile "+profile, "filed blocked",
 		"in Clouddriver's configuration", "own blocked", "0 ready", "operationWaitMs moved",
-		"Clouddriver's own entry of that name is not used")
+		"Clouddriver's own definition of the account is inactive")
 	o.types(exitFault, "migrate armory --plan --inline --agent-config "+agent, "filed ready", "own blocked",
 		"lost blocked", "no such file", "1 ready")
 	o.types(0, "migrate armory --apply --inline --accounts filed --wait 1m --agent-config "+agent,
@@ -297,7 +298,7 @@ func TestFilesTellOfAccountsThatTheDatabaseDoesNotHave(t *testing.T) {
 		t.Errorf("its settings are lost: %s", said)
 	}
 	o.types(exitUsage, "migrate armory --plan --agent-config /nowhere", "--agent-config")
-	o.types(exitUsage, "migrate armory --plan --profile "+agent, "this is an agent's file")
+	o.types(exitUsage, "migrate armory --plan --profile "+agent, "is an agent configuration")
 	o.types(exitUsage, "migrate armory --apply", "--accounts")
 	o.types(exitUsage, "migrate armory --plan --accounts a,b!", "pattern")
 }

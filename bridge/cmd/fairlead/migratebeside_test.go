@@ -60,7 +60,7 @@ func TestAccountsThatNameASecretMoveWithTheirSettings(t *testing.T) {
 	if _, said := o.Get("/v1/accounts/named"); !strings.Contains(said, "ops") {
 		t.Errorf("its permissions are lost: %s", said)
 	}
-	o.types(0, "migrate armory --plan --prepare", "2 here already")
+	o.types(0, "migrate armory --plan --prepare", "2 already migrated")
 	if n := o.d.Count(t, "fairlead_audit", "detail LIKE '%s3cret%' OR target LIKE '%s3cret%'"); n != 0 {
 		t.Error("the trail shows a credential")
 	}
@@ -77,18 +77,18 @@ func TestPreparingAgainTellsWhatHasChangedInTheOldTable(t *testing.T) {
 		base64.StdEncoding.EncodeToString([]byte(oldKubeconfig))+`"}' WHERE name = 'changed'`)
 	o.d.Exec(t, `DELETE FROM kubesvc_accounts WHERE name = 'deleted'`)
 	o.d.Exec(t, `UPDATE kubesvc_accounts SET status = 'INACTIVE' WHERE name = 'idle'`)
-	o.types(exitFault, "migrate armory --plan --prepare", "1 here already, 3 blocked", "has other settings",
-		"does not have it", "is INACTIVE", "--rollback --accounts deleted --yes")
+	o.types(exitFault, "migrate armory --plan --prepare", "1 already migrated, 3 blocked", "settings have changed",
+		"is not in kubesvc_accounts", "is now INACTIVE", "--rollback --accounts deleted --yes")
 	o.types(exitFailed, prepare+"*", "3 of 4 accounts")
 
 	o.types(0, "migrate armory --rollback --accounts changed,deleted,idle --yes", "3 of 3")
 	o.types(0, prepare+"changed", "changed prepared", "Wave 2")
-	o.types(0, prepare+"*", "changed here - wave 2 has it", "idle stored", "Wave 1") // not "taken back"
-	o.types(0, "migrate armory --plan --prepare", "3 here already, 0 blocked")
+	o.types(0, prepare+"*", "changed migrated - migrated in wave 2", "idle stored", "Wave 1") // not "rolled back"
+	o.types(0, "migrate armory --plan --prepare", "3 already migrated, 0 blocked")
 	if _, said := o.Get("/v1/accounts/changed"); !strings.Contains(said, "shop") {
 		t.Errorf("the change has not come: %s", said)
 	}
-	o.types(0, "migrate armory --apply --old-plugin-off --wait 1m --accounts *", "changed here - wave 2 has it",
+	o.types(0, "migrate armory --apply --old-plugin-off --wait 1m --accounts *", "changed migrated - migrated in wave 2",
 		"same usable")
 }
 

@@ -28,7 +28,7 @@ func agentEntries(file string, inline bool) ([]*adminv1.MigrationEntry, error) {
 		} `yaml:"kubernetes"`
 	}
 	if err := yaml.Unmarshal(content, &parsed); err != nil {
-		return nil, &failure{exitUsage, fmt.Sprintf("--agent-config: %s is no agent's file: %v", file, err)}
+		return nil, &failure{exitUsage, fmt.Sprintf("--agent-config: %s is not a valid agent configuration: %v", file, err)}
 	}
 	var entries []*adminv1.MigrationEntry
 	for i, account := range parsed.Kubernetes.Accounts {
@@ -56,7 +56,7 @@ func inlined(account map[string]any) (definition, problem string) {
 		file, _ = account["kubeConfigFile"].(string)
 	}
 	if file == "" {
-		return "", "kubeconfigFile: missing, so that there is no kubeconfig to give to agents"
+		return "", "kubeconfigFile is not set, so there is no kubeconfig to send to agents"
 	}
 	content, err := textfile.Read(file)
 	if err != nil {
@@ -68,7 +68,7 @@ func inlined(account map[string]any) (definition, problem string) {
 	account["kubeconfigContents"] = string(content)
 	text, err := json.Marshal(account)
 	if err != nil {
-		return "", "cannot be written as JSON: a key of it is no text"
+		return "", "the account cannot be converted to JSON because one of its keys is not a string"
 	}
 	return string(text), ""
 }
@@ -94,7 +94,7 @@ func kubeconfigsIn(dir string, patterns []string) (map[string]string, error) {
 			return nil, usage("--kubeconfigs: %v", err)
 		}
 		if len(content) == 0 {
-			return nil, usage("--kubeconfigs: %s is empty; write the account's kubeconfig into it, or remove it", path)
+			return nil, usage("--kubeconfigs: %s is empty; add the account's kubeconfig or delete the file", path)
 		}
 		found[file.Name()] = string(content)
 	}

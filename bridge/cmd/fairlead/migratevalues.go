@@ -10,21 +10,22 @@ import (
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 
-const valuesLong = `Reads the values that the Armory Scale Agent was installed with (chart agent-k8s-full), and prints
-values for the chart fairlead-agent. Comments in them say what has to be added, and what has no
-counterpart; what needs a decision is on standard error, too. It talks to nobody.
+const valuesLong = `Convert the Helm values of the Armory Scale Agent (chart agent-k8s-full) to values for the
+fairlead-agent chart. Pass - as FILE to read standard input. This command runs offline.
 
-    helm get values armory-agent -n spinnaker -o yaml | fairlead migrate values - >values.yaml
-
-A file that was given by --set-file agentyml=FILE is in them.`
+Comments in the output list the values that you must add and the values that have no equivalent.
+Values that need a decision are also reported on standard error. The output of "helm get values"
+includes any file that was passed with --set-file agentyml=FILE.`
 
 // migrateValuesCommand is "migrate values".
 func migrateValuesCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "values FILE",
-		Short: "Print values for our agent's chart, made of those of the Armory Scale Agent's",
+		Short: "Convert Armory Scale Agent Helm values for the fairlead-agent chart",
 		Long:  valuesLong,
-		Args:  arguments(1, 1),
+		Example: `  # Convert the values of an installed release
+  helm get values armory-agent -n spinnaker -o yaml | fairlead migrate values - >values.yaml`,
+		Args: arguments(1, 1),
 		RunE: func(c *cobra.Command, files []string) error {
 			content, err := readValues(c.InOrStdin(), files[0])
 			if err != nil {
@@ -51,7 +52,7 @@ func readValues(stdin io.Reader, file string) ([]byte, error) {
 	const most = 16 << 20 // more than Helm stores of a release
 	content, err := io.ReadAll(io.LimitReader(stdin, most+1))
 	if len(content) > most {
-		return nil, errors.New("standard input: holds more than values")
+		return nil, errors.New("standard input exceeds the 16 MiB limit for Helm values")
 	}
 	return content, err
 }

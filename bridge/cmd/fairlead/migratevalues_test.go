@@ -69,20 +69,20 @@ func TestValuesAreReadFromStandardInputAsPeopleSaveThem(t *testing.T) {
 
 func TestNoAgentIsSentToArmoryCloud(t *testing.T) {
 	out, problems, err := migrateValues(t, "grpcUrl: agents.cloud.armory.io:443", "-")
-	if err != nil || !strings.Contains(out, `address: ""`) || !strings.Contains(problems, "bridge.address: HOST:PORT") {
+	if err != nil || !strings.Contains(out, `address: ""`) || !strings.Contains(problems, "bridge.address: set the HOST:PORT") {
 		t.Error(err, out, problems)
 	}
 }
 
 func TestWhatIsNoFileOfValuesIsRefusedWithItsLine(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                                "-: is empty",
-		"- a":                             "-:1: want keys with values",
-		"a: 1\n\tb: 2":                    "-:2: not YAML: the line is indented with a tab",
-		"a: 1\n---\nb: 2":                 "a second YAML document",
-		"apiVersion: v1\nkind: ConfigMap": "is a Kubernetes object (ConfigMap) and no chart's values",
-		"config: text":                    "config: want the keys of armory-agent.yml",
-		"agentyml: '- a'":                 "agentyml:1: want keys with values",
+		"":                                "- is empty",
+		"- a":                             "-:1: expected a YAML mapping",
+		"a: 1\n\tb: 2":                    "-:2: invalid YAML: the line is indented with a tab",
+		"a: 1\n---\nb: 2":                 "multiple YAML documents are not supported",
+		"apiVersion: v1\nkind: ConfigMap": "is a Kubernetes manifest (ConfigMap), not a Helm values file",
+		"config: text":                    "config must be a mapping of armory-agent.yml settings",
+		"agentyml: '- a'":                 "agentyml:1: expected a YAML mapping",
 	} {
 		if out, _, err := migrateValues(t, text, "-"); err == nil || !strings.Contains(err.Error(), want) || out != "" {
 			t.Errorf("%q: %v, want %s", text, err, want)

@@ -21,20 +21,20 @@ type valuesMaker struct {
 // convertValues returns the new values, and what a person has to decide.
 func convertValues(file string, content []byte) (made []byte, open []string, err error) {
 	if strings.TrimSpace(string(content)) == "" { // a command that failed before a pipe; Helm prints no values as null
-		return nil, nil, fmt.Errorf("%s: is empty; if the chart was installed without any value, write {}", file)
+		return nil, nil, fmt.Errorf("%s is empty; if the chart was installed with default values, use {} as the content", file)
 	}
 	m := &valuesMaker{}
 	if m.former, err = mapping(file, content); err != nil {
 		return nil, nil, err
 	}
 	if kind := word(m.former["kind"]); kind != "" && m.former["apiVersion"] != nil {
-		return nil, nil, fmt.Errorf("%s: is a Kubernetes object (%s) and no chart's values; "+
-			"`helm get values RELEASE -o yaml` prints them", file, clean(kind))
+		return nil, nil, fmt.Errorf("%s is a Kubernetes manifest (%s), not a Helm values file; "+
+			"run `helm get values RELEASE -o yaml` to get the values", file, clean(kind))
 	}
 	if m.config, err = m.configuration(file); err != nil {
 		return nil, nil, err
 	}
-	m.out.WriteString("# Values of the chart fairlead-agent, made of those of agent-k8s-full.\n")
+	m.out.WriteString("# Values for the fairlead-agent chart, converted from agent-k8s-full.\n")
 	m.bridge()
 	m.identity()
 	m.accounts()
@@ -56,7 +56,7 @@ func (m *valuesMaker) configuration(file string) (map[string]any, error) {
 	over := m.take("config")
 	section, is := over.(map[string]any)
 	if over != nil && !is {
-		return nil, fmt.Errorf("%s: config: want the keys of armory-agent.yml", file)
+		return nil, fmt.Errorf("%s: config must be a mapping of armory-agent.yml settings", file)
 	}
 	lay(config, section)
 	return config, nil
@@ -86,7 +86,7 @@ func (m *valuesMaker) leave(key, why string) { m.left = append(m.left, key+": "+
 // decide leaves a value out, or to be filled in, and says so where a person looks first.
 func (m *valuesMaker) decide(key, what string) string {
 	m.open = append(m.open, key+": "+what)
-	return "To do: " + what
+	return "TODO: " + what
 }
 
 // unfit are keys of the agent's configuration that cannot work in the chart's pod.
@@ -94,11 +94,11 @@ var unfit = []struct {
 	path []string
 	why  string
 }{
-	{[]string{"server", "host"}, "the kubelet asks for health at the pod's address"},
-	{[]string{"server", "ssl"}, "the chart's probes ask for health without TLS"},
-	{[]string{"logging", "file"}, "the container's file system is read-only; the log is on standard error"},
-	{[]string{"certFile"}, "nothing is trusted because of it"},
-	{[]string{"hub"}, "Armory Cloud is no more"},
+	{[]string{"server", "host"}, "kubelet probes must reach the agent at the pod IP"},
+	{[]string{"server", "ssl"}, "the chart's probes do not use TLS"},
+	{[]string{"logging", "file"}, "the container file system is read-only; logs go to standard error"},
+	{[]string{"certFile"}, "the agent ignores this setting"},
+	{[]string{"hub"}, "Armory Cloud has been shut down"},
 }
 
 // rest writes what is left of the agent's configuration, and names what is left of the values.
@@ -111,14 +111,14 @@ func (m *valuesMaker) rest() {
 	m.zoneComment()
 	if prune(m.config); len(m.config) > 0 {
 		m.section("config", m.config,
-			"As armory-agent.yml had it. `fairlead-agent config check` says what in it means something else now.")
+			"Copied from armory-agent.yml. Run `fairlead-agent config check` to find settings that behave differently.")
 	}
 	for _, key := range leafs("", m.former) {
-		m.leave(key, "has no counterpart")
-		m.open = append(m.open, clean(key)+": has no counterpart in the chart fairlead-agent")
+		m.leave(key, "no equivalent")
+		m.open = append(m.open, clean(key)+": no equivalent in the fairlead-agent chart")
 	}
 	if len(m.left) > 0 {
-		m.out.WriteString("\n# Left out:\n")
+		m.out.WriteString("\n# Omitted:\n")
 	}
 	for _, line := range m.left {
 		m.out.WriteString("#   " + clean(line) + "\n")

@@ -18,13 +18,13 @@ func (m *valuesMaker) accounts() {
 	given := taken(m.config, "kubernetes", "accounts")
 	items, list := given.([]any)
 	if given != nil && !list {
-		comments = append(comments, m.decide("accounts", "the accounts; config.kubernetes.accounts was no list"))
+		comments = append(comments, m.decide("accounts", "add the accounts; config.kubernetes.accounts is not a list"))
 	}
 	one := word(m.take("accountName"))
 	if len(items) == 0 && !list && len(secrets) == 0 {
 		items = []any{map[string]any{"name": cmp.Or(one, "account1")}} // the former chart's default
 	} else if one != "" {
-		m.leave("accountName", "the accounts have names of their own")
+		m.leave("accountName", "the accounts are already named")
 	}
 	accounts, seen := []any{}, map[string]bool{}
 	for i, item := range items {
@@ -35,7 +35,7 @@ func (m *valuesMaker) accounts() {
 		name := word(account["name"])
 		if !valuesAccount.MatchString(name) || seen[name] {
 			comments = append(comments, m.decide("accounts", fmt.Sprintf(
-				"config.kubernetes.accounts[%d] is left out: its name %q is missing, there twice, or no account's", i, clean(name))))
+				"config.kubernetes.accounts[%d] was omitted because its name %q is empty, duplicated, or invalid", i, clean(name))))
 			continue
 		}
 		seen[name] = true
@@ -63,7 +63,7 @@ func (m *valuesMaker) kubeconfigs() (secrets map[string]any, comments []string) 
 		secret, file := word(from["secret"]), word(from["file"])
 		if secret == "" || !valuesAccount.MatchString(name) {
 			comments = append(comments, m.decide("kubeconfigs", fmt.Sprintf(
-				"kubeconfigs.%s is left out: it names no secret, or no account", clean(name))))
+				"kubeconfigs.%s was omitted because it has no secret or its account name is invalid", clean(name))))
 			continue
 		}
 		secrets[name] = map[string]any{"secretName": secret, "key": cmp.Or(file, "config")}
@@ -76,8 +76,8 @@ func (m *valuesMaker) credentials(name string, account map[string]any, bySecret 
 	file := word(taken(account, "kubeconfigFile"))
 	contents := taken(account, "kubeconfigContents") != nil
 	if contents {
-		comments = append(comments, m.decide("accounts", name+": its kubeconfigContents are left out; put the kubeconfig "+
-			"into a Secret, and name that in kubeconfigs."+name))
+		comments = append(comments, m.decide("accounts", name+": kubeconfigContents was omitted; store the kubeconfig "+
+			"in a Secret and reference the Secret in kubeconfigs."+name))
 	}
 	if value, is := account["namespaces"].(string); is { // as --set writes a list
 		account["namespaces"] = strings.FieldsFunc(value, func(r rune) bool { return strings.ContainsRune("[]{}, ", r) })
@@ -89,7 +89,7 @@ func (m *valuesMaker) credentials(name string, account map[string]any, bySecret 
 		account["kubeconfigFile"] = file
 	case file != "":
 		comments = append(comments, m.decide("accounts", fmt.Sprintf(
-			"%s: its kubeconfig was in %s; name the Secret that holds it in kubeconfigs.%[1]s", name, clean(file))))
+			"%s: store the kubeconfig %s in a Secret and reference the Secret in kubeconfigs.%[1]s", name, clean(file))))
 	case own == nil || word(own) == "true": // the former chart's default
 		account["serviceAccount"] = true
 	}

@@ -15,39 +15,40 @@ const armoryCloud = "agents.cloud.armory.io"
 
 func (m *valuesMaker) bridge() {
 	address := cmp.Or(word(taken(m.config, "clouddriver", "grpc")), word(m.take("grpcUrl")))
-	comments := []string{"To add: caPin, the CA PIN that `fairlead status` shows."}
+	comments := []string{"TODO: set caPin to the CA pin shown by `fairlead status`."}
 	cloud := strings.HasPrefix(address, armoryCloud+":")
 	if cloud {
 		address = ""
 	}
 	if hub := m.take("hub"); hub != nil || cloud {
-		m.leave("hub", "Armory Cloud is no more")
+		m.leave("hub", "Armory Cloud has been shut down")
 		if address == "" {
 			comments = append(comments, m.decide("bridge.address",
-				"HOST:PORT of the bridges; the former agent came through Armory Cloud"))
+				"set the HOST:PORT of the bridges; the Armory agent connected through Armory Cloud"))
 		}
 	} else if address == "" {
 		address = "spin-clouddriver-grpc:9091" // the former agent's default
 	}
 	if _, port, err := net.SplitHostPort(address); address != "" && (err != nil || !isNumber(port)) {
-		comments = append(comments, m.decide("bridge.address", fmt.Sprintf("HOST:PORT of the bridges, without a scheme; it was %q",
+		comments = append(comments, m.decide("bridge.address", fmt.Sprintf("set the HOST:PORT of the bridges, without a scheme; the previous value was %q",
 			address)))
 		address = ""
 	}
 	if address != "" {
 		comments = append(comments,
-			"This address is the former agent's. While Armory's plugin runs it leads there, and the bridges have another:",
-			"fairlead-grpc.spinnaker:9091, or its load balancer (docs/migrate-from-armory.md).")
+			"This is the address that the Armory agent used. While the Armory plugin is running, the bridges need a different one:",
+			"use fairlead-grpc.spinnaker:9091 or its load balancer (see docs/migrate-from-armory.md).")
 	}
 	bridge := map[string]any{"address": address, "caPin": ""}
 	if name := word(taken(m.config, "clouddriver", "tls", "serverName")); name != "" {
 		bridge["serverName"] = name
 	}
 	if file := word(taken(m.config, "clouddriver", "tls", "cacertFile")); file != "" {
-		comments = append(comments, "Or, if the bridges have certificates of the CA in "+clean(file)+": ca.secretName, a Secret with it.")
+		comments = append(comments, "If the bridge certificates are signed by the CA in "+clean(file)+
+			", you can instead set ca.secretName to a Secret that contains that CA.")
 	}
 	if word(taken(m.config, "clouddriver", "insecure")) == "true" {
-		m.leave("config.clouddriver.insecure", "agents speak TLS; bridge.plaintext is for where something else encrypts")
+		m.leave("config.clouddriver.insecure", "agents use TLS; set bridge.plaintext only if another layer encrypts the connection")
 	}
 	if word(taken(m.config, "clouddriver", "tls", "insecureSkipVerify")) == "true" {
 		m.leave("config.clouddriver.tls.insecureSkipVerify", "the bridge's certificate is always verified")
@@ -62,9 +63,9 @@ func isNumber(port string) bool {
 
 func (m *valuesMaker) identity() {
 	if taken(m.config, "clouddriver", "auth", "token") != nil {
-		m.open = append(m.open, "config.clouddriver.auth.token: is left out, because a ConfigMap is for everybody to read; "+
-			"if something between agent and bridges wants it, use clouddriver.auth.tokenCommand")
-		m.leave("config.clouddriver.auth.token", "would stand in a ConfigMap for everybody to read")
+		m.open = append(m.open, "config.clouddriver.auth.token: omitted because a ConfigMap must not contain secrets; "+
+			"if a proxy between the agent and the bridges requires this token, use clouddriver.auth.tokenCommand")
+		m.leave("config.clouddriver.auth.token", "a ConfigMap must not contain secrets")
 	}
 	certificate := false
 	for _, key := range []string{"clientCertFile", "clientKeyFile", "clientKeyFilePassword", "clientKeyPassword"} {
@@ -72,19 +73,19 @@ func (m *valuesMaker) identity() {
 	}
 	if certificate {
 		m.section("clientCertificate", map[string]any{"secretName": ""},
-			"To add: either secretName, a Secret of type kubernetes.io/tls with the former client certificate,",
-			"or the token below; not both.")
+			"TODO: either set secretName to a kubernetes.io/tls Secret with the existing client certificate,",
+			"or use the token below. Do not set both.")
 	}
 	m.section("token", map[string]any{"secretName": "fairlead-agent-token"},
-		"To add: this Secret, with the agent's token. It must cover the accounts in this file and the dynamic ones",
-		"that the agent is to get: `fairlead token create --accounts NAME,PATTERN`.")
+		"TODO: create this Secret with an enrollment token. The token must cover the accounts in this file and any",
+		"dynamic accounts that the agent should serve: `fairlead token create --accounts NAME,PATTERN`.")
 }
 
 // zoneComment asks for the zone if the former agent made its own of its Deployment's name, which values do not tell.
 func (m *valuesMaker) zoneComment() {
 	if word(m.config["zoneId"]) == "" {
-		m.out.WriteString("\n# To add, if the former agent has dynamic accounts: config.zoneId. " +
-			"Its zone was DEPLOYMENT_NAMESPACE,\n" +
-			"# and `fairlead migrate armory --plan --prepare` shows it.\n")
+		m.out.WriteString("\n# TODO: set config.zoneId if the Armory agent has dynamic accounts. " +
+			"Its zone was DEPLOYMENT_NAMESPACE.\n" +
+			"# Run `fairlead migrate armory --plan --prepare` to see the zone.\n")
 	}
 }

@@ -20,7 +20,7 @@ func mapping(file string, content []byte) (map[string]any, error) {
 		return map[string]any{}, err
 	}
 	if top.Kind != yaml.MappingNode {
-		return nil, fmt.Errorf("%s:%d: want keys with values, as values.yaml has them", file, top.Line)
+		return nil, fmt.Errorf("%s:%d: expected a YAML mapping, as in values.yaml", file, top.Line)
 	}
 	keys := map[string]any{}
 	if err := top.Decode(&keys); err != nil {

@@ -13,18 +13,18 @@ import (
 func (m *valuesMaker) image() {
 	image, comments := map[string]any{}, []string{}
 	if from := word(m.take("image", "repository")); from != "" && !strings.HasPrefix(from, "armory/") {
-		comments = append(comments, m.decide("image.repository", "where you keep ghcr.io/fairlead/fairlead-agent; the former agent's was "+
+		comments = append(comments, m.decide("image.repository", "set this to your mirror of ghcr.io/fairlead/fairlead-agent; the Armory agent used "+
 			clean(from)))
 	}
 	if tag := word(m.take("image", "tag")); tag != "" {
-		m.leave("image.tag", tag+" is a version of the former agent")
+		m.leave("image.tag", tag+" is an Armory agent version")
 	}
 	switch policy := word(m.take("image", "imagePullPolicy")); policy {
 	case "":
 	case "Always", "IfNotPresent", "Never":
 		image["pullPolicy"] = policy
 	default:
-		m.leave("image.imagePullPolicy", fmt.Sprintf("%q is none", clean(policy)))
+		m.leave("image.imagePullPolicy", fmt.Sprintf("%q is not a valid pull policy", clean(policy)))
 	}
 	secrets := []any{}
 	for _, given := range []any{m.take("image", "imagePullSecrets"), m.take("imagePullSecrets")} {
@@ -81,7 +81,7 @@ func (m *valuesMaker) pod() {
 	if given := m.take("replicas"); given != nil {
 		n, err := strconv.Atoi(word(given))
 		if err != nil || n < 0 {
-			m.leave("replicas", fmt.Sprintf("%q is no number", clean(word(given))))
+			m.leave("replicas", fmt.Sprintf("%q is not a valid replica count", clean(word(given))))
 		} else {
 			m.section("replicas", n)
 		}
@@ -92,7 +92,7 @@ func (m *valuesMaker) pod() {
 			texts[name] = fmt.Sprint(texts[name])
 			if strings.HasPrefix(name, "app.kubernetes.io/") {
 				delete(texts, name)
-				m.leave(key+"."+name, "the chart sets it")
+				m.leave(key+"."+name, "reserved for the chart")
 			}
 		}
 	}
@@ -108,6 +108,6 @@ func (m *valuesMaker) pod() {
 		m.section("tolerations", list)
 	}
 	if namespace := word(m.take("namespace")); namespace != "" {
-		m.leave("namespace", "say it to Helm: --namespace "+clean(namespace))
+		m.leave("namespace", "pass it to Helm as --namespace "+clean(namespace))
 	}
 }

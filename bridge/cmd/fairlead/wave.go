@@ -19,8 +19,8 @@ const (
 	standsPrepared = "prepared"
 	standsStored   = "stored"
 	standsFailed   = "failed"
-	standsWaiting  = "on its way"
-	standsBack     = "taken back"
+	standsWaiting  = "pending"
+	standsBack     = "rolled back"
 )
 
 // stands tells how an account of a wave is, and why.
@@ -35,9 +35,9 @@ func stands(a *adminv1.WaveAccount) (result, reason string) {
 	case a.GetState() == "ACTIVE":
 		return standsUsable, a.GetReason()
 	case a.GetIntent() == "store" && a.GetState() == "INACTIVE":
-		return standsStored, "it is INACTIVE, as it was"
+		return standsStored, "the account was INACTIVE before the migration and stays INACTIVE"
 	case a.GetState() == "":
-		return standsFailed, "it was deleted since, or the wave did not come to it: the same command tries again"
+		return standsFailed, "the account was removed, or the wave stopped before reaching it; run the same command again to retry"
 	case a.GetState() == "FAILED" || a.GetState() == "ORPHANED" || a.GetState() == "INACTIVE" ||
 		a.GetState() == "DELETE_FAILED":
 		return standsFailed, a.GetReason()
@@ -105,12 +105,12 @@ func (m *migrating) await(o *options, c *cobra.Command, client adminv1connect.Ad
 			return nil, err
 		}
 		if len(response.Msg.GetWaves()) == 0 {
-			return nil, fmt.Errorf("wave %d is not there any more", id)
+			return nil, fmt.Errorf("wave %d no longer exists", id)
 		}
 		wave := response.Msg.GetWaves()[0]
 		n := counted(wave.GetAccounts())
 		if o.terminal(os.Stderr) {
-			fmt.Fprintf(os.Stderr, "\r\x1b[Kwave %d: %d usable, %d failed, %d on their way… %s", id, n.usable, n.failed,
+			fmt.Fprintf(os.Stderr, "\r\x1b[Kwave %d: %d usable, %d failed, %d pending… %s", id, n.usable, n.failed,
 				n.waiting, time.Since(began).Round(time.Second))
 			if n.waiting == 0 {
 				fmt.Fprint(os.Stderr, "\r\x1b[K")
@@ -149,7 +149,7 @@ func report(o *options, c *cobra.Command, applied *adminv1.ApplyMigrationRespons
 			words[r.GetAccount()] = result
 			r.Done = r.GetDone() && (result == standsUsable || result == standsPrepared || result == standsStored)
 		case r.GetDone():
-			words[r.GetAccount()] = "here"
+			words[r.GetAccount()] = verdictLabel("here")
 		default:
 			words[r.GetAccount()] = "blocked"
 		}
@@ -160,24 +160,24 @@ func report(o *options, c *cobra.Command, applied *adminv1.ApplyMigrationRespons
 	total := len(applied.GetResults())
 	err := o.print(c.OutOrStdout(), applied, func(w io.Writer) {
 		if total == 0 {
-			fmt.Fprintln(w, "The Armory Scale Agent has no such account, and no file names one.")
+			fmt.Fprintln(w, noArmoryAccounts)
 			return
 		}
-		row(w, "ACCOUNT", "RESULT", "AT", "REASON")
+		row(w, "ACCOUNT", "RESULT", "LOCATION", "REASON")
 		for _, r := range applied.GetResults() {
 			row(w, r.GetAccount(), words[r.GetAccount()], now[r.GetAccount()].GetPlace(), r.GetReason())
 		}
 		if wave != nil {
 			n := counted(wave.GetAccounts())
-			fmt.Fprintf(w, "\nWave %d: %d usable, %d stored, %d failed, %d on their way. To take it back: fairlead migrate armory --rollback --wave %[1]d --yes\n",
+			fmt.Fprintf(w, "\nWave %d: %d usable, %d stored, %d failed, %d pending.\nTo roll back: fairlead migrate armory --rollback --wave %[1]d --yes\n",
 				wave.GetWave(), n.usable, n.stored, n.failed, n.waiting)
 		}
 	})
 	if err == nil && total == 0 {
-		return &failure{exitNotFound, "nothing was moved"}
+		return &failure{exitNotFound, "no accounts were migrated"}
 	}
 	if err == nil && bad > 0 {
-		err = fmt.Errorf("%d of %d accounts are not moved, or not usable yet; the same command goes on", bad, total)
+		err = fmt.Errorf("%d of %d accounts are not migrated or not usable yet; run the same command again to resume", bad, total)
 	}
 	return err
 }

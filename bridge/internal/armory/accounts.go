@@ -103,7 +103,7 @@ func (a *API) listAccounts(w http.ResponseWriter, r *http.Request) {
 	page, err := answer.Number(r, "page", 1, 1_000_000)
 	limit, err2 := answer.Number(r, "limit", 100, 10_000)
 	if err = errors.Join(err, err2); err != nil || page < 1 || limit < 1 {
-		answer.Reason(w, http.StatusBadRequest, "page and limit are numbers from 1 on")
+		answer.Reason(w, http.StatusBadRequest, "page and limit must be positive integers")
 		return
 	}
 	if err := a.Dynamic.Complete(); err != nil {
@@ -128,7 +128,7 @@ func (a *API) getAccount(w http.ResponseWriter, r *http.Request) {
 		answer.Error(w, err)
 		return
 	}
-	answer.Reason(w, http.StatusNotFound, fmt.Sprintf("account %q is not known", name))
+	answer.Reason(w, http.StatusNotFound, fmt.Sprintf("account %q not found", name))
 }
 
 // getServed answers GET /agents/kubernetes/accounts/{name}, which scripts poll for the state; {} if there is none.

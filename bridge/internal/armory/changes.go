@@ -30,17 +30,17 @@ func readWishes(r *http.Request) ([]entry, error) {
 		return nil, err
 	}
 	if !list || len(content) == 0 {
-		return nil, errors.New("want a list of accounts that is not empty: [{\"name\": …}]")
+		return nil, errors.New("expected a non-empty list of accounts: [{\"name\": …}]")
 	}
 	wishes := make([]entry, len(content))
 	for i, c := range content {
 		if err := json.Unmarshal(c, &wishes[i]); err != nil || wishes[i].Name == "" {
-			return nil, fmt.Errorf("entry %d: want an object with a name", i)
+			return nil, fmt.Errorf("entry %d: expected an object with a name", i)
 		}
 		if wishes[i].File != "" {
-			return nil, fmt.Errorf("account %q: kubeconfigFile: a dynamic account's kubeconfig is no file that a call "+
-				"names; leave it out, and Clouddriver's own kubeconfig of the account is taken, or give another one "+
-				"as kubeconfigContents by PUT /armory/accounts/dynamic", wishes[i].Name)
+			return nil, fmt.Errorf("account %q: kubeconfigFile is not supported for dynamic accounts; "+
+				"omit it to use Clouddriver's kubeconfig for the account, or send a kubeconfig "+
+				"as kubeconfigContents with PUT /armory/accounts/dynamic", wishes[i].Name)
 		}
 	}
 	return wishes, nil
@@ -65,7 +65,7 @@ func (a *API) copyAccounts(w http.ResponseWriter, r *http.Request) {
 				results = append(results, &adminv1.DynamicResult{
 					Name:   wish.Name,
 					Code:   dynamicapi.CodeExists,
-					Reason: "the call names it twice",
+					Reason: "the account appears twice in the request",
 				})
 			}
 			continue
@@ -105,8 +105,8 @@ func (a *API) copyAccount(ctx context.Context, wish entry) *adminv1.DynamicResul
 		return dynamicapi.Failed(result, err)
 	case original == nil:
 		result.Code, result.Reason = dynamicapi.CodeUnknown,
-			"Clouddriver has no stored account of that name, and its plugin tells of none in its configuration; "+
-				"POST /armory/accounts/dynamic takes a whole definition"
+			"account not found in Clouddriver's storage or configuration; "+
+				"use POST /armory/accounts/dynamic to create it from a full definition"
 		return result
 	case original.Problem != nil:
 		result.Code, result.Reason = dynamicapi.CodeInvalid, original.Problem.Error()
@@ -155,7 +155,7 @@ func answerResults(w http.ResponseWriter, results []*adminv1.DynamicResult) {
 
 func already(names []string) (reasons []string) {
 	for _, name := range names {
-		reasons = append(reasons, name+": is there already")
+		reasons = append(reasons, name+": already exists")
 	}
 	return reasons
 }
@@ -165,7 +165,7 @@ func (a *API) patchAccounts(w http.ResponseWriter, r *http.Request) {
 	wishes, err := readWishes(r)
 	for _, wish := range wishes {
 		if wish.State != string(dynamic.Active) && wish.State != string(dynamic.Inactive) {
-			err = errors.Join(err, fmt.Errorf("account %q: state: %q is neither ACTIVE nor INACTIVE", wish.Name,
+			err = errors.Join(err, fmt.Errorf("account %q: invalid state %q: expected ACTIVE or INACTIVE", wish.Name,
 				wish.State))
 		}
 	}
@@ -203,7 +203,7 @@ func (a *API) deleteAccounts(w http.ResponseWriter, r *http.Request) {
 	names, err := dynamicapi.ReadList[string](r.Body)
 	if err != nil {
 		if !errors.Is(err, dynamicapi.ErrTooMany) {
-			err = errors.New(`want a list of names: ["prod-eu"]`)
+			err = errors.New("expected a list of account names: [\"prod-eu\"]")
 		}
 		answer.Reason(w, http.StatusBadRequest, err.Error())
 		return
@@ -217,7 +217,7 @@ func (a *API) deleteAccount(w http.ResponseWriter, r *http.Request) {
 
 func (a *API) remove(w http.ResponseWriter, r *http.Request, names []string, status int) {
 	if slices.ContainsFunc(names, func(name string) bool { return strings.Contains(name, "*") }) {
-		answer.Reason(w, http.StatusBadRequest, "names hold no *")
+		answer.Reason(w, http.StatusBadRequest, "account names must not contain *")
 		return
 	}
 	results, err := a.Dynamic.Change(r.Context(), names, dynamic.Delete, "", false, 0)
@@ -247,7 +247,7 @@ func (a *API) postAccounts(w http.ResponseWriter, r *http.Request) {
 func (a *API) putAccount(w http.ResponseWriter, r *http.Request) {
 	definitions, list, err := dynamicapi.ReadDefinitions(r)
 	if err == nil && list {
-		err = errors.New("want one account, not a list")
+		err = errors.New("expected a single account, not a list")
 	}
 	if err != nil {
 		dynamicapi.Unread(w, err)

@@ -95,7 +95,7 @@ func (a *API) listOperations(w http.ResponseWriter, r *http.Request) {
 	}
 	list, err := a.Database.Operations(r.Context(), store.OperationFilter{Limit: items, Offset: items * page})
 	if err != nil {
-		http.Error(w, "the database is away, try again: "+err.Error(), http.StatusServiceUnavailable)
+		http.Error(w, "the database is unavailable; try again later: "+err.Error(), http.StatusServiceUnavailable)
 		return
 	}
 	shown := make([]record, 0, len(list))
@@ -110,9 +110,9 @@ func (a *API) getOperation(w http.ResponseWriter, r *http.Request) {
 	list, err := a.Database.Operations(r.Context(), store.OperationFilter{ID: r.PathValue("id"), Limit: 1})
 	switch {
 	case err != nil:
-		http.Error(w, "the database is away, try again: "+err.Error(), http.StatusServiceUnavailable)
+		http.Error(w, "the database is unavailable; try again later: "+err.Error(), http.StatusServiceUnavailable)
 	case len(list) == 0:
-		http.Error(w, fmt.Sprintf("operation %q is not in the history", r.PathValue("id")), http.StatusNotFound)
+		http.Error(w, fmt.Sprintf("operation %q not found in the history", r.PathValue("id")), http.StatusNotFound)
 	default:
 		answer.JSON(w, replacedShape(&list[0]))
 	}

@@ -87,5 +87,5 @@ func (a *API) Routes() []admin.Route {
 // notServed answers what the Armory Scale Agent's instances called among themselves.
 func notServed(w http.ResponseWriter, _ *http.Request) {
 	answer.Reason(w, http.StatusNotImplemented,
-		"this was internal to the Armory Scale Agent: bridges pass operations on by themselves, and agents agree by fences on who caches an account")
+		"this endpoint was internal to the Armory Scale Agent and is not implemented; Fairlead routes operations and assigns accounts automatically")
 }

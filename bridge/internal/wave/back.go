@@ -74,7 +74,7 @@ func (s *Service) backPart(ctx context.Context, who Person, list []store.WaveAcc
 		a := list[i]
 		results[i].Name = a.Account
 		if !who.May(a.Account) {
-			results[i].Reason = "this needs the role operator, or account-manager of it"
+			results[i].Reason = "requires the operator role, or the account-manager role for this account"
 			continue
 		}
 		if ctx.Err() != nil {
@@ -140,10 +140,10 @@ func (s *Service) undo(ctx context.Context, who Person, a store.WaveAccount, row
 	case row.Source == scan.SourceAdoption:
 		// Its changes are Clouddriver's, a rotated secret for one, and Clouddriver keeps them.
 	case a.Revision != 0 && a.Revision != row.Revision && !force:
-		return fmt.Sprintf("it was changed since (from %s): \"fairlead audit list\" says by whom; --force takes it back with that change", row.Source), nil
+		return fmt.Sprintf("the account was modified after the migration (source: %s); run \"fairlead audit list\" to see who changed it, or pass --force to roll back anyway", row.Source), nil
 	}
 	if err := s.o.Unseal(ctx, who.Name, a.Account); err != nil {
-		return "Clouddriver has stored a reference to its kubeconfig, which cannot be put back: " + err.Error(), nil //nolint:nilerr // it is this account's result
+		return "cannot restore the kubeconfig that Clouddriver's stored account references: " + err.Error(), nil //nolint:nilerr // it is this account's result
 	}
 	kind := dynamic.Delete
 	if a.Intent == intentActivate {
@@ -164,15 +164,15 @@ func (s *Service) settled(ctx context.Context, who Person, a store.WaveAccount, 
 	row, here := rows[a.Account]
 	foreign := a.Revision == 0 && a.Intent != intentActivate && !byWave(row)
 	if here && !foreign && (a.Intent != intentActivate || row.State != string(dynamic.Inactive)) {
-		return Result{Name: a.Account, Reason: "it is still on its way out (" + row.State +
-			"): take the wave back again"}, nil
+		return Result{Name: a.Account, Reason: "the account is still being removed (" + row.State +
+			"); run the rollback again"}, nil
 	}
 	if a.Prepared {
 		if _, err := s.o.Registry.Resume(ctx, a.Account); err != nil {
 			return Result{}, err
 		}
 	}
-	a.Held, a.Prepared, a.Note = false, false, "taken back by "+who.Name
+	a.Held, a.Prepared, a.Note = false, false, "rolled back by "+who.Name
 	return Result{Name: a.Account, Done: true}, s.o.Store.PutWaveAccount(ctx, a)
 }
 

@@ -23,7 +23,7 @@ func (s *Service) clouddrivers(ctx context.Context) ([]Entry, error) {
 		e := Entry{File: places[a.Source], Name: a.Name, Definition: string(a.Definition), Origin: a.Origin}
 		if a.Problem != nil {
 			e.Problem, e.Fix = a.Problem.Error(),
-				"mend that in Clouddriver, or give an agent the account in its own file: it then stands in front of this one"
+				"fix the account in Clouddriver, or define it in an agent configuration, which takes precedence"
 		}
 		entries = append(entries, e)
 	}

@@ -15,10 +15,10 @@ func (f Facts) drift(held store.WaveAccount, old store.ArmoryAccount, inTable bo
 	case f.Scope.Clouddriver || here.Row.Source != sourceMigration || e.Name != "" || inTable && !old.Dynamic:
 		return "" // it has not come from kubesvc_accounts
 	case !inTable:
-		return "kubesvc_accounts does not have it: it was deleted there, " +
-			"or came from an --agent-config that is not named now"
+		return "the account is not in kubesvc_accounts (it was deleted there, " +
+			"or came from an --agent-config file that was not passed this time)"
 	case inStates(old.Status, leaving), inStates(old.Status, idle) != (held.Intent == intentStore):
-		return "it is " + old.Status + " in kubesvc_accounts by now"
+		return "the account is now " + old.Status + " in kubesvc_accounts"
 	case here.Row.Revision != held.Revision:
 		return "" // somebody has changed it here, and that counts
 	}
@@ -28,9 +28,9 @@ func (f Facts) drift(held store.WaveAccount, old store.ArmoryAccount, inTable bo
 	}
 	switch {
 	case err != nil || d.JSON != here.Row.Definition:
-		return "it has other settings in kubesvc_accounts by now"
+		return "the account's settings have changed in kubesvc_accounts"
 	case !d.Kept && !bytes.Equal(d.Kubeconfig, here.Kubeconfig):
-		return "it has another kubeconfig in kubesvc_accounts or --kubeconfigs by now"
+		return "the account's kubeconfig has changed in kubesvc_accounts or --kubeconfigs"
 	}
 	return ""
 }

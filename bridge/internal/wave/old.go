@@ -28,7 +28,7 @@ func definitionOf(old store.ArmoryAccount, given string, servers []string) (d dy
 	err error) {
 	raw, err := object(old.Definition)
 	if err != nil {
-		return d, nil, fmt.Errorf("its definition in kubesvc_accounts %w", err)
+		return d, nil, fmt.Errorf("the account definition in kubesvc_accounts %w", err)
 	}
 	if notes, err = inline(raw, given); err != nil {
 		return d, nil, err
@@ -41,7 +41,7 @@ func definitionOf(old store.ArmoryAccount, given string, servers []string) (d dy
 	}
 	if spaced(raw["permissions"]) {
 		notes = append(notes,
-			"a role of its permissions has white space: the Armory Scale Agent ignored such permissions, so that the account was open to everybody; here they hold")
+			"a role name in the account's permissions contains whitespace; the Armory Scale Agent ignored such permissions and allowed all users, but Fairlead enforces them")
 	}
 	if raw["name"], err = json.Marshal(old.Name); err != nil {
 		return d, notes, err
@@ -54,7 +54,7 @@ func definitionOf(old store.ArmoryAccount, given string, servers []string) (d dy
 	// Its releases differ in what else they write.
 	d, err = dynamic.ParseStored(content, servers)
 	if d.Ignored != "" {
-		notes = append(notes, "its definition has keys that mean nothing here: "+d.Ignored)
+		notes = append(notes, "unsupported settings in the account definition are ignored: "+d.Ignored)
 	}
 	return d, notes, err
 }
@@ -90,7 +90,7 @@ func object(content []byte) (map[string]json.RawMessage, error) {
 		}
 		content = plain
 	}
-	return nil, errors.New("is neither a JSON object nor one in base64 or gzip")
+	return nil, errors.New("is not a JSON object (plain, base64-encoded, or gzipped)")
 }
 
 func text(value json.RawMessage) (s string, is bool) {
@@ -124,7 +124,7 @@ func spaced(permissions json.RawMessage) bool {
 
 // where says in words where the Armory Scale Agent has an account.
 func where(old store.ArmoryAccount) string {
-	said := "its agent's file"
+	said := "agent configuration"
 	if old.Dynamic {
 		said = "dynamic"
 	}

@@ -25,9 +25,9 @@ type elsewhereError struct {
 // Error does not quote the value: encrypted:noop! has the secret itself.
 func (e *elsewhereError) Error() string {
 	if dynamic.IsReference(e.value) {
-		return e.key + ": is a reference to a secret, and kubesvc_accounts has no copy of the kubeconfig"
+		return e.key + " references a secret, and kubesvc_accounts has no copy of the kubeconfig"
 	}
-	return e.key + ": is a file, and kubesvc_accounts has no copy of the kubeconfig"
+	return e.key + " references a file, and kubesvc_accounts has no copy of the kubeconfig"
 }
 
 // kubernetesName is narrow, because people put these names into commands.
@@ -77,8 +77,8 @@ func inline(raw map[string]json.RawMessage, given string) (notes []string, err e
 			if content = resolvedCopy(raw); content == "" {
 				return nil, &elsewhereError{key, value}
 			}
-			notes = append(notes, "its kubeconfig is the copy that the Armory Scale Agent made of a secret or a file; "+
-				"later changes of these are not followed")
+			notes = append(notes, "the kubeconfig is the Armory Scale Agent's copy of a secret or file; "+
+				"later changes to the original are not synced")
 		}
 	}
 	if content == "" {

@@ -182,8 +182,8 @@ func Plan(f Facts) []Step {
 			slices.Sort(others)
 			steps = append(steps,
 				s.blocked(fmt.Sprintf(
-					"name: differs only in case from account %q, and Clouddriver's tables cannot keep the two apart",
-					others[0]), "rename one of the two before"))
+					"the name differs only in case from account %q, and Clouddriver's tables are case-insensitive",
+					others[0]), "rename one of the two accounts first"))
 			continue
 		}
 		steps = append(steps, f.step(s, o, inTable, e))
@@ -210,7 +210,7 @@ func (f Facts) begin(name string, old store.ArmoryAccount, inTable bool, e Entry
 	if slices.Contains(f.Scope.Configured, name) {
 		now = append(now, "in Clouddriver's configuration")
 		s.Notes = append(s.Notes,
-			"Clouddriver's own entry of that name is not used while an agent serves the account, and is in force again when the wave is taken back: leave it until the move is final")
+			"Clouddriver's own definition of the account is inactive while an agent serves the account, and is reactivated by a rollback; keep it until the migration is final")
 	} else if slices.Contains(f.Cached, name) && !slices.Contains(f.Names, name) {
 		now = append(now, "polled by Clouddriver")
 	}
@@ -222,34 +222,37 @@ func (f Facts) begin(name string, old store.ArmoryAccount, inTable bool, e Entry
 func (f Facts) step(s Step, old store.ArmoryAccount, inTable bool, e Entry) Step {
 	if problem := accounts.CheckName(s.Name); problem != "" {
 		return s.blocked(problem,
-			"choose another name: add the account by \"fairlead account add\", and change what uses it")
+			"add the account under a different name with \"fairlead account add\", and update references to it")
 	}
 	_, here := f.Dynamic[s.Name]
 	if held, is := f.Held[s.Name]; is && held.Revision != 0 && here { // it may have been deleted since
 		return f.moved(s, held, f.drift(held, old, inTable, e))
 	}
 	if agent, is := f.Own[s.Name]; is {
-		s.Verdict, s.Becomes = Here, fmt.Sprintf("agent %s brings it from its file", agent)
+		s.Verdict, s.Becomes = Here, fmt.Sprintf("defined in the configuration of agent %s", agent)
 		return s
 	}
 	if i := slices.IndexFunc(f.Groups, func(g string) bool { return strings.EqualFold(g, s.Name) }); i >= 0 && !here {
-		return s.blocked(fmt.Sprintf("name: already used by group %q", f.Groups[i]), "rename the account or the group")
+		return s.blocked(fmt.Sprintf("the name is already used by group %q", f.Groups[i]),
+			"rename the account or the group")
 	}
 	s.origin = e.Origin
 	switch {
 	case f.Scope.Clouddriver && inTable:
-		return s.blocked("the Armory Scale Agent has it too, and it stands in front of Clouddriver's",
-			"fairlead migrate armory --plan --accounts "+shell.Word(s.Name))
+		return s.blocked("the Armory Scale Agent also has this account, and its definition takes precedence over Clouddriver's",
+			"run fairlead migrate armory --plan --accounts "+shell.Word(s.Name))
 	case f.Released[s.Name]:
-		return s.blocked("it was handed back to Clouddriver's own polling", "fairlead account resume "+shell.Word(s.Name))
+		return s.blocked("the account was released to the built-in Kubernetes provider",
+			"run fairlead account resume "+shell.Word(s.Name))
 	case inTable && inStates(old.Status, leaving):
-		return s.blocked("the Armory Scale Agent is deleting it ("+old.Status+")",
-			"none is needed if it shall be gone; otherwise add it by \"fairlead account add\"")
+		return s.blocked("the Armory Scale Agent is deleting the account ("+old.Status+")",
+			"to keep the account, add it with \"fairlead account add\"; otherwise no action is needed")
 	case e.Problem != "":
-		return s.blocked(e.Problem, cmp.Or(e.Fix, "leave out --inline, so that its agent brings it, or correct the file"))
+		return s.blocked(e.Problem,
+			cmp.Or(e.Fix, "correct the file, or omit --inline and migrate the account together with its agent"))
 	case e.Definition == "" && (!inTable || !old.Dynamic):
-		return s.blocked("an agent brings it from its own file, and none of ours does yet",
-			fmt.Sprintf("move that agent: its armory-agent.yml as it is, our image, and a token (fairlead token create --accounts %s); or --agent-config FILE --inline gives it to other agents", shell.Word(s.Name)))
+		return s.blocked("the account is defined in an Armory agent's configuration, and no Fairlead agent serves it yet",
+			fmt.Sprintf("redeploy that agent with the Fairlead image, its existing armory-agent.yml, and an enrollment token (fairlead token create --accounts %s), or pass --agent-config FILE --inline to assign the account to other agents", shell.Word(s.Name)))
 	}
 	return f.give(s, old, e)
 }
@@ -267,7 +270,7 @@ func (f Facts) give(s Step, old store.ArmoryAccount, e Entry) Step {
 	}
 	s.Notes = append(s.Notes, notes...)
 	if here, is := f.Dynamic[s.Name]; is && err != nil {
-		s.Verdict, s.Becomes = Here, "a dynamic account already ("+here.Row.State+")" // somebody did what is said below
+		s.Verdict, s.Becomes = Here, "already a dynamic account ("+here.Row.State+")" // somebody did what is said below
 		return s
 	}
 	if err != nil {
@@ -283,7 +286,7 @@ func (f Facts) give(s Step, old store.ArmoryAccount, e Entry) Step {
 	}
 	if inStates(old.Status, idle) {
 		s.intent = intentStore
-		s.Becomes += ", INACTIVE as it is now"
+		s.Becomes += ", stays INACTIVE"
 	}
 	if s = f.exists(s); s.Verdict != Ready {
 		return s
@@ -294,12 +297,12 @@ func (f Facts) give(s Step, old store.ArmoryAccount, e Entry) Step {
 	if none := dynamic.NoPlace(s.Name, s.Zone, f.Agents); none != "" {
 		fix := "connect an agent, then try again"
 		if s.Zone != "" && dynamic.NoPlace(s.Name, "", f.Agents) == "" {
-			fix = fmt.Sprintf("set zoneId: %s in the agent's file, or say which zone it is now: --zone %[1]s=NEW (--zone %[1]s= for any)", s.Zone)
+			fix = fmt.Sprintf("set zoneId: %s in the agent configuration, or rename the zone with --zone %[1]s=NEW (--zone %[1]s= allows any zone)", s.Zone)
 		}
 		return s.blocked(none, fix)
 	}
 	if f.Scope.Prepare {
-		s.Becomes += ", caching waits"
+		s.Becomes += ", caching deferred"
 		return s
 	}
 	return f.alone(s)
@@ -315,21 +318,21 @@ func mendable(old store.ArmoryAccount, servers []string) bool {
 // to add the account by hand, which would lose its permissions.
 func (f Facts) unreadable(s Step, err error, kubeconfigHelps bool) Step {
 	if !kubeconfigHelps {
-		other := "move the agent with its file"
+		other := "migrate the agent together with its configuration"
 		if f.Scope.Clouddriver {
-			other = "give an agent the account in its own file"
+			other = "define the account in an agent configuration"
 		}
-		return s.blocked(err.Error(), "add it by \"fairlead account add "+shell.Word(s.Name)+
-			" --kubeconfig FILE\" with a kubeconfig that holds a token or a certificate, or "+other)
+		return s.blocked(err.Error(), "run \"fairlead account add "+shell.Word(s.Name)+
+			" --kubeconfig FILE\" with a kubeconfig that contains a token or a certificate, or "+other)
 	}
-	what := "a kubeconfig that holds a token or a certificate"
+	what := "a kubeconfig that contains a token or a certificate"
 	if elsewhere, is := errors.AsType[*elsewhereError](err); is {
 		what = "that kubeconfig"
 		if s.Secret = elsewhere.secret(); s.Secret != nil {
-			what = fmt.Sprintf("key %s of the Secret %s", s.Secret.Key, s.Secret.Name)
+			what = fmt.Sprintf("key %s of Secret %s", s.Secret.Key, s.Secret.Name)
 		}
 	}
-	return s.blocked(err.Error(), fmt.Sprintf("write %s into the file DIR/%s, and add --kubeconfigs DIR", what, s.Name))
+	return s.blocked(err.Error(), fmt.Sprintf("save %s as DIR/%s and pass --kubeconfigs DIR", what, s.Name))
 }
 
 // parse reads the definition of an entry. Clouddriver's may have keys that only other releases of it know.
@@ -345,27 +348,27 @@ func (f Facts) alone(s Step) Step {
 	if len(f.Running) == 0 || f.Scope.OldPluginOff || f.Scope.Clouddriver {
 		return s
 	}
-	return s.blocked("the Armory Scale Agent's plugin still runs: "+strings.Join(f.Running, ", ")+
-		" were written within the last ten minutes, and everything would show twice",
-		"--prepare gives accounts to agents and leaves caching until later; or switch the plugin off (docs/migrate-from-armory.md), and if that was just now, --old-plugin-off")
+	return s.blocked("the Armory Scale Agent plugin is still running (it wrote to "+strings.Join(f.Running, ", ")+
+		" in the last 10 minutes), so every resource would appear twice",
+		"pass --prepare to migrate now and defer caching, or disable the Armory plugin (see docs/migrate-from-armory.md); if you just disabled it, pass --old-plugin-off")
 }
 
 // moved is an account that a wave has. After the switch of the plugins, what is here counts, and drift is only told.
 func (f Facts) moved(s Step, held store.WaveAccount, drift string) Step {
 	if drift != "" && f.Scope.Prepare {
-		return s.blocked(fmt.Sprintf("wave %d has it, but %s", held.Wave, drift),
-			"\"fairlead migrate armory --rollback --accounts "+shell.Word(s.Name)+" --yes\", then prepare again")
+		return s.blocked(fmt.Sprintf("migrated in wave %d, but %s", held.Wave, drift),
+			"run \"fairlead migrate armory --rollback --accounts "+shell.Word(s.Name)+" --yes\", then prepare again")
 	}
 	if drift != "" {
-		s.Notes = append(s.Notes, drift+"; here it stays as its wave took it")
+		s.Notes = append(s.Notes, drift+"; Fairlead keeps the account as it was migrated")
 	}
-	s.Verdict, s.Becomes = Here, fmt.Sprintf("wave %d has it", held.Wave)
+	s.Verdict, s.Becomes = Here, fmt.Sprintf("migrated in wave %d", held.Wave)
 	switch {
 	case held.Prepared && f.Scope.Prepare:
 		s.Becomes += ", prepared"
 	case held.Prepared:
 		s.Verdict, s.intent = Ready, intentFinish
-		s.Becomes += "; its caching begins"
+		s.Becomes += "; caching will start"
 		return f.alone(s)
 	}
 	return s
@@ -382,20 +385,20 @@ func (f Facts) exists(s Step) Step {
 		return s // a wave that was interrupted made it
 	}
 	if here.Row.Definition != s.definition.JSON || string(here.Kubeconfig) != string(s.definition.Kubeconfig) {
-		return s.blocked(fmt.Sprintf("a dynamic account of that name is here with another definition (from %s, %s)",
+		return s.blocked(fmt.Sprintf("a dynamic account with this name already exists with a different definition (source: %s, state: %s)",
 			here.Row.Source, here.Row.State),
-			"if that is the right one there is nothing to do; otherwise \"fairlead account delete "+shell.Word(s.Name)+
+			"if the existing account is correct, no action is needed; otherwise run \"fairlead account remove "+shell.Word(s.Name)+
 				" --yes\", then try again")
 	}
 	if here.Row.State == string(dynamic.Inactive) && s.intent == intentCreate {
-		s.intent, s.Becomes = intentActivate, "the dynamic account that is here, activated"
+		s.intent, s.Becomes = intentActivate, "existing dynamic account, activated"
 		return s
 	}
 	if !dynamic.State(here.Row.State).Settled() && here.Row.State != string(dynamic.Activating) &&
 		here.Row.State != string(dynamic.ToMigrate) || here.Row.State == string(dynamic.DeleteFailed) {
-		return s.blocked("a dynamic account of that name is on its way out ("+here.Row.State+")",
-			"wait until it is gone, then try again")
+		return s.blocked("a dynamic account with this name is being deactivated or removed ("+here.Row.State+")",
+			"wait for that to finish, then try again")
 	}
-	s.Verdict, s.Becomes, s.intent = Here, "a dynamic account already ("+here.Row.State+")", ""
+	s.Verdict, s.Becomes, s.intent = Here, "already a dynamic account ("+here.Row.State+")", ""
 	return s
 }

@@ -120,43 +120,43 @@ func TestWhatBecomesOfAnAccount(t *testing.T) {
 		})), Ready, intentCreate, "dynamic, any zone"},
 		{"one that nobody serves", world(withOld(func(o *store.ArmoryAccount) {
 			o.Status = "INACTIVE"
-		})), Ready, intentStore, "INACTIVE as it is now"},
+		})), Ready, intentStore, "stays INACTIVE"},
 		{"one that nobody serves, without agents here", world(withOld(func(o *store.ArmoryAccount) {
 			o.Status = "DEACTIVATING"
 		}), func(f *Facts) { f.Agents = nil }), Ready, intentStore, ""},
 		{"one that is being deleted", world(withOld(func(o *store.ArmoryAccount) {
 			o.Status = "DELETE_FAILED"
-		})), Blocked, "", "deleting it"},
+		})), Blocked, "", "deleting the account"},
 		{"a name that nothing here may have", world(withOld(func(o *store.ArmoryAccount) {
 			o.Name = "team a"
-		})), Blocked, "", "must begin|choose another name"},
+		})), Blocked, "", "must begin|under a different name"},
 		{"no definition", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = nil
 		})), Blocked, "", "is empty|fairlead account add a"},
 		{"a definition that is none", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = []byte("s3cret!")
-		})), Blocked, "", "neither a JSON object"},
+		})), Blocked, "", "not a JSON object"},
 		{"a definition that is null", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = []byte("null")
-		})), Blocked, "", "neither a JSON object"},
+		})), Blocked, "", "not a JSON object"},
 		{"a file", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = []byte(`{"kubeconfigFile":"encryptedFile:k8s!s3cret"}`)
 		})), Blocked, "", "kubeconfigFile"},
 		{"a secret's name", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = definition("encrypted:vault!e:s3cret", "")
-		})), Blocked, "", "reference to a secret"},
+		})), Blocked, "", "references a secret"},
 		{"a secret's name, and the copy that the plugin made", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = []byte(`{"kubeConfigFile":"encryptedFile:k8s!n:a!k:b","any":` + encoded("") + `}`)
 		})), Ready, intentCreate, "dynamic, zone eu"},
 		{"a secret's name, and copies that differ", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = definition("encrypted:k8s!n:a!k:b", `,"x":`+encoded("")+`,"y":`+encoded(`"token":"t"`))
-		})), Blocked, "", "no copy|key b of the Secret a into the file DIR/a"},
+		})), Blocked, "", "no copy|key b of Secret a as DIR/a"},
 		{"a secret's name for the agent, and Clouddriver's kubeconfig", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = []byte(`{"kubeconfigAgent":"encrypted:k8s!n:a!k:b","kubeconfigContents":` + encoded("") + `}`)
-		})), Blocked, "", "kubeconfigAgent: is a reference"},
+		})), Blocked, "", "kubeconfigAgent references a secret"},
 		{"a secret's name that a shell would run", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = definition("encrypted:k8s!n:$(s3cret)!k:b", "")
-		})), Blocked, "", "write that kubeconfig"},
+		})), Blocked, "", "save that kubeconfig"},
 		{"a program, and another kubeconfig is given", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = definition(kubeconfig(`"exec":{"command":"aws"}`), "")
 		}), func(f *Facts) { f.Scope.Kubeconfigs = map[string]string{"a": kubeconfig("")} }), Ready, intentCreate, ""},
@@ -197,20 +197,20 @@ func TestWhatBecomesOfAnAccount(t *testing.T) {
 		}), Blocked, "", "fairlead token create --accounts a"},
 		{"an agent's own", world(withOld(func(o *store.ArmoryAccount) {
 			o.Dynamic, o.Definition = false, nil
-		})), Blocked, "", "its agent's file|from its own file|move that agent"},
+		})), Blocked, "", "agent configuration|no Fairlead agent serves it yet|redeploy that agent"},
 		{"an agent's own whose agent has moved", world(withOld(func(o *store.ArmoryAccount) {
 			o.Dynamic = false
-		}), func(f *Facts) { f.Own["a"] = "new" }), Here, "", "agent new brings it"},
+		}), func(f *Facts) { f.Own["a"] = "new" }), Here, "", "in the configuration of agent new"},
 		{"dynamic there, and in a file of one of our agents", world(func(f *Facts) {
 			f.Own["a"] = "new"
-		}), Here, "", "agent new brings it"},
+		}), Here, "", "in the configuration of agent new"},
 		{"the plugin runs", world(running), Blocked, "", "kubesvc_cache|--prepare"},
 		{"the plugin has just been switched off", world(running, func(f *Facts) {
 			f.Scope.OldPluginOff = true
 		}), Ready, intentCreate, ""},
 		{"prepared while the plugin runs", world(running, func(f *Facts) {
 			f.Scope.Prepare = true
-		}), Ready, intentCreate, "caching waits"},
+		}), Ready, intentCreate, "caching deferred"},
 		{"not served there, while the plugin runs", world(running, withOld(func(o *store.ArmoryAccount) {
 			o.Status = "INACTIVE"
 		})), Ready, intentStore, ""},
@@ -226,22 +226,22 @@ func TestWhatBecomesOfAnAccount(t *testing.T) {
 		}), Ready, intentCreate, "polled by Clouddriver"},
 		{"handed back", world(func(f *Facts) {
 			f.Released["a"] = true
-		}), Blocked, "", "handed back|fairlead account resume a"},
-		{"here already", world(here("ACTIVE", "api", nil)), Here, "", "a dynamic account already (ACTIVE)"},
+		}), Blocked, "", "was released|fairlead account resume a"},
+		{"here already", world(here("ACTIVE", "api", nil)), Here, "", "already a dynamic account (ACTIVE)"},
 		{"here, and given to nobody", world(here("INACTIVE", "api", nil)), Ready, intentActivate, "activated"},
 		{"stored here as it is there", world(withOld(func(o *store.ArmoryAccount) {
 			o.Status = "INACTIVE"
 		}), here("INACTIVE", "api", nil)), Here, "", ""},
 		{"here with another kubeconfig", world(here("ACTIVE", "api", func(e *Existing) {
 			e.Kubeconfig = []byte("other")
-		})), Blocked, "", "another definition|fairlead account delete a --yes"},
+		})), Blocked, "", "different definition|fairlead account remove a --yes"},
 		{"here with other settings", world(here("ACTIVE", "scan", func(e *Existing) {
 			e.Row.Definition = `{"namespaces":["x"]}`
-		})), Blocked, "", "from scan, ACTIVE"},
-		{"on its way out", world(here("DELETING", "migration", nil)), Blocked, "", "wait until it is gone"},
+		})), Blocked, "", "source: scan, state: ACTIVE"},
+		{"on its way out", world(here("DELETING", "migration", nil)), Blocked, "", "wait for that to finish"},
 		{"a wave has it", world(here("ACTIVE", "migration", nil), func(f *Facts) {
 			f.Held["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7}
-		}), Here, "", "wave 3 has it"},
+		}), Here, "", "migrated in wave 3"},
 		{"a wave that was interrupted has made it", world(here("ACTIVE", "migration", nil), func(f *Facts) {
 			f.Held["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate}
 		}), Ready, intentCreate, ""},
@@ -250,28 +250,28 @@ func TestWhatBecomesOfAnAccount(t *testing.T) {
 		}), Here, "", ""},
 		{"prepared, and the plugin runs", world(running, here("ACTIVE", "migration", nil), func(f *Facts) {
 			f.Held["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7, Prepared: true}
-		}), Blocked, "", "still runs"},
+		}), Blocked, "", "is still running"},
 		{"prepared, and the plugin is off", world(here("ACTIVE", "migration", nil), func(f *Facts) {
 			f.Held["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7, Prepared: true}
-		}), Ready, intentFinish, "its caching begins"},
+		}), Ready, intentFinish, "caching will start"},
 		{"prepared again", world(here("ACTIVE", "migration", nil), func(f *Facts) {
 			f.Scope.Prepare, f.Held["a"] = true, store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate,
 				Revision: 7, Prepared: true}
 		}), Here, "", "prepared"},
 		{"prepared again, with another kubeconfig there", world(here("ACTIVE", "migration", nil), again, rotated),
-			Blocked, "", "another kubeconfig|--rollback --accounts a --yes"},
+			Blocked, "", "kubeconfig has changed|--rollback --accounts a --yes"},
 		{"prepared again, and changed here", world(here("ACTIVE", "migration", func(e *Existing) {
 			e.Row.Revision++
 		}), again, rotated), Here, "", ""},
 		{"changed there, after the switch", world(here("ACTIVE", "migration", nil), again, rotated, func(f *Facts) {
 			f.Scope.Prepare = false
-		}), Here, "", "wave 3 has it"},
+		}), Here, "", "migrated in wave 3"},
 		{"prepared again, and deleted there", world(here("ACTIVE", "migration", nil), again, func(f *Facts) {
 			f.Old = nil
-		}), Blocked, "", "does not have it"},
+		}), Blocked, "", "is not in kubesvc_accounts"},
 		{"in a file alone", world(func(f *Facts) {
 			f.Old, f.Scope.Entries = nil, []Entry{{File: "armory-agent.yml", Name: "a"}}
-		}), Blocked, "", "in armory-agent.yml|move that agent"},
+		}), Blocked, "", "in armory-agent.yml|redeploy that agent"},
 		{"in a file, with its kubeconfig", world(func(f *Facts) {
 			f.Old, f.Scope.Entries = nil,
 				[]Entry{{File: "armory-agent.yml", Name: "a", Zone: "eu",

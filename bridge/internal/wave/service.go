@@ -162,7 +162,7 @@ func (s *Service) existing(ctx context.Context, rows []store.Dynamic, patterns [
 		e := found[name]
 		// One that cannot be opened differs from every other: the plan says that a person has to decide.
 		if e.Kubeconfig, err = s.o.Key.Open(store.SecretPrefix+name, content); err != nil {
-			s.o.Log.Warn("kubeconfig cannot be opened", "account", name, "error", err)
+			s.o.Log.Warn("cannot decrypt kubeconfig", "account", name, "error", err)
 		}
 		found[name] = e
 	}
@@ -186,14 +186,14 @@ func (s *Service) Apply(ctx context.Context, who Person, scope Scope) (id uint64
 	for _, step := range steps {
 		switch {
 		case step.Verdict == Blocked:
-			results = append(results, Result{Name: step.Name, Reason: step.Problem + ". To do: " + step.Fix})
+			results = append(results, Result{Name: step.Name, Reason: step.Problem + ". Fix: " + step.Fix})
 			continue
 		case step.Verdict == Here:
 			results = append(results, Result{Name: step.Name, Done: true, Reason: step.Becomes})
 			continue
 		case !who.May(step.Name):
 			results = append(results,
-				Result{Name: step.Name, Reason: "this needs the role operator, or account-manager of it"})
+				Result{Name: step.Name, Reason: "requires the operator role, or the account-manager role for this account"})
 			continue
 		}
 		if scope.Maximum > 0 && moved == scope.Maximum {
@@ -238,7 +238,7 @@ func (s *Service) move(ctx context.Context, who Person, id uint64, step Step, pr
 		return Result{
 			Name:   step.Name,
 			Done:   held.Revision != 0 && here,
-			Reason: fmt.Sprintf("wave %d has it: somebody else moves it", held.Wave),
+			Reason: fmt.Sprintf("the account is already part of wave %d, which was started by another command", held.Wave),
 		}, nil
 	}
 	if held.Revision != 0 && !here { // it was moved and deleted since: all begins anew
@@ -307,7 +307,7 @@ func (s *Service) finish(ctx context.Context, step Step) (Result, error) {
 	name := step.Name
 	held, is, err := s.held(ctx, name)
 	if err != nil || !is {
-		return Result{Name: name, Reason: "it was taken back at this moment"}, err
+		return Result{Name: name, Reason: "the account was rolled back concurrently"}, err
 	}
 	if _, err := s.o.Registry.Resume(ctx, name); err != nil {
 		return Result{}, err

@@ -88,7 +88,7 @@ func walk(n *yaml.Node, path string, depth int, left *int, leaf func(path string
 
 // judge finds a setting's entry: the longest one that is it, or that it is below of.
 func judge(path string, line int, value *yaml.Node) Setting {
-	s := Setting{Path: path, Line: line, Fate: Unknown, Text: "the Armory Scale Agent has no such setting"}
+	s := Setting{Path: path, Line: line, Fate: Unknown, Text: "not an Armory Scale Agent setting"}
 	names := strings.Split(path, ".")
 	for n := len(names); n > 0; n-- {
 		known, ok := lookup(strings.Join(names[:n], "."))
@@ -97,7 +97,7 @@ func judge(path string, line int, value *yaml.Node) Setting {
 		}
 		s.Fate, s.Text = known.fate, known.text
 		if s.Fate == Refused && harmless(value) {
-			s.Fate, s.Text = Obsolete, "it asks for nothing"
+			s.Fate, s.Text = Obsolete, "has no effect with this value"
 		}
 		return s
 	}

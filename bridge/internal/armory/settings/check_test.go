@@ -97,18 +97,18 @@ func TestHostileProfilesEnd(t *testing.T) {
 
 func TestDocumentationListsEverySetting(t *testing.T) {
 	var page strings.Builder
-	page.WriteString(`# Settings of the Armory Scale Agent's plugin
+	page.WriteString(`# Armory Scale Agent plugin settings
 
-The Armory Scale Agent's plugin reads these settings in Clouddriver's profile, below ` + "`kubesvc` or `armory.kubesvc`" + `. Fairlead does not: leave them there while you migrate, and remove them afterwards.
-This command says what becomes of yours, and why:
+The Armory Scale Agent plugin reads these settings from Clouddriver's profile, under ` + "`kubesvc` or `armory.kubesvc`" + `. Fairlead ignores them. Keep them during the migration and remove them afterward.
+To see what to do about each of your settings, run:
 
     fairlead config check clouddriver-local.yml
 
-With an operator, name a file that has your SpinnakerService.
+If you use the Spinnaker Operator, pass your SpinnakerService manifest instead.
 
-Set these in [` + "`fairlead-bridge.yml`" + `](bridge-configuration.md) instead:
+These settings have an equivalent in [` + "`fairlead-bridge.yml`" + `](bridge-configuration.md):
 
-| setting | here |
+| Armory setting | Bridge setting |
 |---|---|
 `)
 	others := map[Fate][]string{}
@@ -123,7 +123,8 @@ Set these in [` + "`fairlead-bridge.yml`" + `](bridge-configuration.md) instead:
 		}
 		others[e.fate] = append(others[e.fate], "`"+name+"`")
 	}
-	fmt.Fprintf(&page, "\nFairlead does not have: %s.\n\nNothing has to be set for: %s.\n", strings.Join(others[Refused], ", "),
+	fmt.Fprintf(&page, "\nUnsupported: %s.\n\nObsolete, with no replacement needed: %s.\n",
+		strings.Join(others[Refused], ", "),
 		strings.Join(others[Obsolete], ", "))
 	file := filepath.Join("..", "..", "..", "..", "docs", "kubesvc-settings.md")
 	if *update {
@@ -133,7 +134,7 @@ Set these in [` + "`fairlead-bridge.yml`" + `](bridge-configuration.md) instead:
 	}
 	have, err := os.ReadFile(file)
 	if err != nil || string(have) != page.String() {
-		t.Errorf("docs/kubesvc-settings.md is not what the table says; go test ./bridge/internal/armory/settings -update: %v",
+		t.Errorf("docs/kubesvc-settings.md is out of date; run go test ./bridge/internal/armory/settings -update: %v",
 			err)
 	}
 }
@@ -147,9 +148,9 @@ func TestAProfileMayHaveSeveralDocuments(t *testing.T) {
 
 func TestWhatPeopleCannotSeeIsNamed(t *testing.T) {
 	for content, want := range map[string]string{
-		"kubesvc:\n\tcluster: local\n":     "clouddriver.yml:2: not YAML: the line is indented with a tab; use spaces",
-		"```yaml\nkubesvc: {}\n```\n":      "clouddriver.yml:1: not YAML: the line is the fence of a page that the text was copied from; take it out",
-		"kubesvc: {cluster: \"\xe9\"}\n":   "clouddriver.yml:1: holds a character that is not UTF-8",
+		"kubesvc:\n\tcluster: local\n":     "clouddriver.yml:2: invalid YAML: the line is indented with a tab; use spaces",
+		"```yaml\nkubesvc: {}\n```\n":      "clouddriver.yml:1: invalid YAML: the line is a Markdown code fence; remove it",
+		"kubesvc: {cluster: \"\xe9\"}\n":   "clouddriver.yml:1: invalid UTF-8",
 		"kubesvc:\u00A0{cluster: local}\n": "",
 	} {
 		_, err := Check("clouddriver.yml", []byte(content))

@@ -13,12 +13,12 @@ func obsoleteBelow(text string) entry { return entry{fate: Obsolete, text: text,
 func refused(text string) entry       { return entry{fate: Refused, text: text} }
 
 const (
-	directory = "bridges find each other through the database"
-	oneBeat   = "one heartbeat tells whether an agent is connected (agents.heartbeat)"
-	ownTables = "agents remove old events by themselves"
-	withAgent = "an account whose agent is away stays until you remove it (`fairlead account remove`) or accounts.removeAfter is over"
-	bounded   = "queues are bounded in bytes (cache.queueBytes), not in threads (cache.workers)"
-	policies  = "for the accounts that its patterns name"
+	directory = "bridges discover each other through the database"
+	oneBeat   = "a single heartbeat (agents.heartbeat) detects disconnected agents"
+	ownTables = "agents remove old events automatically"
+	withAgent = "a disconnected account is kept until you run `fairlead account remove` or accounts.removeAfter expires"
+	bounded   = "queues are limited by size (cache.queueBytes), not by thread count (cache.workers)"
+	policies  = "(applies to the accounts that match the policy)"
 )
 
 // settings returns every documented one.
@@ -29,21 +29,21 @@ func settings() map[string]entry {
 		"cluster":            obsolete(directory),
 		"cluster-kubernetes": obsoleteBelow(directory),
 		"loadBalancer": obsolete(
-			"operations reach an agent at any bridge, and bridges share the agents by themselves"),
+			"any bridge can route an operation to any agent, and agents are balanced across bridges automatically"),
 		"disableV2Provider": refused(
-			"Clouddriver's own Kubernetes provider does the deploys; remove its accounts instead"),
-		"localShortCircuit":                    obsolete("a bridge always serves the agents that it has"),
-		"credentials.poller.reloadFrequencyMs": obsolete("a change is told to Clouddriver at once"),
+			"Fairlead deploys through the built-in Kubernetes provider; remove the provider's accounts instead of disabling it"),
+		"localShortCircuit":                    obsolete("a bridge always routes directly to the agents that are connected to it"),
+		"credentials.poller.reloadFrequencyMs": obsolete("Clouddriver is notified of account changes immediately"),
 
 		"cache.accountCleanupFrequencySeconds": obsolete(withAgent),
 		"cache.agentCleanupFrequencySeconds":   obsolete(oneBeat),
 		"cache.cleanDataWithUnusedAccounts":    obsolete(withAgent),
 		"cache.eventsCleanupFrequencySeconds":  obsolete(ownTables),
 		"cache.namespaceExpiryMinutes":         obsolete("namespaces are watched"),
-		"cache.onDemandQuickWaitMs":            obsolete("changes are in the tables without a request"),
+		"cache.onDemandQuickWaitMs":            obsolete("changes are cached continuously, without on-demand requests"),
 		"cache.operationWaitMs": moved(
-			"operations.absentWait, how long an operation waits for an agent that is away"),
-		"cache.cacheDefaults":              obsolete("it was internal"),
+			"operations.absentWait (how long an operation waits for a disconnected agent)"),
+		"cache.cacheDefaults":              obsolete("internal to the Armory plugin"),
 		"cache.cacheKinds":                 moved("cache.policies[].kinds " + policies),
 		"cache.cacheOmitKinds":             moved("cache.policies[].omitKinds " + policies),
 		"cache.cacheAll":                   moved("cache.policies[].all " + policies),
@@ -52,63 +52,63 @@ func settings() map[string]entry {
 
 		"grpc.server.address":              moved(besideArmory),
 		"grpc.server.port":                 moved(besideArmory),
-		"grpc.server.healthServiceEnabled": obsolete("/readyz at admin.address tells health"),
+		"grpc.server.healthServiceEnabled": obsolete("health checks are served at /readyz on admin.address"),
 		"grpc.server.maxInboundMessageSize": obsolete(
-			"a cached object may have cache.maximumBodyBytes, the manifests of one operation about 16 MiB; results have no limit"),
-		"grpc.server.security.enabled": obsolete("TLS is on; agents.plaintext turns it off"),
+			"cached resources are limited by cache.maximumBodyBytes, and manifests to about 16 MiB per operation; results have no size limit"),
+		"grpc.server.security.enabled": obsolete("TLS is enabled by default; set agents.plaintext to disable it"),
 		"grpc.server.security.certificateChain": moved(
-			"agents.tls.certFile; without one the bridges make their own"),
+			"agents.tls.certFile (if unset, the bridges generate a certificate)"),
 		"grpc.server.security.privateKey":          moved("agents.tls.keyFile"),
 		"grpc.server.security.privateKeyPassword":  moved("agents.tls.keyPasswordFile"),
 		"grpc.server.security.trustCertCollection": moved("agents.tls.clientCaFile"),
 		"grpc.server.security.clientAuth": obsolete(
-			"every agent proves who it is (agents.certificates, agents.serviceAccounts, or a token)"),
-		"grpc.server.security.ciphers":                   obsolete("TLS 1.3, or 1.2 with Go's choice of ciphers"),
-		"grpc.server.security.protocols":                 obsolete("TLS 1.3, or 1.2 with Go's choice of ciphers"),
+			"agents always authenticate, with agents.certificates, agents.serviceAccounts, or a token"),
+		"grpc.server.security.ciphers":                   obsolete("bridges use TLS 1.3, or TLS 1.2 with Go's default ciphers"),
+		"grpc.server.security.protocols":                 obsolete("bridges use TLS 1.3, or TLS 1.2 with Go's default ciphers"),
 		"grpc.server.security.keepAliveHeartbeatSeconds": obsolete(oneBeat),
 		"grpc.server.security.KeepAliveTimeOutSeconds":   obsolete(oneBeat),
 		"grpc.auth.x509.enabled":                         moved("agents.certificates"),
 		"grpc.auth.x509.filters": moved(
-			"agents.certificates, whose rules also say which accounts a certificate is for"),
+			"agents.certificates (each rule also lists the accounts that a certificate may serve)"),
 
 		"heartbeat": obsoleteBelow(oneBeat),
 		"locks": obsoleteBelow(
-			"there are no such locks"),
+			"Fairlead does not use these locks"),
 		"operations.retry": obsoleteBelow(
-			"operations.absentWait is how long an operation waits for an agent"),
-		"operations.database":                obsoleteBelow("operations do not go through the database"),
+			"operations.absentWait sets how long an operation waits for a disconnected agent"),
+		"operations.database":                obsoleteBelow("operations are not routed through the database"),
 		"jobs.operation-history.purge.weeks": moved("operations.retention"),
-		"jobs.operation-history.purge.cron":  obsolete("old history is deleted all the time"),
+		"jobs.operation-history.purge.cron":  obsolete("expired history is deleted continuously"),
 		"v2-cache-eviction": obsoleteBelow(
-			"rows that polling left are deleted when an agent takes the account over"),
-		"ops.processTime.metric.result.maxLength": obsolete("metrics hold no texts"),
+			"rows left by Clouddriver's polling are deleted when an agent takes over the account"),
+		"ops.processTime.metric.result.maxLength": obsolete("metrics do not include result text"),
 
 		"runtime.defaults.onlySpinnakerManaged": moved("cache.policies[].onlySpinnakerManaged with accounts: [\"*\"]"),
 		"runtime.defaults.customResources":      moved("cache.policies[].customResources with accounts: [\"*\"]"),
 		"runtime.accounts": {
 			fate:  Moved,
 			below: true,
-			text:  "cache.policies[].onlySpinnakerManaged and customResources with the account's name; the first policy that covers an account counts",
+			text:  "cache.policies[].onlySpinnakerManaged and customResources, in a policy for that account (the first matching policy applies)",
 		},
 
 		"dynamicAccounts.enabled": obsolete(
-			"dynamic accounts are on; accounts.dynamic.disabled switches them off"),
+			"dynamic accounts are enabled by default; set accounts.dynamic.disabled to disable them"),
 		"dynamicAccounts.scan": moved(
-			"accounts.dynamic.scan: patterns there switch the scan on"),
+			"accounts.dynamic.scan (setting patterns enables the scan)"),
 		"dynamicAccounts.interceptor.enabled": moved(
 			"accounts.dynamic.scan.withoutInterception, with the opposite value"),
 		"dynamicAccounts.namePatterns": moved(
-			"accounts.dynamic.scan.stored, with * for any characters instead of regular expressions; accounts.dynamic.scan.except excludes names"),
+			"accounts.dynamic.scan.stored, with * wildcards instead of regular expressions (accounts.dynamic.scan.except excludes names)"),
 		"dynamicAccounts.credentialScanNamePatterns": moved(
-			"accounts.dynamic.scan.configured, with * for any characters instead of regular expressions"),
+			"accounts.dynamic.scan.configured, with * wildcards instead of regular expressions"),
 		"dynamicAccounts.maxRetries": obsolete(
-			"a failed account is tried again until you delete it"),
+			"a failed account is retried until you remove it"),
 		"dynamicAccounts.retryFrequencySeconds": obsolete(
-			"a failed account is tried again after 5 s, 10 s … 5 min"),
+			"a failed account is retried with exponential backoff, from 5 seconds to 5 minutes"),
 		"dynamicAccounts.scanBatchSize":        moved("accounts.dynamic.scan.batch"),
 		"dynamicAccounts.scanFrequencySeconds": moved("accounts.dynamic.scan.interval"),
 	}
 }
 
 // besideArmory is for the address that agents dial: two programs of one pod cannot listen on one port.
-const besideArmory = "agents.address, but do not copy it while the Armory Scale Agent's plugin has that port"
+const besideArmory = "agents.address (use a different port while the Armory plugin is listening on this one)"

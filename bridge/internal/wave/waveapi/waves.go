@@ -45,14 +45,14 @@ func scopeOf(m *adminv1.MigrationScope) (wave.Scope, error) {
 	}
 	if scope.Clouddriver && (len(m.GetEntries()) > 0 || scope.Prepare) {
 		return scope, connect.NewError(connect.CodeInvalidArgument,
-			errors.New("clouddriver: takes no entries of files, and nothing to prepare"))
+			errors.New("clouddriver cannot be combined with entries or prepare"))
 	}
 	if err := identity.CheckPatterns(scope.Patterns); err != nil {
 		return scope, connect.NewError(connect.CodeInvalidArgument, err)
 	}
 	if n := len(m.GetEntries()) + len(scope.Kubeconfigs); n > maximumEntries {
 		return scope, connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("entries and kubeconfigs: %d are too many, at most %d are taken", n, maximumEntries))
+			fmt.Errorf("too many entries and kubeconfigs: got %d, the limit is %d", n, maximumEntries))
 	}
 	for _, e := range m.GetEntries() {
 		scope.Entries = append(scope.Entries, wave.Entry{
@@ -134,7 +134,7 @@ func (a *Waves) RollbackMigration(ctx context.Context,
 	error) {
 	m := r.Msg
 	if m.GetWave() == 0 && len(m.GetAccounts()) == 0 {
-		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("name a wave, or accounts"))
+		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("specify a wave or accounts"))
 	}
 	if len(m.GetAccounts()) > 0 {
 		if err := identity.CheckPatterns(m.GetAccounts()); err != nil {
@@ -169,7 +169,7 @@ func (a *Waves) ListWaves(ctx context.Context,
 	}
 	if len(r.Msg.GetWaves()) > maximumWaves {
 		return nil, connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("waves: at most %d are listed", maximumWaves))
+			fmt.Errorf("too many waves requested: the limit is %d", maximumWaves))
 	}
 	list, err := a.Service.List(ctx, r.Msg.GetWaves(), min(limit, maximumWaves))
 	if err != nil {

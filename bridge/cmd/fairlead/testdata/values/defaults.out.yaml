@@ -1,14 +1,14 @@
-# Values of the chart fairlead-agent, made of those of agent-k8s-full.
+# Values for the fairlead-agent chart, converted from agent-k8s-full.
 
-# To add: caPin, the CA PIN that `fairlead status` shows.
-# This address is the former agent's. While Armory's plugin runs it leads there, and the bridges have another:
-# fairlead-grpc.spinnaker:9091, or its load balancer (docs/migrate-from-armory.md).
+# TODO: set caPin to the CA pin shown by `fairlead status`.
+# This is the address that the Armory agent used. While the Armory plugin is running, the bridges need a different one:
+# use fairlead-grpc.spinnaker:9091 or its load balancer (see docs/migrate-from-armory.md).
 bridge:
     address: spin-clouddriver-grpc:9091
     caPin: ""
 
-# To add: this Secret, with the agent's token. It must cover the accounts in this file and the dynamic ones
-# that the agent is to get: `fairlead token create --accounts NAME,PATTERN`.
+# TODO: create this Secret with an enrollment token. The token must cover the accounts in this file and any
+# dynamic accounts that the agent should serve: `fairlead token create --accounts NAME,PATTERN`.
 token:
     secretName: fairlead-agent-token
 
@@ -16,5 +16,5 @@ accounts:
     - name: account1
       serviceAccount: true
 
-# To add, if the former agent has dynamic accounts: config.zoneId. Its zone was DEPLOYMENT_NAMESPACE,
-# and `fairlead migrate armory --plan --prepare` shows it.
+# TODO: set config.zoneId if the Armory agent has dynamic accounts. Its zone was DEPLOYMENT_NAMESPACE.
+# Run `fairlead migrate armory --plan --prepare` to see the zone.

@@ -1,24 +1,24 @@
-# Values of the chart fairlead-agent, made of those of agent-k8s-full.
+# Values for the fairlead-agent chart, converted from agent-k8s-full.
 
-# To add: caPin, the CA PIN that `fairlead status` shows.
-# To do: HOST:PORT of the bridges; the former agent came through Armory Cloud
+# TODO: set caPin to the CA pin shown by `fairlead status`.
+# TODO: set the HOST:PORT of the bridges; the Armory agent connected through Armory Cloud
 bridge:
     address: ""
     caPin: ""
 
-# To add: either secretName, a Secret of type kubernetes.io/tls with the former client certificate,
-# or the token below; not both.
+# TODO: either set secretName to a kubernetes.io/tls Secret with the existing client certificate,
+# or use the token below. Do not set both.
 clientCertificate:
     secretName: ""
 
-# To add: this Secret, with the agent's token. It must cover the accounts in this file and the dynamic ones
-# that the agent is to get: `fairlead token create --accounts NAME,PATTERN`.
+# TODO: create this Secret with an enrollment token. The token must cover the accounts in this file and any
+# dynamic accounts that the agent should serve: `fairlead token create --accounts NAME,PATTERN`.
 token:
     secretName: fairlead-agent-token
 
-# To do: kubeconfigs.broken is left out: it names no secret, or no account
-# To do: third: its kubeconfig was in /somewhere/else; name the Secret that holds it in kubeconfigs.third
-# To do: fifth: its kubeconfigContents are left out; put the kubeconfig into a Secret, and name that in kubeconfigs.fifth
+# TODO: kubeconfigs.broken was omitted because it has no secret or its account name is invalid
+# TODO: third: store the kubeconfig /somewhere/else in a Secret and reference the Secret in kubeconfigs.third
+# TODO: fifth: kubeconfigContents was omitted; store the kubeconfig in a Secret and reference the Secret in kubeconfigs.fifth
 accounts:
     - name: account1
       omitNamespaces:
@@ -37,10 +37,10 @@ kubeconfigs:
         key: other
         secretName: kubeconfig
 
-# To add, if the former agent has dynamic accounts: config.zoneId. Its zone was DEPLOYMENT_NAMESPACE,
-# and `fairlead migrate armory --plan --prepare` shows it.
+# TODO: set config.zoneId if the Armory agent has dynamic accounts. Its zone was DEPLOYMENT_NAMESPACE.
+# Run `fairlead migrate armory --plan --prepare` to see the zone.
 
-# As armory-agent.yml had it. `fairlead-agent config check` says what in it means something else now.
+# Copied from armory-agent.yml. Run `fairlead-agent config check` to find settings that behave differently.
 config:
     logging:
         format: json
@@ -48,11 +48,11 @@ config:
     server:
         port: 8083
 
-# Left out:
-#   hub: Armory Cloud is no more
+# Omitted:
+#   hub: Armory Cloud has been shut down
 #   config.clouddriver.tls.insecureSkipVerify: the bridge's certificate is always verified
-#   config.clouddriver.auth.token: would stand in a ConfigMap for everybody to read
-#   accountName: the accounts have names of their own
-#   config.server.host: the kubelet asks for health at the pod's address
-#   config.logging.file: the container's file system is read-only; the log is on standard error
-#   sidecars: has no counterpart
+#   config.clouddriver.auth.token: a ConfigMap must not contain secrets
+#   accountName: the accounts are already named
+#   config.server.host: kubelet probes must reach the agent at the pod IP
+#   config.logging.file: the container file system is read-only; logs go to standard error
+#   sidecars: no equivalent

@@ -1,14 +1,14 @@
-# Values of the chart fairlead-agent, made of those of agent-k8s-full.
+# Values for the fairlead-agent chart, converted from agent-k8s-full.
 
-# To add: caPin, the CA PIN that `fairlead status` shows.
-# This address is the former agent's. While Armory's plugin runs it leads there, and the bridges have another:
-# fairlead-grpc.spinnaker:9091, or its load balancer (docs/migrate-from-armory.md).
+# TODO: set caPin to the CA pin shown by `fairlead status`.
+# This is the address that the Armory agent used. While the Armory plugin is running, the bridges need a different one:
+# use fairlead-grpc.spinnaker:9091 or its load balancer (see docs/migrate-from-armory.md).
 bridge:
     address: spinnaker.example.com:9091
     caPin: ""
 
-# To add: this Secret, with the agent's token. It must cover the accounts in this file and the dynamic ones
-# that the agent is to get: `fairlead token create --accounts NAME,PATTERN`.
+# TODO: create this Secret with an enrollment token. The token must cover the accounts in this file and any
+# dynamic accounts that the agent should serve: `fairlead token create --accounts NAME,PATTERN`.
 token:
     secretName: fairlead-agent-token
 
@@ -25,7 +25,7 @@ accounts:
         READ: null
       serviceAccount: true
 
-# To do: where you keep ghcr.io/fairlead/fairlead-agent; the former agent's was private-reg/agent-k8s
+# TODO: set this to your mirror of ghcr.io/fairlead/fairlead-agent; the Armory agent used private-reg/agent-k8s
 image:
     pullPolicy: IfNotPresent
     pullSecrets:
@@ -59,10 +59,10 @@ resources:
         cpu: 200m
         memory: 500Mi
 
-# To add, if the former agent has dynamic accounts: config.zoneId. Its zone was DEPLOYMENT_NAMESPACE,
-# and `fairlead migrate armory --plan --prepare` shows it.
+# TODO: set config.zoneId if the Armory agent has dynamic accounts. Its zone was DEPLOYMENT_NAMESPACE.
+# Run `fairlead migrate armory --plan --prepare` to see the zone.
 
-# As armory-agent.yml had it. `fairlead-agent config check` says what in it means something else now.
+# Copied from armory-agent.yml. Run `fairlead-agent config check` to find settings that behave differently.
 config:
     kubernetes:
         retries:
@@ -73,8 +73,8 @@ config:
     prometheus:
         enabled: true
 
-# Left out:
-#   config.clouddriver.insecure: agents speak TLS; bridge.plaintext is for where something else encrypts
-#   image.tag: 1.0.44 is a version of the former agent
-#   podLabels.app.kubernetes.io/name: the chart sets it
-#   namespace: say it to Helm: --namespace spin-agent
+# Omitted:
+#   config.clouddriver.insecure: agents use TLS; set bridge.plaintext only if another layer encrypts the connection
+#   image.tag: 1.0.44 is an Armory agent version
+#   podLabels.app.kubernetes.io/name: reserved for the chart
+#   namespace: pass it to Helm as --namespace spin-agent
