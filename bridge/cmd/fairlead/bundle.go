@@ -27,11 +27,19 @@ func supportCommand(o *options) *cobra.Command {
 	file := ""
 	c := &cobra.Command{
 		Use:   "support-bundle",
-		Short: "Write a file with what helps somebody else to understand this install, without secrets",
+		Short: "Create a diagnostic archive with secrets redacted",
 		Args:  arguments(0, 0),
-		Long: "Writes a .tar.gz with a bridge's configuration, last log lines, metrics, goroutines, accounts, agents, latest operations and audit entries, and what \"doctor\" says.\n" +
-			"Secrets are taken out: what the bridge knows to be one, and what looks like one. It holds names of accounts, namespaces, objects and users. It needs an operator.",
-		Example: "  fairlead support-bundle\n  fairlead support-bundle -f - >bundle.tgz",
+		Long: `Create a .tar.gz archive with a bridge's configuration, recent logs, metrics, goroutine dump,
+accounts, agents, recent operations, audit entries, and "fairlead doctor" results. Requires the
+operator role.
+
+Known secrets and values that look like secrets are redacted. The archive does contain the names of
+accounts, namespaces, resources, and users.`,
+		Example: `  # Write the bundle to the current directory
+  fairlead support-bundle
+
+  # Stream the bundle, for example when the CLI runs through kubectl exec
+  fairlead support-bundle -f - >bundle.tgz`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if file == "" {
 				file = "fairlead-support-" + time.Now().UTC().Format("20060102-150405") + ".tar.gz"
@@ -39,7 +47,7 @@ func supportCommand(o *options) *cobra.Command {
 			out, said, name := c.OutOrStdout(), c.OutOrStdout(), file
 			if file == standardOutput {
 				if o.terminal(out) {
-					return usage("--file: - is standard output, which is a terminal here; write fairlead support-bundle -f - >bundle.tgz")
+					return usage("cannot write the archive to a terminal; redirect it: fairlead support-bundle -f - >bundle.tgz")
 				}
 				said, name = c.ErrOrStderr(), "The bundle"
 			}
@@ -55,13 +63,13 @@ func supportCommand(o *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(said, "%s holds %d files. Look through it before you give it away.\n", name,
+			_, err = fmt.Fprintf(said, "%s contains %d files. Review the contents before you share it.\n", name,
 				len(files))
 			return err
 		},
 	}
 	c.Flags().StringVarP(&file, "file", "f", "",
-		"where to write it, - for standard output; by default fairlead-support-TIME.tar.gz in this directory")
+		"output file, or - for standard output (default fairlead-support-TIME.tar.gz)")
 	return c
 }
 
@@ -84,7 +92,7 @@ func (o *options) gather(c *cobra.Command) ([]*adminv1.SupportFile, error) {
 			content = logs.JSON(content)
 		}
 		if err != nil {
-			content = fmt.Appendf(nil, "could not be had: %v\n", err)
+			content = fmt.Appendf(nil, "could not be collected: %v\n", err)
 		}
 		files = append(files, &adminv1.SupportFile{Name: name, Content: redactor.Redact(content)})
 	}
@@ -117,7 +125,7 @@ func message[M any, P interface {
 func writeBundle(name string, files []*adminv1.SupportFile) (err error) {
 	out, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
-		return usage("--file: %v; \"-f - >FILE\" leaves the file to your shell", err)
+		return usage("--file: %v; use \"-f - >FILE\" to write through your shell instead", err)
 	}
 	defer func() { err = errors.Join(err, out.Close()) }()
 	return pack(out, files)

@@ -27,21 +27,33 @@ func doctorCommand(o *options) *cobra.Command {
 	var a asked
 	c := &cobra.Command{
 		Use:   "doctor",
-		Short: "Look for known faults, and say what to do about each",
+		Short: "Check the installation for known problems",
 		Args:  arguments(0, 0),
-		Long: "Looks for faults that installs really have: rights and clock of the database, Clouddriver's tables, certificates, plugin, ports, agents' versions, settings of\n" +
-			"Clouddriver that do not go with Fairlead. It changes nothing that is there: to see what the database's user may do, it makes a table of its own and drops\n" +
-			"it again, once a minute at most. A bridge that runs is asked for what it sees. For one that does not start, --config names its file, and the checks run from\n" +
-			"here. --profile names Clouddriver's profiles. The exit code is 6 if there is a fault.",
-		Example: "  fairlead doctor\n  fairlead doctor --profile clouddriver.yml --profile clouddriver-local.yml\n  fairlead doctor --config fairlead-bridge.yml",
-		RunE:    func(c *cobra.Command, _ []string) error { return o.doctor(c, a) },
+		Long: `Check the installation for known problems and print a fix for each. The checks cover database
+privileges, clock skew, Clouddriver's tables and settings, certificates, the plugin, ports, and
+agent versions. The exit code is 6 if any check reports an error.
+
+By default, the checks run on a running bridge. If the bridge does not start, pass its configuration
+with --config to run the checks locally. Pass --profile to also check Clouddriver's settings.
+
+Existing data is never modified. To test database privileges, the command creates and drops
+a scratch table, at most once a minute.`,
+		Example: `  # Check a running bridge
+  fairlead doctor
+
+  # Also check Clouddriver's settings
+  fairlead doctor --profile clouddriver.yml --profile clouddriver-local.yml
+
+  # Diagnose a bridge that does not start
+  fairlead doctor --config fairlead-bridge.yml`,
+		RunE: func(c *cobra.Command, _ []string) error { return o.doctor(c, a) },
 	}
-	c.Flags().StringVar(&a.config, "config", "", "fairlead-bridge.yml of a bridge that does not start")
+	c.Flags().StringVar(&a.config, "config", "", "configuration file of a bridge that does not start")
 	c.Flags().StringSliceVar(&a.profiles, "profile", nil,
-		"profiles of Clouddriver, in the order in which it reads them")
+		"Clouddriver profiles, in load order")
 	c.Flags().StringVar(&a.agents, "agents-address", "",
-		"HOST:PORT where agents dial, to try from here as well; the bridge tries it from where it is")
-	c.Flags().BoolVar(&a.all, "all", false, "show also what is fine, and what could not be looked at")
+		"also test the agent endpoint at HOST:PORT from this machine")
+	c.Flags().BoolVar(&a.all, "all", false, "also show passed and skipped checks")
 	return c
 }
 
@@ -79,7 +91,7 @@ func (o *options) doctor(c *cobra.Command, a asked) error {
 	if faults == 0 {
 		return nil
 	}
-	return &failure{exitFault, quantity(faults, "fault")}
+	return &failure{exitFault, quantity(faults, "error")}
 }
 
 func quantity(n int, what string) string {
@@ -103,8 +115,8 @@ func printFindings(w io.Writer, shown []*adminv1.Finding, all []doctor.Finding) 
 	if len(shown) > 0 {
 		fmt.Fprintln(w)
 	}
-	fmt.Fprintf(w, "%s, %s, %d fine, %d could not be looked at (--all shows them).\n",
-		quantity(count[doctor.Fault], "fault"), quantity(count[doctor.Warning], "warning"), count[doctor.OK],
+	fmt.Fprintf(w, "%s, %s, %d ok, %d skipped (use --all to show every check).\n",
+		quantity(count[doctor.Fault], "error"), quantity(count[doctor.Warning], "warning"), count[doctor.OK],
 		count[doctor.Skipped])
 }
 
@@ -151,13 +163,13 @@ func examineConfig(ctx context.Context, file string, profiles []doctor.Profile) 
 			Check: "configuration",
 			Level: doctor.Fault,
 			Text:  err.Error(),
-			Fix:   "correct the file; \"fairlead-bridge config keys\" lists every key, docs/bridge-configuration.md explains them",
+			Fix:   "correct the file; run \"fairlead-bridge config keys\" to list all settings, or see docs/bridge-configuration.md",
 		}}
 	}
 	return append([]doctor.Finding{{
 		Check: "configuration",
 		Level: doctor.OK,
-		Text:  "the configuration can be read",
+		Text:  "the configuration is valid",
 	}}, bridge.Examine(ctx, cfg, profiles)...)
 }
 

@@ -122,63 +122,63 @@ func TestTheDoctorFindsFaultsOfABridgeThatDoesNotStart(t *testing.T) {
 	for _, c := range []sick{
 		{"unknown key", func(t *testing.T, d *storetest.DB) string {
 			return bridgeFile(t, d.DSN, "cash: {}")
-		}, "configuration", "cash: no such key; did you mean cache?", "fairlead-bridge config keys"},
+		}, "configuration", "cash: unknown setting; did you mean cache?", "fairlead-bridge config keys"},
 		{"database is down", func(t *testing.T, d *storetest.DB) string {
 			return bridgeFile(t, as(t, d.DSN, func(c *mysql.Config) { c.Addr = "127.0.0.1:1" }))
 		}, "database-reachable", "the database 127.0.0.1:1/", "network policy"},
 		{"wrong password", func(t *testing.T, d *storetest.DB) string {
 			return bridgeFile(t, as(t, limited(t, d, "ALL"), func(c *mysql.Config) { c.Passwd = "wrong" }))
-		}, "database-reachable", "does not let the bridge in", "compare the user in database.dsn and the password"},
+		}, "database-reachable", "denied access to the bridge", "compare the user in database.dsn and the password"},
 		{"no password file", func(t *testing.T, d *storetest.DB) string {
 			return bridgeFile(t, d.DSN) + replaceIn(t, "database: {", "database: {passwordFile: /absent, ")
 		}, "database-password", "database.passwordFile: open /absent", "mount the Secret"},
 		{"no CA file", func(t *testing.T, d *storetest.DB) string {
 			return bridgeFile(t, d.DSN) + replaceIn(t, "database: {", "database: {caFile: /absent, ")
-		}, "database-ca", "stat /absent", "mount the database's CA bundle where database.caFile says"},
+		}, "database-ca", "stat /absent", "mount the database's CA bundle, in PEM format, at the path in database.caFile"},
 		{"reader's address", func(t *testing.T, d *storetest.DB) string {
 			d.Exec(t, "SET GLOBAL read_only = ON")
 			t.Cleanup(func() { d.Exec(t, "SET GLOBAL read_only = OFF") })
 			return bridgeFile(t, d.Restricted(t))
-		}, "database-writable", "takes no writes: it is a replica, or the cluster's reader address",
-			"write the writer's address into database.dsn"},
+		}, "database-writable", "is read-only; it is a replica or a reader endpoint",
+			"set database.dsn to the writer endpoint"},
 		{"rights", func(t *testing.T, d *storetest.DB) string {
 			return bridgeFile(t, limited(t, d, "SELECT, INSERT, UPDATE, CREATE, DROP"))
-		}, "database-rights", "lacks rights on", "GRANT ALTER, INDEX, DELETE ON"},
+		}, "database-rights", "is missing privileges on", "GRANT ALTER, INDEX, DELETE ON"},
 		{"no templates", func(t *testing.T, d *storetest.DB) string {
 			d.Exec(t, "DROP TABLE cats_v1_rel_template")
 			return bridgeFile(t, d.DSN)
-		}, "database-templates", "template tables are not in",
-			"start Clouddriver once with sql.enabled and sql.cache.enabled"},
+		}, "database-templates", "template tables are missing from",
+			"start Clouddriver once with sql.enabled, sql.cache.enabled"},
 		{"small packets", func(t *testing.T, d *storetest.DB) string {
 			d.Exec(t, "SET GLOBAL max_allowed_packet = 1048576")
 			t.Cleanup(func() { d.Exec(t, "SET GLOBAL max_allowed_packet = 16777216") })
 			return bridgeFile(t, d.DSN)
-		}, "database-packet", "max_allowed_packet of the database is 1048576",
-			"set max_allowed_packet to 2097152 or more"},
+		}, "database-packet", "the database's max_allowed_packet is 1048576",
+			"set max_allowed_packet to at least 2097152"},
 		{"another namespace", func(t *testing.T, d *storetest.DB) string {
 			d.Exec(t, "CREATE TABLE cats_v1_blue_applications LIKE cats_v1_resource_template")
 			return bridgeFile(t, d.DSN, "cache: {tableNamespace: green}")
-		}, "database-namespace", `cache.tableNamespace is "green", and Clouddriver's tables in`,
-			"what sql.table-namespace of Clouddriver is"},
+		}, "database-namespace", `cache.tableNamespace is "green", but Clouddriver's tables in`,
+			"the value of Clouddriver's sql.table-namespace"},
 		{"newer tables", func(t *testing.T, d *storetest.DB) string {
 			_ = d.Open(t)
 			d.Exec(t, "INSERT INTO fairlead_schema (version_id, is_applied) VALUES (99999, TRUE)")
 			return bridgeFile(t, d.DSN)
-		}, "database-newer", "to version 99999, which this one does not know", "upgrade this bridge"},
+		}, "database-newer", "to schema version 99999, which this bridge does not recognize", "upgrade this bridge"},
 		{"old plugin writes", func(t *testing.T, d *storetest.DB) string {
 			d.Exec(t, "CREATE TABLE kubesvc_accounts (name varchar(90))")
 			d.Exec(t, "INSERT INTO kubesvc_accounts VALUES ('prod')")
 			return bridgeFile(t, d.DSN)
-		}, "old-plugin-tables", "the Armory Scale Agent's plugin still writes into", "set enabled of Armory.Kubesvc to false"},
+		}, "old-plugin-tables", "the Armory Scale Agent plugin is still writing to", "disable the Armory.Kubesvc plugin"},
 		{"clock", func(t *testing.T, d *storetest.DB) string {
 			return bridgeFile(t, as(t, d.DSN, func(c *mysql.Config) {
 				c.Params = map[string]string{"timestamp": fmt.Sprint(time.Now().Add(-time.Hour).Unix())}
 			}))
-		}, "clock", "behind this host's", "run a time service"},
+		}, "clock", "behind this host's", "run NTP or chrony"},
 		{"expired certificate", func(t *testing.T, d *storetest.DB) string {
 			cert, key := certificate(t, time.Now().Add(-time.Hour))
 			return bridgeFile(t, d.DSN, fmt.Sprintf("agents: {tls: {certFile: %s, keyFile: %s}}", cert, key))
-		}, "certificate", "expired at", "put a new certificate and its key into the files"},
+		}, "certificate", "expired at", "replace the certificate and key files"},
 		{"key of another certificate", func(t *testing.T, d *storetest.DB) string {
 			cert, _ := certificate(t, time.Now().Add(time.Hour))
 			_, key := certificate(t, time.Now().Add(time.Hour))
@@ -197,19 +197,19 @@ func TestTheDoctorFindsFaultsOfABridgeThatDoesNotStart(t *testing.T) {
 				t.Fatal(err)
 			}
 			return bridgeFile(t, d.DSN)
-		}, "key-file", "does not open what bridges keep in", "docs/runbooks/lost-key.md"},
+		}, "key-file", "cannot decrypt the secrets in database", "docs/runbooks/lost-key.md"},
 
 		{"no SQL cache", func(t *testing.T, d *storetest.DB) string {
 			return bridgeFile(t, d.DSN) + " " + profile(t, "sql.cache.enabled: false")
-		}, "clouddriver-cache", "Clouddriver does not cache in SQL", "set sql.enabled and sql.cache.enabled to true"},
+		}, "clouddriver-cache", "Clouddriver does not use the SQL cache", "set sql.enabled and sql.cache.enabled to true"},
 		{"Redis cache", func(t *testing.T, d *storetest.DB) string {
 			return bridgeFile(t, d.DSN) + " --profile " + write(t, "clouddriver.yml",
 				strings.Replace(goodProfile, "redis:", "other:", 1))
-		}, "clouddriver-cache", "the Redis cache is in use beside SQL", "set redis.cache.enabled: false"},
+		}, "clouddriver-cache", "both the Redis cache and the SQL cache are enabled", "set redis.cache.enabled: false"},
 		{"old plugin is on", func(t *testing.T, d *storetest.DB) string {
 			return bridgeFile(t, d.DSN) + " " + profile(t,
 				"spinnaker.extensibility.plugins: {Armory.Kubesvc: {enabled: true}}")
-		}, "clouddriver-old-plugin", "the Armory Scale Agent's plugin is on beside this one", "set it to false"},
+		}, "clouddriver-old-plugin", "the Armory Scale Agent plugin is still enabled", "set this setting to false"},
 		{"plugin is off", func(t *testing.T, d *storetest.DB) string {
 			return bridgeFile(t, d.DSN) + " " + profile(t,
 				"spinnaker.extensibility.plugins.Fairlead.Bridge.enabled: false")
@@ -217,24 +217,24 @@ func TestTheDoctorFindsFaultsOfABridgeThatDoesNotStart(t *testing.T) {
 		{"no account storage", func(t *testing.T, d *storetest.DB) string {
 			return bridgeFile(t, d.DSN) + " " + profile(t,
 				"kubesvc: {dynamicAccounts: {scan: CLOUDDRIVER}}\naccount.storage.enabled: false")
-		}, "clouddriver-account-storage", "there is nothing to look through",
+		}, "clouddriver-account-storage", "there are no accounts to scan",
 			"account.storage.kubernetes.enabled to true"},
 		{"no account storage, and the bridge looks for stored accounts", func(t *testing.T, d *storetest.DB) string {
 			return bridgeFile(t, d.DSN, `accounts: {dynamic: {scan: {stored: ["prod-*"]}}}`) + " " + profile(t,
 				"account: {storage: {enabled: true, kubernetes: {enabled: false}}}")
-		}, "clouddriver-account-storage", "accounts.dynamic.scan.stored of the bridge has patterns",
+		}, "clouddriver-account-storage", "the bridge sets accounts.dynamic.scan.stored",
 			"account.storage.kubernetes.enabled to true"},
 		{"retries", func(t *testing.T, d *storetest.DB) string {
 			return bridgeFile(t, d.DSN) + " " + profile(t,
 				"kubernetes: {job-executor: {retries: {enabled: true, retryable-error-messages: [TLS handshake timeout, no result from account]}}}")
-		}, "clouddriver-retries", `repeats commands whose error holds "no result from account"`,
+		}, "clouddriver-retries", `retries commands whose error contains "no result from account"`,
 			"docs/at-most-once.md"},
 		{"Fiat that hears of nothing", func(t *testing.T, d *storetest.DB) string {
 			return bridgeFile(t, d.DSN) + " " + profile(t, "services: {fiat: {enabled: true, baseUrl: 'http://spin-fiat:7003'}}")
-		}, "clouddriver-fiat", "the bridge does not tell Fiat of accounts", "set fiat.url of the bridge"},
+		}, "clouddriver-fiat", "the bridge does not notify Fiat of new accounts", "set the bridge's fiat.url"},
 		{"two namespaces", func(t *testing.T, d *storetest.DB) string {
 			return bridgeFile(t, d.DSN) + " " + profile(t, "sql: {tableNamespace: blue}")
-		}, "clouddriver-table-namespace", `sql.table-namespace of`, "make them the same"},
+		}, "clouddriver-table-namespace", `sql.table-namespace in`, "set both to the same value"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			d := server.Database(t)
@@ -248,7 +248,7 @@ func TestTheDoctorFindsFaultsOfABridgeThatDoesNotStart(t *testing.T) {
 			}
 			out, code := typed(t, "doctor "+args)
 			want := exitFault
-			if strings.Contains(out, "0 faults") {
+			if strings.Contains(out, "0 errors") {
 				want = 0 // a warning alone
 			}
 			if code != want || !strings.Contains(out, c.check) || !strings.Contains(out, c.sentence) ||
@@ -271,7 +271,7 @@ func TestTheDoctorFindsFaultsOfABridgeThatDoesNotStart(t *testing.T) {
 		d.Exec(t, "CREATE TABLE cats_v1_applications LIKE cats_v1_resource_template")
 		out, code := typed(t, "doctor --all "+bridgeFile(t, d.Restricted(t))+" "+profile(t, ""))
 		if code != 0 || strings.Contains(out, "warning ") ||
-			!strings.Contains(out, "the database's user may do what bridges do") {
+			!strings.Contains(out, "the database user has the required privileges") {
 			t.Errorf("%d\n%s", code, out)
 		}
 		if n := d.Count(t, "information_schema.tables",
@@ -332,17 +332,17 @@ func TestTheDoctorAsksABridgeThatRuns(t *testing.T) {
 		out, _ := typed(t, "doctor")
 		return !strings.Contains(out, "agents-reach")
 	})
-	finds("", 0, "plugin-loaded", "has not called yet", "Fairlead.Bridge.enabled")
+	finds("", 0, "plugin-loaded", "has not connected yet", "Fairlead.Bridge.enabled")
 	finds("--agents-address 127.0.0.1:1", exitFault, "agents-reach",
-		"port 127.0.0.1:1, where agents dial, cannot be reached from here", "publishNotReadyAddresses")
-	finds("--agents-address "+c.Admin.Address, exitFault, "does not speak TLS as a bridge does",
-		"not its admin or metrics port")
+		"the agent endpoint 127.0.0.1:1 is unreachable from this host", "publishNotReadyAddresses")
+	finds("--agents-address "+c.Admin.Address, exitFault, "did not complete a TLS handshake as a bridge",
+		"not the admin or metrics port")
 	other := httptest.NewUnstartedServer(http.NotFoundHandler())
 	other.EnableHTTP2 = true
 	other.StartTLS()
 	defer other.Close()
-	finds("--agents-address "+other.Listener.Addr().String(), exitFault, "of another authority than this bridge's",
-		"another install's bridge")
+	finds("--agents-address "+other.Listener.Addr().String(), exitFault, "not signed by this bridge's CA",
+		"another installation's bridge")
 
 	// A plugin of another version, as it calls.
 	secret, err := os.ReadFile(c.Plugin.SecretFile)
@@ -367,10 +367,10 @@ func TestTheDoctorAsksABridgeThatRuns(t *testing.T) {
 		_ = response.Body.Close()
 	}
 	call("0.8.3")
-	finds("", exitFault, "plugin-version", "Clouddriver has plugin 0.8.3, and this bridge is v0.9.0",
-		"install the plugin of the bridge's version")
+	finds("", exitFault, "plugin-version", "the plugin version 0.8.3 does not match the bridge version v0.9.0",
+		"install the plugin version that matches the bridge")
 	call("0.9.1")
-	finds("--all", 0, "plugin and bridge are of one version")
+	finds("--all", 0, "the plugin and bridge versions match")
 	b.Agent(bridgetest.Hello("agent-1", "prod"))
 	b.Until("the agent is there", func() bool {
 		out, _ := typed(t, "agent list")
@@ -413,9 +413,9 @@ func TestTheDoctorSaysThatAPluginDoesNotCallAfterAWhile(t *testing.T) {
 		seen doctor.Plugin
 		want string
 	}{
-		"never": {doctor.Plugin{Since: now.Add(-time.Hour)}, "has never called, in 1h0m"},
+		"never": {doctor.Plugin{Since: now.Add(-time.Hour)}, "has not connected since the bridge started 1h0m"},
 		"gone": {doctor.Plugin{Since: now.Add(-2 * time.Hour), Last: now.Add(-time.Hour)},
-			"has not called for 1h0m"},
+			"has been disconnected for 1h0m"},
 		"network": {doctor.Plugin{Since: now.Add(-time.Hour), Network: true}, ""},
 		"calling": {doctor.Plugin{Since: now.Add(-time.Hour), Last: now.Add(-time.Hour), Calling: true}, ""},
 		"restart": {doctor.Plugin{Since: now.Add(-time.Hour), Last: now.Add(-time.Minute)}, ""},
@@ -427,7 +427,7 @@ func TestTheDoctorSaysThatAPluginDoesNotCallAfterAWhile(t *testing.T) {
 		switch {
 		case c.want == "" && (code != 0 || strings.Contains(out, "plugin-loaded") != c.seen.Network):
 			t.Errorf("%s: %d\n%s", name, code, out)
-		case c.want != "" && (code != exitFault || !strings.Contains(out, "fault  plugin-loaded") ||
+		case c.want != "" && (code != exitFault || !strings.Contains(out, "error  plugin-loaded") ||
 			!strings.Contains(out, c.want) ||
 			!strings.Contains(out, "spinnaker.extensibility.plugins.Fairlead.Bridge.enabled")):
 			t.Errorf("%s: %d\n%s", name, code, out)
@@ -450,8 +450,8 @@ func TestTheDoctorNamesAccountsThatDoNotWork(t *testing.T) {
 	server := httptest.NewServer(handler)
 	defer server.Close()
 	out, code := typed(t, "doctor --bridge "+server.URL+" --token-file "+write(t, "token", "fla_x"))
-	for _, want := range []string{"fault  accounts-work", "account broken-09: API server https://a does not take",
-		`"fairlead account show broken-09" says what to do`, "2 more accounts"} {
+	for _, want := range []string{"error  accounts-work", "account broken-09: API server https://a does not take",
+		`"fairlead account show broken-09" for the cause and the fix`, "2 more accounts"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is not in\n%s", want, out)
 		}

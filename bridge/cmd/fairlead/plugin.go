@@ -24,7 +24,7 @@ import (
 )
 
 func pluginCommand(o *options) *cobra.Command {
-	p := &cobra.Command{Use: "plugin", Short: "Clouddriver's plugin, where it calls its bridge over a network"}
+	p := &cobra.Command{Use: "plugin", Short: "Manage credentials for a plugin that connects to standalone bridges"}
 	p.AddCommand(pluginCertificateCommand(o))
 	return p
 }
@@ -42,20 +42,30 @@ func pluginCertificateCommand(o *options) *cobra.Command {
 	var ttl time.Duration
 	c := &cobra.Command{
 		Use:   "certificate (--dir DIR | --secret NAME)",
-		Short: "Make the certificate by which bridges know Clouddriver's plugin",
+		Short: "Create a client certificate for the Clouddriver plugin",
 		Args:  arguments(0, 0),
-		Long: "Makes a key and has the bridge certify it. The key never leaves this machine: it is written to DIR with the certificate and the bridges' CA\n" +
-			"(tls.crt, tls.key, ca.crt), or to standard output as a Kubernetes Secret, for \"kubectl apply -f -\". The plugin's settings certificateFile, keyFile\n" +
-			"and caFile name the files; it reads them again when they change, so that a new certificate needs no restart.\n\n" +
-			"Who holds the certificate may do what Clouddriver may, on every account. \"fairlead token list\" shows it, \"fairlead token revoke ID\" ends it within seconds.",
+		Long: `Generate a private key locally and request a client certificate for it from the bridge. The key is
+never sent to the bridge. With --dir, the certificate, key, and bridge CA are written to tls.crt,
+tls.key, and ca.crt. With --secret, they are printed as a Kubernetes Secret.
+
+Point the plugin settings certificateFile, keyFile, and caFile to these files. The plugin reloads
+the files when they change, so a new certificate does not require a restart.
+
+The certificate grants Clouddriver's full access to every account. It appears in "fairlead token
+list". To revoke it within seconds, run "fairlead token revoke ID".`,
+		Example: `  # Store a new certificate in a Kubernetes Secret
+  fairlead plugin certificate --secret fairlead-plugin-tls | kubectl -n spinnaker apply -f -
+
+  # Write a certificate that is valid for 90 days to a directory
+  fairlead plugin certificate --dir ./tls --ttl 90d`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			switch {
 			case (dir == "") == (secret == ""):
-				return usage("--dir, --secret: give one of them: a directory for the files, or the name of a Kubernetes Secret that is printed")
+				return usage("specify exactly one of --dir (write files) and --secret (print a Kubernetes Secret)")
 			case secret != "" && !secretForm.MatchString(secret):
-				return usage("--secret: %q is not a name of a Kubernetes Secret: lower case letters, digits, '-' and '.'", secret)
+				return usage("invalid --secret %q: a Secret name may contain only lowercase letters, digits, '-' and '.'", secret)
 			case ttl < time.Hour:
-				return usage("--ttl: %s is shorter than an hour", ttl)
+				return usage("--ttl must be at least 1h, got %s", ttl)
 			}
 			if dir != "" {
 				if err := writable(dir); err != nil {
@@ -70,17 +80,17 @@ func pluginCertificateCommand(o *options) *cobra.Command {
 				return files.secret(c.OutOrStdout(), secret, id)
 			}
 			if err := files.write(dir); err != nil {
-				return fmt.Errorf("--dir: %w; the certificate was made all the same: \"fairlead token revoke %s\" ends it", err, id)
+				return fmt.Errorf("--dir: %w; the certificate was issued but not saved, so revoke it with \"fairlead token revoke %s\"", err, id)
 			}
 			fmt.Fprintf(c.OutOrStdout(),
-				"Certificate %s, good for %s, is in %s: tls.crt, tls.key and ca.crt. \"fairlead token revoke %s\" ends it.\n", id, ttl, dir, id)
+				"Certificate %s (valid for %s) was written to %s as tls.crt, tls.key and ca.crt.\nTo revoke it, run \"fairlead token revoke %s\".\n", id, ttl, dir, id)
 			return nil
 		},
 	}
-	c.Flags().StringVar(&dir, "dir", "", "directory for tls.crt, tls.key and ca.crt; files of these names are replaced")
-	c.Flags().StringVar(&secret, "secret", "", "print a Kubernetes Secret of this name")
-	c.Flags().StringVar(&description, "description", "plugin", "what it is for, as \"fairlead token list\" shows it")
-	c.Flags().DurationVar(&ttl, "ttl", 365*24*time.Hour, "how long it is good for")
+	c.Flags().StringVar(&dir, "dir", "", "directory to write tls.crt, tls.key and ca.crt to (overwrites them)")
+	c.Flags().StringVar(&secret, "secret", "", "print a Kubernetes Secret with this name")
+	c.Flags().StringVar(&description, "description", "plugin", "description to show in \"fairlead token list\"")
+	c.Flags().DurationVar(&ttl, "ttl", 365*24*time.Hour, "certificate lifetime")
 	return c
 }
 
@@ -146,7 +156,7 @@ func (files pluginFiles) write(dir string) error {
 
 func (files pluginFiles) secret(out io.Writer, name, id string) error {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "# Certificate %s; \"fairlead token revoke %s\" ends it.\napiVersion: v1\nkind: Secret\nmetadata: {name: %s}\ntype: kubernetes.io/tls\ndata:\n", id, id, name)
+	fmt.Fprintf(&b, "# Certificate %s. To revoke it, run \"fairlead token revoke %s\".\napiVersion: v1\nkind: Secret\nmetadata: {name: %s}\ntype: kubernetes.io/tls\ndata:\n", id, id, name)
 	for _, f := range files {
 		fmt.Fprintf(&b, "  %s: %s\n", f.name, base64.StdEncoding.EncodeToString(f.content))
 	}

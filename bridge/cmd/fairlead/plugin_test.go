@@ -31,7 +31,7 @@ func TestAPluginElsewhereIsSetUpByOneCommand(t *testing.T) {
 	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", b.Config.Admin.TokenFile)
 	dir := t.TempDir()
 	out, _, err := fairlead(t, "plugin", "certificate", "--dir", dir, "--ttl", "240h")
-	if err != nil || !strings.Contains(out, "good for 240h0m0s") {
+	if err != nil || !strings.Contains(out, "valid for 240h0m0s") {
 		t.Fatal(out, err)
 	}
 	for _, name := range []string{"tls.crt", "tls.key", "ca.crt"} {
@@ -51,7 +51,7 @@ func TestAPluginElsewhereIsSetUpByOneCommand(t *testing.T) {
 		t.Errorf("%d %s", code, said)
 	}
 	if code, said := call(""); code != http.StatusUnauthorized ||
-		!strings.Contains(said, "shows no client certificate") {
+		!strings.Contains(said, "presented no client certificate") {
 		t.Errorf("without a certificate: %d %s", code, said)
 	}
 	if out, _, _ := fairlead(t, "status"); !strings.Contains(out, "of Clouddriver's plugin expires at") {
@@ -98,12 +98,12 @@ func TestAPluginElsewhereIsSetUpByOneCommand(t *testing.T) {
 		t.Errorf("from the Secret: %d %s %v", code, said, err)
 	}
 	for want, args := range map[string][]string{
-		"--dir, --secret: give one of them":        {},
-		"--dir, --secret: give one of them: a dir": {"--dir", dir, "--secret", "x"},
-		`"Not_A_Name" is not a name`:               {"--secret", "Not_A_Name"},
-		"--dir: open /absent/":                     {"--dir", "/absent"},
-		"--ttl: 1m0s is shorter than an hour":      {"--secret", "x", "--ttl", "1m"},
-		"is not between 1h and":                    {"--secret", "x", "--ttl", "87600h"},
+		"specify exactly one of --dir":               {},
+		"specify exactly one of --dir (write files)": {"--dir", dir, "--secret", "x"},
+		`invalid --secret "Not_A_Name"`:              {"--secret", "Not_A_Name"},
+		"--dir: open /absent/":                       {"--dir", "/absent"},
+		"--ttl must be at least 1h, got 1m0s":        {"--secret", "x", "--ttl", "1m"},
+		"must be between 1h and":                     {"--secret", "x", "--ttl", "87600h"},
 	} {
 		if out, _, err := fairlead(t, append([]string{"plugin", "certificate"}, args...)...); err == nil ||
 			!strings.Contains(err.Error(), want) {

@@ -20,30 +20,42 @@ func receiptCommand(o *options) *cobra.Command {
 	since := 24 * time.Hour
 	export := &cobra.Command{
 		Use:   "export",
-		Short: "Signed receipts of what changed clusters, the oldest first, as JSON lines",
-		Args:  arguments(0, 0),
+		Short: "Export receipts as JSON lines, oldest first",
+		Example: `  # Export the receipts of the last 7 days
+  fairlead receipt export --since 7d >receipts.jsonl`,
+		Args: arguments(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
 			if since <= 0 {
-				return usage("--since: %s is no length of time; write 24h or 720h", since)
+				return usage("--since must be a positive duration such as 24h or 30d, got %s", since)
 			}
 			return o.exportReceipts(c, &adminv1.ListReceiptsRequest{SinceSeconds: uint64(max(since/time.Second, 1))})
 		},
 	}
-	export.Flags().DurationVar(&since, "since", since, "what was received within this time, up to operations.retention of the bridges")
+	export.Flags().DurationVar(&since, "since", since,
+		"how far back to export (limited by the bridge setting operations.retention)")
 	var keyFile string
 	verify := &cobra.Command{
 		Use:   "verify FILE",
-		Short: "Say which lines of a file with receipts are whole; - reads standard input",
-		Long: "Says which lines of a file with receipts are as a bridge signed them; - reads standard input. The public key is asked of the bridge, or read from --key:\n" +
-			"then no bridge is needed. A line that is missing is not noticed.",
+		Short: "Verify the signatures of exported receipts",
+		Long: `Verify the signature of each receipt in FILE. Pass - as FILE to read standard input. The public key
+is fetched from the bridge, unless you pass --key to verify offline.
+
+Verification detects modified receipts, but not receipts that were removed from the file.`,
+		Example: `  # Verify receipts with the bridge's public key
+  fairlead receipt verify receipts.jsonl
+
+  # Verify receipts offline
+  fairlead receipt verify receipts.jsonl --key receipts.pem`,
 		Args: arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error { return o.verifyReceipts(c, args[0], keyFile) },
 	}
-	verify.Flags().StringVar(&keyFile, "key", "", "file with the public key, as \"fairlead receipt key\" prints it")
+	verify.Flags().StringVar(&keyFile, "key", "", "public key file, as printed by \"fairlead receipt key\"")
 	key := &cobra.Command{
 		Use:   "key",
-		Short: "The public key that receipts are verified with, in PEM",
-		Args:  arguments(0, 0),
+		Short: "Print the public key that verifies receipts, in PEM format",
+		Example: `  # Save the key for offline verification
+  fairlead receipt key >receipts.pem`,
+		Args: arguments(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
 			text, err := o.receiptKey(c, "")
 			if err == nil {
@@ -55,7 +67,7 @@ func receiptCommand(o *options) *cobra.Command {
 	receipts := &cobra.Command{
 		Use:     "receipt",
 		Aliases: []string{"receipts"},
-		Short:   "Signed receipts of what changed clusters",
+		Short:   "Export and verify receipts (signed audit records of cluster changes)",
 	}
 	receipts.AddCommand(export, verify, key)
 	return receipts
@@ -113,7 +125,7 @@ func (o *options) verifyReceipts(c *cobra.Command, file, keyFile string) error {
 	}
 	key, err := receipt.ReadPEM(pem)
 	if err != nil {
-		return usage("--key: %s %v", cmp.Or(keyFile, "what the bridge answers"), err)
+		return usage("invalid public key from %s: %v", cmp.Or(keyFile, "the bridge"), err)
 	}
 	whole, broken := 0, []any{}
 	for i, line := range strings.Split(text, "\n") {
@@ -127,7 +139,7 @@ func (o *options) verifyReceipts(c *cobra.Command, file, keyFile string) error {
 		whole++
 	}
 	if whole+len(broken) == 0 {
-		return fmt.Errorf("%s holds no receipt", file)
+		return fmt.Errorf("%s contains no receipts", file)
 	}
 	result, err := structpb.NewStruct(map[string]any{"whole": whole, "broken": broken})
 	if err != nil {
@@ -136,9 +148,9 @@ func (o *options) verifyReceipts(c *cobra.Command, file, keyFile string) error {
 	if err := o.print(c.OutOrStdout(), result, func(w io.Writer) {
 		for _, b := range result.GetFields()["broken"].GetListValue().GetValues() {
 			f := b.GetStructValue().GetFields()
-			fmt.Fprintf(w, "line %.0f %s\n", f["line"].GetNumberValue(), f["reason"].GetStringValue())
+			fmt.Fprintf(w, "line %.0f: %s\n", f["line"].GetNumberValue(), f["reason"].GetStringValue())
 		}
-		fmt.Fprintf(w, "%d of %d receipts are whole, by key %s.\n", whole, whole+len(broken), receipt.KeyID(key))
+		fmt.Fprintf(w, "%d of %d signatures are valid (key %s).\n", whole, whole+len(broken), receipt.KeyID(key))
 	}); err != nil {
 		return err
 	}
@@ -160,7 +172,7 @@ func receiptsIn(c *cobra.Command, file string) (string, error) {
 		content, err = textfile.Read(file)
 	}
 	if err != nil {
-		return "", usage("FILE: %v", err)
+		return "", usage("cannot read receipts: %v", err)
 	}
 	return string(content), nil
 }

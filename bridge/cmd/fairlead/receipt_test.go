@@ -45,15 +45,15 @@ func TestReceiptsOfARealBridgeAreExportedAndVerified(t *testing.T) {
 		code int
 		want string
 	}{
-		{"verify " + good, 0, " receipts are whole, by key "},
-		{"verify --bridge http://127.0.0.1:1 --key " + key + " " + good, 0, " receipts are whole"},
-		{"verify " + bad, 1, " was changed after it had been signed\n"},
+		{"verify " + good, 0, " signatures are valid (key "},
+		{"verify --bridge http://127.0.0.1:1 --key " + key + " " + good, 0, " signatures are valid"},
+		{"verify " + bad, 1, " was modified after it was signed\n"},
 		{"verify -o json " + bad, 1, `"reason":`},
-		{"verify --key " + good + " " + good, exitUsage, "holds no public key in PEM"},
-		{"verify " + file("empty", "\n"), 1, "holds no receipt"},
-		{"verify " + dir + "/absent", exitUsage, "FILE: open "},
+		{"verify --key " + good + " " + good, exitUsage, "no PEM-encoded public key found"},
+		{"verify " + file("empty", "\n"), 1, "contains no receipts"},
+		{"verify " + dir + "/absent", exitUsage, "cannot read receipts: open "},
 		{"verify", exitUsage, "something is missing; write: fairlead receipt verify FILE"},
-		{"export --since -1h", exitUsage, "--since: -1h0m0s is no length of time"},
+		{"export --since -1h", exitUsage, "positive duration such as 24h or 30d, got -1h0m0s"},
 	} {
 		if out, code := typed(t, "receipt "+c.args); code != c.code || !strings.Contains(out, c.want) {
 			t.Errorf("fairlead receipt %s: exit code %d, want %d and %q\n%s", c.args, code, c.code, c.want, out)

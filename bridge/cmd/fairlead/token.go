@@ -16,7 +16,7 @@ func tokenCommand(o *options) *cobra.Command {
 	token := &cobra.Command{
 		Use:     "token",
 		Aliases: []string{"tokens"},
-		Short:   "Enrolment tokens, by which agents are known",
+		Short:   "Manage enrollment tokens and user tokens",
 	}
 	token.AddCommand(createTokenCommand(o), listTokensCommand(o), revokeTokenCommand(o))
 	return token
@@ -29,19 +29,33 @@ func createTokenCommand(o *options) *cobra.Command {
 	var uses uint32
 	create := &cobra.Command{
 		Use:   "create --accounts PATTERN,…",
-		Short: "Make an enrolment token, or one for a person (--role); it is shown this once",
+		Short: "Create an enrollment token or a user token",
 		Args:  arguments(0, 0),
-		Long: "Makes a token. Without --role it is an agent's: who holds it may serve the accounts that the patterns cover, and no others. An agent exchanges it\n" +
-			"at each start for a certificate of 24 hours, so it may be kept in its Secret; \"fairlead token revoke\" ends what it opened within seconds.\n\n" +
-			"With --uses it is good for so many agents, each of which must keep its certificate (clouddriver.auth.certificateFile or certificateSecret),\n" +
-			"and --ttl is the time in which they have to come. Without --uses access itself ends after --ttl.\n\n" +
-			"With --role it is a person's: viewer, account-manager (of --accounts), operator.",
+		Long: `Create a token. The token is shown only once.
+
+By default, this creates an enrollment token, which lets an agent serve only the accounts that match
+--accounts. The agent exchanges the token for a 24-hour certificate each time it starts, so keep the
+token in the agent's Secret. "fairlead token revoke" closes the token's sessions within seconds.
+
+--uses limits how many agents can enroll. Each of these agents must persist its certificate
+(clouddriver.auth.certificateFile or certificateSecret), and --ttl is the deadline for enrolling.
+Without --uses, agents lose access when --ttl expires.
+
+With --role, this creates a user token. The account-manager role is limited to --accounts.`,
+		Example: `  # Create an enrollment token for production accounts
+  fairlead token create --accounts 'prod-*'
+
+  # Create a single-use enrollment token that must be used within an hour
+  fairlead token create --accounts prod-eu --uses 1 --ttl 1h
+
+  # Create a read-only user token that is valid for 30 days
+  fairlead token create --role viewer --ttl 30d --description alice`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if ttl < 0 || ttl > 0 && ttl < time.Second {
-				return usage("--ttl: %s is shorter than a second; leave it out for a token that does not expire", ttl)
+				return usage("--ttl must be at least 1s, got %s; omit it for a token that never expires", ttl)
 			}
 			if role == "" && len(accounts) == 0 {
-				return usage("--accounts: is not set; name the accounts that the agent may serve, * for any characters, or --role for a person's token")
+				return usage("specify --accounts for an enrollment token (* is a wildcard), or --role for a user token")
 			}
 			answer, err := ask(o, c, api.CreateToken, &adminv1.CreateTokenRequest{
 				Accounts:    accounts,
@@ -57,20 +71,20 @@ func createTokenCommand(o *options) *cobra.Command {
 				row(w, "TOKEN", answer.GetToken())
 				row(w, "ID", answer.GetId())
 				if role != "" {
-					fmt.Fprintf(w, "\nA person with this token is %s. It is not shown again. Put it into a file that only they can read, and name the file by --token-file.\n", roleOf(role, accounts))
+					fmt.Fprintf(w, "\nThis token grants the role %s. It will not be shown again.\nSave it in a file that only the user can read, and pass that file with --token-file.\n", roleOf(role, accounts))
 					return
 				}
 				row(w, "CA PIN", answer.GetCaPin())
-				fmt.Fprintf(w, "\nAn agent with this token may serve the accounts %s.\nIt is not shown again. Give it to the agent with the pin: clouddriver.auth.tokenFile and clouddriver.tls.pin.\n", strings.Join(accounts, ", "))
+				fmt.Fprintf(w, "\nAn agent with this token can serve these accounts: %s\nThe token will not be shown again. Configure the agent with the token (clouddriver.auth.tokenFile) and the CA pin (clouddriver.tls.pin).\n", strings.Join(accounts, ", "))
 			})
 		},
 	}
 	create.Flags().StringSliceVar(&accounts, "accounts", nil,
-		"accounts that the agent may serve; * stands for any characters")
-	create.Flags().DurationVar(&ttl, "ttl", 0, "how long it is good for, for instance 720h; 0: for ever")
-	create.Flags().StringVar(&description, "description", "", "what it is for")
-	create.Flags().Uint32Var(&uses, "uses", 0, "how many agents may enrol with it; 0: any number")
-	create.Flags().StringVar(&role, "role", "", "make it a person's: viewer, account-manager or operator")
+		"account name patterns that the token covers (* is a wildcard)")
+	create.Flags().DurationVar(&ttl, "ttl", 0, "token lifetime, such as 30d (0 never expires)")
+	create.Flags().StringVar(&description, "description", "", "description to show in \"fairlead token list\"")
+	create.Flags().Uint32Var(&uses, "uses", 0, "maximum number of agents that can enroll (0 is unlimited)")
+	create.Flags().StringVar(&role, "role", "", "create a user token with this role: viewer, account-manager, or operator")
 	return create
 }
 
@@ -79,12 +93,16 @@ func roleOf(role string, accounts []string) string {
 	if len(accounts) == 0 {
 		return role
 	}
-	return role + " of the accounts " + strings.Join(accounts, ", ")
+	return role + " for accounts " + strings.Join(accounts, ", ")
 }
 
 func listTokensCommand(o *options) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "The enrolment tokens, without their texts", Args: arguments(0, 0),
+		Use:   "list",
+		Short: "List tokens without their secret values",
+		Example: `  # List all tokens
+  fairlead token list`,
+		Args: arguments(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
 			answer, err := ask(o, c, api.ListTokens, &adminv1.ListTokensRequest{})
 			if err != nil {
@@ -98,10 +116,10 @@ func listTokensCommand(o *options) *cobra.Command {
 
 func printTokens(w io.Writer, tokens []*adminv1.Token, now time.Time) {
 	if len(tokens) == 0 {
-		fmt.Fprintln(w, "There is no enrolment token; \"fairlead token create --accounts PATTERN\" makes one.")
+		fmt.Fprintln(w, "No tokens found. Run \"fairlead token create --accounts PATTERN\" to create one.")
 		return
 	}
-	row(w, "ID", "FOR", "ACCOUNTS", "USES", "CREATED", "EXPIRES", "LAST USED", "DESCRIPTION")
+	row(w, "ID", "ROLE", "ACCOUNTS", "USES", "CREATED", "EXPIRES", "LAST USED", "DESCRIPTION")
 	for _, t := range tokens {
 		expires, used := until(t.GetExpires(), now), "never"
 		if t.GetRevoked() {
@@ -110,7 +128,7 @@ func printTokens(w io.Writer, tokens []*adminv1.Token, now time.Time) {
 		if t.GetLastUsed() != nil {
 			used = ago(t.GetLastUsed(), now)
 		}
-		uses, whose := "any", cmp.Or(t.GetRole(), "agents")
+		uses, whose := "unlimited", cmp.Or(t.GetRole(), "agent")
 		if t.GetUses() > 0 {
 			uses = fmt.Sprintf("%d of %d", t.GetUsed(), t.GetUses())
 		}
@@ -121,16 +139,21 @@ func printTokens(w io.Writer, tokens []*adminv1.Token, now time.Time) {
 
 func revokeTokenCommand(o *options) *cobra.Command {
 	revoke := &cobra.Command{
-		Use: "revoke ID", Short: "End a token and the sessions that it opened", Args: arguments(1, 1),
+		Use:   "revoke ID",
+		Short: "Revoke a token and close its sessions",
+		Example: `  # Revoke a token by the ID shown in "fairlead token list"
+  fairlead token revoke ID`,
+		Args: arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
 			answer, err := ask(o, c, api.RevokeToken, &adminv1.RevokeTokenRequest{Id: args[0]})
 			if err != nil {
 				return err
 			}
 			return o.print(c.OutOrStdout(), answer,
-				func(w io.Writer) { fmt.Fprintf(w, "Token %s is revoked.\n", args[0]) })
+				func(w io.Writer) { fmt.Fprintf(w, "Revoked token %s.\n", args[0]) })
 		},
 	}
-	revoke.Flags().Bool("yes", false, "as other commands that end something have it; nothing is asked here")
+	revoke.Flags().Bool("yes", false, "accepted for compatibility; has no effect")
+	revoke.Flags().Lookup("yes").Hidden = true
 	return revoke
 }

@@ -14,14 +14,21 @@ func auditCommand(o *options) *cobra.Command {
 	var limit uint32
 	var before uint64
 	list := &cobra.Command{
-		Use: "list", Short: "What was changed and by whom, latest first", Args: arguments(0, 0),
+		Use:   "list",
+		Short: "List audit log entries, newest first",
+		Example: `  # List the 50 most recent entries
+  fairlead audit list
+
+  # List the 100 entries before entry 1200
+  fairlead audit list --before 1200 --limit 100`,
+		Args: arguments(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
 			answer, err := ask(o, c, api.ListAudit, &adminv1.ListAuditRequest{Limit: limit, Before: before})
 			if err != nil {
 				return err
 			}
 			return o.print(c.OutOrStdout(), answer, func(w io.Writer) {
-				row(w, "ID", "AT", "WHO", "ROLE", "FROM", "DID", "TO", "DETAIL", "OUTCOME")
+				row(w, "ID", "TIME", "USER", "ROLE", "ADDRESS", "ACTION", "TARGET", "DETAIL", "OUTCOME")
 				for _, e := range answer.GetEntries() {
 					row(w, fmt.Sprint(e.GetId()), e.GetAt().AsTime().Format(time.RFC3339), e.GetActor(), e.GetRole(),
 						e.GetRemoteAddress(), e.GetAction(), e.GetTarget(), e.GetDetail(), e.GetOutcome())
@@ -29,9 +36,9 @@ func auditCommand(o *options) *cobra.Command {
 			})
 		},
 	}
-	list.Flags().Uint32Var(&limit, "limit", 50, "at most so many")
-	list.Flags().Uint64Var(&before, "before", 0, "only entries before this id")
-	audit := &cobra.Command{Use: "audit", Short: "The audit trail"}
+	list.Flags().Uint32Var(&limit, "limit", 50, "maximum number of entries")
+	list.Flags().Uint64Var(&before, "before", 0, "list only entries older than this ID")
+	audit := &cobra.Command{Use: "audit", Short: "Show the audit log"}
 	audit.AddCommand(list)
 	return audit
 }
@@ -39,22 +46,30 @@ func auditCommand(o *options) *cobra.Command {
 func keyCommand(o *options) *cobra.Command {
 	rotate := &cobra.Command{
 		Use:   "rotate",
-		Short: "Seal everything that is stored encrypted with the newest key of the key file",
+		Short: "Re-encrypt stored secrets with the newest key in the key file",
 		Args:  arguments(0, 0),
-		Long: "Seals everything that is stored encrypted with the newest key of the key file. Before: \"fairlead-bridge key add FILE\", and the file given to every\n" +
-			"bridge. Afterwards: \"fairlead-bridge key drop FILE\". It may be repeated, and it refuses as long as a running bridge lacks the key.",
+		Long: `Re-encrypt all stored secrets with the newest key in the key file. The command is safe to repeat,
+and fails if a running bridge does not have the new key yet.
+
+To rotate the encryption key:
+
+  1. Run "fairlead-bridge key add FILE" and distribute the file to every bridge.
+  2. Run "fairlead key rotate".
+  3. Run "fairlead-bridge key drop FILE" to remove the old key.`,
+		Example: `  # Re-encrypt after every bridge has the new key file
+  fairlead key rotate`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			answer, err := ask(o, c, api.RotateKey, &adminv1.RotateKeyRequest{})
 			if err != nil {
 				return err
 			}
 			return o.print(c.OutOrStdout(), answer, func(w io.Writer) {
-				fmt.Fprintf(w, "Everything is sealed with key %s; %d secrets were sealed anew.\n",
+				fmt.Fprintf(w, "All secrets are now encrypted with key %s (%d re-encrypted).\n",
 					answer.GetKeyId(), answer.GetSealed())
 			})
 		},
 	}
-	key := &cobra.Command{Use: "key", Short: "The key that seals what is stored encrypted"}
+	key := &cobra.Command{Use: "key", Short: "Manage the encryption key for stored secrets"}
 	key.AddCommand(rotate)
 	return key
 }

@@ -34,7 +34,7 @@ var same = []struct {
 		}
 		return "1s"
 	}},
-	{regexp.MustCompile(`of id [0-9a-f]{8}`), func(string) string { return "of id 1a2b3c4d" }},
+	{regexp.MustCompile(`\bID [0-9a-f]{8}`), func(string) string { return "ID 1a2b3c4d" }},
 	{regexp.MustCompile(`sha256:[0-9a-f]{8,}`), func(string) string { return "sha256:…" }},
 }
 
@@ -69,7 +69,7 @@ func (n *transcripts) compare(t *testing.T, section string) {
 			t.Fatal(err)
 		}
 	default:
-		t.Errorf("%s shows something else than what is printed (go test ./bridge/cmd/fairlead -run Doctor -update):\n%s",
+		t.Errorf("%s differs from the actual output (go test ./bridge/cmd/fairlead -run Doctor -update):\n%s",
 			file, n.text.String())
 	}
 }
@@ -86,6 +86,6 @@ func TestTheTranscriptOfTheManualIsOneOfTheDoctors(t *testing.T) {
 	_, shown, _ := strings.Cut(string(page), "    $ fairlead doctor ")
 	shown, _, ended := strings.Cut(shown, "    $ echo $?\n    6\n")
 	if !ended || !strings.Contains(string(all), "    $ fairlead doctor "+shown+"    $ echo $?\n    6\n") {
-		t.Errorf("docs/troubleshooting.md shows what the doctor does not print:\n%s", shown)
+		t.Errorf("docs/troubleshooting.md shows output that fairlead doctor does not print:\n%s", shown)
 	}
 }

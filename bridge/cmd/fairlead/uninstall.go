@@ -27,19 +27,34 @@ func uninstallCommand(o *options) *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use:   "uninstall --accounts | --tables | --check [ACCOUNT...]",
-		Short: "Take Fairlead out of Clouddriver's database, and tell what is left",
-		Long: "Uninstalling takes three steps. While bridges run, --accounts hands every account back to Clouddriver's own polling, with all that is cached of it. Then plugin\n" +
-			"and bridges are taken out of Clouddriver's pods. Then --tables drops the tables that bridges made, and whatever is left of accounts that were not handed back.\n\n" +
-			"--check changes nothing: it tells what is left, and ends with 0 when that is nothing, with 2 when it is something, with 1 when it cannot be told. Of the\n" +
-			"ACCOUNTs that are named it tells whatever Clouddriver's cache holds.\n\n" +
-			"--accounts asks a bridge, like other commands. --tables and --check go to the database, by a bridge's configuration (FAIRLEAD_DATABASE_DSN,\n" +
-			"FAIRLEAD_DATABASE_PASSWORD_FILE, or --config).",
+		Short: "Remove Fairlead from Clouddriver's database",
+		Long: `Remove Fairlead from Clouddriver's database in three steps:
+
+  1. While the bridges are running, use --accounts to release every account to the built-in
+     Kubernetes provider and delete the data that Fairlead cached for it.
+  2. Remove the plugin and the bridges from the Clouddriver pods.
+  3. Use --tables to drop Fairlead's tables and delete the cached data of any remaining accounts.
+
+--check lists what remains and changes nothing. It exits with code 0 if nothing remains, 2 if
+something remains, and 1 if the check fails. For each ACCOUNT argument, it also lists the resource
+types in Clouddriver's cache.
+
+--accounts calls a bridge. --tables and --check connect directly to the database, using --config or
+FAIRLEAD_DATABASE_DSN and FAIRLEAD_DATABASE_PASSWORD_FILE.`,
+		Example: `  # Release all accounts while the bridges are running
+  fairlead uninstall --accounts --yes
+
+  # Drop Fairlead's tables after the bridges have stopped
+  fairlead uninstall --tables --yes --config fairlead-bridge.yml
+
+  # Check that nothing remains
+  fairlead uninstall --check --config fairlead-bridge.yml`,
 		RunE: func(c *cobra.Command, args []string) error {
 			if !check && len(args) > 0 {
-				return usage("%q: accounts are named with --check alone; the other steps are for all of them", args[0])
+				return usage("unexpected argument %q: only --check accepts account names; the other steps apply to all accounts", args[0])
 			}
 			if !check && !yes {
-				return usage("nothing was changed; say --yes to do it")
+				return usage("nothing was changed; pass --yes to confirm")
 			}
 			if accounts {
 				return o.handBack(c.Context(), c.OutOrStdout())
@@ -59,12 +74,12 @@ func uninstallCommand(o *options) *cobra.Command {
 		},
 	}
 	flags := c.Flags()
-	flags.BoolVar(&accounts, "accounts", false, "hand every account back, through a bridge")
-	flags.BoolVar(&tables, "tables", false, "drop the tables that bridges made, once no bridge runs")
-	flags.BoolVar(&check, "check", false, "tell what is left")
-	flags.BoolVar(&yes, "yes", false, "do it")
+	flags.BoolVar(&accounts, "accounts", false, "release all accounts (requires a running bridge)")
+	flags.BoolVar(&tables, "tables", false, "drop Fairlead's tables (all bridges must be stopped)")
+	flags.BoolVar(&check, "check", false, "list what remains in the database")
+	flags.BoolVar(&yes, "yes", false, "confirm --accounts or --tables")
 	flags.StringVar(&file, "config", os.Getenv("FAIRLEAD_CONFIG"),
-		"a bridge's configuration file (FAIRLEAD_CONFIG); without one, the environment alone counts")
+		"bridge configuration file (FAIRLEAD_CONFIG); if unset, only environment variables are used")
 	c.MarkFlagsMutuallyExclusive("accounts", "tables", "check")
 	c.MarkFlagsOneRequired("accounts", "tables", "check")
 	return c
@@ -98,7 +113,7 @@ func (o *options) handBack(ctx context.Context, out io.Writer) error {
 			continue
 		}
 		n++
-		fmt.Fprintf(out, "Account %s was released, with %d rows.\n", a.GetName(), response.Msg.GetRowsDeleted())
+		fmt.Fprintf(out, "Released account %s (%d cache rows deleted).\n", a.GetName(), response.Msg.GetRowsDeleted())
 	}
 	// What rests here may be stored by Clouddriver with a reference to our kubeconfig. Of those that are not nothing is
 	// said.
@@ -118,10 +133,12 @@ func (o *options) handBack(ctx context.Context, out io.Writer) error {
 		}
 	}
 	if len(failed) > 0 {
-		fmt.Fprintf(out, "%d accounts were handed back, %d were not. Say it again.\n", n, len(failed))
+		fmt.Fprintf(out, "Released %s; %d failed. Run the same command again to retry.\n", quantity(n, "account"),
+			len(failed))
 		return errors.Join(failed...)
 	}
-	fmt.Fprintf(out, "%d accounts were handed back. Now take plugin and bridges out of Clouddriver's pods, then: fairlead uninstall --tables --yes\n", n)
+	fmt.Fprintf(out, "Released %s. Next, remove the plugin and the bridges from the Clouddriver pods, then run:\n"+
+		"  fairlead uninstall --tables --yes\n", quantity(n, "account"))
 	return nil
 }
 
@@ -134,12 +151,12 @@ func printRemains(c *cobra.Command, database *uninstall.Database, accounts []str
 	var out strings.Builder
 	defer func() { fmt.Fprint(c.OutOrStdout(), legible(out.String())) }()
 	if left.None() {
-		fmt.Fprintf(&out, "Nothing of Fairlead is left in %s.\n", database.Address())
+		fmt.Fprintf(&out, "No Fairlead data remains in %s.\n", database.Address())
 		return nil
 	}
-	fmt.Fprintf(&out, "In %s are left:\n", database.Address())
+	fmt.Fprintf(&out, "Remaining in %s:\n", database.Address())
 	for _, b := range left.Bridges {
-		fmt.Fprintf(&out, "  bridge %s runs\n", b)
+		fmt.Fprintf(&out, "  bridge %s is still running\n", b)
 	}
 	for _, a := range slices.Sorted(maps.Keys(left.Accounts)) {
 		held := "nothing in Clouddriver's cache"
@@ -149,7 +166,7 @@ func printRemains(c *cobra.Command, database *uninstall.Database, accounts []str
 		fmt.Fprintf(&out, "  account %s, %s\n", a, held)
 	}
 	for _, a := range left.References {
-		fmt.Fprintf(&out, "  account %s is stored with a reference to a kubeconfig in our tables\n", a)
+		fmt.Fprintf(&out, "  account %s references a kubeconfig stored in Fairlead's tables\n", a)
 	}
 	for _, t := range left.Tables {
 		fmt.Fprintf(&out, "  table %s\n", t)

@@ -51,14 +51,15 @@ func TestUninstallHandsAccountsBackAndLeavesTheDatabaseAsItWas(t *testing.T) {
 
 	run("uninstall", 1, "at least one of the flags")
 	run("uninstall --accounts --check", 1, "none of the others can be")
-	run("uninstall --accounts", 1, "say --yes")
-	run("uninstall --tables --yes prod", 1, `"prod": accounts are named with --check alone`)
-	run("uninstall --check", int(exitRemains), "bridge test-bridge runs", "account prod, in Clouddriver's cache: pod\n",
+	run("uninstall --accounts", 1, "pass --yes")
+	run("uninstall --tables --yes prod", 1, `"prod": only --check accepts account names`)
+	run("uninstall --check", int(exitRemains),
+		"bridge test-bridge is still running", "account prod, in Clouddriver's cache: pod\n",
 		"table fairlead_account", "table fairlead_schema")
-	run("uninstall --tables --yes", 1, "bridges run on this database (test-bridge)")
+	run("uninstall --tables --yes", 1, "bridges are still using this database (test-bridge)")
 
-	run("uninstall --accounts --yes", 0, "Account prod was released, with 2 rows", "1 accounts were handed back")
-	run("uninstall --accounts --yes", 0, "0 accounts were handed back")
+	run("uninstall --accounts --yes", 0, "Released account prod (2 cache rows deleted)", "Released 1 account.")
+	run("uninstall --accounts --yes", 0, "Released 0 accounts.")
 	if err := b.Stop(); err != nil {
 		t.Fatal(err)
 	}
@@ -67,11 +68,11 @@ func TestUninstallHandsAccountsBackAndLeavesTheDatabaseAsItWas(t *testing.T) {
 	run("uninstall --check", int(exitRemains), "account late, in Clouddriver's cache: pod\n")
 	d.Exec(t, "CREATE TABLE accounts (id varchar(255) PRIMARY KEY, type varchar(50), body longtext)")
 	d.Exec(t, `INSERT INTO accounts VALUES ('sealed', 'kubernetes', '{"kubeconfigContents":"fairlead-sealed:sealed"}'), ('plain', 'kubernetes', '{"kubeconfigContents":"apiVersion: v1"}')`)
-	run("uninstall --check", int(exitRemains), "account sealed is stored with a reference")
-	run("uninstall --tables --yes", 1, "the kubeconfigs of sealed are in these tables alone")
+	run("uninstall --check", int(exitRemains), "account sealed references a kubeconfig")
+	run("uninstall --tables --yes", 1, "only copy of the kubeconfigs that Clouddriver references for sealed")
 	d.Exec(t, "DROP TABLE accounts")
-	run("uninstall --tables --yes", 0, "account late: 2 rows and links deleted", "Nothing of Fairlead is left")
-	run("uninstall --tables --yes", 0, "Nothing of Fairlead is left")
+	run("uninstall --tables --yes", 0, "account late: deleted 2 cache rows and relationships", "No Fairlead data remains")
+	run("uninstall --tables --yes", 0, "No Fairlead data remains")
 	run("uninstall --check", 0)
 	run("uninstall --check prod late", 0)
 	run("uninstall --check stock", int(exitRemains), "account stock, in Clouddriver's cache: pod")
@@ -91,5 +92,5 @@ func TestUninstallHandsAccountsBackAndLeavesTheDatabaseAsItWas(t *testing.T) {
 	t.Setenv("FAIRLEAD_DATABASE_DSN", "nobody:hunter2@tcp(127.0.0.1:1)/clouddriver")
 	run("uninstall --check", 1, "127.0.0.1:1")
 	t.Setenv("FAIRLEAD_DATABASE_DSN", "")
-	run("uninstall --check", 1, "database.dsn: is not set", "FAIRLEAD_DATABASE_DSN")
+	run("uninstall --check", 1, "database.dsn: required setting is missing", "FAIRLEAD_DATABASE_DSN")
 }

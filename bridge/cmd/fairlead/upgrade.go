@@ -17,16 +17,21 @@ func upgradeCommand(o *options) *cobra.Command {
 	var file string
 	check := &cobra.Command{
 		Use:   "check",
-		Short: "Tell what this version would do to the install, before anything is touched",
+		Short: "Check whether the installation can be upgraded to this version",
 		Args:  arguments(0, 0),
-		Long: "Run it from the new version. It reads a bridge's configuration and the database (FAIRLEAD_DATABASE_DSN, FAIRLEAD_DATABASE_PASSWORD_FILE, or --config), and\n" +
-			"changes nothing: which tables change, which agents are too old, which keys are not taken any more. The exit code is 6 if something has to be done first.",
-		Example: "  fairlead upgrade check --config fairlead-bridge.yml",
-		RunE:    func(c *cobra.Command, _ []string) error { return o.checkUpgrade(c, file) },
+		Long: `Check whether the installation can be upgraded to the version of this CLI. The check reports
+pending schema migrations, agents that are too old, and settings that are no longer supported.
+It changes nothing, and exits with code 6 if you must fix something before you upgrade.
+
+The check reads the bridge configuration and connects directly to the database, using --config or
+FAIRLEAD_DATABASE_DSN and FAIRLEAD_DATABASE_PASSWORD_FILE.`,
+		Example: `  # Run the new version's CLI against the current configuration
+  fairlead upgrade check --config fairlead-bridge.yml`,
+		RunE: func(c *cobra.Command, _ []string) error { return o.checkUpgrade(c, file) },
 	}
 	check.Flags().StringVar(&file, "config", os.Getenv("FAIRLEAD_CONFIG"),
-		"a bridge's configuration file (FAIRLEAD_CONFIG); without one, the environment alone counts")
-	c := &cobra.Command{Use: "upgrade", Short: "What another version means for this install"}
+		"bridge configuration file (FAIRLEAD_CONFIG); if unset, only environment variables are used")
+	c := &cobra.Command{Use: "upgrade", Short: "Prepare for an upgrade"}
 	c.AddCommand(check)
 	return c
 }
@@ -59,5 +64,5 @@ func (o *options) checkUpgrade(c *cobra.Command, file string) error {
 	if err != nil || faults == 0 {
 		return err
 	}
-	return &failure{exitFault, quantity(faults, "fault")}
+	return &failure{exitFault, quantity(faults, "error")}
 }

@@ -12,7 +12,7 @@ const soon = 72 * time.Hour
 func certificateChecks() []check {
 	return []check{{"certificate", "certificates are valid", func(v *visit) string {
 		if len(v.Certificates) == 0 {
-			return "no certificate is known: the bridge makes its own when it has its database"
+			return "no certificate to check; the bridge generates one after it connects to the database"
 		}
 		return ""
 	}, certificates}}
@@ -20,20 +20,20 @@ func certificateChecks() []check {
 
 func certificates(_ context.Context, v *visit) (found []Finding) {
 	for _, c := range v.Certificates {
-		renew := "put a new certificate and its key into the files: the bridge reads them within a minute, without a restart (cert-manager does both)"
+		renew := "replace the certificate and key files, manually or with cert-manager; the bridge reloads them within a minute, without a restart"
 		switch {
 		case c.Err != nil:
 			found = append(found, fault(fmt.Sprintf("%s cannot be used: %v", c.What, c.Err),
-				"give the file what it is named for, readable by the bridge's user")...)
+				"make sure that the file contains the right certificate or key and is readable by the bridge's user")...)
 		case v.Now.After(c.Leaf.NotAfter):
 			found = append(found,
-				fault(fmt.Sprintf("the certificate of %s expired at %s: no agent connects", c.What,
+				fault(fmt.Sprintf("the certificate of %s expired at %s, so agents cannot connect", c.What,
 					c.Leaf.NotAfter.UTC().Format(time.RFC3339)), renew)...)
 		case v.Now.Before(c.Leaf.NotBefore):
 			found = append(found,
-				fault(fmt.Sprintf("the certificate of %s begins at %s only: no agent connects", c.What,
+				fault(fmt.Sprintf("the certificate of %s is not valid until %s, so agents cannot connect", c.What,
 					c.Leaf.NotBefore.UTC().Format(time.RFC3339)),
-					"look whether this host's clock is right; if it is, use the former certificate until then")...)
+					"check this host's clock; if the clock is correct, use the previous certificate until the new one is valid")...)
 		case c.Leaf.NotAfter.Sub(v.Now) < soon:
 			found = append(found,
 				warning(fmt.Sprintf("the certificate of %s expires in %s", c.What,

@@ -17,56 +17,56 @@ const packetRoom = 1 << 20
 
 func databaseChecks() []check {
 	return []check{
-		{"database-reachable", "the database answers", func(v *visit) string {
+		{"database-reachable", "the database is reachable", func(v *visit) string {
 			if v.Database == nil {
 				return needsDatabase(v)
 			}
 			return ""
 		}, databaseReachable},
-		{"database-writable", "the database takes writes", needsDatabase, func(_ context.Context, v *visit) []Finding {
+		{"database-writable", "the database is writable", needsDatabase, func(_ context.Context, v *visit) []Finding {
 			if !v.examination.ReadOnly {
 				return nil
 			}
 			return fault(fmt.Sprintf(
-				"the database %s takes no writes: it is a replica, or the cluster's reader address", v.Address),
-				"write the writer's address into database.dsn (Aurora: the cluster endpoint, not cluster-ro)")
+				"the database %s is read-only; it is a replica or a reader endpoint", v.Address),
+				"set database.dsn to the writer endpoint (on Aurora, the cluster endpoint instead of cluster-ro)")
 		}},
-		{"database-keeps-up", "changes reach Clouddriver's tables in time", func(v *visit) string {
+		{"database-keeps-up", "cache lag is within the limit", func(v *visit) string {
 			if v.Backlog == nil {
-				return "only a bridge that runs knows how long changes wait"
+				return "requires a running bridge"
 			}
 			if v.examination.ReadOnly || v.examination.Templates != nil {
-				return "nothing can be written at all"
+				return "the cache tables are not writable"
 			}
 			return needsDatabase(v)
 		}, databaseKeepsUp},
-		{"database-rights", "the database's user may do what bridges do", needsDatabase,
+		{"database-rights", "the database user has the required privileges", needsDatabase,
 			func(_ context.Context, v *visit) []Finding {
 				if len(v.examination.Denied) == 0 {
 					return nil
 				}
 				more := ""
 				if slices.Contains(v.examination.Denied, "DROP") {
-					more = "; drop the table fairlead_doctor_… that this check could not take away"
+					more = "; then drop the leftover table fairlead_doctor_…, which this check could not remove"
 				}
-				return fault(fmt.Sprintf("the user of database.dsn lacks rights on %s: %s", v.Address,
+				return fault(fmt.Sprintf("the user in database.dsn is missing privileges on %s: %s", v.Address,
 					list(v.examination.Denied)),
-					fmt.Sprintf("as an administrator: GRANT %s ON <database>.* TO <user>%s", list(v.examination.Denied),
+					fmt.Sprintf("as a database administrator, run GRANT %s ON <database>.* TO <user>%s", list(v.examination.Denied),
 						more))
 			}},
-		{"database-templates", "Clouddriver has made the templates of its cache tables", needsDatabase,
+		{"database-templates", "Clouddriver's cache template tables exist", needsDatabase,
 			func(_ context.Context, v *visit) []Finding {
 				if v.examination.Templates == nil {
 					return nil
 				}
 				return fault(fmt.Sprintf(
-					"Clouddriver's cats_v1 template tables are not in %s, so that nothing can be cached: %v", v.Address,
+					"Clouddriver's cats_v1 template tables are missing from %s, so nothing can be cached: %v", v.Address,
 					v.examination.Templates),
-					"start Clouddriver once with sql.enabled and sql.cache.enabled and its migration user, in the same database; if it has started: database.dsn names another database than sql.connectionPools.default.jdbcUrl")
+					"start Clouddriver once with sql.enabled, sql.cache.enabled, and its migration user; if Clouddriver has already started, make sure that database.dsn and sql.connectionPools.default.jdbcUrl point to the same database")
 			}},
-		{"database-packet", "the database takes the largest object", func(v *visit) string {
+		{"database-packet", "max_allowed_packet is large enough", func(v *visit) string {
 			if v.Config == nil {
-				return "the bridge's configuration is not known"
+				return "the bridge configuration is not available"
 			}
 			return needsDatabase(v)
 		}, func(_ context.Context, v *visit) []Finding {
@@ -75,14 +75,14 @@ func databaseChecks() []check {
 				return nil
 			}
 			return warning(fmt.Sprintf(
-				"max_allowed_packet of the database is %d, and objects up to cache.maximumBodyBytes (%d) do not fit",
+				"the database's max_allowed_packet is %d, which is too small for cache.maximumBodyBytes (%d)",
 				v.examination.MaximumPacket, v.Config.Cache.MaximumBodyBytes),
-				fmt.Sprintf("set max_allowed_packet to %d or more on the server, or cache.maximumBodyBytes lower",
+				fmt.Sprintf("set max_allowed_packet to at least %d on the server, or lower cache.maximumBodyBytes",
 					need))
 		}},
-		{"database-namespace", "bridge and Clouddriver mean the same tables", func(v *visit) string {
+		{"database-namespace", "the bridge and Clouddriver use the same cache tables", func(v *visit) string {
 			if v.Config == nil {
-				return "the bridge's configuration is not known"
+				return "the bridge configuration is not available"
 			}
 			return needsDatabase(v)
 		}, func(_ context.Context, v *visit) []Finding {
@@ -91,23 +91,23 @@ func databaseChecks() []check {
 				return nil
 			}
 			return fault(fmt.Sprintf(
-				"cache.tableNamespace is %q, and Clouddriver's tables in %s have %q: what agents send is not shown",
+				"cache.tableNamespace is %q, but Clouddriver's tables in %s use %q, so Spinnaker does not show data from agents",
 				v.Config.Cache.TableNamespace, v.Address, list(have)),
-				"make cache.tableNamespace what sql.table-namespace of Clouddriver is")
+				"set cache.tableNamespace to the value of Clouddriver's sql.table-namespace")
 		}},
-		{"database-newer", "no newer bridge has changed the tables", needsDatabase,
+		{"database-newer", "the database schema is not newer than this bridge", needsDatabase,
 			func(_ context.Context, v *visit) []Finding {
 				if v.examination.Newer == 0 {
 					return nil
 				}
 				return warning(fmt.Sprintf(
-					"a newer bridge has brought the fairlead_* tables to version %d, which this one does not know",
+					"a newer bridge migrated the fairlead_* tables to schema version %d, which this bridge does not recognize",
 					v.examination.Newer),
-					"upgrade this bridge to the version of the others (\"fairlead status\" of each shows it)")
+					"upgrade this bridge to match the others; \"fairlead status\" shows a bridge's version")
 			}},
-		{"old-plugin-tables", "the Armory Scale Agent's plugin does not write beside this one", needsDatabase,
+		{"old-plugin-tables", "the Armory Scale Agent plugin is not writing to the database", needsDatabase,
 			oldPluginTables},
-		{"clock", "all clocks agree", func(v *visit) string {
+		{"clock", "clocks are synchronized", func(v *visit) string {
 			if len(v.Clocks) == 0 {
 				return needsDatabase(v)
 			}
@@ -117,7 +117,7 @@ func databaseChecks() []check {
 }
 
 // onceMoved is when the Armory Scale Agent's plugin may be switched off: before, its dynamic accounts would be missing.
-const onceMoved = "once its accounts are prepared and new agents run (docs/migrate-from-armory.md), "
+const onceMoved = "after the Armory accounts are prepared and Fairlead agents are running (see docs/migrate-from-armory.md), "
 
 // besideArmory tells whether the Armory Scale Agent's plugin serves Spinnaker and ours rests, as it does while people
 // move.
@@ -129,14 +129,14 @@ func oldPluginTables(_ context.Context, v *visit) []Finding {
 	if len(v.examination.OldPlugin) == 0 {
 		return nil
 	}
-	text := fmt.Sprintf("the Armory Scale Agent's plugin still writes into %s (%s)", v.Address,
+	text := fmt.Sprintf("the Armory Scale Agent plugin is still writing to %s (%s)", v.Address,
 		list(v.examination.OldPlugin))
-	const fix = onceMoved + "set enabled of Armory.Kubesvc to false, or armory.kubesvc.enabled in Armory CD 2.38 and " +
-		"later, and restart all Clouddriver pods; this finding ends ten minutes after its last write"
+	const fix = onceMoved + "disable the Armory.Kubesvc plugin (in Armory CD 2.38 and later, set armory.kubesvc.enabled " +
+		"to false) and restart all Clouddriver pods; this finding clears 10 minutes after the plugin's last write"
 	if v.besideArmory() {
-		return warning(text+", and ours does nothing beside it", fix)
+		return warning(text+", so the Fairlead plugin is inactive", fix)
 	}
-	return fault(text+": two plugins cache the same accounts", fix)
+	return fault(text+", so two plugins are caching the same accounts", fix)
 }
 
 func databaseReachable(_ context.Context, v *visit) []Finding {
@@ -146,17 +146,17 @@ func databaseReachable(_ context.Context, v *visit) []Finding {
 		return nil
 	case errors.As(err, &untrusted):
 		return fault(fmt.Sprintf("the bridge does not trust the certificate of the database %s: %v", v.Address, err),
-			"name the database's CA bundle in database.caFile, and a host of its certificate in database.dsn")
+			"set database.caFile to the database's CA bundle, and use a host name from its certificate in database.dsn")
 	case store.IsDenied(err):
-		return fault(fmt.Sprintf("the database %s does not let the bridge in: %v", v.Address, err),
-			"compare the user in database.dsn and the password in database.passwordFile with those of Clouddriver; the user must be allowed from this host")
+		return fault(fmt.Sprintf("the database %s denied access to the bridge: %v", v.Address, err),
+			"compare the user in database.dsn and the password in database.passwordFile with Clouddriver's, and check that the user is allowed to connect from this host")
 	default:
 		why := err.Error()
 		if errors.Is(err, context.DeadlineExceeded) {
-			why = "nothing came within " + databaseTime.String()
+			why = "timed out after " + databaseTime.String()
 		}
-		return fault(fmt.Sprintf("the database %s does not answer: %s", v.Address, why),
-			"is it up, is database.dsn right, and may this pod reach it (network policy, firewall)? Operations go on meanwhile, inventory waits in the agents")
+		return fault(fmt.Sprintf("the database %s is unreachable: %s", v.Address, why),
+			"check that the database is running, that database.dsn is correct, and that no network policy or firewall blocks this pod; until then, operations continue but cache updates are delayed")
 	}
 }
 
@@ -168,10 +168,10 @@ func databaseKeepsUp(_ context.Context, v *visit) []Finding {
 	if *v.Backlog <= MaximumBacklog {
 		return nil
 	}
-	return fault(fmt.Sprintf("changes have waited for the database %s for %s, and views are that old", v.Address,
+	return fault(fmt.Sprintf("writes to the database %s are delayed by %s, so Spinnaker shows outdated data", v.Address,
 		v.Backlog.Round(time.Second)),
-		"look for a lock or a long transaction (SHOW FULL PROCESSLIST) and at the database's disk; "+
-			"docs/runbooks/FairleadCacheBehind.md has more")
+		"check for locks or long transactions (SHOW FULL PROCESSLIST), and check the database's disk; "+
+			"see docs/runbooks/FairleadCacheBehind.md")
 }
 
 // clockTolerance is how far clocks may differ: certificates begin five minutes before they are made, histories are
@@ -196,9 +196,9 @@ func clocks(_ context.Context, v *visit) (found []Finding) {
 			way = "behind"
 		}
 		found = append(found,
-			fault(fmt.Sprintf("the clock of %s is %s %s this host's", c.What,
+			fault(fmt.Sprintf("the clock of %s is %s %s this host's clock", c.What,
 				strings.TrimPrefix(c.Ahead.Round(time.Second).String(), "-"), way),
-				"run a time service (NTP, chrony) on both hosts: certificates and tokens are refused, and histories are out of order, when clocks differ")...)
+				"run NTP or chrony on both hosts; clock skew causes rejected certificates and tokens, and out-of-order history")...)
 	}
 	return found
 }

@@ -27,10 +27,10 @@ func TestADatabaseThatAnswersButHoldsUpChangesIsAFault(t *testing.T) {
 		level    Level
 		text     string
 	}{
-		"held up":        {new(95 * time.Second), fakeDatabase{}, Fault, "the database db:3306 for 1m35s"},
-		"busy":           {new(time.Second), fakeDatabase{}, OK, "in time"},
-		"a replica":      {new(time.Hour), fakeDatabase{ReadOnly: true}, Skipped, "nothing can be written"},
-		"no bridge runs": {nil, fakeDatabase{}, Skipped, "only a bridge that runs"},
+		"held up":        {new(95 * time.Second), fakeDatabase{}, Fault, "the database db:3306 are delayed by 1m35s"},
+		"busy":           {new(time.Second), fakeDatabase{}, OK, "within the limit"},
+		"a replica":      {new(time.Hour), fakeDatabase{ReadOnly: true}, Skipped, "not writable"},
+		"no bridge runs": {nil, fakeDatabase{}, Skipped, "requires a running bridge"},
 	} {
 		found := Examine(t.Context(), &Patient{Database: c.database, Address: "db:3306", Backlog: c.backlog})
 		if !slices.ContainsFunc(found, func(f Finding) bool {

@@ -186,10 +186,10 @@ const databaseTime = 15 * time.Second
 
 func needsDatabase(v *visit) string {
 	if v.Database == nil {
-		return "there is no database to look at: name the bridge's file by --config, or ask a bridge that runs"
+		return "requires a running bridge or --config"
 	}
 	if v.examined != nil {
-		return "the database does not answer"
+		return "the database is unreachable"
 	}
 	return ""
 }

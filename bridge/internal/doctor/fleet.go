@@ -19,55 +19,55 @@ const pluginPatience = 3 * time.Minute
 func fleetChecks() []check {
 	needsPlugin := func(v *visit) string {
 		if v.Plugin == nil {
-			return "only a bridge that runs knows whether the plugin calls"
+			return "requires a running bridge"
 		}
 		return ""
 	}
 	return []check{
-		{"configuration-file", "the bridge has the configuration file that it was told of", func(v *visit) string {
+		{"configuration-file", "the bridge configuration file exists", func(v *visit) string {
 			if v.Config == nil || v.Config.File == "" {
-				return "the bridge was told of no file: its variables are its configuration"
+				return "no configuration file is specified; the bridge is configured by environment variables"
 			}
 			return ""
 		}, func(_ context.Context, v *visit) []Finding {
 			if !v.Config.Absent() {
 				return nil
 			}
-			return warning(v.Config.File+" is not there: the bridge has what its variables say, and no policies",
-				"make the ConfigMap fairlead-bridge-config (operator/bridge-config.yml) and edit it; the bridge takes its policies "+
-					"within two minutes, anything else when it starts again")
+			return warning(v.Config.File+" does not exist, so the bridge uses only environment variables and has no policies",
+				"create the ConfigMap fairlead-bridge-config from operator/bridge-config.yml; the bridge loads policies "+
+					"within two minutes and other settings at its next restart")
 		}},
-		{"plugin-loaded", "Clouddriver's plugin calls", needsPlugin, func(_ context.Context, v *visit) []Finding {
-			const fix = "is Clouddriver up? Its log says at start whether Fairlead.Bridge was loaded: spinnaker.extensibility.plugins.Fairlead.Bridge.enabled, the jar in plugins-root-path, and secretFile the same file for both"
+		{"plugin-loaded", "the plugin is connected", needsPlugin, func(_ context.Context, v *visit) []Finding {
+			const fix = "check that Clouddriver is running and that its startup log shows Fairlead.Bridge as loaded; spinnaker.extensibility.plugins.Fairlead.Bridge.enabled must be true, the jar must be in plugins-root-path, and the plugin and the bridge must use the same secretFile"
 			p := v.Plugin
 			switch {
 			case p.Calling:
 				return nil
 			case v.besideArmory():
-				return warning("Clouddriver's plugin does not call while the Armory Scale Agent's is on",
-					onceMoved+"switch that one off")
+				return warning("the Fairlead plugin is inactive while the Armory Scale Agent plugin is enabled",
+					onceMoved+"disable the Armory plugin")
 			case p.Network:
-				return warning("no Clouddriver's plugin calls this bridge; it may call another one",
-					"ask the others too: fairlead_bridge_plugin_calling is 1 at one of them while a Clouddriver lives")
+				return warning("no Clouddriver plugin is connected to this bridge; the plugin may be connected to another bridge",
+					"check the other bridges; while Clouddriver is running, fairlead_bridge_plugin_calling is 1 on at least one of them")
 			case p.Last.IsZero() && v.Now.Sub(p.Since) <= pluginPatience:
-				return warning(fmt.Sprintf("Clouddriver's plugin has not called yet; the bridge has listened for %s",
+				return warning(fmt.Sprintf("the Clouddriver plugin has not connected yet; the bridge started %s ago",
 					v.Now.Sub(p.Since).Round(time.Second)), fix)
 			case p.Last.IsZero():
 				return fault(fmt.Sprintf(
-					"Clouddriver's plugin has never called, in %s: it is not loaded, or it cannot reach this bridge",
+					"the Clouddriver plugin has not connected since the bridge started %s ago; the plugin is not loaded or cannot reach this bridge",
 					v.Now.Sub(p.Since).Round(time.Second)), fix)
 			case v.Now.Sub(p.Last) > pluginPatience:
-				return fault(fmt.Sprintf("Clouddriver's plugin has not called for %s",
+				return fault(fmt.Sprintf("the Clouddriver plugin has been disconnected for %s",
 					v.Now.Sub(p.Last).Round(time.Second)), fix)
 			}
 			return nil
 		}},
-		{"plugin-version", "plugin and bridge are of one version", func(v *visit) string {
+		{"plugin-version", "the plugin and bridge versions match", func(v *visit) string {
 			if why := needsPlugin(v); why != "" {
 				return why
 			}
 			if v.Plugin.Version == "" || !release(v.Version) {
-				return "the plugin has not said its version, or this bridge is not a release"
+				return "the plugin has not reported its version, or this bridge is a development build"
 			}
 			return ""
 		}, func(_ context.Context, v *visit) []Finding {
@@ -76,18 +76,18 @@ func fleetChecks() []check {
 			if err == nil && ownErr == nil && plugin.Major() == own.Major() && plugin.Minor() == own.Minor() {
 				return nil
 			}
-			return fault(fmt.Sprintf("Clouddriver has plugin %s, and this bridge is %s", v.Plugin.Version, v.Version),
-				"install the plugin of the bridge's version (images and Halyard snippets of one release belong together) and restart Clouddriver")
+			return fault(fmt.Sprintf("the plugin version %s does not match the bridge version %s", v.Plugin.Version, v.Version),
+				"install the plugin version that matches the bridge and restart Clouddriver; use images and Halyard snippets from the same release")
 		}},
-		{"agents-current", "no agent is too old", func(v *visit) string {
+		{"agents-current", "no agent is outdated", func(v *visit) string {
 			if v.Agents == nil {
-				return "only a bridge that runs knows its agents"
+				return "requires a running bridge"
 			}
 			return ""
 		}, outdatedAgents},
-		{"accounts-work", "every account has an agent, and works", func(v *visit) string {
+		{"accounts-work", "all accounts are connected and healthy", func(v *visit) string {
 			if v.Accounts == nil {
-				return "only a bridge that runs knows its accounts"
+				return "requires a running bridge"
 			}
 			return ""
 		}, func(_ context.Context, v *visit) []Finding {
@@ -106,8 +106,8 @@ func unservedAccounts(v *visit) []Finding {
 	if more := len(names) - maximumNamed; more > 0 {
 		named += fmt.Sprintf(" and %d more", more)
 	}
-	return warning("no agent is connected for "+named+": deploys fail, and views show the last state",
-		fmt.Sprintf("\"fairlead account show %s\" says what to do", shell.Word(names[0])))
+	return warning("no agent is connected for "+named+", so deployments fail and Spinnaker shows the last known state",
+		fmt.Sprintf("run \"fairlead account show %s\" for the cause and the fix", shell.Word(names[0])))
 }
 
 func release(v string) bool {
@@ -128,18 +128,18 @@ func outdatedAgents(_ context.Context, v *visit) (found []Finding) {
 			more++
 			continue
 		}
-		fix := "upgrade the agent to the bridge's version: helm upgrade, or the image's tag"
+		fix := "upgrade the agent to the bridge's version with helm upgrade or by changing the image tag"
 		if a.Refused {
 			found = append(found,
 				fault(fmt.Sprintf("agent %s (version %s) is too old: %s", a.Name, a.Version, a.Outdated), fix)...)
 		} else {
 			found = append(found,
-				warning(fmt.Sprintf("agent %s (version %s) is old: %s", a.Name, a.Version, a.Outdated), fix)...)
+				warning(fmt.Sprintf("agent %s (version %s) is outdated: %s", a.Name, a.Version, a.Outdated), fix)...)
 		}
 	}
 	if more > 0 {
 		found = append(found, warning(fmt.Sprintf("%d more agents should be upgraded", more),
-			"\"fairlead agent list --outdated\" names them")...)
+			"run \"fairlead agent list --outdated\" to list them")...)
 	}
 	return found
 }
@@ -153,12 +153,12 @@ func troubledAccounts(v *visit) (found []Finding) {
 			more++
 		default:
 			found = append(found, fault("account "+name+": "+problem,
-				fmt.Sprintf("\"fairlead account show %s\" says what to do", shell.Word(name)))...)
+				fmt.Sprintf("run \"fairlead account show %s\" for the cause and the fix", shell.Word(name)))...)
 		}
 	}
 	if more > 0 {
-		found = append(found, fault(fmt.Sprintf("%d more accounts do not work as they should", more),
-			"\"fairlead account list\" names them")...)
+		found = append(found, fault(fmt.Sprintf("%d more accounts are degraded", more),
+			"run \"fairlead account list\" to list them")...)
 	}
 	return found
 }

@@ -25,7 +25,7 @@ const dialTime = 5 * time.Second
 func reachChecks() []check {
 	return []check{{"agents-reach", "agents can reach the bridge", func(v *visit) string {
 		if v.Dial == nil {
-			return "it is not known where agents dial: set agents.advertise, or give --agents-address"
+			return "the agent endpoint is unknown; set agents.advertise or pass --agents-address"
 		}
 		return ""
 	}, reach}}
@@ -37,8 +37,8 @@ func reach(ctx context.Context, v *visit) []Finding {
 	defer cancel()
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", v.Dial.Address)
 	if err != nil {
-		return fault(fmt.Sprintf("port %s, where agents dial, cannot be reached from here: %v", v.Dial.Address, err),
-			"does the Service or load balancer of the bridges have this port, with publishNotReadyAddresses, and endpoints behind it? Does a firewall or network policy stand between? Set agents.advertise to what agents really use")
+		return fault(fmt.Sprintf("the agent endpoint %s is unreachable from this host: %v", v.Dial.Address, err),
+			"check that the bridge Service or load balancer exposes this port, sets publishNotReadyAddresses, and has endpoints, and that no firewall or network policy blocks the port; set agents.advertise to the address that agents use")
 	}
 	defer func() { _ = conn.Close() }()
 	if v.Dial.Pin == "" {
@@ -58,16 +58,16 @@ func reach(ctx context.Context, v *visit) []Finding {
 	// A server that asks for a certificate may end the connection afterwards; what it has shown is what is wanted.
 	err = secured.HandshakeContext(ctx)
 	if len(shown) > 0 && protocol == "http/1.1" { // the admin API's choice, with the same certificate
-		err, shown = errors.New("it is for HTTP/1.1 and not for gRPC"), nil
+		err, shown = errors.New("the server negotiated HTTP/1.1 instead of gRPC"), nil
 	}
 	if len(shown) == 0 {
-		return fault(fmt.Sprintf("what answers at %s does not speak TLS as a bridge does: %v", v.Dial.Address, err),
-			"agents dial the bridge's agents.address (9091), not its admin or metrics port; a proxy in between must pass TLS through, or set agents.proxied and clouddriver.tls.proxied")
+		return fault(fmt.Sprintf("the server at %s did not complete a TLS handshake as a bridge: %v", v.Dial.Address, err),
+			"use the port of agents.address (9091), not the admin or metrics port; a proxy must use TLS passthrough unless agents.proxied and clouddriver.tls.proxied are set")
 	}
 	if pin := v.Dial.Pin; proof.Pin(shown[len(shown)-1]) != pin {
-		return fault(fmt.Sprintf("what answers at %s shows a certificate of another authority than this bridge's (%s)",
+		return fault(fmt.Sprintf("the server at %s presented a certificate that is not signed by this bridge's CA (%s)",
 			v.Dial.Address, pin),
-			"the address leads to another install's bridge, or something in between ends TLS: correct the address, or set agents.proxied and clouddriver.tls.proxied")
+			"correct the address if it points to another installation's bridge; if a proxy terminates TLS, set agents.proxied and clouddriver.tls.proxied")
 	}
 	return nil
 }

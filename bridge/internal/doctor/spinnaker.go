@@ -97,31 +97,31 @@ func on(value string) bool { return strings.EqualFold(value, "true") }
 func spinnakerChecks() []check {
 	needs := func(v *visit) string {
 		if len(v.Profiles) == 0 {
-			return "no profile of Clouddriver was given: --profile clouddriver-local.yml"
+			return "requires a Clouddriver profile; pass --profile clouddriver-local.yml"
 		}
 		return ""
 	}
 	return []check{
-		{"clouddriver-cache", "Clouddriver caches in SQL", needs, sqlCache},
-		{"clouddriver-old-plugin", "the Armory Scale Agent's plugin is off", needs, oldPlugin},
-		{"clouddriver-plugin", "the plugin is on", needs, ownPlugin},
+		{"clouddriver-cache", "Clouddriver uses the SQL cache", needs, sqlCache},
+		{"clouddriver-old-plugin", "the Armory Scale Agent plugin is disabled", needs, oldPlugin},
+		{"clouddriver-plugin", "the Fairlead plugin is enabled", needs, ownPlugin},
 		{
 			"clouddriver-account-storage",
-			"accounts that are looked for are stored where bridges look",
+			"Clouddriver's account storage is enabled if account scanning needs it",
 			needs,
 			accountStorage,
 		},
-		{"clouddriver-name-lengths", "Clouddriver shortens names as bridges do", needs, nameLengths},
-		{"clouddriver-retries", "Clouddriver repeats nothing that may have had an effect", needs, retries},
-		{"clouddriver-fiat", "Fiat hears of accounts at once", func(v *visit) string {
+		{"clouddriver-name-lengths", "Clouddriver and the bridge use the same name length limits", needs, nameLengths},
+		{"clouddriver-retries", "Clouddriver does not retry operations whose outcome is unknown", needs, retries},
+		{"clouddriver-fiat", "the bridge notifies Fiat of new accounts", func(v *visit) string {
 			if v.Config == nil {
-				return "the bridge's configuration is not known"
+				return "the bridge configuration is not available"
 			}
 			return cmp.Or(needs(v), needsFiat(v))
 		}, untoldFiat},
-		{"clouddriver-table-namespace", "bridge and Clouddriver have the same table namespace", func(v *visit) string {
+		{"clouddriver-table-namespace", "the bridge and Clouddriver use the same table namespace", func(v *visit) string {
 			if v.Config == nil {
-				return "the bridge's configuration is not known"
+				return "the bridge configuration is not available"
 			}
 			return needs(v)
 		}, func(_ context.Context, v *visit) []Finding {
@@ -129,12 +129,12 @@ func spinnakerChecks() []check {
 			if given := p.get("sql.tableNamespace"); given != v.Config.Cache.TableNamespace {
 				return fault(
 					fmt.Sprintf(
-						"sql.table-namespace of %s is %q, and cache.tableNamespace of the bridge is %q",
+						"sql.table-namespace in %s is %q, but the bridge's cache.tableNamespace is %q",
 						p.Name,
 						given,
 						v.Config.Cache.TableNamespace,
 					),
-					"make them the same",
+					"set both to the same value",
 				)
 			}
 			return nil
@@ -150,8 +150,8 @@ func needsFiat(v *visit) string {
 	case strings.EqualFold(enabled, "false"):
 		return "Clouddriver does not use Fiat"
 	default:
-		return "the bridge has no fiat.url, and the profiles do not say whether Clouddriver uses Fiat " +
-			"(services.fiat.enabled): add --profile spinnaker.yml"
+		return "fiat.url is not set on the bridge, and the profiles do not set services.fiat.enabled; " +
+			"add --profile spinnaker.yml"
 	}
 }
 
@@ -162,9 +162,9 @@ func untoldFiat(_ context.Context, v *visit) []Finding {
 		return nil
 	}
 	return warning(
-		fmt.Sprintf("Clouddriver asks Fiat what people may do (%s: services.fiat.enabled), and the bridge does not tell "+
-			"Fiat of accounts: everybody is denied a new one for up to ten minutes", p.Name),
-		"set fiat.url of the bridge (FAIRLEAD_FIAT_URL) to "+
+		fmt.Sprintf("Clouddriver uses Fiat (%s: services.fiat.enabled), but the bridge does not notify "+
+			"Fiat of new accounts, so users are denied access to a new account for up to 10 minutes", p.Name),
+		"set the bridge's fiat.url (FAIRLEAD_FIAT_URL) to "+
 			cmp.Or(p.get("services.fiat.baseUrl"), "http://spin-fiat:7003"),
 	)
 }
@@ -176,12 +176,12 @@ func sqlCache(_ context.Context, v *visit) (found []Finding) {
 			found,
 			fault(
 				fmt.Sprintf(
-					"Clouddriver does not cache in SQL (%s: sql.enabled is %q, sql.cache.enabled is %q): it keeps its cache in Redis or in memory, which bridges do not write",
+					"Clouddriver does not use the SQL cache (%s: sql.enabled is %q, sql.cache.enabled is %q); bridges cannot write to a Redis or in-memory cache",
 					p.Name,
 					p.get("sql.enabled"),
 					p.get("sql.cache.enabled"),
 				),
-				"set sql.enabled and sql.cache.enabled to true, and redis.cache.enabled to false; bridges need SQL",
+				"set sql.enabled and sql.cache.enabled to true, and redis.cache.enabled to false",
 			)...)
 	}
 	// Both are true unless something else is said.
@@ -190,7 +190,7 @@ func sqlCache(_ context.Context, v *visit) (found []Finding) {
 			found,
 			fault(
 				fmt.Sprintf(
-					"the Redis cache is in use beside SQL (%s: neither redis.enabled nor redis.cache.enabled is false)",
+					"both the Redis cache and the SQL cache are enabled (%s: neither redis.enabled nor redis.cache.enabled is false)",
 					p.Name,
 				),
 				"set redis.cache.enabled: false",
@@ -206,8 +206,8 @@ func oldPlugin(_ context.Context, v *visit) (found []Finding) {
 			found = append(
 				found,
 				fault(
-					fmt.Sprintf("the Armory Scale Agent's plugin is on beside this one (%s: %s)", p.Name, path),
-					onceMoved+"set it to false: both would cache the same accounts (\"fairlead config check\" says what becomes of its settings)",
+					fmt.Sprintf("the Armory Scale Agent plugin is still enabled (%s: %s)", p.Name, path),
+					onceMoved+"set this setting to false so that accounts are not cached twice; run \"fairlead config check\" to review the Armory plugin's other settings",
 				)...)
 		}
 	}
@@ -224,7 +224,7 @@ func ownPlugin(_ context.Context, v *visit) []Finding {
 			"Clouddriver does not load the plugin (%s: spinnaker.extensibility.plugins.Fairlead.Bridge.enabled is not true)",
 			p.Name,
 		),
-		"add the snippet of halyard/ or operator/, and the jar in plugins-root-path (docs/install.md)",
+		"add the snippet from halyard/ or operator/ and put the jar in plugins-root-path (see docs/install.md)",
 	)
 }
 
@@ -239,11 +239,11 @@ func accountStorage(_ context.Context, v *visit) []Finding {
 			asked = fmt.Sprintf("%s is %s in %s", path, value, p.Name)
 		}
 		if path = root + "dynamicAccounts.namePatterns"; len(p.items(path)) > 0 {
-			asked = fmt.Sprintf("%s has patterns in %s", path, p.Name)
+			asked = fmt.Sprintf("%s is set in %s", path, p.Name)
 		}
 	}
 	if v.Config != nil && len(v.Config.Accounts.Dynamic.Scan.Stored) > 0 && !v.Config.Accounts.Dynamic.Disabled {
-		asked = "accounts.dynamic.scan.stored of the bridge has patterns"
+		asked = "the bridge sets accounts.dynamic.scan.stored"
 	}
 	if asked == "" {
 		return nil
@@ -257,7 +257,7 @@ func accountStorage(_ context.Context, v *visit) []Finding {
 		default:
 			return fault(
 				fmt.Sprintf(
-					"%s, and Clouddriver does not store accounts (%s is %q in %s): there is nothing to look through",
+					"%s, but Clouddriver's account storage is disabled (%s is %q in %s), so there are no accounts to scan",
 					asked,
 					path,
 					value,
@@ -274,7 +274,7 @@ func accountStorage(_ context.Context, v *visit) []Finding {
 	// on, and did not to 2026.2.
 	return warning(
 		fmt.Sprintf(
-			"%s, and %s does not say %s: releases of Clouddriver before 2026.3 store no accounts then, so that there is nothing to look through",
+			"%s, but %s does not set %s; before 2026.3, Clouddriver disables account storage by default, so there are no accounts to scan",
 			asked,
 			p.Name,
 			list(unsaid),
@@ -297,12 +297,12 @@ func nameLengths(_ context.Context, v *visit) (found []Finding) {
 				found,
 				fault(
 					fmt.Sprintf(
-						"Clouddriver shortens long names at other lengths than bridges, and does not find such rows (%s: %s is %s)",
+						"Clouddriver and the bridge truncate long names at different lengths, so Clouddriver cannot find those rows (%s: %s is %s)",
 						p.Name,
 						limit.path,
 						value,
 					),
-					"take it out: MySQL's own is "+limit.stock,
+					"remove the setting; the default for MySQL is "+limit.stock,
 				)...)
 		}
 	}
@@ -312,7 +312,11 @@ func nameLengths(_ context.Context, v *visit) (found []Finding) {
 // uncertain are pieces of texts that come with a change of which nobody knows whether it had an effect: of bridges,
 // and of networks.
 var uncertain = []string{
+	"outcome unknown",
 	"no result from account",
+	"the cluster may have been changed",
+	"check the resource before you retry",
+	// The wording of release 0.2.0, which may still be in profiles and in errors from older bridges.
 	"it may have changed the cluster",
 	"what became of the operation is not known",
 	"look at the object before you try again",
@@ -342,11 +346,11 @@ func retries(_ context.Context, v *visit) (found []Finding) {
 				found,
 				fault(
 					fmt.Sprintf(
-						"Clouddriver repeats commands whose error holds %q (%s: kubernetes.jobExecutor.retries.retryableErrorMessages): a change that had its effect is made twice",
+						"Clouddriver retries commands whose error contains %q (%s: kubernetes.jobExecutor.retries.retryableErrorMessages), so a change could be applied twice",
 						given,
 						p.Name,
 					),
-					"take it out of the list: what provably did not begin is repeated without it (docs/at-most-once.md)",
+					"remove this entry from the list; Fairlead already retries operations that are known not to have started (see docs/at-most-once.md)",
 				)...)
 		}
 	}

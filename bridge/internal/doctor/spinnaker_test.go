@@ -58,12 +58,12 @@ func TestSettingsOfClouddriverAreJudgedByWhatItsReleasesMakeOfThem(t *testing.T)
 		text           string
 	}{
 		{"clouddriver-account-storage", "account.storage: {enabled: true, kubernetes.enabled: true}", OK, ""},
-		{"clouddriver-account-storage", "", Warning, "releases of Clouddriver before 2026.3 store no accounts then"},
+		{"clouddriver-account-storage", "", Warning, "before 2026.3, Clouddriver disables account storage by default"},
 		{"clouddriver-account-storage", "account.storage.enabled: true", Warning,
-			"does not say account.storage.kubernetes.enabled:"},
+			"does not set account.storage.kubernetes.enabled;"},
 		{"clouddriver-account-storage", "account.storage.enabled: false", Fault, `account.storage.enabled is "false"`},
 		{"clouddriver-fiat", "services.fiat: {enabled: true, baseUrl: 'http://fiat:7003'}", Warning,
-			"everybody is denied a new one"},
+			"users are denied access to a new account"},
 		{"clouddriver-fiat", "services.fiat.enabled: false", Skipped, "Clouddriver does not use Fiat"},
 		{"clouddriver-fiat", "", Skipped, "--profile spinnaker.yml"},
 		{"clouddriver-fiat", "services.fiat.enabled: ${fiat.enabled:false}", Skipped, "--profile spinnaker.yml"},
@@ -88,4 +88,19 @@ func TestFiatHearsOfAccountsWhereTheBridgeHasItsAddress(t *testing.T) {
 		}
 	}
 	t.Error("clouddriver-fiat is not fine")
+}
+
+func TestRetries_RejectsCurrentAndReleasedWordingOfUnknownOutcomes(t *testing.T) {
+	for message, want := range map[string]Level{
+		"outcome unknown":                     Fault,
+		"the cluster may have been changed":   Fault,
+		"check the resource before you retry": Fault,
+		"it may have changed the cluster":     Fault,
+		"TLS handshake timeout":               OK,
+	} {
+		profile := "kubernetes.jobExecutor.retries: {enabled: true, retryableErrorMessages: [" + message + "]}"
+		if f := found(t, "clouddriver-retries", profile); f.Level != want {
+			t.Errorf("%q: got %+v, want level %s", message, f, want)
+		}
+	}
 }

@@ -64,7 +64,7 @@ func Sign(o *store.Operation, key ed25519.PrivateKey) (line string, err error) {
 	}
 	text, err := json.Marshal(r)
 	if err != nil {
-		return "", fmt.Errorf("receipt of operation %s: %w", o.ID, err)
+		return "", fmt.Errorf("cannot encode the receipt for operation %s: %w", o.ID, err)
 	}
 	text = logs.JSON(text) // it is shown on terminals, and people wrote some of it
 	sum := base64.StdEncoding.EncodeToString(ed25519.Sign(key, text))
@@ -75,7 +75,7 @@ func Sign(o *store.Operation, key ed25519.PrivateKey) (line string, err error) {
 func Check(line string, key ed25519.PublicKey) error {
 	at := strings.LastIndex(line, signature)
 	if at < 0 {
-		return errors.New("is no receipt: it has no signature")
+		return errors.New("not a receipt: the signature is missing")
 	}
 	text := line[:at] + "}"
 	sum, whole := strings.CutSuffix(line[at+len(signature):], `"}`)
@@ -85,9 +85,9 @@ func Check(line string, key ed25519.PublicKey) error {
 	}
 	var r receipt
 	if json.Unmarshal([]byte(text), &r) == nil && r.Key != KeyID(key) {
-		return fmt.Errorf("names the key %q, and this one is %s", r.Key, KeyID(key))
+		return fmt.Errorf("signed with key %q, but the verification key is %s", r.Key, KeyID(key))
 	}
-	return errors.New("was changed after it had been signed")
+	return errors.New("invalid signature: the receipt was modified after it was signed")
 }
 
 // KeyID is a short name of a key, to tell keys apart.
@@ -106,7 +106,7 @@ func PEM(key ed25519.PublicKey) (string, error) {
 func ReadPEM(text string) (ed25519.PublicKey, error) {
 	block, _ := pem.Decode([]byte(text))
 	if block == nil || block.Type != "PUBLIC KEY" {
-		return nil, errors.New(`holds no public key in PEM; "fairlead receipt key" prints it`)
+		return nil, errors.New("no PEM-encoded public key found; run \"fairlead receipt key\" to get the key")
 	}
 	key, err := x509.ParsePKIXPublicKey(block.Bytes)
 	if err != nil {
@@ -114,7 +114,7 @@ func ReadPEM(text string) (ed25519.PublicKey, error) {
 	}
 	public, is := key.(ed25519.PublicKey)
 	if !is {
-		return nil, errors.New(`holds a key of another kind than Ed25519; "fairlead receipt key" prints the right one`)
+		return nil, errors.New("not an Ed25519 key; run \"fairlead receipt key\" to get the correct key")
 	}
 	return public, nil
 }

@@ -37,14 +37,14 @@ func TestAReceiptIsWholeAsItWasSignedAndInNoOtherWay(t *testing.T) {
 	}
 	for changed, want := range map[string]string{
 		line:                                     "",
-		strings.Replace(line, "prod", "test", 1): "was changed",
-		strings.Replace(line, "failed", "succeeded", 1):     "was changed",
-		strings.Replace(line, `":"`, `": "`, 1):             "was changed",
-		line + " ":                                          "was changed",
-		line[:len(line)-3] + `"}`:                           "was changed",
-		strings.Replace(line, KeyID(public), "00000000", 1): `names the key "00000000"`,
-		`{"account":"prod"}`:                                "has no signature",
-		"":                                                  "has no signature",
+		strings.Replace(line, "prod", "test", 1): "was modified",
+		strings.Replace(line, "failed", "succeeded", 1):     "was modified",
+		strings.Replace(line, `":"`, `": "`, 1):             "was modified",
+		line + " ":                                          "was modified",
+		line[:len(line)-3] + `"}`:                           "was modified",
+		strings.Replace(line, KeyID(public), "00000000", 1): `signed with key "00000000"`,
+		`{"account":"prod"}`:                                "the signature is missing",
+		"":                                                  "the signature is missing",
 	} {
 		err := Check(changed, public)
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {

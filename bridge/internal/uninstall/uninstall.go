@@ -158,14 +158,14 @@ func (d *Database) Remove(ctx context.Context, told func(step string)) (err erro
 		return err
 	}
 	if len(bridges) > 0 {
-		return fmt.Errorf("bridges run on this database (%s): take them out of Clouddriver's pods first, then try again half a minute later", strings.Join(bridges, ", "))
+		return fmt.Errorf("bridges are still using this database (%s); remove them from the Clouddriver pods, wait 30 seconds, and try again", strings.Join(bridges, ", "))
 	}
 	references, err := d.references(ctx)
 	if err != nil {
 		return err
 	}
 	if len(references) > 0 {
-		return fmt.Errorf("the kubeconfigs of %s are in these tables alone, Clouddriver has stored references: start a bridge again and put them back (fairlead account unseal), or delete these accounts in Clouddriver",
+		return fmt.Errorf("dropping the tables would delete the only copy of the kubeconfigs that Clouddriver references for %s; start a bridge and run \"fairlead account unseal\", or delete these accounts in Clouddriver",
 			strings.Join(references, ", "))
 	}
 	accounts, err := d.declared(ctx)
@@ -184,11 +184,11 @@ func (d *Database) Remove(ctx context.Context, told func(step string)) (err erro
 		if err != nil {
 			return err
 		}
-		told(fmt.Sprintf("account %s: %d rows and links deleted", account, rows))
+		told(fmt.Sprintf("account %s: deleted %d cache rows and relationships", account, rows))
 	}
 	if err := d.store.DropOwnTables(ctx); err != nil {
 		return err
 	}
-	told("tables fairlead_… dropped")
+	told("dropped the fairlead_* tables")
 	return nil
 }

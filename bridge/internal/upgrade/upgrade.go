@@ -48,21 +48,21 @@ func configuration(file string) doctor.Finding {
 		return doctor.Finding{
 			Check: "configuration",
 			Level: doctor.Fault,
-			Text:  "bridges of this version do not start with the configuration: " + err.Error(),
-			Fix:   "correct it first: what this version takes, docs/bridge-configuration.md lists",
+			Text:  "this version cannot start with the current configuration: " + err.Error(),
+			Fix:   "correct the configuration before you upgrade; see docs/bridge-configuration.md for the supported settings",
 		}
 	}
 	if len(cfg.Notes) > 0 {
 		return doctor.Finding{
 			Check: "configuration",
 			Level: doctor.Warning,
-			Text:  "this version takes the configuration: " + strings.Join(cfg.Notes, "; "),
+			Text:  "the configuration is valid for this version, with warnings: " + strings.Join(cfg.Notes, "; "),
 		}
 	}
 	return doctor.Finding{
 		Check: "configuration",
 		Level: doctor.OK,
-		Text:  "this version takes the configuration as it is",
+		Text:  "the configuration is valid for this version",
 	}
 }
 
@@ -85,15 +85,15 @@ func database(ctx context.Context, s *store.Store) (found []doctor.Finding, err 
 }
 
 func schema(pending []string, newer int64) doctor.Finding {
-	f := doctor.Finding{Check: "tables", Level: doctor.OK, Text: "the tables are those of this version"}
+	f := doctor.Finding{Check: "tables", Level: doctor.OK, Text: "the database schema is up to date"}
 	switch {
 	case newer > 0:
 		f.Level = doctor.Warning
 		f.Text = fmt.Sprintf(
-			"the tables are of a newer version (%d): bridges of this one work with them, and do without what they do not know", newer)
+			"the database schema (version %d) is newer than this release; bridges of this release can run on it and ignore the additions", newer)
 	case len(pending) > 0:
 		f.Text = fmt.Sprintf(
-			"the first bridge of this version changes the tables (%s); bridges of the version before go on meanwhile",
+			"the first upgraded bridge will migrate the database schema (%s); bridges of the previous version keep running during the migration",
 			strings.Join(pending, ", "))
 	}
 	return f
@@ -111,19 +111,19 @@ func served(agents []store.Running) (found []doctor.Finding) {
 			Check: "agents",
 			Level: doctor.Fault,
 			Fix:   "upgrade this agent before the bridges",
-			Text: fmt.Sprintf("agent %s of version %s is too old for bridges of this version, which would refuse it",
+			Text: fmt.Sprintf("agent %s (version %s) is too old and would be rejected by upgraded bridges",
 				a.Name, a.Version),
 		})
 	}
 	text := versions("agent", good)
 	if len(good) > 0 {
-		text += fmt.Sprintf(", and bridges of this version serve what runs (cache formats %d to %d)", cats.OldestFormat,
+		text += fmt.Sprintf("; supported by this version (cache formats %d to %d)", cats.OldestFormat,
 			cats.Format)
 	}
 	return append(found, doctor.Finding{Check: "agents", Level: doctor.OK, Text: text})
 }
 
-// versions counts programs by their version: "3 agents run: 2 of 0.1.0, 1 of 0.2.0".
+// versions counts programs by their version: "3 agents are running: 2 on version 0.1.0, 1 on version 0.2.0".
 func versions(what string, all []store.Running) string {
 	count, order := make(map[string]int), []string(nil)
 	for _, r := range all {
@@ -134,15 +134,15 @@ func versions(what string, all []store.Running) string {
 	}
 	switch {
 	case len(all) == 0:
-		return "no " + what + " runs"
+		return "no " + what + "s are running"
 	case len(all) == 1:
-		return fmt.Sprintf("1 %s runs, of version %s", what, order[0])
+		return fmt.Sprintf("1 %s is running version %s", what, order[0])
 	case len(order) == 1:
-		return fmt.Sprintf("%d %ss run, all of version %s", len(all), what, order[0])
+		return fmt.Sprintf("%d %ss are running version %s", len(all), what, order[0])
 	}
 	parts := make([]string, len(order))
 	for i, version := range order {
-		parts[i] = fmt.Sprintf("%d of version %s", count[version], version)
+		parts[i] = fmt.Sprintf("%d on version %s", count[version], version)
 	}
-	return fmt.Sprintf("%d %ss run: %s", len(all), what, strings.Join(parts, ", "))
+	return fmt.Sprintf("%d %ss are running: %s", len(all), what, strings.Join(parts, ", "))
 }
