@@ -65,19 +65,20 @@ type foes struct {
 var attempts = []attempt{
 	{message: "SessionUp.hello", name: "Hello declares another's account",
 		outcome: "the account is refused, the agent's own are served", counted: "account",
-		logged: "does not cover account", do: func(t *testing.T, f *foes) {
+		logged: "is not authorized for account", do: func(t *testing.T, f *foes) {
 			a := f.again("evil-2", "mine-a", "yours")
 			verdicts(t, a, map[string]bool{"mine-a": true, "yours": false})
 		}},
 	{message: "SessionUp.hello", name: "Hello resumes another's epoch", outcome: "the account is refused",
-		counted: "account", logged: "does not cover account", do: func(t *testing.T, f *foes) {
+		counted: "account", logged: "is not authorized for account", do: func(t *testing.T, f *foes) {
 			a := f.w.opens()
 			invariant.Fencing(t)
 			a.say(hello("victim", []*linkv1.Resume{{Account: "yours", Epoch: f.victims}}, "yours"))
 			verdicts(t, a, map[string]bool{"yours": false})
 		}},
 	{message: "SessionUp.accounts", name: "Accounts adds another's account",
-		outcome: "the account is refused, the agent's own go on", counted: "account", logged: "does not cover account",
+		outcome: "the account is refused, the agent's own go on", counted: "account",
+		logged: "is not authorized for account",
 		do: func(t *testing.T, f *foes) {
 			f.attacker.say(&linkv1.SessionUp{
 				Frame: &linkv1.SessionUp_Accounts{
@@ -260,7 +261,7 @@ var attempts = []attempt{
 			}
 		}},
 	{message: "AgentService.Enrol", name: "Enrol with another's certificate and a key of one's own",
-		outcome: "UNAUTHENTICATED", counted: "enrolment", logged: "belongs to another key",
+		outcome: "UNAUTHENTICATED", counted: "enrolment", logged: "does not match the key in the signing request",
 		do: func(t *testing.T, f *foes) {
 			_, theirs := f.w.enrolled(t, f.w.token)
 			_, err := f.w.client().Enrol(t.Context(), &agentv1.EnrolRequest{Csr: newRequest(t, newKey(t)),

@@ -288,10 +288,10 @@ func TestAnAgentOfAPausedAccountIsToldWhyItStandsBy(t *testing.T) {
 		t.Fatal(found, err)
 	}
 	f := w.connect("second", "a").get("standing by", func(f *linkv1.SessionDown) bool { return f.GetDetached().GetAccount() == "a" })
-	if reason := f.GetDetached().GetReason(); reason != "its caching is paused" {
+	if reason := f.GetDetached().GetReason(); reason != "caching is paused for the account" {
 		t.Errorf("it is told %q", reason)
 	}
 	w.until("the log says it", func() bool {
-		return strings.Contains(w.log.String(), `account=a reason="its caching is paused"`)
+		return strings.Contains(w.log.String(), `account=a reason="caching is paused for the account"`)
 	})
 }
