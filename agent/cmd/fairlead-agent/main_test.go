@@ -72,7 +72,7 @@ func TestConfigCheckComparesWithTheArmoryScaleAgentAndEndsWithWhatIsToBeAdded(t 
 	at := 0
 	for _, want := range []string{
 		"read    " + file + "\n", "\naccount prod-eu\n", "\nclouddriver.insecure: plaintext → TLS",
-		"\ntasks: limited concurrent list requests → no effect: ", "\nTo add:\n",
+		"\ntasks: limited concurrent list requests → no effect: ", "\nSettings to add:\n",
 		"`fairlead agent join --account prod-eu`", "\nclouddriver.tls.pin: set the CA pin from `fairlead status`",
 	} {
 		next := strings.Index(out[at:], want)

@@ -151,7 +151,7 @@ func TestAKeptCertificateOutlivesItsProcess(t *testing.T) {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
 	for want, prepare := range map[string]func(){
-		"every user may read it (mode 0644): chmod 0600 it": func() { _ = os.Chmod(file, 0o644) },
+		"the file is readable by all users (mode 0644); run chmod 0600 on it": func() { _ = os.Chmod(file, 0o644) },
 		"no private key in PEM": func() {
 			_ = os.WriteFile(file, []byte("x"), 0o600)
 			_ = os.Chmod(file, 0o600)
