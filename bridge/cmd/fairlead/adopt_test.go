@@ -8,7 +8,7 @@ import (
 func TestAdoptSaysOfEachAccountOfClouddriverWhetherAgentsCanServeIt(t *testing.T) {
 	t.Parallel()
 	o := beginOld(t)
-	o.types(exitUnreachable, "adopt", "does not say which accounts it has", "fairlead doctor")
+	o.types(exitUnreachable, "adopt", "has not reported Clouddriver's accounts", "fairlead doctor")
 	exec := strings.ReplaceAll(oldKubeconfig, `"token":"s3cret-of-a-cluster"`, `"exec":{"command":"tsh"}`)
 	account := func(name, kubeconfig string) map[string]any {
 		return map[string]any{"name": name, "kubeconfigContents": kubeconfig, "cacheThreads": 1.0}

@@ -54,7 +54,8 @@ func TestAPluginElsewhereIsSetUpByOneCommand(t *testing.T) {
 		!strings.Contains(said, "presented no client certificate") {
 		t.Errorf("without a certificate: %d %s", code, said)
 	}
-	if out, _, _ := fairlead(t, "status"); !strings.Contains(out, "of Clouddriver's plugin expires at") {
+	if out, _, _ := fairlead(t, "status"); !strings.Contains(out, " expires at ") ||
+		!strings.Contains(out, `run "fairlead plugin certificate" to issue a new one`) {
 		t.Errorf("the status does not say that the certificate expires in ten days:\n%s", out)
 	}
 	out, _, _ = fairlead(t, "token", "list")
