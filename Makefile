@@ -1,4 +1,4 @@
-# Fairlead: build, check, test. `make help` lists what there is.
+# Run `make help` to list the targets.
 
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
@@ -53,14 +53,14 @@ plugin: bin/prepare
 # testenv/internal/testrun/tiers.go defines the steps of each tier.
 .PHONY: check test test-all soak
 check: ## Run format, generated code, linters and changed unit tests, without the race detector
-test: ## Run the CI gate: static checks, unit tests, the plugin, compatibility and the main job (ONLY="step ...")
+test: ## Run the CI gate: static checks, unit tests, the plugin, compatibility and end-to-end tests (ONLY="step ...")
 test-all: ## Run every suite on every Clouddriver release and install path (ONLY="step ...")
 soak: ## Run randomized tests with a new seed, the fuzzers and the long simulation (FUZZTIME=, STEPS=)
 check test test-all soak: bin/prepare bin/testrun
 	@exec bin/testrun $@ $(only)
 
 .PHONY: test-mysql
-test-mysql: bin/prepare bin/testrun ## Run the SQL tests and the main job on MySQL 8 instead of MariaDB
+test-mysql: bin/prepare bin/testrun ## Run the SQL and end-to-end tests on MySQL 8 instead of MariaDB
 	@exec bin/testrun test-all mysql
 
 .PHONY: lint-java test-plugin fuzz-plugin

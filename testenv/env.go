@@ -139,7 +139,7 @@ func lock(dir string) (unlock func(), err error) {
 	}
 	if err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		_ = file.Close()
-		return nil, fmt.Errorf("another testenv command is at work in %s", dir)
+		return nil, fmt.Errorf("another testenv command is running in %s", dir)
 	}
 	return func() { _ = file.Close() }, nil
 }

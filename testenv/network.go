@@ -45,7 +45,7 @@ func newNetwork(log string) (*Network, error) {
 // startNetwork starts it before the bridges: it passes connections on to those that answer.
 func (u *up) startNetwork(ctx context.Context) error {
 	const name = "network"
-	u.progress.Begin(name, "is looked for, or built")
+	u.progress.Begin(name, "locating or building")
 	program, err := u.cache.Go(ctx, build.Faultnet())
 	if err != nil {
 		return err
@@ -70,7 +70,7 @@ func (u *up) startNetwork(ctx context.Context) error {
 	if err := awaitHealth(ctx, p); err != nil {
 		return err
 	}
-	u.progress.Ready(name, "agents dial %s", n.Address)
+	u.progress.Ready(name, "agents connect to %s", n.Address)
 	return nil
 }
 
@@ -95,7 +95,7 @@ func (e *Env) NetworkState(ctx context.Context) (state NetworkState, err error) 
 
 func (e *Env) network(ctx context.Context, method, path string, body []byte, into any) error {
 	if e.Network == nil {
-		return errors.New("this environment has no network that could go wrong: bring it up with one (--network)")
+		return errors.New("this environment has no fault injection; start it with --network")
 	}
 	request, err := http.NewRequestWithContext(ctx, method, e.Network.Control+path, bytes.NewReader(body))
 	if err != nil {

@@ -122,29 +122,29 @@ func (o *Options) check() error {
 		o.Clusters = 1
 	}
 	if o.Clusters < 0 || o.Clusters > 20 {
-		return fmt.Errorf("%d clusters: from 1 to 20 fit on a machine", o.Clusters)
+		return fmt.Errorf("%d clusters: must be between 1 and 20", o.Clusters)
 	}
 	if o.Bridges == 0 {
 		o.Bridges = 1
 	}
 	if o.Bridges < 0 || o.Bridges > 10 {
-		return fmt.Errorf("%d bridges: from 1 to 10 fit on a machine", o.Bridges)
+		return fmt.Errorf("%d bridges: must be between 1 and 10", o.Bridges)
 	}
 	if o.AgentsPerCluster == 0 {
 		o.AgentsPerCluster = 1
 	}
 	if o.AgentsPerCluster < 0 || o.AgentsPerCluster*o.Clusters > 20 {
-		return fmt.Errorf("%d agents for each of %d clusters: up to 20 fit on a machine", o.AgentsPerCluster,
+		return fmt.Errorf("%d agents for each of %d clusters: the maximum is 20 in total", o.AgentsPerCluster,
 			o.Clusters)
 	}
 	if o.Clouddrivers == 0 {
 		o.Clouddrivers = 1
 	}
 	if o.Clouddrivers < 0 || o.Clouddrivers > 5 {
-		return fmt.Errorf("%d Clouddrivers: from 1 to 5 fit on a machine", o.Clouddrivers)
+		return fmt.Errorf("%d Clouddrivers: must be between 1 and 5", o.Clouddrivers)
 	}
 	if o.Clouddrivers > o.Bridges && !o.WithoutFairlead {
-		return fmt.Errorf("%d Clouddrivers and %d bridges: each Clouddriver has a bridge of its own", o.Clouddrivers,
+		return fmt.Errorf("%d Clouddrivers and %d bridges: each Clouddriver needs its own bridge", o.Clouddrivers,
 			o.Bridges)
 	}
 	if o.Cluster == "" {
@@ -155,12 +155,12 @@ func (o *Options) check() error {
 	}
 	if o.Cluster == GivenCluster && o.Kubeconfig == "" {
 		if o.Kubeconfig = os.Getenv("KUBECONFIG"); o.Kubeconfig == "" {
-			return errors.New("the cluster is to be the one of KUBECONFIG, which is not set")
+			return errors.New("cluster type kubeconfig requires KUBECONFIG to be set")
 		}
 	}
 	if o.Kubeconfig != "" {
 		if o.Clusters != 1 {
-			return errors.New("a given cluster is the only one: --kubeconfig and --clusters exclude each other")
+			return errors.New("--kubeconfig and --clusters are mutually exclusive")
 		}
 		if o.Kubeconfig, err = filepath.Abs(o.Kubeconfig); err != nil {
 			return err

@@ -24,7 +24,7 @@ func Up(ctx context.Context, options Options) (*Env, error) {
 	}
 	if old, err := Open(options.Dir); err == nil {
 		if parts, err := old.Status(ctx); err == nil && len(parts) > 0 {
-			return nil, fmt.Errorf("an environment is up in %s: end it first (down)", options.Dir)
+			return nil, fmt.Errorf("an environment is already running in %s; stop it with testenv down", options.Dir)
 		}
 	}
 	if err := clear(options.Dir); err != nil {
@@ -308,7 +308,7 @@ func (u *up) start(ctx context.Context, spec process.Spec) (*process.Process, er
 }
 
 func (u *up) startMySQL(ctx context.Context) error {
-	u.progress.Begin("mysql", "makes the data directory")
+	u.progress.Begin("mysql", "initializing the data directory")
 	spec, err := u.database.install(ctx, u.cache)
 	if err != nil {
 		return err
@@ -328,7 +328,7 @@ func (u *up) startMySQL(ctx context.Context) error {
 }
 
 func (u *up) buildKubectl(ctx context.Context) error {
-	u.progress.Begin("kubectl", "is looked for, or built")
+	u.progress.Begin("kubectl", "locating or building")
 	wanted := build.Kubectl()
 	if u.options.forTest {
 		wanted = build.BriskKubectl()

@@ -40,11 +40,11 @@ func (u *up) chooseCluster(ctx context.Context) error {
 func (u *up) startCluster(ctx context.Context, c *clusterPart) error {
 	name := partName("kube", c.n)
 	if c.kube == nil {
-		u.progress.Begin(name, "the given cluster is asked")
+		u.progress.Begin(name, "checking the cluster")
 		if err := probe(ctx, kubeHealth+c.kubeconfig); err != nil {
 			return fmt.Errorf("the cluster of %s: %w", c.kubeconfig, err)
 		}
-		u.progress.Ready(name, "uses the cluster of %s", c.kubeconfig)
+		u.progress.Ready(name, "using the cluster in %s", c.kubeconfig)
 	} else if err := u.startPlane(ctx, name, c); err != nil {
 		return err
 	}
@@ -89,12 +89,12 @@ func (u *up) startNodes(ctx context.Context, c *clusterPart) error {
 
 // startPlane starts an API server with its controllers.
 func (u *up) startPlane(ctx context.Context, name string, c *clusterPart) error {
-	u.progress.Begin(name, "is looked for, or built")
+	u.progress.Begin(name, "locating or building")
 	spec, err := u.planeSpec(ctx, c, u.log(name))
 	if err != nil {
 		return err
 	}
-	u.progress.Begin(name, "%s cluster starts", u.options.Cluster)
+	u.progress.Begin(name, "starting the %s cluster", u.options.Cluster)
 	spec.Name, spec.Health = name, kubeHealth+c.kubeconfig
 	p, err := u.start(ctx, spec)
 	if err != nil {
@@ -122,7 +122,7 @@ func (u *up) planeSpec(ctx context.Context, c *clusterPart, log string) (process
 
 func (u *up) startKwok(ctx context.Context, c *clusterPart) error {
 	name := partName("kwok", c.n)
-	u.progress.Begin(name, "is looked for, or built")
+	u.progress.Begin(name, "locating or building")
 	program, err := u.cache.Go(ctx, build.Kwok())
 	if err != nil {
 		return err
@@ -131,7 +131,7 @@ func (u *up) startKwok(ctx context.Context, c *clusterPart) error {
 	if err != nil {
 		return err
 	}
-	u.progress.Begin(name, "nodes of cluster %s start", c.name)
+	u.progress.Begin(name, "starting the nodes of cluster %s", c.name)
 	p, err := u.start(ctx, kwokSpec(name, program, stages, c.kubeconfig, u.file("cluster-"+c.name), u.log(name),
 		c.kwokPort))
 	if err != nil {

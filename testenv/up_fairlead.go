@@ -27,7 +27,7 @@ func (u *up) program(ctx context.Context, name string, today build.Program) (str
 
 func (u *up) startBridge(ctx context.Context, b *bridgePart) error {
 	name := b.name
-	u.progress.Begin(name, "is looked for, or built")
+	u.progress.Begin(name, "locating or building")
 	program, err := u.program(ctx, BridgeProgram, build.Bridge())
 	if err != nil {
 		return err
@@ -68,12 +68,12 @@ func (u *up) startBridge(ctx context.Context, b *bridgePart) error {
 func (u *up) startAgent(ctx context.Context, c *clusterPart, i int) error {
 	n := c.n*u.options.AgentsPerCluster + i
 	name := partName("agent", n)
-	u.progress.Begin(name, "is looked for, or built")
+	u.progress.Begin(name, "locating or building")
 	program, err := u.program(ctx, AgentProgram, build.Agent())
 	if err != nil {
 		return err
 	}
-	u.progress.Begin(name, "waits for its cluster and the bridge")
+	u.progress.Begin(name, "waiting for the cluster and the bridge")
 	var kubeconfig []byte
 	if !u.options.WithoutCluster {
 		if _, err := c.admin.get(ctx); err != nil {
@@ -120,13 +120,13 @@ func (u *up) startAgent(ctx context.Context, c *clusterPart, i int) error {
 	if err := awaitHealth(ctx, p); err != nil {
 		return err
 	}
-	u.progress.Ready(name, "ready, serves account %s", c.name)
+	u.progress.Ready(name, "ready, serving account %s", c.name)
 	return nil
 }
 
 func (u *up) startClouddriver(ctx context.Context, c *clouddriverPart) error {
 	name := c.name
-	u.progress.Begin(name, "Java and the class path are looked for, or fetched")
+	u.progress.Begin(name, "locating Java and the class path")
 	var err error
 	if c.java, err = u.cache.Tool(ctx, build.Java()); err != nil {
 		return err
@@ -137,14 +137,14 @@ func (u *up) startClouddriver(ctx context.Context, c *clouddriverPart) error {
 	u.env.Clouddrivers[c.n].Version = c.found.Release
 	c.archive = keptArchive(u.cache, c.java, c.found)
 	if u.bridges != nil {
-		u.progress.Begin(name, "the plugin is looked for, or built")
+		u.progress.Begin(name, "locating or building the plugin")
 		if c.jar = u.options.Programs[PluginProgram]; c.jar == "" {
 			if c.jar, err = u.cache.PluginJar(ctx); err != nil {
 				return err
 			}
 		}
 	}
-	u.progress.Begin(name, "waits for its database, bridge and accounts")
+	u.progress.Begin(name, "waiting for the database, the bridge and the accounts")
 	if _, err := u.mysqlUp.get(ctx); err != nil {
 		return err
 	}
@@ -173,7 +173,7 @@ func (u *up) startClouddriver(ctx context.Context, c *clouddriverPart) error {
 			return err
 		}
 	}
-	u.progress.Begin(name, "%s of %s starts, half a minute on two cores", c.found.Release, c.found.Place)
+	u.progress.Begin(name, "starting %s from %s (about 30 seconds on two cores)", c.found.Release, c.found.Place)
 	p, err := u.start(ctx, spec)
 	if err != nil {
 		return err
@@ -186,7 +186,7 @@ func (u *up) startClouddriver(ctx context.Context, c *clouddriverPart) error {
 	if err := awaitHealth(ctx, p); err != nil {
 		return err
 	}
-	u.progress.Begin(name, "is up; waits for its accounts")
+	u.progress.Begin(name, "started, waiting for the accounts")
 	if err := awaitPart(ctx, p, 2*time.Minute, func(ctx context.Context) error {
 		return u.accountsLoaded(ctx, &REST{URL: c.url()})
 	}); err != nil {

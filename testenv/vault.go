@@ -157,13 +157,13 @@ func Vault(t testing.TB) *VaultServer {
 }
 
 func (u *up) startVault(ctx context.Context) error {
-	u.progress.Begin("vault", "is looked for, or built")
+	u.progress.Begin("vault", "locating or building")
 	spec, err := u.vault.spec(ctx, u.cache)
 	if err != nil {
 		return err
 	}
 	if u.vault.container {
-		u.progress.Begin("vault", "its image is built")
+		u.progress.Begin("vault", "building the image")
 		if spec, err = inContainer(ctx, spec); err != nil {
 			return err
 		}

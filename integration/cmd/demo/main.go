@@ -26,7 +26,7 @@ func main() {
 }
 
 var errInterrupted = errors.New(
-	"interrupted; everything that was started (cluster, MariaDB, Clouddriver, bridge, agent) has been stopped")
+	"interrupted; all processes were stopped")
 
 func run(ctx context.Context) error {
 	keep := os.Getenv("KEEP") != ""
@@ -77,20 +77,20 @@ func run(ctx context.Context) error {
 		err = errInterrupted // what did not come about because of that is nobody's fault
 	}
 	if keep && err == nil {
-		say("", "Everything is still running. What to try next:")
+		say("", "The demo is still running. Try these commands:")
 		next(env)
 		return nil
 	}
 	if err == nil && term.IsTerminal(int(os.Stdin.Fd())) && term.IsTerminal(int(os.Stdout.Fd())) {
-		say("", "Everything is running until you press Ctrl-C. What to try next, in another terminal:")
+		say("", "The demo runs until you press Ctrl-C. Try these commands in another terminal:")
 		next(env)
 		<-ctx.Done()
 	} else if err == nil {
-		say("", "KEEP=1 make demo leaves everything running, to try things on.")
+		say("", "To leave the demo running, use KEEP=1 make demo.")
 	}
 	down := env.Down(context.WithoutCancel(ctx))
 	if down != nil {
-		return errors.Join(fmt.Errorf("not everything could be stopped: %w", down), err)
+		return errors.Join(fmt.Errorf("failed to stop the demo: %w", down), err)
 	}
 	if interrupted := errors.Is(err, errInterrupted); (err == nil || interrupted) && os.Getenv("DIR") == "" {
 		err = errors.Join(err, os.RemoveAll(dir))
@@ -107,10 +107,10 @@ func exists(path string) bool {
 
 // clusters say what each kind of cluster is, and how to get another.
 var clusters = map[string]string{
-	testenv.EmbeddedCluster: "embedded, in memory. A real control plane: make demo CLUSTER=full (the first time it is compiled, some 10 minutes), or CLUSTER=kubeconfig with KUBECONFIG=FILE.",
-	testenv.FullCluster:     "a full control plane, built before. Others: make demo CLUSTER=embedded, or CLUSTER=kubeconfig with KUBECONFIG=FILE.",
-	testenv.DockerCluster:   "k3s in Docker. Others: make demo CLUSTER=embedded, CLUSTER=full, or CLUSTER=kubeconfig with KUBECONFIG=FILE.",
-	testenv.GivenCluster:    "the one of KUBECONFIG. Others: make demo CLUSTER=embedded or CLUSTER=full.",
+	testenv.EmbeddedCluster: "Using an embedded, in-memory cluster. For a real one, set CLUSTER=full (the first build takes about 10 minutes) or CLUSTER=kubeconfig.",
+	testenv.FullCluster:     "Using a full control plane. To change this, set CLUSTER=embedded or CLUSTER=kubeconfig.",
+	testenv.DockerCluster:   "Using k3s in Docker. To change this, set CLUSTER to embedded, full or kubeconfig.",
+	testenv.GivenCluster:    "Using the cluster in KUBECONFIG. To change this, set CLUSTER=embedded or CLUSTER=full.",
 }
 
 // next says what a person may do with a running environment.
@@ -119,8 +119,9 @@ func next(env *testenv.Env) {
 	cli := fmt.Sprintf("bin/fairlead --bridge %s --token-file %s", b.Admin, b.AdminTokenFile)
 	say("", "  "+cli+" status")
 	say("", fmt.Sprintf("  %s kubectl %s -- get deployment,pod -n %s -o json", cli, env.Clusters[0].Account, namespace))
-	say("", "  "+b.Admin+"/console/ in a browser; the token is in "+b.AdminTokenFile)
-	say("", "  bin/testenv status --dir "+env.Dir()+"      bin/testenv down --dir "+env.Dir())
+	say("", "  Open "+b.Admin+"/console/ and sign in with the token in "+b.AdminTokenFile)
+	say("", "  bin/testenv status --dir "+env.Dir())
+	say("", "  bin/testenv down --dir "+env.Dir())
 }
 
 func say(heading, text string) {

@@ -30,7 +30,7 @@ func tell(ctx context.Context, env *testenv.Env) error {
 		return err
 	}
 	fmt.Println()
-	say("account", fmt.Sprintf("Clouddriver %s has account %q. Only its agent has a credential of the cluster.",
+	say("account", fmt.Sprintf("Clouddriver %s has the account %q. Only the agent has credentials for the cluster.",
 		env.Clouddriver.Version, cluster.Account))
 	about := func(account, app string) *story.Story {
 		return &story.Story{REST: env.REST(), Kube: kube, Account: account, App: app, Namespace: namespace}
@@ -40,18 +40,18 @@ func tell(ctx context.Context, env *testenv.Env) error {
 	}
 	if cluster.StockAccount == "" {
 		processes(env)
-		say("", "COMPARE=1 make demo does the same on an account that Clouddriver polls, which takes two minutes more.")
+		say("", "To compare with the built-in provider, use COMPARE=1 make demo (two more minutes).")
 		return nil
 	}
-	say("stock", fmt.Sprintf("the same on account %q, where Clouddriver runs kubectl and polls:", cluster.StockAccount))
-	stop := remind("waiting for the stock account: it polls every 30 s")
+	say("built-in", fmt.Sprintf("Repeating the deploy on account %q, which uses kubectl and polling:", cluster.StockAccount))
+	stop := remind("waiting for the built-in provider, which polls every 30 s")
 	stock, err := chapter(ctx, about(cluster.StockAccount, "stockfront"), false)
 	stop()
 	if err != nil {
 		return err
 	}
 	summary := func(t times) string {
-		return fmt.Sprintf("task %s, %d instances up in the cached views after %s, change visible after %s",
+		return fmt.Sprintf("deploy took %s, %d instances healthy in Spinnaker after %s, cache lag %s",
 			ms(t.task), replicas, ms(t.views), ms(t.change))
 	}
 	say("", summary(stock))
@@ -60,9 +60,9 @@ func tell(ctx context.Context, env *testenv.Env) error {
 	if err != nil {
 		return err
 	}
-	say("agent", "once more, now that Clouddriver is warm: "+summary(agent))
-	say("compared", fmt.Sprintf("deploy %.1f× as fast, a change visible %.0f× as soon", ratio(stock.task, agent.task),
-		ratio(stock.change, agent.change)))
+	say("agent", "Repeated with a warm Clouddriver: "+summary(agent))
+	say("result", fmt.Sprintf("The agent deployed %.1f× as fast, and changes appeared %.0f× as fast.",
+		ratio(stock.task, agent.task), ratio(stock.change, agent.change)))
 	processes(env)
 	return nil
 }
@@ -106,17 +106,17 @@ func chapter(ctx context.Context, s *story.Story, aloud bool) (times, error) {
 	if err = s.MakeNamespace(ctx); err != nil {
 		return t, err
 	}
-	tell("deploy", fmt.Sprintf("POST /kubernetes/ops: Deployment, Service and ConfigMap of application %q", s.App))
+	tell("deploy", fmt.Sprintf("Deploying %q (Deployment, Service, ConfigMap) with POST /kubernetes/ops", s.App))
 	if t.task, err = s.Deploy(ctx, s.Manifests(replicas, "one")...); err != nil {
 		return t, err
 	}
-	tell("task", "succeeded in "+ms(t.task))
+	tell("task", "Succeeded in "+ms(t.task))
 	v, after, err := s.AwaitViews(ctx, story.Running(replicas))
 	if err != nil {
 		return t, err
 	}
 	t.views = after
-	tell("views", fmt.Sprintf("%s after the task: %s, %s, %d instances up", ms(after), v.ServerGroups[0],
+	tell("cache", fmt.Sprintf("After %s, Spinnaker shows %s, %s and %d healthy instances", ms(after), v.ServerGroups[0],
 		v.LoadBalancers[0], v.Up))
 	if err = s.Label(ctx, "changed"); err != nil {
 		return t, err
@@ -124,7 +124,7 @@ func chapter(ctx context.Context, s *story.Story, aloud bool) (times, error) {
 	if t.change, err = s.AwaitLabel(ctx, "changed"); err != nil {
 		return t, err
 	}
-	tell("change", "made with kubectl behind Spinnaker's back, visible after "+ms(t.change))
+	tell("change", "A direct change in the cluster appeared in Spinnaker after "+ms(t.change))
 	return t, nil
 }
 
@@ -140,11 +140,11 @@ func ratio(a, b time.Duration) float64 { return float64(a) / float64(max(b, time
 // processes says what runs where.
 func processes(env *testenv.Env) {
 	for _, b := range env.Bridges {
-		say("bridge", fmt.Sprintf("process %d, %s: agents at %s, Clouddriver's plugin at %s", b.PID,
+		say("bridge", fmt.Sprintf("PID %d, %s, listening for agents on %s and for the plugin on %s", b.PID,
 			story.Memory(b.PID), b.Agents, b.Plugin))
 	}
 	for _, a := range env.Agents {
-		say("agent", fmt.Sprintf("process %d, %s: one connection, made by the agent", a.PID, story.Memory(a.PID)))
+		say("agent", fmt.Sprintf("PID %d, %s, one outbound connection", a.PID, story.Memory(a.PID)))
 	}
 }
 
@@ -162,7 +162,7 @@ func tellWithoutClouddriver(ctx context.Context, env *testenv.Env) error {
 		return err
 	}
 	fmt.Println()
-	say("account", fmt.Sprintf("%q. Only its agent has a credential of the cluster.", cluster.Account))
+	say("account", fmt.Sprintf("Connected %q. Only the agent has credentials for the cluster.", cluster.Account))
 	// The bridge hears of the account a moment after its agent is ready.
 	if err := testenv.Wait(ctx, func(ctx context.Context) error {
 		_, err := kubectl(ctx, env, cluster.Account, nil, "get", "namespace", namespace, "-o", "json")
@@ -177,7 +177,7 @@ func tellWithoutClouddriver(ctx context.Context, env *testenv.Env) error {
 		}
 	}
 	say("deploy", fmt.Sprintf(
-		"Deployment, Service and ConfigMap of application %q, through the bridge and the agent: %s", s.App,
+		"Deployed %q (Deployment, Service, ConfigMap) through the agent in %s", s.App,
 		ms(time.Since(began))))
 	return look(ctx, env, s)
 }
@@ -201,7 +201,7 @@ func look(ctx context.Context, env *testenv.Env, s *story.Story) error {
 	if err != nil {
 		return err
 	}
-	say("views", fmt.Sprintf("what Clouddriver's tables, and so Deck, show %s later:", ms(took)))
+	say("cache", fmt.Sprintf("After %s, Clouddriver's cache, which Deck displays, contains:", ms(took)))
 	for _, line := range seen.lines {
 		say("", "  "+line)
 	}
@@ -217,7 +217,7 @@ func look(ctx context.Context, env *testenv.Env, s *story.Story) error {
 	if err != nil {
 		return err
 	}
-	say("change", "made with kubectl behind Spinnaker's back, in the tables after "+ms(took))
+	say("change", "A direct change in the cluster reached the cache after "+ms(took))
 	processes(env)
 	return nil
 }

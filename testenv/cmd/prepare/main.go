@@ -30,7 +30,7 @@ func main() {
 	stop()
 	switch {
 	case interrupted:
-		fmt.Fprintln(os.Stderr, "interrupted: nothing is left running, and what was built stays for the next time")
+		fmt.Fprintln(os.Stderr, "interrupted; all processes were stopped, and finished builds are cached")
 		os.Exit(130)
 	case err != nil:
 		fmt.Fprintln(os.Stderr, "prepare:", err)

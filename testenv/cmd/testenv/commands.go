@@ -20,7 +20,7 @@ import (
 func newCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:           "testenv",
-		Short:         "Fairlead's real surroundings on this machine, as processes on free loopback ports",
+		Short:         "Run Fairlead and its dependencies as local processes on loopback ports",
 		SilenceErrors: true, SilenceUsage: true,
 	}
 	var dir string
@@ -40,7 +40,7 @@ func upCommand(dir *string) *cobra.Command {
 	var vault string
 	command := &cobra.Command{
 		Use:   "up --dir DIR",
-		Short: "Start everything; returns when all is healthy and DIR/env.json says where it is",
+		Short: "Start an environment, wait until it is healthy, and write its addresses to DIR/env.json",
 		Args:  cobra.NoArgs,
 		RunE: func(command *cobra.Command, _ []string) error {
 			options.Dir, options.Progress, options.DiesWithParent = *dir, command.ErrOrStderr(), foreground
@@ -57,36 +57,36 @@ func upCommand(dir *string) *cobra.Command {
 			if !foreground {
 				return nil
 			}
-			_, _ = fmt.Fprintln(command.OutOrStdout(), "Ctrl-C ends it.")
+			_, _ = fmt.Fprintln(command.OutOrStdout(), "Press Ctrl-C to stop.")
 			<-command.Context().Done()
 			return env.Down(context.WithoutCancel(command.Context()))
 		},
 	}
 	flags := command.Flags()
 	flags.StringVar(&options.Clouddriver, "clouddriver", "", "release of Clouddriver (1.38, 2026.2), or "+
-		testenv.NoClouddriver+"; the newest that is there if none is given")
+		testenv.NoClouddriver+" (default: the newest available)")
 	flags.BoolVar(&options.Stock, "stock", false,
-		"give each cluster a second account, NAME-stock, that Clouddriver serves with kubectl")
+		"add a second account for each cluster, NAME-stock, that uses the built-in provider")
 	flags.BoolVar(&options.Orca, "orca", false, "start a real Orca too, with Redis and a fake Front50")
-	flags.IntVar(&options.Clusters, "clusters", 1, "how many clusters, each with an agent")
+	flags.IntVar(&options.Clusters, "clusters", 1, "number of clusters, each with an agent")
 	flags.IntVar(&options.Bridges, "bridges", 1,
-		"how many bridges; the first ones are Clouddrivers' own, the agents are spread over all")
+		"number of bridges, including the Clouddriver sidecars")
 	flags.IntVar(&options.Clouddrivers, "clouddrivers", 1,
-		"how many Clouddrivers, with one database, each with a bridge of its own")
+		"number of Clouddriver replicas, each with a bridge sidecar")
 	flags.IntVar(&options.AgentsPerCluster, "agents-per-cluster", 1,
-		"how many agents serve each cluster's account, as replicas")
+		"number of agent replicas for each cluster")
 	flags.BoolVar(&options.Network, "network", false,
-		"put a balancer between agents and bridges that can go wrong (testenv network)")
+		"add a load balancer with fault injection (see testenv network)")
 	flags.StringVar(&options.Cluster, "cluster", testenv.FullCluster,
-		"which kind of cluster: "+strings.Join(testenv.ClusterKinds(), ", "))
+		"cluster type: "+strings.Join(testenv.ClusterKinds(), ", "))
 	flags.StringVar(&options.Kubeconfig, "kubeconfig", "",
-		"use the running cluster of this administrator's file; two service accounts are made in it and stay")
+		"admin kubeconfig of an existing cluster; creates two service accounts that are not removed")
 	flags.BoolVar(&options.WithoutFairlead, "without-fairlead", false,
-		"no bridge, no agents, no plugin: a stock Clouddriver")
+		"run an unmodified Clouddriver without bridge, agents or plugin")
 	flags.StringVar(&vault, "vault", "",
-		"a Vault server too, in memory: as a process, or, with --vault=container, as a container of Docker's")
+		"start an in-memory Vault server (--vault=container runs it in Docker)")
 	flags.Lookup("vault").NoOptDefVal = "process"
-	flags.BoolVar(&foreground, "foreground", false, "stay, and end everything on Ctrl-C")
+	flags.BoolVar(&foreground, "foreground", false, "run in the foreground and stop everything on Ctrl-C")
 	return command
 }
 
@@ -122,7 +122,7 @@ func describe(out io.Writer, env *testenv.Env) {
 func downCommand(dir *string) *cobra.Command {
 	return &cobra.Command{
 		Use:   "down --dir DIR",
-		Short: "End everything that was started in DIR; logs and configuration stay",
+		Short: "Stop the environment in DIR, keeping its logs and configuration",
 		Args:  cobra.NoArgs,
 		RunE: func(command *cobra.Command, _ []string) error {
 			return testenv.Down(context.WithoutCancel(command.Context()), *dir)
@@ -133,7 +133,7 @@ func downCommand(dir *string) *cobra.Command {
 func statusCommand(dir *string) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status --dir DIR",
-		Short: "Tell how each part is; the exit code is 1 unless all are healthy",
+		Short: "Show the health of each component, and exit with 1 if any is unhealthy",
 		Args:  cobra.NoArgs,
 		RunE: func(command *cobra.Command, _ []string) error {
 			env, err := testenv.Open(*dir)
@@ -168,7 +168,7 @@ func restartCommand(dir *string) *cobra.Command {
 	var kill bool
 	command := &cobra.Command{
 		Use:       "restart --dir DIR agent|bridge|clouddriver|mysql|orca [N] [--kill]",
-		Short:     "End a part and start it again; returns when it is healthy. N counts from 0, as in env.json",
+		Short:     "Restart a component and wait until it is healthy (N is its index in env.json)",
 		Args:      cobra.RangeArgs(1, 2),
 		ValidArgs: []string{"agent", "bridge", "clouddriver", "mysql", "orca"},
 		RunE: func(command *cobra.Command, arguments []string) error {
@@ -176,7 +176,7 @@ func restartCommand(dir *string) *cobra.Command {
 			if len(arguments) == 2 {
 				var err error
 				if n, err = strconv.Atoi(arguments[1]); err != nil {
-					return fmt.Errorf("the number after the part must be one, from 0 on: %q is none", arguments[1])
+					return fmt.Errorf("invalid index %q: must be 0 or greater", arguments[1])
 				}
 			}
 			env, err := testenv.Open(*dir)
@@ -186,7 +186,7 @@ func restartCommand(dir *string) *cobra.Command {
 			return env.Restart(command.Context(), arguments[0], n, kill)
 		},
 	}
-	command.Flags().BoolVar(&kill, "kill", false, "end it with SIGKILL")
+	command.Flags().BoolVar(&kill, "kill", false, "stop the component with SIGKILL")
 	return command
 }
 
@@ -195,7 +195,7 @@ func networkCommand(dir *string) *cobra.Command {
 	names := slices.Sorted(maps.Keys(faults))
 	return &cobra.Command{
 		Use:       "network --dir DIR " + strings.Join(names, "|") + "|reset",
-		Short:     "Make the network between agents and bridges go wrong; without a word, tell what passes through it",
+		Short:     "Inject a network fault between agents and bridges, or show traffic statistics",
 		Args:      cobra.MaximumNArgs(1),
 		ValidArgs: append(names, "reset"),
 		RunE: func(command *cobra.Command, arguments []string) error {
@@ -211,7 +211,7 @@ func networkCommand(dir *string) *cobra.Command {
 				for _, bridge := range slices.Sorted(maps.Keys(state.Open)) {
 					_, _ = fmt.Fprintf(command.OutOrStdout(), "%s: %d connections\n", bridge, state.Open[bridge])
 				}
-				_, _ = fmt.Fprintf(command.OutOrStdout(), "%d connections ever, %d bytes to bridges, %d to agents\n",
+				_, _ = fmt.Fprintf(command.OutOrStdout(), "%d connections in total, %d bytes to bridges, %d to agents\n",
 					state.Accepted, state.Up, state.Down)
 				return nil
 			}

@@ -13,7 +13,7 @@ func goldenCommand() *cobra.Command {
 	var generation golden.Generation
 	command := &cobra.Command{
 		Use:   "golden",
-		Short: "Record again what real Clouddrivers make of the corpus (testenv/golden), for the tests of proto/cats",
+		Short: "Record the golden files for proto/cats from real Clouddrivers",
 		Args:  cobra.NoArgs,
 		RunE: func(command *cobra.Command, _ []string) error {
 			generation.Progress = command.ErrOrStderr()

@@ -15,7 +15,7 @@ func prepareCommand() *cobra.Command {
 	var only []string
 	command := &cobra.Command{
 		Use:   "prepare",
-		Short: "Build and resolve everything that environments need, so that the next up takes no time for it",
+		Short: "Build and download all dependencies ahead of time",
 		Args:  cobra.NoArgs,
 		RunE: func(command *cobra.Command, _ []string) error {
 			return testenv.Prepare(command.Context(), command.ErrOrStderr(), only...)
@@ -28,7 +28,7 @@ func prepareCommand() *cobra.Command {
 func archiveCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "archive",
-		Short: "Start each Clouddriver that tests run with once, and keep its classes as Java loads them fast",
+		Short: "Create a Java class archive for each Clouddriver to speed up its startup",
 		Args:  cobra.NoArgs,
 		RunE: func(command *cobra.Command, _ []string) error {
 			for _, release := range testenv.Versions() {

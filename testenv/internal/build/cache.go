@@ -70,7 +70,7 @@ func Root() (string, error) {
 		}
 	}
 	return "", errors.New(
-		"the repository is neither above the working directory nor above this program's file: start it from within a clone")
+		"cannot find the Fairlead repository; run this command from a clone")
 }
 
 func (c *Cache) tell(format string, arguments ...any) {
@@ -163,7 +163,7 @@ func (c *Cache) lock(ctx context.Context, name string) (unlock func(), err error
 			return nil, fmt.Errorf("lock %s: %w", file.Name(), err)
 		}
 		if !told {
-			c.tell("waits for %s, which another program is making", name)
+			c.tell("waiting for another process to build %s", name)
 			told = true
 		}
 		select {

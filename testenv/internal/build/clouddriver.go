@@ -122,10 +122,10 @@ func (c *Cache) find(ctx context.Context, release string, wanted func(offer) boo
 	return nil, &MissingError{
 		Part:  "clouddriver",
 		Cause: errors.New(strings.Join(looked, "; ")),
-		Text: strings.TrimSpace("Clouddriver "+release) + " is missing. Name a Maven repository's directory with " +
-			repositoryVariable + ", an unpacked distribution with " + homeVariable + " or an image with " +
+		Text: strings.TrimSpace("Clouddriver "+release) + " was not found. Set " +
+			repositoryVariable + " to a Maven repository, " + homeVariable + " to an unpacked distribution or " +
 			imageVariable +
-			", or do without one (--clouddriver none). Looked at",
+			" to an image, or run without Clouddriver (--clouddriver none). Searched",
 	}
 }
 
@@ -159,5 +159,5 @@ func full(err error, directory, remedy string) error {
 	if err == nil || !strings.Contains(strings.ToLower(err.Error()), "no space left on device") {
 		return err
 	}
-	return fmt.Errorf("no space is left in %s: make room there, or %s", directory, remedy)
+	return fmt.Errorf("no space left in %s: free some space, or %s", directory, remedy)
 }

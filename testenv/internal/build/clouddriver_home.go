@@ -26,11 +26,11 @@ func namedHome(given string) ([]offer, error) {
 	}
 	o, err := unpacked(home)
 	if _, gone := os.Stat(home); errors.Is(gone, fs.ErrNotExist) {
-		err = errors.New("there is no such directory")
+		err = errors.New("directory not found")
 	}
 	if err != nil {
 		return nil, fmt.Errorf(
-			"%s=%s: %w; name a directory in which a Clouddriver is unpacked (in official images: %s)",
+			"%s=%s: %w; set it to an unpacked Clouddriver distribution (%s in official images)",
 			homeVariable, given, err, clouddriverHome)
 	}
 	return []offer{o}, nil
@@ -44,10 +44,10 @@ func unpacked(home string) (offer, error) {
 	}
 	at := slices.IndexFunc(jars, webJar.MatchString)
 	if at < 0 {
-		return offer{}, errors.New("lib/clouddriver-web*.jar is not there")
+		return offer{}, errors.New("lib/clouddriver-web*.jar not found")
 	}
 	if !slices.ContainsFunc(jars, kubernetesJar.MatchString) {
-		return offer{}, errors.New("it has no Kubernetes provider: lib/clouddriver-kubernetes*.jar is not there")
+		return offer{}, errors.New("the Kubernetes provider is missing: lib/clouddriver-kubernetes*.jar not found")
 	}
 	v := cmp.Or(version(webJar.FindStringSubmatch(jars[at])[1]), "main")
 	jars = inOrder(filepath.Join(home, "bin", "clouddriver"), jars)

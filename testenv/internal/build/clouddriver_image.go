@@ -39,7 +39,7 @@ func officialImage(release string) string {
 
 // imagePlace is the image that somebody named, or else the official one of the release that is wanted.
 func (c *Cache) imagePlace(given string) place {
-	name := "Docker's image of the release"
+	name := "the official Docker image"
 	if given != "" {
 		name = imageVariable + "=" + given
 	}
@@ -86,7 +86,7 @@ func (c *Cache) unpackImage(ctx context.Context, service imageService, image str
 	entry, home := strings.ToLower(service.name)+"-image", "/opt/"+strings.ToLower(service.name)
 	docker, err := exec.LookPath("docker")
 	if err != nil {
-		return "", errors.New("there is no docker program in PATH: install Docker, or name a directory with " +
+		return "", errors.New("docker not found in PATH: install Docker, or set " +
 			service.homeVariable)
 	}
 	run := func(limit time.Duration, arguments ...string) (string, error) {
@@ -94,18 +94,18 @@ func (c *Cache) unpackImage(ctx context.Context, service imageService, image str
 		defer cancel()
 		out, err := Run(limited, "/", nil, docker, arguments...)
 		if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-			err = fmt.Errorf("docker %s takes more than %v", arguments[0], limit)
+			err = fmt.Errorf("docker %s timed out after %v", arguments[0], limit)
 		}
 		return strings.TrimSpace(out), err
 	}
 	if _, err := run(engineLimit, "version", "--format", "{{.Server.Version}}"); err != nil {
-		return "", fmt.Errorf("no Docker engine answers: start one, or name a directory with %s (%s)",
+		return "", fmt.Errorf("cannot connect to Docker: start it, or set %s (%s)",
 			service.homeVariable, lastLine(err))
 	}
 	id, err := run(engineLimit, "image", "inspect", "--format", "{{.Id}}", image)
 	if err != nil {
 		if os.Getenv("FAIRLEAD_INSTALL") == "no" && !named {
-			return "", errors.New("it is not there, and FAIRLEAD_INSTALL=no keeps it from being pulled")
+			return "", errors.New("the image is not present, and FAIRLEAD_INSTALL=no disables pulling")
 		}
 		if err := c.pull(ctx, docker, image); err != nil {
 			return "", err
@@ -115,7 +115,7 @@ func (c *Cache) unpackImage(ctx context.Context, service imageService, image str
 		}
 	}
 	return c.Once(ctx, entry, strings.ReplaceAll(id, ":", "-"), func(to string) error {
-		c.tell("copies %s out of the image %s", service.name, image)
+		c.tell("copying %s from the image %s", service.name, image)
 		container, err := run(copyLimit, "create", image)
 		if err != nil {
 			return err
@@ -130,16 +130,16 @@ func (c *Cache) unpackImage(ctx context.Context, service imageService, image str
 			err = service.validate(to)
 		}
 		if err != nil {
-			err = fmt.Errorf("it has no %s in %s (%s); name an image that has, as official ones do",
+			err = fmt.Errorf("the image has no %s in %s (%s); use an image with the official layout",
 				service.name, home, lastLine(err))
 		}
-		return full(err, c.Dir, "name another cache with FAIRLEAD_CACHE")
+		return full(err, c.Dir, "set FAIRLEAD_CACHE to another directory")
 	})
 }
 
 // pull fetches an image. A registry that says nothing at first, and one that stops in the middle, end it.
 func (c *Cache) pull(ctx context.Context, docker, image string) error {
-	c.tell("pulls the image %s, one to two gigabytes", image)
+	c.tell("pulling the image %s (1 to 2 GB)", image)
 	limited, cancel := context.WithTimeout(ctx, pullLimit)
 	defer cancel()
 	command := exec.CommandContext(limited, docker, "pull", image)
@@ -163,7 +163,7 @@ func (c *Cache) pull(ctx context.Context, docker, image string) error {
 			done++
 		}
 		if time.Since(told) > 10*time.Second {
-			c.tell("has %d of %d layers of the image", done, layers)
+			c.tell("pulled %d of %d layers", done, layers)
 			told = time.Now()
 		}
 	}
@@ -173,12 +173,12 @@ func (c *Cache) pull(ctx context.Context, docker, image string) error {
 	case err == nil || ctx.Err() != nil:
 		return ctx.Err()
 	case errors.Is(limited.Err(), context.DeadlineExceeded):
-		return fmt.Errorf("it is not pulled after %v", pullLimit)
+		return fmt.Errorf("the pull timed out after %v", pullLimit)
 	case limited.Err() != nil:
-		return fmt.Errorf("its registry says nothing for %v", registryLimit)
+		return fmt.Errorf("the registry did not respond within %v", registryLimit)
 	}
-	err = fmt.Errorf("it is not there and cannot be pulled: %s", lastLine(errors.New(problems.String())))
-	return full(err, "Docker's data directory", "give Docker another one")
+	err = fmt.Errorf("the pull failed: %s", lastLine(errors.New(problems.String())))
+	return full(err, "Docker's data directory", "move it to a larger disk")
 }
 
 // lastLine is what a program said in the end.

@@ -60,7 +60,7 @@ cp) test "$2" = box:/opt/clouddriver && cp -r %[2]s "$3" ;;`, pulled, home))
 			t.Errorf("docker %s: %d times:\n%s", command, got, commands)
 		}
 	}
-	if !strings.Contains(strings.Join(told, "\n"), "pulls the image mirror.example:5000/clouddriver:2026.1.2") {
+	if !strings.Contains(strings.Join(told, "\n"), "pulling the image mirror.example:5000/clouddriver:2026.1.2") {
 		t.Errorf("nothing was said of the pull: %q", told)
 	}
 }
@@ -70,21 +70,21 @@ func TestAnImageThatCannotBeUsedIsNamedWithTheReason(t *testing.T) {
 	for _, test := range []struct{ name, script, want string }{
 		{
 			"no engine", `version) echo "Cannot connect to the Docker daemon." >&2; exit 1 ;;`,
-			"no Docker engine answers: start one, or name a directory with " + homeVariable,
+			"cannot connect to Docker: start it, or set " + homeVariable,
 		},
 		{
 			"no image", "version) echo 28.0 ;;\nimage) exit 1 ;;\npull) echo 'manifest unknown' >&2; exit 1 ;;",
-			"it is not there and cannot be pulled: manifest unknown",
+			"the pull failed: manifest unknown",
 		},
 		{
 			"no Clouddriver", there +
 				`cp) echo "Could not find the file /opt/clouddriver in container box" >&2; exit 1 ;;`,
-			"name an image that has, as official ones do",
+			"use an image with the official layout",
 		},
-		{"other files", there + `cp) mkdir "$3" ;;`, "lib/clouddriver-web*.jar is not there"},
+		{"other files", there + `cp) mkdir "$3" ;;`, "lib/clouddriver-web*.jar not found"},
 		{
 			"full disk", there + `cp) echo "write /lib/a.jar: no space left on device" >&2; exit 1 ;;`,
-			"make room there, or name another cache with FAIRLEAD_CACHE",
+			"free some space, or set FAIRLEAD_CACHE to another directory",
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -125,7 +125,7 @@ func TestTheOfficialImageIsOneOfSeveralPlaces(t *testing.T) {
 	}
 	t.Setenv("FAIRLEAD_INSTALL", "")
 	_, err = cache.Clouddriver(t.Context(), "1.36")
-	const want = "clouddriver:5.90.2: it is not there and cannot be pulled: no route to host"
+	const want = "clouddriver:5.90.2: the pull failed: no route to host"
 	if !errors.As(err, &missing) || !strings.Contains(err.Error(), want) {
 		t.Errorf("error %v", err)
 	}

@@ -28,12 +28,12 @@ func (c *Cache) namedRepository(given string) ([]offer, error) {
 		return nil, err
 	}
 	if _, err := os.Stat(repository); errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s=%s: there is no such directory; name one that is laid out as a Maven repository",
+		return nil, fmt.Errorf("%s=%s: directory not found; set it to a directory with the Maven repository layout",
 			repositoryVariable, given)
 	}
 	offers, err := c.repositoryOffers(repository, localRepository())
 	if err == nil && len(offers) == 0 {
-		err = fmt.Errorf("%s=%s: it has no Clouddriver with the Kubernetes provider (%s, %s); name one that has",
+		err = fmt.Errorf("%s=%s: the repository has no Clouddriver with the Kubernetes provider (%s, %s)",
 			repositoryVariable, given, jarPath(wanted[0], "VERSION"), jarPath(wanted[1], "VERSION"))
 	}
 	return offers, err
@@ -178,7 +178,7 @@ func (c *Cache) resolve(ctx context.Context, version, project, path string) erro
 	if err := os.WriteFile(filepath.Join(directory, "pom.xml"), []byte(project), 0o644); err != nil {
 		return err
 	}
-	c.tell("resolves the class path of Clouddriver %s with Maven, about 400 jars", version)
+	c.tell("resolving the class path of Clouddriver %s with Maven (about 400 jars)", version)
 	if err := c.maven(ctx, directory, "dependency:build-classpath", "-Dmdep.outputFile="+path); err != nil {
 		return fmt.Errorf("the libraries of Clouddriver %s: %w", version, err)
 	}
@@ -202,13 +202,13 @@ func (c *Cache) maven(ctx context.Context, project string, goals ...string) erro
 		"-Daether.offline.protocols=file")...); err == nil {
 		return nil
 	}
-	c.tell("fetches what is missing with Maven")
+	c.tell("downloading dependencies with Maven")
 	limited, cancel := context.WithTimeout(ctx, fetchLimit)
 	defer cancel()
 	arguments = append(arguments, "-Daether.connector.connectTimeout=10000", "-Daether.connector.requestTimeout=60000")
 	_, err = Run(limited, project, java, maven, arguments...)
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		return fmt.Errorf("not everything is there after %v: Maven's registries are slow or hang", fetchLimit)
+		return fmt.Errorf("the Maven download timed out after %v", fetchLimit)
 	}
-	return full(err, local, "have Maven use another directory (MAVEN_OPTS=-Dmaven.repo.local=DIRECTORY)")
+	return full(err, local, "use another local repository (MAVEN_OPTS=-Dmaven.repo.local=DIRECTORY)")
 }

@@ -61,8 +61,8 @@ func TestAMachineWithoutAClouddriverKnowsThatAtOnceAndSaysHowToGiveOne(t *testin
 		t.Fatalf("error %v", err)
 	}
 	for _, word := range []string{
-		"Clouddriver 2026.2 is missing", repositoryVariable, homeVariable, imageVariable, "--clouddriver none",
-		"/.m2/repository has none", "no docker program",
+		"Clouddriver 2026.2 was not found", repositoryVariable, homeVariable, imageVariable, "--clouddriver none",
+		"/.m2/repository has none", "docker not found",
 	} {
 		if !strings.Contains(err.Error(), word) {
 			t.Errorf("%q is not in: %v", word, err)
@@ -181,14 +181,14 @@ func TestWhatCannotBeAClouddriverIsRefusedByTheVariableThatNamesIt(t *testing.T)
 	withoutKubernetes, old := t.TempDir(), distribution(t, "7.3.0", "2.2.13.RELEASE")
 	files(t, withoutKubernetes, "lib/clouddriver-web-5.95.0.jar")
 	for _, test := range []struct{ variable, value, want string }{
-		{repositoryVariable, "/no/such/place", "there is no such directory; name one that is laid out as"},
-		{repositoryVariable, empty, "it has no Clouddriver with the Kubernetes provider (io/spinnaker/"},
+		{repositoryVariable, "/no/such/place", "directory not found; set it to a directory with the Maven repository layout"},
+		{repositoryVariable, empty, "the repository has no Clouddriver with the Kubernetes provider (io/spinnaker/"},
 		{homeVariable, "/no/such/place",
-			"there is no such directory; name a directory in which a Clouddriver is unpacked"},
-		{homeVariable, empty, "lib/clouddriver-web*.jar is not there; name a directory"},
-		{homeVariable, withoutKubernetes, "it has no Kubernetes provider"},
+			"directory not found; set it to an unpacked Clouddriver distribution"},
+		{homeVariable, empty, "lib/clouddriver-web*.jar not found; set it to an unpacked"},
+		{homeVariable, withoutKubernetes, "the Kubernetes provider is missing"},
 		{homeVariable, old, "which is too old: Fairlead works with Spinnaker 1.26"},
-		{imageVariable, "clouddriver:mine", "there is no docker program in PATH: install Docker, or name a directory"},
+		{imageVariable, "clouddriver:mine", "docker not found in PATH: install Docker, or set"},
 	} {
 		t.Run(test.variable+" "+test.want[:20], func(t *testing.T) {
 			cache := bare(t)
@@ -210,8 +210,8 @@ func TestReleasesThatCannotBeAreRefused(t *testing.T) {
 	for asked, want := range map[string]string{
 		"": "", "1.28": "", "1.38.0": "", "2026.2": "", "2026.2-11": "", "main": "", "main-204": "", "5.76.0": "",
 		"5.95.0-acme": "", "1.27": "", "5.74.8": "", "1.26": "", "8.0.4": "",
-		"1.25": "too old", "1.9": "too old", "7.3.0": "too old", "5.6.0": "too old", "latest": "name a release",
-		"2026.2 ": "name a release", "../x": "name a release",
+		"1.25": "too old", "1.9": "too old", "7.3.0": "too old", "5.6.0": "too old", "latest": "specify a release",
+		"2026.2 ": "specify a release", "../x": "specify a release",
 	} {
 		err := CheckRelease(asked)
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {

@@ -168,12 +168,12 @@ func (p Program) file() string {
 // compile runs `go build` for packages of a module into a directory, and tells how far it is with what names calls
 // them.
 func (c *Cache) compile(ctx context.Context, module, into, names string, flags, packages []string) error {
-	c.tell("Go modules are fetched")
+	c.tell("downloading Go modules")
 	total, err := c.stale(ctx, module, packages)
 	if err != nil {
 		return err
 	}
-	told := &pace{total: total, started: time.Now(), tell: func(text string) { c.tell("compiles %s: %s", names, text) }}
+	told := &pace{total: total, started: time.Now(), tell: func(text string) { c.tell("compiling %s: %s", names, text) }}
 	told.say()
 	reader, writer := io.Pipe()
 	counted := make(chan struct{})

@@ -49,8 +49,8 @@ func TestProgramsOfAModuleAreOneBuild(t *testing.T) {
 			t.Errorf("program %d says %q, want %q: %v", i, said, want, err)
 		}
 	}
-	if text := strings.Join(told, "\n"); strings.Count(text, "fetched") != 1 ||
-		!strings.Contains(text, "compiles first, second: 1 of 1 packages") {
+	if text := strings.Join(told, "\n"); strings.Count(text, "downloading Go modules") != 1 ||
+		!strings.Contains(text, "compiling first, second: 1 of 1 packages") {
 		t.Errorf("told:\n%s", text)
 	}
 	told = nil
@@ -146,7 +146,7 @@ func TestWhatIsNoFaultOfTheCodeIsExplained(t *testing.T) {
 	t.Setenv("GONOSUMDB", "*")
 	t.Setenv("GOMODCACHE", t.TempDir())
 	if _, err := cache.Programs(t.Context(), programs...); err == nil ||
-		!strings.Contains(err.Error(), "is there a network?") {
+		!strings.Contains(err.Error(), "check the network") {
 		t.Errorf("without a network: %v", err)
 	}
 	full := explain(errors.New("go build: exit status 1\nwrite /x: no space left on device"))

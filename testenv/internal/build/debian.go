@@ -58,7 +58,7 @@ func inPath(name string) (string, error) {
 // MariaDB is the server. The core packages are enough and, unlike mariadb-server, start no service of their own.
 func MariaDB() Tool {
 	return Tool{
-		Part: "mysql", Name: "MariaDB's server", Packages: []string{"mariadb-server-core", "mariadb-client-core"},
+		Part: "mysql", Name: "MariaDB", Packages: []string{"mariadb-server-core", "mariadb-client-core"},
 		Find: func() (string, error) { return inPath("mariadbd") },
 	}
 }
@@ -136,7 +136,7 @@ func Java() Tool {
 					return candidate, nil
 				}
 			}
-			return "", errors.New("neither JAVA_HOME nor /usr/lib/jvm nor PATH has one")
+			return "", errors.New("not found in JAVA_HOME, /usr/lib/jvm or PATH")
 		},
 	}
 }

@@ -53,7 +53,7 @@ func (c *Cache) pluginHost(ctx context.Context) (*Clouddriver, error) {
 // buildHost makes a directory with the host's jar and the class path of its libraries. It builds a copy of the sources,
 // so that a build in the tree is not disturbed.
 func (c *Cache) buildHost(ctx context.Context, sources, path string) error {
-	c.tell("builds the host of the plugin with Maven")
+	c.tell("building the plugin host with Maven")
 	directory, err := os.MkdirTemp(c.Dir, "host-")
 	if err != nil {
 		return err

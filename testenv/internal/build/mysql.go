@@ -178,7 +178,7 @@ func (r *remote) extract(member *zip.File, path string) error {
 		return err
 	}
 	if sum.Sum32() != member.CRC32 {
-		return errors.New("it arrived with another checksum")
+		return errors.New("checksum mismatch")
 	}
 	return nil
 }

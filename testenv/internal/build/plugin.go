@@ -16,7 +16,7 @@ func (c *Cache) PluginJar(ctx context.Context) (string, error) {
 		return "", err
 	}
 	return c.Once(ctx, "plugin", key+".jar", func(path string) error {
-		c.tell("builds the plugin with Maven")
+		c.tell("building the plugin with Maven")
 		directory, err := os.MkdirTemp(c.Dir, "plugin-")
 		if err != nil {
 			return err

@@ -148,7 +148,7 @@ func CheckRelease(asked string) error {
 		return nil
 	}
 	if !askable.MatchString(asked) {
-		return fmt.Errorf("no Clouddriver %q: name a release (1.38, 2026.2, 2026.2.3) or a build (5.95.0, main-204)",
+		return fmt.Errorf("invalid Clouddriver version %q: specify a release (1.38, 2026.2, 2026.2.3) or a build (5.95.0, main-204)",
 			asked)
 	}
 	old := version(asked).compare(oldest) < 0

@@ -12,7 +12,7 @@ import (
 const registryTime = 3 * time.Minute
 
 // errSilent ends a command that says nothing any more.
-var errSilent = errors.New("nothing came")
+var errSilent = errors.New("no output received")
 
 // runUnlessSilent is Run for a command that tells of each thing that it fetches. It ends the command when nothing was
 // told for that long.
@@ -45,11 +45,11 @@ func explain(err error) error {
 	text := err.Error()
 	for _, known := range []struct{ sign, advice string }{
 		{"no space left on device",
-			"the disk is full: make room, or name other places with GOCACHE, GOMODCACHE and FAIRLEAD_CACHE"},
-		{errSilent.Error(), "Go's modules do not arrive: the registry does not answer; try again, or name another one with GOPROXY"},
-		{"dial tcp", "Go's modules cannot be fetched: is there a network? GOPROXY names another source"},
+			"the disk is full: free some space, or move GOCACHE, GOMODCACHE and FAIRLEAD_CACHE"},
+		{errSilent.Error(), "cannot download Go modules: the proxy does not respond; retry, or set GOPROXY to another proxy"},
+		{"dial tcp", "cannot download Go modules: check the network, or set GOPROXY to another proxy"},
 		{"TLS handshake timeout",
-			"Go's modules cannot be fetched: the registry does not answer; GOPROXY names another source"},
+			"cannot download Go modules: the TLS handshake timed out; retry, or set GOPROXY to another proxy"},
 	} {
 		if strings.Contains(text, known.sign) {
 			return fmt.Errorf("%s (%w)", known.advice, errors.New(Tail(text, 1)))

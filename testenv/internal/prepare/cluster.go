@@ -48,12 +48,12 @@ func Fetch(ctx context.Context, tell func(text string)) error {
 	if hasImage(ctx) {
 		return nil
 	}
-	tell("Docker pulls " + Image())
+	tell("pulling " + Image())
 	ctx, cancel := context.WithTimeout(ctx, pullTime)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, "docker", "pull", "--quiet", Image()).CombinedOutput()
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return fmt.Errorf("docker pull %s: nothing after %s", Image(), pullTime)
+		return fmt.Errorf("docker pull %s: timed out after %s", Image(), pullTime)
 	}
 	if err != nil {
 		return fmt.Errorf("docker pull %s: %s", Image(), build.Tail(string(out), 1))
@@ -69,7 +69,7 @@ func dockerAnswers(ctx context.Context) error {
 	defer cancel()
 	if out, err := exec.CommandContext(ctx, "docker", "version", "--format",
 		"{{.Server.Version}}").CombinedOutput(); err != nil {
-		return fmt.Errorf("docker's engine does not answer: %s", build.Tail(strings.TrimSpace(string(out)), 1))
+		return fmt.Errorf("cannot connect to Docker: %s", build.Tail(strings.TrimSpace(string(out)), 1))
 	}
 	return nil
 }

@@ -188,7 +188,7 @@ func one(ctx context.Context, cache *build.Cache, board *progress.Board, name st
 	var missing *build.MissingError
 	switch {
 	case errors.As(err, &missing):
-		board.Ready(name, "left out: %v", err)
+		board.Ready(name, "skipped: %v", err)
 	case err != nil:
 		board.Drop(name)
 		return fmt.Errorf("%s: %w", name, err)

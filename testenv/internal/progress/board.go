@@ -182,7 +182,7 @@ func (b *Board) tick(now time.Time) {
 	for _, p := range b.working {
 		doing = append(doing, p.name+": "+p.doing)
 	}
-	b.keep("", "still at work: "+strings.Join(doing, "; "))
+	b.keep("", "in progress: "+strings.Join(doing, "; "))
 }
 
 // erase takes away the lines that are redrawn.
