@@ -29,7 +29,7 @@ func TestAnAgentWithMoreDeclarationsThanFitServesTheOthers(t *testing.T) {
 		return len(a.State().Refused) == 10_000-len(declared)
 	})
 	for name, reason := range a.State().Refused {
-		if declared[name] || !strings.Contains(reason, "give some of them to another agent") {
+		if declared[name] || !strings.Contains(reason, "move some accounts to another agent") {
 			t.Fatalf("%s: %s", name, reason)
 		}
 	}
