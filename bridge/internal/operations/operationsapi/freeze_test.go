@@ -37,8 +37,8 @@ func TestAFreezeIsTakenWithWhoAskedForItOrRefusedWithTheField(t *testing.T) {
 	past, far := &timestamppb.Timestamp{Seconds: 1_577_836_800}, &timestamppb.Timestamp{Seconds: 2_934_208_800}
 	a, many := []string{"a"}, strings.Fields(strings.Repeat("a ", 101))
 	for want, r := range map[string]*adminv1.FreezeAccountsRequest{
-		"at least one pattern is needed":             {Until: soon, Reason: "r"},
-		`pattern "prod *" may hold`:                  {Patterns: []string{"prod *"}, Until: soon, Reason: "r"},
+		"at least one pattern is required":           {Until: soon, Reason: "r"},
+		`pattern "prod *" may contain only`:          {Patterns: []string{"prod *"}, Until: soon, Reason: "r"},
 		"is longer than 90 characters":               {Patterns: []string{strings.Repeat("a", 91)}, Until: soon, Reason: "r"},
 		"too many patterns (101, limit 100)":         {Patterns: many, Until: soon, Reason: "r"},
 		"reason is required":                         {Patterns: a, Until: soon, Reason: " \n"},
