@@ -167,6 +167,9 @@ func (v *Views) GetApplication(ctx context.Context,
 	return connect.NewResponse(response), nil
 }
 
+// condition is an entry in the status.conditions of a resource.
+type condition struct{ Type, Status string }
+
 // body is what is told of a row's.
 type body struct {
 	Attributes struct {
@@ -187,6 +190,7 @@ type body struct {
 			Status struct {
 				Phase                                                                 string
 				ReadyReplicas, NumberReady, DesiredNumberScheduled, Succeeded, Active uint32
+				Conditions                                                            []condition
 			}
 		}
 	}
@@ -240,7 +244,12 @@ func object(row store.Body) *adminv1.CachedObject {
 	case "service":
 		o.Phase = manifest.Spec.Type
 	case pod:
+		// A pod counts as one replica. Like a job, it is also ready once it has succeeded.
 		o.Phase = manifest.Status.Phase
+		count(1, 0)
+		if o.Phase == "Succeeded" || slices.Contains(manifest.Status.Conditions, condition{"Ready", "True"}) {
+			o.Ready = 1
+		}
 	}
 	return o
 }

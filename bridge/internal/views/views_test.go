@@ -82,7 +82,7 @@ func TestApplicationsAreToldAsClouddriversTablesHaveThem(t *testing.T) {
 		want += fmt.Sprintf(`%[1]s serverGroupManagers deployment shop storefront  1 2  08:00
 %[1]s serverGroups replicaSet shop storefront-7d deployment storefront 1 2  08:00
 %[1]s loadBalancers service shop storefront  0 0 ClusterIP 08:00
-%[1]s instances pod shop storefront-7d-x replicaSet storefront-7d 0 0 Running 08:00
+%[1]s instances pod shop storefront-7d-x replicaSet storefront-7d 0 1 Running 08:00
 `, account)
 	}
 	if got != want {
