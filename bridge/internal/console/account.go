@@ -21,8 +21,8 @@ type accountPage struct {
 	Actions  []action
 	// Agents serve it, or did last.
 	Agents []*adminv1.Agent
-	// Server is the API server, as far as its agent tells.
-	Server      string
+	// Server is the API server's host and CA is the start of its CA's fingerprint. Each is empty if not reported.
+	Server, CA  string
 	Permissions []permission
 	Namespaces  []string
 	// Dynamic is how it was given to its agent; nil: its agent brings it.
@@ -111,8 +111,8 @@ func (p *accountPage) declared(declaration string) {
 	for _, mark := range d.Cluster {
 		if host, is := strings.CutPrefix(mark, "host:"); is {
 			p.Server = host
-		} else if authority, is := strings.CutPrefix(mark, "ca:"); is && p.Server == "" {
-			p.Server = "of the CA " + authority[:min(len(authority), 12)]
+		} else if authority, is := strings.CutPrefix(mark, "ca:"); is {
+			p.CA = authority[:min(len(authority), 12)]
 		}
 	}
 	for right, given := range d.Permissions {

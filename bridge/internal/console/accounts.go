@@ -13,6 +13,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounthealth"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -126,15 +127,12 @@ func (c *Console) accounts(v *visit) error {
 		return err
 	}
 	p := accountsPage{table: v.table()}
-	for _, a := range all {
-		if !slices.Contains(p.States, a.GetState()) {
-			p.States = append(p.States, a.GetState())
-		}
+	for _, h := range accounthealth.All() {
+		p.States = append(p.States, string(h))
 	}
 	if state := p.Get("state"); state != "" && state != "unwell" && !slices.Contains(p.States, state) {
-		p.States = append(p.States, state) // nobody is in it any more
+		p.States = append(p.States, state) // Older links filter by the API's state, such as "stale".
 	}
-	slices.Sort(p.States)
 	words := strings.Fields(strings.ToLower(p.Get("q")))
 	matching := slices.DeleteFunc(slices.Clone(all), func(a *adminv1.Account) bool {
 		return !inState(a, p.Get("state")) || !holds(a, words)
@@ -145,8 +143,17 @@ func (c *Console) accounts(v *visit) error {
 		page{Title: "Accounts", Nav: "accounts", Done: doneOf(v, p.Get("account")), Body: p})
 }
 
+// inState reports whether an account matches the state filter: a health value, "unwell" for accounts that need
+// attention, or a value of the API's state field. Health takes precedence, so that the counts on the Fleet page match.
 func inState(a *adminv1.Account, state string) bool {
-	return state == "" || a.GetState() == state || state == "unwell" && worst(a) < well
+	health := accounthealth.Of(a)
+	switch {
+	case state == "unwell":
+		return health.NeedsAttention()
+	case slices.Contains(accounthealth.All(), accounthealth.Health(state)):
+		return string(health) == state
+	}
+	return state == "" || a.GetState() == state
 }
 
 // holds tells whether each word stands somewhere in a row.
@@ -154,9 +161,19 @@ func holds(a *adminv1.Account, words []string) bool {
 	if len(words) == 0 {
 		return true
 	}
-	row := strings.ToLower(strings.Join([]string{a.GetName(), a.GetState(), a.GetAgent(), a.GetServerVersion(),
-		a.GetProblem(), strings.Join(a.GetBridges(), " ")}, "\n"))
-	return !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(row, w) })
+	connection := strings.ToLower(accounthealth.Connection(a))
+	fields := slices.Concat([]string{a.GetName(), string(accounthealth.Of(a)), connection, a.GetState(), a.GetAgent(),
+		a.GetServerVersion(), problemSummary(a)}, a.GetBridges(), labelPairs(a.GetLabels()))
+	if a.GetFreeze() != nil {
+		fields = append(fields, string(accounthealth.Frozen)) // A more severe health value hides the freeze.
+	}
+	row := strings.ToLower(strings.Join(fields, "\n"))
+	return !slices.ContainsFunc(words, func(w string) bool {
+		if w == "connected" { // A substring search would also match "disconnected".
+			return connection != w
+		}
+		return !strings.Contains(row, w)
+	})
 }
 
 // sortAccounts sorts by a column, "-" before it turns the order. Without one those come first that need somebody.
@@ -164,8 +181,11 @@ func sortAccounts(list []*adminv1.Account, by string) {
 	key, turned := strings.CutPrefix(by, "-")
 	compare := map[string]func(a, b *adminv1.Account) int{
 		"account": func(*adminv1.Account, *adminv1.Account) int { return 0 },
-		"state":   func(a, b *adminv1.Account) int { return strings.Compare(a.GetState(), b.GetState()) },
-		"problem": func(a, b *adminv1.Account) int { return strings.Compare(a.GetProblem(), b.GetProblem()) },
+		"health":  compareHealth,
+		"state": func(a, b *adminv1.Account) int {
+			return strings.Compare(accounthealth.Connection(a), accounthealth.Connection(b))
+		},
+		"problem": func(a, b *adminv1.Account) int { return strings.Compare(problemSummary(a), problemSummary(b)) },
 		"agent":   func(a, b *adminv1.Account) int { return strings.Compare(a.GetAgent(), b.GetAgent()) },
 		"kubernetes": func(a, b *adminv1.Account) int {
 			return compareVersions(a.GetServerVersion(), b.GetServerVersion())
@@ -177,7 +197,7 @@ func sortAccounts(list []*adminv1.Account, by string) {
 		"since": func(a, b *adminv1.Account) int { return a.GetSince().AsTime().Compare(b.GetSince().AsTime()) },
 	}[key]
 	if compare == nil {
-		compare = func(a, b *adminv1.Account) int { return worst(a) - worst(b) }
+		compare = compareHealth
 	}
 	slices.SortFunc(list, func(a, b *adminv1.Account) int {
 		order := cmp.Or(compare(a, b), strings.Compare(a.GetName(), b.GetName()))

@@ -105,10 +105,10 @@ func TestEachRoleIsOfferedAndMayDoWhatItsAPIAllows(t *testing.T) {
 				}
 			}
 			for _, step := range []struct{ verb, asks, says string }{
-				{"pause", "stands still at all bridges", "Its cache stands still."},
-				{"resume", "Its agent caches it again", "It is cached as soon as"},
-				{"distributed", "all of its agents in turns", "go to all of its agents"},
-				{"default", "that operations.mode", "go to the usual agents"},
+				{"pause", "Pauses cache updates on all bridges", "Cache updates are paused."},
+				{"resume", "Resumes caching through the agent", "Caching resumes as soon as"},
+				{"distributed", "Distributes operations round-robin", "now load balanced across agents"},
+				{"default", "the operations.mode setting", "now use the default routing"},
 			} {
 				if code, text := r.get(path + "/" + step.verb); code != http.StatusOK ||
 					!strings.Contains(text, step.asks) {
@@ -172,7 +172,7 @@ func TestResumingAnAccountWhoseAgentIsAwaySaysThatItWasDone(t *testing.T) {
 		return code == http.StatusOK
 	})
 	for _, step := range []struct{ verb, then string }{
-		{"release", "It was released"}, {"resume", "It is cached as soon as its agent is connected"},
+		{"release", "Account released"}, {"resume", "Caching resumes as soon as the agent is connected"},
 	} {
 		code, text := r.post("/console/accounts/edge-harbour/"+step.verb, nil)
 		if code != http.StatusOK || !strings.Contains(text, step.then) {
@@ -190,7 +190,7 @@ func TestAnAccountIsReleasedTakenBackAndRemovedByHand(t *testing.T) {
 	b.open("/console/accounts/prod")
 	b.picture("account")
 	for _, step := range []struct{ link, then string }{
-		{"Release", "released, with 0 rows"}, {"Resume", "It is cached as soon as its agent is connected"},
+		{"Release", "released. Cache rows deleted: 0"}, {"Resume", "Caching resumes as soon as the agent is connected"},
 	} {
 		b.do(chromedp.Click(fmt.Sprintf(`//a[text()=%q]`, step.link)), chromedp.WaitVisible(chromedp.CSS("form.answer")))
 		b.picture("confirm")
@@ -202,7 +202,7 @@ func TestAnAccountIsReleasedTakenBackAndRemovedByHand(t *testing.T) {
 	b.open("/console/accounts/edge-harbour")
 	b.do(chromedp.Click(`//a[text()="Remove"]`), chromedp.WaitVisible(chromedp.CSS("form.answer")),
 		chromedp.Click(chromedp.CSS("form.answer button")), chromedp.WaitVisible(chromedp.CSS(".done")))
-	b.until(`document.querySelector(".done").innerText === "edge-harbour: It was removed, with 0 rows." && !document.querySelector("main tbody").innerText.includes("edge-harbour")`)
+	b.until(`document.querySelector(".done").innerText === "edge-harbour: Account removed. Cache rows deleted: 0." && !document.querySelector("main tbody").innerText.includes("edge-harbour")`)
 }
 
 func TestTheHistoryIsFilteredAndEachOperationShowsItsWay(t *testing.T) {
@@ -225,8 +225,8 @@ func TestTheHistoryIsFilteredAndEachOperationShowsItsWay(t *testing.T) {
 	b.until(`document.querySelectorAll("tbody tr").length === 1`)
 	b.do(chromedp.Click(chromedp.CSS("tbody th a")), chromedp.WaitVisible(chromedp.CSS(".way")))
 	text := says[string](b, "document.body.innerText")
-	for _, want := range []string{"Deployment.apps \"web\" is invalid", "in the agent", "47 ms", "01J00005",
-		"40 ms of it inside the API server"} {
+	for _, want := range []string{"Deployment.apps \"web\" is invalid", "Running on the agent", "47 ms", "01J00005",
+		"Time in the API server: 40 ms"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is not in %s", want, text)
 		}
@@ -248,7 +248,7 @@ func TestAFrozenAccountSaysSoInTheWordsOfWhoFrozeIt(t *testing.T) {
 		code, page = r.get("/console/accounts/prod")
 		return code == http.StatusOK
 	})
-	if !strings.Contains(page, "changes are refused until ") || strings.Contains(page, "<script>alert") ||
+	if !strings.Contains(page, "changes are rejected until ") || strings.Contains(page, "<script>alert") ||
 		!strings.Contains(page, "&lt;script&gt;alert(1)") {
 		t.Error(page)
 	}

@@ -44,14 +44,16 @@ var served = []string{"connected", "paused", "stale"}
 var actions = []action{
 	{
 		Verb: "resync", Label: "Resync", states: []string{"connected"},
-		Effect: "What is cached of it is compared with its cluster now, the stored bodies included, and mended where it differs. Bridges do so by themselves every few minutes.",
-		Done:   "Everything was compared, and agrees.",
-		do:     resync,
+		Effect: "Compares the account's cache, including stored manifests, with the cluster and repairs any differences. " +
+			"Bridges also check the cache automatically every few minutes.",
+		Done: "Resync complete. The cache matches the cluster.",
+		do:   resync,
 	},
 	{
 		Verb: "pause", Label: "Pause", states: []string{"connected"},
-		Effect: "What is cached of it stands still at all bridges until somebody resumes it: Spinnaker shows what was there last. Deploys go on.",
-		Done:   "Its cache stands still.",
+		Effect: "Pauses cache updates on all bridges until the account is resumed. " +
+			"Spinnaker shows the last known state, and deploys still work.",
+		Done: "Cache updates are paused.",
 		do: func(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (int, error) {
 			_, err := api.PauseAccount(ctx, connect.NewRequest(&adminv1.PauseAccountRequest{Name: account}))
 			return 0, err
@@ -59,50 +61,56 @@ var actions = []action{
 	},
 	{
 		Verb: "resume", Label: "Resume", states: []string{"paused", "released"},
-		Effect: "Its agent caches it again. Everything is compared with its cluster, and what Clouddriver's own polling wrote goes.",
-		Done:   "It is cached as soon as its agent is connected.",
+		Effect: "Resumes caching through the agent and resyncs the cache with the cluster. " +
+			"Any cache entries written by the built-in Kubernetes provider are removed.",
+		Done: "Caching resumes as soon as the agent is connected.",
 		do: func(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (int, error) {
 			_, err := api.ResumeAccount(ctx, connect.NewRequest(&adminv1.ResumeAccountRequest{Name: account}))
 			return 0, err
 		},
 	},
 	{
-		Verb: "failover", Label: "One agent for deploys", states: served,
-		question: "Have one agent deploy to %s?",
-		Effect:   "Its operations go to the agent that also caches it, and to another one only when that is away. What is under way stays where it is.",
-		Done:     "Its operations go to one agent.",
-		do:       setMode("failover"),
+		Verb: "failover", Label: "Use a single agent", states: served,
+		question: "Use a single agent for %s?",
+		Effect: "Sends operations to the agent that caches the account, and fails over to another agent if it disconnects. " +
+			"Operations in progress are not affected.",
+		Done: "Operations now use a single agent.",
+		do:   setMode("failover"),
 	},
 	{
-		Verb: "distributed", Label: "All agents for deploys", states: served,
-		question: "Have all of its agents deploy to %s?",
-		Effect:   "Its operations go to all of its agents in turns. What is under way stays where it is.",
-		Done:     "Its operations go to all of its agents.",
+		Verb: "distributed", Label: "Enable load balancing", states: served,
+		question: "Enable load balancing for %s?",
+		Effect:   "Distributes operations round-robin across the account's agents. Operations in progress are not affected.",
+		Done:     "Operations are now load balanced across agents.",
 		do:       setMode("distributed"),
 	},
 	{
-		Verb: "default", Label: "Usual agents for deploys", states: served,
-		question: "Have the usual agents deploy to %s?",
-		Effect:   "Its operations go to the agents that operations.mode of the bridges says, or a pattern that covers it. What is under way stays where it is.",
-		Done:     "Its operations go to the usual agents.",
-		do:       setMode(""),
+		Verb: "default", Label: "Reset routing", states: served,
+		question: "Reset routing for %s?",
+		Effect: "Removes this account's routing override, so a matching pattern or the operations.mode setting applies. " +
+			"Operations in progress are not affected.",
+		Done: "Operations now use the default routing.",
+		do:   setMode(""),
 	},
 	{
 		Verb: "activate", Label: "Activate", dynamic: true, states: []string{"inactive", "failed", "stale"},
-		Effect: "It is given to an agent whose identity allows its name and that reaches its API server.",
-		Done:   "It is being given to an agent.",
+		Effect: "Assigns the account to an agent that is authorized to serve it and can reach its API server.",
+		Done:   "The account is being assigned to an agent.",
 		do:     change("activate"),
 	},
 	{
 		Verb: "deactivate", Label: "Deactivate", dynamic: true,
-		Effect: "It leaves Clouddriver with everything that is cached of it. Its definition stays, so that it can be activated again. Nothing in the cluster changes.",
-		Done:   "It is on its way out of Clouddriver.", Danger: true,
+		Effect: "Removes the account and its cache from Clouddriver, but keeps its definition so that you can activate it again. " +
+			"The cluster is not modified.",
+		Done: "The account is being deactivated.", Danger: true,
 		do: change("deactivate"),
 	},
 	{
 		Verb: "release", Label: "Release", states: []string{"connected", "paused", "stale"},
-		Effect: "It goes back to Clouddriver's own polling: everything that is cached of it is deleted, then it leaves the list of accounts, so that an account of that name in Clouddriver's own configuration holds. Agents that declare it are refused until somebody resumes it. Nothing in the cluster changes.",
-		Done:   "It was released, with %d rows.", Danger: true,
+		Effect: "Returns the account to Clouddriver's built-in Kubernetes provider and deletes its cache. " +
+			"If Clouddriver's configuration has an account with the same name, that account takes effect. " +
+			"Agents cannot serve the account until it is resumed. The cluster is not modified.",
+		Done: "Account released. Cache rows deleted: %d.", Danger: true,
 		do: func(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (int, error) {
 			r, err := api.ReleaseAccount(ctx, connect.NewRequest(&adminv1.ReleaseAccountRequest{Name: account}))
 			return int(rowsOf(r)), err
@@ -110,17 +118,20 @@ var actions = []action{
 	},
 	{
 		Verb: "remove", Label: "Remove", states: []string{"connected", "paused", "stale"},
-		Effect: "It leaves Clouddriver with everything that is cached of it. Nothing in the cluster changes. An agent that still has it in its configuration brings it back: to keep it out, take it from there, or release it.",
-		Done:   "It was removed, with %d rows.", Danger: true,
+		Effect: "Removes the account and its cache from Clouddriver. The cluster is not modified. " +
+			"The account reappears if an agent still declares it. " +
+			"To prevent that, delete it from the agent configuration or release it instead.",
+		Done: "Account removed. Cache rows deleted: %d.", Danger: true,
 		do: func(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (int, error) {
 			r, err := api.RemoveAccount(ctx, connect.NewRequest(&adminv1.RemoveAccountRequest{Name: account}))
 			return int(rowsOf(r)), err
 		},
 	},
 	{
-		Verb: "delete", Label: "Delete", dynamic: true,
-		Effect: "It leaves Clouddriver with everything that is cached of it, and its definition and kubeconfig are deleted. Nothing in the cluster changes.",
-		Done:   "It is being deleted.", Danger: true,
+		Verb: "delete", Label: "Remove", dynamic: true,
+		Effect: "Removes the account and its cache from Clouddriver, and permanently deletes its definition and kubeconfig. " +
+			"The cluster is not modified.",
+		Done: "The account is being removed.", Danger: true,
 		do: change("delete"),
 	},
 }
@@ -142,7 +153,7 @@ func resync(ctx context.Context, api adminv1connect.AdminServiceClient, account 
 	r, err := api.ResyncAccount(ctx, connect.NewRequest(&adminv1.ResyncAccountRequest{Name: account}))
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return 0, connect.NewError(connect.CodeUnavailable,
-			errors.New("comparing takes longer than 20 seconds, and goes on: the account's page shows the kinds that are left"))
+			errors.New("the resync is still running after 20 seconds; the account page shows which kinds are not synced yet"))
 	}
 	if err != nil {
 		return 0, err
@@ -150,7 +161,7 @@ func resync(ctx context.Context, api adminv1connect.AdminServiceClient, account 
 	for _, g := range r.Msg.GetGroups() {
 		if g.GetGaveUp() {
 			return 0, connect.NewError(connect.CodeFailedPrecondition,
-				fmt.Errorf("%s still differs after comparing it twice; the bridge's log says which items cannot be stored", g.GetKind()))
+				fmt.Errorf("the %s cache still differs from the cluster after two attempts; check the bridge log for resources that cannot be stored", g.GetKind()))
 		}
 		if g.GetDiffered() {
 			differed++
@@ -216,7 +227,7 @@ func (c confirmation) Question() string {
 func find(v *visit) (action, error) {
 	i := slices.IndexFunc(actions, func(a action) bool { return a.Verb == v.PathValue("action") })
 	if i < 0 {
-		return action{}, connect.NewError(connect.CodeNotFound, errors.New("there is no such page"))
+		return action{}, connect.NewError(connect.CodeNotFound, errors.New("this page does not exist"))
 	}
 	return actions[i], nil
 }

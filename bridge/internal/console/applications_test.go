@@ -20,11 +20,11 @@ func storefront(pods, ready int) []string {
 		fmt.Sprintf(`{"apiVersion":"v1","kind":"Service","metadata":{"name":"storefront",%s},"spec":{"type":"LoadBalancer"}}`, made),
 	}
 	for n := range pods {
-		phase := "Running"
+		status := `{"phase":"Running","conditions":[{"type":"Ready","status":"True"}]}`
 		if n >= ready {
-			phase = "Pending"
+			status = `{"phase":"Pending"}`
 		}
-		list = append(list, fmt.Sprintf(`{"apiVersion":"v1","kind":"Pod","metadata":{"name":"storefront-7d4f9c-%02d",%s,%s},"status":{"phase":%q}}`, n, made, owner("ReplicaSet", "storefront-7d4f9c"), phase))
+		list = append(list, fmt.Sprintf(`{"apiVersion":"v1","kind":"Pod","metadata":{"name":"storefront-7d4f9c-%02d",%s,%s},"status":%s}`, n, made, owner("ReplicaSet", "storefront-7d4f9c"), status))
 	}
 	return list
 }
@@ -44,8 +44,8 @@ func TestAnApplicationIsShownWhereItsAgentIsAwayWithItsTime(t *testing.T) {
 	b.picture("applications")
 	b.open("/console/applications/storefront")
 	for account, want := range map[string][]string{
-		"edge-harbour": {"as of ", "3 of 5 ready", "storefront-7d4f9c", "and 1 former server group", "service storefront in shop, LoadBalancer"},
-		"prod-eu":      {"connected", "12 of 12 ready"},
+		"edge-harbour": {"Last updated ", "3 of 5 ready", "storefront-7d4f9c", "1 previous server group", "service storefront in shop, LoadBalancer"},
+		"prod-eu":      {"Healthy", "12 of 12 ready"},
 		"polled":       {"polled by Clouddriver", "2 of 2 ready"},
 	} {
 		text := says[string](b, fmt.Sprintf(`document.querySelector("[data-key='%s']").innerText`, account))
@@ -54,7 +54,7 @@ func TestAnApplicationIsShownWhereItsAgentIsAwayWithItsTime(t *testing.T) {
 				t.Errorf("%s lacks %q: %s", account, part, text)
 			}
 		}
-		if strings.Contains(text, "as of") != (account == "edge-harbour") {
+		if strings.Contains(text, "Last updated") != (account == "edge-harbour") {
 			t.Errorf("%s: %s", account, text)
 		}
 	}
@@ -62,4 +62,30 @@ func TestAnApplicationIsShownWhereItsAgentIsAwayWithItsTime(t *testing.T) {
 		t.Errorf("%d pods are pending", n)
 	}
 	b.picture("application")
+}
+
+func TestApplicationPage_ColorsPodsByReadiness(t *testing.T) {
+	w := newWorld(t)
+	pods := []struct{ name, status, want string }{
+		{"shop-a", `{"phase":"Running","conditions":[{"type":"Ready","status":"True"}]}`,
+			`class="good" title="shop-a: Running"`},
+		{"shop-b", `{"phase":"Running","conditions":[{"type":"PodScheduled","status":"True"},{"type":"Ready","status":"False"}]}`,
+			`class="bad" title="shop-b: Running, not ready"`},
+		{"shop-c", `{"phase":"Running"}`, `class="bad" title="shop-c: Running, not ready"`},
+		{"shop-d", `{"phase":"Pending"}`, `class="fair" title="shop-d: Pending"`},
+		{"shop-e", `{"phase":"Succeeded"}`, `class="good" title="shop-e: Succeeded"`},
+	}
+	manifests := make([]string, 0, len(pods))
+	for _, pod := range pods {
+		manifests = append(manifests, fmt.Sprintf(
+			`{"apiVersion":"v1","kind":"Pod","metadata":{"name":%q,"namespace":"shop"},"status":%s}`,
+			pod.name, pod.status))
+	}
+	w.db.Cache(t, "prod", manifests...)
+	_, page := w.logIn(w.operator()).get("/console/applications/shop")
+	for _, pod := range pods {
+		if !strings.Contains(page, pod.want) {
+			t.Errorf("want %s in\n%s", pod.want, page)
+		}
+	}
 }

@@ -47,7 +47,7 @@ func ceiling(v float64) float64 {
 
 // freshness draws how soon changes in clusters are in Clouddriver's tables.
 func freshness(minutes []*adminv1.Minute) chart {
-	c := chart{ID: "freshness", Title: "Freshness", Summary: "No change was seen in the last hour."}
+	c := chart{ID: "freshness", Title: "Cache lag", Summary: "No cache updates in the last hour."}
 	top := 0.0
 	var last *adminv1.Minute
 	for _, m := range minutes {
@@ -56,14 +56,15 @@ func freshness(minutes []*adminv1.Minute) chart {
 		}
 	}
 	if last == nil {
-		c.Value, c.Note = "–", "no change was seen in the last hour"
+		c.Value, c.Note = "–", "No cache updates in the last hour"
 		return c
 	}
 	top = ceiling(top)
 	c.Top = milliseconds(uint64(top))
 	c.Value, c.Unit = split(milliseconds(last.GetP99Ms()))
-	c.Note = "99 of 100 changes are in Spinnaker's tables by then, half of them after " + milliseconds(last.GetMedianMs())
-	c.Summary = fmt.Sprintf("Latest: half of the changes within %s, 99 of 100 within %s; most in the last hour %s.",
+	c.Note = fmt.Sprintf("From cluster event to cache: p99 %s, p50 %s", milliseconds(last.GetP99Ms()),
+		milliseconds(last.GetMedianMs()))
+	c.Summary = fmt.Sprintf("Currently p50 %s and p99 %s. The p99 did not exceed %s in the last hour.",
 		milliseconds(last.GetMedianMs()), milliseconds(last.GetP99Ms()), c.Top)
 	known := func(i int) bool { return i >= 0 && i < len(minutes) && minutes[i].GetChanges() > 0 }
 	for _, l := range []struct {
@@ -93,7 +94,7 @@ func freshness(minutes []*adminv1.Minute) chart {
 
 // throughput draws how many operations there are in a minute.
 func throughput(minutes []*adminv1.Minute) chart {
-	c := chart{ID: "operations", Title: "Operations", Unit: "a minute", Value: "0"}
+	c := chart{ID: "operations", Title: "Operations", Unit: "per minute", Value: "0"}
 	top, all, failed := uint64(0), uint64(0), uint64(0)
 	for _, m := range minutes {
 		top, all, failed = max(top, m.GetOperations()), all+m.GetOperations(), failed+m.GetFailed()

@@ -99,14 +99,14 @@ func (c *Console) Handler() http.Handler {
 		mux.HandleFunc(method+" "+Path+path, c.inside(page))
 	}
 	mux.HandleFunc(Path, c.inside(func(*visit) error {
-		return connect.NewError(connect.CodeNotFound, errors.New("there is no such page"))
+		return connect.NewError(connect.CodeNotFound, errors.New("this page does not exist"))
 	}))
 	// What changes something must come from a page of this host; the cookie does not travel otherwise either.
 	own := http.NewCrossOriginProtection()
 	own.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		c.o.Log.Warn("call refused", "path", r.URL.Path, "remote", r.RemoteAddr, "reason",
-			"it came from a page of another site")
-		http.Error(w, "this came from a page of another site, and nothing was done", http.StatusForbidden)
+		c.o.Log.Warn("request rejected", "path", r.URL.Path, "remote", r.RemoteAddr, "reason",
+			"cross-origin request")
+		http.Error(w, "cross-origin request rejected; nothing was changed", http.StatusForbidden)
 	}))
 	return c.shielded(own.Handler(mux))
 }
@@ -193,7 +193,7 @@ func (c *Console) inside(page func(*visit) error) http.HandlerFunc {
 		who, err := c.known(r)
 		if errors.Is(err, identity.ErrUnavailable) {
 			c.fail(&visit{r, w, who}, connect.NewError(connect.CodeUnavailable,
-				errors.New("your token cannot be checked at the moment; the bridge's log says why")))
+				errors.New("the bridge cannot verify your token right now; check the bridge log for details")))
 			return
 		}
 		if err != nil {
@@ -205,13 +205,13 @@ func (c *Console) inside(page func(*visit) error) http.HandlerFunc {
 		v := &visit{r.WithContext(ctx), w, who}
 		defer func() {
 			if p := recover(); p != nil {
-				c.o.Log.Error("panic in a page", "path", r.URL.Path, "panic", p, "stack", string(debug.Stack()))
-				c.fail(v, errors.New("the bridge failed on this page, see its log"))
+				c.o.Log.Error("panic while serving a console page", "path", r.URL.Path, "panic", p, "stack", string(debug.Stack()))
+				c.fail(v, errors.New("failed to render this page; check the bridge log for details"))
 			}
 		}()
 		if v.Method == http.MethodPost && v.ParseForm() != nil {
 			c.fail(v, connect.NewError(connect.CodeInvalidArgument,
-				fmt.Errorf("what the page sent cannot be read; at most %d MiB are taken", limits.FormBytes>>20)))
+				fmt.Errorf("the submitted form is invalid or larger than %d MiB", limits.FormBytes>>20)))
 			return
 		}
 		if err := page(v); err != nil {
@@ -242,7 +242,7 @@ func (c *Console) show(v *visit, status int, name string, p page) error {
 	p.Console, p.Who = c, v.who
 	var text bytes.Buffer
 	if err := c.pages[name].Execute(&text, p); err != nil {
-		return fmt.Errorf("page %s: %w", name, err)
+		return fmt.Errorf("failed to render page %s: %w", name, err)
 	}
 	v.w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	v.w.WriteHeader(status)
@@ -258,15 +258,15 @@ func (c *Console) fail(v *visit, err error) {
 	status := statusOf(err)
 	heading := map[int]string{
 		http.StatusNotFound:           "Not found",
-		http.StatusForbidden:          "Your role does not allow this",
-		http.StatusUnauthorized:       "Log in again",
-		http.StatusServiceUnavailable: "Not known at the moment",
-		http.StatusBadRequest:         "That cannot be done",
+		http.StatusForbidden:          "Permission denied",
+		http.StatusUnauthorized:       "Login required",
+		http.StatusServiceUnavailable: "Temporarily unavailable",
+		http.StatusBadRequest:         "Invalid request",
 	}[status]
-	heading = cmp.Or(heading, "That failed")
+	heading = cmp.Or(heading, "Request failed")
 	if err := c.show(v, status, "failure", page{Title: heading, Body: failure{said(err), heading}}); err != nil {
-		c.o.Log.Error("page failed", "error", err)
-		http.Error(v.w, "the bridge failed on this page, see its log", http.StatusInternalServerError)
+		c.o.Log.Error("failed to render console page", "error", err)
+		http.Error(v.w, "failed to render this page; check the bridge log for details", http.StatusInternalServerError)
 	}
 }
 
@@ -290,7 +290,7 @@ func statusOf(err error) int {
 // said is the text of an error without the API's code.
 func said(err error) string {
 	if c := new(connect.Error); errors.As(err, &c) {
-		return c.Message()
+		return plainError(c.Message())
 	}
 	return err.Error()
 }

@@ -12,6 +12,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounthealth"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -48,10 +49,10 @@ func (f fleet) Troubled() (n int) {
 	return n
 }
 
-// state is how many accounts are in a state.
+// state is the number of accounts with one health value.
 type state struct {
-	Name  string
-	Count int
+	Name, Tone string
+	Count      int
 }
 
 // share is a state's part of a bar of 1,000 units.
@@ -65,7 +66,7 @@ func shares(states []state) (list []share) {
 	for _, s := range states {
 		// One of 5,000 can be seen, too.
 		width := max(1000*float64(s.Count)/float64(all), 4)
-		list = append(list, share{tone(s.Name), unit(x), unit(width)})
+		list = append(list, share{s.Tone, unit(x), unit(width)})
 		x += width
 	}
 	return list
@@ -140,26 +141,23 @@ func (c *Console) fleet(v *visit) error {
 
 func (f *fleet) accounts(all []*adminv1.Account) {
 	f.Total = len(all)
-	states := map[string]int{}
+	counts := map[accounthealth.Health]int{}
 	for _, a := range all {
-		states[a.GetState()]++
-		if worst(a) < well {
+		health := accounthealth.Of(a)
+		counts[health]++
+		if health.NeedsAttention() {
 			f.Unwell++
 			f.Cards = append(f.Cards, a)
 		}
 	}
 	slices.SortStableFunc(f.Cards, compareUnwell)
 	f.Cards = f.Cards[:min(len(f.Cards), maximumCards)]
-	names := slices.SortedFunc(maps.Keys(states), func(a, b string) int {
-		return cmp.Or(tones[tone(a)]-tones[tone(b)], strings.Compare(a, b))
-	})
-	for _, name := range names {
-		f.States = append(f.States, state{name, states[name]})
+	for _, health := range accounthealth.All() {
+		if n := counts[health]; n > 0 {
+			f.States = append(f.States, state{string(health), healthTone(health), n})
+		}
 	}
 }
-
-// tones are in the order of the bar.
-var tones = map[string]int{"bad": 1, "fair": 2, "none": 3, "good": 4}
 
 func (f *fleet) agents(all []*adminv1.Agent) {
 	f.Agents = len(all)
@@ -177,30 +175,14 @@ func (f *fleet) agents(all []*adminv1.Agent) {
 	f.Versions = f.Versions[:min(len(f.Versions), 8)]
 }
 
-// How bad an account's worst finding is.
-const (
-	faulty = iota
-	warned
-	well
-)
-
-// worst tells how much an account needs somebody. One that was released is as somebody wants it, and what does not
-// agree with its cluster yet mostly does a moment later.
-func worst(a *adminv1.Account) int {
-	rank := well
-	for _, f := range a.GetFindings() {
-		switch {
-		case f.GetLevel() == "fault":
-			return faulty
-		case f.GetCheck() != "released" && f.GetCheck() != "kinds-pending":
-			rank = warned
-		}
-	}
-	return rank
+// compareHealth orders accounts by health, the most severe first.
+func compareHealth(a, b *adminv1.Account) int {
+	all := accounthealth.All()
+	return slices.Index(all, accounthealth.Of(a)) - slices.Index(all, accounthealth.Of(b))
 }
 
-// compareUnwell puts faults first, and of as bad ones the latest.
+// compareUnwell orders accounts by health, then by the most recent change.
 func compareUnwell(a, b *adminv1.Account) int {
-	return cmp.Or(worst(a)-worst(b), b.GetSince().AsTime().Compare(a.GetSince().AsTime()),
+	return cmp.Or(compareHealth(a, b), b.GetSince().AsTime().Compare(a.GetSince().AsTime()),
 		strings.Compare(a.GetName(), b.GetName()))
 }

@@ -91,12 +91,8 @@ func TestTheFirstPageSaysWhoNeedsSomebodyWhyAndWhatToDo(t *testing.T) {
 	b := w.browser(w.operator())
 	b.until(`document.querySelectorAll("#cards > li").length === 3`)
 	b.do(chromedp.WaitVisible(
-		`//li[contains(., "prod-eu-west-07")]//p[contains(., "a new one is read within seconds")]`))
+		`//li[contains(., "prod-eu-west-07")]//p[contains(., "loads new credentials within seconds")]`))
 	b.picture("fleet")
-	if *update {
-		b.shoot("../../../docs/images/console.png", 980, 640, "light", 1)
-		b.do(chromedp.ResetViewport())
-	}
 	b.open("/console/accounts")
 	b.picture("accounts")
 	b.open("/console/accounts/prod-eu-west-07")
@@ -129,7 +125,7 @@ func TestAnOpenPageOutlivesItsBridge(t *testing.T) {
 	if err := w.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	b.until(`document.getElementById("lost").innerText.startsWith("The bridge does not answer. This is what was known at")`)
+	b.until(`document.getElementById("lost").innerText.startsWith("Cannot reach the bridge. Showing data from")`)
 	if says[int](b, `document.querySelectorAll("#cards > li").length`) != 1 {
 		t.Error("what was known is not shown any more")
 	}
@@ -162,7 +158,7 @@ func TestTheFirstPageCallsNothingWellThatIsWrongOrNotKnown(t *testing.T) {
 	d.Exec(t, "RENAME TABLE fairlead_audit TO elsewhere")
 	w.Until("the page says that the bridge needs somebody, and no more than it knows", func() bool {
 		_, page := r.get("/console/")
-		return strings.Contains(page, "<b>1 bridge</b> needs attention") && strings.Contains(page, "Not known at") &&
-			!strings.Contains(page, "as it should be") && !strings.Contains(page, "Nobody changed anything")
+		return strings.Contains(page, "<b>1 bridge</b> needs attention") && strings.Contains(page, "Failed to load") &&
+			!strings.Contains(page, "No issues.") && !strings.Contains(page, "No changes in the last")
 	})
 }

@@ -2,7 +2,7 @@ package console
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"net/http"
 
 	"connectrpc.com/connect"
@@ -95,7 +95,7 @@ func (c *Console) showGroup(v *visit, sync *adminv1.SyncGroupResponse, synced bo
 		}
 		return c.show(v, http.StatusOK, "group", page{Title: g.GetName(), Nav: "groups", Body: p, Still: sync != nil})
 	}
-	return connect.NewError(connect.CodeNotFound, errors.New("there is no such group"))
+	return connect.NewError(connect.CodeNotFound, fmt.Errorf("group %q not found", v.PathValue("name")))
 }
 
 // lastRolloutMembers returns the members of a group's newest rollout by account, or nil if the rollout is unknown.
@@ -123,11 +123,11 @@ func memberStatus(members map[string]*adminv1.Rollout_Member, account string) st
 	case members == nil:
 		return ""
 	case m == nil || state == "pending":
-		return "does not have it"
+		return "Not updated"
 	case state == "healthy" || state == "applied":
-		return "has it"
+		return "Updated"
 	case m.GetReason() == "":
-		return m.GetState()
+		return stateLabel(m.GetState())
 	}
-	return m.GetState() + ": " + m.GetReason()
+	return stateLabel(m.GetState()) + ": " + m.GetReason()
 }

@@ -31,16 +31,16 @@ func TestAGroupShowsWhichAccountsHaveItsLastChangeAndWhatTheyLack(t *testing.T) 
 	w.group()
 	operator, viewer := w.logIn(w.operator()), w.logIn(w.token("viewer", ""))
 	if _, text := viewer.get("/console/groups"); !strings.Contains(text, "everywhere") ||
-		!strings.Contains(text, "apply shop/ConfigMap settings") || !strings.Contains(text, "partial") {
+		!strings.Contains(text, "apply shop/ConfigMap settings") || !strings.Contains(text, "Partial") {
 		t.Error(text)
 	}
 	_, text := viewer.get("/console/groups/everywhere")
-	for _, want := range []string{">has it<", ">does not have it<", "&lt;script&gt;", "by ada"} {
+	for _, want := range []string{">Updated<", ">Not updated<", "&lt;script&gt;", "by ada"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%s is not in\n%s", want, text)
 		}
 	}
-	if strings.Contains(text, "Look for what accounts lack") || strings.Contains(text, "<script>document") {
+	if strings.Contains(text, "Check for drift") || strings.Contains(text, "<script>document") {
 		t.Errorf("a viewer sees\n%s", text)
 	}
 	for path, want := range map[string]string{"lacking": "All accounts are in sync",
@@ -73,7 +73,8 @@ func TestAGroupIsMadeChangedAndDeletedInTheBrowser(t *testing.T) {
 	}
 	wrong := url.Values{"name": {"eu-shops"}, "accounts": {"shop-eu-*"}, "waves": {"a few"}}
 	if code, text := operator.post("/console/set-group", wrong); code != http.StatusBadRequest ||
-		!strings.Contains(text, "waves") || !strings.Contains(text, `value="shop-eu-*"`) {
+		!strings.Contains(text, "waves") || !strings.Contains(text, `value="shop-eu-*"`) ||
+		strings.Contains(text, "value:1:") {
 		t.Errorf("waves that are none: %d %s", code, text)
 	}
 	code, text := operator.post("/console/set-group", form)
@@ -81,15 +82,31 @@ func TestAGroupIsMadeChangedAndDeletedInTheBrowser(t *testing.T) {
 		t.Errorf("the group: %d %s", code, text)
 	}
 	if _, text := operator.get("/console/set-group?name=eu-shops"); !strings.Contains(text, `value="shop-eu-*"`) ||
-		!strings.Contains(text, "Change group eu-shops") {
+		!strings.Contains(text, "Edit group eu-shops") {
 		t.Errorf("the form of the group: %s", text)
 	}
 	form.Set("except", "shop-eu-2")
-	if _, text := operator.post("/console/set-group", form); strings.Contains(text, `data-key="shop-eu-2"`) {
+	form.Set("there", "1")
+	if code, text := operator.post("/console/set-group", form); code != http.StatusOK ||
+		strings.Contains(text, `data-key="shop-eu-2"`) {
 		t.Errorf("after a change: %s", text)
 	}
 	if code, text := operator.post("/console/groups/eu-shops/delete", nil); code != http.StatusOK ||
 		strings.Contains(text, "eu-shops") {
 		t.Errorf("after it was deleted: %d %s", code, text)
+	}
+}
+
+func TestCreateGroup_RejectsExistingName(t *testing.T) {
+	w := newWorld(t)
+	w.group()
+	operator := w.logIn(w.operator())
+	code, text := operator.post("/console/set-group", url.Values{"name": {"everywhere"}, "accounts": {"shop-1"}})
+	if code != http.StatusConflict || !strings.Contains(text, "already exists") ||
+		!strings.Contains(text, `value="shop-1"`) {
+		t.Errorf("want a conflict and the submitted form, got %d %s", code, text)
+	}
+	if _, text := operator.get("/console/set-group?name=everywhere"); !strings.Contains(text, `value="*"`) {
+		t.Errorf("the existing group was changed: %s", text)
 	}
 }

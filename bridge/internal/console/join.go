@@ -34,8 +34,8 @@ type right struct{ Name, Means string }
 
 // Choices are the rights that an agent may have.
 func (joinPage) Choices() []right {
-	return []right{{"deploy", "Spinnaker shows the cluster and deploys workloads and what belongs to them"},
-		{"view", "Spinnaker shows the cluster, and cannot change it"}, {"admin", "Spinnaker may do everything there"}}
+	return []right{{"deploy", "View the cluster, and deploy workloads and related resources"},
+		{"view", "Read-only access to the cluster"}, {"admin", "Full access to the cluster"}}
 }
 
 // Chosen is the way that somebody chose, Others are the rest.
@@ -57,7 +57,7 @@ func mayAdd(who identity.Identity) bool {
 }
 
 var errMayNotAdd = connect.NewError(connect.CodePermissionDenied,
-	errors.New("adding a cluster needs the role operator or account-manager"))
+	errors.New("adding a cluster requires the operator or account-manager role"))
 
 func (c *Console) showJoin(v *visit) error {
 	if !mayAdd(v.who) {
@@ -137,7 +137,7 @@ func (c *Console) showGive(v *visit) error {
 }
 
 func (c *Console) giveForm(v *visit, status int, p givePage) error {
-	return c.show(v, status, "give", page{Title: "Add a cluster by its kubeconfig", Nav: "join", Still: true, Body: p})
+	return c.show(v, status, "give", page{Title: "Add a cluster with a kubeconfig", Nav: "join", Still: true, Body: p})
 }
 
 // list are the words of a field, "a, b".
@@ -227,17 +227,17 @@ func read(text, context string) (*understood, error) {
 	user := chosen.User
 	switch {
 	case user.Exec != nil:
-		u.Login = "the program " + user.Exec.Command
+		u.Login = "Exec plugin " + user.Exec.Command
 	case user.Provider != nil:
-		u.Login = "the provider " + user.Provider.Name
+		u.Login = "Auth provider " + user.Provider.Name
 	case user.Token != "" || user.TokenFile != "":
-		u.Login = "a token"
+		u.Login = "Bearer token"
 	case len(user.Certificate) > 0 || user.CertificateFile != "":
-		u.Login = "a client certificate"
+		u.Login = "Client certificate"
 	case user.Username != "":
-		u.Login = "a user name with a password"
+		u.Login = "Username and password"
 	default:
-		u.Login = "nothing: the API server would have to let everybody in"
+		u.Login = "None (requires anonymous access to the API server)"
 	}
 	return u, nil
 }
@@ -250,7 +250,7 @@ func (c *Console) give(v *visit) error {
 	}
 	if err != nil {
 		return connect.NewError(connect.CodeInvalidArgument,
-			errors.New("this page does not hold what was looked at before: begin again"))
+			errors.New("the validated account definition is missing or invalid; submit the kubeconfig again"))
 	}
 	result, err := c.put(v, string(sealed), false)
 	if err != nil {

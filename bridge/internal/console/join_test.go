@@ -29,7 +29,7 @@ func TestAClusterIsAddedByACommandAndThePageTurnsGreenWhenItsAgentComes(t *testi
 		}
 	}
 	if alert := says[string](b, `document.querySelector(".alert")?.innerText ?? ""`); !strings.Contains(alert,
-		"bridges.example.com is not a name in the bridge's certificate") {
+		"the bridge certificate is not valid for bridges.example.com") {
 		t.Errorf("the warning is %q", alert)
 	}
 	b.picture("joined")
@@ -38,7 +38,7 @@ func TestAClusterIsAddedByACommandAndThePageTurnsGreenWhenItsAgentComes(t *testi
 	}
 	token := regexp.MustCompile(`flt_[A-Za-z0-9_-]+`).FindString(script)
 	w.AgentWith(token, bridgetest.Hello("agent-eu", "prod-eu"))
-	b.until(`document.querySelector(".arrival.here")?.innerText.includes("prod-eu is connected by agent-eu")`)
+	b.until(`document.querySelector(".arrival.here")?.innerText.includes("prod-eu is connected through agent agent-eu")`)
 	b.picture("arrived")
 }
 
@@ -55,8 +55,8 @@ func TestAKubeconfigIsShownAsItIsUnderstoodBeforeItIsStored(t *testing.T) {
 	r := w.logIn(w.token("account-manager", "edge-*"))
 	form := url.Values{"account": {"edge-harbour"}, "kubeconfig": {kubeconfig}, "read": {"sre, harbour"}}
 	code, text := r.post("/console/join/kubeconfig", form)
-	for _, want := range []string{"Nothing is stored yet", "https://192.0.2.7:6443", "harbour", "a token",
-		"which is new"} {
+	for _, want := range []string{"Nothing has been saved yet", "https://192.0.2.7:6443", "harbour", "Bearer token",
+		"(new account)"} {
 		if code != http.StatusOK || !strings.Contains(text, want) {
 			t.Errorf("%q is not in %d %s", want, code, text)
 		}
@@ -70,7 +70,7 @@ func TestAKubeconfigIsShownAsItIsUnderstoodBeforeItIsStored(t *testing.T) {
 	definition := regexp.MustCompile(`name="definition" value="([^"]+)"`).FindStringSubmatch(text)[1]
 	code, text = r.post("/console/join/kubeconfig/store", url.Values{"definition": {definition}})
 	if code != http.StatusOK ||
-		!strings.Contains(text, "<h1>edge-harbour</h1>") || !strings.Contains(text, "Given at run time") {
+		!strings.Contains(text, "<h1>edge-harbour</h1>") || !strings.Contains(text, "Dynamic account") {
 		t.Errorf("%d %s", code, text)
 	}
 	if _, known := w.Post("/fairlead.admin.v1.AdminService/ListDynamicAccounts", "{}"); !strings.Contains(known, `"sre"`) &&
@@ -84,10 +84,11 @@ func TestAKubeconfigIsShownAsItIsUnderstoodBeforeItIsStored(t *testing.T) {
 	}{
 		"no kubeconfig": {url.Values{"kubeconfig": {"kind: Pod"}}, http.StatusBadRequest, "is no kubeconfig"},
 		"too much": {url.Values{"kubeconfig": {strings.Repeat("x", 3<<20)}}, http.StatusBadRequest,
-			"at most 2 MiB are taken"},
-		"an unknown context":   {url.Values{"context": {"other"}}, http.StatusBadRequest, "other"},
-		"another team's name":  {url.Values{"account": {"prod"}}, http.StatusForbidden, "this needs the role operator"},
-		"a definition by hand": {url.Values{"definition": {"e30"}}, http.StatusBadRequest, "begin again"},
+			"larger than 2 MiB"},
+		"an unknown context":  {url.Values{"context": {"other"}}, http.StatusBadRequest, "other"},
+		"another team's name": {url.Values{"account": {"prod"}}, http.StatusForbidden, "this needs the role operator"},
+		"a definition by hand": {url.Values{"definition": {"e30"}}, http.StatusBadRequest,
+			"submit the kubeconfig again"},
 	} {
 		changed, path := url.Values{}, "/console/join/kubeconfig"
 		for key, value := range form {

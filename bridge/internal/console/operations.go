@@ -83,7 +83,7 @@ func (c *Console) operation(v *visit) error {
 		return err
 	}
 	if len(r.Msg.GetOperations()) == 0 {
-		return connect.NewError(connect.CodeNotFound, errors.New("this operation is not in the history"))
+		return connect.NewError(connect.CodeNotFound, errors.New("operation not found in the history"))
 	}
 	o := r.Msg.GetOperations()[0]
 	return c.show(v, http.StatusOK, "operation",
@@ -110,10 +110,10 @@ func hopsOf(o *adminv1.Operation) (hops []hop) {
 			Width: unit(max(1000*float64(lasted)/float64(whole), 3)),
 		})
 	}
-	part("waits for an agent", o.GetReceived(), o.GetSent(), true)
-	part("on its way to the agent", o.GetSent(), o.GetStarted(), true)
-	part("in the agent", o.GetStarted(), o.GetFinished(), false)
-	part("on its way back", o.GetFinished(), o.GetAnswered(), true)
+	part("Waiting for an agent", o.GetReceived(), o.GetSent(), true)
+	part("Sending to the agent", o.GetSent(), o.GetStarted(), true)
+	part("Running on the agent", o.GetStarted(), o.GetFinished(), false)
+	part("Returning the result", o.GetFinished(), o.GetAnswered(), true)
 	return hops
 }
 

@@ -29,8 +29,8 @@ func TestGroupPage_ShowsProgressingAndSkippedMembers(t *testing.T) {
  {"name":"prod","wave":1,"phase":"progressing","reason":"0 of 1 replicas are available"},
  {"name":"late","phase":"skipped","reason":"disconnected"}]}}`)
 	_, text := w.logIn(w.operator()).get("/console/groups/everywhere")
-	if strings.Contains(text, ">has it<") || !strings.Contains(text, "progressing: 0 of 1 replicas") ||
-		!strings.Contains(text, "skipped: disconnected") {
+	if strings.Contains(text, ">Updated<") || !strings.Contains(text, "Progressing: 0 of 1 replicas") ||
+		!strings.Contains(text, "Skipped: disconnected") {
 		t.Errorf("want a progressing and a skipped member in\n%s", text)
 	}
 }

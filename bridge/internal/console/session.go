@@ -43,7 +43,7 @@ func cookieName(r *http.Request) string {
 	return "fairlead_console"
 }
 
-var errNoSession = errors.New("nobody is logged in")
+var errNoSession = errors.New("not logged in")
 
 // known tells who makes a request.
 func (c *Console) known(r *http.Request) (identity.Identity, error) {
@@ -79,7 +79,7 @@ func (c *Console) seal(s session) (string, error) {
 	value := base64.RawURLEncoding.EncodeToString(sealed)
 	if len(value) > maximumCookie {
 		return "", errors.New(
-			"your account patterns are too long for a browser's cookie; ask an operator for a token of your own")
+			"your account patterns are too long for a browser cookie; ask an operator to create a user token for you")
 	}
 	return value, nil
 }
@@ -121,7 +121,7 @@ func (c *Console) showLogin(w http.ResponseWriter, r *http.Request) {
 func (c *Console) loginForm(w http.ResponseWriter, r *http.Request, status int, form loginPage) {
 	if err := c.show(&visit{r, w, identity.Identity{}}, status, "login",
 		page{Title: "Log in", Still: true, Body: form}); err != nil {
-		c.o.Log.Error("page failed", "error", err)
+		c.o.Log.Error("failed to render console page", "error", err)
 	}
 }
 
@@ -131,10 +131,10 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 	who, err := c.door.Know(r.Context(), token)
 	if err != nil {
 		status := http.StatusUnauthorized
-		form.Problem = "The bridge does not know this token. It may have expired or been revoked."
+		form.Problem = "Invalid token. It may have expired or been revoked."
 		if errors.Is(err, identity.ErrUnavailable) {
 			status = http.StatusServiceUnavailable
-			form.Problem = "The token cannot be checked at the moment. The bridge's log says why."
+			form.Problem = "The bridge cannot verify the token right now. Check the bridge log for details."
 		}
 		c.loginForm(w, r, status, form)
 		return

@@ -122,7 +122,8 @@ func TestOnlyPagesOfTheConsoleLogInAndChangeAnything(t *testing.T) {
 	if code, text := r.get("/console/"); code != http.StatusOK || !strings.Contains(text, "Log out") {
 		t.Errorf("the session has ended: %d", code)
 	}
-	if code, text := r.get("/console/nowhere"); code != http.StatusNotFound || !strings.Contains(text, "no such page") {
+	if code, text := r.get("/console/nowhere"); code != http.StatusNotFound ||
+		!strings.Contains(text, "page does not exist") {
 		t.Errorf("a page that there is not: %d %s", code, text)
 	}
 	if _, text := r.post("/console/logout", nil); !strings.Contains(text, `id="token"`) {
@@ -132,7 +133,7 @@ func TestOnlyPagesOfTheConsoleLogInAndChangeAnything(t *testing.T) {
 		t.Errorf("the first page after logout: %s", text)
 	}
 	if code, text := r.post("/console/login", url.Values{"token": {"fla_guessed"}}); code != http.StatusUnauthorized ||
-		!strings.Contains(text, "does not know this token") {
+		!strings.Contains(text, "Invalid token") {
 		t.Errorf("a guessed token: %d %s", code, text)
 	}
 	for to, want := range map[string]string{"/console/?x=1": "/console/?x=1", "//example.com/console/": "/console/",
@@ -150,7 +151,7 @@ func TestAFormTenTimesAsLargeAsFormsMayBeIsRefused(t *testing.T) {
 	r := w.logIn(w.operator())
 	code, text := r.post("/console/join/kubeconfig",
 		url.Values{"kubeconfig": {strings.Repeat("x", 10*limits.FormBytes)}})
-	if code != http.StatusBadRequest || !strings.Contains(text, "at most 2 MiB are taken") {
+	if code != http.StatusBadRequest || !strings.Contains(text, "larger than 2 MiB") {
 		t.Errorf("%d %.500s", code, text)
 	}
 	if code, _ := r.get("/console/"); code != http.StatusOK {

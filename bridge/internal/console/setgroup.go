@@ -1,10 +1,12 @@
 package console
 
 import (
+	"cmp"
 	"encoding/json"
-	"maps"
+	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -58,19 +60,15 @@ func (c *Console) showSetGroup(v *visit) error {
 
 func formOf(d *definition) setGroupPage {
 	join := func(words []string) string { return strings.Join(words, ", ") }
-	labels := make([]string, 0, len(d.Labels))
-	for _, name := range slices.Sorted(maps.Keys(d.Labels)) {
-		labels = append(labels, name+"="+d.Labels[name])
-	}
 	return setGroupPage{Name: d.Name, Accounts: join(d.Accounts), Except: join(d.Except), Zones: join(d.Zones),
-		Labels: join(labels), Waves: join(d.Waves), MaximumFailures: d.MaximumFailures.String(), Settle: d.Settle,
+		Labels: join(labelPairs(d.Labels)), Waves: join(d.Waves), MaximumFailures: d.MaximumFailures.String(), Settle: d.Settle,
 		AwaitAbsent: d.AwaitAbsent, SkipAbsent: d.SkipAbsent, There: true}
 }
 
 func (c *Console) setGroupForm(v *visit, status int, p setGroupPage) error {
-	title := "Make a group"
+	title := "Create group"
 	if p.There {
-		title = "Change group " + p.Name
+		title = "Edit group " + p.Name
 	}
 	return c.show(v, status, "setgroup", page{Title: title, Nav: "groups", Still: true, Body: p})
 }
@@ -88,6 +86,22 @@ func (c *Console) setGroup(v *visit) error {
 	for _, label := range list(p.Labels) {
 		name, value, _ := strings.Cut(label, "=")
 		d.Labels[name] = value
+	}
+	if !p.There {
+		// SetGroup would replace an existing group, and so change the targets of the pipelines that use it.
+		r, err := c.api.ListGroups(v.Context(), connect.NewRequest(&adminv1.ListGroupsRequest{}))
+		if err != nil {
+			p.Problem = said(err)
+			return c.setGroupForm(v, statusOf(err), p)
+		}
+		if slices.ContainsFunc(r.Msg.GetGroups(), func(g *adminv1.Group) bool { return g.GetName() == p.Name }) {
+			p.Problem = fmt.Sprintf("Group %q already exists. Choose another name, or edit the existing group.", p.Name)
+			return c.setGroupForm(v, http.StatusConflict, p)
+		}
+	}
+	if _, err := strconv.ParseUint(cmp.Or(p.MaximumFailures, "0"), 10, 32); err != nil {
+		p.Problem = "Maximum failures must be a whole number, 0 or greater."
+		return c.setGroupForm(v, http.StatusBadRequest, p)
 	}
 	content, err := json.Marshal(d)
 	if err == nil {

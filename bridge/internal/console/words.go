@@ -12,9 +12,9 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/internal/ages"
-	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
 // functions are those of the templates.
@@ -23,8 +23,7 @@ var functions = template.FuncMap{
 	"at":      func(t any) template.HTML { return clock(t, "at") },
 	"prose":   prose,
 	"tone":    tone,
-	"phase":   phase,
-	"health":  health,
+	"health":  accounthealth.Of,
 	"count":   count,
 	"number":  number,
 	"path":    pathTo,
@@ -36,8 +35,21 @@ var functions = template.FuncMap{
 	"outcome": outcome,
 	"shares":  shares,
 	"tabs":    tabs,
-	"ways":    func() []string { return []string{"Helm", "kustomize", "kubectl alone"} },
+	"ways":    func() []string { return []string{"Helm", "kustomize", "kubectl"} },
 	"slice3":  func(a, b, c string) []string { return []string{a, b, c} },
+
+	"auditAction": auditAction,
+	"connection":  accounthealth.Connection,
+	"healthSince": healthSince,
+	"healthTone":  healthTone,
+	"label":       stateLabel,
+	"labels":      labelPairs,
+	"plainError":  plainError,
+	"podStatus":   podStatus,
+	"podTone":     podTone,
+	"problem":     problemSummary,
+	"source":      sourceLabel,
+	"user":        userLabel,
 }
 
 // tab is a page of the navigation, below Path.
@@ -81,6 +93,7 @@ var command = regexp.MustCompile(`"(fairlead(?:-bridge|-agent)? [^"]+)"`)
 
 // prose is a text in which commands stand out. All else of it is text, whoever wrote it.
 func prose(text string) template.HTML {
+	text = userLabelsIn(text)
 	var out strings.Builder
 	rest := 0
 	for _, m := range command.FindAllStringSubmatchIndex(text, -1) {
@@ -92,35 +105,15 @@ func prose(text string) template.HTML {
 	return template.HTML(out.String())
 }
 
-// tone is the colour of a state, an outcome or a finding's level.
+// tone returns the color of an operation's outcome.
 func tone(word string) string {
-	switch strings.ToLower(word) {
-	case "connected", "succeeded", "ok", "active":
+	switch word {
+	case "succeeded":
 		return "good"
-	case "paused", "warning", "warned", "running", "pending", "released", "cancelled", "caller gone", "activating",
-		"to_migrate", "deactivating", "to_deactivate", "deleting", "inactive":
+	case "warned", "running", "cancelled", "caller gone":
 		return "fair"
 	case "":
 		return "none"
-	}
-	return "bad"
-}
-
-// health is the colour of an account: one that is connected and does not work is not well.
-func health(a *adminv1.Account) string {
-	if worst(a) == faulty {
-		return "bad"
-	}
-	return tone(a.GetState())
-}
-
-// phase is the colour of a pod.
-func phase(word string) string {
-	switch word {
-	case "Running", "Succeeded":
-		return "good"
-	case "Pending":
-		return "fair"
 	}
 	return "bad"
 }

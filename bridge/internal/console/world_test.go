@@ -28,10 +28,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-var (
-	pictures = flag.String("pictures", "", "directory for a picture of each page, to look at")
-	update   = flag.Bool("update", false, "make the README's picture anew")
-)
+var pictures = flag.String("pictures", "", "directory in which to save a screenshot of each page")
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 

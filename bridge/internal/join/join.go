@@ -64,12 +64,13 @@ func (a *Agent) Check() error {
 	switch {
 	case !accountForm.MatchString(a.Account):
 		return &Problem{"account", fmt.Sprintf(
-			"%q must begin with a letter or digit and hold letters, digits, '.', '_' and '-' only", a.Account)}
+			"invalid account name %q: must start with a letter or digit and contain only letters, digits, '.', '_' and '-'", a.Account)}
 	case !namespaceForm.MatchString(a.Namespace):
 		return &Problem{"namespace", fmt.Sprintf(
-			"%q is not a name of a Kubernetes namespace: lower case letters, digits and '-'", a.Namespace)}
+			"invalid namespace %q: must be at most 63 lowercase letters, digits or '-', and start and end with a letter or digit", a.Namespace)}
 	case a.Rights != "" && !slices.Contains(Rights, a.Rights):
-		return &Problem{"rights", fmt.Sprintf("%q is none of %s", a.Rights, strings.Join(Rights, ", "))}
+		return &Problem{"rights", fmt.Sprintf("invalid RBAC level %q: must be one of %s",
+			a.Rights, strings.Join(Rights, ", "))}
 	}
 	return nil
 }
@@ -85,20 +86,22 @@ func (a *Agent) Admit(ctx context.Context, client adminv1connect.AdminServiceCli
 		return err
 	}
 	if a.Address = cmp.Or(a.Address, status.Msg.GetAgentsAddress()); a.Address == "" {
-		return &Problem{"address", "is not set, and the bridge does not say how agents reach it: name HOST:PORT of its Service or load balancer here, or set agents.advertise at the bridge"}
+		return &Problem{"address", "the bridge address is required: specify the HOST:PORT of the bridge Service or load balancer, " +
+			"or set agents.advertise in the bridge configuration"}
 	}
 	host, _, err := net.SplitHostPort(a.Address)
 	if err != nil || !addressForm.MatchString(a.Address) {
-		return &Problem{"address", fmt.Sprintf("%q is not HOST:PORT", a.Address)}
+		return &Problem{"address", fmt.Sprintf("invalid address %q: expected HOST:PORT", a.Address)}
 	}
 	// An agent checks the name beside the pin. Behind a proxy it sees the proxy's certificate.
 	if names := status.Msg.GetAgentsTlsNames(); !a.Proxied && len(names) > 0 && !covers(names, host) {
-		a.Warning = fmt.Sprintf("%s is not a name in the bridge's certificate (%s), so the agent will not connect: "+
-			"add it to FAIRLEAD_AGENTS_TLS_NAMES (agents.tls.names), or to your own certificate",
+		a.Warning = fmt.Sprintf("the agent will fail to connect because the bridge certificate is not valid for %s (only for %s); "+
+			"add the host to agents.tls.names (FAIRLEAD_AGENTS_TLS_NAMES) or to your custom certificate",
 			host, strings.Join(names, ", "))
 	}
 	if a.Pin = status.Msg.GetCaPin(); a.Pin == "" {
-		return errors.New("the bridge shows no CA PIN: it waits for its database (try again when \"fairlead status\" shows one), or agents.tls.certFile has a certificate without its CA (set agents.tls.caFile)")
+		return errors.New("the bridge has no CA pin. If it is waiting for its database, retry when \"fairlead status\" shows a pin. " +
+			"If agents.tls.certFile does not include the CA certificate, set agents.tls.caFile")
 	}
 	made, err := client.CreateToken(ctx, connect.NewRequest(&adminv1.CreateTokenRequest{
 		Accounts:    []string{a.Account},
@@ -130,9 +133,9 @@ type Way struct{ Name, Note, Script string }
 // machine can see.
 func (a *Agent) Ways() []Way {
 	ways := []Way{{"Helm", "", a.helm()},
-		{"kustomize", "a directory with these files, then kubectl apply -k .", a.kustomize()}}
+		{"kustomize", "creates the directory fairlead-agent and applies it", a.kustomize()}}
 	if cmp.Or(a.Rights, deploy) == deploy { // what one file has
-		ways = append(ways, Way{"kubectl alone", "", a.kubectl()})
+		ways = append(ways, Way{"kubectl", "", a.kubectl()})
 	}
 	return ways
 }

@@ -143,18 +143,18 @@
           { headers: { Accept: "text/html", "Cache-Control": sorts ? "max-age=10" : "no-cache" }, signal: AbortSignal.timeout(15000) });
         text = await answer.text();
       } catch {
-        if (mine === asked) say("The bridge does not answer. This is what was known at " + clock.format(seen) + ".");
+        if (mine === asked) say("Cannot reach the bridge. Showing data from " + clock.format(seen) + ".");
         return;
       }
       if (mine !== asked) return;
       if (answer.redirected && new URL(answer.url).pathname.endsWith("/login")) {
-        say("Your session has ended.", "/console/login?to=" + encodeURIComponent(location.pathname + location.search));
+        say("Your session has expired.", "/console/login?to=" + encodeURIComponent(location.pathname + location.search));
         return;
       }
       const page = new DOMParser().parseFromString(text, "text/html");
       const next = page.getElementById(part.id);
       if (!answer.ok || !next) {
-        say("The bridge cannot tell at the moment. This is what was known at " + clock.format(seen) + ".");
+        say("Failed to refresh this page. Showing data from " + clock.format(seen) + ".");
         return;
       }
       sayTimes(next);

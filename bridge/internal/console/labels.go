@@ -1,0 +1,189 @@
+package console
+
+import (
+	"cmp"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounthealth"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// This file maps the identifiers of the admin API to display text. Unknown values, which a newer bridge may have stored,
+// are displayed unchanged.
+
+var stateLabels = map[string]string{
+	"absent":        "Agent disconnected",
+	"caller gone":   "Caller disconnected",
+	"cancelled":     "Canceled",
+	"refused":       "Rejected",
+	"stale":         "No agent",
+	"to_deactivate": "Deactivation pending",
+	"to_migrate":    "Waiting for an agent",
+	"unknown":       "Outcome unknown",
+	"warned":        "Succeeded with warning",
+}
+
+// stateLabel returns the display text for the state or outcome of an account, operation or rollout.
+func stateLabel(state string) string {
+	if state == "" {
+		return ""
+	}
+	state = strings.ToLower(state)
+	words := []rune(strings.ReplaceAll(state, "_", " "))
+	return cmp.Or(stateLabels[state], strings.ToUpper(string(words[0]))+string(words[1:]))
+}
+
+var auditActions = map[string]string{
+	"account.execute":      "Run kubectl",
+	"account.freeze":       "Freeze",
+	"account.pause":        "Pause account",
+	"account.release":      "Release account",
+	"account.remove":       "Remove account",
+	"account.resume":       "Resume account",
+	"account.resync":       "Resync account",
+	"account.unfreeze":     "Unfreeze",
+	"agent.disconnect":     "Disconnect agent",
+	"authority.finish":     "Retire previous CA",
+	"authority.prepare":    "Generate next CA",
+	"authority.replace":    "Activate next CA",
+	"authority.show":       "Show CAs",
+	"dynamic.activate":     "Activate account",
+	"dynamic.add":          "Add account",
+	"dynamic.call":         "Call dynamic accounts API",
+	"dynamic.change":       "Update account",
+	"dynamic.chosen":       "Agent assigned to",
+	"dynamic.deactivate":   "Deactivate account",
+	"dynamic.delete":       "Remove account",
+	"dynamic.due":          "Retry or timeout for",
+	"dynamic.leave failed": "Cleanup failed for",
+	"dynamic.left":         "Cleanup finished for",
+	"dynamic.no agent":     "No agent available for",
+	"dynamic.put":          "Save account",
+	"dynamic.refused":      "Agent rejected",
+	"dynamic.replace":      "Update account",
+	"dynamic.seal":         "Seal kubeconfig",
+	"dynamic.served":       "Agent started serving",
+	"dynamic.unseal":       "Unseal kubeconfig",
+	"dynamic.unserved":     "Agent stopped serving",
+	"group.abort":          "Abort rollout",
+	"group.delete":         "Delete group",
+	"group.release":        "Reset circuit breaker",
+	"group.set":            "Save group",
+	"group.sync":           "Check or sync group",
+	"key.rotate":           "Rotate encryption key",
+	"log.level":            "Set log level",
+	"migration.apply":      "Apply migration",
+	"migration.rollback":   "Roll back migration",
+	"operations.mode":      "Set routing",
+	"plugin.certificate":   "Issue plugin certificate",
+	"support.bundle":       "Create support bundle",
+	"token.create":         "Create token",
+	"token.revoke":         "Revoke token",
+}
+
+// auditAction returns the display text for an action in the audit log. The entry's target follows the text.
+func auditAction(action string) string { return cmp.Or(auditActions[action], action) }
+
+var sourceLabels = map[string]string{
+	"adoption":    "Adopted from Clouddriver",
+	"api":         "CLI, console or API",
+	"armory":      "Armory-compatible API",
+	"armory-copy": "Copied from the Armory Scale Agent",
+	"credentials": "Clouddriver credentials API",
+	"migration":   "Migration",
+	"scan":        "Discovered in Clouddriver",
+}
+
+// sourceLabel returns the display text for the origin of a dynamic account.
+func sourceLabel(source string) string { return cmp.Or(sourceLabels[source], source) }
+
+// adminTokenUser is the name that the API records for callers who use the bridge's own token.
+const adminTokenUser = "admin.tokenFile"
+
+// userLabel returns the display text for the user who made a change.
+func userLabel(name string) string { return strings.Replace(name, adminTokenUser, "admin token", 1) }
+
+// userLabelsIn applies userLabel to phrases such as "frozen by USER". It keeps other mentions of the setting.
+func userLabelsIn(text string) string {
+	return strings.ReplaceAll(text, "by "+adminTokenUser, "by "+userLabel(adminTokenUser))
+}
+
+// definitionPosition matches a line number in the JSON that the console generates from a form. Users never see that
+// JSON.
+var definitionPosition = regexp.MustCompile(`(?m)(^|: )value:\d+: `)
+
+// plainError removes the API's status code and positions in generated JSON from an error message.
+func plainError(message string) string {
+	var code connect.Code
+	if prefix, rest, found := strings.Cut(message, ": "); found && code.UnmarshalText([]byte(prefix)) == nil {
+		message = rest
+	}
+	return definitionPosition.ReplaceAllString(message, "$1")
+}
+
+// healthTone returns the color of a health value. Only accounts that need attention are red.
+func healthTone(h accounthealth.Health) string {
+	switch {
+	case h.NeedsAttention():
+		return "bad"
+	case h == accounthealth.Healthy:
+		return "good"
+	}
+	return "fair"
+}
+
+// healthSince returns when an account's health last changed, or nil for a frozen account, whose since field describes
+// only its connection.
+func healthSince(a *adminv1.Account) *timestamppb.Timestamp {
+	if accounthealth.Of(a) == accounthealth.Frozen {
+		return nil
+	}
+	return a.GetSince()
+}
+
+// problemSummary returns one line that explains why an account is not healthy.
+func problemSummary(a *adminv1.Account) string {
+	if a.GetProblem() != "" || accounthealth.Of(a) == accounthealth.Healthy {
+		return a.GetProblem()
+	}
+	findings := a.GetFindings()
+	if len(findings) == 0 {
+		return ""
+	}
+	firstError := slices.IndexFunc(findings, func(f *adminv1.Finding) bool { return f.GetLevel() == "fault" })
+	return userLabelsIn(findings[max(firstError, 0)].GetText())
+}
+
+// labelPairs returns labels as sorted key=value pairs.
+func labelPairs(labels map[string]string) []string {
+	pairs := make([]string, 0, len(labels))
+	for _, key := range slices.Sorted(maps.Keys(labels)) {
+		pairs = append(pairs, key+"="+labels[key])
+	}
+	return pairs
+}
+
+// podStatus returns a pod's phase, and whether a running pod is not ready.
+func podStatus(pod *adminv1.CachedObject) string {
+	if pod.GetPhase() == "Running" && pod.GetReady() == 0 {
+		return "Running, not ready"
+	}
+	return cmp.Or(pod.GetPhase(), "Unknown")
+}
+
+// podTone returns the color of a pod. A crash-looping pod is in the Running phase, so the phase alone is not enough.
+func podTone(pod *adminv1.CachedObject) string {
+	switch {
+	case pod.GetReady() > 0:
+		return "good"
+	case pod.GetPhase() == "Pending":
+		return "fair"
+	}
+	return "bad"
+}
