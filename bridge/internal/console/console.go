@@ -205,7 +205,8 @@ func (c *Console) inside(page func(*visit) error) http.HandlerFunc {
 		v := &visit{r.WithContext(ctx), w, who}
 		defer func() {
 			if p := recover(); p != nil {
-				c.o.Log.Error("panic while serving a console page", "path", r.URL.Path, "panic", p, "stack", string(debug.Stack()))
+				c.o.Log.Error("panic while serving a console page", "path", r.URL.Path, "panic", p,
+					"stack", string(debug.Stack()))
 				c.fail(v, errors.New("failed to render this page; check the bridge log for details"))
 			}
 		}()

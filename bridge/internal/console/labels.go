@@ -14,8 +14,8 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// This file maps the identifiers of the admin API to display text. Unknown values, which a newer bridge may have stored,
-// are displayed unchanged.
+// This file maps the identifiers of the admin API to display text. Unknown values, which a newer bridge may have
+// stored, are displayed unchanged.
 
 var stateLabels = map[string]string{
 	"absent":        "Agent disconnected",
@@ -39,8 +39,16 @@ func stateLabel(state string) string {
 	return cmp.Or(stateLabels[state], strings.ToUpper(string(words[0]))+string(words[1:]))
 }
 
+// verbLabel returns the display text for the verb of an operation.
+func verbLabel(verb string) string {
+	if verb == "rehearsal" {
+		return "dry run"
+	}
+	return verb
+}
+
 var auditActions = map[string]string{
-	"account.execute":      "Run kubectl",
+	"account.execute":      "Run kubectl on",
 	"account.freeze":       "Freeze",
 	"account.pause":        "Pause account",
 	"account.release":      "Release account",
@@ -138,8 +146,8 @@ func healthTone(h accounthealth.Health) string {
 	return "fair"
 }
 
-// healthSince returns when an account's health last changed, or nil for a frozen account, whose since field describes
-// only its connection.
+// healthSince returns when an account's state or problem began. It returns nil for a frozen account, because the since
+// field does not describe the freeze.
 func healthSince(a *adminv1.Account) *timestamppb.Timestamp {
 	if accounthealth.Of(a) == accounthealth.Frozen {
 		return nil
@@ -151,6 +159,9 @@ func healthSince(a *adminv1.Account) *timestamppb.Timestamp {
 func problemSummary(a *adminv1.Account) string {
 	if a.GetProblem() != "" || accounthealth.Of(a) == accounthealth.Healthy {
 		return a.GetProblem()
+	}
+	if accounthealth.Of(a) == accounthealth.Frozen {
+		return "changes are frozen: " + a.GetFreeze().GetReason()
 	}
 	findings := a.GetFindings()
 	if len(findings) == 0 {

@@ -87,7 +87,8 @@ func (c *Console) operation(v *visit) error {
 	}
 	o := r.Msg.GetOperations()[0]
 	return c.show(v, http.StatusOK, "operation",
-		page{Title: o.GetVerb() + " " + o.GetTarget(), Nav: "operations", Body: operationPage{o, hopsOf(o)}})
+		page{Title: verbLabel(o.GetVerb()) + " " + o.GetTarget(), Nav: "operations",
+			Body: operationPage{o, hopsOf(o)}})
 }
 
 // hopsOf are the parts of an operation's way, as far as they are known.

@@ -61,8 +61,8 @@ func (c *Console) showSetGroup(v *visit) error {
 func formOf(d *definition) setGroupPage {
 	join := func(words []string) string { return strings.Join(words, ", ") }
 	return setGroupPage{Name: d.Name, Accounts: join(d.Accounts), Except: join(d.Except), Zones: join(d.Zones),
-		Labels: join(labelPairs(d.Labels)), Waves: join(d.Waves), MaximumFailures: d.MaximumFailures.String(), Settle: d.Settle,
-		AwaitAbsent: d.AwaitAbsent, SkipAbsent: d.SkipAbsent, There: true}
+		Labels: join(labelPairs(d.Labels)), Waves: join(d.Waves), MaximumFailures: d.MaximumFailures.String(),
+		Settle: d.Settle, AwaitAbsent: d.AwaitAbsent, SkipAbsent: d.SkipAbsent, There: true}
 }
 
 func (c *Console) setGroupForm(v *visit, status int, p setGroupPage) error {

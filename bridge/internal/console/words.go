@@ -49,6 +49,7 @@ var functions = template.FuncMap{
 	"podTone":     podTone,
 	"problem":     problemSummary,
 	"source":      sourceLabel,
+	"verb":        verbLabel,
 	"user":        userLabel,
 }
 
