@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-var heldBack = regexp.MustCompile(`(?m)^.*msg="object cannot be stored".* held_back=[0-9]+.*$`)
+var heldBack = regexp.MustCompile(`(?m)^.*msg="cannot store resource".* held_back=[0-9]+.*$`)
 
 // logs looks at what the agents logged: many lines about one account were held back and counted, and the level changes
 // while an agent runs.
@@ -26,7 +26,7 @@ func (s *site) logs() {
 	})
 	// The first agent's account was crowded; what was held back is told with a later line.
 	if line := heldBack.FindString(s.logged(0)); line == "" {
-		s.t.Errorf("of %d rejections none was held back", strings.Count(s.logged(0), `msg="object cannot be stored"`))
+		s.t.Errorf("of %d rejections none was held back", strings.Count(s.logged(0), `msg="cannot store resource"`))
 	} else {
 		s.t.Log(line)
 	}

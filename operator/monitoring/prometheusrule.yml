@@ -113,7 +113,7 @@ spec:
       labels: {severity: warning}
       annotations:
         summary: "{{ $value }} resources or relationships from agent {{ $labels.agent }}{{ $labels.instance }} cannot be cached."
-        description: "They are missing from Spinnaker. Search the agent and bridge logs for \"cannot be stored\"."
+        description: "They are missing from Spinnaker. Search the agent log for \"cannot store resource\" and the bridge log for \"cannot be stored\"."
         runbook_url: https://github.com/fairlead/fairlead/blob/v0.1.0/docs/runbooks/FairleadItemsRejected.md
     - alert: FairleadOperationsFailing
       # Excludes errors returned by the API server (outcome "failed"), which are usually caused by the request.
