@@ -126,7 +126,7 @@ func TestEachRoleIsOfferedAndMayDoWhatItsAPIAllows(t *testing.T) {
 				t.Errorf("%s is offered something for %s", who, account)
 			}
 			if code, text := r.post(path+"/pause", nil); code != http.StatusForbidden ||
-				!strings.Contains(text, "this needs the role operator, or account-manager of it") {
+				!strings.Contains(text, "requires the operator role, or the account-manager role for the account") {
 				t.Errorf("%s may pause %s: %d %s", who, account, code, text)
 			}
 		}

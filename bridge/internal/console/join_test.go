@@ -82,11 +82,11 @@ func TestAKubeconfigIsShownAsItIsUnderstoodBeforeItIsStored(t *testing.T) {
 		code   int
 		says   string
 	}{
-		"no kubeconfig": {url.Values{"kubeconfig": {"kind: Pod"}}, http.StatusBadRequest, "is no kubeconfig"},
+		"no kubeconfig": {url.Values{"kubeconfig": {"kind: Pod"}}, http.StatusBadRequest, "not a valid kubeconfig"},
 		"too much": {url.Values{"kubeconfig": {strings.Repeat("x", 3<<20)}}, http.StatusBadRequest,
 			"larger than 2 MiB"},
 		"an unknown context":  {url.Values{"context": {"other"}}, http.StatusBadRequest, "other"},
-		"another team's name": {url.Values{"account": {"prod"}}, http.StatusForbidden, "this needs the role operator"},
+		"another team's name": {url.Values{"account": {"prod"}}, http.StatusForbidden, "requires the operator role"},
 		"a definition by hand": {url.Values{"definition": {"e30"}}, http.StatusBadRequest,
 			"submit the kubeconfig again"},
 	} {
