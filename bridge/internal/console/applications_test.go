@@ -75,11 +75,13 @@ func TestApplicationPage_ColorsPodsByReadiness(t *testing.T) {
 		{"shop-d", `{"phase":"Pending"}`, `class="fair" title="shop-d: Pending"`},
 		{"shop-e", `{"phase":"Succeeded"}`, `class="good" title="shop-e: Succeeded"`},
 	}
-	manifests := make([]string, 0, len(pods))
+	const owner = `{"apiVersion":"apps/v1","kind":"ReplicaSet","name":"shop","controller":true,"uid":"1"}`
+	manifests := append(make([]string, 0, 1+len(pods)),
+		`{"apiVersion":"apps/v1","kind":"ReplicaSet","metadata":{"name":"shop","namespace":"shop"}}`)
 	for _, pod := range pods {
 		manifests = append(manifests, fmt.Sprintf(
-			`{"apiVersion":"v1","kind":"Pod","metadata":{"name":%q,"namespace":"shop"},"status":%s}`,
-			pod.name, pod.status))
+			`{"apiVersion":"v1","kind":"Pod","metadata":{"name":%q,"namespace":"shop","ownerReferences":[%s]},"status":%s}`,
+			pod.name, owner, pod.status))
 	}
 	w.db.Cache(t, "prod", manifests...)
 	_, page := w.logIn(w.operator()).get("/console/applications/shop")
