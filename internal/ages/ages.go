@@ -1,4 +1,4 @@
-// Package ages says in few letters how long something took or is ago: "35s", "4m", "2d".
+// Package ages formats and parses short durations such as "35s", "4m" and "2d".
 package ages
 
 import (
@@ -24,3 +24,18 @@ func Short(d time.Duration) string {
 
 // Ago is how long ago something was: "4m ago".
 func Ago(t, now time.Time) string { return Short(now.Sub(t)) + " ago" }
+
+// Rounded is like Short, but rounds to the nearest unit. Use it for the time that remains, so that a deadline which was
+// just set three hours ahead reads "3h".
+func Rounded(d time.Duration) string {
+	unit := day
+	switch {
+	case d < 2*time.Minute:
+		unit = time.Second
+	case d < 2*time.Hour:
+		unit = time.Minute
+	case d < 2*day:
+		unit = time.Hour
+	}
+	return Short(d.Round(unit))
+}
