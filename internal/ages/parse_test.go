@@ -21,7 +21,8 @@ func TestParse_AcceptsDays(t *testing.T) {
 }
 
 func TestParse_RejectsInvalidDurations(t *testing.T) {
-	for _, text := range []string{"", "d", "7", "1w", "1d2", "1d-2h", "1d1d", "2h1d", "1.2.3d", "106752d", "106751d24h"} {
+	for _, text := range []string{"", "d", "7", "1w", "1d2", "1d-2h", "1d1d", "2h1d", "1.2.3d",
+		"106752d", "106751d24h"} {
 		if got, err := ages.Parse(text); err == nil {
 			t.Errorf("Parse(%q) = %s, want an error", text, got)
 		}

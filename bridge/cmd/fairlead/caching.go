@@ -19,15 +19,20 @@ import (
 func releaseCommand(o *options) *cobra.Command {
 	var yes bool
 	release := &cobra.Command{
-		Use:               "release ACCOUNT",
-		ValidArgsFunction: o.accounts,
-		Short:             "Hand an account back to Clouddriver's own polling",
-		Args:              arguments(1, 1),
-		Long: "Hands an account back to Clouddriver's own polling: everything that is cached of it goes, then it leaves the list of accounts, so that an\n" +
-			"account of that name in Clouddriver's own configuration holds. Nothing in the cluster changes. Agents that declare it are refused until\n\"fairlead account resume\".",
+		Use:   "release ACCOUNT",
+		Short: "Hand an account back to the built-in Kubernetes provider",
+		Long: `Hand an account back to Clouddriver's built-in Kubernetes provider. Fairlead deletes the account's
+cached resources and stops serving it, so an account of the same name in Clouddriver's own
+configuration takes effect. Nothing in the cluster changes.
+
+Unlike "fairlead account remove", this also keeps agents from adding the account again. Run
+"fairlead account resume" to undo it.`,
+		Example: `  fairlead account release prod-eu --yes`,
+		Args:    arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if !yes {
-				return usage("account %q would lose its cached rows and its agent would be refused; say --yes to do it",
+				return usage("releasing account %q deletes its cached resources and blocks agents from serving it; "+
+					"add --yes to confirm",
 					args[0])
 			}
 			answer, err := ask(o, c, api.ReleaseAccount, &adminv1.ReleaseAccountRequest{Name: args[0]})
@@ -35,22 +40,27 @@ func releaseCommand(o *options) *cobra.Command {
 				return err
 			}
 			return o.print(c.OutOrStdout(), answer, func(w io.Writer) {
-				fmt.Fprintf(w, "Account %s was released, with %d rows. \"fairlead account resume %s\" takes it back.\n",
-					args[0], answer.GetRowsDeleted(), shell.Word(args[0]))
+				fmt.Fprintf(w, "Released account %s and deleted %s. To undo, run \"fairlead account resume %s\".\n",
+					args[0], quantity(int(answer.GetRowsDeleted()), "cache row"), shell.Word(args[0]))
 			})
 		},
 	}
-	release.Flags().BoolVar(&yes, "yes", false, "do it")
+	release.Flags().BoolVar(&yes, "yes", false, "confirm the release")
 	return release
 }
 
 func resumeCommand(o *options) *cobra.Command {
 	return &cobra.Command{
-		Use:               "resume ACCOUNT|PATTERN…",
-		Short:             "Have its agent cache a paused or released account",
-		Args:              arguments(1, manyArguments),
-		ValidArgsFunction: o.accounts,
-		Long:              "Ends the pause or the release of an account: the agent that declares it caches it again, and what Clouddriver's own polling wrote goes once that is complete.",
+		Use:   "resume ACCOUNT...",
+		Short: "Resume caching for paused or released accounts",
+		Long: `Resume caching for paused or released accounts. The agent that declares an account caches it
+again. When that cache is complete, the entries written by the built-in Kubernetes provider are
+deleted.
+
+ACCOUNT is a name or a pattern, in which * matches any characters.`,
+		Example: `  fairlead account resume prod-eu
+  fairlead account resume 'prod-*'`,
+		Args: arguments(1, manyArguments),
 		RunE: func(c *cobra.Command, args []string) error {
 			client, err := o.client()
 			if err != nil {
@@ -63,7 +73,7 @@ func resumeCommand(o *options) *cobra.Command {
 					return err
 				}
 				return o.print(c.OutOrStdout(), response.Msg, func(w io.Writer) {
-					fmt.Fprintf(w, "Account %s is cached as soon as its agent is connected.\n", name)
+					fmt.Fprintf(w, "Resumed account %s. Caching starts as soon as its agent is connected.\n", name)
 				})
 			})
 		},
@@ -90,8 +100,8 @@ func forEach(ctx context.Context, client adminv1connect.AdminServiceClient, args
 			}
 		}
 		if len(names) == 0 {
-			return &failure{exitNotFound, fmt.Sprintf("%s covers no account that is %s", strings.Join(args, ", "),
-				strings.Join(states, " or "))}
+			return &failure{exitNotFound, fmt.Sprintf("no %s account matches %s",
+				strings.ReplaceAll(strings.Join(states, " or "), "stale", "disconnected"), strings.Join(args, ", "))}
 		}
 	}
 	for _, name := range names {
@@ -106,19 +116,22 @@ func isPattern(name string) bool { return strings.Contains(name, "*") }
 
 func pauseCommand(o *options) *cobra.Command {
 	return &cobra.Command{
-		Use:               "pause ACCOUNT",
-		Short:             "Have an account's cache stand still",
-		Args:              arguments(1, 1),
-		ValidArgsFunction: o.accounts,
-		Long: "Has what is cached of an account stand still: nobody writes it any more, at any bridge, until \"fairlead account resume\". Spinnaker shows what was there\n" +
-			"last. Deploys go on. When it ends everything is compared with the cluster.",
+		Use:   "pause ACCOUNT",
+		Short: "Pause cache updates for an account",
+		Long: `Pause cache updates for an account on all bridges, until you run "fairlead account resume". On
+resume, the whole cache is compared with the cluster.
+
+Unlike "fairlead account remove", this deletes nothing. The account stays in Spinnaker, which shows
+the last cached state, and deploys still work. To block deploys, use "fairlead freeze".`,
+		Example: `  fairlead account pause prod-eu`,
+		Args:    arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
 			answer, err := ask(o, c, api.PauseAccount, &adminv1.PauseAccountRequest{Name: args[0]})
 			if err != nil {
 				return err
 			}
 			return o.print(c.OutOrStdout(), answer, func(w io.Writer) {
-				fmt.Fprintf(w, "The cache of account %s stands still. \"fairlead account resume %s\" lets it go on.\n",
+				fmt.Fprintf(w, "Paused cache updates for account %s. To resume, run \"fairlead account resume %s\".\n",
 					args[0], shell.Word(args[0]))
 			})
 		},
@@ -128,12 +141,15 @@ func pauseCommand(o *options) *cobra.Command {
 func resyncCommand(o *options) *cobra.Command {
 	var kind string
 	resync := &cobra.Command{
-		Use:               "resync ACCOUNT",
-		ValidArgsFunction: o.accounts,
-		Short:             "Compare what is cached of an account with its cluster, now",
-		Args:              arguments(1, 1),
-		Long: "Compares what is cached of an account with what its agent knows of the cluster, the stored bodies included, and waits until all of it agrees.\n" +
-			"Bridges do so by themselves every few minutes (cache.checkInterval). Fails if something still differs at the end.",
+		Use:   "resync ACCOUNT",
+		Short: "Compare an account's cache with its cluster and repair it",
+		Long: `Compare an account's cached resources, including their manifests, with its agent's view of the
+cluster, and wait until all differences are repaired. The command fails if a difference remains.
+
+Bridges also do this automatically every few minutes (cache.checkInterval).`,
+		Example: `  fairlead account resync prod-eu
+  fairlead account resync prod-eu --kind pod`,
+		Args: arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
 			answer, err := ask(o, c, api.ResyncAccount, &adminv1.ResyncAccountRequest{Name: args[0], Kind: kind})
 			if err != nil {
@@ -145,14 +161,15 @@ func resyncCommand(o *options) *cobra.Command {
 			}
 			for _, g := range groups {
 				if g.GetGaveUp() {
-					return fmt.Errorf("account %q: %s still differs after comparing it twice; the bridge's log says which items cannot be stored", args[0], groupName(g))
+					return fmt.Errorf("account %q: the cache for %s is still out of sync after two attempts; "+
+						"see the bridge's log for the resources that cannot be stored", args[0], groupName(g))
 				}
 			}
 			return nil
 		},
 	}
 	resync.Flags().StringVar(&kind, "kind", "",
-		"only this kind (pod, replicaSet, CronTab.stable.example.com) and its links")
+		"resync only this kind and its relationships, such as pod, replicaSet or CronTab.stable.example.com")
 	return resync
 }
 
@@ -160,18 +177,18 @@ func groupName(g *adminv1.ResyncedGroup) string {
 	if g.GetLinkedKind() == "" {
 		return g.GetKind()
 	}
-	return g.GetKind() + " to " + g.GetLinkedKind()
+	return "links from " + g.GetKind() + " to " + g.GetLinkedKind()
 }
 
 func printResync(w io.Writer, groups []*adminv1.ResyncedGroup) {
-	row(w, "KIND", "LINKS TO", "RESULT")
+	row(w, "KIND", "LINKED KIND", "RESULT")
 	for _, g := range groups {
-		result := "agreed"
+		result := "in sync"
 		switch {
 		case g.GetGaveUp():
-			result = "still differs"
+			result = "out of sync"
 		case g.GetDiffered():
-			result = "differed, agrees now"
+			result = "repaired"
 		}
 		row(w, g.GetKind(), g.GetLinkedKind(), result)
 	}

@@ -21,20 +21,20 @@ func TestAccountsAreReleasedAndResumedAtARealBridge(t *testing.T) {
 	d.Exec(t, `INSERT INTO cats_v1_pod (id, agent, body_hash, body, last_updated) VALUES ('kubernetes.v2:infrastructure:pod:prod:n:p', 'prod/KubernetesCoreCachingAgent[1/1]', '', '{}', 1)`)
 	b.Until("the bridge knows the account", func() bool {
 		out, _, _ := fairlead(t, "accounts", "list")
-		return strings.Contains(out, "stale")
+		return strings.Contains(out, "Disconnected")
 	})
 	for _, c := range []struct{ args, want string }{
-		{"account resync nobody", `account "nobody" is not known; "fairlead account list" shows`},
-		{"account resync prod", `account "prod" has no agent at the moment`},
-		{"account resync prod --kind a/b", `kind: "a/b" is none of Clouddriver's`},
-		{"account release nobody --yes", `account "nobody" is not known`},
-		{"account release prod", "say --yes"},
-		{"account resume prod", `account "prod" is not released`},
+		{"account resync nobody", `account "nobody" not found; run "fairlead account list"`},
+		{"account resync prod", `account "prod" is disconnected`},
+		{"account resync prod --kind a/b", `invalid kind "a/b"`},
+		{"account release nobody --yes", `account "nobody" not found`},
+		{"account release prod", "add --yes to confirm"},
+		{"account resume prod", `account "prod" is not paused or released`},
 		{"account release prod --yes", ""},
 		{"account resync prod", "fairlead account resume prod"},
 		{"account release prod --yes -o json", ""},
 		{"account resume prod", ""},
-		{"account resume prod", "is not released"},
+		{"account resume prod", "is not paused or released"},
 	} {
 		out, _, err := fairlead(t, strings.Fields(c.args)...)
 		switch {
@@ -49,11 +49,11 @@ func TestAccountsAreReleasedAndResumedAtARealBridge(t *testing.T) {
 				t.Error(out)
 			}
 		case strings.HasPrefix(c.args, "account release prod --yes"):
-			if !strings.Contains(out, "Account prod was released, with 1 rows.") ||
+			if !strings.Contains(out, "Released account prod and deleted 1 cache row.") ||
 				d.Count(t, "cats_v1_pod", "TRUE") != 0 {
 				t.Error(out)
 			}
-			if list, _, err := fairlead(t, "accounts", "list"); err != nil || !strings.Contains(list, "released") {
+			if list, _, err := fairlead(t, "accounts", "list"); err != nil || !strings.Contains(list, "Released") {
 				t.Errorf("%s %v", list, err)
 			}
 		}
@@ -64,8 +64,8 @@ func TestResyncSaysWhatDiffered(t *testing.T) {
 	var out bytes.Buffer
 	printResync(&out, []*adminv1.ResyncedGroup{{Kind: "pod"}, {Kind: "pod", LinkedKind: "service", Differed: true},
 		{Kind: "job", Differed: true, GaveUp: true}})
-	for _, want := range []string{"KIND\tLINKS TO\tRESULT", "pod\t-\tagreed", "pod\tservice\tdiffered, agrees now",
-		"job\t-\tstill differs"} {
+	for _, want := range []string{"KIND\tLINKED KIND\tRESULT", "pod\t-\tin sync", "pod\tservice\trepaired",
+		"job\t-\tout of sync"} {
 		if !strings.Contains(out.String(), want+"\n") {
 			t.Errorf("no %q in\n%s", want, out.String())
 		}

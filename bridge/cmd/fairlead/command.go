@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -17,7 +16,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge"
 	"github.com/fairlead/fairlead/internal/textfile"
-	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
 
@@ -41,18 +39,6 @@ type options struct {
 	running bool
 }
 
-const exits = `
-Exit codes:
-  0    done
-  1    it failed; for "kubectl" the command's own exit code
-  2    flags or arguments are wrong
-  3    the bridge cannot be reached, or is not ready for this yet
-  4    the token is wrong, or its role does not allow this
-  5    there is no such account, operation or token
-  6    "doctor" found a fault, "config check" something that has to be decided, "adopt" or "migrate armory --plan" an account that is blocked
-  130  interrupted
-`
-
 func command() *cobra.Command {
 	return newCommand(&options{patience: 2 * time.Second, terminal: isTerminal})
 }
@@ -60,27 +46,32 @@ func command() *cobra.Command {
 func newCommand(o *options) *cobra.Command {
 	root := &cobra.Command{
 		Use:     "fairlead",
-		Short:   "Look after Fairlead's bridges, agents and accounts",
+		Short:   "Manage Fairlead's bridges, agents and accounts",
 		Version: bridge.Version(),
-		Long: "Looks after Fairlead's bridges, agents and accounts, through the admin API of a bridge.\n" +
-			exits,
+		Long: `Manage Fairlead's bridges, agents and accounts.
+
+Most commands call the admin API of a bridge. Use --bridge for its address and --token-file to
+authenticate.`,
+		Example: `  fairlead status
+  fairlead agent join --account prod-eu
+  fairlead account list --state degraded,disconnected`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
 	flags := root.PersistentFlags()
 	flags.StringVar(&o.bridge, "bridge", cmp.Or(os.Getenv("FAIRLEAD_BRIDGE"), defaultBridge),
-		"admin address of a bridge (FAIRLEAD_BRIDGE)")
+		"URL of a bridge's admin API (env FAIRLEAD_BRIDGE)")
 	flags.StringVar(&o.tokenFile, "token-file", os.Getenv("FAIRLEAD_ADMIN_TOKEN_FILE"),
-		"file with a token: the bridge's admin.tokenFile, or your own (FAIRLEAD_ADMIN_TOKEN_FILE)")
+		"file that contains a user token or the bridge's admin token (env FAIRLEAD_ADMIN_TOKEN_FILE)")
 	flags.StringVar(&o.pin, "pin", os.Getenv("FAIRLEAD_PIN"),
-		"CA PIN of \"fairlead status\", by which a bridge at https://… is known (FAIRLEAD_PIN)")
+		"CA pin for verifying an HTTPS bridge, as shown by \"fairlead status\" (env FAIRLEAD_PIN)")
 	flags.StringVar(&o.caFile, "ca-file", os.Getenv("FAIRLEAD_CA_FILE"),
-		"or a file with its CA in PEM (FAIRLEAD_CA_FILE)")
-	flags.StringVarP(&o.output, "output", "o", "table", "table, wide (a table with more columns), json or yaml")
+		"PEM file with the CA for verifying an HTTPS bridge, instead of --pin (env FAIRLEAD_CA_FILE)")
+	flags.StringVarP(&o.output, "output", "o", "table",
+		"output format: table, wide, json or yaml; most lists also support name")
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
-		// Completion asks in its own way, with whatever stands on the line.
-		if outputs := []string{"table", "wide", "json", "yaml"}; !slices.Contains(outputs, o.output) {
-			return fmt.Errorf("--output: %q is none of %s", o.output, strings.Join(outputs, ", "))
+		if err := o.checkOutput(c); err != nil {
+			return err
 		}
 		// Cobra looks at these only afterwards.
 		if err := c.ValidateFlagGroups(); err != nil {
@@ -89,21 +80,36 @@ func newCommand(o *options) *cobra.Command {
 		o.running = true
 		return nil
 	}
-	// fails only for a flag that is not there
-	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "wide", "json", "yaml"},
-		cobra.ShellCompDirectiveNoFileComp))
 	root.AddCommand(statusCommand(o), accountsCommand(o), tokenCommand(o), agentCommand(o), pluginCommand(o),
 		keyCommand(o), auditCommand(o), operationsCommand(o), kubectlCommand(o),
 		groupCommand(o), freezeCommand(o), unfreezeCommand(o), receiptCommand(o),
 		configCommand(o), doctorCommand(o), supportCommand(o), logLevelCommand(o), upgradeCommand(o),
-		authorityCommand(o), uninstallCommand(o), migrateCommand(o), adoptCommand(o))
+		authorityCommand(o), uninstallCommand(o), migrateCommand(o), adoptCommand(o), versionCommand(o))
 	strict(root)
+	configureHelp(root)
+	walkCommands(root, acceptDays)
+	walkCommands(root, o.registerCompletions)
 	root.SetFlagErrorFunc(wrongFlags)
 	return root
 }
 
+// walkCommands calls visit for c and every command below it.
+func walkCommands(c *cobra.Command, visit func(*cobra.Command)) {
+	visit(c)
+	for _, child := range c.Commands() {
+		walkCommands(child, visit)
+	}
+}
+
+// addFlagAlias keeps the released name of a renamed flag working, without listing it in the help.
+func addFlagAlias(c *cobra.Command, alias, name string) {
+	flag := *c.Flags().Lookup(name)
+	flag.Name, flag.Shorthand, flag.Hidden = alias, "", true
+	c.Flags().AddFlag(&flag)
+}
+
 func wrongFlags(c *cobra.Command, err error) error {
-	return fmt.Errorf("%w; \"%s --help\" lists the flags", err, c.CommandPath())
+	return fmt.Errorf("%w; run \"%s --help\" for usage", err, c.CommandPath())
 }
 
 // manyArguments is more than anybody types.
@@ -115,9 +121,13 @@ func arguments(least, most int) cobra.PositionalArgs {
 		line := strings.TrimSuffix(c.UseLine(), " [flags]")
 		switch {
 		case len(args) < least:
-			return fmt.Errorf("something is missing; write: %s", line)
+			name := "argument"
+			if words := strings.Fields(c.Use); len(args)+1 < len(words) {
+				name += " " + strings.TrimSuffix(words[len(args)+1], "...")
+			}
+			return fmt.Errorf("missing %s; usage: %s", name, line)
 		case len(args) > most:
-			return fmt.Errorf("%q is too much; write: %s", args[most], line)
+			return fmt.Errorf("unexpected argument %q; usage: %s", args[most], line)
 		}
 		return nil
 	}
@@ -143,7 +153,7 @@ func strict(c *cobra.Command) {
 		}
 		return errors.New(text)
 	}
-	c.RunE = func(c *cobra.Command, _ []string) error { return c.Help() }
+	c.RunE = showHelp
 }
 
 // api has the procedures of the admin API: ask(o, c, api.ListTokens, &adminv1.ListTokensRequest{}).
@@ -165,16 +175,38 @@ func ask[Q, A any](
 	return response.Msg, nil
 }
 
+// lookupTimeout limits requests for optional information, such as shell completions and hints.
+const lookupTimeout = 3 * time.Second
+
+// lookUp is like ask, but gives up after lookupTimeout and never shows progress.
+func lookUp[Q, A any](
+	ctx context.Context, o *options,
+	procedure func(api, context.Context, *connect.Request[Q]) (*connect.Response[A], error), request *Q,
+) (*A, error) {
+	quiet := *o
+	quiet.terminal = func(any) bool { return false }
+	client, err := quiet.client()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	response, err := procedure(client, ctx, connect.NewRequest(request))
+	if err != nil {
+		return nil, err
+	}
+	return response.Msg, nil
+}
+
 // client speaks to the bridge.
 func (o *options) client() (adminv1connect.AdminServiceClient, error) {
 	address, err := url.Parse(o.bridge)
 	if err != nil || address.Host == "" || address.Scheme != "http" && address.Scheme != "https" {
-		return nil, &failure{code: exitUsage, text: fmt.Sprintf("--bridge: %q is no address; write %s", o.bridge,
-			defaultBridge)}
+		return nil, usage("--bridge: invalid URL %q; use a URL such as %s", o.bridge, defaultBridge)
 	}
 	if o.tokenFile == "" {
-		return nil, &failure{code: exitUsage,
-			text: "--token-file: is not set; name the file of the bridge's admin.tokenFile, or set FAIRLEAD_ADMIN_TOKEN_FILE"}
+		return nil, usage("--token-file or FAIRLEAD_ADMIN_TOKEN_FILE is required; " +
+			"specify a file that contains a user token or the bridge's admin token (admin.tokenFile)")
 	}
 	content, err := textfile.Secret(o.tokenFile)
 	if err != nil {
@@ -182,7 +214,7 @@ func (o *options) client() (adminv1connect.AdminServiceClient, error) {
 	}
 	token := strings.TrimSpace(content)
 	if token == "" || strings.ContainsAny(token, "\r\n") {
-		return nil, &failure{code: exitUsage, text: fmt.Sprintf("--token-file: %s does not hold one token",
+		return nil, &failure{code: exitUsage, text: fmt.Sprintf("--token-file: %s must contain exactly one token",
 			o.tokenFile)}
 	}
 	transport, err := o.transport()
@@ -230,29 +262,4 @@ func (c *caller) WrapStreamingClient(next connect.StreamingClientFunc) connect.S
 
 func (c *caller) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return next
-}
-
-// completionTimeout bounds each request for shell completion.
-const completionTimeout = 3 * time.Second
-
-// accounts completes names of accounts.
-func (o *options) accounts(c *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
-	if len(args) > 0 {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	client, err := o.client()
-	if err != nil {
-		return nil, cobra.ShellCompDirectiveError
-	}
-	ctx, cancel := context.WithTimeout(c.Context(), completionTimeout)
-	defer cancel()
-	response, err := client.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
-	if err != nil {
-		return nil, cobra.ShellCompDirectiveError
-	}
-	var names []cobra.Completion
-	for _, a := range response.Msg.GetAccounts() {
-		names = append(names, cobra.CompletionWithDesc(a.GetName(), a.GetState()))
-	}
-	return names, cobra.ShellCompDirectiveNoFileComp
 }

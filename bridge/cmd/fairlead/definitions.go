@@ -40,7 +40,7 @@ func readDefinitions(file string) ([]string, error) {
 		for _, d := range list {
 			if !bytes.HasPrefix(bytes.TrimSpace(d), []byte("{")) {
 				return nil, fmt.Errorf(
-					"--file: %s holds neither an account's definition nor a list of them, in JSON or YAML",
+					"--file: %s must contain an account definition or a list of definitions, in JSON or YAML",
 					name,
 				)
 			}
@@ -78,12 +78,12 @@ func yamlValues(name string, content []byte) ([]json.RawMessage, error) {
 		}
 		text, err := json.Marshal(value)
 		if err != nil {
-			return nil, fmt.Errorf("%s:%d: cannot be written as JSON: a key of it is no text", name, d.Line)
+			return nil, fmt.Errorf("%s:%d: cannot convert the document to JSON: all keys must be strings", name, d.Line)
 		}
 		values = append(values, text)
 	}
 	if len(values) == 0 {
-		return nil, &textfile.Error{File: name, Cause: "holds no account"}
+		return nil, &textfile.Error{File: name, Cause: "contains no account definition"}
 	}
 	return values, nil
 }

@@ -38,11 +38,11 @@ func TestDefinitionsAreReadHoweverTheirFileWasSaved(t *testing.T) {
 
 func TestAFileWithoutDefinitionsIsRefusedWithItsNameAndTheCause(t *testing.T) {
 	for content, want := range map[string]string{
-		"":                       "accounts: holds no account",
-		"s3cret":                 "holds neither an account's definition nor a list of them",
-		"7":                      "holds neither an account's definition nor a list of them",
-		"name: a\n\tkinds: []\n": "accounts:2: not YAML: the line is indented with a tab",
-		"{\"name\": \"\xfc\"}":   "accounts:1: holds a character that is not UTF-8",
+		"":                       "accounts: contains no account definition",
+		"s3cret":                 "must contain an account definition or a list of definitions",
+		"7":                      "must contain an account definition or a list of definitions",
+		"name: a\n\tkinds: []\n": "accounts:2: invalid YAML: the line is indented with a tab",
+		"{\"name\": \"\xfc\"}":   "accounts:1: invalid UTF-8",
 	} {
 		file := filepath.Join(t.TempDir(), "accounts")
 		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
@@ -66,8 +66,8 @@ func TestAnAccountThatAgentsServeIsNotSaidToBeLeftToClouddriver(t *testing.T) {
 		},
 	}
 	printFound(&out, found, []*adminv1.DynamicAccount{{Name: "served", State: "ACTIVE"}}, time.Now())
-	for _, want := range []string{"change not taken\tserved\tcontext: no context",
-		"left to Clouddriver\tnew\tkubeconfigContents"} {
+	for _, want := range []string{"update rejected\tserved\tcontext: no context",
+		"not adopted\tnew\tkubeconfigContents"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is not in\n%s", want, out.String())
 		}

@@ -53,14 +53,18 @@ func understood(line string) string {
 	line, _, _ = strings.Cut(line, " -- ")
 	line, _, _ = strings.Cut(line, " >")
 	words := strings.Fields(strings.NewReplacer("[", "", "]", "", "'", "", "\"", "", "\\", "").Replace(line))[1:]
-	command, rest, err := newCommand(&options{}).Find(words)
+	root := newCommand(&options{})
+	root.InitDefaultCompletionCmd()
+	command, rest, err := root.Find(words)
 	if err != nil {
 		return err.Error()
 	}
+	command.InitDefaultHelpFlag()
+	command.InitDefaultVersionFlag()
 	var flags []string
 	for i, word := range rest {
 		if !strings.HasPrefix(word, "-") || word == "-" {
-			if i == 0 && command.HasSubCommands() && command.Args(command, []string{word}) != nil {
+			if i == 0 && command.HasSubCommands() && command.ValidateArgs([]string{word}) != nil {
 				return "no command " + word
 			}
 			continue

@@ -21,13 +21,48 @@ import (
 func dynamicCommands(o *options) []*cobra.Command {
 	return []*cobra.Command{
 		addAccountCommand(o), dynamicListCommand(o),
-		wishCommand(o, "activate", "Give accounts to agents", ""),
-		wishCommand(o, "deactivate", "Take accounts out of Clouddriver; their definitions stay", ""),
-		wishCommand(o, "seal", "Have Clouddriver store a reference instead of the kubeconfig, which is sealed here",
-			""),
-		wishCommand(o, "unseal", "Put the kubeconfig back into Clouddriver's storage", ""),
-		wishCommand(o, "delete", "Take accounts out of Clouddriver, with their definitions",
-			"they and their cached rows would be removed"),
+		wishCommand(o, "activate", &cobra.Command{
+			Short: "Assign inactive dynamic accounts to agents",
+			Long: `Assign dynamic accounts to agents, which makes the accounts available in Spinnaker.
+
+ACCOUNT is a name or a pattern, in which * matches any characters.`,
+			Example: `  fairlead account activate prod-eu
+  fairlead account activate 'shop-*' --zone eu`,
+		}),
+		wishCommand(o, "deactivate", &cobra.Command{
+			Short: "Take dynamic accounts out of service but keep their definitions",
+			Long: `Unassign dynamic accounts from their agents and remove them from Clouddriver.
+
+Unlike "fairlead account remove", this keeps each account's definition and kubeconfig, so
+"fairlead account activate" can restore it.
+
+ACCOUNT is a name or a pattern, in which * matches any characters.`,
+			Example: `  fairlead account deactivate prod-eu
+  fairlead account deactivate 'shop-*' --dry-run`,
+		}),
+		wishCommand(o, "seal", &cobra.Command{
+			Short: "Replace a kubeconfig in Clouddriver's storage with a reference",
+			Long: `Replace the kubeconfig in Clouddriver's account storage with a reference to the encrypted copy
+that the bridge stores. Run "fairlead account unseal" to restore the kubeconfig.
+
+ACCOUNT is a name or a pattern, in which * matches any characters.`,
+			Example: `  fairlead account seal prod-eu
+  fairlead account seal 'prod-*' --history`,
+		}),
+		wishCommand(o, "unseal", &cobra.Command{
+			Short: "Restore a kubeconfig in Clouddriver's storage",
+			Long: `Restore the kubeconfig in Clouddriver's account storage. This undoes "fairlead account seal".
+
+ACCOUNT is a name or a pattern, in which * matches any characters.`,
+			Example: `  fairlead account unseal prod-eu`,
+		}),
+		wishCommand(o, "delete", &cobra.Command{
+			Hidden: true,
+			Short:  "Delete dynamic accounts",
+			Long: `Delete dynamic accounts, including their definitions and cached resources.
+
+Prefer "fairlead account remove", which works for every account.`,
+		}),
 	}
 }
 
@@ -44,11 +79,20 @@ func addAccountCommand(o *options) *cobra.Command {
 	var f adding
 	add := &cobra.Command{
 		Use:   "add ACCOUNT --kubeconfig FILE | add --file FILE",
-		Short: "Give agents accounts at run time",
-		Args:  arguments(0, 1),
-		Long: "Stores an account, sealed, and gives it to agents whose identity allows its name: those of --zone, or of whichever zone can reach its API server.\n" +
-			"An account that is there gets the new kubeconfig, and keeps what no flag changes. --file holds one definition or a list of them, as JSON or YAML, with kubeconfigContents:\n" +
-			"what Clouddriver and the Armory Scale Agent's API take.",
+		Short: "Add or update dynamic accounts",
+		Long: `Add a dynamic account. The bridge stores it encrypted and assigns it to an agent whose identity
+allows the account's name. The agent is chosen from --zone, or else from any zone that can reach
+the account's API server.
+
+If the account already exists, its kubeconfig is replaced. Its other settings change only if you
+specify the corresponding flag.
+
+With --file, read one definition or a list of definitions from JSON or YAML. Use the account format
+of Clouddriver or the Armory Scale Agent API, with the kubeconfig in kubeconfigContents.`,
+		Example: `  fairlead account add prod-eu --kubeconfig prod-eu.yaml --zone eu --labels env=prod
+  fairlead account add prod-eu --kubeconfig prod-eu.yaml --read dev,ops --write ops
+  fairlead account add --file accounts.yaml --dry-run`,
+		Args: arguments(0, 1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := f.check(args); err != nil {
 				return err
@@ -76,25 +120,25 @@ func addAccountCommand(o *options) *cobra.Command {
 	}
 	flags := add.Flags()
 	flags.StringVar(&f.kubeconfig, "kubeconfig", "",
-		"the account's kubeconfig; certificates and tokens that it names as files are sent with it")
-	flags.StringVarP(&f.file, "file", "f", "", "definitions as JSON or YAML; - for standard input")
-	flags.StringVar(&f.zone, "zone", "", "only agents of this zone may have it")
-	flags.StringSliceVar(&f.namespaces, "namespaces", nil, "only these namespaces")
-	flags.StringSliceVar(&f.read, "read", nil, "only these roles may see it (permissions.READ)")
-	flags.StringSliceVar(&f.write, "write", nil, "only these roles may deploy to it (permissions.WRITE)")
-	flags.StringToStringVar(&f.labels, "labels", nil, "labels, NAME=VALUE,…")
-	flags.BoolVar(&f.inactive, "inactive", false, "store it and give it to nobody yet")
-	flags.BoolVar(&f.dryRun, "dry-run", false, "say what would happen, and do nothing")
-	flags.DurationVar(&f.wait, "wait", 30*time.Second, "how long to wait until it is served")
+		"kubeconfig file for the account; certificate and token files that it references are embedded")
+	flags.StringVarP(&f.file, "file", "f", "", "JSON or YAML file with account definitions, or - for standard input")
+	flags.StringVar(&f.zone, "zone", "", "assign the account only to agents in this zone")
+	flags.StringSliceVar(&f.namespaces, "namespaces", nil, "restrict the account to these namespaces")
+	flags.StringSliceVar(&f.read, "read", nil, "allow only these roles to view the account (permissions.READ)")
+	flags.StringSliceVar(&f.write, "write", nil, "allow only these roles to deploy to the account (permissions.WRITE)")
+	flags.StringToStringVar(&f.labels, "labels", nil, "labels for the account, such as env=prod,region=eu")
+	flags.BoolVar(&f.inactive, "inactive", false, "store the account without assigning it to an agent")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "show what would happen without changing anything")
+	flags.DurationVar(&f.wait, "wait", 30*time.Second, "how long to wait for an agent to serve the account")
 	return add
 }
 
 func (f *adding) check(args []string) error {
 	switch {
 	case f.file != "" && (len(args) > 0 || f.kubeconfig != ""):
-		return usage("--file: names the accounts itself; leave out ACCOUNT and --kubeconfig")
+		return usage("--file cannot be combined with ACCOUNT or --kubeconfig")
 	case f.file == "" && (len(args) == 0 || f.kubeconfig == ""):
-		return usage("name an account and its --kubeconfig, or --file")
+		return usage("specify either ACCOUNT and --kubeconfig, or --file")
 	}
 	return checkWait(f.wait)
 }
@@ -112,7 +156,7 @@ func (f *adding) definitions(ctx context.Context, client adminv1connect.AdminSer
 	}
 	for _, a := range known.Msg.GetAccounts() {
 		if err := json.Unmarshal([]byte(a.GetDefinition()), &d); err != nil {
-			return nil, fmt.Errorf("account %q: its present definition: %w", args[0], err)
+			return nil, fmt.Errorf("account %q: parse the current definition: %w", args[0], err)
 		}
 	}
 	context, _ := d["context"].(string)
@@ -149,7 +193,7 @@ const longestWait = 2 * time.Minute
 
 func checkWait(d time.Duration) error {
 	if d < 0 || d > longestWait {
-		return usage("--wait: %s is not between 0 and %s", d, longestWait)
+		return usage("--wait must be between 0 and %s, got %s", longestWait, d)
 	}
 	return nil
 }
@@ -159,31 +203,37 @@ func waitMs(d time.Duration) uint32 { return uint32(d.Milliseconds()) }
 func dynamicListCommand(o *options) *cobra.Command {
 	var m adminv1.ListDynamicAccountsRequest
 	list := &cobra.Command{
-		Use: "dynamic [PATTERN…]", Short: "The accounts that were given to agents at run time, with their states",
+		Use:   "dynamic [PATTERN...]",
+		Short: "List dynamic accounts and their assignment to agents",
+		Long: `List dynamic accounts and their assignment to agents. Dynamic accounts are stored by the bridge
+instead of being declared in an agent configuration.`,
+		Example: `  fairlead account dynamic
+  fairlead account dynamic 'shop-*' --state FAILED`,
 		RunE: func(c *cobra.Command, args []string) error {
 			m.Names = args
 			answer, err := ask(o, c, api.ListDynamicAccounts, &m)
 			if err != nil {
 				return err
 			}
-			return o.print(c.OutOrStdout(), answer, func(w io.Writer) {
+			names := namesOf(answer.GetAccounts(), (*adminv1.DynamicAccount).GetName)
+			return o.printList(c.OutOrStdout(), answer, names, func(w io.Writer) {
 				printDynamic(w, answer.GetAccounts(), time.Now())
 				printFound(w, answer.GetFound(), answer.GetAccounts(), time.Now())
 			})
 		},
 	}
-	list.Flags().StringVar(&m.State, "state", "", "only those in a state, for instance FAILED")
-	list.Flags().StringVar(&m.Zone, "zone", "", "only those of a zone")
-	list.Flags().StringToStringVar(&m.Labels, "labels", nil, "only those with these labels, NAME=VALUE,…")
-	return list
+	list.Flags().StringVar(&m.State, "state", "", "list only accounts in this state, such as FAILED")
+	list.Flags().StringVar(&m.Zone, "zone", "", "list only accounts in this zone")
+	list.Flags().StringToStringVar(&m.Labels, "labels", nil, "list only accounts with these labels, such as env=prod")
+	return withNameOutput(list)
 }
 
 func printDynamic(w io.Writer, accounts []*adminv1.DynamicAccount, now time.Time) {
 	if len(accounts) == 0 {
-		fmt.Fprintln(w, "There is no such account; \"fairlead account add\" makes one.")
+		fmt.Fprintln(w, `No dynamic accounts found. Run "fairlead account add" to add one.`)
 		return
 	}
-	row(w, "ACCOUNT", "STATE", "FOR", "AT", "AGENT", "FROM", "REASON")
+	row(w, "ACCOUNT", "STATE", "AGE", "ASSIGNMENT", "AGENT", "SOURCE", "REASON")
 	for _, a := range accounts {
 		row(w, a.GetName(), a.GetState(), strings.TrimSuffix(ago(a.GetSince(), now), " ago"), a.GetPlace(),
 			a.GetAgent(), a.GetSource(), a.GetReason())
@@ -194,58 +244,66 @@ func printDynamic(w io.Writer, accounts []*adminv1.DynamicAccount, now time.Time
 func printFound(w io.Writer, looks []*adminv1.FoundAccounts, accounts []*adminv1.DynamicAccount, now time.Time) {
 	for _, f := range looks {
 		if f.GetProblem() != "" {
-			fmt.Fprintf(w, "\nAccounts that are %s in Clouddriver could not be looked for (%s, bridge %s): %s\n",
+			fmt.Fprintf(w, "\nThe scan of Clouddriver's %s accounts failed (%s, bridge %s): %s\n",
 				f.GetSource(), ago(f.GetAt(), now), f.GetBridge(), f.GetProblem())
 			continue
 		}
-		fmt.Fprintf(w, "\n%d accounts are %s in Clouddriver, %d of them are looked for, %d wait for the next look (%s, bridge %s).\n", f.GetSeen(), f.GetSource(), f.GetMatching(), f.GetWaiting(), ago(f.GetAt(), now), f.GetBridge())
+		fmt.Fprintf(w, "\nScan of Clouddriver's %s accounts: %d found, %d matching, %d waiting for the next scan (%s, bridge %s).\n",
+			f.GetSource(), f.GetSeen(), f.GetMatching(), f.GetWaiting(), ago(f.GetAt(), now), f.GetBridge())
 		for _, name := range slices.Sorted(maps.Keys(f.GetRefused())) {
-			what := "left to Clouddriver"
+			what := "not adopted"
 			if slices.ContainsFunc(accounts, func(a *adminv1.DynamicAccount) bool { return a.GetName() == name }) {
-				what = "change not taken"
+				what = "update rejected"
 			}
 			row(w, what, name, f.GetRefused()[name])
 		}
 	}
 }
 
-func wishCommand(o *options, change, short, danger string) *cobra.Command {
+// wishCommand completes c, which has the help text, as the command that requests a change to dynamic accounts.
+func wishCommand(o *options, change string, c *cobra.Command) *cobra.Command {
 	m := adminv1.ChangeDynamicAccountsRequest{Change: change}
 	var yes bool
 	var wait time.Duration
-	c := &cobra.Command{
-		Use: change + " ACCOUNT|PATTERN…", Short: short, Args: arguments(1, manyArguments),
-		RunE: func(c *cobra.Command, args []string) error {
-			if danger != "" && !yes && !m.DryRun {
-				return fmt.Errorf("%s: %s; say --yes to do it", strings.Join(args, ", "), danger)
-			}
-			if err := checkWait(wait); err != nil {
-				return err
-			}
-			m.Names, m.WaitMs = args, waitMs(wait)
-			answer, err := ask(o, c, api.ChangeDynamicAccounts, &m)
-			if err != nil {
-				return err
-			}
-			return results(o, c, answer.GetResults(), wait > 0 && !m.DryRun)
-		},
+	c.Use, c.Args = change+" ACCOUNT...", arguments(1, manyArguments)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if change == "delete" && !yes && !m.DryRun {
+			return fmt.Errorf("deleting %s also deletes the stored definition and cached resources; add --yes to confirm",
+				strings.Join(args, ", "))
+		}
+		if err := checkWait(wait); err != nil {
+			return err
+		}
+		m.Names, m.WaitMs = args, waitMs(wait)
+		answer, err := ask(o, c, api.ChangeDynamicAccounts, &m)
+		if err != nil {
+			return err
+		}
+		err = results(o, c, answer.GetResults(), wait > 0 && !m.DryRun)
+		if err != nil && change == "delete" && slices.ContainsFunc(answer.GetResults(), isUnknownAccount) {
+			return &failure{o.codeOf(err), err.Error() +
+				`; to remove an account that is not dynamic, run "fairlead account remove ACCOUNT --yes"`}
+		}
+		return err
 	}
 	if change != "seal" && change != "unseal" { // they are done when the call returns
-		c.Flags().BoolVar(&m.DryRun, "dry-run", false, "say what would happen, and do nothing")
-		c.Flags().DurationVar(&wait, "wait", 30*time.Second, "how long to wait until it is done")
+		c.Flags().BoolVar(&m.DryRun, "dry-run", false, "show what would happen without changing anything")
+		c.Flags().DurationVar(&wait, "wait", 30*time.Second, "how long to wait for the change to complete")
 	}
 	if change == "seal" {
 		c.Flags().BoolVar(&m.History, "history", false,
-			"in earlier revisions, which Clouddriver keeps, as well; what they had is lost")
+			"also replace the kubeconfig in Clouddriver's earlier revisions of the account; this cannot be undone")
 	}
 	if change == "activate" {
-		c.Flags().StringVar(&m.Zone, "zone", "", "the zone whose agents may have them from now on")
+		c.Flags().StringVar(&m.Zone, "zone", "", "assign the accounts only to agents in this zone from now on")
 	}
-	if danger != "" {
-		c.Flags().BoolVar(&yes, "yes", false, "do it")
+	if change == "delete" {
+		c.Flags().BoolVar(&yes, "yes", false, "confirm the deletion")
 	}
 	return c
 }
+
+func isUnknownAccount(r *adminv1.DynamicResult) bool { return r.GetCode() == "unknown" }
 
 // onTheWay are states in which nothing that was asked for is in force.
 var onTheWay = []string{"ORPHANED", "TO_MIGRATE", "ACTIVATING", "TO_DEACTIVATE", "DEACTIVATING", "DELETING"}
@@ -254,11 +312,11 @@ var onTheWay = []string{"ORPHANED", "TO_MIGRATE", "ACTIVATING", "TO_DEACTIVATE",
 func results(o *options, c *cobra.Command, list []*adminv1.DynamicResult, waited bool) error {
 	bad := 0
 	err := o.print(c.OutOrStdout(), &adminv1.PutDynamicAccountsResponse{Results: list}, func(w io.Writer) {
-		row(w, "ACCOUNT", "RESULT", "STATE", "AT", "REASON")
+		row(w, "ACCOUNT", "RESULT", "STATE", "ASSIGNMENT", "REASON")
 		for _, r := range list {
 			state, reason := r.GetAccount().GetState(), r.GetReason()
 			if r.GetAccount() == nil && r.GetReason() == "" {
-				state = "gone"
+				state = "deleted"
 			}
 			if reason == "" {
 				reason = r.GetAccount().GetReason()
@@ -274,7 +332,7 @@ func results(o *options, c *cobra.Command, list []*adminv1.DynamicResult, waited
 			slices.Contains(onTheWay, state) || state == "ACTIVE" && r.GetAccount().GetReason() != "" {
 			bad++
 		}
-		if r.GetCode() == "unknown" {
+		if isUnknownAccount(r) {
 			unknown++
 		}
 	}
@@ -282,7 +340,7 @@ func results(o *options, c *cobra.Command, list []*adminv1.DynamicResult, waited
 		return &failure{exitNotFound, "no such dynamic account"}
 	}
 	if err == nil && bad > 0 {
-		err = fmt.Errorf("%d of %d accounts are not as they should be", bad, len(list))
+		err = fmt.Errorf("%d of %s did not reach the requested state", bad, quantity(len(list), "account"))
 	}
 	return err
 }

@@ -78,16 +78,20 @@ func (o *options) explain(err error) error {
 	switch code := refused.Code(); {
 	case code == connect.CodeUnauthenticated:
 		return &failure{exitDenied,
-			fmt.Sprintf("the bridge at %s does not know the token of %s: use the file of that bridge's admin.tokenFile, or a token of \"fairlead token create --role ROLE\" that has not ended", o.bridge, o.tokenFile)}
+			fmt.Sprintf("the bridge at %s rejected the token in %s; use the bridge's admin token (admin.tokenFile) "+
+				`or a valid user token from "fairlead token create --role ROLE"`, o.bridge, o.tokenFile)}
 	case code == connect.CodePermissionDenied:
 		return &failure{exitDenied, refused.Message()}
 	case code == connect.CodeUnimplemented || code == connect.CodeUnknown &&
 		strings.Contains(refused.Message(), "content-type"):
 		return &failure{exitUnreachable,
-			fmt.Sprintf("what answers at %s is not a bridge's admin API, or an older one (%s): --bridge names its admin.address, by default port 8082", o.bridge, refused.Message())}
+			fmt.Sprintf("the server at %s is not a bridge's admin API, or the bridge is too old for this command (%s); "+
+				"set --bridge to the bridge's admin.address (port 8082 by default)", o.bridge, refused.Message())}
 	case !connect.IsWireError(err) && code == connect.CodeUnavailable:
 		return &failure{exitUnreachable,
-			fmt.Sprintf("no bridge answers at %s (%s): is it running, and is that its admin.address? In Kubernetes: kubectl port-forward POD 8082", o.bridge, refused.Message())}
+			fmt.Sprintf("cannot connect to the bridge at %s (%s); check that the bridge is running and that --bridge "+
+				`is its admin.address. In Kubernetes, run "kubectl port-forward POD 8082" first`,
+				o.bridge, refused.Message())}
 	case code == connect.CodeCanceled:
 		return &failure{exitInterrupted, "interrupted"}
 	case code == connect.CodeUnavailable:

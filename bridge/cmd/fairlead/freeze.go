@@ -3,12 +3,17 @@ package main
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/shell"
+	"github.com/fairlead/fairlead/internal/ages"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -19,18 +24,23 @@ func freezeCommand(o *options) *cobra.Command {
 	request := &adminv1.FreezeAccountsRequest{}
 	var end, span string
 	freeze := &cobra.Command{
-		Use:   "freeze ACCOUNTS…",
-		Short: "Refuse changes of accounts until a time; reads go on",
-		Long: "Refuses what Clouddriver and \"fairlead kubectl\" would change in accounts, at all bridges within seconds. Reads, caching and what is under way go on.\n" +
-			"The stage that meets a freeze fails with the reason, who froze the account and until when. A freeze ends by itself. ACCOUNTS is a name or a pattern\n" +
-			"(\"prod-*\"); one that is frozen already gets the new time and reason.",
-		Example: "  fairlead freeze 'prod-*' --until 18:00 --reason \"database migration\"\n" +
-			"  fairlead freeze prod-eu prod-us --for 2h --reason \"incident 4711\"",
-		Args:              arguments(1, manyArguments),
-		ValidArgsFunction: o.accounts,
+		Use:   "freeze ACCOUNT...",
+		Short: "Block changes to accounts for a period of time",
+		Long: `Block changes to accounts from Spinnaker and "fairlead kubectl". The freeze takes effect on all
+bridges within seconds and expires automatically. Reads, caching and operations that are already
+running continue.
+
+A pipeline stage that tries to change a frozen account fails. Its error shows the reason, who froze
+the account and when the freeze ends.
+
+ACCOUNT is a name or a pattern, in which * matches any characters. Freezing the same name or pattern
+again replaces its end time and reason.`,
+		Example: `  fairlead freeze 'prod-*' --until 18:00 --reason "database migration"
+  fairlead freeze prod-eu prod-us --for 2d --reason "incident 4711"`,
+		Args: arguments(1, manyArguments),
 		RunE: func(c *cobra.Command, args []string) error {
 			if strings.TrimSpace(request.GetReason()) == "" {
-				return usage("--reason: is missing; say why, for those whose changes are refused: --reason \"database migration\"")
+				return usage("--reason is required; it is shown to users whose changes are blocked")
 			}
 			ends, err := freezeEnd(end, span, time.Now())
 			if err != nil {
@@ -40,55 +50,96 @@ func freezeCommand(o *options) *cobra.Command {
 			if _, err := ask(o, c, api.FreezeAccounts, request); err != nil {
 				return err
 			}
-			return o.listFreezes(c)
+			freezes, err := o.listFreezes(c)
+			o.warnUnmatched(c, freezes, args)
+			return err
 		},
 	}
 	flags := freeze.Flags()
 	flags.StringVar(&end, "until", "",
-		"when it ends, by this machine's clock: 18:00 (the next one), \"2026-12-24 18:00\" or 2026-12-24T18:00:00+01:00")
-	flags.StringVar(&span, "for", "", "or how long it lasts: 90m, 2h")
-	flags.StringVar(&request.Reason, "reason", "", "why, for those whose changes are refused")
+		"end time in the local time zone, such as 18:00 (the next occurrence), \"2026-12-24 18:00\" or 2026-12-24T18:00:00+01:00")
+	flags.StringVar(&span, "for", "", "duration of the freeze, such as 90m, 2h or 3d")
+	flags.StringVar(&request.Reason, "reason", "", "reason shown to users whose changes are blocked (required)")
 	freeze.MarkFlagsMutuallyExclusive("until", "for")
-	freeze.AddCommand(&cobra.Command{
+	freeze.AddCommand(withNameOutput(&cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "What is frozen, until when, by whom and why",
-		Args:    arguments(0, 0),
-		RunE:    func(c *cobra.Command, _ []string) error { return o.listFreezes(c) },
-	})
+		Short:   "List active freezes",
+		Example: `  fairlead freeze list
+  fairlead freeze list -o name`,
+		Args: arguments(0, 0),
+		RunE: func(c *cobra.Command, _ []string) error {
+			_, err := o.listFreezes(c)
+			return err
+		},
+	}))
 	return freeze
+}
+
+// warnUnmatched warns about each new freeze that matches no account or group, which is usually a typo.
+func (o *options) warnUnmatched(c *cobra.Command, freezes []*adminv1.Freeze, patterns []string) {
+	groups := sync.OnceValue(func() []*adminv1.Group { return o.findGroups(c.Context()) })
+	for _, f := range freezes {
+		if f.GetAccounts() > 0 || !slices.Contains(patterns, f.GetPattern()) {
+			continue
+		}
+		matches := func(g *adminv1.Group) bool { return identity.Matches(f.GetPattern(), g.GetName()) }
+		if !slices.ContainsFunc(groups(), matches) {
+			warnf(c, `%q matches no account; the freeze applies to matching accounts that are added later. `+
+				`To undo, run "fairlead unfreeze %s"`, f.GetPattern(), shell.Word(f.GetPattern()))
+		}
+	}
 }
 
 func unfreezeCommand(o *options) *cobra.Command {
 	return &cobra.Command{
-		Use:   "unfreeze ACCOUNTS…",
-		Short: "End a freeze before its time",
-		Long:  "Ends freezes before their time, at all bridges within seconds. ACCOUNTS is what was frozen: \"prod-*\" ends with \"prod-*\", not with \"prod-eu\".",
-		Args:  arguments(1, manyArguments),
+		Use:   "unfreeze PATTERN...",
+		Short: "Lift a freeze before it expires",
+		Long: `Lift freezes before they expire. This takes effect on all bridges within seconds.
+
+Specify the exact name or pattern that was frozen, as shown by "fairlead freeze list". For example,
+unfreezing prod-eu does not lift a freeze on 'prod-*'.`,
+		Example: `  fairlead unfreeze 'prod-*'
+  fairlead unfreeze prod-eu prod-us`,
+		Args: arguments(1, manyArguments),
 		RunE: func(c *cobra.Command, args []string) error {
 			if _, err := ask(o, c, api.UnfreezeAccounts, &adminv1.UnfreezeAccountsRequest{Patterns: args}); err != nil {
 				return err
 			}
-			return o.listFreezes(c)
+			for _, pattern := range args {
+				fmt.Fprintf(o.notes(c), "Lifted the freeze on %q.\n", pattern)
+			}
+			remaining, err := ask(o, c, api.ListFreezes, &adminv1.ListFreezesRequest{})
+			if err != nil {
+				return err
+			}
+			return o.print(c.OutOrStdout(), remaining, func(w io.Writer) {
+				if len(remaining.GetFreezes()) > 0 {
+					fmt.Fprintln(w, "\nRemaining freezes:")
+					printFreezes(w, remaining.GetFreezes(), time.Now())
+				}
+			})
 		},
 	}
 }
 
-func (o *options) listFreezes(c *cobra.Command) error {
+// listFreezes prints and returns the active freezes.
+func (o *options) listFreezes(c *cobra.Command) ([]*adminv1.Freeze, error) {
 	answer, err := ask(o, c, api.ListFreezes, &adminv1.ListFreezesRequest{})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return o.print(c.OutOrStdout(), answer,
-		func(w io.Writer) { printFreezes(w, answer.GetFreezes(), time.Now()) })
+	freezes := answer.GetFreezes()
+	return freezes, o.printList(c.OutOrStdout(), answer, namesOf(freezes, (*adminv1.Freeze).GetPattern),
+		func(w io.Writer) { printFreezes(w, freezes, time.Now()) })
 }
 
 func printFreezes(w io.Writer, list []*adminv1.Freeze, now time.Time) {
 	if len(list) == 0 {
-		fmt.Fprintln(w, "Nothing is frozen.")
+		fmt.Fprintln(w, "No active freezes.")
 		return
 	}
-	row(w, "FROZEN", "ACCOUNTS", "UNTIL", "ENDS", "BY", "REASON")
+	row(w, "PATTERN", "ACCOUNTS", "END TIME", "EXPIRES", "USER", "REASON")
 	for _, f := range list {
 		row(w, f.GetPattern(), fmt.Sprint(f.GetAccounts()), f.GetUntil().AsTime().Local().Format(minutes),
 			until(f.GetUntil(), now), f.GetActor(), f.GetReason())
@@ -98,14 +149,14 @@ func printFreezes(w io.Writer, list []*adminv1.Freeze, now time.Time) {
 // freezeEnd reads when a freeze ends: --until or --for.
 func freezeEnd(end, span string, now time.Time) (time.Time, error) {
 	if span != "" {
-		d, err := time.ParseDuration(span)
+		d, err := ages.Parse(span)
 		if err != nil || d <= 0 {
-			return time.Time{}, usage("--for: %q is no length of time; write 90m, 2h or 72h", span)
+			return time.Time{}, usage("--for: invalid duration %q; use a positive value such as 90m, 2h or 3d", span)
 		}
 		return now.Add(d), nil
 	}
 	if end == "" {
-		return time.Time{}, usage("--until: is missing; say when the freeze ends: --until 18:00, or --for 2h")
+		return time.Time{}, usage("--until or --for is required, such as --until 18:00 or --for 2h")
 	}
 	if t, err := time.Parse("15:04", end); err == nil {
 		next := time.Date(now.Year(), now.Month(), now.Day(), t.Hour(), t.Minute(), 0, 0, now.Location())
@@ -117,11 +168,11 @@ func freezeEnd(end, span string, now time.Time) (time.Time, error) {
 	for _, layout := range []string{"2006-01-02 15:04", "2006-01-02T15:04", time.RFC3339} {
 		if t, err := time.ParseInLocation(layout, end, now.Location()); err == nil {
 			if !t.After(now) {
-				return time.Time{}, usage("--until: %q is over; it is %s now", end, now.Format(minutes))
+				return time.Time{}, usage("--until: %q is in the past; the current time is %s", end, now.Format(minutes))
 			}
 			return t, nil
 		}
 	}
 	return time.Time{}, usage(
-		"--until: %q is no time; write 18:00, \"2026-12-24 18:00\" or 2026-12-24T18:00:00+01:00", end)
+		"--until: invalid time %q; use a format such as 18:00, \"2026-12-24 18:00\" or 2026-12-24T18:00:00+01:00", end)
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -14,49 +15,70 @@ import (
 )
 
 func groupCommand(o *options) *cobra.Command {
-	group := &cobra.Command{Use: "group", Short: "Accounts that stand for many clusters",
-		Long: "Groups are in the bridges' configuration (accounts.groups), or made with \"fairlead group set\"; docs/groups.md explains them."}
-	group.AddCommand(&cobra.Command{
+	group := &cobra.Command{
+		Use:   "group",
+		Short: "Manage groups of clusters and their rollouts",
+		Long: `Manage groups of clusters and their rollouts.
+
+A group is a Spinnaker account that deploys to many clusters in waves. Define groups in the bridge
+configuration (accounts.groups) or with "fairlead group set". See docs/groups.md.`,
+	}
+	release := groupResetCommand(o)
+	release.Use, release.Hidden = "release", true // the released name of "reset"
+	group.AddCommand(groupListCommand(o), groupSetCommand(o), groupDeleteCommand(o), groupSyncCommand(o),
+		groupShowCommand(o), groupStatusCommand(o), groupAbortCommand(o), groupResetCommand(o), release)
+	return group
+}
+
+func groupListCommand(o *options) *cobra.Command {
+	return withNameOutput(&cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "All groups, and the waves in which their accounts get a change",
-		Args:    arguments(0, 0),
+		Short:   "List groups and their waves",
+		Example: `  fairlead group list
+  fairlead group list -o name`,
+		Args: arguments(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
 			answer, err := ask(o, c, api.ListGroups, &adminv1.ListGroupsRequest{})
 			if err != nil {
 				return err
 			}
-			return o.print(c.OutOrStdout(), answer,
-				func(w io.Writer) {
-					printGroups(w, answer.GetGroups())
-					if why := answer.GetStopped(); why != "" {
-						fmt.Fprintln(w, "\nAll "+why+".")
-					}
-				})
+			names := namesOf(answer.GetGroups(), (*adminv1.Group).GetName)
+			return o.printList(c.OutOrStdout(), answer, names, func(w io.Writer) {
+				printGroups(w, answer.GetGroups())
+				if why := answer.GetStopped(); why != "" {
+					fmt.Fprintln(w, "\nWarning: "+why+".")
+				}
+			})
 		},
 	})
-	group.AddCommand(&cobra.Command{
-		Use:   "release",
-		Short: "Let groups go on that were stopped because changes failed in too many accounts",
-		Long: "Groups change nothing while changes fail in too many accounts (accounts.groupBrake). After this command, what failed until now counts no more: for a\n" +
-			"deploy that mends the fault, or takes the faulty one back.",
-		Args: arguments(0, 0),
+}
+
+func groupResetCommand(o *options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "reset",
+		Short: "Reset the circuit breaker that stops all groups",
+		Long: `Reset the circuit breaker, which stops all groups when changes fail in too many accounts
+(accounts.groupBrake). Earlier failures no longer count, so you can deploy a fix or roll back.`,
+		Example: `  fairlead group reset`,
+		Args:    arguments(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
-			client, err := o.client()
-			if err != nil {
+			if _, err := ask(o, c, api.ReleaseGroups, &adminv1.ReleaseGroupsRequest{}); err != nil {
 				return err
 			}
-			request := connect.NewRequest(&adminv1.ReleaseGroupsRequest{})
-			if _, err := client.ReleaseGroups(c.Context(), request); err != nil {
-				return err
-			}
-			fmt.Fprintln(c.OutOrStdout(), "Groups go on.")
+			fmt.Fprintln(c.OutOrStdout(), "Reset the circuit breaker. Groups accept changes again.")
 			return nil
 		},
-	})
-	group.AddCommand(groupSetCommand(o), groupDeleteCommand(o), groupSyncCommand(o), groupShowCommand(o),
-		groupStatusCommand(o), groupAbortCommand(o))
-	return group
+	}
+}
+
+// findGroups returns the groups for a hint or warning. It returns none if the bridge does not respond promptly.
+func (o *options) findGroups(ctx context.Context) []*adminv1.Group {
+	response, err := lookUp(ctx, o, api.ListGroups, &adminv1.ListGroupsRequest{})
+	if err != nil {
+		return nil
+	}
+	return response.GetGroups()
 }
 
 // groupDefinition is a group as accounts.groups has it.
@@ -76,14 +98,24 @@ type groupDefinition struct {
 func groupSetCommand(o *options) *cobra.Command {
 	var d groupDefinition
 	set := &cobra.Command{
-		Use:   "set GROUP --accounts PATTERN,…",
-		Short: "Make a group, or change one that was made so",
-		Long: "Makes a group at all bridges within seconds, or gives one other members and waves. What is not given is as by default (docs/groups.md). Groups of the\n" +
-			"bridges' configuration are changed there.",
-		Example: "  fairlead group set eu-shops --accounts 'shop-eu-*' --labels env=prod --waves 1,10%",
-		Args:    arguments(1, 1),
+		Use:   "set GROUP --accounts PATTERN,...",
+		Short: "Create or replace a group",
+		Long: `Create a group, or replace the definition of an existing group. The change reaches all bridges
+within seconds. Settings that you omit revert to their defaults (see docs/groups.md).
+
+To change a group that is defined in the bridge configuration, edit that configuration instead.`,
+		Example: `  fairlead group set eu-shops --accounts 'shop-eu-*' --labels env=prod --waves 1,10%
+  fairlead group set edge --accounts 'edge-*' --skip-disconnected --readiness-timeout 10m`,
+		Args: arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
 			d.Name = args[0]
+			var err error
+			if d.Settle, err = expandDays("readiness-timeout", d.Settle); err != nil {
+				return err
+			}
+			if d.AwaitAbsent, err = expandDays("wait-for-disconnected", d.AwaitAbsent); err != nil {
+				return err
+			}
 			definition, err := json.Marshal(d)
 			if err != nil {
 				return err
@@ -96,20 +128,26 @@ func groupSetCommand(o *options) *cobra.Command {
 			if _, err := client.SetGroup(c.Context(), request); err != nil {
 				return err
 			}
-			fmt.Fprintf(c.OutOrStdout(), "Group %s is set.\n", d.Name)
+			fmt.Fprintf(c.OutOrStdout(), "Saved group %s.\n", d.Name)
 			return nil
 		},
 	}
 	flags := set.Flags()
-	flags.StringSliceVar(&d.Accounts, "accounts", nil, "patterns of the members' names")
-	flags.StringSliceVar(&d.Except, "except", nil, "patterns of names that are no members")
-	flags.StringSliceVar(&d.Zones, "zones", nil, "patterns of the zones of members' agents")
-	flags.StringToStringVar(&d.Labels, "labels", nil, "labels that members have, NAME=PATTERN,…")
-	flags.StringSliceVar(&d.Waves, "waves", nil, "how many have a change after each wave: 1,10%")
-	flags.Uint32Var(&d.MaximumFailures, "maximum-failures", 0, "how many may fail without stopping the next wave")
-	flags.BoolVar(&d.SkipAbsent, "skip-absent", false, "leave out clusters whose agent is away")
-	flags.StringVar(&d.AwaitAbsent, "await-absent", "", "how long to wait for them first: 5m")
-	flags.StringVar(&d.Settle, "settle", "", "how long the workloads of a wave may take to be ready: 3m")
+	flags.StringSliceVar(&d.Accounts, "accounts", nil, "include accounts whose names match these patterns")
+	flags.StringSliceVar(&d.Except, "except", nil, "exclude accounts whose names match these patterns")
+	flags.StringSliceVar(&d.Zones, "zones", nil, "include only accounts whose agent's zone matches these patterns")
+	flags.StringToStringVar(&d.Labels, "labels", nil, "include only accounts with these labels, such as env=prod,region=eu-*")
+	flags.StringSliceVar(&d.Waves, "waves", nil,
+		"total number or percentage of clusters updated after each wave (default 1,10%)")
+	flags.Uint32Var(&d.MaximumFailures, "max-failures", 0, "number of clusters that may fail without stopping the rollout")
+	flags.BoolVar(&d.SkipAbsent, "skip-disconnected", false, "skip clusters whose agent is disconnected")
+	flags.StringVar(&d.AwaitAbsent, "wait-for-disconnected", "", "how long to wait for disconnected agents, such as 5m")
+	flags.StringVar(&d.Settle, "readiness-timeout", "",
+		"how long a cluster may take to become healthy (default 3m, and 30m for the last wave)")
+	addFlagAlias(set, "maximum-failures", "max-failures")
+	addFlagAlias(set, "skip-absent", "skip-disconnected")
+	addFlagAlias(set, "await-absent", "wait-for-disconnected")
+	addFlagAlias(set, "settle", "readiness-timeout")
 	return set
 }
 
@@ -117,7 +155,8 @@ func groupDeleteCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:     "delete GROUP",
 		Aliases: []string{"rm"},
-		Short:   "Take a group out of Clouddriver; its accounts stay",
+		Short:   "Delete a group but keep its member accounts",
+		Example: `  fairlead group delete eu-shops`,
 		Args:    arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
 			client, err := o.client()
@@ -128,7 +167,7 @@ func groupDeleteCommand(o *options) *cobra.Command {
 			if _, err := client.DeleteGroup(c.Context(), request); err != nil {
 				return err
 			}
-			fmt.Fprintf(c.OutOrStdout(), "Group %s is deleted. Its accounts stay.\n", args[0])
+			fmt.Fprintf(c.OutOrStdout(), "Deleted group %s. Its member accounts were not changed.\n", args[0])
 			return nil
 		},
 	}
@@ -136,10 +175,10 @@ func groupDeleteCommand(o *options) *cobra.Command {
 
 func printGroups(w io.Writer, list []*adminv1.Group) {
 	if len(list) == 0 {
-		fmt.Fprintln(w, "There are no groups; \"fairlead group set\" makes one (docs/groups.md).")
+		fmt.Fprintln(w, `No groups found. Run "fairlead group set" to create one (see docs/groups.md).`)
 		return
 	}
-	row(w, "GROUP", "ACCOUNTS", "WAVES", "MADE BY", "PROBLEM")
+	row(w, "GROUP", "ACCOUNTS", "WAVES", "SOURCE", "PROBLEM")
 	for _, g := range list {
 		accounts, waves := 0, make([]string, len(g.GetWaves()))
 		for i, wave := range g.GetWaves() {

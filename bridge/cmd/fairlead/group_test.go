@@ -3,6 +3,7 @@ package main
 import (
 	"strings"
 	"testing"
+	"time"
 
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -50,5 +51,46 @@ func TestASyncSaysWhatAccountsLackedAndWhatTheyStillLack(t *testing.T) {
 				t.Errorf("%q is not in\n%s", want, &out)
 			}
 		}
+	}
+}
+
+func TestGroupSet_AcceptsNewAndReleasedNames(t *testing.T) {
+	f := newGroupFixture(t)
+	f.connect("shop-1")
+	for name, flags := range map[string]string{
+		"new": "--readiness-timeout 1d --max-failures 2 --skip-disconnected --wait-for-disconnected 5m",
+		"old": "--settle 1d --maximum-failures 2 --skip-absent --await-absent 5m",
+	} {
+		expectOutput(t, "group set "+name+" --accounts shop-* "+flags, 0, "Saved group "+name)
+		f.await("group list -o name", name+"\n")
+		out, _ := typed(t, "group show "+name+" -o json")
+		for _, want := range []string{`settle\":\"24h`, `maximumFailures\":2`, `skipAbsent\":true`, `awaitAbsent\":\"5m`} {
+			if !strings.Contains(out, want) {
+				t.Errorf("%s: the definition lacks %s:\n%s", flags, want, out)
+			}
+		}
+		expectOutput(t, "group delete "+name, 0, "Deleted group "+name)
+	}
+	expectOutput(t, "group set g --accounts a --readiness-timeout 1day", exitUsage, `invalid duration "1day"`)
+	expectOutput(t, "group reset", 0, "Reset the circuit breaker")
+	expectOutput(t, "group release", 0, "Reset the circuit breaker")
+}
+
+func TestGroupName_IsRecognizedWhereAnAccountIsExpected(t *testing.T) {
+	newGroupFixture(t).connect("shop-1")
+	expectOutput(t, "account show shops", exitNotFound, `"shops" is a group, not an account`)
+	expectOutput(t, "kubectl empty -- get pods", exitFailed, `group "empty" is unavailable`)
+	if out := expectOutput(t, "freeze shops --for 1h --reason test", 0); strings.Contains(out, "warning") {
+		t.Error("freezing a group prints a warning")
+	}
+
+	var stdout, stderr strings.Builder
+	c := newCommand(&options{patience: time.Hour, terminal: func(w any) bool { return w == any(&stderr) }})
+	c.SetOut(&stdout)
+	c.SetErr(&stderr)
+	c.SetArgs(strings.Fields("kubectl shops -- get pod missing"))
+	_ = c.ExecuteContext(t.Context()) // The pod does not exist.
+	if text := stderr.String(); !strings.Contains(text, `"shops" is a group`) || strings.Contains(text, "-o json") {
+		t.Errorf("got %q, want a note about the group and no complaint about -o json", text)
 	}
 }

@@ -25,11 +25,10 @@ and the pipeline stage fails. It is not an error if no rollout is running.
 ` + rollbackHelp,
 		Example: `  fairlead group abort eu-shops
   fairlead group abort eu-shops --rollout ID`,
-		Args:              arguments(1, 1),
-		ValidArgsFunction: o.completeGroups,
-		RunE:              func(c *cobra.Command, args []string) error { return o.abortRollouts(c, args[0], id) },
+		Args: arguments(1, 1),
+		RunE: func(c *cobra.Command, args []string) error { return o.abortRollouts(c, args[0], id) },
 	}
-	o.addRolloutFlag(abort, &id, "stop only the rollout with this ID")
+	abort.Flags().StringVar(&id, "rollout", "", "stop only the rollout with this ID")
 	return abort
 }
 

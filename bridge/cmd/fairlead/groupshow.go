@@ -1,14 +1,12 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -33,11 +31,10 @@ per member.`,
 		Example: `  fairlead group show eu-shops
   fairlead group show eu-shops -o wide
   fairlead group show eu-shops --rollout ID -o json`,
-		Args:              arguments(1, 1),
-		ValidArgsFunction: o.completeGroups,
-		RunE:              func(c *cobra.Command, args []string) error { return o.showGroup(c, args[0], id) },
+		Args: arguments(1, 1),
+		RunE: func(c *cobra.Command, args []string) error { return o.showGroup(c, args[0], id) },
 	}
-	o.addRolloutFlag(show, &id, "show only the rollout with this ID")
+	show.Flags().StringVar(&id, "rollout", "", "show only the rollout with this ID")
 	return show
 }
 
@@ -123,7 +120,7 @@ func (o *options) printGroup(w io.Writer, g *adminv1.Group, brake string) {
 		row(w, "PROBLEM", g.GetProblem())
 	}
 	if brake != "" {
-		row(w, "PROBLEM", "all "+brake)
+		row(w, "PROBLEM", brake)
 	}
 }
 
@@ -134,26 +131,4 @@ func printHistory(w io.Writer, rollouts []*adminv1.Rollout, now time.Time) {
 		row(w, r.GetId(), strings.TrimSuffix(ago(r.GetStarted(), now), " ago"), r.GetState(),
 			fmt.Sprintf("%d/%d", changed, total), r.GetUser(), changeOf(r))
 	}
-}
-
-// completeGroups completes the names of all groups, including those that Clouddriver does not have.
-func (o *options) completeGroups(c *cobra.Command, args []string,
-	_ string) (names []cobra.Completion, _ cobra.ShellCompDirective) {
-	if len(args) > 0 {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	client, err := o.client()
-	if err != nil {
-		return nil, cobra.ShellCompDirectiveError
-	}
-	ctx, cancel := context.WithTimeout(c.Context(), completionTimeout)
-	defer cancel()
-	response, err := client.ListGroups(ctx, connect.NewRequest(&adminv1.ListGroupsRequest{}))
-	if err != nil {
-		return nil, cobra.ShellCompDirectiveError
-	}
-	for _, group := range response.Msg.GetGroups() {
-		names = append(names, group.GetName())
-	}
-	return names, cobra.ShellCompDirectiveNoFileComp
 }

@@ -40,14 +40,13 @@ The exit code is 0 only if the rollouts have succeeded. It is 1 if one failed or
 		Example: `  fairlead group status eu-shops
   fairlead group status eu-shops --watch
   fairlead group status eu-shops --watch --rollout ID -o json`,
-		Args:              arguments(1, 1),
-		ValidArgsFunction: o.completeGroups,
+		Args: arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
 			return o.groupStatus(c, args[0], id, watch)
 		},
 	}
 	status.Flags().BoolVarP(&watch, "watch", "w", false, "print progress until the rollout ends")
-	o.addRolloutFlag(status, &id, "show the rollout with this ID")
+	status.Flags().StringVar(&id, "rollout", "", "show the rollout with this ID")
 	return status
 }
 

@@ -28,8 +28,7 @@ Outdated resources are skipped: those that changed after their last deploy, such
 or a stopped rollout, and those that no member runs anymore. Deploy them again to sync them.`,
 		Example: `  fairlead group sync eu-shops --dry-run
   fairlead group sync eu-shops --account shop-eu-18`,
-		Args:              arguments(1, 1),
-		ValidArgsFunction: o.completeGroups,
+		Args: arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
 			request.Group = args[0]
 			o.doing = "syncing group " + args[0]

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/fairlead/fairlead/bridge"
 	"github.com/fairlead/fairlead/bridge/internal/join"
@@ -18,11 +19,19 @@ func agentCommand(o *options) *cobra.Command {
 	var ttl time.Duration
 	command := &cobra.Command{
 		Use:   "join --account ACCOUNT",
-		Short: "Print the commands that install an agent in a cluster, with a token of its own and the bridges' pin",
-		Args:  arguments(0, 0),
-		Long: "Makes an enrolment token for one account and prints what to run in its cluster: with Helm, with kustomize, or with kubectl alone. The commands hold the\n" +
-			"token: they are for the person who runs them, and not for a chat or a ticket.",
+		Short: "Print the commands that install an agent in a cluster",
+		Long: `Create an enrollment token for one account and print the commands that install an agent in the
+account's cluster, using Helm, kustomize or plain kubectl.
+
+The output contains the token. Do not paste it into a chat or a ticket.`,
+		Example: `  fairlead agent join --account prod-eu
+  fairlead agent join --account prod-eu --address bridges.example.com:9091 --rbac view
+  fairlead agent join --account prod-eu --ttl 30d -o json`,
+		Args: arguments(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
+			if a.Account == "" {
+				return usage("--account is required; specify the Spinnaker account name for the cluster, such as --account prod-eu")
+			}
 			if err := a.Check(); err != nil {
 				return flagged(err)
 			}
@@ -34,22 +43,30 @@ func agentCommand(o *options) *cobra.Command {
 				return flagged(err)
 			}
 			if a.Warning != "" {
-				fmt.Fprintln(c.ErrOrStderr(), "warning: "+legible(a.Warning))
+				warnf(c, "%s", a.Warning)
+			}
+			if o.forPrograms() {
+				document, err := joinDocument(a)
+				if err != nil {
+					return err
+				}
+				return o.print(c.OutOrStdout(), document, nil)
 			}
 			return printWays(c.OutOrStdout(), a)
 		},
 	}
 	flags := command.Flags()
-	flags.StringVar(&a.Account, "account", "", "the account that the agent serves: the cluster that it runs in")
+	flags.StringVar(&a.Account, "account", "", "name of the account for the cluster that the agent runs in (required)")
 	flags.StringVar(&a.Address, "address", "",
-		"how the agent reaches the bridges, HOST:PORT; by default agents.advertise of the bridge")
+		"HOST:PORT that the agent connects to (default: the bridge's agents.advertise setting)")
 	flags.BoolVar(&a.Proxied, "proxied", false,
-		"something between the agent and the bridges ends TLS: a proxy, a cloud load balancer (the bridges need agents.proxied)")
-	flags.StringVar(&a.Namespace, "namespace", "fairlead", "namespace for the agent")
-	flags.StringVar(&a.Rights, "rights", "deploy",
-		"what Clouddriver may do in the cluster: view, deploy (workloads and what belongs to them) or admin (everything)")
-	flags.DurationVar(&ttl, "ttl", 0, "how long the agent may come; 0: until its token is revoked")
-	agent := &cobra.Command{Use: "agent", Aliases: []string{"agents"}, Short: "Agents"}
+		"connect through a proxy or load balancer that terminates TLS; requires agents.proxied on the bridges")
+	flags.StringVar(&a.Namespace, "namespace", "fairlead", "namespace to install the agent in")
+	flags.StringVar(&a.Rights, "rbac", "deploy",
+		"the agent's permissions in the cluster: view, deploy (workloads and related resources) or admin (everything)")
+	addFlagAlias(command, "rights", "rbac")
+	flags.DurationVar(&ttl, "ttl", 0, "lifetime of the enrollment token, such as 30d (default: never expires)")
+	agent := &cobra.Command{Use: "agent", Aliases: []string{"agents"}, Short: "Install and list agents"}
 	agent.AddCommand(command, listAgentsCommand(o))
 	return agent
 }
@@ -57,14 +74,30 @@ func agentCommand(o *options) *cobra.Command {
 // flagged names the flag that an error is about.
 func flagged(err error) error {
 	if problem := (*join.Problem)(nil); errors.As(err, &problem) {
-		return usage("--%s: %s", problem.Field, problem.Text)
+		flag := problem.Field
+		if flag == "rights" {
+			flag = "rbac"
+		}
+		return usage("--%s: %s", flag, problem.Text)
 	}
 	return err
 }
 
+// joinDocument returns the result of "agent join" for JSON and YAML output.
+func joinDocument(a *join.Agent) (*structpb.Struct, error) {
+	var methods []any
+	for _, way := range a.Ways() {
+		methods = append(methods, map[string]any{"name": way.Name, "note": way.Note, "script": way.Script})
+	}
+	return structpb.NewStruct(map[string]any{
+		"account": a.Account, "namespace": a.Namespace, "rbac": a.Rights, "address": a.Address, "caPin": a.Pin,
+		"tokenId": a.TokenID, "token": a.Token, "installMethods": methods,
+	})
+}
+
 func printWays(out io.Writer, a *join.Agent) error {
 	var text strings.Builder
-	fmt.Fprintf(&text, "Token %s was made for account %s. Run one of these where kubectl points to its cluster.\n",
+	fmt.Fprintf(&text, "Created token %s for account %s. Run one of the following blocks against the target cluster.\n",
 		a.TokenID, a.Account)
 	for _, way := range a.Ways() {
 		heading := way.Name
@@ -74,7 +107,7 @@ func printWays(out io.Writer, a *join.Agent) error {
 		fmt.Fprintf(&text, "\n# --- %s\n%s", heading, way.Script)
 	}
 	fmt.Fprintf(&text,
-		"\n# The agent appears in \"fairlead agent list\" within seconds.\n# \"fairlead token revoke %s\" ends it.\n",
+		"\n# The agent appears in \"fairlead agent list\" within seconds.\n# To revoke its access, run \"fairlead token revoke %s\".\n",
 		a.TokenID)
 	_, err := io.WriteString(out, text.String())
 	return err

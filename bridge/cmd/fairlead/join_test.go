@@ -29,3 +29,11 @@ func TestJoinWarnsOfAnAddressThatTheBridgesCertificateLacks(t *testing.T) {
 		}
 	}
 }
+
+func TestAgentJoin_SupportsRBACAndStructuredOutput(t *testing.T) {
+	begin(t, "test")
+	const join = "agent join --account prod --address bridge.invalid:9091 "
+	expectOutput(t, join+"--rbac view -o json", 0, `"rbac": "view"`, `"token": "flt_`, "rbac.level=view")
+	expectOutput(t, join+"--rights admin -o yaml", 0, "rbac: admin", "name: Helm")
+	expectOutput(t, join+"--rbac root", exitUsage, "--rbac: ")
+}

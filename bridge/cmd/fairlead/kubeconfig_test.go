@@ -27,7 +27,7 @@ contexts: [{name: prod, context: {cluster: c, user: u}}, {name: test, context: {
 		t.Errorf("%v\n%s", err, text)
 	}
 	if _, err := inlineKubeconfig(file, "test"); err == nil || !strings.Contains(err.Error(),
-		file+`: has no user "gone"`) || strings.Contains(err.Error(), "s3cret") {
+		file+`: user "gone" does not exist`) || strings.Contains(err.Error(), "s3cret") {
 		t.Error(err)
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
+	"github.com/fairlead/fairlead/bridge/internal/kubectl"
+	"github.com/fairlead/fairlead/bridge/internal/shell"
 	"github.com/fairlead/fairlead/internal/textfile"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
@@ -23,14 +25,22 @@ const maximumInput = 16 << 20
 
 func kubectlCommand(o *options) *cobra.Command {
 	var timeout time.Duration
-	kubectl := &cobra.Command{
-		Use:               "kubectl ACCOUNT -- ARGUMENT…",
-		ValidArgsFunction: o.accountsAndGroups,
-		Short:             "Run a kubectl command line on an account or group, as Clouddriver would",
-		Example:           "  fairlead kubectl prod-eu -- -o json get pod --namespace=web\n  fairlead kubectl prod-eu -- apply -o json -f - < deployment.yml",
+	command := &cobra.Command{
+		Use:   "kubectl ACCOUNT -- ARGUMENT...",
+		Short: "Run a kubectl command on an account or group",
+		Long: `Run a kubectl command on an account, the same way that Clouddriver does. Only the commands and
+flags that Clouddriver uses are supported. Resources are always printed as JSON, and manifests are
+read from standard input (-f -).
+
+If ACCOUNT is a group, a change rolls out to all its member clusters in waves.
+
+The exit code is that of the kubectl command.`,
+		Example: `  fairlead kubectl prod-eu -- get pods --namespace web
+  fairlead kubectl prod-eu -- apply -f - < deployment.yml`,
 		Args: func(c *cobra.Command, args []string) error {
 			if c.ArgsLenAtDash() != 1 || len(args) < 2 {
-				return errors.New("write: fairlead kubectl ACCOUNT -- ARGUMENT…")
+				return errors.New(`expected an account or group, "--" and a kubectl command; ` +
+					"usage: fairlead kubectl ACCOUNT -- ARGUMENT...")
 			}
 			return nil
 		},
@@ -43,41 +53,61 @@ func kubectlCommand(o *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return o.execute(c.Context(), client, &adminv1.ExecuteRequest{
+			// Scripts get only what kubectl would print.
+			if o.terminal(c.ErrOrStderr()) {
+				if group := o.findGroup(c.Context(), args[0]); group != nil && group.GetProblem() == "" {
+					fmt.Fprintf(c.ErrOrStderr(), "%q is a group; changes roll out to all its member clusters.\n", args[0])
+				}
+			}
+			err = o.execute(c.Context(), client, &adminv1.ExecuteRequest{
 				Account:   args[0],
-				Arguments: args[1:],
+				Arguments: withJSONOutput(args[1:], stdin),
 				Stdin:     stdin,
 				TimeoutMs: uint64(max(timeout, 0).Milliseconds()),
 			}, c.OutOrStdout(), c.ErrOrStderr())
+			return o.explainGroup(c.Context(), args[0], err)
 		},
 	}
-	kubectl.Flags().DurationVar(&timeout, "timeout", 0, "how long it may take; 0: the bridge's own limit, 10 minutes")
-	return kubectl
+	command.Flags().DurationVar(&timeout, "timeout", 0, "time limit for the command (default: the bridge's limit of 10 minutes)")
+	return command
 }
 
-// accountsAndGroups completes the names of accounts and of available groups.
-func (o *options) accountsAndGroups(c *cobra.Command, args []string,
-	prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
-	names, directive := o.accounts(c, args, prefix)
-	if len(args) > 0 || directive == cobra.ShellCompDirectiveError {
-		return names, directive
+// withJSONOutput adds "-o json" to a command line that is valid only with it.
+func withJSONOutput(arguments []string, stdin []byte) []string {
+	if _, _, err := kubectl.Parse(arguments, stdin); err == nil {
+		return arguments
 	}
-	client, err := o.client()
-	if err != nil {
-		return names, directive
+	extended := append([]string{"-o", "json"}, arguments...)
+	if _, _, err := kubectl.Parse(extended, stdin); err != nil {
+		return arguments
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), completionTimeout)
-	defer cancel()
-	response, err := client.ListGroups(ctx, connect.NewRequest(&adminv1.ListGroupsRequest{}))
-	if err != nil {
-		return names, directive // Older bridges have no groups.
-	}
-	for _, group := range response.Msg.GetGroups() {
-		if group.GetProblem() == "" {
-			names = append(names, cobra.CompletionWithDesc(group.GetName(), "group"))
+	return extended
+}
+
+// findGroup returns the group with a name, or nil.
+func (o *options) findGroup(ctx context.Context, name string) *adminv1.Group {
+	for _, group := range o.findGroups(ctx) {
+		if group.GetName() == name {
+			return group
 		}
 	}
-	return names, directive
+	return nil
+}
+
+// explainGroup replaces the error for an unknown account if the name belongs to a group.
+func (o *options) explainGroup(ctx context.Context, name string, err error) error {
+	if notFound := (*failure)(nil); !errors.As(err, &notFound) || notFound.code != exitNotFound {
+		return err
+	}
+	group := o.findGroup(ctx, name)
+	if group == nil {
+		return err
+	}
+	text := fmt.Sprintf("%q is a group, not an account", name)
+	if group.GetProblem() != "" {
+		text = fmt.Sprintf("%q is a group that is unavailable (%s)", name, oneLine(group.GetProblem()))
+	}
+	return &failure{exitNotFound, fmt.Sprintf(`%s; run "fairlead group show %s" for details`, text, shell.Word(name))}
 }
 
 // input reads standard input when the command line asks for it ("-f -") and it is not a terminal: a pipe that nobody
@@ -93,11 +123,11 @@ func input(arguments []string) ([]byte, error) {
 		return nil, err
 	}
 	if info.Mode()&os.ModeCharDevice != 0 {
-		return nil, errors.New("the command reads standard input, and that is a terminal: give it a file or a pipe")
+		return nil, errors.New("the command reads standard input, which is a terminal; redirect a file or use a pipe")
 	}
 	content, err := io.ReadAll(io.LimitReader(os.Stdin, maximumInput+1))
 	if err == nil && len(content) > maximumInput {
-		err = fmt.Errorf("standard input has more than %d bytes", maximumInput)
+		err = fmt.Errorf("standard input exceeds the limit of %d bytes", maximumInput)
 	}
 	if err != nil {
 		return nil, err
@@ -132,5 +162,5 @@ func (o *options) execute(ctx context.Context, client adminv1connect.AdminServic
 	if err := stream.Err(); err != nil {
 		return o.explain(err)
 	}
-	return errors.New("the bridge ended the command without an exit code")
+	return errors.New("the bridge closed the stream without returning an exit code")
 }

@@ -40,6 +40,13 @@ func fairlead(t *testing.T, args ...string) (stdout, stderr string, err error) {
 	return out.String(), problems.String(), err
 }
 
+// stoppedServerURL returns the URL of a test server that no longer accepts connections.
+func stoppedServerURL() string {
+	server := httptest.NewServer(http.NotFoundHandler())
+	server.Close()
+	return server.URL
+}
+
 func TestOperatorsTalkToARealBridge(t *testing.T) {
 	d := storetest.Start(t).Database(t)
 	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
@@ -72,7 +79,7 @@ func TestOperatorsTalkToARealBridge(t *testing.T) {
 		}
 	}
 
-	contains("status", "test-bridge", "sha256:", "PROBLEMS     none", "No agent is connected to this bridge")
+	contains("status", "test-bridge", "sha256:", "PROBLEMS        none", "No agent is connected to this bridge")
 	var status struct{ Bridge, CaPin string }
 	if err := json.Unmarshal([]byte(contains("status -o json")), &status); err != nil ||
 		status.Bridge != "test-bridge" || status.CaPin == "" {
@@ -87,32 +94,32 @@ func TestOperatorsTalkToARealBridge(t *testing.T) {
 		t.Fatal(err)
 	}
 	contains(secure+" --ca-file "+file, "test-bridge")
-	contains("accounts list", "No account is known")
-	contains("token list", "There is no enrolment token")
+	contains("accounts list", "No accounts found")
+	contains("token list", "No tokens found")
 
 	var token struct{ ID, Token string }
 	if err := json.Unmarshal([]byte(contains(
-		"token create --accounts prod-*,stage --ttl 720h --description prod -o json")), &token); err != nil ||
+		"token create --accounts prod-*,stage --ttl 30d --description prod -o json")), &token); err != nil ||
 		!strings.HasPrefix(token.Token, "flt_") {
 		t.Fatalf("%+v, %v", token, err)
 	}
 	contains("token create --accounts *", "TOKEN", "flt_", "clouddriver.tls.pin")
-	if out := contains("token list", token.ID, "prod-*, stage", "in 29d", "never"); strings.Contains(out, token.Token) {
+	if out := contains("token list", token.ID, "prod-*, stage", "in 30d", "never"); strings.Contains(out, token.Token) {
 		t.Error("the list shows a token")
 	}
-	contains("token revoke "+token.ID, "is revoked")
+	contains("token revoke "+token.ID, "Revoked token "+token.ID)
 	contains("token list", "revoked")
-	fails("token revoke nothing", `token "nothing": no such token`)
+	fails("token revoke nothing", `token "nothing": token not found`)
 	fails("token create --accounts a/b", `pattern "a/b"`)
-	fails("token create", `--accounts: is not set`)
+	fails("token create", `specify --accounts for an enrollment token`)
 
 	d.Exec(t, `INSERT INTO fairlead_account VALUES ('prod', 'prod', '{"name":"prod"}', '{"serverVersion":"v1.34.2","namespaces":["a","b"]}', 'agent-1', 1000, FALSE, 1)`)
 	b.Until("the bridge knows the account", func() bool {
 		out, _, _ := fairlead(t, "accounts", "list")
 		return strings.Contains(out, "prod")
 	})
-	contains("accounts list", "stale", "agent-1", "v1.34.2", "  2  ")
-	fails("kubectl nobody -- get pod", `account "nobody" is not known`)
+	contains("accounts list", "Disconnected", "the agent is not connected", "agent-1", "v1.34.2", "  2  ")
+	fails("kubectl nobody -- get pod", `account "nobody" not found`)
 	fails("kubectl prod get pod", "fairlead kubectl ACCOUNT -- ARGUMENT")
 	// Nobody serves it: kubectl's form on standard error, and kubectl's exit code.
 	_, stderr, err := fairlead(t, "kubectl", "prod", "--", "-o", "json", "get", "pod", "x")
@@ -125,8 +132,8 @@ func TestOperatorsTalkToARealBridge(t *testing.T) {
 		t.Errorf("%v, %q", err, stderr)
 	}
 	fails("accounts remove prod", "--yes")
-	contains("accounts remove prod --yes", "Account prod was removed, with 0 rows")
-	fails("accounts remove prod --yes", "is not known")
+	contains("accounts remove prod --yes", "Removed account prod and deleted 0 cache rows")
+	fails("accounts remove prod --yes", `account "prod" not found`)
 }
 
 func TestMistakesAreAnsweredWithWhatToDo(t *testing.T) {
@@ -143,6 +150,7 @@ func TestMistakesAreAnsweredWithWhatToDo(t *testing.T) {
 	}
 	other := httptest.NewServer(http.NotFoundHandler())
 	defer other.Close()
+	stopped := stoppedServerURL()
 	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", "")
 	token := []string{"--token-file", b.Config.Admin.TokenFile}
 	secure := strings.Replace(b.URL, "http:", "https:", 1)
@@ -150,24 +158,24 @@ func TestMistakesAreAnsweredWithWhatToDo(t *testing.T) {
 		args []string
 		want string
 	}{
-		{[]string{"status", "--bridge", b.URL}, "--token-file: is not set"},
+		{[]string{"status", "--bridge", b.URL}, "--token-file or FAIRLEAD_ADMIN_TOKEN_FILE is required"},
 		{[]string{"status", "--bridge", b.URL, "--token-file", "/absent"}, "--token-file: open /absent"},
-		{[]string{"status", "--bridge", b.URL, "--token-file", empty}, "does not hold one token"},
-		{[]string{"status", "--bridge", b.URL, "--token-file", wrong}, "does not know the token of " + wrong},
+		{[]string{"status", "--bridge", b.URL, "--token-file", empty}, "must contain exactly one token"},
+		{[]string{"status", "--bridge", b.URL, "--token-file", wrong}, "rejected the token in " + wrong},
 		{[]string{"kubectl", "--bridge", b.URL, "--token-file", wrong, "prod", "--", "get", "pod"},
-			"does not know the token of " + wrong},
-		{append([]string{"status", "--bridge", "http://127.0.0.1:1"}, token...),
-			"no bridge answers at http://127.0.0.1:1"},
+			"rejected the token in " + wrong},
+		{append([]string{"status", "--bridge", stopped}, token...),
+			"cannot connect to the bridge at " + stopped},
 		{append([]string{"status", "--bridge", "127.0.0.1:8082"}, token...),
-			"is no address; write http://127.0.0.1:8082"},
+			`invalid URL "127.0.0.1:8082"; use a URL such as http://127.0.0.1:8082`},
 		{append([]string{"status", "--bridge", other.URL}, token...), "is not a bridge's admin API"},
 		{append([]string{"status", "--bridge", b.URL, "-o", "xml"}, token...),
-			`"xml" is none of table, wide, json, yaml`},
+			`does not support the format "xml"; valid formats are table, wide, json, yaml`},
 		{append([]string{"status", "--bridge", secure}, token...),
-			"is of a CA that is not known here: give its pin (--pin"},
+			"is signed by an unknown CA; specify --pin or --ca-file"},
 		{append([]string{"status", "--bridge", secure, "--pin", "sha256:0"}, token...),
-			"has no certificate of the CA with the pin sha256:0"},
-		{append([]string{"status", "--bridge", secure, "--ca-file", wrong}, token...), "no PEM certificate in it"},
+			"does not match the CA pin sha256:0"},
+		{append([]string{"status", "--bridge", secure, "--ca-file", wrong}, token...), "contains no PEM certificate"},
 		{append([]string{"statos"}, token...), `unknown command "statos"`},
 	} {
 		if out, _, err := fairlead(t, c.args...); err == nil || !strings.Contains(err.Error(), c.want) {

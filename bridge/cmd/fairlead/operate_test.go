@@ -88,15 +88,17 @@ func TestAnAccountIsShownPausedAndEvictedAtARealBridge(t *testing.T) {
 		}
 		return out
 	}
-	expect("account show prod", 0, "STATE          connected", "BRIDGES        test-bridge", "PROBLEMS       none")
-	shown := expect("account show ill -o wide", 0, "fault  problem (since ", "cannot list resource",
-		"lacks a right: give it the missing right", `DECLARED       {"name":"ill"}`)
+	expect("account show prod", 0, "HEALTH         Healthy", "CONNECTION     Connected",
+		"BRIDGES        test-bridge", "PROBLEMS       none")
+	shown := expect("account show ill -o wide", 0, "HEALTH         Degraded", "CONNECTION     Connected",
+		"error  problem (since ", "cannot list resource",
+		"grant the agent the missing RBAC permission", `SETTINGS       {"name":"ill"}`)
 	_, since, _ := strings.Cut(shown, "problem (since ")
 	since, _, _ = strings.Cut(since, " ago)")
 	if age, err := time.ParseDuration(since); err != nil || age > time.Since(ill) {
 		t.Errorf("the problem is %s old, %s after the agent told it: %v", since, time.Since(ill), err)
 	}
-	expect("account show nobody", exitNotFound, `account "nobody" is not known`)
+	expect("account show nobody", exitNotFound, `account "nobody" not found`)
 	expect("account list -o wide", 0, "EPOCH", "test-bridge")
 	var list struct {
 		Accounts []struct{ Name, State string }
@@ -107,34 +109,35 @@ func TestAnAccountIsShownPausedAndEvictedAtARealBridge(t *testing.T) {
 	}
 
 	expect("account pause nobody", exitNotFound)
-	expect("account pause prod", 0, "stands still")
+	expect("account pause prod", 0, "Paused cache updates for account prod")
 	agent.Hears("that prod is taken from it", func(f *linkv1.SessionDown) bool {
 		return f.GetDetached().GetAccount() == "prod"
 	})
-	expect("account show prod", 0, "STATE          paused", "deploys go on", "fairlead account resume prod")
-	expect("account resync prod", exitFailed, `account "prod" is paused since`)
+	expect("account show prod", 0, "HEALTH         Paused", "Deployments still work", "fairlead account resume prod")
+	expect("account resync prod", exitFailed, `account "prod" has been paused since`)
 	epoch := d.Count(t, "fairlead_fence", "account = 'prod' AND holder = ''")
 	if epoch != 1 {
 		t.Error("somebody holds the fence of a paused account")
 	}
-	expect("account resume none-*", exitNotFound, "none-* covers no account that is paused or released")
-	expect("account resume pr*", 0, "Account prod is cached as soon as")
+	expect("account resume none-*", exitNotFound, "no paused or released account matches none-*")
+	expect("account resume pr*", 0, "Resumed account prod.")
 	agent.Hears("the attach of prod after its pause", func(f *linkv1.SessionDown) bool {
 		return f.GetAttached().GetAccount() == "prod"
 	})
-	expect("account list", 0, "connected")
-	expect("account resume prod", exitNotFound, "is not released and not paused")
+	expect("account list", 0, "Connected")
+	expect("account resume prod", exitNotFound, "is not paused or released")
 
-	expect("agent list", 0, "agent-1", "v1.0.0", "ill, prod", "it is v1.0.0, and this bridge is v1.1.0: it is served")
+	expect("agent list", 0, "agent-1", "v1.0.0", "ill, prod",
+		"supported, but the agent (v1.0.0) is older than this bridge (v1.1.0)")
 	expect("operation list -o wide", 0, "OUTCOME", "REASON")
 	expect("operations", 0, "OUTCOME")
 	expect("operation show none", exitNotFound)
 	expect("account evict prod", exitUsage, "--yes")
-	expect("account evict pr* --yes", exitNotFound, "covers no account that is stale") // its agent is there
-	expect("account evict prod --yes", 0, "Account prod was removed")
+	expect("account evict pr* --yes", exitNotFound, "no disconnected account matches pr*") // its agent is there
+	expect("account evict prod --yes", 0, "Removed account prod")
 	expect("log-level", 0, "debug")
 	expect("log-level warn", 0, "warn")
-	expect("log-level loud", exitUsage, `"loud" is none of`)
+	expect("log-level loud", exitUsage, `invalid level "loud"`)
 	expect("audit list", 0, "account.pause", "account.resume", "account.remove", "log.level")
 	expect("status -o wide", 0, "CAPABILITY", "agent-1")
 }
@@ -148,7 +151,7 @@ func TestATooOldAgentIsToldAtBothEnds(t *testing.T) {
 	}).GetClose()
 	if told.GetCode() != linkv1.Close_CODE_REFUSED ||
 		!strings.Contains(told.GetReason(),
-			`agent version "v1.0.0" has capability 0 and this bridge needs at least 1: upgrade the agent`) {
+			`agent version "v1.0.0" has capability level 0, but this bridge requires at least 1; upgrade the agent`) {
 		t.Error(told)
 	}
 	b.Agent(bridgetest.Hello("fresh", "prod")).Hears("the welcome", func(f *linkv1.SessionDown) bool {
@@ -160,8 +163,9 @@ func TestATooOldAgentIsToldAtBothEnds(t *testing.T) {
 			return strings.Contains(out, "fresh")
 		})
 		out, code := typed(t, args)
-		if code != 0 || !strings.Contains(out, "relic") || !strings.Contains(out, "refused") ||
-			!strings.Contains(out, "it is not served: it has capability 0") || strings.Contains(out, "fresh") != want {
+		if code != 0 || !strings.Contains(out, "relic") || !strings.Contains(out, "rejected") ||
+			!strings.Contains(out, "not supported: the agent has capability level 0") ||
+			strings.Contains(out, "fresh") != want {
 			t.Errorf("%s: %d\n%s", args, code, out)
 		}
 	}
@@ -178,7 +182,7 @@ func TestATooOldAgentIsToldAtBothEnds(t *testing.T) {
 	b.Agent(again).Hears("the welcome of the upgraded agent", func(f *linkv1.SessionDown) bool {
 		return f.GetWelcome() != nil
 	})
-	if out, _ := typed(t, "agent list --outdated"); !strings.Contains(out, "No agent has to be upgraded") {
+	if out, _ := typed(t, "agent list --outdated"); !strings.Contains(out, "No agent needs an upgrade") {
 		t.Error(out)
 	}
 }
@@ -189,7 +193,7 @@ func TestExitCodesAreThoseThatAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, _ := typed(t, "--help")
+	out, _ := typed(t, "help exit-codes")
 	for _, line := range regexp.MustCompile(`(?m)^  (\d+) +(.*)$`).FindAllStringSubmatch(exits, -1) {
 		if !strings.Contains(out, line[0]) || !bytes.Contains(page, []byte("| "+line[1]+" | "+line[2]+" |")) {
 			t.Errorf("exit code %s (%s) is not in the help, or not in docs/operate.md", line[1], line[2])
@@ -209,30 +213,30 @@ func TestExitCodesAreThoseThatAreDocumented(t *testing.T) {
 		{"statos", exitUsage, `unknown command "statos"`},
 		{"account lits", exitUsage, `unknown command "lits" for "fairlead account"; did you mean list?`},
 		{"account", 0, "Available Commands"},
-		{"status --no-such-flag", exitUsage, `unknown flag: --no-such-flag; "fairlead status --help" lists the flags`},
-		{"account list -o", exitUsage, `"fairlead account list --help" lists the flags`},
-		{"account show", exitUsage, "something is missing; write: fairlead account show ACCOUNT"},
-		{"account show a b", exitUsage, `"b" is too much; write: fairlead account show ACCOUNT`},
-		{"status now", exitUsage, `"now" is too much; write: fairlead status`},
-		{"log-level debug info", exitUsage, `"info" is too much; write: fairlead log-level [debug|info|warn|error]`},
-		{"agent join", exitUsage, "--account"},
+		{"status --no-such-flag", exitUsage, `unknown flag: --no-such-flag; run "fairlead status --help" for usage`},
+		{"account list -o", exitUsage, `run "fairlead account list --help" for usage`},
+		{"account show", exitUsage, "missing argument ACCOUNT; usage: fairlead account show ACCOUNT"},
+		{"account show a b", exitUsage, `unexpected argument "b"; usage: fairlead account show ACCOUNT`},
+		{"status now", exitUsage, `unexpected argument "now"; usage: fairlead status`},
+		{"log-level debug info", exitUsage, `unexpected argument "info"; usage: fairlead log-level [debug|info|warn|error]`},
+		{"agent join", exitUsage, "--account is required"},
 		{"migrate armory", exitUsage,
-			`at least one of the flags in the group [plan apply rollback list] is required; "fairlead migrate armory --help" lists the flags`},
+			`at least one of the flags in the group [plan apply rollback list] is required; run "fairlead migrate armory --help" for usage`},
 		{"migrate armory --plan --apply", exitUsage, "[apply plan] were all set"},
 		{"uninstall", exitUsage, "at least one of the flags"},
 		{"uninstall --accounts --check", exitUsage, "[accounts check] were all set"},
-		{"status -o xml", exitUsage, "none of table, wide, json, yaml"},
-		{"status --bridge nonsense", exitUsage, "is no address"},
-		{"status --bridge http://127.0.0.1:1", exitUnreachable, "no bridge answers"},
-		{"doctor --bridge http://127.0.0.1:1", exitUnreachable, "no bridge answers"},
-		{"log-level debug --token-file " + file, exitDenied, "needs the role operator"},
-		{"support-bundle --token-file " + file, exitDenied, "needs the role operator"},
+		{"status -o xml", exitUsage, "valid formats are table, wide, json, yaml"},
+		{"status --bridge nonsense", exitUsage, "invalid URL"},
+		{"status --bridge " + stoppedServerURL(), exitUnreachable, "cannot connect to the bridge"},
+		{"doctor --bridge " + stoppedServerURL(), exitUnreachable, "cannot connect to the bridge"},
+		{"log-level debug --token-file " + file, exitDenied, "requires the operator role"},
+		{"support-bundle --token-file " + file, exitDenied, "requires the operator role"},
 		{"status --token-file " + file, 0, "test-bridge"},
-		{"token revoke nothing", exitNotFound, "no such token"},
-		{"kubectl nobody -- get pod", exitNotFound, "is not known"},
-		{"config check", exitUsage, "no file is named"},
+		{"token revoke nothing", exitNotFound, "token not found"},
+		{"kubectl nobody -- get pod", exitNotFound, `account "nobody" not found`},
+		{"config check", exitUsage, "no file to check"},
 		{"doctor --profile /absent", exitUsage, "--profile"},
-		{"config check --bridge-config " + file, exitFault, "wrong"},
+		{"config check --bridge-config " + file, exitFault, "1 setting is unsupported, unknown, or invalid"},
 		{"completion bash", 0, "bash completion"},
 	} {
 		if out, code := typed(t, c.args); code != c.code || !strings.Contains(out, c.want) {
@@ -253,7 +257,7 @@ func TestExitCodesAreThoseThatAreDocumented(t *testing.T) {
 	b.Agent(bridgetest.Hello("agent-1", "prod-eu"))
 	b.Until("accounts are completed", func() bool {
 		out, _ := typed(t, cobra.ShellCompRequestCmd+" account show p")
-		return strings.Contains(out, "prod-eu\tconnected")
+		return strings.Contains(out, "prod-eu\tHealthy")
 	})
 }
 
@@ -299,7 +303,7 @@ func TestWhatTakesLongIsSaidOnATerminalAndNowhereElse(t *testing.T) {
 }
 
 func TestColoursAreForTerminals(t *testing.T) {
-	table := "ACCOUNT  STATE      PROBLEM\nprod     connected  -\nold      stale      connected to nothing\n"
+	table := "ACCOUNT  STATE      PROBLEM\nprod     connected  -\nold      error      connected to nothing\n"
 	for name, c := range map[string]struct {
 		terminal bool
 		no, term string
@@ -311,7 +315,7 @@ func TestColoursAreForTerminals(t *testing.T) {
 		o := &options{terminal: func(any) bool { return c.terminal }}
 		got := o.painted(io.Discard, table)
 		if c.colours != strings.Contains(got, green+"connected"+plain) ||
-			c.colours != strings.Contains(got, red+"stale"+plain) || strings.Contains(got, "connected"+plain+" to") {
+			c.colours != strings.Contains(got, red+"error"+plain) || strings.Contains(got, "connected"+plain+" to") {
 			t.Errorf("%s: %q", name, got)
 		}
 		if stripped := regexp.MustCompile(`\x1b\[[0-9]*m`).ReplaceAllString(got, ""); stripped != table {
@@ -360,7 +364,7 @@ func TestASupportBundleHoldsWhatHelpsAndNoSecret(t *testing.T) {
 	b.As("flt_hunter2hunter2").Get("/debug/pprof/")
 
 	file := filepath.Join(t.TempDir(), "bundle.tar.gz")
-	if out, code := typed(t, "support-bundle -f "+file); code != 0 || !strings.Contains(out, "Look through it") {
+	if out, code := typed(t, "support-bundle -f "+file); code != 0 || !strings.Contains(out, "Review the contents") {
 		t.Fatal(code, out)
 	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
@@ -412,7 +416,7 @@ func streamed(t *testing.T) (file string) {
 		c.SetArgs([]string{"support-bundle", "-f", "-"})
 		return c.ExecuteContext(t.Context())
 	}
-	if err := run(); err != nil || !strings.Contains(said.String(), "Look through it") {
+	if err := run(); err != nil || !strings.Contains(said.String(), "Review the contents") {
 		t.Fatal(err, said.String())
 	}
 	file = filepath.Join(t.TempDir(), "bundle.tgz")

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,7 +20,7 @@ func operationsCommand(o *options) *cobra.Command {
 	var since time.Duration
 	run := func(c *cobra.Command, _ []string) error {
 		if since < 0 {
-			return usage("--since: %s is negative", since)
+			return usage("--since must not be negative, got %s", since)
 		}
 		request.SinceSeconds = uint64(since.Seconds())
 		return o.listOperations(c, request)
@@ -26,47 +28,124 @@ func operationsCommand(o *options) *cobra.Command {
 	all := &cobra.Command{
 		Use:     "operations",
 		Aliases: []string{"operation", "ops"},
-		Short:   "What was done to the clusters, for whom and how it ended, latest first",
+		Short:   "List and inspect the operations that ran on clusters",
+		Long: `List and inspect the operations that ran on clusters. Without a subcommand, this is the same as
+"fairlead operations list".`,
+		Example: `  fairlead operations --account prod-eu --since 1d`,
 		Args:    arguments(0, 0),
 		RunE:    run,
 	}
 	list := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "The same, in full: operations list",
-		Args:    arguments(0, 0),
-		RunE:    run,
+		Short:   "List operations, newest first",
+		Example: `  fairlead operations list --account prod-eu --changes --since 7d
+  fairlead operations list --outcome failed -o wide`,
+		Args: arguments(0, 0),
+		RunE: run,
 	}
 	for _, c := range []*cobra.Command{all, list} {
-		flags := c.Flags()
-		flags.StringVar(&request.Account, "account", "", "only of this account")
-		flags.StringVar(&request.Application, "application", "", "only on objects that Spinnaker takes for this application's, by their names")
-		flags.StringVar(&request.Verb, "verb", "", "only this verb: get, apply, scale, \"rollout undo\" …")
-		flags.StringVar(&request.Outcome, "outcome", "",
-			"only with this outcome: running, succeeded, failed, not_started, cancelled, result_lost, unknown, absent, refused, \"caller gone\"")
-		flags.StringVar(&request.User, "user", "", "only for this user of Spinnaker")
-		flags.StringVar(&request.Execution, "execution", "", "only of this pipeline execution")
-		flags.BoolVar(&request.Mutations, "changes", false, "only what may have changed something")
-		flags.DurationVar(&since, "since", 0, "only what was received within this time, 1h30m")
-		flags.Uint32Var(&request.Limit, "limit", 50, "at most so many, up to 1000")
-		flags.Uint32Var(&request.Offset, "offset", 0, "leave out so many at the start")
+		flags := withNameOutput(c).Flags()
+		flags.StringVar(&request.Account, "account", "", "filter by account")
+		flags.StringVar(&request.Application, "application", "", "filter by Spinnaker application, based on resource names")
+		flags.StringVar(&request.Verb, "verb", "", `filter by verb, such as get, apply, scale or "rollout undo"`)
+		flags.StringVar(&request.Outcome, "outcome", "", "filter by outcome: "+strings.Join(operationOutcomes(), ", "))
+		flags.StringVar(&request.User, "user", "", "filter by Spinnaker user")
+		flags.StringVar(&request.Execution, "execution", "", "filter by pipeline execution ID")
+		flags.BoolVar(&request.Mutations, "changes", false, "list only operations that may have changed a cluster")
+		flags.DurationVar(&since, "since", 0, "list only operations newer than this duration, such as 90m or 7d")
+		flags.Uint32Var(&request.Limit, "limit", 50, "maximum number of operations to list, up to 1000")
+		flags.Uint32Var(&request.Offset, "offset", 0, "number of operations to skip")
 	}
 	show := &cobra.Command{
-		Use: "show ID", Short: "One operation, with the time of each hop", Args: arguments(1, 1),
+		Use:   "show ID",
+		Short: "Show an operation and its timeline",
+		Long: `Show an operation and its timeline.
+
+For the 1,000 most recent operations, a unique prefix of the ID is enough.`,
+		Example: `  fairlead operations show 3f9c2a71`,
+		Args:    arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
-			answer, err := ask(o, c, api.ListOperations, &adminv1.ListOperationsRequest{Id: args[0], Limit: 1})
+			found, err := o.findOperation(c, args[0])
 			if err != nil {
 				return err
 			}
-			if len(answer.GetOperations()) == 0 {
-				return &failure{exitNotFound, fmt.Sprintf("operation %q is not in the history", args[0])}
-			}
-			found := answer.GetOperations()[0]
-			return o.print(c.OutOrStdout(), found, func(w io.Writer) { printOperation(w, found) })
+			return o.print(c.OutOrStdout(), found, func(w io.Writer) {
+				printOperation(w, found, o.lookUpAgentNames(c.Context()))
+			})
 		},
 	}
 	all.AddCommand(list, show, modeCommand(o))
 	return all
+}
+
+func operationOutcomes() []string {
+	return []string{"running", "succeeded", "failed", "not_started", "cancelled", "result_lost", "unknown", "absent",
+		"refused", "caller gone"}
+}
+
+// maxOperations is the most that a bridge returns for one request.
+const maxOperations = 1000
+
+// findOperation returns the operation with an ID, or the only recent operation whose ID has that prefix.
+func (o *options) findOperation(c *cobra.Command, id string) (*adminv1.Operation, error) {
+	if id == "" {
+		return nil, usage("the operation ID must not be empty")
+	}
+	exact, err := ask(o, c, api.ListOperations, &adminv1.ListOperationsRequest{Id: id, Limit: 1})
+	if err != nil {
+		return nil, err
+	}
+	if len(exact.GetOperations()) > 0 {
+		return exact.GetOperations()[0], nil
+	}
+	recent, err := ask(o, c, api.ListOperations, &adminv1.ListOperationsRequest{Limit: maxOperations})
+	if err != nil {
+		return nil, err
+	}
+	matches := slices.DeleteFunc(recent.GetOperations(), func(p *adminv1.Operation) bool {
+		return !strings.HasPrefix(p.GetId(), id)
+	})
+	switch len(matches) {
+	case 0:
+		return nil, &failure{exitNotFound, fmt.Sprintf("operation %q not found in the history", id)}
+	case 1:
+		return matches[0], nil
+	}
+	return nil, usage("operation ID %q is ambiguous; it matches %s", id, some(namesOf(matches, (*adminv1.Operation).GetId)))
+}
+
+// agentNames maps the instance IDs of connected agents to their names. It is nil if they could not be listed.
+type agentNames map[string]string
+
+func (o *options) lookUpAgentNames(ctx context.Context) agentNames {
+	response, err := lookUp(ctx, o, api.ListAgents, &adminv1.ListAgentsRequest{})
+	if err != nil {
+		return nil
+	}
+	names := agentNames{}
+	for _, a := range response.GetAgents() {
+		names[a.GetInstance()] = a.GetAgent()
+	}
+	return names
+}
+
+// of returns the name of the agent that ran an operation. Bridges up to 0.2.0 recorded only "INSTANCE.IDENTITY". If
+// that instance is gone, of returns its ID, which the bridge logs with the name.
+func (n agentNames) of(p *adminv1.Operation) string {
+	instance := p.GetAgent()
+	if i := strings.LastIndex(instance, "."); i >= 0 {
+		instance = instance[:i]
+	}
+	switch {
+	case p.GetAgentName() != "" || instance == "":
+		return p.GetAgentName()
+	case n[instance] != "":
+		return n[instance]
+	case n == nil:
+		return "instance " + instance
+	}
+	return "instance " + instance + " (no longer connected)"
 }
 
 func (o *options) listOperations(c *cobra.Command, request *adminv1.ListOperationsRequest) error {
@@ -74,14 +153,19 @@ func (o *options) listOperations(c *cobra.Command, request *adminv1.ListOperatio
 	if err != nil {
 		return err
 	}
-	return o.print(c.OutOrStdout(), answer, func(w io.Writer) {
-		row(w, o.withMore([]string{"RECEIVED", "ACCOUNT", "VERB", "TARGET", "OUTCOME", "TOOK", "IN AGENT", "USER",
+	ids := namesOf(answer.GetOperations(), (*adminv1.Operation).GetId)
+	return o.printList(c.OutOrStdout(), answer, ids, func(w io.Writer) {
+		var agents agentNames
+		if o.wide() {
+			agents = o.lookUpAgentNames(c.Context())
+		}
+		row(w, o.withMore([]string{"RECEIVED", "ACCOUNT", "VERB", "TARGET", "OUTCOME", "DURATION", "AGENT TIME", "USER",
 			"EXECUTION", "ID"}, "BRIDGE", "AGENT", "REASON")...)
 		for _, p := range answer.GetOperations() {
 			row(w, o.withMore([]string{p.GetReceived().AsTime().Format(time.RFC3339), p.GetAccount(), p.GetVerb(),
 				p.GetTarget(), outcomeOf(p), between(p.GetReceived(), p.GetAnswered()),
 				between(p.GetStarted(), p.GetFinished()), p.GetUser(), p.GetExecution(), p.GetId()}, p.GetBridge(),
-				p.GetAgent(), p.GetReason())...)
+				agents.of(p), p.GetReason())...)
 		}
 	})
 }
@@ -90,7 +174,7 @@ func (o *options) listOperations(c *cobra.Command, request *adminv1.ListOperatio
 // "-o wide" have in full.
 func outcomeOf(p *adminv1.Operation) string {
 	if p.GetOutcome() == "succeeded" && p.GetReason() != "" {
-		return p.GetOutcome() + " (warned)"
+		return p.GetOutcome() + " (with warning)"
 	}
 	return p.GetOutcome()
 }
@@ -102,11 +186,12 @@ func between(from, to *timestamppb.Timestamp) string {
 	return to.AsTime().Sub(from.AsTime()).String()
 }
 
-func printOperation(w io.Writer, p *adminv1.Operation) {
+func printOperation(w io.Writer, p *adminv1.Operation, agents agentNames) {
 	for _, line := range [][2]string{
 		{"ID", p.GetId()}, {"ACCOUNT", p.GetAccount()}, {"VERB", p.GetVerb()}, {"TARGET", p.GetTarget()},
 		{"OUTCOME", outcomeOf(p)}, {"REASON", p.GetReason()}, {"SHA-256", p.GetSha256()},
-		{"USER", p.GetUser()}, {"EXECUTION", p.GetExecution()}, {"BRIDGE", p.GetBridge()}, {"AGENT", p.GetAgent()},
+		{"USER", p.GetUser()}, {"EXECUTION", p.GetExecution()}, {"BRIDGE", p.GetBridge()},
+		{"AGENT", agents.of(p)},
 		{"RECEIVED", p.GetReceived().AsTime().Format(time.RFC3339Nano)},
 	} {
 		row(w, line[0], line[1])
@@ -122,19 +207,26 @@ func printOperation(w io.Writer, p *adminv1.Operation) {
 		}
 		row(w, hop.name, after)
 	}
-	row(w, "IN API SERVER", fmt.Sprintf("%dms", p.GetServerMs()))
+	row(w, "API SERVER TIME", fmt.Sprintf("%dms", p.GetServerMs()))
 }
 
 func modeCommand(o *options) *cobra.Command {
 	return &cobra.Command{
-		Use:   "mode [ACCOUNTS failover|distributed|default]",
-		Short: "Which agents of an account have its operations",
-		Long: "Shows which agents of an account have its operations, or changes it at run time: failover, the one that also caches it;\n" +
-			"distributed, all of them in turns; default, what operations.mode of the bridges says. ACCOUNTS is a name or a pattern (\"prod-*\").\n" +
-			"Of several patterns that cover an account the longest holds. What is under way stays where it is.",
+		Use:   "mode [PATTERN failover|distributed|default]",
+		Short: "Show or set how operations are routed to an account's agents",
+		Long: `Show or set how operations are routed when several agents serve an account:
+
+  failover     Use the agent that also caches the account.
+  distributed  Use all agents in turn.
+  default      Use the operations.mode setting in the bridge configuration.
+
+PATTERN is an account name or a pattern, in which * matches any characters. If several patterns
+match an account, the longest one applies. Running operations are not affected.`,
+		Example: `  fairlead operations mode
+  fairlead operations mode 'prod-*' distributed`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 0 && len(args) != 2 {
-				return fmt.Errorf("%d arguments; write none, or ACCOUNTS and a mode", len(args))
+				return fmt.Errorf("expected no arguments, or a pattern and a mode; got %s", quantity(len(args), "argument"))
 			}
 			return nil
 		},
@@ -156,11 +248,11 @@ func modeCommand(o *options) *cobra.Command {
 				return err
 			}
 			return o.print(c.OutOrStdout(), response.Msg, func(w io.Writer) {
-				row(w, "ACCOUNTS", "MODE", "SINCE")
+				row(w, "PATTERN", "MODE", "SINCE")
 				for _, m := range response.Msg.GetModes() {
 					row(w, m.GetPattern(), m.GetMode(), ago(m.GetSince(), time.Now()))
 				}
-				row(w, "(others)", response.Msg.GetDefaultMode(), "")
+				row(w, "(default)", response.Msg.GetDefaultMode(), "")
 			})
 		},
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -49,6 +50,62 @@ func (o *options) print(out io.Writer, m proto.Message, table func(w io.Writer))
 	}
 	_, err := io.WriteString(out, o.painted(out, legible(text.String())))
 	return err
+}
+
+// namesAnnotation marks the commands that support "-o name".
+const namesAnnotation = "fairlead/output-name"
+
+// withNameOutput lets a command accept "-o name". The command must print its result with printList.
+func withNameOutput(c *cobra.Command) *cobra.Command {
+	if c.Annotations == nil {
+		c.Annotations = map[string]string{}
+	}
+	c.Annotations[namesAnnotation] = "true"
+	return c
+}
+
+// outputFormats returns the values of --output that a command supports.
+func outputFormats(c *cobra.Command) []string {
+	formats := []string{"table", "wide", "json", "yaml"}
+	if c.Annotations[namesAnnotation] != "" {
+		formats = append(formats, "name")
+	}
+	return formats
+}
+
+func (o *options) checkOutput(c *cobra.Command) error {
+	if formats := outputFormats(c); !slices.Contains(formats, o.output) {
+		return fmt.Errorf("--output: %q does not support the format %q; valid formats are %s", c.CommandPath(),
+			o.output, strings.Join(formats, ", "))
+	}
+	return nil
+}
+
+// printList is like print, but writes the names, one per line, for "-o name".
+func (o *options) printList(out io.Writer, m proto.Message, names []string, table func(w io.Writer)) error {
+	if o.output != "name" {
+		return o.print(out, m, table)
+	}
+	var text strings.Builder
+	for _, name := range names {
+		text.WriteString(oneLine(name) + "\n")
+	}
+	_, err := io.WriteString(out, text.String())
+	return err
+}
+
+// namesOf returns the name of each item.
+func namesOf[T any](items []T, name func(T) string) []string {
+	names := make([]string, len(items))
+	for i, item := range items {
+		names[i] = name(item)
+	}
+	return names
+}
+
+// warnf writes a warning to standard error.
+func warnf(c *cobra.Command, format string, args ...any) {
+	fmt.Fprintln(c.ErrOrStderr(), "warning: "+legible(fmt.Sprintf(format, args...)))
 }
 
 // forPrograms tells whether standard output is JSON or YAML.
@@ -116,7 +173,16 @@ func until(t *timestamppb.Timestamp, now time.Time) string {
 		return "never"
 	}
 	if left := t.AsTime().Sub(now); left > 0 {
-		return "in " + ages.Short(left)
+		return "in " + ages.Rounded(left)
 	}
 	return "expired"
+}
+
+// some shows a few items of a list.
+func some(list []string) string {
+	const shown = 5
+	if len(list) <= shown {
+		return strings.Join(list, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(list[:shown], ", "), len(list)-shown)
 }

@@ -35,12 +35,12 @@ func TestAnAccountThatABridgeRefusesIsUnwellAtEveryBridgeAsLongAsItIsRefused(t *
 	for _, b := range []*bridgetest.Bridge{one, two} {
 		b.Until("its metrics tell", func() bool { return refused(b) })
 		at := " --bridge " + b.URL + " --token-file " + b.Config.Admin.TokenFile
-		if out, _ := typed(t, "account list -o wide"+at); !strings.Contains(out, "refused") ||
-			!strings.Contains(out, "agent agent-1 declares it and is refused: ") {
+		if out, _ := typed(t, "account list -o wide"+at); !strings.Contains(out, "Rejected") ||
+			!strings.Contains(out, "declared by agent agent-1 but rejected: ") {
 			t.Error(out)
 		}
-		if out, _ := typed(t, "account show stranger"+at); !strings.Contains(out, "fault  refused (since ") ||
-			!strings.Contains(out, "take it out of kubernetes.accounts") {
+		if out, _ := typed(t, "account show stranger"+at); !strings.Contains(out, "error  refused (since ") ||
+			!strings.Contains(out, "remove the account from kubernetes.accounts") {
 			t.Error(out)
 		}
 	}

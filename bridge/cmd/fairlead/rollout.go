@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
-	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/shell"
@@ -56,28 +55,6 @@ func explainNotFound(err error, group, id string) error {
 
 func groupNotFound(name string) error {
 	return &failure{exitNotFound, fmt.Sprintf(`group %q not found; run "fairlead group list" to list groups`, name)}
-}
-
-// addRolloutFlag adds --rollout, which completes the IDs of the group's rollouts.
-func (o *options) addRolloutFlag(c *cobra.Command, id *string, help string) {
-	c.Flags().StringVar(id, "rollout", "", help)
-	// This fails only for a flag that does not exist.
-	_ = c.RegisterFlagCompletionFunc("rollout",
-		func(c *cobra.Command, args []string, _ string) (ids []cobra.Completion, _ cobra.ShellCompDirective) {
-			if len(args) == 0 {
-				return nil, cobra.ShellCompDirectiveNoFileComp
-			}
-			ctx, cancel := context.WithTimeout(c.Context(), completionTimeout)
-			defer cancel()
-			rollouts, err := o.listRollouts(ctx, args[0], "")
-			if err != nil {
-				return nil, cobra.ShellCompDirectiveError
-			}
-			for _, r := range rollouts {
-				ids = append(ids, cobra.CompletionWithDesc(r.GetId(), oneLine(r.GetState()+": "+changeOf(r))))
-			}
-			return ids, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveKeepOrder
-		})
 }
 
 func isRunning(r *adminv1.Rollout) bool { return r.GetState() == string(rollout.Running) }

@@ -55,7 +55,7 @@ func (f *groupFixture) connect(accounts ...string) {
 	f.t.Helper()
 	f.bridge.Agent(bridgetest.Hello("agent-"+accounts[0], accounts...)).HandleOperations(f.handle)
 	for _, account := range accounts {
-		f.await("account show "+account, "STATE          connected")
+		f.await("account show "+account, "CONNECTION     Connected")
 	}
 }
 

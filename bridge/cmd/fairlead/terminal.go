@@ -54,12 +54,15 @@ const (
 
 // colours are those of whole cells.
 var colours = map[string]string{
-	"connected": green, "ok": green, "succeeded": green, "live": green, "none": green, "agreed": green,
-	"stale": red, "failed": red, "fault": red, "PROBLEM": red, "unknown": red, "refused": red, "still differs": red,
+	"connected": green, "ok": green, "succeeded": green, "live": green, "none": green,
+	"failed": red, "PROBLEM": red, "unknown": red, "refused": red, "out of sync": red,
 	"result_lost": red,
 	"paused":      yellow, "released": yellow, "warning": yellow, "revoked": yellow, "expired": yellow,
 	"running":   yellow,
-	"cancelled": yellow, "absent": yellow, "connected (frozen)": yellow,
+	"cancelled": yellow, "absent": yellow,
+
+	"Healthy": green, "Connected": green, "in sync": green, "Degraded": yellow, "Paused": yellow, "Frozen": yellow,
+	"Disconnected": red, "Rejected": red, "rejected": red, "error": red,
 
 	"healthy": green, "complete": green, "stopped": red, "interrupted": red, "partial": yellow, "progressing": yellow,
 }

@@ -36,7 +36,7 @@ func (o *options) transport() (http.RoundTripper, error) {
 	}
 	transport.TLSClientConfig.RootCAs = x509.NewCertPool()
 	if !transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(content) {
-		return nil, usage("--ca-file: %s: no PEM certificate in it", o.caFile)
+		return nil, usage("--ca-file: %s contains no PEM certificate", o.caFile)
 	}
 	return transport, nil
 }
@@ -47,11 +47,14 @@ func (o *options) distrust(err error) string {
 	var name x509.HostnameError
 	switch {
 	case errors.Is(err, proof.ErrPin):
-		return fmt.Sprintf("what answers at %s has no certificate of the CA with the pin %s: compare with the CA PIN that \"fairlead status\" shows at the bridge itself, through kubectl port-forward", o.bridge, o.pin)
+		return fmt.Sprintf("the certificate of the server at %s does not match the CA pin %s; "+
+			`to see the correct pin, run "fairlead status" through kubectl port-forward`, o.bridge, o.pin)
 	case errors.As(err, &unknown):
-		return fmt.Sprintf("the certificate of the bridge at %s is of a CA that is not known here: give its pin (--pin, the CA PIN that \"fairlead status\" shows at the bridge itself, through kubectl port-forward) or --ca-file", o.bridge)
+		return fmt.Sprintf("the certificate of the bridge at %s is signed by an unknown CA; specify --pin or --ca-file. "+
+			`To see the CA pin, run "fairlead status" through kubectl port-forward`, o.bridge)
 	case errors.As(err, &name):
-		return fmt.Sprintf("the certificate of the bridge at %s is not for that name (%v): add it to the bridge's agents.tls.names, or use --pin, which needs no name", o.bridge, name)
+		return fmt.Sprintf("the certificate of the bridge at %s is not valid for this host name (%v); "+
+			"add the name to the bridge's agents.tls.names, or use --pin, which does not check the name", o.bridge, name)
 	}
 	return ""
 }

@@ -1,0 +1,70 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+func listAgentsCommand(o *options) *cobra.Command {
+	request := &adminv1.ListAgentsRequest{}
+	list := &cobra.Command{
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List the agents of all bridges",
+		Long: `List the agents of all bridges, sorted by name.
+
+With --outdated, list only the agents that should be upgraded. This includes agents that this
+bridge rejected in the last hour because they are too old. A bridge accepts an agent whose
+capability (protocol version) is at least the minimum that the bridge supports.`,
+		Example: `  fairlead agent list
+  fairlead agent list --outdated -o name`,
+		Args: arguments(0, 0),
+		RunE: func(c *cobra.Command, _ []string) error {
+			answer, err := ask(o, c, api.ListAgents, request)
+			if err != nil {
+				return err
+			}
+			if warning := answer.GetWarning(); warning != "" {
+				warnf(c, "%s", warning)
+			}
+			slices.SortStableFunc(answer.GetAgents(), func(a, b *adminv1.Agent) int {
+				return cmp.Or(cmp.Compare(a.GetAgent(), b.GetAgent()), cmp.Compare(a.GetInstance(), b.GetInstance()))
+			})
+			names := slices.Compact(namesOf(answer.GetAgents(), (*adminv1.Agent).GetAgent))
+			return o.printList(c.OutOrStdout(), answer, names,
+				func(w io.Writer) { o.printAgents(w, answer, request.GetOutdated(), time.Now()) })
+		},
+	}
+	list.Flags().BoolVar(&request.Outdated, "outdated", false, "list only agents that should be upgraded")
+	return withNameOutput(list)
+}
+
+func (o *options) printAgents(w io.Writer, r *adminv1.ListAgentsResponse, outdated bool, now time.Time) {
+	if len(r.GetAgents()) == 0 {
+		text := "No agent is connected to any bridge."
+		if outdated {
+			text = fmt.Sprintf("No agent needs an upgrade. This bridge has version %s and capability %d.", r.GetVersion(),
+				r.GetCapability())
+		}
+		fmt.Fprintln(w, text)
+		return
+	}
+	row(w, o.withMore([]string{"AGENT", "VERSION", "STATE", "SINCE", "BRIDGE", "ACCOUNTS", "OUTDATED"}, "CAPABILITY",
+		"INSTANCE")...)
+	for _, a := range r.GetAgents() {
+		state := "connected"
+		if a.GetRefused() {
+			state = "rejected"
+		}
+		row(w, o.withMore([]string{a.GetAgent(), a.GetVersion(), state, ago(a.GetSince(), now), a.GetBridge(),
+			some(a.GetAccounts()), a.GetOutdated()},
+			fmt.Sprint(a.GetCapability()), a.GetInstance())...)
+	}
+}

@@ -1,0 +1,49 @@
+package main
+
+import (
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/fairlead/fairlead/internal/ages"
+)
+
+// acceptDays makes the duration flags of a command accept days, as in 7d or 1d12h.
+func acceptDays(c *cobra.Command) {
+	wrap := func(f *pflag.Flag) {
+		if f.Value.Type() != "duration" {
+			return
+		}
+		f.Value = daysValue{f.Value}
+		if d, err := time.ParseDuration(f.DefValue); err == nil {
+			f.DefValue = ages.Format(d) // pflag omits a default of "0" from the help.
+		}
+	}
+	c.Flags().VisitAll(wrap)
+	c.PersistentFlags().VisitAll(wrap)
+}
+
+// daysValue is a duration flag that also accepts days.
+type daysValue struct{ pflag.Value }
+
+func (v daysValue) Set(text string) error {
+	d, err := ages.Parse(text)
+	if err != nil {
+		return err
+	}
+	return v.Value.Set(d.String())
+}
+
+// expandDays converts the days in a string flag to hours, because the bridge parses the value without them.
+func expandDays(flag, text string) (string, error) {
+	if !strings.Contains(text, "d") {
+		return text, nil
+	}
+	d, err := ages.Parse(text)
+	if err != nil {
+		return "", usage("--%s: %v", flag, err)
+	}
+	return d.String(), nil
+}

@@ -1,0 +1,61 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// maxHelpWidth is the number of columns that help text may use.
+const maxHelpWidth = 100
+
+const exits = `Exit codes:
+  0    Success
+  1    The command failed. "fairlead kubectl" returns the exit code of the kubectl command.
+  2    Invalid flags or arguments
+  3    The bridge is unreachable or not ready
+  4    The token is invalid, or its role does not allow the command
+  5    The account, group, operation or token was not found
+  6    A check found an error, a setting that needs a decision, or a blocked account
+  130  Interrupted
+
+Exit code 6 is used by "doctor", "config check", "upgrade check", "adopt" and
+"migrate armory --plan". "uninstall --check" exits with 2 if Fairlead data remains in the database.`
+
+// configureHelp groups the top-level commands by purpose, adds the help topics and wraps flag descriptions.
+func configureHelp(root *cobra.Command) {
+	for _, group := range []struct {
+		id, title string
+		commands  []string
+	}{
+		{"clusters", "Cluster Commands:", []string{"account", "agent", "group"}},
+		{"deploy", "Deployment Commands:", []string{"freeze", "unfreeze", "kubectl", "operations"}},
+		{"troubleshoot", "Troubleshooting Commands:", []string{"status", "doctor", "log-level", "support-bundle"}},
+		{"security", "Security Commands:", []string{"token", "ca", "key", "plugin", "audit", "receipt"}},
+		{"install", "Installation Commands:", []string{"adopt", "migrate", "config", "upgrade", "uninstall"}},
+		{"other", "Other Commands:", []string{"version"}},
+	} {
+		root.AddGroup(&cobra.Group{ID: group.id, Title: group.title})
+		for _, c := range root.Commands() {
+			if slices.Contains(group.commands, c.Name()) {
+				c.GroupID = group.id
+			}
+		}
+	}
+	root.SetHelpCommandGroupID("other")
+	root.SetCompletionCommandGroupID("other")
+	root.InitDefaultHelpCmd()
+	for _, c := range root.Commands() {
+		if c.Name() == "help" {
+			c.Short, c.Example = "Show help for a command or topic", "  fairlead help account list\n  fairlead help exit-codes"
+		}
+	}
+	root.AddCommand(&cobra.Command{Use: "exit-codes", Short: "Show the exit codes of the CLI", Long: exits})
+	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages ",
+		fmt.Sprintf(".FlagUsagesWrapped %d ", maxHelpWidth)))
+}
+
+// showHelp is the action of a command that only has subcommands.
+func showHelp(c *cobra.Command, _ []string) error { return c.Help() }

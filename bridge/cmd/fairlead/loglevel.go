@@ -1,0 +1,35 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+func logLevelCommand(o *options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "log-level [debug|info|warn|error]",
+		Short: "Show or change a bridge's log level",
+		Long: `Show or change a bridge's log level. The change lasts until the bridge restarts. To make it
+permanent, set log.level in the bridge configuration.
+
+Without the admin API, send SIGUSR1 to a bridge or an agent to switch between debug and the
+configured level.`,
+		Example: `  fairlead log-level
+  fairlead log-level debug`,
+		Args:      arguments(0, 1),
+		ValidArgs: []string{"debug", "info", "warn", "error"},
+		RunE: func(c *cobra.Command, args []string) error {
+			answer, err := ask(o, c, api.SetLogLevel, &adminv1.SetLogLevelRequest{Level: strings.Join(args, "")})
+			if err != nil {
+				return err
+			}
+			return o.print(c.OutOrStdout(), answer,
+				func(w io.Writer) { fmt.Fprintln(w, answer.GetLevel()) })
+		},
+	}
+}
