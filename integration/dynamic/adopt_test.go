@@ -114,7 +114,7 @@ func (o *own) adopted(t *testing.T) {
 	o.stores(ctx, t, "runs-program", map[string]any{"kubeconfigContents": runsProgram(t, o.secret)})
 	o.untilServed(ctx, t, "runs-program", "kubectl")
 	plan, err := fairlead(ctx, "adopt", "--accounts", "adopt-*,runs-program")
-	want := fmt.Sprintf("%d ready, 0 here already, 1 blocked.", len(names))
+	want := fmt.Sprintf("%d ready, 0 already migrated, 1 blocked.", len(names))
 	if err == nil || !strings.Contains(plan, want) || !strings.Contains(plan, "runs-program") {
 		t.Fatalf("want %q and exit code 6: %v\n%s", want, err, plan)
 	}
@@ -138,18 +138,18 @@ func (o *own) adopted(t *testing.T) {
 		"--wave", strconv.Itoa((len(names)+2)/3), "--watch", "2s")
 	t.Logf("%d accounts in %s, %d deploys meanwhile:\n%s", len(names), time.Since(began).Round(time.Millisecond),
 		deployed.Load(), said)
-	if err != nil || strings.Count(said, "usable and live") != 3 {
+	if err != nil || strings.Count(said, " usable after ") != 3 {
 		t.Errorf("want three waves: %v", err)
 	}
 	for _, name := range names {
 		o.untilServed(ctx, t, name, "agent")
 	}
 	if again, err := fairlead(ctx, "adopt", "--apply", "--accounts", "adopt-*", "--watch", "0s"); err != nil ||
-		!strings.Contains(again, fmt.Sprintf("%d were here already", len(names))) {
+		!strings.Contains(again, fmt.Sprintf("(%d already migrated,", len(names))) {
 		t.Errorf("again: %v\n%s", err, again)
 	}
 	back, err := fairlead(ctx, "adopt", "--rollback", "--yes")
-	if err != nil || !strings.Contains(back, fmt.Sprintf("%d of %[1]d accounts are as they were before", len(names))) {
+	if err != nil || !strings.Contains(back, fmt.Sprintf("%d of %[1]d accounts rolled back", len(names))) {
 		t.Errorf("back: %v\n%s", err, back)
 	}
 	for _, name := range names {

@@ -99,7 +99,7 @@ func TestAccountsOfCloudsAreGivenToAgentsAtRunTime(t *testing.T) {
 	}
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.namespaces(ctx, 0, "of-the-agent") }))
 	if a := add("stolen", "one", ofTheAgent); a.State == "ACTIVE" ||
-		!strings.Contains(a.Reason, `Add "gke-gcloud-auth-plugin" there`) {
+		!strings.Contains(a.Reason, `Add "gke-gcloud-auth-plugin" to kubernetes.execPlugins`) {
 		t.Errorf("with the agent's identity, where nobody allows it: %+v", a)
 	}
 }

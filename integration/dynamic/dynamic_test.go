@@ -57,7 +57,7 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 		s.call(0, http.MethodPut, "/v1/accounts/foreign?activate=true",
 			definition("foreign", map[string]any{"zoneId": "two"}))
 		a := s.until(ctx, 0, "foreign", "FAILED", in("FAILED"))
-		if !strings.Contains(a.Reason, `no agent of zone "two"`) {
+		if !strings.Contains(a.Reason, `no agent is connected in zone "two"`) {
 			t.Errorf("reason %q", a.Reason)
 		}
 		log, err := os.ReadFile(s.Agents[1].Log)
@@ -119,7 +119,7 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 			nil); code != http.StatusOK || !strings.Contains(text, `"INACTIVE"`) {
 			t.Fatalf("%d %s", code, text)
 		}
-		if err := s.namespaces(ctx, 0, "two-b"); err == nil || !strings.Contains(err.Error(), "not known") {
+		if err := s.namespaces(ctx, 0, "two-b"); err == nil || !strings.Contains(err.Error(), `"two-b" not found`) {
 			t.Errorf("%v", err)
 		}
 		if code, text := s.call(0, http.MethodPost, "/v1/accounts/two-b/activate?wait=30s",

@@ -152,25 +152,25 @@ func TestChartPassesHelmLint(t *testing.T) {
 
 func TestChartRefusesValuesThatCannotWork(t *testing.T) {
 	for text, want := range map[string]string{
-		`bridge: {address: ""}`: "bridge.address: is not set",
+		`bridge: {address: ""}`: "bridge.address is required",
 		`bridge: {address: "https://b:9091", caPin: "` + pin + `"}`: "/bridge/address",
-		`bridge: {address: "b:9091"}`:                               "bridge.caPin: is not set",
+		`bridge: {address: "b:9091"}`:                               "bridge.caPin is required",
 		`bridge: {address: "b:9091", caPin: "sha256:1"}`:            "/bridge/caPin",
-		`token: {}`:                                   "token: is not set",
-		`token: {value: a, secretName: b}`:            "give one of them",
+		`token: {}`:                                   "token is required",
+		`token: {value: a, secretName: b}`:            "token.value and token.secretName are mutually exclusive",
 		`token: {value: a, certificateSecret: "A b"}`: "/token/certificateSecret",
-		`{clientCertificate: {secretName: c}, token: {certificateSecret: b}}`: "means nothing without an enrolment token",
-		`bridge: {address: "b:9091", ca: {secretName: c}, proxied: true}`:     "bridge.proxied: needs bridge.caPin",
+		`{clientCertificate: {secretName: c}, token: {certificateSecret: b}}`: "token.certificateSecret requires an enrollment token",
+		`bridge: {address: "b:9091", ca: {secretName: c}, proxied: true}`:     "bridge.proxied requires bridge.caPin",
 		`{bridge: {address: "b:9091", caPin: "` + pin +
-			`", proxied: true}, serviceAccountToken: {audience: a}, token: {}}`: "could use the token as its own",
+			`", proxied: true}, serviceAccountToken: {audience: a}, token: {}}`: "could reuse the token",
 		`serviceAccountToken: {audience: a, expirationSeconds: 60}`: "/serviceAccountToken/expirationSeconds",
 		`accounts: [{name: "a b"}]`:                                 "/accounts/0/name",
-		`accounts: [{name: a}, {name: a}]`:                          `"a" is there twice`,
+		`accounts: [{name: a}, {name: a}]`:                          `duplicate account "a"`,
 		`accounts: [{name: a, kubeconfigContents: x}]`:              "/accounts/0",
-		`rbac: {namespaces: [shop]}`:                                "needs namespaces and onlyNamespacedResources: true",
+		`rbac: {namespaces: [shop]}`:                                "must set namespaces and onlyNamespacedResources: true",
 		`rbac: {level: god}`:                                        "/rbac/level",
 		`tokn: {value: a}`:                                          "tokn",
-		`config: {clouddriver: {auth: {token: x}}}`:                 "would stand in a ConfigMap",
+		`config: {clouddriver: {auth: {token: x}}}`:                 "would expose the token in a ConfigMap",
 		`replicas: "2"`:                                             "/replicas",
 	} {
 		_, err := HelmTemplate(chartDirectory, "prod", "fairlead", values(t, text))

@@ -125,7 +125,7 @@ rbac: {create: false}`, x.bridge.Agents, pin, account)))
 		}), ca.secret("fairlead", "fairlead-agent-client", "kustomize.agents.example.com"))
 		a := newAgentPod(t, x.env, all, deploymentOf(t, all, "fairlead-agent").Spec.Template, "fairlead")
 		a.run()
-		a.says(t, "account refused by the bridge")
+		a.says(t, "bridge rejected the account")
 		for _, name := range accountNames(t, x.admin) {
 			if name == account {
 				t.Errorf("the bridge took %s", account)

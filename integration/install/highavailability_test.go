@@ -242,7 +242,7 @@ func (x *agentWorld) onPostgreSQL(t *testing.T, n int) {
 	ended := make(chan error, 1)
 	go func() { ended <- x.env.Start(ctx, "clouddriver", n) }()
 	refusal := regexp.MustCompile(
-		`Fairlead does nothing: Clouddriver's database is not MySQL \(sql\.connectionPools\.default\.jdbcUrl begins with "jdbc:postgresql:"\): .*\(https://\S+#mysql\)`)
+		`Fairlead is disabled: Clouddriver's database is not MySQL \(sql\.connectionPools\.default\.jdbcUrl begins with "jdbc:postgresql:"\); .*\(https://\S+#mysql\)`)
 	err := testenv.Wait(must.Within(t, 3*time.Minute), func(context.Context) error {
 		if !refusal.MatchString(said()) {
 			return fmt.Errorf("the plugin does not refuse:\n%s", tail(said()))
@@ -261,7 +261,7 @@ func (x *agentWorld) onPostgreSQL(t *testing.T, n int) {
 		}
 	}
 	if slices.ContainsFunc(strings.Split(said(), "\n"), func(line string) bool {
-		return strings.Contains(line, "are taken from jobExecutorLocal")
+		return strings.Contains(line, "commands for agent accounts from jobExecutorLocal")
 	}) {
 		t.Error("the plugin takes commands all the same")
 	}

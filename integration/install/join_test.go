@@ -84,7 +84,7 @@ func (x *agentWorld) live(t *testing.T, namespace string) []*object {
 // join runs what `fairlead agent join` prints, each of its three ways, and then the agent that this installed.
 func (x *agentWorld) join(t *testing.T) {
 	for way, namespace := range map[string]string{"Helm": "join-helm", "kustomize": "join-kustomize",
-		"kubectl alone": "join-kubectl"} {
+		"kubectl": "join-kubectl"} {
 		t.Run(way, func(t *testing.T) {
 			account := "join-" + strings.Fields(way)[0]
 			said := x.shell(t, fmt.Sprintf("fairlead agent join --account %s --namespace %s --address %s", account,

@@ -116,7 +116,7 @@ func followsItsFile(t *testing.T, pod *spinnakerPod) {
 	}
 	must.NoError(t, p.Prepare())
 	must.NoError(t, testenv.Wait(must.Within(t, time.Minute), func(context.Context) error {
-		if !strings.Contains(pod.log.String(), "other policies for accounts are in force") {
+		if !strings.Contains(pod.log.String(), "account policies reloaded") {
 			return errors.New("the bridge does not follow its file")
 		}
 		return nil
@@ -231,7 +231,7 @@ func (x *agentWorld) podLife(t *testing.T, pod *spinnakerPod) {
 	// The kubelet tells all containers at once to stop. Clouddriver's tasks go on, and the bridge with them.
 	pod.signal()
 	must.NoError(t, testenv.Wait(must.Within(t, time.Minute), func(context.Context) error {
-		if !strings.Contains(pod.log.String(), "Clouddriver may end its tasks first") {
+		if !strings.Contains(pod.log.String(), "waiting for Clouddriver to finish its tasks") {
 			return errors.New("the bridge has not heard that it is to stop")
 		}
 		return nil

@@ -94,9 +94,9 @@ func (x *agentWorld) besideTheReplacedProductOnRedis(t *testing.T, served *repos
 	for _, want := range []string{
 		`set spinnaker\.extensibility\.plugins\.Armory\.Kubesvc\.enabled to false \(https://\S+#armory\)`,
 		`set armory\.kubesvc\.enabled to false \(https://\S+#armory\)`,
-		`Clouddriver's cache is not in SQL.*set sql\.enabled and sql\.cache\.enabled to true with a MySQL database.* \(https://\S+#mysql\)`,
+		`requires Clouddriver's SQL cache on MySQL; set sql\.enabled and sql\.cache\.enabled to true.* \(https://\S+#mysql\)`,
 	} {
-		if !regexp.MustCompile(`Fairlead does nothing: .*` + want).MatchString(said()) {
+		if !regexp.MustCompile(`Fairlead is disabled: .*` + want).MatchString(said()) {
 			t.Errorf("the plugin does not say %s:\n%s", want, tail(said()))
 		}
 	}

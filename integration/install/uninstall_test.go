@@ -32,16 +32,16 @@ func (x *agentWorld) uninstall(t *testing.T, pod *spinnakerPod) {
 	account := "by-agent"
 	if code, out := pod.fairlead(t, "uninstall", "--check"); code != 2 ||
 		!strings.Contains(out, "account "+account+", in Clouddriver's cache: ") ||
-		!strings.Contains(out, "bridge bridge runs") {
+		!strings.Contains(out, "bridge bridge is still running") {
 		t.Errorf("before anything is uninstalled the check ends with %d: %s", code, out)
 	}
 	code, out := pod.fairlead(t, "uninstall", "--accounts", "--yes", "--bridge", pod.bridge.Admin, "--token-file",
 		pod.bridge.AdminTokenFile)
-	if code != 0 || !strings.Contains(out, "Account "+account+" was released, with ") {
+	if code != 0 || !strings.Contains(out, "Released account "+account+" (") {
 		t.Errorf("accounts are handed back with %d: %s", code, out)
 	}
 	if code, out := pod.fairlead(t, "uninstall", "--tables", "--yes"); code != 1 ||
-		!strings.Contains(out, "bridges run on this database (bridge)") {
+		!strings.Contains(out, "bridges are still using this database (bridge)") {
 		t.Errorf("beside a bridge, --tables ends with %d: %s", code, out)
 	}
 	pod.signal()
@@ -59,7 +59,7 @@ func (x *agentWorld) uninstall(t *testing.T, pod *spinnakerPod) {
 	for _, mode := range modes {
 		check = append(check, "by-"+mode)
 	}
-	if code, out := pod.fairlead(t, check...); code != 0 || !strings.Contains(out, "Nothing of Fairlead is left") {
+	if code, out := pod.fairlead(t, check...); code != 0 || !strings.Contains(out, "No Fairlead data remains") {
 		t.Errorf("after the uninstall the check ends with %d: %s", code, out)
 	}
 	x.untouched(t)

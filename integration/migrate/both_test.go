@@ -49,7 +49,7 @@ func TestBothPluginsInOneDirectory(t *testing.T) {
 			}
 			log, err := os.ReadFile(s.Clouddriver.Log)
 			must.NoError(t, err)
-			if !strings.Contains(string(log), "Fairlead does nothing: the plugin Armory.Kubesvc is active") {
+			if !strings.Contains(string(log), "Fairlead is disabled: the Armory.Kubesvc plugin is enabled") {
 				t.Error("Clouddriver's log does not say why our plugin does nothing")
 			}
 
@@ -57,7 +57,7 @@ func TestBothPluginsInOneDirectory(t *testing.T) {
 			s.brings("moved")
 			must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 				said, err := s.command(ctx, "account show moved").CombinedOutput()
-				if !strings.Contains(string(said), "the Armory Scale Agent serves it still") {
+				if !strings.Contains(string(said), "the Armory Scale Agent still serves this account") {
 					return errors.Join(err, fmt.Errorf("account moved does not wait: %s", said))
 				}
 				return nil

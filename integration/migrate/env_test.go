@@ -126,13 +126,13 @@ func (s *site) types(ctx context.Context, code int, args string) string {
 }
 
 // An age, and what its width does to its column; and rows that say the same of further accounts.
-var ages, begun, further = regexp.MustCompile(`\b\d+[smh] ago +`), regexp.MustCompile(`BEGUN +`),
+var ages, begun, further = regexp.MustCompile(`\b\d+[smh] ago +`), regexp.MustCompile(`STARTED +`),
 	regexp.MustCompile(`(?m)^demo-stock-1 .*\n(demo-stock-[2-7] .*\n)+`)
 
 // checkTranscript compares the commands run so far, and their output, with the golden file.
 func (s *site) checkTranscript() {
 	s.t.Helper()
-	text := begun.ReplaceAllString(ages.ReplaceAllString(s.transcript.String(), "9s ago  "), "BEGUN   ")
+	text := begun.ReplaceAllString(ages.ReplaceAllString(s.transcript.String(), "9s ago   "), "STARTED  ")
 	text = further.ReplaceAllString(text, "…\n")
 	got := strings.TrimRight(regexp.MustCompile(`(?m)[ \t]+$`).ReplaceAllString(text, ""), "\n") + "\n"
 	if *update {

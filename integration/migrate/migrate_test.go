@@ -93,7 +93,7 @@ func TestAWaveMovesOverUnderLoadAndBack(t *testing.T) {
 
 	s.interrupts(ctx, "migrate armory --apply "+wave)
 	if said := s.types(ctx, 1, "migrate armory --apply "+wave+untilUsable); !strings.Contains(said,
-		"Wave 2: 9 usable, 0 stored, 0 failed, 0 on their way.") {
+		"Wave 2: 9 usable, 0 stored, 0 failed, 0 pending.") {
 		t.Errorf("the same command after an interruption does not bring wave 2 to its end: %s", said)
 	}
 	s.types(ctx, 0, "migrate armory --rollback --wave 2 --yes")
@@ -122,7 +122,7 @@ func (s *site) hundred(ctx context.Context, kubeconfig, served string) {
 	began := time.Now()
 	said := s.types(ctx, 0, "migrate armory --apply --accounts 'hundred-*'"+untilUsable)
 	moved := time.Since(began)
-	if want := fmt.Sprintf("Wave 3: %d usable, 0 stored, 0 failed, 0 on their way.", size); !strings.Contains(said,
+	if want := fmt.Sprintf("Wave 3: %d usable, 0 stored, 0 failed, 0 pending.", size); !strings.Contains(said,
 		want) {
 		s.t.Errorf("the wave's end is not %q", want)
 	}
