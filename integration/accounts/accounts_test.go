@@ -58,7 +58,7 @@ func TestAccountsFollowTheConfiguration(t *testing.T) {
 			if err := s.ask(ctx, 0, "/config", &state); err != nil {
 				return err
 			}
-			if !strings.Contains(state.Problem, "not YAML") {
+			if !strings.Contains(state.Problem, "invalid YAML") {
 				return fmt.Errorf("problem %q", state.Problem)
 			}
 			return nil
@@ -108,7 +108,7 @@ func (s *site) defaults(t *testing.T) {
 	must.NoError(t, writeConfig(file, config))
 	began := time.Now()
 	must.NoError(t, testenv.Wait(ctx, func(context.Context) error {
-		if !strings.Contains(logOf(t, s.Agents[0].Log)[said:], "gives the account other settings") {
+		if !strings.Contains(logOf(t, s.Agents[0].Log)[said:], "applying account settings from the bridge") {
 			return errors.New("the agent has not been told")
 		}
 		return nil
@@ -154,7 +154,7 @@ func (s *site) anotherCluster(t *testing.T) {
 			return err
 		}
 		for _, a := range accounts {
-			if a.Config.Name == "demo" && strings.Contains(a.State.Error, "is another cluster already") {
+			if a.Config.Name == "demo" && strings.Contains(a.State.Error, "already belongs to a different cluster") {
 				said = a.State.Error
 				return nil
 			}
@@ -164,7 +164,7 @@ func (s *site) anotherCluster(t *testing.T) {
 	t.Log(said)
 	must.NoError(t, testenv.Wait(ctx, func(context.Context) error {
 		log, err := os.ReadFile(s.Bridges[0].Log)
-		if err == nil && !strings.Contains(string(log), "is another cluster already") {
+		if err == nil && !strings.Contains(string(log), "already belongs to a different cluster") {
 			err = errors.New("the bridge's log does not say so")
 		}
 		return err

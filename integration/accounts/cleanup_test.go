@@ -89,7 +89,8 @@ func (s *site) cleanupWithoutBridge(t *testing.T, db *sql.DB) {
 	said := len(logOf(t, s.Clouddriver.Log))
 	must.NoError(t, s.Start(ctx, "clouddriver", 0))
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
-		if strings.Contains(logOf(t, s.Clouddriver.Log)[said:], "the cleanup of unknown agents' rows is held back") {
+		if strings.Contains(logOf(t, s.Clouddriver.Log)[said:],
+			"postponing the cleanup of unknown caching agents' rows") {
 			return nil
 		}
 		if err := cleanAgain(ctx, db); err != nil {

@@ -58,7 +58,7 @@ func (s *site) rotated(t *testing.T) {
 	r.run(ctx, s, former, "--kubeconfig former.yml ", "Unauthorized", "auth", "can-i", "create", "deployments")
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.deploy(ctx, "vaulted", 1, "two") }))
 	t.Logf("deployed %s after the former service account was deleted", time.Since(began).Round(time.Millisecond))
-	line := regexp.MustCompile(`level=INFO msg="credentials have changed" account=vaulted .*`).FindString(logOf(t,
+	line := regexp.MustCompile(`level=INFO msg="credentials changed" account=vaulted .*`).FindString(logOf(t,
 		s.Agents[0].Log)[said:])
 	if line == "" {
 		t.Error("the agent does not say that the credentials have changed")

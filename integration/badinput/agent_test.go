@@ -55,17 +55,17 @@ func TestAgentRefusesAccountsThatItCannotServeAndServesTheOthers(t *testing.T) {
 			agent, "--config", write(t, more))
 	})
 	t.Run("wrong token", func(t *testing.T) {
-		says(t, []string{"not connected to a bridge", "enrolment token", "fairlead token create"}, agent,
+		says(t, []string{"not connected to a bridge", "enrollment token", "fairlead token create"}, agent,
 			"--config", write(t, replaceToken(t, text, "flt_wrong")))
 	})
 	t.Run("wrong pin", func(t *testing.T) {
-		says(t, []string{"not connected to a bridge", "not the pinned one", "sha256:" + strings.Repeat("0", 64),
+		says(t, []string{"not connected to a bridge", "does not match the pin", "sha256:" + strings.Repeat("0", 64),
 			"fairlead status"}, agent,
 			"--config", write(t, replacePin(t, text)))
 	})
 	t.Run("token whose patterns do not cover the account", func(t *testing.T) {
 		token := otherToken(t, env)
-		says(t, []string{"account refused", env.Clusters[0].Account}, agent,
+		says(t, []string{"bridge rejected the account", env.Clusters[0].Account}, agent,
 			"--config", write(t, replaceToken(t, text, token)))
 	})
 }

@@ -39,7 +39,7 @@ func TestBridgeRefusesAConfigurationThatItCannotUse(t *testing.T) {
 		if err := os.Chmod(key, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		want(t, ends(t, bridge, "--config", write(t, base)), "keyFile", key, "every user may read it (mode 0644)",
+		want(t, ends(t, bridge, "--config", write(t, base)), "keyFile", key, "is world-readable (mode 0644)",
 			"chmod 0600", "defaultMode: 0440")
 		if err := os.Chmod(key, 0o600); err != nil {
 			t.Fatal(err)
@@ -80,20 +80,21 @@ func TestBridgeRefusesAConfigurationThatItCannotUse(t *testing.T) {
 		if err == nil {
 			t.Error("it started")
 		}
-		want(t, string(out), "keyFile", owned, "this process may not read it (it runs as user 65534)",
+		want(t, string(out), "keyFile", owned, "is not readable by user 65534",
 			"securityContext.fsGroup")
 	})
 	t.Run("a rule for identities that makes no sense", func(t *testing.T) {
 		text := ends(t, bridge,
 			"--config", write(t, strings.Replace(base, "agents: {",
 				"agents: {serviceAccounts: [{issuer: \"https://i\", subjects: [x], accounts: [a]}], certificates: [{accounts: [a], subject: [\"(\"]}], ", 1)))
-		want(t, text, "agents.serviceAccounts[0]: audience: is not set",
-			"agents.certificates[0]: subject: \"(\" is not a regular expression")
+		want(t, text, "agents.serviceAccounts[0]: audience: required setting is missing",
+			"agents.certificates[0]: subject: \"(\" is not a valid regular expression")
 	})
 	t.Run("given certificates that are half there", func(t *testing.T) {
 		text := ends(t, bridge,
 			"--config", write(t, strings.Replace(base, "agents: {", "agents: {tls: {certFile: /nowhere/tls.crt}, ", 1)))
-		want(t, text, "agents.tls.certFile and agents.tls.keyFile: give both", "/nowhere/tls.crt: no such file")
+		want(t, text, "agents.tls.certFile and agents.tls.keyFile: must be set together",
+			"/nowhere/tls.crt: no such file")
 	})
 	t.Run("unknown key", func(t *testing.T) {
 		want(t, ends(t, bridge, "--config", write(t, base+"databse: {}\n")), "config.yml:7", "databse", "database")

@@ -49,35 +49,35 @@ func givenClientCertificates(p *place) {
 	text := keyText(p.t, key)
 	spiffe := team.sign(key, leaf{uri: "spiffe://prod.example/ns/team/sa/agent"})
 	a := p.agentOf(b.address, shown(spiffe, text, nil), "spiffe-a", "uid-a")
-	a.says("msg=attached account=spiffe-a", "account refused by the bridge",
-		`does not cover account \"uid-a\": the rules of the bridges' agents.certificates give it spiffe-*; add the account to one of them`)
+	a.says("msg=attached account=spiffe-a", "bridge rejected the account",
+		`is not authorized for account \"uid-a\": the bridge's agents.certificates rules allow only spiffe-*; add the account to a rule`)
 	for _, c := range []struct {
 		certificate []byte
 		says        string
 	}{
 		{stranger.sign(key, leaf{name: uid("abc:123:ksvc")}),
-			"is of a CA (CN=Stranger CA) that is neither the bridges' nor in agents.tls.clientCaFile: add the CA there, or give the agent another certificate (clouddriver.tls.clientCertFile)"},
-		{team.sign(key, leaf{name: uid("nobody")}), "no rule of agents.certificates is about the client certificate"},
-		{team.sign(key, leaf{name: uid("abc:123:ksvc"), server: true}), "is not for clients"},
+			"was issued by an untrusted CA (CN=Stranger CA); add the CA to agents.tls.clientCaFile, or give the agent another certificate (clouddriver.tls.clientCertFile)"},
+		{team.sign(key, leaf{name: uid("nobody")}), "no rule in agents.certificates matches the client certificate"},
+		{team.sign(key, leaf{name: uid("abc:123:ksvc"), server: true}), "is not valid for client authentication"},
 		{team.sign(key, leaf{name: uid("abc:123:ksvc"), from: time.Now().Add(time.Hour)}),
-			"and this bridge's clock says"},
+			"(bridge time: "},
 		{team.sign(key, leaf{name: uid("abc:123:ksvc"), from: time.Now().Add(-3 * time.Hour)}),
-			"or if a clock is wrong, set it by NTP"},
+			"or synchronize the clocks with NTP"},
 	} {
 		a := p.agentOf(b.address, shown(c.certificate, text, nil), "uid-z")
-		a.says("the bridge does not accept this agent", c.says)
-		b.says("agent refused", "what=session", c.says)
+		a.says("the bridge could not authenticate this agent", c.says)
+		b.says("agent rejected", "what=session", c.says)
 		a.stop()
 	}
 	// A revocation ends the session within seconds, and opens none.
 	from := len(a.String())
 	write(p.t, dir, "clients.crl", team.revokes(spiffe))
-	a.after(from, "its CA (CN=Team CA) revoked serial number")
-	b.says("session ends: its identity is no longer valid")
+	a.after(from, "revoked by its CA (CN=Team CA), serial number")
+	b.says("closing session because the agent's identity is no longer valid")
 	// A bridge without rules for them says so.
 	a = p.agentOf(p.env.Bridges[0].Agents, shown(stranger.sign(key, leaf{name: uid("abc:123:ksvc")}), text, nil),
 		"uid-z")
-	a.says("is of another CA (CN=Stranger CA) than the bridges'", "agents.tls.clientCaFile")
+	a.says("was issued by an untrusted CA (CN=Stranger CA); set agents.tls.clientCaFile")
 }
 
 func givenServerCertificate(p *place) {
@@ -115,7 +115,7 @@ func givenServerCertificate(p *place) {
 	late.says(connected)
 	late.stop()
 	old := p.agentOf(b.address, also(shows(p.t, token), pinned(first)), "given-a")
-	old.says("not the pinned one", second.pin(), "clouddriver.tls.pin says "+first.pin(), "fairlead status")
-	b.says("agent refused", "what=handshake", "does not take this bridge's certificate", "clouddriver.tls.pin",
+	old.says("does not match the pin", second.pin(), "clouddriver.tls.pin is "+first.pin(), "fairlead status")
+	b.says("agent rejected", "what=handshake", "rejected this bridge's certificate", "clouddriver.tls.pin",
 		"fairlead status")
 }

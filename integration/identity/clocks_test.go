@@ -23,12 +23,13 @@ func clocks(p *place) {
 	for says, off := range map[string]time.Duration{"bridge_ahead=-1h0m0s": time.Hour,
 		"bridge_ahead=1h0m0s": -time.Hour} {
 		a := p.askew(own, off, none, token, "clock-a")
-		a.says("clocks differ", "set the clocks by NTP", says, "enrolled", "msg=attached account=clock-a")
+		a.says("clock skew between agent and bridge", "synchronize the clocks with NTP", says, "enrolled",
+			"msg=attached account=clock-a")
 		a.stop()
 	}
 	a := p.askew(own, -20*365*24*time.Hour, none, token, "clock-lost")
-	a.says("this machine's clock says 20", "and the bridge's certificate is good from",
-		"behind the bridge's; set both by NTP")
+	a.says("the local time is 20", "but the bridge certificate is not valid until",
+		"behind the bridge's; synchronize both clocks with NTP")
 	a.stop()
 	// Certificates that somebody else made are good from the moment on that he made them.
 	team := newAuthority(p.t, "Clock CA")
@@ -43,7 +44,7 @@ func clocks(p *place) {
 	a = p.askew(given.address, -time.Hour, func(config map[string]any) {
 		section(config, "clouddriver", "tls")["pin"] = team.pin()
 	}, token, "clock-given")
-	a.says("this machine's clock says", "the clock is at least", "behind the bridge's; set both by NTP")
+	a.says("the local time is", "The local clock is at least", "behind the bridge's; synchronize both clocks with NTP")
 	a.stop()
 	p.bridgesAskew(team)
 }
@@ -73,7 +74,7 @@ func (p *place) bridgesAskew(team *authority) {
 			section(config, "clouddriver", "auth")["certificateFile"] = kept
 		})
 		a := p.agentOf(b.address, keeps, "clock-b")
-		a.says("clocks differ", says, "enrolled", "msg=attached account=clock-b")
+		a.says("clock skew between agent and bridge", says, "enrolled", "msg=attached account=clock-b")
 		a.stop()
 		// What one bridge made the others take, and the other way round.
 		a = p.agentOf(p.env.Bridges[0].Agents, keeps, "clock-b")
@@ -87,17 +88,17 @@ func (p *place) bridgesAskew(team *authority) {
 			write(p.t, dir, "tls.key", keyText(p.t, key))
 	}
 	a := p.agentOf(behind.address, fresh, "clock-c")
-	a.says("the client certificate", "is good from", "and this bridge's clock says", "set the clocks by NTP")
-	behind.says("is good from", "set the clocks by NTP")
+	a.says("the client certificate", "is not valid until", "(bridge time: ", "synchronize the clocks with NTP")
+	behind.says("is not valid until", "synchronize the clocks with NTP")
 	a.stop()
 	shown := func(config map[string]any) {
 		section(config, "clouddriver", "auth")["serviceAccountTokenFile"] = write(p.t, dir,
 			"token", []byte(p.request("kube-system", "clock", "fairlead", "")))
 	}
-	for b, says := range map[*another]string{ahead: "has expired at", behind: "clock"} {
+	for b, says := range map[*another]string{ahead: "expired at", behind: "is not valid yet"} {
 		a := p.agentOf(b.address, shown, "clock-d")
-		a.says("the bridge does not accept this agent", says, "this bridge's clock says")
-		b.says(says, "this bridge's clock says")
+		a.says("the bridge could not authenticate this agent", says, "(bridge time: ")
+		b.says(says, "(bridge time: ")
 		a.stop()
 	}
 }
@@ -107,7 +108,7 @@ func (p *place) bridgesAskew(team *authority) {
 func (p *place) askew(bridge string, off time.Duration, change func(map[string]any), token, account string) *running {
 	p.t.Helper()
 	a := p.agentOf(bridge, also(shows(p.t, "flt_wrong"), change), account)
-	a.says("the bridge does not accept this agent")
+	a.says("the bridge could not authenticate this agent")
 	must.NoError(p.t, wallclock.Shift(a.command.Process.Pid, off))
 	file, _ := section(read(p.t, filepath.Join(a.dir, "armory-agent.yml")), "clouddriver", "auth")["tokenFile"].(string)
 	write(p.t, filepath.Dir(file), filepath.Base(file), []byte(token))

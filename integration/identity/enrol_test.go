@@ -50,22 +50,22 @@ func revokedElsewhere(p *place) {
 	from := len(a.String())
 	_, err := p.admin.RevokeToken(p.t.Context(), connect.NewRequest(&adminv1.RevokeTokenRequest{Id: id}))
 	must.NoError(p.t, err)
-	a.after(from, "the enrolment token "+id+" was revoked", "fairlead token create")
-	second.says("session ends: its identity is no longer valid", "the enrolment token "+id+" was revoked",
-		"fairlead token create --accounts PATTERN")
+	a.after(from, "the enrollment token "+id+" was revoked", "fairlead token create")
+	second.says("closing session because the agent's identity is no longer valid",
+		"the enrollment token "+id+" was revoked", "fairlead token create --accounts PATTERN")
 }
 
 func oneOfTwo(p *place) {
 	id, token := p.token(0, "mine-*")
 	change := shows(p.t, token)
 	a := p.agentOf(p.env.Bridges[0].Agents, change, "mine-a", "theirs")
-	const refused = `does not cover account \"theirs\": it is for mine-*; make one with \"fairlead token create --accounts 'mine-*,theirs'\" and put it where the agent's clouddriver.auth.tokenFile points`
-	a.says("account refused by the bridge", "the enrolment token "+id+" "+refused, "msg=attached account=mine-a")
-	p.bridgeSays("agent refused", "what=account", "the enrolment token "+id+" "+refused)
+	const refused = `is not authorized for account \"theirs\" (it allows mine-*); create a new token with \"fairlead token create --accounts 'mine-*,theirs'\" and save it in the agent's clouddriver.auth.tokenFile`
+	a.says("bridge rejected the account", "the enrollment token "+id+" "+refused, "msg=attached account=mine-a")
+	p.bridgeSays("agent rejected", "what=account", "the enrollment token "+id+" "+refused)
 	// So it is done, and nothing is started anew.
 	_, next := p.token(0, "mine-*", "theirs")
 	p.replaces(change, next)
-	a.says("the agent was given another enrolment token", "msg=attached account=theirs")
+	a.says("the enrollment token has changed", "msg=attached account=theirs")
 }
 
 func expiredToken(p *place) {
@@ -80,9 +80,9 @@ func expiredToken(p *place) {
 		})
 	})
 	a := p.agentOf(p.env.Bridges[0].Agents, shows(p.t, made.Msg.GetToken()), "expired-a")
-	const says = ` has expired: make another one with \"fairlead token create --accounts PATTERN\" and put it where the agent's clouddriver.auth.tokenFile points`
-	a.says("the enrolment token " + made.Msg.GetId() + says)
-	p.bridgeSays("agent refused", "what=enrolment", made.Msg.GetId()+says)
+	const says = ` has expired; create a new token with \"fairlead token create --accounts PATTERN\" and save it in the agent's clouddriver.auth.tokenFile`
+	a.says("the enrollment token " + made.Msg.GetId() + says)
+	p.bridgeSays("agent rejected", "what=enrolment", made.Msg.GetId()+says)
 }
 
 func usedUp(p *place) {
@@ -92,7 +92,7 @@ func usedUp(p *place) {
 		return func(config map[string]any) { section(config, "clouddriver", "auth")["certificateFile"] = file }
 	}
 	forgets := p.agentOf(p.env.Bridges[0].Agents, shows(p.t, token), "single-a")
-	forgets.says("forgets its certificate when it stops", "certificateFile")
+	forgets.says("does not persist its certificate", "certificateFile")
 	forgets.stop()
 	for range 2 {
 		a := p.agentOf(p.env.Bridges[0].Agents, also(shows(p.t, token), keeps(kept)), "single-a")
@@ -105,7 +105,7 @@ func usedUp(p *place) {
 	a.stop()
 	other := p.agentOf(p.env.Bridges[0].Agents,
 		also(shows(p.t, token), keeps(filepath.Join(p.t.TempDir(), "other.pem"))), "single-a")
-	says := "the enrolment token " + id + " was used by 1 agents already, as many as it is for: make another one with"
+	says := "the enrollment token " + id + " has reached its limit of 1 uses; create a new token with"
 	other.says(says, "fairlead token create --accounts PATTERN", "clouddriver.auth.tokenFile")
 	p.bridgeSays(says)
 }

@@ -15,7 +15,8 @@ import (
 func joins(p *place) {
 	out, err := p.run(p.cli, "--bridge", p.env.Bridges[0].Admin, "--token-file", p.env.Bridges[0].AdminTokenFile,
 		"agent", "join", "--account", "prod-eu")
-	if err == nil || !strings.Contains(out, "--address: is not set") || !strings.Contains(out, "agents.advertise") {
+	if err == nil || !strings.Contains(out, "--address: the bridge address is required") ||
+		!strings.Contains(out, "agents.advertise") {
 		p.t.Errorf("without an address: %v, %s", err, out)
 	}
 	out, err = p.run(p.cli, "--bridge", p.env.Bridges[0].Admin, "--token-file", p.env.Bridges[0].AdminTokenFile,
@@ -66,11 +67,11 @@ func joins(p *place) {
 	asDocumented(p, out+a.String())
 }
 
-// asDocumented compares the transcript of a first join in docs/identity.md, line by line, with what the programs said
+// asDocumented compares the transcript of a first join in testdata/join.md, line by line, with what the programs said
 // here.
 func asDocumented(p *place, said string) {
 	p.t.Helper()
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "identity.md"))
+	page, err := os.ReadFile(filepath.Join("testdata", "join.md"))
 	must.NoError(p.t, err)
 	_, section, _ := strings.Cut(string(page), "## A first join\n")
 	section, _, _ = strings.Cut(section, "\n## ")

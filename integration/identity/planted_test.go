@@ -79,7 +79,7 @@ func planted(p *place) {
 	// What is refused speaks of what it was shown.
 	printed := write(p.t, dir, "printed", []byte(secrets["what tokenCommand prints"]))
 	wrong := p.agentOf(b.address, also(shows(p.t, token+"x"), prints("cat "+printed)), "planted-a")
-	wrong.says("the bridge does not accept this agent")
+	wrong.says("the bridge could not authenticate this agent")
 	failing := p.agentOf(b.address, also(shows(p.t, token), prints("cat "+printed+"; exit 3")), "planted-a")
 	failing.says("clouddriver.auth.tokenCommand", "exit status 3")
 	looked = append(looked, wrong, failing)
@@ -92,7 +92,7 @@ func planted(p *place) {
 		tls := section(config, "clouddriver", "tls")
 		tls["clientCertFile"], tls["clientKeyFile"], tls["clientKeyFilePassword"] = crt, key, keyPassword
 	}, "planted-b")
-	given.says("is of another CA")
+	given.says("was issued by an untrusted CA")
 	looked = append(looked, given)
 
 	p.operate(b, "planted-a", secrets)

@@ -87,11 +87,11 @@ func behindAProxy(p *place) {
 	}
 	id, token := p.token(0, "proxied-*")
 	a := p.agentOf(x.address, also(shows(p.t, token), through), "proxied-a", "foreign")
-	a.says("msg=attached account=proxied-a", "account refused by the bridge", "foreign")
+	a.says("msg=attached account=proxied-a", "bridge rejected the account", "foreign")
 	if x.refused.Load() == 0 {
 		p.t.Error("the first token was not refused")
 	}
-	a.says("answers HTTP 401 (Unauthorized)", "clouddriver.auth.token or tokenCommand")
+	a.says("returned HTTP 401 (Unauthorized)", "clouddriver.auth.token or tokenCommand")
 	calls, err := os.ReadFile(filepath.Join(dir, "calls"))
 	must.NoError(p.t, err)
 	if n := strings.Count(string(calls), "\n"); n != 2 {
@@ -109,7 +109,7 @@ func behindAProxy(p *place) {
 	wrong := p.agentOf(x.address, also(shows(p.t, token), through, func(config map[string]any) {
 		section(config, "clouddriver", "tls")["pin"] = ca.pin()
 	}), "proxied-a")
-	wrong.says("the bridge's CA is not the pinned one")
+	wrong.says("the bridge's CA does not match the pin")
 	wrong.stop()
 	// Who does not know of the proxy shows a certificate that gets lost on the way.
 	unaware := p.agentOf(x.address, also(shows(p.t, token), through, func(config map[string]any) {
@@ -117,7 +117,7 @@ func behindAProxy(p *place) {
 		delete(tls, "proxied")
 		delete(tls, "pin")
 	}), "proxied-a")
-	unaware.says("something between agent and bridge ends TLS", "clouddriver.tls.proxied", "agents.proxied")
+	unaware.says("a proxy is terminating TLS", "clouddriver.tls.proxied", "agents.proxied")
 	unaware.stop()
 	// A given certificate is proven in the same way.
 	team := newAuthority(p.t, "Team CA")

@@ -80,7 +80,7 @@ func TestAClouddriverCallsItsBridgeOverANetwork(t *testing.T) {
 		stranger, key := newAuthority(t, "Stranger CA"), ecKey(t)
 		r.save(map[string][]byte{"tls.crt": stranger.sign(key, leaf{uri: "fairlead://plugin/000000000000"}),
 			"tls.key": keyText(t, key)})
-		r.refuses(ctx, s, "is of a CA (CN=Stranger CA) that is neither the bridges' nor in plugin.tls.clientCaFile: add the CA there, or give the plugin another certificate (certificateFile;")
+		r.refuses(ctx, s, "was issued by an untrusted CA (CN=Stranger CA); add the CA to plugin.tls.clientCaFile, or give the plugin another certificate (create one with")
 		r.save(good)
 		r.works(ctx, s)
 	})
@@ -88,10 +88,10 @@ func TestAClouddriverCallsItsBridgeOverANetwork(t *testing.T) {
 		key := ecKey(t)
 		r.save(map[string][]byte{"tls.crt": given.sign(key, leaf{uri: name, from: time.Now().Add(-3 * time.Hour)}),
 			"tls.key": keyText(t, key)})
-		r.refuses(ctx, s, "has expired at")
-		r.refuses(ctx, s, "give the plugin another certificate (certificateFile; \"fairlead plugin certificate\" makes one), or if a clock is wrong, set it by NTP")
+		r.refuses(ctx, s, "expired at")
+		r.refuses(ctx, s, "give the plugin another certificate (create one with \"fairlead plugin certificate\" and set certificateFile), or synchronize the clocks with NTP")
 		r.save(map[string][]byte{"tls.crt": given.sign(key, leaf{uri: name + "-of-somebody-else"})})
-		r.refuses(ctx, s, "fits plugin.tls.clientNames: add one there")
+		r.refuses(ctx, s, "matches plugin.tls.clientNames; add a name to that setting")
 		r.save(map[string][]byte{"tls.crt": given.sign(key, leaf{uri: name})})
 		r.works(ctx, s)
 		r.save(good)
@@ -106,7 +106,9 @@ func TestAClouddriverCallsItsBridgeOverANetwork(t *testing.T) {
 				t.Error(err)
 			}
 			log, err := os.ReadFile(env.Clouddriver.Log)
-			if err == nil && !strings.Contains(string(log), "cannot be read: java.nio.file.NoSuchFileException") {
+			want := "cannot read the certificates for the bridge at https://" + r.address +
+				": java.nio.file.NoSuchFileException"
+			if err == nil && !strings.Contains(string(log), want) {
 				err = errors.New("nobody has noticed yet")
 			}
 			return err
@@ -118,7 +120,7 @@ func TestAClouddriverCallsItsBridgeOverANetwork(t *testing.T) {
 	})
 	t.Run("a CA that is not the bridges' is not trusted", func(t *testing.T) {
 		r.save(map[string][]byte{"ca.crt": newAuthority(t, "Stranger CA").pem()})
-		r.refuses(ctx, s, "do not agree on TLS")
+		r.refuses(ctx, s, "TLS handshake with the bridge at https://"+r.address+" failed")
 		r.save(good)
 		r.works(ctx, s)
 	})

@@ -48,7 +48,7 @@ func textStaysText(p *place) {
 			map[string]any{"name": "text-refusing", "kubeconfigFile": refusing, "kinds": []any{"deployment"}},
 			map[string]any{"name": "text" + hostile, "kubeconfigFile": refusing})
 	}), "text-a")
-	a.says("msg=attached account=text-a", "only letters, digits, dot, underscore and dash")
+	a.says("msg=attached account=text-a", "only letters, digits, dots, underscores and dashes")
 	p.eventually(func() error {
 		if out := p.fairlead(b, "account", "list"); !strings.Contains(out, "alert(1)") {
 			return fmt.Errorf("no account has a problem: %s", out)

@@ -44,26 +44,26 @@ func (p *place) serviceAccount(source map[string]any) {
 		return func(config map[string]any) { section(config, "clouddriver", "auth")["serviceAccountTokenFile"] = file }
 	}
 	a := p.agentOf(b.address, shown(p.request("kube-system", "fairlead-agent", "fairlead", "")), "sa-a", "other")
-	a.says("msg=attached account=sa-a", "account refused by the bridge",
-		`does not cover account \"other\": the rules of the bridges' agents.serviceAccounts give it sa-*`)
+	a.says("msg=attached account=sa-a", "bridge rejected the account",
+		`is not authorized for account \"other\": the bridge's agents.serviceAccounts rules allow only sa-*`)
 	b.says("subject system:serviceaccount:kube-system:fairlead-agent")
 	a.stop()
 	for token, says := range map[string]string{
 		p.request("kube-system", "fairlead-agent", "somebody-else",
-			""): `is for audience somebody-else, the rule wants \"fairlead\"`,
-		p.request("kube-system", "default", "fairlead", ""): "no rule is about tokens of issuer " +
+			""): `has audience somebody-else, but the rule requires \"fairlead\"`,
+		p.request("kube-system", "default", "fairlead", ""): "no rule matches tokens from issuer " +
 			issuer + " with subject system:serviceaccount:kube-system:default",
 		forged(p.request("kube-system", "fairlead-agent", "fairlead",
-			"")): "its signature is by none of the issuer's keys",
+			"")): "not signed by any of the issuer's keys",
 	} {
 		a := p.agentOf(b.address, shown(token), "sa-a")
-		a.says("the bridge does not accept this agent", says)
-		b.says("agent refused", "what=session", says)
+		a.says("the bridge could not authenticate this agent", says)
+		b.says("agent rejected", "what=session", says)
 		a.stop()
 	}
 	// A bridge without rules says what to do.
 	a = p.agentOf(p.env.Bridges[0].Agents, shown(p.request("kube-system", "fairlead-agent", "fairlead", "")), "sa-a")
-	a.says("this bridge has no rule for such tokens", "agents.serviceAccounts")
+	a.says("this bridge has no rules for service account tokens", "agents.serviceAccounts")
 }
 
 // forged changes a character in the middle of the signature.

@@ -67,11 +67,12 @@ func (p *place) agents() []attempt {
 		{"FrameBytes", p.hello(strings.Repeat("x", 10*limits.FrameBytes)),
 			[]string{"larger than max", fmt.Sprint(limits.FrameBytes)}},
 		{"AccountsOfAgent", p.hello("a", all...), []string{"more than 10000 accounts"}},
-		{"NameBytes", p.hello("a", long), []string{"253 are the limits"}},
+		{"NameBytes", p.hello("a", long), []string{"(the limits are", " and 253)"}},
 		{"DeclarationBytes", p.hello("a", large), []string{"declared an account", fmt.Sprint(limits.DeclarationBytes)}},
-		{"FactsBytes", p.facts, []string{fmt.Sprint(limits.FactsBytes), "bind the account to namespaces"}},
+		{"FactsBytes", p.facts,
+			[]string{fmt.Sprint(limits.FactsBytes), "restrict the account to specific namespaces"}},
 		{"FactsOfAgentBytes", p.allFacts, []string{fmt.Sprint(limits.FactsOfAgentBytes), "to another agent"}},
-		{"ChangesAtOnce", p.changes, []string{"1000000 changes, 100000 are the limit"}},
+		{"ChangesAtOnce", p.changes, []string{"1000000 changes (limit 100000)"}},
 		{"BodyDepth", object(strings.Repeat(`{"a":`, 10*limits.BodyDepth) + "1" +
 			strings.Repeat("}", 10*limits.BodyDepth)), []string{"500"}},
 		{"BodyNumberLength", object(`{"a":` + strings.Repeat("1", 10*limits.BodyNumberLength) + "}"), []string{"500"}},
@@ -79,7 +80,7 @@ func (p *place) agents() []attempt {
 		{"MetricsBytes", p.metrics(strings.Repeat("# nothing\n", limits.MetricsBytes)), []string{"left out"}},
 		{"MetricSeries", p.metrics(many(10 * limits.MetricSeries)), []string{"left out"}},
 		{"CertificateRequestBytes", p.request,
-			[]string{fmt.Sprintf("at most %d are taken", limits.CertificateRequestBytes)}},
+			[]string{"csr: too large", fmt.Sprintf("maximum %d)", limits.CertificateRequestBytes)}},
 	}
 }
 

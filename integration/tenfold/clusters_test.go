@@ -107,8 +107,8 @@ func (c *clusters) attempts(p *place) []attempt {
 		{"AnswerBytes", problem("answer", "bytes"), []string{fmt.Sprint(limits.AnswerBytes)}},
 		{"ObjectBytes", problem("object", "bytes"), []string{fmt.Sprint(limits.ObjectBytes)}},
 		{"ObjectDepth", problem("depth", "nest"), []string{fmt.Sprint(limits.ObjectDepth)}},
-		{"Named", p.logs("too many are named"), []string{"first 1000 owners"}},
-		{"ConfigurationValues", c.values, []string{"more than 1000000 values, aliases unfolded"}},
+		{"Named", p.logs("too many references"), []string{"first 1000 owners"}},
+		{"ConfigurationValues", c.values, []string{"more than 1000000 values after expanding aliases"}},
 	}
 }
 
@@ -182,5 +182,5 @@ func (c *clusters) values(ctx context.Context) (string, error) {
 		fmt.Fprintf(&text, "a%d: &a%d [%s]\n", i+1, i+1,
 			strings.TrimSuffix(strings.Repeat(fmt.Sprintf("*a%d, ", i), 10), ", "))
 	}
-	return c.agent(ctx, text.String(), "aliases unfolded")
+	return c.agent(ctx, text.String(), "after expanding aliases")
 }

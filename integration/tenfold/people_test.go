@@ -33,22 +33,22 @@ func (p *place) people() []attempt {
 	}
 	return []attempt{
 		{"RequestBytes", p.large, []string{"413", fmt.Sprint(limits.RequestBytes)}},
-		{"OperationBytes", p.operation, []string{"split them", fmt.Sprint(limits.OperationBytes)}},
-		{"Operations", p.operations, []string{"4096 commands are running already"}},
+		{"OperationBytes", p.operation, []string{"Split the manifests", fmt.Sprint(limits.OperationBytes)}},
+		{"Operations", p.operations, []string{"4096 commands are already running"}},
 		{"AdminConnections", p.idle, []string{"the newest is answered"}},
 		{"KubeconfigBytes", account(definition("kubeconfigContents", strings.Repeat("k", 10*limits.KubeconfigBytes))),
-			[]string{"400", "at most 262144"}},
+			[]string{"400", "maximum 262144"}},
 		{"DefinitionBytes", account(definition("kubeconfigContents\":\"x\",\"environment",
-			strings.Repeat("e", 10*limits.DefinitionBytes))), []string{"400", "at most 262144"}},
+			strings.Repeat("e", 10*limits.DefinitionBytes))), []string{"400", "maximum 262144"}},
 		{"AccountsAtOnce", account("[" + strings.Repeat("{},", 10*limits.AccountsAtOnce) + "{}]"),
-			[]string{"400", "1000 accounts"}},
-		{"EntriesAtOnce", p.entries, []string{"50000 are too many, at most 5000"}},
+			[]string{"400", "too many accounts in one request (maximum 1000)"}},
+		{"EntriesAtOnce", p.entries, []string{"too many entries and kubeconfigs: got 50000, the limit is 5000"}},
 		{"TokenUses", func(ctx context.Context) (string, error) {
 			_, err := p.admin.CreateToken(ctx,
 				connect.NewRequest(&adminv1.CreateTokenRequest{Accounts: []string{"a"}, TtlSeconds: 60,
 					Uses: 10 * limits.TokenUses}))
 			return fmt.Sprint(err), nil
-		}, []string{"100000 is not between 1 and 10000"}},
+		}, []string{"100000 must be between 1 and 10000"}},
 	}
 }
 
@@ -142,7 +142,7 @@ func (p *place) operations(ctx context.Context) (said string, err error) {
 		group.Go(func() error {
 			answer, err := p.command(calls, accounts[i%len(accounts)], []string{"-o", "json", "--namespace=default",
 				"get", "service", "kubernetes"}, nil)
-			if strings.Contains(answer, "running already") {
+			if strings.Contains(answer, "already running") {
 				refused.Store(&answer)
 			}
 			if strings.Contains(answer, "not started") && count.Add(1) == 8*limits.Operations {
