@@ -169,7 +169,7 @@ func deadline(t *testing.T, w *world) {
 	h := w.gate.hold(t, false, "POST", "/configmaps")
 	r := w.timeOutAt(t, h, generated("deadline"), "create", "-o", "json", "-f", "-")
 	arrived(t, h.cancelled, "the cancellation of the change at the API server")
-	if r.code == 0 || r.killed || !strings.Contains(r.stderr, "look at the object") {
+	if r.code == 0 || r.killed || !strings.Contains(r.stderr, "check the resource") {
 		t.Errorf("a change that may have had its effect: %v", r)
 	}
 	read := w.gate.hold(t, false, "GET", "/configmaps/deadline")
@@ -292,7 +292,7 @@ func agentKilled(t *testing.T, w *world) {
 	select {
 	case f := <-failed:
 		must.NoError(t, f.err)
-		for _, text := range []string{"not known", "may have changed the cluster", "look at the object"} {
+		for _, text := range []string{"outcome unknown", "the cluster may have been changed", "check the resource"} {
 			if !strings.Contains(f.text, text) {
 				t.Errorf("%q lacks %q", f.text, text)
 			}
@@ -301,7 +301,7 @@ func agentKilled(t *testing.T, w *world) {
 		t.Fatal("the task does not end")
 	}
 	row := w.history(t, &adminv1.ListOperationsRequest{Account: w.account, Verb: "create", Limit: 1}, "unknown")
-	if !strings.Contains(row.GetReason(), "went away") {
+	if !strings.Contains(row.GetReason(), "the agent process that started the operation disconnected") {
 		t.Errorf("%v", row)
 	}
 	tries := w.tries(t, "unknown") - unknownBefore

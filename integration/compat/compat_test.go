@@ -94,8 +94,8 @@ func upgradeAndRollBack(t *testing.T, commit, clouddriver string) {
 	if clouddriver != testenv.NoClouddriver {
 		options.Programs[testenv.PluginProgram] = testenv.ReleasePlugin(t, commit)
 	}
-	i := &install{t: t, clis: []string{released[testenv.CLIProgram], current[testenv.CLIProgram]},
-		Env: testenv.UpForTest(t, options)}
+	clis := map[string]string{released[testenv.CLIProgram]: "connected", current[testenv.CLIProgram]: "Connected"}
+	i := &install{t: t, clis: clis, Env: testenv.UpForTest(t, options)}
 	kube, err := i.Kube(0)
 	must.NoError(t, err)
 	i.story = &story.Story{Kube: kube, Account: i.Clusters[0].Account, App: "compat", Namespace: "compat"}
@@ -131,8 +131,8 @@ type install struct {
 	*testenv.Env
 
 	t *testing.T
-	// clis are the command lines of both versions.
-	clis     []string
+	// clis maps the CLI of each version to the word that it prints for a connected account.
+	clis     map[string]string
 	story    *story.Story
 	replicas int
 }
@@ -208,8 +208,8 @@ func (i *install) told(cli string) {
 		"--config", filepath.Join(filepath.Dir(i.Bridges[0].AdminTokenFile), "fairlead-bridge.yml"))
 	out, err := check.CombinedOutput()
 	i.t.Logf("fairlead upgrade check:\n%s", out)
-	for _, part := range []string{"takes the configuration as it is", "2 bridges run, all of version",
-		"2 agents run, all of version", "serve what runs"} {
+	for _, part := range []string{"the configuration is valid for this version\n", "2 bridges are running version",
+		"2 agents are running version", "supported by this version"} {
 		if err != nil || !strings.Contains(string(out), part) {
 			i.t.Errorf("it ends with %v, and does not say %q", err, part)
 		}
@@ -320,10 +320,10 @@ func (i *install) works(what string) {
 		if err := i.execute(ctx, n, "", "-o", "json", "--namespace=compat", "get", "configMap", "-l=a=b"); err != nil {
 			i.t.Errorf("%s: by bridge %d: %v", what, n, err)
 		}
-		for _, cli := range i.clis {
+		for cli, connected := range i.clis {
 			list := exec.CommandContext(ctx, cli, "accounts", "list", "--bridge", i.Bridges[n].Admin, "--token-file",
 				i.Bridges[n].AdminTokenFile)
-			if out, err := list.CombinedOutput(); err != nil || !strings.Contains(string(out), "connected") {
+			if out, err := list.CombinedOutput(); err != nil || !strings.Contains(string(out), connected) {
 				i.t.Errorf("%s: %s at bridge %d: %v: %s", what, cli, n, err, out)
 			}
 		}

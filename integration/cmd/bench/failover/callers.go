@@ -48,7 +48,7 @@ func (b *bench) call(ctx context.Context, bridges ...int) (result calls) {
 				case err == nil && code == 0:
 					result.done++
 					told[account+"/"+name] = true
-				case err == nil && strings.Contains(text, "what became of the operation is not known"):
+				case err == nil && strings.Contains(text, "outcome unknown"):
 					result.unknown++
 				case err == nil && (strings.Contains(text, "nothing was changed") ||
 					strings.Contains(text, "is not known")), err != nil &&
