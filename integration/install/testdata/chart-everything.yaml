@@ -36,7 +36,7 @@ metadata:
     helm.sh/chart: fairlead-agent-0.1.0
 spec:
   minAvailable: 1
-  # Agents are ready while they have a session: nodes can be drained although no bridge can be reached.
+  # Agents are ready only while connected. Allow node drains even when no bridge is reachable.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
@@ -118,7 +118,7 @@ metadata:
     app.kubernetes.io/part-of: fairlead
     helm.sh/chart: fairlead-agent-0.1.0
 rules:
-  # What Clouddriver shows.
+  # Resources that Clouddriver displays.
   - apiGroups: [""]
     resources: [pods, services, endpoints, configmaps, serviceaccounts, persistentvolumeclaims, replicationcontrollers, events]
     verbs: [get, list, watch]
@@ -146,7 +146,7 @@ rules:
   - apiGroups: [metrics.k8s.io]
     resources: [pods]
     verbs: [get, list]
-  # What it knows of the cluster itself.
+  # Cluster metadata.
   - apiGroups: [""]
     resources: [namespaces, nodes, persistentvolumes]
     verbs: [get, list, watch]
@@ -167,7 +167,7 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  # A binding's role cannot be changed, so that each level has a binding of its own.
+  # roleRef is immutable, so each level has a separate binding.
   name: fairlead-prod-fairlead-agent-view
   labels:
     app.kubernetes.io/name: fairlead-agent
@@ -215,7 +215,7 @@ spec:
         helm.sh/chart: fairlead-agent-0.1.0
         team: delivery
       annotations:
-        # A changed token, or configuration that a running agent does not follow, starts new pods.
+        # Restart the pods when the token or a non-reloadable setting changes.
         checksum/config: 31df61565e107c34de426150527a4fbe14e5fd4d3b204f524c0bbbb3ff2a20d1
     spec:
       serviceAccountName: spinnaker-agent
@@ -238,14 +238,14 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - {name: HTTP_PROXY, value: "http://p:3128"}
             - {name: HTTPS_PROXY, value: "http://p:3128"}
-            # Kubernetes puts in the address of the pod's own API server, which no proxy reaches.
+            # Kubernetes substitutes the in-cluster API server address, which must bypass the proxy.
             - {name: NO_PROXY, value: "$(KUBERNETES_SERVICE_HOST),10.0.0.0/8"}
             - name: GOMAXPROCS
               value: "2"
           ports:
             - {name: health, containerPort: 8082}
             - {name: metrics, containerPort: 8008}
-          # Ready: it has a session with a bridge. Alive: it answers; what ails a cluster is no reason to restart.
+          # The agent is ready when it is connected to a bridge. Cluster problems do not fail the liveness probe.
           readinessProbe:
             httpGet: {path: /readyz, port: health}
             periodSeconds: 10
@@ -286,7 +286,7 @@ spec:
             sources:
               - secret:
                   name: us
-                  # One that is missing is its account's loss alone.
+                  # A missing Secret affects only its own account.
                   optional: true
                   items: [{key: "config", path: "prod-us"}]
       nodeSelector:
@@ -319,10 +319,10 @@ spec:
       path: /metrics
       interval: 30s
       relabelings:
-        # What bridges and dashboards call the agent.
+        # The agent name that bridges and dashboards use.
         - {sourceLabels: [__meta_kubernetes_pod_name], targetLabel: agent}
 ---
-# Before everything else is deleted, the accounts are taken out of Clouddriver, with what is cached of them.
+# Removes the accounts and their cached resources from Clouddriver before the release is deleted.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -350,7 +350,7 @@ spec:
     spec:
       restartPolicy: Never
       serviceAccountName: spinnaker-agent
-      # It speaks to a bridge only, and to the API server for the certificate that is kept there.
+      # The Job contacts the API server only to access the stored agent certificate.
       automountServiceAccountToken: false
       securityContext:
         runAsNonRoot: true
@@ -370,7 +370,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - {name: HTTP_PROXY, value: "http://p:3128"}
             - {name: HTTPS_PROXY, value: "http://p:3128"}
-            # Kubernetes puts in the address of the pod's own API server, which no proxy reaches.
+            # Kubernetes substitutes the in-cluster API server address, which must bypass the proxy.
             - {name: NO_PROXY, value: "$(KUBERNETES_SERVICE_HOST),10.0.0.0/8"}
             - name: GOMAXPROCS
               value: "2"
@@ -405,7 +405,7 @@ spec:
             sources:
               - secret:
                   name: us
-                  # One that is missing is its account's loss alone.
+                  # A missing Secret affects only its own account.
                   optional: true
                   items: [{key: "config", path: "prod-us"}]
       nodeSelector:

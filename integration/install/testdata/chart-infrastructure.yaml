@@ -76,7 +76,7 @@ spec:
         app.kubernetes.io/part-of: fairlead
         helm.sh/chart: fairlead-agent-0.1.0
       annotations:
-        # A changed token, or configuration that a running agent does not follow, starts new pods.
+        # Restart the pods when the token or a non-reloadable setting changes.
         checksum/config: 4b32131f35b88700dc63f41436fc51329314b3ec450dcbffe8b698030cbb4f2e
     spec:
       serviceAccountName: prod-fairlead-agent
@@ -97,12 +97,12 @@ spec:
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - {name: HTTPS_PROXY, value: "http://p:3128"}
-            # Kubernetes puts in the address of the pod's own API server, which no proxy reaches.
+            # Kubernetes substitutes the in-cluster API server address, which must bypass the proxy.
             - {name: NO_PROXY, value: "$(KUBERNETES_SERVICE_HOST)"}
           ports:
             - {name: health, containerPort: 8082}
             - {name: metrics, containerPort: 8008}
-          # Ready: it has a session with a bridge. Alive: it answers; what ails a cluster is no reason to restart.
+          # The agent is ready when it is connected to a bridge. Cluster problems do not fail the liveness probe.
           readinessProbe:
             httpGet: {path: /readyz, port: health}
             periodSeconds: 10
@@ -140,11 +140,11 @@ spec:
             sources:
               - secret:
                   name: us
-                  # One that is missing is its account's loss alone.
+                  # A missing Secret affects only its own account.
                   optional: true
                   items: [{key: "kubeconfig", path: "prod-us"}]
 ---
-# Before everything else is deleted, the accounts are taken out of Clouddriver, with what is cached of them.
+# Removes the accounts and their cached resources from Clouddriver before the release is deleted.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -171,7 +171,7 @@ spec:
     spec:
       restartPolicy: Never
       serviceAccountName: prod-fairlead-agent
-      # It speaks to a bridge only, and to the API server for the certificate that is kept there.
+      # The Job contacts the API server only to access the stored agent certificate.
       automountServiceAccountToken: false
       securityContext:
         runAsNonRoot: true
@@ -188,7 +188,7 @@ spec:
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - {name: HTTPS_PROXY, value: "http://p:3128"}
-            # Kubernetes puts in the address of the pod's own API server, which no proxy reaches.
+            # Kubernetes substitutes the in-cluster API server address, which must bypass the proxy.
             - {name: NO_PROXY, value: "$(KUBERNETES_SERVICE_HOST)"}
           securityContext:
             allowPrivilegeEscalation: false
@@ -218,6 +218,6 @@ spec:
             sources:
               - secret:
                   name: us
-                  # One that is missing is its account's loss alone.
+                  # A missing Secret affects only its own account.
                   optional: true
                   items: [{key: "kubeconfig", path: "prod-us"}]

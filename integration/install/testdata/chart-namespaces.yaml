@@ -82,7 +82,7 @@ metadata:
     app.kubernetes.io/part-of: fairlead
     helm.sh/chart: fairlead-agent-0.1.0
 rules:
-  # What Clouddriver shows.
+  # Resources that Clouddriver displays.
   - apiGroups: [""]
     resources: [pods, services, endpoints, configmaps, serviceaccounts, persistentvolumeclaims, replicationcontrollers, events]
     verbs: [get, list, watch]
@@ -110,7 +110,7 @@ rules:
   - apiGroups: [metrics.k8s.io]
     resources: [pods]
     verbs: [get, list]
-  # What it deploys. Secrets can be read too: an apply begins with that.
+  # Resources that Clouddriver deploys. Secrets are also readable, because apply reads a resource first.
   - apiGroups: [""]
     resources: [pods, services, configmaps, secrets, serviceaccounts, persistentvolumeclaims, replicationcontrollers]
     verbs: [get, list, watch, create, update, patch, delete]
@@ -150,7 +150,7 @@ metadata:
     app.kubernetes.io/part-of: fairlead
     helm.sh/chart: fairlead-agent-0.1.0
 rules:
-  # What Clouddriver shows.
+  # Resources that Clouddriver displays.
   - apiGroups: [""]
     resources: [pods, services, endpoints, configmaps, serviceaccounts, persistentvolumeclaims, replicationcontrollers, events]
     verbs: [get, list, watch]
@@ -178,7 +178,7 @@ rules:
   - apiGroups: [metrics.k8s.io]
     resources: [pods]
     verbs: [get, list]
-  # What it deploys. Secrets can be read too: an apply begins with that.
+  # Resources that Clouddriver deploys. Secrets are also readable, because apply reads a resource first.
   - apiGroups: [""]
     resources: [pods, services, configmaps, secrets, serviceaccounts, persistentvolumeclaims, replicationcontrollers]
     verbs: [get, list, watch, create, update, patch, delete]
@@ -208,7 +208,7 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  # A binding's role cannot be changed, so that each level has a binding of its own.
+  # roleRef is immutable, so each level has a separate binding.
   name: prod-fairlead-agent-deploy
   namespace: shop
   labels:
@@ -231,7 +231,7 @@ subjects:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  # A binding's role cannot be changed, so that each level has a binding of its own.
+  # roleRef is immutable, so each level has a separate binding.
   name: prod-fairlead-agent-deploy
   namespace: pay
   labels:
@@ -279,7 +279,7 @@ spec:
         app.kubernetes.io/part-of: fairlead
         helm.sh/chart: fairlead-agent-0.1.0
       annotations:
-        # A changed token, or configuration that a running agent does not follow, starts new pods.
+        # Restart the pods when the token or a non-reloadable setting changes.
         checksum/config: f2b7ac7dc37149d157c8ebfe7d764f73b811c86455494299a90cbd1597ff2989
     spec:
       serviceAccountName: prod-fairlead-agent
@@ -301,7 +301,7 @@ spec:
           ports:
             - {name: health, containerPort: 8082}
             - {name: metrics, containerPort: 8008}
-          # Ready: it has a session with a bridge. Alive: it answers; what ails a cluster is no reason to restart.
+          # The agent is ready when it is connected to a bridge. Cluster problems do not fail the liveness probe.
           readinessProbe:
             httpGet: {path: /readyz, port: health}
             periodSeconds: 10

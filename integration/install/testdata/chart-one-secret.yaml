@@ -79,7 +79,7 @@ spec:
         app.kubernetes.io/part-of: fairlead
         helm.sh/chart: fairlead-agent-0.1.0
       annotations:
-        # A changed token, or configuration that a running agent does not follow, starts new pods.
+        # Restart the pods when the token or a non-reloadable setting changes.
         checksum/config: 4b32131f35b88700dc63f41436fc51329314b3ec450dcbffe8b698030cbb4f2e
     spec:
       serviceAccountName: prod-fairlead-agent
@@ -102,7 +102,7 @@ spec:
           ports:
             - {name: health, containerPort: 8082}
             - {name: metrics, containerPort: 8008}
-          # Ready: it has a session with a bridge. Alive: it answers; what ails a cluster is no reason to restart.
+          # The agent is ready when it is connected to a bridge. Cluster problems do not fail the liveness probe.
           readinessProbe:
             httpGet: {path: /readyz, port: health}
             periodSeconds: 10
@@ -140,7 +140,7 @@ spec:
             sources:
               - secret: {name: kubeconfigs, optional: true}
 ---
-# Before everything else is deleted, the accounts are taken out of Clouddriver, with what is cached of them.
+# Removes the accounts and their cached resources from Clouddriver before the release is deleted.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -167,7 +167,7 @@ spec:
     spec:
       restartPolicy: Never
       serviceAccountName: prod-fairlead-agent
-      # It speaks to a bridge only, and to the API server for the certificate that is kept there.
+      # The Job contacts the API server only to access the stored agent certificate.
       automountServiceAccountToken: false
       securityContext:
         runAsNonRoot: true

@@ -60,7 +60,7 @@ metadata:
     app.kubernetes.io/part-of: fairlead
     helm.sh/chart: fairlead-agent-0.1.0
 rules:
-  # What Clouddriver shows.
+  # Resources that Clouddriver displays.
   - apiGroups: [""]
     resources: [pods, services, endpoints, configmaps, serviceaccounts, persistentvolumeclaims, replicationcontrollers, events]
     verbs: [get, list, watch]
@@ -88,7 +88,7 @@ rules:
   - apiGroups: [metrics.k8s.io]
     resources: [pods]
     verbs: [get, list]
-  # What it knows of the cluster itself.
+  # Cluster metadata.
   - apiGroups: [""]
     resources: [namespaces, nodes, persistentvolumes]
     verbs: [get, list, watch]
@@ -98,7 +98,7 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses]
     verbs: [get, list, watch]
-  # What it deploys. Secrets can be read too: an apply begins with that.
+  # Resources that Clouddriver deploys. Secrets are also readable, because apply reads a resource first.
   - apiGroups: [""]
     resources: [pods, services, configmaps, secrets, serviceaccounts, persistentvolumeclaims, replicationcontrollers]
     verbs: [get, list, watch, create, update, patch, delete]
@@ -128,7 +128,7 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  # A binding's role cannot be changed, so that each level has a binding of its own.
+  # roleRef is immutable, so each level has a separate binding.
   name: fairlead-prod-fairlead-agent-deploy
   labels:
     app.kubernetes.io/name: fairlead-agent
@@ -175,7 +175,7 @@ spec:
         app.kubernetes.io/part-of: fairlead
         helm.sh/chart: fairlead-agent-0.1.0
       annotations:
-        # A changed token, or configuration that a running agent does not follow, starts new pods.
+        # Restart the pods when the token or a non-reloadable setting changes.
         checksum/config: 28c2cca9206a5abcabab2a5875cbd6a24c004c5276a0243038ff7a88ce090340
     spec:
       serviceAccountName: prod-fairlead-agent
@@ -197,7 +197,7 @@ spec:
           ports:
             - {name: health, containerPort: 8082}
             - {name: metrics, containerPort: 8008}
-          # Ready: it has a session with a bridge. Alive: it answers; what ails a cluster is no reason to restart.
+          # The agent is ready when it is connected to a bridge. Cluster problems do not fail the liveness probe.
           readinessProbe:
             httpGet: {path: /readyz, port: health}
             periodSeconds: 10
@@ -235,7 +235,7 @@ spec:
                   audience: "fairlead"
                   expirationSeconds: 3600
 ---
-# Before everything else is deleted, the accounts are taken out of Clouddriver, with what is cached of them.
+# Removes the accounts and their cached resources from Clouddriver before the release is deleted.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -262,7 +262,7 @@ spec:
     spec:
       restartPolicy: Never
       serviceAccountName: prod-fairlead-agent
-      # It speaks to a bridge only, and to the API server for the certificate that is kept there.
+      # The Job contacts the API server only to access the stored agent certificate.
       automountServiceAccountToken: false
       securityContext:
         runAsNonRoot: true

@@ -132,8 +132,9 @@ type: Opaque
 apiVersion: v1
 data:
   CLUSTER: |
-    IyBUaGUga3ViZWNvbmZpZyBvZiB0aGlzIGFjY291bnQuIE9uZSBmaWxlIGZvciBlYWNoIG
-    FjY291bnQ7IG5hbWUgdGhlbSBpbiBrdXN0b21pemF0aW9uLnlhbWwuCg==
+    IyBSZXBsYWNlIHRoaXMgZmlsZSB3aXRoIHRoZSBhY2NvdW50J3Mga3ViZWNvbmZpZy4gQW
+    RkIG9uZSBmaWxlIHBlciBhY2NvdW50IGFuZCBsaXN0IGl0IGluIGt1c3RvbWl6YXRpb24u
+    eWFtbC4K
 kind: Secret
 metadata:
   name: fairlead-agent-kubeconfigs
