@@ -171,6 +171,14 @@ func (a *adopting) showPlan(o *options, c *cobra.Command, plan *adminv1.PlanMigr
 	return nil
 }
 
+// withPlaceholder replaces the account with NAME where a fix uses it as an argument, so that equal fixes are grouped.
+func withPlaceholder(fix, account string) string {
+	for _, before := range []string{"--accounts ", "fairlead account resume ", "fairlead account add ", "DIR/"} {
+		fix = strings.ReplaceAll(fix, before+account, before+"NAME")
+	}
+	return fix
+}
+
 // obstacles says what blocks accounts, each thing once: of hundreds of accounts many have the same problem.
 func obstacles(w io.Writer, steps []*adminv1.MigrationStep) {
 	type obstacle struct{ problem, fix string }
@@ -180,8 +188,7 @@ func obstacles(w io.Writer, steps []*adminv1.MigrationStep) {
 		if s.GetProblem() == "" {
 			continue
 		}
-		// The fix may name the account.
-		what := obstacle{line(s.GetProblem()), line(strings.ReplaceAll(s.GetFix(), s.GetAccount(), "NAME"))}
+		what := obstacle{line(s.GetProblem()), line(withPlaceholder(s.GetFix(), s.GetAccount()))}
 		if names[what] == nil {
 			order = append(order, what)
 		}

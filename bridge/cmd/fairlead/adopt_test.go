@@ -25,6 +25,13 @@ func TestAdoptSaysOfEachAccountOfClouddriverWhetherAgentsCanServeIt(t *testing.T
 	o.types(0, "adopt --accounts nobody", "No matching accounts found")
 }
 
+func TestWithPlaceholder_ReplacesOnlyArguments(t *testing.T) {
+	got := withPlaceholder("redeploy that agent with a token (fairlead token create --accounts agent)", "agent")
+	if want := "redeploy that agent with a token (fairlead token create --accounts NAME)"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestHowManyAccountsAWaveHas(t *testing.T) {
 	for _, c := range []struct {
 		text string

@@ -97,7 +97,7 @@ func roleOf(role string, accounts []string) string {
 }
 
 func listTokensCommand(o *options) *cobra.Command {
-	return &cobra.Command{
+	return withNameOutput(&cobra.Command{
 		Use:   "list",
 		Short: "List tokens without their secret values",
 		Example: `  # List all tokens
@@ -108,10 +108,10 @@ func listTokensCommand(o *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return o.print(c.OutOrStdout(), answer,
+			return o.printList(c.OutOrStdout(), answer, namesOf(answer.GetTokens(), (*adminv1.Token).GetId),
 				func(w io.Writer) { printTokens(w, answer.GetTokens(), time.Now()) })
 		},
-	}
+	})
 }
 
 func printTokens(w io.Writer, tokens []*adminv1.Token, now time.Time) {
