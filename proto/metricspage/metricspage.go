@@ -23,7 +23,7 @@ func Check(t *testing.T, file, section string, families []*dto.MetricFamily, typ
 	t.Helper()
 	typical = maps.Clone(typical)
 	var rows strings.Builder
-	rows.WriteString("| metric | type | labels | meaning | typical |\n|---|---|---|---|---|\n")
+	rows.WriteString("| Metric | Type | Labels | Description | Typical value |\n|---|---|---|---|---|\n")
 	slices.SortFunc(families, func(a, b *dto.MetricFamily) int { return cmp.Compare(a.GetName(), b.GetName()) })
 	for _, f := range families {
 		name := f.GetName()
