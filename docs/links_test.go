@@ -94,3 +94,21 @@ func anchors(text string) map[string]bool {
 	}
 	return list
 }
+
+// TestLinks_KeepThoseThatReleasesPrint covers links in the messages, help and manifests of 0.1.0 and 0.2.0. The
+// runbook links of released alerts are covered by the tests of the alerts.
+func TestLinks_KeepThoseThatReleasesPrint(t *testing.T) {
+	for _, printed := range strings.Fields(`
+		accounts.md agent-configuration.md api.md at-most-once.md benchmarks.md bridge-configuration.md
+		dynamic-accounts.md groups.md identity.md#the-plugins-endpoint install.md#bridges-of-their-own
+		install.md#mysql install.md#other-plugins limits.md metrics.md migrate-from-armory.md operate.md
+		own-bridges.md runbooks/lost-key.md troubleshooting.md`) {
+		page, fragment, _ := strings.Cut(printed, "#")
+		content, err := os.ReadFile(page)
+		if err != nil {
+			t.Error(err)
+		} else if fragment != "" && !anchors(string(content))[fragment] {
+			t.Errorf("%s has no anchor %q", page, fragment)
+		}
+	}
+}

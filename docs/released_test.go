@@ -44,8 +44,24 @@ func TestReleasedMetricsHaveTheirTypeAndLabels(t *testing.T) {
 	released.Check(t, "metrics", table(t, "metrics.md", 1, 2))
 }
 
+// recordedAs maps rows of the policy tables to their wording in the release records. For these rows, the records hold
+// prose instead of a default value.
+var recordedAs = map[string][]string{
+	"accounts | Required. Account name patterns, with `*` as a wildcard.": {
+		"accounts | Patterns, `*` for any characters. Mandatory.", "accounts | Patterns, as above. Mandatory.",
+	},
+	"cachingPolicies same name":      {"cachingPolicies the same"},
+	"customResources same name":      {"customResources the same"},
+	"onlySpinnakerManaged same name": {"onlySpinnakerManaged the same"},
+	"logLevel the agent's level":     {"logLevel the agent's"},
+}
+
 func TestReleasedKeysAreTaken(t *testing.T) {
-	released.Check(t, "bridge-keys", table(t, "bridge-configuration.md", 1))
+	var keys []string
+	for _, row := range table(t, "bridge-configuration.md", 1) {
+		keys = append(append(keys, row), recordedAs[row]...)
+	}
+	released.Check(t, "bridge-keys", keys)
 	content, err := os.ReadFile("agent-configuration.schema.json")
 	if err != nil {
 		t.Fatal(err)

@@ -16,7 +16,7 @@ var update = flag.Bool("update", false, "write docs/agent-configuration.md anew"
 const head = "# Agent configuration\n\n" +
 	"Specify the configuration file with `fairlead-agent --config FILE`. Without the flag, the agent looks for `fairlead-agent.yml` in `/opt/fairlead/config` and `/opt/armory/config`, for `/opt/armory/config/armory-agent.yml`, and for `/opt/spinnaker/config/kubesvc.yml`.\n" +
 	"A file with the suffix `-local`, such as `fairlead-agent-local.yml`, overrides settings in the main file. Run `fairlead-agent config check` to validate the configuration.\n\n" +
-	"An Armory Scale Agent configuration works [unchanged](migrate-from-armory.md#how-agents-move). Unknown settings are rejected. If one account is invalid, the agent rejects that account and serves the others.\n\n" +
+	"An Armory Scale Agent configuration works [unchanged](migrate-from-armory.md#2-install-fairlead-agents). Unknown settings are rejected. If one account is invalid, the agent rejects that account and serves the others.\n\n" +
 	"You can keep the enrollment token and the CA pin out of the configuration file. Set the environment variables `FAIRLEAD_TOKEN` and `FAIRLEAD_PIN`, or mount a Secret with the keys `token` and `pin` at `/etc/fairlead/token`.\n\n" +
 	"A minimal configuration:\n\n" +
 	"    clouddriver:\n" +

@@ -125,7 +125,7 @@ func otherMeanings() map[string]meaning {
 			"See [credentials](credentials.md#other-exec-plugins)."},
 		"kubernetes.impersonate.enabled": {"`false`", "Run operations as the Spinnaker user who requested them, " +
 			"so that the cluster's RBAC and audit log apply to that user. " +
-			"See [security](security.md#people-in-the-clusters-own-log)."},
+			"See [security](security.md#users-in-the-kubernetes-audit-log)."},
 		"kubernetes.impersonate.prefix": {"", "Prefix for impersonated user names, such as `spinnaker:`."},
 		"kubernetes.impersonate.groups": {"none", "Kubernetes groups of the impersonated users."},
 		"kubernetes.serverSideApply.enabled": {"`allowed`", "When to use server-side apply: `always`, `never` or `allowed`. " +
@@ -157,6 +157,6 @@ func otherMeanings() map[string]meaning {
 		"pprof.enabled":              {"`false`", "Serve Go pprof profiles."},
 		"pprof.port":                 {"`6060`", "Port of the pprof endpoint."},
 		"timeoutSeconds":             {"`0`", "Timeout for each API server request except watches, in seconds. 0 disables the timeout."},
-		"zoneId":                     {"see [migration](migrate-from-armory.md#how-agents-move)", "Zone of the agent. Replicas of an agent share a zone, and [dynamic accounts](dynamic-accounts.md#which-agent-gets-an-account) can be assigned by zone."},
+		"zoneId":                     {"see [migration](migrate-from-armory.md#2-install-fairlead-agents)", "Zone of the agent. Replicas of an agent share a zone, and [dynamic accounts](dynamic-accounts.md#agent-selection) can be assigned by zone."},
 	}
 }

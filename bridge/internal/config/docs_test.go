@@ -13,7 +13,7 @@ var update = flag.Bool("update", false, "regenerate docs/bridge-configuration.md
 
 // policies describes cache.policies, whose members are not in the table of keys. A ~ stands for a backtick.
 var policies = strings.ReplaceAll(`
-## What is cached
+## Caching policies
 
 By default, Fairlead caches Deployments, ReplicaSets, StatefulSets, DaemonSets, Jobs, CronJobs, Pods, Services, Ingresses and NetworkPolicies.
 Use ~cache.policies~ to change this per account. The first policy that matches the account name applies.
@@ -45,7 +45,7 @@ Use ~cache.policies~ to change this per account. The first policy that matches t
 * Events are cached if ~kinds~ includes them or ~all~ is true. Cached events are removed after two hours.
 * Use ~onlySpinnakerManaged~ instead of Clouddriver's ~kubernetes.cache.checkApplicationInFront50~. Unlike Clouddriver's setting, it also excludes resources that other tools deployed for a Spinnaker application.
 
-## How accounts are served
+## Account policies
 
 Use ~accounts.policies~ to set the log level and limits per account. The first matching policy applies. Request limits are per API server: if several of an agent's accounts use the same API server, they share the strictest limits.
 

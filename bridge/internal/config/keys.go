@@ -117,7 +117,7 @@ var keys = []Key{
 		func(c *Config) any { return &c.Agents.MaximumSessionsOfIdentity }},
 	{"agents.proxied", "false",
 		"Set to true if a proxy between the agents and the bridge terminates TLS. " +
-			"See [TLS-terminating proxies](identity.md#proxies-that-end-tls).",
+			"See [TLS-terminating proxies](identity.md#proxies-that-terminate-tls).",
 		func(c *Config) any { return &c.Agents.Proxied }},
 	{"agents.tls.certFile", "",
 		"Custom server certificate in PEM format, including intermediate certificates. All certificate files are reloaded on change.",
@@ -136,7 +136,7 @@ var keys = []Key{
 		"Certificate revocation lists for `agents.tls.clientCaFile`, in PEM or DER format.",
 		func(c *Config) any { return &c.Agents.TLS.ClientCRLFile }},
 	{"agents.certificates", "",
-		"Rules that map custom agent certificates to accounts. See [agent certificates](identity.md#of-agents).",
+		"Rules that map custom agent certificates to accounts. See [agent certificates](identity.md#agent-certificates).",
 		func(c *Config) any { return &c.Agents.Certificates }},
 	{"agents.serviceAccounts", "", "Rules that map Kubernetes service account tokens to accounts. " +
 		"See [service account tokens](identity.md#kubernetes-service-account-tokens).",
@@ -183,14 +183,14 @@ var keys = []Key{
 			"Set it slightly below the pod's `terminationGracePeriodSeconds`: `11m` for Spinnaker's 720 seconds.",
 		func(c *Config) any { return &c.Plugin.Outlive }},
 	{"admin.address", "127.0.0.1:8082",
-		"Listen address for the CLI, the console and health probes. See [the admin API](people.md#where-the-admin-api-answers).",
+		"Listen address for the CLI, the console and health probes. See [the admin API](people.md#access-the-admin-api).",
 		func(c *Config) any { return &c.Admin.Address }},
 	{"admin.plaintext", "false",
 		"Allow other hosts to call the admin API without TLS. Tokens and kubeconfigs then cross the network unencrypted.",
 		func(c *Config) any { return &c.Admin.Plaintext }},
 	{"admin.tokenFile", "", "Required. File with the admin API token. Created if it does not exist.",
 		func(c *Config) any { return &c.Admin.TokenFile }},
-	{"admin.oidc", "", "Rules that map OIDC tokens to user roles. See [identity providers](people.md#an-identity-provider).",
+	{"admin.oidc", "", "Rules that map OIDC tokens to user roles. See [identity providers](people.md#openid-connect).",
 		func(c *Config) any { return &c.Admin.OIDC }},
 	{"admin.auditRetention", "9600h", "Retention period of the audit trail.",
 		func(c *Config) any { return &c.Admin.AuditRetention }},
@@ -221,10 +221,10 @@ var keys = []Key{
 		"Maximum number of full rows per second that cache checks read to detect manual edits. " +
 			"Above this rate, checks read only indexes. 0 means indexes only.",
 		func(c *Config) any { return &c.Cache.VerifyRowsPerSecond }},
-	{"cache.policies", "", "Per-account [cache policies](#what-is-cached).",
+	{"cache.policies", "", "Per-account [cache policies](#caching-policies).",
 		func(c *Config) any { return &c.Cache.Policies }},
 	{"accounts.policies", "",
-		"Per-account [log level and limits](#how-accounts-are-served).",
+		"Per-account [log level and limits](#account-policies).",
 		func(c *Config) any { return &c.Accounts.Policies }},
 	{"accounts.groups", "",
 		"Groups, each of which deploys to many accounts under one name. See [groups](groups.md).",
@@ -256,7 +256,7 @@ var keys = []Key{
 		func(c *Config) any { return &c.Accounts.Dynamic.Servers }},
 	{"accounts.dynamic.scan.stored", "",
 		"Name patterns of accounts to import from Clouddriver's database (`account.storage`) as dynamic accounts. " +
-			"See [importing accounts](dynamic-accounts.md#accounts-that-clouddriver-has).",
+			"See [importing accounts](dynamic-accounts.md#import-accounts-automatically).",
 		func(c *Config) any { return &c.Accounts.Dynamic.Scan.Stored }},
 	{"accounts.dynamic.scan.configured", "",
 		"Name patterns of accounts to import from Clouddriver's configuration and any other account source.",
@@ -272,7 +272,7 @@ var keys = []Key{
 		func(c *Config) any { return &c.Accounts.Dynamic.Scan.Batch }},
 	{"operations.mode", "failover",
 		"How operations are assigned to an account's agents: `failover` or `distributed`. " +
-			"See [operations](operations.md#which-agent-does-the-work).",
+			"See [operations](operations.md#load-balancing).",
 		func(c *Config) any { return &c.Operations.Mode }},
 	{"fiat.url", "", "URL of Fiat, such as `http://spin-fiat:7003`. " +
 		"The bridge triggers a role sync when accounts or their permissions change. " +
