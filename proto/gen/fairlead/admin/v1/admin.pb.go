@@ -6042,7 +6042,7 @@ type CachedObject struct {
 	// When it was made in its cluster, and when its row changed last.
 	Created *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=created,proto3" json:"created,omitempty"`
 	Changed *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=changed,proto3" json:"changed,omitempty"`
-	// How many are wanted and how many are ready, of what has replicas.
+	// The desired and ready replicas, if counted is true. A pod counts as one replica.
 	Counted bool   `protobuf:"varint,9,opt,name=counted,proto3" json:"counted,omitempty"`
 	Wanted  uint32 `protobuf:"varint,10,opt,name=wanted,proto3" json:"wanted,omitempty"`
 	Ready   uint32 `protobuf:"varint,11,opt,name=ready,proto3" json:"ready,omitempty"`
