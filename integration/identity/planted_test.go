@@ -104,7 +104,7 @@ func planted(p *place) {
 	must.NoError(p.t, err)
 	a.says("was revoked")
 	p.collect(secrets, kept)
-	if len(secrets) != 24 { // docs/security.md says so
+	if len(secrets) != 24 {
 		p.t.Fatalf("%d secrets to look for", len(secrets))
 	}
 	found := p.look(secrets, b, looked, heard)
