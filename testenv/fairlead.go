@@ -182,7 +182,7 @@ func fetchCA(ctx context.Context, address, pin string) ([]byte, error) {
 					return nil
 				}
 			}
-			return errors.New("it shows no certificate with the pin " + pin)
+			return errors.New("no certificate matches the pin " + pin)
 		},
 	}}
 	connection, err := dialer.DialContext(ctx, "tcp", address)

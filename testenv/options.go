@@ -171,7 +171,7 @@ func (o *Options) check() error {
 	}
 	if o.WithoutCluster && (o.Stock || o.Kubeconfig != "" || o.Clusters != 1 || o.ConfigureAgent == nil ||
 		o.Populate != nil) {
-		return errors.New("without a cluster there are one cluster's agents, whose accounts ConfigureAgent names, and no account of Clouddriver's own")
+		return errors.New("an environment without a cluster supports only one set of agents, configured with ConfigureAgent, and no built-in account")
 	}
 	if o.Stock && o.Clouddriver == NoClouddriver {
 		return errors.New("a stock account needs a Clouddriver")

@@ -111,7 +111,7 @@ func (k Key) path() string {
 func PathKey(t Type, path string) (Key, error) {
 	scope, name, ok := strings.Cut(path, "/")
 	if !ok {
-		return Key{}, fmt.Errorf("path %q of type %s has no slash between scope and name", path, t)
+		return Key{}, fmt.Errorf("invalid path %q for type %s: expected SCOPE/NAME", path, t)
 	}
 	return Key{Type: t, Scope: unescapeScope(scope), Name: name}, nil
 }

@@ -71,7 +71,7 @@ func ParseKey(text, password []byte) (crypto.Signer, error) {
 		}
 		signer, ok := key.(crypto.Signer)
 		if !ok {
-			return nil, fmt.Errorf("a key of type %T cannot sign", key)
+			return nil, fmt.Errorf("unsupported signing key type %T", key)
 		}
 		return signer, nil
 	}

@@ -85,7 +85,7 @@ func message(words string, fields ...[]byte) []byte {
 func Sign(key crypto.PrivateKey, message []byte) ([]byte, error) {
 	signer, ok := key.(crypto.Signer)
 	if !ok {
-		return nil, fmt.Errorf("a key of type %T cannot sign", key)
+		return nil, fmt.Errorf("unsupported signing key type %T", key)
 	}
 	sum := sha256.Sum256(message)
 	switch signer.Public().(type) {
@@ -97,7 +97,7 @@ func Sign(key crypto.PrivateKey, message []byte) ([]byte, error) {
 	case *ecdsa.PublicKey:
 		return signer.Sign(rand.Reader, sum[:], crypto.SHA256)
 	}
-	return nil, fmt.Errorf("a key of type %T cannot sign", key)
+	return nil, fmt.Errorf("unsupported signing key type %T", key)
 }
 
 // ErrSignature says that a signature is not that of the message by the key.
@@ -116,7 +116,7 @@ func Verify(c *x509.Certificate, message, signature []byte) error {
 	case *ecdsa.PublicKey:
 		good = ecdsa.VerifyASN1(key, sum[:], signature)
 	default:
-		return fmt.Errorf("a key of type %T cannot verify", c.PublicKey)
+		return fmt.Errorf("unsupported public key type %T", c.PublicKey)
 	}
 	if !good {
 		return ErrSignature

@@ -105,7 +105,7 @@ func (p Policy) managed(exec *clientcmdapi.ExecConfig, secret bool) (cloud.Token
 	var misread *cloudexec.NotUnderstood
 	switch {
 	case errors.As(err, &misread):
-		return nil, fmt.Errorf("%w. To run the plugin binary instead of the built-in implementation, add it to kubernetes.execPlugins", err)
+		return nil, fmt.Errorf("%w. To run the exec plugin instead of the built-in implementation, add it to kubernetes.execPlugins", err)
 	case err != nil:
 		return nil, err
 	}

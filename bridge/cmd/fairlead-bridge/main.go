@@ -158,7 +158,7 @@ Keep a copy of the file to restore older database backups.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			if !yes {
 				return fmt.Errorf("secrets encrypted with the older keys in %s would become unreadable; "+
-					`run "fairlead key rotate" first, keep a copy of the file for older database backups, then pass --yes`, args[0])
+					`run "fairlead key rotate" first, save a copy of the file so that you can restore older backups, and then rerun with --yes`, args[0])
 			}
 			dropped, err := bridge.DropKeys(args[0])
 			if err != nil {

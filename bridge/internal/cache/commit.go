@@ -55,7 +55,7 @@ func (w *Writer) work(ctx context.Context) error {
 }
 
 // errLocked is the outcome of a task that has not ended: somebody else has a row of its account locked.
-var errLocked = errors.New("a row needed for this account's write is locked by another transaction")
+var errLocked = errors.New("cannot update the account's cache because a row is locked by another transaction")
 
 // end tells how tasks ended and gives back what they held: the room first, so that whoever is told finds it, and the
 // accounts last, or another worker could end their next tasks before. Those that wait for a lock go back to the queue.

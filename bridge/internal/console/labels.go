@@ -78,7 +78,7 @@ var auditActions = map[string]string{
 	"dynamic.seal":         "Seal kubeconfig",
 	"dynamic.served":       "Agent started serving",
 	"dynamic.unseal":       "Unseal kubeconfig",
-	"dynamic.unserved":     "Agent stopped serving",
+	"dynamic.unserved":     "Agent stopped serving the account",
 	"group.abort":          "Abort rollout",
 	"group.delete":         "Delete group",
 	"group.release":        "Reset circuit breaker",
@@ -95,7 +95,7 @@ var auditActions = map[string]string{
 	"token.revoke":         "Revoke token",
 }
 
-// auditAction returns the display text for an action in the audit log. The entry's target follows the text.
+// auditAction returns the display text for an action in the audit trail. The entry's target follows the text.
 func auditAction(action string) string { return cmp.Or(auditActions[action], action) }
 
 var sourceLabels = map[string]string{

@@ -25,7 +25,7 @@ var (
 	ErrPlace = errors.New("the account was not moved")
 	// ErrReference: a new account's kubeconfig refers to one that is not there.
 	ErrReference = errors.New(
-		"kubeconfigContents: references the encrypted kubeconfig of an account that does not exist; provide the kubeconfig itself")
+		"kubeconfigContents: the referenced account does not exist; provide a kubeconfig instead of a reference")
 	// ErrNotYet: the bridge has just started or cannot reach its database.
 	ErrNotYet = errors.New("dynamic accounts have not been loaded yet")
 )

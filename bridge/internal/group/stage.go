@@ -105,7 +105,7 @@ func (r *request) setPlans(ctx context.Context, m *clouddriverv1.RolloutRequest,
 		case err != nil:
 			return err
 		case !mutation:
-			return errors.New("a plan contains a command that is not a change")
+			return errors.New("invalid rollout plan: it contains a read-only command")
 		}
 		commands[i] = op
 	}
@@ -143,7 +143,7 @@ func (r *request) setPlans(ctx context.Context, m *clouddriverv1.RolloutRequest,
 func pick(commands []*linkv1.Operation, indexes []uint32) (picked []*linkv1.Operation, err error) {
 	for _, i := range indexes {
 		if int(i) >= len(commands) {
-			return nil, fmt.Errorf("a plan refers to command %d of %d", i, len(commands))
+			return nil, fmt.Errorf("invalid rollout plan: command %d is out of range (the request has %d commands)", i, len(commands))
 		}
 		picked = append(picked, commands[i])
 	}

@@ -37,11 +37,11 @@ func TestRollout_RecreatesMemberByMember(t *testing.T) {
 
 func TestRollout_RejectsMalformedRequest(t *testing.T) {
 	for want, change := range map[string]func(*clouddriverv1.RolloutRequest){
-		"no longer exists":      func(m *clouddriverv1.RolloutRequest) { m.Account = "shop-00" },
-		"refers to command 7":   func(m *clouddriverv1.RolloutRequest) { m.Plans[0].Commands[0] = 7 },
-		"not a valid JSON":      func(m *clouddriverv1.RolloutRequest) { m.Commands[0].Stdin = []byte("{") },
-		"exec is not supported": func(m *clouddriverv1.RolloutRequest) { m.Commands[0].Arguments = []string{"exec"} },
-		"that is not a change": func(m *clouddriverv1.RolloutRequest) {
+		"no longer exists":          func(m *clouddriverv1.RolloutRequest) { m.Account = "shop-00" },
+		"command 7 is out of range": func(m *clouddriverv1.RolloutRequest) { m.Plans[0].Commands[0] = 7 },
+		"not a valid JSON":          func(m *clouddriverv1.RolloutRequest) { m.Commands[0].Stdin = []byte("{") },
+		"exec is not supported":     func(m *clouddriverv1.RolloutRequest) { m.Commands[0].Arguments = []string{"exec"} },
+		"contains a read-only command": func(m *clouddriverv1.RolloutRequest) {
 			m.Commands[0].Arguments = strings.Fields("-o json get pod")
 		},
 	} {

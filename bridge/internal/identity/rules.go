@@ -44,7 +44,7 @@ func (r *CertificateRule) Compile() error {
 	}
 	for _, p := range append(append([]string(nil), r.DNS...), r.URI...) {
 		if p == "" || strings.Trim(p, "*") == "" {
-			return fmt.Errorf("pattern %q matches everything or nothing", p)
+			return fmt.Errorf("pattern %q is empty or matches everything; use a more specific pattern", p)
 		}
 	}
 	return nil

@@ -80,7 +80,7 @@ func TestRulesForCertificatesFitWhatTheyName(t *testing.T) {
 		"must specify which":                   {Accounts: []string{"a"}},
 		"is not a valid regular expression":    {Accounts: []string{"a"}, Subject: []string{"("}},
 		"matches everything; use a more":       {Accounts: []string{"a"}, Issuer: []string{".*"}},
-		"matches everything or nothing":        {Accounts: []string{"a"}, DNS: []string{"*"}},
+		"is empty or matches everything":       {Accounts: []string{"a"}, DNS: []string{"*"}},
 		"may contain only letters, digits, '.": {Accounts: []string{"a b"}, DNS: []string{"x"}},
 	} {
 		if err := rule.Compile(); err == nil || !strings.Contains(err.Error(), want) {

@@ -127,7 +127,7 @@ func (s *Scanner) look(parent context.Context, source Source) {
 }
 
 // errNotNow says that there is nothing to look through at this bridge.
-var errNotNow = errors.New("nothing to scan on this bridge")
+var errNotNow = errors.New("this bridge has no account sources to scan")
 
 func (s *Scanner) scan(ctx context.Context, source Source) error {
 	rows, complete := s.o.Dynamic.List()
