@@ -30,7 +30,7 @@ The [bridge configuration reference](bridge-configuration.md) lists the defaults
 	fixedLimitsHeader = `
 ## Fixed limits
 
-No setting changes the following limits.
+The following limits are not configurable.
 `
 )
 

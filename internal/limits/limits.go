@@ -7,18 +7,18 @@ import "time"
 
 // Agent input.
 const (
-	// FrameBytes is the size of an agent message, including all account declarations: the agent omits accounts and logs
-	// it.
+	// FrameBytes is the size of an agent message, including all account declarations: the agent omits some accounts and
+	// logs a message.
 	FrameBytes = 16 << 20
-	// AccountsOfAgent is the number of accounts that an agent declares: the agent omits the rest and logs it.
+	// AccountsOfAgent is the number of accounts that an agent declares: the agent omits the rest and logs a message.
 	AccountsOfAgent = 10_000
-	// AssignedAccounts is the number of dynamic accounts per agent: the rest go to other agents.
+	// AssignedAccounts is the number of dynamic accounts per agent: the rest are assigned to other agents.
 	AssignedAccounts = 5000
 	// NameBytes is the length of an agent name: the session is closed.
 	NameBytes = 253
 	// AccountNameBytes is the length of an account name: the account is rejected.
 	AccountNameBytes = 63 // the names that Clouddriver's tables make of it fit
-	// DeclarationBytes is the size of an account declaration: the agent omits the account and logs it.
+	// DeclarationBytes is the size of an account declaration: the agent omits the account and logs a message.
 	DeclarationBytes = 1 << 20
 	// FactsBytes is the size of a cluster's namespace and kind lists: the account reports a problem; restrict it to
 	// fewer namespaces.
@@ -81,7 +81,7 @@ const (
 	AnswerBytes = 32 << 20
 	// ObjectDepth is the nesting depth of a resource: its kind is not cached, and the account reports a problem.
 	ObjectDepth = 10_000
-	// Named is the number of owners or Services related to a resource: the agent omits the rest and logs it.
+	// Named is the number of owners or Services related to a resource: the agent omits the rest and logs a message.
 	Named = 1000
 	// SecretBytes is the size of a secret store or cloud API response: the account reports a problem.
 	SecretBytes = 4 << 20

@@ -94,7 +94,7 @@ func settings() map[string]entry {
 		"dynamicAccounts.enabled": obsolete(
 			"dynamic accounts are enabled by default; set accounts.dynamic.disabled to disable them"),
 		"dynamicAccounts.scan": moved(
-			"accounts.dynamic.scan (setting patterns enables the scan)"),
+			"accounts.dynamic.scan (to enable the scan, specify patterns)"),
 		"dynamicAccounts.interceptor.enabled": moved(
 			"accounts.dynamic.scan.withoutInterception, with the opposite value"),
 		"dynamicAccounts.namePatterns": moved(
