@@ -22,9 +22,9 @@ func configCommand(file *string) *cobra.Command {
 		Use:   "check",
 		Short: "Validate the agent configuration",
 		Long: "Validate the agent configuration and the kubeconfig files of its accounts, without\n" +
-			"using the network. The output lists errors and settings that have no effect. For an\n" +
-			"Armory Scale Agent configuration, it also lists the settings that behave differently\n" +
-			"and the settings that you need to add.\n\n" +
+			"using the network. The output lists all errors, as well as any settings that have no\n" +
+			"effect. For an Armory Scale Agent configuration, the output also lists the settings that\n" +
+			"behave differently and the settings that you need to add.\n\n" +
 			"The exit code is 0 if the configuration and all accounts are valid. Kubeconfigs in\n" +
 			"secret stores are not read, and API servers are not contacted.",
 		Example: `  # Validate a configuration file

@@ -117,10 +117,10 @@ func leaveCommand(file *string) *cobra.Command {
 	leave := &cobra.Command{
 		Use:   "leave",
 		Short: "Remove this agent's accounts from Clouddriver",
-		Long: "Remove the accounts in the agent configuration, and their cached resources, from\n" +
-			"Clouddriver. Run this command before you uninstall the agent. It does not change\n" +
-			"anything in the clusters.\n\n" +
-			"If an agent with these accounts is still running, it adds them again when it reconnects.",
+		Long: "Remove this agent's accounts and their cached resources from Clouddriver. The accounts\n" +
+			"are read from the agent configuration. Run this command before you uninstall the agent.\n" +
+			"Nothing in the clusters changes.\n\n" +
+			"If an agent is still running with these accounts, they are added again when it reconnects.",
 		Example: `  # Remove the accounts, retrying for up to five minutes
   fairlead-agent leave --config fairlead-agent.yml --timeout 5m`,
 		Args: cobra.NoArgs,

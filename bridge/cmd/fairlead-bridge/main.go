@@ -152,7 +152,7 @@ func dropCommand() *cobra.Command {
 		Long: `Remove all but the newest key from a key file.
 
 Run "fairlead key rotate" first to re-encrypt all secrets with the newest key.
-Keep a copy of the file to restore older database backups.`,
+Keep a copy of the original file, because older database backups require the older keys.`,
 		Example: `  fairlead-bridge key drop bridge.key --yes`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {

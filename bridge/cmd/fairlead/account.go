@@ -18,11 +18,12 @@ func accountsCommand(o *options) *cobra.Command {
 	accounts := &cobra.Command{
 		Use:     "account",
 		Aliases: []string{"accounts"},
-		Short:   "List, add and remove accounts",
-		Long: `List, add and remove accounts.
+		Short:   "List, add, and remove accounts",
+		Long: `List, add, and remove accounts.
 
-An account is a Kubernetes cluster as Spinnaker sees it. It is either declared in an agent
-configuration, or it is a dynamic account, which the bridge stores and assigns to an agent.`,
+An account represents a Kubernetes cluster in Spinnaker. You can declare an account in an agent
+configuration or add it as a dynamic account. The bridge stores dynamic accounts and assigns them to
+agents.`,
 	}
 	accounts.AddCommand(dynamicCommands(o)...)
 	accounts.AddCommand(listAccountsCommand(o), showCommand(o), removeAccountCommand(o), evictCommand(o),
@@ -33,7 +34,7 @@ configuration, or it is a dynamic account, which the bridge stores and assigns t
 func showCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show ACCOUNT",
-		Short: "Show an account's health, its problems and how to fix them",
+		Short: "Show an account's health, problems, and suggested fixes",
 		Example: `  fairlead account show prod-eu
 
   # Include the account's settings

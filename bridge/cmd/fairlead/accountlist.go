@@ -22,12 +22,12 @@ func listAccountsCommand(o *options) *cobra.Command {
 		Use:     "list [PATTERN...]",
 		Aliases: []string{"ls"},
 		Short:   "List accounts and their health",
-		Long: `List accounts and their health. The table shows accounts with problems first. In a PATTERN, *
-matches any characters. Filters apply to every output format.
+		Long: `List accounts and their health. Accounts that have problems appear first in the table. In a PATTERN,
+* matches any characters. Filters apply to every output format.
 
-With --watch, keep running and print an account again whenever it changes. An account that is
-removed or no longer matches the filters is printed one last time. The watch continues after a
-bridge restart. Press Ctrl-C to stop it.`,
+With --watch, the command keeps running and prints an account again whenever it changes. An account
+that is removed or no longer matches the filters is printed one last time. The watch continues after
+a bridge restart. Press Ctrl-C to stop it.`,
 		Example: `  fairlead account list
   fairlead account list 'prod-*' --state degraded,disconnected
   fairlead account list -l 'env=prod,region in (eu,us)' -o name

@@ -27,13 +27,15 @@ func removeAccountCommand(o *options) *cobra.Command {
 		Short: "Remove accounts from Spinnaker",
 		Long: `Remove accounts from Spinnaker and delete their cached resources. Nothing in the clusters changes.
 
-For a dynamic account, this also deletes the stored definition and kubeconfig. For an account that
-an agent declares, remove it from the agent configuration first, or the agent will add it again.
+For a dynamic account, this also deletes the stored definition and kubeconfig. If an account is
+declared in an agent configuration, delete it from that configuration first. Otherwise, the agent
+adds the account again.
 
-ACCOUNT is a name or a pattern, in which * matches any characters. For safety, a pattern matches
-only disconnected accounts that are not dynamic, unless you add --include-dynamic.
+ACCOUNT is a name or a pattern, in which * matches any characters. For safety, patterns skip
+connected accounts and dynamic accounts by default. With --include-dynamic, patterns also match
+dynamic accounts, whether connected or disconnected.
 
-For a change that you can undo, see the deactivate, pause and release commands.`,
+For a change that you can undo, see the deactivate, pause, and release commands.`,
 		Example: `  fairlead account remove prod-eu --yes
   fairlead account remove 'team-a-*' --include-dynamic --dry-run`,
 		Args: arguments(1, manyArguments),

@@ -17,17 +17,18 @@ import (
 )
 
 const adoptLong = `Migrate accounts from Clouddriver's built-in Kubernetes provider to agents, in waves, while
-pipelines keep running. Without --apply or --rollback, show the plan: each account is ready, already
-migrated, or blocked. A blocked account is listed with the reason and the fix.
+pipelines keep running. By default, the command only shows the plan, which lists each account as
+ready, already migrated, or blocked. For a blocked account, the plan includes the reason and the
+fix.
 
 Clouddriver's configuration and stored accounts are not modified. While an agent serves an account,
-Clouddriver's definition is inactive, but changes to that definition are synced to the agent.
-A rollback reactivates the definition.
+the account's definition in Clouddriver is inactive. Changes to that definition are still synced to
+the agent. A rollback reactivates the definition.
 
---apply stops if an account is not usable in time, its cache is not live, or an operation on it
-fails. Run the same command again to resume, also after Ctrl-C. The command then checks that all
-migrated accounts are usable and monitors the last wave again. To continue without an unusable
-account, run "fairlead account deactivate NAME".`
+The migration stops if an account does not become usable in time, is not fully cached, or has a
+failed operation. To resume after a failure or Ctrl-C, run the same command again. The command then
+checks that all migrated accounts are usable and monitors the last wave again. To continue without
+an unusable account, run "fairlead account deactivate NAME".`
 
 const adoptExample = `  # Show which accounts can be migrated
   fairlead adopt
@@ -67,7 +68,7 @@ func adoptCommand(o *options) *cobra.Command {
 	flags.BoolVar(&a.rollback, "rollback", false, "return migrated accounts to the built-in provider")
 	flags.BoolVar(&a.yes, "yes", false, "confirm --rollback")
 	flags.StringSliceVar(&a.accounts, "accounts", []string{"*"}, "account name patterns (* is a wildcard)")
-	flags.StringVar(&a.wave, "wave", "10%", "wave size for --apply, as a number or a percentage of accounts")
+	flags.StringVar(&a.wave, "wave", "10%", "number or percentage of accounts that --apply migrates in each wave")
 	flags.DurationVar(&a.wait, "wait", 2*time.Minute, "how long --apply waits for a wave to become usable")
 	flags.DurationVar(&a.watch, "watch", 30*time.Second, "how long --apply monitors a wave before starting the next")
 	adopt.MarkFlagsMutuallyExclusive("apply", "rollback")

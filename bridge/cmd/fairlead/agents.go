@@ -20,9 +20,9 @@ func listAgentsCommand(o *options) *cobra.Command {
 		Short:   "List the agents of all bridges",
 		Long: `List the agents of all bridges, sorted by name.
 
-With --outdated, list only the agents that should be upgraded. This includes agents that this
-bridge rejected in the last hour because they are too old. A bridge accepts an agent whose
-capability (protocol version) is at least the minimum that the bridge supports.`,
+With --outdated, the command lists only the agents that should be upgraded. This includes agents
+that this bridge rejected in the last hour because they are too old. An agent is too old if its
+protocol version (capability) is lower than the minimum that the bridge supports.`,
 		Example: `  fairlead agent list
   fairlead agent list --outdated -o name`,
 		Args: arguments(0, 0),

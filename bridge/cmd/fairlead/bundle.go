@@ -30,11 +30,11 @@ func supportCommand(o *options) *cobra.Command {
 		Short: "Create a diagnostic archive with secrets redacted",
 		Args:  arguments(0, 0),
 		Long: `Create a .tar.gz archive with a bridge's configuration, recent logs, metrics, goroutine dump,
-accounts, agents, recent operations, audit entries, and "fairlead doctor" results. Requires the
-operator role.
+accounts, agents, recent operations, audit entries, and "fairlead doctor" results. This command
+requires the operator role.
 
-Known secrets and values that look like secrets are redacted. The archive does contain the names of
-accounts, namespaces, resources, and users.`,
+Known secrets and values that look like secrets are redacted. The names of accounts, namespaces,
+resources, and users are not redacted.`,
 		Example: `  # Write the bundle to the current directory
   fairlead support-bundle
 

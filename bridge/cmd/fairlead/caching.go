@@ -20,13 +20,13 @@ func releaseCommand(o *options) *cobra.Command {
 	var yes bool
 	release := &cobra.Command{
 		Use:   "release ACCOUNT",
-		Short: "Hand an account back to the built-in Kubernetes provider",
-		Long: `Hand an account back to Clouddriver's built-in Kubernetes provider. Fairlead deletes the account's
-cached resources and stops serving it, so an account of the same name in Clouddriver's own
-configuration takes effect. Nothing in the cluster changes.
+		Short: "Return an account to the built-in Kubernetes provider",
+		Long: `Return an account to Clouddriver's built-in Kubernetes provider. Fairlead deletes the account's
+cached resources and stops serving the account. If Clouddriver's own configuration has an account
+with the same name, that account takes effect. Nothing in the cluster changes.
 
-Unlike "fairlead account remove", this also keeps agents from adding the account again. Run
-"fairlead account resume" to undo it.`,
+Unlike "fairlead account remove", this command also prevents agents from adding the account again.
+To undo the release, run "fairlead account resume".`,
 		Example: `  fairlead account release prod-eu --yes`,
 		Args:    arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -53,9 +53,9 @@ func resumeCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "resume ACCOUNT...",
 		Short: "Resume caching for paused or released accounts",
-		Long: `Resume caching for paused or released accounts. The agent that declares an account caches it
-again. When that cache is complete, the entries written by the built-in Kubernetes provider are
-deleted.
+		Long: `Resume caching for paused or released accounts. Each account is cached again by the agent that
+declares it. When caching is complete, the cache entries written by the built-in Kubernetes provider
+are deleted.
 
 ACCOUNT is a name or a pattern, in which * matches any characters.`,
 		Example: `  fairlead account resume prod-eu
@@ -118,11 +118,12 @@ func pauseCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "pause ACCOUNT",
 		Short: "Pause cache updates for an account",
-		Long: `Pause cache updates for an account on all bridges, until you run "fairlead account resume". On
-resume, the whole cache is compared with the cluster.
+		Long: `Pause cache updates for an account on all bridges, until you run "fairlead account resume". When you
+resume the account, its entire cache is compared with the cluster.
 
-Unlike "fairlead account remove", this deletes nothing. The account stays in Spinnaker, which shows
-the last cached state, and deploys still work. To block deploys, use "fairlead freeze".`,
+Unlike "fairlead account remove", this command deletes nothing. Spinnaker continues to show the last
+cached state of the account, and you can still deploy to it. To block deployments, use
+"fairlead freeze".`,
 		Example: `  fairlead account pause prod-eu`,
 		Args:    arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -142,11 +143,12 @@ func resyncCommand(o *options) *cobra.Command {
 	var kind string
 	resync := &cobra.Command{
 		Use:   "resync ACCOUNT",
-		Short: "Compare an account's cache with its cluster and repair it",
-		Long: `Compare an account's cached resources, including their manifests, with its agent's view of the
-cluster, and wait until all differences are repaired. The command fails if a difference remains.
+		Short: "Compare an account's cache with the cluster and repair differences",
+		Long: `Compare an account's cached resources with the resources that the agent reports for the cluster. The
+comparison includes manifests. The command waits until all differences are repaired, and fails if a
+difference remains.
 
-Bridges also do this automatically every few minutes (cache.checkInterval).`,
+Bridges also run this comparison automatically every few minutes (cache.checkInterval).`,
 		Example: `  fairlead account resync prod-eu
   fairlead account resync prod-eu --kind pod`,
 		Args: arguments(1, 1),
@@ -169,7 +171,7 @@ Bridges also do this automatically every few minutes (cache.checkInterval).`,
 		},
 	}
 	resync.Flags().StringVar(&kind, "kind", "",
-		"resync only this kind and its relationships, such as pod, replicaSet or CronTab.stable.example.com")
+		"resync only this kind (such as pod, replicaSet, or CronTab.stable.example.com) and its relationships")
 	return resync
 }
 

@@ -46,12 +46,12 @@ func command() *cobra.Command {
 func newCommand(o *options) *cobra.Command {
 	root := &cobra.Command{
 		Use:     "fairlead",
-		Short:   "Manage Fairlead's bridges, agents and accounts",
+		Short:   "Manage Fairlead's bridges, agents, and accounts",
 		Version: bridge.Version(),
-		Long: `Manage Fairlead's bridges, agents and accounts.
+		Long: `Manage Fairlead's bridges, agents, and accounts.
 
-Most commands call the admin API of a bridge. Use --bridge for its address and --token-file to
-authenticate.`,
+Most commands call the admin API of a bridge. Use --bridge to specify the bridge's address and
+--token-file to authenticate.`,
 		Example: `  fairlead status
   fairlead agent join --account prod-eu
   fairlead account list --state degraded,disconnected`,
@@ -68,7 +68,7 @@ authenticate.`,
 	flags.StringVar(&o.caFile, "ca-file", os.Getenv("FAIRLEAD_CA_FILE"),
 		"PEM file with the CA for verifying an HTTPS bridge, instead of --pin (env FAIRLEAD_CA_FILE)")
 	flags.StringVarP(&o.output, "output", "o", "table",
-		"output format: table, wide, json or yaml; most lists also support name")
+		"output format: table, wide, json, or yaml; most list commands also support \"name\"")
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		if err := o.checkOutput(c); err != nil {
 			return err

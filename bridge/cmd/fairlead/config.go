@@ -23,7 +23,7 @@ func configCommand(o *options) *cobra.Command {
 		Short: "Validate a bridge configuration or the Armory settings in Clouddriver profiles",
 		Long: `Check the Armory Scale Agent plugin settings (kubesvc and armory.kubesvc) in Clouddriver profiles or
 a SpinnakerService manifest. Each setting is reported as moved, obsolete, unsupported, or unknown.
-With --bridge-config, also validate a bridge configuration.
+With --bridge-config, the command also validates a bridge configuration.
 
 This command runs offline. It exits with code 6 if a setting is unsupported, unknown, or invalid.
 To validate an agent configuration, run "fairlead-agent config check".`,

@@ -33,11 +33,11 @@ func doctorCommand(o *options) *cobra.Command {
 privileges, clock skew, Clouddriver's tables and settings, certificates, the plugin, ports, and
 agent versions. The exit code is 6 if any check reports an error.
 
-By default, the checks run on a running bridge. If the bridge does not start, pass its configuration
-with --config to run the checks locally. Pass --profile to also check Clouddriver's settings.
+By default, the bridge runs the checks. If the bridge does not start, pass its configuration with
+--config to run the checks locally. Pass --profile to also check Clouddriver's settings.
 
-Existing data is never modified. To test database privileges, the command creates and drops
-a scratch table, at most once a minute.`,
+Existing data is never modified. To test database privileges, the command creates and drops a
+scratch table. This test runs at most once a minute.`,
 		Example: `  # Check a running bridge
   fairlead doctor
 
@@ -48,9 +48,9 @@ a scratch table, at most once a minute.`,
   fairlead doctor --config fairlead-bridge.yml`,
 		RunE: func(c *cobra.Command, _ []string) error { return o.doctor(c, a) },
 	}
-	c.Flags().StringVar(&a.config, "config", "", "configuration file of a bridge that does not start")
+	c.Flags().StringVar(&a.config, "config", "", "run the checks locally with this bridge configuration file")
 	c.Flags().StringSliceVar(&a.profiles, "profile", nil,
-		"Clouddriver profiles, in load order")
+		"Clouddriver profiles to check, in the order that Clouddriver loads them")
 	c.Flags().StringVar(&a.agents, "agents-address", "",
 		"also test the agent endpoint at HOST:PORT from this machine")
 	c.Flags().BoolVar(&a.all, "all", false, "also show passed and skipped checks")

@@ -33,8 +33,8 @@ ACCOUNT is a name or a pattern, in which * matches any characters.`,
 			Short: "Take dynamic accounts out of service but keep their definitions",
 			Long: `Unassign dynamic accounts from their agents and remove them from Clouddriver.
 
-Unlike "fairlead account remove", this keeps each account's definition and kubeconfig, so
-"fairlead account activate" can restore it.
+Unlike "fairlead account remove", this command keeps each account's definition and kubeconfig. To
+restore an account, run "fairlead account activate".
 
 ACCOUNT is a name or a pattern, in which * matches any characters.`,
 			Example: `  fairlead account deactivate prod-eu
@@ -80,15 +80,16 @@ func addAccountCommand(o *options) *cobra.Command {
 	add := &cobra.Command{
 		Use:   "add ACCOUNT --kubeconfig FILE | add --file FILE",
 		Short: "Add or update dynamic accounts",
-		Long: `Add a dynamic account. The bridge stores it encrypted and assigns it to an agent whose identity
-allows the account's name. The agent is chosen from --zone, or else from any zone that can reach
-the account's API server.
+		Long: `Add a dynamic account. The bridge encrypts and stores the account, and then assigns it to an agent
+that is authorized to serve it. If you specify --zone, the bridge chooses an agent in that zone.
+Otherwise, the bridge chooses an agent in any zone that can reach the account's API server.
 
-If the account already exists, its kubeconfig is replaced. Its other settings change only if you
+If the account already exists, its kubeconfig is replaced. Other account settings change only if you
 specify the corresponding flag.
 
-With --file, read one definition or a list of definitions from JSON or YAML. Use the account format
-of Clouddriver or the Armory Scale Agent API, with the kubeconfig in kubeconfigContents.`,
+With --file, the command reads one definition or a list of definitions from JSON or YAML. Use the
+account format of Clouddriver or the Armory Scale Agent API. Put the kubeconfig in the
+kubeconfigContents field.`,
 		Example: `  fairlead account add prod-eu --kubeconfig prod-eu.yaml --zone eu --labels env=prod
   fairlead account add prod-eu --kubeconfig prod-eu.yaml --read dev,ops --write ops
   fairlead account add --file accounts.yaml --dry-run`,
@@ -120,7 +121,7 @@ of Clouddriver or the Armory Scale Agent API, with the kubeconfig in kubeconfigC
 	}
 	flags := add.Flags()
 	flags.StringVar(&f.kubeconfig, "kubeconfig", "",
-		"kubeconfig file for the account; certificate and token files that it references are embedded")
+		"kubeconfig file for the account; any referenced certificate and token files are embedded")
 	flags.StringVarP(&f.file, "file", "f", "", "JSON or YAML file with account definitions, or - for standard input")
 	flags.StringVar(&f.zone, "zone", "", "assign the account only to agents in this zone")
 	flags.StringSliceVar(&f.namespaces, "namespaces", nil, "restrict the account to these namespaces")
@@ -295,7 +296,7 @@ func wishCommand(o *options, change string, c *cobra.Command) *cobra.Command {
 			"also replace the kubeconfig in Clouddriver's earlier revisions of the account; this cannot be undone")
 	}
 	if change == "activate" {
-		c.Flags().StringVar(&m.Zone, "zone", "", "assign the accounts only to agents in this zone from now on")
+		c.Flags().StringVar(&m.Zone, "zone", "", "change the accounts' zone, so that they are assigned only to agents in this zone")
 	}
 	if change == "delete" {
 		c.Flags().BoolVar(&yes, "yes", false, "confirm the deletion")

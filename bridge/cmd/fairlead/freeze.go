@@ -26,15 +26,15 @@ func freezeCommand(o *options) *cobra.Command {
 	freeze := &cobra.Command{
 		Use:   "freeze ACCOUNT...",
 		Short: "Block changes to accounts for a period of time",
-		Long: `Block changes to accounts from Spinnaker and "fairlead kubectl". The freeze takes effect on all
-bridges within seconds and expires automatically. Reads, caching and operations that are already
-running continue.
+		Long: `Prevent Spinnaker and "fairlead kubectl" from making changes in the specified accounts. The freeze
+takes effect on all bridges within seconds and expires automatically. Reads, caching, and
+in-progress operations are not affected.
 
-A pipeline stage that tries to change a frozen account fails. Its error shows the reason, who froze
-the account and when the freeze ends.
+A pipeline stage that tries to change a frozen account fails. The error message shows why the
+account is frozen, who froze it, and when the freeze ends.
 
-ACCOUNT is a name or a pattern, in which * matches any characters. Freezing the same name or pattern
-again replaces its end time and reason.`,
+ACCOUNT is a name or a pattern, in which * matches any characters. If you freeze the same name or
+pattern again, the new end time and reason replace the old ones.`,
 		Example: `  fairlead freeze 'prod-*' --until 18:00 --reason "database migration"
   fairlead freeze prod-eu prod-us --for 2d --reason "incident 4711"`,
 		Args: arguments(1, manyArguments),
@@ -57,8 +57,8 @@ again replaces its end time and reason.`,
 	}
 	flags := freeze.Flags()
 	flags.StringVar(&end, "until", "",
-		"end time in the local time zone, such as 18:00 (the next occurrence), \"2026-12-24 18:00\" or 2026-12-24T18:00:00+01:00")
-	flags.StringVar(&span, "for", "", "duration of the freeze, such as 90m, 2h or 3d")
+		"end time in the local time zone, such as 18:00 (the next occurrence), \"2026-12-24 18:00\", or 2026-12-24T18:00:00+01:00")
+	flags.StringVar(&span, "for", "", "duration of the freeze, such as 90m, 2h, or 3d")
 	flags.StringVar(&request.Reason, "reason", "", "reason shown to users whose changes are blocked (required)")
 	freeze.MarkFlagsMutuallyExclusive("until", "for")
 	freeze.AddCommand(withNameOutput(&cobra.Command{

@@ -58,8 +58,9 @@ func groupResetCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "reset",
 		Short: "Reset the circuit breaker that stops all groups",
-		Long: `Reset the circuit breaker, which stops all groups when changes fail in too many accounts
-(accounts.groupBrake). Earlier failures no longer count, so you can deploy a fix or roll back.`,
+		Long: `Reset the circuit breaker. The circuit breaker stops rollouts in all groups when changes fail in too
+many accounts (accounts.groupBrake). A reset clears the failure count, so you can deploy a fix or
+roll back.`,
 		Example: `  fairlead group reset`,
 		Args:    arguments(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -135,15 +136,15 @@ To change a group that is defined in the bridge configuration, edit that configu
 	flags := set.Flags()
 	flags.StringSliceVar(&d.Accounts, "accounts", nil, "include accounts whose names match these patterns")
 	flags.StringSliceVar(&d.Except, "except", nil, "exclude accounts whose names match these patterns")
-	flags.StringSliceVar(&d.Zones, "zones", nil, "include only accounts whose agent's zone matches these patterns")
+	flags.StringSliceVar(&d.Zones, "zones", nil, "include only accounts served by agents in zones that match these patterns")
 	flags.StringToStringVar(&d.Labels, "labels", nil, "include only accounts with these labels, such as env=prod,region=eu-*")
 	flags.StringSliceVar(&d.Waves, "waves", nil,
-		"total number or percentage of clusters updated after each wave (default 1,10%)")
+		"comma-separated, cumulative wave sizes, each a number or a percentage of clusters; a final wave updates the rest (default 1,10%)")
 	flags.Uint32Var(&d.MaximumFailures, "max-failures", 0, "number of clusters that may fail without stopping the rollout")
 	flags.BoolVar(&d.SkipAbsent, "skip-disconnected", false, "skip clusters whose agent is disconnected")
 	flags.StringVar(&d.AwaitAbsent, "wait-for-disconnected", "", "how long to wait for disconnected agents, such as 5m")
 	flags.StringVar(&d.Settle, "readiness-timeout", "",
-		"how long a cluster may take to become healthy (default 3m, and 30m for the last wave)")
+		"how long to wait for a cluster to become healthy (default 30m for the last wave, 3m for other waves)")
 	addFlagAlias(set, "maximum-failures", "max-failures")
 	addFlagAlias(set, "skip-absent", "skip-disconnected")
 	addFlagAlias(set, "await-absent", "wait-for-disconnected")

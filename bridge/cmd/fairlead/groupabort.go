@@ -19,8 +19,9 @@ func groupAbortCommand(o *options) *cobra.Command {
 	abort := &cobra.Command{
 		Use:   "abort GROUP",
 		Short: "Stop a group's running rollouts",
-		Long: `Stop the running rollouts of a group. Changes in flight finish, no further cluster is changed,
-and the pipeline stage fails. It is not an error if no rollout is running.
+		Long: `Stop the running rollouts of a group. Changes that are in progress are allowed to finish, but no
+more clusters are changed. The pipeline stage fails. If no rollout is running, the command succeeds
+and does nothing.
 
 ` + rollbackHelp,
 		Example: `  fairlead group abort eu-shops

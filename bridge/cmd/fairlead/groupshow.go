@@ -23,11 +23,11 @@ func groupShowCommand(o *options) *cobra.Command {
 	show := &cobra.Command{
 		Use:   "show GROUP",
 		Short: "Show a group's members and its rollouts, wave by wave",
-		Long: `Show a group's members, its running rollouts (or else the newest one) wave by wave, and its
-recent rollouts.
+		Long: `Show a group's members, its recent rollouts, and the waves of each running rollout. If no rollout is
+running, the command shows the waves of the most recent rollout.
 
-Members of a wave that have the same state and reason share a row. Use -o wide for one row
-per member.`,
+Within a wave, members with the same state and reason are combined into one row. Use -o wide for one
+row per member.`,
 		Example: `  fairlead group show eu-shops
   fairlead group show eu-shops -o wide
   fairlead group show eu-shops --rollout ID -o json`,

@@ -31,12 +31,13 @@ func groupStatusCommand(o *options) *cobra.Command {
 	status := &cobra.Command{
 		Use:   "status GROUP",
 		Short: "Show or watch the status of a group's rollout",
-		Long: `Show the running rollouts of a group, or else its newest one.
+		Long: `Show a group's running rollouts. If no rollout is running, the command shows the most recent one.
 
-With --watch, print their progress until they end. The watch retries for five minutes if the
-bridge is unavailable. Interrupting the watch does not stop a rollout.
+With --watch, the command prints progress until the rollouts end. If the bridge is unavailable, the
+command retries for five minutes. Interrupting the watch does not stop a rollout.
 
-The exit code is 0 only if the rollouts have succeeded. It is 1 if one failed or is still running.`,
+The exit code is 0 only if the rollouts have succeeded. If a rollout failed or is still running, the
+exit code is 1.`,
 		Example: `  fairlead group status eu-shops
   fairlead group status eu-shops --watch
   fairlead group status eu-shops --watch --rollout ID -o json`,

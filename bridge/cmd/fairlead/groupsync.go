@@ -17,15 +17,17 @@ func groupSyncCommand(o *options) *cobra.Command {
 	sync := &cobra.Command{
 		Use:   "sync GROUP",
 		Short: "Sync member clusters to the group's last deployed state",
-		Long: `Sync member clusters to the group's last deployed state, such as clusters that joined later or
-were skipped. Groups never sync automatically.
+		Long: `Sync member clusters to the group's last deployed state. Use this command to update clusters that
+were skipped or that joined the group after a deployment. Groups never sync automatically.
 
-A sync is a rollout: a dry run on every cluster that is out of sync, then waves that wait until
-workloads are healthy. It can take minutes. Interrupting the command or losing its connection
-stops the rollout. To follow it, run "fairlead group status GROUP --watch" in another terminal.
+A sync runs as a rollout and can take several minutes. The rollout starts with a dry run on every
+cluster that is out of sync. It then updates those clusters in waves, and waits for the workloads in
+each wave to become healthy. If the command is interrupted or loses its connection, the rollout
+stops. To follow the progress, run "fairlead group status GROUP --watch" in another terminal.
 
-Outdated resources are skipped: those that changed after their last deploy, such as by a patch
-or a stopped rollout, and those that no member runs anymore. Deploy them again to sync them.`,
+Outdated resources are skipped. A resource is outdated if it changed after it was last deployed, for
+example because of a patch or a stopped rollout. A resource is also outdated if it no longer runs in
+any member cluster. To sync an outdated resource, deploy it again.`,
 		Example: `  fairlead group sync eu-shops --dry-run
   fairlead group sync eu-shops --account shop-eu-18`,
 		Args: arguments(1, 1),

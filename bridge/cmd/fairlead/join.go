@@ -21,7 +21,7 @@ func agentCommand(o *options) *cobra.Command {
 		Use:   "join --account ACCOUNT",
 		Short: "Print the commands that install an agent in a cluster",
 		Long: `Create an enrollment token for one account and print the commands that install an agent in the
-account's cluster, using Helm, kustomize or plain kubectl.
+account's cluster. You can install the agent with Helm, kustomize, or kubectl.
 
 The output contains the token. Do not paste it into a chat or a ticket.`,
 		Example: `  fairlead agent join --account prod-eu
@@ -63,7 +63,7 @@ The output contains the token. Do not paste it into a chat or a ticket.`,
 		"connect through a proxy or load balancer that terminates TLS; requires agents.proxied on the bridges")
 	flags.StringVar(&a.Namespace, "namespace", "fairlead", "namespace to install the agent in")
 	flags.StringVar(&a.Rights, "rbac", "deploy",
-		"the agent's permissions in the cluster: view, deploy (workloads and related resources) or admin (everything)")
+		"permission level for the agent: \"view\" (read-only), \"deploy\" (write access to workloads and related resources), or \"admin\" (full access)")
 	addFlagAlias(command, "rights", "rbac")
 	flags.DurationVar(&ttl, "ttl", 0, "lifetime of the enrollment token, such as 30d (default: never expires)")
 	agent := &cobra.Command{Use: "agent", Aliases: []string{"agents"}, Short: "Install and list agents"}

@@ -34,7 +34,7 @@ read from standard input (-f -).
 
 If ACCOUNT is a group, a change rolls out to all its member clusters in waves.
 
-The exit code is that of the kubectl command.`,
+This command returns the exit code of the kubectl command.`,
 		Example: `  fairlead kubectl prod-eu -- get pods --namespace web
   fairlead kubectl prod-eu -- apply -f - < deployment.yml`,
 		Args: func(c *cobra.Command, args []string) error {

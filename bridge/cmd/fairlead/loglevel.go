@@ -17,8 +17,8 @@ func logLevelCommand(o *options) *cobra.Command {
 		Long: `Show or change a bridge's log level. The change lasts until the bridge restarts. To make it
 permanent, set log.level in the bridge configuration.
 
-Without the admin API, send SIGUSR1 to a bridge or an agent to switch between debug and the
-configured level.`,
+You can also send SIGUSR1 to a bridge or an agent, which does not require the admin API. The signal
+switches the log level between debug and the configured level.`,
 		Example: `  fairlead log-level
   fairlead log-level debug`,
 		Args:      arguments(0, 1),

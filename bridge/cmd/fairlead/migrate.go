@@ -28,21 +28,26 @@ type migrating struct {
 const migrateLong = `Migrate accounts from the Armory Scale Agent in waves, or roll a wave back. Armory's kubesvc_*
 tables are read but never modified.
 
---plan shows what would happen to each account. It exits with code 6 if an account is blocked, and
-prints the fix. --apply migrates the accounts that are ready and waits until agents serve them. Run
-it again to resume after Ctrl-C, or to migrate accounts that are no longer blocked. --list shows the
-waves. --rollback restores a wave's accounts to their state before the migration.
+--plan shows what would happen to each account. If an account is blocked, the command prints the fix
+and exits with code 6.
 
-Armory's dynamic accounts become Fairlead dynamic accounts. An account defined in armory-agent.yml
-migrates when you replace that agent with a Fairlead agent, which reads the file unchanged.
+--apply migrates the accounts that are ready and waits until agents serve them. Run the command
+again to resume after Ctrl-C, or to migrate accounts that are no longer blocked.
 
-Use --agent-config to include agents that never connected. Add --inline to read their kubeconfigs
-from this machine and migrate their accounts as dynamic accounts. Use --profile to include
-Clouddriver's own accounts in the plan and to check its kubesvc settings.
+--list shows the waves. --rollback restores the accounts in a wave to the state that they had before
+the migration.
 
-While the Armory plugin is still enabled, use --apply --prepare. Accounts are assigned to agents but
-not cached, so you can test deployments with "fairlead kubectl". Caching starts automatically once
-a Clouddriver runs without the Armory plugin.`
+Armory's dynamic accounts become Fairlead dynamic accounts. An account that is defined in
+armory-agent.yml is migrated when you replace the Armory agent with a Fairlead agent. The Fairlead
+agent can read that file without changes.
+
+Use --agent-config to include the accounts of agents that never connected. Add --inline to migrate
+those accounts as dynamic accounts, using the kubeconfig files on this machine. Use --profile to
+include Clouddriver's own accounts in the plan and to check Clouddriver's kubesvc settings.
+
+While the Armory plugin is still enabled, use --apply --prepare. The accounts are assigned to
+agents, so you can test deployments with "fairlead kubectl", but they are not cached yet. Caching
+starts automatically when a Clouddriver instance runs without the Armory plugin.`
 
 const migrateExample = `  # Show the plan for one team's accounts
   fairlead migrate armory --plan --accounts 'team-a-*'
@@ -80,14 +85,14 @@ func migrateCommand(o *options) *cobra.Command {
 	flags.StringSliceVar(&m.agentFiles, "agent-config", nil,
 		"armory-agent.yml files with accounts that are not in the database")
 	flags.BoolVar(&m.inline, "inline", false,
-		"migrate --agent-config accounts as dynamic accounts, using local kubeconfigs")
+		"migrate the accounts in the --agent-config files as dynamic accounts, using local kubeconfig files")
 	flags.StringVar(&m.kubeconfigs, "kubeconfigs", "",
-		"directory of kubeconfigs, named by account, that override those in kubesvc_accounts")
+		"directory of kubeconfig files to use instead of those in Armory's kubesvc_accounts table; name each file after its account")
 	flags.StringSliceVar(&m.profiles, "profile", nil, "Clouddriver profiles or a SpinnakerService manifest")
 	flags.StringToStringVar(&m.scope.Zones, "zone", nil,
-		"rename an Armory zone as OLD=NEW (OLD= allows any zone)")
+		"rename an Armory zone, in the form OLD=NEW; leave NEW empty to allow any zone")
 	flags.BoolVar(&m.scope.Prepare, "prepare", false,
-		"defer caching until the Armory plugin is disabled (with --plan or --apply)")
+		"assign accounts to agents, but do not cache them until the Armory plugin is disabled; use with --plan or --apply")
 	flags.BoolVar(&m.scope.OldPluginOff, "old-plugin-off", false,
 		"assume that the Armory plugin is disabled, even if it wrote to its tables in the last 10 minutes")
 	flags.DurationVar(&m.wait, "wait", 2*time.Minute, "how long --apply waits for accounts to become usable")

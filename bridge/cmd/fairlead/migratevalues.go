@@ -14,8 +14,8 @@ const valuesLong = `Convert the Helm values of the Armory Scale Agent (chart age
 fairlead-agent chart. Pass - as FILE to read standard input. This command runs offline.
 
 Comments in the output list the values that you must add and the values that have no equivalent.
-Values that need a decision are also reported on standard error. The output of "helm get values"
-includes any file that was passed with --set-file agentyml=FILE.`
+Values that need a decision are also reported on standard error. If you installed the Armory chart
+with --set-file agentyml=FILE, the output of "helm get values" already includes that file.`
 
 // migrateValuesCommand is "migrate values".
 func migrateValuesCommand() *cobra.Command {

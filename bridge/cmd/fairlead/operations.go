@@ -48,7 +48,7 @@ func operationsCommand(o *options) *cobra.Command {
 		flags := withNameOutput(c).Flags()
 		flags.StringVar(&request.Account, "account", "", "filter by account")
 		flags.StringVar(&request.Application, "application", "", "filter by Spinnaker application, based on resource names")
-		flags.StringVar(&request.Verb, "verb", "", `filter by verb, such as get, apply, scale or "rollout undo"`)
+		flags.StringVar(&request.Verb, "verb", "", `filter by verb, such as get, apply, scale, or "rollout undo"`)
 		flags.StringVar(&request.Outcome, "outcome", "", "filter by outcome: "+strings.Join(operationOutcomes(), ", "))
 		flags.StringVar(&request.User, "user", "", "filter by Spinnaker user")
 		flags.StringVar(&request.Execution, "execution", "", "filter by pipeline execution ID")
@@ -221,7 +221,7 @@ func modeCommand(o *options) *cobra.Command {
   default      Use the operations.mode setting in the bridge configuration.
 
 PATTERN is an account name or a pattern, in which * matches any characters. If several patterns
-match an account, the longest one applies. Running operations are not affected.`,
+match an account, the longest one applies. In-progress operations are not affected.`,
 		Example: `  fairlead operations mode
   fairlead operations mode 'prod-*' distributed`,
 		Args: func(_ *cobra.Command, args []string) error {

@@ -51,8 +51,9 @@ tls.key, and ca.crt. With --secret, they are printed as a Kubernetes Secret.
 Point the plugin settings certificateFile, keyFile, and caFile to these files. The plugin reloads
 the files when they change, so a new certificate does not require a restart.
 
-The certificate grants Clouddriver's full access to every account. It appears in "fairlead token
-list". To revoke it within seconds, run "fairlead token revoke ID".`,
+The certificate grants full access to every account, the same access as Clouddriver. To find the
+certificate's ID, run "fairlead token list". To revoke the certificate, run
+"fairlead token revoke ID". Revocation takes effect within seconds.`,
 		Example: `  # Store a new certificate in a Kubernetes Secret
   fairlead plugin certificate --secret fairlead-plugin-tls | kubectl -n spinnaker apply -f -
 
@@ -87,7 +88,7 @@ list". To revoke it within seconds, run "fairlead token revoke ID".`,
 			return nil
 		},
 	}
-	c.Flags().StringVar(&dir, "dir", "", "directory to write tls.crt, tls.key and ca.crt to (overwrites them)")
+	c.Flags().StringVar(&dir, "dir", "", "output directory for tls.crt, tls.key, and ca.crt; existing files are overwritten")
 	c.Flags().StringVar(&secret, "secret", "", "print a Kubernetes Secret with this name")
 	c.Flags().StringVar(&description, "description", "plugin", "description to show in \"fairlead token list\"")
 	c.Flags().DurationVar(&ttl, "ttl", 365*24*time.Hour, "certificate lifetime")

@@ -37,8 +37,8 @@ func receiptCommand(o *options) *cobra.Command {
 	verify := &cobra.Command{
 		Use:   "verify FILE",
 		Short: "Verify the signatures of exported receipts",
-		Long: `Verify the signature of each receipt in FILE. Pass - as FILE to read standard input. The public key
-is fetched from the bridge, unless you pass --key to verify offline.
+		Long: `Verify the signature of each receipt in FILE. Pass - as FILE to read standard input. By default, the
+public key is fetched from the bridge. To verify offline, pass --key.
 
 Verification detects modified receipts, but not receipts that were removed from the file.`,
 		Example: `  # Verify receipts with the bridge's public key
@@ -52,7 +52,7 @@ Verification detects modified receipts, but not receipts that were removed from 
 	verify.Flags().StringVar(&keyFile, "key", "", "public key file, as printed by \"fairlead receipt key\"")
 	key := &cobra.Command{
 		Use:   "key",
-		Short: "Print the public key that verifies receipts, in PEM format",
+		Short: "Print the PEM-encoded public key for verifying receipts",
 		Example: `  # Save the key for offline verification
   fairlead receipt key >receipts.pem`,
 		Args: arguments(0, 0),

@@ -17,8 +17,9 @@ func statusCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show the status of a bridge and a summary of account health",
-		Long: `Show the bridge's version, CA pin and problems, a summary of account health, and the agents that
-are connected to this bridge. Run "fairlead agent list" to see the agents of all bridges.`,
+		Long: `Show the bridge's version, CA pin, and problems. The output also includes a summary of account
+health and the agents that are connected to this bridge. Run "fairlead agent list" to see the agents
+of all bridges.`,
 		Example: `  fairlead status
   fairlead status -o json`,
 		Args: arguments(0, 0),

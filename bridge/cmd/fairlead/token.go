@@ -35,13 +35,15 @@ func createTokenCommand(o *options) *cobra.Command {
 
 By default, this creates an enrollment token, which lets an agent serve only the accounts that match
 --accounts. The agent exchanges the token for a 24-hour certificate each time it starts, so keep the
-token in the agent's Secret. "fairlead token revoke" closes the token's sessions within seconds.
+token in the agent's Secret. If you revoke the token with "fairlead token revoke", agents that use
+it are disconnected within seconds.
 
 --uses limits how many agents can enroll. Each of these agents must persist its certificate
-(clouddriver.auth.certificateFile or certificateSecret), and --ttl is the deadline for enrolling.
-Without --uses, agents lose access when --ttl expires.
+(clouddriver.auth.certificateFile or certificateSecret). With --uses, --ttl sets the deadline for
+enrolling. Without --uses, agents lose access when the token expires.
 
-With --role, this creates a user token. The account-manager role is limited to --accounts.`,
+With --role, the command creates a user token. A token with the account-manager role can manage only
+the accounts that match --accounts.`,
 		Example: `  # Create an enrollment token for production accounts
   fairlead token create --accounts 'prod-*'
 
@@ -81,7 +83,7 @@ With --role, this creates a user token. The account-manager role is limited to -
 	}
 	create.Flags().StringSliceVar(&accounts, "accounts", nil,
 		"account name patterns that the token covers (* is a wildcard)")
-	create.Flags().DurationVar(&ttl, "ttl", 0, "token lifetime, such as 30d (0 never expires)")
+	create.Flags().DurationVar(&ttl, "ttl", 0, "token lifetime, such as 30d (0 means that the token never expires)")
 	create.Flags().StringVar(&description, "description", "", "description to show in \"fairlead token list\"")
 	create.Flags().Uint32Var(&uses, "uses", 0, "maximum number of agents that can enroll (0 is unlimited)")
 	create.Flags().StringVar(&role, "role", "", "create a user token with this role: viewer, account-manager, or operator")
@@ -140,7 +142,7 @@ func printTokens(w io.Writer, tokens []*adminv1.Token, now time.Time) {
 func revokeTokenCommand(o *options) *cobra.Command {
 	revoke := &cobra.Command{
 		Use:   "revoke ID",
-		Short: "Revoke a token and close its sessions",
+		Short: "Revoke a token and close the sessions that use it",
 		Example: `  # Revoke a token by the ID shown in "fairlead token list"
   fairlead token revoke ID`,
 		Args: arguments(1, 1),

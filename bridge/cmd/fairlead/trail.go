@@ -15,7 +15,7 @@ func auditCommand(o *options) *cobra.Command {
 	var before uint64
 	list := &cobra.Command{
 		Use:   "list",
-		Short: "List audit log entries, newest first",
+		Short: "List audit trail entries, newest first",
 		Example: `  # List the 50 most recent entries
   fairlead audit list
 
@@ -38,7 +38,7 @@ func auditCommand(o *options) *cobra.Command {
 	}
 	list.Flags().Uint32Var(&limit, "limit", 50, "maximum number of entries")
 	list.Flags().Uint64Var(&before, "before", 0, "list only entries older than this ID")
-	audit := &cobra.Command{Use: "audit", Short: "Show the audit log"}
+	audit := &cobra.Command{Use: "audit", Short: "Show the audit trail"}
 	audit.AddCommand(list)
 	return audit
 }
@@ -48,8 +48,8 @@ func keyCommand(o *options) *cobra.Command {
 		Use:   "rotate",
 		Short: "Re-encrypt stored secrets with the newest key in the key file",
 		Args:  arguments(0, 0),
-		Long: `Re-encrypt all stored secrets with the newest key in the key file. The command is safe to repeat,
-and fails if a running bridge does not have the new key yet.
+		Long: `Re-encrypt all stored secrets with the newest key in the key file. You can safely run the command
+more than once. If a running bridge does not have the new key yet, the command fails.
 
 To rotate the encryption key:
 

@@ -30,8 +30,8 @@ func uninstallCommand(o *options) *cobra.Command {
 		Short: "Remove Fairlead from Clouddriver's database",
 		Long: `Remove Fairlead from Clouddriver's database in three steps:
 
-  1. While the bridges are running, use --accounts to release every account to the built-in
-     Kubernetes provider and delete the data that Fairlead cached for it.
+  1. While the bridges are running, use --accounts to return every account to the built-in
+     Kubernetes provider and delete Fairlead's cached data.
   2. Remove the plugin and the bridges from the Clouddriver pods.
   3. Use --tables to drop Fairlead's tables and delete the cached data of any remaining accounts.
 
@@ -39,8 +39,8 @@ func uninstallCommand(o *options) *cobra.Command {
 something remains, and 1 if the check fails. For each ACCOUNT argument, it also lists the resource
 types in Clouddriver's cache.
 
---accounts calls a bridge. --tables and --check connect directly to the database, using --config or
-FAIRLEAD_DATABASE_DSN and FAIRLEAD_DATABASE_PASSWORD_FILE.`,
+--accounts requires a running bridge. --tables and --check connect directly to the database, using
+--config or FAIRLEAD_DATABASE_DSN and FAIRLEAD_DATABASE_PASSWORD_FILE.`,
 		Example: `  # Release all accounts while the bridges are running
   fairlead uninstall --accounts --yes
 
@@ -74,12 +74,12 @@ FAIRLEAD_DATABASE_DSN and FAIRLEAD_DATABASE_PASSWORD_FILE.`,
 		},
 	}
 	flags := c.Flags()
-	flags.BoolVar(&accounts, "accounts", false, "release all accounts (requires a running bridge)")
+	flags.BoolVar(&accounts, "accounts", false, "return all accounts to the built-in Kubernetes provider (requires a running bridge)")
 	flags.BoolVar(&tables, "tables", false, "drop Fairlead's tables (all bridges must be stopped)")
 	flags.BoolVar(&check, "check", false, "list what remains in the database")
 	flags.BoolVar(&yes, "yes", false, "confirm --accounts or --tables")
 	flags.StringVar(&file, "config", os.Getenv("FAIRLEAD_CONFIG"),
-		"bridge configuration file (FAIRLEAD_CONFIG); if unset, only environment variables are used")
+		"bridge configuration file (env FAIRLEAD_CONFIG); if unset, only environment variables are used")
 	c.MarkFlagsMutuallyExclusive("accounts", "tables", "check")
 	c.MarkFlagsOneRequired("accounts", "tables", "check")
 	return c

@@ -30,7 +30,7 @@ FAIRLEAD_DATABASE_DSN and FAIRLEAD_DATABASE_PASSWORD_FILE.`,
 		RunE: func(c *cobra.Command, _ []string) error { return o.checkUpgrade(c, file) },
 	}
 	check.Flags().StringVar(&file, "config", os.Getenv("FAIRLEAD_CONFIG"),
-		"bridge configuration file (FAIRLEAD_CONFIG); if unset, only environment variables are used")
+		"bridge configuration file (env FAIRLEAD_CONFIG); if unset, only environment variables are used")
 	c := &cobra.Command{Use: "upgrade", Short: "Prepare for an upgrade"}
 	c.AddCommand(check)
 	return c
