@@ -31,9 +31,9 @@ func TestAnObjectThatIsTooLargeIsReportedAndTheOthersGoOn(t *testing.T) {
 	reported := func(name string) func() bool {
 		return func() bool {
 			return log.Has(fmt.Sprintf(
-				`msg="cannot store resource" account=acct type=deployment key=%s/%s reason="its body of 14`,
+				`msg="cannot store resource" account=acct type=deployment key=%s/%s reason="body of 14`,
 				p.namespace, name)) &&
-				log.Has("is larger than the bridge's limit of 1048576")
+				log.Has("exceeds the bridge's limit of 1048576")
 		}
 	}
 	must.Eventually(t, time.Minute, "the small one has left", func() bool { return has("small-listed") })

@@ -87,7 +87,7 @@ func (o *options) removeAccounts(c *cobra.Command, args []string, f removeFlags)
 	}
 	fmt.Fprintf(o.notes(c), "%s %s, including stored definitions and kubeconfigs:\n", action,
 		quantity(len(dynamic), "dynamic account"))
-	return results(o, c, response.GetResults(), f.wait > 0 && !f.dryRun)
+	return results(o, c, response.GetResults(), f.wait, f.dryRun)
 }
 
 // resolveRemoval expands patterns and separates the accounts that agents declare from dynamic accounts.

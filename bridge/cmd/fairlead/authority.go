@@ -37,8 +37,12 @@ If agents.tls.certFile is set, you manage the CA yourself. See docs/identity.md.
 			return o.print(c.OutOrStdout(), answer, func(w io.Writer) { step.show(w, answer) })
 		}
 		example := fmt.Sprintf("  # %s\n  fairlead ca %s", step.example, step.name)
+		var long string
+		if step.name == "activate" {
+			long = activateHelp
+		}
 		c.AddCommand(&cobra.Command{
-			Use: step.name, Short: step.short, Example: example, Args: arguments(0, 0), RunE: run,
+			Use: step.name, Short: step.short, Long: long, Example: example, Args: arguments(0, 0), RunE: run,
 		})
 		if step.step != "" {
 			c.AddCommand(&cobra.Command{
@@ -65,8 +69,14 @@ func showPrepared(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
 		"Then run: fairlead ca activate\n", pinsForAgents(m), m.GetNextCertificate())
 }
 
+const activateHelp = `Activate the next CA on all bridges.
+
+First configure both pins on every agent. The bridges cannot check this, and an agent without the
+new pin is locked out when it reconnects.`
+
 func showReplaced(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
 	fmt.Fprintf(w, "The bridges now use CA %s. Wait one day, then run: fairlead ca retire\n", m.GetPin())
+	fmt.Fprintln(w, "An agent that does not have this pin cannot reconnect until you add it.")
 }
 
 func showFinished(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -109,6 +110,10 @@ func addFlagAlias(c *cobra.Command, alias, name string) {
 }
 
 func wrongFlags(c *cobra.Command, err error) error {
+	if number := (*strconv.NumError)(nil); errors.As(err, &number) && number.Func == "ParseUint" &&
+		errors.Is(err, strconv.ErrSyntax) {
+		err = errors.New(strings.Replace(err.Error(), number.Error(), "must be a non-negative integer", 1))
+	}
 	return fmt.Errorf("%w; run \"%s --help\" for usage", err, c.CommandPath())
 }
 

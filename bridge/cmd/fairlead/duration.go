@@ -38,12 +38,17 @@ func (v daysValue) Set(text string) error {
 
 // expandDays converts the days in a string flag to hours, because the bridge parses the value without them.
 func expandDays(flag, text string) (string, error) {
-	if !strings.Contains(text, "d") {
-		return text, nil
+	if text == "" {
+		return "", nil
 	}
 	d, err := ages.Parse(text)
-	if err != nil {
+	switch {
+	case err != nil:
 		return "", usage("--%s: %v", flag, err)
+	case d < 0:
+		return "", usage("--%s must not be negative, got %s", flag, text)
+	case !strings.Contains(text, "d"):
+		return text, nil
 	}
 	return d.String(), nil
 }

@@ -116,7 +116,7 @@ kubeconfigContents field.`,
 			if err != nil {
 				return err
 			}
-			return results(o, c, response.Msg.GetResults(), f.wait > 0 && !f.dryRun)
+			return results(o, c, response.Msg.GetResults(), f.wait, f.dryRun)
 		},
 	}
 	flags := add.Flags()
@@ -280,7 +280,7 @@ func wishCommand(o *options, change string, c *cobra.Command) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		err = results(o, c, answer.GetResults(), wait > 0 && !m.DryRun)
+		err = results(o, c, answer.GetResults(), wait, m.DryRun)
 		if err != nil && change == "delete" && slices.ContainsFunc(answer.GetResults(), isUnknownAccount) {
 			return &failure{o.codeOf(err), err.Error() +
 				`; to remove an account that is not dynamic, run "fairlead account remove ACCOUNT --yes"`}
@@ -310,8 +310,8 @@ func isUnknownAccount(r *adminv1.DynamicResult) bool { return r.GetCode() == "un
 var onTheWay = []string{"ORPHANED", "TO_MIGRATE", "ACTIVATING", "TO_DEACTIVATE", "DEACTIVATING", "DELETING"}
 
 // results shows what became of accounts; it fails if something was not done. waited: it should be by now.
-func results(o *options, c *cobra.Command, list []*adminv1.DynamicResult, waited bool) error {
-	bad := 0
+func results(o *options, c *cobra.Command, list []*adminv1.DynamicResult, wait time.Duration, dryRun bool) error {
+	waited, bad := wait > 0 && !dryRun, 0
 	err := o.print(c.OutOrStdout(), &adminv1.PutDynamicAccountsResponse{Results: list}, func(w io.Writer) {
 		row(w, "ACCOUNT", "RESULT", "STATE", "ASSIGNMENT", "REASON")
 		for _, r := range list {
@@ -323,6 +323,9 @@ func results(o *options, c *cobra.Command, list []*adminv1.DynamicResult, waited
 				reason = r.GetAccount().GetReason()
 			}
 			row(w, r.GetName(), r.GetCode(), state, r.GetAccount().GetPlace(), reason)
+		}
+		if dryRun {
+			fmt.Fprintln(w, "\nDry run: nothing was changed.")
 		}
 	})
 	unknown := 0

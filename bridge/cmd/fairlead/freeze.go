@@ -57,7 +57,7 @@ pattern again, the new end time and reason replace the old ones.`,
 	}
 	flags := freeze.Flags()
 	flags.StringVar(&end, "until", "",
-		"end time in the local time zone, such as 18:00 (the next occurrence), \"2026-12-24 18:00\", or 2026-12-24T18:00:00+01:00")
+		"end time in the local time zone, such as 18:00 (the next occurrence), \"YYYY-MM-DD 18:00\", or an RFC 3339 timestamp")
 	flags.StringVar(&span, "for", "", "duration of the freeze, such as 90m, 2h, or 3d")
 	flags.StringVar(&request.Reason, "reason", "", "reason shown to users whose changes are blocked (required)")
 	freeze.MarkFlagsMutuallyExclusive("until", "for")
@@ -174,5 +174,5 @@ func freezeEnd(end, span string, now time.Time) (time.Time, error) {
 		}
 	}
 	return time.Time{}, usage(
-		"--until: invalid time %q; use a format such as 18:00, \"2026-12-24 18:00\" or 2026-12-24T18:00:00+01:00", end)
+		"--until: invalid time %q; use a format such as 18:00, \"YYYY-MM-DD 18:00\", or an RFC 3339 timestamp", end)
 }

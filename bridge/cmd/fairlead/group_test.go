@@ -94,3 +94,12 @@ func TestGroupName_IsRecognizedWhereAnAccountIsExpected(t *testing.T) {
 		t.Errorf("got %q, want a note about the group and no complaint about -o json", text)
 	}
 }
+
+func TestGroupSet_ErrorsUseTheTermsOfTheCommand(t *testing.T) {
+	begin(t, "test")
+	const set = "group set g --accounts a "
+	expectOutput(t, set+"--readiness-timeout foo", exitUsage, `--readiness-timeout: invalid duration "foo"`)
+	expectOutput(t, set+"--wait-for-disconnected=-5m", exitUsage, "--wait-for-disconnected must not be negative")
+	expectOutput(t, set+"--max-failures=-1", exitUsage, `"--max-failures" flag: must be a non-negative integer`)
+	expectOutput(t, set+"--waves many", exitUsage, `nothing was changed: waves: "many"`)
+}

@@ -27,7 +27,8 @@ stops. To follow the progress, run "fairlead group status GROUP --watch" in anot
 
 Outdated resources are skipped. A resource is outdated if it changed after it was last deployed, for
 example because of a patch or a stopped rollout. A resource is also outdated if it no longer runs in
-any member cluster. To sync an outdated resource, deploy it again.`,
+any member cluster, or if more members run another version. To sync an outdated resource, deploy it
+again.`,
 		Example: `  fairlead group sync eu-shops --dry-run
   fairlead group sync eu-shops --account shop-eu-18`,
 		Args: arguments(1, 1),

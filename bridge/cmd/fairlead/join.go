@@ -21,7 +21,8 @@ func agentCommand(o *options) *cobra.Command {
 		Use:   "join --account ACCOUNT",
 		Short: "Print the commands that install an agent in a cluster",
 		Long: `Create an enrollment token for one account and print the commands that install an agent in the
-account's cluster. You can install the agent with Helm, kustomize, or kubectl.
+account's cluster. You can install the agent with Helm or kustomize. With the default RBAC level,
+you can also use kubectl.
 
 The output contains the token. Do not paste it into a chat or a ticket.`,
 		Example: `  fairlead agent join --account prod-eu

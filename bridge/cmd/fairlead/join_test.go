@@ -37,3 +37,12 @@ func TestAgentJoin_SupportsRBACAndStructuredOutput(t *testing.T) {
 	expectOutput(t, join+"--rights admin -o yaml", 0, "rbac: admin", "name: Helm")
 	expectOutput(t, join+"--rbac root", exitUsage, "--rbac: ")
 }
+
+func TestAgentJoin_RejectsTTLThatWouldNeverExpire(t *testing.T) {
+	begin(t, "test")
+	for _, ttl := range []string{"-1d", "500ms"} {
+		expectOutput(t, "agent join --account prod --address bridge.invalid:9091 --ttl="+ttl, exitUsage,
+			"--ttl: must be at least 1s")
+	}
+	expectOutput(t, "token list", 0, "No tokens found")
+}

@@ -23,6 +23,9 @@ func operationsCommand(o *options) *cobra.Command {
 			return usage("--since must not be negative, got %s", since)
 		}
 		request.SinceSeconds = uint64(since.Seconds())
+		if request.GetVerb() == dryRunLabel {
+			request.Verb = dryRunVerb
+		}
 		return o.listOperations(c, request)
 	}
 	all := &cobra.Command{
@@ -48,7 +51,7 @@ func operationsCommand(o *options) *cobra.Command {
 		flags := withNameOutput(c).Flags()
 		flags.StringVar(&request.Account, "account", "", "filter by account")
 		flags.StringVar(&request.Application, "application", "", "filter by Spinnaker application, based on resource names")
-		flags.StringVar(&request.Verb, "verb", "", `filter by verb, such as get, apply, scale, or "rollout undo"`)
+		flags.StringVar(&request.Verb, "verb", "", `filter by verb, such as get, apply, scale, "rollout undo", or "dry run"`)
 		flags.StringVar(&request.Outcome, "outcome", "", "filter by outcome: "+strings.Join(operationOutcomes(), ", "))
 		flags.StringVar(&request.User, "user", "", "filter by Spinnaker user")
 		flags.StringVar(&request.Execution, "execution", "", "filter by pipeline execution ID")
@@ -153,6 +156,11 @@ func (o *options) listOperations(c *cobra.Command, request *adminv1.ListOperatio
 	if err != nil {
 		return err
 	}
+	// This check follows the request, because a newer bridge may know more outcomes.
+	if outcome := request.GetOutcome(); len(answer.GetOperations()) == 0 && outcome != "" &&
+		!slices.Contains(operationOutcomes(), outcome) {
+		return usage("--outcome: unknown outcome %q; valid outcomes are %s", outcome, strings.Join(operationOutcomes(), ", "))
+	}
 	ids := namesOf(answer.GetOperations(), (*adminv1.Operation).GetId)
 	return o.printList(c.OutOrStdout(), answer, ids, func(w io.Writer) {
 		var agents agentNames
@@ -162,12 +170,23 @@ func (o *options) listOperations(c *cobra.Command, request *adminv1.ListOperatio
 		row(w, o.withMore([]string{"RECEIVED", "ACCOUNT", "VERB", "TARGET", "OUTCOME", "DURATION", "AGENT TIME", "USER",
 			"EXECUTION", "ID"}, "BRIDGE", "AGENT", "REASON")...)
 		for _, p := range answer.GetOperations() {
-			row(w, o.withMore([]string{p.GetReceived().AsTime().Format(time.RFC3339), p.GetAccount(), p.GetVerb(),
+			row(w, o.withMore([]string{p.GetReceived().AsTime().Format(time.RFC3339), p.GetAccount(), verbOf(p),
 				p.GetTarget(), outcomeOf(p), between(p.GetReceived(), p.GetAnswered()),
 				between(p.GetStarted(), p.GetFinished()), p.GetUser(), p.GetExecution(), p.GetId()}, p.GetBridge(),
 				agents.of(p), p.GetReason())...)
 		}
 	})
+}
+
+// The history stores a dry run with the verb dryRunVerb.
+const dryRunVerb, dryRunLabel = "rehearsal", "dry run"
+
+// verbOf returns the verb to display for an operation.
+func verbOf(p *adminv1.Operation) string {
+	if p.GetVerb() == dryRunVerb {
+		return dryRunLabel
+	}
+	return p.GetVerb()
 }
 
 // outcomeOf tells apart what succeeded with a warning. Its reason is the warning, which "operations show" and
@@ -188,7 +207,7 @@ func between(from, to *timestamppb.Timestamp) string {
 
 func printOperation(w io.Writer, p *adminv1.Operation, agents agentNames) {
 	for _, line := range [][2]string{
-		{"ID", p.GetId()}, {"ACCOUNT", p.GetAccount()}, {"VERB", p.GetVerb()}, {"TARGET", p.GetTarget()},
+		{"ID", p.GetId()}, {"ACCOUNT", p.GetAccount()}, {"VERB", verbOf(p)}, {"TARGET", p.GetTarget()},
 		{"OUTCOME", outcomeOf(p)}, {"REASON", p.GetReason()}, {"SHA-256", p.GetSha256()},
 		{"USER", p.GetUser()}, {"EXECUTION", p.GetExecution()}, {"BRIDGE", p.GetBridge()},
 		{"AGENT", agents.of(p)},
@@ -217,7 +236,7 @@ func modeCommand(o *options) *cobra.Command {
 		Long: `Show or set how operations are routed when several agents serve an account:
 
   failover     Use the agent that also caches the account.
-  distributed  Use all agents in turn.
+  distributed  Use the least busy agent.
   default      Use the operations.mode setting in the bridge configuration.
 
 PATTERN is an account name or a pattern, in which * matches any characters. If several patterns

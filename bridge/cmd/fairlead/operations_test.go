@@ -40,3 +40,17 @@ func TestOperationsShow_NamesTheAgentAndAcceptsAPrefix(t *testing.T) {
 	expectOutput(t, "operations -o wide", 0, "agent-us", "agent-eu")
 	expectExactOutput(t, "operations -o name", "abc1\nabc2\ndef3\n")
 }
+
+func TestOperations_RejectsUnknownOutcome(t *testing.T) {
+	begin(t, "test")
+	expectOutput(t, "operations --outcome faild", exitUsage, `unknown outcome "faild"`, "failed")
+	expectOutput(t, "operations --outcome failed", 0, "OUTCOME")
+}
+
+func TestVerbOf_NamesDryRuns(t *testing.T) {
+	for verb, want := range map[string]string{"rehearsal": "dry run", "apply": "apply"} {
+		if got := verbOf(&adminv1.Operation{Verb: verb}); got != want {
+			t.Errorf("%s: got %q, want %q", verb, got, want)
+		}
+	}
+}

@@ -61,7 +61,7 @@ func TestAPluginElsewhereIsSetUpByOneCommand(t *testing.T) {
 	out, _, _ = fairlead(t, "token", "list")
 	line, _, _ := strings.Cut(out[strings.Index(out, "\n")+1:], "\n")
 	id := strings.Fields(line)[0]
-	if !strings.Contains(line, "plugin") || !strings.Contains(line, "in 9d") {
+	if !strings.Contains(line, "plugin") || !strings.Contains(line, "in 10d") {
 		t.Errorf("the list of tokens:\n%s", out)
 	}
 	if out, _, _ := fairlead(t, "audit", "list"); !strings.Contains(out, "plugin.certificate") ||

@@ -52,7 +52,7 @@ func TestReceiptsOfARealBridgeAreExportedAndVerified(t *testing.T) {
 		{"verify --key " + good + " " + good, exitUsage, "no PEM-encoded public key found"},
 		{"verify " + file("empty", "\n"), 1, "contains no receipts"},
 		{"verify " + dir + "/absent", exitUsage, "cannot read receipts: open "},
-		{"verify", exitUsage, "something is missing; write: fairlead receipt verify FILE"},
+		{"verify", exitUsage, "missing argument FILE; usage: fairlead receipt verify FILE"},
 		{"export --since -1h", exitUsage, "positive duration such as 24h or 30d, got -1h0m0s"},
 	} {
 		if out, code := typed(t, "receipt "+c.args); code != c.code || !strings.Contains(out, c.want) {

@@ -26,7 +26,12 @@ var same = []struct {
 	{regexp.MustCompile(`127\.0\.0\.1:\d+/\w+`), func(string) string { return "mysql:3306/clouddriver" }},
 	{regexp.MustCompile(`dial tcp 127\.0\.0\.1:1\b`), func(string) string { return "dial tcp 10.0.0.7" }},
 	{regexp.MustCompile(`127\.0\.0\.1:\d+`), func(string) string { return "bridges.example.com:9091" }},
-	{regexp.MustCompile(`'?\bu[a-z2-7]{10}\b'?`), func(string) string { return "fairlead" }},
+	{regexp.MustCompile(`'?\bu[a-z2-7]{10}\b'?`), func(user string) string {
+		if user == "unreachable" { // This word looks like a generated database user.
+			return user
+		}
+		return "fairlead"
+	}},
 	{regexp.MustCompile(`\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\dZ?`), func(string) string { return "2026-11-02T08:00:00Z" }},
 	{regexp.MustCompile(`\b(\d+h)?(\d+m)?\d+(\.\d+)?(ms|s)\b`), func(d string) string {
 		if strings.Contains(d, "h") || strings.Contains(d, "59m") {

@@ -67,8 +67,11 @@ func (s *Server) problems(r *http.Request) []string {
 	if len(list) == 0 || s.trusts(r) {
 		return list
 	}
-	return []string{fmt.Sprintf(`%d problems; for details, run "fairlead status" or request this page with a token`,
-		len(list))}
+	count := fmt.Sprintf("%d problems", len(list))
+	if len(list) == 1 {
+		count = "1 problem"
+	}
+	return []string{count + `; for details, run "fairlead status" or request this page with a token`}
 }
 
 func plain(w http.ResponseWriter, code int, text string) {

@@ -124,7 +124,8 @@ func (r *reader) waves(n *yaml.Node, path string) (waves []Wave) {
 func ParseGroup(definition string) (g Group, err error) {
 	var list Groups
 	if err := parseRules(&list, "["+definition+"]"); err != nil {
-		return g, errors.New(strings.NewReplacer("rules[0].", "", "rules[0]: ", "").Replace(err.Error()))
+		// The definition is one line of generated JSON, so its position means nothing to a user.
+		return g, errors.New(strings.NewReplacer("value:1: ", "", "rules[0].", "", "rules[0]: ", "").Replace(err.Error()))
 	}
 	if len(list) != 1 {
 		return g, errors.New("expected exactly one group")

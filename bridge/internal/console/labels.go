@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -122,17 +121,13 @@ func userLabelsIn(text string) string {
 	return strings.ReplaceAll(text, "by "+adminTokenUser, "by "+userLabel(adminTokenUser))
 }
 
-// definitionPosition matches a line number in the JSON that the console generates from a form. Users never see that
-// JSON.
-var definitionPosition = regexp.MustCompile(`(?m)(^|: )value:\d+: `)
-
-// plainError removes the API's status code and positions in generated JSON from an error message.
+// plainError removes the API's status code from an error message.
 func plainError(message string) string {
 	var code connect.Code
 	if prefix, rest, found := strings.Cut(message, ": "); found && code.UnmarshalText([]byte(prefix)) == nil {
-		message = rest
+		return rest
 	}
-	return definitionPosition.ReplaceAllString(message, "$1")
+	return message
 }
 
 // healthTone returns the color of a health value. Only accounts that need attention are red.

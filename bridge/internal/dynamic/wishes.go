@@ -50,7 +50,7 @@ func (s *Service) Add(ctx context.Context, w Wish, d Definition, activate bool) 
 	if reason, err := s.o.Registry.GroupConflict(ctx, d.Name); err != nil {
 		return store.Dynamic{}, err
 	} else if reason != "" {
-		return store.Dynamic{}, fmt.Errorf("%s: %w", reason, ErrTaken)
+		return store.Dynamic{}, fmt.Errorf("%s%.0w", reason, ErrTaken) // Wrap ErrTaken without repeating it.
 	}
 	if d.Kept {
 		return store.Dynamic{}, fmt.Errorf("account %q: %w", d.Name, ErrReference)

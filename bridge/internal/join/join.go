@@ -46,7 +46,7 @@ type Agent struct {
 
 // Problem is something that whoever asks has to change.
 type Problem struct {
-	// Field is "account", "namespace", "rights" or "address".
+	// Field is "account", "namespace", "rights", "address" or "ttl".
 	Field, Text string
 }
 
@@ -81,6 +81,10 @@ func (a *Agent) Admit(ctx context.Context, client adminv1connect.AdminServiceCli
 	if err := a.Check(); err != nil {
 		return err
 	}
+	// The API takes whole seconds and treats 0 as "never expires".
+	if ttl != 0 && ttl < time.Second {
+		return &Problem{"ttl", fmt.Sprintf("must be at least 1s, got %s; omit it for a token that never expires", ttl)}
+	}
 	status, err := client.GetStatus(ctx, connect.NewRequest(&adminv1.GetStatusRequest{}))
 	if err != nil {
 		return err
@@ -105,7 +109,7 @@ func (a *Agent) Admit(ctx context.Context, client adminv1connect.AdminServiceCli
 	}
 	made, err := client.CreateToken(ctx, connect.NewRequest(&adminv1.CreateTokenRequest{
 		Accounts:    []string{a.Account},
-		TtlSeconds:  uint64(max(ttl, 0) / time.Second),
+		TtlSeconds:  uint64(ttl / time.Second),
 		Description: "agent join " + a.Account,
 	}))
 	if err != nil {

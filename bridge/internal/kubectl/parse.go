@@ -210,10 +210,10 @@ func parseReplace(f *flags, arguments []string, stdin []byte) (*linkv1.Operation
 }
 
 func (f *flags) requireManifests(rest []string, stdin []byte) error {
-	if err := f.requireJSON(); err != nil {
+	if err := f.requireStdin(rest, stdin); err != nil {
 		return err
 	}
-	return f.requireStdin(rest, stdin)
+	return f.requireJSON()
 }
 
 func parseDelete(f *flags, arguments []string, _ []byte) (*linkv1.Operation, error) {

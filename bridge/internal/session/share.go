@@ -181,7 +181,7 @@ func (h *sharing) rescue(standing map[string][]*session, serving map[string][]*s
 }
 
 func (h *sharing) give(e *session, fence store.Fence, account string, over uint64) {
-	e.log.Info("account failed over to a standby agent", "account", account, "agent", e.name(), "previous_holder",
+	e.log.Info("assigned the account's caching to an agent", "account", account, "agent", e.name(), "previous_holder",
 		fence.Holder, "previous_epoch", fence.Epoch)
 	e.grant(account, over)
 }

@@ -104,6 +104,10 @@ func findings(a *adminv1.Account, address string, isRefused bool) (list []*admin
 	case isRefused:
 		found("refused", "fault", problem,
 			"if this agent should not serve the account, remove the account from kubernetes.accounts in the agent configuration")
+	case a.GetState() == "failed" &&
+		(strings.HasPrefix(problem, "no agent ") || strings.HasPrefix(problem, "none of the ")):
+		found("problem", "fault", problem, "connect an agent that is authorized for this account and is in the account's zone. "+
+			"Run \"fairlead agent list\" to see the connected agents")
 	default:
 		found("problem", "fault", problem, remedy(problem))
 	}
