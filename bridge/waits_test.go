@@ -51,7 +51,7 @@ func TestAccountsWaitWhileTheArmoryScaleAgentServesThem(t *testing.T) {
 		_, shown = b.Post("/fairlead.admin.v1.AdminService/GetAccount", `{"name":"moved-a"}`)
 		return strings.Contains(shown, `"paused"`)
 	})
-	for _, want := range []string{"beside-armory", "Spinnaker shows nothing twice", "switch its plugin off",
+	for _, want := range []string{"beside-armory", "avoid duplicate resources", "disable the Armory plugin",
 		"fairlead account resume moved-a"} {
 		if !strings.Contains(shown, want) {
 			t.Errorf("%q is not in %s", want, shown)
@@ -129,7 +129,7 @@ func TestPreparedAccountsAreCachedOnceTheArmoryScaleAgentIsOff(t *testing.T) {
 		return body
 	}
 	b.Until("a wave is told that the Armory Scale Agent runs", func() bool {
-		return strings.Contains(apply(""), "plugin still runs")
+		return strings.Contains(apply(""), "plugin is still running")
 	})
 	apply(`,"prepare":true`)
 	agent.serves(agent.given("given"))
@@ -141,7 +141,7 @@ func TestPreparedAccountsAreCachedOnceTheArmoryScaleAgentIsOff(t *testing.T) {
 	if n := d.Count(t, "fairlead_wave_account", "account = 'given' AND NOT prepared"); n != 1 {
 		t.Error("its wave says still that it is prepared")
 	}
-	if said := apply(""); strings.Contains(said, "plugin still runs") {
+	if said := apply(""); strings.Contains(said, "plugin is still running") {
 		t.Errorf("a wave after the Armory Scale Agent: %s", said)
 	}
 }

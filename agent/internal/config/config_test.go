@@ -308,7 +308,7 @@ func TestBadFilesAreRefusedWithPlaceValueAndCure(t *testing.T) {
 		{"server: {ssl: {enabled: true, certFile: /none}}",
 			`server.ssl.certFile: stat /none: no such file or directory; mount the file at this path`},
 		{"server: {ssl: {enabled: true, certFile: '-----BEGIN CERTIFICATE-----'}}",
-			`server.ssl.certFile: want a file's path`},
+			`server.ssl.certFile: must be a file path`},
 		{"server: {ssl: {enabled: true, clientAuth: perhaps}}",
 			`server.ssl.clientAuth: "perhaps" must be none, request, any, want or need`},
 		{"logging: {level: loud}", `logging.level: "loud" must be error, warn, info or debug`},

@@ -130,7 +130,7 @@ func TestASecretInThePlaceOfItsFileIsRefusedWithoutBeingQuoted(t *testing.T) {
 		if err == nil {
 			said = fmt.Sprint(c.Refused)
 		}
-		if !strings.Contains(said, "File: want a file's path") || strings.Contains(said, secret) {
+		if !strings.Contains(said, "File: must be a file path") || strings.Contains(said, secret) {
 			t.Errorf("%s\n%s", text, said)
 		}
 	}

@@ -94,7 +94,7 @@ func TestWhatCannotBeUsedIsRefusedByName(t *testing.T) {
 			"proxy-url: invalid proxy URL"},
 		{server, data("client-certificate", certificate), "client-key"},
 		{server, data("client-certificate", certificate) + "\n" + data("client-key", another),
-			"client-certificate-data and client-key-data: the key is not that of the first certificate"},
+			"client-certificate-data and client-key-data: the private key does not match the first certificate"},
 		{server, "    as-groups: [s3cret]", "without impersonating"},
 		{server, "    auth-provider: {name: gcp, config: {access-token: s3cret}}",
 			`auth-provider: "gcp" is not supported (Kubernetes clients now support only oidc)`},

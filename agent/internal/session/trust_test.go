@@ -156,7 +156,7 @@ func TestAgentTrustsExactlyTheBridgeThatItWasToldTo(t *testing.T) {
 		"the pinned CA's leaf, expired": {Trust{Pin: ours.pin()}, "bridge.example:9091",
 			ours.leaf(t, past, true, "bridge.example"), "expired"},
 		"the pinned CA's leaf without the CA": {Trust{Pin: ours.pin()}, "bridge.example:9091",
-			ours.leaf(t, later, false, "bridge.example"), "send the whole chain"},
+			ours.leaf(t, later, false, "bridge.example"), "send the full chain"},
 		"another CA than the pinned one": {Trust{Pin: ours.pin()}, "bridge.example:9091",
 			other.leaf(t, later, true, "bridge.example"), other.pin()},
 		"another CA's leaf beside the pinned CA": {Trust{Pin: ours.pin()}, "bridge.example:9091",

@@ -160,13 +160,13 @@ func TestAWaveIsPlannedMovedAndTakenBackAndTheOldTablesStayAsTheyAre(t *testing.
 		`{"name":"team-a-2","namespaces":["shop"],"kubeconfigContents":`+asJSON(t, oldKubeconfig)+`}`); code != 200 {
 		t.Fatal(code, said)
 	}
-	o.types(0, "account delete team-a-3 --yes", "gone")
+	o.types(0, "account delete team-a-3 --yes", "team-a-3 changed deleted")
 	o.types(exitFailed, "migrate armory --rollback --wave 1 --yes", "team-a-1 rolled back",
 		"team-a-2 not rolled back the account was modified after the migration", "team-a-3 rolled back", "2 of 3 accounts")
 	o.types(0, "migrate armory --rollback --accounts team-a-* --force --yes", "team-a-2 rolled back", "1 of 1 accounts")
 	o.types(exitNotFound, "migrate armory --rollback --wave 1 --yes", "no wave contains a matching account")
 	o.types(0, "migrate armory --rollback --wave 2 --yes", "2 of 2 accounts rolled back")
-	o.types(0, "account dynamic", "There is no such account")
+	o.types(0, "account dynamic", "No dynamic accounts found")
 	o.types(0, "migrate armory --list", "team-a-* 3 0 0 3")
 	// And forth again: a wave of its own.
 	o.types(0, "migrate armory --apply --old-plugin-off --accounts team-a-1 --wait 1m", "Wave 3: 1 usable")

@@ -106,6 +106,6 @@ func TestAnAccountThatIsAddedByHandWaitsWhileTheArmoryScaleAgentServesIt(t *test
 	if attached("theirs") != 0 {
 		t.Error("it is cached beside the Armory Scale Agent")
 	}
-	o.types(0, "account resume theirs", "Account theirs is cached as soon as")
+	o.types(0, "account resume theirs", "Resumed account theirs. Caching starts as soon as")
 	o.Until("it is cached", func() bool { return attached("theirs") == 1 })
 }

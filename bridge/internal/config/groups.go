@@ -125,7 +125,8 @@ func ParseGroup(definition string) (g Group, err error) {
 	var list Groups
 	if err := parseRules(&list, "["+definition+"]"); err != nil {
 		// The definition is one line of generated JSON, so its position means nothing to a user.
-		return g, errors.New(strings.NewReplacer("value:1: ", "", "rules[0].", "", "rules[0]: ", "").Replace(err.Error()))
+		positions := strings.NewReplacer("value:1: ", "", "rules[0].", "", "rules[0]: ", "")
+		return g, errors.New(positions.Replace(err.Error()))
 	}
 	if len(list) != 1 {
 		return g, errors.New("expected exactly one group")

@@ -18,7 +18,7 @@ const maximumRules = 200
 // ErrInFile says that a group is in the configuration, where only its file changes it; ErrNoRule that nobody made one.
 var (
 	ErrInFile = errors.New("defined in the bridge configuration (accounts.groups); change it there")
-	ErrNoRule = errors.New("not found; run \"fairlead group list\" to see all groups")
+	ErrNoRule = errors.New("no such group; run \"fairlead group list\" to see all groups")
 	// ErrInvalid says that a definition makes no sense, or goes beyond what there may be.
 	ErrInvalid = errors.New("nothing was changed")
 )

@@ -128,7 +128,8 @@ func remedy(problem string) string {
 		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(said, w) })
 	}
 	switch {
-	case has("the new configuration cannot be used", "what is new cannot be used"): // Agents up to 0.2.0 use the latter.
+	// The second phrase comes from agents of 0.2.0 and earlier.
+	case has("the new configuration cannot be used", "what is new cannot be used"):
 		return "fix the error in the agent configuration or the kubeconfig. The agent reloads both within seconds. " +
 			"If the agent restarts before the fix, it stops serving the account"
 	case has("unauthorized", "401", "must be logged in", "credentials"):
