@@ -85,7 +85,7 @@ func apiCases() []apiCase {
 		{"viewer", "GET /armory/accounts/nobody", "", 404, `not found`},
 		{"operator", "POST /armory/accounts", `[]`, 400, "empty"},
 		{"viewer", "POST /armory/accounts", `[{"name":"stored"}]`, 403, "account-manager"},
-		{"operator", "POST /armory/accounts", `[{"name":"nobody"}]`, 404, "no stored account"},
+		{"operator", "POST /armory/accounts", `[{"name":"nobody"}]`, 404, "not found in Clouddriver's storage"},
 		{"operator", "POST /armory/accounts", `[{"name":"stored","zoneId":"eu"}]`, 202, "[]"},
 		{"operator", "POST /armory/accounts", `[{"name":"stored"}]`, 409, `["stored"]`},
 		{"operator", "GET /armory/accounts/stored", "", 200, `"zoneId":"eu"`},
@@ -204,7 +204,7 @@ func TestAccountsAPIAnswersAsDocumented(t *testing.T) {
 	}
 	for _, action := range []string{"put", "delete"} {
 		if n := d.Count(t, "fairlead_audit",
-			"action = ? AND target = 'other' AND outcome LIKE '%account-manager of it%'", "dynamic."+action); n != 1 {
+			"action = ? AND target = 'other' AND outcome LIKE '%account-manager role for the account%'", "dynamic."+action); n != 1 {
 			t.Errorf("%d audit entries of the refused %s", n, action)
 		}
 	}

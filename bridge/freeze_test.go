@@ -73,7 +73,7 @@ func TestAFrozenAccountIsReadAndNotChangedAtAllBridgesAndAfterARestart(t *testin
 			t.Fatal("Clouddriver would try it again: ", stderr)
 		}
 		return exit.GetCode() == 1 && strings.HasPrefix(stderr, `error: account "prod-eu" is frozen until `) &&
-			strings.HasSuffix(stderr, " by admin.tokenFile, nothing was changed: database migration\n")
+			strings.HasSuffix(stderr, " by admin.tokenFile; nothing was changed. Reason: database migration\n")
 	}
 	second.Until("the other bridge refuses changes", func() bool { return refused(second) })
 	stdout, stderr, exit := kubectl(t, second, "prod-eu", "", "-o", "json", "get", "pod", "x")

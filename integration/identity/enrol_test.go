@@ -105,7 +105,7 @@ func usedUp(p *place) {
 	a.stop()
 	other := p.agentOf(p.env.Bridges[0].Agents,
 		also(shows(p.t, token), keeps(filepath.Join(p.t.TempDir(), "other.pem"))), "single-a")
-	says := "the enrollment token " + id + " has reached its limit of 1 uses; create a new token with"
+	says := "the enrollment token " + id + " has reached its use limit of 1; create a new token with"
 	other.says(says, "fairlead token create --accounts PATTERN", "clouddriver.auth.tokenFile")
 	p.bridgeSays(says)
 }

@@ -208,7 +208,7 @@ func redemption(id string, r store.Redemption, uses int) error {
 	case store.RedeemUsedUp:
 		return &Refusal{closed: true,
 			Reason: fmt.Sprintf(
-				"the enrollment token %s has reached its limit of %d uses; "+
+				"the enrollment token %s has reached its use limit of %d; "+
 					`create a new token with "fairlead token create --accounts PATTERN" and save it in the agent's clouddriver.auth.tokenFile`, id, uses)}
 	}
 	return ErrUnauthenticated

@@ -185,7 +185,7 @@ func oneKey(t *testing.T, d *storetest.DB) {
 	}
 	if _, err := bridge.Enrol(ctx, identity.Enrolment{Token: token, Request: csr(t, ecKey(t)),
 		Kept: true}); err == nil ||
-		!strings.Contains(err.Error(), "has reached its limit of 1 uses") {
+		!strings.Contains(err.Error(), "has reached its use limit of 1") {
 		t.Errorf("another key: %v", err)
 	}
 	// Its time was for the first coming: who has come stays.
