@@ -25,7 +25,7 @@ func TestAListIsReadItemByItemWhateverTheOrderOfItsFields(t *testing.T) {
 		`[]`:                       `  0 [] invalid list response from the API server: got [, expected {`,
 		``:                         `  0 [] unexpected EOF`,
 		`{"metadata":"x"}`:         `  0 [] json: cannot unmarshal string into Go value of type struct { ResourceVersion string; Continue string }`,
-		`{"items":[{"a":1},nope]}`: `  1 [{"a":1}] invalid character "o" in the JSON`,
+		`{"items":[{"a":1},nope]}`: `  1 [{"a":1}] invalid character "o" in JSON`,
 	} {
 		for name, reader := range map[string]io.Reader{"whole": strings.NewReader(text),
 			"bytewise": iotest.OneByteReader(strings.NewReader(text))} {

@@ -152,7 +152,7 @@ func TestAKeptCertificateOutlivesItsProcess(t *testing.T) {
 	}
 	for want, prepare := range map[string]func(){
 		"the file is readable by all users (mode 0644); run chmod 0600 on it": func() { _ = os.Chmod(file, 0o644) },
-		"no private key in PEM": func() {
+		"no PEM private key found": func() {
 			_ = os.WriteFile(file, []byte("x"), 0o600)
 			_ = os.Chmod(file, 0o600)
 		},

@@ -96,7 +96,7 @@ func needParts(t *testing.T) {
 }
 
 func TestCtrlCWhileItStartsLeavesNothingBehind(t *testing.T) {
-	for name, line := range map[string]string{"database": "mysql        makes", "cluster": "full cluster starts",
+	for name, line := range map[string]string{"database": "mysql        initializing", "cluster": "starting the full cluster",
 		"nodes": "cluster demo ready"} {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "env")
