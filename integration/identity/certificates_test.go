@@ -72,7 +72,7 @@ func givenClientCertificates(p *place) {
 	// A revocation ends the session within seconds, and opens none.
 	from := len(a.String())
 	write(p.t, dir, "clients.crl", team.revokes(spiffe))
-	a.after(from, "revoked by its CA (CN=Team CA), serial number")
+	a.after(from, "was revoked by its CA (CN=Team CA) at")
 	b.says("closing session because the agent's identity is no longer valid")
 	// A bridge without rules for them says so.
 	a = p.agentOf(p.env.Bridges[0].Agents, shown(stranger.sign(key, leaf{name: uid("abc:123:ksvc")}), text, nil),

@@ -112,7 +112,7 @@ func (r Request) proven(c *kubeconfig.Cluster) (bool, error) {
 	}
 	switch {
 	case address.Scheme != "https":
-		return false, errors.New("server: the agent's tokens are sent only over HTTPS")
+		return false, errors.New("server: must be an HTTPS URL, because the agent does not send its tokens over HTTP")
 	case c.Insecure:
 		return false, errors.New("insecure-skip-tls-verify (insecure: true in the account): the agent's tokens are sent only to servers with a verified certificate")
 	case c.ServerName != "":

@@ -41,7 +41,7 @@ func Parse(certificates, key, password []byte) (*tls.Certificate, error) {
 	}
 	var err error
 	if out.Leaf, err = x509.ParseCertificate(out.Certificate[0]); err != nil {
-		return nil, fmt.Errorf("parse the first certificate: %w", err)
+		return nil, fmt.Errorf("cannot parse the first certificate: %w", err)
 	}
 	private, err := ParseKey(key, password)
 	if err != nil {

@@ -212,7 +212,7 @@ func forInventory(object map[string]any, err error, kind schema.GroupVersionKind
 // named lets an object say of what kind it is.
 func named(object map[string]any, err error, kind schema.GroupVersionKind) (map[string]any, error) {
 	if err != nil {
-		return nil, fmt.Errorf("decode a resource of kind %s: %w", kind.Kind, err)
+		return nil, fmt.Errorf("cannot decode a resource of kind %s: %w", kind.Kind, err)
 	}
 	if v, _ := object["kind"].(string); v == "" {
 		object["kind"] = kind.Kind

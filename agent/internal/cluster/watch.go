@@ -149,7 +149,7 @@ var (
 	// errPermitted: a namespace that was forbidden is not any more.
 	errPermitted = errors.New("a previously denied namespace is now accessible")
 	// errRefill: an object left, and another one that was left out takes its place.
-	errRefill = errors.New("there is now capacity for resources that were skipped")
+	errRefill = errors.New("the cache is below its limit again, so skipped resources must be reloaded")
 )
 
 // generation lists the kind and watches it until a watch cannot go on. live: the listing was completed.

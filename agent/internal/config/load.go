@@ -189,7 +189,7 @@ func at(place string) ([]string, error) {
 			switch _, err := os.Stat(file); {
 			case errors.Is(err, fs.ErrNotExist):
 			case err != nil:
-				return nil, fmt.Errorf("find the agent configuration: %w", err)
+				return nil, fmt.Errorf("cannot find the agent configuration: %w", err)
 			case found != "":
 				return nil, fmt.Errorf("both %s and %s exist; remove one of the files", found, file)
 			default:

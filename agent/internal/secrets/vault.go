@@ -317,7 +317,7 @@ func (c *vaultClient) fetch(ctx context.Context) (token, error) {
 	asked := time.Now()
 	secret, err := c.login.do(ctx, client)
 	if err != nil {
-		return token{}, fmt.Errorf("log in to Vault (%s): %w", c.login.Method, plain(err))
+		return token{}, fmt.Errorf("cannot log in to Vault (%s): %w", c.login.Method, plain(err))
 	}
 	return c.keepToken(asked, token{
 		value:     secret.ClientToken,

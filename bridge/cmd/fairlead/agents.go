@@ -17,8 +17,8 @@ func listAgentsCommand(o *options) *cobra.Command {
 	list := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "List the agents of all bridges",
-		Long: `List the agents of all bridges, sorted by name.
+		Short:   "List agents across all bridges",
+		Long: `List agents across all bridges, sorted by name.
 
 With --outdated, the command lists only the agents that should be upgraded. This includes agents
 that this bridge rejected in the last hour because they are too old. An agent is too old if its

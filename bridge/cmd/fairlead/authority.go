@@ -71,8 +71,8 @@ func showPrepared(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
 
 const activateHelp = `Activate the next CA on all bridges.
 
-First configure both pins on every agent. The bridges cannot check this, and an agent without the
-new pin is locked out when it reconnects.`
+First, configure every agent with the pins of both CAs. The bridges cannot check this, and an agent
+without the new pin is locked out when it reconnects.`
 
 func showReplaced(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
 	fmt.Fprintf(w, "The bridges now use CA %s. Wait one day, then run: fairlead ca retire\n", m.GetPin())

@@ -39,7 +39,7 @@ This command returns the exit code of the kubectl command.`,
   fairlead kubectl prod-eu -- apply -f - < deployment.yml`,
 		Args: func(c *cobra.Command, args []string) error {
 			if c.ArgsLenAtDash() != 1 || len(args) < 2 {
-				return errors.New(`expected an account or group, "--" and a kubectl command; ` +
+				return errors.New(`specify an account or group, followed by "--" and a kubectl command; ` +
 					"usage: fairlead kubectl ACCOUNT -- ARGUMENT...")
 			}
 			return nil

@@ -136,7 +136,7 @@ func Serve(ctx context.Context, listener net.Listener, handler http.Handler, log
 		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 	if err := httplimits.Serve(ctx, server, listener, maximumConnections, shutdownWait, nil); err != nil {
-		return fmt.Errorf("serve %s: %w", listener.Addr(), err)
+		return fmt.Errorf("cannot serve %s: %w", listener.Addr(), err)
 	}
 	return nil
 }

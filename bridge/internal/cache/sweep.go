@@ -26,7 +26,7 @@ func (w *Writer) Sweep(ctx context.Context, fence store.Fence, g *linkv1.Group, 
 	for _, key := range keys {
 		it, err := w.sweepItem(account, g, key)
 		if err != nil {
-			return 0, fmt.Errorf("sweep %s of account %q: %w", g.GetType(), account, err)
+			return 0, fmt.Errorf("cannot sweep %s of account %q: %w", g.GetType(), account, err)
 		}
 		items = append(items, it)
 	}
@@ -187,7 +187,7 @@ func (w *Writer) Remove(ctx context.Context, account string) (deleted int, err e
 			return deleted, w.cameBack(ctx, account)
 		}
 		if err != nil {
-			return deleted, fmt.Errorf("remove account %q: %w", account, err)
+			return deleted, fmt.Errorf("cannot remove account %q: %w", account, err)
 		}
 	}
 	w.removed.done(account, epoch)

@@ -64,7 +64,7 @@ func freshness(minutes []*adminv1.Minute) chart {
 	c.Value, c.Unit = split(milliseconds(last.GetP99Ms()))
 	c.Note = fmt.Sprintf("From cluster event to cache: p99 %s, p50 %s", milliseconds(last.GetP99Ms()),
 		milliseconds(last.GetMedianMs()))
-	c.Summary = fmt.Sprintf("Currently p50 %s and p99 %s. The p99 did not exceed %s in the last hour.",
+	c.Summary = fmt.Sprintf("Currently, p50 is %s and p99 is %s. The p99 did not exceed %s in the last hour.",
 		milliseconds(last.GetMedianMs()), milliseconds(last.GetP99Ms()), c.Top)
 	known := func(i int) bool { return i >= 0 && i < len(minutes) && minutes[i].GetChanges() > 0 }
 	for _, l := range []struct {

@@ -53,7 +53,7 @@ func (s *Service) giveFormer(ctx context.Context, due map[string][]*session) err
 		}
 		if err != nil {
 			s.o.Log.Warn("cannot load the account's previous revision for agents", "account", name,
-				"error", fmt.Errorf("decrypt previous revision: %w", err))
+				"error", fmt.Errorf("cannot decrypt previous revision: %w", err))
 		}
 		s.sendFormer(name, was, err == nil, sessions)
 	}

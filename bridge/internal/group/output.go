@@ -80,13 +80,13 @@ func (g *Groups) storedOutputs(row store.GroupChange) (o *outputs, err error) {
 	}
 	var first storedOutput
 	if err := g.unseal(row.ID, row.Printed, &first); err != nil {
-		return nil, fmt.Errorf("read the output of rollout %s: %w", row.ID, err)
+		return nil, fmt.Errorf("cannot read the output of rollout %s: %w", row.ID, err)
 	}
 	o = &outputs{member: first.Member}
 	for _, stored := range append([]storedOutput{first}, first.More...) {
 		step := stepOutput{outcome: &linkv1.Outcome{}, output: stored.Output, dropped: stored.Dropped}
 		if err := proto.Unmarshal(stored.Outcome, step.outcome); err != nil {
-			return nil, fmt.Errorf("read the output of rollout %s: %w", row.ID, err)
+			return nil, fmt.Errorf("cannot read the output of rollout %s: %w", row.ID, err)
 		}
 		o.steps = append(o.steps, step)
 	}

@@ -132,7 +132,7 @@ func (g *Groups) decode(ctx context.Context, row store.GroupChange) (*record, er
 		r.state = *r.summary.Rollout
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read rollout %s of group %s: %w", row.ID, row.Group, err)
+		return nil, fmt.Errorf("cannot read rollout %s of group %s: %w", row.ID, row.Group, err)
 	}
 	return r, nil
 }

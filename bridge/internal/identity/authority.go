@@ -50,7 +50,7 @@ func LoadAuthority(ctx context.Context, secrets Secrets, key *Key) (*Authority, 
 	}
 	if !found {
 		if sealed, err = makeAuthority(key, time.Now()); err != nil {
-			return nil, fmt.Errorf("generate CA: %w", err)
+			return nil, fmt.Errorf("cannot generate CA: %w", err)
 		}
 		if sealed, err = secrets.OfferSecret(ctx, authoritySecret, sealed); err != nil {
 			return nil, err
@@ -181,7 +181,7 @@ func (s *renewing) get(now time.Time) (*tls.Certificate, error) {
 	}
 	made, err := s.issue(now)
 	if err != nil {
-		return nil, fmt.Errorf("issue bridge certificate: %w", err)
+		return nil, fmt.Errorf("cannot issue bridge certificate: %w", err)
 	}
 	s.current, s.renew = made, now.Add(serverLife*2/3)
 	return made, nil

@@ -86,7 +86,7 @@ func (a *Agents) Enrol(ctx context.Context, e Enrolment) (Enrolled, error) {
 	now := time.Now()
 	der, err := authority.issueAgent(id.TokenID, request.PublicKey, now)
 	if err != nil {
-		return Enrolled{}, fmt.Errorf("issue agent certificate: %w", err)
+		return Enrolled{}, fmt.Errorf("cannot issue agent certificate: %w", err)
 	}
 	return Enrolled{Identity: id, Certificates: [][]byte{der, authority.certificate.Raw}, Lifetime: agentLife}, nil
 }

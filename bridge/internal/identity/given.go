@@ -43,8 +43,8 @@ func (g *Given) verify(chain []*x509.Certificate, now time.Time) error {
 func (g *Given) revoked(way []*x509.Certificate) error {
 	for _, c := range way {
 		if since, revoked := g.Revoked.Since(c); revoked {
-			return fmt.Errorf("revoked by its CA (%s), serial number %s, at %s", Subject(c.RawIssuer),
-				c.SerialNumber.Text(16), stamp(since))
+			return fmt.Errorf("serial number %s was revoked by its CA (%s) at %s", c.SerialNumber.Text(16),
+				Subject(c.RawIssuer), stamp(since))
 		}
 	}
 	return nil

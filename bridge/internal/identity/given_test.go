@@ -96,7 +96,7 @@ func TestARevokedCertificateOpensNothingAndWhatItOpenedEnds(t *testing.T) {
 			Certificates: []identity.CertificateRule{rule}})
 		if _, err := agents.Identify(t.Context(), identity.Shown{Certificates: holder(2)}); !errors.Is(err,
 			identity.ErrUnauthenticated) ||
-			!strings.Contains(err.Error(), "revoked by its CA (CN=CA), serial number 2, at ") {
+			!strings.Contains(err.Error(), "serial number 2 was revoked by its CA (CN=CA) at ") {
 			t.Errorf("a revoked one: %v", err)
 		}
 		who, err := agents.Identify(t.Context(), identity.Shown{Certificates: holder(3)})

@@ -127,7 +127,7 @@ func (p *Plugins) Issue(ctx context.Context, csr []byte, life time.Duration, des
 	}
 	der, err := authority.issueClient(pluginHost, id, request.PublicKey, life, time.Now())
 	if err != nil {
-		return Issued{}, fmt.Errorf("issue plugin certificate: %w", err)
+		return Issued{}, fmt.Errorf("cannot issue plugin certificate: %w", err)
 	}
 	return Issued{ID: id, Certificate: der}, nil
 }

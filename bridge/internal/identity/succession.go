@@ -92,7 +92,7 @@ func (a *Authority) Equal(other *Authority) bool {
 func parseAuthority(text []byte) (*Authority, error) {
 	pair, err := tls.X509KeyPair(text, text)
 	if err != nil {
-		return nil, fmt.Errorf("load CA from the database: %w", err)
+		return nil, fmt.Errorf("cannot load CA from the database: %w", err)
 	}
 	private, ok := pair.PrivateKey.(*ecdsa.PrivateKey)
 	if !ok {
@@ -116,7 +116,7 @@ func parseAuthority(text []byte) (*Authority, error) {
 			}
 		}
 		if err != nil {
-			return nil, fmt.Errorf("load CA (%s) from the database: %w", state, err)
+			return nil, fmt.Errorf("cannot load CA (%s) from the database: %w", state, err)
 		}
 		a.relatives = append(a.relatives, r)
 	}

@@ -149,7 +149,7 @@ func (s *Server) add(list *clouddriverv1.WatchAccountsResponse, accounts []Accou
 func revision(list *clouddriverv1.WatchAccountsResponse) (string, error) {
 	content, err := proto.MarshalOptions{Deterministic: true}.Marshal(list)
 	if err != nil {
-		return "", fmt.Errorf("encode the accounts: %w", err)
+		return "", fmt.Errorf("cannot encode the accounts: %w", err)
 	}
 	sum := sha256.Sum256(content)
 	return hex.EncodeToString(sum[:8]), nil

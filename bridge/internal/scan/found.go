@@ -55,7 +55,7 @@ func (s *Scanner) Found(ctx context.Context) ([]Found, error) {
 			continue // accounts.dynamic.scan was taken out
 		}
 		if err := json.Unmarshal([]byte(row.Found), &f.found); err != nil {
-			return nil, fmt.Errorf("decode the scan results of source %q: %w", row.Source, err)
+			return nil, fmt.Errorf("cannot decode the scan results of source %q: %w", row.Source, err)
 		}
 		list = append(list, f)
 	}

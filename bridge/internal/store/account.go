@@ -30,7 +30,7 @@ func Folded(name string) string { return strings.ToLower(name) }
 func (s *Store) AccountRevisions(ctx context.Context) (map[string]uint64, error) {
 	rows, err := s.db.QueryContext(ctx, accountRevisions.sql("fairlead_account", "", 0))
 	if err != nil {
-		return nil, fmt.Errorf("read account revisions: %w", err)
+		return nil, fmt.Errorf("cannot read account revisions: %w", err)
 	}
 	defer rows.Close()
 	list := map[string]uint64{}
@@ -56,7 +56,7 @@ func (s *Store) AccountsDigest(ctx context.Context) (digest string, err error) {
  SUM(CRC32(CONCAT_WS(' ', name, removing, revision)))) FROM fairlead_account FORCE INDEX (name_revision_idx)`).
 		Scan(&digest)
 	if err != nil {
-		return "", fmt.Errorf("read account revisions: %w", err)
+		return "", fmt.Errorf("cannot read account revisions: %w", err)
 	}
 	return digest, nil
 }
@@ -70,7 +70,7 @@ func (s *Store) Accounts(ctx context.Context, names []string) ([]Account, error)
 			statement{text: `SELECT name, declaration, facts, agent, last_seen, removing, revision FROM {table} WHERE name IN ({list})`}.
 				sql("fairlead_account", "?", n), anys(names[:n])...)
 		if err != nil {
-			return nil, fmt.Errorf("list accounts: %w", err)
+			return nil, fmt.Errorf("cannot list accounts: %w", err)
 		}
 		if list, err = collectAccounts(list, rows); err != nil {
 			return nil, err
@@ -150,7 +150,7 @@ func (s *Store) PutAccount(ctx context.Context, name, declaration, agent string,
 		return 0, refused
 	}
 	if err != nil {
-		return 0, fmt.Errorf("store account %q: %w", name, err)
+		return 0, fmt.Errorf("cannot store account %q: %w", name, err)
 	}
 	return revision, nil
 }
@@ -206,7 +206,7 @@ func (s *Store) PutFacts(ctx context.Context, name, facts string) (revision uint
 		return err
 	})
 	if err != nil {
-		return 0, fmt.Errorf("store cluster information for account %q: %w", name, err)
+		return 0, fmt.Errorf("cannot store cluster information for account %q: %w", name, err)
 	}
 	return revision, nil
 }
@@ -217,7 +217,7 @@ func (s *Store) MarkRemoving(ctx context.Context, name string) (bool, error) {
 	n, err := affected(ctx, s.db, `UPDATE fairlead_account SET removing = TRUE, revision = `+nextRevision+
 		` WHERE name = ?`, name)
 	if err != nil {
-		return false, fmt.Errorf("remove account %q: %w", name, err)
+		return false, fmt.Errorf("cannot remove account %q: %w", name, err)
 	}
 	return n > 0, nil
 }
@@ -225,7 +225,7 @@ func (s *Store) MarkRemoving(ctx context.Context, name string) (bool, error) {
 // DeleteAccount ends a removal, unless an agent has declared the account again in the meantime.
 func (s *Store) DeleteAccount(ctx context.Context, name string) error {
 	if _, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_account WHERE name = ? AND removing`, name); err != nil {
-		return fmt.Errorf("remove account %q: %w", name, err)
+		return fmt.Errorf("cannot remove account %q: %w", name, err)
 	}
 	return nil
 }
@@ -239,7 +239,7 @@ func (s *Store) StockNames(ctx context.Context, table, name string) ([]string, e
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("find accounts similar to %q in %s: %w", name, table, err)
+		return nil, fmt.Errorf("cannot find accounts similar to %q in %s: %w", name, table, err)
 	}
 	var others []string
 	for _, agent := range agents {

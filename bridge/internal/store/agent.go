@@ -58,7 +58,7 @@ func (s *Store) ConnectedAgents(ctx context.Context) ([]Agent, error) {
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("list sessions: %w", err)
+		return nil, fmt.Errorf("cannot list sessions: %w", err)
 	}
 	err = s.eachRow(ctx, `SELECT session, bridge, agent, instance, zone, place, version, capability, patterns,
  since, closing, COALESCE(described, '') FROM fairlead_agent`, nil, func(rows *sql.Rows) error {
@@ -75,7 +75,7 @@ func (s *Store) ConnectedAgents(ctx context.Context) ([]Agent, error) {
 		return json.Unmarshal([]byte(patterns), &a.Patterns)
 	})
 	if err != nil {
-		return nil, fmt.Errorf("list agents: %w", err)
+		return nil, fmt.Errorf("cannot list agents: %w", err)
 	}
 	list := make([]Agent, 0, len(known))
 	for _, a := range known {
@@ -92,7 +92,7 @@ func (s *Store) ConnectedDigest(ctx context.Context) (digest string, err error) 
  (SELECT COUNT(*) n, SUM(CRC32(CONCAT_WS(' ', session, bridge, closing))) total FROM fairlead_agent) a,
  (SELECT COUNT(*) n, SUM(CRC32(CONCAT_WS(' ', session, bridge, account))) total FROM fairlead_session) s`).Scan(&digest)
 	if err != nil {
-		return "", fmt.Errorf("check connected agents: %w", err)
+		return "", fmt.Errorf("cannot check connected agents: %w", err)
 	}
 	return digest, nil
 }
@@ -120,7 +120,7 @@ func (s *Store) AgentsOf(ctx context.Context, accounts []string) ([]Agent, error
 			return nil
 		})
 		if err != nil {
-			return nil, fmt.Errorf("list account sessions: %w", err)
+			return nil, fmt.Errorf("cannot list account sessions: %w", err)
 		}
 	}
 	list := make([]Agent, 0, len(known))
@@ -153,14 +153,14 @@ func (s *Store) PutAgents(ctx context.Context, agents []Agent) error {
  version, capability, dynamic, patterns, described, since, closing) VALUES `+
 			strings.Repeat(`, (?, ?, ?, ?, ?, ?, ?, ?, TRUE, ?, ?, `+now+`, FALSE)`, len(part))[2:]+
 			` ON DUPLICATE KEY UPDATE bridge = VALUES(bridge)`, args...); err != nil {
-			return fmt.Errorf("store agents: %w", err)
+			return fmt.Errorf("cannot store agents: %w", err)
 		}
 	}
 	for part := range slices.Chunk(served, statementRows) {
 		if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_session (account, session, bridge, agent, instance,
  version, capability, since) VALUES `+strings.Repeat(`, (?, ?, ?, ?, ?, ?, ?, `+now+`)`, len(part))[2:]+
 			` ON DUPLICATE KEY UPDATE bridge = VALUES(bridge)`, slices.Concat(part...)...); err != nil {
-			return fmt.Errorf("store agent accounts: %w", err)
+			return fmt.Errorf("cannot store agent accounts: %w", err)
 		}
 	}
 	return nil
@@ -175,7 +175,7 @@ func (s *Store) EndServing(ctx context.Context, session string, accounts []strin
 				append([]any{session}, anys(part)...)...)
 		})
 		if err != nil {
-			return fmt.Errorf("delete session %s: %w", session, err)
+			return fmt.Errorf("cannot delete session %s: %w", session, err)
 		}
 	}
 	return nil
@@ -187,7 +187,7 @@ func (s *Store) EndAgents(ctx context.Context, sessions []string) error {
 		for _, table := range []string{"fairlead_answer", "fairlead_agent"} {
 			if _, err := s.db.ExecContext(ctx, `DELETE FROM `+table+` WHERE session IN (`+
 				strings.Repeat(",?", len(part))[1:]+`)`, anys(part)...); err != nil {
-				return fmt.Errorf("delete agent sessions: %w", err)
+				return fmt.Errorf("cannot delete agent sessions: %w", err)
 			}
 		}
 	}

@@ -27,7 +27,7 @@ func (s *Store) PutAnswers(ctx context.Context, list []Answer) error {
 		if _, err := s.db.ExecContext(ctx,
 			`REPLACE INTO fairlead_answer (account, session, revision, attempt, problem, at) VALUES `+
 				strings.Repeat(`, (?, ?, ?, ?, ?, `+now+`)`, len(part))[2:], args...); err != nil {
-			return fmt.Errorf("store agent responses: %w", err)
+			return fmt.Errorf("cannot store agent responses: %w", err)
 		}
 	}
 	return nil
@@ -45,7 +45,7 @@ func (s *Store) Answers(ctx context.Context, since int64) ([]Answer, error) {
 			return err
 		})
 	if err != nil {
-		return nil, fmt.Errorf("list agent responses: %w", err)
+		return nil, fmt.Errorf("cannot list agent responses: %w", err)
 	}
 	return list, nil
 }

@@ -85,7 +85,7 @@ func (s *Store) ArmoryAccounts(ctx context.Context) ([]ArmoryAccount, error) {
 			list = append(list, a)
 			return err
 		}); err != nil {
-			return nil, fmt.Errorf("read Armory Scale Agent accounts (kubesvc_accounts): %w", err)
+			return nil, fmt.Errorf("cannot read Armory Scale Agent accounts (kubesvc_accounts): %w", err)
 		}
 		if full = len(list)-n == armoryPage; full {
 			after = list[len(list)-1].Name
@@ -110,7 +110,7 @@ func (s *Store) ArmoryNames(ctx context.Context) ([]string, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read Armory Scale Agent accounts (kubesvc_accounts): %w", err)
+		return nil, fmt.Errorf("cannot read Armory Scale Agent accounts (kubesvc_accounts): %w", err)
 	}
 	return names, nil
 }
@@ -133,7 +133,7 @@ func (s *Store) ServedByArmory(ctx context.Context, accounts []string) (map[stri
 	}
 	running, err := s.WrittenByArmoryPlugin(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("check whether the Armory Scale Agent plugin is running: %w", err)
+		return nil, fmt.Errorf("cannot determine whether the Armory Scale Agent plugin is running: %w", err)
 	}
 	if len(running) == 0 {
 		clear(served)
@@ -154,7 +154,7 @@ func (s *Store) inUseByArmory(ctx context.Context, accounts []string) ([]string,
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read Armory Scale Agent accounts (kubesvc_accounts): %w", err)
+		return nil, fmt.Errorf("cannot read Armory Scale Agent accounts (kubesvc_accounts): %w", err)
 	}
 	return names, nil
 }
@@ -173,7 +173,7 @@ func (s *Store) addArmoryAgents(ctx context.Context, list []ArmoryAccount) error
 			return err
 		})
 	if err != nil && !IsNoTable(err) && !isNoColumn(err) { // agents only tell people where an account is
-		return fmt.Errorf("read Armory Scale Agent assignments (kubesvc_assignments): %w", err)
+		return fmt.Errorf("cannot read Armory Scale Agent assignments (kubesvc_assignments): %w", err)
 	}
 	for i := range list {
 		list[i].Agents = agents[list[i].Name]
@@ -193,7 +193,7 @@ func (s *Store) CachedAccounts(ctx context.Context, table string) ([]string, err
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("list accounts in %s: %w", table, err)
+		return nil, fmt.Errorf("cannot list accounts in %s: %w", table, err)
 	}
 	var names []string
 	for _, agent := range agents {

@@ -42,7 +42,7 @@ func (s *Store) CreateWave(ctx context.Context, actor string, patterns []string)
 	done, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_wave (actor, patterns, created) VALUES (?, ?, `+now+`)`,
 		actor, string(text))
 	if err != nil {
-		return 0, fmt.Errorf("create wave: %w", err)
+		return 0, fmt.Errorf("cannot create wave: %w", err)
 	}
 	id, err := done.LastInsertId()
 	return uint64(id), err
@@ -60,7 +60,7 @@ func (s *Store) OpenWave(ctx context.Context, patterns []string) (id uint64, fou
 		return 0, false, nil
 	}
 	if err != nil {
-		return 0, false, fmt.Errorf("find wave: %w", err)
+		return 0, false, fmt.Errorf("cannot find wave: %w", err)
 	}
 	return id, true, nil
 }
@@ -123,7 +123,7 @@ func (s *Store) Waves(ctx context.Context, ids []uint64, limit int) (waves []Wav
 		return json.Unmarshal([]byte(patterns), &waves[len(waves)-1].Patterns)
 	})
 	if err != nil {
-		return nil, nil, fmt.Errorf("list waves: %w", err)
+		return nil, nil, fmt.Errorf("cannot list waves: %w", err)
 	}
 	accounts = map[uint64][]WaveAccount{}
 	for _, w := range waves {
@@ -144,7 +144,7 @@ func (s *Store) waveAccounts(ctx context.Context, condition string, args ...any)
 			return err
 		})
 	if err != nil {
-		return nil, fmt.Errorf("list wave accounts: %w", err)
+		return nil, fmt.Errorf("cannot list wave accounts: %w", err)
 	}
 	return list, nil
 }
@@ -154,7 +154,7 @@ func (s *Store) waveAccounts(ctx context.Context, condition string, args ...any)
 func (s *Store) HoldCaching(ctx context.Context, account string) error {
 	if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_pause (account, since, why) VALUES (?, `+now+
 		`, 'armory') ON DUPLICATE KEY UPDATE since = since`, account); err != nil {
-		return fmt.Errorf("suspend caching for account %q: %w", account, err)
+		return fmt.Errorf("cannot suspend caching for account %q: %w", account, err)
 	}
 	return nil
 }

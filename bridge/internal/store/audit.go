@@ -21,7 +21,7 @@ func (s *Store) PutAudit(ctx context.Context, a Audit) error {
 			`, ?, ?, ?, ?, ?, ?, ?, ?)`,
 		a.Actor, a.Role, a.Remote, a.Bridge, a.Action, a.Target, a.Detail, a.Outcome)
 	if err != nil {
-		return fmt.Errorf("store audit entry: %w", err)
+		return fmt.Errorf("cannot store audit entry: %w", err)
 	}
 	return nil
 }
@@ -52,7 +52,7 @@ func (s *Store) Audits(ctx context.Context, f AuditFilter) ([]Audit, error) {
 	rows, err := s.db.QueryContext(ctx, `SELECT id, at, actor, role, remote, bridge, action, target, detail, outcome FROM fairlead_audit
  WHERE `+conditions+` ORDER BY id DESC LIMIT ?`, append(args, f.Limit)...)
 	if err != nil {
-		return nil, fmt.Errorf("list audit entries: %w", err)
+		return nil, fmt.Errorf("cannot list audit entries: %w", err)
 	}
 	defer rows.Close()
 	var list []Audit
@@ -72,7 +72,7 @@ func (s *Store) ForgetAudit(ctx context.Context, age int64, limit int) (deleted 
 	result, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_audit WHERE at < `+now+` - ? ORDER BY at LIMIT ?`, age,
 		limit)
 	if err != nil {
-		return 0, fmt.Errorf("delete old audit entries: %w", err)
+		return 0, fmt.Errorf("cannot delete old audit entries: %w", err)
 	}
 	return result.RowsAffected()
 }

@@ -71,7 +71,7 @@ func (s *Store) Bridges(ctx context.Context) ([]Bridge, error) {
 	rows, err := s.db.QueryContext(ctx, `SELECT name, version, address, agents, started, CAST(`+now+
 		` AS SIGNED) - heartbeat FROM fairlead_bridge ORDER BY name`)
 	if err != nil {
-		return nil, fmt.Errorf("list bridges: %w", err)
+		return nil, fmt.Errorf("cannot list bridges: %w", err)
 	}
 	defer rows.Close()
 	var list []Bridge

@@ -34,7 +34,7 @@ func (s *Store) digests(ctx context.Context, st statement, table string, agents 
 		return found, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("compute the digest of %s: %w", table, err)
+		return nil, fmt.Errorf("cannot compute the digest of %s: %w", table, err)
 	}
 	defer rows.Close()
 	for rows.Next() {
@@ -61,7 +61,7 @@ func (s *Store) RowEntries(ctx context.Context, table, agent string) ([]Entry, e
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read entries of %s: %w", table, err)
+		return nil, fmt.Errorf("cannot read entries of %s: %w", table, err)
 	}
 	defer rows.Close()
 	var list []Entry
@@ -85,7 +85,7 @@ func (s *Store) LinkEntries(ctx context.Context, table, relAgent string) ([]Link
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read entries of %s: %w", table, err)
+		return nil, fmt.Errorf("cannot read entries of %s: %w", table, err)
 	}
 	defer rows.Close()
 	var list []Link
@@ -134,7 +134,7 @@ func (s *Store) PresentLinks(ctx context.Context, table string, uuids []string) 
 func (s *Store) present(ctx context.Context, into map[string]bool, text string, args []any) error {
 	ids, err := collectStrings(s.db.QueryContext(ctx, text, args...))
 	if err != nil && !IsNoTable(err) {
-		return fmt.Errorf("check for existing rows: %w", err)
+		return fmt.Errorf("cannot check for existing rows: %w", err)
 	}
 	for _, id := range ids {
 		into[id] = true
@@ -163,7 +163,7 @@ func (s *Store) Agents(ctx context.Context, table string, links bool) ([]string,
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("list caching agents in %s: %w", table, err)
+		return nil, fmt.Errorf("cannot list caching agents in %s: %w", table, err)
 	}
 	return list, nil
 }
@@ -173,7 +173,7 @@ func (s *Store) CacheTables(ctx context.Context) (rows, links []string, err erro
 	names, err := collectStrings(s.db.QueryContext(ctx,
 		`SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name LIKE 'cats\_v1\_%' ORDER BY table_name`))
 	if err != nil {
-		return nil, nil, fmt.Errorf("list cache tables: %w", err)
+		return nil, nil, fmt.Errorf("cannot list cache tables: %w", err)
 	}
 	for _, name := range names {
 		switch {
@@ -206,7 +206,7 @@ func collectRows(table, account string, rows *sql.Rows, err error) ([]Row, error
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read rows of account %q in %s: %w", account, table, err)
+		return nil, fmt.Errorf("cannot read rows of account %q in %s: %w", account, table, err)
 	}
 	defer rows.Close()
 	var list []Row
@@ -240,7 +240,7 @@ func collectLinks(table, account string, rows *sql.Rows, err error) ([]Link, err
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read links of account %q in %s: %w", account, table, err)
+		return nil, fmt.Errorf("cannot read links of account %q in %s: %w", account, table, err)
 	}
 	defer rows.Close()
 	var list []Link
@@ -263,7 +263,7 @@ func (s *Store) LinkTypes(ctx context.Context, table string) ([]string, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("list types linked from %s: %w", table, err)
+		return nil, fmt.Errorf("cannot list types linked from %s: %w", table, err)
 	}
 	return list, nil
 }
@@ -296,7 +296,7 @@ func (s *Store) ProbeAccount(ctx context.Context, account string, probes []Probe
 	}
 	rows, err := s.db.QueryContext(ctx, text.String(), args...)
 	if err != nil {
-		return nil, fmt.Errorf("find tables that contain account %q: %w", account, err)
+		return nil, fmt.Errorf("cannot find tables that contain account %q: %w", account, err)
 	}
 	defer rows.Close()
 	for rows.Next() {

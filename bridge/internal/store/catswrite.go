@@ -91,13 +91,13 @@ func (s *Store) WriteCache(ctx context.Context, fences []Fence,
 
 func applyTable(ctx context.Context, tx *sql.Tx, t *TableChange, lockFirst bool, result *CacheResult) error {
 	if err := applyRows(ctx, tx, t, lockFirst, result); err != nil {
-		return fmt.Errorf("write %s: %w", t.Rows, err)
+		return fmt.Errorf("cannot write %s: %w", t.Rows, err)
 	}
 	if err := deleteCacheLinks(ctx, tx, t, result); err != nil {
-		return fmt.Errorf("delete from %s: %w", t.Links, err)
+		return fmt.Errorf("cannot delete from %s: %w", t.Links, err)
 	}
 	if err := putCacheLinks(ctx, tx, t, result); err != nil {
-		return fmt.Errorf("write %s: %w", t.Links, err)
+		return fmt.Errorf("cannot write %s: %w", t.Links, err)
 	}
 	return nil
 }
@@ -302,12 +302,12 @@ func (s *Store) EnsureTables(ctx context.Context, names ...string) error {
 		_, err := s.db.ExecContext(ctx, "SELECT 1 FROM "+quote(name)+" LIMIT 0")
 		if IsNoTable(err) {
 			if err = s.templatesDone(ctx); err != nil {
-				return fmt.Errorf("create table %s: %w", name, err)
+				return fmt.Errorf("cannot create table %s: %w", name, err)
 			}
 			_, err = s.db.ExecContext(ctx, "CREATE TABLE IF NOT EXISTS "+quote(name)+" LIKE "+quote(template))
 		}
 		if err != nil {
-			return fmt.Errorf("create table %s: %w", name, err)
+			return fmt.Errorf("cannot create table %s: %w", name, err)
 		}
 	}
 	return nil
@@ -321,7 +321,7 @@ func (s *Store) HasTable(ctx context.Context, names ...string) (bool, error) {
 			return true, nil
 		}
 		if !IsNoTable(err) {
-			return false, fmt.Errorf("check for table %s: %w", name, err)
+			return false, fmt.Errorf("cannot check for table %s: %w", name, err)
 		}
 	}
 	return false, nil

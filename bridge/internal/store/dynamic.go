@@ -42,7 +42,7 @@ const FormerPrefix = "former/"
 // Clock is what the database's clock says, in milliseconds since 1970.
 func (s *Store) Clock(ctx context.Context) (clock int64, err error) {
 	if err := s.db.QueryRowContext(ctx, `SELECT `+now).Scan(&clock); err != nil {
-		return 0, fmt.Errorf("read the database clock: %w", err)
+		return 0, fmt.Errorf("cannot read the database clock: %w", err)
 	}
 	return clock, nil
 }
@@ -54,7 +54,7 @@ func (s *Store) DynamicVersions(ctx context.Context) (versions map[string]uint64
 	}
 	rows, err := s.db.QueryContext(ctx, `SELECT name, version FROM fairlead_dynamic`)
 	if err != nil {
-		return nil, 0, fmt.Errorf("read dynamic account versions: %w", err)
+		return nil, 0, fmt.Errorf("cannot read dynamic account versions: %w", err)
 	}
 	defer rows.Close()
 	versions = map[string]uint64{}
@@ -76,7 +76,7 @@ func (s *Store) DynamicDigest(ctx context.Context) (digest string, err error) {
  (SELECT COUNT(*) n, SUM(CRC32(CONCAT_WS(' ', name, version))) total FROM fairlead_dynamic) d,
  (SELECT MAX(at) latest FROM fairlead_answer) a`).Scan(&digest)
 	if err != nil {
-		return "", fmt.Errorf("read dynamic account versions: %w", err)
+		return "", fmt.Errorf("cannot read dynamic account versions: %w", err)
 	}
 	return digest, nil
 }
@@ -95,7 +95,7 @@ func (s *Store) Dynamics(ctx context.Context, names []string) ([]Dynamic, error)
 				return err
 			})
 		if err != nil {
-			return nil, fmt.Errorf("list dynamic accounts: %w", err)
+			return nil, fmt.Errorf("cannot list dynamic accounts: %w", err)
 		}
 	}
 	return list, nil
@@ -127,7 +127,7 @@ func (s *Store) Kubeconfigs(ctx context.Context, names []string) (sealed map[str
 			return err
 		})
 		if err != nil {
-			return nil, nil, fmt.Errorf("read kubeconfigs: %w", err)
+			return nil, nil, fmt.Errorf("cannot read kubeconfigs: %w", err)
 		}
 	}
 	return sealed, revisions, nil
@@ -146,7 +146,7 @@ func (s *Store) Formers(ctx context.Context, names []string) (map[string][]byte,
 			return err
 		})
 		if err != nil {
-			return nil, fmt.Errorf("read previous kubeconfigs: %w", err)
+			return nil, fmt.Errorf("cannot read previous kubeconfigs: %w", err)
 		}
 	}
 	return sealed, nil
@@ -177,7 +177,7 @@ func (s *Store) AddDynamic(ctx context.Context, d Dynamic, sealed []byte, due in
 		return 0, ErrExists
 	}
 	if err != nil {
-		return 0, fmt.Errorf("store dynamic account %q: %w", d.Name, err)
+		return 0, fmt.Errorf("cannot store dynamic account %q: %w", d.Name, err)
 	}
 	err = s.db.QueryRowContext(ctx, `SELECT version FROM fairlead_dynamic WHERE name = ?`, d.Name).Scan(&version)
 	return version, err
@@ -220,7 +220,7 @@ func (s *Store) PutDynamic(ctx context.Context, d Dynamic, sealed []byte, due in
 	n, err := affected(ctx, s.db, `UPDATE fairlead_dynamic SET `+set+` WHERE name = ? AND version = ?`,
 		append(args, d.Name, d.Version)...)
 	if err != nil {
-		return false, fmt.Errorf("store dynamic account %q: %w", d.Name, err)
+		return false, fmt.Errorf("cannot store dynamic account %q: %w", d.Name, err)
 	}
 	return n > 0, nil
 }
@@ -229,7 +229,7 @@ func (s *Store) PutDynamic(ctx context.Context, d Dynamic, sealed []byte, due in
 func (s *Store) DeleteDynamic(ctx context.Context, name string, version uint64) (bool, error) {
 	n, err := affected(ctx, s.db, `DELETE FROM fairlead_dynamic WHERE name = ? AND version = ?`, name, version)
 	if err != nil {
-		return false, fmt.Errorf("delete dynamic account %q: %w", name, err)
+		return false, fmt.Errorf("cannot delete dynamic account %q: %w", name, err)
 	}
 	return n > 0, nil
 }

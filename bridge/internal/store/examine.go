@@ -157,7 +157,7 @@ func (s *Store) tryRights(ctx context.Context) (lacks []string, err error) {
 				return lacks, nil
 			}
 		case err != nil:
-			return lacks, fmt.Errorf("test the %s privilege: %w", try.right, err)
+			return lacks, fmt.Errorf("cannot test the %s privilege: %w", try.right, err)
 		}
 	}
 	dropped = true // or the user may not
@@ -169,11 +169,11 @@ func (s *Store) dropTrials(ctx context.Context, age time.Duration) error {
 	names, err := collectStrings(s.db.QueryContext(ctx, `SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE()
  AND table_name LIKE 'fairlead\_doctor\_%' AND create_time < NOW() - INTERVAL ? SECOND`, int64(age.Seconds())))
 	if err != nil {
-		return fmt.Errorf("list leftover test tables: %w", err)
+		return fmt.Errorf("cannot list leftover test tables: %w", err)
 	}
 	for _, name := range names {
 		if _, err := s.db.ExecContext(ctx, "DROP TABLE IF EXISTS "+quote(name)); err != nil && !denied(err) {
-			return fmt.Errorf("drop table %s: %w", name, err)
+			return fmt.Errorf("cannot drop table %s: %w", name, err)
 		}
 	}
 	return nil

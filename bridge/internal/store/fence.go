@@ -90,7 +90,7 @@ func (s *Store) attach(ctx context.Context, b Bid, respect bool) (done Attached,
 		return err
 	})
 	if err != nil {
-		return Attached{}, fmt.Errorf("attach account %q: %w", b.Account, err)
+		return Attached{}, fmt.Errorf("cannot attach account %q: %w", b.Account, err)
 	}
 	return done, nil
 }
@@ -103,7 +103,7 @@ func (s *Store) Vacate(ctx context.Context, instance string, accounts []string) 
 		if _, err := s.db.ExecContext(ctx, `UPDATE fairlead_fence SET holder = '' WHERE holder = ? AND account IN (`+
 			strings.Repeat(",?", len(part))[1:]+`)`,
 			append([]any{instance}, anys(part)...)...); err != nil {
-			return fmt.Errorf("release the accounts of agent instance %q: %w", instance, err)
+			return fmt.Errorf("cannot release the accounts of agent instance %q: %w", instance, err)
 		}
 	}
 	return nil
@@ -167,7 +167,7 @@ func refuseRemoving(ctx context.Context, tx *sql.Tx, account string) error {
 func (s *Store) Fences(ctx context.Context) (map[string]Fence, error) {
 	rows, err := s.db.QueryContext(ctx, `SELECT account, epoch, holder FROM fairlead_fence`)
 	if err != nil {
-		return nil, fmt.Errorf("read account fences: %w", err)
+		return nil, fmt.Errorf("cannot read account fences: %w", err)
 	}
 	return collectFences(rows)
 }

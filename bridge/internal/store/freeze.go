@@ -30,7 +30,7 @@ func (s *Store) Freezes(ctx context.Context) ([]Freeze, error) {
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("list freezes: %w", err)
+		return nil, fmt.Errorf("cannot list freezes: %w", err)
 	}
 	return list, nil
 }
@@ -38,7 +38,7 @@ func (s *Store) Freezes(ctx context.Context) ([]Freeze, error) {
 // PutFreezes stores freezes, all or none. One with the same pattern is replaced, and those that are over go.
 func (s *Store) PutFreezes(ctx context.Context, list []Freeze) error {
 	if _, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_freeze WHERE until <= `+now); err != nil {
-		return fmt.Errorf("delete expired freezes: %w", err)
+		return fmt.Errorf("cannot delete expired freezes: %w", err)
 	}
 	args := make([]any, 0, 4*len(list))
 	for _, f := range list {
@@ -49,7 +49,7 @@ func (s *Store) PutFreezes(ctx context.Context, list []Freeze) error {
 		` ON DUPLICATE KEY UPDATE until = VALUES(until), reason = VALUES(reason), actor = VALUES(actor), since = VALUES(since)`,
 		args...)
 	if err != nil {
-		return fmt.Errorf("freeze accounts: %w", err)
+		return fmt.Errorf("cannot freeze accounts: %w", err)
 	}
 	return nil
 }
@@ -59,7 +59,7 @@ func (s *Store) DeleteFreezes(ctx context.Context, patterns []string) error {
 	_, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_freeze WHERE pattern IN (`+
 		strings.Repeat(",?", len(patterns))[1:]+`)`, anys(patterns)...)
 	if err != nil {
-		return fmt.Errorf("unfreeze accounts: %w", err)
+		return fmt.Errorf("cannot unfreeze accounts: %w", err)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func (s *Store) FailingAccounts(ctx context.Context, within time.Duration) (chan
   AND mutation AND outcome NOT IN ('running', 'cancelled', 'caller gone', 'refused') GROUP BY account) latest`,
 		within.Milliseconds()).Scan(&changed, &failing)
 	if err != nil {
-		return 0, 0, fmt.Errorf("count failing accounts: %w", err)
+		return 0, 0, fmt.Errorf("cannot count failing accounts: %w", err)
 	}
 	return changed, failing, nil
 }
@@ -30,7 +30,7 @@ func (s *Store) ReleaseBrake(ctx context.Context, actor string) error {
 	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_brake (id, released, actor) VALUES (1, `+now+`, ?)
  ON DUPLICATE KEY UPDATE released = VALUES(released), actor = VALUES(actor)`, actor)
 	if err != nil {
-		return fmt.Errorf("reset the circuit breaker: %w", err)
+		return fmt.Errorf("cannot reset the circuit breaker: %w", err)
 	}
 	return nil
 }
@@ -55,7 +55,7 @@ func (s *Store) Groups(ctx context.Context) (list []Group, err error) {
 			return err
 		})
 	if err != nil {
-		return nil, fmt.Errorf("list groups: %w", err)
+		return nil, fmt.Errorf("cannot list groups: %w", err)
 	}
 	return list, nil
 }
@@ -78,7 +78,7 @@ func (s *Store) CreateGroup(ctx context.Context, g Group) error {
 		err = ErrGroupChanged
 	}
 	if err != nil {
-		return fmt.Errorf("create group %s: %w", g.Name, err)
+		return fmt.Errorf("cannot create group %s: %w", g.Name, err)
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func (s *Store) UpdateGroup(ctx context.Context, g Group, previous string) error
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("update group %s: %w", g.Name, err)
+		return fmt.Errorf("cannot update group %s: %w", g.Name, err)
 	}
 	return nil
 }

@@ -57,7 +57,7 @@ func (s *Store) BeginGroupChange(ctx context.Context, c GroupChange, objects ...
 		return putGroupTargets(ctx, tx, c.ID, objects)
 	})
 	if err != nil {
-		return fmt.Errorf("store a rollout of group %s: %w", c.Group, err)
+		return fmt.Errorf("cannot store a rollout of group %s: %w", c.Group, err)
 	}
 	return nil
 }
@@ -76,7 +76,7 @@ func (s *Store) StopGroupChange(ctx context.Context, id, reason string) error {
 	_, err := s.db.ExecContext(ctx, `UPDATE fairlead_group_change SET stop_reason = ?
  WHERE id = ? AND stop_reason = '' AND state IN ('running', 'interrupted')`, clip.Text(reason, 512), id)
 	if err != nil {
-		return fmt.Errorf("stop rollout %s: %w", id, err)
+		return fmt.Errorf("cannot stop rollout %s: %w", id, err)
 	}
 	return nil
 }
@@ -99,7 +99,7 @@ func (s *Store) updateGroupChange(ctx context.Context, rest string, args ...any)
 	result, err := s.db.ExecContext(ctx,
 		`UPDATE fairlead_group_change SET version = version + 1, seen = `+now+`, `+rest, args...)
 	if err != nil {
-		return false, fmt.Errorf("store rollout progress: %w", err)
+		return false, fmt.Errorf("cannot store rollout progress: %w", err)
 	}
 	n, err := result.RowsAffected()
 	return n > 0, err
@@ -122,7 +122,7 @@ func (s *Store) GroupParts(ctx context.Context, id string) (parts []GroupPart, e
 			return err
 		})
 	if err != nil {
-		return nil, fmt.Errorf("read rollout data: %w", err)
+		return nil, fmt.Errorf("cannot read rollout data: %w", err)
 	}
 	return parts, nil
 }
@@ -181,7 +181,7 @@ func (s *Store) groupChanges(ctx context.Context, blobs, condition string,
 			return err
 		})
 	if err != nil {
-		return nil, fmt.Errorf("read rollouts: %w", err)
+		return nil, fmt.Errorf("cannot read rollouts: %w", err)
 	}
 	return list, nil
 }
@@ -207,7 +207,7 @@ func (s *Store) ForgetGroupChanges(ctx context.Context, age time.Duration, limit
 		err = s.forgetRolloutIndexes(ctx, age)
 	}
 	if err != nil {
-		return fmt.Errorf("delete old rollouts: %w", err)
+		return fmt.Errorf("cannot delete old rollouts: %w", err)
 	}
 	return nil
 }

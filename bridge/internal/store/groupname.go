@@ -25,7 +25,7 @@ func (s *Store) GroupNamed(ctx context.Context, name string) (string, error) {
 func (s *Store) findName(ctx context.Context, name, query string, args ...any) (owner string, err error) {
 	err = s.db.QueryRowContext(ctx, query, args...).Scan(&owner)
 	if err != nil && !errors.Is(err, sql.ErrNoRows) {
-		return "", fmt.Errorf("look up the owner of name %q: %w", name, err)
+		return "", fmt.Errorf("cannot look up the owner of name %q: %w", name, err)
 	}
 	return owner, nil
 }

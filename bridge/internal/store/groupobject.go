@@ -39,7 +39,7 @@ func (s *Store) PutGroupObject(ctx context.Context, o GroupObject) error {
 
 func groupObject(o GroupObject, err error) error {
 	if err != nil {
-		return fmt.Errorf("store resource %s of group %s: %w", o.Object, o.Group, err)
+		return fmt.Errorf("cannot store resource %s of group %s: %w", o.Object, o.Group, err)
 	}
 	return nil
 }
@@ -75,7 +75,7 @@ func (s *Store) GroupObjects(ctx context.Context, group string, limit int) (list
 			return err
 		})
 	if err != nil {
-		return nil, fmt.Errorf("read the resources of group %s: %w", group, err)
+		return nil, fmt.Errorf("cannot read the resources of group %s: %w", group, err)
 	}
 	return list, nil
 }
@@ -86,7 +86,7 @@ func (s *Store) ForgetGroupObjects(ctx context.Context, age time.Duration, limit
 	_, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_group_object WHERE told < `+now+` - ? LIMIT ?`,
 		age.Milliseconds(), limit)
 	if err != nil {
-		return fmt.Errorf("delete group resources: %w", err)
+		return fmt.Errorf("cannot delete group resources: %w", err)
 	}
 	var oversized []string
 	err = s.eachRow(ctx, `SELECT grp FROM fairlead_group_object GROUP BY grp HAVING COUNT(*) > ?`,
@@ -97,11 +97,11 @@ func (s *Store) ForgetGroupObjects(ctx context.Context, age time.Duration, limit
 			return err
 		})
 	if err != nil {
-		return fmt.Errorf("count group resources: %w", err)
+		return fmt.Errorf("cannot count group resources: %w", err)
 	}
 	for _, group := range oversized {
 		if err := s.trimGroupObjects(ctx, group, limit); err != nil {
-			return fmt.Errorf("delete the oldest resources of group %s: %w", group, err)
+			return fmt.Errorf("cannot delete the oldest resources of group %s: %w", group, err)
 		}
 	}
 	return nil
@@ -144,7 +144,7 @@ func (s *Store) eachSealedGroupObject(ctx context.Context, visit func(name strin
 			return err
 		})
 		if err != nil {
-			return fmt.Errorf("list group resources: %w", err)
+			return fmt.Errorf("cannot list group resources: %w", err)
 		}
 		for _, o := range page {
 			var sealed []byte

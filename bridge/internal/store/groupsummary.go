@@ -38,7 +38,7 @@ func (s *Store) rolloutSummaries(ctx context.Context, query string, args ...any)
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read rollouts: %w", err)
+		return nil, fmt.Errorf("cannot read rollouts: %w", err)
 	}
 	return list, nil
 }

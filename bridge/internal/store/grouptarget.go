@@ -73,7 +73,7 @@ func (s *Store) GroupChangeSignals(ctx context.Context, id string) (signals Roll
  FROM fairlead_group_change c LEFT JOIN fairlead_task_poll p ON p.task = c.task WHERE c.id = ?`, id).
 		Scan(&signals.StopReason, &age)
 	if err != nil {
-		return signals, fmt.Errorf("read the signals of rollout %s: %w", id, err)
+		return signals, fmt.Errorf("cannot read the signals of rollout %s: %w", id, err)
 	}
 	signals.Polled, signals.PollAge = age.Valid, time.Duration(age.Int64)*time.Millisecond
 	return signals, nil
@@ -92,7 +92,7 @@ func (s *Store) PutTaskPolls(ctx context.Context, tasks []string) error {
 		}
 		if _, err := s.db.ExecContext(ctx, insert.sql("fairlead_task_poll", "(?,"+now+")", len(batch)),
 			args...); err != nil {
-			return fmt.Errorf("store task polls: %w", err)
+			return fmt.Errorf("cannot store task polls: %w", err)
 		}
 	}
 	return nil

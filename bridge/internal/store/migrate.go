@@ -32,7 +32,7 @@ func (s *Store) Migrate(ctx context.Context) error {
 	}
 	var version string
 	if err := s.db.QueryRowContext(ctx, "SELECT VERSION()").Scan(&version); err != nil {
-		return fmt.Errorf("query the database server version: %w", err)
+		return fmt.Errorf("cannot query the database server version: %w", err)
 	}
 	s.mysql.Store(!strings.Contains(strings.ToLower(version), "mariadb"))
 	return nil
@@ -64,7 +64,7 @@ func (s *Store) migrate(ctx context.Context, files fs.FS) (err error) {
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
 	if err := s.beginSchema(ctx); err != nil {
-		return fmt.Errorf("migrate the fairlead_* tables: %w", err)
+		return fmt.Errorf("cannot migrate the fairlead_* tables: %w", err)
 	}
 	results, err := provider.Up(ctx)
 	if half := (*goose.PartialError)(nil); errors.As(err, &half) && len(half.Applied) == 0 && isThere(err) {
@@ -75,10 +75,10 @@ func (s *Store) migrate(ctx context.Context, files fs.FS) (err error) {
 	switch {
 	case err != nil && (isSchema(err) || strings.Contains(err.Error(), "missing (out-of-order) migration")):
 		return permanentError{
-			fmt.Errorf("migrate the fairlead_* tables: %w (the schema does not match this version's migrations); "+
+			fmt.Errorf("cannot migrate the fairlead_* tables: %w (the schema does not match this version's migrations); "+
 				"revert any manual changes, or restore these tables and %s from a backup", err, schemaTable)}
 	case err != nil:
-		return fmt.Errorf("migrate the fairlead_* tables: %w", err)
+		return fmt.Errorf("cannot migrate the fairlead_* tables: %w", err)
 	}
 	for _, r := range results {
 		s.log.Info("migration applied", "migration", r.Source.Path, "duration", r.Duration)

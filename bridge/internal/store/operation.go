@@ -60,7 +60,7 @@ func (s *Store) PutOperations(ctx context.Context, list []Operation) error {
  duration_ms = VALUES(duration_ms), server_ms = VALUES(server_ms), outcome = VALUES(outcome), reason = VALUES(reason),
  secret_free = VALUES(secret_free), agent_name = VALUES(agent_name)`}.
 			sql("fairlead_operation", "(?,?,?,?,?,?,?,?,?,"+now+"-?,?,?,?,?,?,?,?,?,?,?)", n), args...); err != nil {
-			return fmt.Errorf("store operations: %w", err)
+			return fmt.Errorf("cannot store operations: %w", err)
 		}
 		list = list[n:]
 	}
@@ -148,7 +148,7 @@ func (s *Store) operations(ctx context.Context, condition string, args []any) ([
 	rows, err := s.db.QueryContext(ctx, `SELECT id, account, verb, target, mutation, user, execution, bridge, agent, started, waited_ms, begun_ms, ended_ms, duration_ms, server_ms, outcome, reason, digest,
  secret_free, agent_name FROM fairlead_operation`+condition, args...)
 	if err != nil {
-		return nil, fmt.Errorf("list operations: %w", err)
+		return nil, fmt.Errorf("cannot list operations: %w", err)
 	}
 	defer rows.Close()
 	var list []Operation
@@ -191,7 +191,7 @@ func (s *Store) OperationMinutes(ctx context.Context, within time.Duration) ([]O
 			return err
 		})
 	if err != nil {
-		return nil, fmt.Errorf("count operations: %w", err)
+		return nil, fmt.Errorf("cannot count operations: %w", err)
 	}
 	return list, nil
 }
@@ -201,7 +201,7 @@ func (s *Store) ForgetOperations(ctx context.Context, age time.Duration, limit i
 	n, err := affected(ctx, s.db, `DELETE FROM fairlead_operation WHERE started < `+now+
 		` - ? ORDER BY started LIMIT ?`, age.Milliseconds(), limit)
 	if err != nil {
-		return 0, fmt.Errorf("delete old operations: %w", err)
+		return 0, fmt.Errorf("cannot delete old operations: %w", err)
 	}
 	return n, nil
 }
@@ -217,7 +217,7 @@ type Mode struct {
 func (s *Store) Modes(ctx context.Context) ([]Mode, error) {
 	rows, err := s.db.QueryContext(ctx, `SELECT pattern, mode, since FROM fairlead_mode ORDER BY pattern`)
 	if err != nil {
-		return nil, fmt.Errorf("list operation modes: %w", err)
+		return nil, fmt.Errorf("cannot list operation modes: %w", err)
 	}
 	defer rows.Close()
 	var list []Mode
@@ -241,7 +241,7 @@ func (s *Store) SetMode(ctx context.Context, pattern, mode string) error {
  ON DUPLICATE KEY UPDATE since = IF(mode = VALUES(mode), since, VALUES(since)), mode = VALUES(mode)`, pattern, mode)
 	}
 	if err != nil {
-		return fmt.Errorf("set operation mode: %w", err)
+		return fmt.Errorf("cannot set operation mode: %w", err)
 	}
 	return nil
 }

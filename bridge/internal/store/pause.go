@@ -16,7 +16,7 @@ var ErrPaused = errors.New("caching is paused for the account")
 func (s *Store) Pause(ctx context.Context, account string) error {
 	if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_pause (account, since) VALUES (?, `+now+
 		`) ON DUPLICATE KEY UPDATE why = ''`, account); err != nil {
-		return fmt.Errorf("pause account %q: %w", account, err)
+		return fmt.Errorf("cannot pause account %q: %w", account, err)
 	}
 	_, _, err := s.Attach(ctx, account, "", 0)
 	return err
@@ -26,7 +26,7 @@ func (s *Store) Pause(ctx context.Context, account string) error {
 func (s *Store) Unpause(ctx context.Context, account string) (bool, error) {
 	n, err := affected(ctx, s.db, `DELETE FROM fairlead_pause WHERE account = ?`, account)
 	if err != nil {
-		return false, fmt.Errorf("resume account %q: %w", account, err)
+		return false, fmt.Errorf("cannot resume account %q: %w", account, err)
 	}
 	return n > 0, nil
 }
@@ -52,7 +52,7 @@ func (s *Store) WaitForArmory(ctx context.Context, account string) (waits bool, 
  AND NOT EXISTS (SELECT 1 FROM fairlead_wave_account WHERE held = ?)
  ON DUPLICATE KEY UPDATE since = fairlead_pause.since`, account, account, account)
 	if err != nil {
-		return false, fmt.Errorf("mark account %q as waiting for the Armory Scale Agent: %w", account, err)
+		return false, fmt.Errorf("cannot mark account %q as waiting for the Armory Scale Agent: %w", account, err)
 	}
 	n, err := done.RowsAffected()
 	return n > 0, err
@@ -68,7 +68,7 @@ func (s *Store) EndWaits(ctx context.Context, accounts []string) error {
 			`DELETE FROM fairlead_pause WHERE why = 'armory' AND account` + list,
 		} {
 			if _, err := s.db.ExecContext(ctx, statement, anys(part)...); err != nil {
-				return fmt.Errorf("stop waiting for the Armory Scale Agent: %w", err)
+				return fmt.Errorf("cannot stop waiting for the Armory Scale Agent: %w", err)
 			}
 		}
 	}

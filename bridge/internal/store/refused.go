@@ -29,7 +29,7 @@ func (s *Store) Refused(ctx context.Context) ([]Refused, error) {
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("list rejected accounts: %w", err)
+		return nil, fmt.Errorf("cannot list rejected accounts: %w", err)
 	}
 	return list, nil
 }
@@ -44,7 +44,7 @@ func (s *Store) PutRefused(ctx context.Context, list []Refused) error {
 		if _, err := s.db.ExecContext(ctx,
 			`REPLACE INTO fairlead_refused (bridge, identity, account, agent, reason, since) VALUES `+
 				strings.Repeat(`, (?, ?, ?, ?, ?, ?)`, len(part))[2:], args...); err != nil {
-			return fmt.Errorf("store rejected accounts: %w", err)
+			return fmt.Errorf("cannot store rejected accounts: %w", err)
 		}
 	}
 	return nil
@@ -59,7 +59,7 @@ func (s *Store) DropRefused(ctx context.Context, list []Refused) error {
 		}
 		if _, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_refused WHERE (bridge, identity, account) IN (`+
 			strings.Repeat(`, (?, ?, ?)`, len(part))[2:]+`)`, args...); err != nil {
-			return fmt.Errorf("delete rejected accounts: %w", err)
+			return fmt.Errorf("cannot delete rejected accounts: %w", err)
 		}
 	}
 	return nil

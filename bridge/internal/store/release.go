@@ -15,7 +15,7 @@ var ErrReleased = errors.New("the account was released to the built-in Kubernete
 func (s *Store) Release(ctx context.Context, account string) error {
 	if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_release (account, since) VALUES (?, `+now+
 		`) ON DUPLICATE KEY UPDATE since = since`, account); err != nil {
-		return fmt.Errorf("release account %q: %w", account, err)
+		return fmt.Errorf("cannot release account %q: %w", account, err)
 	}
 	return nil
 }
@@ -28,7 +28,7 @@ func (s *Store) HandOver(ctx context.Context, account string) (held bool, err er
 		err = s.db.QueryRowContext(ctx, `SELECT COUNT(*) > 0 FROM fairlead_hold WHERE held_until > `+now).Scan(&held)
 	}
 	if err != nil {
-		return false, fmt.Errorf("hand over account %q: %w", account, err)
+		return false, fmt.Errorf("cannot hand over account %q: %w", account, err)
 	}
 	return held, nil
 }
@@ -41,7 +41,7 @@ func (s *Store) HandedOver(ctx context.Context, ago time.Duration) (account stri
 		return "", nil
 	}
 	if err != nil {
-		return "", fmt.Errorf("list recently released accounts: %w", err)
+		return "", fmt.Errorf("cannot list recently released accounts: %w", err)
 	}
 	return account, nil
 }
@@ -50,7 +50,7 @@ func (s *Store) HandedOver(ctx context.Context, ago time.Duration) (account stri
 func (s *Store) Resume(ctx context.Context, account string) (bool, error) {
 	n, err := affected(ctx, s.db, `DELETE FROM fairlead_release WHERE account = ?`, account)
 	if err != nil {
-		return false, fmt.Errorf("resume account %q: %w", account, err)
+		return false, fmt.Errorf("cannot resume account %q: %w", account, err)
 	}
 	return n > 0, nil
 }

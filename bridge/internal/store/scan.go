@@ -31,7 +31,7 @@ func (s *Store) StoredVersions(ctx context.Context, after string, limit int) ([]
 	case IsNoTable(err):
 		return nil, ErrNoStorage
 	case err != nil:
-		return nil, fmt.Errorf("list Clouddriver's stored accounts: %w", err)
+		return nil, fmt.Errorf("cannot list Clouddriver's stored accounts: %w", err)
 	}
 	return list, nil
 }
@@ -51,7 +51,7 @@ func (s *Store) StoredAccounts(ctx context.Context, after string, limit int) ([]
 	case IsNoTable(err):
 		return nil, ErrNoStorage
 	case err != nil:
-		return nil, fmt.Errorf("list Clouddriver's stored accounts: %w", err)
+		return nil, fmt.Errorf("cannot list Clouddriver's stored accounts: %w", err)
 	}
 	return list, nil
 }
@@ -65,7 +65,7 @@ func (s *Store) StoredDeleted(ctx context.Context, name string) (bool, error) {
 		return false, nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("read the history of account %q in Clouddriver's storage: %w", name, err)
+		return false, fmt.Errorf("cannot read the history of account %q in Clouddriver's storage: %w", name, err)
 	}
 	return deleted != 0, nil
 }
@@ -84,16 +84,16 @@ func (s *Store) TakeScan(ctx context.Context, source, bridge string, ms int64) (
 	if _, err := s.db.ExecContext(ctx,
 		`INSERT IGNORE INTO fairlead_scan (source, bridge, until, at, found) VALUES (?, '', 0, 0, '')`,
 		source); err != nil {
-		return false, fmt.Errorf("acquire the account scan lease: %w", err)
+		return false, fmt.Errorf("cannot acquire the account scan lease: %w", err)
 	}
 	if _, err := s.db.ExecContext(ctx, `UPDATE fairlead_scan SET bridge = ?, until = `+now+
 		` + ? WHERE source = ? AND (bridge = ? OR until < `+now+`)`, bridge, ms, source, bridge); err != nil {
-		return false, fmt.Errorf("acquire the account scan lease: %w", err)
+		return false, fmt.Errorf("cannot acquire the account scan lease: %w", err)
 	}
 	var holder string
 	if err := s.db.QueryRowContext(ctx, `SELECT bridge FROM fairlead_scan WHERE source = ?`,
 		source).Scan(&holder); err != nil {
-		return false, fmt.Errorf("acquire the account scan lease: %w", err)
+		return false, fmt.Errorf("cannot acquire the account scan lease: %w", err)
 	}
 	return holder == bridge, nil
 }
@@ -102,7 +102,7 @@ func (s *Store) TakeScan(ctx context.Context, source, bridge string, ms int64) (
 func (s *Store) PutScan(ctx context.Context, scan Scan) error {
 	if _, err := s.db.ExecContext(ctx, `UPDATE fairlead_scan SET at = `+now+
 		`, found = ? WHERE source = ? AND bridge = ?`, scan.Found, scan.Source, scan.Bridge); err != nil {
-		return fmt.Errorf("store scan results: %w", err)
+		return fmt.Errorf("cannot store scan results: %w", err)
 	}
 	return nil
 }
@@ -110,7 +110,7 @@ func (s *Store) PutScan(ctx context.Context, scan Scan) error {
 // EndScans ends the turns of a bridge that stops.
 func (s *Store) EndScans(ctx context.Context, bridge string) error {
 	if _, err := s.db.ExecContext(ctx, `UPDATE fairlead_scan SET until = 0 WHERE bridge = ?`, bridge); err != nil {
-		return fmt.Errorf("release the account scan leases: %w", err)
+		return fmt.Errorf("cannot release the account scan leases: %w", err)
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func (s *Store) Scans(ctx context.Context) ([]Scan, error) {
 			return err
 		})
 	if err != nil {
-		return nil, fmt.Errorf("read scan results: %w", err)
+		return nil, fmt.Errorf("cannot read scan results: %w", err)
 	}
 	return list, nil
 }

@@ -48,7 +48,7 @@ func (s *Store) ScrubOperations(ctx context.Context, overlap time.Duration) (cha
 		}
 	}
 	if err != nil {
-		return changed, fmt.Errorf("scrub the operation history: %w", err)
+		return changed, fmt.Errorf("cannot scrub the operation history: %w", err)
 	}
 	return changed, nil
 }
@@ -108,7 +108,7 @@ func (s *Store) ScrubGroupChanges(ctx context.Context) (changed int, err error) 
 			changed, after = changed+n, batch[i].ID
 		}
 		if err != nil {
-			return changed, fmt.Errorf("scrub the group journal: %w", err)
+			return changed, fmt.Errorf("cannot scrub the group journal: %w", err)
 		}
 		if len(batch) < maxChanges {
 			return changed, nil

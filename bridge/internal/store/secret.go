@@ -16,7 +16,7 @@ func (s *Store) Secret(ctx context.Context, name string) (sealed []byte, found b
 		return nil, false, nil
 	}
 	if err != nil {
-		return nil, false, fmt.Errorf("read secret %s: %w", name, err)
+		return nil, false, fmt.Errorf("cannot read secret %s: %w", name, err)
 	}
 	return sealed, true, nil
 }
@@ -26,7 +26,7 @@ func (s *Store) Secret(ctx context.Context, name string) (sealed []byte, found b
 func (s *Store) OfferSecret(ctx context.Context, name string, sealed []byte) ([]byte, error) {
 	if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_secret (name, sealed, created) VALUES (?, ?, `+now+
 		`) ON DUPLICATE KEY UPDATE name = VALUES(name)`, name, sealed); err != nil {
-		return nil, fmt.Errorf("store secret %s: %w", name, err)
+		return nil, fmt.Errorf("cannot store secret %s: %w", name, err)
 	}
 	kept, found, err := s.Secret(ctx, name)
 	if err == nil && !found {
@@ -56,7 +56,7 @@ func (s *Store) Secrets(ctx context.Context) (map[string][]byte, error) {
 	rows, err := s.db.QueryContext(ctx, `SELECT name, sealed FROM fairlead_secret UNION ALL SELECT CONCAT('`+SecretPrefix+`', name), sealed FROM fairlead_dynamic WHERE sealed <> ''
  UNION ALL SELECT CONCAT('`+FormerPrefix+`', name), former_sealed FROM fairlead_dynamic WHERE former_sealed <> ''`)
 	if err != nil {
-		return nil, fmt.Errorf("list secrets: %w", err)
+		return nil, fmt.Errorf("cannot list secrets: %w", err)
 	}
 	defer rows.Close()
 	all := map[string][]byte{}
@@ -87,7 +87,7 @@ func (s *Store) ReplaceSecret(ctx context.Context, name string, before, sealed [
 	}
 	n, err := affected(ctx, s.db, statement, slices.Concat([]any{sealed}, key, []any{before})...)
 	if err != nil {
-		return false, fmt.Errorf("replace secret %s: %w", name, err)
+		return false, fmt.Errorf("cannot replace secret %s: %w", name, err)
 	}
 	return n > 0, nil
 }
@@ -103,7 +103,7 @@ func (s *Store) SetKeyIDs(ctx context.Context, bridge, ids string) error {
 func (s *Store) KeyIDs(ctx context.Context) (map[string]string, error) {
 	rows, err := s.db.QueryContext(ctx, `SELECT b.name, b.key_ids FROM fairlead_bridge b WHERE `+alive, silence())
 	if err != nil {
-		return nil, fmt.Errorf("list bridge keys: %w", err)
+		return nil, fmt.Errorf("cannot list bridge keys: %w", err)
 	}
 	defer rows.Close()
 	all := map[string]string{}

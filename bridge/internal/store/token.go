@@ -37,7 +37,7 @@ func (s *Store) PutToken(ctx context.Context, t Token, ttl int64) error {
 	_, err = s.db.ExecContext(ctx, `INSERT INTO fairlead_token (id, hash, patterns, description, uses, role, created, expires, last_used, revoked)
  VALUES (?, ?, ?, ?, ?, ?, `+now+`, IF(? = 0, 0, `+now+` + ?), 0, 0)`, t.ID, t.Hash[:], string(patterns), t.Description, t.Uses, t.Role, ttl, ttl)
 	if err != nil {
-		return fmt.Errorf("store token: %w", err)
+		return fmt.Errorf("cannot store token: %w", err)
 	}
 	return nil
 }
@@ -124,7 +124,7 @@ func redeem(ctx context.Context, tx *sql.Tx, id string, key [32]byte, agent stri
 func (s *Store) Tokens(ctx context.Context) ([]Token, error) {
 	rows, err := s.db.QueryContext(ctx, `SELECT `+tokenColumns+` FROM fairlead_token t ORDER BY created, id`)
 	if err != nil {
-		return nil, fmt.Errorf("list tokens: %w", err)
+		return nil, fmt.Errorf("cannot list tokens: %w", err)
 	}
 	defer rows.Close()
 	var list []Token
@@ -157,12 +157,12 @@ func (s *Store) ForgetTokens(ctx context.Context, age int64, limit int) (deleted
 	if _, err := s.db.ExecContext(ctx,
 		statement{text: `DELETE FROM {table} WHERE token IN ({list})`}.sql("fairlead_token_use", "?", len(ids)),
 		anys(ids)...); err != nil {
-		return 0, fmt.Errorf("delete old token uses: %w", err)
+		return 0, fmt.Errorf("cannot delete old token uses: %w", err)
 	}
 	done, err := s.db.ExecContext(ctx, statement{text: `DELETE FROM {table} WHERE id IN ({list})`}.sql("fairlead_token",
 		"?", len(ids)), anys(ids)...)
 	if err != nil {
-		return 0, fmt.Errorf("delete old tokens: %w", err)
+		return 0, fmt.Errorf("cannot delete old tokens: %w", err)
 	}
 	return done.RowsAffected()
 }
@@ -188,7 +188,7 @@ func scanToken(row interface{ Scan(...any) error }) (Token, error) {
 func (s *Store) RevokeToken(ctx context.Context, id string) (found bool, err error) {
 	done, err := s.db.ExecContext(ctx, `UPDATE fairlead_token SET revoked = `+now+` WHERE id = ? AND revoked = 0`, id)
 	if err != nil {
-		return false, fmt.Errorf("revoke token %s: %w", id, err)
+		return false, fmt.Errorf("cannot revoke token %s: %w", id, err)
 	}
 	if n, err := done.RowsAffected(); err != nil || n > 0 {
 		return n > 0, err

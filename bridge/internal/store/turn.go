@@ -79,7 +79,7 @@ const (
 // takeTurn is lockMigrations for a server that denies such locks. It does not wait for another bridge.
 func (s *Store) takeTurn(ctx context.Context) (unlock func() error, err error) {
 	if _, err := s.db.ExecContext(ctx, turnTable); err != nil {
-		return nil, fmt.Errorf("acquire the migration lock: %w", err)
+		return nil, fmt.Errorf("cannot acquire the migration lock: %w", err)
 	}
 	holder := rand.Text()
 	take := func(ctx context.Context) error {
@@ -87,11 +87,11 @@ func (s *Store) takeTurn(ctx context.Context) (unlock func() error, err error) {
 		return err
 	}
 	if err := take(ctx); err != nil {
-		return nil, fmt.Errorf("acquire the migration lock: %w", err)
+		return nil, fmt.Errorf("cannot acquire the migration lock: %w", err)
 	}
 	var has string
 	if err := s.db.QueryRowContext(ctx, "SELECT holder FROM fairlead_turn WHERE id = 1").Scan(&has); err != nil {
-		return nil, fmt.Errorf("acquire the migration lock: %w", err)
+		return nil, fmt.Errorf("cannot acquire the migration lock: %w", err)
 	}
 	if has != holder {
 		return nil, errMigrating

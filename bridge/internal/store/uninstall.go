@@ -11,7 +11,7 @@ func (s *Store) OwnTables(ctx context.Context) ([]string, error) {
 	names, err := collectStrings(s.db.QueryContext(ctx,
 		`SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name LIKE 'fairlead\_%' ORDER BY table_name`))
 	if err != nil {
-		return nil, fmt.Errorf("list Fairlead tables: %w", err)
+		return nil, fmt.Errorf("cannot list Fairlead tables: %w", err)
 	}
 	return names, nil
 }
@@ -30,7 +30,7 @@ func (s *Store) DropOwnTables(ctx context.Context) (err error) {
 	}
 	for _, name := range names {
 		if _, err := s.db.ExecContext(ctx, "DROP TABLE IF EXISTS "+quote(name)); err != nil {
-			return fmt.Errorf("drop table %s: %w", name, err)
+			return fmt.Errorf("cannot drop table %s: %w", name, err)
 		}
 	}
 	return nil

@@ -18,7 +18,7 @@ func (s *Store) Pending(ctx context.Context) (files []string, newer int64, err e
 	var stored int64
 	err = s.db.QueryRowContext(ctx, "SELECT COALESCE(MAX(version_id), 0) FROM "+schemaTable).Scan(&stored)
 	if err != nil && !IsNoTable(err) && !errors.Is(err, sql.ErrNoRows) {
-		return nil, 0, fmt.Errorf("read the schema version: %w", err)
+		return nil, 0, fmt.Errorf("cannot read the schema version: %w", err)
 	}
 	all, err := fs.Glob(migrations, "migrations/*.sql")
 	if err != nil {

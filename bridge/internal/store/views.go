@@ -38,7 +38,7 @@ func (s *Store) LogicalIDs(ctx context.Context, rows LogicalRows) ([]string, err
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("list IDs in %s: %w", rows.Table, err)
+		return nil, fmt.Errorf("cannot list IDs in %s: %w", rows.Table, err)
 	}
 	return list, nil
 }
@@ -54,7 +54,7 @@ func (s *Store) Writers(ctx context.Context, table string, ids []string) (map[st
 			writers[id] = append(writers[id], agent)
 			return err
 		}); err != nil {
-			return nil, fmt.Errorf("list caching agents in %s: %w", table, err)
+			return nil, fmt.Errorf("cannot list caching agents in %s: %w", table, err)
 		}
 	}
 	return writers, nil
@@ -74,7 +74,7 @@ func (s *Store) Linked(ctx context.Context, table string, ids []string, relType,
 			return nil, nil
 		}
 		if err != nil {
-			return nil, fmt.Errorf("read links in %s: %w", table, err)
+			return nil, fmt.Errorf("cannot read links in %s: %w", table, err)
 		}
 		if list = append(list, found...); len(list) > limit {
 			break
@@ -105,7 +105,7 @@ func (s *Store) Bodies(ctx context.Context, table string, ids []string) (list []
 			return nil, nil
 		}
 		if err != nil {
-			return nil, fmt.Errorf("read rows of %s: %w", table, err)
+			return nil, fmt.Errorf("cannot read rows of %s: %w", table, err)
 		}
 	}
 	return list, nil

@@ -134,7 +134,7 @@ func (a *Waves) RollbackMigration(ctx context.Context,
 	error) {
 	m := r.Msg
 	if m.GetWave() == 0 && len(m.GetAccounts()) == 0 {
-		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("specify a wave or accounts"))
+		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("specify either a wave or a list of accounts"))
 	}
 	if len(m.GetAccounts()) > 0 {
 		if err := identity.CheckPatterns(m.GetAccounts()); err != nil {

@@ -227,7 +227,7 @@ final class Bridge {
           throw new EOFException();
         }
       } catch (EOFException e) {
-        throw new IOException("the response from the bridge was cut off", e);
+        throw new IOException("the response from the bridge was truncated", e);
       }
       JsonNode message = JSON.readTree(content);
       if ((flags & END) == 0) {
