@@ -184,7 +184,7 @@ func TestOptionsThatCannotBeAreRefusedByName(t *testing.T) {
 		options Options
 		want    string
 	}{
-		"version":  {Options{Dir: "d", Clouddriver: "newest"}, `no Clouddriver "newest": name a release`},
+		"version":  {Options{Dir: "d", Clouddriver: "newest"}, `invalid Clouddriver version "newest": specify a release`},
 		"old":      {Options{Dir: "d", Clouddriver: "1.25"}, "release 1.25 of Clouddriver is too old"},
 		"clusters": {Options{Dir: "d", Clusters: 21}, "21 clusters"},
 		"stock":    {Options{Dir: "d", Clouddriver: NoClouddriver, Stock: true}, "needs a Clouddriver"},

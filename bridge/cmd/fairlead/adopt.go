@@ -174,7 +174,7 @@ func (a *adopting) showPlan(o *options, c *cobra.Command, plan *adminv1.PlanMigr
 
 // withPlaceholder replaces the account with NAME where a fix uses it as an argument, so that equal fixes are grouped.
 func withPlaceholder(fix, account string) string {
-	for _, before := range []string{"--accounts ", "fairlead account resume ", "fairlead account add ", "DIR/"} {
+	for _, before := range []string{"--accounts ", "account resume ", "account add ", "DIR/"} {
 		fix = strings.ReplaceAll(fix, before+account, before+"NAME")
 	}
 	return fix

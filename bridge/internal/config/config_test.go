@@ -101,7 +101,7 @@ func TestBadInputIsAnsweredWithPlaceValueAndFix(t *testing.T) {
 		{"operations: {absentWait: 15}", nil, `operations.absentWait: invalid value "15"; expected a duration such as 15s`},
 		{"cache: {workers: many}", nil, `cache.workers: invalid value "many"; expected an integer`},
 		{"a: b: c", nil, "invalid YAML"},
-		{"name: a\n---\nname: b", nil, "a second YAML document"},
+		{"name: a\n---\nname: b", nil, "multiple YAML documents"},
 		{"", nil, "keyFile: required setting is missing; create an encryption key with \"fairlead-bridge key create FILE\""},
 		{"", nil, "database.dsn: required setting is missing; use the format clouddriver@tcp(HOST:3306)/clouddriver (or set FAIRLEAD_DATABASE_DSN)"},
 		{"", nil, "plugin.secretFile: required setting is missing"},

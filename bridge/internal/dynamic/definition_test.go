@@ -55,11 +55,11 @@ func TestKubeconfigsThatAreNotInlineAreRefusedByFieldAndWithoutQuotingThem(t *te
 		servers          []string
 		want             string
 	}{
-		{"s3cret", "", nil, "is no kubeconfig"},
-		{"[s3cret]", "", nil, "is no kubeconfig"},
-		{"{s3cret: s3cret}", "", nil, "neither contexts nor clusters"},
+		{"s3cret", "", nil, "not a valid kubeconfig"},
+		{"[s3cret]", "", nil, "not a valid kubeconfig"},
+		{"{s3cret: s3cret}", "", nil, "no contexts or clusters"},
 		{plain, "b", nil, "certificate-authority: "},
-		{plain, "c", nil, `no context "c"`},
+		{plain, "c", nil, `context "c" does not exist`},
 		{with(server, `"tokenFile":"/x"`), "", nil, "tokenFile: "},
 		{with(server, `"client-key":"/x"`), "", nil, "client-key: "},
 		{with(server, `"client-certificate":"/x"`), "", nil, "client-certificate: "},
@@ -84,8 +84,8 @@ func TestKubeconfigsThatAreNotInlineAreRefusedByFieldAndWithoutQuotingThem(t *te
 		{with(`"server":"https://evil.com#.example.com"`, token), "", []string{"https://*.example.com"},
 			"accounts.dynamic.servers"},
 		{strings.Repeat("s3cret", MaximumKubeconfig), "", nil, "too large"},
-		{"&a [*a]", "", nil, "is no kubeconfig"},
-		{"\x00\xff", "", nil, "is no kubeconfig"},
+		{"&a [*a]", "", nil, "not a valid kubeconfig"},
+		{"\x00\xff", "", nil, "not a valid kubeconfig"},
 	} {
 		_, err := Narrow([]byte(c.content), c.context, c.servers)
 		switch {
@@ -144,7 +144,7 @@ func TestDefinitionsAreTakenAsClouddriverAndTheReplacedProductWriteThem(t *testi
 		"mutually exclusive":              {"kinds": []string{"pod"}, "omitKinds": []string{"job"}},
 		"invalid type":                    {"zoneId": 1},
 		"permissions: expected":           {"permissions": "s3cret"},
-		"a label's name":                  {"labels": map[string]string{"a=b": "c"}},
+		"invalid label":                   {"labels": map[string]string{"a=b": "c"}},
 		"kubeconfigContents:":             {"kubeconfigContents": "s3cret"},
 	} {
 		if _, err := Parse(

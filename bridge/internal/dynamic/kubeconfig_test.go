@@ -81,7 +81,7 @@ func TestTheKubeconfigsOfCloudsAreTaken(t *testing.T) {
 		t.Error(err)
 	}
 	moved := strings.Replace(ofEKS, ".gr7.eu-west-1.eks.amazonaws.com", ".example.com", 1)
-	if _, err := Narrow([]byte(moved), "", nil); err == nil || !strings.Contains(err.Error(), "the agent's own identity") {
+	if _, err := Narrow([]byte(moved), "", nil); err == nil || !strings.Contains(err.Error(), "the agent's cloud identity") {
 		t.Error(err)
 	}
 	own := strings.Replace(moved, `{name: AWS_ROLE_ARN,`,
