@@ -99,7 +99,10 @@ func tellsTime(pid int, memory *os.File) (at, size uint64, err error) {
 
 // outside calls f while the process stands still and none of its threads is between two addresses.
 func outside(pid int, from, to uint64, f func() error) error {
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+	// On a busy machine, a resumed thread may not run within a short delay, and would stop at the same address again.
+	delay := time.Millisecond
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(delay) {
+		delay = min(delay+time.Millisecond, 20*time.Millisecond)
 		done, err := standing(pid, func() (bool, error) {
 			elsewhere, err := elsewhere(pid, from, to)
 			if err != nil || !elsewhere {
