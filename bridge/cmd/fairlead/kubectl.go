@@ -40,7 +40,7 @@ This command returns the exit code of the kubectl command.`,
 		Args: func(c *cobra.Command, args []string) error {
 			if c.ArgsLenAtDash() != 1 || len(args) < 2 {
 				return errors.New(`specify an account or group, followed by "--" and a kubectl command; ` +
-					"usage: fairlead kubectl ACCOUNT -- ARGUMENT...")
+					"usage: fairlead kubectl ACCOUNT -- COMMAND [ARGS]")
 			}
 			return nil
 		},

@@ -120,7 +120,7 @@ func TestOperatorsTalkToARealBridge(t *testing.T) {
 	})
 	contains("accounts list", "Disconnected", "the agent is not connected", "agent-1", "v1.34.2", "  2  ")
 	fails("kubectl nobody -- get pod", `account "nobody" not found`)
-	fails("kubectl prod get pod", "fairlead kubectl ACCOUNT -- ARGUMENT")
+	fails("kubectl prod get pod", "fairlead kubectl ACCOUNT -- COMMAND")
 	// Nobody serves it: kubectl's form on standard error, and kubectl's exit code.
 	_, stderr, err := fairlead(t, "kubectl", "prod", "--", "-o", "json", "get", "pod", "x")
 	var exit exitCode

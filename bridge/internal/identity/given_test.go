@@ -109,7 +109,7 @@ func TestARevokedCertificateOpensNothingAndWhatItOpenedEnds(t *testing.T) {
 		}
 		revoke(2, 3)
 		if err := who.Recheck(); !errors.Is(err, identity.ErrUnauthenticated) ||
-			!strings.Contains(err.Error(), "serial number 3, at ") {
+			!strings.Contains(err.Error(), "serial number 3 was revoked by its CA") {
 			t.Errorf("it was revoked meanwhile: %v", err)
 		}
 		revoke()

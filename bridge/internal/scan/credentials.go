@@ -76,7 +76,7 @@ func (c Credentials) missing() (paths []string) {
 }
 
 // errQuoted stands for a problem that may quote a secret.
-var errQuoted = errors.New("Clouddriver cannot read the kubeconfig (the error is hidden because it may contain the secret); " +
+var errQuoted = errors.New("the kubeconfig cannot be read by Clouddriver (the error is hidden because it may contain the secret); " +
 	"a reference to kubeconfig contents (encrypted:, secret://) belongs in kubeconfigContents")
 
 // longestProblem is more than a reason with a path takes, and less than a kubeconfig in base64.

@@ -129,7 +129,7 @@ func TestWhatBecomesOfAnAccount(t *testing.T) {
 		})), Blocked, "", "deleting the account"},
 		{"a name that nothing here may have", world(withOld(func(o *store.ArmoryAccount) {
 			o.Name = "team a"
-		})), Blocked, "", "must begin|under a different name"},
+		})), Blocked, "", "must start with|under a different name"},
 		{"no definition", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = nil
 		})), Blocked, "", "is empty|fairlead account add a"},

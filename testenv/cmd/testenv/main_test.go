@@ -96,8 +96,9 @@ func needParts(t *testing.T) {
 }
 
 func TestCtrlCWhileItStartsLeavesNothingBehind(t *testing.T) {
-	for name, line := range map[string]string{"database": "mysql        initializing", "cluster": "starting the full cluster",
-		"nodes": "cluster demo ready"} {
+	for name, line := range map[string]string{
+		"database": "mysql        initializing", "cluster": "starting the full cluster", "nodes": "cluster demo ready",
+	} {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "env")
 			if code := upAndSignal(t, dir, line, syscall.SIGINT); code != 130 {
@@ -112,7 +113,7 @@ func TestCtrlCWhileItStartsLeavesNothingBehind(t *testing.T) {
 
 func TestCtrlCInTheForegroundEndsEverything(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "env")
-	if code := upAndSignal(t, dir, "Ctrl-C ends it", syscall.SIGINT, "--foreground"); code != 0 {
+	if code := upAndSignal(t, dir, "Press Ctrl-C to stop", syscall.SIGINT, "--foreground"); code != 0 {
 		t.Errorf("exit code %d, want 0", code)
 	}
 	if left := processesOf(t, dir); len(left) > 0 {
@@ -125,7 +126,7 @@ func TestCtrlCInTheForegroundEndsEverything(t *testing.T) {
 
 func TestWhatRunsInTheForegroundDiesWithIt(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "env")
-	upAndSignal(t, dir, "Ctrl-C ends it", syscall.SIGKILL, "--foreground")
+	upAndSignal(t, dir, "Press Ctrl-C to stop", syscall.SIGKILL, "--foreground")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for len(processesOf(t, dir)) > 0 {

@@ -173,7 +173,9 @@ func (c *Cache) compile(ctx context.Context, module, into, names string, flags, 
 	if err != nil {
 		return err
 	}
-	told := &pace{total: total, started: time.Now(), tell: func(text string) { c.tell("compiling %s: %s", names, text) }}
+	told := &pace{total: total, started: time.Now(), tell: func(text string) {
+		c.tell("compiling %s: %s", names, text)
+	}}
 	told.say()
 	reader, writer := io.Pipe()
 	counted := make(chan struct{})
