@@ -26,7 +26,7 @@ const maximumInput = 16 << 20
 func kubectlCommand(o *options) *cobra.Command {
 	var timeout time.Duration
 	command := &cobra.Command{
-		Use:   "kubectl ACCOUNT -- ARGUMENT...",
+		Use:   "kubectl ACCOUNT -- COMMAND [ARGS]",
 		Short: "Run a kubectl command on an account or group",
 		Long: `Run a kubectl command on an account, the same way that Clouddriver does. Only the commands and
 flags that Clouddriver uses are supported. Resources are always printed as JSON, and manifests are
