@@ -84,7 +84,7 @@ func (f *fleet) take(ctx context.Context, a *linkv1.Assign) error {
 		return nil // the bridge has not read yet that it is declared
 	}
 	if others >= maximumAssigned && !known {
-		return fmt.Errorf("this agent already serves %d dynamic accounts, which is the limit", others)
+		return fmt.Errorf("cannot add the account: this agent has reached its limit of %d dynamic accounts", others)
 	}
 	account, err := config.Assigned(a)
 	if err != nil {

@@ -72,7 +72,7 @@ func TestTenTimesAsManyDynamicAccountsAsAnAgentTakes(t *testing.T) {
 	}
 	for i := range 10 * limits.AssignedAccounts {
 		err := f.take(t.Context(), &linkv1.Assign{Account: fmt.Sprint("more-", i), Revision: 1})
-		if err == nil || !strings.Contains(err.Error(), "this agent already serves 5000 dynamic accounts") {
+		if err == nil || !strings.Contains(err.Error(), "this agent has reached its limit of 5000 dynamic accounts") {
 			t.Fatalf("account %d: %v", i, err)
 		}
 	}

@@ -73,8 +73,8 @@ func TestStoredAccountsAreFollowed(t *testing.T) {
 
 	b.Until("it is taken and activated", shows("/v1/accounts/take-a", `"FAILED"`, "no agent is connected", `"scan"`))
 	b.Until("what only Clouddriver can read is said", shows("/v1/accounts", "take-file",
-		"kubeconfigFile: only Clouddriver",
-		"take-secret", "kubeconfigContents: only Clouddriver"))
+		"kubeconfigFile: the plugin has not sent",
+		"take-secret", "kubeconfigContents: the plugin has not sent"))
 	for _, name := range []string{"other", "take-not-this", "take-file"} {
 		if exists(name) {
 			t.Errorf("%s was taken", name)

@@ -53,7 +53,7 @@ func terms(c *kubeconfig.Context) (Terms, error) {
 	// A proxy sees no token. But agents go only where accounts.dynamic.servers lets them.
 	for _, name := range []string{"HTTPS_PROXY", "https_proxy"} {
 		if command.Environment.Has(name) {
-			return Terms{}, fmt.Errorf("variable %s in exec.env: %s cannot set a proxy; the agent's proxy settings apply", name, dynamic)
+			return Terms{}, fmt.Errorf("variable %s in exec.env is not allowed because %s cannot set a proxy", name, dynamic)
 		}
 	}
 	asked, err := command.Read(nil)
@@ -65,7 +65,7 @@ func terms(c *kubeconfig.Context) (Terms, error) {
 	}
 	proven, err := asked.proven(&c.Cluster)
 	if err != nil {
-		return Terms{}, fmt.Errorf("%s would use the agent's cloud identity, because the kubeconfig does not include a complete identity; %w", command.program(), err)
+		return Terms{}, fmt.Errorf("the kubeconfig does not include a complete identity, and %s cannot use the agent's cloud identity: %w", command.program(), err)
 	}
 	return Terms{Named: !proven}, nil
 }
@@ -114,11 +114,11 @@ func (r Request) proven(c *kubeconfig.Cluster) (bool, error) {
 	case address.Scheme != "https":
 		return false, errors.New("server: must be an HTTPS URL, because the agent does not send its tokens over HTTP")
 	case c.Insecure:
-		return false, errors.New("insecure-skip-tls-verify (insecure: true in the account): the agent's tokens are sent only to servers with a verified certificate")
+		return false, errors.New("insecure-skip-tls-verify (or insecure: true in the account) is not allowed because the server certificate must be verified")
 	case c.ServerName != "":
-		return false, errors.New("tls-server-name: the agent's tokens are sent only to servers whose certificate matches their host name")
+		return false, errors.New("tls-server-name is not allowed because the server certificate must match the host name")
 	case c.ProxyURL != "":
-		return false, errors.New("proxy-url: the agent's tokens are sent only through the agent's own proxy")
+		return false, errors.New("proxy-url is not allowed because only the agent's own proxy can be used")
 	}
 	owner := r.provider()
 	switch {
@@ -127,6 +127,6 @@ func (r Request) proven(c *kubeconfig.Cluster) (bool, error) {
 	case r.GKE != nil:
 		return false, nil
 	}
-	return false, fmt.Errorf("server: the agent's tokens are sent only to %s API servers (%s), not to %s", owner.name, owner.shown,
-		address.Host)
+	return false, fmt.Errorf("server %s is not allowed because it is not an %s API server (%s)", address.Host,
+		owner.name, owner.shown)
 }

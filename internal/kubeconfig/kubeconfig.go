@@ -168,7 +168,7 @@ func syntax(text []byte, err error) error {
 		return errors.New(slip)
 	}
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("```")) {
-		return errors.New("line 1: ``` is a Markdown code fence; remove it and the closing fence")
+		return errors.New("line 1: unexpected Markdown code fence (```); remove the opening and closing fences")
 	}
 	for i, line := range bytes.Split(text, []byte("\n")) {
 		if tabbed.Match(line) {

@@ -18,7 +18,7 @@ func Token(content []byte) (string, error) {
 	}
 	trimmed := strings.TrimSpace(string(text))
 	if first, _, more := strings.Cut(trimmed, " "); more && strings.EqualFold(first, "bearer") {
-		return "", errors.New(`remove the "Bearer" prefix, which clients add automatically`)
+		return "", errors.New(`unexpected "Bearer" prefix; remove the prefix, because clients add it automatically`)
 	}
 	token := strings.Join(strings.Fields(trimmed), "")
 	for i, r := range token {

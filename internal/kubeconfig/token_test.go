@@ -13,7 +13,7 @@ func TestATokenIsFreedOfWhatWrappedIt(t *testing.T) {
 		}
 	}
 	for content, want := range map[string]string{
-		"Bearer s3cret": `the "Bearer" prefix`, "s3cret\u200b": "U+200B at position 7", "s3\x00cret": "U+0000",
+		"Bearer s3cret": `unexpected "Bearer" prefix`, "s3cret\u200b": "U+200B at position 7", "s3\x00cret": "U+0000",
 		"s3cret\xff": "invalid UTF-8",
 	} {
 		if _, err := Token([]byte(content)); err == nil || !strings.Contains(err.Error(), want) ||

@@ -22,7 +22,7 @@ func Check(labels map[string]string) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(labels)) {
 		if name == "" || len(name) > maximumName || len(labels[name]) > maximumValue || strings.ContainsAny(name, "= ,\n") {
-			return fmt.Errorf("labels: invalid label %q; a name must have 1 to %d characters without '=', ',' or spaces, and a value at most %d characters", name, maximumName, maximumValue)
+			return fmt.Errorf("labels: invalid label %q; names must have 1 to %d characters and no '=', ',' or spaces, and values must have at most %d characters", name, maximumName, maximumValue)
 		}
 	}
 	return nil

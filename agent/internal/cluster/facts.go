@@ -278,7 +278,7 @@ func (r *running) ensureFacts(ctx context.Context, catalog *catalog) {
 			},
 			refused: func(reason string) {
 				c.facts.problem("namespaces", "cannot list namespaces ("+reason+
-					"); grant permission to list them, or specify them in the account's namespaces setting")
+					"); grant permission to list namespaces, or specify the namespaces in the account's namespaces setting")
 			},
 		})
 	}

@@ -273,7 +273,7 @@ func TestAForbiddenKindIsDroppedAfterAWhileAndComesWhenPermitted(t *testing.T) {
 		var problem string
 		b.sink.get(func() { problem = b.sink.facts.GetProblem() })
 		return strings.Contains(problem, "cannot list namespaces") &&
-			strings.Contains(problem, "specify them in the account's namespaces setting")
+			strings.Contains(problem, "specify the namespaces in the account's namespaces setting")
 	})
 	b.setRules(name, `"configmaps","services","namespaces"`)
 	b.eventually("services are live", func() bool { return b.sink.isLive("service") })

@@ -83,7 +83,7 @@ func readItems(r *jsonReader, page *Page, item func(raw []byte) error) error {
 		_, err := r.value()
 		return err
 	case c != '[':
-		return fmt.Errorf("invalid list response: items starts with %c and is not an array", c)
+		return fmt.Errorf("invalid list response: expected an array in the items field, got %c", c)
 	}
 	r.at++
 	if c, err = r.peek(); err != nil {

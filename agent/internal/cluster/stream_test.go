@@ -21,7 +21,7 @@ func TestAListIsReadItemByItemWhateverTheOrderOfItsFields(t *testing.T) {
 		`{"items":[{"a":1}`:        `  1 [{"a":1}] unexpected EOF`,
 		`{"items":[{"a":`:          `  0 [] unexpected EOF`,
 		`{"items":[{"a":1}]`:       `  1 [{"a":1}] unexpected EOF`,
-		`{"items":{"a":1}}`:        `  0 [] invalid list response: items starts with { and is not an array`,
+		`{"items":{"a":1}}`:        `  0 [] invalid list response: expected an array in the items field, got {`,
 		`[]`:                       `  0 [] invalid list response from the API server: got [, expected {`,
 		``:                         `  0 [] unexpected EOF`,
 		`{"metadata":"x"}`:         `  0 [] json: cannot unmarshal string into Go value of type struct { ResourceVersion string; Continue string }`,

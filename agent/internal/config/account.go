@@ -137,7 +137,7 @@ func (a *Account) validateName() error {
 		return errors.New("name is required; set it to the account name that pipelines use")
 	case !accountName.MatchString(a.Name):
 		return fmt.Errorf(
-			"name: %q must start with a letter or digit and contain only letters, digits, dots, underscores and dashes",
+			"name: invalid value %q: must start with a letter or digit and contain only letters, digits, dots, underscores and dashes",
 			a.Name,
 		)
 	case len(a.Name) > longestName:

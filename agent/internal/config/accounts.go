@@ -199,7 +199,7 @@ func decodeAccount(n *yaml.Node) (Account, error) {
 			errs = append(
 				errs,
 				fmt.Errorf(
-					`customResources[%d].kubernetesKind: %q must be a kind with its API group, such as "CronTab.stable.example.com"`,
+					`customResources[%d].kubernetesKind: invalid value %q: must be a kind with its API group, such as "CronTab.stable.example.com"`,
 					i,
 					c.KubernetesKind,
 				),
@@ -247,12 +247,12 @@ func rawResources(n *yaml.Node) *linkv1.RawResources {
 
 func customKind(kind, scope string) (CustomKind, error) {
 	if !kindToken.MatchString(kind) || !strings.Contains(kind, ".") {
-		return CustomKind{}, fmt.Errorf(`kind: %q must be a kind with its API group, such as "CronTab.stable.example.com"`, kind)
+		return CustomKind{}, fmt.Errorf(`kind: invalid value %q: must be a kind with its API group, such as "CronTab.stable.example.com"`, kind)
 	}
 	scopes := []string{"", "namespaced", "cluster"}
 	at := slices.Index(scopes, strings.ToLower(scope))
 	if at < 0 {
-		return CustomKind{}, fmt.Errorf("scope: %q must be Namespaced or Cluster", scope)
+		return CustomKind{}, fmt.Errorf("scope: invalid value %q: must be Namespaced or Cluster", scope)
 	}
 	return CustomKind{Kind: kind, Namespaced: at < 2}, nil
 }

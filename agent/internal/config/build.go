@@ -187,7 +187,7 @@ func (b *builder) clouddriver(d *document) {
 		out.Address = in.Grpc
 	}
 	if host, port, err := net.SplitHostPort(out.Address); err != nil || host == "" || !validPort(port) {
-		b.fail("clouddriver.grpc: %q must be host:port without a scheme, such as spin-clouddriver-grpc:9091", out.Address)
+		b.fail("clouddriver.grpc: invalid value %q: must be host:port without a scheme, such as spin-clouddriver-grpc:9091", out.Address)
 	}
 	b.overrule(&in.TLS)
 	asked := in.Insecure && wantsPlaintext(in.Auth.Plaintext, &in.TLS)
@@ -204,7 +204,7 @@ func (b *builder) clouddriver(d *document) {
 	}
 	for _, pin := range pins {
 		if !pinPattern.MatchString(pin) {
-			b.fail("clouddriver.tls.pin: %q must be sha256: followed by 64 hexadecimal digits; use the CA pin from `fairlead status`", pin)
+			b.fail("clouddriver.tls.pin: invalid value %q: must be sha256: followed by 64 hexadecimal digits; use the CA pin from `fairlead status`", pin)
 		}
 	}
 	if out.TLS.Pin == "" && out.TLS.Proxied {
@@ -244,13 +244,13 @@ func (b *builder) backoff(d *document) {
 	}
 	switch {
 	case out.Base < time.Millisecond:
-		b.fail("clouddriver.backoff.baseDelay: %d must be at least 1000000 nanoseconds (1 ms)", out.Base)
+		b.fail("clouddriver.backoff.baseDelay: invalid value %d: must be at least 1000000 nanoseconds (1 ms)", out.Base)
 	case out.Max < out.Base:
-		b.fail("clouddriver.backoff.maxDelay: %d must be at least baseDelay (%d nanoseconds)", out.Max, out.Base)
+		b.fail("clouddriver.backoff.maxDelay: invalid value %d: must be at least baseDelay (%d nanoseconds)", out.Max, out.Base)
 	case out.Multiplier < 1:
-		b.fail("clouddriver.backoff.multiplier: %v must be at least 1", out.Multiplier)
+		b.fail("clouddriver.backoff.multiplier: invalid value %v: must be at least 1", out.Multiplier)
 	case out.Jitter < 0 || out.Jitter > 1:
-		b.fail("clouddriver.backoff.jitter: %v must be between 0 and 1", out.Jitter)
+		b.fail("clouddriver.backoff.jitter: invalid value %v: must be between 0 and 1", out.Jitter)
 	}
 }
 
@@ -260,7 +260,7 @@ func (b *builder) rest(d *document) {
 	if ms := d.Kubernetes.ReconnectTimeoutMs; ms != nil {
 		c.Kubernetes.Reconnect = time.Duration(*ms) * time.Millisecond
 		if *ms < 0 {
-			b.fail("kubernetes.reconnectTimeoutMs: %d must not be negative", *ms)
+			b.fail("kubernetes.reconnectTimeoutMs: invalid value %d: must not be negative", *ms)
 		}
 	}
 	b.serverSide(d.Kubernetes.ServerSideApply)
@@ -268,7 +268,7 @@ func (b *builder) rest(d *document) {
 	c.Kubernetes.Impersonate = d.Kubernetes.Impersonate
 	c.Server.Host = d.Server.Host
 	if strings.Contains(c.Server.Host, ":") && net.ParseIP(c.Server.Host) == nil {
-		b.fail("server.host: %q must be a host without a port; set the port in server.port", c.Server.Host)
+		b.fail("server.host: invalid value %q: must be a host without a port; set the port in server.port", c.Server.Host)
 	}
 	b.port("server.port", d.Server.Port, &c.Server.Port)
 	c.Server.TLS = b.ssl(&d.Server.SSL)
@@ -277,7 +277,7 @@ func (b *builder) rest(d *document) {
 	b.port("prometheus.port", d.Prometheus.Port, &c.Prometheus.Port)
 	b.port("pprof.port", d.Pprof.Port, &c.Pprof.Port)
 	if d.TimeoutSeconds < 0 || d.TimeoutSeconds > math.MaxInt32 {
-		b.fail("timeoutSeconds: %d must not be negative (0 disables the timeout)", d.TimeoutSeconds)
+		b.fail("timeoutSeconds: invalid value %d: must not be negative (0 disables the timeout)", d.TimeoutSeconds)
 	}
 	c.Timeout = time.Duration(d.TimeoutSeconds) * time.Second
 	b.logging(&d.Logging)
@@ -292,7 +292,7 @@ func (b *builder) port(name string, in *int, out *int) {
 		return
 	}
 	if *in < 0 || *in > 65535 {
-		b.fail("%s: %d must be between 1 and 65535", name, *in)
+		b.fail("%s: invalid value %d: must be between 1 and 65535", name, *in)
 	}
 	*out = *in
 }

@@ -228,7 +228,7 @@ func (t TokenSource) Reference() (secrets.Reference, bool) {
 // Token returns the token, unless it is in a secret that has to be asked for.
 func (t TokenSource) Token() (Secret, error) {
 	if t.reference != "" {
-		return "", fmt.Errorf("the token is stored in %s", t.reference)
+		return "", fmt.Errorf("cannot read the token directly because it is stored in secret %s", t.reference)
 	}
 	if t.file == "" {
 		return t.value, nil

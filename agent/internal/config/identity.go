@@ -244,9 +244,9 @@ func (b *builder) command(auth *authDocument, out *Identity) {
 	}
 	switch {
 	case in.Format != "" && in.Format != "raw" && in.Format != "json":
-		b.fail("clouddriver.auth.tokenCommand.format: %q must be raw or json", in.Format)
+		b.fail("clouddriver.auth.tokenCommand.format: invalid value %q: must be raw or json", in.Format)
 	case in.RefreshIntervalSeconds < 0:
-		b.fail("clouddriver.auth.tokenCommand.refreshIntervalSeconds: %d must not be negative (0 reruns the command after a rejected connection)", in.RefreshIntervalSeconds)
+		b.fail("clouddriver.auth.tokenCommand.refreshIntervalSeconds: invalid value %d: must not be negative (0 reruns the command after a rejected connection)", in.RefreshIntervalSeconds)
 	case out.ProxyToken != TokenSource{}:
 		b.fail("clouddriver.auth.token and tokenCommand both provide a token for a proxy between the agent and the bridge; set only one of them")
 	}

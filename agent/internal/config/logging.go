@@ -46,7 +46,7 @@ func (b *builder) logging(d *loggingDocument) {
 	if level != "" {
 		l, ok := levels[strings.ToLower(level)]
 		if !ok {
-			b.fail("%s: %q must be error, warn, info or debug", source, level)
+			b.fail("%s: invalid value %q: must be error, warn, info or debug", source, level)
 		}
 		b.config.Logging.Level = l
 	}
@@ -57,7 +57,7 @@ func (b *builder) logging(d *loggingDocument) {
 	case "text", "json":
 		b.config.Logging.Format = format
 	default:
-		b.fail("logging.format: %q must be text or json", d.Format)
+		b.fail("logging.format: invalid value %q: must be text or json", d.Format)
 	}
 }
 

@@ -79,7 +79,7 @@ func isDefault(n *yaml.Node) bool { return n.Kind != yaml.ScalarNode && len(n.Co
 func addPermission(permissions map[string][]string, name, value *yaml.Node) error {
 	authorization := strings.ToUpper(strings.TrimSpace(name.Value))
 	if !slices.Contains(authorizations, authorization) {
-		return fmt.Errorf("permissions: %q must be one of %s", name.Value, strings.Join(authorizations, ", "))
+		return fmt.Errorf("permissions: invalid permission %q: must be one of %s", name.Value, strings.Join(authorizations, ", "))
 	}
 	if _, twice := permissions[authorization]; twice {
 		return fmt.Errorf("permissions.%s is set twice; combine the roles into one list", authorization)

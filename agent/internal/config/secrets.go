@@ -57,7 +57,7 @@ func (b *builder) secrets(d *secretsDocument) {
 	out.Refresh = defaultRefresh
 	if s := d.RefreshSeconds; s != nil {
 		if out.Refresh = time.Duration(*s) * time.Second; *s < 1 || *s > 86400 {
-			b.fail("secrets.refreshSeconds: %d must be between 1 and 86400", *s)
+			b.fail("secrets.refreshSeconds: invalid value %d: must be between 1 and 86400", *s)
 		}
 	}
 	v := &d.Vault
@@ -99,7 +99,7 @@ func (b *builder) secrets(d *secretsDocument) {
 	case secrets.MethodAppRole:
 		login.RoleID, login.Secret, login.SecretFile = v.RoleID, v.SecretID, certfile.Path(v.SecretIDFile)
 	default:
-		b.fail("secrets.vault.authMethod: %q must be one of %v", v.AuthMethod, secrets.Methods())
+		b.fail("secrets.vault.authMethod: invalid value %q: must be one of %v", v.AuthMethod, secrets.Methods())
 		return
 	}
 	// The reader says itself what is missing; whether it can be made does not depend on a network.

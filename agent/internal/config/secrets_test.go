@@ -63,12 +63,12 @@ func TestVaultIsConfiguredAsInTheReplacedProductAndMore(t *testing.T) {
 
 func TestWhatIsMissingForVaultIsNamed(t *testing.T) {
 	for text, want := range map[string]string{
-		"{enabled: true}": "secrets.vault.authMethod: \"\" must be one of [KUBERNETES TOKEN USERPASS APPROLE]",
+		"{enabled: true}": "secrets.vault.authMethod: invalid value \"\": must be one of [KUBERNETES TOKEN USERPASS APPROLE]",
 		"{url: 'https://v', authMethod: KUBERNETES}":                                              "secrets.vault.role is required",
 		"{url: 'https://v', authMethod: TOKEN}":                                                   "VAULT_TOKEN",
 		"{url: 'https://v', authMethod: USERPASS, username: u}":                                   "passwordFile or password",
 		"{url: 'https://v', authMethod: APPROLE, roleId: u}":                                      "secretIdFile or secretId",
-		"{url: 'v:8200', authMethod: KUBERNETES, role: r}":                                        "secrets.vault.url: \"v:8200\" must have the form https://HOST:PORT",
+		"{url: 'v:8200', authMethod: KUBERNETES, role: r}":                                        "secrets.vault.url: invalid value \"v:8200\": must have the form https://HOST:PORT",
 		"{url: 'https://v', authMethod: KUBERNETES, role: r, tls: {cacertFile: /nonexistent/ca}}": "/nonexistent/ca",
 	} {
 		_, err := newEnvironment(t).load("secrets: {vault: " + text + "}")
@@ -77,7 +77,7 @@ func TestWhatIsMissingForVaultIsNamed(t *testing.T) {
 		}
 	}
 	if _, err := newEnvironment(t).load("secrets: {refreshSeconds: 0}"); err == nil ||
-		!strings.Contains(err.Error(), "secrets.refreshSeconds: 0 must be between 1 and 86400") {
+		!strings.Contains(err.Error(), "secrets.refreshSeconds: invalid value 0: must be between 1 and 86400") {
 		t.Error(err)
 	}
 }

@@ -66,7 +66,7 @@ func (b *builder) serverSideMode(path, value string) string {
 	case "", serverSideAllowed, serverSideAlways, serverSideNever:
 		return mode
 	default:
-		b.fail("%s: %q must be always, never or allowed (manifests opt in with the annotation %s)", path, value,
+		b.fail("%s: invalid value %q: must be always, never or allowed (manifests opt in with the annotation %s)", path, value,
 			ServerSideAnnotation)
 		return ""
 	}

@@ -47,7 +47,7 @@ func (b *builder) ssl(d *sslDocument) *ServerTLS {
 	}
 	auth, known := clientAuths[strings.ToLower(strings.TrimSpace(d.ClientAuth))]
 	if !known {
-		b.fail("server.ssl.clientAuth: %q must be none, request, any, want or need", d.ClientAuth)
+		b.fail("server.ssl.clientAuth: invalid value %q: must be none, request, any, want or need", d.ClientAuth)
 	}
 	if d.KeyPassword != "" && d.KeyFilePassword != "" && d.KeyPassword != d.KeyFilePassword {
 		b.fail("server.ssl.keyPassword and keyFilePassword are aliases; set only one of them")

@@ -45,7 +45,7 @@ func (p Policy) programs(config *clientcmdapi.Config, secret bool) (cloud.Tokens
 			return nil, nil
 		case tokens == nil:
 			return nil, fmt.Errorf(
-				"exec: plugin %s is not allowed. To allow it, install it in a custom agent image and add %q to kubernetes.execPlugins. "+
+				"exec: plugin %s is not allowed. Install the plugin in a custom agent image and add %q to kubernetes.execPlugins. "+
 					"The agent has built-in support for aws eks get-token, aws-iam-authenticator token, gke-gcloud-auth-plugin and kubelogin get-token", a.Exec.Command, a.Exec.Command)
 		}
 		a.Exec = nil
@@ -105,7 +105,7 @@ func (p Policy) managed(exec *clientcmdapi.ExecConfig, secret bool) (cloud.Token
 	var misread *cloudexec.NotUnderstood
 	switch {
 	case errors.As(err, &misread):
-		return nil, fmt.Errorf("%w. To run the exec plugin instead of the built-in implementation, add it to kubernetes.execPlugins", err)
+		return nil, fmt.Errorf("%w. To run the exec plugin instead of the built-in implementation, add the plugin to kubernetes.execPlugins", err)
 	case err != nil:
 		return nil, err
 	}

@@ -100,7 +100,7 @@ func (c *Command) read(text string, more bool) (string, error) {
 		return "", errors.New("the output contains no token")
 	}
 	if more || strings.ContainsAny(text, " \t\r\n") {
-		return "", errors.New("the output contains more than a token; set format: json if the command prints an object with a \"token\" field")
+		return "", errors.New("the output contains other text besides the token; set format: json if the command prints an object with a \"token\" field")
 	}
 	if strings.ContainsFunc(text, func(r rune) bool { return r < '!' || r > '~' }) {
 		return "", errors.New("the output contains characters that are not valid in an HTTP header")

@@ -151,7 +151,7 @@ func TestAKeptCertificateOutlivesItsProcess(t *testing.T) {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
 	for want, prepare := range map[string]func(){
-		"the file is readable by all users (mode 0644); run chmod 0600 on it": func() { _ = os.Chmod(file, 0o644) },
+		"the file is readable by all users (mode 0644); restrict access with chmod 0600": func() { _ = os.Chmod(file, 0o644) },
 		"no PEM private key found": func() {
 			_ = os.WriteFile(file, []byte("x"), 0o600)
 			_ = os.Chmod(file, 0o600)
@@ -197,10 +197,10 @@ func TestATokenCommandRunsWhenItIsNeededAndNeverTellsItsToken(t *testing.T) {
 		t.Errorf("%q, %v", token, err)
 	}
 	for want, c := range map[string]*identity.Command{
-		"exit status 3: cannot log in":          {Path: script("fails", "echo hunter2; echo cannot log in >&2; exit 3")},
-		"the output contains no token":          {Path: script("silent", "true")},
-		"the output contains more than a token": {Path: script("chatty", "echo your token is hunter2")},
-		"the output contains more than a token;": {Path: script("long", fmt.Sprintf("head -c %d /dev/zero | tr '\\0' x",
+		"exit status 3: cannot log in":                     {Path: script("fails", "echo hunter2; echo cannot log in >&2; exit 3")},
+		"the output contains no token":                     {Path: script("silent", "true")},
+		"the output contains other text besides the token": {Path: script("chatty", "echo your token is hunter2")},
+		"the output contains other text besides the token;": {Path: script("long", fmt.Sprintf("head -c %d /dev/zero | tr '\\0' x",
 			10*limits.TokenBytes))},
 		"the output is not a JSON object": {Path: script("raw", "echo hunter2"), JSON: true},
 		"no such file":                    {Path: filepath.Join(dir, "absent")},

@@ -43,7 +43,7 @@ func (f FileKeep) Load(context.Context) ([]byte, error) {
 		return nil, err
 	}
 	if info.Mode().Perm()&0o007 != 0 {
-		return nil, fmt.Errorf("the file is readable by all users (mode %04o); run chmod 0600 on it", info.Mode().Perm())
+		return nil, fmt.Errorf("the file is readable by all users (mode %04o); restrict access with chmod 0600", info.Mode().Perm())
 	}
 	return os.ReadFile(string(f))
 }
@@ -163,7 +163,7 @@ func (s *SecretKeep) change(ctx context.Context, next func(had []byte) []byte) e
 
 func (s *SecretKeep) explain(err error) error {
 	if apierrors.IsForbidden(err) {
-		return fmt.Errorf("%w; the agent's service account needs a Role that allows get and update on this Secret, and create on secrets", err)
+		return fmt.Errorf("%w; the agent's service account needs a Role with permission to create Secrets and to get and update this Secret", err)
 	}
 	return err
 }

@@ -99,7 +99,7 @@ func TestACertificateIsKeptInASecretWithTheRightsThatTheDocumentationNames(t *te
 	}
 	if err := identity.NewCredential(keep("stranger"), "agent").Load(ctx); err == nil ||
 		!strings.Contains(err.Error(),
-			"needs a Role that allows get and update on this Secret, and create on secrets") ||
+			"needs a Role with permission to create Secrets and to get and update this Secret") ||
 		!strings.Contains(err.Error(), "clouddriver.auth.certificateSecret keeps/certificate") {
 		t.Errorf("without rights: %v", err)
 	}

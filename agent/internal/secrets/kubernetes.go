@@ -21,7 +21,7 @@ const podNamespace = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
 func inCluster() (*rest.Config, string, error) {
 	c, err := rest.InClusterConfig()
 	if err != nil {
-		return nil, "", fmt.Errorf("k8s secret references require a pod service account, but the agent is not running in a pod: %w",
+		return nil, "", fmt.Errorf("cannot read a k8s secret reference because the agent is not running in a pod with a service account: %w",
 			err)
 	}
 	content, err := os.ReadFile(podNamespace)

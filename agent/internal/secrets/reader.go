@@ -105,7 +105,7 @@ func (r *Reader) fromVault(ctx context.Context, ref Reference) ([]byte, error) {
 	if ref.get("b") == "true" {
 		decoded, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(value), ""))
 		if err != nil {
-			return nil, errors.New("the reference sets b:true, but the value is not valid base64")
+			return nil, errors.New("the secret value is not valid base64, which b:true in the reference requires")
 		}
 		return decoded, nil
 	}

@@ -77,7 +77,7 @@ func Parse(value string) (Reference, error) {
 	for _, part := range parts[1:] {
 		name, content, ok := strings.Cut(part, ":")
 		if !ok {
-			return Reference{}, fmt.Errorf("secret reference to %s: %q must have the form NAME:VALUE", r.Engine, part)
+			return Reference{}, fmt.Errorf("secret reference to %s: invalid parameter %q: must have the form NAME:VALUE", r.Engine, part)
 		}
 		name = strings.TrimSpace(name)
 		if r.Engine == EngineVault && name == "n" {

@@ -33,7 +33,7 @@ func TestReferencesThatAreNotUnderstoodAreRefusedByName(t *testing.T) {
 		"encrypted:vault!e:secret!p:x!k:y!q:z":         `unknown parameter "q"`,
 		"encrypted:vault!e:secret!p:x!n:y!k:z":         `duplicate parameter "p"`,
 		"encrypted:vault!e:secret!p:x!k:y!b:perhaps":   `parameter b must be true or false, got "perhaps"`,
-		"encrypted:k8s!n:x!k":                          `"k" must have the form NAME:VALUE`,
+		"encrypted:k8s!n:x!k":                          `invalid parameter "k": must have the form NAME:VALUE`,
 		"encrypted:":                                   `unknown secret engine ""`,
 		"plain":                                        "is not a secret reference",
 		"encryptedFile:gcs!b:x!f:\U0001F600!ü:\u202e!": `unknown parameter "ü"`,

@@ -78,7 +78,7 @@ const oldRights = 10 * time.Minute
 func newVaultClient(v Vault) (*vaultClient, error) {
 	address, err := url.Parse(v.URL)
 	if err != nil || address.Host == "" || address.Scheme != "https" && address.Scheme != "http" {
-		return nil, fmt.Errorf("secrets.vault.url: %q must have the form https://HOST:PORT", v.URL)
+		return nil, fmt.Errorf("secrets.vault.url: invalid value %q: must have the form https://HOST:PORT", v.URL)
 	}
 	if err := v.Login.check(); err != nil {
 		return nil, err

@@ -48,7 +48,7 @@ func (t Trust) TLS(address string, certificate func() *tls.Certificate) (*tls.Co
 	if name == "" {
 		host, _, err := net.SplitHostPort(address)
 		if err != nil {
-			return nil, fmt.Errorf("clouddriver.grpc %q must be host:port: %w", address, err)
+			return nil, fmt.Errorf("clouddriver.grpc: invalid value %q: must be host:port (%w)", address, err)
 		}
 		name = host
 	}
@@ -125,7 +125,7 @@ func checkPin(text string) error {
 	for _, pin := range pins {
 		digest, ok := strings.CutPrefix(pin, "sha256:")
 		if raw, err := hex.DecodeString(digest); !ok || err != nil || len(raw) != sha256.Size {
-			return fmt.Errorf("clouddriver.tls.pin %q must be sha256: followed by 64 hexadecimal digits; use the CA pin from `fairlead status`",
+			return fmt.Errorf("clouddriver.tls.pin: invalid value %q: must be sha256: followed by 64 hexadecimal digits; use the CA pin from `fairlead status`",
 				pin)
 		}
 	}
@@ -149,7 +149,7 @@ func namesSkew(err error, leaf *x509.Certificate, now time.Time) error {
 	}
 	if now.After(leaf.NotAfter) {
 		return fmt.Errorf("the bridge certificate expired at %s, and the local time is %s (%s later); "+
-			"renew the certificate, or synchronize the clock with NTP if it is wrong",
+			"renew the certificate, or synchronize the clock with NTP if the local time is wrong",
 			leaf.NotAfter.UTC().Format(time.RFC3339), clock, now.Sub(leaf.NotAfter).Round(time.Second))
 	}
 	return err // a CA's time

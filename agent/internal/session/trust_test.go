@@ -199,12 +199,12 @@ func TestTrustThatCannotBeIsRefusedByKeyAndWhatToDo(t *testing.T) {
 		address string
 		want    string
 	}{
-		{Trust{Pin: "sha256:12"}, "b:1", `clouddriver.tls.pin "sha256:12" must be sha256: followed by 64 hexadecimal digits`},
+		{Trust{Pin: "sha256:12"}, "b:1", `clouddriver.tls.pin: invalid value "sha256:12": must be sha256: followed by 64 hexadecimal digits`},
 		{Trust{Pin: strings.Repeat("ab", 32)}, "b:1", "clouddriver.tls.pin"},
 		{Trust{Pin: "sha256:" + strings.Repeat("zz", 32)}, "b:1", "clouddriver.tls.pin"},
 		{Trust{CAFile: empty + "-absent"}, "b:1", "clouddriver.tls.cacertFile: open "},
 		{Trust{CAFile: empty}, "b:1", "contains no PEM certificate"},
-		{Trust{}, "bridge", `clouddriver.grpc "bridge" must be host:port`},
+		{Trust{}, "bridge", `clouddriver.grpc: invalid value "bridge": must be host:port`},
 	} {
 		if _, err := c.trust.TLS(c.address, nil); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v at %s: %v, want %q", c.trust, c.address, err, c.want)

@@ -157,7 +157,7 @@ Keep a copy of the original file, because older database backups require the old
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if !yes {
-				return fmt.Errorf("secrets encrypted with the older keys in %s would become unreadable; "+
+				return fmt.Errorf("dropping the older keys from %s makes any secrets still encrypted with them unreadable; "+
 					`run "fairlead key rotate" first, save a copy of the file so that you can restore older backups, and then rerun with --yes`, args[0])
 			}
 			dropped, err := bridge.DropKeys(args[0])

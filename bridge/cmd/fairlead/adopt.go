@@ -90,7 +90,7 @@ func (a *adopting) check(c *cobra.Command) error {
 	case a.watch < 0:
 		return usage("--watch must not be negative, got %s", a.watch)
 	case a.rollback && !a.yes:
-		return usage("--rollback requires Clouddriver to have direct access to these clusters again; pass --yes to confirm")
+		return usage("--rollback requires confirmation; check that Clouddriver can access these clusters directly, then pass --yes to confirm")
 	}
 	_, err := portion(a.wave, 1)
 	return err

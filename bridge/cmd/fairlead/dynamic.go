@@ -157,7 +157,7 @@ func (f *adding) definitions(ctx context.Context, client adminv1connect.AdminSer
 	}
 	for _, a := range known.Msg.GetAccounts() {
 		if err := json.Unmarshal([]byte(a.GetDefinition()), &d); err != nil {
-			return nil, fmt.Errorf("account %q: parse the current definition: %w", args[0], err)
+			return nil, fmt.Errorf("account %q: cannot parse the current definition: %w", args[0], err)
 		}
 	}
 	context, _ := d["context"].(string)

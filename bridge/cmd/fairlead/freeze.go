@@ -40,7 +40,7 @@ pattern again, the new end time and reason replace the old ones.`,
 		Args: arguments(1, manyArguments),
 		RunE: func(c *cobra.Command, args []string) error {
 			if strings.TrimSpace(request.GetReason()) == "" {
-				return usage("--reason is required; it is shown to users whose changes are blocked")
+				return usage("--reason is required; the reason is shown to users whose changes are blocked")
 			}
 			ends, err := freezeEnd(end, span, time.Now())
 			if err != nil {

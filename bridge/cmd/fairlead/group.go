@@ -139,7 +139,7 @@ To change a group that is defined in the bridge configuration, edit that configu
 	flags.StringSliceVar(&d.Zones, "zones", nil, "include only accounts served by agents in zones that match these patterns")
 	flags.StringToStringVar(&d.Labels, "labels", nil, "include only accounts with these labels, such as env=prod,region=eu-*")
 	flags.StringSliceVar(&d.Waves, "waves", nil,
-		"comma-separated, cumulative wave sizes, each a number or a percentage of clusters; a final wave updates the rest (default 1,10%)")
+		`total number or percentage of clusters updated by the end of each wave, separated by commas (default "1,10%", then the rest)`)
 	flags.Uint32Var(&d.MaximumFailures, "max-failures", 0, "number of clusters that may fail without stopping the rollout")
 	flags.BoolVar(&d.SkipAbsent, "skip-disconnected", false, "skip clusters whose agent is disconnected")
 	flags.StringVar(&d.AwaitAbsent, "wait-for-disconnected", "", "how long to wait for disconnected agents, such as 5m")

@@ -123,7 +123,7 @@ func input(arguments []string) ([]byte, error) {
 		return nil, err
 	}
 	if info.Mode()&os.ModeCharDevice != 0 {
-		return nil, errors.New("the command reads standard input, which is a terminal; redirect a file or use a pipe")
+		return nil, errors.New("cannot read standard input from a terminal; redirect a file or use a pipe")
 	}
 	content, err := io.ReadAll(io.LimitReader(os.Stdin, maximumInput+1))
 	if err == nil && len(content) > maximumInput {
@@ -162,5 +162,5 @@ func (o *options) execute(ctx context.Context, client adminv1connect.AdminServic
 	if err := stream.Err(); err != nil {
 		return o.explain(err)
 	}
-	return errors.New("the bridge closed the stream without returning an exit code")
+	return errors.New("the response from the bridge ended before the command returned an exit code")
 }

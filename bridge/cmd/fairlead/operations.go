@@ -245,7 +245,7 @@ match an account, the longest one applies. In-progress operations are not affect
   fairlead operations mode 'prod-*' distributed`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 0 && len(args) != 2 {
-				return fmt.Errorf("expected no arguments, or a pattern and a mode; got %s", quantity(len(args), "argument"))
+				return fmt.Errorf("expected either no arguments or two (a pattern and a mode), got %s", quantity(len(args), "argument"))
 			}
 			return nil
 		},

@@ -75,7 +75,7 @@ func outputFormats(c *cobra.Command) []string {
 
 func (o *options) checkOutput(c *cobra.Command) error {
 	if formats := outputFormats(c); !slices.Contains(formats, o.output) {
-		return fmt.Errorf("--output: %q does not support the format %q; valid formats are %s", c.CommandPath(),
+		return fmt.Errorf("--output: command %q does not support the format %q; valid formats are %s", c.CommandPath(),
 			o.output, strings.Join(formats, ", "))
 	}
 	return nil

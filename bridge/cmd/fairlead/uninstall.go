@@ -54,7 +54,7 @@ types in Clouddriver's cache.
 				return usage("unexpected argument %q: only --check accepts account names; the other steps apply to all accounts", args[0])
 			}
 			if !check && !yes {
-				return usage("nothing was changed; pass --yes to confirm")
+				return usage("uninstall requires confirmation, so nothing was changed; pass --yes to confirm")
 			}
 			if accounts {
 				return o.handBack(c.Context(), c.OutOrStdout())

@@ -69,7 +69,7 @@ func TestUninstallHandsAccountsBackAndLeavesTheDatabaseAsItWas(t *testing.T) {
 	d.Exec(t, "CREATE TABLE accounts (id varchar(255) PRIMARY KEY, type varchar(50), body longtext)")
 	d.Exec(t, `INSERT INTO accounts VALUES ('sealed', 'kubernetes', '{"kubeconfigContents":"fairlead-sealed:sealed"}'), ('plain', 'kubernetes', '{"kubeconfigContents":"apiVersion: v1"}')`)
 	run("uninstall --check", int(exitRemains), "account sealed references a kubeconfig")
-	run("uninstall --tables --yes", 1, "only copy of the kubeconfigs that Clouddriver references for sealed")
+	run("uninstall --tables --yes", 1, "only copy of the kubeconfigs for sealed")
 	d.Exec(t, "DROP TABLE accounts")
 	run("uninstall --tables --yes", 0, "account late: deleted 2 cache rows and relationships", "No Fairlead data remains")
 	run("uninstall --tables --yes", 0, "No Fairlead data remains")

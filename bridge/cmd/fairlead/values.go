@@ -21,7 +21,7 @@ type valuesMaker struct {
 // convertValues returns the new values, and what a person has to decide.
 func convertValues(file string, content []byte) (made []byte, open []string, err error) {
 	if strings.TrimSpace(string(content)) == "" { // a command that failed before a pipe; Helm prints no values as null
-		return nil, nil, fmt.Errorf("%s is empty; if the chart was installed with default values, use {} as the content", file)
+		return nil, nil, fmt.Errorf("%s is empty; if the chart was installed with default values, provide a values file that contains only {}", file)
 	}
 	m := &valuesMaker{}
 	if m.former, err = mapping(file, content); err != nil {

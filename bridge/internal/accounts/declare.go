@@ -92,7 +92,7 @@ func placed(agent *linkv1.Agent, d *linkv1.Account) *linkv1.Account {
 func CheckName(name string) string {
 	switch {
 	case !nameForm.MatchString(name):
-		return fmt.Sprintf("name: %q must start with a letter or digit and contain only letters, digits, '.', '_' and '-'",
+		return fmt.Sprintf("name: invalid value %q: must start with a letter or digit and contain only letters, digits, '.', '_' and '-'",
 			name)
 	case len(name) > maximumName:
 		return fmt.Sprintf("name: too long (%d characters, maximum %d)", len(name), maximumName)

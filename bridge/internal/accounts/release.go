@@ -45,7 +45,7 @@ func (r *Registry) Release(ctx context.Context, name string) (deleted int, found
 		return deleted, true, err
 	}
 	if _, is := still[name]; !is {
-		return deleted, true, fmt.Errorf("account %q was resumed during the release and is still served by its agent",
+		return deleted, true, fmt.Errorf("account %q was not released because it was resumed during the release; its agent still serves the account",
 			name)
 	}
 	if err := r.awaitCleanup(ctx, name); err != nil {

@@ -103,7 +103,7 @@ func Number(r *http.Request, name string, otherwise, maximum int) (int, error) {
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 0 || n > maximum {
-		return 0, fmt.Errorf("%s: %q must be an integer between 0 and %d", name, text, maximum)
+		return 0, fmt.Errorf("%s: invalid value %q: must be an integer between 0 and %d", name, text, maximum)
 	}
 	return n, nil
 }

@@ -140,7 +140,7 @@ func (w *Writer) checkType(t cats.Type) error {
 		return fmt.Errorf("type %q is not a valid kind", clip.Text(string(t), longestShown))
 	}
 	if known, room := w.tables.has(w.rowTable(t)); !known && !room {
-		return fmt.Errorf("cannot create a table for type %s: the limit of %d kinds with tables has been reached", t, maximumTables)
+		return fmt.Errorf("cannot create a table for type %s: the cache already has tables for the maximum of %d kinds", t, maximumTables)
 	}
 	return nil
 }

@@ -233,7 +233,7 @@ func (w *Writer) cameBack(ctx context.Context, account string) error {
 		return err
 	}
 	if fences[account].Holder == "" {
-		return fmt.Errorf("remove account %q: another removal is in progress; will retry", account)
+		return fmt.Errorf("cannot remove account %q: another removal is in progress; will retry", account)
 	}
 	w.o.Log.Info("account was declared again while it was being removed", "account", account)
 	return nil

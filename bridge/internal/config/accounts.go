@@ -53,7 +53,7 @@ func (list *AccountPolicies) read(r *reader, n *yaml.Node, path string) {
 				r.decode(n, at, "a log level", &p.LogLevel)
 				p.LogLevel = strings.ToLower(p.LogLevel)
 				if !levels[p.LogLevel] {
-					r.problem(n, "%s: %q must be one of debug, info, warn, error", at, p.LogLevel)
+					r.problem(n, "%s: invalid value %q: must be one of debug, info, warn, error", at, p.LogLevel)
 				}
 			},
 			"limits": func(at string, n *yaml.Node) { r.limits(n, at, &p.Limits) },
@@ -70,7 +70,7 @@ func (r *reader) limits(n *yaml.Node, path string, l *AccountLimits) {
 			if *into < 1 || *into > most {
 				r.problem(
 					n,
-					"%s: %s must be between 1 and %d; omit the setting to use the agent's default",
+					"%s: invalid value %s: must be between 1 and %d; omit the setting to use the agent's default",
 					at,
 					n.Value,
 					most,
@@ -124,10 +124,10 @@ func (s *Scan) check() (problems []error) {
 		}
 	}
 	if s.Interval < time.Second || s.Interval > 24*time.Hour {
-		problems = append(problems, fmt.Errorf("%sinterval: %s must be between 1s and 24h", at, s.Interval))
+		problems = append(problems, fmt.Errorf("%sinterval: invalid value %s: must be between 1s and 24h", at, s.Interval))
 	}
 	if s.Batch < 1 || s.Batch > 10_000 {
-		problems = append(problems, fmt.Errorf("%sbatch: %d must be between 1 and 10000", at, s.Batch))
+		problems = append(problems, fmt.Errorf("%sbatch: invalid value %d: must be between 1 and 10000", at, s.Batch))
 	}
 	return problems
 }

@@ -50,8 +50,8 @@ func TestAccountPoliciesThatAreWrongNameLineKeyAndFix(t *testing.T) {
 		`{accounts: ["a b"]}`: {`pattern "a b"`},
 		`{accounts: ["*"], loglevl: info}`: {
 			"fairlead-bridge.yml:12: accounts.policies[0].loglevl: unknown setting", "did you mean logLevel?"},
-		`{accounts: ["*"], logLevel: trace}`:                   {`"trace" must be one of debug, info, warn, error`},
-		`{accounts: ["*"], limits: {operationsAtOnce: 0}}`:     {"operationsAtOnce: 0 must be between 1 and"},
+		`{accounts: ["*"], logLevel: trace}`:                   {`invalid value "trace": must be one of debug, info, warn, error`},
+		`{accounts: ["*"], limits: {operationsAtOnce: 0}}`:     {"operationsAtOnce: invalid value 0: must be between 1 and"},
 		`{accounts: ["*"], limits: {requestsPerSecond: fast}}`: {"expected a positive integer"},
 		`{accounts: ["*"], limits: {requestPerSecond: 5}}`:     {"did you mean requestsPerSecond?"},
 		`{accounts: ["*"], limits: {requestBurst: 5000000}}`:   {"between 1 and 100000"},

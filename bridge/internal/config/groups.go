@@ -110,7 +110,7 @@ func (r *reader) waves(n *yaml.Node, path string) (waves []Wave) {
 		switch {
 		case strings.EqualFold(text, "all") && i == len(given)-1:
 		case err != nil || number < 1 || isShare && number > 100:
-			r.problem(n, "%s: %q must be a number of accounts or a percentage such as 10%%", path, text)
+			r.problem(n, "%s: invalid value %q: must be a number of accounts or a percentage such as 10%%", path, text)
 		case isShare:
 			waves = append(waves, Wave{Share: float64(number) / 100})
 		default:

@@ -131,7 +131,7 @@ func (c *Config) checkIdentity() (problems []error) {
 	}
 	if (t.ClientCAFile == "") != (len(c.Agents.Certificates) == 0) {
 		bad("agents.tls.clientCaFile and agents.certificates: must be set together; " +
-			"the first lists the trusted CAs, and the second maps certificates to accounts")
+			"clientCaFile lists the trusted CAs, and agents.certificates maps certificates to accounts")
 	}
 	if t.ClientCRLFile != "" && t.ClientCAFile == "" {
 		bad(`agents.tls.clientCrlFile: requires agents.tls.clientCaFile; to revoke a certificate from the built-in CA, run "fairlead token revoke"`)
@@ -155,13 +155,13 @@ func (c *Config) checkIdentity() (problems []error) {
 		}
 	}
 	if n := c.Cache.MaximumApplications; n < 1 {
-		bad("cache.maximumApplications: %d must be greater than 0", n)
+		bad("cache.maximumApplications: invalid value %d: must be greater than 0", n)
 	}
 	if n := c.Cache.MaximumLinks; n < 1 {
-		bad("cache.maximumLinks: %d must be greater than 0", n)
+		bad("cache.maximumLinks: invalid value %d: must be greater than 0", n)
 	}
 	if c.Admin.AuditRetention <= 0 {
-		bad("admin.auditRetention: %s must be greater than 0", c.Admin.AuditRetention)
+		bad("admin.auditRetention: invalid value %s: must be greater than 0", c.Admin.AuditRetention)
 	}
 	return problems
 }
@@ -188,7 +188,7 @@ func (c *Config) checkPlugin() (problems []error) {
 	}
 	if (p.ClientCAFile == "") != (len(p.ClientNames) == 0) {
 		bad("plugin.tls.clientCaFile and plugin.tls.clientNames: must be set together; " +
-			"the first lists the trusted CAs, and the second selects the plugin's certificates")
+			"clientCaFile lists the trusted CAs, and clientNames selects the plugin's certificates")
 	}
 	if p.ClientCRLFile != "" && p.ClientCAFile == "" {
 		bad(`plugin.tls.clientCrlFile: requires plugin.tls.clientCaFile; to revoke a certificate from the built-in CA, run "fairlead token revoke"`)

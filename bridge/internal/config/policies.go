@@ -99,7 +99,7 @@ func (r *reader) customResource(n *yaml.Node, path string) CustomResource {
 		"namespaced":     func(at string, n *yaml.Node) { r.decode(n, at, "true or false", &c.Namespaced) },
 	})
 	if !kindForm.MatchString(c.KubernetesKind) || !strings.Contains(c.KubernetesKind, ".") {
-		r.problem(n, `%s.kubernetesKind: %q must include the API group, as in "CronTab.stable.example.com"`, path,
+		r.problem(n, `%s.kubernetesKind: invalid value %q: must include the API group, as in "CronTab.stable.example.com"`, path,
 			c.KubernetesKind)
 	}
 	return c

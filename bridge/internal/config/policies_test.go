@@ -61,7 +61,7 @@ func TestPoliciesThatMakeNoSenseAreRefusedWithPlaceAndFix(t *testing.T) {
 		"[{accounts: [a], all: maybe}]":  "cache.policies[0].all: expected true or false",
 		"[{accounts: [a], all: true, kinds: [pod]}]":                                                      `"all: true" and "kinds" are mutually exclusive; remove one of them`,
 		"[{accounts: [a], kinds: ['a b']}]":                                                               `cache.policies[0].kinds: invalid kind "a b"`,
-		"[{accounts: [a], customResources: [{kubernetesKind: CronTab}]}]":                                 `cache.policies[0].customResources[0].kubernetesKind: "CronTab" must include the API group`,
+		"[{accounts: [a], customResources: [{kubernetesKind: CronTab}]}]":                                 `cache.policies[0].customResources[0].kubernetesKind: invalid value "CronTab": must include the API group`,
 		"[{accounts: [a], cachingPolicies: [{kubernetesKind: pod}]}]":                                     "cache.policies[0].cachingPolicies[0].maxEntriesPerAgent: required setting is missing",
 		"[{accounts: [a], cachingPolicies: [{kubernetesKind: pod, maxEntriesPerAgent: -1}]}]":             "maxEntriesPerAgent: expected a positive integer",
 		"[{accounts: [a], accounts: [b]}]":                                                                "already defined",

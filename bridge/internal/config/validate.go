@@ -51,7 +51,7 @@ func (c *Config) validate() (problems []error) {
 	bad := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
 	mandatory := func(path, value, fix string) { problems = append(problems, missing(path, value, fix)...) }
 	if c.Name == "" || len(c.Name) > 190 {
-		bad("name: %q must be 1 to 190 characters long", c.Name)
+		bad("name: invalid value %q: must be 1 to 190 characters long", c.Name)
 	}
 	mandatory("keyFile", c.KeyFile,
 		`create an encryption key with "fairlead-bridge key create FILE" and use that file on every bridge`)
@@ -79,28 +79,28 @@ func (c *Config) validate() (problems []error) {
 		"plugin.tls.names": c.Plugin.TLS.Names} {
 		for _, name := range names {
 			if strings.ContainsAny(name, "/: ") && net.ParseIP(name) == nil {
-				bad("%s: %q must be a DNS name or IP address, without a scheme or port", path, name)
+				bad("%s: invalid value %q: must be a DNS name or IP address, without a scheme or port", path, name)
 			}
 		}
 	}
 	problems = append(problems, c.checkIdentity()...)
 	if n := c.Database.MaxConnections; n < 8 || n > 1000 {
-		bad("database.maxConnections: %d must be between 8 and 1000", n)
+		bad("database.maxConnections: invalid value %d: must be between 8 and 1000", n)
 	}
 	if n := c.Cache.Workers; n < 1 || n > 64 || n+4 > c.Database.MaxConnections {
-		bad("cache.workers: %d must be between 1 and 64, and at least 4 less than database.maxConnections (%d)", n, c.Database.MaxConnections)
+		bad("cache.workers: invalid value %d: must be between 1 and 64 and leave at least 4 connections free (database.maxConnections is %d)", n, c.Database.MaxConnections)
 	}
 	if d := c.Cache.CheckInterval; d < time.Second || d > 24*time.Hour {
-		bad("cache.checkInterval: %s must be between 1s and 24h", d)
+		bad("cache.checkInterval: invalid value %s: must be between 1s and 24h", d)
 	}
 	if n := c.Cache.VerifyRowsPerSecond; n < 0 || n > 1_000_000 {
-		bad("cache.verifyRowsPerSecond: %d must be between 0 and 1000000", n)
+		bad("cache.verifyRowsPerSecond: invalid value %d: must be between 0 and 1000000", n)
 	}
 	if n := c.Cache.MaximumBodyBytes; n < 64<<10 || n > 16<<20 {
-		bad("cache.maximumBodyBytes: %d must be between 65536 (64 KiB) and 16777216 (16 MiB)", n)
+		bad("cache.maximumBodyBytes: invalid value %d: must be between 65536 (64 KiB) and 16777216 (16 MiB)", n)
 	}
 	if n := c.Cache.QueueBytes; n < 4*c.Cache.MaximumBodyBytes {
-		bad("cache.queueBytes: %d must be at least four times cache.maximumBodyBytes (%d)", n, c.Cache.MaximumBodyBytes)
+		bad("cache.queueBytes: invalid value %d: must be at least four times cache.maximumBodyBytes (%d)", n, c.Cache.MaximumBodyBytes)
 	}
 	for path, n := range map[string]int{
 		"agents.maximumSessions":           c.Agents.MaximumSessions,
@@ -111,53 +111,53 @@ func (c *Config) validate() (problems []error) {
 		"accounts.maximumBytesOfIdentity":  c.Accounts.MaximumBytesOfIdentity,
 	} {
 		if n < 0 {
-			bad("%s: %d must not be negative; use 0 for no limit", path, n)
+			bad("%s: invalid value %d: must not be negative; use 0 for no limit", path, n)
 		}
 	}
 	if n := c.Accounts.GroupBrake; n < 0 || n > 100 {
-		bad("accounts.groupBrake: %d must be a percentage between 0 and 100", n)
+		bad("accounts.groupBrake: invalid value %d: must be a percentage between 0 and 100", n)
 	}
 	for _, r := range c.Cache.TableNamespace {
 		if r != '_' && (r < '0' || r > '9') && (r < 'A' || r > 'Z') && (r < 'a' || r > 'z') {
-			bad("cache.tableNamespace: %q may contain only letters, digits and underscores, like Clouddriver's sql.table-namespace", c.Cache.TableNamespace)
+			bad("cache.tableNamespace: invalid value %q: may contain only letters, digits and underscores, like Clouddriver's sql.table-namespace", c.Cache.TableNamespace)
 			break
 		}
 	}
 	if c.Metrics.Agents != 0 && c.Metrics.Agents < time.Second {
-		bad("metrics.agents: %s must be at least 1s, or 0 to disable forwarding", c.Metrics.Agents)
+		bad("metrics.agents: invalid value %s: must be at least 1s, or 0 to disable forwarding", c.Metrics.Agents)
 	}
 	if c.Plugin.Outlive < 0 {
-		bad("plugin.outlive: %s must not be negative", c.Plugin.Outlive)
+		bad("plugin.outlive: invalid value %s: must not be negative", c.Plugin.Outlive)
 	}
 	if m := c.Operations.Mode; m != "failover" && m != "distributed" {
-		bad("operations.mode: %q must be failover or distributed", m)
+		bad("operations.mode: invalid value %q: must be failover or distributed", m)
 	}
 	if h := c.Agents.Heartbeat; h < time.Second || h > 5*time.Minute {
-		bad("agents.heartbeat: %s must be between 1s and 5m", h)
+		bad("agents.heartbeat: invalid value %s: must be between 1s and 5m", h)
 	}
 	if age := c.Agents.MaximumAge; age != 0 && age < 10*time.Second {
-		bad("agents.maximumAge: %s must be at least 10s, or 0 for no limit",
+		bad("agents.maximumAge: invalid value %s: must be at least 10s, or 0 for no limit",
 			age)
 	}
 	if c.Operations.AbsentWait < 0 {
-		bad("operations.absentWait: %s must not be negative", c.Operations.AbsentWait)
+		bad("operations.absentWait: invalid value %s: must not be negative", c.Operations.AbsentWait)
 	}
 	if address, err := url.Parse(c.Fiat.URL); c.Fiat.URL != "" &&
 		(err != nil || address.Host == "" || address.Scheme != "http" && address.Scheme != "https") {
 		bad("fiat.url: invalid URL %q; use a URL such as http://spin-fiat:7003", c.Fiat.URL)
 	}
 	if c.Accounts.RemoveAfter != 0 && c.Accounts.RemoveAfter < time.Hour {
-		bad("accounts.removeAfter: %s must be at least 1h, because replacing a node can disconnect an agent for that long; use 0 to never remove accounts", c.Accounts.RemoveAfter)
+		bad("accounts.removeAfter: invalid value %s: must be at least 1h to allow time for node replacement; use 0 to never remove accounts", c.Accounts.RemoveAfter)
 	}
 	problems = append(problems, c.Accounts.Dynamic.Scan.check()...)
 	if c.Operations.Retention <= 0 {
-		bad("operations.retention: %s must be greater than 0", c.Operations.Retention)
+		bad("operations.retention: invalid value %s: must be greater than 0", c.Operations.Retention)
 	}
 	if l := c.Log.Level; !levels[l] {
-		bad("log.level: %q must be one of debug, info, warn, error", l)
+		bad("log.level: invalid value %q: must be one of debug, info, warn, error", l)
 	}
 	if f := c.Log.Format; f != "json" && f != "text" {
-		bad("log.format: %q must be json or text", f)
+		bad("log.format: invalid value %q: must be json or text", f)
 	}
 	return problems
 }

@@ -250,7 +250,7 @@ func (c *Console) give(v *visit) error {
 	}
 	if err != nil {
 		return connect.NewError(connect.CodeInvalidArgument,
-			errors.New("the validated account definition is missing or invalid; submit the kubeconfig again"))
+			errors.New("the submitted form is incomplete or no longer valid; submit the kubeconfig again"))
 	}
 	result, err := c.put(v, string(sealed), false)
 	if err != nil {

@@ -79,7 +79,7 @@ func (c *Console) seal(s session) (string, error) {
 	value := base64.RawURLEncoding.EncodeToString(sealed)
 	if len(value) > maximumCookie {
 		return "", errors.New(
-			"your account patterns are too long for a browser cookie; ask an operator to create a user token for you")
+			"cannot sign in because your list of allowed accounts is too long for a browser cookie; ask an operator to create a user token for you")
 	}
 	return value, nil
 }

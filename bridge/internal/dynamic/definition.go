@@ -154,7 +154,7 @@ func parse(content []byte, servers []string, strange func(map[string]json.RawMes
 	}
 	switch {
 	case kind != "" && kind != "kubernetes":
-		return d, fmt.Errorf("type: %q must be kubernetes", kind)
+		return d, fmt.Errorf("type: invalid value %q: must be kubernetes", kind)
 	case own:
 		return d, errors.New(
 			"serviceAccount: true is allowed only in the agent configuration; a dynamic account requires a kubeconfig",

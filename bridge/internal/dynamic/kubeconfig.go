@@ -100,7 +100,7 @@ func checkServer(field, server string, allowed []string) error {
 		return fmt.Errorf("%s: %s is not allowed by accounts.dynamic.servers (%s)", field, origin,
 			strings.Join(allowed, ", "))
 	case address.Scheme != "https":
-		return fmt.Errorf("%s: credentials would be sent to %s in plaintext; use HTTPS, or allow the server in accounts.dynamic.servers", field, origin)
+		return fmt.Errorf("%s: %s is not allowed because credentials would be sent in plaintext; use HTTPS, or allow the server in accounts.dynamic.servers", field, origin)
 	}
 	return nil
 }

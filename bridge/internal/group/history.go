@@ -153,7 +153,7 @@ func (e *execution) inherit(member string, step plan.Step, live plan.Fingerprint
 		t.After = &live
 		return t, true, nil
 	}
-	return tracked{}, false, fmt.Errorf("rollout %s may already have applied this change; check %s, and change the "+
+	return tracked{}, false, fmt.Errorf("rollout %s may already have applied this change; check %s and, if needed, change the "+
 		"member accounts directly", e.previous.row.ID, step.Ref)
 }
 

@@ -34,7 +34,7 @@ func (g *Groups) PlanningRead(ctx context.Context, group string, planning *cloud
 		return g.readBefore(ctx, g.agentDeadline(r), r, members, op, output), plugin.SharedRead, nil
 	}
 	if member == "" {
-		return nil, plugin.NeedsMember, fmt.Errorf("group %s: this read must target a member account", group)
+		return nil, plugin.NeedsMember, fmt.Errorf("group %s: cannot run this read-only command on the whole group; specify a member account", group)
 	}
 	if account, found := g.Accounts.Find(ctx, member); !found || !r.covers(&account) {
 		return nil, plugin.MemberRead, fmt.Errorf("account %q is no longer a member of group %s", member, group)

@@ -16,7 +16,7 @@ import (
 // ledgerTTL is how long agents certainly remember the IDs of changes (link.LedgerConfig.Retain).
 const ledgerTTL = 9 * time.Minute
 
-var errUnknownResult = errors.New("outcome unknown: the bridge stopped during the change, which cannot be retried safely; check the resource in this cluster")
+var errUnknownResult = errors.New("outcome unknown: the bridge stopped during the change, and the change cannot be retried safely; check the resource in this cluster")
 
 // awaitLedger waits for the agent process that served a member when its wave started. It reports whether that process
 // is connected and still knows which steps it has run.

@@ -259,8 +259,8 @@ func TestPlanningRead_AnswersFromMember(t *testing.T) {
 			operation, member, args, output, problem string
 			scope                                    plugin.ReadScope
 		}{
-			{"Deploy", "", get, "", "must target a member", plugin.NeedsMember},
-			{"Disable", "", "get replicaSet", "", "must target a member", plugin.NeedsMember},
+			{"Deploy", "", get, "", "specify a member account", plugin.NeedsMember},
+			{"Disable", "", "get replicaSet", "", "specify a member account", plugin.NeedsMember},
 			{"Deploy", "shop-00", get, `"name":"web-v1001"`, "", plugin.MemberRead},
 			{"Deploy", "shop-01", get, `"name":"web-v1000"`, "", plugin.MemberRead},
 			{"Deploy", "shop-02", get, "", "NotFound", plugin.MemberRead},

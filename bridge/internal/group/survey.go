@@ -119,7 +119,7 @@ func (s *survey) decode(ctx context.Context, row store.GroupObject) (*desiredObj
 		return nil, err
 	}
 	if len(p.Steps) != 1 || p.Steps[0].Manifest == nil {
-		return nil, errors.New("the stored operation must have exactly one manifest")
+		return nil, errors.New("invalid stored operation: expected exactly one manifest")
 	}
 	return &desiredObject{
 		key: row.Object, plan: p, step: p.Steps[0], replicas: row.Scaled, seen: map[string]sighting{},

@@ -54,7 +54,7 @@ type Enrolled struct {
 
 // errNotKept says that a token for a number of agents is shown by one that would need it again at its next start.
 var errNotKept = errors.New(
-	"this enrollment token has limited uses, but the agent does not persist its certificate and could not reconnect after a restart; " +
+	"cannot enroll with a token that has limited uses, because the agent does not persist its certificate across restarts; " +
 		"set clouddriver.auth.certificateFile or certificateSecret, or use a token created without --uses")
 
 // Enrol exchanges a token, or a certificate that is renewed by its own key, for a new certificate.

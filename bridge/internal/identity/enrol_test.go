@@ -218,7 +218,7 @@ func rotation(t *testing.T, d *storetest.DB) {
 		t.Fatal(added, key.IDs(), err)
 	}
 	if _, _, err := identity.Rotate(ctx, s, key); !errors.Is(err, identity.ErrNotYet) ||
-		!strings.Contains(err.Error(), "key file of other") {
+		!strings.Contains(err.Error(), "missing on these bridges: other") {
 		t.Errorf("a bridge without the key: %v", err)
 	}
 	d.Exec(t, "UPDATE fairlead_bridge SET key_ids = CONCAT(key_ids, ',"+added+"') WHERE name = 'other'")

@@ -217,8 +217,8 @@ func TestPluginsAreKnownByTheirCertificates(t *testing.T) {
 		csr  []byte
 		life time.Duration
 	}{"csr: not a valid certificate signing request": {[]byte("x"), 0},
-		"ttl: 1m0s must be between":       {csr(t, pluginKey), time.Minute},
-		"ttl: 87600h0m0s must be between": {csr(t, pluginKey), 87600 * time.Hour}} {
+		"ttl: invalid value 1m0s: must be between":       {csr(t, pluginKey), time.Minute},
+		"ttl: invalid value 87600h0m0s: must be between": {csr(t, pluginKey), 87600 * time.Hour}} {
 		if _, err := plugins.Issue(t.Context(), c.csr, c.life, ""); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}

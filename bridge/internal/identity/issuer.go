@@ -41,7 +41,7 @@ type TokenRule struct {
 // Check tells what is wrong with a rule.
 func (r *TokenRule) Check() error {
 	if u, err := url.Parse(r.Issuer); err != nil || r.Issuer == "" || u.Scheme == "" {
-		return fmt.Errorf(`issuer: %q must be the URL in the tokens' "iss" claim`, r.Issuer)
+		return fmt.Errorf(`issuer: invalid value %q: must be the URL in the tokens' "iss" claim`, r.Issuer)
 	}
 	if r.Audience == "" {
 		return errors.New("audience: required setting is missing; without an audience, tokens issued for other services would be accepted")
@@ -56,10 +56,10 @@ func (r *TokenRule) Check() error {
 		return errors.New("jwks, jwksFile and jwksURL are mutually exclusive")
 	}
 	if len(r.Values) == 0 {
-		return errors.New(`the rule must specify which tokens it matches; use "*" to match every token from the issuer`)
+		return errors.New(`the rule does not specify which tokens to match; use "*" to match every token from the issuer`)
 	}
 	if r.Role != "" && !r.Role.known() {
-		return fmt.Errorf("role: %q must be one of %s", r.Role, Roles)
+		return fmt.Errorf("role: invalid value %q: must be one of %s", r.Role, Roles)
 	}
 	if r.Role == RoleViewer || r.Role == RoleOperator {
 		if len(r.Accounts) > 0 {

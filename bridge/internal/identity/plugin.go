@@ -112,7 +112,7 @@ func (p *Plugins) Issue(ctx context.Context, csr []byte, life time.Duration, des
 	case err != nil:
 		return Issued{}, invalid("%v", err)
 	case life < time.Hour || life > pluginLifeMost:
-		return Issued{}, invalid("ttl: %s must be between 1h and %s", life, pluginLifeMost)
+		return Issued{}, invalid("ttl: invalid value %s: must be between 1h and %s", life, pluginLifeMost)
 	case len(description) > maximumDescription:
 		return Issued{}, invalid("description: too long (%d bytes, maximum %d)", len(description),
 			maximumDescription)

@@ -42,7 +42,7 @@ func Rotate(ctx context.Context, s SealedStore, key *Key) (id string, sealed int
 	}
 	if without := lacking(holders, id); len(without) > 0 {
 		return id, 0, fmt.Errorf(
-			"%w: key %s is missing from the key file of %s; copy the same file to every bridge (bridges reload it automatically within 30 seconds)",
+			"%w: key %s is missing on these bridges: %s. Copy the same key file to every bridge, and try again in 30 seconds",
 			ErrNotYet, id, strings.Join(without, ", "))
 	}
 	key.Share(holders)

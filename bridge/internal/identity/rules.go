@@ -33,7 +33,7 @@ func (r *CertificateRule) Compile() error {
 		return err
 	}
 	if len(r.Subject)+len(r.Issuer)+len(r.DNS)+len(r.URI) == 0 {
-		return errors.New("the rule must specify which certificates it matches; set at least one of subject, issuer, dns, uri")
+		return errors.New("the rule does not specify which certificates to match; set at least one of subject, issuer, dns, uri")
 	}
 	var err error
 	if r.subject, err = compile("subject", r.Subject); err != nil {

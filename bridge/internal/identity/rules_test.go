@@ -77,7 +77,7 @@ func TestRulesForCertificatesFitWhatTheyName(t *testing.T) {
 	}
 	for want, rule := range map[string]identity.CertificateRule{
 		"at least one pattern":                 {Subject: []string{"x"}},
-		"must specify which":                   {Accounts: []string{"a"}},
+		"does not specify which":               {Accounts: []string{"a"}},
 		"is not a valid regular expression":    {Accounts: []string{"a"}, Subject: []string{"("}},
 		"matches everything; use a more":       {Accounts: []string{"a"}, Issuer: []string{".*"}},
 		"is empty or matches everything":       {Accounts: []string{"a"}, DNS: []string{"*"}},
@@ -310,7 +310,7 @@ func TestRulesForTokensThatMakeNoSenseAreRefused(t *testing.T) {
 		"issuer: ":               func(r *identity.TokenRule) { r.Issuer = "i" },
 		"audience: required":     func(r *identity.TokenRule) { r.Audience = "" },
 		"mutually exclusive":     func(r *identity.TokenRule) { r.JWKS, r.JWKSURL = "{}", "https://i" },
-		"must specify which":     func(r *identity.TokenRule) { r.Values = nil },
+		"does not specify which": func(r *identity.TokenRule) { r.Values = nil },
 		"role: ":                 func(r *identity.TokenRule) { r.Role = "root" },
 		"must be omitted":        func(r *identity.TokenRule) { r.Role = identity.RoleViewer },
 		"at least one pattern":   func(r *identity.TokenRule) { r.Accounts = nil },

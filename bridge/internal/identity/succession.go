@@ -211,13 +211,13 @@ func (a *Authority) after(step Step, now time.Time) (*Authority, error) {
 				next.relatives = append(next.relatives, r)
 			} else if left := agentLife - now.Sub(r.since); left > 0 {
 				return nil, fmt.Errorf(
-					"%w: agent certificates from the previous CA may be valid for another %s; agents renew their certificates automatically",
+					"%w: agent certificates from the previous CA may be valid for another %s; try again after that time (agents renew their certificates automatically)",
 					ErrSuccession, left.Round(time.Minute))
 			}
 		}
 		return next, nil
 	}
-	return nil, fmt.Errorf("step %q must be one of %s, %s, %s", step, StepPrepare, StepReplace, StepFinish)
+	return nil, fmt.Errorf("invalid step %q: must be one of %s, %s, %s", step, StepPrepare, StepReplace, StepFinish)
 }
 
 // Since is when the authority in use took the place of another one that is still believed; zero: there is none.

@@ -172,14 +172,14 @@ func (n NewToken) Check() error {
 	}
 	switch {
 	case !n.Role.known() && n.Role != "":
-		return fmt.Errorf("role: %q must be one of %s", n.Role, Roles)
+		return fmt.Errorf("role: invalid value %q: must be one of %s", n.Role, Roles)
 	case n.Role != "" && n.Uses != 0:
 		return errors.New("uses: applies only to enrollment tokens")
 	case n.Uses < 0 || n.Uses > maximumUses:
-		return fmt.Errorf("uses: %d must be between 1 and %d; omit it for unlimited uses", n.Uses,
+		return fmt.Errorf("uses: the value %d must be between 1 and %d; omit it for unlimited uses", n.Uses,
 			maximumUses)
 	case n.TTL < 0:
-		return fmt.Errorf("ttl: %s must not be negative; omit it for a token that never expires", n.TTL)
+		return fmt.Errorf("ttl: invalid value %s: must not be negative; omit it for a token that never expires", n.TTL)
 	case len(n.Description) > maximumDescription:
 		return fmt.Errorf("description: too long (%d bytes, maximum %d)", len(n.Description),
 			maximumDescription)

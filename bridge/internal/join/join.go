@@ -104,7 +104,7 @@ func (a *Agent) Admit(ctx context.Context, client adminv1connect.AdminServiceCli
 			host, strings.Join(names, ", "))
 	}
 	if a.Pin = status.Msg.GetCaPin(); a.Pin == "" {
-		return errors.New("the bridge has no CA pin. If it is waiting for its database, retry when \"fairlead status\" shows a pin. " +
+		return errors.New("the bridge has no CA pin. If the bridge is waiting for its database, retry when \"fairlead status\" shows a pin. " +
 			"If agents.tls.certFile does not include the CA certificate, set agents.tls.caFile")
 	}
 	made, err := client.CreateToken(ctx, connect.NewRequest(&adminv1.CreateTokenRequest{

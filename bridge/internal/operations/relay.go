@@ -24,7 +24,7 @@ var (
 	// ErrNoSession says that a session is not, or no longer, at this bridge.
 	ErrNoSession = errors.New("the session is not connected to this bridge")
 	// ErrSlow says that another bridge does not read what it asked for.
-	ErrSlow = errors.New("the peer bridge is not reading the output that it requested")
+	ErrSlow = errors.New("the peer bridge is not reading the command output fast enough")
 )
 
 // Relay is another bridge's way to the agent of a session of this bridge. Frames pass through; ids, credit and results

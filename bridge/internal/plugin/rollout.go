@@ -58,7 +58,7 @@ func (s *Server) Rollout(ctx context.Context, request *connect.Request[clouddriv
 		defer func() { <-s.running }()
 	default:
 		return connect.NewError(connect.CodeUnavailable,
-			fmt.Errorf("%d commands are already running", maximumOperations))
+			fmt.Errorf("the request was rejected because %d commands are already running", maximumOperations))
 	}
 	var sending sync.Mutex
 	send := func(frame *clouddriverv1.RolloutResponse) {
@@ -96,7 +96,7 @@ func (s *Server) Rollout(ctx context.Context, request *connect.Request[clouddriv
 func (s *Server) planningRead(ctx context.Context, m *clouddriverv1.ExecuteRequest, op *linkv1.Operation, mutation bool,
 	output io.Writer) result {
 	if mutation {
-		return result{op: op, mutation: true, err: errors.New("a planning request must not change a cluster")}
+		return result{op: op, mutation: true, err: errors.New("cannot run a command that changes a cluster while planning a rollout")}
 	}
 	outcome, scope, err := s.o.Groups.PlanningRead(ctx, m.GetAccount(), m.GetPlanning(), op, output)
 	return result{op: op, outcome: outcome, err: err, scope: scope}

@@ -107,7 +107,7 @@ func New(o Options) (*Server, error) {
 	case !loopbackName(host):
 		return nil, fmt.Errorf(
 			"plugin.address %q is not a loopback address; "+
-				"use one such as 127.0.0.1:9092, or set plugin.mutualTLS: true to accept network connections", o.Address)
+				"use an address such as 127.0.0.1:9092, or set plugin.mutualTLS: true to accept network connections", o.Address)
 	case o.SecretFile == "":
 		return nil, errors.New(
 			"plugin.secretFile is required and must be on a volume that the Clouddriver container also mounts")

@@ -28,7 +28,7 @@ type Credentials struct {
 }
 
 // errUntold says that the plugin has not told yet what a definition refers to.
-var errUntold = errors.New("only Clouddriver can read the kubeconfig, and the plugin has not reported it yet (upgrade the plugin if it is older than the bridge)")
+var errUntold = errors.New("the plugin has not sent the kubeconfig to the bridge yet; if the plugin is older than the bridge, upgrade the plugin")
 
 // reference names the key by which a definition refers to its credentials; "": it has them itself, or none.
 func reference(definition []byte) string {
@@ -76,8 +76,8 @@ func (c Credentials) missing() (paths []string) {
 }
 
 // errQuoted stands for a problem that may quote a secret.
-var errQuoted = errors.New("the kubeconfig cannot be read by Clouddriver (the error is hidden because it may contain the secret); " +
-	"a reference to kubeconfig contents (encrypted:, secret://) belongs in kubeconfigContents")
+var errQuoted = errors.New("the kubeconfig cannot be read by Clouddriver (details are hidden because they may contain a secret). " +
+	"If you use an encrypted: or secret:// reference, set it in kubeconfigContents")
 
 // longestProblem is more than a reason with a path takes, and less than a kubeconfig in base64.
 const longestProblem = 400

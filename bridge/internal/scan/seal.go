@@ -19,7 +19,7 @@ func (s *Scanner) Seal(ctx context.Context, who, name string, history bool) erro
 	row, known := s.o.Dynamic.Get(name)
 	if state := dynamic.State(row.State); known && Stored.From(row.Origin) && state != dynamic.Active &&
 		state != dynamic.Orphaned {
-		return fmt.Errorf("account %q is %s, and Clouddriver's kubectl needs the kubeconfig until an agent serves the account; retry when the account is %s: %w", name, state, dynamic.Active, ErrSeal)
+		return fmt.Errorf("account %q is %s, so Clouddriver still needs its kubeconfig; retry when the account is %s: %w", name, state, dynamic.Active, ErrSeal)
 	}
 	reference := dynamic.Reference(name)
 	var scrubbed *string

@@ -23,7 +23,7 @@ func (s *Scanner) take(ctx context.Context, source Source, name, by string) (ref
 	}
 	d, err := a.parse(s.o.Servers)
 	if err == nil && d.Name != name {
-		err = fmt.Errorf("name: the account definition has a different name, %q", d.Name)
+		err = fmt.Errorf("name: %q in the account definition does not match the account name", d.Name)
 	}
 	if err == nil {
 		_, err = s.o.Dynamic.Adopt(ctx, dynamic.Wish{

@@ -153,7 +153,7 @@ func (s *Service) answer(stream agentv1.AgentService_SessionServer) (*linkv1.Pro
 		}
 		return r.frame.GetProof(), nil
 	case <-time.After(proofTime):
-		return nil, status.Errorf(codes.DeadlineExceeded, "the agent did not answer the challenge within %s", proofTime)
+		return nil, status.Errorf(codes.DeadlineExceeded, "the agent did not answer the authentication challenge within %s", proofTime)
 	case <-stream.Context().Done():
 		return nil, stream.Context().Err()
 	}

@@ -85,7 +85,7 @@ func (a *actor) lookAgain(ctx context.Context, names []string) {
 
 // errUnplaced says that an agent has just connected: it is asked about again in a moment.
 var errUnplaced = errors.New(
-	"an agent for this account has just connected to another bridge, and its details are not available yet")
+	"an agent for this account has just connected to another bridge, and the agent's details are not available yet")
 
 // others are the sessions of other agents that serve an account. A session that never declared one speaks for agents
 // that are being uninstalled (`fairlead-agent leave`): these still run, and do not count.

@@ -23,7 +23,7 @@ type Resynced struct {
 var (
 	ErrNotHere   = errors.New("no session on this bridge is caching the account")
 	ErrNoKind    = errors.New("no resources of that kind are cached")
-	ErrDetached  = errors.New("the account was detached during the resync; it will be fully resynced when it is attached again")
+	ErrDetached  = errors.New("the resync was interrupted because the account was detached; a full resync starts when the account is attached again")
 	errUnderWay  = errors.New("a resync of the account is already in progress")
 	errNotInTime = errors.New("the resync timed out")
 )

@@ -60,7 +60,7 @@ func (s *Store) ArmoryAccounts(ctx context.Context) ([]ArmoryAccount, error) {
 		return nil, err
 	}
 	if !slices.Contains(columns, "name") {
-		return nil, fmt.Errorf("read Armory Scale Agent accounts: kubesvc_accounts has no \"name\" column (found %s)",
+		return nil, fmt.Errorf("cannot read Armory Scale Agent accounts: kubesvc_accounts has no \"name\" column (found %s)",
 			strings.Join(columns, ", "))
 	}
 	selected := []string{"name"}

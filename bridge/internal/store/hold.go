@@ -11,7 +11,7 @@ import (
 // ErrHeld: the account was never attached before, and has to wait until Clouddriver's cleanup of unknown agents' rows
 // has ended.
 var ErrHeld = errors.New(
-	"new accounts must wait until Clouddriver finishes cleaning up the rows of unknown caching agents")
+	"cannot attach a new account until Clouddriver finishes its cache cleanup")
 
 // Hold keeps accounts that were never attached from being attached, at any bridge, for so long; holder, of at most 190
 // characters, is of one cleanup. An account that is attached afterwards, or whose attach is under way, has been

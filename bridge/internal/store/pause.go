@@ -68,7 +68,7 @@ func (s *Store) EndWaits(ctx context.Context, accounts []string) error {
 			`DELETE FROM fairlead_pause WHERE why = 'armory' AND account` + list,
 		} {
 			if _, err := s.db.ExecContext(ctx, statement, anys(part)...); err != nil {
-				return fmt.Errorf("cannot stop waiting for the Armory Scale Agent: %w", err)
+				return fmt.Errorf("cannot resume the accounts that were waiting for the Armory Scale Agent: %w", err)
 			}
 		}
 	}

@@ -165,7 +165,7 @@ func (d *Database) Remove(ctx context.Context, told func(step string)) (err erro
 		return err
 	}
 	if len(references) > 0 {
-		return fmt.Errorf("dropping the tables would delete the only copy of the kubeconfigs that Clouddriver references for %s; start a bridge and run \"fairlead account unseal\", or delete these accounts in Clouddriver",
+		return fmt.Errorf("cannot drop the tables because they hold the only copy of the kubeconfigs for %s; start a bridge and run \"fairlead account unseal\", or delete these accounts in Clouddriver",
 			strings.Join(references, ", "))
 	}
 	accounts, err := d.declared(ctx)

@@ -94,7 +94,7 @@ func (c *Caching) ResumeAccount(ctx context.Context,
 	}
 	if !found {
 		return nil, connect.NewError(connect.CodeNotFound,
-			fmt.Errorf("account %q is not paused or released; run \"fairlead account list --state paused\" to see which accounts are",
+			fmt.Errorf("account %q is not paused or released; run \"fairlead account list --state paused\" to list paused accounts",
 				name))
 	}
 	return connect.NewResponse(&adminv1.ResumeAccountResponse{}), nil
@@ -158,7 +158,7 @@ func (c *Caching) maySync(name, kind string) error {
 				account.Elsewhere[0]))
 	}
 	return connect.NewError(connect.CodeFailedPrecondition,
-		fmt.Errorf("account %q is disconnected; it is resynced automatically when its agent reconnects", name))
+		fmt.Errorf("account %q is disconnected and cannot be resynced now; a resync starts automatically when its agent reconnects", name))
 }
 
 func message(err error) string {

@@ -347,7 +347,7 @@ func (d *Dynamic) listDynamic(m *adminv1.ListDynamicAccountsRequest) ([]*adminv1
 	}
 	if state := dynamic.State(strings.ToUpper(m.GetState())); state != "" && !slices.Contains(dynamic.States(), state) {
 		return nil, connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("state: %q must be one of %s", m.GetState(),
+			fmt.Errorf("state: invalid value %q: must be one of %s", m.GetState(),
 				dynamic.States()))
 	}
 	var list []*adminv1.DynamicAccount
@@ -420,7 +420,7 @@ func (d *Dynamic) ChangeDynamicAccounts(ctx context.Context,
 	kind := dynamic.Kind(m.GetChange())
 	if kind != dynamic.Activate && kind != dynamic.Deactivate && kind != dynamic.Delete {
 		return nil, connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("change: %q must be one of activate, deactivate, delete, seal, unseal", m.GetChange()))
+			fmt.Errorf("change: invalid value %q: must be one of activate, deactivate, delete, seal, unseal", m.GetChange()))
 	}
 	results, err := d.Change(ctx, m.GetNames(), kind, m.GetZone(), m.GetDryRun(), milliseconds(m.GetWaitMs()))
 	if err != nil {

@@ -112,14 +112,14 @@ func options(r *http.Request) (Putting, error) {
 		if text := r.URL.Query().Get(name); text != "" {
 			var err error
 			if *to, err = strconv.ParseBool(text); err != nil {
-				errs = append(errs, fmt.Errorf("%s: %q must be true or false", name, text))
+				errs = append(errs, fmt.Errorf("%s: invalid value %q: must be true or false", name, text))
 			}
 		}
 	}
 	if text := r.URL.Query().Get("wait"); text != "" {
 		var err error
 		if p.Wait, err = time.ParseDuration(text); err != nil || p.Wait < 0 || p.Wait > maximumWait {
-			errs = append(errs, fmt.Errorf("wait: %q must be a duration of at most %s, such as 10s", text, maximumWait))
+			errs = append(errs, fmt.Errorf("wait: invalid value %q: must be a duration of at most %s, such as 10s", text, maximumWait))
 		}
 	}
 	return p, errors.Join(errs...)

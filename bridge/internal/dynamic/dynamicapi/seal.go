@@ -91,7 +91,7 @@ func (d *Dynamic) restSeal(seal bool) func(http.ResponseWriter, *http.Request) {
 	return func(w http.ResponseWriter, r *http.Request) {
 		history, err := strconv.ParseBool(r.URL.Query().Get("history"))
 		if err != nil && r.URL.Query().Has("history") {
-			answer.Reason(w, http.StatusBadRequest, fmt.Sprintf("history: %q must be true or false",
+			answer.Reason(w, http.StatusBadRequest, fmt.Sprintf("history: invalid value %q: must be true or false",
 				r.URL.Query().Get("history")))
 			return
 		}

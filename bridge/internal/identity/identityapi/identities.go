@@ -143,7 +143,7 @@ func (i *Identities) ReplaceAuthority(ctx context.Context,
 	step := identity.Step(r.Msg.GetStep())
 	if step != "" && step != identity.StepPrepare && step != identity.StepReplace && step != identity.StepFinish {
 		return nil, connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("step: %q must be one of prepare, replace, finish", step))
+			fmt.Errorf("step: invalid value %q: must be one of prepare, replace, finish", step))
 	}
 	authority, err := i.Trust.ReplaceAuthority(ctx, step)
 	switch {

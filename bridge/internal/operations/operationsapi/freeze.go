@@ -106,7 +106,7 @@ func (f *Freezing) FreezeAccounts(ctx context.Context,
 	}
 	if left := time.Until(until.AsTime()); until == nil || left <= 0 || left > longestFreeze {
 		return nil, connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("until: %s must be within the next 366 days",
+			fmt.Errorf("until: invalid value %s: must be within the next 366 days",
 				until.AsTime().Format(time.RFC3339)))
 	}
 	if err := f.authorizeGroups(ctx, r.Msg.GetPatterns()); err != nil {
@@ -187,7 +187,7 @@ func checkPatterns(patterns []string) error {
 func checkReason(reason string) error {
 	switch n := utf8.RuneCountInString(reason); {
 	case reason == "":
-		return errors.New("reason is required; it is shown to users whose changes are rejected")
+		return errors.New("reason is required; the reason is shown to users whose changes are rejected")
 	case n > maximumReason:
 		return fmt.Errorf("reason is too long (%d characters, limit %d)", n, maximumReason)
 	case strings.ContainsFunc(reason, func(r rune) bool { return !unicode.IsPrint(r) }):

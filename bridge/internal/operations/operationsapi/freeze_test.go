@@ -37,16 +37,16 @@ func TestAFreezeIsTakenWithWhoAskedForItOrRefusedWithTheField(t *testing.T) {
 	past, far := &timestamppb.Timestamp{Seconds: 1_577_836_800}, &timestamppb.Timestamp{Seconds: 2_934_208_800}
 	a, many := []string{"a"}, strings.Fields(strings.Repeat("a ", 101))
 	for want, r := range map[string]*adminv1.FreezeAccountsRequest{
-		"at least one pattern is required":           {Until: soon, Reason: "r"},
-		`pattern "prod *" may contain only`:          {Patterns: []string{"prod *"}, Until: soon, Reason: "r"},
-		"is longer than 90 characters":               {Patterns: []string{strings.Repeat("a", 91)}, Until: soon, Reason: "r"},
-		"too many patterns (101, limit 100)":         {Patterns: many, Until: soon, Reason: "r"},
-		"reason is required":                         {Patterns: a, Until: soon, Reason: " \n"},
-		"reason must be a single line":               {Patterns: a, Until: soon, Reason: "x\x1b[31m\ny"},
-		"reason is too long (501 characters":         {Patterns: a, Until: soon, Reason: strings.Repeat("ä", 501)},
-		"until: 1970-01-01T00:00:00Z must be within": {Patterns: a, Reason: "r"},
-		"until: 2020-01-01T00:00:00Z must be within": {Patterns: a, Reason: "r", Until: past},
-		"until: 2062-12-24T18:00:00Z must be within": {Patterns: a, Reason: "r", Until: far},
+		"at least one pattern is required":                          {Until: soon, Reason: "r"},
+		`pattern "prod *" may contain only`:                         {Patterns: []string{"prod *"}, Until: soon, Reason: "r"},
+		"is longer than 90 characters":                              {Patterns: []string{strings.Repeat("a", 91)}, Until: soon, Reason: "r"},
+		"too many patterns (101, limit 100)":                        {Patterns: many, Until: soon, Reason: "r"},
+		"reason is required":                                        {Patterns: a, Until: soon, Reason: " \n"},
+		"reason must be a single line":                              {Patterns: a, Until: soon, Reason: "x\x1b[31m\ny"},
+		"reason is too long (501 characters":                        {Patterns: a, Until: soon, Reason: strings.Repeat("ä", 501)},
+		"until: invalid value 1970-01-01T00:00:00Z: must be within": {Patterns: a, Reason: "r"},
+		"until: invalid value 2020-01-01T00:00:00Z: must be within": {Patterns: a, Reason: "r", Until: past},
+		"until: invalid value 2062-12-24T18:00:00Z: must be within": {Patterns: a, Reason: "r", Until: far},
 	} {
 		if _, err := f.FreezeAccounts(ctx, connect.NewRequest(r)); connect.CodeOf(err) != connect.CodeInvalidArgument ||
 			!strings.Contains(err.Error(), want) || known.list != nil {

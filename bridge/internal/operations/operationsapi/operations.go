@@ -78,7 +78,7 @@ func (o *Operations) ListOperations(ctx context.Context,
 	m := r.Msg
 	if m.GetLimit() > maximumOperations || m.GetOffset() > maximumOffset {
 		return nil, connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("limit %d or offset %d is too large (the maximums are %d and %d); filter by account, user, execution, or time",
+			fmt.Errorf("limit or offset is too large: got limit %d and offset %d, but the maximums are %d and %d; filter by account, user, execution, or time",
 				m.GetLimit(), m.GetOffset(), maximumOperations, maximumOffset))
 	}
 	limit := int(m.GetLimit())

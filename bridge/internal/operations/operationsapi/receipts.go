@@ -34,7 +34,7 @@ func (s *Receipts) ListReceipts(ctx context.Context,
 	if text := r.Msg.GetAfter(); text != "" {
 		if _, err := fmt.Sscanf(text, "%d-%s", &after.Started, &after.ID); err != nil {
 			return nil, connect.NewError(connect.CodeInvalidArgument,
-				fmt.Errorf("after: %q is not a \"next\" value from an earlier response", text))
+				fmt.Errorf("after: invalid value %q: must be the \"next\" value from an earlier response", text))
 		}
 	}
 	limit := int(r.Msg.GetLimit())

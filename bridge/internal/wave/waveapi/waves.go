@@ -45,7 +45,7 @@ func scopeOf(m *adminv1.MigrationScope) (wave.Scope, error) {
 	}
 	if scope.Clouddriver && (len(m.GetEntries()) > 0 || scope.Prepare) {
 		return scope, connect.NewError(connect.CodeInvalidArgument,
-			errors.New("clouddriver cannot be combined with entries or prepare"))
+			errors.New("the clouddriver field cannot be combined with the entries or prepare fields"))
 	}
 	if err := identity.CheckPatterns(scope.Patterns); err != nil {
 		return scope, connect.NewError(connect.CodeInvalidArgument, err)

@@ -327,7 +327,7 @@ final class AgentJobExecutor implements JobExecutor {
         stream.patience(patience());
         frame = stream.next();
         if (frame == null) {
-          throw new IOException("the bridge closed the response without an exit code");
+          throw new IOException("the response from the bridge ended without an exit code");
         }
       } catch (IOException e) {
         if (resume == null) {

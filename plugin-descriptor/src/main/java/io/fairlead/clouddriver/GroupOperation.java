@@ -152,7 +152,7 @@ final class GroupOperation implements AtomicOperation<Object> {
             return frame;
           }
         }
-        throw new IOException("the bridge ended the rollout without a result");
+        throw new IOException("the response from the bridge ended without a rollout result");
       } catch (IOException e) {
         request.remove("plannedWave");
         mayHaveStarted |= !(e instanceof Bridge.NotTaken);
