@@ -376,7 +376,7 @@ func TestAStoredKubeconfigIsReplacedByAReferenceAndPutBack(t *testing.T) {
 	b.Until("it is taken", func() bool { code, _ := b.Get("/v1/accounts/take-a"); return code == http.StatusOK })
 	b.Until("a reference to nothing is refused", func() bool {
 		_, answer := b.Get("/v1/accounts")
-		return strings.Contains(answer, "an account that does not exist")
+		return strings.Contains(answer, "the referenced account does not exist")
 	})
 	b.Until("what is refused is measured", func() bool {
 		return measured(b, `scan_refused_accounts{source="stored"} 1`) && measured(b, `scan_failed{source="stored"} 0`)

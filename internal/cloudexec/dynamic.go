@@ -127,6 +127,6 @@ func (r Request) proven(c *kubeconfig.Cluster) (bool, error) {
 	case r.GKE != nil:
 		return false, nil
 	}
-	return false, fmt.Errorf("server %s is not allowed because it is not an %s API server (%s)", address.Host,
+	return false, fmt.Errorf("server %s is not allowed because it is not one of the %s API servers (%s)", address.Host,
 		owner.name, owner.shown)
 }

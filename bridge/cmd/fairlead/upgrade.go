@@ -23,8 +23,8 @@ func upgradeCommand(o *options) *cobra.Command {
 pending schema migrations, agents that are too old, and settings that are no longer supported.
 It changes nothing, and exits with code 6 if you must fix something before you upgrade.
 
-The check connects directly to the database. Pass the bridge configuration with --config, or set both
-FAIRLEAD_DATABASE_DSN and FAIRLEAD_DATABASE_PASSWORD_FILE.`,
+The check connects directly to the database. Pass the bridge configuration with --config, or set
+both FAIRLEAD_DATABASE_DSN and FAIRLEAD_DATABASE_PASSWORD_FILE.`,
 		Example: `  # Run the new version's CLI against the current configuration
   fairlead upgrade check --config fairlead-bridge.yml`,
 		RunE: func(c *cobra.Command, _ []string) error { return o.checkUpgrade(c, file) },
