@@ -106,7 +106,7 @@ func (o *object) problem() error {
 	if !o.tooMany {
 		return nil
 	}
-	return fmt.Errorf("%w: %s is linked to only the first %d owners and services", ErrTooMany, o.key, maximumNamed)
+	return fmt.Errorf("%w: %s refers to more than %d owners and Services, and the additional relationships are not cached", ErrTooMany, o.key, maximumNamed)
 }
 
 // readOwners follows KubernetesCacheDataConverter.ownerReferenceRelationships: owners are looked for in the object's

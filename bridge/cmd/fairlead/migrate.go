@@ -85,7 +85,7 @@ func migrateCommand(o *options) *cobra.Command {
 	flags.StringSliceVar(&m.agentFiles, "agent-config", nil,
 		"armory-agent.yml files with accounts that are not in the database")
 	flags.BoolVar(&m.inline, "inline", false,
-		"migrate the accounts in the --agent-config files as dynamic accounts, using local kubeconfig files")
+		"convert the accounts defined in --agent-config to dynamic accounts; reads their kubeconfigs from local files")
 	flags.StringVar(&m.kubeconfigs, "kubeconfigs", "",
 		"directory of kubeconfig files to use instead of those in Armory's kubesvc_accounts table; name each file after its account")
 	flags.StringSliceVar(&m.profiles, "profile", nil, "Clouddriver profiles or a SpinnakerService manifest")

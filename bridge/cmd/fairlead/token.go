@@ -39,8 +39,8 @@ token in the agent's Secret. If you revoke the token with "fairlead token revoke
 it are disconnected within seconds.
 
 --uses limits how many agents can enroll. Each of these agents must persist its certificate
-(clouddriver.auth.certificateFile or certificateSecret). With --uses, --ttl sets the deadline for
-enrolling. Without --uses, agents lose access when the token expires.
+(clouddriver.auth.certificateFile or certificateSecret). By default, agents lose access when the
+token expires. If you set --uses, agents that have already enrolled keep their access.
 
 With --role, the command creates a user token. A token with the account-manager role can manage only
 the accounts that match --accounts.`,

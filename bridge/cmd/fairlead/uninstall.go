@@ -39,8 +39,8 @@ func uninstallCommand(o *options) *cobra.Command {
 something remains, and 1 if the check fails. For each ACCOUNT argument, it also lists the resource
 types in Clouddriver's cache.
 
---accounts requires a running bridge. --tables and --check connect directly to the database, using
---config or FAIRLEAD_DATABASE_DSN and FAIRLEAD_DATABASE_PASSWORD_FILE.`,
+--accounts requires a running bridge. --tables and --check connect directly to the database. For
+those, pass --config, or set both FAIRLEAD_DATABASE_DSN and FAIRLEAD_DATABASE_PASSWORD_FILE.`,
 		Example: `  # Release all accounts while the bridges are running
   fairlead uninstall --accounts --yes
 

@@ -72,7 +72,7 @@ var actions = []action{
 	{
 		Verb: "failover", Label: "Use a single agent", states: served,
 		question: "Use a single agent for %s?",
-		Effect: "Sends operations to the agent that caches the account, and fails over to another agent if it disconnects. " +
+		Effect: "Sends operations to the agent that caches the account. If that agent disconnects, another agent takes over. " +
 			"Operations in progress are not affected.",
 		Done: "Operations now use a single agent.",
 		do:   setMode("failover"),
@@ -120,7 +120,7 @@ var actions = []action{
 		Verb: "remove", Label: "Remove", states: []string{"connected", "paused", "stale"},
 		Effect: "Removes the account and its cache from Clouddriver. The cluster is not modified. " +
 			"The account reappears if an agent still declares it. " +
-			"To prevent that, delete it from the agent configuration or release it instead.",
+			"To remove the account permanently, also delete it from the agent configuration.",
 		Done: "Account removed. Cache rows deleted: %d.", Danger: true,
 		do: func(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (int, error) {
 			r, err := api.RemoveAccount(ctx, connect.NewRequest(&adminv1.RemoveAccountRequest{Name: account}))

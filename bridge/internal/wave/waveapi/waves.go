@@ -45,7 +45,7 @@ func scopeOf(m *adminv1.MigrationScope) (wave.Scope, error) {
 	}
 	if scope.Clouddriver && (len(m.GetEntries()) > 0 || scope.Prepare) {
 		return scope, connect.NewError(connect.CodeInvalidArgument,
-			errors.New("the clouddriver field cannot be combined with the entries or prepare fields"))
+			errors.New(`"clouddriver" cannot be set together with "entries" or "prepare"`))
 	}
 	if err := identity.CheckPatterns(scope.Patterns); err != nil {
 		return scope, connect.NewError(connect.CodeInvalidArgument, err)
