@@ -157,13 +157,15 @@ func (c *containers) startClouddriver(pod *Pod) {
 	must.NoError(c.t, os.WriteFile(filepath.Join(dir, "clouddriver.yml"), surroundings, 0o644))
 	jars := map[string]bool{}
 	for _, jar := range filepath.SplitList(c.parts.ClassPath) {
-		jars["/"+strings.Split(strings.TrimPrefix(jar, "/"), "/")[0]] = true
+		// Two levels are mounted, because a read-only /opt would prevent mounting the pod's /opt/spinnaker.
+		levels := strings.Split(strings.TrimPrefix(filepath.Dir(jar), "/"), "/")
+		jars["/"+filepath.Join(levels[:min(len(levels), 2)]...)] = true
 	}
 	// As root, which may read this machine's Maven repository; in a cluster it has a user of its own, and the same
 	// secret.
 	change := func(h *container.HostConfig) {
 		for directory := range jars {
-			if directory != "/usr" {
+			if !strings.HasPrefix(directory+"/", "/usr/") {
 				h.Binds = append(h.Binds, directory+":"+directory+":ro")
 			}
 		}
