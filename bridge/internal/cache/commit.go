@@ -67,6 +67,9 @@ func (w *Writer) end(tasks []*task, outcomes []outcome) {
 		} else {
 			ended = append(ended, t)
 		}
+		if outcomes[i].err == nil {
+			w.noteWritten(t)
+		}
 	}
 	w.queue.ended(ended)
 	for i, t := range tasks {

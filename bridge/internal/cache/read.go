@@ -177,15 +177,6 @@ func (w *Writer) settle(ctx context.Context, account string) error {
 	return err
 }
 
-// layout is which tables there are and where their links lead.
-type layout struct {
-	probes []store.Probe
-	read   time.Time
-}
-
-// layoutAge is how old the layout may be when an account is looked for.
-const layoutAge = 10 * time.Second
-
 // Types lists the groups in which the account has rows or links: what a former configuration left is among them.
 func (w *Writer) Types(ctx context.Context, account string) ([]*linkv1.Group, error) {
 	if err := w.settle(ctx, account); err != nil {
@@ -233,37 +224,4 @@ func (w *Writer) held(ctx context.Context, account string) (map[store.Probe]cats
 		}
 	}
 	return held, nil
-}
-
-func (w *Writer) probes(ctx context.Context) ([]store.Probe, error) {
-	w.layoutMu.Lock()
-	defer w.layoutMu.Unlock()
-	if time.Since(w.layout.read) < layoutAge {
-		return w.layout.probes, nil
-	}
-	rows, links, err := w.o.Store.CacheTables(ctx)
-	if err != nil {
-		return nil, err
-	}
-	var probes []store.Probe
-	for _, table := range rows {
-		probes = append(probes, store.Probe{Table: table})
-	}
-	for _, table := range links {
-		types, err := w.o.Store.LinkTypes(ctx, table)
-		if err != nil {
-			return nil, err
-		}
-		for _, t := range types {
-			probes = append(probes, store.Probe{Table: table, RelType: t})
-		}
-	}
-	w.layout = layout{probes: probes, read: time.Now()}
-	return probes, nil
-}
-
-func (w *Writer) forgetLayout() {
-	w.layoutMu.Lock()
-	defer w.layoutMu.Unlock()
-	w.layout = layout{}
 }

@@ -413,7 +413,7 @@ func types(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	if groups, err := b.writer.Types(t.Context(), "a"); err != nil || len(groups) != 0 {
 		t.Fatal(groups, err)
 	}
-	b = newBench(t, d, cache.Options{}) // does not remember which tables there are
+	// The writer has now cached an empty layout, which its own writes must invalidate.
 	b.attach("a")
 	b.attach("b")
 	set, app := key("replicaSet", "web", "r"), key("applications", "", "web")

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -69,6 +70,9 @@ type Writer struct {
 
 	layoutMu sync.Mutex
 	layout   layout
+	// written has a writtenGroup key for each group that this writer has stored.
+	written        sync.Map
+	layoutOutdated atomic.Bool
 }
 
 // New makes a writer.

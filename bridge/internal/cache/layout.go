@@ -1,0 +1,77 @@
+package cache
+
+import (
+	"context"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/proto/cats"
+)
+
+// layout is which tables there are and where their links lead.
+type layout struct {
+	probes []store.Probe
+	read   time.Time
+}
+
+// layoutAge is how old the layout may be when an account is looked for.
+const layoutAge = 10 * time.Second
+
+func (w *Writer) probes(ctx context.Context) ([]store.Probe, error) {
+	w.layoutMu.Lock()
+	defer w.layoutMu.Unlock()
+	if w.layoutOutdated.Swap(false) {
+		w.layout = layout{}
+	}
+	if time.Since(w.layout.read) < layoutAge {
+		return w.layout.probes, nil
+	}
+	rows, links, err := w.o.Store.CacheTables(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var probes []store.Probe
+	for _, table := range rows {
+		probes = append(probes, store.Probe{Table: table})
+	}
+	for _, table := range links {
+		types, err := w.o.Store.LinkTypes(ctx, table)
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range types {
+			probes = append(probes, store.Probe{Table: table, RelType: t})
+		}
+	}
+	w.layout = layout{probes: probes, read: time.Now()}
+	return probes, nil
+}
+
+func (w *Writer) forgetLayout() {
+	w.layoutMu.Lock()
+	defer w.layoutMu.Unlock()
+	w.layout = layout{}
+}
+
+// writtenGroup identifies the rows of a type, or its links to relType.
+type writtenGroup struct {
+	typ     cats.Type
+	relType string
+}
+
+// noteWritten outdates the layout when a committed task is this writer's first to store a group. Otherwise an agent
+// that restarts within layoutAge would be told that the tables hold nothing of that group, and would not delete stale
+// rows. It does not take layoutMu, which is held during queries.
+func (w *Writer) noteWritten(t *task) {
+	var previous writtenGroup
+	for i := range t.items {
+		group := writtenGroup{t.items[i].typ, t.items[i].relType}
+		if !t.items[i].put || group == previous {
+			continue
+		}
+		previous = group
+		if _, known := w.written.LoadOrStore(group, true); !known {
+			w.layoutOutdated.Store(true)
+		}
+	}
+}
