@@ -101,5 +101,5 @@ func TestGroupSet_ErrorsUseTheTermsOfTheCommand(t *testing.T) {
 	expectOutput(t, set+"--readiness-timeout foo", exitUsage, `--readiness-timeout: invalid duration "foo"`)
 	expectOutput(t, set+"--wait-for-disconnected=-5m", exitUsage, "--wait-for-disconnected must not be negative")
 	expectOutput(t, set+"--max-failures=-1", exitUsage, `"--max-failures" flag: must be a non-negative integer`)
-	expectOutput(t, set+"--waves many", exitUsage, `nothing was changed: waves: "many"`)
+	expectOutput(t, set+"--waves many", exitUsage, `nothing was changed: waves: invalid value "many"`)
 }
