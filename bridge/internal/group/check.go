@@ -55,6 +55,10 @@ func (e *execution) check(ctx context.Context, a rollout.Check, report func(reas
 			timeout = max(timeout, minJobTimeout)
 		}
 	}
+	// Workloads are read first. Otherwise, a workload could become healthy because someone repaired a ConfigMap just
+	// after the ConfigMap was verified.
+	others := slices.DeleteFunc(slices.Clone(c.steps), func(s plan.Step) bool { return s.Ref.IsWorkload() })
+	c.steps = append(slices.DeleteFunc(c.steps, func(s plan.Step) bool { return !s.Ref.IsWorkload() }), others...)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	reason := "the resource could not be read"
