@@ -3,6 +3,7 @@ package wallclock
 import (
 	"bytes"
 	"debug/elf"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -33,19 +34,28 @@ func Shift(pid int, d time.Duration) error {
 		return fmt.Errorf("the memory of process %d: %w", pid, err)
 	}
 	defer func() { _ = memory.Close() }()
-	at, size, err := tellsTime(pid, memory)
+	entry, spare, err := tellsTime(pid, memory)
 	if err != nil {
 		return err
 	}
-	code := ahead(int32(seconds))
-	if uint64(len(code)) > size {
-		return fmt.Errorf("the vDSO's function has %d bytes, %d are needed", size, len(code))
-	}
-	return outside(pid, at, at+size, func() error {
-		_, err := memory.WriteAt(code, int64(at))
+	// A busy thread is almost always inside the function, so its body stays intact. The new code goes into the padding
+	// at the end of the vDSO, and only the function's first bytes become a jump to it. A later shift changes one operand.
+	jump := binary.LittleEndian.AppendUint32([]byte{0xe9}, uint32(spare-entry-jumpSize))
+	return outside(pid, entry+1, entry+jumpSize, func() error {
+		if _, err := memory.WriteAt(ahead(int32(seconds)), int64(spare)); err != nil {
+			return err
+		}
+		_, err := memory.WriteAt(jump, int64(entry))
 		return err
 	})
 }
+
+const (
+	// jumpSize is the size of a jmp instruction with a 32-bit offset.
+	jumpSize = 5
+	// spareSize is how much of the vDSO's padding the new code may use.
+	spareSize = 32
+)
 
 // ahead is int clock_gettime(clockid_t edi, struct timespec *rsi) that adds seconds to CLOCK_REALTIME (0).
 func ahead(seconds int32) []byte {
@@ -62,8 +72,8 @@ func ahead(seconds int32) []byte {
 	return append(code, 0xc3) // ret
 }
 
-// tellsTime finds the function that Go's runtime calls for the time.
-func tellsTime(pid int, memory *os.File) (at, size uint64, err error) {
+// tellsTime finds the function that Go's runtime calls for the time, and unused padding for its replacement.
+func tellsTime(pid int, memory *os.File) (entry, spare uint64, err error) {
 	content, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", pid))
 	if err != nil {
 		return 0, 0, err
@@ -84,13 +94,18 @@ func tellsTime(pid int, memory *os.File) (at, size uint64, err error) {
 		if err != nil {
 			return 0, 0, fmt.Errorf("the vDSO: %w", err)
 		}
+		for _, segment := range file.Progs {
+			if segment.Off+segment.Filesz > end-begin-spareSize {
+				return 0, 0, fmt.Errorf("the vDSO has no padding: %w", errors.ErrUnsupported)
+			}
+		}
 		symbols, err := file.DynamicSymbols()
 		if err != nil {
 			return 0, 0, fmt.Errorf("the vDSO: %w", err)
 		}
 		for _, s := range symbols {
 			if s.Name == "__vdso_clock_gettime" {
-				return begin + s.Value, s.Size, nil
+				return begin + s.Value, end - spareSize, nil
 			}
 		}
 	}
@@ -99,10 +114,7 @@ func tellsTime(pid int, memory *os.File) (at, size uint64, err error) {
 
 // outside calls f while the process stands still and none of its threads is between two addresses.
 func outside(pid int, from, to uint64, f func() error) error {
-	// On a busy machine, a resumed thread may not run within a short delay, and would stop at the same address again.
-	delay := time.Millisecond
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(delay) {
-		delay = min(delay+time.Millisecond, 20*time.Millisecond)
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 		done, err := standing(pid, func() (bool, error) {
 			elsewhere, err := elsewhere(pid, from, to)
 			if err != nil || !elsewhere {

@@ -47,7 +47,7 @@ func tellTime() {
 
 func TestAProcessSeesAnotherWallClockAndTheSameMonotonicOne(t *testing.T) {
 	other := exec.CommandContext(t.Context(), os.Args[0])
-	other.Env = append(os.Environ(), tells+"=1")
+	other.Env = append(os.Environ(), tells+"=1", "GOMAXPROCS=4")
 	in, err := other.StdinPipe()
 	must.NoError(t, err)
 	out, err := other.StdoutPipe()
