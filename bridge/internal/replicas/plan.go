@@ -15,6 +15,8 @@ type Account struct {
 	Replicas []string
 	// Holder attached it last; it need not be there any more.
 	Holder string
+	// Reserved is set while the account waits for a disconnected holder to reconnect.
+	Reserved bool
 }
 
 // served are the replicas, sorted.
@@ -33,11 +35,21 @@ type Move struct {
 // Plan returns what has to move, by name of the account. settled tells whether a process has been there long enough to
 // be given what another one holds.
 func Plan(accounts []Account, settled func(instance string) bool) []Move {
-	p := plan{load: map[string]int{}, groups: map[string]*group{}, settled: settled}
+	// A replica that may soon receive reserved accounts takes none from its peers: they would have to move back.
+	expecting := map[string]bool{}
+	for _, a := range accounts {
+		if a.Reserved {
+			for _, r := range a.Replicas {
+				expecting[r] = true
+			}
+		}
+	}
+	p := plan{load: map[string]int{}, groups: map[string]*group{},
+		settled: func(instance string) bool { return !expecting[instance] && settled(instance) }}
 	vacant := map[string][]Account{}
 	before := map[string]string{}
 	for _, a := range accounts {
-		if len(a.Replicas) == 0 {
+		if len(a.Replicas) == 0 || a.Reserved {
 			continue
 		}
 		if slices.Contains(a.Replicas, a.Holder) {

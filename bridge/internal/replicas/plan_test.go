@@ -2,6 +2,7 @@ package replicas_test
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -241,5 +242,24 @@ func BenchmarkTenThousandAccountsOnEightReplicas(b *testing.B) {
 		if moves := replicas.Plan(list, always); len(moves) != 8_750 {
 			b.Fatal(len(moves))
 		}
+	}
+}
+
+// One bridge may have assigned its part of a failed replica's accounts while another bridge still waits for that
+// replica. The load is then uneven only because of the accounts that are about to be assigned.
+func TestPlan_DoesNotRebalanceWhileAccountsAreReserved(t *testing.T) {
+	f := newFleet(120, "a", "c", "d")
+	for i, a := range slices.Sorted(maps.Keys(f)) {
+		f[a].Holder = []string{"a", "a", "a", "a", "c", "c", "c", "d", "d", "d", "b", "b"}[i/10]
+		f[a].Reserved = f[a].Holder == "b"
+	}
+	if moves := replicas.Plan(f.list(), always); len(moves) > 0 {
+		t.Fatalf("got %d moves while 20 accounts are reserved, want none", len(moves))
+	}
+	for _, a := range f {
+		a.Reserved = false
+	}
+	if moves := f.apply(t, always); len(moves) != 20 {
+		t.Errorf("got %d moves, want only the 20 accounts of the failed replica", len(moves))
 	}
 }

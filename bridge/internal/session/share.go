@@ -88,7 +88,7 @@ func (h *sharing) pass(ctx context.Context, now time.Time) (wait time.Duration) 
 			delete(h.vacant, account)
 		} else if left := h.vacancy(a, now); left > 0 {
 			wait = max(wait, left)
-			continue // it may come back
+			a.Reserved = true
 		}
 		known = append(known, a)
 	}
