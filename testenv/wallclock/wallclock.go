@@ -39,7 +39,7 @@ func Shift(pid int, d time.Duration) error {
 		return err
 	}
 	// A busy thread is almost always inside the function, so its body stays intact. The new code goes into the padding
-	// at the end of the vDSO, and only the function's first bytes become a jump to it. A later shift changes one operand.
+	// at the end of the vDSO, and only the function's first bytes become a jump to it. Later shifts change one operand.
 	jump := binary.LittleEndian.AppendUint32([]byte{0xe9}, uint32(spare-entry-jumpSize))
 	return outside(pid, entry+1, entry+jumpSize, func() error {
 		if _, err := memory.WriteAt(ahead(int32(seconds)), int64(spare)); err != nil {
