@@ -1,5 +1,6 @@
 package bridge
 
-// Release is the one whose images, chart and manifests belong to this program: what people are told to install names
-// it, so that they do not get what is newest on the day.
-const Release = "0.1.0"
+import "github.com/fairlead/fairlead/internal/release"
+
+// Release is the version of the images, chart and manifests that belong to this program.
+const Release = release.Version

@@ -5,11 +5,11 @@ spinnaker:
     repositories:
       fairlead:
         enabled: true
-        url: https://github.com/fairlead/fairlead/releases/download/v0.1.0/plugins.json
+        url: https://github.com/fairlead/fairlead/releases/download/v0.0.0-dev/plugins.json
     plugins:
       Fairlead.Bridge:
         enabled: true
-        version: 0.1.0
+        version: 0.0.0-dev
         config:
           secretFile: /var/run/fairlead/secret
 kubernetes:

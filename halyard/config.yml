@@ -3,7 +3,7 @@ deploymentEnvironment:
   initContainers:
     spin-clouddriver:
       - name: fairlead-plugin
-        image: ghcr.io/fairlead/clouddriver-plugin:0.1.0
+        image: ghcr.io/fairlead/clouddriver-plugin:0.0.0-dev
         volumeMounts:
           - name: fairlead-plugin
             mountPath: /opt/plugin/target
@@ -21,7 +21,7 @@ deploymentEnvironment:
   sidecars:
     spin-clouddriver:
       - name: fairlead-bridge
-        dockerImage: ghcr.io/fairlead/fairlead-bridge:0.1.0
+        dockerImage: ghcr.io/fairlead/fairlead-bridge:0.0.0-dev
         port: 9091
         # Shared with the Clouddriver container. Holds the secret that authenticates the plugin to the bridge.
         mountPath: /var/run/fairlead

@@ -21,7 +21,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: uninstall
-          image: ghcr.io/fairlead/fairlead-bridge:0.1.0
+          image: ghcr.io/fairlead/fairlead-bridge:0.0.0-dev
           command: [/usr/bin/fairlead]
           args: [uninstall, --tables, --yes]
           env:

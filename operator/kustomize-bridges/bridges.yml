@@ -26,7 +26,7 @@ spec:
       securityContext: {runAsUser: 10111, runAsGroup: 10111, runAsNonRoot: true, fsGroup: 10111}
       containers:
         - name: fairlead-bridge
-          image: ghcr.io/fairlead/fairlead-bridge:0.1.0
+          image: ghcr.io/fairlead/fairlead-bridge:0.0.0-dev
           env:
             # The database from Clouddriver's sql.connectionPools.default. Use the writer, not a replica.
             - {name: FAIRLEAD_DATABASE_DSN, value: "clouddriver_migrate@tcp(mysql:3306)/clouddriver"}

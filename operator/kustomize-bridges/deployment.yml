@@ -9,7 +9,7 @@ spec:
       securityContext: {fsGroup: 10111}
       initContainers:
         - name: fairlead-plugin
-          image: ghcr.io/fairlead/clouddriver-plugin:0.1.0
+          image: ghcr.io/fairlead/clouddriver-plugin:0.0.0-dev
           securityContext:
             runAsUser: 10111
             runAsGroup: 10111

@@ -15,7 +15,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: clouddriver}
       initContainers:
         - name: fairlead-plugin
-          image: ghcr.io/fairlead/clouddriver-plugin:0.1.0
+          image: ghcr.io/fairlead/clouddriver-plugin:0.0.0-dev
           securityContext:
             runAsUser: 10111
             runAsGroup: 10111
@@ -32,7 +32,7 @@ spec:
             - {name: fairlead-plugin, mountPath: /opt/clouddriver/lib/plugins}
             - {name: fairlead, mountPath: /var/run/fairlead}
         - name: fairlead-bridge
-          image: ghcr.io/fairlead/fairlead-bridge:0.1.0
+          image: ghcr.io/fairlead/fairlead-bridge:0.0.0-dev
           env:
             # The database from Clouddriver's sql.connectionPools.default. Use the writer, not a replica.
             - {name: FAIRLEAD_DATABASE_DSN, value: "clouddriver_migrate@tcp(mysql:3306)/clouddriver"}

@@ -85,7 +85,8 @@ Most commands call the admin API of a bridge. Use --bridge to specify the bridge
 		keyCommand(o), auditCommand(o), operationsCommand(o), kubectlCommand(o),
 		groupCommand(o), freezeCommand(o), unfreezeCommand(o), receiptCommand(o),
 		configCommand(o), doctorCommand(o), supportCommand(o), logLevelCommand(o), upgradeCommand(o),
-		authorityCommand(o), uninstallCommand(o), migrateCommand(o), adoptCommand(o), versionCommand(o))
+		authorityCommand(o), uninstallCommand(o), migrateCommand(o), adoptCommand(o), versionCommand(o),
+		installCommand(o))
 	strict(root)
 	configureHelp(root)
 	walkCommands(root, acceptDays)

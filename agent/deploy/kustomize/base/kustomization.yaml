@@ -8,4 +8,4 @@ labels:
   - pairs: {app.kubernetes.io/part-of: fairlead}
 images:
   - name: ghcr.io/fairlead/fairlead-agent
-    newTag: 0.1.0
+    newTag: 0.0.0-dev

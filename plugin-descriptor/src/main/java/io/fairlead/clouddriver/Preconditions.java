@@ -6,8 +6,8 @@ import org.springframework.core.env.Environment;
 
 /** What this Clouddriver must be like for the plugin to run in it. Each obstacle names the key to change. */
 final class Preconditions {
-  static final String GUIDE = "https://github.com/fairlead/fairlead/blob/v0.1.0/docs/install.md";
-  static final String IDENTITY = "https://github.com/fairlead/fairlead/blob/v0.1.0/docs/identity.md#the-plugins-endpoint";
+  static final String GUIDE = "https://github.com/fairlead/fairlead/blob/main/docs/install.md";
+  static final String IDENTITY = "https://github.com/fairlead/fairlead/blob/main/docs/identity.md#the-plugins-endpoint";
 
   private Preconditions() {}
 

@@ -1,0 +1,61 @@
+// Package release holds the version of this source tree, and fills it into the manifests in the repository.
+package release
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// Version is the release that this source tree builds. It is written nowhere else.
+const Version = "0.3.0"
+
+// The manifests in the repository use these values in place of a registry and a version. Nothing is published there.
+const (
+	PlaceholderRegistry = "ghcr.io/fairlead"
+	PlaceholderVersion  = "0.0.0-dev"
+)
+
+// The names of the images, below a registry.
+const (
+	AgentImage  = "fairlead-agent"
+	BridgeImage = "fairlead-bridge"
+	PluginImage = "clouddriver-plugin"
+)
+
+// Image returns the reference of one of this release's images in a registry.
+func Image(registry, name string) string { return registry + "/" + name + ":" + Version }
+
+// Chart returns the OCI reference of the agent chart in a registry, without a version.
+func Chart(registry string) string { return "oci://" + registry + "/charts/fairlead-agent" }
+
+// Stamp replaces the placeholders in a manifest with a registry and Version.
+func Stamp(manifest, registry string) string {
+	return strings.NewReplacer(PlaceholderRegistry, registry, PlaceholderVersion, Version).Replace(manifest)
+}
+
+// registryPattern is HOST[:PORT][/PATH] in the grammar of OCI references. Such a value needs no quotes in YAML or a shell.
+var registryPattern = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9.-]*[a-zA-Z0-9])?(?::[0-9]{1,5})?` +
+	`(?:/[a-z0-9]+(?:(?:\.|__?|-+)[a-z0-9]+)*)*$`)
+
+const registryExample = "registry.example.com/fairlead"
+
+// ValidateRegistry checks a registry and optional repository prefix, such as registry.example.com/fairlead.
+func ValidateRegistry(registry string) error {
+	host, _, _ := strings.Cut(registry, "/")
+	switch {
+	case strings.Contains(registry, "@"):
+		// The value is not quoted, because it may contain a password.
+		return fmt.Errorf("invalid registry: must not contain credentials or a digest; use a value such as %s",
+			registryExample)
+	case strings.Contains(registry, "://"):
+		return fmt.Errorf("invalid registry %q: omit the scheme, as in %s", registry, registryExample)
+	case !registryPattern.MatchString(registry):
+		return fmt.Errorf("invalid registry %q: expected HOST[:PORT][/PATH] with a lowercase path and no tag "+
+			"or trailing slash, such as %s", registry, registryExample)
+	case host != "localhost" && !strings.ContainsAny(host, ".:"):
+		return fmt.Errorf("invalid registry %q: must start with a host name, such as %s or docker.io/%s",
+			registry, registryExample, registry)
+	}
+	return nil
+}
