@@ -32,6 +32,7 @@ func (p process) GetStatus(ctx context.Context,
 		RowsWritten: rows, LinksWritten: links, Operations: p.runner.count.Load(),
 		AgentsAddress: p.trust.agentsAddress(), SealingKey: keys[len(keys)-1], FormerKeys: keys[:len(keys)-1],
 		Bridges: p.bridges(slices.Concat(own, starting)), AgentsTlsNames: p.trust.certificateNames(),
+		AgentsRegistry: p.cfg.Agents.Registry, AgentsImagePullSecret: p.cfg.Agents.ImagePullSecret, Release: Release,
 	}), nil
 }
 

@@ -76,6 +76,8 @@ func (d Database) Password() (string, error) {
 type Agents struct {
 	Address   string
 	Advertise string
+	// Registry has the agent image and chart. ImagePullSecret names the Secret that agents pull the image with.
+	Registry, ImagePullSecret string
 	// Own is where agents reach this bridge and no other.
 	Own       string
 	Plaintext bool

@@ -97,6 +97,11 @@ var keys = []Key{
 	{"agents.advertise", "",
 		"Bridge address that `fairlead agent join` prints. Defaults to the first entry of `agents.tls.names` with the port of `agents.address`.",
 		func(c *Config) any { return &c.Agents.Advertise }},
+	{"agents.registry", "",
+		"Registry with the agent image and chart, such as `registry.example.com/fairlead`, for `fairlead agent join`.",
+		func(c *Config) any { return &c.Agents.Registry }},
+	{"agents.imagePullSecret", "", "Image pull Secret in the agent's namespace, for `fairlead agent join`.",
+		func(c *Config) any { return &c.Agents.ImagePullSecret }},
 	{"agents.own", "", "Address that reaches this specific bridge. Agents redirected by another bridge try this address first. " +
 		"A custom certificate must include its hostname.",
 		func(c *Config) any { return &c.Agents.Own }},

@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/go-sql-driver/mysql"
+	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/fairlead/fairlead/internal/release"
 	"github.com/fairlead/fairlead/proto/certfile"
 )
 
@@ -42,6 +44,21 @@ func (c *Config) checkDatabase() (problems []error) {
 		problems = append(problems,
 			fmt.Errorf("database.caFile: conflicts with tls=%s in database.dsn; remove the tls parameter",
 				cfg.TLSConfig))
+	}
+	return problems
+}
+
+// checkAgentImage validates the settings that generated agent manifests use.
+func (c *Config) checkAgentImage() (problems []error) {
+	if registry := c.Agents.Registry; registry != "" {
+		if err := release.ValidateRegistry(registry); err != nil {
+			problems = append(problems, fmt.Errorf("agents.registry: %w", err))
+		}
+	}
+	if name := c.Agents.ImagePullSecret; name != "" && len(validation.IsDNS1123Subdomain(name)) > 0 {
+		// The value is not quoted, because it may be the credential instead of the Secret's name.
+		problems = append(problems, errors.New("agents.imagePullSecret: must be the name of a Kubernetes Secret "+
+			"(lowercase letters, digits, '-' and '.'), such as registry-credentials"))
 	}
 	return problems
 }
@@ -83,6 +100,7 @@ func (c *Config) validate() (problems []error) {
 			}
 		}
 	}
+	problems = append(problems, c.checkAgentImage()...)
 	problems = append(problems, c.checkIdentity()...)
 	if n := c.Database.MaxConnections; n < 8 || n > 1000 {
 		bad("database.maxConnections: invalid value %d: must be between 8 and 1000", n)

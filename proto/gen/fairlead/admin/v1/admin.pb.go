@@ -83,8 +83,14 @@ type GetStatusResponse struct {
 	Bridges []*Bridge `protobuf:"bytes,13,rep,name=bridges,proto3" json:"bridges,omitempty"`
 	// The DNS names and IP addresses of the certificate that agents see; empty where the bridge shows them none.
 	AgentsTlsNames []string `protobuf:"bytes,14,rep,name=agents_tls_names,json=agentsTlsNames,proto3" json:"agents_tls_names,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The registry that has the agent image and chart (agents.registry); empty if it is not set.
+	AgentsRegistry string `protobuf:"bytes,15,opt,name=agents_registry,json=agentsRegistry,proto3" json:"agents_registry,omitempty"`
+	// The Secret that agents pull their image with (agents.imagePullSecret); empty if it is not set.
+	AgentsImagePullSecret string `protobuf:"bytes,16,opt,name=agents_image_pull_secret,json=agentsImagePullSecret,proto3" json:"agents_image_pull_secret,omitempty"`
+	// The release that the bridge was built from, which is the tag of its images. Unlike version, it has no build suffix.
+	Release       string `protobuf:"bytes,17,opt,name=release,proto3" json:"release,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetStatusResponse) Reset() {
@@ -213,6 +219,27 @@ func (x *GetStatusResponse) GetAgentsTlsNames() []string {
 		return x.AgentsTlsNames
 	}
 	return nil
+}
+
+func (x *GetStatusResponse) GetAgentsRegistry() string {
+	if x != nil {
+		return x.AgentsRegistry
+	}
+	return ""
+}
+
+func (x *GetStatusResponse) GetAgentsImagePullSecret() string {
+	if x != nil {
+		return x.AgentsImagePullSecret
+	}
+	return ""
+}
+
+func (x *GetStatusResponse) GetRelease() string {
+	if x != nil {
+		return x.Release
+	}
+	return ""
 }
 
 type Bridge struct {
@@ -7990,7 +8017,7 @@ var File_fairlead_admin_v1_admin_proto protoreflect.FileDescriptor
 const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"\x1dfairlead/admin/v1/admin.proto\x12\x11fairlead.admin.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\x12\n" +
-	"\x10GetStatusRequest\"\x96\x04\n" +
+	"\x10GetStatusRequest\"\x92\x05\n" +
 	"\x11GetStatusResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06bridge\x18\x02 \x01(\tR\x06bridge\x124\n" +
@@ -8010,7 +8037,10 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\vformer_keys\x18\f \x03(\tR\n" +
 	"formerKeys\x123\n" +
 	"\abridges\x18\r \x03(\v2\x19.fairlead.admin.v1.BridgeR\abridges\x12(\n" +
-	"\x10agents_tls_names\x18\x0e \x03(\tR\x0eagentsTlsNames\"\x88\x01\n" +
+	"\x10agents_tls_names\x18\x0e \x03(\tR\x0eagentsTlsNames\x12'\n" +
+	"\x0fagents_registry\x18\x0f \x01(\tR\x0eagentsRegistry\x127\n" +
+	"\x18agents_image_pull_secret\x18\x10 \x01(\tR\x15agentsImagePullSecret\x12\x18\n" +
+	"\arelease\x18\x11 \x01(\tR\arelease\"\x88\x01\n" +
 	"\x06Bridge\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x124\n" +
