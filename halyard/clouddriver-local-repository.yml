@@ -2,10 +2,16 @@
 # The fairlead-plugin init container and volume are then not needed.
 spinnaker:
   extensibility:
+    # Halyard sets the same path, but not for Spinnaker versions such as main-latest-unvalidated.
+    plugins-root-path: /opt/clouddriver/plugins
+    # Halyard turns this off. Clouddriver would then start without the plugin if the repository lacks this version,
+    # and would delete the cached data of the agents' accounts.
+    strict-plugin-loading: true
     repositories:
       fairlead:
         enabled: true
-        url: https://github.com/fairlead/fairlead/releases/download/v0.0.0-dev/plugins.json
+        # Replace with the URL where you serve plugins.json and the plugin zip from dist/.
+        url: https://downloads.example.com/fairlead/plugins.json
     plugins:
       Fairlead.Bridge:
         enabled: true

@@ -4,6 +4,15 @@ deploymentEnvironment:
     spin-clouddriver:
       - name: fairlead-plugin
         image: ghcr.io/fairlead/clouddriver-plugin:0.0.0-dev
+        securityContext:
+          runAsNonRoot: true
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          capabilities: {drop: [ALL]}
+          seccompProfile: {type: RuntimeDefault}
+        resources:
+          requests: {cpu: 10m, memory: 16Mi}
+          limits: {memory: 64Mi}
         volumeMounts:
           - name: fairlead-plugin
             mountPath: /opt/plugin/target
@@ -20,6 +29,8 @@ deploymentEnvironment:
                   - {key: cluster, operator: In, values: [spin-clouddriver, spin-clouddriver-rw]}
   sidecars:
     spin-clouddriver:
+      # Halyard sidecars have no probes and no resources. If the namespace has a ResourceQuota, add a LimitRange with
+      # defaults. To have Kubernetes restart an unresponsive bridge, use standalone bridges (docs/own-bridges.md).
       - name: fairlead-bridge
         dockerImage: ghcr.io/fairlead/fairlead-bridge:0.0.0-dev
         port: 9091

@@ -12,3 +12,6 @@ kubernetes:
   securityContext:
     runAsUser: 10111
     fsGroup: 10111
+# If a metric store is enabled, Halyard adds its monitoring daemon to the pod and mounts the bridge's volume there too,
+# so the daemon can read the plugin secret and the admin token. Uncomment to run Clouddriver without the daemon:
+# monitored: false
