@@ -29,6 +29,7 @@ type options struct {
 	// Whose certificate an https bridge must have; none of them: one of the system's CAs.
 	pin, caFile string
 	output      string
+	kube        kubeFlags
 
 	// patience is how long a call may take before it is said that it does.
 	patience time.Duration
@@ -68,6 +69,7 @@ Most commands call the admin API of a bridge. Use --bridge to specify the bridge
 		"CA pin for verifying an HTTPS bridge, as shown by \"fairlead status\" (env FAIRLEAD_PIN)")
 	flags.StringVar(&o.caFile, "ca-file", os.Getenv("FAIRLEAD_CA_FILE"),
 		"PEM file with the CA for verifying an HTTPS bridge, instead of --pin (env FAIRLEAD_CA_FILE)")
+	o.kube.register(flags)
 	flags.StringVarP(&o.output, "output", "o", "table",
 		"output format: table, wide, json, or yaml; most list commands also support \"name\"")
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {

@@ -18,6 +18,15 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	// No test may use this machine's cluster.
+	for name, value := range map[string]string{
+		"KUBECONFIG": os.DevNull, "KUBERNETES_SERVICE_HOST": "", "KUBERNETES_MASTER": "",
+		"FAIRLEAD_BRIDGE_KUBECONFIG": "", "FAIRLEAD_BRIDGE_CONTEXT": "", "FAIRLEAD_BRIDGE_NAMESPACE": "",
+	} {
+		if err := os.Setenv(name, value); err != nil {
+			panic(err)
+		}
+	}
 	// The default transport, as the program uses it, keeps connections for the next call.
 	code := m.Run()
 	http.DefaultTransport.(*http.Transport).CloseIdleConnections()

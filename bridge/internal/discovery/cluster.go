@@ -1,0 +1,93 @@
+package discovery
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+)
+
+// DefaultNamespace is the namespace that Spinnaker's installers use by default.
+const DefaultNamespace = "spinnaker"
+
+// maxListed is the number of names that an error lists.
+const maxListed = 10
+
+// ErrNoKubeconfig reports that the user selected no cluster, and that the machine has no default cluster.
+var ErrNoKubeconfig = errors.New("no kubeconfig found")
+
+// Selection is the user's choice of a cluster. Empty fields have the same defaults as in kubectl.
+type Selection struct {
+	Kubeconfig, Context, Namespace string
+}
+
+// Cluster is the Kubernetes cluster that runs Spinnaker.
+type Cluster struct {
+	Config *rest.Config
+	// Context is the name of the kubeconfig context, or "in-cluster" for a pod's service account.
+	Context string
+	// Namespace is the selected namespace, else the context's namespace, else DefaultNamespace.
+	Namespace string
+	// NamespaceSelected reports whether the user selected Namespace, so that no other namespace may be searched.
+	NamespaceSelected bool
+}
+
+// Load reads the kubeconfig for a selection. It sends no request.
+func Load(s Selection) (*Cluster, error) {
+	if s.Namespace != "" && len(validation.IsDNS1123Label(s.Namespace)) > 0 {
+		return nil, fmt.Errorf("invalid namespace %q; use at most 63 lowercase letters, digits, and hyphens", s.Namespace)
+	}
+	rules := clientcmd.NewDefaultClientConfigLoadingRules()
+	rules.ExplicitPath, rules.MigrationRules, rules.WarnIfAllMissing = s.Kubeconfig, nil, false
+	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules,
+		&clientcmd.ConfigOverrides{CurrentContext: s.Context})
+	files := strings.Join(rules.GetLoadingPrecedence(), ", ")
+	raw, err := loader.RawConfig()
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the kubeconfig: %w", err)
+	}
+	name := cmp.Or(s.Context, raw.CurrentContext)
+	context, contexts := raw.Contexts[name], abbreviate(slices.Sorted(maps.Keys(raw.Contexts)))
+	switch {
+	case context != nil:
+	case len(raw.Contexts) > 0 && name == "":
+		return nil, fmt.Errorf("kubeconfig %s has no current context; select one of: %s", files, contexts)
+	case len(raw.Contexts) > 0:
+		return nil, fmt.Errorf("context %q not found in kubeconfig %s; select one of: %s", name, files, contexts)
+	case name != "":
+		return nil, fmt.Errorf("context %q not found: kubeconfig %s is missing or has no contexts", name, files)
+	case s.Kubeconfig != "":
+		return nil, fmt.Errorf("kubeconfig %s has no contexts", files)
+	}
+	config, err := loader.ClientConfig()
+	if context == nil && clientcmd.IsEmptyConfig(err) {
+		return nil, fmt.Errorf("%w at %s", ErrNoKubeconfig, files)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot use context %q in kubeconfig %s: %w", name, files, err)
+	}
+	config.WarningHandler = rest.NoWarnings{}
+	cluster := &Cluster{Config: config, Context: cmp.Or(name, "in-cluster"), NamespaceSelected: s.Namespace != ""}
+	var namespace string
+	if context != nil {
+		namespace = context.Namespace
+	} else if namespace, _, err = loader.Namespace(); err != nil {
+		return nil, fmt.Errorf("cannot read the namespace of the pod's service account: %w", err)
+	}
+	cluster.Namespace = cmp.Or(s.Namespace, namespace, DefaultNamespace)
+	return cluster, nil
+}
+
+// abbreviate joins the first maxListed names.
+func abbreviate(names []string) string {
+	if len(names) > maxListed {
+		return fmt.Sprintf("%s, and %d more", strings.Join(names[:maxListed], ", "), len(names)-maxListed)
+	}
+	return strings.Join(names, ", ")
+}
