@@ -2,6 +2,7 @@ package operator_test
 
 import (
 	"flag"
+	"fmt"
 	"os"
 	"reflect"
 	"strings"
@@ -35,5 +36,23 @@ func TestPrometheusRule_MatchesRuleFile(t *testing.T) {
 	got := documents(t, object)[0]
 	if got["kind"] != "PrometheusRule" || !reflect.DeepEqual(got["spec"], documents(t, rules)[0]) {
 		t.Errorf("%s does not match %s; run: go test ./operator -run PrometheusRule -update", object, rules)
+	}
+}
+
+// Prometheus writes up and scrape_* for each endpoint. Endpoints with equal target labels would share those series.
+func TestPodMonitor_EndpointsHaveDistinctTargetLabels(t *testing.T) {
+	paths := map[string]any{} // by the labels that the relabelings set
+	for _, endpoint := range at(documents(t, "monitoring/podmonitor.yml")[0], "spec", "podMetricsEndpoints").([]any) {
+		labels := map[any]any{}
+		for _, relabeling := range at(endpoint, "relabelings").([]any) {
+			if target := at(relabeling, "targetLabel"); target != nil {
+				labels[target] = at(relabeling, "replacement")
+			}
+		}
+		key := fmt.Sprint(labels)
+		if other, found := paths[key]; found {
+			t.Errorf("%s and %s have the same target labels: %s", other, at(endpoint, "path"), key)
+		}
+		paths[key] = at(endpoint, "path")
 	}
 }
