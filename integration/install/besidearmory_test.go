@@ -4,9 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -25,35 +23,40 @@ metadata: {name: spin-clouddriver-grpc, namespace: spinnaker}
 spec: {selector: {app: spin}, ports: [{port: 9091}]}
 `
 
-// besideArmory builds what the page about moving says.
-func besideArmory(t *testing.T) []*object {
+// besideArmory builds both components over a Spinnaker that runs the Armory Scale Agent in the given namespace.
+func besideArmory(t *testing.T, namespace string) (service *object, others []*object) {
 	t.Helper()
-	root, page := t.TempDir(), read(t, "../../docs/migrate-from-armory.md")
-	must.NoError(t, os.CopyFS(filepath.Join(root, "fairlead-source/operator"), os.DirFS(operatorFolder)))
-	copies := regexp.MustCompile(`(?m)^    cp .*$`).FindAllString(page, -1)
-	shell := exec.CommandContext(t.Context(), "sh", "-ec",
-		"cp -r fairlead-source/operator/spinnakerservice fairlead\n"+strings.Join(copies, "\n"))
-	shell.Dir = root
-	if out, err := shell.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+	theirs := spinnakerService("spinnaker.armory.io") + anotherPlugin + armorysService
+	root := operatorLayout(t, strings.ReplaceAll(theirs, "namespace: spinnaker", "namespace: "+namespace),
+		map[string]string{
+			"install/fairlead/service.yml": read(t, filepath.Join(operatorFolder, "service-beside-armory.yml")),
+			"install/kustomization.yaml": strings.Replace(wrapperKustomization(t), "[fairlead]",
+				"[fairlead, beside-armory]", 1),
+		})
+	must.NoError(t, os.CopyFS(filepath.Join(root, "install/beside-armory"),
+		os.DirFS(filepath.Join(operatorFolder, "beside-armory"))))
+	return buildLayout(t, root)
+}
+
+func TestBesideArmoryComponent_FollowsSpinnakerServiceNamespace(t *testing.T) {
+	service, others := besideArmory(t, "delivery")
+	if len(others) != 3 {
+		t.Fatalf("want two Services and a ConfigMap: %v", others)
 	}
-	for name, content := range map[string]string{
-		"theirs.yml":         spinnakerService("spinnaker.armory.io") + anotherPlugin + armorysService,
-		"kustomization.yaml": "resources: [theirs.yml]\n" + regexp.MustCompile(`components: \[.*\]`).FindString(page),
-	} {
-		must.NoError(t, os.WriteFile(filepath.Join(root, name), []byte(content), 0o600))
+	for _, o := range append(others, service) {
+		if got := o.GetNamespace(); got != "delivery" {
+			t.Errorf("%s %s: namespace = %q, want delivery", o.GetKind(), o.GetName(), got)
+		}
 	}
-	return objects(t, func() ([]byte, error) { return Kustomize(root) })
 }
 
 func TestComponentBesideArmoryLeavesItsPortAndItsService(t *testing.T) {
-	all := besideArmory(t)
+	service, all := besideArmory(t, "spinnaker")
 	if s := find[corev1.Service](t, all, "Service", "spin-clouddriver-grpc"); !maps.Equal(s.Spec.Selector,
 		map[string]string{"app": "spin"}) {
 		t.Errorf("Armory's Service selects %v", s.Spec.Selector)
 	}
 	ours := find[corev1.Service](t, all, "Service", "fairlead-grpc").Spec
-	service := all[slices.IndexFunc(all, func(o *object) bool { return o.GetKind() == "SpinnakerService" })]
 	for _, part := range []string{"", "-rw", "-ro", "-ro-deck", "-caching"} {
 		d, _ := operated(t, service, "spin-clouddriver"+part)
 		pod := d.Spec.Template

@@ -2,6 +2,7 @@ package install
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -52,31 +53,88 @@ const anotherPlugin = `    profiles:
                   volumes: [{name: other-plugin, emptyDir: {}}]
 `
 
-// guidesKustomization is the kustomization.yaml that the guide shows.
-func guidesKustomization(t *testing.T) string {
+// pluginPatch is a kustomize patch for a SpinnakerService that installs a plugin from an image, as Armory's guides do.
+// It sets a whole patchesStrategicMerge list.
+const pluginPatch = `apiVersion: spinnaker.io/v1alpha2
+kind: SpinnakerService
+metadata: {name: spinnaker, namespace: spinnaker}
+spec:
+  spinnakerConfig:
+    service-settings:
+      clouddriver: {kubernetes: {serviceAccountName: deployer}}
+    profiles:
+      spinnaker: {server: {compression: {enabled: true}}}
+      gate: {server: {servlet: {context-path: /api}}}
+      clouddriver:
+        spinnaker:
+          extensibility:
+            pluginsRootPath: /opt/clouddriver/lib/plugins
+            plugins: {Acme.Other: {enabled: true}}
+  kustomize:
+    clouddriver:
+      deployment:
+        patchesStrategicMerge:
+          - |
+            spec:
+              template:
+                spec:
+                  initContainers: [{name: other-plugin, image: example.com/other-plugin}]
+                  containers:
+                    - name: clouddriver
+                      volumeMounts: [{name: other-plugin, mountPath: /opt/clouddriver/lib/plugins}]
+                  volumes: [{name: other-plugin, emptyDir: {}}]
+`
+
+// wrapperKustomization returns the kustomization that the component's header comment recommends.
+func wrapperKustomization(t *testing.T) string {
 	t.Helper()
-	found := regexp.MustCompile(`(resources: .*\n) +(components: .*\n)`).FindStringSubmatch(read(t,
-		filepath.Join("../..", operatorGuide)))
+	file := filepath.Join(operatorFolder, "spinnakerservice/kustomization.yaml")
+	found := regexp.MustCompile(`# +(resources: .*\n)# +(components: .*\n)`).FindStringSubmatch(read(t, file))
 	if found == nil {
-		t.Fatal(operatorGuide, "shows no kustomization")
+		t.Fatal(file, "shows no kustomization")
 	}
 	return found[1] + found[2]
 }
 
-// withComponent builds the component for operators over a SpinnakerService.
-func withComponent(t *testing.T, text string) (service *object, all []*object) {
+// operatorLayout returns a directory with the recommended layout: the user's kustomization in your-kustomization/, and
+// the wrapper with the component in install/. The files, keyed by relative path, are added or replace the defaults.
+func operatorLayout(t *testing.T, service string, files map[string]string) string {
 	t.Helper()
 	root := t.TempDir()
-	must.NoError(t, os.CopyFS(filepath.Join(root, "fairlead"),
+	must.NoError(t, os.CopyFS(filepath.Join(root, "install/fairlead"),
 		os.DirFS(filepath.Join(operatorFolder, "spinnakerservice"))))
-	must.NoError(t, os.WriteFile(filepath.Join(root, "spinnakerservice.yml"), []byte(text), 0o600))
-	must.NoError(t, os.WriteFile(filepath.Join(root, "kustomization.yaml"), []byte(guidesKustomization(t)), 0o600))
-	all = objects(t, func() ([]byte, error) { return Kustomize(root) })
+	all := map[string]string{
+		"your-kustomization/spinnakerservice.yml": service,
+		"your-kustomization/kustomization.yaml":   "resources: [spinnakerservice.yml]\n",
+		"install/kustomization.yaml":              wrapperKustomization(t),
+	}
+	maps.Copy(all, files)
+	for name, content := range all {
+		must.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(root, name)), 0o700))
+		must.NoError(t, os.WriteFile(filepath.Join(root, name), []byte(content), 0o600))
+	}
+	return root
+}
+
+// buildLayout builds the wrapper of an operatorLayout. It returns the SpinnakerService and the other objects.
+func buildLayout(t *testing.T, root string) (service *object, others []*object) {
+	t.Helper()
+	all := objects(t, func() ([]byte, error) { return Kustomize(filepath.Join(root, "install")) })
 	i := slices.IndexFunc(all, func(o *object) bool { return o.GetKind() == "SpinnakerService" })
-	if i < 0 || len(all) != 3 {
-		t.Fatalf("want the SpinnakerService, a Service and a ConfigMap: %v", all)
+	if i < 0 {
+		t.Fatalf("no SpinnakerService in %v", all)
 	}
 	return all[i], slices.Delete(slices.Clone(all), i, i+1)
+}
+
+// withComponent builds the component for operators over a SpinnakerService.
+func withComponent(t *testing.T, text string) (service *object, others []*object) {
+	t.Helper()
+	service, others = buildLayout(t, operatorLayout(t, text, nil))
+	if len(others) != 2 {
+		t.Fatalf("want a Service and a ConfigMap: %v", others)
+	}
+	return service, others
 }
 
 // operated is one of Clouddriver's services as the Operator makes it, and its profile.
@@ -146,37 +204,131 @@ func TestComponentForOperatorsLeadsAgentsToThePodsThatDeploy(t *testing.T) {
 	}
 }
 
-// operator runs the guide, and goes back; the API server validates by the Operator's schema. Armory's operator has the
-// same schema in a group of its own.
+// containerNames returns the names of a Deployment's init containers and containers, sorted.
+func containerNames(d *appsv1.Deployment) []string {
+	var names []string
+	for _, c := range slices.Concat(d.Spec.Template.Spec.InitContainers, d.Spec.Template.Spec.Containers) {
+		names = append(names, c.Name)
+	}
+	slices.Sort(names)
+	return names
+}
+
+func TestOperatorComponent_SurvivesTopLevelPatch(t *testing.T) {
+	service, _ := buildLayout(t, operatorLayout(t, spinnakerService("spinnaker.io"), map[string]string{
+		"your-kustomization/plugin.yml":         pluginPatch,
+		"your-kustomization/kustomization.yaml": "resources: [spinnakerservice.yml]\npatches: [{path: plugin.yml}]\n",
+	}))
+	d, _ := operated(t, service, "spin-clouddriver")
+	want := []string{"clouddriver", "fairlead-bridge", "fairlead-plugin", "other-plugin"}
+	if got := containerNames(d); !slices.Equal(got, want) {
+		t.Errorf("containers = %v, want %v", got, want)
+	}
+	for path, want := range map[string]any{
+		"service-settings/clouddriver/kubernetes/serviceAccountName":                   "deployer",
+		"profiles/spinnaker/server/compression/enabled":                                true,
+		"profiles/gate/server/servlet/context-path":                                    "/api",
+		"profiles/clouddriver/spinnaker/extensibility/pluginsRootPath":                 "/opt/clouddriver/lib/plugins",
+		"profiles/clouddriver/spinnaker/extensibility/plugins/Acme.Other/enabled":      true,
+		"profiles/clouddriver/spinnaker/extensibility/plugins/Fairlead.Bridge/enabled": true,
+	} {
+		got, _, err := unstructured.NestedFieldNoCopy(service.Object,
+			strings.Split("spec/spinnakerConfig/"+path, "/")...)
+		must.NoError(t, err)
+		if got != want {
+			t.Errorf("%s = %v, want %v", path, got, want)
+		}
+	}
+}
+
+// Kustomize applies a kustomization's patches after its components. This is why the component needs a wrapper.
+func TestOperatorComponent_IsDroppedByPatchInSameKustomization(t *testing.T) {
+	service, _ := buildLayout(t, operatorLayout(t, spinnakerService("spinnaker.io"), map[string]string{
+		"install/plugin.yml":         pluginPatch,
+		"install/kustomization.yaml": wrapperKustomization(t) + "patches: [{path: plugin.yml}]\n",
+	}))
+	d, _ := operated(t, service, "spin-clouddriver")
+	if got, want := containerNames(d), []string{"clouddriver", "other-plugin"}; !slices.Equal(got, want) {
+		t.Errorf("containers = %v, want %v", got, want)
+	}
+}
+
+func TestOperatorComponent_FollowsSpinnakerServiceNamespace(t *testing.T) {
+	for want, field := range map[string]string{"delivery": ", namespace: delivery", "": ""} {
+		service, others := withComponent(t,
+			strings.Replace(spinnakerService("spinnaker.io"), ", namespace: spinnaker", field, 1))
+		for _, o := range append(others, service) {
+			if got := o.GetNamespace(); got != want {
+				t.Errorf("%s %s: namespace = %q, want %q", o.GetKind(), o.GetName(), got, want)
+			}
+		}
+	}
+}
+
+// The operator writes the spinnaker profile to spinnaker-local.yml, which Halyard mounts in every Java service.
+func TestOperatorComponent_RaisesHeaderLimitOfAllServices(t *testing.T) {
+	service, _ := withComponent(t, spinnakerService("spinnaker.io"))
+	got, _, err := unstructured.NestedStringMap(service.Object, "spec", "spinnakerConfig", "profiles", "spinnaker",
+		"server")
+	must.NoError(t, err)
+	want := map[string]string{"max-http-request-header-size": "256KB", "max-http-header-size": "256KB"}
+	if !maps.Equal(got, want) {
+		t.Errorf("server = %v, want %v", got, want)
+	}
+}
+
+// OpenShift rejects pods with fixed IDs, so user.yml must be the only file that sets them.
+func TestOperatorComponent_WorksWithoutFixedIDs(t *testing.T) {
+	withoutIDs := regexp.MustCompile(`(?m)^ +securityContext: .*\n`).ReplaceAllString(
+		read(t, filepath.Join(operatorFolder, "spinnakerservice/user.yml")), "")
+	fixed, _ := withComponent(t, spinnakerService("spinnaker.io"))
+	assigned, _ := buildLayout(t, operatorLayout(t, spinnakerService("spinnaker.io"),
+		map[string]string{"install/fairlead/user.yml": withoutIDs}))
+	for _, suffix := range []string{"", "-rw", "-ro", "-ro-deck", "-caching"} {
+		want, _ := operated(t, fixed, "spin-clouddriver"+suffix)
+		pod := &want.Spec.Template.Spec
+		if pod.SecurityContext == nil || pod.SecurityContext.FSGroup == nil {
+			t.Fatalf("%s has no fsGroup by default", want.Name)
+		}
+		pod.SecurityContext = nil
+		for _, c := range []corev1.Container{pod.InitContainers[0], pod.Containers[1]} {
+			if c.SecurityContext.RunAsUser == nil || c.SecurityContext.RunAsGroup == nil {
+				t.Errorf("%s: container %s has no user or group by default", want.Name, c.Name)
+			}
+			c.SecurityContext.RunAsUser, c.SecurityContext.RunAsGroup = nil, nil
+		}
+		if got, _ := operated(t, assigned, want.Name); asYAML(t, got) != asYAML(t, want) {
+			t.Errorf("without fixed IDs:\n%s\nwant:\n%s", asYAML(t, got), asYAML(t, want))
+		}
+	}
+}
+
+// operator installs and removes the component on an API server that validates with the operator's schema. Armory's
+// operator has the same schema in its own API group.
 func (x *agentWorld) operator(t *testing.T) {
 	x.namespace(t, "spinnaker")
-	blocks, err := commands(operatorGuide, read(t, filepath.Join("../..", operatorGuide)))
-	must.NoError(t, err)
 	for group, own := range map[string]string{"spinnaker.io": anotherPlugin, "spinnaker.armory.io": ""} {
 		definition := strings.ReplaceAll(read(t, "testdata/operator/crd.yaml"), "spinnaker.io", group)
 		x.apply(t, objects(t, func() ([]byte, error) { return []byte(definition), nil }))
 		theirs := spinnakerService(group) + own
-		said := x.shell(t, here(t, fmt.Sprintf(`exec 3>&1 >log 2>&1
+		root := operatorLayout(t, theirs, nil)
+		said := x.shell(t, fmt.Sprintf(`cd %[2]q
+exec 3>&1 >log 2>&1
 trap '[ $? = 0 ] || cat log >&3' EXIT
 until kubectl get spinnakerservices.%[1]s -A; do :; done
-cat >spinnakerservice.yml <<'EOF'
-%[2]sEOF
-kubectl apply -f spinnakerservice.yml
-cat >kustomization.yaml <<'EOF'
-%[3]sEOF
-%[4]s
-kubectl get -f spinnakerservice.yml -o json >&3
-sed -i /^components:/d kustomization.yaml
-kubectl apply -k .
-kubectl get -f spinnakerservice.yml -o json >&3
+kubectl apply -k your-kustomization
+kubectl apply -k install
+kubectl get -f your-kustomization/spinnakerservice.yml -o json >&3
+kubectl apply -k your-kustomization
+kubectl get -f your-kustomization/spinnakerservice.yml -o json >&3
 kubectl -n spinnaker delete service/spin-clouddriver-grpc configmap/fairlead-bridge-config
-`, group, theirs, guidesKustomization(t), strings.Join(blocks, "\n"))))
+`, group, root))
 		is := objects(t, func() ([]byte, error) { return []byte(said), nil })
-		with, _ := withComponent(t, theirs)
+		with, _ := buildLayout(t, root)
 		for i, want := range []*object{with, objects(t, func() ([]byte, error) { return []byte(theirs), nil })[0]} {
 			if a, b := asYAML(t, want.Object["spec"]), asYAML(t, is[i].Object["spec"]); a != b {
 				t.Errorf("%s, %s: the API server has\n%s\nwant\n%s", group,
-					[]string{"installed", "gone back"}[i], b, a)
+					[]string{"installed", "removed"}[i], b, a)
 			}
 		}
 	}

@@ -1,6 +1,6 @@
 # Runs Fairlead alongside the Armory Scale Agent plugin, which keeps port 9091 and the spin-clouddriver-grpc Service.
-# List this component after ../spinnakerservice, and replace that component's service.yml with
-# ../service-beside-armory.yml.
+# List this component after ../spinnakerservice in the same kustomization, and replace that component's service.yml
+# with ../service-beside-armory.yml.
 # See docs/migrate-from-armory.md.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
@@ -17,6 +17,10 @@ patches:
       spec:
         selector: {app: null, cluster: null, fairlead.io/agents: "true"}
 replacements:
+  - source: {kind: SpinnakerService, fieldPath: metadata.namespace}
+    targets:
+      - select: {kind: Service, name: fairlead-grpc}
+        fieldPaths: [metadata.namespace]
   - source: {kind: ConfigMap, name: fairlead-patches, fieldPath: "data.[beside.yml]"}
     targets:
       - select: {kind: SpinnakerService}

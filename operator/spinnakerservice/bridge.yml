@@ -4,13 +4,10 @@ spec:
   template:
     spec:
       # imagePullSecrets: [{name: registry}]
-      securityContext: {fsGroup: 10111}
       initContainers:
         - name: fairlead-plugin
           image: ghcr.io/fairlead/clouddriver-plugin:0.0.0-dev
           securityContext:
-            runAsUser: 10111
-            runAsGroup: 10111
             runAsNonRoot: true
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -40,6 +37,7 @@ spec:
             # The bridge notifies Fiat of new accounts immediately. Safe to keep if you do not run Fiat.
             - {name: FAIRLEAD_FIAT_URL, value: "http://spin-fiat:7003"}
             # Host names in the bridge's TLS certificate. Add the name of your load balancer.
+            # If Spinnaker runs in another namespace, replace spinnaker in these names.
             # `fairlead agent join` uses the first name by default.
             - {name: FAIRLEAD_AGENTS_TLS_NAMES, value: "spin-clouddriver-grpc.spinnaker.svc,spin-clouddriver-grpc.spinnaker.svc.cluster.local,spin-clouddriver-grpc.spinnaker,spin-clouddriver-grpc"}
           ports:
@@ -57,9 +55,6 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           securityContext:
-            # Run as the same user as Clouddriver, because only the owner can read the shared plugin secret.
-            runAsUser: 10111
-            runAsGroup: 10111
             runAsNonRoot: true
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

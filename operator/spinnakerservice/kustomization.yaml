@@ -1,5 +1,11 @@
 # The Fairlead component for a SpinnakerService. It supports both operators and a split Clouddriver, and preserves
-# your patches and profiles. List this directory under components: in your kustomization.yaml.
+# your patches and profiles. List it in a new kustomization that wraps yours, as `fairlead install --base` does:
+#
+#   resources: [../your-kustomization]
+#   components: [fairlead]
+#
+# Do not add it to a kustomization that patches the SpinnakerService. Kustomize applies those patches after the
+# components, and a patch that sets a patchesStrategicMerge list removes the bridge without an error.
 # Requires kustomize 5 (kubectl 1.27) or later.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
@@ -14,13 +20,29 @@ configMapGenerator:
     options: {disableNameSuffixHash: true}
   - name: fairlead-patches
     behavior: merge
-    files: [bridge.yml]
+    files: [bridge.yml, user.yml]
 patches:
   - target: {kind: SpinnakerService}
     path: profile.yml
-# These replacements append to your patch lists, and create a list if it is missing. A merge patch would overwrite
-# an existing list, and a JSON patch would fail on a missing list.
 replacements:
+  # The first two replacements put the Service and the ConfigMap in the namespace of the SpinnakerService.
+  # Kustomize cannot copy a missing field, so the first one appends a suffix, which creates the field if necessary.
+  # The second one copies the part before the suffix, and restores the SpinnakerService.
+  - source: {kind: SpinnakerService, fieldPath: metadata.name}
+    targets:
+      - select: {kind: SpinnakerService}
+        options: {create: true, delimiter: /, index: 1}
+        fieldPaths: [metadata.namespace]
+  - source: {kind: SpinnakerService, fieldPath: metadata.namespace, options: {delimiter: /, index: 0}}
+    targets:
+      - select: {kind: SpinnakerService}
+        fieldPaths: [metadata.namespace]
+      - select: {kind: Service, name: spin-clouddriver-grpc}
+        fieldPaths: [metadata.namespace]
+      - select: {kind: ConfigMap, name: fairlead-bridge-config}
+        fieldPaths: [metadata.namespace]
+  # The other replacements append to your patch lists, and create a list if it is missing. A merge patch would
+  # overwrite an existing list, and a JSON patch would fail on a missing list.
   - source: {kind: ConfigMap, name: fairlead-patches, fieldPath: "data.[bridge.yml]"}
     targets:
       - select: {kind: SpinnakerService}
@@ -31,6 +53,16 @@ replacements:
           - spec.kustomize.clouddriver-ro.deployment.patchesStrategicMerge.[=Fairlead's bridge]
           - spec.kustomize.clouddriver-ro-deck.deployment.patchesStrategicMerge.[=Fairlead's bridge]
           - spec.kustomize.clouddriver-caching.deployment.patchesStrategicMerge.[=Fairlead's bridge]
+  - source: {kind: ConfigMap, name: fairlead-patches, fieldPath: "data.[user.yml]"}
+    targets:
+      - select: {kind: SpinnakerService}
+        options: {create: true}
+        fieldPaths:
+          - spec.kustomize.clouddriver.deployment.patchesStrategicMerge.[=Fairlead's user and group]
+          - spec.kustomize.clouddriver-rw.deployment.patchesStrategicMerge.[=Fairlead's user and group]
+          - spec.kustomize.clouddriver-ro.deployment.patchesStrategicMerge.[=Fairlead's user and group]
+          - spec.kustomize.clouddriver-ro-deck.deployment.patchesStrategicMerge.[=Fairlead's user and group]
+          - spec.kustomize.clouddriver-caching.deployment.patchesStrategicMerge.[=Fairlead's user and group]
   - source: {kind: ConfigMap, name: fairlead-patches, fieldPath: data.clouddriver}
     targets:
       - select: {kind: SpinnakerService}

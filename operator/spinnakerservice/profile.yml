@@ -1,4 +1,4 @@
-# Merged into the profile of every Clouddriver service. Applies to any SpinnakerService name and to both operators.
+# Merged into your profiles. Applies to any SpinnakerService name and to both operators.
 apiVersion: spinnaker.io/v1alpha2
 kind: SpinnakerService
 metadata:
@@ -6,6 +6,14 @@ metadata:
 spec:
   spinnakerConfig:
     profiles:
+      # Every Spinnaker service reads this profile. Gate sends the names of all of a user's accounts in one header,
+      # which exceeds the default limit of 8 KB at about 600 accounts.
+      # These values replace the same settings in your spinnaker profile. If you need more, raise them here.
+      spinnaker:
+        server:
+          max-http-request-header-size: 256KB # Spinnaker 2025.4 and later
+          max-http-header-size: 256KB # earlier versions
+      # Every Clouddriver service reads this profile.
       clouddriver:
         spinnaker:
           extensibility:

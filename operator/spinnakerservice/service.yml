@@ -5,6 +5,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: spin-clouddriver-grpc
+  # kustomization.yaml replaces this with the namespace of the SpinnakerService.
   namespace: spinnaker
 spec:
   # Selects the spin-clouddriver pods, or the spin-clouddriver-rw pods of a split Clouddriver (see clouddriver.yml).
