@@ -36,6 +36,7 @@ func (b *Bridge) diagnose(ctx context.Context) []doctor.Finding {
 		Agents:   []doctor.Agent{},
 		Groups:   b.checkGroups(ctx),
 	}
+	p.AccountsHeader = b.accountsHeader()
 	seen := b.plugin.Calling()
 	p.Plugin = &doctor.Plugin{
 		Version: seen.Version,
@@ -107,6 +108,7 @@ func Examine(ctx context.Context, cfg *config.Config, profiles []doctor.Profile)
 	}
 	defer func() { _ = opened.Close() }()
 	p.Database, p.Address = opened, opened.Address()
+	p.AccountsHeader = storedAccountsHeader(ctx, cfg, opened, profiles)
 	if file := cfg.Agents.TLS.CertFile; file != "" {
 		p.Certificates = append(p.Certificates, givenCertificate(cfg))
 	}

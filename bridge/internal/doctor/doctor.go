@@ -64,6 +64,8 @@ type Patient struct {
 	Certificates []Certificate
 	// Profiles of Clouddriver.
 	Profiles []Profile
+	// AccountsHeader is nil if the accounts are unknown.
+	AccountsHeader *AccountsHeader
 	// Dial tries whether agents can reach the bridge.
 	Dial *Dial
 	// Clocks are other clocks, and how far they are before this host's.
@@ -179,7 +181,7 @@ func Names() (names []string) {
 
 func checks() []check {
 	return slices.Concat(databaseChecks(), certificateChecks(), fleetChecks(), groupChecks(), spinnakerChecks(),
-		reachChecks())
+		headerChecks(), reachChecks())
 }
 
 const databaseTime = 15 * time.Second

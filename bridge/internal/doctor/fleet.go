@@ -34,8 +34,8 @@ func fleetChecks() []check {
 				return nil
 			}
 			return warning(v.Config.File+" does not exist, so the bridge uses only environment variables and has no policies",
-				"create the ConfigMap fairlead-bridge-config from operator/bridge-config.yml; the bridge loads policies "+
-					"within two minutes and other settings at its next restart")
+				"apply the files from \"fairlead install\", which include the ConfigMap fairlead-bridge-config; the bridge "+
+					"loads policies within two minutes and other settings at its next restart")
 		}},
 		{"plugin-loaded", "the plugin is connected", needsPlugin, func(_ context.Context, v *visit) []Finding {
 			const fix = "check that Clouddriver is running and that its startup log shows Fairlead.Bridge as loaded; spinnaker.extensibility.plugins.Fairlead.Bridge.enabled must be true, the jar must be in plugins-root-path, and the plugin and the bridge must use the same secretFile"
@@ -77,7 +77,7 @@ func fleetChecks() []check {
 				return nil
 			}
 			return fault(fmt.Sprintf("the plugin version %s does not match the bridge version %s", v.Plugin.Version, v.Version),
-				"install the plugin version that matches the bridge and restart Clouddriver; use images and Halyard snippets from the same release")
+				"run \"fairlead install\" with the CLI of the bridge's version, apply the files that it writes, and restart Clouddriver")
 		}},
 		{"agents-current", "no agent is outdated", func(v *visit) string {
 			if v.Agents == nil {

@@ -224,7 +224,8 @@ func ownPlugin(_ context.Context, v *visit) []Finding {
 			"Clouddriver does not load the plugin (%s: spinnaker.extensibility.plugins.Fairlead.Bridge.enabled is not true)",
 			p.Name,
 		),
-		"add the snippet from halyard/ or operator/ and put the jar in plugins-root-path (see docs/install.md)",
+		"run \"fairlead install\" and apply the files that it writes; with Halyard, add the snippet to Clouddriver's "+
+			"profile (see docs/install.md)",
 	)
 }
 

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/internal/httplimits/httplimitstest"
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 func TestOnlyWhoKnowsTheSecretAndCallsLoopbackIsHeard(t *testing.T) {
@@ -91,14 +92,30 @@ func TestAnOversizeRequestIsRefused(t *testing.T) {
 	}
 }
 
-func TestTheSecretFileIsMadeForItsOwnerAlone(t *testing.T) {
+func TestSecret_IsCreatedReadableByGroup(t *testing.T) {
 	e := serve(t, newRegistry(), nil)
 	info, err := os.Stat(e.file)
-	if err != nil || info.Mode().Perm() != 0o600 {
+	if err != nil || info.Mode().Perm() != 0o640 {
 		t.Errorf("%v %v", info.Mode(), err)
 	}
 	if left, _ := filepath.Glob(filepath.Join(filepath.Dir(e.file), ".fairlead-*")); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
+	}
+}
+
+func TestSecret_ExistingFileBecomesReadableByGroup(t *testing.T) {
+	const content = "long-enough-for-a-secret"
+	for before, want := range map[os.FileMode]os.FileMode{0o600: 0o640, 0o400: 0o440, 0o660: 0o660} {
+		file := filepath.Join(t.TempDir(), "secret")
+		must.NoError(t, os.WriteFile(file, []byte(content), 0o600))
+		must.NoError(t, os.Chmod(file, before))
+		matches, err := server(t, file, newRegistry(), nil).secret.matches(content)
+		must.NoError(t, err)
+		info, err := os.Stat(file)
+		must.NoError(t, err)
+		if got := info.Mode().Perm(); got != want || !matches {
+			t.Errorf("mode %04o: got mode %04o, want %04o; secret unchanged: %t", before, got, want, matches)
+		}
 	}
 }
 
@@ -121,7 +138,7 @@ func TestBadOptionsAreNamed(t *testing.T) {
 		{"127.0.0.1:0", "", "plugin.secretFile"},
 		{"127.0.0.1:0", filepath.Join(dir, "missing", "secret"), "no such file or directory"},
 		{"127.0.0.1:0", write("short", "short\n", 0o600), "the secret is too short"},
-		{"127.0.0.1:0", write("open", "long-enough-for-a-secret", 0o604), "chmod 0600"},
+		{"127.0.0.1:0", write("open", "long-enough-for-a-secret", 0o604), "chmod 0640"},
 	} {
 		_, err := New(Options{Address: test.address, SecretFile: test.file, Log: slog.New(slog.DiscardHandler)})
 		if err == nil || !strings.Contains(err.Error(), test.want) {

@@ -18,10 +18,13 @@ import (
 // secretMinimum is the fewest characters that a secret may have; ours have 43.
 const secretMinimum = 16
 
+// secretMode lets Clouddriver read the file as another user. Files on a pod's volumes belong to the pod's fsGroup.
+const secretMode fs.FileMode = 0o640
+
 // secret is what a caller must show. The file is read for each call, so that it can be replaced while the bridge runs.
 type secret struct{ file string }
 
-// newSecret makes the file, readable by its owner alone, if there is none. The plugin waits until it appears.
+// newSecret creates the file if it does not exist. The plugin waits until it appears.
 func newSecret(file string) (secret, error) {
 	s := secret{file: file}
 	_, err := s.read()
@@ -46,7 +49,7 @@ func create(file string) error {
 	}
 	defer func() { _ = os.Remove(temporary.Name()) }()
 	_, err = temporary.WriteString(base64.RawURLEncoding.EncodeToString(random) + "\n")
-	if err := errors.Join(err, temporary.Close()); err != nil {
+	if err := errors.Join(err, temporary.Chmod(secretMode), temporary.Close()); err != nil {
 		return err
 	}
 	if err := os.Link(temporary.Name(), file); err != nil && !errors.Is(err, fs.ErrExist) {
@@ -55,13 +58,23 @@ func create(file string) error {
 	return nil
 }
 
+// shareWithGroup adds group read permission to the file. Earlier releases created it with mode 0600.
+func (s secret) shareWithGroup() error {
+	const groupRead = 0o040
+	info, err := os.Stat(s.file)
+	if err != nil || info.Mode().Perm()&groupRead != 0 {
+		return err
+	}
+	return os.Chmod(s.file, info.Mode().Perm()|groupRead)
+}
+
 func (s secret) read() (string, error) {
 	info, err := os.Stat(s.file)
 	if err != nil {
 		return "", fmt.Errorf("plugin.secretFile: %w", err)
 	}
 	if info.Mode().Perm()&0o007 != 0 {
-		return "", fmt.Errorf("plugin.secretFile %s is accessible to all users (mode %04o); run chmod 0600 on the file", s.file,
+		return "", fmt.Errorf("plugin.secretFile %s is accessible to all users (mode %04o); run chmod 0640 on the file", s.file,
 			info.Mode().Perm())
 	}
 	content, err := textfile.Secret(s.file)

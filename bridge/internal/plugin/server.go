@@ -71,6 +71,7 @@ type Server struct {
 	o        Options
 	secret   secret
 	callers  *callers
+	headers  headerReports
 	running  chan struct{} // one token for each operation
 	stopping chan struct{} // closed when Run ends: account streams end at once, operations are given drainFor
 	refusals prometheus.Counter
@@ -112,8 +113,15 @@ func New(o Options) (*Server, error) {
 		return nil, errors.New(
 			"plugin.secretFile is required and must be on a volume that the Clouddriver container also mounts")
 	}
-	made.secret, err = newSecret(o.SecretFile)
-	return made, err
+	if made.secret, err = newSecret(o.SecretFile); err != nil {
+		return nil, err
+	}
+	if err := made.secret.shareWithGroup(); err != nil {
+		// The file may be on a read-only volume, and Clouddriver may run as its owner.
+		o.Log.Warn("cannot make plugin.secretFile readable by its group; Clouddriver must run as the file's owner",
+			"error", err)
+	}
+	return made, nil
 }
 
 // Run listens and serves until ctx ends and the operations have.
@@ -170,8 +178,9 @@ func (s *Server) Handler() http.Handler {
 }
 
 // GetStatus implements the service.
-func (s *Server) GetStatus(context.Context,
-	*connect.Request[clouddriverv1.GetStatusRequest]) (*connect.Response[clouddriverv1.GetStatusResponse], error) {
+func (s *Server) GetStatus(_ context.Context, request *connect.Request[clouddriverv1.GetStatusRequest]) (
+	*connect.Response[clouddriverv1.GetStatusResponse], error) {
+	s.headers.record(request.Header(), time.Now())
 	status := s.o.Status()
 	return connect.NewResponse(&clouddriverv1.GetStatusResponse{
 		Version:           status.Version,

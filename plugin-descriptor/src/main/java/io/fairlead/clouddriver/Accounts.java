@@ -18,6 +18,7 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.springframework.beans.factory.DisposableBean;
@@ -33,6 +34,7 @@ final class Accounts implements DisposableBean, Runnable {
 
   private final Bridge bridge;
   private final Settings settings;
+  private final Supplier<Map<String, String>> statusHeaders;
   private final Path file;
   private final Thread thread = new Thread(this, "fairlead-accounts");
   private volatile boolean stopped;
@@ -54,6 +56,12 @@ final class Accounts implements DisposableBean, Runnable {
   private final ThreadLocal<View[]> loading = new ThreadLocal<>();
 
   Accounts(Bridge bridge, Settings settings) {
+    this(bridge, settings, Map::of);
+  }
+
+  /** statusHeaders returns the headers to send with each status request. */
+  Accounts(Bridge bridge, Settings settings, Supplier<Map<String, String>> statusHeaders) {
+    this.statusHeaders = statusHeaders;
     this.bridge = bridge;
     this.settings = settings;
     this.file = settings.stateDir.resolve("accounts.json");
@@ -235,7 +243,7 @@ final class Accounts implements DisposableBean, Runnable {
             take(list);
           }
           backoff = 250;
-          JsonNode now = bridge.call("GetStatus", Map.of(), Duration.ofSeconds(5));
+          JsonNode now = bridge.call("GetStatus", statusHeaders.get(), Map.of(), Duration.ofSeconds(5));
           synchronized (lock) {
             status = now;
           }

@@ -130,7 +130,12 @@ final class Bridge {
 
   /** A unary call. */
   JsonNode call(String method, Map<String, ?> message, Duration timeout) throws IOException {
-    try (Body body = send(method, "application/json", JSON.writeValueAsBytes(message), timeout, timeout)) {
+    return call(method, Map.of(), message, timeout);
+  }
+
+  /** A unary call with additional request headers. */
+  JsonNode call(String method, Map<String, String> headers, Map<String, ?> message, Duration timeout) throws IOException {
+    try (Body body = send(method, "application/json", headers, JSON.writeValueAsBytes(message), timeout, timeout)) {
       return JSON.readTree(body.readAllBytes());
     }
   }
@@ -139,10 +144,11 @@ final class Bridge {
   Stream stream(String method, Map<String, ?> message, Duration patience) throws IOException {
     byte[] content = JSON.writeValueAsBytes(message);
     byte[] envelope = ByteBuffer.allocate(5 + content.length).put((byte) 0).putInt(content.length).put(content).array();
-    return new Stream(send(method, "application/connect+json", envelope, patience, patience));
+    return new Stream(send(method, "application/connect+json", Map.of(), envelope, patience, patience));
   }
 
-  private Body send(String method, String type, byte[] content, Duration timeout, Duration patience) throws IOException {
+  private Body send(String method, String type, Map<String, String> headers, byte[] content, Duration timeout, Duration patience)
+      throws IOException {
     HttpClient client = http();
     HttpResponse<Body> response;
     try {
@@ -152,6 +158,7 @@ final class Bridge {
           .header("User-Agent", AGENT)
           .header("Connect-Protocol-Version", "1")
           .POST(HttpRequest.BodyPublishers.ofByteArray(content));
+      headers.forEach(request::header);
       if (!https) {
         request.header("Authorization", "Bearer " + secret());
       }
@@ -194,7 +201,8 @@ final class Bridge {
     try {
       return Files.readString(settings.secretFile).trim();
     } catch (IOException e) {
-      throw new NotTaken("cannot read the shared secret from " + settings.secretFile + " (the bridge creates it at startup, and both containers must mount it): " + e, e);
+      throw new NotTaken("cannot read the shared secret from " + settings.secretFile + " "
+          + "(the bridge creates it at startup; both containers must mount it, and run as the same user or share the pod's fsGroup): " + e, e);
     }
   }
 

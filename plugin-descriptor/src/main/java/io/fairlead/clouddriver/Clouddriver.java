@@ -12,7 +12,10 @@ import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Collection;
 import java.util.List;
+import java.util.OptionalInt;
+import java.util.stream.Collectors;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.core.ResolvableType;
 import org.springframework.util.ClassUtils;
@@ -33,8 +36,10 @@ import org.springframework.util.ReflectionUtils;
  *                       Jackson), KubernetesNamedAccountCredentials (made with KubernetesCredentials.Factory up to 1.27),
  *                       SqlUnknownAgentCleanupAgent (run), AccountDefinitionRepository (create, save, update, delete, listByType,
  *                       getByName), AccountDefinitionSource, OperationsController (its fields orchestrationProcessor and taskRepository),
- *                       the Kubernetes operations (their field description, and its getCredentials)
+ *                       the Kubernetes operations (their field description, and its getCredentials), AccountCredentialsProvider (getAll),
+ *                       KubernetesCredentials (getDeclaredNamespaces)
  *          kork         ConfigFileService (getLocalPath)
+ *          Spring       WebServerInitializedEvent, and through it the header limit of Tomcat's connector
  * </pre>
  */
 final class Clouddriver {
@@ -49,6 +54,7 @@ final class Clouddriver {
   private static final String FILES = "com.netflix.spinnaker.kork.configserver.ConfigFileService";
   static final String UNKNOWN_AGENT_CLEANUP = "com.netflix.spinnaker.cats.sql.cache.SqlUnknownAgentCleanupAgent";
   static final String OPERATIONS_CONTROLLER = "com.netflix.spinnaker.clouddriver.controllers.OperationsController";
+  static final String HEALTH_INDICATOR = "org.springframework.boot.actuate.health.HealthIndicator";
   /** Name of the stock Kubernetes provider: its agents' rows are ours. */
   static final String PROVIDER_NAME = "kubernetes";
 
@@ -151,6 +157,32 @@ final class Clouddriver {
     } catch (ReflectiveOperationException e) {
       throw new IllegalStateException("this Clouddriver has no " + FILES, e);
     }
+  }
+
+  /** Returns the names of the accounts of all providers, as /credentials lists them. */
+  Collection<String> accountNames() {
+    Object provider = beans.getBean(ClassUtils.resolveClassName(SECURITY + "AccountCredentialsProvider", managedAccount.getClassLoader()));
+    return ((Collection<?>) get(provider, "getAll")).stream().map(account -> ((Credentials) account).getName()).collect(Collectors.toSet());
+  }
+
+  /** Fills the cache from which /credentials reads an account's namespaces. Clouddriver refreshes that cache when it is read. */
+  static void loadNamespaces(Credentials account) {
+    get(get(account, "getCredentials"), "getDeclaredNamespaces");
+  }
+
+  /** Returns the request header limit in bytes if the event announces the start of Clouddriver's main web server. */
+  static OptionalInt headerLimit(Object event) {
+    if (!event.getClass().getName().endsWith("WebServerInitializedEvent") || get(get(event, "getApplicationContext"), "getServerNamespace") != null) {
+      return OptionalInt.empty();
+    }
+    Object protocol = get(get(get(get(event, "getWebServer"), "getTomcat"), "getConnector"), "getProtocolHandler");
+    // Older versions of Tomcat have one limit for requests and responses.
+    String getter = "getMaxHttpRequestHeaderSize";
+    return OptionalInt.of((Integer) get(protocol, ClassUtils.hasMethod(protocol.getClass(), getter) ? getter : "getMaxHttpHeaderSize"));
+  }
+
+  private static Object get(Object target, String getter) {
+    return ReflectionUtils.invokeMethod(ClassUtils.getMethod(target.getClass(), getter, new Class<?>[0]), target);
   }
 
   /** Whether Clouddriver has Kubernetes credentials of this name. */

@@ -15,6 +15,7 @@ import org.springframework.beans.factory.support.DefaultListableBeanFactory;
 import org.springframework.beans.factory.support.RootBeanDefinition;
 import org.springframework.core.ResolvableType;
 import org.springframework.core.env.Environment;
+import org.springframework.util.ClassUtils;
 
 /** Puts the seams into Clouddriver. It runs before any of Clouddriver's beans exists. */
 public class FairleadPlugin extends PrivilegedSpringPlugin {
@@ -38,7 +39,7 @@ public class FairleadPlugin extends PrivilegedSpringPlugin {
       clouddriver = new Clouddriver(beans);
     } catch (ClassNotFoundException e) {
       log.error("Fairlead: the plugin is disabled because this Clouddriver has no Kubernetes provider ({})", e.getMessage());
-      add(beans, "fairleadHealthIndicator", Refused.class, () -> new Refused(List.of("this Clouddriver has no Kubernetes provider: " + e.getMessage())));
+      addHealthIndicator(beans, () -> Refused.class, () -> new Refused(List.of("this Clouddriver has no Kubernetes provider: " + e.getMessage())));
       return;
     }
     Environment environment = beans.getBean(Environment.class);
@@ -46,7 +47,7 @@ public class FairleadPlugin extends PrivilegedSpringPlugin {
     if (!obstacles.isEmpty()) {
       // Clouddriver goes on without agents: what it served before, it serves.
       obstacles.forEach(obstacle -> log.error("Fairlead is disabled: {}", obstacle));
-      add(beans, "fairleadHealthIndicator", Refused.class, () -> new Refused(obstacles));
+      addHealthIndicator(beans, () -> Refused.class, () -> new Refused(obstacles));
       return;
     }
     Settings settings = Settings.read(environment);
@@ -55,16 +56,19 @@ public class FairleadPlugin extends PrivilegedSpringPlugin {
         settings.bridge, settings.certificateFile == null ? settings.secretFile : settings.certificateFile,
         settings.stateDir);
 
-    add(beans, "fairleadAccounts", Accounts.class, () -> new Accounts(bridge, settings));
+    HeaderReport headerReport = new HeaderReport(clouddriver::accountNames);
+    add(beans, "fairleadHeaderReport", HeaderReport.class, () -> headerReport);
+    add(beans, "fairleadAccounts", Accounts.class, () -> new Accounts(bridge, settings, headerReport::headers));
     add(beans, "fairleadAccountSource", clouddriver.accountSourceType(),
         () -> new AccountSource(beans.getBean(Accounts.class), clouddriver.managedAccount, clouddriver::configuredAccounts));
     add(beans, "fairleadReloader", Reloader.class,
-        () -> new Reloader(beans.getBean(Accounts.class), (AccountSource) beans.getBean("fairleadAccountSource"), clouddriver::loader, clouddriver::parser));
+        () -> new Reloader(beans.getBean(Accounts.class), (AccountSource) beans.getBean("fairleadAccountSource"), clouddriver::loader, clouddriver::parser,
+            Clouddriver::loadNamespaces));
     add(beans, "fairleadStorage", Storage.class,
         () -> new Storage(bridge, beans.getBean(Accounts.class), clouddriver.managedAccount, clouddriver::serves, clouddriver::otherAccounts,
             new References(clouddriver::localPath, POD, System::getenv)));
     add(beans, "fairleadAnchors", Anchors.class, () -> new Anchors(bridge));
-    add(beans, "fairleadHealthIndicator", FairleadHealth.class, () -> new FairleadHealth(beans.getBean(Accounts.class)));
+    addHealthIndicator(beans, () -> FairleadHealth.class, () -> new FairleadHealth(beans.getBean(Accounts.class)));
 
     // At once, so that it sees every bean.
     beans.addBeanPostProcessor(new BeanPostProcessor() {
@@ -97,6 +101,15 @@ public class FairleadPlugin extends PrivilegedSpringPlugin {
         return bean;
       }
     });
+  }
+
+  /** Spring Boot 4 moves the health types. Without them, the indicator's class cannot be loaded, and Clouddriver must still start. */
+  private static void addHealthIndicator(DefaultListableBeanFactory beans, Supplier<Class<?>> type, Supplier<?> factory) {
+    if (ClassUtils.isPresent(Clouddriver.HEALTH_INDICATOR, FairleadPlugin.class.getClassLoader())) {
+      add(beans, "fairleadHealthIndicator", ResolvableType.forClass(type.get()), factory);
+    } else {
+      log.warn("Fairlead: /health does not show the plugin because this Clouddriver has no {}", Clouddriver.HEALTH_INDICATOR);
+    }
   }
 
   private static <T> void add(DefaultListableBeanFactory beans, String name, Class<T> type, Supplier<T> maker) {

@@ -9,6 +9,7 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.Map;
 import java.util.Set;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -28,6 +29,7 @@ final class Reloader implements SmartInitializingSingleton, DisposableBean, Runn
   private final AccountSource source;
   private final Supplier<AbstractCredentialsLoader<Credentials>> loaders;
   private final Supplier<CredentialsParser<CredentialsDefinition, Credentials>> parsers;
+  private final Consumer<Credentials> namespaceLoader;
   private final Thread thread = new Thread(this, "fairlead-reloader");
   private volatile boolean stopped;
 
@@ -35,10 +37,13 @@ final class Reloader implements SmartInitializingSingleton, DisposableBean, Runn
   // thread alone.
   private final Map<String, CredentialsDefinition> settled = new HashMap<>();
   private final Set<String> refused = new HashSet<>();
+  /** The instance of each agent account whose namespaces were loaded. */
+  private final Map<String, Credentials> withNamespaces = new HashMap<>();
 
-  /** The last two give null where the Kubernetes provider is off. */
+  /** loaders and parsers give null where the Kubernetes provider is off. */
   Reloader(Accounts accounts, AccountSource source, Supplier<AbstractCredentialsLoader<Credentials>> loaders,
-      Supplier<CredentialsParser<CredentialsDefinition, Credentials>> parsers) {
+      Supplier<CredentialsParser<CredentialsDefinition, Credentials>> parsers, Consumer<Credentials> namespaceLoader) {
+    this.namespaceLoader = namespaceLoader;
     this.accounts = accounts;
     this.source = source;
     this.loaders = loaders;
@@ -72,6 +77,7 @@ final class Reloader implements SmartInitializingSingleton, DisposableBean, Runn
         synchronized (loader) { // as SerialLoader does
           reload(loader, parser, changed);
         }
+        loadNamespaces(loader);
       } catch (InterruptedException e) {
         return;
       } catch (Throwable e) { // an error too: nobody else would load accounts
@@ -108,6 +114,27 @@ final class Reloader implements SmartInitializingSingleton, DisposableBean, Runn
     }
     settled.keySet().retainAll(names);
     refused.retainAll(names);
+  }
+
+  /**
+   * Loads the namespaces of new and changed agent accounts. With kubernetes.loadNamespacesInAccount and verifyAccountHealth off,
+   * only caching agents would, and agent accounts have none. The bridge responds from memory, without a request to the cluster.
+   */
+  private void loadNamespaces(AbstractCredentialsLoader<Credentials> loader) {
+    withNamespaces.keySet().retainAll(settled.keySet());
+    for (String name : settled.keySet()) {
+      if (stopped || accounts.problem() != null) {
+        return; // Clouddriver would cache an empty list. The next reload continues.
+      }
+      Credentials account = loader.getCredentialsRepository().getOne(name);
+      if (account != null && accounts.has(name) && withNamespaces.put(name, account) != account) {
+        try {
+          namespaceLoader.accept(account);
+        } catch (RuntimeException e) {
+          log.warn("Fairlead: failed to load the namespaces of account \"{}\": {}", name, e.toString());
+        }
+      }
+    }
   }
 
   /** Saves one account past the loader; false when it is to be tried again. */

@@ -37,6 +37,7 @@ class ReloaderTest {
   final Set<String> failingOnce = ConcurrentHashMap.newKeySet();
   final Set<String> updated = ConcurrentHashMap.newKeySet();
   final Set<String> refused = ConcurrentHashMap.newKeySet();
+  final List<String> namespaceLoads = new CopyOnWriteArrayList<>();
   AccountSource source;
   CredentialsParser<CredentialsDefinition, Credentials> parser;
 
@@ -83,7 +84,7 @@ class ReloaderTest {
     });
     parser = d -> refused.contains(d.getName()) ? null : credentials(d.getName());
     BasicCredentialsLoader<CredentialsDefinition, Credentials> loader = new BasicCredentialsLoader<>(source, parser, repository);
-    reloader = new Reloader(accounts, source, () -> loader, () -> parser);
+    reloader = new Reloader(accounts, source, () -> loader, () -> parser, this::loadNamespaces);
   }
 
   @AfterEach
@@ -91,6 +92,26 @@ class ReloaderTest {
     reloader.destroy();
     accounts.destroy();
     bridge.close();
+  }
+
+  void loadNamespaces(Credentials account) {
+    namespaceLoads.add(account.getName());
+    if (account.getName().equals("broken")) {
+      throw new IllegalStateException("no namespaces");
+    }
+  }
+
+  @Test
+  void loadsNamespacesOnceForEachAgentAccount() throws InterruptedException {
+    AccountSource mixed = new AccountSource(accounts, AccountSourceTest.Managed.class, () -> List.of(new AccountSourceTest.Managed("built-in", "kubectl")));
+    BasicCredentialsLoader<CredentialsDefinition, Credentials> loader = new BasicCredentialsLoader<>(mixed, parser, repository);
+    reloader = new Reloader(accounts, mixed, () -> loader, () -> parser, this::loadNamespaces);
+    bridge.lists.add(FakeBridge.list(true, "a", "broken"));
+    reloader.afterSingletonsInstantiated();
+    eventually(() -> namespaceLoads.size() == 2);
+    bridge.lists.add(FakeBridge.list(true, "a", "broken", "c"));
+    eventually(() -> namespaceLoads.contains("c"));
+    assertEquals(List.of("a", "broken", "c"), namespaceLoads.stream().sorted().collect(Collectors.toList()));
   }
 
   String there() {
@@ -119,7 +140,7 @@ class ReloaderTest {
         }
       }
     };
-    reloader = new Reloader(accounts, source, () -> quiet, () -> parser);
+    reloader = new Reloader(accounts, source, () -> quiet, () -> parser, this::loadNamespaces);
     bridge.lists.add(FakeBridge.list(true, "a"));
     reloader.afterSingletonsInstantiated();
     eventually(() -> there().equals("a"));

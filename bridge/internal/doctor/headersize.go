@@ -1,0 +1,153 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Gate lists every account that a user can write to in the X-SPINNAKER-ACCOUNTS header of its requests, and the other
+// services forward that header. Each service responds with HTTP 400 if the headers of a request exceed its limit.
+const (
+	// defaultHeaderLimit is Spring Boot's default. No Spinnaker service raises it.
+	defaultHeaderLimit = 8 << 10
+	// otherHeaderBytes allows for the request line and the other headers that Gate and Orca send.
+	otherHeaderBytes = 512
+	// headerWarningPercent is the usage of the limit at which the check warns.
+	headerWarningPercent = 75
+	// recommendedHeaderLimit is the limit that "fairlead install" sets.
+	recommendedHeaderLimit = 256 << 10
+
+	// Spring Boot 3 (Spinnaker 2025.4) renamed the setting.
+	headerSetting       = "server.max-http-request-header-size"
+	legacyHeaderSetting = "server.max-http-header-size"
+)
+
+// AccountsHeader is the X-SPINNAKER-ACCOUNTS header of a user who can write to every account.
+type AccountsHeader struct {
+	// Accounts is the number of accounts and groups, and Bytes is the length of their comma-separated names.
+	Accounts, Bytes int
+	// LimitBytes is the limit that the plugin read from Clouddriver's web server, or 0 if the limit is unknown.
+	LimitBytes int
+}
+
+// NewAccountsHeader returns the header for the named accounts and those in profiles. Its limit is unknown.
+func NewAccountsHeader(names []string, profiles []Profile) *AccountsHeader {
+	names = slices.Clone(names)
+	for _, profile := range profiles {
+		for path, name := range profile.values {
+			// Artifact accounts are not in the header.
+			if providerAccountName.MatchString(path) {
+				names = append(names, name)
+			}
+		}
+	}
+	slices.Sort(names)
+	names = slices.Compact(names)
+	return &AccountsHeader{Accounts: len(names), Bytes: len(strings.Join(names, ","))}
+}
+
+var providerAccountName = regexp.MustCompile(`^[a-z]+\.accounts\[\d+]\.name$`)
+
+func (h *AccountsHeader) requestBytes() int { return h.Bytes + otherHeaderBytes }
+
+func (h *AccountsHeader) approaches(limit int) bool {
+	return float64(h.requestBytes()) > float64(limit)*headerWarningPercent/100
+}
+
+func (h *AccountsHeader) usage() string {
+	return fmt.Sprintf("with X-SPINNAKER-ACCOUNTS for %d accounts, request headers take about %d bytes", h.Accounts,
+		h.requestBytes())
+}
+
+// fix recommends a limit that leaves room for growth.
+func (h *AccountsHeader) fix() string {
+	limit := recommendedHeaderLimit
+	for h.approaches(limit) {
+		limit *= 2
+	}
+	return fmt.Sprintf("set %s and %s to %dKB for all Spinnaker services, in spinnaker-local.yml, and restart them; "+
+		"the files from \"fairlead install\" set %dKB (see docs/sizing.md)",
+		headerSetting, legacyHeaderSetting, limit>>10, recommendedHeaderLimit>>10)
+}
+
+// compare judges the header against a known limit. source states where the limit comes from.
+func (h *AccountsHeader) compare(limit int, source string) []Finding {
+	text := fmt.Sprintf("%s, and Clouddriver's limit is %d bytes (%s)", h.usage(), limit, source)
+	switch {
+	case h.requestBytes() > limit:
+		return fault(text+"; requests of users who can deploy to all accounts fail with HTTP 400", h.fix())
+	case h.approaches(limit):
+		return warning(text+"; above the limit, requests fail with HTTP 400", h.fix())
+	}
+	return []Finding{{Level: OK, Text: text}}
+}
+
+// unknownLimit warns if the default limit would be too low, and otherwise skips the check.
+func (h *AccountsHeader) unknownLimit(reason string) []Finding {
+	text := "Clouddriver's header limit is unknown: " + reason
+	if !h.approaches(defaultHeaderLimit) {
+		return []Finding{{Level: Skipped, Text: text}}
+	}
+	return warning(fmt.Sprintf("%s; %s, and the default limit is %d bytes", text, h.usage(), defaultHeaderLimit),
+		h.fix())
+}
+
+func headerChecks() []check {
+	return []check{{name: "clouddriver-header-size", look: checkHeaderSize, needs: func(v *visit) string {
+		if v.AccountsHeader == nil {
+			return "requires a running bridge, or --config and a reachable database"
+		}
+		return ""
+	}}}
+}
+
+func checkHeaderSize(_ context.Context, v *visit) []Finding {
+	header := v.AccountsHeader
+	switch {
+	case header.LimitBytes > 0:
+		return header.compare(header.LimitBytes, "reported by the plugin")
+	case len(v.Profiles) == 0:
+		return header.unknownLimit("no plugin has reported it (to check the profiles, pass --config and --profile)")
+	}
+	profile := v.profile()
+	var limits []int
+	var unset []string
+	for _, setting := range []string{headerSetting, legacyHeaderSetting} {
+		value := profile.get(setting)
+		if value == "" {
+			unset = append(unset, setting)
+			continue
+		}
+		limit, ok := parseDataSize(value)
+		if !ok {
+			return header.unknownLimit(fmt.Sprintf("%s is %q in %s, not a size such as 256KB", setting, value,
+				profile.Name))
+		}
+		limits = append(limits, limit)
+	}
+	if len(limits) == 0 {
+		return header.compare(defaultHeaderLimit, "the default; not set in "+profile.Name)
+	}
+	found := header.compare(slices.Min(limits), "set in "+profile.Name)
+	if len(unset) > 0 && found[0].Level == OK && header.approaches(defaultHeaderLimit) {
+		return header.unknownLimit(fmt.Sprintf("%s does not set %s, and the name that applies depends on the version",
+			profile.Name, unset[0]))
+	}
+	return found
+}
+
+var dataSize = regexp.MustCompile(`^(\d{1,9})\s*(B|KB|MB)?$`)
+
+// parseDataSize parses a positive size in Spring's notation, in which 1KB is 1,024 bytes.
+func parseDataSize(value string) (bytes int, ok bool) {
+	match := dataSize.FindStringSubmatch(strings.TrimSpace(value))
+	if match == nil {
+		return 0, false
+	}
+	amount, err := strconv.Atoi(match[1])
+	return amount << map[string]int{"KB": 10, "MB": 20}[match[2]], err == nil && amount > 0
+}

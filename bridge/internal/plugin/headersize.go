@@ -1,0 +1,75 @@
+package plugin
+
+import (
+	"net/http"
+	"strconv"
+	"sync"
+	"time"
+)
+
+// The plugin sends these request headers with GetStatus once Clouddriver's web server has started. Like the plugin's
+// version in User-Agent, they describe the caller. Older plugins do not send them.
+const (
+	limitHeader         = "Fairlead-Max-Header-Bytes"
+	accountCountHeader  = "Fairlead-Account-Count"
+	accountsBytesHeader = "Fairlead-Accounts-Bytes"
+)
+
+// headerReportTTL spans three status calls, which follow each message of the account stream.
+const headerReportTTL = 3*repeatEvery + 2*time.Second
+
+// HeaderReport is what a Clouddriver reports about the X-SPINNAKER-ACCOUNTS header.
+type HeaderReport struct {
+	// LimitBytes is the maximum size of all headers of a request to Clouddriver.
+	LimitBytes int
+	// Accounts is the number of accounts of all providers, and Bytes is the length of their comma-separated names.
+	Accounts, Bytes int
+}
+
+// headerReports keeps the current report with the lowest limit, because several Clouddrivers can share a bridge.
+type headerReports struct {
+	mu      sync.Mutex
+	report  HeaderReport
+	expires time.Time
+}
+
+// record ignores a request without a complete report.
+func (r *headerReports) record(header http.Header, now time.Time) {
+	var report HeaderReport
+	for name, field := range map[string]*int{
+		limitHeader: &report.LimitBytes, accountCountHeader: &report.Accounts, accountsBytesHeader: &report.Bytes,
+	} {
+		value, err := strconv.ParseUint(header.Get(name), 10, 31)
+		if err != nil {
+			return
+		}
+		*field = int(value)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if report.LimitBytes > 0 && (report.LimitBytes <= r.report.LimitBytes || !now.Before(r.expires)) {
+		r.report, r.expires = report, now.Add(headerReportTTL)
+	}
+}
+
+func (r *headerReports) current(now time.Time) (HeaderReport, bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !now.Before(r.expires) {
+		return HeaderReport{}, false
+	}
+	return r.report, true
+}
+
+// HeaderReport returns the report of the connected Clouddriver with the lowest limit, and whether there is one.
+func (s *Server) HeaderReport() (HeaderReport, bool) { return s.headers.current(time.Now()) }
+
+// AccountNames returns the names of the accounts and groups that the bridge provides to Clouddriver.
+func (s *Server) AccountNames() []string {
+	accounts, _ := s.o.Accounts.List()
+	names := make([]string, len(accounts))
+	for i, account := range accounts {
+		names[i] = account.Declared.GetName()
+	}
+	return names
+}

@@ -1,0 +1,61 @@
+package plugin
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// statusCaller returns a server, and a function that calls its GetStatus with the headers of a report.
+func statusCaller(t *testing.T) (*Server, func(limit, accounts, bytes string)) {
+	t.Helper()
+	e := &endpoint{t: t, url: "http://127.0.0.1", file: filepath.Join(t.TempDir(), "secret")}
+	s := server(t, e.file, newRegistry(), nil)
+	return s, func(limit, accounts, bytes string) {
+		request := e.request(t.Context(), http.MethodPost, "GetStatus", "application/json", []byte("{}"))
+		request.Header.Set("Fairlead-Max-Header-Bytes", limit)
+		request.Header.Set("Fairlead-Account-Count", accounts)
+		request.Header.Set("Fairlead-Accounts-Bytes", bytes)
+		response := httptest.NewRecorder()
+		s.Handler().ServeHTTP(response, request)
+		if response.Code != http.StatusOK {
+			t.Fatalf("GetStatus: %d %s", response.Code, response.Body)
+		}
+	}
+}
+
+func TestHeaderReport_KeepsLowestLimitUntilItExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, call := statusCaller(t)
+		expect := func(want HeaderReport) {
+			t.Helper()
+			if got, ok := s.HeaderReport(); got != want || ok != (want != HeaderReport{}) {
+				t.Errorf("got %+v, %t; want %+v", got, ok, want)
+			}
+		}
+		call("262144", "2", "9")
+		call("8192", "2", "9")
+		call("8192", "3", "14")
+		call("262144", "3", "14")
+		expect(HeaderReport{LimitBytes: 8192, Accounts: 3, Bytes: 14})
+		time.Sleep(headerReportTTL)
+		expect(HeaderReport{})
+		call("262144", "0", "0")
+		expect(HeaderReport{LimitBytes: 262144})
+	})
+}
+
+func TestHeaderReport_IgnoresIncompleteReports(t *testing.T) {
+	s, call := statusCaller(t)
+	for _, values := range [][3]string{
+		{"", "", ""}, {"8192", "2", ""}, {"8KB", "2", "9"}, {"0", "2", "9"}, {"8192", "-2", "9"},
+	} {
+		call(values[0], values[1], values[2])
+		if got, ok := s.HeaderReport(); ok {
+			t.Errorf("%q: got report %+v, want none", values, got)
+		}
+	}
+}
