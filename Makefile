@@ -14,9 +14,10 @@ tags := kustomize_disable_go_plugin_support
 programs := fairlead-bridge fairlead fairlead-agent testenv
 # Only the command line selects steps, so that a stray environment variable cannot shorten a run.
 only := $(if $(filter command line,$(origin ONLY)),$(ONLY))
+release_version := $(shell sed -n 's/^const Version = "\(.*\)"$$/\1/p' internal/release/release.go)
 # The plugin needs a JDK that knows Java 11's class files; 17 is the one that Clouddriver runs on.
 java := $(firstword $(wildcard $(JAVA_HOME) /usr/lib/jvm/java-17-openjdk*))
-maven := MAVEN_OPTS="$${MAVEN_OPTS:-} -XX:TieredStopAtLevel=1 -XX:+UseSerialGC" $(if $(java),JAVA_HOME=$(java) )mvn -B -q -Dstyle.color=never -f plugin-descriptor/pom.xml
+maven := MAVEN_OPTS="$${MAVEN_OPTS:-} -XX:TieredStopAtLevel=1 -XX:+UseSerialGC" $(if $(java),JAVA_HOME=$(java) )mvn -B -q -Dstyle.color=never -Drevision=$(release_version) -f plugin-descriptor/pom.xml
 
 .PHONY: help
 help: ## List the targets
@@ -82,11 +83,32 @@ integration: bin/prepare ## Test the install paths, in containers if Docker is a
 	fi; \
 	echo "== environment: process"; integration/install/run -env=process
 
-# A base image of this machine, so that no registry is needed; in the open: BASE=gcr.io/distroless/static-debian12:nonroot
-BASE ?= local
-.PHONY: images
-images: plugin ## Build the agent, bridge and plugin images with Docker (BASE=, PREFIX=, VERSION=, GOARCH=)
-	@BASE=$(BASE) images/build plugin-descriptor/target/fairlead-clouddriver-plugin.jar
+# The packager reads its settings from the environment, where make puts the variables of its command line. It is a
+# separate module, so that the programs do not depend on its libraries. It runs on this machine, whatever GOARCH is.
+.PHONY: bin/packager
+bin/packager:
+	@GOOS= GOARCH= go build -C packaging -o ../$@ ./cmd/packager
+
+.PHONY: dist push images
+dist: ## Build the release into dist/, without Docker (PLATFORMS=, DIST=, ALLOW_DIRTY=1)
+push: ## Push the images and the chart to REGISTRY=, and write bin/fairlead (COSIGN_KEY=, OVERWRITE=1, PLAIN_HTTP=1)
+images: ## Build the agent, bridge and plugin images and load them into Docker (BASE=, PREFIX=, VERSION=, GOARCH=)
+dist push images: bin/packager
+	@exec bin/packager $@
+
+# Each operating system has its own source files, so the CLI is checked for each one that a release includes.
+.PHONY: govulncheck
+govulncheck: bin/prepare ## Check the released programs for known vulnerabilities (VULNDB= is the URL of a mirror)
+	@tool=$$(bin/prepare path govulncheck); \
+	check() { echo "== $$1"; GOOS=$$1 "$$tool" $${VULNDB:+-db "$$VULNDB"} -tags '$(tags)' "$${@:2}"; }; \
+	check linux ./bridge/cmd/fairlead ./bridge/cmd/fairlead-bridge ./agent/cmd/fairlead-agent ./plugin-descriptor/cmd/plugin-copy; \
+	check darwin ./bridge/cmd/fairlead; \
+	check windows ./bridge/cmd/fairlead
+
+# The result must not depend on whether shellcheck or pyflakes is installed.
+.PHONY: lint-workflows
+lint-workflows: bin/prepare ## Check the GitHub Actions workflows with actionlint
+	@tool=$$(bin/prepare path actionlint); "$$tool" -shellcheck= -pyflakes= .github/workflows/*.yml
 
 FUZZTIME ?= 1m
 .PHONY: fuzz
@@ -144,4 +166,4 @@ record: bin/prepare ## Record release VERSION= for the compatibility tests, from
 
 .PHONY: clean
 clean: ## Remove build output from the tree; the cache is kept
-	rm -rf bin plugin-descriptor/target
+	rm -rf bin dist .dist.partial plugin-descriptor/target

@@ -4,7 +4,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.fairlead</groupId>
   <artifactId>fairlead-clouddriver-plugin</artifactId>
-  <version>0.1.0</version>
+  <version>${revision}</version>
   <name>Fairlead plugin for Clouddriver</name>
   <description>Connects an unmodified Clouddriver to the Fairlead bridge.</description>
   <licenses>
@@ -12,6 +12,8 @@
   </licenses>
 
   <properties>
+    <!-- The Makefile passes the version from internal/release. -->
+    <revision>0.0.0-dev</revision>
     <!-- The oldest JVM that a supported Clouddriver runs in. -->
     <maven.compiler.release>11</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>

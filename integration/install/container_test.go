@@ -74,12 +74,12 @@ var builtImages = sync.OnceValues(func() (string, error) {
 		}
 		return "", nil
 	}
-	jar, err := testenv.PluginJar(context.Background(), &journal.Text{})
-	if err != nil {
+	// Building the plugin first lets the test skip if Java or Maven is missing.
+	if _, err := testenv.PluginJar(context.Background(), &journal.Text{}); err != nil {
 		return "", err
 	}
-	build := exec.Command("../../images/build", jar)
-	build.Env = append(os.Environ(), "PREFIX="+imagePrefix, "VERSION="+imageVersion(), "BASE=local")
+	build := exec.Command("make", "-s", "-C", "../..", "images", "PREFIX="+imagePrefix, "VERSION="+imageVersion(),
+		"BASE=local")
 	out, err := build.CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("images: %w: %s", err, out)

@@ -1,7 +1,7 @@
 // Command plugin-release makes of the plugin's jar what Spinnaker's plugin repositories hold: a bundle, and its entry
 // with its hash in the repository's plugins.json.
 //
-//	plugin-release -jar FILE -url PREFIX -out DIRECTORY -index plugins.json [-date 2026-12-01]
+//	plugin-release -jar FILE -out DIRECTORY -index plugins.json [-url PREFIX] [-date 2026-12-01]
 package main
 
 import (
@@ -44,7 +44,7 @@ type release struct {
 
 func main() {
 	jar := flag.String("jar", "", "path to the plugin jar")
-	prefix := flag.String("url", "", "base URL that the bundle will be served from, without the file name")
+	prefix := flag.String("url", "", "base URL of the bundle (default: the location of plugins.json)")
 	out := flag.String("out", "", "output directory for the bundle")
 	index := flag.String("index", "", "plugins.json file to add the release to; earlier releases are kept")
 	date := flag.String("date", time.Now().UTC().Format(time.DateOnly), "release date")
@@ -56,8 +56,8 @@ func main() {
 }
 
 func run(jar, prefix, out, index, date string) error {
-	if jar == "" || prefix == "" || out == "" || index == "" {
-		return errors.New("-jar, -url, -out, and -index are required")
+	if jar == "" || out == "" || index == "" {
+		return errors.New("-jar, -out, and -index are required")
 	}
 	day, err := time.Parse(time.DateOnly, date)
 	if err != nil {
@@ -76,6 +76,11 @@ func run(jar, prefix, out, index, date string) error {
 		return fmt.Errorf("%s: %w", jar, err)
 	}
 	name := "fairlead-bridge-" + manifest["Plugin-Version"] + ".zip"
+	// Spinnaker resolves a relative URL against the URL of plugins.json.
+	url := name
+	if prefix != "" {
+		url = strings.TrimRight(prefix, "/") + "/" + name
+	}
 	sum := sha512.Sum512(bundle)
 	known, err := read(index)
 	if err != nil {
@@ -85,7 +90,7 @@ func run(jar, prefix, out, index, date string) error {
 		Version:   manifest["Plugin-Version"],
 		Date:      day.Format("2006-01-02T15:04:05.000Z"),
 		Requires:  "clouddriver>=0.0.0",
-		URL:       strings.TrimRight(prefix, "/") + "/" + name,
+		URL:       url,
 		SHA512:    hex.EncodeToString(sum[:]),
 		Preferred: true,
 	})

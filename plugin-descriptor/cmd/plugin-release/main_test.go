@@ -10,11 +10,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge"
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 func jarOf(t *testing.T, version string) string {
@@ -101,45 +100,14 @@ func TestWhatIsNotAPluginIsRefused(t *testing.T) {
 	}
 }
 
-// People are told an address among the files of a release, and those are what is made here.
-func TestWhatHalyardsProfileNamesIsAFileOfTheRelease(t *testing.T) {
-	profile := text(t, "../../../halyard/clouddriver-local-repository.yml")
-	named := regexp.MustCompile(`\n +url: (\S+)/([^/\s]+)\n`).FindStringSubmatch(profile)
-	if named == nil || named[1] != "https://github.com/fairlead/fairlead/releases/download/v"+bridge.Release {
-		t.Fatalf("the profile names %q, want a file of release %s", named, bridge.Release)
-	}
+func TestRun_WritesRelativeURLByDefault(t *testing.T) {
 	out := t.TempDir()
-	if err := run(jarOf(t, bridge.Release), named[1], out, filepath.Join(out, "plugins.json"),
-		"2026-12-01"); err != nil {
-		t.Fatal(err)
+	index := filepath.Join(out, "plugins.json")
+	must.NoError(t, run(jarOf(t, "1.2.3"), "", out, index, "2026-12-01"))
+	list, err := read(index)
+	must.NoError(t, err)
+	url := list[0].Releases[0].URL
+	if _, err := os.Stat(filepath.Join(out, url)); url != "fairlead-bridge-1.2.3.zip" || err != nil {
+		t.Errorf("the URL %q is not the bundle next to plugins.json: %v", url, err)
 	}
-	var list []plugin
-	if err := json.Unmarshal([]byte(text(t, filepath.Join(out, named[2]))), &list); err != nil {
-		t.Fatal(err)
-	}
-	if len(list) != 1 || len(list[0].Releases) != 1 || !strings.Contains(profile,
-		"\n      "+list[0].ID+":\n        enabled: true\n        version: "+bridge.Release+"\n") {
-		t.Fatalf("the profile wants another plugin than %+v:\n%s", list, profile)
-	}
-	bundle, found := strings.CutPrefix(list[0].Releases[0].URL, named[1]+"/")
-	if _, err := os.Stat(filepath.Join(out, bundle)); !found || err != nil {
-		t.Errorf("%s is no file of the release: %v", list[0].Releases[0].URL, err)
-	}
-	for file, part := range map[string]string{
-		"../../pom.xml":   "fairlead-clouddriver-plugin</artifactId>\n  <version>" + bridge.Release + "</version>",
-		"../../README.md": " -url " + named[1] + " ",
-	} {
-		if !strings.Contains(text(t, file), part) {
-			t.Errorf("%s has no %q", file, part)
-		}
-	}
-}
-
-func text(t *testing.T, file string) string {
-	t.Helper()
-	content, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(content)
 }

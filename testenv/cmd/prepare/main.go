@@ -5,6 +5,8 @@
 //	prepare gate          only the parts that `make test` uses
 //	prepare demo          what the demo needs; its programs are put into bin/
 //	prepare path tools    prints the directory of the pinned development tools, built if necessary
+//	prepare path plugin   prints the path of the plugin jar, built if necessary
+//	prepare path TOOL     prints the path of actionlint, cosign, govulncheck or helm, installed if necessary
 package main
 
 import (
@@ -45,11 +47,11 @@ func run(ctx context.Context, names []string) error {
 	}
 	board := progress.New(os.Stderr)
 	defer board.Close()
-	if slices.Equal(names, []string{"path", "tools"}) {
-		cache.Tell = func(text string) { board.Begin("tools", "%s", text) }
-		directory, err := cache.Tools(ctx)
+	if len(names) == 2 && names[0] == "path" {
+		cache.Tell = func(text string) { board.Begin(names[1], "%s", text) }
+		path, err := findPath(ctx, cache, names[1])
 		if err == nil {
-			_, err = fmt.Println(directory)
+			_, err = fmt.Println(path)
 		}
 		return err
 	}
@@ -67,6 +69,16 @@ func run(ctx context.Context, names []string) error {
 		return err
 	}
 	return prepare.Run(ctx, cache, board, parts)
+}
+
+func findPath(ctx context.Context, cache *build.Cache, name string) (string, error) {
+	switch name {
+	case "tools":
+		return cache.Tools(ctx)
+	case "plugin":
+		return cache.PluginJar(ctx)
+	}
+	return cache.PinnedTool(ctx, name)
 }
 
 // copyOut puts the programs that a person types into bin/.

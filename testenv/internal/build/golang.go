@@ -59,7 +59,7 @@ func Testenv() Program {
 	return Program{
 		Name:    "testenv",
 		Package: "./testenv/cmd/testenv",
-		Sources: []string{"testenv", "proto/gen", "go.mod", "go.sum"},
+		Sources: []string{"testenv", "internal/release", "proto/gen", "go.mod", "go.sum"},
 	}
 }
 
@@ -68,7 +68,8 @@ func Demo() Program {
 	return Program{
 		Name:    "demo",
 		Package: "./integration/cmd/demo",
-		Sources: []string{"integration/cmd/demo", "integration/story", "testenv", "proto/gen", "go.mod", "go.sum"},
+		Sources: []string{"integration/cmd/demo", "integration/story", "testenv", "internal/release", "proto/gen",
+			"go.mod", "go.sum"},
 	}
 }
 
@@ -114,8 +115,12 @@ func Faultnet() Program {
 func CLI() Program { return project("fairlead", "bridge", "bridge/cmd/fairlead") }
 
 func project(name, folder, pkg string) Program {
-	return Program{Name: name, Package: "./" + pkg, Sources: []string{folder, "internal", "proto", "go.mod",
-		"go.sum"}}
+	sources := []string{folder, "internal", "proto", "go.mod", "go.sum"}
+	if folder == "bridge" {
+		// The bridge and the CLI embed manifests from these directories.
+		sources = append(sources, "agent/deploy", "halyard", "operator")
+	}
+	return Program{Name: name, Package: "./" + pkg, Sources: sources}
 }
 
 // versionFlags sets what `kubectl version` shows and parses; without it the server reports an empty version.

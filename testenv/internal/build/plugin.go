@@ -4,6 +4,8 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+
+	"github.com/fairlead/fairlead/internal/release"
 )
 
 // PluginJar builds the plugin and returns its jar. It is built from a copy of the sources, so that a build in the tree
@@ -11,7 +13,8 @@ import (
 func (c *Cache) PluginJar(ctx context.Context) (string, error) {
 	const module, jar = "plugin-descriptor", "fairlead-clouddriver-plugin.jar"
 	sources := filepath.Join(c.Root, module)
-	key, err := Digest([]string{filepath.Join(sources, "pom.xml"), filepath.Join(sources, "src", "main")})
+	key, err := Digest([]string{filepath.Join(sources, "pom.xml"), filepath.Join(sources, "src", "main")},
+		release.Version)
 	if err != nil {
 		return "", err
 	}
@@ -33,7 +36,8 @@ func (c *Cache) PluginJar(ctx context.Context) (string, error) {
 		if err := os.WriteFile(filepath.Join(directory, "pom.xml"), pom, 0o644); err != nil {
 			return err
 		}
-		if err := c.maven(ctx, directory, "-Dmaven.test.skip=true", "package"); err != nil {
+		if err := c.maven(ctx, directory, "-Dmaven.test.skip=true", "-Drevision="+release.Version,
+			"package"); err != nil {
 			return err
 		}
 		return os.Rename(filepath.Join(directory, "target", jar), path)

@@ -1,6 +1,7 @@
 package build
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -21,8 +22,10 @@ type prebuilt struct {
 	name, version string
 	// below is the first version that is not accepted from PATH.
 	below string
-	// programs must all be in one directory. The first one prints the version when called with --version.
+	// programs must all be in one directory. The first one prints the version when called with query.
 	programs []string
+	// query is the argument that prints the version. The default is --version.
+	query string
 }
 
 // versionNumber matches 1.2.3 and v1.2.3 at the start of a word, but not go1.26.2.
@@ -45,7 +48,7 @@ func (p prebuilt) onPath(ctx context.Context) string {
 	if slices.ContainsFunc(p.programs, func(program string) bool { return !exists(dir, program) }) {
 		return ""
 	}
-	if output, err := Run(ctx, "/", nil, first, "--version"); err != nil || !p.accepts(output) {
+	if output, err := Run(ctx, "/", nil, first, cmp.Or(p.query, "--version")); err != nil || !p.accepts(output) {
 		return ""
 	}
 	return dir

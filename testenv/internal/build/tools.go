@@ -30,7 +30,8 @@ func (c *Cache) Tools(ctx context.Context) (string, error) {
 		{devTool("github.com/golangci/golangci-lint/v2/cmd/golangci-lint"), "2.12.2", "3.0.0"},
 	} {
 		name := tool.source.Name
-		dir, err := c.findPrebuilt(ctx, prebuilt{name, tool.version, tool.below, []string{name}})
+		dir, err := c.findPrebuilt(ctx,
+			prebuilt{name: name, version: tool.version, below: tool.below, programs: []string{name}})
 		switch {
 		case err != nil:
 			return "", err
