@@ -177,6 +177,10 @@ func conflictError(tag name.Tag, existing string) error {
 
 // explain adds the likely fix to the error of a request.
 func (r *Registry) explain(tag name.Tag, err error) error {
+	if untrusted, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return fmt.Errorf("cannot verify registry %s: %w; add its CA to this machine's trust store, "+
+			"or set SSL_CERT_FILE", r.host, untrusted)
+	}
 	repository := tag.Context().Name()
 	if response, ok := errors.AsType[*transport.Error](err); ok {
 		switch response.StatusCode {
@@ -188,10 +192,6 @@ func (r *Registry) explain(tag name.Tag, err error) error {
 				"if the registry does not create them on push", repository, err, strings.Join(Repositories(), ", "))
 		}
 		return fmt.Errorf("push to %s failed: %w; check that the registry is healthy and writable", repository, err)
-	}
-	if untrusted, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return fmt.Errorf("cannot verify registry %s: %w; add its CA to this machine's trust store, "+
-			"or set SSL_CERT_FILE", r.host, untrusted)
 	}
 	if errors.Is(err, http.ErrSchemeMismatch) && !r.options.PlainHTTP {
 		return fmt.Errorf("registry %s does not use TLS; add PLAIN_HTTP=1 to push without encryption", r.host)
