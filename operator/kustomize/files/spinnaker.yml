@@ -1,0 +1,8 @@
+# Every Spinnaker service reads this file. Your own profiles take precedence.
+# Gate lists all of a user's accounts in one request header. With the default limit of 8KB, the other services reject
+# that user's requests at about 600 accounts.
+server:
+  # Spinnaker 2025.4 and later.
+  max-http-request-header-size: 256KB
+  # Earlier releases.
+  max-http-header-size: 256KB
