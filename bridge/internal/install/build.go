@@ -1,0 +1,41 @@
+package install
+
+import (
+	"path/filepath"
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+	"sigs.k8s.io/kustomize/api/konfig"
+	"sigs.k8s.io/kustomize/api/krusty"
+	"sigs.k8s.io/kustomize/kyaml/filesys"
+)
+
+// build returns the output of "kubectl kustomize" for a directory.
+func build(directory string) ([]byte, error) {
+	resources, err := krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(
+		quietFileSystem{filesys.MakeFsOnDisk()}, directory)
+	if err != nil {
+		return nil, err
+	}
+	return resources.AsYaml()
+}
+
+// quietFileSystem presents the deprecated commonLabels field as the equivalent entry of labels. Releases of
+// spinnaker-kustomize use the field for each service, and kustomize writes a warning to standard error every time.
+type quietFileSystem struct{ filesys.FileSystem }
+
+func (f quietFileSystem) ReadFile(path string) ([]byte, error) {
+	content, err := f.FileSystem.ReadFile(path)
+	if err != nil || !slices.Contains(konfig.RecognizedKustomizationFileNames(), filepath.Base(path)) {
+		return content, err
+	}
+	var kustomization map[string]any
+	if parsed := yaml.Unmarshal(content, &kustomization) == nil; !parsed || kustomization["commonLabels"] == nil {
+		return content, nil
+	}
+	labels, _ := kustomization["labels"].([]any)
+	kustomization["labels"] = append(labels,
+		map[string]any{"pairs": kustomization["commonLabels"], "includeSelectors": true})
+	delete(kustomization, "commonLabels")
+	return yaml.Marshal(kustomization)
+}

@@ -1,0 +1,307 @@
+package install
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"path"
+	"strings"
+
+	"github.com/go-sql-driver/mysql"
+
+	"github.com/fairlead/fairlead/bridge/internal/shell"
+)
+
+const (
+	dsnFormat   = "USER@tcp(HOST:3306)/DATABASE"
+	passwordFix = "pass --database-password-file FILE or --database-password-secret SECRET/KEY"
+	sqlGuide    = "https://spinnaker.io/docs/setup/productionize/persistence/clouddriver-sql/"
+
+	// databaseSecret holds the password and the CA unless they are in an existing Secret. It is separate from
+	// keySecret, so that changing the password never touches the key.
+	databaseSecret = "fairlead-database"
+	passwordKey    = "password"
+	caKey          = "ca.crt"
+)
+
+// database is how bridges connect to Clouddriver's database.
+type database struct {
+	dsn, tableNamespace string
+	// password and ca are nil if the connection has none.
+	password, ca *secretKey
+	// generated is the content of databaseSecret.
+	generated map[string][]byte
+}
+
+// store adds a value to databaseSecret and returns a reference to it.
+func (d *database) store(key string, value []byte) *secretKey {
+	d.generated[key] = value
+	return &secretKey{databaseSecret, key}
+}
+
+// secretDirectory returns the directory at which containers mount a Secret.
+func secretDirectory(secret string) string {
+	if secret == keySecret {
+		return "/etc/fairlead"
+	}
+	return path.Join("/etc/fairlead-secrets", secret)
+}
+
+func (s secretKey) file() string { return path.Join(secretDirectory(s.secret), s.key) }
+
+func (p *plan) resolveDatabase() error {
+	p.database.generated = map[string][]byte{}
+	if err := p.checkCache(); err != nil {
+		return err
+	}
+	for _, step := range []func() error{p.resolveDSN, p.resolvePassword, p.resolveCA} {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	if p.config != nil {
+		if namespace := p.config.get("sql.table-namespace"); namespace.text != "" {
+			p.database.tableNamespace = namespace.text
+			p.found("Table namespace", namespace.text, namespace.origin)
+		}
+	}
+	return p.checkDatabaseHost()
+}
+
+// checkCache rejects a Clouddriver whose cache bridges cannot write to.
+func (p *plan) checkCache() error {
+	c := p.config
+	if c == nil {
+		return nil
+	}
+	if !c.isTrue("sql.enabled") || !c.isTrue("sql.cache.enabled") {
+		if c.err != nil {
+			return c.err
+		}
+		if len(c.keys("spring.cloud.config")) == 0 {
+			return fmt.Errorf("the Clouddriver in %s keeps its cache in Redis (sql.enabled and sql.cache.enabled are not "+
+				"both true), but Fairlead requires MySQL or MariaDB; move the cache first: %s", p.configSource, sqlGuide)
+		}
+		if p.DatabaseDSN == "" {
+			return invalidf("cannot detect the database, because Clouddriver reads its settings from a configuration "+
+				"server; pass --database-dsn %s", dsnFormat)
+		}
+	}
+	// The URL may be unresolvable. That is an error only if resolveDSN needs it.
+	probe := *c
+	if url := probe.get(c.defaultPool() + ".jdbcUrl"); strings.Contains(url.text, ":postgresql:") {
+		return fmt.Errorf("the Clouddriver in %s uses PostgreSQL (%s), but Fairlead requires MySQL or MariaDB; "+
+			"move the cache first: %s", p.configSource, url.origin, sqlGuide)
+	}
+	return nil
+}
+
+// defaultPool returns the prefix of the settings of the connection pool that Clouddriver's cache uses.
+func (c *springConfig) defaultPool() string {
+	const pools = "sql.connectionPools."
+	for _, key := range c.keys(pools) {
+		name, ok := strings.CutSuffix(strings.TrimPrefix(key, foldKey(pools)), "default")
+		if ok && c.isTrue(key) {
+			return pools + name
+		}
+	}
+	if _, ok := c.lookup("sql.connectionPool.jdbcUrl"); ok {
+		return "sql.connectionPool"
+	}
+	return pools + "default"
+}
+
+// account returns the prefix of the settings of the database user for bridges. Bridges create tables, so they prefer
+// the user that runs Clouddriver's migrations.
+func (c *springConfig) account() string {
+	if url, _ := c.lookup("sql.migration.jdbcUrl"); url.text != "" || url.secret != nil {
+		return "sql.migration"
+	}
+	return c.defaultPool()
+}
+
+func (p *plan) resolveDSN() error {
+	d := &p.database
+	switch {
+	case p.DatabaseDSN != "":
+		d.dsn = p.DatabaseDSN
+		p.found("Database", d.dsn, "--database-dsn")
+	case p.previous.dsn() != "":
+		d.dsn = p.previous.dsn()
+		p.found("Database", d.dsn, previousSource)
+	case p.config != nil:
+		account := p.config.account()
+		text, user := p.config.get(account+".jdbcUrl"), p.config.get(account+".user")
+		url, err := parseJDBC(text.text)
+		switch {
+		case p.config.err != nil:
+			return fmt.Errorf("%w; pass --database-dsn %s", p.config.err, dsnFormat)
+		case text.text == "":
+			return invalidf("cannot detect the database: %s.jdbcUrl is not set in %s; pass --database-dsn %s", account,
+				p.configSource, dsnFormat)
+		case err != nil:
+			return invalidf("cannot detect the database: %s.jdbcUrl in %s %v; pass --database-dsn %s", account,
+				text.origin, err, dsnFormat)
+		case cmp.Or(user.text, url.parameters.Get("user")) == "" || isEncrypted(user.text):
+			return invalidf("cannot detect the database user from %s.user; pass --database-dsn %s", account, dsnFormat)
+		}
+		d.dsn = url.dsn(user.text)
+		p.found("Database", d.dsn, account+" of "+text.origin)
+		if account != "sql.migration" {
+			p.warn("Clouddriver has no sql.migration user. Make sure that the database user can create tables.")
+		}
+	default:
+		host := "mysql"
+		if p.platform == Kustomize {
+			host = "mariadb" // The Service in every release of spinnaker-kustomize.
+		}
+		d.dsn = "clouddriver_migrate@tcp(" + host + ":" + mysqlPort + ")/clouddriver"
+		p.assume("Database", d.dsn, "--database-dsn")
+	}
+	return nil
+}
+
+// isEncrypted reports whether a value refers to one of Spinnaker's secret engines, such as S3 or Vault.
+func isEncrypted(value string) bool {
+	return strings.HasPrefix(value, "encrypted:") || strings.HasPrefix(value, "encryptedFile:") ||
+		strings.HasPrefix(value, "{cipher}")
+}
+
+func (p *plan) resolvePassword() (err error) {
+	const setting = "Database password"
+	d := &p.database
+	switch {
+	case p.DatabasePasswordFile != "":
+		password, err := readPasswordFile(p.DatabasePasswordFile)
+		d.password = d.store(passwordKey, password)
+		p.found(setting, "copied to Secret "+databaseSecret, "--database-password-file")
+		return err
+	case p.DatabasePasswordSecret != "":
+		ref, _ := parseSecretKey(p.DatabasePasswordSecret)
+		d.password, err = p.useSecret(setting, ref, "--database-password-secret")
+	case p.previous.file(passwordVariable) != nil && userOf(p.previous.dsn()) == userOf(d.dsn):
+		d.password, err = p.useSecret(setting, *p.previous.file(passwordVariable), previousSource)
+	case p.config != nil:
+		return p.detectPassword(setting)
+	default:
+		d.password = &secretKey{databaseSecret, passwordKey}
+		if p.DatabaseCAFile != "" {
+			return invalidf("--database-ca-file: the password must be known too, because both go into Secret %s; %s",
+				databaseSecret, passwordFix)
+		}
+		p.assume(setting, d.password.String(), "--database-password-file")
+		p.prerequisites = append(p.prerequisites, Step{"Store the database password, unless the Secret exists",
+			[]string{fmt.Sprintf("%s create secret generic %s --from-file=%s=PASSWORD_FILE", p.kubectl(true),
+				databaseSecret, shell.Word(passwordKey))}})
+	}
+	return err
+}
+
+func userOf(dsn string) string {
+	user, _, _ := strings.Cut(dsn, "@tcp(")
+	return user
+}
+
+// detectPassword finds the password of the DSN's user in Clouddriver's configuration.
+func (p *plan) detectPassword(setting string) (err error) {
+	c, d := p.config, &p.database
+	for _, account := range []string{c.account(), c.defaultPool()} {
+		// The URL may be unresolvable if the user passed a DSN.
+		probe := *c
+		url, err := parseJDBC(probe.get(account + ".jdbcUrl").text)
+		if err != nil {
+			url = &jdbcURL{}
+		}
+		if cmp.Or(probe.get(account+".user").text, url.parameters.Get("user")) != userOf(d.dsn) {
+			continue
+		}
+		password := c.reference(account + ".password")
+		text := cmp.Or(password.text, url.parameters.Get("password"))
+		switch {
+		case c.err != nil:
+			return fmt.Errorf("%w; %s", c.err, passwordFix)
+		case password.secret != nil:
+			d.password, err = p.useSecret(setting, *password.secret, password.origin)
+			return err
+		case isEncrypted(text):
+			return invalidf("cannot read the database password: %s.password in %s is in one of Spinnaker's secret "+
+				"engines; %s", account, password.origin, passwordFix)
+		case text == "":
+			p.found(setting, "none", account+".password is not set")
+			p.warn("Clouddriver's configuration has no database password. If the database requires one, %s.", passwordFix)
+		default:
+			d.password = d.store(passwordKey, []byte(text))
+			p.found(setting, "copied to Secret "+databaseSecret, cmp.Or(password.origin, account+".jdbcUrl"))
+		}
+		return nil
+	}
+	return invalidf("cannot detect the password of database user %q, because Clouddriver does not connect as that user; %s",
+		userOf(d.dsn), passwordFix)
+}
+
+func (p *plan) resolveCA() (err error) {
+	const setting = "Database CA"
+	d := &p.database
+	switch {
+	case p.DatabaseCAFile != "":
+		if d.password != nil && d.password.secret == databaseSecret && d.generated[d.password.key] == nil {
+			return invalidf("--database-ca-file: would overwrite Secret %s, which holds the password; use "+
+				"--database-password-file or --database-ca-secret", databaseSecret)
+		}
+		bundle, err := readCAFile(p.DatabaseCAFile)
+		d.ca = d.store(caKey, bundle)
+		p.found(setting, "copied to Secret "+databaseSecret, "--database-ca-file")
+		return err
+	case p.DatabaseCASecret != "":
+		ref, _ := parseSecretKey(p.DatabaseCASecret)
+		d.ca, err = p.useSecret(setting, ref, "--database-ca-secret")
+	case p.previous.file(caVariable) != nil:
+		d.ca, err = p.useSecret(setting, *p.previous.file(caVariable), previousSource)
+	case strings.Contains(d.dsn, "tls=true"):
+		p.warn("Bridges verify the database's certificate against public CAs. For a private CA, such as that of " +
+			"Amazon RDS, pass --database-ca-file.")
+	}
+	return err
+}
+
+// useSecret refers to an existing Secret, and checks that the Secret has the key if a cluster is available.
+func (p *plan) useSecret(setting string, ref secretKey, source string) (*secretKey, error) {
+	if ref.secret == keySecret && !p.key.exists {
+		return nil, invalidf("%s: Secret %s would contain only the new encryption key; use another Secret, or pass "+
+			"--existing-key if you created it", source, keySecret)
+	}
+	data, err := p.read(objectRef{secretKind, ref.secret})
+	value, ok := data[ref.key]
+	switch {
+	case hasReason(err, Denied) && strings.HasPrefix(source, "--"):
+		p.warn("Could not check %s, because this context cannot read it.", ref)
+	case err != nil:
+		return nil, err
+	case !ok && p.cluster != nil:
+		return nil, errorf(NotFound, "%s (from %s) was not found in namespace %q; create it, or specify a file or "+
+			"another Secret with the --database flags", ref, source, p.namespace)
+	case ok && ref.secret == databaseSecret:
+		// An earlier run generated the Secret. It must stay in the output, or a prune would delete it.
+		p.database.store(ref.key, value)
+	}
+	p.found(setting, ref.String(), source)
+	return &ref, nil
+}
+
+// checkDatabaseHost handles a database proxy in Clouddriver's pod, which other pods cannot reach.
+func (p *plan) checkDatabaseHost() error {
+	dsn, err := mysql.ParseDSN(p.database.dsn)
+	if err != nil {
+		return invalidf("the detected database settings do not form a valid DSN; pass --database-dsn %s", dsnFormat)
+	}
+	host, _, _ := net.SplitHostPort(dsn.Addr)
+	switch {
+	case host != "localhost" && !net.ParseIP(host).IsLoopback():
+	case p.standalone && p.DatabaseDSN == "" && p.previous.dsn() == "":
+		return invalidf("standalone bridges cannot reach the database at %s, which is inside Clouddriver's pod; pass "+
+			"--database-dsn with an address that other pods can reach", dsn.Addr)
+	default:
+		p.warn("The database address %s works only in a pod with a database proxy. The uninstall Job has none.", dsn.Addr)
+	}
+	return nil
+}

@@ -1,0 +1,94 @@
+package install
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/fairlead/fairlead/internal/release"
+)
+
+// file is one file of the output.
+type file struct {
+	// documents are encoded when the file is written. If there are none, the file consists of raw.
+	documents []*yaml.Node
+	raw       []byte
+	// private files may contain secrets. They get mode 0600 and an entry in .gitignore.
+	private bool
+}
+
+func (f *file) root() *yaml.Node { return root(f.documents[0]) }
+
+func (f *file) content() ([]byte, error) {
+	if len(f.documents) == 0 {
+		return f.raw, nil
+	}
+	return encodeYAML(f.documents...)
+}
+
+// fileSet is the output, by slash-separated path.
+type fileSet map[string]*file
+
+func (s fileSet) names() []string { return slices.Sorted(maps.Keys(s)) }
+
+func (s fileSet) mentions(text string) bool {
+	return slices.ContainsFunc(s.names(), func(name string) bool {
+		content, err := s[name].content()
+		return err == nil && bytes.Contains(content, []byte(text))
+	})
+}
+
+// manualStep matches the comments that tell readers of the checked-in files what to edit or copy by hand.
+var manualStep = regexp.MustCompile(`(?m)^ *# (?:Copy to |For standalone bridges .*, copy to |Merge these settings |` +
+	`Uncomment if the fairlead-keys|.*FAIRLEAD_DATABASE_CA_FILE|imagePullSecrets:|Releases of spinnaker-kustomize|` +
+	`If Spinnaker runs in another namespace|If you use a different plugins-root-path|Set the same database address|` +
+	`For agents in other clusters, set type|.fairlead agent join. uses the first name|On OpenShift, which assigns).*\n|` +
+	` To create this Secret, see docs/install\.md\.| Add the name of your load balancer\.`)
+
+// load parses an embedded file, with the registry and the version filled in.
+func (p *plan) load(from fs.FS, name string) (*file, error) {
+	content, err := fs.ReadFile(from, name)
+	if err != nil {
+		return nil, err
+	}
+	stamped := release.Stamp(string(content), p.Registry)
+	if path.Ext(name) == ".json" || path.Base(name) == "rules.yml" || path.Base(name) == bridgeConfigFile {
+		return &file{raw: []byte(stamped)}, nil
+	}
+	documents, err := parseYAML([]byte(manualStep.ReplaceAllString(stamped, "")))
+	if err != nil {
+		return nil, fmt.Errorf("embedded file %s: %w", name, err)
+	}
+	return &file{documents: documents, raw: []byte(stamped)}, nil
+}
+
+// add copies an embedded file or directory to a path in the output.
+func (p *plan) add(files fileSet, target string, from fs.FS, source string) error {
+	return fs.WalkDir(from, source, func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() {
+			below := strings.TrimPrefix(strings.TrimPrefix(name, source), "/")
+			files[path.Join(target, below)], err = p.load(from, name)
+		}
+		return err
+	})
+}
+
+// editEmbedded edits the YAML document that a string holds, such as a patch in a kustomization or a ConfigMap.
+func editEmbedded(n *yaml.Node, edit func(*yaml.Node)) error {
+	documents, err := parseYAML([]byte(n.Value))
+	if err != nil || len(documents) != 1 {
+		return fmt.Errorf("embedded patch on line %d: %w", n.Line, cmp.Or(err, fs.ErrInvalid))
+	}
+	edit(root(documents[0]))
+	content, err := encodeYAML(documents...)
+	n.Value = string(content)
+	return err
+}

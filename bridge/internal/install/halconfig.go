@@ -1,0 +1,133 @@
+package install
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// halConfig is the input of Halyard, from its directory or from a SpinnakerService.
+type halConfig struct {
+	// document is the whole config file, and deployment is the current entry of its deploymentConfigurations.
+	document, deployment *yaml.Node
+	// name is the name of the deployment, and of the directory that holds its files.
+	name string
+	// profiles are the user's profiles, by file name.
+	profiles map[string]profileFile
+	// settings are the documents in service-settings, by service.
+	settings map[string]*yaml.Node
+}
+
+func (h *halConfig) environment() *yaml.Node { return child(h.deployment, "deploymentEnvironment") }
+
+func (h *halConfig) isSplit() bool {
+	return text(h.environment(), "haServices", "clouddriver", "enabled") == "true"
+}
+
+// services returns the Clouddriver services that Halyard deploys.
+func (h *halConfig) services() []string {
+	if !h.isSplit() {
+		return []string{"clouddriver"}
+	}
+	if text(h.environment(), "haServices", "clouddriver", "disableClouddriverRoDeck") == "true" {
+		return splitServices()[:3]
+	}
+	return splitServices()
+}
+
+// springConfig returns the configuration of the Clouddriver that agents connect to, without the generated profiles.
+func (h *halConfig) springConfig(read dataReader) (*springConfig, error) {
+	env := map[string]property{}
+	if h.isSplit() {
+		env["SPRING_PROFILES_ACTIVE"] = property{text: "rw,local,rw-local"}
+	}
+	for name, value := range entries(child(root(h.settings[h.services()[0]]), "env")) {
+		env[name] = property{text: value.Value, origin: "variable " + name}
+	}
+	return newSpringConfig(h.profiles, env, read)
+}
+
+func readHalyardDirectory(directory string) (*halConfig, error) {
+	file := filepath.Join(directory, "config")
+	document, err := readUserDocument(file)
+	if err != nil {
+		return nil, err
+	}
+	h := &halConfig{document: document, name: cmp.Or(text(root(document), "currentDeployment"), "default"),
+		profiles: map[string]profileFile{}, settings: map[string]*yaml.Node{}}
+	h.deployment = named(child(root(document), "deploymentConfigurations"), h.name)
+	if h.deployment == nil || !filepath.IsLocal(h.name) {
+		return nil, fmt.Errorf("%s has no deployment %q in deploymentConfigurations; %s", file, h.name, baseFix)
+	}
+	profiles := filepath.Join(directory, h.name, "profiles")
+	found, err := os.ReadDir(profiles)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for _, entry := range found {
+		name := entry.Name()
+		if file := filepath.Join(profiles, name); isFile(file) &&
+			(strings.HasPrefix(name, "clouddriver") || strings.HasPrefix(name, "spinnaker")) {
+			content, err := os.ReadFile(file)
+			if err != nil {
+				return nil, err
+			}
+			h.profiles[name] = profileFile{content, h.name + "/profiles/" + name}
+		}
+	}
+	for _, service := range append(splitServices(), "clouddriver") {
+		if file := filepath.Join(directory, h.name, "service-settings", service+".yml"); isFile(file) {
+			if h.settings[service], err = readUserDocument(file); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return h, nil
+}
+
+// readUserDocument reads a file that must hold at most one mapping.
+func readUserDocument(file string) (*yaml.Node, error) {
+	content, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	documents, err := parseUserYAML(file, content)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(documents) == 0:
+		return newDocument(), nil
+	case len(documents) > 1:
+		return nil, fmt.Errorf("%s has several YAML documents; combine them into one", file)
+	}
+	return documents[0], nil
+}
+
+// readSpinnakerService maps a SpinnakerService to the files that the operator passes to Halyard.
+func readSpinnakerService(service *yaml.Node) (*halConfig, error) {
+	config := child(service, "spec", "spinnakerConfig")
+	h := &halConfig{deployment: child(config, "config"), profiles: map[string]profileFile{},
+		settings: map[string]*yaml.Node{}}
+	for name, file := range entries(child(config, "files")) {
+		if profile, ok := strings.CutPrefix(name, "profiles__"); ok {
+			h.profiles[profile] = profileFile{[]byte(file.Value), "file " + name + " of the SpinnakerService"}
+		}
+	}
+	for name, profile := range entries(child(config, "profiles")) {
+		content, err := yaml.Marshal(clone(profile))
+		if err != nil {
+			return nil, err
+		}
+		h.profiles[name+"-local.yml"] = profileFile{content, "profile " + name + " of the SpinnakerService"}
+	}
+	for name, settings := range entries(child(config, "service-settings")) {
+		h.settings[name] = settings
+	}
+	return h, nil
+}

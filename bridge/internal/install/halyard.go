@@ -1,0 +1,257 @@
+package install
+
+import (
+	"cmp"
+	"maps"
+	"path"
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/fairlead/fairlead/halyard"
+	"github.com/fairlead/fairlead/operator"
+)
+
+// halyardFragment holds the settings for ~/.hal/config if there is no base to merge them into.
+const halyardFragment = halyardDir + "/deployment-environment.yml"
+
+// renderHalyard generates a kustomization with the resources that Halyard does not create, and a directory with the
+// layout of ~/.hal. With a base, the files in that directory are merged copies of the user's files.
+func (p *plan) renderHalyard(files fileSet) error {
+	source := fileSet{}
+	if err := p.add(source, "", halyard.Files, "."); err != nil {
+		return err
+	}
+	profile, config := source["clouddriver-local.yml"], source["config.yml"]
+	if err := p.addHalyardResources(files, profile.root()); err != nil {
+		return err
+	}
+	set(ensure(profile.root(), "spinnaker", "extensibility"), "plugins-root-path", scalar(p.pluginsDirectory()))
+	p.keepLargerHeaderLimits(source["spinnaker-local.yml"].root())
+
+	hal := cmp.Or(p.base.hal, &halConfig{name: "default"})
+	directory := halyardDir + "/" + hal.name
+	for _, name := range []string{"clouddriver-local.yml", "spinnaker-local.yml"} {
+		merged, err := mergeProfile(hal.profiles[name], source[name])
+		if err != nil {
+			return err
+		}
+		files[directory+"/profiles/"+name] = merged
+	}
+
+	target := &file{documents: []*yaml.Node{newDocument()}}
+	deployment := target.root()
+	files[halyardFragment] = target
+	if p.base.hal != nil {
+		if err := checkDuplicateKeys("config", hal.document); err != nil {
+			return err
+		}
+		target.documents[0], target.private = clone(hal.document), true
+		deployment = named(child(target.root(), "deploymentConfigurations"), hal.name)
+		delete(files, halyardFragment)
+		files[halyardDir+"/config"] = target
+	}
+	settings := source["service-settings-clouddriver.yml"]
+	if p.standalone {
+		settings = source["service-settings-clouddriver-bridges.yml"]
+	}
+	for _, service := range p.services {
+		merged, pluginVolume, err := p.serviceSettings(service, hal.settings[service], settings)
+		if err != nil {
+			return err
+		}
+		files[directory+"/service-settings/"+service+".yml"] = merged
+		p.mergeEnvironment(ensure(deployment, "deploymentEnvironment"),
+			clone(child(config.root(), "deploymentEnvironment")), service, pluginVolume)
+	}
+	return nil
+}
+
+func (p *plan) addHalyardResources(files fileSet, profile *yaml.Node) error {
+	component := newKustomization("The resources that the bridge needs in addition to those that Halyard creates.")
+	files[componentDir+"/"+kustomization] = component
+	config := "files/" + bridgeConfigFile
+	if err := p.add(files, componentDir+"/"+config, operator.Files, "kustomize/"+config); err != nil {
+		return err
+	}
+	generator := mapping("name", bridgeConfigMap)
+	p.setNamespace(generator)
+	set(generator, "files", list(config))
+	set(ensure(generator, "options"), "disableNameSuffixHash", &yaml.Node{Kind: yaml.ScalarNode, Value: "true"})
+	put(component.root(), "configMapGenerator", generator)
+	if p.standalone {
+		_, err := p.addStandaloneBridges(files, profile)
+		return err
+	}
+	if err := p.add(files, componentDir+"/service.yml", operator.Files, "service.yml"); err != nil {
+		return err
+	}
+	service := files[componentDir+"/service.yml"]
+	p.editResources(service)
+	set(child(service.root(), "spec", "selector"), "cluster", scalar("spin-"+p.services[0]))
+	set(child(service.root(), "metadata", "labels"), "cluster", scalar("spin-"+p.services[0]))
+	put(component.root(), "resources", scalar("service.yml"))
+	return p.checkHalyardSecrets()
+}
+
+// checkHalyardSecrets rejects Secrets that Halyard cannot mount in a sidecar. Halyard names a volume after its Secret,
+// and adds the volume again even if the pod already has it.
+func (p *plan) checkHalyardSecrets() error {
+	for secret := range p.databaseSecrets() {
+		mounted := p.base.hal != nil &&
+			named(child(root(p.base.hal.settings[p.services[0]]), "kubernetes", "volumes"), secret) != nil
+		if p.spinnaker != nil {
+			for _, mount := range mainContainer(p.spinnaker.primary()).VolumeMounts {
+				mounted = mounted || mount.Name == secret
+			}
+		}
+		if mounted || len(validation.IsDNS1123Label(secret)) > 0 {
+			return invalidf("cannot mount Secret %s in the bridge, because Halyard would give its volume an invalid or "+
+				"duplicate name; use --database-password-file and --database-ca-file, or another Secret", secret)
+		}
+	}
+	return nil
+}
+
+// mergeProfile merges settings into the last document of the user's profile that is always active.
+func mergeProfile(theirs profileFile, ours *file) (*file, error) {
+	documents, err := parseUserYAML(theirs.origin, theirs.content)
+	if err != nil {
+		return nil, invalidf("--base: %v", err)
+	}
+	if len(documents) == 0 {
+		return ours, nil
+	}
+	target := -1
+	for i, document := range documents {
+		if err := checkDuplicateKeys(theirs.origin, document); err != nil {
+			return nil, err
+		}
+		documents[i] = clone(document)
+		values := map[string]property{}
+		if flatten(values, "", root(documents[i]), ""); activation(values) == "" {
+			target = i
+		}
+	}
+	if target < 0 {
+		documents, target = slices.Insert(documents, 0, newDocument()), 0
+	}
+	removeRespelled(root(documents[target]), "", ours.root())
+	merge(root(documents[target]), ours.root())
+	return &file{documents: documents, private: true}, nil
+}
+
+// removeRespelled removes the user's values for the settings in ours, wherever they are spelled differently, such as
+// "kubernetes.enabled: false". Otherwise the merged profile would define a setting twice.
+func removeRespelled(n *yaml.Node, prefix string, ours *yaml.Node) {
+	values := map[string]property{}
+	flatten(values, "", ours, "")
+	for key, value := range entries(n) {
+		if value.Kind == yaml.MappingNode {
+			if removeRespelled(value, prefix+foldKey(key), ours); len(value.Content) == 0 {
+				value.Style = yaml.FlowStyle
+			}
+		} else if _, ok := values[prefix+foldKey(key)]; ok {
+			remove(n, key)
+		}
+	}
+}
+
+// serviceSettings returns the settings of one service, and the name of the volume at the plugin directory.
+func (p *plan) serviceSettings(service string, theirs *yaml.Node, template *file) (*file, string, error) {
+	ours := &file{documents: []*yaml.Node{clone(template.documents[0])}}
+	kubernetes := child(ours.root(), "kubernetes")
+	set(named(child(kubernetes, "volumes"), pluginContainer), "mountPath", scalar(p.pluginsDirectory()))
+	if p.pullSecret != "" {
+		put(kubernetes, "imagePullSecrets", scalar(p.pullSecret))
+	}
+	p.editIDs(kubernetes)
+
+	// A directory can have only one volume. If the user has one for other plugins, the init container writes to it.
+	volume := pluginContainer
+	if p.spinnaker != nil && theirs == nil {
+		volume = cmp.Or(volumeAt(p.spinnaker.primary(), p.pluginsDirectory()), volume)
+	}
+	for _, v := range items(child(root(theirs), "kubernetes", "volumes")) {
+		if path.Clean(text(v, "mountPath")) != p.pluginsDirectory() {
+			continue
+		}
+		volume = itemName(v)
+		if kind := cmp.Or(text(v, "type"), "secret"); kind == "secret" || kind == "configMap" {
+			return nil, "", invalidf("--base: volume %s of %s is a read-only %s at the plugin directory %s; use an "+
+				"emptyDir that an init container fills", volume, service, kind, p.pluginsDirectory())
+		}
+	}
+	if volume != pluginContainer {
+		drop(kubernetes, "volumes", pluginContainer)
+	}
+	if theirs == nil {
+		return ours, volume, nil
+	}
+	if err := checkDuplicateKeys("service-settings/"+service+".yml", theirs); err != nil {
+		return nil, "", err
+	}
+	merged := &file{documents: []*yaml.Node{clone(theirs)}, private: true}
+	for field := range entries(child(merged.root(), "kubernetes", "securityContext")) {
+		remove(child(kubernetes, "securityContext"), field)
+	}
+	if security := child(merged.root(), "kubernetes", "securityContext"); p.openShift &&
+		(child(security, "runAsUser") != nil || child(security, "fsGroup") != nil) {
+		p.warn("Your service settings for %s set a user or group ID, which OpenShift's restricted-v2 constraint rejects.",
+			service)
+	}
+	merge(merged.root(), ours.root())
+	return merged, volume, nil
+}
+
+// mergeEnvironment adds the init container, the sidecar and the affinity for one service to a deploymentEnvironment.
+func (p *plan) mergeEnvironment(environment, template *yaml.Node, service, pluginVolume string) {
+	first := func(section string) *yaml.Node { return child(template, section).Content[1] }
+	// Halyard uses the entry for all of Clouddriver only if the service has no entry. A new entry for the service would
+	// therefore hide the user's containers.
+	key := func(section string) string {
+		isSet := func(key string) bool {
+			n := child(environment, section, key)
+			return n != nil && len(n.Content) > 0
+		}
+		if !isSet("spin-"+service) && isSet("clouddriver") {
+			return "clouddriver"
+		}
+		return "spin-" + service
+	}
+
+	plugin := named(first("initContainers"), pluginContainer)
+	set(named(child(plugin, "volumeMounts"), pluginContainer), "name", scalar(pluginVolume))
+	p.editIDs(plugin)
+	put(ensure(environment, "initContainers"), key("initContainers"), plugin)
+	if p.standalone {
+		drop(child(environment, "sidecars"), key("sidecars"), bridgeContainer)
+		return
+	}
+
+	bridge := named(first("sidecars"), bridgeContainer)
+	for _, v := range p.bridgeVariables() {
+		if v.value == "" {
+			remove(child(bridge, "env"), v.name)
+		} else {
+			set(child(bridge, "env"), v.name, quoted(v.value))
+		}
+	}
+	if p.agents.besideArmory {
+		set(bridge, "port", number(besideArmoryPort))
+	}
+	mounts := child(bridge, "secretVolumeMounts")
+	for _, secret := range slices.Sorted(maps.Keys(p.databaseSecrets())) {
+		if secret != keySecret {
+			mounts.Content = append(mounts.Content, mapping("secretName", secret, "mountPath", secretDirectory(secret)))
+		}
+	}
+	put(ensure(environment, "sidecars"), key("sidecars"), bridge)
+
+	// The template spreads the pods that agents connect to. The user's own affinity takes precedence.
+	if own := child(environment, "affinity", key("affinity")); service == p.services[0] &&
+		(own == nil || len(own.Content) == 0) {
+		set(ensure(environment, "affinity"), key("affinity"), first("affinity"))
+	}
+}

@@ -1,0 +1,39 @@
+package install
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// keepLargerHeaderLimits removes the limits from a profile that would lower those in the user's spinnaker-local.yml.
+// Only Halyard and the operators need this. With spinnaker-kustomize, the user's profiles take precedence.
+func (p *plan) keepLargerHeaderLimits(profile *yaml.Node) {
+	if p.base.hal == nil {
+		return
+	}
+	theirs := map[string]property{}
+	if loadProfile(theirs, p.base.hal.profiles["spinnaker-local.yml"], []string{"local"}) != nil {
+		return // Reading Clouddriver's configuration or merging the profile reports the error.
+	}
+	server := child(profile, "server")
+	for key, limit := range entries(server) {
+		if own := theirs[foldKey("server."+key)].text; parseDataSize(own) > parseDataSize(limit.Value) {
+			limit.SetString(own)
+		}
+	}
+}
+
+var dataSize = regexp.MustCompile(`^(\d{1,9}) ?(|B|KB|MB|GB)$`)
+
+// parseDataSize returns the bytes in one of Spring's data sizes, such as 256KB, or 0 if the text is not a size.
+func parseDataSize(text string) int64 {
+	m := dataSize.FindStringSubmatch(strings.ToUpper(text))
+	if m == nil {
+		return 0
+	}
+	size, _ := strconv.ParseInt(m[1], 10, 64)
+	return size << map[string]int{"KB": 10, "MB": 20, "GB": 30}[m[2]]
+}

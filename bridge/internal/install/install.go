@@ -1,0 +1,54 @@
+package install
+
+import "context"
+
+// Result describes the output. It contains no secrets.
+type Result struct {
+	// Context is the kubeconfig context that was read. It is empty offline.
+	Context  string    `json:"context,omitempty"`
+	Settings []Setting `json:"settings"`
+	// Files are relative to the output directory.
+	Files    []string `json:"files"`
+	Warnings []string `json:"warnings,omitempty"`
+	Steps    []Step   `json:"steps"`
+}
+
+// Setting is a value that the output depends on, and the flag, resource or default that supplied it.
+type Setting struct {
+	Name    string `json:"name"`
+	Value   string `json:"value"`
+	Source  string `json:"source"`
+	Assumed bool   `json:"assumed,omitempty"`
+}
+
+// Step is something that the user does next.
+type Step struct {
+	Description string   `json:"description"`
+	Commands    []string `json:"commands,omitempty"`
+}
+
+// Run writes the files for an install or an upgrade to the output directory.
+func Run(ctx context.Context, options Options) (*Result, error) {
+	if err := options.Validate(); err != nil {
+		return nil, err
+	}
+	p, err := newPlan(ctx, options)
+	if err != nil {
+		return nil, err
+	}
+	files, err := p.render()
+	if err != nil {
+		return nil, err
+	}
+	err = files.write(p.OutputDir, func(staged string) error {
+		if err := p.verify(staged); err != nil {
+			return err
+		}
+		return ctx.Err()
+	})
+	if err != nil {
+		return nil, err
+	}
+	p.result.Files, p.result.Steps = files.names(), p.steps()
+	return &p.result, nil
+}

@@ -1,0 +1,99 @@
+package install
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"fmt"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+)
+
+const (
+	keySecret = "fairlead-keys"
+	keyName   = "key"
+
+	// keyTypePrefix starts the type of every generated key Secret, and a random suffix completes it. The type of a
+	// Secret is immutable, so the API server rejects a generated Secret if any other Secret of that name exists. This
+	// protects the key when the command cannot see it: offline, or when two runs precede the first apply.
+	keyTypePrefix = "fairlead.io/encryption-key-"
+)
+
+// encryptionKey describes how the output handles keySecret.
+type encryptionKey struct {
+	// exists is false if this run generated the key.
+	exists bool
+	// secretType and data are empty if the output omits the Secret.
+	secretType string
+	data       map[string][]byte
+}
+
+func (p *plan) resolveKey(ctx context.Context) error {
+	const setting = "Encryption key"
+	var live corev1.Secret
+	var found bool
+	if p.cluster != nil {
+		var err error
+		found, err = p.cluster.get(ctx, p.namespace, "secrets", keySecret, &live)
+		switch {
+		case p.ExistingKey && hasReason(err, Denied):
+		case err != nil:
+			return err
+		case found && len(live.Data[keyName]) == 0:
+			return fmt.Errorf("the Secret %s in namespace %q has no %q entry; restore the encryption key from your backup, "+
+				"or delete the Secret if Fairlead was never installed", keySecret, p.namespace, keyName)
+		case !found && p.previous != nil:
+			return errorf(NotFound, "a bridge is installed in namespace %q, but Secret %s does not exist; restore it from "+
+				"your backup, because a new key could not decrypt the stored secrets", p.namespace, keySecret)
+		case !found && p.ExistingKey:
+			p.warn("Secret %s does not exist yet. Bridges cannot start until you create it.", keySecret)
+		}
+	}
+	generatedEarlier := strings.HasPrefix(string(live.Type), keyTypePrefix)
+	p.key.exists = true
+	switch {
+	case p.base.data[objectRef{secretKind, keySecret}] != nil:
+		p.found(setting, "Secret "+keySecret+", unchanged", "--base")
+	case p.ExistingKey:
+		p.found(setting, "Secret "+keySecret+", unchanged", "--existing-key")
+		if _, applied := live.Annotations[corev1.LastAppliedConfigAnnotation]; applied || !found {
+			p.protectKeyFromPrune()
+		}
+	case generatedEarlier:
+		// The Secret is among the resources that the user applies. If the output omitted it, a prune would delete it.
+		p.key.secretType, p.key.data = string(live.Type), live.Data
+		p.found(setting, "Secret "+keySecret+", copied unchanged", "the cluster")
+	case found:
+		p.found(setting, "Secret "+keySecret+", unchanged", "the cluster")
+		if _, applied := live.Annotations[corev1.LastAppliedConfigAnnotation]; applied {
+			p.protectKeyFromPrune()
+		}
+	default:
+		p.key = newKey()
+		if p.cluster != nil {
+			p.found(setting, "generated", "the cluster has no Secret "+keySecret)
+			break
+		}
+		p.assume(setting, "generated for a first install", "--existing-key")
+		p.warn(`If Fairlead is already installed, kubectl reports "type: field is immutable" for Secret %s and keeps `+
+			"the existing key. In that case, run this command again with --existing-key.", keySecret)
+	}
+	return nil
+}
+
+func (p *plan) protectKeyFromPrune() {
+	p.prerequisites = append(p.prerequisites, Step{`If you use "kubectl apply --prune", exclude the existing key from it`,
+		[]string{fmt.Sprintf("%s annotate secret %s %s-", p.kubectl(true), keySecret, corev1.LastAppliedConfigAnnotation)}})
+}
+
+func newKey() encryptionKey {
+	key := make([]byte, identity.KeyBytes)
+	_, _ = rand.Read(key) // It never fails.
+	return encryptionKey{
+		secretType: keyTypePrefix + strings.ToLower(rand.Text()[:12]),
+		data:       map[string][]byte{keyName: []byte(base64.StdEncoding.EncodeToString(key) + "\n")},
+	}
+}

@@ -1,0 +1,190 @@
+package install
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/fairlead/fairlead/operator"
+)
+
+const pluginJar = "fairlead-clouddriver-plugin.jar"
+
+// renderKustomize generates the component for spinnaker-kustomize.
+func (p *plan) renderKustomize(files fileSet) error {
+	source, resources := "kustomize", "service.yml"
+	if p.standalone {
+		source, resources = "kustomize-bridges", "bridges.yml"
+	}
+	if err := cmp.Or(p.checkImport(), p.add(files, componentDir, operator.Files, source)); err != nil {
+		return err
+	}
+	p.editResources(files[componentDir+"/"+resources])
+	if labels := p.podLabels(0); !p.standalone {
+		set(child(files[componentDir+"/"+resources].root(), "spec"), "selector", labels)
+	}
+	if p.pluginsPath != "" {
+		profile := files[componentDir+"/files/clouddriver.yml"].root()
+		set(child(profile, "spinnaker", "extensibility"), "plugins-root-path", scalar(p.pluginsPath))
+	}
+
+	component := files[componentDir+"/"+kustomization].root()
+	for _, generator := range items(child(component, "configMapGenerator")) {
+		p.setNamespace(generator)
+	}
+	var patches []*yaml.Node
+	for _, patch := range items(child(component, "patches")) {
+		if child(patch, "path") != nil {
+			patches = append(patches, p.clouddriverPatches(files, patch)...)
+			continue
+		}
+		adapted, err := p.profilePatches(patch)
+		if err != nil {
+			return err
+		}
+		patches = append(patches, adapted...)
+	}
+	child(component, "patches").Content = patches
+	return nil
+}
+
+// checkImport verifies that Spring loads the subdirectory in which the component mounts its profiles.
+func (p *plan) checkImport() error {
+	const location = configDirectory + "/*/"
+	if p.config == nil {
+		return nil
+	}
+	for _, key := range []string{"spring.config.import", "spring.config.additional-location", "spring.config.location"} {
+		for _, values := range []map[string]property{p.config.files, p.config.overrides} {
+			if strings.Contains(values[foldKey(key)].text, location) {
+				return nil
+			}
+		}
+	}
+	return fmt.Errorf("the Clouddriver in %s would not load the plugin's settings from a subdirectory; add "+
+		`"spring.config.import: optional:file:%s" to spinnaker.yml, as spinnaker-kustomize does`, p.configSource, location)
+}
+
+// podLabels returns labels that select the pods of one Clouddriver service.
+func (p *plan) podLabels(service int) *yaml.Node {
+	if p.spinnaker == nil || p.spinnaker.clouddrivers[service].Spec.Selector == nil ||
+		len(p.spinnaker.clouddrivers[service].Spec.Selector.MatchLabels) == 0 {
+		return inline(mapping(nameLabel, p.services[service]))
+	}
+	labels, selector := p.spinnaker.clouddrivers[service].Spec.Selector.MatchLabels, mapping()
+	for _, key := range slices.Sorted(maps.Keys(labels)) {
+		set(selector, key, quoted(labels[key]))
+	}
+	return selector
+}
+
+func deploymentTarget(names ...string) *yaml.Node {
+	for i, name := range names {
+		names[i] = regexp.QuoteMeta(name)
+	}
+	return inline(mapping("group", "apps", "version", "v1", "kind", "Deployment", "name", strings.Join(names, "|")))
+}
+
+// clouddriverPatches replaces the component's patch file with one file for each Clouddriver service.
+func (p *plan) clouddriverPatches(files fileSet, entry *yaml.Node) (patches []*yaml.Node) {
+	template := files[componentDir+"/"+text(entry, "path")]
+	delete(files, componentDir+"/"+text(entry, "path"))
+	for i, service := range p.services {
+		deployment, containerName := service, service
+		if p.spinnaker != nil {
+			d := p.spinnaker.clouddrivers[i]
+			deployment, containerName = d.Name, mainContainer(d).Name
+		}
+		patch := &file{documents: []*yaml.Node{clone(template.documents[0])}}
+		set(child(patch.root(), "metadata"), "name", scalar(deployment))
+		pod := podSpec(patch.root())
+		container := named(child(pod, "containers"), "clouddriver")
+		set(container, "name", scalar(containerName))
+		if p.pluginsPath != "" {
+			put(container, "volumeMounts", jarMount(p.pluginsPath))
+		}
+		for _, constraint := range items(child(pod, "topologySpreadConstraints")) {
+			set(child(constraint, "labelSelector"), "matchLabels", p.podLabels(i))
+		}
+		if p.base.spinnaker != nil && len(p.spinnaker.clouddrivers[i].Spec.Template.Spec.TopologySpreadConstraints) > 0 {
+			remove(pod, "topologySpreadConstraints") // The patch would replace the user's constraint.
+		}
+		// The containers read their Secrets through the pod's group.
+		set(ensure(pod, "securityContext"), "fsGroup", number(imageUser))
+		p.editPod(pod)
+
+		name := service + ".yml"
+		files[componentDir+"/"+name] = patch
+		item := mapping("path", name)
+		set(item, "target", deploymentTarget(deployment))
+		if i == 0 {
+			item.HeadComment = "These patches must come last, because they change the index of the configuration volume."
+		}
+		patches = append(patches, item)
+	}
+	return patches
+}
+
+// jarMount mounts the plugin as a single file, so that it does not hide other plugins.
+func jarMount(directory string) *yaml.Node {
+	return inline(mapping("name", pluginContainer, "subPath", pluginJar, "mountPath", path.Join(directory, pluginJar)))
+}
+
+// profilePatches adapts a JSON patch that adds a profile to volume 0. The user's own patches may have moved the
+// configuration volume, so the result has one patch for each index.
+func (p *plan) profilePatches(template *yaml.Node) (patches []*yaml.Node, err error) {
+	services := strings.Split(text(template, "target", "name"), "|")
+	byIndex := map[int][]string{}
+	if p.spinnaker == nil {
+		byIndex[0] = slices.Concat(p.services, slices.DeleteFunc(services, func(s string) bool { return s == "clouddriver" }))
+	} else {
+		for i := range p.spinnaker.deployments {
+			d := &p.spinnaker.deployments[i]
+			isClouddriver := clouddriverRank(d) >= 0
+			if !isClouddriver && !slices.Contains(services, serviceName(d)) {
+				continue
+			}
+			switch index := configVolumeIndex(d); {
+			case index >= 0:
+				byIndex[index] = append(byIndex[index], d.Name)
+			case isClouddriver:
+				return nil, fmt.Errorf("cannot add the plugin's settings to Deployment %s: the volume at %s is not a "+
+					"projected volume; make it one, as in spinnaker-kustomize", d.Name, configDirectory)
+			default:
+				p.warn("Cannot raise the HTTP header limit of Deployment %s, which has no projected volume at %s. Set "+
+					"server.max-http-request-header-size to 256KB in its profile.", d.Name, configDirectory)
+			}
+		}
+	}
+	for _, index := range slices.Sorted(maps.Keys(byIndex)) {
+		patch := clone(template)
+		set(patch, "target", deploymentTarget(byIndex[index]...))
+		err := editEmbedded(child(patch, "patch"), func(operations *yaml.Node) {
+			for _, operation := range items(operations) {
+				set(operation, "path", scalar(strings.Replace(text(operation, "path"), "/volumes/0/",
+					fmt.Sprintf("/volumes/%d/", index), 1)))
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+		patches = append(patches, patch)
+	}
+	return patches, nil
+}
+
+// configVolumeIndex returns the index that the projected configuration volume has without Fairlead, or -1.
+func configVolumeIndex(d *appsv1.Deployment) int {
+	volumes := slices.DeleteFunc(slices.Clone(d.Spec.Template.Spec.Volumes),
+		func(v corev1.Volume) bool { return strings.HasPrefix(v.Name, "fairlead") })
+	name := volumeAt(d, configDirectory)
+	return slices.IndexFunc(volumes, func(v corev1.Volume) bool { return v.Name == name && v.Projected != nil })
+}

@@ -1,0 +1,301 @@
+package install
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/fairlead/fairlead/operator"
+)
+
+// The layout of the output.
+const (
+	componentDir     = "fairlead"
+	optionalDir      = "optional"
+	halyardDir       = "halyard"
+	kustomization    = "kustomization.yaml"
+	secretsDir       = "secrets"
+	uninstallFile    = optionalDir + "/uninstall.yml"
+	copiedBaseFile   = "spinnakerservice.yml"
+	pluginCertSecret = "fairlead-plugin-certificate"
+)
+
+// render generates the output.
+func (p *plan) render() (fileSet, error) {
+	files := fileSet{}
+	render := map[Method]func(fileSet) error{
+		Kustomize: p.renderKustomize, Operator: p.renderOperator, Halyard: p.renderHalyard,
+	}[p.platform]
+	if err := cmp.Or(render(files), p.renderOptional(files)); err != nil {
+		return nil, err
+	}
+	if p.bridgeConfig != nil {
+		files[componentDir+"/files/"+bridgeConfigFile] = &file{raw: p.bridgeConfig}
+	}
+	p.addSecrets(files)
+	if err := p.addOuterKustomization(files); err != nil {
+		return nil, err
+	}
+	p.warnAboutDroppedVariables(files)
+
+	ignored := "# These files may contain secrets. Keep them out of version control.\n"
+	for _, name := range files.names() {
+		if files[name].private {
+			ignored += "/" + name + "\n"
+		}
+	}
+	files[".gitignore"] = &file{raw: []byte(ignored)}
+	return files, nil
+}
+
+func (p *plan) renderOptional(files fileSet) error {
+	for _, name := range []string{"uninstall.yml", "networkpolicy.yml", "monitoring"} {
+		if err := p.add(files, optionalDir+"/"+name, operator.Files, name); err != nil {
+			return err
+		}
+	}
+	for name, f := range files {
+		if strings.HasPrefix(name, optionalDir+"/") {
+			for _, document := range f.documents {
+				set(child(root(document), "metadata"), "namespace", scalar(p.namespace))
+			}
+		}
+	}
+	if p.agents.besideArmory {
+		sidecarPolicy := files[optionalDir+"/networkpolicy.yml"].root()
+		ports := child(items(child(sidecarPolicy, "spec", "ingress"))[0], "ports")
+		ports.Content = append(ports.Content, clone(ports.Content[0]))
+		set(ports.Content[len(ports.Content)-1], "port", number(besideArmoryPort))
+	}
+
+	pod := podSpec(files[uninstallFile].root())
+	container := items(child(pod, "containers"))[0]
+	remove(pod, "volumes")
+	remove(container, "volumeMounts")
+	setVariables(container, p.databaseVariables())
+	// The Job is not part of the kustomization, so it needs the full names of generated Secrets.
+	p.mountDatabaseSecrets(pod, container, func(name string) string { return name })
+	p.editPod(pod)
+	return nil
+}
+
+func podSpec(object *yaml.Node) *yaml.Node { return child(object, "spec", "template", "spec") }
+
+// envVar is an environment variable. An empty value removes the variable.
+type envVar struct{ name, value string }
+
+func (p *plan) databaseVariables() []envVar {
+	file := func(ref *secretKey) string {
+		if ref == nil {
+			return ""
+		}
+		return secretKey{p.base.kustomizeName(ref.secret), ref.key}.file()
+	}
+	d := p.database
+	return []envVar{{dsnVariable, d.dsn}, {passwordVariable, file(d.password)}, {caVariable, file(d.ca)},
+		{tableNamespaceVariable, d.tableNamespace}}
+}
+
+func (p *plan) bridgeVariables() []envVar {
+	variables := append(p.databaseVariables(), envVar{fiatVariable, p.fiatURL},
+		envVar{tlsNamesVariable, strings.Join(p.agents.tlsNames, ",")}, envVar{advertiseVariable, p.agents.advertise},
+		envVar{registryVariable, p.Registry}, envVar{pullSecretVariable, p.pullSecret})
+	if p.agents.besideArmory {
+		variables = append(variables, envVar{listenVariable, ":" + strconv.Itoa(besideArmoryPort)})
+	}
+	if p.standalone {
+		variables = append(variables, envVar{pluginNamesVariable, "fairlead-bridge,fairlead-bridge." + p.namespace + ".svc"})
+	}
+	return variables
+}
+
+func setVariables(container *yaml.Node, variables []envVar) {
+	for _, v := range variables {
+		if v.value == "" {
+			drop(container, "env", v.name)
+			continue
+		}
+		item := inline(mapping("name", v.name))
+		set(item, "value", quoted(v.value))
+		put(container, "env", item)
+	}
+}
+
+// databaseSecrets returns the keys that the database connection needs, by Secret.
+func (p *plan) databaseSecrets() map[string][]string {
+	secrets := map[string][]string{}
+	for _, ref := range []*secretKey{p.database.password, p.database.ca} {
+		if ref != nil {
+			secrets[ref.secret] = append(secrets[ref.secret], ref.key)
+		}
+	}
+	return secrets
+}
+
+// mountDatabaseSecrets mounts only the keys that the container needs, because the user's Secret may hold others.
+func (p *plan) mountDatabaseSecrets(pod, container *yaml.Node, reference func(secret string) string) {
+	secrets := p.databaseSecrets()
+	for i, secret := range slices.Sorted(maps.Keys(secrets)) {
+		if secret == keySecret && named(child(container, "volumeMounts"), keySecret) != nil {
+			continue
+		}
+		name := "fairlead-database"
+		if i > 0 {
+			name += fmt.Sprintf("-%d", i+1)
+		}
+		source, keys := mapping("secretName", reference(secret)), list()
+		for _, key := range slices.Compact(secrets[secret]) {
+			keys.Content = append(keys.Content, mapping("key", key, "path", key))
+		}
+		set(source, "items", keys)
+		set(source, "defaultMode", &yaml.Node{Kind: yaml.ScalarNode, Value: "0440"})
+		volume := mapping("name", name)
+		set(volume, "secret", source)
+		put(pod, "volumes", volume)
+
+		mount := inline(mapping("name", name, "mountPath", secretDirectory(p.base.kustomizeName(secret))))
+		set(mount, "readOnly", &yaml.Node{Kind: yaml.ScalarNode, Value: "true"})
+		put(container, "volumeMounts", mount)
+	}
+}
+
+// editPod applies the plan to a pod specification, or to a patch for one.
+func (p *plan) editPod(pod *yaml.Node) {
+	if bridge := named(child(pod, "containers"), bridgeContainer); child(bridge, "image") != nil {
+		setVariables(bridge, p.bridgeVariables())
+		p.mountDatabaseSecrets(pod, bridge, p.base.kustomizeName)
+		if p.agents.besideArmory {
+			set(named(child(bridge, "ports"), "grpc"), "containerPort", number(besideArmoryPort))
+		}
+	}
+	containers := slices.Concat(items(child(pod, "initContainers")), items(child(pod, "containers")))
+	if p.pullSecret != "" && slices.ContainsFunc(containers, func(c *yaml.Node) bool { return child(c, "image") != nil }) {
+		put(pod, "imagePullSecrets", inline(mapping("name", p.pullSecret)))
+	}
+	p.editIDs(pod)
+}
+
+// editIDs replaces the user and group IDs below a node with Clouddriver's. On OpenShift, it removes them.
+func (p *plan) editIDs(n *yaml.Node) {
+	ids := map[string]*int64{"runAsUser": p.user, "runAsGroup": p.group, "fsGroup": p.fsGroup}
+	walk(n, func(n *yaml.Node) {
+		context := child(n, "securityContext")
+		for field, id := range ids {
+			if p.openShift {
+				remove(context, field)
+			} else if id != nil && child(context, field) != nil {
+				set(context, field, number(*id))
+			}
+		}
+		if p.openShift {
+			// Some security context constraints assign no fsGroup, and a file with mode 0440 is then unreadable.
+			remove(n, "defaultMode")
+			if context != nil && len(context.Content) == 0 {
+				remove(n, "securityContext")
+			}
+		}
+	})
+}
+
+// editResources applies the plan to the resources in a file.
+func (p *plan) editResources(f *file) {
+	for _, document := range f.documents {
+		object := root(document)
+		if pod := podSpec(object); pod != nil {
+			p.editPod(pod)
+		}
+		if text(object, "kind") == "Service" && named(child(object, "spec", "ports"), "grpc") != nil {
+			p.editAgentService(object)
+		}
+		p.setNamespace(child(object, "metadata"))
+	}
+}
+
+// omitsNamespace reports whether the base leaves the namespace to kubectl. The output must then do the same, because
+// kustomize only resolves references within one namespace.
+func (p *plan) omitsNamespace() bool {
+	return p.base.path != "" && p.platform != Halyard && p.base.namespace == ""
+}
+
+// setNamespace sets the namespace of a resource or a generator. The namespace field of a kustomization is no
+// alternative, because it would also move the user's resources.
+func (p *plan) setNamespace(n *yaml.Node) {
+	if p.omitsNamespace() {
+		remove(n, "namespace")
+	} else {
+		set(n, "namespace", scalar(p.namespace))
+	}
+}
+
+func (p *plan) addSecrets(files fileSet) {
+	component := files[componentDir+"/"+kustomization].root()
+	generate := func(name string, data map[string][]byte) *yaml.Node {
+		generator, paths := mapping("name", name), list()
+		p.setNamespace(generator)
+		for _, key := range slices.Sorted(maps.Keys(data)) {
+			path := secretsDir + "/" + name + "/" + key
+			files[componentDir+"/"+path] = &file{raw: data[key], private: true}
+			paths.Content = append(paths.Content, scalar(path))
+		}
+		set(generator, "files", paths)
+		set(ensure(generator, "options"), "disableNameSuffixHash", &yaml.Node{Kind: yaml.ScalarNode, Value: "true"})
+		put(component, "secretGenerator", generator)
+		return generator
+	}
+	if p.key.data != nil {
+		generator := generate(keySecret, p.key.data)
+		generator.HeadComment = "The encryption key. Do not change the type. Because the type of a Secret is immutable, " +
+			"the API server\nrejects this Secret instead of replacing a different key.\n" +
+			"To rotate the key, edit its file here and apply, and delete older copies of this directory."
+		set(generator, "type", scalar(p.key.secretType))
+		set(ensure(generator, "options"), "annotations", mapping(
+			"argocd.argoproj.io/sync-options", "Prune=false,Delete=false",
+			"kustomize.toolkit.fluxcd.io/prune", "disabled"))
+	}
+	if len(p.database.generated) > 0 {
+		generate(databaseSecret, p.database.generated)
+	}
+}
+
+func newKustomization(comment string) *file {
+	document := newDocument()
+	document.Content[0] = mapping("apiVersion", "kustomize.config.k8s.io/v1beta1", "kind", "Kustomization")
+	document.Content[0].Content[0].HeadComment = comment
+	return &file{documents: []*yaml.Node{document}}
+}
+
+// addOuterKustomization wraps the base. Kustomize applies a kustomization's own patches after its components, so only
+// an outer kustomization keeps the user's patches from removing Fairlead's.
+func (p *plan) addOuterKustomization(files fileSet) error {
+	outer := newKustomization("Generated by fairlead install. This kustomization adds Fairlead after your own patches.\n" +
+		"Apply it instead of the base, because applying the base alone removes the plugin.")
+	switch {
+	case p.platform == Halyard:
+		outer = newKustomization("Generated by fairlead install. These are the resources that Halyard does not create.")
+		set(outer.root(), "resources", list(componentDir))
+		files[kustomization] = outer
+		return nil
+	case p.base.path == "":
+		return nil
+	case p.base.file != nil:
+		// Kustomize does not load a file from outside the kustomization's directory.
+		files[copiedBaseFile] = &file{raw: p.base.file, private: true}
+		set(outer.root(), "resources", list(copiedBaseFile))
+		p.warn("The output has a copy of %s. After you change that file, copy it to %s again.", p.Base,
+			p.outputPath(copiedBaseFile))
+	default:
+		relative, err := relativePath(p.OutputDir, p.base.path)
+		if err != nil {
+			return invalidf("--output-dir: %v; specify a directory on the same drive as --base", err)
+		}
+		set(outer.root(), "resources", list(relative))
+	}
+	set(outer.root(), "components", list(componentDir))
+	files[kustomization] = outer
+	return nil
+}

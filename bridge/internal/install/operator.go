@@ -1,0 +1,112 @@
+package install
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/fairlead/fairlead/operator"
+)
+
+// renderOperator generates the component for a SpinnakerService. The component itself copies the namespace from the
+// SpinnakerService, and covers every layout of Clouddriver.
+func (p *plan) renderOperator(files fileSet) error {
+	if err := p.add(files, componentDir, operator.Files, "spinnakerservice"); err != nil {
+		return err
+	}
+	component := files[componentDir+"/"+kustomization].root()
+	profiles := child(files[componentDir+"/profile.yml"].root(), "spec", "spinnakerConfig", "profiles")
+	p.keepLargerHeaderLimits(child(profiles, "spinnaker"))
+	editPatch := p.editPod
+	if p.standalone {
+		plugin, err := p.addStandaloneBridges(files, child(profiles, "clouddriver"))
+		if err != nil {
+			return err
+		}
+		delete(files, componentDir+"/service.yml")
+		drop(component, "resources", "service.yml")
+		editPatch = func(pod *yaml.Node) {
+			removeSidecar(pod, plugin)
+			p.editPod(pod)
+		}
+	} else {
+		p.editAgentService(files[componentDir+"/service.yml"].root())
+	}
+	if p.pluginsPath != "" || p.live != nil {
+		// Halyard sets no plugin directory for some Spinnaker versions.
+		set(ensure(profiles, "clouddriver", "spinnaker", "extensibility"), "plugins-root-path",
+			scalar(p.pluginsDirectory()))
+	}
+
+	var err error
+	edit := func(patch *yaml.Node) {
+		editPatch(podSpec(patch))
+		p.moveJar(podSpec(patch))
+	}
+	for _, name := range files.names() {
+		if len(files[name].documents) == 0 {
+			continue
+		}
+		switch object := files[name].root(); {
+		case child(object, "kind") == nil && podSpec(object) != nil:
+			edit(object)
+		case text(object, "kind") == configMapKind:
+			for _, patch := range entries(child(object, "data")) {
+				err = cmp.Or(err, editEmbedded(patch, edit))
+			}
+		}
+	}
+	return err
+}
+
+// moveJar mounts the plugin in the user's plugin directory, if the component does not mount it there.
+func (p *plan) moveJar(pod *yaml.Node) {
+	if p.pluginsPath == "" {
+		return
+	}
+	for _, container := range items(child(pod, "containers")) {
+		mounts := items(child(container, "volumeMounts"))
+		i := slices.IndexFunc(mounts, func(mount *yaml.Node) bool { return text(mount, "subPath") == pluginJar })
+		if i >= 0 && !slices.ContainsFunc(mounts, func(mount *yaml.Node) bool {
+			return text(mount, "mountPath") == path.Join(p.pluginsPath, pluginJar)
+		}) {
+			mounts[i] = jarMount(p.pluginsPath)
+		}
+	}
+}
+
+// addStandaloneBridges adds the Deployment of the bridges to the component, and points a Clouddriver profile at it.
+// It returns the patch for Clouddriver's pod, which has the volume for the plugin's certificate.
+func (p *plan) addStandaloneBridges(files fileSet, profile *yaml.Node) (*yaml.Node, error) {
+	source := fileSet{}
+	if err := p.add(source, "", operator.Files, "kustomize-bridges"); err != nil {
+		return nil, err
+	}
+	files[componentDir+"/bridges.yml"] = source["bridges.yml"]
+	p.editResources(source["bridges.yml"])
+	put(files[componentDir+"/"+kustomization].root(), "resources", scalar("bridges.yml"))
+
+	plugin := []string{"spinnaker", "extensibility", "plugins", "Fairlead.Bridge"}
+	set(child(profile, plugin...), "config", child(child(source["files/clouddriver.yml"].root(), plugin...), "config"))
+	return podSpec(source["deployment.yml"].root()), nil
+}
+
+// removeSidecar turns a patch for a sidecar into one for standalone bridges.
+func removeSidecar(pod, standalone *yaml.Node) {
+	const certificate = "fairlead-certificate"
+	drop(pod, "containers", bridgeContainer)
+	remove(pod, "topologySpreadConstraints")
+	if child(pod, "volumes") != nil {
+		drop(pod, "volumes", keySecret, "fairlead-config")
+		put(pod, "volumes", clone(named(child(standalone, "volumes"), certificate)))
+	}
+	mount := named(child(named(child(standalone, "containers"), "clouddriver"), "volumeMounts"), certificate)
+	for _, container := range items(child(pod, "containers")) {
+		if strings.HasPrefix(itemName(container), "clouddriver") {
+			put(container, "volumeMounts", clone(mount))
+		}
+	}
+}

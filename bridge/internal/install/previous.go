@@ -1,0 +1,92 @@
+package install
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/go-sql-driver/mysql"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+)
+
+const previousSource = "the installed bridge"
+
+// The environment variables of the bridge that depend on the installation.
+const (
+	dsnVariable            = "FAIRLEAD_DATABASE_DSN"
+	passwordVariable       = "FAIRLEAD_DATABASE_PASSWORD_FILE"
+	caVariable             = "FAIRLEAD_DATABASE_CA_FILE"
+	tableNamespaceVariable = "FAIRLEAD_CACHE_TABLE_NAMESPACE"
+	fiatVariable           = "FAIRLEAD_FIAT_URL"
+	listenVariable         = "FAIRLEAD_AGENTS_ADDRESS"
+	advertiseVariable      = "FAIRLEAD_AGENTS_ADVERTISE"
+	tlsNamesVariable       = "FAIRLEAD_AGENTS_TLS_NAMES"
+	pluginNamesVariable    = "FAIRLEAD_PLUGIN_TLS_NAMES"
+	registryVariable       = "FAIRLEAD_AGENTS_REGISTRY"
+	pullSecretVariable     = "FAIRLEAD_AGENTS_IMAGE_PULL_SECRET"
+)
+
+// previousBridge is a bridge that already runs in the cluster. An upgrade keeps its settings unless a flag overrides
+// them, so that omitting a flag does not disconnect agents. Its methods accept a nil receiver.
+type previousBridge struct {
+	deployment *appsv1.Deployment
+	container  *corev1.Container
+}
+
+func findPreviousBridge(s *spinnaker) *previousBridge {
+	if s == nil {
+		return nil
+	}
+	candidates := slices.Clone(s.clouddrivers)
+	for i := range s.deployments {
+		candidates = append(candidates, &s.deployments[i])
+	}
+	for _, d := range candidates {
+		if c := findContainer(d, bridgeContainer); c != nil {
+			return &previousBridge{d, c}
+		}
+	}
+	return nil
+}
+
+func (b *previousBridge) isStandalone() bool { return b != nil && clouddriverRank(b.deployment) < 0 }
+
+func (b *previousBridge) variable(name string) string {
+	if b == nil {
+		return ""
+	}
+	return variable(b.container, name)
+}
+
+// dsn returns the bridge's DSN, or "" if the DSN contains a password and therefore must not be copied.
+func (b *previousBridge) dsn() string {
+	if dsn, err := mysql.ParseDSN(b.variable(dsnVariable)); err != nil || dsn.Passwd != "" {
+		return ""
+	}
+	return b.variable(dsnVariable)
+}
+
+// file returns the key of the Secret that supplies the file that a variable names.
+func (b *previousBridge) file(name string) *secretKey {
+	if b.variable(name) == "" {
+		return nil
+	}
+	return mountedSecretKey(b.deployment, b.container, b.variable(name))
+}
+
+// warnAboutDroppedVariables lists the variables that the user added to the installed bridge.
+func (p *plan) warnAboutDroppedVariables(files fileSet) {
+	if p.previous == nil {
+		return
+	}
+	var dropped []string
+	for _, e := range p.previous.container.Env {
+		if strings.HasPrefix(e.Name, "FAIRLEAD_") && !files.mentions(e.Name) {
+			dropped = append(dropped, e.Name)
+		}
+	}
+	if len(dropped) > 0 {
+		p.warn("The installed bridge sets %s, and the new files do not. Move these settings to the bridge "+
+			"configuration and pass it with --bridge-config.", strings.Join(dropped, ", "))
+	}
+}

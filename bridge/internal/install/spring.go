@@ -1,0 +1,273 @@
+package install
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/fairlead/fairlead/internal/textfile"
+	"github.com/fairlead/fairlead/internal/yamltree"
+)
+
+const (
+	maxPlaceholderDepth = 8
+	maxPlaceholders     = 1000
+	maxYAMLValues       = 1_000_000
+)
+
+// property is a value in Clouddriver's configuration.
+type property struct {
+	text string
+	// origin names the file or variable that holds the value.
+	origin string
+	// secret is set if the whole value is a key of a Secret. In that case, text is empty until the Secret is read.
+	secret *secretKey
+}
+
+// profileFile is a file in Clouddriver's configuration directory.
+type profileFile struct {
+	content []byte
+	origin  string
+}
+
+// springConfig resolves Clouddriver's settings with the precedence that Spring Boot uses.
+//
+// The first failed lookup sets err, so callers can read several settings and check once.
+type springConfig struct {
+	// overrides are environment variables and system properties, which take precedence over files.
+	overrides map[string]property
+	files     map[string]property
+	read      dataReader
+	expanded  int
+	err       error
+}
+
+// foldKey maps the spellings that Spring treats as equal to one key: sql.table-namespace, SQL_TABLENAMESPACE.
+func foldKey(key string) string {
+	return strings.ToLower(strings.NewReplacer("-", "", "_", "", ".", "").Replace(key))
+}
+
+// newSpringConfig loads files, whose keys are paths relative to the configuration directory.
+func newSpringConfig(files map[string]profileFile, env map[string]property, read dataReader) (*springConfig, error) {
+	c := &springConfig{overrides: map[string]property{}, files: map[string]property{}, read: read}
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		c.overrides[foldKey(name)] = env[name]
+	}
+	for _, name := range []string{"JAVA_TOOL_OPTIONS", "JAVA_OPTS", "CLOUDDRIVER_OPTS"} {
+		for _, option := range strings.Fields(c.get(name).text) {
+			if key, value, ok := strings.Cut(strings.Trim(option, `"'`), "="); ok && strings.HasPrefix(key, "-D") {
+				c.overrides[foldKey(key[2:])] = property{text: value, origin: "variable " + name}
+			}
+		}
+	}
+	if inline := c.get("SPRING_APPLICATION_JSON"); inline.text != "" {
+		if err := loadProfile(c.overrides, profileFile{[]byte(inline.text), inline.origin}, nil); err != nil {
+			return nil, err
+		}
+	}
+	profiles := strings.FieldsFunc(cmp.Or(c.get("spring.profiles.active").text, "local"),
+		func(r rune) bool { return r == ',' || r == ' ' })
+	for _, name := range profileOrder(slices.Sorted(maps.Keys(files)), profiles) {
+		if err := loadProfile(c.files, files[name], profiles); err != nil {
+			return nil, err
+		}
+	}
+	return c, c.err
+}
+
+// profileOrder returns the files that Spring loads, from the lowest precedence to the highest. spinnaker.yml imports
+// the subdirectories, so their files rank above spinnaker.yml and below clouddriver.yml. Fairlead's own subdirectory
+// is excluded, because an upgrade must not mistake its settings for the user's.
+func profileOrder(names, profiles []string) (ordered []string) {
+	add := func(nested bool, stems ...string) {
+		for _, stem := range stems {
+			for _, name := range names {
+				directory, file := path.Split(name)
+				if (file == stem+".yml" || file == stem+".yaml") && (directory != "") == nested &&
+					directory != "fairlead/" && strings.Count(directory, "/") <= 1 {
+					ordered = append(ordered, name)
+				}
+			}
+		}
+	}
+	add(false, "spinnaker")
+	add(true, "spinnaker", "clouddriver")
+	add(false, "clouddriver")
+	for _, nested := range []bool{false, true} {
+		for _, profile := range profiles {
+			add(nested, "spinnaker-"+profile, "clouddriver-"+profile)
+		}
+	}
+	return ordered
+}
+
+func loadProfile(into map[string]property, file profileFile, profiles []string) error {
+	documents, err := textfile.Documents(file.origin, file.content)
+	if err != nil {
+		return fmt.Errorf("cannot parse Clouddriver's configuration: %w", err)
+	}
+	for _, document := range documents {
+		if err := yamltree.Bounded(document, maxYAMLValues); err != nil {
+			return fmt.Errorf("cannot parse Clouddriver's configuration: %s: %w", file.origin, err)
+		}
+		values := map[string]property{}
+		flatten(values, "", document, file.origin)
+		if condition := activation(values); condition == "" || matchesProfiles(condition, profiles) {
+			maps.Copy(into, values)
+		}
+	}
+	return nil
+}
+
+// activation returns the profile expression that a YAML document depends on, if any.
+func activation(values map[string]property) string {
+	return cmp.Or(values[foldKey("spring.config.activate.on-profile")].text, values[foldKey("spring.profiles")].text)
+}
+
+// matchesProfiles evaluates a profile expression such as "rw | caching" or "local & !ro".
+func matchesProfiles(expression string, active []string) bool {
+	alternatives := strings.FieldsFunc(expression, func(r rune) bool { return r == ',' || r == '|' })
+	return slices.ContainsFunc(alternatives, func(alternative string) bool {
+		for term := range strings.SplitSeq(alternative, "&") {
+			name, negated := strings.CutPrefix(strings.Trim(term, " ()"), "!")
+			if slices.Contains(active, name) == negated {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// flatten stores each value of a tree under its folded path. A list becomes a comma-separated value.
+func flatten(into map[string]property, key string, n *yaml.Node, origin string) {
+	switch n.Kind {
+	case yaml.MappingNode:
+		entries, _ := yamltree.Keys(n, yamltree.Exactly)
+		for _, entry := range entries {
+			flatten(into, key+foldKey(entry.Name.Value), entry.Value, origin)
+		}
+	case yaml.SequenceNode:
+		var items []string
+		for _, item := range n.Content {
+			items = append(items, yamltree.Value(item).Value)
+		}
+		into[key] = property{text: strings.Join(items, ","), origin: origin}
+	default:
+		if yamltree.IsNull(n) {
+			into[key] = property{origin: origin}
+		} else {
+			into[key] = property{text: n.Value, origin: origin}
+		}
+	}
+}
+
+// get returns a setting with its placeholders resolved. The origin is empty if the setting does not exist.
+func (c *springConfig) get(key string) property {
+	value := c.reference(key)
+	if value.secret != nil {
+		value.text = c.readSecret(key, *value.secret)
+	}
+	return value
+}
+
+func (c *springConfig) isTrue(key string) bool { return strings.EqualFold(c.get(key).text, "true") }
+
+// reference is like get, but does not read a Secret that holds the whole value.
+func (c *springConfig) reference(key string) property {
+	value, _ := c.lookup(key)
+	return c.expand(key, value, 0)
+}
+
+func (c *springConfig) lookup(key string) (property, bool) {
+	if value, ok := c.overrides[foldKey(key)]; ok {
+		return value, true
+	}
+	value, ok := c.files[foldKey(key)]
+	return value, ok
+}
+
+// keys returns the sorted folded keys that start with a prefix.
+func (c *springConfig) keys(prefix string) []string {
+	all := slices.AppendSeq(slices.Collect(maps.Keys(c.files)), maps.Keys(c.overrides))
+	slices.Sort(all)
+	return slices.DeleteFunc(all, func(key string) bool { return !strings.HasPrefix(key, foldKey(prefix)) })
+}
+
+// secretReference matches the syntax with which the operators refer to a key of a Kubernetes Secret.
+var secretReference = regexp.MustCompile(`^encrypted:k8s!(?:n:([^!]+)!k:([^!]+)|k:([^!]+)!n:([^!]+))$`)
+
+// expand resolves the ${NAME} and ${NAME:DEFAULT} placeholders in the value of a setting.
+func (c *springConfig) expand(setting string, value property, depth int) property {
+	if m := secretReference.FindStringSubmatch(value.text); m != nil {
+		return property{origin: value.origin, secret: &secretKey{m[1] + m[4], m[2] + m[3]}}
+	}
+	var text strings.Builder
+	for rest := value.text; ; {
+		before, placeholder, after, found := cutPlaceholder(rest)
+		text.WriteString(before)
+		if !found {
+			value.text = text.String()
+			return value
+		}
+		if c.expanded++; depth >= maxPlaceholderDepth || c.expanded > maxPlaceholders {
+			c.fail("%s in %s has circular placeholders", setting, value.origin)
+			return property{}
+		}
+		name, fallback, hasFallback := strings.Cut(placeholder, ":")
+		inner, ok := c.lookup(name)
+		if !ok && !hasFallback {
+			c.fail("%s in %s refers to ${%s}, which no profile or variable defines", setting, value.origin, name)
+			return property{}
+		}
+		if !ok {
+			inner = property{text: fallback, origin: value.origin}
+		}
+		inner = c.expand(setting, inner, depth+1)
+		if text.Len() == 0 && after == "" {
+			return inner
+		}
+		if inner.secret != nil {
+			inner.text = c.readSecret(setting, *inner.secret)
+		}
+		text.WriteString(inner.text)
+		rest = after
+	}
+}
+
+// cutPlaceholder splits text around its first placeholder, which may contain other placeholders.
+func cutPlaceholder(text string) (before, placeholder, after string, found bool) {
+	before, rest, _ := strings.Cut(text, "${")
+	depth := 1
+	for i, r := range rest {
+		switch r {
+		case '{':
+			depth++
+		case '}':
+			if depth--; depth == 0 {
+				return before, rest[:i], rest[i+1:], true
+			}
+		}
+	}
+	return text, "", "", false
+}
+
+func (c *springConfig) readSecret(setting string, ref secretKey) string {
+	data, err := c.read(objectRef{secretKind, ref.secret})
+	value, ok := data[ref.key]
+	if err != nil {
+		c.err = cmp.Or(c.err, err)
+	} else if !ok {
+		c.fail("%s refers to %s, which was not found", setting, ref)
+	}
+	return string(value)
+}
+
+func (c *springConfig) fail(format string, args ...any) {
+	c.err = cmp.Or(c.err, fmt.Errorf("cannot resolve Clouddriver's configuration: "+format, args...))
+}

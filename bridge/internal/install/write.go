@@ -1,0 +1,150 @@
+package install
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+func checkOutputDir(directory string) error {
+	if isFile(directory) {
+		return invalidf("--output-dir: %s is a file; specify a new or empty directory", directory)
+	}
+	existing, err := os.ReadDir(directory)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return invalidf("--output-dir: %v; specify a new or empty directory", err)
+	}
+	if len(existing) > 0 {
+		return invalidf("--output-dir: %s is not empty; specify a new or empty directory, also for an upgrade", directory)
+	}
+	return nil
+}
+
+// resolvePath returns an absolute path without symbolic links. The end of the path does not have to exist.
+func resolvePath(path string) (string, error) {
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return "", err
+	}
+	resolved, err := filepath.EvalSymlinks(path)
+	if !errors.Is(err, fs.ErrNotExist) || filepath.Dir(path) == path {
+		return resolved, err
+	}
+	parent, err := resolvePath(filepath.Dir(path))
+	return filepath.Join(parent, filepath.Base(path)), err
+}
+
+// relativePath returns the slash-separated path from a directory to a target.
+func relativePath(directory, target string) (string, error) {
+	directory, err := resolvePath(directory)
+	if err != nil {
+		return "", err
+	}
+	relative, err := filepath.Rel(directory, target)
+	return filepath.ToSlash(relative), err
+}
+
+// write stages the files next to a directory, calls verify on the staged copy, and then moves the files into place.
+// Relative paths to the base are the same from both locations.
+func (s fileSet) write(directory string, verify func(staged string) error) (err error) {
+	if directory, err = resolvePath(directory); err != nil {
+		return err
+	}
+	var missing []string
+	for parent := filepath.Dir(directory); parent != filepath.Dir(parent); parent = filepath.Dir(parent) {
+		if _, err := os.Stat(parent); errors.Is(err, fs.ErrNotExist) {
+			missing = append(missing, parent)
+		}
+	}
+	defer func() {
+		for i := 0; err != nil && i < len(missing); i++ {
+			_ = os.Remove(missing[i]) // It fails only if the directory was not created, or another process uses it.
+		}
+	}()
+	if err := os.MkdirAll(filepath.Dir(directory), 0o755); err != nil {
+		return writeError(directory, err)
+	}
+	staged, err := os.MkdirTemp(filepath.Dir(directory), ".fairlead-install-")
+	if err != nil {
+		return writeError(directory, err)
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(staged)) }()
+	for name, f := range s {
+		if err := f.write(filepath.Join(staged, filepath.FromSlash(name))); err != nil {
+			return writeError(directory, err)
+		}
+	}
+	if err := verify(staged); err != nil {
+		return err
+	}
+	if err := publish(staged, directory); err != nil {
+		return writeError(directory, err)
+	}
+	return nil
+}
+
+func writeError(directory string, err error) error {
+	return fmt.Errorf("cannot write %s: %w; specify an --output-dir whose parent directory is writable", directory, err)
+}
+
+func (f *file) write(path string) error {
+	content, err := f.content()
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	mode := fs.FileMode(0o644)
+	if f.private {
+		mode = 0o600
+	}
+	return os.WriteFile(path, content, mode)
+}
+
+// publish renames the staged directory. An existing empty directory is filled instead, because it may be the working
+// directory of the user's shell.
+func publish(staged, directory string) error {
+	if _, err := os.Stat(directory); errors.Is(err, fs.ErrNotExist) {
+		if err := os.Chmod(staged, 0o755); err != nil {
+			return err
+		}
+		return os.Rename(staged, directory)
+	}
+	if err := checkOutputDir(directory); err != nil {
+		return err
+	}
+	found, err := os.ReadDir(staged)
+	if err != nil {
+		return err
+	}
+	for i, entry := range found {
+		if err := os.Rename(filepath.Join(staged, entry.Name()), filepath.Join(directory, entry.Name())); err != nil {
+			for _, moved := range found[:i] {
+				err = errors.Join(err, os.RemoveAll(filepath.Join(directory, moved.Name())))
+			}
+			return err
+		}
+	}
+	return nil
+}
+
+// verify builds the staged output as kubectl will, so that a base that the component does not fit fails now.
+func (p *plan) verify(staged string) error {
+	if !isFile(filepath.Join(staged, kustomization)) {
+		return nil
+	}
+	manifests, err := build(staged)
+	if err != nil {
+		return fmt.Errorf("cannot add Fairlead to --base %s: %s; fix the base, or omit --base and include the component "+
+			"yourself", p.Base, strings.ReplaceAll(err.Error(), staged, p.OutputDir))
+	}
+	if p.platform != Halyard && !strings.Contains(string(manifests), "name: "+pluginContainer) {
+		return fmt.Errorf("cannot add Fairlead to --base %s: no patch matched Clouddriver; omit --base and include the "+
+			"component yourself", p.Base)
+	}
+	return nil
+}

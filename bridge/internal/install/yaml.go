@@ -1,0 +1,320 @@
+package install
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"slices"
+	"strconv"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/fairlead/fairlead/internal/textfile"
+	"github.com/fairlead/fairlead/internal/yamltree"
+)
+
+// The functions in this file edit YAML trees in place, so comments, order and style survive. Functions that only read
+// accept nil.
+
+func parseYAML(content []byte) (documents []*yaml.Node, err error) {
+	for decoder := yaml.NewDecoder(bytes.NewReader(content)); ; {
+		document := &yaml.Node{}
+		if err := decoder.Decode(document); errors.Is(err, io.EOF) {
+			return documents, nil
+		} else if err != nil {
+			return nil, err
+		}
+		if !yamltree.IsNull(root(document)) {
+			documents = append(documents, document)
+		}
+	}
+}
+
+// parseUserYAML parses a stream of mappings. Its errors quote no values, because the file may contain secrets.
+func parseUserYAML(name string, content []byte) ([]*yaml.Node, error) {
+	if _, err := textfile.Documents(name, content); err != nil {
+		return nil, err
+	}
+	content, err := textfile.DecodeFile(name, content)
+	if err != nil {
+		return nil, err
+	}
+	documents, err := parseYAML(content)
+	if err != nil {
+		return nil, fmt.Errorf("%s is not valid YAML", name)
+	}
+	for _, document := range documents {
+		if root(document).Kind != yaml.MappingNode {
+			return nil, fmt.Errorf("%s:%d: expected a YAML mapping", name, root(document).Line)
+		}
+		if err := yamltree.Bounded(root(document), maxYAMLValues); err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return documents, nil
+}
+
+// checkDuplicateKeys rejects a file in which a later key would discard the settings merged into an earlier one.
+func checkDuplicateKeys(name string, document *yaml.Node) (err error) {
+	walk(document, func(n *yaml.Node) {
+		seen := map[string]bool{}
+		for i := 0; n.Kind == yaml.MappingNode && i < len(n.Content); i += 2 {
+			key := n.Content[i]
+			if seen[key.Value] && err == nil {
+				err = invalidf("--base: %s:%d: duplicate key %q; combine the two entries", name, key.Line, key.Value)
+			}
+			seen[key.Value] = true
+		}
+	})
+	return err
+}
+
+func encodeYAML(documents ...*yaml.Node) ([]byte, error) {
+	var out bytes.Buffer
+	encoder := yaml.NewEncoder(&out)
+	encoder.SetIndent(2)
+	for _, document := range documents {
+		// The encoder would write the merge key as "!!merge <<".
+		walk(document, func(n *yaml.Node) {
+			if n.Tag == "!!merge" {
+				n.Tag = ""
+			}
+		})
+		if err := encoder.Encode(document); err != nil {
+			return nil, err
+		}
+	}
+	err := encoder.Close()
+	return out.Bytes(), err
+}
+
+func newDocument() *yaml.Node {
+	return &yaml.Node{Kind: yaml.DocumentNode, Content: []*yaml.Node{mapping()}}
+}
+
+// root returns the top node of a document, and any other node unchanged.
+func root(n *yaml.Node) *yaml.Node {
+	if n != nil && n.Kind == yaml.DocumentNode {
+		return n.Content[0]
+	}
+	return n
+}
+
+func scalar(value string) *yaml.Node {
+	n := &yaml.Node{}
+	n.SetString(value)
+	return n
+}
+
+// quoted returns a string that YAML 1.1 parsers, such as those of Kubernetes and Spring, cannot mistake for a boolean.
+func quoted(value string) *yaml.Node {
+	n := scalar(value)
+	n.Style = yaml.DoubleQuotedStyle
+	return n
+}
+
+func number(value int64) *yaml.Node {
+	return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!int", Value: strconv.FormatInt(value, 10)}
+}
+
+func list(values ...string) *yaml.Node {
+	n := &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle}
+	for _, value := range values {
+		n.Content = append(n.Content, scalar(value))
+	}
+	return n
+}
+
+// mapping returns a mapping of alternating keys and string values.
+func mapping(pairs ...string) *yaml.Node {
+	n := list(pairs...)
+	n.Kind, n.Style = yaml.MappingNode, 0
+	return n
+}
+
+func inline(n *yaml.Node) *yaml.Node {
+	n.Style = yaml.FlowStyle
+	return n
+}
+
+// entries iterates over a mapping, including the entries that it merges with "<<". It follows aliases.
+func entries(n *yaml.Node) iter.Seq2[string, *yaml.Node] {
+	return func(yield func(string, *yaml.Node) bool) {
+		if n == nil || n.Kind != yaml.MappingNode {
+			return
+		}
+		keys, _ := yamltree.Keys(n, yamltree.Exactly)
+		for _, key := range keys {
+			if !yield(key.Name.Value, key.Value) {
+				return
+			}
+		}
+	}
+}
+
+// child returns the node at a path of keys, or nil.
+func child(n *yaml.Node, path ...string) *yaml.Node {
+	if len(path) == 0 {
+		return n
+	}
+	for key, value := range entries(n) {
+		if key == path[0] {
+			return child(value, path[1:]...)
+		}
+	}
+	return nil
+}
+
+// text returns the scalar at a path of keys, or "".
+func text(n *yaml.Node, path ...string) string {
+	if n = child(n, path...); n == nil || yamltree.IsNull(n) {
+		return ""
+	}
+	return yamltree.Value(n).Value
+}
+
+func items(n *yaml.Node) []*yaml.Node {
+	if n == nil || n.Kind != yaml.SequenceNode {
+		return nil
+	}
+	return n.Content
+}
+
+// itemName returns the value that identifies an item of a list.
+func itemName(item *yaml.Node) string {
+	item = yamltree.Value(item)
+	return text(item, "name") + text(item, "id") + text(item)
+}
+
+// named returns the item of a list that has a name, or nil.
+func named(n *yaml.Node, name string) *yaml.Node {
+	for _, item := range items(n) {
+		if itemName(item) == name {
+			return yamltree.Value(item)
+		}
+	}
+	return nil
+}
+
+func keyIndex(n *yaml.Node, key string) int {
+	for i := 0; n != nil && n.Kind == yaml.MappingNode && i < len(n.Content); i += 2 {
+		if n.Content[i].Value == key {
+			return i
+		}
+	}
+	return -1
+}
+
+func set(n *yaml.Node, key string, value *yaml.Node) {
+	if i := keyIndex(n, key); i >= 0 {
+		n.Content[i+1] = value
+		return
+	}
+	if len(n.Content) == 0 {
+		n.Style = 0 // Halyard writes empty sections as {}.
+	}
+	n.Content = append(n.Content, scalar(key), value)
+}
+
+func remove(n *yaml.Node, keys ...string) {
+	for _, key := range keys {
+		if i := keyIndex(n, key); i >= 0 {
+			n.Content = slices.Delete(n.Content, i, i+2)
+		}
+	}
+}
+
+// ensure returns the mapping at a path of keys, and creates it if necessary.
+func ensure(n *yaml.Node, path ...string) *yaml.Node {
+	for _, key := range path {
+		n = ensureKind(n, key, yaml.MappingNode)
+	}
+	return n
+}
+
+func ensureKind(n *yaml.Node, key string, kind yaml.Kind) *yaml.Node {
+	value := child(n, key)
+	if value == nil || value.Kind != kind {
+		value = &yaml.Node{Kind: kind}
+		set(n, key, value)
+	}
+	return value
+}
+
+// put adds an item to the list under a key, or replaces the item that has the same name.
+func put(n *yaml.Node, key string, item *yaml.Node) {
+	sequence := ensureKind(n, key, yaml.SequenceNode)
+	if len(sequence.Content) == 0 {
+		sequence.Style = 0
+	}
+	i := slices.IndexFunc(sequence.Content, func(other *yaml.Node) bool { return itemName(other) == itemName(item) })
+	if i < 0 {
+		sequence.Content = append(sequence.Content, item)
+		return
+	}
+	if item.HeadComment == "" {
+		item.HeadComment = sequence.Content[i].HeadComment
+	}
+	sequence.Content[i] = item
+}
+
+// drop removes named items from the list under a key, and removes the key if no item remains.
+func drop(n *yaml.Node, key string, names ...string) {
+	sequence := child(n, key)
+	if len(items(sequence)) == 0 {
+		return
+	}
+	sequence.Content = slices.DeleteFunc(sequence.Content,
+		func(item *yaml.Node) bool { return slices.Contains(names, itemName(item)) })
+	if len(sequence.Content) == 0 {
+		remove(n, key)
+	}
+}
+
+// walk visits a node and then the nodes below it. It does not follow aliases.
+func walk(n *yaml.Node, visit func(*yaml.Node)) {
+	visit(n)
+	for _, below := range n.Content {
+		walk(below, visit)
+	}
+}
+
+// clone returns a deep copy in which aliases and merge keys are expanded, so that an edit affects only one place.
+func clone(n *yaml.Node) *yaml.Node {
+	copied := *yamltree.Value(n)
+	original := copied
+	copied.Anchor, copied.Content = "", nil
+	if copied.Kind == yaml.MappingNode {
+		keys, _ := yamltree.Keys(&original, yamltree.Exactly)
+		for _, key := range keys {
+			copied.Content = append(copied.Content, clone(key.Name), clone(key.Value))
+		}
+		return &copied
+	}
+	for _, below := range original.Content {
+		copied.Content = append(copied.Content, clone(below))
+	}
+	return &copied
+}
+
+// merge adds the settings of one mapping to another. Lists are merged by name, and other values are replaced.
+func merge(into, from *yaml.Node) {
+	for i := 0; i < len(from.Content); i += 2 {
+		key, value := from.Content[i], from.Content[i+1]
+		switch {
+		case child(into, key.Value) == nil:
+			set(into, key.Value, clone(value))
+			into.Content[len(into.Content)-2] = clone(key)
+		case value.Kind == yaml.MappingNode:
+			merge(ensure(into, key.Value), value)
+		case value.Kind == yaml.SequenceNode:
+			for _, item := range value.Content {
+				put(into, key.Value, clone(item))
+			}
+		default:
+			set(into, key.Value, clone(value))
+		}
+	}
+}

@@ -1,0 +1,9 @@
+// Package operator holds the manifests that install the plugin and the bridge with kustomize or a Spinnaker operator.
+package operator
+
+import "embed"
+
+// Files are the manifests from which "fairlead install" generates its output.
+//
+//go:embed *.yml kustomize kustomize-bridges spinnakerservice monitoring/*.yml monitoring/dashboards
+var Files embed.FS
