@@ -37,6 +37,8 @@ linters:
             - {pkg: github.com/fairlead/fairlead/bridge, desc: "agent and bridge meet only in proto and internal"}
         bridge:
           files: ["**/bridge/**"]
+          list-mode: lax
+          allow: [github.com/fairlead/fairlead/agent/deploy$] # manifests, no code
           deny:
             - {pkg: github.com/fairlead/fairlead/agent, desc: "agent and bridge meet only in proto and internal"}
         admin:
@@ -98,7 +100,7 @@ linters:
         path: "(\
           agent/internal/(cloud/identity|cluster/run|config/(accounts|config|docs|secrets)|execute/differential|\
           credentials/(credentials|kubeconfig)|session/compression)_test|\
-          bridge/cmd/fairlead/(command|migrate)|bridge/internal/join/join|bridge/internal/store/(operation|armorywave)|\
+          bridge/cmd/fairlead/(command|migrate)|bridge/internal/join/(configuration|scripts)|bridge/internal/store/(operation|armorywave)|\
           bridge/internal/(config/(accounts|docs|policies)|armory/settings/check|operations/history)_test|\
           docs/limits_test|integration/operations/kubelet_test|internal/kubeconfig/files_test|\
           testenv/(kubesvc|embedded/(definition|differential)_test))\\.go$"

@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/admin"
 	"github.com/fairlead/fairlead/bridge/internal/armory"
 	"github.com/fairlead/fairlead/bridge/internal/console"
+	"github.com/fairlead/fairlead/bridge/internal/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/dynamic/dynamicapi"
 	"github.com/fairlead/fairlead/bridge/internal/group/groupapi"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
@@ -147,9 +148,11 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 			return console.New(console.Options{
 				Bridge:  b.cfg.Name,
 				Version: b.version,
-				Release: Release,
-				Key:     b.key,
-				Log:     b.log,
+				NoAgentReason: func(account, zone string) string {
+					return dynamic.NoPlace(account, zone, b.dynamic.Agents())
+				},
+				Key: b.key,
+				Log: b.log,
 			}, door).Handler()
 		}},
 		Log: b.log,

@@ -4,112 +4,189 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/structpb"
 
-	"github.com/fairlead/fairlead/bridge"
 	"github.com/fairlead/fairlead/bridge/internal/join"
 )
 
 func agentCommand(o *options) *cobra.Command {
-	a := &join.Agent{Release: bridge.Release}
-	var ttl time.Duration
+	agent := &cobra.Command{Use: "agent", Aliases: []string{"agents"}, Short: "Install and list agents"}
+	agent.AddCommand(joinCommand(o), listAgentsCommand(o))
+	return agent
+}
+
+// joinFlags are the flags of "agent join".
+type joinFlags struct {
+	agent  join.Agent
+	labels []string
+	export bool
+}
+
+func joinCommand(o *options) *cobra.Command {
+	f := &joinFlags{}
 	command := &cobra.Command{
 		Use:   "join --account ACCOUNT",
-		Short: "Print the commands that install an agent in a cluster",
-		Long: `Create an enrollment token for one account and print the commands that install an agent in the
-account's cluster. You can install the agent with Helm or kustomize. With the default RBAC level,
-you can also use kubectl.
+		Short: "Print the manifests that install an agent in a cluster",
+		Long: `Create an enrollment token for one account and print what installs an agent in the account's
+cluster.
+
+With --export, the output is a manifest for "kubectl apply". Its resources are named
+fairlead-agent-ACCOUNT, so several accounts can share a namespace. Otherwise, the output is one
+script each for Helm, kustomize and kubectl. The scripts name the resources fairlead-agent, and stop
+if the namespace already has an agent for other accounts.
+
+Without --read and --write, every Spinnaker user can deploy to the account.
 
 The output contains the token. Do not paste it into a chat or a ticket.`,
-		Example: `  fairlead agent join --account prod-eu
-  fairlead agent join --account prod-eu --address bridges.example.com:9091 --rbac view
-  fairlead agent join --account prod-eu --ttl 30d -o json`,
+		Example: `  # Install an agent with kubectl
+  fairlead agent join --account prod-eu --read dev,ops --write ops --export | kubectl apply -f -
+
+  # Print scripts for Helm, kustomize and kubectl
+  fairlead agent join --account prod-eu --label env=prod --label region=eu --rbac view
+
+  # Create a token that expires, and print the result as JSON
+  fairlead agent join --account prod-eu --address bridges.example.com:9091 --ttl 30d -o json`,
 		Args: arguments(0, 0),
-		RunE: func(c *cobra.Command, _ []string) error {
-			if a.Account == "" {
-				return usage("--account is required; specify the Spinnaker account name for the cluster, such as --account prod-eu")
-			}
-			if err := a.Check(); err != nil {
-				return flagged(err)
-			}
-			client, err := o.client()
-			if err != nil {
-				return err
-			}
-			if err := a.Admit(c.Context(), client, ttl); err != nil {
-				return flagged(err)
-			}
-			if a.Warning != "" {
-				warnf(c, "%s", a.Warning)
-			}
-			if o.forPrograms() {
-				document, err := joinDocument(a)
-				if err != nil {
-					return err
-				}
-				return o.print(c.OutOrStdout(), document, nil)
-			}
-			return printWays(c.OutOrStdout(), a)
-		},
+		RunE: func(c *cobra.Command, _ []string) error { return asUsageError(f.run(c, o)) },
 	}
-	flags := command.Flags()
+	a, flags := &f.agent, command.Flags()
 	flags.StringVar(&a.Account, "account", "", "name of the account for the cluster that the agent runs in (required)")
+	flags.BoolVar(&f.export, "export", false, "print only a Kubernetes manifest")
+	flags.StringSliceVar(&a.Read, "read", nil, "allow only these roles to view the account (permissions.READ)")
+	flags.StringSliceVar(&a.Write, "write", nil, "allow only these roles to deploy to the account (permissions.WRITE)")
+	flags.StringArrayVar(&f.labels, "label", nil, "label that groups can select, as KEY=VALUE; repeat for more labels")
 	flags.StringVar(&a.Address, "address", "",
 		"HOST:PORT that the agent connects to (default: the bridge's agents.advertise setting)")
 	flags.BoolVar(&a.Proxied, "proxied", false,
 		"connect through a proxy or load balancer that terminates TLS; requires agents.proxied on the bridges")
-	flags.StringVar(&a.Namespace, "namespace", "fairlead", "namespace to install the agent in")
-	flags.StringVar(&a.Rights, "rbac", "deploy",
-		"permission level for the agent: \"view\" (read-only), \"deploy\" (write access to workloads and related resources), or \"admin\" (full access)")
+	flags.StringVar(&a.Registry, "registry", "",
+		"registry with the agent image and chart (default: the bridge's agents.registry setting)")
+	flags.StringVar(&a.ImagePullSecret, "image-pull-secret", "",
+		"image pull Secret in the agent's namespace (default: the bridge's agents.imagePullSecret setting)")
+	flags.StringVar(&a.Namespace, "namespace", join.DefaultNamespace, "namespace to install the agent in")
+	flags.BoolVar(&a.OpenShift, "openshift", false, "omit the fixed user and group IDs, which OpenShift assigns")
+	flags.StringVar(&a.RBAC, "rbac", join.DefaultRBAC, `permission level for the agent: "view" (read-only), `+
+		`"deploy" (write access to workloads and related resources), or "admin" (full access)`)
 	addFlagAlias(command, "rights", "rbac")
-	flags.DurationVar(&ttl, "ttl", 0, "lifetime of the enrollment token, such as 30d (default: never expires)")
-	agent := &cobra.Command{Use: "agent", Aliases: []string{"agents"}, Short: "Install and list agents"}
-	agent.AddCommand(command, listAgentsCommand(o))
-	return agent
+	flags.DurationVar(&a.TTL, "ttl", 0,
+		"how long the token grants the agent access, such as 30d (default: never expires)")
+	return command
 }
 
-// flagged names the flag that an error is about.
-func flagged(err error) error {
-	if problem := (*join.Problem)(nil); errors.As(err, &problem) {
-		flag := problem.Field
-		if flag == "rights" {
-			flag = "rbac"
+// severalLabelsPattern matches a value such as env=prod,region=eu, which the --labels flag of other commands splits.
+var severalLabelsPattern = regexp.MustCompile(`,[^, ]+=`)
+
+// complete validates the flags and fills in the agent.
+func (f *joinFlags) complete(c *cobra.Command, o *options) (err error) {
+	if f.agent.Account == "" {
+		return usage("--account is required; specify the Spinnaker account name for the cluster, such as --account prod-eu")
+	}
+	if f.export && o.forPrograms() {
+		return usage("--export cannot be combined with --output %s; omit --output to print the manifest", o.output)
+	}
+	// An unset shell variable must not open the account to every user.
+	for flag, roles := range map[string][]string{"read": f.agent.Read, "write": f.agent.Write} {
+		if c.Flags().Changed(flag) && len(roles) == 0 {
+			return usage("--%s: the value is empty; specify roles, such as --%[1]s dev,ops", flag)
 		}
-		return usage("--%s: %s", flag, problem.Text)
+	}
+	if f.agent.RBAC == "" {
+		f.agent.RBAC = join.DefaultRBAC
+	}
+	if f.agent.Labels, err = join.ParseLabels(f.labels); err != nil {
+		return err
+	}
+	for _, label := range f.labels {
+		if severalLabelsPattern.MatchString(label) {
+			warnf(c, "--label %q sets one label; repeat --label to set several", label)
+		}
+	}
+	return f.agent.Validate()
+}
+
+func (f *joinFlags) run(c *cobra.Command, o *options) error {
+	if err := f.complete(c, o); err != nil {
+		return err
+	}
+	client, err := o.client()
+	if err != nil {
+		return err
+	}
+	plan, err := join.Prepare(c.Context(), client, f.agent)
+	if err != nil {
+		return err
+	}
+	installation, err := plan.Enroll(c.Context(), client)
+	if err != nil {
+		return err
+	}
+	for _, warning := range installation.Warnings {
+		warnf(c, "%s", warning)
+	}
+	switch {
+	case f.export:
+		fmt.Fprintf(c.ErrOrStderr(), "Created token %s for account %s.\n", installation.TokenID, installation.Account)
+		_, err := io.WriteString(c.OutOrStdout(), installation.Manifest)
+		return err
+	case o.forPrograms():
+		document, err := joinDocument(installation)
+		if err != nil {
+			return err
+		}
+		return o.print(c.OutOrStdout(), document, nil)
+	}
+	return printScripts(c.OutOrStdout(), installation)
+}
+
+// asUsageError converts an invalid value to a usage error that names its flag.
+func asUsageError(err error) error {
+	if invalid := (*join.FieldError)(nil); errors.As(err, &invalid) {
+		return usage("--%s: %s", invalid.Field, invalid.Message)
 	}
 	return err
 }
 
 // joinDocument returns the result of "agent join" for JSON and YAML output.
-func joinDocument(a *join.Agent) (*structpb.Struct, error) {
+func joinDocument(in *join.Installation) (*structpb.Struct, error) {
 	var methods []any
-	for _, way := range a.Ways() {
-		methods = append(methods, map[string]any{"name": way.Name, "note": way.Note, "script": way.Script})
+	for _, script := range in.Scripts {
+		methods = append(methods, map[string]any{"name": script.Name, "note": script.Note, "script": script.Text})
+	}
+	labels := map[string]any{}
+	for key, value := range in.Labels {
+		labels[key] = value
+	}
+	list := func(texts []string) (items []any) {
+		for _, text := range texts {
+			items = append(items, text)
+		}
+		return items
 	}
 	return structpb.NewStruct(map[string]any{
-		"account": a.Account, "namespace": a.Namespace, "rbac": a.Rights, "address": a.Address, "caPin": a.Pin,
-		"tokenId": a.TokenID, "token": a.Token, "installMethods": methods,
+		"account": in.Account, "namespace": in.Namespace, "rbac": in.RBAC, "address": in.Address, "caPin": in.Pin,
+		"labels": labels, "permissions": map[string]any{"READ": list(in.Read), "WRITE": list(in.Write)},
+		"image": in.Image(), "imagePullSecret": in.ImagePullSecret, "tokenId": in.TokenID, "token": in.Token,
+		"manifest": in.Manifest, "installMethods": methods, "warnings": list(in.Warnings),
 	})
 }
 
-func printWays(out io.Writer, a *join.Agent) error {
+func printScripts(out io.Writer, in *join.Installation) error {
 	var text strings.Builder
 	fmt.Fprintf(&text, "Created token %s for account %s. Run one of the following blocks against the target cluster.\n",
-		a.TokenID, a.Account)
-	for _, way := range a.Ways() {
-		heading := way.Name
-		if way.Note != "" {
-			heading += ": " + way.Note
+		in.TokenID, in.Account)
+	for _, script := range in.Scripts {
+		heading := script.Name
+		if script.Note != "" {
+			heading += ": " + script.Note
 		}
-		fmt.Fprintf(&text, "\n# --- %s\n%s", heading, way.Script)
+		fmt.Fprintf(&text, "\n# --- %s\n%s", heading, script.Text)
 	}
-	fmt.Fprintf(&text,
-		"\n# The agent appears in \"fairlead agent list\" within seconds.\n# To revoke its access, run \"fairlead token revoke %s\".\n",
-		a.TokenID)
+	fmt.Fprintf(&text, "\n# The agent appears in \"fairlead agent list\" within seconds.\n"+
+		"# To revoke its access, run \"fairlead token revoke %s\".\n", in.TokenID)
 	_, err := io.WriteString(out, text.String())
 	return err
 }

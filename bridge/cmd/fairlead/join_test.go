@@ -1,11 +1,18 @@
 package main
 
 import (
+	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"sigs.k8s.io/yaml"
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/release"
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 func TestJoinWarnsOfAnAddressThatTheBridgesCertificateLacks(t *testing.T) {
@@ -43,6 +50,78 @@ func TestAgentJoin_RejectsTTLThatWouldNeverExpire(t *testing.T) {
 	for _, ttl := range []string{"-1d", "500ms"} {
 		expectOutput(t, "agent join --account prod --address bridge.invalid:9091 --ttl="+ttl, exitUsage,
 			"--ttl: must be at least 1s")
+	}
+	expectOutput(t, "token list", 0, "No tokens found")
+}
+
+// runJoin runs "agent join" and returns standard output and standard error separately.
+func runJoin(t *testing.T, args ...string) (stdout, stderr string) {
+	t.Helper()
+	c := newCommand(&options{patience: time.Hour, terminal: func(any) bool { return false }})
+	var out, errOut strings.Builder
+	c.SetOut(&out)
+	c.SetErr(&errOut)
+	c.SetArgs(append([]string{"agent", "join", "--account", "prod", "--address", "bridge.invalid:9091"}, args...))
+	must.NoError(t, c.ExecuteContext(t.Context()))
+	return out.String(), errOut.String()
+}
+
+func TestAgentJoin_ExportsOnlyYAMLAndWarnsOnStandardError(t *testing.T) {
+	begin(t, "test")
+	stdout, stderr := runJoin(t, "--export")
+	for document := range strings.SplitSeq(stdout, "\n---\n") {
+		var resource struct{ Kind string }
+		if err := yaml.Unmarshal([]byte(document), &resource); err != nil || resource.Kind == "" {
+			t.Errorf("not a resource (%v):\n%s", err, document)
+		}
+	}
+	for _, want := range []string{"warning: every Spinnaker user can deploy", "are not published", "Created token"} {
+		if !strings.Contains(stderr, want) || strings.Contains(stdout, want) {
+			t.Errorf("%q must be on standard error only:\n%s", want, stderr)
+		}
+	}
+	if strings.Contains(stderr, "flt_") {
+		t.Errorf("standard error has the token:\n%s", stderr)
+	}
+}
+
+func TestAgentJoin_FlagsOverrideBridgeRegistry(t *testing.T) {
+	c := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
+	c.Agents.Registry, c.Agents.ImagePullSecret = "registry.example.com/fairlead", "pull"
+	b := bridgetest.Run(t, c)
+	b.UntilReady()
+	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
+	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", c.Admin.TokenFile)
+	for _, test := range []struct{ flags, registry, secret string }{
+		{"", "registry.example.com/fairlead", "pull"},
+		{"--registry mirror.example.com --image-pull-secret mirror", "mirror.example.com", "mirror"},
+	} {
+		stdout, _ := runJoin(t, strings.Fields("-o json --label env=prod --read dev,ops "+test.flags)...)
+		var got struct {
+			Image, ImagePullSecret, Manifest string
+			Labels                           map[string]string
+			Permissions                      map[string][]string
+		}
+		must.NoError(t, json.Unmarshal([]byte(stdout), &got))
+		if got.Image != release.Image(test.registry, release.AgentImage) || got.ImagePullSecret != test.secret ||
+			!strings.Contains(got.Manifest, got.Image) || got.Labels["env"] != "prod" ||
+			!slices.Equal(got.Permissions["READ"], []string{"dev", "ops"}) {
+			t.Errorf("%q: got %+v", test.flags, got)
+		}
+	}
+}
+
+func TestAgentJoin_RejectsInvalidFlagsWithoutCreatingToken(t *testing.T) {
+	begin(t, "test")
+	for flags, want := range map[string]string{
+		"--export -o json":               "--export cannot be combined with --output json",
+		"--write=":                       "--write: the value is empty",
+		"--read dev,,ops":                "--read: a role name is empty",
+		"--label prod":                   `--label: invalid label "prod"`,
+		"--label a=1 --label a=2":        `--label: label "a" is set twice`,
+		"--registry https://example.com": "--registry: invalid registry",
+	} {
+		expectOutput(t, "agent join --account prod --address bridge.invalid:9091 "+flags, exitUsage, want)
 	}
 	expectOutput(t, "token list", 0, "No tokens found")
 }

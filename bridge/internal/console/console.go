@@ -49,10 +49,10 @@ type Sealer interface {
 type Options struct {
 	// Bridge and Version are those of this process.
 	Bridge, Version string
-	// Release is that of the manifests which install agents.
-	Release string
-	Key     Sealer
-	Log     *slog.Logger
+	// NoAgentReason returns why no connected agent can serve a dynamic account, or "" if an agent can.
+	NoAgentReason func(account, zone string) string
+	Key           Sealer
+	Log           *slog.Logger
 }
 
 // Console makes the pages.

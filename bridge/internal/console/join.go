@@ -2,53 +2,136 @@ package console
 
 import (
 	"cmp"
-	"encoding/base64"
-	"encoding/json"
+	"encoding/csv"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/join"
-	"github.com/fairlead/fairlead/internal/kubeconfig"
+	"github.com/fairlead/fairlead/internal/ages"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// joinPage asks for what an agent needs, and then shows the commands that install it.
-type joinPage struct {
-	join.Agent
+// joinForm holds the wizard's fields as the user entered them.
+type joinForm struct {
+	Account, Namespace, RBAC, Method, TTL string
+	Read, Write, Labels                   string
+	Address, Registry, ImagePullSecret    string
+	Proxied, OpenShift                    bool
 
-	// Way is the one that somebody chose.
-	Way string
-	// Field is what Problem is about.
-	Field, Problem string
-	// Advertised is where the bridge says that agents dial; empty: somebody has to know.
-	Advertised string
+	// Problem is why the form was rejected, and Field is the field that caused it.
+	Problem, Field string
+	// Conflict describes the existing account or group with the same name, which the user must confirm.
+	Conflict string
+	// Defaults has the bridge's settings for the fields that are left empty.
+	Defaults *adminv1.GetStatusResponse
 }
 
-// right is a choice with what it means.
-type right struct{ Name, Means string }
+// option is one choice of a form field.
+type option struct{ Value, Description string }
 
-// Choices are the rights that an agent may have.
-func (joinPage) Choices() []right {
-	return []right{{"deploy", "View the cluster, and deploy workloads and related resources"},
+// manifestMethod is the install method that applies a plain manifest.
+const manifestMethod = "kubectl"
+
+// Levels returns the RBAC levels.
+func (joinForm) Levels() []option {
+	return []option{{"deploy", "View the cluster, and deploy workloads and related resources"},
 		{"view", "Read-only access to the cluster"}, {"admin", "Full access to the cluster"}}
 }
 
-// Chosen is the way that somebody chose, Others are the rest.
-func (p joinPage) Chosen() join.Way { return p.Ways()[max(p.chosen(), 0)] }
-
-// Others are the ways that nobody asked for.
-func (p joinPage) Others() []join.Way {
-	i := max(p.chosen(), 0)
-	return slices.Delete(p.Ways(), i, i+1)
+// Methods returns the install methods.
+func (joinForm) Methods() []option {
+	return []option{{manifestMethod, "One complete manifest to apply"},
+		{"Helm", "A script that installs the chart from your registry"},
+		{"kustomize", "A script that writes a kustomization and applies it"}}
 }
 
-func (p joinPage) chosen() int {
-	return slices.IndexFunc(p.Ways(), func(w join.Way) bool { return w.Name == p.Way })
+// Lifetimes returns the token lifetimes.
+func (joinForm) Lifetimes() []option {
+	return []option{{"", "Never"}, {"1d", "In 1 day"}, {"30d", "In 30 days"}, {"90d", "In 90 days"},
+		{"365d", "In 1 year"}}
+}
+
+// agent converts the form's text fields.
+func (f joinForm) agent() (a join.Agent, err error) {
+	a = join.Agent{Account: f.Account, Namespace: f.Namespace, RBAC: f.RBAC, Address: f.Address, Proxied: f.Proxied,
+		Registry: f.Registry, ImagePullSecret: f.ImagePullSecret, OpenShift: f.OpenShift}
+	if !slices.ContainsFunc(f.Methods(), func(o option) bool { return o.Value == f.Method }) {
+		return a, &join.FieldError{Field: "method",
+			Message: fmt.Sprintf("invalid install method %q: must be kubectl, Helm or kustomize", f.Method)}
+	}
+	if f.TTL != "" {
+		if a.TTL, err = ages.Parse(f.TTL); err != nil {
+			return a, &join.FieldError{Field: "ttl", Message: err.Error()}
+		}
+	}
+	if a.Read, a.Write, err = parsePermissions(f.Read, f.Write); err != nil {
+		return a, err
+	}
+	var pairs []string
+	for line := range strings.Lines(f.Labels) {
+		if line = strings.TrimSpace(line); line != "" {
+			pairs = append(pairs, line)
+		}
+	}
+	a.Labels, err = join.ParseLabels(pairs)
+	return a, err
+}
+
+func parsePermissions(readField, writeField string) (read, write []string, err error) {
+	if read, err = parseRoles("read", readField); err != nil {
+		return nil, nil, err
+	}
+	write, err = parseRoles("write", writeField)
+	return read, write, err
+}
+
+// parseRoles reads comma-separated values as the CLI does. A role can contain spaces, and commas if it is quoted.
+func parseRoles(field, text string) ([]string, error) {
+	reader := csv.NewReader(strings.NewReader(text))
+	reader.TrimLeadingSpace, reader.FieldsPerRecord = true, -1
+	records, err := reader.ReadAll()
+	if err != nil {
+		return nil, &join.FieldError{Field: field, Message: fmt.Sprintf("invalid roles %q: separate roles with "+
+			"commas, enclose a role that contains a comma or quote in double quotes, and double its quotes", text)}
+	}
+	return slices.Concat(records...), nil
+}
+
+// joinResult is the page that shows how to install the agent.
+type joinResult struct {
+	*join.Installation
+
+	// Selected is the install method that the user chose, and Others are the alternatives.
+	Selected join.Script
+	Others   []join.Script
+	// Expires is when the token expires. It is zero if the token never expires.
+	Expires time.Time
+}
+
+func newJoinResult(in *join.Installation, method string) joinResult {
+	result := joinResult{Installation: in}
+	if in.TTL != 0 {
+		result.Expires = time.Now().Add(in.TTL)
+	}
+	for _, script := range in.Scripts {
+		if script.Name == manifestMethod {
+			script.Text = in.Manifest
+			script.Note = `save the manifest as agent.yaml, run "kubectl apply -f agent.yaml", and delete the file`
+		}
+		if script.Name == method {
+			result.Selected = script
+		} else {
+			result.Others = append(result.Others, script)
+		}
+	}
+	return result
 }
 
 // mayAdd tells whether somebody may add accounts, if not all.
@@ -63,37 +146,58 @@ func (c *Console) showJoin(v *visit) error {
 	if !mayAdd(v.who) {
 		return errMayNotAdd
 	}
-	return c.joinForm(v, http.StatusOK,
-		joinPage{Agent: join.Agent{Namespace: "fairlead", Rights: "deploy"}, Way: "Helm"})
+	return c.showJoinForm(v, http.StatusOK,
+		joinForm{Namespace: join.DefaultNamespace, RBAC: join.DefaultRBAC, Method: manifestMethod})
 }
 
-func (c *Console) joinForm(v *visit, status int, p joinPage) error {
+func (c *Console) showJoinForm(v *visit, status int, f joinForm) error {
 	r, err := c.api.GetStatus(v.Context(), connect.NewRequest(&adminv1.GetStatusRequest{}))
 	if err != nil {
 		return err
 	}
-	p.Advertised = r.Msg.GetAgentsAddress()
-	return c.show(v, status, "join", page{Title: "Add a cluster", Nav: "join", Still: true, Body: p})
+	f.Defaults = r.Msg
+	return c.show(v, status, "join", page{Title: "Add a cluster", Nav: "join", Still: true, Body: f})
 }
 
 func (c *Console) join(v *visit) error {
-	p := joinPage{Way: v.PostFormValue("way"), Agent: join.Agent{
-		Account:   strings.TrimSpace(v.PostFormValue("account")),
-		Namespace: cmp.Or(strings.TrimSpace(v.PostFormValue("namespace")), "fairlead"),
-		Rights:    v.PostFormValue("rights"),
-		Address:   strings.TrimSpace(v.PostFormValue("address")),
-		Proxied:   v.PostFormValue("proxied") != "",
-		Release:   c.o.Release,
-	}}
-	if err := p.Admit(v.Context(), c.api, 0); err != nil {
-		p.Problem = said(err)
-		if problem := (*join.Problem)(nil); errors.As(err, &problem) {
-			p.Field, p.Problem = problem.Field, problem.Text
-			return c.joinForm(v, http.StatusBadRequest, p)
-		}
-		return c.joinForm(v, statusOf(err), p)
+	if !mayAdd(v.who) {
+		return errMayNotAdd
 	}
-	return c.show(v, http.StatusOK, "joined", page{Title: "Add " + p.Account, Nav: "join", Still: true, Body: p})
+	field := func(name string) string { return strings.TrimSpace(v.PostFormValue(name)) }
+	f := joinForm{
+		Account: field("account"), Namespace: cmp.Or(field("namespace"), join.DefaultNamespace),
+		RBAC: cmp.Or(field("rights"), join.DefaultRBAC), Method: cmp.Or(field("way"), manifestMethod),
+		TTL: field("ttl"), Read: field("read"), Write: field("write"), Labels: field("labels"),
+		Address: field("address"), Registry: field("registry"), ImagePullSecret: field("image-pull-secret"),
+		Proxied: field("proxied") != "", OpenShift: field("openshift") != "",
+	}
+	reject := func(err error) error {
+		if invalid := (*join.FieldError)(nil); errors.As(err, &invalid) {
+			f.Field, f.Problem = invalid.Field, invalid.Message
+			return c.showJoinForm(v, http.StatusBadRequest, f)
+		}
+		f.Problem = said(err)
+		return c.showJoinForm(v, statusOf(err), f)
+	}
+	agent, err := f.agent()
+	if err != nil {
+		return reject(err)
+	}
+	plan, err := join.Prepare(v.Context(), c.api, agent)
+	if err != nil {
+		return reject(err)
+	}
+	// The confirmation carries the name, so that it does not apply after the user has changed the name.
+	if plan.Conflict != "" && field("confirmed") != f.Account {
+		f.Field, f.Conflict = "account", plan.Conflict
+		return c.showJoinForm(v, http.StatusConflict, f)
+	}
+	installation, err := plan.Enroll(v.Context(), c.api)
+	if err != nil {
+		return reject(err)
+	}
+	return c.show(v, http.StatusOK, "joined",
+		page{Title: "Add " + f.Account, Nav: "join", Still: true, Body: newJoinResult(installation, f.Method)})
 }
 
 // arrival tells whether an account's agent is there.
@@ -107,155 +211,4 @@ func (c *Console) arrival(v *visit) error {
 		return err
 	}
 	return c.show(v, http.StatusOK, "arrival", page{Title: name, Nav: "join", Body: r.Msg.GetAccount()})
-}
-
-// givePage takes a kubeconfig, and says what it understood of it before anything is stored.
-type givePage struct {
-	Account, Kubeconfig, Context, Zone, Namespaces, Read, Write string
-	Problem                                                     string
-	// Understood is what would be stored; nil: nothing has been looked at yet.
-	Understood *understood
-}
-
-// understood is what a kubeconfig says, without its credentials.
-type understood struct {
-	Result                          *adminv1.DynamicResult
-	Context, Cluster, Server, Login string
-	Notes                           []string
-	// Sealed is the definition for the next step: no credential stands in a page.
-	Sealed string
-}
-
-// sealedDefinition is the name under which definitions travel through a page.
-const sealedDefinition = "console definition"
-
-func (c *Console) showGive(v *visit) error {
-	if !mayAdd(v.who) {
-		return errMayNotAdd
-	}
-	return c.giveForm(v, http.StatusOK, givePage{})
-}
-
-func (c *Console) giveForm(v *visit, status int, p givePage) error {
-	return c.show(v, status, "give", page{Title: "Add a cluster with a kubeconfig", Nav: "join", Still: true, Body: p})
-}
-
-// list are the words of a field, "a, b".
-func list(text string) []string {
-	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' || r == '\n' })
-}
-
-// check has a kubeconfig read and refused as if it were stored.
-func (c *Console) check(v *visit) error {
-	field := func(name string) string { return strings.TrimSpace(v.PostFormValue(name)) }
-	p := givePage{Account: field("account"), Kubeconfig: field("kubeconfig"), Context: field("context"),
-		Zone: field("zone"), Namespaces: field("namespaces"), Read: field("read"), Write: field("write")}
-	refuse := func(err error) error {
-		p.Problem = said(err)
-		return c.giveForm(v, max(statusOf(err), http.StatusBadRequest), p)
-	}
-	u, err := read(p.Kubeconfig, p.Context)
-	if err != nil {
-		return refuse(connect.NewError(connect.CodeInvalidArgument, err))
-	}
-	definition := map[string]any{"name": p.Account, "kubeconfigContents": p.Kubeconfig}
-	for key, text := range map[string]string{"context": p.Context, "zoneId": p.Zone} {
-		if text != "" {
-			definition[key] = text
-		}
-	}
-	if names := list(p.Namespaces); len(names) > 0 {
-		definition["namespaces"] = names
-	}
-	rights := map[string][]string{}
-	for right, text := range map[string]string{"READ": p.Read, "WRITE": p.Write} {
-		if roles := list(text); len(roles) > 0 {
-			rights[right] = roles
-		}
-	}
-	if len(rights) > 0 {
-		definition["permissions"] = rights
-	}
-	text, err := json.Marshal(definition)
-	if err != nil {
-		return err
-	}
-	if u.Result, err = c.put(v, string(text), true); err != nil {
-		return refuse(err)
-	}
-	sealed, err := c.o.Key.Seal(sealedDefinition, text)
-	if err != nil {
-		return err
-	}
-	u.Sealed, p.Understood, p.Kubeconfig = base64.RawURLEncoding.EncodeToString(sealed), u, ""
-	return c.giveForm(v, http.StatusOK, p)
-}
-
-// put stores an account, or only says what would happen.
-func (c *Console) put(v *visit, definition string, dryRun bool) (*adminv1.DynamicResult, error) {
-	r, err := c.api.PutDynamicAccounts(v.Context(), connect.NewRequest(&adminv1.PutDynamicAccountsRequest{
-		Definitions: []string{definition},
-		Activate:    true,
-		DryRun:      dryRun,
-	}))
-	if err != nil {
-		return nil, err
-	}
-	result := r.Msg.GetResults()[0]
-	if result.GetReason() != "" {
-		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New(result.GetReason()))
-	}
-	return result, nil
-}
-
-// read says what a kubeconfig is about. Files that it names are not looked at: they are on somebody else's machine.
-func read(text, context string) (*understood, error) {
-	file, err := kubeconfig.Read([]byte(text))
-	if err != nil {
-		return nil, err
-	}
-	chosen, err := file.Context(context)
-	if err != nil {
-		return nil, err
-	}
-	u := &understood{
-		Context: chosen.Name,
-		Cluster: chosen.ClusterName,
-		Server:  chosen.Cluster.Server,
-		Notes:   file.Notes,
-	}
-	user := chosen.User
-	switch {
-	case user.Exec != nil:
-		u.Login = "Exec plugin " + user.Exec.Command
-	case user.Provider != nil:
-		u.Login = "Auth provider " + user.Provider.Name
-	case user.Token != "" || user.TokenFile != "":
-		u.Login = "Bearer token"
-	case len(user.Certificate) > 0 || user.CertificateFile != "":
-		u.Login = "Client certificate"
-	case user.Username != "":
-		u.Login = "Username and password"
-	default:
-		u.Login = "None (requires anonymous access to the API server)"
-	}
-	return u, nil
-}
-
-// give stores what was looked at before.
-func (c *Console) give(v *visit) error {
-	sealed, err := base64.RawURLEncoding.DecodeString(v.PostFormValue("definition"))
-	if err == nil {
-		sealed, err = c.o.Key.Open(sealedDefinition, sealed)
-	}
-	if err != nil {
-		return connect.NewError(connect.CodeInvalidArgument,
-			errors.New("the submitted form is incomplete or no longer valid; submit the kubeconfig again"))
-	}
-	result, err := c.put(v, string(sealed), false)
-	if err != nil {
-		return c.giveForm(v, statusOf(err), givePage{Problem: said(err)})
-	}
-	http.Redirect(v.w, v.Request, pathTo("accounts", result.GetName()), http.StatusSeeOther)
-	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -12,25 +13,45 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 )
 
-func TestAClusterIsAddedByACommandAndThePageTurnsGreenWhenItsAgentComes(t *testing.T) {
+func TestWizard_ShowsManifestAndWaitsForAgent(t *testing.T) {
 	w := newWorld(t)
 	b := w.browser(w.operator())
-	b.do(chromedp.Click(`//nav//a[text()="Add a cluster"]`), chromedp.WaitVisible(chromedp.ID("account")))
+	b.do(chromedp.Click(`//nav//a[text()="Add a cluster"]`), chromedp.WaitVisible(chromedp.ID("unrestricted")))
 	b.picture("join")
 	b.do(chromedp.SendKeys(chromedp.ID("account"), "prod-eu"),
 		chromedp.SendKeys(chromedp.ID("address"), "bridges.example.com:9091"),
-		chromedp.Click(chromedp.CSS("[name=rights][value=view]")), chromedp.Click(chromedp.CSS(".form .button")),
+		chromedp.SendKeys(chromedp.ID("registry"), "registry.example.com/fairlead"),
+		chromedp.SendKeys(chromedp.ID("read"), `Platform Team, "cn=dev,ou=groups"`),
+		chromedp.SendKeys(chromedp.ID("labels"), "env=prod\nnote=</pre>"+planted),
+		chromedp.SendKeys(chromedp.ID("ttl"), "In 90"))
+	b.until(`!document.getElementById("unrestricted").checkVisibility()`)
+	b.do(chromedp.Click(chromedp.CSS("[name=rights][value=view]")), chromedp.Click(chromedp.CSS(".form summary")),
+		chromedp.Click(chromedp.CSS("[name=openshift]")), chromedp.Click(chromedp.CSS(".form .button")),
 		chromedp.WaitVisible(chromedp.ID("arrival")))
-	script := says[string](b, `document.getElementById("script").innerText`)
-	for _, want := range []string{"helm upgrade --install", "bridge.address='bridges.example.com:9091'",
-		"--set rbac.level=view", "accounts[0].name=prod-eu"} {
+	// This is the text that the Copy button copies.
+	script := says[string](b,
+		`document.getElementById(document.querySelector("[data-copy]").dataset.copy).textContent`)
+	for _, want := range []string{"apiVersion: v1\nkind: Namespace", `grpc: "bridges.example.com:9091"`,
+		"image: registry.example.com/fairlead/fairlead-agent:", `READ: ["Platform Team", "cn=dev,ou=groups"]`,
+		`"env": "prod"`, strconv.Quote("</pre>" + planted)} {
 		if !strings.Contains(script, want) {
 			t.Errorf("%s is not in %s", want, script)
 		}
 	}
+	for _, unwanted := range []string{"runAsUser", "patch", "EOF"} {
+		if strings.Contains(script, unwanted) {
+			t.Errorf("%s is in %s", unwanted, script)
+		}
+	}
+	if says[bool](b, `document.querySelector("main img") !== null || document.title === "taken"`) {
+		t.Error("a label was rendered as HTML")
+	}
 	if alert := says[string](b, `document.querySelector(".alert")?.innerText ?? ""`); !strings.Contains(alert,
 		"the bridge certificate is not valid for bridges.example.com") {
 		t.Errorf("the warning is %q", alert)
+	}
+	if _, tokens := w.Post(listTokens, "{}"); !strings.Contains(tokens, `"expires":"`) {
+		t.Errorf("the token does not expire: %s", tokens)
 	}
 	b.picture("joined")
 	if says[bool](b, `document.querySelector(".arrival.here") !== null`) {
@@ -40,6 +61,80 @@ func TestAClusterIsAddedByACommandAndThePageTurnsGreenWhenItsAgentComes(t *testi
 	w.AgentWith(token, bridgetest.Hello("agent-eu", "prod-eu"))
 	b.until(`document.querySelector(".arrival.here")?.innerText.includes("prod-eu is connected through agent agent-eu")`)
 	b.picture("arrived")
+}
+
+const listTokens = "/fairlead.admin.v1.AdminService/ListTokens"
+
+func TestWizard_ShowsSelectedMethodAtEveryLevel(t *testing.T) {
+	w := newWorld(t)
+	r := w.logIn(w.operator())
+	for _, level := range []string{"view", "deploy", "admin"} {
+		for _, method := range []string{"kubectl", "Helm", "kustomize"} {
+			code, text := r.post("/console/join",
+				url.Values{"account": {"prod"}, "address": {"a:1"}, "rights": {level}, "way": {method}})
+			for _, want := range []string{"<h2>" + method + `</h2><button data-copy="script">`, "every Spinnaker user",
+				"are not published", "The token never expires"} {
+				if code != http.StatusOK || !strings.Contains(text, want) {
+					t.Errorf("%s, %s: status %d, and the page lacks %q", level, method, code, want)
+				}
+			}
+		}
+	}
+}
+
+func TestWizard_CreatesNoTokenUntilInputIsValidAndConfirmed(t *testing.T) {
+	w := newWorld(t)
+	w.agent("agent-eu", "v1", nil, "prod-eu")
+	r := w.logIn(w.operator())
+	for _, test := range []struct {
+		field, value, want string
+		code               int
+	}{
+		{"labels", "prod", "expected KEY=VALUE", http.StatusBadRequest},
+		{"read", `a"b`, "invalid roles", http.StatusBadRequest},
+		{"ttl", "soon", "soon", http.StatusBadRequest},
+		{"way", "ftp", "invalid install method", http.StatusBadRequest},
+		{"registry", planted, "invalid registry", http.StatusBadRequest},
+		{"confirmed", "", "already exists", http.StatusConflict},
+		{"confirmed", "prod-us", "already exists", http.StatusConflict},
+		{"confirmed", "prod-eu", "flt_", http.StatusOK},
+	} {
+		code, text := r.post("/console/join",
+			url.Values{"account": {"prod-eu"}, "address": {"a:1"}, test.field: {test.value}})
+		if code != test.code || !strings.Contains(text, test.want) || strings.Contains(text, "<img src=x") {
+			t.Errorf("%+v: %d %s", test, code, text)
+		}
+		if _, tokens := w.Post(listTokens, "{}"); strings.Contains(tokens, "agent join") != (code == http.StatusOK) {
+			t.Errorf("%+v: the tokens are %s", test, tokens)
+		}
+		// The previous agent is connected, so waiting for the account would report a false success.
+		if strings.Contains(text, `id="arrival"`) {
+			t.Errorf("%+v: the page waits for an account that is already connected", test)
+		}
+	}
+}
+
+func TestKubeconfigPreview_WarnsAboutMissingAgentAndOpenAccess(t *testing.T) {
+	w := newWorld(t)
+	r := w.logIn(w.operator())
+	form := url.Values{"account": {"edge"}, "kubeconfig": {kubeconfig}}
+	const noAgent, open = "No agent can serve this account", "Every Spinnaker user can deploy"
+	if _, text := r.post("/console/join/kubeconfig", form); !strings.Contains(text, noAgent) ||
+		!strings.Contains(text, open) {
+		t.Errorf("a warning is missing: %s", text)
+	}
+	hello := bridgetest.Hello("agent-edge")
+	hello.Agent.Zone = "eu"
+	w.Agent(hello)
+	form.Set("write", "Platform Team")
+	w.Until("the preview has no warning", func() bool {
+		_, text := r.post("/console/join/kubeconfig", form)
+		return strings.Contains(text, "<code>Platform Team</code>") && !strings.Contains(text, `role="alert"`)
+	})
+	form.Set("zone", "us")
+	if _, text := r.post("/console/join/kubeconfig", form); !strings.Contains(text, "no agent is connected in zone") {
+		t.Errorf("the zone warning is missing: %s", text)
+	}
 }
 
 const kubeconfig = `apiVersion: v1

@@ -35,7 +35,6 @@ var functions = template.FuncMap{
 	"outcome": outcome,
 	"shares":  shares,
 	"tabs":    tabs,
-	"ways":    func() []string { return []string{"Helm", "kustomize", "kubectl"} },
 	"slice3":  func(a, b, c string) []string { return []string{a, b, c} },
 
 	"auditAction": auditAction,

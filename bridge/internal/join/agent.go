@@ -1,0 +1,170 @@
+// Package join creates an enrollment token for an account, and renders the manifests and scripts that install its
+// agent. The CLI and the console both use it.
+//
+// Invariants:
+//   - The token is created after all validation, so invalid input leaves nothing behind.
+//   - The token appears only in a Secret or a file, never in a command argument.
+//   - Labels and roles are free text. They appear only as quoted, single-line YAML strings. Every other value is
+//     validated to have no meaning in a shell.
+//   - Installing an agent never replaces the agent of another account.
+package join
+
+import (
+	"fmt"
+	"net"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/fairlead/fairlead/internal/labels"
+	"github.com/fairlead/fairlead/internal/release"
+)
+
+// The RBAC levels.
+const (
+	levelView   = "view"
+	levelDeploy = "deploy"
+	levelAdmin  = "admin"
+)
+
+// Rights lists the RBAC levels, from least to most privileged.
+var Rights = []string{levelView, levelDeploy, levelAdmin}
+
+// The defaults of the CLI and the console.
+const (
+	DefaultNamespace = "fairlead"
+	DefaultRBAC      = levelDeploy
+)
+
+// Agent describes the agent to install.
+type Agent struct {
+	// Account is the account that the agent serves, and Namespace is where the agent runs.
+	Account, Namespace string
+	// RBAC is one of Rights.
+	RBAC string
+	// Labels are the account's labels, which groups select by.
+	Labels map[string]string
+	// Read and Write are the roles that can view and deploy to the account. If both are empty, every user can.
+	Read, Write []string
+	// Address is the HOST:PORT of the bridges. It defaults to the address that the bridge advertises.
+	Address string
+	// Proxied is set if a proxy between the agent and the bridges terminates TLS.
+	Proxied bool
+	// Registry and ImagePullSecret default to the bridge's settings.
+	Registry, ImagePullSecret string
+	// OpenShift omits the fixed user and group IDs, which OpenShift assigns.
+	OpenShift bool
+	// TTL is the lifetime of the token. Zero means that the token never expires.
+	TTL time.Duration
+}
+
+// FieldError reports an invalid value.
+type FieldError struct {
+	// Field is the name of the CLI flag that sets the value.
+	Field, Message string
+}
+
+func (e *FieldError) Error() string { return e.Field + ": " + e.Message }
+
+func invalid(field, format string, args ...any) error {
+	return &FieldError{Field: field, Message: fmt.Sprintf(format, args...)}
+}
+
+var (
+	accountPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
+	addressPattern = regexp.MustCompile(`^[A-Za-z0-9._:\[\]-]+$`)
+)
+
+// Validate checks the values without contacting the bridge. It returns a *FieldError.
+func (a *Agent) Validate() error {
+	switch {
+	case !accountPattern.MatchString(a.Account):
+		return invalid("account", "invalid account name %q: must start with a letter or digit and contain "+
+			"at most 63 letters, digits, '.', '_' and '-'", a.Account)
+	case len(validation.IsDNS1123Label(a.Namespace)) > 0:
+		return invalid("namespace", "invalid namespace %q: must be at most 63 lowercase letters, digits or '-', "+
+			"and start and end with a letter or digit", a.Namespace)
+	case !slices.Contains(Rights, a.RBAC):
+		return invalid("rbac", "invalid RBAC level %q: must be one of %s", a.RBAC, strings.Join(Rights, ", "))
+	case a.Address != "" && !isAddress(a.Address):
+		return invalid("address", "invalid address %q: expected HOST:PORT", a.Address)
+	case a.TTL != 0 && a.TTL < time.Second:
+		// The API takes whole seconds and treats 0 as "never expires".
+		return invalid("ttl", "must be at least 1s, got %s; omit it for a token that never expires", a.TTL)
+	case a.ImagePullSecret != "" && len(validation.IsDNS1123Subdomain(a.ImagePullSecret)) > 0:
+		// The value is not quoted, because it may be the credential instead of the Secret's name.
+		return invalid("image-pull-secret", "must be the name of a Kubernetes Secret "+
+			"(lowercase letters, digits, '-' and '.'), such as registry-credentials")
+	}
+	if a.Registry != "" {
+		if err := release.ValidateRegistry(a.Registry); err != nil {
+			return invalid("registry", "%v", err)
+		}
+	}
+	if err := validateLabels(a.Labels); err != nil {
+		return err
+	}
+	if err := validateRoles("read", a.Read); err != nil {
+		return err
+	}
+	return validateRoles("write", a.Write)
+}
+
+func isAddress(address string) bool {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil || host == "" || !addressPattern.MatchString(address) {
+		return false
+	}
+	number, err := strconv.ParseUint(port, 10, 16)
+	return err == nil && number > 0
+}
+
+// ParseLabels converts KEY=VALUE pairs to a map. A value can contain any text, including '=' and ','.
+func ParseLabels(pairs []string) (map[string]string, error) {
+	parsed := map[string]string{}
+	for _, pair := range pairs {
+		key, value, found := strings.Cut(pair, "=")
+		if !found {
+			return nil, invalid("label", "invalid label %q: expected KEY=VALUE, such as env=prod", pair)
+		}
+		if _, duplicate := parsed[key]; duplicate {
+			return nil, invalid("label", "label %q is set twice; remove the duplicate", key)
+		}
+		parsed[key] = value
+	}
+	return parsed, nil
+}
+
+func validateLabels(all map[string]string) error {
+	if err := labels.Check(all); err != nil {
+		return invalid("label", "%s", strings.TrimPrefix(err.Error(), "labels: "))
+	}
+	for key, value := range all {
+		if !utf8.ValidString(key) || !utf8.ValidString(value) {
+			return invalid("label", "invalid label %q: must be UTF-8 text", key)
+		}
+	}
+	return nil
+}
+
+// validateRoles rejects the roles that the agent would reject when it loads its configuration.
+func validateRoles(field string, roles []string) error {
+	invisible := func(r rune) bool { return !unicode.IsGraphic(r) || r == unicode.ReplacementChar }
+	for _, role := range roles {
+		switch role = strings.TrimSpace(role); {
+		case role == "":
+			return invalid(field, "a role name is empty; separate roles with single commas, such as dev,ops")
+		case strings.ContainsFunc(role, invisible):
+			return invalid(field, "invalid role %q: must not contain a line break or another invisible character", role)
+		case strings.HasPrefix(role, "encrypted:"), strings.HasPrefix(role, "encryptedFile:"):
+			return invalid(field, "invalid role %q: use the role name instead of a secret reference", role)
+		}
+	}
+	return nil
+}

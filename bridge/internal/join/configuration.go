@@ -1,0 +1,59 @@
+package join
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// This file writes YAML with Go's quoting. For valid UTF-8, a quoted Go string is a valid double-quoted YAML string on
+// one line, so no value can change its type or end a here-document.
+
+// configuration returns fairlead-agent.yml.
+func (p *Plan) configuration() string {
+	proxied := ""
+	if p.Proxied {
+		proxied = ", proxied: true"
+	}
+	return fmt.Sprintf(`clouddriver:
+  grpc: %q
+  tls: {pin: %q%s}
+  auth: {tokenFile: /etc/fairlead/token/token}
+kubernetes:
+  accounts:
+    - name: %q
+      serviceAccount: true
+%sprometheus: {enabled: true}
+`, p.Address, p.Pin, proxied, p.Account, p.accountSettings("      "))
+}
+
+// accountSettings returns the account's labels and permissions as indented lines of YAML.
+func (p *Plan) accountSettings(indent string) string {
+	var text strings.Builder
+	if len(p.Labels) > 0 {
+		text.WriteString(indent + "labels:\n")
+		for _, key := range slices.Sorted(maps.Keys(p.Labels)) {
+			fmt.Fprintf(&text, "%s  %q: %q\n", indent, key, p.Labels[key])
+		}
+	}
+	if len(p.Read)+len(p.Write) > 0 {
+		text.WriteString(indent + "permissions:\n")
+	}
+	if len(p.Read) > 0 {
+		fmt.Fprintf(&text, "%s  READ: %s\n", indent, roleList(p.Read))
+	}
+	if len(p.Write) > 0 {
+		fmt.Fprintf(&text, "%s  WRITE: %s\n", indent, roleList(p.Write))
+	}
+	return text.String()
+}
+
+func roleList(roles []string) string {
+	quoted := make([]string, len(roles))
+	for i, role := range roles {
+		quoted[i] = strconv.Quote(strings.TrimSpace(role))
+	}
+	return "[" + strings.Join(quoted, ", ") + "]"
+}

@@ -1,0 +1,124 @@
+package join
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/fairlead/fairlead/agent/deploy"
+)
+
+// document is a YAML resource that keeps its key order and comments when it is edited. The first failed edit is
+// reported by encode.
+type document struct {
+	root *yaml.Node
+	err  error
+}
+
+// parse reads a stream of YAML documents.
+func parse(content []byte) ([]*document, error) {
+	var documents []*document
+	decoder := yaml.NewDecoder(bytes.NewReader(content))
+	for {
+		var node yaml.Node
+		if err := decoder.Decode(&node); errors.Is(err, io.EOF) {
+			return documents, nil
+		} else if err != nil {
+			return nil, err
+		}
+		documents = append(documents, &document{root: node.Content[0]})
+	}
+}
+
+// load reads embedded files below agent/deploy/kustomize, and returns their resources by kind.
+func load(files ...string) (map[string]*document, error) {
+	byKind := map[string]*document{}
+	for _, file := range files {
+		content, err := deploy.Manifests.ReadFile("kustomize/" + file)
+		if err != nil {
+			return nil, err
+		}
+		documents, err := parse(content)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", file, err)
+		}
+		for _, d := range documents {
+			byKind[d.find("kind").Value] = d
+		}
+	}
+	return byKind, nil
+}
+
+// find returns the node at a path such as "spec/containers/agent". List items are selected by their name field.
+func (d *document) find(path string) *yaml.Node {
+	node := d.root
+	for step := range strings.FieldsFuncSeq(path, func(r rune) bool { return r == '/' }) {
+		if node = child(node, step); node == nil {
+			d.err = errors.Join(d.err, fmt.Errorf("the embedded manifest has no field %s", path))
+			return &yaml.Node{}
+		}
+	}
+	return node
+}
+
+func child(parent *yaml.Node, name string) *yaml.Node {
+	if parent.Kind == yaml.SequenceNode {
+		for _, item := range parent.Content {
+			if itemName := child(item, "name"); itemName != nil && itemName.Value == name {
+				return item
+			}
+		}
+	} else if i := keyIndex(parent, name); i >= 0 {
+		return parent.Content[i+1]
+	}
+	return nil
+}
+
+func keyIndex(mapping *yaml.Node, key string) int {
+	for i := 0; i+1 < len(mapping.Content); i += 2 {
+		if mapping.Content[i].Value == key {
+			return i
+		}
+	}
+	return -1
+}
+
+// set adds or replaces a key in the mapping at a path.
+func (d *document) set(path, key string, value any) {
+	mapping, node := d.find(path), &yaml.Node{}
+	d.err = errors.Join(d.err, node.Encode(value))
+	if i := keyIndex(mapping, key); i >= 0 {
+		mapping.Content[i+1] = node
+		return
+	}
+	mapping.Content = append(mapping.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: key}, node)
+}
+
+// remove deletes keys from the mapping at a path.
+func (d *document) remove(path string, keys ...string) {
+	mapping := d.find(path)
+	for _, key := range keys {
+		if i := keyIndex(mapping, key); i >= 0 {
+			mapping.Content = slices.Delete(mapping.Content, i, i+2)
+		}
+	}
+}
+
+// encode returns the documents as one YAML stream.
+func encode(documents ...*document) (string, error) {
+	var text strings.Builder
+	encoder := yaml.NewEncoder(&text)
+	encoder.SetIndent(2)
+	for _, d := range documents {
+		if err := errors.Join(d.err, encoder.Encode(d.root)); err != nil {
+			return "", err
+		}
+	}
+	err := encoder.Close()
+	return text.String(), err
+}

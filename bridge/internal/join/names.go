@@ -1,0 +1,45 @@
+package join
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+)
+
+// defaultName is the name of the agent in the checked-in manifests.
+const defaultName = "fairlead-agent"
+
+// maxSuffixLength leaves room for the suffixes of a pod's name within a host name of 63 characters.
+const maxSuffixLength = 31
+
+// names are the names of an agent's resources.
+type names struct {
+	// agent names the ServiceAccount, the ConfigMap and the Deployment.
+	agent string
+	// role names the ClusterRole and the ClusterRoleBinding.
+	role string
+}
+
+func (n names) secret() string { return n.agent + "-token" }
+
+// defaultNames returns the names in the checked-in manifests, which allow one agent in each namespace. The scripts
+// must keep these names to upgrade existing agents in place.
+func (p *Plan) defaultNames() names { return names{agent: defaultName, role: p.defaultRole(p.RBAC)} }
+
+func (p *Plan) defaultRole(level string) string { return defaultName + "-" + level + "." + p.Namespace }
+
+// accountNames returns names that are unique to the account. "kubectl apply" cannot check what it overwrites, and an
+// agent removes an account from Spinnaker when the account disappears from its ConfigMap.
+//
+// The role's name does not include the RBAC level, so that applying a lower level revokes the higher one.
+func (p *Plan) accountNames() names {
+	suffix := p.Account
+	if len(suffix) > maxSuffixLength || len(validation.IsDNS1123Label(suffix)) > 0 {
+		hash := sha256.Sum256([]byte(p.Account))
+		suffix = strings.NewReplacer(".", "-", "_", "-").Replace(strings.ToLower(suffix))
+		suffix = fmt.Sprintf("%.*s-%x", maxSuffixLength-9, suffix, hash[:4])
+	}
+	return names{agent: defaultName + "-" + suffix, role: defaultName + ":" + p.Namespace + ":" + suffix}
+}

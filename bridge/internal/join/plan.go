@@ -1,0 +1,157 @@
+package join
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/internal/release"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
+)
+
+// Plan is a valid Agent, completed with the bridge's settings. Preparing a plan changes nothing.
+type Plan struct {
+	Agent
+
+	// Pin is the pin of the bridges' CA.
+	Pin string
+	// Release is the tag of the image and the version of the chart.
+	Release string
+	// Conflict describes the existing account or group with the same name. It is empty if the name is unused.
+	Conflict string
+	// Warnings lists what the user should know before installing the agent, including Conflict.
+	Warnings []string
+}
+
+// Installation is a Plan with its enrollment token and the rendered output.
+type Installation struct {
+	Plan
+
+	Token, TokenID string
+	// Manifest has all resources of the agent. The resources are named after the account.
+	Manifest string
+	// Scripts are alternatives to Manifest. They name the resources fairlead-agent.
+	Scripts []Script
+}
+
+var (
+	pinPattern     = regexp.MustCompile(`^[a-z0-9:, ]+$`)
+	releasePattern = regexp.MustCompile(`^[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$`)
+	// A version with a suffix is a development build, for which no image tag is known.
+	taggedVersionPattern = regexp.MustCompile(`^v?([0-9]+\.[0-9]+\.[0-9]+)$`)
+)
+
+// Prepare validates an agent and completes it with the bridge's settings.
+func Prepare(ctx context.Context, client adminv1connect.AdminServiceClient, a Agent) (*Plan, error) {
+	if err := a.Validate(); err != nil {
+		return nil, err
+	}
+	response, err := client.GetStatus(ctx, connect.NewRequest(&adminv1.GetStatusRequest{}))
+	if err != nil {
+		return nil, err
+	}
+	status := response.Msg
+	p := &Plan{Agent: a, Pin: status.GetCaPin(), Release: bridgeRelease(status)}
+	p.Address = cmp.Or(a.Address, status.GetAgentsAddress())
+	p.Registry = cmp.Or(a.Registry, status.GetAgentsRegistry(), release.PlaceholderRegistry)
+	p.ImagePullSecret = cmp.Or(a.ImagePullSecret, status.GetAgentsImagePullSecret())
+	if p.Address == "" {
+		return nil, invalid("address", "the bridge address is required: specify the HOST:PORT of the bridge Service "+
+			"or load balancer, or set agents.advertise in the bridge configuration")
+	}
+	// The bridge's values end up in shell scripts too.
+	if err := p.Validate(); err != nil {
+		return nil, err
+	}
+	if p.Pin == "" {
+		return nil, errors.New("the bridge has no CA pin. If the bridge is waiting for its database, retry when " +
+			`"fairlead status" shows a pin. If agents.tls.certFile does not include the CA certificate, ` +
+			"set agents.tls.caFile")
+	}
+	if !pinPattern.MatchString(p.Pin) {
+		return nil, fmt.Errorf("the bridge reported the invalid CA pin %q", p.Pin)
+	}
+
+	if p.Conflict, err = findConflict(ctx, client, a.Account); err != nil {
+		p.warn("cannot check whether account %q already exists: %v", a.Account, err)
+	} else if p.Conflict != "" {
+		p.warn("%s", p.Conflict)
+	}
+	p.checkPermissions()
+	p.checkImage()
+	p.checkAddress(status.GetAgentsTlsNames(), a.Address == "")
+	return p, nil
+}
+
+// bridgeRelease returns the bridge's release, because its images are the ones that were pushed. It falls back to this
+// program's release if the bridge's release is unknown.
+func bridgeRelease(status *adminv1.GetStatusResponse) string {
+	if releasePattern.MatchString(status.GetRelease()) {
+		return status.GetRelease()
+	}
+	if match := taggedVersionPattern.FindStringSubmatch(status.GetVersion()); match != nil {
+		return match[1]
+	}
+	return release.Version
+}
+
+// findConflict describes the account or group that has a name. Clouddriver's tables ignore the case of names.
+func findConflict(ctx context.Context, client adminv1connect.AdminServiceClient, name string) (string, error) {
+	accounts, err := client.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
+	if err != nil {
+		return "", err
+	}
+	for _, account := range accounts.Msg.GetAccounts() {
+		if strings.EqualFold(account.GetName(), name) {
+			return fmt.Sprintf("account %q already exists. For another cluster, choose another name. "+
+				"In the same cluster, this replaces the account's labels and permissions; use the same install "+
+				"method and namespace as before, and then revoke the previous token", account.GetName()), nil
+		}
+	}
+	groups, err := client.ListGroups(ctx, connect.NewRequest(&adminv1.ListGroupsRequest{}))
+	if connect.CodeOf(err) == connect.CodeUnimplemented {
+		return "", nil // The bridge is older than groups.
+	}
+	if err != nil {
+		return "", err
+	}
+	for _, group := range groups.Msg.GetGroups() {
+		if strings.EqualFold(group.GetName(), name) {
+			return fmt.Sprintf("group %q already exists. An account with the same name disables the group and "+
+				"receives its deployments; choose another name", group.GetName()), nil
+		}
+	}
+	return "", nil
+}
+
+// Image returns the reference of the agent's image.
+func (p *Plan) Image() string { return p.repository() + ":" + p.Release }
+
+func (p *Plan) repository() string { return p.Registry + "/" + release.AgentImage }
+
+// Enroll creates the enrollment token and renders the output.
+func (p *Plan) Enroll(ctx context.Context, client adminv1connect.AdminServiceClient) (*Installation, error) {
+	created, err := client.CreateToken(ctx, connect.NewRequest(&adminv1.CreateTokenRequest{
+		Accounts:    []string{p.Account},
+		TtlSeconds:  uint64(p.TTL / time.Second),
+		Description: "agent join " + p.Account,
+	}))
+	if err != nil {
+		return nil, err
+	}
+	in := &Installation{Plan: *p, Token: created.Msg.GetToken(), TokenID: created.Msg.GetId()}
+	if in.Manifest, err = in.manifest(in.accountNames()); err != nil {
+		return nil, fmt.Errorf("cannot render the manifest: %w", err)
+	}
+	if in.Scripts, err = in.scripts(); err != nil {
+		return nil, fmt.Errorf("cannot render the install scripts: %w", err)
+	}
+	return in, nil
+}

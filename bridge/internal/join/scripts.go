@@ -1,0 +1,127 @@
+package join
+
+import (
+	"fmt"
+	"net"
+	"net/url"
+	"strings"
+
+	"github.com/fairlead/fairlead/internal/release"
+)
+
+// Script installs the agent with one tool. It is complete, and runs in a POSIX shell.
+type Script struct{ Name, Note, Text string }
+
+func (in *Installation) scripts() ([]Script, error) {
+	n := in.defaultNames()
+	manifest, err := in.manifest(n)
+	if err != nil {
+		return nil, err
+	}
+	kustomize, err := in.kustomize(n)
+	if err != nil {
+		return nil, err
+	}
+	return []Script{
+		{Name: "Helm", Text: in.guarded(in.helm(n))},
+		{Name: "kustomize", Note: "creates the directory fairlead-agent and applies it",
+			Text: in.guarded(kustomize + in.deleteOtherBindings())},
+		{Name: "kubectl", Text: in.guarded(withInput("kubectl apply -f -", manifest) + in.deleteOtherBindings())},
+	}, nil
+}
+
+// guarded wraps commands so that they do not run if the namespace's agent serves anything but this account. The
+// subshell keeps "set -e" and "exit" from closing the terminal that the script is pasted into.
+func (p *Plan) guarded(commands string) string {
+	return fmt.Sprintf(`(
+set -e
+config=$(kubectl -n %[1]s get configmap fairlead-agent --ignore-not-found -o jsonpath='{.data.*}')
+accounts=$(printf '%%s\n' "$config" | sed -nE 's/^ {0,4}(- [{]?)?name: "?([^", ]*).*/\2/p')
+if [ -n "$config" ] && [ "$accounts" != %[2]s ]; then
+  echo 'error: the agent in namespace %[1]s serves other accounts; join %[2]s in another namespace' >&2
+  exit 1
+fi
+%[3]s)
+`, p.Namespace, p.Account, commands)
+}
+
+// withInput passes text to a command's standard input, which other users of the machine cannot read.
+func withInput(command, text string) string { return command + " <<'EOF'\n" + text + "EOF\n" }
+
+func (p *Plan) createNamespace() string {
+	return "kubectl create namespace " + p.Namespace + " --dry-run=client -o yaml | kubectl apply -f -\n"
+}
+
+// deleteOtherBindings revokes the RBAC level of an earlier installation. Helm does that automatically.
+func (p *Plan) deleteOtherBindings() string {
+	command := "kubectl delete clusterrolebinding --ignore-not-found"
+	for _, level := range Rights {
+		if level != p.RBAC {
+			command += " " + p.defaultRole(level)
+		}
+	}
+	return command + "\n"
+}
+
+func (in *Installation) helm(n names) string {
+	install := fmt.Sprintf("helm upgrade --install %s %s --version %s -n %s",
+		n.agent, release.Chart(in.Registry), in.Release, in.Namespace)
+	if isLoopback(in.Registry) {
+		install += " --plain-http"
+	}
+	lines := []string{install, "--set image.repository=" + in.repository()}
+	if in.ImagePullSecret != "" {
+		lines = append(lines, "--set-string 'image.pullSecrets[0].name="+in.ImagePullSecret+"'")
+	}
+	lines = append(lines, "--set bridge.address='"+in.Address+"'", "--set bridge.caPin='"+in.Pin+"'")
+	if in.Proxied {
+		lines = append(lines, "--set bridge.proxied=true")
+	}
+	if in.RBAC != levelDeploy {
+		lines = append(lines, "--set rbac.level="+in.RBAC)
+	}
+	if in.OpenShift {
+		lines = append(lines, "--set openshift=true")
+	}
+	lines = append(lines, "--set token.secretName="+n.secret(),
+		"--set-string 'accounts[0].name="+in.Account+"' --set 'accounts[0].serviceAccount=true'")
+	command := strings.Join(lines, " \\\n  ")
+	if settings := in.accountSettings("    "); settings != "" {
+		command = withInput(command+" -f -", "accounts:\n  - "+strings.TrimLeft(settings, " "))
+	} else {
+		command += "\n"
+	}
+	return in.createNamespace() + withInput("kubectl -n "+in.Namespace+" apply -f -", in.secret(n)) + command
+}
+
+// isLoopback reports whether a registry is on this machine, where "make push" uses plain HTTP.
+func isLoopback(registry string) bool {
+	authority, _, _ := strings.Cut(registry, "/")
+	host := (&url.URL{Host: authority}).Hostname()
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
+}
+
+func (in *Installation) kustomize(n names) (string, error) {
+	rbac, err := in.rbac(n)
+	if err != nil {
+		return "", err
+	}
+	deployment, err := in.deployment(n)
+	if err != nil {
+		return "", err
+	}
+	kustomization := fmt.Sprintf(`apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+namespace: %q
+resources: [rbac.yaml, deployment.yaml]
+configMapGenerator: [{name: %s, files: [fairlead-agent.yml], options: {disableNameSuffixHash: true}}]
+secretGenerator: [{name: %s, files: [token]}]
+`, in.Namespace, n.agent, n.secret())
+	return in.createNamespace() + "mkdir -p fairlead-agent\ncd fairlead-agent\n" +
+		withInput("cat >fairlead-agent.yml", in.configuration()) +
+		withInput("(umask 077 && cat >token)", in.Token+"\n") +
+		withInput("cat >rbac.yaml", rbac) +
+		withInput("cat >deployment.yaml", deployment) +
+		withInput("cat >kustomization.yaml", kustomization) +
+		"kubectl apply -k .\n", nil
+}

@@ -1,0 +1,71 @@
+package join
+
+import (
+	"crypto/x509"
+	"fmt"
+	"net"
+	"strings"
+
+	"github.com/fairlead/fairlead/internal/release"
+)
+
+func (p *Plan) warn(format string, args ...any) {
+	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
+}
+
+func (p *Plan) checkPermissions() {
+	const fix = "(--read and --write)"
+	readOnly := p.RBAC == levelView
+	switch {
+	case len(p.Read)+len(p.Write) == 0 && readOnly:
+		p.warn("every Spinnaker user can view account %q; to restrict access, specify roles %s", p.Account, fix)
+	case len(p.Read)+len(p.Write) == 0:
+		p.warn("every Spinnaker user can deploy to account %q; to restrict access, specify roles %s", p.Account, fix)
+	case len(p.Read) == 0:
+		p.warn("no role can view account %q, because write access does not include read access; "+
+			"specify roles with read access (--read)", p.Account)
+	case len(p.Write) == 0 && !readOnly:
+		p.warn("no role can deploy to account %q; specify roles with write access (--write)", p.Account)
+	}
+}
+
+func (p *Plan) checkImage() {
+	if p.Registry == release.PlaceholderRegistry {
+		p.warn("no registry is configured, and the placeholder image %s and its chart are not published, so the "+
+			`agent will not start. Push them with "make push REGISTRY=REGISTRY", then set agents.registry `+
+			"(FAIRLEAD_AGENTS_REGISTRY) on the bridge or specify the registry (--registry)", p.Image())
+	}
+	if p.Release != release.Version {
+		p.warn("the agent will use release %s to match the bridge; this CLI is release %s", p.Release, release.Version)
+	}
+	if p.ImagePullSecret != "" {
+		p.warn("the agent needs the image pull Secret %q in namespace %q; create the Secret if it does not exist",
+			p.ImagePullSecret, p.Namespace)
+	}
+}
+
+// checkAddress warns if the agent is unlikely to connect. certificateNames are those of the bridge's certificate.
+func (p *Plan) checkAddress(certificateNames []string, isDefault bool) {
+	host, _, _ := net.SplitHostPort(p.Address) // The address has been validated.
+	if isDefault && (strings.HasSuffix(host, ".svc") || strings.HasSuffix(host, ".svc.cluster.local")) {
+		p.warn("the bridge address %s resolves only in Spinnaker's cluster. For another cluster, set "+
+			"agents.advertise on the bridge to your load balancer or specify the address (--address)", p.Address)
+	}
+	// An agent verifies the host name in addition to the pin. Behind a proxy, it sees the proxy's certificate.
+	if !p.Proxied && len(certificateNames) > 0 && !coversHost(certificateNames, host) {
+		p.warn("the agent will fail to connect because the bridge certificate is not valid for %s (only for %s); "+
+			"add the host to agents.tls.names (FAIRLEAD_AGENTS_TLS_NAMES) or to your custom certificate",
+			host, strings.Join(certificateNames, ", "))
+	}
+}
+
+// coversHost reports whether a certificate with the given DNS names and IP addresses is valid for a host.
+func coversHost(names []string, host string) bool {
+	c := &x509.Certificate{DNSNames: names}
+	for _, name := range names {
+		if ip := net.ParseIP(name); ip != nil {
+			c.IPAddresses = append(c.IPAddresses, ip)
+		}
+	}
+	return c.VerifyHostname(host) == nil
+}
