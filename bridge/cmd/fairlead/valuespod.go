@@ -12,9 +12,12 @@ import (
 
 func (m *valuesMaker) image() {
 	image, comments := map[string]any{}, []string{}
+	const repository = "REGISTRY/fairlead-agent, the image that you pushed with `make push`"
 	if from := word(m.take("image", "repository")); from != "" && !strings.HasPrefix(from, "armory/") {
-		comments = append(comments, m.decide("image.repository", "set this to your mirror of ghcr.io/fairlead/fairlead-agent; the Armory agent used "+
-			clean(from)))
+		comments = append(comments,
+			m.decide("image.repository", "set this to "+repository+"; the Armory agent used "+clean(from)))
+	} else {
+		comments = append(comments, "TODO: set image.repository to "+repository)
 	}
 	if tag := word(m.take("image", "tag")); tag != "" {
 		m.leave("image.tag", tag+" is an Armory agent version")
@@ -44,9 +47,7 @@ func (m *valuesMaker) image() {
 	if len(secrets) > 0 {
 		image["pullSecrets"] = secrets
 	}
-	if len(image)+len(comments) > 0 {
-		m.section("image", image, comments...)
-	}
+	m.section("image", image, comments...)
 }
 
 func (m *valuesMaker) environment() {

@@ -16,5 +16,8 @@ accounts:
     - name: account1
       serviceAccount: true
 
+# TODO: set image.repository to REGISTRY/fairlead-agent, the image that you pushed with `make push`
+image: {}
+
 # TODO: set config.zoneId if the Armory agent has dynamic accounts. Its zone was DEPLOYMENT_NAMESPACE.
 # Run `fairlead migrate armory --plan --prepare` to see the zone.

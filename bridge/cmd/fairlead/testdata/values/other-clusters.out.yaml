@@ -37,6 +37,9 @@ kubeconfigs:
         key: other
         secretName: kubeconfig
 
+# TODO: set image.repository to REGISTRY/fairlead-agent, the image that you pushed with `make push`
+image: {}
+
 # TODO: set config.zoneId if the Armory agent has dynamic accounts. Its zone was DEPLOYMENT_NAMESPACE.
 # Run `fairlead migrate armory --plan --prepare` to see the zone.
 

@@ -25,7 +25,7 @@ accounts:
         READ: null
       serviceAccount: true
 
-# TODO: set this to your mirror of ghcr.io/fairlead/fairlead-agent; the Armory agent used private-reg/agent-k8s
+# TODO: set this to REGISTRY/fairlead-agent, the image that you pushed with `make push`; the Armory agent used private-reg/agent-k8s
 image:
     pullPolicy: IfNotPresent
     pullSecrets:
