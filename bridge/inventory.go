@@ -35,6 +35,7 @@ func (b *Bridge) newSessions() *session.Service {
 		Prover:                    b.trust.prover(),
 		Accounts:                  b.registry,
 		Directory:                 b.directory,
+		Peers:                     b.peers,
 		Fences:                    b.store,
 		Cache:                     b.cache,
 		Router:                    b.runner.router,

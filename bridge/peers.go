@@ -67,6 +67,7 @@ func (b *Bridge) servePeers(ctx context.Context, listener net.Listener) error {
 	)
 	relays := peer.NewServer(b.runner.router, b.directory, b.sessions.Kinds)
 	peerv1.RegisterPeerServiceServer(server, relays)
+	b.sessions.RegisterPeer(server)
 	ended := make(chan error, 1)
 	go func() { ended <- server.Serve(listener) }()
 	select {

@@ -133,6 +133,7 @@ func (b *Bridge) becomeReady(ctx context.Context) error {
 	for {
 		changed := b.registry.Changed()
 		if b.registry.Complete() {
+			b.sessions.SetReady()
 			b.ready.Store(true)
 			b.log.Info("bridge is ready", "took", time.Since(b.started).Round(time.Millisecond))
 			return nil

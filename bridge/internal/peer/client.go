@@ -305,6 +305,11 @@ type conn struct {
 	users int
 }
 
+// Connect returns the shared connection to another bridge. The caller must call release once.
+func (c *Client) Connect(bridge store.Bridge) (connection *grpc.ClientConn, release func(), err error) {
+	return c.connect(endpoint{bridge.Name, bridge.Address})
+}
+
 // connect returns the connection to a bridge; release must be called once.
 func (c *Client) connect(p endpoint) (connection *grpc.ClientConn, release func(), err error) {
 	c.mu.Lock()

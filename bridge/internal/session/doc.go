@@ -3,7 +3,9 @@
 // link.Bridge asks for.
 //
 // Invariants:
-//   - the secret of a session opens its other streams, each once;
+//   - the secret of a session opens its other streams, each once. Only the session's bridge checks the secret;
+//   - a stream that arrives at another bridge is relayed, in one hop. The relay reads no frame before the session's
+//     bridge has accepted the secret, holds one frame in each direction, and never resumes or repeats a stream;
 //   - actions of a session begin in the order in which link.Bridge gave them, so an account's writes stay ordered;
 //     database reads run beside each other, bounded;
 //   - the end of a session waits for no action: not for a full cache, not for an agent that does not read;

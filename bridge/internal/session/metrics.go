@@ -58,6 +58,7 @@ type counts struct {
 	lasted   prometheus.Histogram
 	attached *prometheus.CounterVec
 	groups   *prometheus.CounterVec
+	relayed  prometheus.Gauge
 	loops    loops
 }
 
@@ -119,13 +120,19 @@ func newCounts(r prometheus.Registerer) *counts {
 			Help:      "Duration of sessions that ended.",
 			Buckets:   []float64{1, 10, 60, 300, 900, 1800, 3600, 86400},
 		}),
+		relayed: prometheus.NewGauge(prometheus.GaugeOpts{
+			Namespace: "fairlead",
+			Subsystem: "bridge",
+			Name:      "relayed_streams",
+			Help:      "Agent streams that this bridge relays because the load balancer sent their session to another bridge.",
+		}),
 		attached: vec("attaches_total",
 			"Times that a session took over caching an account: continued (resumed from the previous state) or compared (full resync).", "how", "continued", "compared"),
 		groups: vec("comparisons_total",
 			"Comparisons of a kind's cached rows with the cluster, by result. With gave_up, the rows still differ.", "result", "agreed", "differed", "gave_up"),
 	}
 	if r != nil {
-		r.MustRegister(c.opened, c.ended, c.lasted, c.attached, c.groups)
+		r.MustRegister(c.opened, c.ended, c.lasted, c.attached, c.groups, c.relayed)
 	}
 	return c
 }

@@ -32,6 +32,7 @@ func (s *Service) Register(server grpc.ServiceRegistrar) {
 		}
 	}
 	server.RegisterService(&service, s)
+	s.registerHealth(server)
 }
 
 // compressed tells whether a call's header says that its messages are. gRPC's interface does not have the method, its

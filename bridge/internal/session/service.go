@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,7 +16,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/health"
 	"google.golang.org/grpc/status"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
@@ -27,6 +28,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/refused"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/wake"
 	_ "github.com/fairlead/fairlead/proto/compress" // agents compress their inventory
 	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -44,9 +46,11 @@ type Config struct {
 	Accounts *accounts.Registry
 	// Directory knows who is connected, here and at other bridges.
 	Directory *directory.Directory
-	Fences    Fences
-	Cache     *cache.Writer
-	Router    *operations.Router
+	// Peers connects to other bridges, to relay the streams of their sessions.
+	Peers  Peers
+	Fences Fences
+	Cache  *cache.Writer
+	Router *operations.Router
 	// Dynamic gives agents accounts at run time; nil: nobody does.
 	Dynamic Dynamic
 	// Refused tells of accounts that agents declare and do not get; nil: nobody does.
@@ -92,7 +96,10 @@ type Fences interface {
 type Service struct {
 	agentv1.UnimplementedAgentServiceServer
 
-	cfg       Config
+	cfg Config
+	// route identifies this bridge in the secrets of its sessions.
+	route     string
+	health    *health.Server
 	readers   sync.WaitGroup
 	admission admission
 	// unidentified are the connections on which nobody is known yet.
@@ -117,8 +124,10 @@ type Service struct {
 	// byWord finds a session of the process that called itself so first.
 	byWord map[string]*session
 	// holders are the sessions that have an account's caching.
-	holders  map[string]*session
-	draining bool
+	holders map[string]*session
+	// relays are the relayed streams that a drain waits for.
+	relays          map[*relay]bool
+	ready, draining bool
 }
 
 // New makes the service.
@@ -128,6 +137,9 @@ func New(cfg Config) *Service {
 	cfg.Grace, cfg.Settle = cmp.Or(cfg.Grace, 6*time.Second), cmp.Or(cfg.Settle, 10*time.Second)
 	s := &Service{
 		cfg:          cfg,
+		route:        routeOf(cfg.Bridge),
+		health:       health.NewServer(),
+		relays:       map[*relay]bool{},
 		admission:    newAdmission(),
 		unidentified: unidentified{byRemote: map[string]*unidentifiedConn{}},
 		refusals:     newRefusals(cfg.Metrics),
@@ -141,6 +153,7 @@ func New(cfg Config) *Service {
 		holders:      map[string]*session{},
 		wakeShare:    make(chan struct{}, 1),
 	}
+	s.updateHealth()
 	cfg.Accounts.OnLeaving(s.Removed)
 	return s
 }
@@ -185,10 +198,13 @@ func (s *Service) Kinds(account string) (live, pending []string) {
 	return s.cfg.Cache.Cached(account, live), s.cfg.Cache.Cached(account, pending)
 }
 
-// Drain asks every agent to go elsewhere and waits until they have, or ctx ends.
+// Drain asks every agent that has a session or a relayed stream on this bridge to reconnect. It waits until they have
+// disconnected, or until ctx ends.
 func (s *Service) Drain(ctx context.Context, reason string) {
 	s.mu.Lock()
 	s.draining = true
+	s.updateHealth()
+	relays := slices.Collect(maps.Keys(s.relays))
 	all := make([]*session, 0, len(s.bySecret))
 	for _, e := range s.bySecret {
 		all = append(all, e)
@@ -198,6 +214,9 @@ func (s *Service) Drain(ctx context.Context, reason string) {
 	for _, e := range all {
 		e.drain(to.next(), reason)
 	}
+	for _, r := range relays {
+		wake.Up(r.drain)
+	}
 	for _, e := range all {
 		select {
 		case <-e.ended:
@@ -205,7 +224,16 @@ func (s *Service) Drain(ctx context.Context, reason string) {
 			e.cancel()
 		}
 	}
+	for _, r := range relays {
+		select {
+		case <-r.ended:
+		case <-ctx.Done():
+			r.cancel(errShuttingDown)
+		}
+	}
 }
+
+var errShuttingDown = status.Error(codes.Unavailable, "this bridge is shutting down")
 
 // Close waits for the readers. The gRPC server has stopped before.
 func (s *Service) Close() { s.readers.Wait() }
@@ -248,47 +276,12 @@ func (s *Service) window() int { return max(allWindows/int(max(s.open.Load(), 1)
 
 // Inventory implements the service.
 func (s *Service) Inventory(stream agentv1.AgentService_InventoryServer) error {
-	e, err := s.find(stream.Context(), func(e *session) *bool { return &e.inventoryOpen })
-	if err != nil {
-		return err
-	}
-	return e.inventory(stream)
+	return serveStream(s, stream, inventoryStream())
 }
 
 // Operations implements the service.
 func (s *Service) Operations(stream agentv1.AgentService_OperationsServer) error {
-	e, err := s.find(stream.Context(), func(e *session) *bool { return &e.operationsOpen })
-	if err != nil {
-		return err
-	}
-	return e.operations(stream)
-}
-
-// find returns the session that the stream's metadata names, and marks its stream as open.
-func (s *Service) find(ctx context.Context, open func(*session) *bool) (*session, error) {
-	md, _ := metadata.FromIncomingContext(ctx)
-	given := md.Get("fairlead-session")
-	if len(given) != 1 {
-		return nil, s.refusedStream(ctx, status.Error(codes.Unauthenticated,
-			"metadata fairlead-session: expected the secret from the session's Welcome message"))
-	}
-	s.mu.Lock()
-	e := s.bySecret[given[0]]
-	s.mu.Unlock()
-	if e == nil {
-		return nil, s.refusedStream(ctx, status.Error(codes.Unauthenticated,
-			"metadata fairlead-session: no such session on this bridge; open a Session stream first. "+
-				"A load balancer must send all streams of a connection to the same bridge"))
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if *open(e) {
-		return nil, s.refusedStream(ctx, status.Error(codes.AlreadyExists,
-			"this stream is already open for the session"))
-	}
-	*open(e) = true
-	s.unidentified.know(ctx) // a proxy may send each stream on a connection of its own
-	return e, nil
+	return serveStream(s, stream, operationsStream())
 }
 
 func (s *Service) refusedStream(ctx context.Context, err error) error {
@@ -321,7 +314,7 @@ func (s *Service) admit(e *session) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.draining {
-		return status.Error(codes.Unavailable, "this bridge is shutting down")
+		return errShuttingDown
 	}
 	if reason := s.crowded(subject); reason != "" {
 		err := status.Error(codes.ResourceExhausted, reason)
@@ -330,6 +323,7 @@ func (s *Service) admit(e *session) error {
 	}
 	s.bySecret[e.secret] = e
 	s.ofIdentity[subject]++
+	s.updateHealth()
 	return nil
 }
 
@@ -339,16 +333,22 @@ func (s *Service) crowded(subject string) string {
 	if most := s.cfg.MaximumSessionsOfIdentity; most > 0 && s.ofIdentity[subject] >= most {
 		return fmt.Sprintf(advice, subject+" has", most, "agents.maximumSessionsOfIdentity")
 	}
-	if most := s.cfg.MaximumSessions; most > 0 && len(s.bySecret) >= most {
-		return fmt.Sprintf(advice, "agents have a total of", most, "agents.maximumSessions")
+	if s.full() {
+		return fmt.Sprintf(advice, "agents have a total of", s.cfg.MaximumSessions, "agents.maximumSessions")
 	}
 	return ""
+}
+
+// full reports whether the bridge has reached agents.maximumSessions. The caller holds s.mu.
+func (s *Service) full() bool {
+	return s.cfg.MaximumSessions > 0 && len(s.bySecret) >= s.cfg.MaximumSessions
 }
 
 func (s *Service) remove(e *session) {
 	subject := e.identity.Subject()
 	s.mu.Lock()
 	delete(s.bySecret, e.secret)
+	s.updateHealth()
 	if s.ofIdentity[subject]--; s.ofIdentity[subject] == 0 {
 		delete(s.ofIdentity, subject)
 	}

@@ -90,7 +90,7 @@ func newSession(s *Service, stream agentv1.AgentService_SessionServer, id identi
 	e := &session{
 		service:       s,
 		id:            newSecret()[:12],
-		secret:        newSecret(),
+		secret:        newSecret() + routeSeparator + s.route,
 		identity:      id,
 		remote:        remote(stream.Context()),
 		since:         time.Now(),

@@ -26,15 +26,20 @@ const (
 	maximumUnidentified  = limits.Unidentified
 )
 
+// maxHealthConnections limits the connections of health checkers. Load balancers keep these connections open and never
+// authenticate, so they have a separate pool without a time limit. Each is closed after unidentifiedBytes, and the
+// oldest is closed when the pool is full.
+const maxHealthConnections = 128
+
 var errUnidentified = errors.New("the connection sent too much data before authenticating")
 
 // unidentified are the connections on which nobody is known yet, by their remote address.
 type unidentified struct {
 	mu       sync.Mutex
 	byRemote map[string]*unidentifiedConn
-	// order has them all, the oldest first.
-	order list.List
-	// read is the sum of theirs.
+	// Each connection is in one of order and healthCheckers, the oldest first.
+	order, healthCheckers list.List
+	// read is the number of bytes read from the connections in order.
 	read int
 }
 
@@ -43,8 +48,10 @@ type unidentifiedConn struct {
 	net.Conn
 
 	of    *unidentified
-	place *list.Element // of order; unidentified.mu guards it
-	end   *time.Timer
+	place *list.Element // of order or healthCheckers; unidentified.mu guards it
+	// healthChecker is set when the connection moves to healthCheckers; unidentified.mu guards it.
+	healthChecker bool
+	end           *time.Timer
 	// read is how many bytes of it were read while it was watched; unidentified.mu guards it.
 	read  int
 	known atomic.Bool
@@ -105,11 +112,40 @@ func (s *unidentified) know(ctx context.Context) {
 	}
 }
 
+// markHealthChecker moves the connection of a call to the pool of health checkers.
+func (s *unidentified) markHealthChecker(ctx context.Context) {
+	s.mu.Lock()
+	var oldest *unidentifiedConn
+	// From quietBytes on, Read may be paused, and only the connection's timer would end that.
+	if c := s.byRemote[remote(ctx)]; c != nil && !c.healthChecker && c.read < quietBytes {
+		c.end.Stop()
+		s.order.Remove(c.place)
+		s.read -= c.read
+		c.healthChecker, c.place = true, s.healthCheckers.PushBack(c)
+		if s.healthCheckers.Len() > maxHealthConnections {
+			oldest, _ = s.healthCheckers.Front().Value.(*unidentifiedConn)
+			s.forgetLocked(oldest)
+		}
+	}
+	s.mu.Unlock()
+	if oldest != nil {
+		_ = oldest.Close()
+	}
+}
+
 func (s *unidentified) forget(c *unidentifiedConn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.forgetLocked(c)
+}
+
+func (s *unidentified) forgetLocked(c *unidentifiedConn) {
 	c.once.Do(func() {
 		close(c.over)
+		if c.healthChecker {
+			s.healthCheckers.Remove(c.place)
+			return
+		}
 		s.read -= c.read
 		s.order.Remove(c.place)
 	})
@@ -127,21 +163,31 @@ func (s *unidentified) count(c *unidentifiedConn, n int) {
 	case <-c.over:
 	default:
 		c.read += n
-		s.read += n
+		if !c.healthChecker {
+			s.read += n
+		}
 	}
 }
 
-// enough tells whether a connection has said so much that no more is read of it.
-func (s *unidentified) enough(c *unidentifiedConn) bool {
+// enough reports whether a connection has reached its read limit, and whether it may then wait to be authenticated. A
+// health checker may not: closing its connection fails one check, but pausing it would fail all further checks.
+func (s *unidentified) enough(c *unidentifiedConn) (reached, mayWait bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return c.read >= unidentifiedBytes || s.read >= allUnidentifiedBytes && c.read >= quietBytes
+	if c.healthChecker {
+		return c.read >= unidentifiedBytes, false
+	}
+	return c.read >= unidentifiedBytes || s.read >= allUnidentifiedBytes && c.read >= quietBytes, true
 }
 
 // Read implements net.Conn. An agent that has much to say while it is being identified waits.
 func (c *unidentifiedConn) Read(p []byte) (int, error) {
-	if !c.known.Load() && c.of.enough(c) {
-		if <-c.over; !c.known.Load() {
+	if !c.known.Load() {
+		reached, mayWait := c.of.enough(c)
+		if reached && mayWait {
+			<-c.over
+		}
+		if reached && !c.known.Load() {
 			return 0, errUnidentified
 		}
 	}

@@ -40,7 +40,8 @@ const (
 // them ends TLS, Session carries "fairlead-nonce: NONCE" (32 random bytes in hex), the bridge answers with a Challenge, and the agent
 // proves its certificate in the stream (package proof).
 //
-// Inventory and Operations carry "fairlead-session: SECRET" from the session's Welcome and end with it.
+// Inventory and Operations carry "fairlead-session: SECRET" from the session's Welcome and end with it. They can
+// arrive at any bridge, which relays them to the session's bridge.
 //
 // Errors: UNAUTHENTICATED (no, unknown, expired or revoked identity), PERMISSION_DENIED (an identity without that right),
 // UNAVAILABLE (the bridge stops; connect elsewhere).
@@ -124,7 +125,8 @@ type AgentService_OperationsClient = grpc.BidiStreamingClient[v1.OperationUp, v1
 // them ends TLS, Session carries "fairlead-nonce: NONCE" (32 random bytes in hex), the bridge answers with a Challenge, and the agent
 // proves its certificate in the stream (package proof).
 //
-// Inventory and Operations carry "fairlead-session: SECRET" from the session's Welcome and end with it.
+// Inventory and Operations carry "fairlead-session: SECRET" from the session's Welcome and end with it. They can
+// arrive at any bridge, which relays them to the session's bridge.
 //
 // Errors: UNAUTHENTICATED (no, unknown, expired or revoked identity), PERMISSION_DENIED (an identity without that right),
 // UNAVAILABLE (the bridge stops; connect elsewhere).

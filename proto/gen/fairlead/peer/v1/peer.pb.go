@@ -24,6 +24,78 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type DrainRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DrainRequest) Reset() {
+	*x = DrainRequest{}
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DrainRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DrainRequest) ProtoMessage() {}
+
+func (x *DrainRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
+func (*DrainRequest) Descriptor() ([]byte, []int) {
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{0}
+}
+
+type DrainResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DrainResponse) Reset() {
+	*x = DrainResponse{}
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DrainResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DrainResponse) ProtoMessage() {}
+
+func (x *DrainResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DrainResponse.ProtoReflect.Descriptor instead.
+func (*DrainResponse) Descriptor() ([]byte, []int) {
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{1}
+}
+
 type KindsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Accounts      []string               `protobuf:"bytes,1,rep,name=accounts,proto3" json:"accounts,omitempty"`
@@ -33,7 +105,7 @@ type KindsRequest struct {
 
 func (x *KindsRequest) Reset() {
 	*x = KindsRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[0]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -45,7 +117,7 @@ func (x *KindsRequest) String() string {
 func (*KindsRequest) ProtoMessage() {}
 
 func (x *KindsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[0]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -58,7 +130,7 @@ func (x *KindsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindsRequest.ProtoReflect.Descriptor instead.
 func (*KindsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{0}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *KindsRequest) GetAccounts() []string {
@@ -78,7 +150,7 @@ type KindsResponse struct {
 
 func (x *KindsResponse) Reset() {
 	*x = KindsResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[1]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -90,7 +162,7 @@ func (x *KindsResponse) String() string {
 func (*KindsResponse) ProtoMessage() {}
 
 func (x *KindsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[1]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -103,7 +175,7 @@ func (x *KindsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindsResponse.ProtoReflect.Descriptor instead.
 func (*KindsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{1}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *KindsResponse) GetAccounts() []*AccountKinds {
@@ -125,7 +197,7 @@ type AccountKinds struct {
 
 func (x *AccountKinds) Reset() {
 	*x = AccountKinds{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[2]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -137,7 +209,7 @@ func (x *AccountKinds) String() string {
 func (*AccountKinds) ProtoMessage() {}
 
 func (x *AccountKinds) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[2]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -150,7 +222,7 @@ func (x *AccountKinds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountKinds.ProtoReflect.Descriptor instead.
 func (*AccountKinds) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{2}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *AccountKinds) GetAccount() string {
@@ -183,7 +255,7 @@ type ServingRequest struct {
 
 func (x *ServingRequest) Reset() {
 	*x = ServingRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[3]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -195,7 +267,7 @@ func (x *ServingRequest) String() string {
 func (*ServingRequest) ProtoMessage() {}
 
 func (x *ServingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[3]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -208,7 +280,7 @@ func (x *ServingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingRequest.ProtoReflect.Descriptor instead.
 func (*ServingRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{3}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ServingRequest) GetAccounts() []string {
@@ -228,7 +300,7 @@ type ServingResponse struct {
 
 func (x *ServingResponse) Reset() {
 	*x = ServingResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -240,7 +312,7 @@ func (x *ServingResponse) String() string {
 func (*ServingResponse) ProtoMessage() {}
 
 func (x *ServingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -253,7 +325,7 @@ func (x *ServingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingResponse.ProtoReflect.Descriptor instead.
 func (*ServingResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{4}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ServingResponse) GetSessions() []*ServingSession {
@@ -273,7 +345,7 @@ type ServingSession struct {
 
 func (x *ServingSession) Reset() {
 	*x = ServingSession{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -285,7 +357,7 @@ func (x *ServingSession) String() string {
 func (*ServingSession) ProtoMessage() {}
 
 func (x *ServingSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -298,7 +370,7 @@ func (x *ServingSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingSession.ProtoReflect.Descriptor instead.
 func (*ServingSession) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ServingSession) GetAccount() string {
@@ -328,7 +400,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -340,7 +412,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -353,7 +425,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RelayRequest) GetRequest() isRelayRequest_Request {
@@ -410,7 +482,7 @@ type OpenRelay struct {
 
 func (x *OpenRelay) Reset() {
 	*x = OpenRelay{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -422,7 +494,7 @@ func (x *OpenRelay) String() string {
 func (*OpenRelay) ProtoMessage() {}
 
 func (x *OpenRelay) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -435,7 +507,7 @@ func (x *OpenRelay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRelay.ProtoReflect.Descriptor instead.
 func (*OpenRelay) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *OpenRelay) GetSession() string {
@@ -466,7 +538,7 @@ type RelayResponse struct {
 
 func (x *RelayResponse) Reset() {
 	*x = RelayResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -478,7 +550,7 @@ func (x *RelayResponse) String() string {
 func (*RelayResponse) ProtoMessage() {}
 
 func (x *RelayResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -491,7 +563,7 @@ func (x *RelayResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayResponse.ProtoReflect.Descriptor instead.
 func (*RelayResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RelayResponse) GetResponse() isRelayResponse_Response {
@@ -563,7 +635,7 @@ type RelayOpened struct {
 
 func (x *RelayOpened) Reset() {
 	*x = RelayOpened{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -575,7 +647,7 @@ func (x *RelayOpened) String() string {
 func (*RelayOpened) ProtoMessage() {}
 
 func (x *RelayOpened) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -588,7 +660,7 @@ func (x *RelayOpened) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayOpened.ProtoReflect.Descriptor instead.
 func (*RelayOpened) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RelayOpened) GetInstance() string {
@@ -602,7 +674,9 @@ var File_fairlead_peer_v1_peer_proto protoreflect.FileDescriptor
 
 const file_fairlead_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfairlead/peer/v1/peer.proto\x12\x10fairlead.peer.v1\x1a\x1bfairlead/link/v1/link.proto\"*\n" +
+	"\x1bfairlead/peer/v1/peer.proto\x12\x10fairlead.peer.v1\x1a\x1bfairlead/link/v1/link.proto\"\x0e\n" +
+	"\fDrainRequest\"\x0f\n" +
+	"\rDrainResponse\"*\n" +
 	"\fKindsRequest\x12\x1a\n" +
 	"\baccounts\x18\x01 \x03(\tR\baccounts\"K\n" +
 	"\rKindsResponse\x12:\n" +
@@ -636,7 +710,12 @@ const file_fairlead_peer_v1_peer_proto_rawDesc = "" +
 	"\vPeerService\x12L\n" +
 	"\x05Relay\x12\x1e.fairlead.peer.v1.RelayRequest\x1a\x1f.fairlead.peer.v1.RelayResponse(\x010\x01\x12N\n" +
 	"\aServing\x12 .fairlead.peer.v1.ServingRequest\x1a!.fairlead.peer.v1.ServingResponse\x12H\n" +
-	"\x05Kinds\x12\x1e.fairlead.peer.v1.KindsRequest\x1a\x1f.fairlead.peer.v1.KindsResponseB@Z>github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1;peerv1b\x06proto3"
+	"\x05Kinds\x12\x1e.fairlead.peer.v1.KindsRequest\x1a\x1f.fairlead.peer.v1.KindsResponse2\xfc\x01\n" +
+	"\rStreamService\x12O\n" +
+	"\tInventory\x12\x1d.fairlead.link.v1.InventoryUp\x1a\x1f.fairlead.link.v1.InventoryDown(\x010\x01\x12P\n" +
+	"\n" +
+	"Operations\x12\x1d.fairlead.link.v1.OperationUp\x1a\x1f.fairlead.link.v1.OperationDown(\x010\x01\x12H\n" +
+	"\x05Drain\x12\x1e.fairlead.peer.v1.DrainRequest\x1a\x1f.fairlead.peer.v1.DrainResponseB@Z>github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1;peerv1b\x06proto3"
 
 var (
 	file_fairlead_peer_v1_peer_proto_rawDescOnce sync.Once
@@ -650,36 +729,46 @@ func file_fairlead_peer_v1_peer_proto_rawDescGZIP() []byte {
 	return file_fairlead_peer_v1_peer_proto_rawDescData
 }
 
-var file_fairlead_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_fairlead_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_fairlead_peer_v1_peer_proto_goTypes = []any{
-	(*KindsRequest)(nil),     // 0: fairlead.peer.v1.KindsRequest
-	(*KindsResponse)(nil),    // 1: fairlead.peer.v1.KindsResponse
-	(*AccountKinds)(nil),     // 2: fairlead.peer.v1.AccountKinds
-	(*ServingRequest)(nil),   // 3: fairlead.peer.v1.ServingRequest
-	(*ServingResponse)(nil),  // 4: fairlead.peer.v1.ServingResponse
-	(*ServingSession)(nil),   // 5: fairlead.peer.v1.ServingSession
-	(*RelayRequest)(nil),     // 6: fairlead.peer.v1.RelayRequest
-	(*OpenRelay)(nil),        // 7: fairlead.peer.v1.OpenRelay
-	(*RelayResponse)(nil),    // 8: fairlead.peer.v1.RelayResponse
-	(*RelayOpened)(nil),      // 9: fairlead.peer.v1.RelayOpened
-	(*v1.OperationDown)(nil), // 10: fairlead.link.v1.OperationDown
-	(*v1.OperationUp)(nil),   // 11: fairlead.link.v1.OperationUp
+	(*DrainRequest)(nil),     // 0: fairlead.peer.v1.DrainRequest
+	(*DrainResponse)(nil),    // 1: fairlead.peer.v1.DrainResponse
+	(*KindsRequest)(nil),     // 2: fairlead.peer.v1.KindsRequest
+	(*KindsResponse)(nil),    // 3: fairlead.peer.v1.KindsResponse
+	(*AccountKinds)(nil),     // 4: fairlead.peer.v1.AccountKinds
+	(*ServingRequest)(nil),   // 5: fairlead.peer.v1.ServingRequest
+	(*ServingResponse)(nil),  // 6: fairlead.peer.v1.ServingResponse
+	(*ServingSession)(nil),   // 7: fairlead.peer.v1.ServingSession
+	(*RelayRequest)(nil),     // 8: fairlead.peer.v1.RelayRequest
+	(*OpenRelay)(nil),        // 9: fairlead.peer.v1.OpenRelay
+	(*RelayResponse)(nil),    // 10: fairlead.peer.v1.RelayResponse
+	(*RelayOpened)(nil),      // 11: fairlead.peer.v1.RelayOpened
+	(*v1.OperationDown)(nil), // 12: fairlead.link.v1.OperationDown
+	(*v1.OperationUp)(nil),   // 13: fairlead.link.v1.OperationUp
+	(*v1.InventoryUp)(nil),   // 14: fairlead.link.v1.InventoryUp
+	(*v1.InventoryDown)(nil), // 15: fairlead.link.v1.InventoryDown
 }
 var file_fairlead_peer_v1_peer_proto_depIdxs = []int32{
-	2,  // 0: fairlead.peer.v1.KindsResponse.accounts:type_name -> fairlead.peer.v1.AccountKinds
-	5,  // 1: fairlead.peer.v1.ServingResponse.sessions:type_name -> fairlead.peer.v1.ServingSession
-	7,  // 2: fairlead.peer.v1.RelayRequest.open:type_name -> fairlead.peer.v1.OpenRelay
-	10, // 3: fairlead.peer.v1.RelayRequest.frame:type_name -> fairlead.link.v1.OperationDown
-	9,  // 4: fairlead.peer.v1.RelayResponse.opened:type_name -> fairlead.peer.v1.RelayOpened
-	11, // 5: fairlead.peer.v1.RelayResponse.frame:type_name -> fairlead.link.v1.OperationUp
-	6,  // 6: fairlead.peer.v1.PeerService.Relay:input_type -> fairlead.peer.v1.RelayRequest
-	3,  // 7: fairlead.peer.v1.PeerService.Serving:input_type -> fairlead.peer.v1.ServingRequest
-	0,  // 8: fairlead.peer.v1.PeerService.Kinds:input_type -> fairlead.peer.v1.KindsRequest
-	8,  // 9: fairlead.peer.v1.PeerService.Relay:output_type -> fairlead.peer.v1.RelayResponse
-	4,  // 10: fairlead.peer.v1.PeerService.Serving:output_type -> fairlead.peer.v1.ServingResponse
-	1,  // 11: fairlead.peer.v1.PeerService.Kinds:output_type -> fairlead.peer.v1.KindsResponse
-	9,  // [9:12] is the sub-list for method output_type
-	6,  // [6:9] is the sub-list for method input_type
+	4,  // 0: fairlead.peer.v1.KindsResponse.accounts:type_name -> fairlead.peer.v1.AccountKinds
+	7,  // 1: fairlead.peer.v1.ServingResponse.sessions:type_name -> fairlead.peer.v1.ServingSession
+	9,  // 2: fairlead.peer.v1.RelayRequest.open:type_name -> fairlead.peer.v1.OpenRelay
+	12, // 3: fairlead.peer.v1.RelayRequest.frame:type_name -> fairlead.link.v1.OperationDown
+	11, // 4: fairlead.peer.v1.RelayResponse.opened:type_name -> fairlead.peer.v1.RelayOpened
+	13, // 5: fairlead.peer.v1.RelayResponse.frame:type_name -> fairlead.link.v1.OperationUp
+	8,  // 6: fairlead.peer.v1.PeerService.Relay:input_type -> fairlead.peer.v1.RelayRequest
+	5,  // 7: fairlead.peer.v1.PeerService.Serving:input_type -> fairlead.peer.v1.ServingRequest
+	2,  // 8: fairlead.peer.v1.PeerService.Kinds:input_type -> fairlead.peer.v1.KindsRequest
+	14, // 9: fairlead.peer.v1.StreamService.Inventory:input_type -> fairlead.link.v1.InventoryUp
+	13, // 10: fairlead.peer.v1.StreamService.Operations:input_type -> fairlead.link.v1.OperationUp
+	0,  // 11: fairlead.peer.v1.StreamService.Drain:input_type -> fairlead.peer.v1.DrainRequest
+	10, // 12: fairlead.peer.v1.PeerService.Relay:output_type -> fairlead.peer.v1.RelayResponse
+	6,  // 13: fairlead.peer.v1.PeerService.Serving:output_type -> fairlead.peer.v1.ServingResponse
+	3,  // 14: fairlead.peer.v1.PeerService.Kinds:output_type -> fairlead.peer.v1.KindsResponse
+	15, // 15: fairlead.peer.v1.StreamService.Inventory:output_type -> fairlead.link.v1.InventoryDown
+	12, // 16: fairlead.peer.v1.StreamService.Operations:output_type -> fairlead.link.v1.OperationDown
+	1,  // 17: fairlead.peer.v1.StreamService.Drain:output_type -> fairlead.peer.v1.DrainResponse
+	12, // [12:18] is the sub-list for method output_type
+	6,  // [6:12] is the sub-list for method input_type
 	6,  // [6:6] is the sub-list for extension type_name
 	6,  // [6:6] is the sub-list for extension extendee
 	0,  // [0:6] is the sub-list for field type_name
@@ -690,11 +779,11 @@ func file_fairlead_peer_v1_peer_proto_init() {
 	if File_fairlead_peer_v1_peer_proto != nil {
 		return
 	}
-	file_fairlead_peer_v1_peer_proto_msgTypes[6].OneofWrappers = []any{
+	file_fairlead_peer_v1_peer_proto_msgTypes[8].OneofWrappers = []any{
 		(*RelayRequest_Open)(nil),
 		(*RelayRequest_Frame)(nil),
 	}
-	file_fairlead_peer_v1_peer_proto_msgTypes[8].OneofWrappers = []any{
+	file_fairlead_peer_v1_peer_proto_msgTypes[10].OneofWrappers = []any{
 		(*RelayResponse_Opened)(nil),
 		(*RelayResponse_Frame)(nil),
 		(*RelayResponse_Returned)(nil),
@@ -705,9 +794,9 @@ func file_fairlead_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_peer_v1_peer_proto_rawDesc), len(file_fairlead_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   12,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_fairlead_peer_v1_peer_proto_goTypes,
 		DependencyIndexes: file_fairlead_peer_v1_peer_proto_depIdxs,

@@ -10,6 +10,7 @@ package peerv1
 
 import (
 	context "context"
+	v1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -214,6 +215,195 @@ var PeerService_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "Relay",
 			Handler:       _PeerService_Relay_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
+		},
+	},
+	Metadata: "fairlead/peer/v1/peer.proto",
+}
+
+const (
+	StreamService_Inventory_FullMethodName  = "/fairlead.peer.v1.StreamService/Inventory"
+	StreamService_Operations_FullMethodName = "/fairlead.peer.v1.StreamService/Operations"
+	StreamService_Drain_FullMethodName      = "/fairlead.peer.v1.StreamService/Drain"
+)
+
+// StreamServiceClient is the client API for StreamService service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// StreamService accepts the streams of an agent that a load balancer sent to another bridge than the agent's session.
+//
+// Every call carries the agent's metadata "fairlead-session: SECRET", which the called bridge checks as it does for
+// agent.v1.AgentService. The called bridge serves only its own sessions, so a stream is relayed at most once.
+//
+// Errors: UNAUTHENTICATED (no such session), ALREADY_EXISTS (the session already has this stream), UNAVAILABLE (the
+// session has ended), UNIMPLEMENTED (the called bridge is version 0.2.0 or earlier).
+type StreamServiceClient interface {
+	// Inventory continues AgentService.Inventory. The response header "fairlead-accepted" confirms the secret.
+	Inventory(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[v1.InventoryUp, v1.InventoryDown], error)
+	// Operations continues AgentService.Operations. The response header "fairlead-accepted" confirms the secret.
+	Operations(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[v1.OperationUp, v1.OperationDown], error)
+	// Drain asks the session's agent to finish its operations and reconnect, because the calling bridge is shutting down.
+	Drain(ctx context.Context, in *DrainRequest, opts ...grpc.CallOption) (*DrainResponse, error)
+}
+
+type streamServiceClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewStreamServiceClient(cc grpc.ClientConnInterface) StreamServiceClient {
+	return &streamServiceClient{cc}
+}
+
+func (c *streamServiceClient) Inventory(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[v1.InventoryUp, v1.InventoryDown], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &StreamService_ServiceDesc.Streams[0], StreamService_Inventory_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[v1.InventoryUp, v1.InventoryDown]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type StreamService_InventoryClient = grpc.BidiStreamingClient[v1.InventoryUp, v1.InventoryDown]
+
+func (c *streamServiceClient) Operations(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[v1.OperationUp, v1.OperationDown], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &StreamService_ServiceDesc.Streams[1], StreamService_Operations_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[v1.OperationUp, v1.OperationDown]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type StreamService_OperationsClient = grpc.BidiStreamingClient[v1.OperationUp, v1.OperationDown]
+
+func (c *streamServiceClient) Drain(ctx context.Context, in *DrainRequest, opts ...grpc.CallOption) (*DrainResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DrainResponse)
+	err := c.cc.Invoke(ctx, StreamService_Drain_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// StreamServiceServer is the server API for StreamService service.
+// All implementations must embed UnimplementedStreamServiceServer
+// for forward compatibility.
+//
+// StreamService accepts the streams of an agent that a load balancer sent to another bridge than the agent's session.
+//
+// Every call carries the agent's metadata "fairlead-session: SECRET", which the called bridge checks as it does for
+// agent.v1.AgentService. The called bridge serves only its own sessions, so a stream is relayed at most once.
+//
+// Errors: UNAUTHENTICATED (no such session), ALREADY_EXISTS (the session already has this stream), UNAVAILABLE (the
+// session has ended), UNIMPLEMENTED (the called bridge is version 0.2.0 or earlier).
+type StreamServiceServer interface {
+	// Inventory continues AgentService.Inventory. The response header "fairlead-accepted" confirms the secret.
+	Inventory(grpc.BidiStreamingServer[v1.InventoryUp, v1.InventoryDown]) error
+	// Operations continues AgentService.Operations. The response header "fairlead-accepted" confirms the secret.
+	Operations(grpc.BidiStreamingServer[v1.OperationUp, v1.OperationDown]) error
+	// Drain asks the session's agent to finish its operations and reconnect, because the calling bridge is shutting down.
+	Drain(context.Context, *DrainRequest) (*DrainResponse, error)
+	mustEmbedUnimplementedStreamServiceServer()
+}
+
+// UnimplementedStreamServiceServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedStreamServiceServer struct{}
+
+func (UnimplementedStreamServiceServer) Inventory(grpc.BidiStreamingServer[v1.InventoryUp, v1.InventoryDown]) error {
+	return status.Error(codes.Unimplemented, "method Inventory not implemented")
+}
+func (UnimplementedStreamServiceServer) Operations(grpc.BidiStreamingServer[v1.OperationUp, v1.OperationDown]) error {
+	return status.Error(codes.Unimplemented, "method Operations not implemented")
+}
+func (UnimplementedStreamServiceServer) Drain(context.Context, *DrainRequest) (*DrainResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Drain not implemented")
+}
+func (UnimplementedStreamServiceServer) mustEmbedUnimplementedStreamServiceServer() {}
+func (UnimplementedStreamServiceServer) testEmbeddedByValue()                       {}
+
+// UnsafeStreamServiceServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to StreamServiceServer will
+// result in compilation errors.
+type UnsafeStreamServiceServer interface {
+	mustEmbedUnimplementedStreamServiceServer()
+}
+
+func RegisterStreamServiceServer(s grpc.ServiceRegistrar, srv StreamServiceServer) {
+	// If the following call panics, it indicates UnimplementedStreamServiceServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&StreamService_ServiceDesc, srv)
+}
+
+func _StreamService_Inventory_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(StreamServiceServer).Inventory(&grpc.GenericServerStream[v1.InventoryUp, v1.InventoryDown]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type StreamService_InventoryServer = grpc.BidiStreamingServer[v1.InventoryUp, v1.InventoryDown]
+
+func _StreamService_Operations_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(StreamServiceServer).Operations(&grpc.GenericServerStream[v1.OperationUp, v1.OperationDown]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type StreamService_OperationsServer = grpc.BidiStreamingServer[v1.OperationUp, v1.OperationDown]
+
+func _StreamService_Drain_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DrainRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(StreamServiceServer).Drain(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: StreamService_Drain_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(StreamServiceServer).Drain(ctx, req.(*DrainRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// StreamService_ServiceDesc is the grpc.ServiceDesc for StreamService service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var StreamService_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "fairlead.peer.v1.StreamService",
+	HandlerType: (*StreamServiceServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Drain",
+			Handler:    _StreamService_Drain_Handler,
+		},
+	},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "Inventory",
+			Handler:       _StreamService_Inventory_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
+		},
+		{
+			StreamName:    "Operations",
+			Handler:       _StreamService_Operations_Handler,
 			ServerStreams: true,
 			ClientStreams: true,
 		},

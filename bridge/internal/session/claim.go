@@ -1,0 +1,113 @@
+package session
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"strings"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	peerv1 "github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1"
+)
+
+// This file binds inventory and operations streams to their session.
+//
+// A session's secret is "RANDOM.ROUTE". Agents of all versions treat the secret as opaque, so the route tells any
+// bridge where the session is without a change to the agent or a database query. The route grants nothing: the
+// session's bridge compares the whole secret.
+
+const (
+	secretMetadata = "fairlead-session"
+	routeSeparator = "."
+)
+
+var (
+	errNoSecret = status.Error(codes.Unauthenticated,
+		"metadata fairlead-session: expected the secret from the session's Welcome message")
+	errNoRoute = status.Error(codes.Unauthenticated,
+		"metadata fairlead-session: no such session on this bridge. If the session is on a bridge of version 0.2.0 or earlier, "+
+			"upgrade that bridge, or configure the load balancer to send all streams of a connection to the same bridge")
+	errNoSession = status.Error(codes.Unauthenticated,
+		"metadata fairlead-session: the session does not exist or has ended; open a Session stream first")
+	errStreamOpen = status.Error(codes.AlreadyExists, "this stream is already open for the session")
+)
+
+// routeOf returns the route to a bridge. It is a hash because metadata cannot contain every character of a name.
+func routeOf(bridge string) string {
+	sum := sha256.Sum256([]byte(bridge))
+	return hex.EncodeToString(sum[:8])
+}
+
+// streamKind describes one of the two streams that an agent opens after its Session stream.
+type streamKind[Up, Down any] struct {
+	// isOpen returns the session's flag for the stream. session.mu guards the flag.
+	isOpen func(*session) *bool
+	// serve runs the stream on the session's bridge.
+	serve func(*session, grpc.BidiStreamingServer[Up, Down]) error
+	// dial opens the stream to the session's bridge.
+	dial func(peerv1.StreamServiceClient, context.Context,
+		...grpc.CallOption) (grpc.BidiStreamingClient[Up, Down], error)
+}
+
+func inventoryStream() streamKind[linkv1.InventoryUp, linkv1.InventoryDown] {
+	return streamKind[linkv1.InventoryUp, linkv1.InventoryDown]{
+		isOpen: func(e *session) *bool { return &e.inventoryOpen },
+		serve:  (*session).inventory,
+		dial:   peerv1.StreamServiceClient.Inventory,
+	}
+}
+
+func operationsStream() streamKind[linkv1.OperationUp, linkv1.OperationDown] {
+	return streamKind[linkv1.OperationUp, linkv1.OperationDown]{
+		isOpen: func(e *session) *bool { return &e.operationsOpen },
+		serve:  (*session).operations,
+		dial:   peerv1.StreamServiceClient.Operations,
+	}
+}
+
+// serveStream serves an agent's stream, or relays it if its session is on another bridge.
+func serveStream[Up, Down any](s *Service, stream grpc.BidiStreamingServer[Up, Down], kind streamKind[Up, Down]) error {
+	ctx := stream.Context()
+	secret := one(ctx, secretMetadata)
+	_, route, routed := strings.Cut(secret, routeSeparator)
+	switch {
+	case secret == "":
+		return s.refusedStream(ctx, errNoSecret)
+	case !routed:
+		return s.refusedStream(ctx, errNoRoute)
+	case route != s.route:
+		return relayStream(s, stream, kind, secret, route)
+	}
+	e, err := s.claim(secret, kind.isOpen)
+	if err != nil {
+		return s.refusedStream(ctx, err)
+	}
+	defer s.readers.Done()
+	s.unidentified.know(ctx) // A proxy can send each stream on a separate connection.
+	return kind.serve(e, stream)
+}
+
+// claim returns the session that has the secret, and marks one of its streams as open. On success, the caller must call
+// s.readers.Done when the stream ends.
+func (s *Service) claim(secret string, isOpen func(*session) *bool) (*session, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.bySecret[secret]
+	if e == nil {
+		return nil, errNoSession
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if *isOpen(e) {
+		return nil, errStreamOpen
+	}
+	*isOpen(e) = true
+	// The peer server is still running when Close is called, so its handlers must be counted before that. Close cannot
+	// have been called yet, because the handler of this session has not returned.
+	s.readers.Add(1)
+	return e, nil
+}

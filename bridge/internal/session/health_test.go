@@ -1,0 +1,168 @@
+package session
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
+	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/directory"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/internal/testing/journal"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/proto/compress"
+)
+
+// serveHealth serves the agents' port with its real TLS settings, and returns a client without credentials. The test
+// fails if the service logs anything.
+func serveHealth(t *testing.T) (*Service, healthv1.HealthClient) {
+	log, certificate := &journal.Text{}, selfSigned(t)
+	s := New(Config{Accounts: accounts.New(accounts.Options{}), Directory: directory.New(directory.Options{}),
+		MaximumSessions: 1, Log: log.Logger()})
+	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	must.NoError(t, err)
+	server := grpc.NewServer(grpc.WaitForHandlers(true),
+		grpc.Creds(s.Credentials(identity.AgentsTLS(func() (*tls.Certificate, error) { return certificate, nil }))))
+	s.Register(server)
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = server.Serve(s.Watch(listener)) }) // Serve fails if Stop is called first.
+	conn, err := grpc.NewClient(listener.Addr().String(),
+		grpc.WithTransportCredentials(credentials.NewTLS(&tls.Config{InsecureSkipVerify: true})))
+	must.NoError(t, err)
+	t.Cleanup(func() {
+		server.Stop()
+		serving.Wait()
+		must.NoError(t, conn.Close())
+		if log.String() != "" {
+			t.Errorf("health checks were logged:\n%s", log)
+		}
+	})
+	return s, healthv1.NewHealthClient(conn)
+}
+
+func TestHealth_ReportsWhetherSessionsAreAccepted(t *testing.T) {
+	s, client := serveHealth(t)
+	ctx := must.Within(t, time.Minute)
+	watch, err := client.Watch(ctx, &healthv1.HealthCheckRequest{})
+	must.NoError(t, err)
+	e := &session{service: s, secret: "secret"}
+	for _, step := range []struct {
+		name string
+		do   func()
+		want healthv1.HealthCheckResponse_ServingStatus
+	}{
+		{"starting", func() {}, healthv1.HealthCheckResponse_NOT_SERVING},
+		{"ready", s.SetReady, healthv1.HealthCheckResponse_SERVING},
+		{"full", func() { must.NoError(t, s.admit(e)) }, healthv1.HealthCheckResponse_NOT_SERVING},
+		{"no longer full", func() { s.remove(e) }, healthv1.HealthCheckResponse_SERVING},
+		// The drain must return although the Watch call is open.
+		{"draining", func() { s.Drain(t.Context(), "test"); s.SetReady() }, healthv1.HealthCheckResponse_NOT_SERVING},
+	} {
+		step.do()
+		if got, err := watch.Recv(); err != nil || got.GetStatus() != step.want {
+			t.Fatalf("%s: Watch returned %v, %v; want %s", step.name, got, err, step.want)
+		}
+		for _, service := range []string{"", "fairlead.agent.v1.AgentService"} {
+			got, err := client.Check(ctx, &healthv1.HealthCheckRequest{Service: service})
+			if err != nil || got.GetStatus() != step.want {
+				t.Errorf("%s: Check(%q) returned %v, %v; want %s", step.name, service, got, err, step.want)
+			}
+		}
+	}
+	s.unidentified.mu.Lock()
+	defer s.unidentified.mu.Unlock()
+	if agents, checkers := s.unidentified.order.Len(), s.unidentified.healthCheckers.Len(); agents != 0 ||
+		checkers != 1 {
+		t.Errorf("%d unidentified agents and %d health checkers, want 0 and 1", agents, checkers)
+	}
+}
+
+func TestHealth_RejectsOtherRequests(t *testing.T) {
+	_, client := serveHealth(t)
+	ctx, empty := must.Within(t, time.Minute), &healthv1.HealthCheckRequest{}
+	expect := func(name string, err error, want codes.Code) {
+		t.Helper()
+		if status.Code(err) != want {
+			t.Errorf("%s: got %v, want %s", name, err, want)
+		}
+	}
+	_, err := client.List(ctx, &healthv1.HealthListRequest{})
+	expect("List", err, codes.Unimplemented)
+	_, err = client.Check(ctx, &healthv1.HealthCheckRequest{Service: "other"})
+	expect("unknown service", err, codes.NotFound)
+	_, err = client.Check(ctx, &healthv1.HealthCheckRequest{Service: strings.Repeat("x", maxServiceNameBytes+1)})
+	expect("long name", err, codes.InvalidArgument)
+	_, err = client.Check(ctx, empty, grpc.UseCompressor(compress.Name))
+	expect("compressed Check", err, codes.Unimplemented)
+	watch, err := client.Watch(ctx, empty, grpc.UseCompressor(compress.Name))
+	if err == nil {
+		_, err = watch.Recv()
+	}
+	expect("compressed Watch", err, codes.Unimplemented)
+}
+
+func TestHealth_ConnectionsHaveSeparateLimits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := unidentified{byRemote: map[string]*unidentifiedConn{}}
+		connect := func(port int) (*talker, net.Conn, context.Context) {
+			raw := &talker{from: net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port}}
+			return raw, s.meet(raw), peer.NewContext(t.Context(), &peer.Peer{Addr: raw.RemoteAddr()})
+		}
+		read := func(conn net.Conn, n int) error {
+			_, err := conn.Read(make([]byte, n))
+			return err
+		}
+		oldest, _, ctx := connect(1)
+		s.markHealthChecker(ctx)
+		checker, checkerConn, checkerCtx := connect(2)
+		must.NoError(t, read(checkerConn, 100))
+		s.markHealthChecker(checkerCtx)
+		loud, loudConn, ctx := connect(3)
+		must.NoError(t, read(loudConn, quietBytes))
+		s.markHealthChecker(ctx)
+		time.Sleep(10 * unidentifiedTime)
+		if checker.closed.Load() || !loud.closed.Load() {
+			t.Errorf("closed after the time limit: health checker %t, other connection %t; want false and true",
+				checker.closed.Load(), loud.closed.Load())
+		}
+
+		must.NoError(t, read(checkerConn, unidentifiedBytes))
+		s.markHealthChecker(checkerCtx) // Another check must not renew the limit.
+		if err := read(checkerConn, 1); !errors.Is(err, errUnidentified) {
+			t.Errorf("reading beyond the limit returned %v", err)
+		}
+		must.NoError(t, checkerConn.Close())
+
+		// A proxy can reuse the connection of a health check for an agent.
+		agent, agentConn, ctx := connect(4)
+		s.markHealthChecker(ctx)
+		s.know(ctx)
+		must.NoError(t, errors.Join(read(agentConn, unidentifiedBytes), read(agentConn, 1)))
+
+		for port := range maxHealthConnections {
+			_, _, ctx := connect(100 + port)
+			s.markHealthChecker(ctx)
+		}
+		if !oldest.closed.Load() || agent.closed.Load() {
+			t.Errorf("closed by a full pool: oldest health checker %t, agent %t; want true and false",
+				oldest.closed.Load(), agent.closed.Load())
+		}
+		if s.healthCheckers.Len() != maxHealthConnections || s.order.Len() != 0 || s.read != 0 {
+			t.Errorf("%d health checkers, %d unidentified connections and %d bytes are counted",
+				s.healthCheckers.Len(), s.order.Len(), s.read)
+		}
+	})
+}

@@ -1,0 +1,63 @@
+package session
+
+import (
+	"context"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
+	peerv1 "github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1"
+)
+
+// acceptedMetadata is the response header with which the session's bridge confirms the secret of a relayed stream.
+const acceptedMetadata = "fairlead-accepted"
+
+// RegisterPeer registers the service that accepts relayed streams. The server must admit only other bridges.
+func (s *Service) RegisterPeer(server grpc.ServiceRegistrar) {
+	peerv1.RegisterStreamServiceServer(server, peerStreams{service: s})
+}
+
+// peerStreams implements fairlead.peer.v1.StreamService. It never relays, so streams cannot loop. Rejections are
+// counted and logged by the relaying bridge, which knows the remote address.
+type peerStreams struct {
+	peerv1.UnimplementedStreamServiceServer
+
+	service *Service
+}
+
+// Inventory implements the service.
+func (p peerStreams) Inventory(stream peerv1.StreamService_InventoryServer) error {
+	return serveRelayed(p.service, stream, inventoryStream())
+}
+
+// Operations implements the service.
+func (p peerStreams) Operations(stream peerv1.StreamService_OperationsServer) error {
+	return serveRelayed(p.service, stream, operationsStream())
+}
+
+// Drain implements the service.
+func (p peerStreams) Drain(ctx context.Context, _ *peerv1.DrainRequest) (*peerv1.DrainResponse, error) {
+	secret := one(ctx, secretMetadata)
+	p.service.mu.Lock()
+	e := p.service.bySecret[secret]
+	p.service.mu.Unlock()
+	if e == nil {
+		return nil, errNoSession
+	}
+	e.drain(nil, "a bridge that relays the agent's streams is shutting down")
+	return &peerv1.DrainResponse{}, nil
+}
+
+func serveRelayed[Up, Down any](s *Service, stream grpc.BidiStreamingServer[Up, Down],
+	kind streamKind[Up, Down]) error {
+	e, err := s.claim(one(stream.Context(), secretMetadata), kind.isOpen)
+	if err != nil {
+		return err
+	}
+	defer s.readers.Done()
+	if err := stream.SendHeader(metadata.Pairs(acceptedMetadata, "true")); err != nil {
+		e.cancel() // The stream cannot be opened again.
+		return err
+	}
+	return kind.serve(e, stream)
+}

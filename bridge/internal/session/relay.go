@@ -1,0 +1,234 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/backoff"
+	peerv1 "github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1"
+)
+
+// This file relays a stream to the bridge of its session, for load balancers that route each stream separately.
+//
+// A relay keeps no protocol state. If either side fails, the stream ends and the session ends with it. The agent then
+// reconnects as it does after a network failure, which preserves fencing and at-most-once execution.
+
+const (
+	// relayOpenTimeout covers two refreshes of the directory, because the session's bridge may have just started.
+	relayOpenTimeout = 5 * time.Second
+	relayRetryDelay  = 250 * time.Millisecond
+	// relaySendTimeout closes a stream that the agent does not read. The end of the session is queued behind the unread
+	// frames, so the relay would never see it.
+	relaySendTimeout = 2 * time.Minute
+)
+
+// These errors are sent before the caller is authenticated, so they contain no names or addresses.
+var (
+	errUnknownBridge = status.Error(codes.Unavailable,
+		"cannot relay the stream: the session's bridge is not running, or it uses a different database")
+	errPeerUnreachable = status.Error(codes.Unavailable,
+		"cannot relay the stream: the session's bridge is unreachable; allow traffic between bridges on peers.address, and check peers.advertise")
+	errPeerDisabled = status.Error(codes.FailedPrecondition,
+		"cannot relay the stream: the session's bridge has no peer address; set peers.address or peers.advertise on that bridge")
+	errPeerOutdated = status.Error(codes.FailedPrecondition,
+		"cannot relay the stream: the session's bridge does not accept relayed streams; upgrade that bridge")
+)
+
+var errAgentNotReading = status.Errorf(codes.Unavailable, "the agent did not read the stream for %s", relaySendTimeout)
+
+// Peers provides authenticated connections to other bridges (peer.Client).
+type Peers interface {
+	// Connect returns the connection to a bridge without blocking. The caller must call release once.
+	Connect(bridge store.Bridge) (connection *grpc.ClientConn, release func(), err error)
+}
+
+// relay is the handle through which Drain ends a relayed stream.
+type relay struct {
+	drain  chan struct{}
+	ended  chan struct{}
+	cancel context.CancelCauseFunc
+}
+
+// upstream is a stream that the session's bridge has accepted.
+type upstream[Up, Down any] struct {
+	grpc.BidiStreamingClient[Up, Down]
+
+	bridge  string
+	client  peerv1.StreamServiceClient
+	release func()
+}
+
+// relayStream relays an agent's stream until either side ends it.
+func relayStream[Up, Down any](s *Service, agent grpc.BidiStreamingServer[Up, Down], kind streamKind[Up, Down],
+	secret, route string) error {
+	ctx, cancel := context.WithCancelCause(metadata.AppendToOutgoingContext(agent.Context(), secretMetadata, secret))
+	defer cancel(nil)
+	// The relay is tracked first, so that a drain cannot miss a stream that is being opened.
+	r := &relay{drain: make(chan struct{}, 1), ended: make(chan struct{}), cancel: cancel}
+	s.trackRelay(r)
+	defer s.untrackRelay(r)
+
+	peer, err := openUpstream(ctx, cancel, s, kind, route)
+	if err != nil {
+		return err
+	}
+	defer peer.release()
+	s.unidentified.know(ctx)
+	s.counts.relayed.Inc()
+	defer s.counts.relayed.Dec()
+
+	// Both goroutines can be blocked on the agent's stream, which ends only when this handler returns.
+	s.readers.Go(func() {
+		if err := copyUp(agent, peer); err != nil {
+			cancel(err)
+		}
+	})
+	s.readers.Go(func() { cancel(copyDown(agent, peer, cancel)) })
+	select {
+	case <-ctx.Done():
+	case <-r.drain:
+		if _, err := peer.client.Drain(ctx, &peerv1.DrainRequest{}); err != nil {
+			cancel(errShuttingDown)
+		}
+		<-ctx.Done()
+	}
+	return context.Cause(ctx)
+}
+
+// trackRelay makes Drain wait for r, unless the drain has already started. A draining bridge still relays new streams
+// until it stops. If it rejected them, a round-robin load balancer could keep an agent from connecting to any bridge.
+func (s *Service) trackRelay(r *relay) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.draining {
+		s.relays[r] = true
+	}
+}
+
+func (s *Service) untrackRelay(r *relay) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.relays, r)
+	close(r.ended)
+}
+
+// openUpstream opens the stream to the session's bridge, and retries while that bridge is unknown or unreachable.
+// Retrying is safe because no frame has been sent, and a session accepts each stream only once. On failure,
+// openUpstream records the rejection and returns the error for the agent.
+func openUpstream[Up, Down any](ctx context.Context, cancel context.CancelCauseFunc, s *Service,
+	kind streamKind[Up, Down], route string) (*upstream[Up, Down], error) {
+	timeout := time.AfterFunc(relayOpenTimeout, func() { cancel(errPeerUnreachable) })
+	defer timeout.Stop()
+	var bridge store.Bridge
+	var peer *upstream[Up, Down]
+	var err error
+	for {
+		others := s.cfg.Directory.Others()
+		if i := slices.IndexFunc(others, func(b store.Bridge) bool { return routeOf(b.Name) == route }); i < 0 {
+			err = errUnknownBridge
+		} else {
+			bridge = others[i]
+			if peer, err = dialUpstream(ctx, s.cfg.Peers, kind, bridge); err == nil {
+				return peer, nil
+			}
+		}
+		if status.Code(err) != codes.Unavailable || backoff.Sleep(ctx, relayRetryDelay) != nil {
+			break
+		}
+	}
+	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, errPeerUnreachable) {
+		return nil, cause // The agent has disconnected, or this bridge is stopping.
+	}
+	reason := errPeerUnreachable
+	switch code := status.Code(err); {
+	case code == codes.Unauthenticated, code == codes.AlreadyExists, errors.Is(err, errUnknownBridge),
+		errors.Is(err, errPeerDisabled):
+		reason = err
+	case code == codes.Unimplemented:
+		reason = errPeerOutdated
+	}
+	s.refusals.WithLabelValues(refusedStream).Inc()
+	s.cfg.Log.Warn("agent rejected", "what", refusedStream, "remote", remote(ctx), "reason", reason.Error(),
+		"bridge", bridge.Name, "address", bridge.Address, "error", err.Error())
+	return nil, reason
+}
+
+// dialUpstream opens the stream to a bridge, and waits until the bridge has accepted the secret in ctx.
+func dialUpstream[Up, Down any](ctx context.Context, peers Peers, kind streamKind[Up, Down],
+	bridge store.Bridge) (*upstream[Up, Down], error) {
+	if bridge.Address == "" {
+		return nil, errPeerDisabled
+	}
+	connection, release, err := peers.Connect(bridge)
+	if err != nil {
+		return nil, err
+	}
+	client := peerv1.NewStreamServiceClient(connection)
+	stream, err := kind.dial(client, ctx)
+	if err == nil {
+		err = awaitAccepted(stream)
+	}
+	if err != nil {
+		release()
+		return nil, err
+	}
+	return &upstream[Up, Down]{BidiStreamingClient: stream, bridge: bridge.Name, client: client, release: release}, nil
+}
+
+func awaitAccepted[Up, Down any](stream grpc.BidiStreamingClient[Up, Down]) error {
+	header, err := stream.Header()
+	if err != nil || len(header.Get(acceptedMetadata)) > 0 {
+		return err
+	}
+	// gRPC reports the status of a rejected stream only through Recv.
+	if _, err := stream.Recv(); err != nil {
+		return err
+	}
+	return errors.New("the bridge sent a frame without accepting the stream")
+}
+
+// copyUp forwards the agent's frames. It returns nil if copyDown will report how the stream ended.
+func copyUp[Up, Down any](agent grpc.BidiStreamingServer[Up, Down], peer *upstream[Up, Down]) error {
+	for {
+		frame, err := agent.Recv()
+		if errors.Is(err, io.EOF) {
+			return peer.CloseSend() // Canceling could discard the last frames.
+		}
+		if err != nil {
+			return err
+		}
+		switch err := peer.Send(frame); {
+		case errors.Is(err, io.EOF):
+			return nil
+		case err != nil:
+			return err
+		}
+	}
+}
+
+// copyDown forwards the frames of the session's bridge, and returns why the stream ended.
+func copyDown[Up, Down any](agent grpc.BidiStreamingServer[Up, Down], peer *upstream[Up, Down],
+	cancel context.CancelCauseFunc) error {
+	for {
+		frame, err := peer.Recv()
+		if err != nil {
+			return status.Errorf(codes.Unavailable, "the stream relayed to bridge %q was closed: %s", peer.bridge,
+				status.Convert(err).Message())
+		}
+		stalled := time.AfterFunc(relaySendTimeout, func() { cancel(errAgentNotReading) })
+		err = agent.Send(frame)
+		stalled.Stop()
+		if err != nil {
+			return err
+		}
+	}
+}
