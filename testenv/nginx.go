@@ -1,0 +1,11 @@
+package testenv
+
+import "testing"
+
+// Nginx returns the path of nginx, and installs it if necessary. It skips the test if nginx is unavailable.
+func Nginx(t testing.TB) string {
+	t.Helper()
+	program, err := openCache(t).Nginx(t.Context())
+	SkipMissing(t, "a load balancer", err)
+	return program
+}
