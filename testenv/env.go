@@ -29,6 +29,8 @@ type Env struct {
 	MySQL        MySQLServer   `json:"mysql"`
 	// Orca is nil in an environment without one.
 	Orca *Orca `json:"orca,omitempty"`
+	// Gate is nil in an environment without one.
+	Gate *Gate `json:"gate,omitempty"`
 	// Vault is nil in an environment without one.
 	Vault    *VaultServer  `json:"vault,omitempty"`
 	Clusters []KubeCluster `json:"clusters"`

@@ -35,6 +35,8 @@ type Options struct {
 	Stock bool `json:"stock"`
 	// Orca adds a real Orca, with Redis and a fake Front50, that runs pipelines on the first Clouddriver.
 	Orca bool `json:"orca,omitempty"`
+	// Gate adds a real Gate in front of the first Clouddriver. It implies Orca.
+	Gate bool `json:"gate,omitempty"`
 	// Clusters is how many clusters there are, each with an agent; 0 means 1.
 	Clusters int `json:"clusters"`
 	// Bridges is how many bridges there are; 0 means 1. The first ones are Clouddrivers' own; the agents are spread
@@ -176,6 +178,7 @@ func (o *Options) check() error {
 	if o.Stock && o.Clouddriver == NoClouddriver {
 		return errors.New("a stock account needs a Clouddriver")
 	}
+	o.Orca = o.Orca || o.Gate
 	if o.Orca && (o.Clouddriver == NoClouddriver || o.Clouddriver == PluginHost) {
 		return errors.New("an Orca needs a Clouddriver")
 	}
@@ -191,7 +194,7 @@ func (o *Options) check() error {
 // ours are the entries of an environment's directory.
 func ours(name string) bool {
 	switch name {
-	case envFile, processesDir, "mysql", "vault", "clouddriver", "orca", "logs", "kubectl", lockFile:
+	case envFile, processesDir, "mysql", "vault", "clouddriver", "orca", "gate", "logs", "kubectl", lockFile:
 		return true
 	}
 	return strings.HasPrefix(name, "cluster-") || strings.HasPrefix(name, "clouddriver-") ||

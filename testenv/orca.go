@@ -2,12 +2,10 @@ package testenv
 
 import (
 	"context"
-	"os"
 	"path/filepath"
 
 	"github.com/fairlead/fairlead/testenv/internal/build"
 	"github.com/fairlead/fairlead/testenv/internal/process"
-	"go.yaml.in/yaml/v3"
 )
 
 // Orca is Spinnaker's pipeline engine. URL is the base of its REST API.
@@ -24,7 +22,7 @@ type orcaPart struct {
 	dir, log                     string
 	port, redisPort, front50Port int
 	clouddriverURL               string
-	found                        *build.Orca
+	found                        *build.Distribution
 }
 
 func newOrcaPart(dir, log, clouddriverURL string) (*orcaPart, error) {
@@ -66,35 +64,6 @@ func (o *orcaPart) config() map[string]any {
 	}
 }
 
-// install writes the files that Orca reads and returns its process.
-func (o *orcaPart) install(java string) (process.Spec, error) {
-	for _, directory := range []string{"config", "plugins", "tmp", "work"} {
-		if err := os.MkdirAll(filepath.Join(o.dir, directory), 0o700); err != nil {
-			return process.Spec{}, err
-		}
-	}
-	config, err := yaml.Marshal(o.config())
-	if err != nil {
-		return process.Spec{}, err
-	}
-	if err := os.WriteFile(filepath.Join(o.dir, "config", "orca.yml"), config, 0o600); err != nil {
-		return process.Spec{}, err
-	}
-	arguments := filepath.Join(o.dir, "java.args")
-	err = os.WriteFile(arguments, []byte(javaArgumentFile([]string{
-		"-Xms256m", "-Xmx768m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData",
-		"-Djava.io.tmpdir=" + filepath.Join(o.dir, "tmp"),
-		// Orca also reads ~/.spinnaker, which must not be the user's.
-		"-Duser.home=" + filepath.Join(o.dir, "work"),
-		"-Dspring.config.additional-location=file:" + filepath.Join(o.dir, "config") + "/",
-		"-cp", o.found.ClassPath, o.found.Main,
-	})), 0o600)
-	return process.Spec{
-		Name: "orca", Dir: filepath.Join(o.dir, "work"), Log: o.log,
-		Args: []string{java, "@" + arguments}, Health: o.url() + "/health",
-	}, err
-}
-
 // startOrca starts Redis, the fake Front50 and Orca. Orca does not need Clouddriver until a pipeline runs.
 func (u *up) startOrca(ctx context.Context) error {
 	o := u.orca
@@ -103,10 +72,11 @@ func (u *up) startOrca(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	orca, err := o.install(java)
+	orca, err := installService("orca", o.dir, java, o.found, o.config())
 	if err != nil {
 		return err
 	}
+	orca.Log, orca.Health = o.log, o.url()+"/health"
 	redis, err := redisSpec(ctx, u.cache, o.dir, u.log("redis"), o.redisPort)
 	if err != nil {
 		return err

@@ -22,6 +22,8 @@ type REST struct {
 	URL string
 	// Client is used if set.
 	Client *http.Client
+	// Header is added to every request.
+	Header http.Header
 }
 
 // REST returns a client of the environment's Clouddriver; it panics in an environment without one.
@@ -52,6 +54,7 @@ func (r *REST) Do(ctx context.Context, method, path string, body, answer any) er
 	if err != nil {
 		return err
 	}
+	maps.Copy(request.Header, r.Header)
 	request.Header.Set("Content-Type", "application/json")
 	client := r.Client
 	if client == nil {

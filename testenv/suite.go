@@ -59,6 +59,9 @@ func (e *Env) showLogs(t testing.TB) {
 	if e.Orca != nil {
 		logs = append(logs, e.Orca.Log)
 	}
+	if e.Gate != nil {
+		logs = append(logs, e.Gate.Log)
+	}
 	for _, log := range logs {
 		t.Logf("end of %s:\n%s", log, tailOf(log))
 	}

@@ -59,6 +59,7 @@ type up struct {
 	database  *database
 	vault     *vaultPart // nil: not wanted
 	orca      *orcaPart  // nil: not wanted
+	gate      *gatePart  // nil: not wanted
 	mysqlUp   *later[struct{}]
 	kubectl   *later[string]
 	bridges   []*bridgePart
@@ -173,6 +174,16 @@ func newUp(options Options) (*up, error) {
 			return nil, err
 		}
 	}
+	if options.Gate {
+		u.gate = &gatePart{dir: u.file("gate"), log: u.log("gate"), orca: u.orca}
+		if u.gate.port, err = freePort(); err != nil {
+			return nil, err
+		}
+		if u.gate.found, err = build.Gate(); err != nil {
+			return nil, err
+		}
+		u.env.Gate = &Gate{URL: u.gate.url(), Version: u.gate.found.Version, Log: u.gate.log}
+	}
 	return u, nil
 }
 
@@ -277,6 +288,11 @@ func (u *up) run(outer context.Context) error {
 	}
 	if err := group.Wait(); err != nil {
 		return err
+	}
+	if u.gate != nil {
+		if err := u.startGate(outer); err != nil {
+			return fmt.Errorf("gate: %w", err)
+		}
 	}
 	return u.finish(outer)
 }

@@ -68,6 +68,7 @@ func upCommand(dir *string) *cobra.Command {
 	flags.BoolVar(&options.Stock, "stock", false,
 		"add a second account for each cluster, NAME-stock, that uses the built-in provider")
 	flags.BoolVar(&options.Orca, "orca", false, "start a real Orca too, with Redis and a fake Front50")
+	flags.BoolVar(&options.Gate, "gate", false, "start a real Gate too, from FAIRLEAD_GATE_HOME; implies --orca")
 	flags.IntVar(&options.Clusters, "clusters", 1, "number of clusters, each with an agent")
 	flags.IntVar(&options.Bridges, "bridges", 1,
 		"number of bridges, including the Clouddriver sidecars")
@@ -99,6 +100,9 @@ func describe(out io.Writer, env *testenv.Env) {
 	}
 	if env.Orca != nil {
 		row("Orca "+env.Orca.Version, env.Orca.URL)
+	}
+	if env.Gate != nil {
+		row("Gate "+env.Gate.Version, env.Gate.URL)
 	}
 	if env.Vault != nil {
 		row("Vault", env.Vault.URL+", "+env.Vault.TLSURL+" (token in "+env.Vault.TokenFile+")")

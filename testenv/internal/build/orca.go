@@ -3,7 +3,6 @@ package build
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -18,10 +17,8 @@ const (
 	orcaImageVariable = "FAIRLEAD_ORCA_IMAGE"
 )
 
-var orcaWebJar = regexp.MustCompile(`/orca-web(?:-([^/]+))?\.jar$`)
-
-// Orca is an unpacked distribution of Spinnaker's pipeline engine.
-type Orca struct {
+// Distribution is an unpacked distribution of a Spinnaker service.
+type Distribution struct {
 	// Version is the version in the names of the jars.
 	Version string
 	// ClassPath lists all jars. Main is the class to start.
@@ -30,7 +27,7 @@ type Orca struct {
 
 // Orca returns the distribution in FAIRLEAD_ORCA_HOME, or else the one in a Docker image: FAIRLEAD_ORCA_IMAGE, or the
 // official one. It returns a MissingError if neither variable is set and the official image is not available.
-func (c *Cache) Orca(ctx context.Context) (*Orca, error) {
+func (c *Cache) Orca(ctx context.Context) (*Distribution, error) {
 	if home := os.Getenv(orcaHomeVariable); home != "" {
 		orca, err := readOrca(home)
 		if err != nil {
@@ -61,7 +58,9 @@ func (c *Cache) Orca(ctx context.Context) (*Orca, error) {
 	}
 }
 
-func readOrca(home string) (*Orca, error) {
+func readOrca(home string) (*Distribution, error) { return readDistribution("orca", home) }
+
+func readDistribution(service, home string) (*Distribution, error) {
 	home, err := filepath.Abs(home)
 	if err != nil {
 		return nil, err
@@ -70,16 +69,16 @@ func readOrca(home string) (*Orca, error) {
 	if err != nil {
 		return nil, err
 	}
-	web := slices.IndexFunc(jars, orcaWebJar.MatchString)
+	webJar := regexp.MustCompile("/" + service + `-web(?:-([^/]+))?\.jar$`)
+	web := slices.IndexFunc(jars, webJar.MatchString)
 	if web < 0 {
-		return nil, errors.New("lib/orca-web*.jar not found")
+		return nil, fmt.Errorf("lib/%s-web*.jar not found", service)
 	}
-	orca := &Orca{
-		Version: cmp.Or(orcaWebJar.FindStringSubmatch(jars[web])[1], "main"),
-		Main:    "com.netflix.spinnaker.orca.Main",
-	}
-	orca.ClassPath = strings.Join(inOrder(filepath.Join(home, "bin", "orca"), jars), string(filepath.ListSeparator))
-	return orca, nil
+	return &Distribution{
+		Version:   cmp.Or(webJar.FindStringSubmatch(jars[web])[1], "main"),
+		Main:      "com.netflix.spinnaker." + service + ".Main",
+		ClassPath: strings.Join(inOrder(filepath.Join(home, "bin", service), jars), string(filepath.ListSeparator)),
+	}, nil
 }
 
 // FakeFront50 is the fake of Front50 that Orca reads from.
