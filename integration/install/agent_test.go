@@ -171,6 +171,9 @@ func TestChartRefusesValuesThatCannotWork(t *testing.T) {
 		`rbac: {level: god}`:                                        "/rbac/level",
 		`tokn: {value: a}`:                                          "tokn",
 		`config: {clouddriver: {auth: {token: x}}}`:                 "would expose the token in a ConfigMap",
+		`openshift: "yes"`:                                          "/openshift",
+		`podSecurityContext: {runAsUser: root}`:                     "/podSecurityContext/runAsUser",
+		`securityContext: {readOnlyRootFilesystem: "no"}`:           "/securityContext/readOnlyRootFilesystem",
 		`replicas: "2"`:                                             "/replicas",
 	} {
 		_, err := HelmTemplate(chartDirectory, "prod", "fairlead", values(t, text))

@@ -8,10 +8,10 @@ metadata:
   labels:
     app.kubernetes.io/name: fairlead-agent
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.1.0
+    helm.sh/chart: fairlead-agent-0.0.0-dev
 ---
 # Source: fairlead-agent/templates/configmap.yaml
 apiVersion: v1
@@ -22,10 +22,10 @@ metadata:
   labels:
     app.kubernetes.io/name: fairlead-agent
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.1.0
+    helm.sh/chart: fairlead-agent-0.0.0-dev
 data:
   fairlead-agent.yml: |
     clouddriver:
@@ -56,10 +56,10 @@ metadata:
   labels:
     app.kubernetes.io/name: fairlead-agent
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.1.0
+    helm.sh/chart: fairlead-agent-0.0.0-dev
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -78,10 +78,10 @@ metadata:
   labels:
     app.kubernetes.io/name: fairlead-agent
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.1.0
+    helm.sh/chart: fairlead-agent-0.0.0-dev
 spec:
   replicas: 1
   selector:
@@ -93,10 +93,10 @@ spec:
       labels:
         app.kubernetes.io/name: fairlead-agent
         app.kubernetes.io/instance: prod
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.0.0-dev"
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/part-of: fairlead
-        helm.sh/chart: fairlead-agent-0.1.0
+        helm.sh/chart: fairlead-agent-0.0.0-dev
       annotations:
         # Restart the pods when the token or a non-reloadable setting changes.
         checksum/config: 4b32131f35b88700dc63f41436fc51329314b3ec450dcbffe8b698030cbb4f2e
@@ -104,14 +104,16 @@ spec:
       serviceAccountName: prod-fairlead-agent
       terminationGracePeriodSeconds: 30
       securityContext:
+        fsGroup: 65532
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        seccompProfile: {type: RuntimeDefault}
+        seccompProfile:
+          type: RuntimeDefault
       containers:
         - name: agent
-          image: "ghcr.io/fairlead/fairlead-agent:0.1.0"
+          # WARNING: ghcr.io/fairlead/fairlead-agent:0.0.0-dev is a placeholder that is not published. Run "make push REGISTRY=REGISTRY", and set image.repository to REGISTRY/fairlead-agent and image.tag to the version that you pushed.
+          image: "ghcr.io/fairlead/fairlead-agent:0.0.0-dev"
           imagePullPolicy: IfNotPresent
           args: [--config, /opt/fairlead/config/fairlead-agent.yml]
           env:
@@ -132,8 +134,10 @@ spec:
             failureThreshold: 6
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           resources:
             limits:
               memory: 512Mi
@@ -161,10 +165,10 @@ metadata:
   labels:
     app.kubernetes.io/name: fairlead-agent
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.1.0
+    helm.sh/chart: fairlead-agent-0.0.0-dev
   annotations:
     helm.sh/hook: pre-delete
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -182,14 +186,15 @@ spec:
       # The Job contacts the API server only to access the stored agent certificate.
       automountServiceAccountToken: false
       securityContext:
+        fsGroup: 65532
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        seccompProfile: {type: RuntimeDefault}
+        seccompProfile:
+          type: RuntimeDefault
       containers:
         - name: leave
-          image: "ghcr.io/fairlead/fairlead-agent:0.1.0"
+          image: "ghcr.io/fairlead/fairlead-agent:0.0.0-dev"
           imagePullPolicy: IfNotPresent
           args: [leave, --config, /opt/fairlead/config/fairlead-agent.yml]
           env:
@@ -197,8 +202,10 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           resources:
             limits:
               memory: 512Mi

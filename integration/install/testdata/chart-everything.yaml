@@ -8,10 +8,10 @@ metadata:
   labels:
     app.kubernetes.io/name: fairlead-agent
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.1.0
+    helm.sh/chart: fairlead-agent-0.0.0-dev
 spec:
   podSelector:
     matchLabels:
@@ -30,10 +30,10 @@ metadata:
   labels:
     app.kubernetes.io/name: fairlead-agent
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.1.0
+    helm.sh/chart: fairlead-agent-0.0.0-dev
 spec:
   minAvailable: 1
   # Agents are ready only while connected. Allow node drains even when no bridge is reachable.
@@ -52,10 +52,10 @@ metadata:
   labels:
     app.kubernetes.io/name: fairlead-agent
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.1.0
+    helm.sh/chart: fairlead-agent-0.0.0-dev
   annotations:
     a: b
 ---
@@ -68,10 +68,10 @@ metadata:
   labels:
     app.kubernetes.io/name: fairlead-agent
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.1.0
+    helm.sh/chart: fairlead-agent-0.0.0-dev
 data:
   fairlead-agent.yml: |
     clouddriver:
@@ -113,10 +113,10 @@ metadata:
   labels:
     app.kubernetes.io/name: fairlead-agent
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.1.0
+    helm.sh/chart: fairlead-agent-0.0.0-dev
 rules:
   # Resources that Clouddriver displays.
   - apiGroups: [""]
@@ -172,10 +172,10 @@ metadata:
   labels:
     app.kubernetes.io/name: fairlead-agent
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.1.0
+    helm.sh/chart: fairlead-agent-0.0.0-dev
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -194,10 +194,10 @@ metadata:
   labels:
     app.kubernetes.io/name: fairlead-agent
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.1.0
+    helm.sh/chart: fairlead-agent-0.0.0-dev
 spec:
   replicas: 3
   selector:
@@ -209,10 +209,10 @@ spec:
       labels:
         app.kubernetes.io/name: fairlead-agent
         app.kubernetes.io/instance: prod
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.0.0-dev"
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/part-of: fairlead
-        helm.sh/chart: fairlead-agent-0.1.0
+        helm.sh/chart: fairlead-agent-0.0.0-dev
         team: delivery
       annotations:
         # Restart the pods when the token or a non-reloadable setting changes.
@@ -221,15 +221,17 @@ spec:
       serviceAccountName: spinnaker-agent
       terminationGracePeriodSeconds: 30
       securityContext:
+        fsGroup: 65532
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        seccompProfile: {type: RuntimeDefault}
+        seccompProfile:
+          type: RuntimeDefault
       imagePullSecrets:
         - name: registry
       containers:
         - name: agent
+          # WARNING: ghcr.io/fairlead/fairlead-agent@sha256:00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff is a placeholder that is not published. Run "make push REGISTRY=REGISTRY", and set image.repository to REGISTRY/fairlead-agent.
           image: "ghcr.io/fairlead/fairlead-agent@sha256:00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff"
           imagePullPolicy: IfNotPresent
           args: [--config, /opt/fairlead/config/fairlead-agent.yml]
@@ -257,8 +259,10 @@ spec:
             failureThreshold: 6
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           resources:
             limits:
               memory: 512Mi
@@ -304,10 +308,10 @@ metadata:
   labels:
     app.kubernetes.io/name: fairlead-agent
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.1.0
+    helm.sh/chart: fairlead-agent-0.0.0-dev
     release: prometheus
 spec:
   selector:
@@ -331,10 +335,10 @@ metadata:
   labels:
     app.kubernetes.io/name: fairlead-agent
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.1.0
+    helm.sh/chart: fairlead-agent-0.0.0-dev
   annotations:
     helm.sh/hook: pre-delete
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -353,11 +357,12 @@ spec:
       # The Job contacts the API server only to access the stored agent certificate.
       automountServiceAccountToken: false
       securityContext:
+        fsGroup: 65532
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        seccompProfile: {type: RuntimeDefault}
+        seccompProfile:
+          type: RuntimeDefault
       imagePullSecrets:
         - name: registry
       containers:
@@ -376,8 +381,10 @@ spec:
               value: "2"
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           resources:
             limits:
               memory: 512Mi

@@ -8,10 +8,10 @@ metadata:
   labels:
     app.kubernetes.io/name: fairlead-agent
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.1.0
+    helm.sh/chart: fairlead-agent-0.0.0-dev
 ---
 # Source: fairlead-agent/templates/secret.yaml
 apiVersion: v1
@@ -22,10 +22,10 @@ metadata:
   labels:
     app.kubernetes.io/name: fairlead-agent
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.1.0
+    helm.sh/chart: fairlead-agent-0.0.0-dev
 type: Opaque
 stringData:
   token: "flt_secret"
@@ -39,10 +39,10 @@ metadata:
   labels:
     app.kubernetes.io/name: fairlead-agent
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.1.0
+    helm.sh/chart: fairlead-agent-0.0.0-dev
 data:
   fairlead-agent.yml: |
     clouddriver:
@@ -77,10 +77,10 @@ metadata:
   labels:
     app.kubernetes.io/name: fairlead-agent
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.1.0
+    helm.sh/chart: fairlead-agent-0.0.0-dev
 rules:
   # Resources that Clouddriver displays.
   - apiGroups: [""]
@@ -145,10 +145,10 @@ metadata:
   labels:
     app.kubernetes.io/name: fairlead-agent
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.1.0
+    helm.sh/chart: fairlead-agent-0.0.0-dev
 rules:
   # Resources that Clouddriver displays.
   - apiGroups: [""]
@@ -214,10 +214,10 @@ metadata:
   labels:
     app.kubernetes.io/name: fairlead-agent
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.1.0
+    helm.sh/chart: fairlead-agent-0.0.0-dev
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -237,10 +237,10 @@ metadata:
   labels:
     app.kubernetes.io/name: fairlead-agent
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.1.0
+    helm.sh/chart: fairlead-agent-0.0.0-dev
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -259,10 +259,10 @@ metadata:
   labels:
     app.kubernetes.io/name: fairlead-agent
     app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.0.0-dev"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: fairlead
-    helm.sh/chart: fairlead-agent-0.1.0
+    helm.sh/chart: fairlead-agent-0.0.0-dev
 spec:
   replicas: 1
   selector:
@@ -274,10 +274,10 @@ spec:
       labels:
         app.kubernetes.io/name: fairlead-agent
         app.kubernetes.io/instance: prod
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.0.0-dev"
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/part-of: fairlead
-        helm.sh/chart: fairlead-agent-0.1.0
+        helm.sh/chart: fairlead-agent-0.0.0-dev
       annotations:
         # Restart the pods when the token or a non-reloadable setting changes.
         checksum/config: f2b7ac7dc37149d157c8ebfe7d764f73b811c86455494299a90cbd1597ff2989
@@ -285,14 +285,16 @@ spec:
       serviceAccountName: prod-fairlead-agent
       terminationGracePeriodSeconds: 30
       securityContext:
+        fsGroup: 65532
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        seccompProfile: {type: RuntimeDefault}
+        seccompProfile:
+          type: RuntimeDefault
       containers:
         - name: agent
-          image: "ghcr.io/fairlead/fairlead-agent:0.1.0"
+          # WARNING: ghcr.io/fairlead/fairlead-agent:0.0.0-dev is a placeholder that is not published. Run "make push REGISTRY=REGISTRY", and set image.repository to REGISTRY/fairlead-agent and image.tag to the version that you pushed.
+          image: "ghcr.io/fairlead/fairlead-agent:0.0.0-dev"
           imagePullPolicy: IfNotPresent
           args: [--config, /opt/fairlead/config/fairlead-agent.yml]
           env:
@@ -313,8 +315,10 @@ spec:
             failureThreshold: 6
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           resources:
             limits:
               memory: 512Mi

@@ -34,7 +34,7 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.namespace
-        image: ghcr.io/fairlead/fairlead-agent:0.1.0
+        image: ghcr.io/fairlead/fairlead-agent:0.0.0-dev
         livenessProbe:
           failureThreshold: 6
           httpGet:

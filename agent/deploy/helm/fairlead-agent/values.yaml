@@ -71,6 +71,8 @@ serviceAccount: {create: true, name: "", annotations: {}}
 uninstall: {removeAccounts: true}
 
 image:
+  # In a checkout, the repository and the chart's appVersion are placeholders that are not published. Set repository
+  # and tag to the image that `make push` published, or install the chart that it published.
   repository: ghcr.io/fairlead/fairlead-agent
   # Defaults to the chart's appVersion. A digest ("sha256:…") takes precedence over the tag.
   tag: ""
@@ -94,6 +96,15 @@ podDisruptionBudget: {enabled: true, minAvailable: 1}
 networkPolicy: {enabled: false}
 # Create a PodMonitor for the Prometheus Operator.
 podMonitor: {enabled: false, interval: 30s, labels: {}}
+
+# Omit the default runAsUser, runAsGroup and fsGroup, so that OpenShift can assign them: true, false or auto.
+# auto detects the API security.openshift.io/v1, which `helm template` cannot do.
+openshift: auto
+# Fields that override the pod's defaults: runAsNonRoot, the RuntimeDefault seccomp profile, and runAsUser, runAsGroup
+# and fsGroup 65532. The agent reads its Secrets through fsGroup or group 0.
+podSecurityContext: {}
+# Fields that override the container's defaults: a read-only root file system, no privilege escalation and no capabilities.
+securityContext: {}
 
 podLabels: {}
 podAnnotations: {}

@@ -8,6 +8,7 @@ resources:
   - ../base
 components:
   - ../components/rbac-deploy   # or rbac-view, rbac-admin
+  # On OpenShift, add ../components/openshift.
 configMapGenerator:
   # The name has no hash suffix, so the running agent reloads account changes. A few settings require
   # `kubectl rollout restart`; see docs/accounts.md.

@@ -6,6 +6,7 @@ resources:
   - deployment.yaml
 labels:
   - pairs: {app.kubernetes.io/part-of: fairlead}
+# This image is a placeholder that is not published. In your overlay, set newName and newTag to the image that you pushed.
 images:
   - name: ghcr.io/fairlead/fairlead-agent
     newTag: 0.0.0-dev

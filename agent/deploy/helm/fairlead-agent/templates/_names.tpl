@@ -42,6 +42,21 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- end -}}
 {{- end }}
 
+{{/* What to set if the image is a placeholder. Empty otherwise. The placeholders are not spelled out in full, because
+a release replaces them. */}}
+{{- define "fairlead-agent.imageWarning" -}}
+{{- $fixes := list -}}
+{{- if regexMatch "^ghcr[.]io/fairlead/" .Values.image.repository -}}
+{{- $fixes = append $fixes "image.repository to REGISTRY/fairlead-agent" -}}
+{{- end -}}
+{{- if and (hasPrefix "0.0.0-" .Chart.AppVersion) (not (or .Values.image.tag .Values.image.digest)) -}}
+{{- $fixes = append $fixes "image.tag to the version that you pushed" -}}
+{{- end -}}
+{{- if $fixes -}}
+WARNING: {{ include "fairlead-agent.image" . }} is a placeholder that is not published. Run "make push REGISTRY=REGISTRY", and set {{ join " and " $fixes }}.
+{{- end -}}
+{{- end }}
+
 {{/* The Secret with the enrollment token. Empty if the agent uses a client certificate. */}}
 {{- define "fairlead-agent.tokenSecret" -}}
 {{- if .Values.token.secretName -}}

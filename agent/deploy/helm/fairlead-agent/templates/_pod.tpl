@@ -1,16 +1,32 @@
-{{/* Pod settings shared by the agent and the uninstall Job. */}}
+{{/* Pod settings shared by the agent and the uninstall Job. The defaults are here instead of in values.yaml, because
+"helm upgrade --reuse-values" ignores new defaults in values.yaml. */}}
 {{- define "fairlead-agent.podSecurity" -}}
-runAsNonRoot: true
-runAsUser: 65532
-runAsGroup: 65532
-fsGroup: 65532
-seccompProfile: {type: RuntimeDefault}
+{{- $defaults := dict "runAsNonRoot" true "seccompProfile" (dict "type" "RuntimeDefault") -}}
+{{- if not (include "fairlead-agent.openshift" .) -}}
+{{- $defaults = merge $defaults (dict "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532) -}}
+{{- end -}}
+{{- include "fairlead-agent.override" (list $defaults .Values.podSecurityContext) -}}
 {{- end }}
 
 {{- define "fairlead-agent.containerSecurity" -}}
-allowPrivilegeEscalation: false
-readOnlyRootFilesystem: true
-capabilities: {drop: [ALL]}
+{{- $defaults := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) -}}
+{{- include "fairlead-agent.override" (list $defaults .Values.securityContext) -}}
+{{- end }}
+
+{{/* Renders the first map with the fields of the second. Unlike merge, it keeps false and 0. */}}
+{{- define "fairlead-agent.override" -}}
+{{- $result := first . -}}
+{{- range $key, $value := last . }}{{- $_ := set $result $key $value }}{{- end -}}
+{{- toYaml $result -}}
+{{- end }}
+
+{{/* Not empty if OpenShift assigns the user and group IDs. */}}
+{{- define "fairlead-agent.openshift" -}}
+{{- if kindIs "bool" .Values.openshift -}}
+{{- if .Values.openshift }}true{{ end -}}
+{{- else if .Capabilities.APIVersions.Has "security.openshift.io/v1" -}}
+true
+{{- end -}}
 {{- end }}
 
 {{- define "fairlead-agent.env" -}}

@@ -29,6 +29,9 @@ spec:
       {{- end }}
       containers:
         - name: agent
+          {{- with include "fairlead-agent.imageWarning" . }}
+          # {{ . }}
+          {{- end }}
           image: {{ include "fairlead-agent.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args: [--config, /opt/fairlead/config/fairlead-agent.yml]
