@@ -121,6 +121,7 @@ Bridges encrypt with the newest key and can still decrypt with the older keys.`,
 				return err
 			},
 		},
+		// The CLI also reads the admin token with this command (discovery.ReadFileCommand), so it must print any file.
 		&cobra.Command{
 			Use:   "show FILE",
 			Short: "Print the encryption keys in a key file",

@@ -55,8 +55,8 @@ func (o *options) listAccounts(c *cobra.Command, filter *accountFilter, watch bo
 	}
 	// Bridges that report no health report no labels either, so a selector such as env!=prod would match everything.
 	if all := response.GetAccounts(); !filter.selector.Empty() && len(all) > 0 && all[0].GetHealth() == "" {
-		return &failure{exitUnreachable, fmt.Sprintf("the bridge at %s does not report account labels; "+
-			"upgrade the bridge to use --selector", o.bridge)}
+		return &failure{exitUnreachable, fmt.Sprintf("%s does not report account labels; "+
+			"upgrade the bridge to use --selector", o.bridgeName())}
 	}
 	if watch {
 		return o.watchAccounts(c, filter, response.GetAccounts())

@@ -35,6 +35,7 @@ type advance struct {
 }
 
 func (a *adopting) move(o *options, c *cobra.Command, client api, plan *adminv1.PlanMigrationResponse) error {
+	o.retryReads = true
 	w := &advance{adopting: a, o: o, c: c, client: client, began: time.Now(), ready: map[string]bool{},
 		passed: map[string]bool{}}
 	here := 0

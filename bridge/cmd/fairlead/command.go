@@ -1,26 +1,18 @@
 package main
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
 	"os"
 	"strconv"
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/fairlead/fairlead/bridge"
-	"github.com/fairlead/fairlead/internal/textfile"
-	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
-
-const defaultBridge = "http://127.0.0.1:8082"
 
 // options are the flags that every command has, and what the program knows of its surroundings.
 type options struct {
@@ -30,6 +22,12 @@ type options struct {
 	pin, caFile string
 	output      string
 	kube        kubeFlags
+	// root is the root command, for the global flags, the context and standard error.
+	root *cobra.Command
+	// discovered is the state of bridge discovery. Copies of the options share it.
+	discovered *discoveryState
+	// retryReads retries read-only requests while the bridge is unreachable, for commands that poll for a long time.
+	retryReads bool
 
 	// patience is how long a call may take before it is said that it does.
 	patience time.Duration
@@ -52,17 +50,20 @@ func newCommand(o *options) *cobra.Command {
 		Version: bridge.Version(),
 		Long: `Manage Fairlead's bridges, agents, and accounts.
 
-Most commands call the admin API of a bridge. Use --bridge to specify the bridge's address and
---token-file to authenticate.`,
+Most commands call the admin API of a bridge. The CLI finds the bridge's pod with your kubeconfig,
+reads the admin token from the pod, and connects through the Kubernetes API server. Use --context
+and --namespace to select an installation. Run "fairlead help connecting" for the other options.`,
 		Example: `  fairlead status
+  fairlead --context staging --namespace spinnaker doctor
   fairlead agent join --account prod-eu
   fairlead account list --state degraded,disconnected`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
+	o.root, o.discovered = root, &discoveryState{}
 	flags := root.PersistentFlags()
-	flags.StringVar(&o.bridge, "bridge", cmp.Or(os.Getenv("FAIRLEAD_BRIDGE"), defaultBridge),
-		"URL of a bridge's admin API (env FAIRLEAD_BRIDGE)")
+	flags.StringVar(&o.bridge, "bridge", os.Getenv("FAIRLEAD_BRIDGE"),
+		"URL of a bridge's admin API, instead of finding the bridge's pod (env FAIRLEAD_BRIDGE)")
 	flags.StringVar(&o.tokenFile, "token-file", os.Getenv("FAIRLEAD_ADMIN_TOKEN_FILE"),
 		"file that contains a user token or the bridge's admin token (env FAIRLEAD_ADMIN_TOKEN_FILE)")
 	flags.StringVar(&o.pin, "pin", os.Getenv("FAIRLEAD_PIN"),
@@ -74,6 +75,9 @@ Most commands call the admin API of a bridge. Use --bridge to specify the bridge
 		"output format: table, wide, json, or yaml; most list commands also support \"name\"")
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		if err := o.checkOutput(c); err != nil {
+			return err
+		}
+		if err := o.kube.checkShadowed(c); err != nil {
 			return err
 		}
 		// Cobra looks at these only afterwards.
@@ -88,7 +92,7 @@ Most commands call the admin API of a bridge. Use --bridge to specify the bridge
 		groupCommand(o), freezeCommand(o), unfreezeCommand(o), receiptCommand(o),
 		configCommand(o), doctorCommand(o), supportCommand(o), logLevelCommand(o), upgradeCommand(o),
 		authorityCommand(o), uninstallCommand(o), migrateCommand(o), adoptCommand(o), versionCommand(o),
-		installCommand(o))
+		installCommand(o), consoleCommand(o))
 	strict(root)
 	configureHelp(root)
 	walkCommands(root, acceptDays)
@@ -116,6 +120,11 @@ func wrongFlags(c *cobra.Command, err error) error {
 	if number := (*strconv.NumError)(nil); errors.As(err, &number) && number.Func == "ParseUint" &&
 		errors.Is(err, strconv.ErrSyntax) {
 		err = errors.New(strings.Replace(err.Error(), number.Error(), "must be a non-negative integer", 1))
+	}
+	if unknown := (*pflag.NotExistError)(nil); errors.As(err, &unknown) && unknown.GetSpecifiedName() == "n" &&
+		hasOwnFlag(c, "namespace") {
+		err = errors.New("-n is ambiguous for this command; use --namespace for the command's own setting, " +
+			"or --bridge-namespace to select the bridge")
 	}
 	return fmt.Errorf("%w; run \"%s --help\" for usage", err, c.CommandPath())
 }
@@ -162,112 +171,4 @@ func strict(c *cobra.Command) {
 		return errors.New(text)
 	}
 	c.RunE = showHelp
-}
-
-// api has the procedures of the admin API: ask(o, c, api.ListTokens, &adminv1.ListTokensRequest{}).
-type api = adminv1connect.AdminServiceClient
-
-// ask calls a procedure at the bridge and returns its answer.
-func ask[Q, A any](
-	o *options, c *cobra.Command,
-	procedure func(api, context.Context, *connect.Request[Q]) (*connect.Response[A], error), question *Q,
-) (*A, error) {
-	client, err := o.client()
-	if err != nil {
-		return nil, err
-	}
-	response, err := procedure(client, c.Context(), connect.NewRequest(question))
-	if err != nil {
-		return nil, err
-	}
-	return response.Msg, nil
-}
-
-// lookupTimeout limits requests for optional information, such as shell completions and hints.
-const lookupTimeout = 3 * time.Second
-
-// lookUp is like ask, but gives up after lookupTimeout and never shows progress.
-func lookUp[Q, A any](
-	ctx context.Context, o *options,
-	procedure func(api, context.Context, *connect.Request[Q]) (*connect.Response[A], error), request *Q,
-) (*A, error) {
-	quiet := *o
-	quiet.terminal = func(any) bool { return false }
-	client, err := quiet.client()
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
-	response, err := procedure(client, ctx, connect.NewRequest(request))
-	if err != nil {
-		return nil, err
-	}
-	return response.Msg, nil
-}
-
-// client speaks to the bridge.
-func (o *options) client() (adminv1connect.AdminServiceClient, error) {
-	address, err := url.Parse(o.bridge)
-	if err != nil || address.Host == "" || address.Scheme != "http" && address.Scheme != "https" {
-		return nil, usage("--bridge: invalid URL %q; use a URL such as %s", o.bridge, defaultBridge)
-	}
-	if o.tokenFile == "" {
-		return nil, usage("--token-file or FAIRLEAD_ADMIN_TOKEN_FILE is required; " +
-			"specify a file that contains a user token or the bridge's admin token (admin.tokenFile)")
-	}
-	content, err := textfile.Secret(o.tokenFile)
-	if err != nil {
-		return nil, &failure{code: exitUsage, text: fmt.Sprintf("--token-file: %v", err)}
-	}
-	token := strings.TrimSpace(content)
-	if token == "" || strings.ContainsAny(token, "\r\n") {
-		return nil, &failure{code: exitUsage, text: fmt.Sprintf("--token-file: %s must contain exactly one token",
-			o.tokenFile)}
-	}
-	transport, err := o.transport()
-	if err != nil {
-		return nil, err
-	}
-	return adminv1connect.NewAdminServiceClient(&http.Client{Transport: transport}, strings.TrimRight(o.bridge, "/"),
-		connect.WithInterceptors(&caller{token: token, options: o})), nil
-}
-
-// caller shows the token with each call, and says what a failure means and that a call takes long.
-type caller struct {
-	token   string
-	options *options
-}
-
-func (c *caller) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
-	return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
-		r.Header().Set("Authorization", "Bearer "+c.token)
-		done := c.options.progress(os.Stderr, cmp.Or(c.options.doing, "waiting for "+c.options.bridge))
-		response, err := next(ctx, r)
-		done()
-		if connect.CodeOf(err) == connect.CodeUnimplemented && isRolloutProcedure(r.Spec().Procedure) {
-			return nil, &failure{exitUnreachable, fmt.Sprintf("the bridge at %s does not support this command; "+
-				"upgrade the bridge to the version of this CLI, or check that --bridge is its admin address",
-				c.options.bridge)}
-		}
-		return response, c.options.explain(err)
-	}
-}
-
-// isRolloutProcedure reports whether a procedure is one that bridges of release 0.2.0 and earlier lack.
-func isRolloutProcedure(procedure string) bool {
-	return procedure == adminv1connect.AdminServiceListRolloutsProcedure ||
-		procedure == adminv1connect.AdminServiceAbortRolloutsProcedure
-}
-
-func (c *caller) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
-	return func(ctx context.Context, spec connect.Spec) connect.StreamingClientConn {
-		conn := next(ctx, spec)
-		conn.RequestHeader().Set("Authorization", "Bearer "+c.token)
-		return conn
-	}
-}
-
-func (c *caller) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
-	return next
 }

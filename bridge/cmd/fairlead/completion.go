@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounthealth"
+	"github.com/fairlead/fairlead/bridge/internal/discovery"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/join"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -32,6 +33,9 @@ func (o *options) registerCompletions(c *cobra.Command) {
 		}
 	})
 	if !c.HasParent() {
+		for _, flag := range []string{"context", "bridge-context"} {
+			_ = c.RegisterFlagCompletionFunc(flag, completionFunc(o.completeContexts, false))
+		}
 		_ = c.RegisterFlagCompletionFunc("output",
 			func(c *cobra.Command, _ []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 				return outputFormats(c), cobra.ShellCompDirectiveNoFileComp
@@ -145,6 +149,14 @@ func oneOf(values ...string) completer {
 // describedAs returns a candidate with a description. Either can contain text from an agent or a cluster.
 func describedAs(name, description string) cobra.Completion {
 	return cobra.CompletionWithDesc(oneLine(name), oneLine(description))
+}
+
+func (o *options) completeContexts(context.Context, []string) ([]cobra.Completion, error) {
+	selection, err := o.kube.selection()
+	if err != nil {
+		return nil, err
+	}
+	return discovery.Contexts(selection.Kubeconfig)
 }
 
 func (o *options) completeAccounts(ctx context.Context, _ []string) ([]cobra.Completion, error) {

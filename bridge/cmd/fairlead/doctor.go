@@ -180,6 +180,10 @@ func (o *options) examineBridge(ctx context.Context, address string, profiles []
 	if err != nil {
 		return nil, err
 	}
+	// Finding the bridge must not count as uncertainty of its clock.
+	if err := o.findBridge(ctx); err != nil {
+		return nil, err
+	}
 	before := time.Now()
 	response, err := client.Diagnose(ctx, connect.NewRequest(&adminv1.DiagnoseRequest{}))
 	if err != nil {
@@ -193,7 +197,7 @@ func (o *options) examineBridge(ctx context.Context, address string, profiles []
 		Profiles: profiles,
 		Now:      time.Now(),
 		Clocks: []doctor.Clock{{
-			What:   "the bridge at " + o.bridge,
+			What:   o.bridgeName(),
 			Ahead:  ahead,
 			Within: took,
 		}},

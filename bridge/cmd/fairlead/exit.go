@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/bridge/internal/discovery"
 )
 
 // Exit codes, as docs/operate.md and the program's help list them.
@@ -68,30 +70,39 @@ func textOf(err error) string {
 
 // explain turns a failed call into what a person can act on.
 func (o *options) explain(err error) error {
+	if reason := o.distrust(err); reason != "" {
+		return &failure{exitUnreachable, reason}
+	}
+	if unreachable := (*discovery.Error)(nil); errors.As(err, &unreachable) {
+		return explainDiscovery(unreachable)
+	}
 	var refused *connect.Error
 	if !errors.As(err, &refused) {
 		return err
 	}
-	if reason := o.distrust(err); reason != "" {
-		return &failure{exitUnreachable, reason}
-	}
 	switch code := refused.Code(); {
+	case code == connect.CodeUnauthenticated && o.tokenFile == "":
+		return &failure{exitDenied, o.bridgeName() + " rejected the token in its admin.tokenFile, which may have " +
+			"changed since the bridge started; restart the pod, or pass a user token with --token-file"}
 	case code == connect.CodeUnauthenticated:
 		return &failure{exitDenied,
-			fmt.Sprintf("the bridge at %s rejected the token in %s; use the bridge's admin token (admin.tokenFile) "+
-				`or a valid user token from "fairlead token create --role ROLE"`, o.bridge, o.tokenFile)}
+			fmt.Sprintf("%s rejected the token in %s; use the bridge's admin token (admin.tokenFile) "+
+				`or a valid user token from "fairlead token create --role ROLE"`, o.bridgeName(), o.tokenFile)}
 	case code == connect.CodePermissionDenied:
 		return &failure{exitDenied, refused.Message()}
+	case code == connect.CodeUnimplemented && o.podClient() != nil:
+		return &failure{exitUnreachable, fmt.Sprintf("%s does not support this command (%s); upgrade the bridge to "+
+			"the version of this CLI", o.bridgeName(), refused.Message())}
 	case code == connect.CodeUnimplemented || code == connect.CodeUnknown &&
 		strings.Contains(refused.Message(), "content-type"):
 		return &failure{exitUnreachable,
 			fmt.Sprintf("the server at %s is not a bridge's admin API, or the bridge is too old for this command (%s); "+
-				"set --bridge to the bridge's admin.address (port 8082 by default)", o.bridge, refused.Message())}
+				"set --bridge to the bridge's admin.address (port 8082 by default)", o.bridgeAddress(), refused.Message())}
 	case !connect.IsWireError(err) && code == connect.CodeUnavailable:
 		return &failure{exitUnreachable,
-			fmt.Sprintf("cannot connect to the bridge at %s (%s); check that the bridge is running and that --bridge "+
-				`is its admin.address. In Kubernetes, run "kubectl port-forward POD 8082" first`,
-				o.bridge, refused.Message())}
+			fmt.Sprintf("cannot connect to %s (%s); check that the bridge is running and that --bridge is its "+
+				"admin.address. To find the bridge in Kubernetes, pass --bridge-context or --bridge-namespace instead",
+				o.bridgeName(), refused.Message())}
 	case code == connect.CodeCanceled:
 		return &failure{exitInterrupted, "interrupted"}
 	case code == connect.CodeUnavailable:

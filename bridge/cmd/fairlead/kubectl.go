@@ -34,6 +34,8 @@ read from standard input (-f -).
 
 If ACCOUNT is a group, a change rolls out to all its member clusters in waves.
 
+Flags after "--" are passed to kubectl. Before "--", --namespace and --context select the bridge.
+
 This command returns the exit code of the kubectl command.`,
 		Example: `  fairlead kubectl prod-eu -- get pods --namespace web
   fairlead kubectl prod-eu -- apply -f - < deployment.yml`,
@@ -51,6 +53,12 @@ This command returns the exit code of the kubectl command.`,
 			}
 			stdin, err := input(args[1:])
 			if err != nil {
+				return err
+			}
+			if err := o.announceBridge(c.Context()); err != nil {
+				if o.kube.short.Namespace != "" && o.codeOf(err) != exitInterrupted {
+					return fmt.Errorf("%w\nTo pass --namespace to kubectl, put it after \"--\"", err)
+				}
 				return err
 			}
 			// Scripts get only what kubectl would print.
@@ -140,7 +148,7 @@ func (o *options) execute(ctx context.Context, client adminv1connect.AdminServic
 	request *adminv1.ExecuteRequest, stdout, stderr io.Writer) error {
 	stream, err := client.Execute(ctx, connect.NewRequest(request))
 	if err != nil {
-		return o.explain(err)
+		return o.explainChange(err)
 	}
 	defer func() { _ = stream.Close() }()
 	for stream.Receive() {
@@ -160,7 +168,7 @@ func (o *options) execute(ctx context.Context, client adminv1connect.AdminServic
 		}
 	}
 	if err := stream.Err(); err != nil {
-		return o.explain(err)
+		return o.explainChange(err)
 	}
 	return errors.New("the response from the bridge ended before the command returned an exit code")
 }

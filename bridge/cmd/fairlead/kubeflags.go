@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/fairlead/fairlead/bridge/internal/discovery"
@@ -16,6 +17,8 @@ type kubeFlags struct {
 	short discovery.Selection
 	// prefixed holds --bridge-kubeconfig, --bridge-context and --bridge-namespace, which work on every command.
 	prefixed discovery.Selection
+	pod      string
+	port     uint16
 }
 
 func (k *kubeFlags) register(flags *pflag.FlagSet) {
@@ -31,6 +34,26 @@ func (k *kubeFlags) register(flags *pflag.FlagSet) {
 		"kubeconfig context of the bridge, on any command (env FAIRLEAD_BRIDGE_CONTEXT)")
 	flags.StringVar(&k.prefixed.Namespace, "bridge-namespace", "",
 		"namespace of the bridge, on any command (env FAIRLEAD_BRIDGE_NAMESPACE)")
+	flags.StringVar(&k.pod, "bridge-pod", "", "name of the bridge's pod (default: a ready pod)")
+	flags.Uint16Var(&k.port, "bridge-port", 0, "admin port in the bridge's pod (default: detected)")
+}
+
+// isSet reports whether the command line selects a bridge in Kubernetes.
+func (k *kubeFlags) isSet() bool { return *k != kubeFlags{} }
+
+// checkShadowed rejects --context next to a command's own --kubeconfig. The pair looks as if it selected a context in
+// that file, but the command would use the file's current context.
+func (k *kubeFlags) checkShadowed(c *cobra.Command) error {
+	if k.short.Context != "" && hasOwnFlag(c, "kubeconfig") && c.Flags().Changed("kubeconfig") {
+		return usage("--context is ambiguous with this command's --kubeconfig, whose current context is always used; " +
+			"to select the bridge's context, use --bridge-context")
+	}
+	return nil
+}
+
+// hasOwnFlag reports whether a command hides a global flag with its own flag.
+func hasOwnFlag(c *cobra.Command, name string) bool {
+	return c.Flag(name) != c.Root().PersistentFlags().Lookup(name)
 }
 
 // selection merges the flags and the environment variables. Flags take precedence.

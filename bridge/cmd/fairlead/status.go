@@ -69,6 +69,10 @@ func printHealthSummary(w io.Writer, accounts []*adminv1.Account) {
 
 func (o *options) printStatus(w io.Writer, s *adminv1.GetStatusResponse, now time.Time) {
 	row(w, "BRIDGE", s.GetBridge())
+	if location, found := o.bridgeLocation(); found {
+		row(w, "CONTEXT", location.Context)
+		row(w, "POD", location.Namespace+"/"+location.Pod)
+	}
 	row(w, "VERSION", s.GetVersion())
 	row(w, "STARTED", ago(s.GetStarted(), now))
 	row(w, "CA PIN", s.GetCaPin())

@@ -22,7 +22,7 @@ prints a warning and still succeeds.`,
 		Args: arguments(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error { return o.showVersion(c, clientOnly) },
 	}
-	version.Flags().BoolVar(&clientOnly, "client", false, "show only the CLI version; requires no bridge or token")
+	version.Flags().BoolVar(&clientOnly, "client", false, "show only the CLI version; requires no bridge or kubeconfig")
 	return version
 }
 
@@ -30,8 +30,11 @@ func (o *options) showVersion(c *cobra.Command, clientOnly bool) error {
 	fields := map[string]any{"clientVersion": bridge.Version()}
 	var status *adminv1.GetStatusResponse
 	if !clientOnly {
-		var err error
-		switch status, err = lookUp(c.Context(), o, api.GetStatus, &adminv1.GetStatusRequest{}); {
+		err := o.findBridge(c.Context())
+		if err == nil {
+			status, err = lookUp(c.Context(), o, api.GetStatus, &adminv1.GetStatusRequest{})
+		}
+		switch {
 		case c.Context().Err() != nil:
 			return c.Context().Err()
 		case err != nil:

@@ -95,6 +95,7 @@ const waveInterval = time.Second
 // await waits until nothing of a wave is on its way, and says how far it is.
 func (m *migrating) await(o *options, c *cobra.Command, client adminv1connect.AdminServiceClient,
 	id uint64) (*adminv1.Wave, error) {
+	o.retryReads = true
 	began := time.Now()
 	ticker := time.NewTicker(waveInterval)
 	defer ticker.Stop()

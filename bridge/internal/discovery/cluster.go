@@ -9,12 +9,16 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/util/validation"
+	_ "k8s.io/client-go/plugin/pkg/client/auth/oidc" // Accept the same kubeconfigs as kubectl.
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 )
 
 // DefaultNamespace is the namespace that Spinnaker's installers use by default.
 const DefaultNamespace = "spinnaker"
+
+// inClusterContext stands in for a context name when the credentials are those of a pod's service account.
+const inClusterContext = "in-cluster"
 
 // maxListed is the number of names that an error lists.
 const maxListed = 10
@@ -30,6 +34,8 @@ type Selection struct {
 // Cluster is the Kubernetes cluster that runs Spinnaker.
 type Cluster struct {
 	Config *rest.Config
+	// Kubeconfig is the file that the user selected, or "" for the default.
+	Kubeconfig string
 	// Context is the name of the kubeconfig context, or "in-cluster" for a pod's service account.
 	Context string
 	// Namespace is the selected namespace, else the context's namespace, else DefaultNamespace.
@@ -41,10 +47,10 @@ type Cluster struct {
 // Load reads the kubeconfig for a selection. It sends no request.
 func Load(s Selection) (*Cluster, error) {
 	if s.Namespace != "" && len(validation.IsDNS1123Label(s.Namespace)) > 0 {
-		return nil, fmt.Errorf("invalid namespace %q; use at most 63 lowercase letters, digits, and hyphens", s.Namespace)
+		return nil, fmt.Errorf("invalid namespace %q; use at most 63 lowercase letters, digits, and hyphens",
+			s.Namespace)
 	}
-	rules := clientcmd.NewDefaultClientConfigLoadingRules()
-	rules.ExplicitPath, rules.MigrationRules, rules.WarnIfAllMissing = s.Kubeconfig, nil, false
+	rules := loadingRules(s.Kubeconfig)
 	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules,
 		&clientcmd.ConfigOverrides{CurrentContext: s.Context})
 	files := strings.Join(rules.GetLoadingPrecedence(), ", ")
@@ -57,13 +63,16 @@ func Load(s Selection) (*Cluster, error) {
 	switch {
 	case context != nil:
 	case len(raw.Contexts) > 0 && name == "":
-		return nil, fmt.Errorf("kubeconfig %s has no current context; select one of: %s", files, contexts)
+		return nil, fmt.Errorf("kubeconfig %s has no current context; use --bridge-context to select one of: %s",
+			files, contexts)
 	case len(raw.Contexts) > 0:
-		return nil, fmt.Errorf("context %q not found in kubeconfig %s; select one of: %s", name, files, contexts)
+		return nil, fmt.Errorf("context %q not found in kubeconfig %s; use --bridge-context to select one of: %s",
+			name, files, contexts)
 	case name != "":
-		return nil, fmt.Errorf("context %q not found: kubeconfig %s is missing or has no contexts", name, files)
+		return nil, fmt.Errorf("context %q not found: kubeconfig %s is missing or has no contexts; "+
+			"specify another file with --bridge-kubeconfig", name, files)
 	case s.Kubeconfig != "":
-		return nil, fmt.Errorf("kubeconfig %s has no contexts", files)
+		return nil, fmt.Errorf("kubeconfig %s has no contexts; specify another file with --bridge-kubeconfig", files)
 	}
 	config, err := loader.ClientConfig()
 	if context == nil && clientcmd.IsEmptyConfig(err) {
@@ -73,7 +82,12 @@ func Load(s Selection) (*Cluster, error) {
 		return nil, fmt.Errorf("cannot use context %q in kubeconfig %s: %w", name, files, err)
 	}
 	config.WarningHandler = rest.NoWarnings{}
-	cluster := &Cluster{Config: config, Context: cmp.Or(name, "in-cluster"), NamespaceSelected: s.Namespace != ""}
+	cluster := &Cluster{
+		Config:            config,
+		Kubeconfig:        s.Kubeconfig,
+		Context:           cmp.Or(name, inClusterContext),
+		NamespaceSelected: s.Namespace != "",
+	}
 	var namespace string
 	if context != nil {
 		namespace = context.Namespace
@@ -90,4 +104,20 @@ func abbreviate(names []string) string {
 		return fmt.Sprintf("%s, and %d more", strings.Join(names[:maxListed], ", "), len(names)-maxListed)
 	}
 	return strings.Join(names, ", ")
+}
+
+// Contexts returns the sorted context names of a kubeconfig file, or of the default kubeconfig if file is empty.
+func Contexts(file string) ([]string, error) {
+	config, err := loadingRules(file).Load()
+	if err != nil {
+		return nil, err
+	}
+	return slices.Sorted(maps.Keys(config.Contexts)), nil
+}
+
+// loadingRules returns kubectl's rules, except that they never move or create a file.
+func loadingRules(file string) *clientcmd.ClientConfigLoadingRules {
+	rules := clientcmd.NewDefaultClientConfigLoadingRules()
+	rules.ExplicitPath, rules.MigrationRules, rules.WarnIfAllMissing = file, nil, false
+	return rules
 }

@@ -1,0 +1,252 @@
+// Package consoleproxy serves a bridge's console on a loopback port, already logged in.
+//
+// Invariants:
+//   - The browser never receives the token or the bridge's session cookie. Its own cookie is valid only in this
+//     process.
+//   - Only the browser that presents the one-time login code gets that cookie. Other local users can connect to the
+//     port, but they cannot use the console.
+//   - Requests for a host name other than localhost (DNS rebinding) and requests from other origins are rejected.
+//   - Only the console's pages are forwarded, never the admin API.
+package consoleproxy
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"crypto/subtle"
+	"errors"
+	"fmt"
+	"html"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/console"
+	"github.com/fairlead/fairlead/internal/httplimits"
+	"github.com/fairlead/fairlead/internal/limits"
+)
+
+const (
+	codePath          = "/login"
+	maxConnections    = 64
+	readHeaderTimeout = 10 * time.Second
+	shutdownTimeout   = time.Second
+)
+
+// Options configure a Proxy.
+type Options struct {
+	// Port is the loopback port to listen on. If it is 0, a free port is used.
+	Port int
+	// Bridge is the base URL of the bridge's admin API, and Transport reaches it.
+	Bridge    *url.URL
+	Transport http.RoundTripper
+	// Token returns the token to log in with. It is called again when the bridge's session has expired.
+	Token func(context.Context) (string, error)
+	// OnLogin is called when a browser has used the login URL.
+	OnLogin func()
+	// OnLogout is called with a new login URL when the user has logged out.
+	OnLogout func(loginURL string)
+}
+
+// Proxy is a local server for the console.
+type Proxy struct {
+	options  Options
+	listener net.Listener
+	upstream *upstream
+	// cookieName contains the port, because browsers share cookies among the ports of a host.
+	cookieName string
+
+	mu sync.Mutex
+	// code is the unused login code, and session is the value of the browser's cookie. Exactly one is set.
+	code, session string
+}
+
+// Listen logs in to the bridge's console and opens the local port. The caller must call Run.
+func Listen(ctx context.Context, options Options) (*Proxy, error) {
+	p := &Proxy{options: options, code: rand.Text()}
+	p.upstream = &upstream{bridge: options.Bridge, transport: options.Transport, token: options.Token}
+	if err := p.upstream.logIn(ctx); err != nil {
+		return nil, err
+	}
+	var err error
+	if p.listener, err = new(net.ListenConfig).Listen(ctx, "tcp", fmt.Sprintf("127.0.0.1:%d", options.Port)); err != nil {
+		return nil, fmt.Errorf("%w; select another port with --port", err)
+	}
+	p.cookieName = fmt.Sprintf("fairlead_proxy_%d", p.listener.Addr().(*net.TCPAddr).Port)
+	return p, nil
+}
+
+// LoginURL returns the URL that logs in one browser.
+func (p *Proxy) LoginURL() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return fmt.Sprintf("http://%s%s?code=%s", p.listener.Addr(), codePath, p.code)
+}
+
+// Run serves the console until ctx ends.
+func (p *Proxy) Run(ctx context.Context) error {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET "+codePath, p.logIn)
+	home := p.requireSession(http.RedirectHandler(console.Path, http.StatusSeeOther))
+	mux.Handle("GET /{$}", home)
+	mux.Handle("GET "+loginPath, home)
+	mux.Handle("POST "+loginPath, home)
+	mux.Handle("POST "+console.Path+"logout", p.requireSession(http.HandlerFunc(p.logOut)))
+	mux.Handle(console.Path, p.requireSession(bufferBody(&httputil.ReverseProxy{
+		Rewrite:      p.rewrite,
+		Transport:    p.upstream,
+		ErrorHandler: showProxyError,
+		ErrorLog:     slog.NewLogLogger(slog.DiscardHandler, slog.LevelError),
+	})))
+	server := &http.Server{
+		Handler:           requireLocalHost(http.NewCrossOriginProtection().Handler(mux)),
+		ReadHeaderTimeout: readHeaderTimeout,
+		BaseContext:       func(net.Listener) context.Context { return ctx },
+	}
+	return httplimits.Serve(ctx, server, p.listener, maxConnections, shutdownTimeout, nil)
+}
+
+// requireLocalHost rejects pages of other sites whose DNS name resolves to the loopback address.
+func requireLocalHost(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if host := (&url.URL{Host: r.Host}).Hostname(); host != "127.0.0.1" && host != "localhost" {
+			showMessage(w, http.StatusForbidden, "The console is available only at 127.0.0.1.")
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+func (p *Proxy) requireSession(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// Pages on other local ports are "same-site", so the browser sends the cookie with their requests.
+		switch site := r.Header.Get("Sec-Fetch-Site"); {
+		case site != "" && site != "none" && site != "same-origin":
+			showMessage(w, http.StatusForbidden, "Other sites cannot open the console. Enter the address directly.")
+		case !p.hasSession(r):
+			showMessage(w, http.StatusUnauthorized,
+				`You are not logged in. Open the link that "fairlead console" printed, or run the command again.`)
+		default:
+			next.ServeHTTP(w, r)
+		}
+	})
+}
+
+func (p *Proxy) hasSession(r *http.Request) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, cookie := range r.CookiesNamed(p.cookieName) {
+		if matchesSecret(cookie.Value, p.session) {
+			return true
+		}
+	}
+	return false
+}
+
+func matchesSecret(presented, secret string) bool {
+	return secret != "" && subtle.ConstantTimeCompare([]byte(presented), []byte(secret)) == 1
+}
+
+// redeem exchanges the login code for a session. It returns "" if the code is wrong or was already used.
+func (p *Proxy) redeem(code string) string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !matchesSecret(code, p.code) {
+		return ""
+	}
+	p.code, p.session = "", rand.Text()
+	return p.session
+}
+
+func (p *Proxy) logIn(w http.ResponseWriter, r *http.Request) {
+	if session := p.redeem(r.URL.Query().Get("code")); session != "" {
+		http.SetCookie(w, &http.Cookie{
+			Name: p.cookieName, Value: session, Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode,
+		})
+		p.options.OnLogin()
+	} else if !p.hasSession(r) {
+		showMessage(w, http.StatusUnauthorized,
+			`This link is invalid or was already used. Run "fairlead console" again to get a new link.`)
+		return
+	}
+	// After an HTTP redirect the navigation would still be cross-site, and the browser would withhold the cookie.
+	writePage(w, http.StatusOK, RedirectPage(console.Path))
+}
+
+func (p *Proxy) logOut(w http.ResponseWriter, _ *http.Request) {
+	p.mu.Lock()
+	p.code, p.session = rand.Text(), ""
+	p.mu.Unlock()
+	http.SetCookie(w, &http.Cookie{Name: p.cookieName, Path: "/", MaxAge: -1})
+	p.options.OnLogout(p.LoginURL())
+	showMessage(w, http.StatusOK, "You are logged out. To log in again, open the new link in your terminal.")
+}
+
+// rewrite addresses a request to the bridge. It keeps the headers that the console's own CSRF check uses: the proxy's
+// origin becomes the bridge's origin, and any other origin stays foreign.
+func (p *Proxy) rewrite(r *httputil.ProxyRequest) {
+	r.SetURL(p.options.Bridge)
+	if r.In.Header.Get("Origin") == "http://"+r.In.Host {
+		r.Out.Header.Set("Origin", p.options.Bridge.Scheme+"://"+p.options.Bridge.Host)
+	}
+	r.Out.Header.Del("Authorization")
+}
+
+// bufferBody makes a request's body readable again, for a request that the bridge did not act on.
+func bufferBody(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		content, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limits.RequestBytes))
+		if err != nil {
+			showMessage(w, http.StatusBadRequest, "Cannot read the form, so nothing was changed: "+err.Error())
+			return
+		}
+		if len(content) > 0 {
+			r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(content)), nil }
+			r.Body = io.NopCloser(bytes.NewReader(content))
+		}
+		r.ContentLength, r.TransferEncoding = int64(len(content)), nil
+		next.ServeHTTP(w, r)
+	})
+}
+
+func showProxyError(w http.ResponseWriter, r *http.Request, err error) {
+	status, advice := http.StatusBadGateway, "Reload the page to retry."
+	switch {
+	case errors.Is(err, ErrTokenRejected):
+		status, advice = http.StatusUnauthorized, "Nothing was changed."
+	case r.Method == http.MethodPost:
+		advice = "Check whether the change was applied before you submit the form again."
+	}
+	showMessage(w, status, "Cannot load the console: "+strings.TrimSuffix(err.Error(), ".")+".", advice)
+}
+
+// RedirectPage returns an HTML page that immediately navigates to a URL.
+func RedirectPage(target string) string {
+	return fmt.Sprintf(`<!doctype html><html lang="en"><meta charset="utf-8"><title>Fairlead</title>`+
+		`<meta http-equiv="refresh" content="0;url=%[1]s"><a href="%[1]s">Open the Fairlead console</a></html>`,
+		html.EscapeString(target))
+}
+
+func showMessage(w http.ResponseWriter, status int, paragraphs ...string) {
+	page := `<!doctype html><html lang="en"><meta charset="utf-8"><meta name="color-scheme" content="light dark">` +
+		`<title>Fairlead</title><h1>Fairlead console</h1>`
+	for _, text := range paragraphs {
+		page += "<p>" + html.EscapeString(text) + "</p>"
+	}
+	writePage(w, status, page+"</html>")
+}
+
+func writePage(w http.ResponseWriter, status int, page string) {
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	w.Header().Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
+	w.Header().Set("Referrer-Policy", "no-referrer")
+	w.Header().Set("Cache-Control", "no-store")
+	w.WriteHeader(status)
+	_, _ = io.WriteString(w, page) // The browser may have disconnected.
+}

@@ -1,0 +1,255 @@
+package discovery
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/serializer"
+	utilnet "k8s.io/apimachinery/pkg/util/net"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/client-go/rest"
+)
+
+const (
+	// dialTimeout makes an unreachable cluster fail quickly.
+	dialTimeout = 5 * time.Second
+	// idleTimeout closes a connection before a load balancer or a sleeping laptop is likely to drop it silently.
+	idleTimeout = 30 * time.Second
+	// maxConnections limits port-forward sessions. It is the number of connections that a browser opens.
+	maxConnections = 6
+	// maxPodAttempts limits how many running pods are tried before a connection attempt fails.
+	maxPodAttempts = 3
+)
+
+// Options configure a Client.
+type Options struct {
+	// Pod selects a pod by name. If it is empty, the client selects the most suitable pod.
+	Pod string
+	// Port is the admin port. If it is 0, the client detects the port.
+	Port int
+	// ReadToken reads the admin token from the pod. Without it, the client never uses exec.
+	ReadToken bool
+	// TLS verifies the bridge's certificate. If it is nil, the client uses plain HTTP inside the port-forward session,
+	// which a bridge accepts even before it has a certificate.
+	TLS *tls.Config
+}
+
+// Location identifies the pod of a bridge.
+type Location struct {
+	Context, Namespace, Pod string
+}
+
+func (l Location) String() string {
+	return fmt.Sprintf("pod %s/%s (context %q)", l.Namespace, l.Pod, l.Context)
+}
+
+// Client sends HTTP requests to a bridge in a cluster. It connects on first use, and finds a bridge again after a
+// failure. It is safe for concurrent use.
+type Client struct {
+	options Options
+	api     *rest.RESTClient
+	// server is the API server's URL without credentials.
+	server string
+
+	// connecting is a lock that respects contexts. It guards the namespace fields of cluster.
+	connecting chan struct{}
+	cluster    Cluster
+	// current is the most recent endpoint, which may have failed.
+	current atomic.Pointer[endpoint]
+}
+
+// endpoint is the admin API of one pod.
+type endpoint struct {
+	location  Location
+	token     string
+	transport *http.Transport
+	failed    atomic.Bool
+}
+
+// New returns a client for the bridges of a cluster. It sends no request.
+func New(cluster *Cluster, options Options) (*Client, error) {
+	if options.Pod != "" && len(validation.IsDNS1123Subdomain(options.Pod)) > 0 {
+		return nil, fmt.Errorf("invalid pod name %q; use a name that \"kubectl get pods\" lists", options.Pod)
+	}
+	scheme := runtime.NewScheme()
+	if err := corev1.AddToScheme(scheme); err != nil {
+		return nil, err
+	}
+	config := rest.CopyConfig(cluster.Config)
+	config.APIPath, config.GroupVersion, config.QPS = "/api", &corev1.SchemeGroupVersion, -1
+	config.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
+	config.AcceptContentTypes = runtime.ContentTypeProtobuf + "," + runtime.ContentTypeJSON
+	config.Dial = (&net.Dialer{Timeout: dialTimeout}).DialContext
+	api, err := rest.RESTClientFor(config)
+	if err != nil {
+		return nil, fmt.Errorf("cannot use context %q: %w", cluster.Context, err)
+	}
+	server := api.Get().URL()
+	return &Client{
+		options:    options,
+		api:        api,
+		server:     server.Scheme + "://" + server.Host,
+		connecting: make(chan struct{}, 1),
+		cluster:    *cluster,
+	}, nil
+}
+
+// URL returns the base URL for requests. Its host is a name in the bridge's certificate, and is never dialed.
+func (c *Client) URL() string {
+	if c.options.TLS != nil {
+		return "https://localhost"
+	}
+	return "http://localhost"
+}
+
+// Connect finds a bridge, unless the client is already connected.
+func (c *Client) Connect(ctx context.Context) error {
+	_, err := c.connect(ctx)
+	return err
+}
+
+// Location returns the location of the bridge that was used last, and reports whether there is one.
+func (c *Client) Location() (Location, bool) {
+	if e := c.current.Load(); e != nil {
+		return e.location, true
+	}
+	return Location{}, false
+}
+
+// Token returns the admin token of the connected bridge. It requires Options.ReadToken.
+func (c *Client) Token(ctx context.Context) (string, error) {
+	e, err := c.connect(ctx)
+	if err != nil {
+		return "", err
+	}
+	return e.token, nil
+}
+
+// Close closes the idle connections and port-forward sessions.
+func (c *Client) Close() {
+	utilnet.CloseIdleConnectionsFor(c.api.Client.Transport)
+	if e := c.current.Load(); e != nil {
+		e.discard()
+	}
+}
+
+func (e *endpoint) discard() {
+	e.failed.Store(true)
+	e.transport.CloseIdleConnections()
+}
+
+func (c *Client) connect(ctx context.Context) (*endpoint, error) {
+	select {
+	case c.connecting <- struct{}{}:
+		defer func() { <-c.connecting }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if e := c.current.Load(); e != nil && !e.failed.Load() {
+		return e, nil
+	}
+	e, err := c.openBest(ctx)
+	if errors.Is(ctx.Err(), context.Canceled) && err != nil {
+		return nil, ctx.Err()
+	}
+	if err == nil {
+		c.current.Store(e)
+	}
+	return e, err
+}
+
+// openBest returns the first running bridge that responds, or the error of the most suitable one.
+func (c *Client) openBest(ctx context.Context) (*endpoint, error) {
+	pods, err := c.search(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var first error
+	for _, pod := range pods[:min(len(pods), maxPodAttempts)] {
+		e, err := c.open(ctx, pod)
+		if err == nil {
+			return e, nil
+		}
+		if first == nil {
+			first = err
+		}
+		if !hasReason(err, Unavailable) || ctx.Err() != nil {
+			break
+		}
+	}
+	return nil, first
+}
+
+func hasReason(err error, reason Reason) bool {
+	var known *Error
+	return errors.As(err, &known) && known.Reason == reason
+}
+
+func (c *Client) open(ctx context.Context, pod bridgePod) (*endpoint, error) {
+	settings, err := c.readSettings(ctx, pod)
+	if err != nil {
+		return nil, err
+	}
+	e := &endpoint{location: Location{Context: c.cluster.Context, Namespace: pod.Namespace, Pod: pod.Name}}
+	if c.options.ReadToken {
+		if e.token, err = c.readToken(ctx, pod, settings.TokenFile); err != nil {
+			return nil, err
+		}
+	}
+	port := cmp.Or(c.options.Port, pod.adminPort(settings.Address))
+	e.transport = &http.Transport{
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return c.dial(ctx, pod, port)
+		},
+		TLSClientConfig:     c.options.TLS,
+		TLSHandshakeTimeout: requestTimeout,
+		IdleConnTimeout:     idleTimeout,
+		MaxConnsPerHost:     maxConnections,
+		MaxIdleConnsPerHost: maxConnections,
+	}
+	err = c.probe(ctx, e)
+	if err == nil {
+		return e, nil
+	}
+	e.discard()
+	if known := (*Error)(nil); errors.As(err, &known) {
+		return nil, known
+	}
+	failure := errorf(Unavailable, "the bridge in %s does not respond on port %d: %v; check that its admin.address "+
+		"includes localhost, pass another port with --bridge-port, or run: %s",
+		e.location, port, err, c.logsCommand(pod, false))
+	failure.cause = err
+	return nil, failure
+}
+
+// probe checks that the bridge is listening. A kubelet reports a closed port only after the client has started to
+// send, so without the probe a change would appear to have an unknown outcome.
+func (c *Client) probe(ctx context.Context, e *endpoint) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.URL()+"/livez", nil)
+	if err != nil {
+		return err
+	}
+	response, err := e.transport.RoundTrip(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("GET /livez returned %s", response.Status)
+	}
+	// Reading the body keeps the connection for the first request.
+	_, err = io.Copy(io.Discard, io.LimitReader(response.Body, maxFileBytes))
+	return err
+}

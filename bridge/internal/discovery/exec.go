@@ -1,0 +1,149 @@
+package discovery
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"unicode"
+
+	"k8s.io/client-go/tools/remotecommand"
+	utilexec "k8s.io/client-go/util/exec"
+	"sigs.k8s.io/yaml"
+
+	"github.com/fairlead/fairlead/internal/textfile"
+)
+
+// maxFileBytes is the size limit of a ConfigMap, which is the largest file that is read from a pod.
+const maxFileBytes = 1 << 20
+
+// ReadFileCommand returns the command that prints a file in the bridge container. The image has no shell or "cat",
+// but every release of the bridge has this command.
+func ReadFileCommand(file string) []string {
+	return []string{"/usr/bin/" + bridgeName, "key", "show", file}
+}
+
+// adminSettings are the bridge's settings for its admin API.
+type adminSettings struct {
+	Address   string `json:"address"`
+	TokenFile string `json:"tokenFile"`
+}
+
+// readSettings returns the admin settings from the pod spec. If the client may use exec, settings that the pod spec
+// lacks come from the bridge's configuration file.
+func (c *Client) readSettings(ctx context.Context, pod bridgePod) (adminSettings, error) {
+	settings := adminSettings{
+		Address:   pod.env("FAIRLEAD_ADMIN_ADDRESS"),
+		TokenFile: pod.env("FAIRLEAD_ADMIN_TOKEN_FILE"),
+	}
+	if !c.options.ReadToken || settings.Address != "" && settings.TokenFile != "" || pod.configFile() == "" {
+		return settings, nil
+	}
+	content, err := c.readFile(ctx, pod, pod.configFile())
+	if unreadable := (*unreadableError)(nil); errors.As(err, &unreadable) {
+		return settings, nil // The configuration file is optional.
+	}
+	if err != nil {
+		return settings, err
+	}
+	var file struct {
+		Admin adminSettings `json:"admin"`
+	}
+	// The file may have become invalid since the bridge started. The parser's error could quote a secret.
+	_ = yaml.Unmarshal(content, &file)
+	return adminSettings{
+		Address:   cmp.Or(settings.Address, file.Admin.Address),
+		TokenFile: cmp.Or(settings.TokenFile, file.Admin.TokenFile),
+	}, nil
+}
+
+func (c *Client) readToken(ctx context.Context, pod bridgePod, file string) (string, error) {
+	if file == "" {
+		return "", errorf(Ambiguous, "cannot locate the admin token of the bridge in %s; pass a user token with "+
+			"--token-file, or set FAIRLEAD_ADMIN_TOKEN_FILE to a literal value in the container's env", c.describe(pod))
+	}
+	content, err := c.readFile(ctx, pod, file)
+	if unreadable := (*unreadableError)(nil); errors.As(err, &unreadable) {
+		return "", errorf(Unavailable, "cannot read the admin token in %s: %v; if the bridge is starting, retry; "+
+			"otherwise run: %s", c.describe(pod), err, c.logsCommand(pod, false))
+	}
+	if err != nil {
+		return "", err
+	}
+	token := strings.TrimSpace(string(content))
+	if token == "" || strings.ContainsFunc(token, unicode.IsControl) {
+		return "", errorf(Unavailable, "file %s in %s must contain exactly one token; correct the file, or pass a "+
+			"user token with --token-file", file, c.describe(pod))
+	}
+	return token, nil
+}
+
+// unreadableError reports that the command ran in the container, but did not print the file.
+type unreadableError struct{ message string }
+
+func (e *unreadableError) Error() string { return e.message }
+
+func (c *Client) readFile(ctx context.Context, pod bridgePod, file string) ([]byte, error) {
+	request := c.subresource(pod, "exec").Param("container", pod.container.Name).
+		Param("stdout", "true").Param("stderr", "true")
+	for _, word := range ReadFileCommand(file) {
+		request.Param("command", word)
+	}
+	u := c.newUpgrade()
+	content, err := await(ctx, requestTimeout, func(ctx context.Context) ([]byte, error) {
+		websocket, err := remotecommand.NewWebSocketExecutor(u.config, http.MethodGet, request.URL().String())
+		if err != nil {
+			return nil, err
+		}
+		spdy, err := remotecommand.NewSPDYExecutor(u.config, http.MethodPost, request.URL())
+		if err != nil {
+			return nil, err
+		}
+		executor, err := remotecommand.NewFallbackExecutor(websocket, spdy, shouldUseSPDY)
+		if err != nil {
+			return nil, err
+		}
+		var stdout, stderr limitedBuffer
+		err = executor.StreamWithContext(ctx, remotecommand.StreamOptions{Stdout: &stdout, Stderr: &stderr})
+		if exit := (utilexec.CodeExitError{}); errors.As(err, &exit) {
+			return nil, &unreadableError{cmp.Or(strings.TrimSpace(stderr.content.String()), err.Error())}
+		}
+		if err != nil {
+			return nil, err
+		}
+		if stdout.truncated {
+			return nil, &unreadableError{fmt.Sprintf("%s is larger than %d bytes", file, maxFileBytes)}
+		}
+		return textfile.DecodeFile(file, stdout.content.Bytes())
+	}, nil)
+
+	var unreadable *unreadableError
+	switch {
+	case err == nil || errors.As(err, &unreadable):
+		return content, err
+	case u.status.Load() == http.StatusUnauthorized:
+		return nil, c.explainUnauthorized()
+	case u.status.Load() == http.StatusForbidden:
+		return nil, errorf(Denied, `cannot read the admin token in %s: %v; request the RBAC permission "create" on `+
+			`"pods/exec", or pass a user token with --token-file and --bridge-namespace %s`,
+			c.describe(pod), err, pod.Namespace)
+	}
+	return nil, errorf(Unavailable, "cannot read the admin token in %s: %v; retry, or pass a user token with "+
+		"--token-file and --bridge-namespace %s", c.describe(pod), err, pod.Namespace)
+}
+
+// limitedBuffer keeps at most maxFileBytes.
+type limitedBuffer struct {
+	content   bytes.Buffer
+	truncated bool
+}
+
+func (b *limitedBuffer) Write(p []byte) (int, error) {
+	room := maxFileBytes - b.content.Len()
+	b.truncated = b.truncated || len(p) > room
+	b.content.Write(p[:min(len(p), room)])
+	return len(p), nil
+}

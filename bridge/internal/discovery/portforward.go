@@ -1,0 +1,130 @@
+package discovery
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"strconv"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/tools/portforward"
+	"k8s.io/client-go/transport/spdy"
+	"k8s.io/streaming/pkg/httpstream"
+)
+
+const (
+	// streamErrorTimeout is how long a closed stream waits for the kubelet's explanation.
+	streamErrorTimeout  = time.Second
+	maxStreamErrorBytes = 4 << 10
+)
+
+// dial opens a port-forward session for one connection. Sessions are not shared, because a stream that fails or
+// stalls affects every other stream of its session.
+func (c *Client) dial(ctx context.Context, pod bridgePod, port int) (net.Conn, error) {
+	u, address := c.newUpgrade(), c.subresource(pod, "portforward").URL()
+	conn, err := await(ctx, requestTimeout, func(context.Context) (*forwardedConn, error) {
+		websocket, err := portforward.NewSPDYOverWebsocketDialerForStreaming(address, u.config)
+		if err != nil {
+			return nil, err
+		}
+		transport, upgrader, err := spdy.RoundTripperFor(u.config)
+		if err != nil {
+			return nil, err
+		}
+		fallback := spdy.NewDialerForStreaming(upgrader, &http.Client{Transport: transport}, http.MethodPost, address)
+		session, _, err := portforward.NewFallbackDialerForStreaming(websocket, fallback, shouldUseSPDY).
+			Dial(portforward.PortForwardProtocolV1Name)
+		if err != nil {
+			return nil, err
+		}
+		conn, err := openStreams(session, port)
+		if err != nil {
+			return nil, errors.Join(err, session.Close())
+		}
+		return conn, nil
+	}, func(conn *forwardedConn) { _ = conn.Close() })
+
+	switch {
+	case err == nil:
+		return conn, nil
+	case u.status.Load() == http.StatusUnauthorized:
+		return nil, c.explainUnauthorized()
+	case u.status.Load() == http.StatusForbidden:
+		return nil, errorf(Denied, `cannot forward a port to %s: %v; request the RBAC permission "create" on `+
+			`"pods/portforward"`, c.describe(pod), err)
+	}
+	return nil, errorf(Unavailable, "cannot forward a port to %s: %v; retry, or check the pod with: %s",
+		c.describe(pod), err, c.kubectlCommand("describe pod "+pod.Name))
+}
+
+// openStreams creates the pair of streams that the port-forward protocol requires for a connection.
+func openStreams(session httpstream.Connection, port int) (*forwardedConn, error) {
+	open := func(streamType string) (httpstream.Stream, error) {
+		headers := http.Header{}
+		headers.Set(corev1.StreamType, streamType)
+		headers.Set(corev1.PortHeader, strconv.Itoa(port))
+		headers.Set(corev1.PortForwardRequestIDHeader, "0")
+		return session.CreateStream(headers)
+	}
+	errorStream, err := open(corev1.StreamTypeError)
+	if err != nil {
+		return nil, err
+	}
+	// Only the kubelet writes to the error stream.
+	if err := errorStream.Close(); err != nil {
+		return nil, err
+	}
+	conn := &forwardedConn{session: session, explained: make(chan struct{})}
+	go func() {
+		defer close(conn.explained)
+		if message, _ := io.ReadAll(io.LimitReader(errorStream, maxStreamErrorBytes)); len(message) > 0 {
+			conn.streamError = errors.New(string(message))
+		}
+	}()
+	conn.data, err = open(corev1.StreamTypeData)
+	return conn, err
+}
+
+// forwardedConn is a TCP connection to a pod. It has no deadlines; an HTTP transport closes it to cancel a request.
+type forwardedConn struct {
+	session httpstream.Connection
+	data    httpstream.Stream
+	closing sync.Once
+	// explained is closed when the error stream has ended and streamError is final.
+	explained   chan struct{}
+	streamError error
+}
+
+func (c *forwardedConn) Read(p []byte) (int, error) {
+	n, err := c.data.Read(p)
+	if err == nil {
+		return n, nil
+	}
+	select {
+	case <-c.explained:
+		if c.streamError != nil {
+			err = c.streamError
+		}
+	case <-time.After(streamErrorTimeout):
+	}
+	return n, err
+}
+
+func (c *forwardedConn) Write(p []byte) (int, error) { return c.data.Write(p) }
+
+// Close does not wait, because closing a session writes to a network connection that may have stalled.
+func (c *forwardedConn) Close() error {
+	c.closing.Do(func() { go func() { _ = c.session.Close() }() })
+	return nil
+}
+
+func (*forwardedConn) LocalAddr() net.Addr              { return &net.TCPAddr{} }
+func (*forwardedConn) RemoteAddr() net.Addr             { return &net.TCPAddr{} }
+func (*forwardedConn) SetDeadline(time.Time) error      { return os.ErrNoDeadline }
+func (*forwardedConn) SetReadDeadline(time.Time) error  { return os.ErrNoDeadline }
+func (*forwardedConn) SetWriteDeadline(time.Time) error { return os.ErrNoDeadline }

@@ -1,0 +1,83 @@
+package discovery
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"k8s.io/client-go/rest"
+	"k8s.io/klog/v2"
+	"k8s.io/streaming/pkg/httpstream"
+)
+
+// requestTimeout limits each request to the API server.
+const requestTimeout = 15 * time.Second
+
+// await runs call with a timeout. It returns as soon as the context ends, because credential plugins and client-go's
+// connection upgrades ignore contexts. If call succeeds after that, discard receives its result.
+func await[T any](ctx context.Context, timeout time.Duration, call func(context.Context) (T, error),
+	discard func(T)) (T, error) {
+	// Errors are returned to the caller, so client-go must not also log them to the user's terminal.
+	ctx, cancel := context.WithTimeoutCause(klog.NewContext(ctx, klog.Logger{}), timeout,
+		fmt.Errorf("no response within %s", timeout))
+	defer cancel()
+	type result struct {
+		value T
+		err   error
+	}
+	done := make(chan result)
+	go func() {
+		value, err := call(ctx)
+		select {
+		case done <- result{value, err}:
+		case <-ctx.Done():
+			if err == nil && discard != nil {
+				discard(value)
+			}
+		}
+	}()
+	select {
+	case r := <-done:
+		return r.value, r.err
+	case <-ctx.Done():
+		var zero T
+		return zero, context.Cause(ctx)
+	}
+}
+
+// shouldUseSPDY reports whether a failed WebSocket upgrade can be retried with SPDY. That includes a denied upgrade,
+// because WebSocket needs the RBAC verb "get", and many roles grant only "create".
+func shouldUseSPDY(err error) bool {
+	return httpstream.IsUpgradeFailure(err) || httpstream.IsHTTPSProxyError(err)
+}
+
+// upgrade is one exec or port-forward request. It records the response status, which client-go's SPDY errors omit.
+type upgrade struct {
+	config *rest.Config
+	status atomic.Int64
+}
+
+func (c *Client) newUpgrade() *upgrade {
+	u := &upgrade{config: rest.CopyConfig(c.cluster.Config)}
+	u.config.Wrap(func(next http.RoundTripper) http.RoundTripper {
+		return roundTripperFunc(func(request *http.Request) (*http.Response, error) {
+			response, err := next.RoundTrip(request)
+			if err == nil {
+				u.status.Store(int64(response.StatusCode))
+			}
+			return response, err
+		})
+	})
+	return u
+}
+
+type roundTripperFunc func(*http.Request) (*http.Response, error)
+
+func (f roundTripperFunc) RoundTrip(request *http.Request) (*http.Response, error) { return f(request) }
+
+// subresource starts a request for a subresource of a pod.
+func (c *Client) subresource(pod bridgePod, name string) *rest.Request {
+	return c.api.Post().Namespace(pod.Namespace).Resource("pods").Name(pod.Name).SubResource(name)
+}
