@@ -77,7 +77,8 @@ func fleetChecks() []check {
 				return nil
 			}
 			return fault(fmt.Sprintf("the plugin version %s does not match the bridge version %s", v.Plugin.Version, v.Version),
-				"run \"fairlead install\" with the CLI of the bridge's version, apply the files that it writes, and restart Clouddriver")
+				"install the plugin version that matches the bridge and restart Clouddriver; "+
+					"the files from \"fairlead install\" use one version for both")
 		}},
 		{"agents-current", "no agent is outdated", func(v *visit) string {
 			if v.Agents == nil {

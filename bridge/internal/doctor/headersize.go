@@ -69,7 +69,7 @@ func (h *AccountsHeader) fix() string {
 	for h.approaches(limit) {
 		limit *= 2
 	}
-	return fmt.Sprintf("set %s and %s to %dKB for all Spinnaker services, in spinnaker-local.yml, and restart them; "+
+	return fmt.Sprintf("set %s and %s to %dKB for all Spinnaker services and restart them; "+
 		"the files from \"fairlead install\" set %dKB (see docs/sizing.md)",
 		headerSetting, legacyHeaderSetting, limit>>10, recommendedHeaderLimit>>10)
 }
@@ -99,7 +99,7 @@ func (h *AccountsHeader) unknownLimit(reason string) []Finding {
 func headerChecks() []check {
 	return []check{{name: "clouddriver-header-size", look: checkHeaderSize, needs: func(v *visit) string {
 		if v.AccountsHeader == nil {
-			return "requires a running bridge, or --config and a reachable database"
+			return "requires a running bridge, or --config and a database that a bridge has used"
 		}
 		return ""
 	}}}
