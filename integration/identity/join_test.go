@@ -20,7 +20,8 @@ func joins(p *place) {
 		p.t.Errorf("without an address: %v, %s", err, out)
 	}
 	out, err = p.run(p.cli, "--bridge", p.env.Bridges[0].Admin, "--token-file", p.env.Bridges[0].AdminTokenFile,
-		"agent", "join", "--account", "prod-eu", "--address", p.env.Bridges[0].Agents)
+		"agent", "join", "--account", "prod-eu", "--address", p.env.Bridges[0].Agents,
+		"--registry", "registry.example.com/fairlead")
 	must.NoError(p.t, err)
 	for _, want := range []string{"helm upgrade --install", "--set token.secretName=fairlead-agent-token",
 		"kubectl apply -k .", "fairlead token revoke"} {

@@ -87,6 +87,8 @@ type agentPod struct {
 	log       *journal.Text
 	// mounted is what the process finds where pods have their service account's; "": nothing.
 	mounted string
+	// user is set if the process runs as another user, with the pod's directory as its root directory.
+	user *syscall.Credential
 }
 
 // serviceAccountKubeconfig is a kubeconfig with a token of a service account: what its pod would have been given.
@@ -155,13 +157,43 @@ func newAgentPod(t *testing.T, env *testenv.Env, all []*object, template corev1.
 	return a
 }
 
+// confine gives the agent a root directory with only its binary and its volumes, and runs it as a user. It requires
+// root, and must be called after inside.
+func (a *agentPod) confine(user *syscall.Credential) {
+	a.t.Helper()
+	a.user, a.Dir, a.Verbatim = user, a.t.TempDir(), true
+	a.Edit = func(name string, content []byte) ([]byte, error) {
+		if name != "fairlead-agent.yml" {
+			return content, nil
+		}
+		config := strings.Replace(string(content), "prometheus: {enabled: true}\n", "", 1)
+		return fmt.Appendf(nil, "%sserver: {host: 127.0.0.1, port: %d}\nprometheus: {enabled: false}\n",
+			config, a.Ports[8082]), nil
+	}
+	must.NoError(a.t, os.Chmod(a.Dir, 0o755))
+	must.NoError(a.t, os.Mkdir(filepath.Join(a.Dir, "volumes"), 0o755))
+	must.NoError(a.t, a.Prepare())
+	for _, mount := range a.container.VolumeMounts {
+		path := filepath.Join(a.Dir, mount.MountPath)
+		must.NoError(a.t, os.MkdirAll(filepath.Dir(path), 0o755))
+		must.NoError(a.t, os.Symlink("/volumes/"+mount.Name, path))
+	}
+	must.NoError(a.t, os.CopyFS(filepath.Join(a.Dir, "var/run/secrets/kubernetes.io/serviceaccount"),
+		os.DirFS(a.mounted)))
+	binary := read(a.t, a.Programs[testenv.AgentProgram][0])
+	must.NoError(a.t, os.WriteFile(filepath.Join(a.Dir, "fairlead-agent"), []byte(binary), 0o755))
+}
+
 // run starts the agent and waits until its readiness probe succeeds.
 func (a *agentPod) run() {
 	a.t.Helper()
 	ctx, stop := context.WithCancel(context.WithoutCancel(a.t.Context()))
 	cmd, err := a.Command(ctx, a.container, a.log)
 	must.NoError(a.t, err)
-	if a.mounted != "" {
+	if a.user != nil {
+		cmd.Path, cmd.Dir = "/fairlead-agent", "/"
+		cmd.SysProcAttr.Chroot, cmd.SysProcAttr.Credential = a.Dir, a.user
+	} else if a.mounted != "" {
 		const script = `mount -t tmpfs none /var/run && mkdir -p /var/run/secrets/kubernetes.io/serviceaccount && cp "$0"/* /var/run/secrets/kubernetes.io/serviceaccount && exec "$@"`
 		cmd.Path, cmd.Args = "/bin/sh", append([]string{"sh", "-c", script, a.mounted, cmd.Path}, cmd.Args[1:]...)
 		cmd.SysProcAttr.Unshareflags = syscall.CLONE_NEWNS
