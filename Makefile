@@ -101,8 +101,8 @@ dist push images: bin/packager
 govulncheck: bin/prepare ## Check the released programs for known vulnerabilities (VULNDB= is the URL of a mirror)
 	@tool=$$(bin/prepare path govulncheck); \
 	check() { echo "== $$1"; GOOS=$$1 "$$tool" $${VULNDB:+-db "$$VULNDB"} -tags '$(tags)' "$${@:2}"; }; \
-	check linux ./bridge/cmd/fairlead ./bridge/cmd/fairlead-bridge ./agent/cmd/fairlead-agent ./plugin-descriptor/cmd/plugin-copy; \
-	check darwin ./bridge/cmd/fairlead; \
+	check linux ./bridge/cmd/fairlead ./bridge/cmd/fairlead-bridge ./agent/cmd/fairlead-agent ./plugin-descriptor/cmd/plugin-copy && \
+	check darwin ./bridge/cmd/fairlead && \
 	check windows ./bridge/cmd/fairlead
 
 # The result must not depend on whether shellcheck or pyflakes is installed.

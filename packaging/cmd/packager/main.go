@@ -75,13 +75,19 @@ func planBuild(ctx context.Context) (*buildPlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.dir, err = filepath.Abs(cmp.Or(os.Getenv("DIST"), "dist")); err != nil {
+	named, err := filepath.Abs(cmp.Or(os.Getenv("DIST"), "dist"))
+	if err != nil {
 		return nil, err
+	}
+	// If DIST is a symbolic link, the release replaces the directory that it points to.
+	p.dir = named
+	if target, err := filepath.EvalSymlinks(named); err == nil {
+		p.dir = target
 	}
 	if err := dist.CheckReplaceable(p.dir); err != nil {
 		return nil, err
 	}
-	if p.tree, err = source.Inspect(ctx, root, p.dir, dist.StagingDir(p.dir)); err != nil {
+	if p.tree, err = source.Inspect(ctx, root, named, dist.StagingDir(named)); err != nil {
 		return nil, err
 	}
 	if allowDirty {

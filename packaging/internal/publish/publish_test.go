@@ -44,6 +44,7 @@ func startRegistry(t *testing.T, status func(*http.Request) int) *fakeRegistry {
 		if status != nil && status(r) != 0 {
 			w.Header().Set("WWW-Authenticate", `Basic realm="test"`)
 			w.WriteHeader(status(r))
+			_, _ = io.WriteString(w, `{"errors": [{"code": "DENIED", "message": "not allowed", "detail": {"a": 1}}]}`)
 			return
 		}
 		switch {
@@ -210,7 +211,7 @@ func TestPush_UsesDockerCredentials(t *testing.T) {
 	login(`{"auths": `)
 	wantError(t, r.Check(t.Context(), "abc"), "cannot read the Docker credentials")
 	login(`{"auths": {"` + r.host + `": {"username": "bob", "password": "hunter2"}}}`)
-	wantError(t, r.Check(t.Context(), "abc"), "was denied", "docker login "+r.host)
+	wantError(t, r.Check(t.Context(), "abc"), "was denied: HTTP 401: not allowed; ", "docker login "+r.host)
 	login(`{"auths": {"` + r.host + `": {"username": "alice", "password": "hunter2"}}}`)
 	must.NoError(t, r.Check(t.Context(), "abc"))
 	must.NoError(t, push(t, r, artifacts(t, f.prefix, "abc", "program"), nil))

@@ -5,6 +5,7 @@
 package publish
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -175,6 +176,18 @@ func conflictError(tag name.Tag, existing string) error {
 		"or add OVERWRITE=1 to move the tag", tag.Name(), existing)
 }
 
+// summarize returns the status and messages of a response, without the request and the registry's structured details.
+func summarize(response *transport.Error) error {
+	if len(response.Errors) == 0 {
+		return response
+	}
+	summary := fmt.Sprint("HTTP ", response.StatusCode)
+	for _, diagnostic := range response.Errors {
+		summary += ": " + cmp.Or(diagnostic.Message, string(diagnostic.Code))
+	}
+	return errors.New(summary)
+}
+
 // explain adds the likely fix to the error of a request.
 func (r *Registry) explain(tag name.Tag, err error) error {
 	if untrusted, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
@@ -183,6 +196,7 @@ func (r *Registry) explain(tag name.Tag, err error) error {
 	}
 	repository := tag.Context().Name()
 	if response, ok := errors.AsType[*transport.Error](err); ok {
+		err = summarize(response)
 		switch response.StatusCode {
 		case http.StatusUnauthorized, http.StatusForbidden:
 			return fmt.Errorf("push to %s was denied: %w; run \"docker login %s\" as a user with push permission",
