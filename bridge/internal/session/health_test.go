@@ -141,15 +141,15 @@ func TestHealth_ConnectionsHaveSeparateLimits(t *testing.T) {
 
 		must.NoError(t, read(checkerConn, unidentifiedBytes))
 		s.markHealthChecker(checkerCtx) // Another check must not renew the limit.
-		if err := read(checkerConn, 1); !errors.Is(err, errUnidentified) {
-			t.Errorf("reading beyond the limit returned %v", err)
+		start := time.Now()
+		if err := read(checkerConn, 1); !errors.Is(err, errUnidentified) || time.Since(start) != healthCloseDelay {
+			t.Errorf("reading beyond the limit returned %v after %s", err, time.Since(start))
 		}
-		must.NoError(t, checkerConn.Close())
 
 		// A proxy can reuse the connection of a health check for an agent.
-		agent, agentConn, ctx := connect(4)
-		s.markHealthChecker(ctx)
-		s.know(ctx)
+		agent, agentConn, agentCtx := connect(4)
+		s.markHealthChecker(agentCtx)
+		time.AfterFunc(healthCloseDelay/2, func() { s.know(agentCtx) })
 		must.NoError(t, errors.Join(read(agentConn, unidentifiedBytes), read(agentConn, 1)))
 
 		for port := range maxHealthConnections {

@@ -31,6 +31,10 @@ const (
 // oldest is closed when the pool is full.
 const maxHealthConnections = 128
 
+// healthCloseDelay is how long a health checker's connection stays open at its read limit. A proxy may have reused the
+// connection for an agent that is about to be authenticated. A longer delay would fail several health checks.
+const healthCloseDelay = time.Second
+
 var errUnidentified = errors.New("the connection sent too much data before authenticating")
 
 // unidentified are the connections on which nobody is known yet, by their remote address.
@@ -169,25 +173,24 @@ func (s *unidentified) count(c *unidentifiedConn, n int) {
 	}
 }
 
-// enough reports whether a connection has reached its read limit, and whether it may then wait to be authenticated. A
-// health checker may not: closing its connection fails one check, but pausing it would fail all further checks.
-func (s *unidentified) enough(c *unidentifiedConn) (reached, mayWait bool) {
+// enough reports whether a connection has reached its read limit. A health checker's timer starts at that point.
+func (s *unidentified) enough(c *unidentifiedConn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c.healthChecker {
-		return c.read >= unidentifiedBytes, false
+	if !c.healthChecker {
+		return c.read >= unidentifiedBytes || s.read >= allUnidentifiedBytes && c.read >= quietBytes
 	}
-	return c.read >= unidentifiedBytes || s.read >= allUnidentifiedBytes && c.read >= quietBytes, true
+	if c.read < unidentifiedBytes {
+		return false
+	}
+	c.end.Reset(healthCloseDelay)
+	return true
 }
 
 // Read implements net.Conn. An agent that has much to say while it is being identified waits.
 func (c *unidentifiedConn) Read(p []byte) (int, error) {
-	if !c.known.Load() {
-		reached, mayWait := c.of.enough(c)
-		if reached && mayWait {
-			<-c.over
-		}
-		if reached && !c.known.Load() {
+	if !c.known.Load() && c.of.enough(c) {
+		if <-c.over; !c.known.Load() {
 			return 0, errUnidentified
 		}
 	}
