@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	"github.com/go-sql-driver/mysql"
-
-	"github.com/fairlead/fairlead/bridge/internal/shell"
 )
 
 const (
@@ -88,8 +86,7 @@ func (p *plan) checkCache() error {
 		}
 	}
 	// The URL may be unresolvable. That is an error only if resolveDSN needs it.
-	probe := *c
-	if url := probe.get(c.defaultPool() + ".jdbcUrl"); strings.Contains(url.text, ":postgresql:") {
+	if url := c.probe().get(c.defaultPool() + ".jdbcUrl"); strings.Contains(url.text, ":postgresql:") {
 		return fmt.Errorf("the Clouddriver in %s uses PostgreSQL (%s), but Fairlead requires MySQL or MariaDB; "+
 			"move the cache first: %s", p.configSource, url.origin, sqlGuide)
 	}
@@ -129,6 +126,11 @@ func (p *plan) resolveDSN() error {
 	case p.previous.dsn() != "":
 		d.dsn = p.previous.dsn()
 		p.found("Database", d.dsn, previousSource)
+		if url, err := parseJDBC(p.config.probe().get(p.config.account() + ".jdbcUrl").text); err == nil &&
+			!strings.Contains(d.dsn, "("+url.address+")/"+url.database) {
+			p.warn("Clouddriver uses the database %s/%s. If that is not the installed bridge's database, pass "+
+				"--database-dsn.", url.address, url.database)
+		}
 	case p.config != nil:
 		account := p.config.account()
 		text, user := p.config.get(account+".jdbcUrl"), p.config.get(account+".user")
@@ -180,9 +182,20 @@ func (p *plan) resolvePassword() (err error) {
 		ref, _ := parseSecretKey(p.DatabasePasswordSecret)
 		d.password, err = p.useSecret(setting, ref, "--database-password-secret")
 	case p.previous.file(passwordVariable) != nil && userOf(p.previous.dsn()) == userOf(d.dsn):
-		d.password, err = p.useSecret(setting, *p.previous.file(passwordVariable), previousSource)
+		ref := *p.previous.file(passwordVariable)
+		// An earlier run copied the password. Clouddriver's configuration has the current one, if it can be read.
+		if ref.secret == databaseSecret {
+			if current, err := p.clouddriverPassword(); err == nil && (current.text != "" || current.secret != nil) {
+				return p.usePassword(setting, current)
+			}
+		}
+		d.password, err = p.useSecret(setting, ref, previousSource)
 	case p.config != nil:
-		return p.detectPassword(setting)
+		password, err := p.clouddriverPassword()
+		if err != nil {
+			return err
+		}
+		return p.usePassword(setting, password)
 	default:
 		d.password = &secretKey{databaseSecret, passwordKey}
 		if p.DatabaseCAFile != "" {
@@ -192,7 +205,7 @@ func (p *plan) resolvePassword() (err error) {
 		p.assume(setting, d.password.String(), "--database-password-file")
 		p.prerequisites = append(p.prerequisites, Step{"Store the database password, unless the Secret exists",
 			[]string{fmt.Sprintf("%s create secret generic %s --from-file=%s=PASSWORD_FILE", p.kubectl(true),
-				databaseSecret, shell.Word(passwordKey))}})
+				databaseSecret, passwordKey)}})
 	}
 	return err
 }
@@ -202,41 +215,49 @@ func userOf(dsn string) string {
 	return user
 }
 
-// detectPassword finds the password of the DSN's user in Clouddriver's configuration.
-func (p *plan) detectPassword(setting string) (err error) {
-	c, d := p.config, &p.database
-	for _, account := range []string{c.account(), c.defaultPool()} {
+// clouddriverPassword finds the password of the DSN's user in Clouddriver's configuration.
+func (p *plan) clouddriverPassword() (property, error) {
+	user := userOf(p.database.dsn)
+	for _, account := range []string{p.config.account(), p.config.defaultPool()} {
 		// The URL may be unresolvable if the user passed a DSN.
-		probe := *c
-		url, err := parseJDBC(probe.get(account + ".jdbcUrl").text)
+		c := p.config.probe()
+		url, err := parseJDBC(c.get(account + ".jdbcUrl").text)
 		if err != nil {
 			url = &jdbcURL{}
 		}
-		if cmp.Or(probe.get(account+".user").text, url.parameters.Get("user")) != userOf(d.dsn) {
+		if cmp.Or(c.get(account+".user").text, url.parameters.Get("user")) != user {
 			continue
 		}
+		c = p.config.probe()
 		password := c.reference(account + ".password")
-		text := cmp.Or(password.text, url.parameters.Get("password"))
 		switch {
 		case c.err != nil:
-			return fmt.Errorf("%w; %s", c.err, passwordFix)
-		case password.secret != nil:
-			d.password, err = p.useSecret(setting, *password.secret, password.origin)
-			return err
-		case isEncrypted(text):
-			return invalidf("cannot read the database password: %s.password in %s is in one of Spinnaker's secret "+
-				"engines; %s", account, password.origin, passwordFix)
-		case text == "":
-			p.found(setting, "none", account+".password is not set")
-			p.warn("Clouddriver's configuration has no database password. If the database requires one, %s.", passwordFix)
-		default:
-			d.password = d.store(passwordKey, []byte(text))
-			p.found(setting, "copied to Secret "+databaseSecret, cmp.Or(password.origin, account+".jdbcUrl"))
+			return property{}, fmt.Errorf("%w; %s", c.err, passwordFix)
+		case isEncrypted(password.text):
+			return property{}, invalidf("cannot read the database password: %s.password in %s is in one of Spinnaker's "+
+				"secret engines; %s", account, password.origin, passwordFix)
+		case password.text == "" && password.secret == nil:
+			return property{text: url.parameters.Get("password"), origin: account + ".jdbcUrl"}, nil
 		}
-		return nil
+		return password, nil
 	}
-	return invalidf("cannot detect the password of database user %q, because Clouddriver does not connect as that user; %s",
-		userOf(d.dsn), passwordFix)
+	return property{}, invalidf("cannot detect the password of database user %q, because Clouddriver does not connect "+
+		"as that user; %s", user, passwordFix)
+}
+
+// usePassword refers to the Secret that holds a password, or copies a literal password to databaseSecret.
+func (p *plan) usePassword(setting string, password property) (err error) {
+	switch {
+	case password.secret != nil:
+		p.database.password, err = p.useSecret(setting, *password.secret, password.origin)
+	case password.text == "":
+		p.found(setting, "none", "Clouddriver's configuration")
+		p.warn("Clouddriver's configuration has no database password. If the database requires one, %s.", passwordFix)
+	default:
+		p.database.password = p.database.store(passwordKey, []byte(password.text))
+		p.found(setting, "copied to Secret "+databaseSecret, password.origin)
+	}
+	return err
 }
 
 func (p *plan) resolveCA() (err error) {

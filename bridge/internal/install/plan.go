@@ -314,7 +314,9 @@ func (p *plan) resolveSettings() error {
 		fiat = property{text: p.previous.variable(fiatVariable), origin: previousSource}
 	}
 	if fiat.text == "" && p.config != nil {
-		fiat = p.config.get("services.fiat.baseUrl")
+		if fiat = p.config.get("services.fiat.baseUrl"); p.config.err != nil {
+			return fmt.Errorf("%w; pass --fiat-url", p.config.err)
+		}
 	}
 	if p.fiatURL = fiat.text; p.fiatURL != "" {
 		p.found("Fiat", p.fiatURL, fiat.origin)
@@ -327,7 +329,9 @@ func (p *plan) resolveSettings() error {
 
 	plugins := property{text: p.PluginsRootPath, origin: "--plugins-root-path"}
 	if plugins.text == "" && p.config != nil {
-		plugins = p.config.get("spinnaker.extensibility.plugins-root-path")
+		if plugins = p.config.get("spinnaker.extensibility.plugins-root-path"); p.config.err != nil {
+			return fmt.Errorf("%w; pass --plugins-root-path", p.config.err)
+		}
 	}
 	if plugins.text != "" {
 		// Clouddriver's images have no working directory, so a relative path starts at the root.

@@ -176,6 +176,12 @@ func (c *springConfig) get(key string) property {
 	return value
 }
 
+// probe returns a copy whose failed lookups do not affect c.
+func (c *springConfig) probe() *springConfig {
+	copied := *c
+	return &copied
+}
+
 func (c *springConfig) isTrue(key string) bool { return strings.EqualFold(c.get(key).text, "true") }
 
 // reference is like get, but does not read a Secret that holds the whole value.

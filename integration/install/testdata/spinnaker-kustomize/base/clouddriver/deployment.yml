@@ -1,5 +1,3 @@
-# The shape of Clouddriver in spinnaker/spinnaker's spinnaker-kustomize (commit 8f1801d of 2026-08-22) as far as a component depends on it: names, the
-# projected volume that comes first, the user, the time to end.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -21,4 +19,5 @@ spec:
         - name: config
           projected:
             sources:
+              - configMap: {name: spinnaker}
               - configMap: {name: clouddriver}

@@ -1,7 +1,6 @@
-# Its database, whose address our components have.
 apiVersion: v1
 kind: Service
 metadata:
-  name: mysql
+  name: mariadb
 spec:
   ports: [{port: 3306}]

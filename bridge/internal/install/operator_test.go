@@ -1,0 +1,97 @@
+package install
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/strategicpatch"
+	"sigs.k8s.io/yaml"
+
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+func spinnakerServiceFile(t *testing.T) string {
+	return filepath.Join(writeTree(t, t.TempDir(), map[string]string{"service.yml": `apiVersion: spinnaker.io/v1alpha2
+kind: SpinnakerService
+metadata: {name: spinnaker, namespace: delivery}
+spec:
+  spinnakerConfig:
+    service-settings:
+      clouddriver: {kubernetes: {securityContext: {runAsUser: 2000, fsGroup: 4000}}}
+    profiles:
+      spinnaker: {server: {max-http-request-header-size: 1MB}}
+      clouddriver:
+        spinnaker: {extensibility: {plugins-root-path: /plugins}}
+        ` + strings.ReplaceAll(sqlProfile, "\n", "\n        ")}), "service.yml")
+}
+
+// operate applies the patches of a SpinnakerService to Clouddriver's Deployment, as the operator does.
+func operate(t *testing.T, objects objectSet) *appsv1.Deployment {
+	t.Helper()
+	patches, _, err := unstructured.NestedStringSlice(objects.find(serviceKind, "spinnaker").Object,
+		"spec", "kustomize", "clouddriver", "deployment", "patchesStrategicMerge")
+	must.NoError(t, err)
+	deployment := halyardService(t, "delivery", "clouddriver", "")[:1]
+	for _, text := range patches {
+		var patch map[string]any
+		must.NoError(t, yaml.UnmarshalStrict([]byte(text), &patch))
+		deployment[0].Object, err = strategicpatch.StrategicMergeMapPatch(deployment[0].Object, patch, appsv1.Deployment{})
+		must.NoError(t, err)
+	}
+	return decode[appsv1.Deployment](t, deployment, "Deployment", "spin-clouddriver")
+}
+
+func TestOperator_WrapsASpinnakerServiceFile(t *testing.T) {
+	objects := run(t, Options{Base: spinnakerServiceFile(t)}).build()
+	d := operate(t, objects)
+	bridge := findContainer(d, bridgeContainer)
+	expectEqual(t, "password", mountedFile(t, objects, d, bridge, passwordVariable), "password-from-profile")
+	expectEqual(t, "address", variable(bridge, advertiseVariable), "spin-clouddriver-grpc.delivery.svc:9091")
+	expectEqual(t, "IDs", fmt.Sprint(*bridge.SecurityContext.RunAsUser, *d.Spec.Template.Spec.SecurityContext.FSGroup),
+		"2000 4000")
+	expectEqual(t, "volume of the jar", volumeAt(d, "/plugins/"+pluginJar), pluginContainer)
+	expectContains(t, toYAML(t, objects.find(serviceKind, "spinnaker")), "max-http-request-header-size: 1MB",
+		"max-http-header-size: 256KB")
+	for _, object := range objects {
+		expectEqual(t, "namespace of "+object.GetName(), object.GetNamespace(), "delivery")
+	}
+}
+
+func TestOperator_SurvivesAPatchThatReplacesTheList(t *testing.T) {
+	base := writeTree(t, filepath.Dir(spinnakerServiceFile(t)), map[string]string{kustomization: `resources: [service.yml]
+patches:
+  - patch: |
+      apiVersion: spinnaker.io/v1alpha2
+      kind: SpinnakerService
+      metadata: {name: spinnaker, namespace: delivery}
+      spec:
+        kustomize:
+          clouddriver:
+            deployment:
+              patchesStrategicMerge: ["spec: {template: {spec: {containers: [{name: proxy, image: proxy}]}}}"]
+`})
+	d := operate(t, run(t, Options{Base: base}).build())
+	if findContainer(d, "proxy") == nil || findContainer(d, bridgeContainer) == nil {
+		t.Errorf("want the user's container and the bridge:\n%s", toYAML(t, d))
+	}
+}
+
+func TestOperator_RunsStandaloneBridges(t *testing.T) {
+	objects := run(t, Options{Method: Standalone, Base: spinnakerServiceFile(t)}).build()
+	d := operate(t, objects)
+	expectEqual(t, "containers", len(d.Spec.Template.Spec.Containers), 1)
+	expectEqual(t, "certificate", *mountedSecretKey(d, mainContainer(d), "/etc/fairlead-plugin/tls.crt"),
+		secretKey{pluginCertSecret, "tls.crt"})
+	expectEqual(t, "index of the key's volume", volumeIndex(d, keySecret), -1)
+	expectContains(t, toYAML(t, objects.find(serviceKind, "spinnaker")), "bridge: https://fairlead-bridge:9092")
+	bridges, bridge := bridgeOf(t, objects, "fairlead-bridge")
+	expectEqual(t, "namespace", bridges.Namespace, "delivery")
+	expectEqual(t, "Fiat", variable(bridge, fiatVariable), "http://spin-fiat:7003")
+	if objects.find("Service", sidecarService) != nil {
+		t.Error("the output has the sidecar's Service")
+	}
+}

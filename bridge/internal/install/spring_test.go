@@ -1,0 +1,89 @@
+package install
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+// The order is that of the property sources of Spring Boot 3 for the same files, with Spinnaker's config names and
+// spinnaker-kustomize's import.
+func TestProfileOrder_MatchesSpringBoot(t *testing.T) {
+	want := []string{"spinnaker.yml", "mariadb/clouddriver.yml", "clouddriver.yml", "spinnaker-rw.yml",
+		"clouddriver-rw.yml", "spinnaker-local.yml", "clouddriver-local.yml", "mariadb/clouddriver-local.yml"}
+	names := slices.Sorted(slices.Values(append([]string{"fairlead/clouddriver.yml", "clouddriver-ro.yml"}, want...)))
+	expectEqual(t, "order", fmt.Sprint(profileOrder(names, []string{"rw", "local"})), fmt.Sprint(want))
+}
+
+func TestSpringConfig_ResolvesValues(t *testing.T) {
+	read := func(ref objectRef) (map[string][]byte, error) {
+		return map[objectRef]map[string][]byte{
+			{secretKind, "db"}:    {"HOST": []byte("secret-host")},
+			{configMapKind, "db"}: {"PORT": []byte("3307")},
+		}[ref], nil
+	}
+	local := corev1.LocalObjectReference{Name: "db"}
+	env, err := environment(&corev1.Container{
+		EnvFrom: []corev1.EnvFromSource{{Prefix: "DB_", SecretRef: &corev1.SecretEnvSource{LocalObjectReference: local}}},
+		Env: []corev1.EnvVar{
+			{Name: "DB_PORT", ValueFrom: &corev1.EnvVarSource{
+				ConfigMapKeyRef: &corev1.ConfigMapKeySelector{LocalObjectReference: local, Key: "PORT"}}},
+			{Name: "ADDRESS", Value: "$(DB_HOST):$(DB_PORT)/$(LATER)"},
+			{Name: "SQL_TABLENAMESPACE", Value: "variable"},
+			{Name: "JAVA_OPTS", Value: "-Xmx1g -Dsystem.value=option"},
+			{Name: "SPRING_APPLICATION_JSON", Value: `{"inline": {"value": "json"}}`},
+		}}, read)
+	must.NoError(t, err)
+	config, err := newSpringConfig(map[string]profileFile{"clouddriver.yml": {origin: "clouddriver.yml", content: []byte(`
+sql: {table-namespace: file}
+system.value: file
+shared: &shared {user: anchor}
+merged: {<<: *shared}
+url: jdbc:mysql://${db.host}:${DB_PORT}/${missing:${also.missing:fallback}}
+loop: ${loop}
+unknown: ${missing}
+---
+spring.profiles: "!local"
+merged.user: inactive
+`)}}, env, read)
+	must.NoError(t, err)
+	wants := map[string]string{
+		"sql.table-namespace": "variable", "system.value": "option", "inline.value": "json", "merged.user": "anchor",
+		"url": "jdbc:mysql://secret-host:3307/fallback", "address": "secret-host:3307/$(LATER)",
+	}
+	for _, key := range slices.Sorted(maps.Keys(wants)) {
+		expectEqual(t, key, config.get(key).text, wants[key])
+	}
+	must.NoError(t, config.err)
+	for key, want := range map[string]string{"loop": "circular", "unknown": "${missing}"} {
+		probe := config.probe()
+		probe.get(key)
+		expectContains(t, fmt.Sprint(probe.err), want)
+	}
+}
+
+func TestParseJDBC_ConvertsToADSN(t *testing.T) {
+	for url, want := range map[string]string{
+		"jdbc:mysql://db/cd":                                           "u@tcp(db:3306)/cd?tls=preferred",
+		"jdbc:mariadb://[::1]:3307/cd?sslMode=disable":                 "u@tcp([::1]:3307)/cd",
+		"jdbc:mysql:replication://writer,reader/cd?sslMode=REQUIRED":   "u@tcp(writer:3306)/cd?tls=skip-verify",
+		"jdbc:aws-wrapper:mysql://db:3306/cd?sslMode=VERIFY_IDENTITY":  "u@tcp(db:3306)/cd?tls=true",
+		"jdbc:mysql://db/cd?useSSL=true&verifyServerCertificate=true":  "u@tcp(db:3306)/cd?tls=true",
+		"jdbc:mysql:///cd?socketFactory=com.google.cloud.sql.Whatever": "connects through a socketFactory",
+		"jdbc:mysql://u:secret@db/cd":                                  "has no valid HOST:PORT",
+		"jdbc:mysql://db":                                              "is not in the format",
+	} {
+		parsed, err := parseJDBC(url)
+		if err == nil {
+			expectEqual(t, url, parsed.dsn("u"), want)
+		} else if !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("%s: %v, want %s", url, err, want)
+		}
+	}
+}

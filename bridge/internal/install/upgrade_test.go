@@ -1,0 +1,82 @@
+package install
+
+import (
+	"encoding/pem"
+	"fmt"
+	"net/http/httptest"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+)
+
+func caFile(t *testing.T) string {
+	server := httptest.NewTLSServer(nil)
+	defer server.Close()
+	bundle := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	return filepath.Join(writeTree(t, t.TempDir(), map[string]string{"ca.pem": string(bundle)}), "ca.pem")
+}
+
+func TestUpgrade_WithoutFlagsChangesNothing(t *testing.T) {
+	inputs := writeTree(t, t.TempDir(), map[string]string{"config": "log: {level: debug}\n", "password": "password-from-file\n"})
+	for _, method := range []Method{Kustomize, Standalone} {
+		installed := run(t, Options{Method: method, Base: releasedBase, AgentAddress: "bridges.example.com",
+			TLSNames: []string{"old.example.com"}, SourceRanges: []string{"10.0.0.0/8"}, ImagePullSecret: "pull",
+			ServiceAnnotations: []string{"example.com/internal=true"}, FiatURL: "https://fiat.example.com",
+			DatabaseDSN: "fairlead@tcp(writer:3306)/clouddriver", DatabasePasswordFile: filepath.Join(inputs, "password"),
+			DatabaseCAFile: caFile(t), BridgeConfig: filepath.Join(inputs, "config")}).build()
+		upgrade := run(t, Options{Base: releasedBase, Cluster: fakeCluster{objects: installed}.start(t)})
+		expectEqual(t, "resources after the upgrade", toYAML(t, upgrade.build()), toYAML(t, installed))
+		if strings.Contains(fmt.Sprint(upgrade.Steps), "Back up") {
+			t.Errorf("the upgrade announces a new key: %v", upgrade.Steps)
+		}
+	}
+}
+
+func TestUpgrade_FollowsAChangedPassword(t *testing.T) {
+	installed := run(t, Options{Base: releasedBase}).build()
+	base := writeTree(t, overlayBase(t, ""), map[string]string{
+		"upstream/base/clouddriver/files/clouddriver.yml": "sql.migration.password: password-from-rotation"})
+	out := run(t, Options{Base: base, Cluster: fakeCluster{objects: installed}.start(t)})
+	expectEqual(t, "password", out.read("fairlead/secrets/fairlead-database/password"), "password-from-rotation")
+}
+
+func TestUpgrade_LeavesAManuallyCreatedKeyAlone(t *testing.T) {
+	keys := secretObject(t, "spinnaker", keySecret, map[string]string{"key": "k", "database-password": "password-from-keys"})
+	installed := append(run(t, Options{Base: releasedBase, ExistingKey: true,
+		DatabasePasswordSecret: "fairlead-keys/database-password"}).build(), keys...)
+	out := run(t, Options{Base: releasedBase, Cluster: fakeCluster{objects: installed}.start(t)})
+	objects := out.build()
+	if objects.find("Secret", keySecret) != nil {
+		t.Error("the output contains the key Secret")
+	}
+	d, bridge := bridgeOf(t, objects, "clouddriver")
+	expectEqual(t, "password", mountedFile(t, keys, d, bridge, passwordVariable), "password-from-keys")
+}
+
+func TestKey_DiffersInTypeBetweenRuns(t *testing.T) {
+	first := decode[corev1.Secret](t, run(t, Options{Method: Halyard}).build(), "Secret", keySecret)
+	second := decode[corev1.Secret](t, run(t, Options{Method: Halyard}).build(), "Secret", keySecret)
+	if first.Type == second.Type || slices.Equal(first.Data[keyName], second.Data[keyName]) {
+		t.Errorf("two runs generated the same key or type %s", first.Type)
+	}
+}
+
+func TestKey_IsOmittedWithExistingKey(t *testing.T) {
+	out := run(t, Options{Base: releasedBase, ExistingKey: true})
+	if out.build().find("Secret", keySecret) != nil {
+		t.Error("the output contains the key Secret")
+	}
+	expectContains(t, fmt.Sprint(out.Steps), "annotate secret fairlead-keys "+corev1.LastAppliedConfigAnnotation+"-")
+}
+
+func TestKey_IsNotGeneratedForAnInstalledBridge(t *testing.T) {
+	installed := slices.DeleteFunc(run(t, Options{Base: releasedBase}).build(),
+		func(o *unstructured.Unstructured) bool { return o.GetName() == keySecret })
+	_, err := Run(t.Context(), Options{Registry: testRegistry, OutputDir: t.TempDir(), Base: releasedBase,
+		Cluster: fakeCluster{objects: installed}.start(t)})
+	expectContains(t, fmt.Sprint(err), "restore it from your backup")
+}
