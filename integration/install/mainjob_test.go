@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -82,6 +83,7 @@ func TestMainJobOnEachInstallPathInEachMode(t *testing.T) {
 				env := pod.up(version, cluster)
 				x := world(t, env, pod.bridge)
 				t.Run("before any agent", func(t *testing.T) { x.readyWithoutAgents(t, pod) })
+				t.Run("large request header", x.acceptsLargeHeader)
 				t.Run("its configuration file", func(t *testing.T) { followsItsFile(t, pod) })
 				for _, mode := range modes {
 					t.Run(mode, func(inner *testing.T) { add(mode, x.mainJob(inner, t, mode)) })
@@ -99,6 +101,20 @@ func TestMainJobOnEachInstallPathInEachMode(t *testing.T) {
 	table.check(t)
 	t.Logf("%d main jobs in %d Clouddrivers took %s, environments included", len(table), clouddrivers,
 		took.Round(time.Second))
+}
+
+// acceptsLargeHeader sends Clouddriver the header that Gate sends for a user with 5,000 accounts.
+func (x *agentWorld) acceptsLargeHeader(t *testing.T) {
+	request, err := http.NewRequestWithContext(must.Within(t, time.Minute), http.MethodGet,
+		x.env.Clouddriver.URL+"/credentials", nil)
+	must.NoError(t, err)
+	request.Header.Set("X-SPINNAKER-ACCOUNTS", strings.Repeat("prod-eu-1234,", 5000))
+	response, err := http.DefaultClient.Do(request)
+	must.NoError(t, err)
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		t.Errorf("Clouddriver answered %s", response.Status)
+	}
 }
 
 // followsItsFile edits the ConfigMap as people do, and waits until the bridge has what it says: the main jobs are done

@@ -22,20 +22,18 @@ import (
 // spinnakerPath is a way to install into Spinnaker.
 type spinnakerPath struct {
 	name string
-	// deployment is the Deployment of Clouddriver with what it refers to, but for the Secret fairlead-keys.
+	// deployment is the Deployment of Clouddriver with what it refers to. Secret fairlead-keys may be missing.
 	deployment func(t *testing.T) (*appsv1.Deployment, []*object)
 	// bridges is the Deployment of the bridges, where they have one of their own; nil: a sidecar.
 	bridges func(t *testing.T, all []*object) *appsv1.Deployment
 }
 
-var spinnakerPaths = []spinnakerPath{{name: "Halyard", deployment: byHalyard},
-	{name: "Operator", deployment: byOperator}, {name: "spinnaker-kustomize", deployment: byKustomize}}
+// spinnakerPaths and ownBridges install what users get, which is the output of "fairlead install".
+var spinnakerPaths, ownBridges = fromSource.sidecarPaths(), fromSource.standalonePath()
 
-// ownBridges has the bridges in a Deployment of their own.
-var ownBridges = spinnakerPath{"standalone bridges", func(t *testing.T) (*appsv1.Deployment, []*object) {
-	all := kustomizeComponent(t, "kustomize-bridges")
-	return deploymentOf(t, all, "clouddriver"), all
-}, func(t *testing.T, all []*object) *appsv1.Deployment { return deploymentOf(t, all, "fairlead-bridge") }}
+// checkedInPaths use the manifests in the repository directly.
+var checkedInPaths = []spinnakerPath{{name: "Halyard", deployment: byHalyard},
+	{name: "Operator", deployment: byOperator}, {name: "spinnaker-kustomize", deployment: byKustomize}}
 
 const halyardFolder, operatorFolder = "../../halyard", "../../operator"
 
@@ -71,9 +69,10 @@ func bridgeConfig(t *testing.T) []*object {
 func kustomizeComponent(t *testing.T, component string) []*object {
 	t.Helper()
 	root := t.TempDir()
-	must.NoError(t, os.CopyFS(root, os.DirFS("testdata/spinnaker-kustomize")))
-	must.NoError(t, os.CopyFS(filepath.Join(root, "components", "fairlead"),
-		os.DirFS(filepath.Join(operatorFolder, component))))
+	must.NoError(t, os.CopyFS(filepath.Join(root, "base"), os.DirFS(kustomizeBase)))
+	must.NoError(t, os.CopyFS(filepath.Join(root, "fairlead"), os.DirFS(filepath.Join(operatorFolder, component))))
+	must.NoError(t, os.WriteFile(filepath.Join(root, "kustomization.yaml"),
+		[]byte("namespace: spinnaker\nresources: [base]\ncomponents: [fairlead]\n"), 0o600))
 	return objects(t, func() ([]byte, error) { return Kustomize(root) })
 }
 
@@ -166,8 +165,13 @@ func highlyAvailablePaths() (paths []spinnakerPath) {
 
 // TestInstallPathsSayTheSame keeps the bridge of all paths the same but for where Spinnaker's names differ.
 func TestInstallPathsSayTheSame(t *testing.T) {
+	t.Run("checked in", func(t *testing.T) { compareBridges(t, slices.Concat(checkedInPaths, highlyAvailablePaths())) })
+	t.Run("generated", func(t *testing.T) { compareBridges(t, spinnakerPaths) })
+}
+
+func compareBridges(t *testing.T, paths []spinnakerPath) {
 	var first []string
-	for _, path := range append(slices.Clone(spinnakerPaths), highlyAvailablePaths()...) {
+	for _, path := range paths {
 		d, _ := path.deployment(t)
 		for i, c := range d.Spec.Template.Spec.Containers {
 			if c.Image == "" || i == 0 && !strings.HasPrefix(c.Name, "clouddriver") {
@@ -215,15 +219,7 @@ func TestEachInstallPathMountsTheFileThatPeopleEdit(t *testing.T) {
 		}
 		p := &Pod{Spec: d.Spec.Template.Spec, Namespace: "spinnaker", Dir: t.TempDir(),
 			Objects: append(slices.Clone(all), installKeys(), secretOf("fairlead-plugin-certificate", nil))}
-		bridge, err := p.Container("fairlead-bridge")
-		must.NoError(t, err)
-		variable := func(name string) string {
-			i := slices.IndexFunc(bridge.Env, func(e corev1.EnvVar) bool { return e.Name == name })
-			if i < 0 {
-				return ""
-			}
-			return bridge.Env[i].Value
-		}
+		variable := func(name string) string { return bridgeVariable(t, p, name) }
 		if got := variable("FAIRLEAD_FIAT_URL"); got != fiat {
 			t.Errorf("%s: Fiat is at %q, want %s", path.name, got, fiat)
 		}
@@ -293,28 +289,33 @@ func TestServiceForAgentsReachesPodsThatAreNotReady(t *testing.T) {
 	}
 }
 
-// TestGuidesAddressForAgentsIsInTheCertificate compares the address that the guide gives to agents with the names that
-// each path's bridge has in its certificate. The first name is the one that `fairlead agent join` gives to agents,
-// which are in other namespaces.
-func TestGuidesAddressForAgentsIsInTheCertificate(t *testing.T) {
-	const guide = "../../docs/install.md"
-	address := regexp.MustCompile("BRIDGES=(spin-clouddriver-grpc[^:]*):9091").FindStringSubmatch(read(t, guide))
-	if address == nil {
-		t.Fatalf("%s names no address for agents", guide)
-	}
-	for _, path := range append(append(slices.Clone(spinnakerPaths), highlyAvailablePaths()...), ownBridges) {
+// TestInstall_AdvertisesAServiceThatIsInTheCertificate checks the address that "fairlead agent join" gives to agents.
+func TestInstall_AdvertisesAServiceThatIsInTheCertificate(t *testing.T) {
+	for _, path := range append(slices.Clone(spinnakerPaths), ownBridges) {
 		d, all := path.deployment(t)
-		want := address[1]
 		if path.bridges != nil {
-			d, want = path.bridges(t, all), strings.Replace(want, "spin-clouddriver-grpc", "fairlead-bridge-grpc", 1)
+			d = path.bridges(t, all)
 		}
-		bridge, err := (&Pod{Spec: d.Spec.Template.Spec}).Container("fairlead-bridge")
-		must.NoError(t, err)
-		i := slices.IndexFunc(bridge.Env, func(e corev1.EnvVar) bool { return e.Name == "FAIRLEAD_AGENTS_TLS_NAMES" })
-		if names := strings.Split(bridge.Env[i].Value, ","); names[0] != want {
-			t.Errorf("%s: the guide's address is %s, and the names are %v", path.name, want, names)
+		pod := &Pod{Spec: d.Spec.Template.Spec}
+		address := bridgeVariable(t, pod, "FAIRLEAD_AGENTS_ADVERTISE")
+		service, _ := strings.CutSuffix(address, ".spinnaker.svc:9091")
+		find[corev1.Service](t, all, "Service", service)
+		names := strings.Split(bridgeVariable(t, pod, "FAIRLEAD_AGENTS_TLS_NAMES"), ",")
+		if !slices.Contains(names, service+".spinnaker.svc") {
+			t.Errorf("%s: the address is %s, and the names are %v", path.name, address, names)
 		}
 	}
+}
+
+// bridgeVariable returns the value of a variable of a pod's bridge, or "" if it is not set.
+func bridgeVariable(t *testing.T, pod *Pod, name string) string {
+	t.Helper()
+	bridge, err := pod.Container("fairlead-bridge")
+	must.NoError(t, err)
+	if i := slices.IndexFunc(bridge.Env, func(e corev1.EnvVar) bool { return e.Name == name }); i >= 0 {
+		return bridge.Env[i].Value
+	}
+	return ""
 }
 
 // TestPodMonitorFindsTheBridgeOfEachInstallPath evaluates what the Prometheus Operator makes of
@@ -385,7 +386,7 @@ func TestHalyardMountsWhatClouddriverNeedsForBridgesOfTheirOwn(t *testing.T) {
 		}
 		return all
 	}
-	byKustomize, _ := ownBridges.deployment(t)
+	byKustomize := deploymentOf(t, kustomizeComponent(t, "kustomize-bridges"), "clouddriver")
 	if a, b := mounted(byHalyard), mounted(byKustomize); !maps.Equal(a, b) || len(a) != 3 {
 		t.Errorf("Halyard mounts %v, spinnaker-kustomize %v", a, b)
 	}

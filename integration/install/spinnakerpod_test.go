@@ -42,6 +42,9 @@ type spinnakerPod struct {
 	signal context.CancelFunc
 	ended  chan error
 
+	// passwordFile is the path of the database password in the bridge's container.
+	passwordFile string
+
 	// users are statements that make further ones of the database.
 	users []string
 
@@ -79,7 +82,7 @@ func newNamedPod(t *testing.T, path spinnakerPath, name string, keys *object) *s
 	must.NoError(t, os.WriteFile(filepath.Join(image, "fairlead-clouddriver-plugin.jar"), content, 0o600))
 
 	d, all := path.deployment(t)
-	all = append(all, keys)
+	all = append(all, keys) // A key in the output of "fairlead install" comes first, and takes precedence.
 	agents, peers, plugin, admin, metrics := testenv.FreePort(t), testenv.FreePort(t), testenv.FreePort(t),
 		testenv.FreePort(t), testenv.FreePort(t)
 	p := &spinnakerPod{t: t, log: &journal.Text{}, ended: make(chan error, 1)}
@@ -93,6 +96,7 @@ func newNamedPod(t *testing.T, path spinnakerPath, name string, keys *object) *s
 		p.bridgePod = &Pod{Spec: path.bridges(t, all).Spec.Template.Spec, Namespace: "spinnaker", Objects: all,
 			Dir: t.TempDir(), Programs: built, Ports: p.Ports}
 	}
+	p.passwordFile = bridgeVariable(t, p.bridgePod, "FAIRLEAD_DATABASE_PASSWORD_FILE")
 	programsHere["clouddriver-plugin"] = append(built["clouddriver-plugin"], "-from", image,
 		"-to", p.Path("/opt/plugin/target"))
 	is := func(value string) func(string) string { return func(string) string { return value } }
@@ -208,7 +212,7 @@ func (p *spinnakerPod) database(config map[string]any) error {
 		return err
 	}
 	defer func() { _ = db.Close() }()
-	secret, err := os.ReadFile(p.bridgePod.Path("/etc/fairlead/database-password"))
+	secret, err := os.ReadFile(p.bridgePod.Path(p.passwordFile))
 	if err != nil {
 		return err
 	}
@@ -250,15 +254,15 @@ func (p *spinnakerPod) startBridge() error {
 	return nil
 }
 
-// clouddriver lays the container's configuration over testenv's, as Spring does: a file for the application, one for
-// its profile, those of directories below.
+// clouddriver lays the container's configuration over testenv's, in the order of Spring's precedence.
 func (p *spinnakerPod) clouddriver(config map[string]any) error {
 	var err error
 	if p.without, err = yaml.Marshal(config); err != nil {
 		return err
 	}
 	directory := p.Path("/opt/spinnaker/config")
-	for _, name := range []string{"clouddriver.yml", "clouddriver-local.yml", "fairlead/clouddriver.yml"} {
+	for _, name := range []string{"fairlead/spinnaker.yml", "fairlead/clouddriver.yml", "clouddriver.yml",
+		"spinnaker-local.yml", "clouddriver-local.yml"} {
 		content, err := os.ReadFile(filepath.Join(directory, name))
 		if errors.Is(err, os.ErrNotExist) {
 			continue

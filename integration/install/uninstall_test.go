@@ -9,10 +9,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
 	"github.com/fairlead/fairlead/integration/story"
@@ -116,9 +118,7 @@ func (p *spinnakerPod) fairlead(t *testing.T, arguments ...string) (code int, ou
 // uninstallJob is the pod of the job that operators apply, on the database of this pod.
 func (p *spinnakerPod) uninstallJob(t *testing.T) *Pod {
 	t.Helper()
-	made := find[job](t, objects(t, func() ([]byte, error) {
-		return os.ReadFile(filepath.Join(operatorFolder, "uninstall.yml"))
-	}), "Job", "fairlead-uninstall")
+	made := find[job](t, p.Objects, "Job", "fairlead-uninstall")
 	pod := &Pod{Spec: made.Spec.Template.Spec, Namespace: "spinnaker", Objects: p.Objects, Dir: t.TempDir(),
 		Programs:  p.Programs,
 		Variables: map[string]func(string) string{"FAIRLEAD_DATABASE_DSN": p.Variables["FAIRLEAD_DATABASE_DSN"]}}
@@ -179,20 +179,22 @@ func (x *agentWorld) stock(t *testing.T, pod *spinnakerPod, account string) {
 	must.NoError(t, x.env.Start(must.Within(t, 3*time.Minute), "clouddriver", 0))
 }
 
-func TestTheDatabasesCAReachesEachBridgeAndTheJob(t *testing.T) {
-	keys := secretOf("fairlead-keys", map[string]string{"key": "k", "database-password": "p", "database-ca": "bundle"})
-	pods := map[string]*Pod{"the Job": (&spinnakerPod{Pod: &Pod{Objects: []*object{keys}}}).uninstallJob(t)}
-	for _, path := range append([]spinnakerPath{ownBridges}, spinnakerPaths...) {
-		d, all := path.deployment(t)
-		if path.bridges != nil {
-			d = path.bridges(t, all)
-		}
-		pods[path.name] = &Pod{Spec: d.Spec.Template.Spec, Objects: append(all, keys), Dir: t.TempDir()}
-		must.NoError(t, pods[path.name].Prepare())
-	}
-	for name, p := range pods {
-		if got := read(t, p.Path("/etc/fairlead/database-ca")); got != "bundle" {
-			t.Errorf("%s has %q", name, got)
+func TestInstall_MountsTheDatabaseCAInTheBridgeAndTheJob(t *testing.T) {
+	all := []*object{secretOf("database", map[string]string{"password": "p", "ca": "bundle"})}
+	directory := fromSource.write(t, "--offline", "--base", kustomizeBase, "--database-ca-secret", "database/ca",
+		"--database-password-secret", "database/password")
+	all = append(all, objects(t, func() ([]byte, error) { return Kustomize(directory) })...)
+	for name, spec := range map[string]corev1.PodSpec{
+		"fairlead-bridge": deploymentOf(t, all, "clouddriver").Spec.Template.Spec,
+		"uninstall":       find[job](t, uninstallObjects(t, directory), "Job", "fairlead-uninstall").Spec.Template.Spec,
+	} {
+		pod := &Pod{Spec: spec, Objects: all, Dir: t.TempDir()}
+		must.NoError(t, pod.Prepare())
+		container, err := pod.Container(name)
+		must.NoError(t, err)
+		i := slices.IndexFunc(container.Env, func(e corev1.EnvVar) bool { return e.Name == "FAIRLEAD_DATABASE_CA_FILE" })
+		if i < 0 || read(t, pod.Path(container.Env[i].Value)) != "bundle" {
+			t.Errorf("container %s does not get the CA: %v", name, container.Env)
 		}
 	}
 }

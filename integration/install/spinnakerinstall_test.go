@@ -1,0 +1,223 @@
+package install
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/yaml"
+
+	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/testenv"
+)
+
+const (
+	testRegistry  = "registry.example.com/fairlead"
+	kustomizeBase = "testdata/spinnaker-kustomize"
+)
+
+// sqlProfile is the user's Clouddriver profile for Halyard and the operator.
+const sqlProfile = `{sql: {enabled: true, cache: {enabled: true}, migration: ` +
+	`{user: clouddriver_migrate, password: password-from-profile, jdbcUrl: "jdbc:mysql://mysql:3306/clouddriver"}}}`
+
+// installer installs from the output of "fairlead install".
+type installer struct {
+	// cli is the path of the fairlead binary. If it is empty, the binary is built from the source tree.
+	cli      string
+	registry string
+}
+
+var fromSource = installer{registry: testRegistry}
+
+// sidecarPaths returns the install paths on which the bridge is a sidecar.
+func (i installer) sidecarPaths() []spinnakerPath {
+	return []spinnakerPath{{name: "Halyard", deployment: i.halyard}, {name: "Operator", deployment: i.operator},
+		i.kustomizePath()}
+}
+
+// kustomizePath returns the install path for spinnaker-kustomize.
+func (i installer) kustomizePath() spinnakerPath {
+	return spinnakerPath{name: "spinnaker-kustomize", deployment: func(t *testing.T) (*appsv1.Deployment, []*object) {
+		return i.kustomize(t, "kustomize")
+	}}
+}
+
+func (i installer) standalonePath() spinnakerPath {
+	return spinnakerPath{
+		name:       "standalone bridges",
+		deployment: func(t *testing.T) (*appsv1.Deployment, []*object) { return i.kustomize(t, "standalone") },
+		bridges:    func(t *testing.T, all []*object) *appsv1.Deployment { return deploymentOf(t, all, "fairlead-bridge") },
+	}
+}
+
+// write runs "fairlead install" with additional flags, and returns the output directory.
+func (i installer) write(t *testing.T, flags ...string) string {
+	t.Helper()
+	if i.cli == "" {
+		built, err := programs()
+		must.NoError(t, err)
+		i.cli = built[testenv.CLIProgram][0]
+	}
+	directory := filepath.Join(t.TempDir(), "fairlead-install")
+	arguments := append([]string{"install", "--registry", i.registry, "--output-dir", directory}, flags...)
+	if out, err := exec.CommandContext(t.Context(), i.cli, arguments...).CombinedOutput(); err != nil {
+		t.Fatalf("fairlead %s: %v\n%s", strings.Join(arguments, " "), err, out)
+	}
+	return directory
+}
+
+// generate installs offline. It returns the output directory and the resources that kubectl would apply.
+func (i installer) generate(t *testing.T, method, base string) (string, []*object) {
+	t.Helper()
+	flags := []string{"--offline", "--method", method, "--base", base}
+	if *environment == "container" {
+		// The containers' database has its own password, which the test stores next to its own key.
+		flags = append(flags, "--existing-key", "--database-password-secret", "fairlead-keys/database-password")
+	}
+	directory := i.write(t, flags...)
+	return directory, objects(t, func() ([]byte, error) { return Kustomize(directory) })
+}
+
+func (i installer) kustomize(t *testing.T, method string) (*appsv1.Deployment, []*object) {
+	t.Helper()
+	directory, all := i.generate(t, method, kustomizeBase)
+	for _, o := range all {
+		if o.GetKind() == "ConfigMap" && strings.HasPrefix(o.GetName(), "clouddriver-mariadb") {
+			// The test environment configures Clouddriver's database.
+			must.NoError(t, unstructured.SetNestedField(o.Object, "{}", "data", "clouddriver.yml"))
+		}
+	}
+	return deploymentOf(t, all, "clouddriver"), append(all, uninstallObjects(t, directory)...)
+}
+
+func (i installer) operator(t *testing.T) (*appsv1.Deployment, []*object) {
+	t.Helper()
+	base := writeFiles(t, map[string]string{"spinnakerservice.yml": `apiVersion: spinnaker.io/v1alpha2
+kind: SpinnakerService
+metadata: {name: spinnaker, namespace: spinnaker}
+spec:
+  spinnakerConfig:
+    config: {version: 2026.2.3}
+    profiles:
+      clouddriver: ` + sqlProfile})
+	directory, all := i.generate(t, "operator", filepath.Join(base, "spinnakerservice.yml"))
+	service := all[slices.IndexFunc(all, func(o *object) bool { return o.GetKind() == "SpinnakerService" })]
+	d, profile := operated(t, service, "spin-clouddriver")
+	shared, _, err := unstructured.NestedMap(service.Object, "spec", "spinnakerConfig", "profiles", "spinnaker")
+	must.NoError(t, err)
+	return d, slices.Concat(all, uninstallObjects(t, directory), stagedProfiles(t, profile, asYAML(t, shared)))
+}
+
+func (i installer) halyard(t *testing.T) (*appsv1.Deployment, []*object) {
+	t.Helper()
+	directory, all := i.generate(t, "halyard", writeFiles(t, map[string]string{
+		"config":                                 "currentDeployment: default\ndeploymentConfigurations:\n- name: default\n",
+		"default/profiles/clouddriver-local.yml": sqlProfile,
+	}))
+	var config struct{ DeploymentConfigurations []map[string]any }
+	must.NoError(t, yaml.Unmarshal([]byte(read(t, filepath.Join(directory, "halyard/config"))), &config))
+	delete(config.DeploymentConfigurations[0], "name")
+	deployment := writeFiles(t, map[string]string{"config.yml": asYAML(t, config.DeploymentConfigurations[0])})
+	files := filepath.Join(directory, "halyard/default")
+	d, err := HalyardDeployment("spin-clouddriver", filepath.Join(deployment, "config.yml"),
+		filepath.Join(files, "service-settings/clouddriver.yml"))
+	must.NoError(t, err)
+	return d, slices.Concat(all, uninstallObjects(t, directory), stagedProfiles(t,
+		read(t, filepath.Join(files, "profiles/clouddriver-local.yml")),
+		read(t, filepath.Join(files, "profiles/spinnaker-local.yml"))))
+}
+
+// stagedProfiles returns the Secret in which Halyard stages Clouddriver's profiles. It omits the user's SQL settings,
+// because the test environment configures Clouddriver's database.
+func stagedProfiles(t *testing.T, clouddriver, spinnaker string) []*object {
+	t.Helper()
+	var profile map[string]any
+	must.NoError(t, yaml.Unmarshal([]byte(clouddriver), &profile))
+	delete(profile, "sql")
+	secret := halyardProfiles(asYAML(t, profile))
+	must.NoError(t, unstructured.SetNestedField(secret.Object, spinnaker, "stringData", "spinnaker-local.yml"))
+	return []*object{secret}
+}
+
+func uninstallObjects(t *testing.T, directory string) []*object {
+	t.Helper()
+	return objects(t, func() ([]byte, error) { return os.ReadFile(filepath.Join(directory, "optional/uninstall.yml")) })
+}
+
+// writeFiles writes files, by relative path, to a new directory.
+func writeFiles(t *testing.T, files map[string]string) string {
+	t.Helper()
+	directory := t.TempDir()
+	for name, content := range files {
+		must.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(directory, name)), 0o700))
+		must.NoError(t, os.WriteFile(filepath.Join(directory, name), []byte(content), 0o600))
+	}
+	return directory
+}
+
+// TestInstall_KubectlNeverReplacesOrPrunesTheKey applies the output of several runs to a real API server.
+func TestInstall_KubectlNeverReplacesOrPrunesTheKey(t *testing.T) {
+	env := testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver, Cluster: testenv.EmbeddedCluster,
+		WithoutFairlead: true})
+	kubeconfig := env.Clusters[0].Kubeconfig
+	try := func(arguments ...string) (string, error) {
+		cmd := exec.CommandContext(t.Context(), env.Kubectl,
+			append([]string{"--kubeconfig", kubeconfig, "-n", "spinnaker"}, arguments...)...)
+		var stdout, stderr bytes.Buffer
+		cmd.Stdout, cmd.Stderr = &stdout, &stderr
+		if err := cmd.Run(); err != nil {
+			return stderr.String(), err
+		}
+		return stdout.String(), nil
+	}
+	kubectl := func(arguments ...string) string {
+		t.Helper()
+		out, err := try(arguments...)
+		if err != nil {
+			t.Fatalf("kubectl %s: %v\n%s", strings.Join(arguments, " "), err, out)
+		}
+		return out
+	}
+	key := func() string { return kubectl("get", "secret", "fairlead-keys", "-o", "jsonpath={.data.key}") }
+	install := func(flags ...string) string {
+		return fromSource.write(t, append(flags, "--kubeconfig", kubeconfig, "--base", kustomizeBase)...)
+	}
+	prune := []string{"apply", "--prune", "--all", "--prune-allowlist=core/v1/Secret", "-k"}
+
+	kubectl("create", "namespace", "spinnaker")
+	kubectl("apply", "-k", kustomizeBase)
+	first, second := install(), install()
+	kubectl("apply", "-k", first)
+	installed := key()
+	if installed == "" {
+		t.Fatal("the first install created no key")
+	}
+	expectKey := func(after string) {
+		t.Helper()
+		if key() != installed {
+			t.Fatalf("the key changed after %s", after)
+		}
+	}
+
+	for name, arguments := range map[string][]string{
+		"a second first install": append(slices.Clone(prune), second),
+		"an offline install":     {"apply", "--server-side", "--force-conflicts", "-k", install("--offline")},
+	} {
+		if out, err := try(arguments...); err == nil || !strings.Contains(out, "field is immutable") {
+			t.Errorf("%s was not rejected: %v\n%s", name, err, out)
+		}
+		expectKey(name)
+	}
+	kubectl(append(prune, install())...)
+	expectKey("an upgrade with --prune")
+
+	kubectl("annotate", "secret", "fairlead-keys", "kubectl.kubernetes.io/last-applied-configuration-")
+	kubectl(append(prune, install("--offline", "--existing-key"))...)
+	expectKey("an offline upgrade with --prune")
+}
