@@ -52,7 +52,9 @@ func (i installer) standalonePath() spinnakerPath {
 	return spinnakerPath{
 		name:       "standalone bridges",
 		deployment: func(t *testing.T) (*appsv1.Deployment, []*object) { return i.kustomize(t, "standalone") },
-		bridges:    func(t *testing.T, all []*object) *appsv1.Deployment { return deploymentOf(t, all, "fairlead-bridge") },
+		bridges: func(t *testing.T, all []*object) *appsv1.Deployment {
+			return deploymentOf(t, all, "fairlead-bridge")
+		},
 	}
 }
 

@@ -192,7 +192,8 @@ func TestInstall_MountsTheDatabaseCAInTheBridgeAndTheJob(t *testing.T) {
 		must.NoError(t, pod.Prepare())
 		container, err := pod.Container(name)
 		must.NoError(t, err)
-		i := slices.IndexFunc(container.Env, func(e corev1.EnvVar) bool { return e.Name == "FAIRLEAD_DATABASE_CA_FILE" })
+		i := slices.IndexFunc(container.Env,
+			func(e corev1.EnvVar) bool { return e.Name == "FAIRLEAD_DATABASE_CA_FILE" })
 		if i < 0 || read(t, pod.Path(container.Env[i].Value)) != "bundle" {
 			t.Errorf("container %s does not get the CA: %v", name, container.Env)
 		}

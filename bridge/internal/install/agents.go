@@ -146,7 +146,8 @@ func (p *plan) resolveLoadBalancer(ctx context.Context) error {
 	}
 	ranges := a.spec.LoadBalancerSourceRanges
 	p.found("Load balancer", "allows "+cmp.Or(strings.Join(ranges, ", "), "all addresses"), source)
-	if len(ranges) == 0 || slices.ContainsFunc(ranges, func(cidr string) bool { return strings.HasSuffix(cidr, "/0") }) {
+	isOpen := func(cidr string) bool { return strings.HasSuffix(cidr, "/0") }
+	if len(ranges) == 0 || slices.ContainsFunc(ranges, isOpen) {
 		p.warn("The load balancer accepts connections from any address. Unless an annotation makes it internal, most " +
 			"clouds expose it to the internet.")
 	} else if len(a.annotations) == 0 {

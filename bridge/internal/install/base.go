@@ -118,9 +118,9 @@ func (b *base) readManifests(name string, manifests []byte) error {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
+	hasBridge := func(d appsv1.Deployment) bool { return findContainer(&d, bridgeContainer) != nil }
 	switch {
-	case b.data[objectRef{configMapKind, bridgeConfigMap}] != nil ||
-		slices.ContainsFunc(deployments, func(d appsv1.Deployment) bool { return findContainer(&d, bridgeContainer) != nil }):
+	case b.data[objectRef{configMapKind, bridgeConfigMap}] != nil || slices.ContainsFunc(deployments, hasBridge):
 		return fmt.Errorf("%s already includes Fairlead; remove the Fairlead component from it, because the output "+
 			"directory adds its own", name)
 	case len(services) > 1:

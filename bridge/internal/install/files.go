@@ -23,6 +23,8 @@ type file struct {
 	raw       []byte
 	// private files may contain secrets. They get mode 0600 and an entry in .gitignore.
 	private bool
+	// compactLists selects the indentation that Halyard writes, which keeps the diff of its config file small.
+	compactLists bool
 }
 
 func (f *file) root() *yaml.Node { return root(f.documents[0]) }
@@ -31,7 +33,7 @@ func (f *file) content() ([]byte, error) {
 	if len(f.documents) == 0 {
 		return f.raw, nil
 	}
-	return encodeYAML(f.documents...)
+	return encodeYAML(f.documents, f.compactLists)
 }
 
 // fileSet is the output, by slash-separated path.
@@ -51,7 +53,8 @@ var manualStep = regexp.MustCompile(`(?m)^ *# (?:Copy to |For standalone bridges
 	`Uncomment if the fairlead-keys|.*FAIRLEAD_DATABASE_CA_FILE|imagePullSecrets:|Releases of spinnaker-kustomize|` +
 	`If Spinnaker runs in another namespace|If you use a different plugins-root-path|Set the same database address|` +
 	`For agents in other clusters, set type|.fairlead agent join. uses the first name|On OpenShift, which assigns).*\n|` +
-	` To create this Secret, see docs/install\.md\.| Add the name of your load balancer\.`)
+	` To create this Secret, see docs/install\.md\.| Add the name of your load balancer\.|` +
+	` Created by operator/bridge-config\.yml\.`)
 
 // load parses an embedded file, with the registry and the version filled in.
 func (p *plan) load(from fs.FS, name string) (*file, error) {
@@ -67,7 +70,7 @@ func (p *plan) load(from fs.FS, name string) (*file, error) {
 	if err != nil {
 		return nil, fmt.Errorf("embedded file %s: %w", name, err)
 	}
-	return &file{documents: documents, raw: []byte(stamped)}, nil
+	return &file{documents: documents}, nil
 }
 
 // add copies an embedded file or directory to a path in the output.
@@ -88,7 +91,7 @@ func editEmbedded(n *yaml.Node, edit func(*yaml.Node)) error {
 		return fmt.Errorf("embedded patch on line %d: %w", n.Line, cmp.Or(err, fs.ErrInvalid))
 	}
 	edit(root(documents[0]))
-	content, err := encodeYAML(documents...)
+	content, err := encodeYAML(documents, false)
 	n.Value = string(content)
 	return err
 }

@@ -30,6 +30,16 @@ func (h *halConfig) isSplit() bool {
 	return text(h.environment(), "haServices", "clouddriver", "enabled") == "true"
 }
 
+// hasPlugin reports whether the configuration already has Fairlead's init container.
+func (h *halConfig) hasPlugin() bool {
+	for _, containers := range entries(child(h.environment(), "initContainers")) {
+		if named(containers, pluginContainer) != nil {
+			return true
+		}
+	}
+	return false
+}
+
 // services returns the Clouddriver services that Halyard deploys.
 func (h *halConfig) services() []string {
 	if !h.isSplit() {

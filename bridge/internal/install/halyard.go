@@ -47,7 +47,7 @@ func (p *plan) renderHalyard(files fileSet) error {
 		if err := checkDuplicateKeys("config", hal.document); err != nil {
 			return err
 		}
-		target.documents[0], target.private = clone(hal.document), true
+		target.documents[0], target.private, target.compactLists = clone(hal.document), true, true
 		deployment = named(child(target.root(), "deploymentConfigurations"), hal.name)
 		delete(files, halyardFragment)
 		files[halyardDir+"/config"] = target
@@ -60,6 +60,9 @@ func (p *plan) renderHalyard(files fileSet) error {
 		merged, pluginVolume, err := p.serviceSettings(service, hal.settings[service], settings)
 		if err != nil {
 			return err
+		}
+		if pluginVolume == pluginContainer && service == p.services[0] {
+			p.warnAboutHiddenPlugins()
 		}
 		files[directory+"/service-settings/"+service+".yml"] = merged
 		p.mergeEnvironment(ensure(deployment, "deploymentEnvironment"),

@@ -61,7 +61,7 @@ func TestHalyard_MergesIntoTheUsersFiles(t *testing.T) {
 	out := run(t, Options{Base: halyardHome(t, false), ImagePullSecret: "pull"})
 	expectContains(t, out.read("halyard/config"), "# The team's comment.", "password-from-config")
 	deployments := child(out.document("halyard/config"), "deploymentConfigurations")
-	if sidecars := child(named(deployments, "staging"), "deploymentEnvironment", "sidecars"); len(sidecars.Content) > 0 {
+	if len(child(named(deployments, "staging"), "deploymentEnvironment", "sidecars").Content) > 0 {
 		t.Error("the sidecar was added to another deployment through an alias")
 	}
 	environment := child(named(deployments, "prod"), "deploymentEnvironment")
@@ -74,15 +74,16 @@ func TestHalyard_MergesIntoTheUsersFiles(t *testing.T) {
 	settings := child(out.document("halyard/prod/service-settings/clouddriver.yml"), "kubernetes")
 	expectEqual(t, "volumes", itemNames(child(settings, "volumes")), "plugins")
 	expectEqual(t, "pull secrets", itemNames(child(settings, "imagePullSecrets")), "pull")
-	expectEqual(t, "IDs", text(settings, "securityContext", "runAsUser")+" "+text(settings, "securityContext", "fsGroup"),
-		"2000 10111")
+	expectEqual(t, "IDs",
+		text(settings, "securityContext", "runAsUser")+" "+text(settings, "securityContext", "fsGroup"), "2000 10111")
 
 	const profileName = "halyard/prod/profiles/clouddriver-local.yml"
 	profile := out.document(profileName)
 	for _, plugin := range []string{"Acme.Other", "Fairlead.Bridge"} {
 		expectEqual(t, plugin, text(profile, "spinnaker", "extensibility", "plugins", plugin, "enabled"), "true")
 	}
-	expectEqual(t, "kubernetes.enabled", text(profile, "kubernetes.enabled")+text(profile, "kubernetes", "enabled"), "true")
+	expectEqual(t, "kubernetes.enabled",
+		text(profile, "kubernetes.enabled")+text(profile, "kubernetes", "enabled"), "true")
 	expectContains(t, out.read(profileName), "---\nspring: {profiles: ro}\nsql: {read-only: true}\n")
 	expectContains(t, fmt.Sprint(out.Steps), "cp -R "+out.dir+"/halyard/. ")
 }
@@ -92,7 +93,9 @@ func TestHalyard_MergesOnlyOnce(t *testing.T) {
 		first := run(t, Options{Base: halyardHome(t, split)})
 		home := filepath.Join(t.TempDir(), "hal")
 		must.NoError(t, os.CopyFS(home, os.DirFS(filepath.Join(first.dir, halyardDir))))
-		second := run(t, Options{Base: home})
+		_, err := Run(t.Context(), Options{Registry: testRegistry, OutputDir: t.TempDir(), Base: home})
+		expectContains(t, fmt.Sprint(err), "needs no new encryption key")
+		second := run(t, Options{Base: home, ExistingKey: true})
 		for _, name := range first.Files {
 			if strings.HasPrefix(name, halyardDir+"/") {
 				var before, after any
@@ -109,10 +112,12 @@ func TestHalyard_CoversEverySplitService(t *testing.T) {
 	environment := child(named(child(out.document("halyard/config"), "deploymentConfigurations"), "prod"),
 		"deploymentEnvironment")
 	for _, service := range []string{"clouddriver-rw", "clouddriver-ro", "clouddriver-caching"} {
-		expectEqual(t, "sidecars of "+service, itemNames(child(environment, "sidecars", "spin-"+service)), bridgeContainer)
-		expectEqual(t, "volumes of "+service, itemNames(child(out.document("halyard/prod/service-settings/"+service+".yml"),
-			"kubernetes", "volumes")), pluginContainer)
+		expectEqual(t, "sidecars of "+service, itemNames(child(environment, "sidecars", "spin-"+service)),
+			bridgeContainer)
+		settings := out.document("halyard/prod/service-settings/" + service + ".yml")
+		expectEqual(t, "volumes of "+service, itemNames(child(settings, "kubernetes", "volumes")), pluginContainer)
 	}
+	expectContains(t, fmt.Sprint(out.Warnings), "Clouddriver has other plugins")
 	expectEqual(t, "selector", decode[corev1.Service](t, out.build(), "Service", sidecarService).Spec.Selector["cluster"],
 		"spin-clouddriver-rw")
 }

@@ -52,6 +52,15 @@ func (p *plan) resolveKey(ctx context.Context) error {
 			p.warn("Secret %s does not exist yet. Bridges cannot start until you create it.", keySecret)
 		}
 	}
+	switch {
+	case p.cluster != nil:
+	case p.ExistingKey:
+		p.warn("If this is an upgrade, repeat the flags of the first install. Offline, the command cannot keep the " +
+			"installed agent address, load balancer, or database settings.")
+	case p.base.hal != nil && p.base.hal.hasPlugin():
+		return invalidf("--base %s already includes Fairlead, so it needs no new encryption key; run with access to the "+
+			"cluster, or pass --existing-key and the flags of the first install", p.Base)
+	}
 	generatedEarlier := strings.HasPrefix(string(live.Type), keyTypePrefix)
 	p.key.exists = true
 	switch {
@@ -86,7 +95,8 @@ func (p *plan) resolveKey(ctx context.Context) error {
 
 func (p *plan) protectKeyFromPrune() {
 	p.prerequisites = append(p.prerequisites, Step{`If you use "kubectl apply --prune", exclude the existing key from it`,
-		[]string{fmt.Sprintf("%s annotate secret %s %s-", p.kubectl(true), keySecret, corev1.LastAppliedConfigAnnotation)}})
+		[]string{fmt.Sprintf("%s annotate secret %s %s-", p.kubectl(true), keySecret,
+			corev1.LastAppliedConfigAnnotation)}})
 }
 
 func newKey() encryptionKey {

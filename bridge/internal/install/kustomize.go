@@ -34,6 +34,8 @@ func (p *plan) renderKustomize(files fileSet) error {
 	if p.pluginsPath != "" {
 		profile := files[componentDir+"/files/clouddriver.yml"].root()
 		set(child(profile, "spinnaker", "extensibility"), "plugins-root-path", scalar(p.pluginsPath))
+	} else {
+		p.warnAboutHiddenPlugins()
 	}
 
 	component := files[componentDir+"/"+kustomization].root()
@@ -62,9 +64,9 @@ func (p *plan) checkImport() error {
 	if p.config == nil {
 		return nil
 	}
-	for _, key := range []string{"spring.config.import", "spring.config.additional-location", "spring.config.location"} {
+	for _, key := range []string{"import", "additional-location", "location"} {
 		for _, values := range []map[string]property{p.config.files, p.config.overrides} {
-			if strings.Contains(values[foldKey(key)].text, location) {
+			if strings.Contains(values[foldKey("spring.config."+key)].text, location) {
 				return nil
 			}
 		}
@@ -114,7 +116,8 @@ func (p *plan) clouddriverPatches(files fileSet, entry *yaml.Node) (patches []*y
 		for _, constraint := range items(child(pod, "topologySpreadConstraints")) {
 			set(child(constraint, "labelSelector"), "matchLabels", p.podLabels(i))
 		}
-		if p.base.spinnaker != nil && len(p.spinnaker.clouddrivers[i].Spec.Template.Spec.TopologySpreadConstraints) > 0 {
+		if p.base.spinnaker != nil &&
+			len(p.spinnaker.clouddrivers[i].Spec.Template.Spec.TopologySpreadConstraints) > 0 {
 			remove(pod, "topologySpreadConstraints") // The patch would replace the user's constraint.
 		}
 		// The containers read their Secrets through the pod's group.
@@ -144,7 +147,8 @@ func (p *plan) profilePatches(template *yaml.Node) (patches []*yaml.Node, err er
 	services := strings.Split(text(template, "target", "name"), "|")
 	byIndex := map[int][]string{}
 	if p.spinnaker == nil {
-		byIndex[0] = slices.Concat(p.services, slices.DeleteFunc(services, func(s string) bool { return s == "clouddriver" }))
+		byIndex[0] = slices.Concat(p.services,
+			slices.DeleteFunc(services, func(s string) bool { return s == "clouddriver" }))
 	} else {
 		for i := range p.spinnaker.deployments {
 			d := &p.spinnaker.deployments[i]

@@ -37,7 +37,8 @@ func TestKustomize_InstallsIntoReleasedBase(t *testing.T) {
 		for _, service := range []string{"clouddriver", "gate"} {
 			expectContains(t, string(profilesOf(t, objects, service)["fairlead/spinnaker.yml"].content), "256KB")
 		}
-		expectContains(t, string(profilesOf(t, objects, "clouddriver")["fairlead/clouddriver.yml"].content), "Fairlead.Bridge")
+		expectContains(t, string(profilesOf(t, objects, "clouddriver")["fairlead/clouddriver.yml"].content),
+			"Fairlead.Bridge")
 		for _, object := range objects {
 			expectEqual(t, "namespace of "+object.GetName(), object.GetNamespace(), "spinnaker")
 		}
@@ -100,7 +101,8 @@ func TestKustomize_PatchesEverySplitClouddriver(t *testing.T) {
 			continue
 		}
 		for _, suffix := range []string{"-ro", "-rw"} {
-			manifests = append(manifests, strings.ReplaceAll(manifest, "name: clouddriver\n", "name: clouddriver"+suffix+"\n"))
+			manifests = append(manifests,
+				strings.ReplaceAll(manifest, "name: clouddriver\n", "name: clouddriver"+suffix+"\n"))
 		}
 	}
 	files["all.yml"], files[kustomization] = strings.Join(manifests, "---\n"), "resources: [all.yml]"
@@ -108,7 +110,8 @@ func TestKustomize_PatchesEverySplitClouddriver(t *testing.T) {
 	for _, service := range []string{"clouddriver-rw", "clouddriver-ro"} {
 		d, _ := bridgeOf(t, objects, service)
 		expectEqual(t, "containers of "+service, len(d.Spec.Template.Spec.Containers), 2)
-		expectContains(t, string(profilesOf(t, objects, service)["fairlead/clouddriver.yml"].content), "Fairlead.Bridge")
+		expectContains(t, string(profilesOf(t, objects, service)["fairlead/clouddriver.yml"].content),
+			"Fairlead.Bridge")
 	}
 	expectEqual(t, "selector", decode[corev1.Service](t, objects, "Service", sidecarService).Spec.Selector[nameLabel],
 		"clouddriver-rw")

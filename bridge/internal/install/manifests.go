@@ -109,7 +109,8 @@ func (p *plan) bridgeVariables() []envVar {
 		variables = append(variables, envVar{listenVariable, ":" + strconv.Itoa(besideArmoryPort)})
 	}
 	if p.standalone {
-		variables = append(variables, envVar{pluginNamesVariable, "fairlead-bridge,fairlead-bridge." + p.namespace + ".svc"})
+		variables = append(variables,
+			envVar{pluginNamesVariable, "fairlead-bridge,fairlead-bridge." + p.namespace + ".svc"})
 	}
 	return variables
 }

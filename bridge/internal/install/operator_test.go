@@ -39,7 +39,8 @@ func operate(t *testing.T, objects objectSet) *appsv1.Deployment {
 	for _, text := range patches {
 		var patch map[string]any
 		must.NoError(t, yaml.UnmarshalStrict([]byte(text), &patch))
-		deployment[0].Object, err = strategicpatch.StrategicMergeMapPatch(deployment[0].Object, patch, appsv1.Deployment{})
+		deployment[0].Object, err = strategicpatch.StrategicMergeMapPatch(deployment[0].Object, patch,
+			appsv1.Deployment{})
 		must.NoError(t, err)
 	}
 	return decode[appsv1.Deployment](t, deployment, "Deployment", "spin-clouddriver")

@@ -357,6 +357,22 @@ func (p *plan) pluginsDirectory() string {
 	return cmp.Or(p.pluginsPath, halyardPluginsPath)
 }
 
+// warnAboutHiddenPlugins is for outputs that mount an empty volume at the plugin directory.
+func (p *plan) warnAboutHiddenPlugins() {
+	if p.config == nil {
+		return
+	}
+	for _, key := range p.config.keys("spinnaker.extensibility.plugins") {
+		if strings.HasSuffix(key, "enabled") && !strings.Contains(key, foldKey("Fairlead.Bridge")) &&
+			p.config.probe().isTrue(key) {
+			p.warn("Clouddriver has other plugins, and will load plugins from a new volume at %s. Plugins that it "+
+				"downloads keep working. Plugins in its image must be copied there by an init container.",
+				p.pluginsDirectory())
+			return
+		}
+	}
+}
+
 func (p *plan) resolveBridgeConfig() (err error) {
 	const setting = "Bridge configuration"
 	if p.BridgeConfig != "" {

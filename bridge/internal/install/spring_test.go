@@ -30,7 +30,8 @@ func TestSpringConfig_ResolvesValues(t *testing.T) {
 	}
 	local := corev1.LocalObjectReference{Name: "db"}
 	env, err := environment(&corev1.Container{
-		EnvFrom: []corev1.EnvFromSource{{Prefix: "DB_", SecretRef: &corev1.SecretEnvSource{LocalObjectReference: local}}},
+		EnvFrom: []corev1.EnvFromSource{{Prefix: "DB_",
+			SecretRef: &corev1.SecretEnvSource{LocalObjectReference: local}}},
 		Env: []corev1.EnvVar{
 			{Name: "DB_PORT", ValueFrom: &corev1.EnvVarSource{
 				ConfigMapKeyRef: &corev1.ConfigMapKeySelector{LocalObjectReference: local, Key: "PORT"}}},

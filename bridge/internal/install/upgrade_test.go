@@ -21,7 +21,8 @@ func caFile(t *testing.T) string {
 }
 
 func TestUpgrade_WithoutFlagsChangesNothing(t *testing.T) {
-	inputs := writeTree(t, t.TempDir(), map[string]string{"config": "log: {level: debug}\n", "password": "password-from-file\n"})
+	inputs := writeTree(t, t.TempDir(),
+		map[string]string{"config": "log: {level: debug}\n", "password": "password-from-file\n"})
 	for _, method := range []Method{Kustomize, Standalone} {
 		installed := run(t, Options{Method: method, Base: releasedBase, AgentAddress: "bridges.example.com",
 			TLSNames: []string{"old.example.com"}, SourceRanges: []string{"10.0.0.0/8"}, ImagePullSecret: "pull",
@@ -45,7 +46,8 @@ func TestUpgrade_FollowsAChangedPassword(t *testing.T) {
 }
 
 func TestUpgrade_LeavesAManuallyCreatedKeyAlone(t *testing.T) {
-	keys := secretObject(t, "spinnaker", keySecret, map[string]string{"key": "k", "database-password": "password-from-keys"})
+	keys := secretObject(t, "spinnaker", keySecret,
+		map[string]string{"key": "k", "database-password": "password-from-keys"})
 	installed := append(run(t, Options{Base: releasedBase, ExistingKey: true,
 		DatabasePasswordSecret: "fairlead-keys/database-password"}).build(), keys...)
 	out := run(t, Options{Base: releasedBase, Cluster: fakeCluster{objects: installed}.start(t)})

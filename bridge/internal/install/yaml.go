@@ -71,17 +71,15 @@ func checkDuplicateKeys(name string, document *yaml.Node) (err error) {
 	return err
 }
 
-func encodeYAML(documents ...*yaml.Node) ([]byte, error) {
+// encodeYAML indents by two spaces. With compactLists, the dash of a list item is not indented.
+func encodeYAML(documents []*yaml.Node, compactLists bool) ([]byte, error) {
 	var out bytes.Buffer
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(2)
+	if compactLists {
+		encoder.CompactSeqIndent()
+	}
 	for _, document := range documents {
-		// The encoder would write the merge key as "!!merge <<".
-		walk(document, func(n *yaml.Node) {
-			if n.Tag == "!!merge" {
-				n.Tag = ""
-			}
-		})
 		if err := encoder.Encode(document); err != nil {
 			return nil, err
 		}
