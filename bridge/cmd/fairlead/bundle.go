@@ -38,7 +38,7 @@ resources, and users are not redacted.`,
 		Example: `  # Write the bundle to the current directory
   fairlead support-bundle
 
-  # Stream the bundle, for example when the CLI runs through kubectl exec
+  # Write the bundle to standard output
   fairlead support-bundle -f - >bundle.tgz`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if file == "" {

@@ -75,7 +75,8 @@ func Listen(ctx context.Context, options Options) (*Proxy, error) {
 		return nil, err
 	}
 	var err error
-	if p.listener, err = new(net.ListenConfig).Listen(ctx, "tcp", fmt.Sprintf("127.0.0.1:%d", options.Port)); err != nil {
+	p.listener, err = new(net.ListenConfig).Listen(ctx, "tcp", fmt.Sprintf("127.0.0.1:%d", options.Port))
+	if err != nil {
 		return nil, fmt.Errorf("%w; select another port with --port", err)
 	}
 	p.cookieName = fmt.Sprintf("fairlead_proxy_%d", p.listener.Addr().(*net.TCPAddr).Port)

@@ -61,7 +61,8 @@ type Client struct {
 	// server is the API server's URL without credentials.
 	server string
 
-	// connecting is a lock that respects contexts. It guards the namespace fields of cluster.
+	// connecting is a lock that respects contexts. The first search that finds a bridge sets the namespace in
+	// cluster, which never changes afterwards.
 	connecting chan struct{}
 	cluster    Cluster
 	// current is the most recent endpoint, which may have failed.

@@ -91,7 +91,9 @@ func (c *Client) selectRunning(pods []bridgePod) ([]bridgePod, error) {
 		return nil, errorf(Ambiguous, "context %q has bridges in several namespaces: %s; "+
 			"select one with --bridge-namespace", c.cluster.Context, abbreviate(namespaces))
 	}
-	c.cluster.Namespace, c.cluster.NamespaceSelected = namespaces[0], true
+	if !c.cluster.NamespaceSelected {
+		c.cluster.Namespace, c.cluster.NamespaceSelected = namespaces[0], true
+	}
 
 	slices.SortFunc(pods, comparePods)
 	if best := pods[0]; !best.isRunning() {
