@@ -4,8 +4,8 @@ spinnaker:
   extensibility:
     # Halyard sets the same path, but not for Spinnaker versions such as main-latest-unvalidated.
     plugins-root-path: /opt/clouddriver/plugins
-    # Halyard turns this off. Clouddriver would then start without the plugin if the repository lacks this version,
-    # and would delete the cached data of the agents' accounts.
+    # Halyard turns this off. Clouddriver would then start without the plugin if the repository has no usable
+    # release, and would delete the cached data of the agents' accounts.
     strict-plugin-loading: true
     repositories:
       fairlead:
@@ -20,3 +20,11 @@ spinnaker:
           secretFile: /var/run/fairlead/secret
 kubernetes:
   enabled: true
+# Strict loading ignores a repository that is unreachable. This health group requires the plugin's health indicator,
+# so that Clouddriver 2026.1 and later fail to start instead. Earlier releases start without the plugin.
+management:
+  endpoint:
+    health:
+      group:
+        plugin:
+          include: fairlead

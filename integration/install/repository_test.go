@@ -15,9 +15,9 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
-	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/fairlead/fairlead/internal/release"
 	"github.com/fairlead/fairlead/internal/testing/journal"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
@@ -26,8 +26,7 @@ import (
 const repositoryPath = "Halyard, plugin repository"
 
 // TestClouddriverFetchesThePluginFromItsRepository has a real Clouddriver download the plugin from a plugins.json as a
-// release makes it, with the profile for that; deploys with it; and does not start with a bundle whose hash is another
-// one.
+// release makes it, with the profile for that; deploys with it; and does not start if it cannot get the plugin.
 func TestClouddriverFetchesThePluginFromItsRepository(t *testing.T) {
 	if *environment != "process" {
 		t.Skip("the repository is on this machine, which containers do not reach; -env=process runs this")
@@ -47,36 +46,61 @@ func TestClouddriverFetchesThePluginFromItsRepository(t *testing.T) {
 		measurements{m}.check(inner)
 	})
 
+	if len(downloadedPlugins(t, pod)) == 0 {
+		t.Error("the plugin directory is empty")
+	}
+	must.NoError(t, env.Stop(t.Context(), "clouddriver", 0, false))
 	t.Run("another hash", func(t *testing.T) {
-		must.NoError(t, served.spoil())
-		must.NoError(t, env.Stop(t.Context(), "clouddriver", 0, false))
-		plugins := filepath.Join(env.Dir(), "clouddriver", "plugins")
-		there, err := os.ReadDir(plugins)
-		must.NoError(t, err)
-		if len(there) == 0 {
-			t.Error("nothing was downloaded into " + plugins)
-		}
-		for _, f := range there {
-			must.NoError(t, os.RemoveAll(filepath.Join(plugins, f.Name())))
-		}
-		said := x.afterwards(t, 0)
-		if err := env.Start(must.Within(t, 4*time.Minute), "clouddriver", 0); err == nil {
-			t.Error("Clouddriver starts with a bundle that is not the one of the repository")
-		}
-		if !strings.Contains(said(), "SHA512 checksum of downloaded file fairlead-bridge-") ||
-			strings.Contains(said(), "Fairlead 0.") {
-			t.Errorf("Clouddriver does not refuse the bundle; it says\n%s", tail(said()))
-		}
+		served.rewriteIndex(t, regexp.MustCompile(`"sha512sum": "[0-9a-f]{128}"`),
+			`"sha512sum": "`+strings.Repeat("0", 128)+`"`)
+		x.expectStartFailure(t, pod, "SHA512 checksum of downloaded file fairlead-bridge-")
 	})
+	t.Run("no release in the index", func(t *testing.T) {
+		served.rewriteIndex(t, regexp.MustCompile(`(?s)"releases": \[.*?\]`), `"releases": []`)
+		x.expectStartFailure(t, pod, "PluginReleaseNotFoundException")
+	})
+	// Spinnaker 1.x does not validate health groups, and starts without the plugin.
+	if !strings.HasPrefix(version, "1.") {
+		t.Run("index unavailable", func(t *testing.T) {
+			index := filepath.Join(served.directory, "plugins.json")
+			must.NoError(t, os.Rename(index, index+".moved"))
+			t.Cleanup(func() { must.NoError(t, os.Rename(index+".moved", index)) })
+			x.expectStartFailure(t, pod, "contributor 'fairlead'")
+		})
+	}
 	t.Run("beside the Armory Scale Agent, on Redis", func(t *testing.T) {
-		x.besideTheReplacedProductOnRedis(t, served)
+		x.besideTheReplacedProductOnRedis(t)
 	})
+}
+
+// downloadedPlugins returns the paths of the entries in the pod's plugin directory.
+func downloadedPlugins(t *testing.T, pod *spinnakerPod) []string {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join(pod.Path("/opt/clouddriver/plugins"), "*"))
+	must.NoError(t, err)
+	return paths
+}
+
+// expectStartFailure starts the stopped Clouddriver with an empty plugin directory, as in a new pod. Clouddriver must
+// exit with reason in its log, and without having loaded the plugin.
+func (x *agentWorld) expectStartFailure(t *testing.T, pod *spinnakerPod, reason string) {
+	t.Helper()
+	for _, plugin := range downloadedPlugins(t, pod) {
+		must.NoError(t, os.RemoveAll(plugin))
+	}
+	log := x.afterwards(t, 0)
+	if err := x.env.Start(must.Within(t, 4*time.Minute), "clouddriver", 0); err == nil {
+		t.Error("Clouddriver started")
+		must.NoError(t, x.env.Stop(t.Context(), "clouddriver", 0, false))
+	}
+	if !strings.Contains(log(), reason) || strings.Contains(log(), "Fairlead 0.") {
+		t.Errorf("want a log with %q and without the plugin's version, got:\n%s", reason, tail(log()))
+	}
 }
 
 // besideTheReplacedProductOnRedis starts Clouddriver with the settings of both ways to have the replaced agent, and
 // with its cache in Redis: the plugin does nothing, says which keys to change, and Clouddriver serves what it served.
-func (x *agentWorld) besideTheReplacedProductOnRedis(t *testing.T, served *repository) {
-	must.NoError(t, served.restore())
+func (x *agentWorld) besideTheReplacedProductOnRedis(t *testing.T) {
 	on, off := map[string]any{"enabled": true}, map[string]any{"enabled": false}
 	x.reconfigure(t, 0, map[string]any{
 		"armory":    map[string]any{"kubesvc": on},
@@ -142,7 +166,6 @@ type repository struct {
 
 	directory string
 	asked     chan string
-	spoilt    []byte // the index before it was spoilt
 }
 
 func newRepository(t *testing.T) *repository {
@@ -166,9 +189,9 @@ func newRepository(t *testing.T) *repository {
 	}))
 	t.Cleanup(r.Close)
 	index := filepath.Join(r.directory, "plugins.json")
-	release := exec.CommandContext(t.Context(), built["plugin-release"][0], "-jar", jar, "-url", r.URL+"/bundles",
+	cmd := exec.CommandContext(t.Context(), built["plugin-release"][0], "-jar", jar, "-url", r.URL+"/bundles",
 		"-index", index, "-out", r.directory)
-	if out, err := release.CombinedOutput(); err != nil {
+	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	return r
@@ -188,24 +211,16 @@ func (r *repository) fetched(prefix string) (n int) {
 	}
 }
 
-// spoil gives the release another hash than its bundle has.
-func (r *repository) spoil() error {
+// rewriteIndex replaces the matches of pattern in plugins.json until the test ends.
+func (r *repository) rewriteIndex(t *testing.T, pattern *regexp.Regexp, replacement string) {
+	t.Helper()
 	file := filepath.Join(r.directory, "plugins.json")
-	content, err := os.ReadFile(file)
-	if err != nil {
-		return err
+	original := read(t, file)
+	if !pattern.MatchString(original) {
+		t.Fatalf("%s does not match %s", file, pattern)
 	}
-	sum := regexp.MustCompile(`"sha512sum": "[0-9a-f]{128}"`)
-	if !sum.Match(content) {
-		return fmt.Errorf("%s names no SHA-512", file)
-	}
-	r.spoilt = content
-	return os.WriteFile(file, sum.ReplaceAll(content, []byte(`"sha512sum": "`+strings.Repeat("0", 128)+`"`)), 0o644)
-}
-
-// restore undoes spoil.
-func (r *repository) restore() error {
-	return os.WriteFile(filepath.Join(r.directory, "plugins.json"), r.spoilt, 0o644)
+	must.NoError(t, os.WriteFile(file, []byte(pattern.ReplaceAllString(original, replacement)), 0o600))
+	t.Cleanup(func() { must.NoError(t, os.WriteFile(file, []byte(original), 0o600)) })
 }
 
 // byHalyard is Halyard's Deployment with the profile for the repository.
@@ -214,22 +229,20 @@ func (r *repository) byHalyard(t *testing.T) (*appsv1.Deployment, []*object) {
 	return r.halyardService(t, "spin-clouddriver", filepath.Join(halyardFolder, "config.yml"))
 }
 
-// halyardService is one of Clouddriver's services with the profile for the repository: without an init container and
-// its volume.
+// halyardService returns one Clouddriver service with the repository profile and without the init container. The
+// fairlead-plugin volume remains, and stands in for the writable plugin directory of Clouddriver's image.
 func (r *repository) halyardService(t *testing.T, service, config string) (*appsv1.Deployment, []*object) {
 	t.Helper()
 	profile := read(t, filepath.Join(halyardFolder, "clouddriver-local-repository.yml"))
 	url := regexp.MustCompile(`url: https://\S+/plugins\.json`)
 	if len(url.FindAllString(profile, -1)) != 1 {
-		t.Errorf("the profile names not one repository:\n%s", profile)
+		t.Fatalf("want one repository URL in the profile:\n%s", profile)
 	}
-	d, all := halyardService(t, service, config, url.ReplaceAllString(profile, "url: "+r.URL+"/plugins.json"))
-	pod := &d.Spec.Template.Spec
-	pod.InitContainers = nil
-	pod.Volumes = slices.DeleteFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Name == "fairlead-plugin" })
-	c := &pod.Containers[0]
-	c.VolumeMounts = slices.DeleteFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool {
-		return m.Name == "fairlead-plugin"
-	})
-	return d, all
+	profile = url.ReplaceAllString(release.Stamp(profile, release.PlaceholderRegistry), "url: "+r.URL+"/plugins.json")
+	d, err := HalyardDeployment(service, config, filepath.Join(halyardFolder, "service-settings-clouddriver.yml"))
+	must.NoError(t, err)
+	d.Spec.Template.Spec.InitContainers = nil
+	return d, append(bridgeConfig(t), secretOf("spin-clouddriver-files", map[string]string{
+		"clouddriver.yml": HalyardProfile(halyardVersion), "clouddriver-local.yml": profile,
+	}))
 }
