@@ -13,6 +13,9 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
             seccompProfile: {type: RuntimeDefault}
+          resources:
+            requests: {cpu: 10m, memory: 16Mi}
+            limits: {memory: 64Mi}
           volumeMounts:
             - {name: fairlead-plugin, mountPath: /opt/plugin/target}
       containers:

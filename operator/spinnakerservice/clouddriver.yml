@@ -1,5 +1,6 @@
 # One additional patch for each Clouddriver service. The operator ignores patches for services that you do not run.
 # Each patch spreads the pods across nodes, and lists the bridge last so that kubectl defaults to the Clouddriver container.
+# Operator 1.2 ignores topologySpreadConstraints, so use deploymentEnvironment.affinity with that version.
 #
 # The jar is mounted as a single file, so it does not hide other plugins. It is mounted in both Halyard's plugin
 # directory and the directory that Armory's guides use.

@@ -7,6 +7,12 @@
 # Do not add it to a kustomization that patches the SpinnakerService. Kustomize applies those patches after the
 # components, and a patch that sets a patchesStrategicMerge list removes the bridge without an error.
 # Requires kustomize 5 (kubectl 1.27) or later.
+#
+# To remove the component, apply your own kustomization again. Operator 1.2 then fails to update Clouddriver until you
+# delete the init container from each Clouddriver Deployment:
+#
+#   kubectl -n spinnaker patch deployment spin-clouddriver \
+#     -p '{"spec":{"template":{"spec":{"initContainers":[{"name":"fairlead-plugin","$patch":"delete"}]}}}}'
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:
