@@ -5,6 +5,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"go.yaml.in/yaml/v3"
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -95,7 +96,18 @@ func (p *plan) addHalyardResources(files fileSet, profile *yaml.Node) error {
 	set(child(service.root(), "spec", "selector"), "cluster", scalar("spin-"+p.services[0]))
 	set(child(service.root(), "metadata", "labels"), "cluster", scalar("spin-"+p.services[0]))
 	put(component.root(), "resources", scalar("service.yml"))
-	return p.checkHalyardSecrets()
+	return cmp.Or(p.checkHalyardSecrets(), p.checkHalyardVariables())
+}
+
+// checkHalyardVariables rejects values that Halyard would corrupt, because it quotes them without escaping.
+func (p *plan) checkHalyardVariables() error {
+	for _, v := range p.bridgeVariables() {
+		if strings.ContainsAny(v.value, `"\`) {
+			return invalidf("the value of %s contains a double quote or a backslash, which Halyard cannot pass to a "+
+				"sidecar; percent-encode the character as %%22 or %%5C", v.name)
+		}
+	}
+	return nil
 }
 
 // checkHalyardSecrets rejects Secrets that Halyard cannot mount in a sidecar. Halyard names a volume after its Secret,

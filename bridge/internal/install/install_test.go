@@ -147,6 +147,8 @@ func TestRun_RejectsBadInputAndWritesNothing(t *testing.T) {
 		"duplicate key in Halyard's config": {Options{Base: tree(map[string]string{
 			"config":                                 "deploymentConfigurations: [{name: default}]\nx: 1\nx: 2\n",
 			"default/profiles/clouddriver-local.yml": sqlProfile})}, InvalidOption, `config:3: duplicate key "x"`},
+		"quote for Halyard": {Options{Method: Halyard, DatabaseDSN: `u@tcp(db:3306)/cd?sql_mode="ANSI"`}, InvalidOption,
+			"percent-encode"},
 		"password in DSN": {Options{DatabaseDSN: "u:password-from-flag@tcp(db:3306)/cd"}, InvalidOption,
 			"must not contain a password"},
 		"JDBC URL as DSN": {Options{DatabaseDSN: "jdbc:mysql://db/cd?password=password-from-flag"}, InvalidOption, dsnFormat},
