@@ -1,0 +1,20 @@
+name: Set up
+description: Restore the caches and install micromamba. The make targets install everything else.
+runs:
+  using: composite
+  steps:
+    - name: Trust the checkout
+      shell: bash
+      run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+    - uses: mamba-org/setup-micromamba@v2
+      with:
+        init-shell: none
+    - uses: actions/cache@v6
+      with:
+        path: |
+          /go/pkg/mod
+          /root/.m2/repository
+          ~/.cache/go-build
+          ~/.cache/fairlead
+        key: ${{ github.workflow }}-${{ hashFiles('**/go.sum', '**/pom.xml') }}
+        restore-keys: ${{ github.workflow }}-

@@ -1,0 +1,22 @@
+version: 2
+updates:
+  # The test modules import the root module, so the three are updated together.
+  - package-ecosystem: gomod
+    directories: [/, /integration/install, /integration/operate]
+    schedule: {interval: weekly}
+    groups:
+      kubernetes:
+        patterns: [k8s.io/*, sigs.k8s.io/*]
+      go:
+        patterns: ["*"]
+        update-types: [minor, patch]
+  # The plugin compiles against the oldest supported Clouddriver, so review these updates one by one.
+  - package-ecosystem: maven
+    directory: /plugin-descriptor
+    schedule: {interval: monthly}
+  - package-ecosystem: github-actions
+    directories: [/, /.github/actions/setup]
+    schedule: {interval: weekly}
+    groups:
+      actions:
+        patterns: ["*"]

@@ -1,0 +1,29 @@
+name: Full suite
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  # Tests that need Clouddriver, Orca or Docker skip on this runner, and the summary lists them.
+  test-all:
+    runs-on: ubuntu-latest
+    container: {image: "golang:1.26-bookworm", options: --init}
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: ./.github/actions/setup
+      - run: make test-all
+  govulncheck:
+    runs-on: ubuntu-latest
+    container: {image: "golang:1.26-bookworm", options: --init}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - run: make govulncheck

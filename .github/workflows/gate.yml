@@ -1,0 +1,23 @@
+name: Gate
+on:
+  push:
+    branches: [main]
+  pull_request:
+permissions:
+  contents: read
+concurrency:
+  group: gate-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+jobs:
+  test:
+    runs-on: ubuntu-latest
+    # As root on Debian, the make targets install their own dependencies.
+    container: {image: "golang:1.26-bookworm", options: --init}
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          fetch-depth: 0 # The compatibility tests build earlier releases.
+          persist-credentials: false
+      - uses: ./.github/actions/setup
+      - run: .ci/run
