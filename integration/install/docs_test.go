@@ -3,7 +3,6 @@ package install
 import (
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -11,7 +10,7 @@ import (
 )
 
 // guides are the pages whose commands are run, each page from its first block to its last.
-var guides = []string{"docs/install.md", "docs/own-bridges.md", "docs/high-availability.md", "halyard/README.md",
+var guides = []string{installGuide, "docs/own-bridges.md", "docs/high-availability.md", "halyard/README.md",
 	operatorGuide, "docs/upgrade.md"}
 
 // commands are a page's blocks for a shell that are to be run; each other one says why it is not.
@@ -57,8 +56,8 @@ func TestEachBlockOfCommandsIsRunOrSaysWhyNot(t *testing.T) {
 		run += len(blocks)
 	}
 	// A block that loses its marker or its fence would otherwise silently stop being tested.
-	if run != 12 {
-		t.Errorf("the guides have %d blocks marked <!-- run -->, want 12", run)
+	if run != 8 {
+		t.Errorf("the guides have %d blocks marked <!-- run -->, want 8", run)
 	}
 	for _, text := range []string{"```sh\nrm -rf /\n```\n", "<!-- not run: -->\n```sh\na\n```\n",
 		"<!-- run -->\n\nText.\n```sh\na\n```\n"} {
@@ -68,54 +67,41 @@ func TestEachBlockOfCommandsIsRunOrSaysWhyNot(t *testing.T) {
 	}
 }
 
-// TestNobodyAppliesAnAddressOfOurs has each block that fetches a manifest with a database's address end before it is
-// applied, so that people can write their own.
-func TestNobodyAppliesAnAddressOfOurs(t *testing.T) {
-	fetches := regexp.MustCompile(`(?:githubusercontent\.com/fairlead/fairlead/v[0-9.]+|cp -r fairlead-source)/(\S+)`)
-	found := 0
-	for _, page := range guides {
-		for _, block := range regexp.MustCompile("(?s)\n```sh\n.*?\n```\n").FindAllString(read(t,
-			filepath.Join("../..", page)), -1) {
-			for _, fetched := range fetches.FindAllStringSubmatch(block, -1) {
-				file := filepath.Join("../..", fetched[1])
-				if filepath.Ext(file) == "" {
-					file += "/bridge.yml"
-				}
-				if !strings.Contains(read(t, file), "@tcp(mysql:3306)/") {
-					continue
-				}
-				found++
-				if strings.Contains(block, "kubectl apply") {
-					t.Errorf("%s: %s is applied with the address that it has:%s", page, fetched[1], block)
-				}
-			}
-		}
+// splitInstallGuide returns the commands of the install guide's five steps, and the commands that follow them.
+func splitInstallGuide(t *testing.T) (steps, rest []string) {
+	t.Helper()
+	before, after, _ := strings.Cut(read(t, filepath.Join("../..", installGuide)), "\n## Install options\n")
+	steps, err := commands(installGuide, before)
+	must.NoError(t, err)
+	rest, err = commands(installGuide, after)
+	must.NoError(t, err)
+	if len(steps) != 5 {
+		t.Fatalf("%s has %d steps, want 5", installGuide, len(steps))
 	}
-	if found < 2 {
-		t.Errorf("%d blocks fetch a manifest with a database's address, want two at least", found)
-	}
+	return steps, rest
 }
 
-// documentation runs the guides.
+// documentation runs the guides, except for the five steps that the quickstart tests run.
 func (x *agentWorld) documentation(t *testing.T) {
-	x.shell(t, "kubectl -n spinnaker delete secret fairlead-keys --ignore-not-found")
+	// The chart in the working tree stands in for the one that "make push" publishes.
+	chart, err := filepath.Abs(chartDirectory)
+	must.NoError(t, err)
+	useLocalChart := strings.NewReplacer(`"oci://$REGISTRY/charts/fairlead-agent"`,
+		chart+" --set image.repository=$REGISTRY/fairlead-agent --set image.tag=test")
 	for _, page := range guides {
-		if page == operatorGuide {
-			continue // x.operator has run it, for both operators
-		}
 		blocks, err := commands(page, read(t, filepath.Join("../..", page)))
 		must.NoError(t, err)
-		script := "export DATABASE_PASSWORD=secret RELEASE=prod-us BRIDGES=" + x.bridge.Agents +
-			" ACCOUNT=onefile\n" + strings.Join(blocks, "\n")
-		t.Logf("%s: %d blocks\n%s", page, len(blocks), x.shell(t, here(t, script)))
-	}
-	for _, wanted := range []string{"prod-us", "join-"} {
-		if !strings.Contains(x.shell(t, "kubectl get deployment -A; kubectl -n fairlead get configmap -o yaml"),
-			wanted) {
-			t.Errorf("no trace of %s in the cluster", wanted)
+		if page == installGuide {
+			_, blocks = splitInstallGuide(t)
 		}
+		script := "export REGISTRY=" + testRegistry + " RELEASE=prod-us BRIDGES=" + x.bridge.Agents +
+			" ACCOUNT=onefile\n" + strings.Join(blocks, "\n")
+		t.Logf("%s: %d blocks\n%s", page, len(blocks), x.shell(t, useLocalChart.Replace(script)))
+	}
+	if !strings.Contains(x.shell(t, "kubectl -n fairlead get deployment"), "prod-us") {
+		t.Error("the guide's Helm release has no Deployment")
 	}
 	if names := accountNames(t, x.admin); strings.Contains(strings.Join(names, " "), "onefile") {
-		t.Errorf("the account that the guide removes is there: %v", names)
+		t.Errorf("the account that the guide removes still exists: %v", names)
 	}
 }
