@@ -49,9 +49,9 @@ func (g *gatePart) config() map[string]any {
 			"rosco": disabled,
 		},
 		"spring": map[string]any{"mvc.pathmatch.matching-strategy": "ANT_PATH_MATCHER"},
+		// The Deck plugin proxy must stay enabled: without it, Gate runs no scheduled tasks and never loads accounts.
 		"spinnaker": map[string]any{"extensibility": map[string]any{
 			"plugins-root-path": filepath.Join(g.dir, "plugins"), "enable-default-repositories": false,
-			"deck-proxy": map[string]any{"enabled": false},
 		}},
 	}
 }
