@@ -28,6 +28,10 @@ func routes() http.Handler {
 	mux.HandleFunc("GET /v2/applications/{name}", func(w http.ResponseWriter, r *http.Request) {
 		writeJSON(w, map[string]string{"name": r.PathValue("name")})
 	})
+	// Gate's health check expects an object.
+	mux.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) {
+		writeJSON(w, map[string]string{"status": "UP"})
+	})
 	mux.HandleFunc("GET /", func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, []any{}) })
 	return mux
 }
