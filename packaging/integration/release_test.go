@@ -99,7 +99,8 @@ func TestRelease_FromCloneToRegistry(t *testing.T) {
 		// The empty cache makes Maven build the jar again.
 		other.env = append(other.env, "FAIRLEAD_CACHE="+t.TempDir(), "TZ=Asia/Tokyo")
 		other.run(t, "sh", "-c", "umask 077 && make dist DIST=build/out")
-		if want, got := c.read(t, "dist/checksums.txt"), other.read(t, "build/out/checksums.txt"); !bytes.Equal(want, got) {
+		want, got := c.read(t, "dist/checksums.txt"), other.read(t, "build/out/checksums.txt")
+		if !bytes.Equal(want, got) {
 			t.Errorf("the builds differ:\n%s\n%s", want, got)
 		}
 	})

@@ -54,7 +54,8 @@ func (t Toolchain) compile(ctx context.Context, p Platform, version, scratch str
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(out) }()
-	ldflags := fmt.Sprintf("-ldflags=-s -w -X %[1]s/agent.version=v%[2]s -X %[1]s/bridge.version=v%[2]s", module, version)
+	ldflags := fmt.Sprintf("-ldflags=-s -w -X %[1]s/agent.version=v%[2]s -X %[1]s/bridge.version=v%[2]s",
+		module, version)
 	args := append([]string{"build", "-tags=" + buildTags, ldflags, "-o", out + "/"}, packages...)
 	if _, err := command.Run(ctx, command.Options{Dir: t.Dir, Env: env(p)}, "go", args...); err != nil {
 		return nil, fmt.Errorf("compile for %s: %w", p, err)

@@ -86,7 +86,8 @@ func (s Spec) Files(content map[string][]byte) []archive.File {
 		files = append(files, archive.File{Name: "usr/bin/" + name, Mode: archive.Executable, Data: content[name]})
 	}
 	if s.HasPlugin {
-		files = append(files, archive.File{Name: "plugin/" + PluginJar, Mode: archive.Regular, Data: content[PluginJar]})
+		jar := archive.File{Name: "plugin/" + PluginJar, Mode: archive.Regular, Data: content[PluginJar]}
+		files = append(files, jar)
 	}
 	return files
 }
