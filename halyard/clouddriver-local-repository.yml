@@ -21,7 +21,8 @@ spinnaker:
 kubernetes:
   enabled: true
 # Strict loading ignores a repository that is unreachable. This health group requires the plugin's health indicator,
-# so that Clouddriver 2026.1 and later fail to start instead. Earlier releases start without the plugin.
+# so that Clouddriver 2026.1 and later never become ready without the plugin. Delete the pod to retry the download.
+# Earlier releases start without the plugin.
 management:
   endpoint:
     health:

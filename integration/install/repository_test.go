@@ -1,6 +1,8 @@
 package install
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -11,6 +13,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -82,16 +85,32 @@ func downloadedPlugins(t *testing.T, pod *spinnakerPod) []string {
 }
 
 // expectStartFailure starts the stopped Clouddriver with an empty plugin directory, as in a new pod. Clouddriver must
-// exit with reason in its log, and without having loaded the plugin.
+// fail with reason in its log, and without having loaded the plugin.
 func (x *agentWorld) expectStartFailure(t *testing.T, pod *spinnakerPod, reason string) {
 	t.Helper()
 	for _, plugin := range downloadedPlugins(t, pod) {
 		must.NoError(t, os.RemoveAll(plugin))
 	}
 	log := x.afterwards(t, 0)
-	if err := x.env.Start(must.Within(t, 4*time.Minute), "clouddriver", 0); err == nil {
+	// After a failure late in the startup, the JVM does not exit, so also stop waiting when the reason is logged.
+	ctx, cancel := context.WithCancel(must.Within(t, 4*time.Minute))
+	var startErr error
+	var starting sync.WaitGroup
+	starting.Go(func() {
+		defer cancel()
+		startErr = x.env.Start(ctx, "clouddriver", 0)
+	})
+	_ = testenv.Wait(ctx, func(context.Context) error { // The log is checked below.
+		if !strings.Contains(log(), reason) {
+			return errors.New("the reason is not logged yet")
+		}
+		return nil
+	})
+	cancel()
+	starting.Wait()
+	_ = x.env.Stop(t.Context(), "clouddriver", 0, true) // The process may have exited.
+	if startErr == nil {
 		t.Error("Clouddriver started")
-		must.NoError(t, x.env.Stop(t.Context(), "clouddriver", 0, false))
 	}
 	if !strings.Contains(log(), reason) || strings.Contains(log(), "Fairlead 0.") {
 		t.Errorf("want a log with %q and without the plugin's version, got:\n%s", reason, tail(log()))
