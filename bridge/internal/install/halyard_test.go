@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -131,4 +132,20 @@ func TestHalyard_RunsStandaloneBridges(t *testing.T) {
 	expectContains(t, out.read("halyard/prod/service-settings/clouddriver.yml"), "id: "+pluginCertSecret)
 	_, bridge := bridgeOf(t, out.build(), "fairlead-bridge")
 	expectEqual(t, "address", variable(bridge, advertiseVariable), "fairlead-bridge-grpc.delivery.svc:9091")
+}
+
+func TestHalyard_MountsEachSplitServicesOwnPluginVolume(t *testing.T) {
+	home := halyardHome(t, true)
+	settings := filepath.Join(home, "prod/service-settings")
+	must.NoError(t, os.Rename(filepath.Join(settings, "clouddriver.yml"), filepath.Join(settings, "clouddriver-rw.yml")))
+	out := run(t, Options{Base: home})
+	lists := child(named(child(out.document("halyard/config"), "deploymentConfigurations"), "prod"),
+		"deploymentEnvironment", "initContainers")
+	for service, volume := range map[string]string{"clouddriver-rw": "plugins", "clouddriver-ro": pluginContainer} {
+		// Halyard uses the shared list for a service that has none.
+		containers := cmp.Or(child(lists, "spin-"+service), child(lists, "clouddriver"))
+		expectEqual(t, "init containers of "+service, itemNames(containers), "other-plugin fairlead-plugin")
+		expectEqual(t, "plugin volume of "+service, itemNames(child(named(containers, pluginContainer), "volumeMounts")),
+			volume)
+	}
 }
