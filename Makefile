@@ -87,7 +87,7 @@ integration: bin/prepare ## Test the install paths, in containers if Docker is a
 # separate module, so that the programs do not depend on its libraries. It runs on this machine, whatever GOARCH is.
 .PHONY: bin/packager
 bin/packager:
-	@GOOS= GOARCH= go build -C packaging -o ../$@ ./cmd/packager
+	@GOOS= GOARCH= go build -C images -o ../$@ ./cmd/packager
 
 .PHONY: dist push images
 dist: ## Build the release into dist/, without Docker (PLATFORMS=, DIST=, ALLOW_DIRTY=1)

@@ -1,8 +1,8 @@
 version: 2
 updates:
-  # The test modules import the root module, so the three are updated together.
+  # The other modules import the root module, so they are updated together.
   - package-ecosystem: gomod
-    directories: [/, /integration/install, /integration/operate]
+    directories: [/, /integration/install, /integration/operate, /images]
     schedule: {interval: weekly}
     groups:
       kubernetes:

@@ -117,7 +117,7 @@ func modeCells(rows []string, beginning string) []string {
 	return cells
 }
 
-// imageSizes has the guide say what the images have, as images/build says it. An agent is small.
+// imageSizes checks the image sizes in the manual against the output of "make images".
 func imageSizes(t *testing.T, built string) {
 	t.Helper()
 	lines := regexp.MustCompile(`(?m)^`+regexp.QuoteMeta(imagePrefix)+

@@ -34,7 +34,7 @@ func Stamp(manifest, registry string) string {
 	return strings.NewReplacer(PlaceholderRegistry, registry, PlaceholderVersion, Version).Replace(manifest)
 }
 
-// registryPattern is HOST[:PORT][/PATH] in the grammar of OCI references. Such a value needs no quotes in YAML or a shell.
+// registryPattern is HOST[:PORT][/PATH] in the grammar of OCI references. It needs no quotes in YAML or a shell.
 var registryPattern = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9.-]*[a-zA-Z0-9])?(?::[0-9]{1,5})?` +
 	`(?:/[a-z0-9]+(?:(?:\.|__?|-+)[a-z0-9]+)*)*$`)
 

@@ -19,7 +19,7 @@ const parserDirs = "proto internal agent/internal/config bridge/internal/config 
 	"bridge/internal/kubectl bridge/internal/armory/settings"
 
 // modules returns the directories of the Go modules that hold the product and its tests.
-func modules() []string { return []string{".", "integration/install", "integration/operate"} }
+func modules() []string { return []string{".", "integration/install", "integration/operate", "images"} }
 
 // needsRace reports whether pkg may start goroutines. The two exceptions have tests that check that they start none.
 func needsRace(pkg string) bool { return pkg != "./proto/cats" && pkg != "./proto/link" }
@@ -61,9 +61,10 @@ func testPackages(root string) ([]string, error) {
 	return slices.Compact(dirs), err
 }
 
-// isSuite reports whether pkg is an integration suite, which a tier has to list by name.
+// isSuite reports whether pkg is an integration suite or in another module, so that a tier has to list it by name.
 func isSuite(pkg string) bool {
-	return strings.HasPrefix(pkg, "./integration/") && pkg != "./integration/matrix"
+	return strings.HasPrefix(pkg, "./images/") ||
+		strings.HasPrefix(pkg, "./integration/") && pkg != "./integration/matrix"
 }
 
 // unitPackages returns the packages with unit tests.
@@ -101,6 +102,18 @@ func lintStep(dir string) Step {
 }
 
 func javaLintStep() Step { return Step{Name: "lint-java", Script: "make -s lint-java"} }
+
+func workflowLintStep() Step { return Step{Name: "lint-workflows", Script: "make -s lint-workflows"} }
+
+// packagerStep runs the unit tests of the release build.
+func packagerStep() Step {
+	return Step{Name: "packager", Dir: "images", Test: &GoTest{Packages: []string{"./internal/..."}}}
+}
+
+// distStep builds and pushes a release for all platforms.
+func distStep() Step {
+	return Step{Name: "dist", Dir: "images", Test: &GoTest{Packages: []string{"./integration"}}}
+}
 
 func pluginStep() Step {
 	return Step{Name: "plugin", Script: "make -s test-plugin", Reports: "plugin-descriptor/target/surefire-reports"}

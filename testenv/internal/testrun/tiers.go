@@ -50,7 +50,7 @@ func gateTier(unit []string) Plan {
 		Stage{Steps: unitSteps(unit, racesInGate)},
 		Stage{Jobs: jobs(), Steps: []Step{
 			suite("mainjob"), skipping(suite("compat"), "TestUpgrade_WithClouddriver"), pluginStep(),
-			suite("replay"), suite("pluginhost"), suite("badinput"),
+			suite("replay"), suite("pluginhost"), suite("badinput"), packagerStep(),
 		}},
 	)}
 }
@@ -66,9 +66,11 @@ func fullTier(unit []string) Plan {
 				moduleSuite("install"), suite("operations"), suite("dynamic"), suite("accounts"), suite("mainjob"),
 				suite("compat"), suite("groups"), mysqlStep(), suite("atmostonce"),
 				suite("poison"), suite("restart"), suite("bridges"), suite("pluginhost"), suite("badinput"),
-				suite("replay"), pluginStep(), containerStep(),
+				suite("replay"), pluginStep(), packagerStep(), containerStep(),
 				{Name: "fuzz-smoke", Script: `make -s fuzz FUZZTIME=1000x IN="` + parserDirs + `"`},
 			}},
+			// This step compiles for five platforms, which would starve any suite next to it.
+			Stage{Steps: []Step{distStep()}},
 			// These suites depend on real heartbeats and timeouts, so each one has the machine to itself.
 			Stage{Steps: []Step{
 				suite("failover"), suite("parity"), suite("identity"), suite("migrate"), suite("tenfold"),
@@ -100,7 +102,7 @@ func staticStages(parts string) []Stage {
 	return []Stage{
 		{Required: true, Steps: []Step{formatStep(), modulesStep()}},
 		prepareStage(parts),
-		{Required: true, Steps: slices.Concat(lint, []Step{javaLintStep()})},
+		{Required: true, Steps: slices.Concat(lint, []Step{javaLintStep(), workflowLintStep()})},
 	}
 }
 

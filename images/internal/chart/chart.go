@@ -1,0 +1,115 @@
+// Package chart packages the agent's Helm chart as an archive and as an OCI artifact. Unlike the helm command, it
+// produces the same bytes at any time.
+package chart
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"time"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/partial"
+	"github.com/google/go-containerregistry/pkg/v1/static"
+	"github.com/google/go-containerregistry/pkg/v1/types"
+	"sigs.k8s.io/yaml"
+
+	"github.com/fairlead/fairlead/internal/release"
+	"github.com/fairlead/fairlead/images/internal/archive"
+)
+
+const (
+	// Name is the name of the chart, and of the directory in its archive.
+	Name = "fairlead-agent"
+	// FileName is the name of the chart's archive.
+	FileName = Name + "-" + release.Version + ".tgz"
+	// SourceDir is the chart's directory in the repository.
+	SourceDir = "agent/deploy/helm/" + Name
+
+	configMediaType  = "application/vnd.cncf.helm.config.v1+json"
+	contentMediaType = "application/vnd.cncf.helm.chart.content.v1.tar+gzip"
+)
+
+// Package returns the archive of the chart in dir, with the release's version. The registry remains a placeholder.
+func Package(dir fs.FS, created time.Time) ([]byte, error) {
+	files, err := archive.ReadDir(dir, Name+"/")
+	if err != nil {
+		return nil, err
+	}
+	return archive.TarGz(stamp(files, release.PlaceholderRegistry), created)
+}
+
+func stamp(files []archive.File, registry string) []archive.File {
+	for i, f := range files {
+		files[i].Data = []byte(release.Stamp(string(f.Data), registry))
+	}
+	return files
+}
+
+// Artifact returns a packaged chart in the form that "helm push" uploads, with its image in registry by default.
+func Artifact(packaged []byte, registry string, created time.Time) (v1.Image, error) {
+	files, err := archive.ReadTarGz(packaged)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", FileName, err)
+	}
+	files = stamp(files, registry)
+	content, err := archive.TarGz(files, created)
+	if err != nil {
+		return nil, err
+	}
+	metadata, found := archive.Find(files, Name+"/Chart.yaml")
+	if !found {
+		return nil, fmt.Errorf("%s has no Chart.yaml", FileName)
+	}
+	config, err := yaml.YAMLToJSON(metadata)
+	if err != nil {
+		return nil, fmt.Errorf("read Chart.yaml: %w", err)
+	}
+	configDescriptor, err := describe(config, configMediaType)
+	if err != nil {
+		return nil, err
+	}
+	contentDescriptor, err := describe(content, contentMediaType)
+	if err != nil {
+		return nil, err
+	}
+	manifest, err := json.Marshal(v1.Manifest{
+		SchemaVersion: 2, MediaType: types.OCIManifestSchema1,
+		Config: configDescriptor, Layers: []v1.Descriptor{contentDescriptor},
+		Annotations: map[string]string{
+			"org.opencontainers.image.title":   Name,
+			"org.opencontainers.image.version": release.Version,
+			"org.opencontainers.image.created": created.UTC().Format(time.RFC3339),
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	return partial.CompressedToImage(artifact{manifest: manifest, config: config, blobs: map[v1.Hash]v1.Layer{
+		configDescriptor.Digest:  static.NewLayer(config, configMediaType),
+		contentDescriptor.Digest: static.NewLayer(content, contentMediaType),
+	}})
+}
+
+func describe(blob []byte, mediaType types.MediaType) (v1.Descriptor, error) {
+	digest, size, err := v1.SHA256(bytes.NewReader(blob))
+	return v1.Descriptor{MediaType: mediaType, Digest: digest, Size: size}, err
+}
+
+// artifact implements partial.CompressedImageCore for a manifest whose configuration is not that of a container.
+type artifact struct {
+	manifest, config []byte
+	blobs            map[v1.Hash]v1.Layer
+}
+
+func (a artifact) MediaType() (types.MediaType, error) { return types.OCIManifestSchema1, nil }
+func (a artifact) RawManifest() ([]byte, error)        { return a.manifest, nil }
+func (a artifact) RawConfigFile() ([]byte, error)      { return a.config, nil }
+
+func (a artifact) LayerByDigest(digest v1.Hash) (partial.CompressedLayer, error) {
+	if blob, found := a.blobs[digest]; found {
+		return blob, nil
+	}
+	return nil, fmt.Errorf("the chart has no blob %s", digest)
+}

@@ -1,0 +1,44 @@
+package chart_test
+
+import (
+	"encoding/json"
+	"io"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/internal/release"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/images/internal/archive"
+	"github.com/fairlead/fairlead/images/internal/chart"
+)
+
+func TestArtifact_HasVersionAndRegistry(t *testing.T) {
+	created := time.Unix(1_800_000_000, 0)
+	packaged, err := chart.Package(os.DirFS("../../../"+chart.SourceDir), created)
+	must.NoError(t, err)
+	artifact, err := chart.Artifact(packaged, "registry.example.com/team", created)
+	must.NoError(t, err)
+
+	config, err := artifact.RawConfigFile()
+	must.NoError(t, err)
+	var metadata struct{ Name, Version, AppVersion string }
+	must.NoError(t, json.Unmarshal(config, &metadata))
+	if metadata.Name != chart.Name || metadata.Version != release.Version || metadata.AppVersion != release.Version {
+		t.Errorf("got metadata %+v", metadata)
+	}
+
+	layers, err := artifact.Layers()
+	must.NoError(t, err)
+	blob, err := layers[0].Compressed()
+	must.NoError(t, err)
+	content, err := io.ReadAll(blob)
+	must.NoError(t, err)
+	files, err := archive.ReadTarGz(content)
+	must.NoError(t, err)
+	values, _ := archive.Find(files, chart.Name+"/values.yaml")
+	if !strings.Contains(string(values), "repository: registry.example.com/team/fairlead-agent\n") {
+		t.Errorf("the default image is not in the registry:\n%s", values)
+	}
+}

@@ -1,0 +1,85 @@
+// Package sbom writes CycloneDX software bills of materials. It lists the modules that the Go linker recorded in each
+// program, so an SBOM describes the shipped bytes and does not depend on the machine that wrote it.
+package sbom
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"debug/buildinfo"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	cdx "github.com/CycloneDX/cyclonedx-go"
+
+	"github.com/fairlead/fairlead/internal/release"
+	"github.com/fairlead/fairlead/images/internal/archive"
+)
+
+// Subject is the archive or image that an SBOM describes.
+type Subject struct {
+	Name    string
+	Type    cdx.ComponentType
+	Created time.Time
+	// Files are the subject's contents. Each executable file must be a Go program.
+	Files []archive.File
+}
+
+// Generate returns the SBOM of a subject as JSON.
+func Generate(s Subject) ([]byte, error) {
+	components := map[string]cdx.Component{}
+	subject := cdx.Dependency{Ref: s.Name, Dependencies: &[]string{}}
+	var dependencies []cdx.Dependency
+	for _, f := range s.Files {
+		file := cdx.Component{
+			BOMRef: "file:" + f.Name, Type: cdx.ComponentTypeFile, Name: f.Name,
+			Hashes: &[]cdx.Hash{{Algorithm: cdx.HashAlgoSHA256, Value: fmt.Sprintf("%x", sha256.Sum256(f.Data))}},
+		}
+		if f.Mode == archive.Executable {
+			modules, err := goModules(f.Data)
+			if err != nil {
+				return nil, fmt.Errorf("list the modules of %s: %w", f.Name, err)
+			}
+			maps.Copy(components, modules)
+			refs := slices.Sorted(maps.Keys(modules))
+			dependencies = append(dependencies, cdx.Dependency{Ref: file.BOMRef, Dependencies: &refs})
+			file.Type, file.Version = cdx.ComponentTypeApplication, release.Version
+		}
+		components[file.BOMRef] = file
+		*subject.Dependencies = append(*subject.Dependencies, file.BOMRef)
+	}
+	bom := cdx.NewBOM()
+	bom.Metadata = &cdx.Metadata{Timestamp: s.Created.UTC().Format(time.RFC3339), Component: &cdx.Component{
+		BOMRef: s.Name, Type: s.Type, Name: s.Name, Version: release.Version,
+		Licenses: &cdx.Licenses{{License: &cdx.License{ID: "Apache-2.0"}}},
+	}}
+	bom.Components = new(slices.SortedFunc(maps.Values(components), func(a, b cdx.Component) int {
+		return strings.Compare(a.BOMRef, b.BOMRef)
+	}))
+	bom.Dependencies = new(append(dependencies, subject))
+	var out bytes.Buffer
+	err := cdx.NewBOMEncoder(&out, cdx.BOMFileFormatJSON).SetPretty(true).EncodeVersion(bom, cdx.SpecVersion1_6)
+	return out.Bytes(), err
+}
+
+// goModules returns the modules in a program, including the standard library, by package URL.
+func goModules(program []byte) (map[string]cdx.Component, error) {
+	info, err := buildinfo.Read(bytes.NewReader(program))
+	if err != nil {
+		return nil, err
+	}
+	modules := map[string]cdx.Component{}
+	add := func(path, version string) {
+		url := "pkg:golang/" + path + "@" + strings.ReplaceAll(version, "+", "%2B")
+		modules[url] = cdx.Component{
+			BOMRef: url, Type: cdx.ComponentTypeLibrary, Name: path, Version: version, PackageURL: url,
+		}
+	}
+	add("stdlib", strings.TrimPrefix(strings.Fields(info.GoVersion)[0], "go"))
+	for _, module := range info.Deps {
+		add(module.Path, module.Version)
+	}
+	return modules, nil
+}
