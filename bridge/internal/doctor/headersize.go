@@ -14,8 +14,9 @@ import (
 const (
 	// defaultHeaderLimit is Spring Boot's default. No Spinnaker service raises it.
 	defaultHeaderLimit = 8 << 10
-	// otherHeaderBytes allows for the request line and the other headers that Gate and Orca send.
-	otherHeaderBytes = 512
+	// otherHeaderBytes allows for the request line and the other headers. They take about 650 bytes in a request from
+	// Gate, and Orca adds headers that identify the execution.
+	otherHeaderBytes = 1024
 	// headerWarningPercent is the usage of the limit at which the check warns.
 	headerWarningPercent = 75
 	// recommendedHeaderLimit is the limit that "fairlead install" sets.

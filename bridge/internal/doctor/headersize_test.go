@@ -25,8 +25,9 @@ func TestHeaderSize_ComparesAccountsWithLimit(t *testing.T) {
 		level                   Level
 		text                    string
 	}{
-		"few accounts":       {400, 8192, "", OK, "400 accounts, request headers take about 5711 bytes"},
+		"few accounts":       {350, 8192, "", OK, "350 accounts, request headers take about 5573 bytes"},
 		"near the limit":     {450, 8192, "", Warning, "8192 bytes (reported by the plugin)"},
+		"with other headers": {585, 8192, "", Fault, "fail with HTTP 400"},
 		"above the limit":    {700, 8192, "", Fault, "to 256KB for all Spinnaker services"},
 		"raised limit":       {5000, 262144, "", OK, "262144 bytes"},
 		"above raised limit": {25000, 262144, "", Fault, "to 512KB for all Spinnaker services"},
