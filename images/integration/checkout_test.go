@@ -10,11 +10,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/images/internal/command"
 	"github.com/fairlead/fairlead/images/internal/dist"
 	"github.com/fairlead/fairlead/images/internal/gittest"
 	"github.com/fairlead/fairlead/images/internal/source"
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 const repository = "../.."

@@ -13,9 +13,9 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/validate"
 
-	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/images/internal/dist"
 	"github.com/fairlead/fairlead/images/internal/image"
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 // fakeDocker stores what is loaded, and has one image. The container tests in integration/install use a real Docker.

@@ -22,14 +22,14 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/validate"
 
-	"github.com/fairlead/fairlead/internal/release"
-	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/images/internal/archive"
 	"github.com/fairlead/fairlead/images/internal/chart"
 	"github.com/fairlead/fairlead/images/internal/dist"
 	"github.com/fairlead/fairlead/images/internal/gittest"
 	"github.com/fairlead/fairlead/images/internal/image"
 	"github.com/fairlead/fairlead/images/internal/publish"
+	"github.com/fairlead/fairlead/internal/release"
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 // serve starts a server on loopback, and returns its address.

@@ -14,11 +14,11 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
-	"github.com/fairlead/fairlead/internal/release"
 	"github.com/fairlead/fairlead/images/internal/command"
 	"github.com/fairlead/fairlead/images/internal/dist"
 	"github.com/fairlead/fairlead/images/internal/image"
 	"github.com/fairlead/fairlead/images/internal/source"
+	"github.com/fairlead/fairlead/internal/release"
 )
 
 const (

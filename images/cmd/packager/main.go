@@ -15,9 +15,9 @@ import (
 	"strconv"
 	"syscall"
 
-	"github.com/fairlead/fairlead/internal/release"
 	"github.com/fairlead/fairlead/images/internal/dist"
 	"github.com/fairlead/fairlead/images/internal/source"
+	"github.com/fairlead/fairlead/internal/release"
 )
 
 // exitInterrupted is the exit code of a shell whose command was interrupted.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/images/internal/archive"
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 var created = time.Unix(1_800_000_000, 0)

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/internal/release"
-	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/images/internal/archive"
 	"github.com/fairlead/fairlead/images/internal/chart"
+	"github.com/fairlead/fairlead/internal/release"
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 func TestArtifact_HasVersionAndRegistry(t *testing.T) {

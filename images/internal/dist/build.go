@@ -13,12 +13,12 @@ import (
 	cdx "github.com/CycloneDX/cyclonedx-go"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"github.com/fairlead/fairlead/internal/release"
 	"github.com/fairlead/fairlead/images/internal/archive"
 	"github.com/fairlead/fairlead/images/internal/chart"
 	"github.com/fairlead/fairlead/images/internal/image"
 	"github.com/fairlead/fairlead/images/internal/sbom"
 	"github.com/fairlead/fairlead/images/internal/source"
+	"github.com/fairlead/fairlead/internal/release"
 )
 
 // Build writes the release of a tree to dir, replacing an earlier release there.

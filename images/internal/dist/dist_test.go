@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fairlead/fairlead/internal/release"
-	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/images/internal/gittest"
 	"github.com/fairlead/fairlead/images/internal/source"
+	"github.com/fairlead/fairlead/internal/release"
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 func wantError(t *testing.T, err error, want string) {

@@ -16,9 +16,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fairlead/fairlead/internal/release"
 	"github.com/fairlead/fairlead/images/internal/archive"
 	"github.com/fairlead/fairlead/images/internal/source"
+	"github.com/fairlead/fairlead/internal/release"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/images/internal/command"
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 // CommitTime is the time of every commit, so that the same files always result in the same commit.

@@ -19,8 +19,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
-	"github.com/fairlead/fairlead/internal/release"
 	"github.com/fairlead/fairlead/images/internal/archive"
+	"github.com/fairlead/fairlead/internal/release"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/google/go-containerregistry/pkg/v1/validate"
 
-	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/images/internal/image"
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 var origin = image.Origin{Version: "1.2.3", Revision: "abc", Created: time.Unix(1_800_000_000, 0)}

@@ -21,9 +21,9 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
-	"github.com/fairlead/fairlead/internal/release"
 	"github.com/fairlead/fairlead/images/internal/chart"
 	"github.com/fairlead/fairlead/images/internal/image"
+	"github.com/fairlead/fairlead/internal/release"
 )
 
 const (

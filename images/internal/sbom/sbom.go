@@ -14,8 +14,8 @@ import (
 
 	cdx "github.com/CycloneDX/cyclonedx-go"
 
-	"github.com/fairlead/fairlead/internal/release"
 	"github.com/fairlead/fairlead/images/internal/archive"
+	"github.com/fairlead/fairlead/internal/release"
 )
 
 // Subject is the archive or image that an SBOM describes.

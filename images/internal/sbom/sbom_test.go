@@ -12,10 +12,10 @@ import (
 
 	cdx "github.com/CycloneDX/cyclonedx-go"
 
-	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/images/internal/archive"
 	"github.com/fairlead/fairlead/images/internal/command"
 	"github.com/fairlead/fairlead/images/internal/sbom"
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 func TestGenerate_ListsLinkedModulesAndFiles(t *testing.T) {

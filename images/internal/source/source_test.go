@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/images/internal/archive"
 	"github.com/fairlead/fairlead/images/internal/gittest"
 	"github.com/fairlead/fairlead/images/internal/source"
+	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 func write(t *testing.T, dir string, names ...string) {
