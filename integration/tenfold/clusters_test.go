@@ -107,7 +107,7 @@ func (c *clusters) attempts(p *place) []attempt {
 		{"AnswerBytes", problem("answer", "bytes"), []string{fmt.Sprint(limits.AnswerBytes)}},
 		{"ObjectBytes", problem("object", "bytes"), []string{fmt.Sprint(limits.ObjectBytes)}},
 		{"ObjectDepth", problem("depth", "nest"), []string{fmt.Sprint(limits.ObjectDepth)}},
-		{"Named", p.logs("too many references"), []string{"first 1000 owners"}},
+		{"Named", p.logs("too many references"), []string{"more than 1000 owners"}},
 		{"ConfigurationValues", c.values, []string{"more than 1000000 values after expanding aliases"}},
 	}
 }
