@@ -151,11 +151,11 @@ func highlyAvailablePods(t *testing.T, served *repository) (pods []*spinnakerPod
 	return pods, agents
 }
 
-// highlyAvailableService is the Service for agents as the guide's sed makes it.
+// highlyAvailableService points the Service for agents at clouddriver-rw, as "fairlead install" does.
 func highlyAvailableService(text string) (string, error) {
 	changed := regexp.MustCompile(`cluster: spin-clouddriver\}`).ReplaceAllString(text, "cluster: spin-clouddriver-rw}")
 	if changed == text {
-		return "", errors.New("the Service's selector has another form than the guide's sed looks for")
+		return "", errors.New("the Service does not select cluster: spin-clouddriver")
 	}
 	return changed, nil
 }

@@ -63,6 +63,8 @@ const (
 	UnidentifiedTime = 30 * time.Second
 	// Unidentified is the number of connections: the oldest connection is closed.
 	Unidentified = 2000
+	// HealthConnections is the number of health-check connections on the agents' port: the oldest connection is closed.
+	HealthConnections = 128
 	// CertificateRequestBytes is the size of a certificate signing request: the request is rejected.
 	CertificateRequestBytes = 16 << 10
 	// ChainCertificates is the length of a client certificate chain: the connection is rejected.

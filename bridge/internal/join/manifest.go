@@ -2,6 +2,7 @@ package join
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -9,6 +10,43 @@ import (
 // tokenIDAnnotation restarts the pods when an account is joined again, because the agent does not reload the bridge's
 // address and pin. A token's ID is not secret.
 const tokenIDAnnotation = "fairlead.io/token-id"
+
+// exportHeader takes the namespace and the agent's label selector.
+const exportHeader = `# Do not run "kubectl delete -f" on this file. That deletes the whole namespace,
+# including other agents. To delete only this agent, run:
+#   kubectl -n %s delete deployment,configmap,secret,serviceaccount,clusterrole,clusterrolebinding \
+#     -l %s
+`
+
+// export returns the manifest with resources that are named and labeled after the account.
+func (in *Installation) export() (string, error) {
+	n := in.accountNames()
+	manifest, err := in.manifest(n)
+	if err != nil {
+		return "", err
+	}
+	selector := nameLabel + "=" + n.agent + "," + namespaceLabel + "=" + in.Namespace
+	return fmt.Sprintf(exportHeader, in.Namespace, selector) + manifest, nil
+}
+
+// addLabels adds the agent's labels to a resource.
+func (n names) addLabels(d *document) {
+	for _, key := range slices.Sorted(maps.Keys(n.labels)) {
+		if child(d.find("metadata"), "labels") == nil {
+			d.set("metadata", "labels", map[string]string{key: n.labels[key]})
+		}
+		d.set("metadata/labels", key, n.labels[key])
+	}
+}
+
+// metadata returns the metadata of a namespaced resource as one line of YAML.
+func (n names) metadata(name, namespace string) string {
+	if len(n.labels) == 0 {
+		return fmt.Sprintf("{name: %s, namespace: %q}", name, namespace)
+	}
+	return fmt.Sprintf("{name: %s, namespace: %q, labels: {%s: %q, %s: %q}}", name, namespace,
+		nameLabel, n.labels[nameLabel], namespaceLabel, n.labels[namespaceLabel])
+}
 
 // manifest returns all resources of the agent, in the order in which they must be created.
 func (in *Installation) manifest(n names) (string, error) {
@@ -26,13 +64,13 @@ func (in *Installation) manifest(n names) (string, error) {
 }
 
 func (in *Installation) secret(n names) string {
-	return fmt.Sprintf("apiVersion: v1\nkind: Secret\nmetadata: {name: %s, namespace: %q}\nstringData: {token: %s}\n",
-		n.secret(), in.Namespace, in.Token)
+	return fmt.Sprintf("apiVersion: v1\nkind: Secret\nmetadata: %s\nstringData: {token: %s}\n",
+		n.metadata(n.secret(), in.Namespace), in.Token)
 }
 
 func (p *Plan) configMap(n names) string {
 	var text strings.Builder
-	fmt.Fprintf(&text, "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: %s, namespace: %q}\n", n.agent, p.Namespace)
+	fmt.Fprintf(&text, "apiVersion: v1\nkind: ConfigMap\nmetadata: %s\n", n.metadata(n.agent, p.Namespace))
 	text.WriteString("data:\n  fairlead-agent.yml: |\n")
 	for line := range strings.Lines(p.configuration()) {
 		text.WriteString("    " + line)
@@ -75,7 +113,11 @@ func (p *Plan) rbac(n names) (string, error) {
 		role.set("metadata", "name", n.role)
 		binding.set("roleRef", "name", n.role)
 	}
-	return encode(slices.DeleteFunc([]*document{account, role, binding}, func(d *document) bool { return d == nil })...)
+	documents := slices.DeleteFunc([]*document{account, role, binding}, func(d *document) bool { return d == nil })
+	for _, d := range documents {
+		n.addLabels(d)
+	}
+	return encode(documents...)
 }
 
 func (in *Installation) deployment(n names) (string, error) {
@@ -88,6 +130,7 @@ func (in *Installation) deployment(n names) (string, error) {
 	d.set("metadata", "name", n.agent)
 	d.set("metadata", "namespace", in.Namespace)
 	d.set("metadata/labels", "app.kubernetes.io/part-of", "fairlead")
+	n.addLabels(d)
 	// A selector is immutable, so agents with the default name keep the selector that they have always had.
 	if n.agent != defaultName {
 		for _, path := range []string{"metadata/labels", "spec/selector/matchLabels", "spec/template/metadata/labels"} {

@@ -2,11 +2,14 @@ package join_test
 
 import (
 	"os"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/yaml"
 
@@ -77,6 +80,52 @@ func TestManifest_AccountsShareOnlyTheNamespace(t *testing.T) {
 			t.Errorf("%s: %s: %v", account, pod, problems)
 		}
 	}
+}
+
+// deleteCommand returns the kinds and the label selector of the first "kubectl delete -l" command in a text.
+func deleteCommand(t *testing.T, text string) (kinds []string, selector labels.Selector) {
+	t.Helper()
+	match := regexp.MustCompile(`kubectl -n \S+ delete (\S+) \\\n#? +-l (\S+)`).FindStringSubmatch(text)
+	if match == nil {
+		t.Fatalf("no delete command in:\n%s", text)
+	}
+	selector, err := labels.Parse(match[2])
+	must.NoError(t, err)
+	return strings.Split(match[1], ","), selector
+}
+
+func TestManifest_DeleteCommandSelectsExactlyOneAgent(t *testing.T) {
+	long := strings.Repeat("a", 62)
+	var manifests []string
+	for _, test := range []struct{ account, namespace, level string }{
+		{"prod-eu", "fairlead", "deploy"}, {"prod-us", "fairlead", "admin"}, {"prod-eu", "yes", "view"},
+		{"prod-", "123", "deploy"}, {long + "b", long + "a", "deploy"}, {long + "c", long + "a", "deploy"},
+	} {
+		a := newAgent()
+		a.Account, a.Namespace, a.RBAC = test.account, test.namespace, test.level
+		manifests = append(manifests, newFakeBridge().enroll(t, a).Manifest)
+	}
+	check := func(source string, owner int) {
+		kinds, selector := deleteCommand(t, source)
+		for i, manifest := range manifests {
+			all, _ := resources(t, manifest)
+			for kind, resource := range all {
+				matches := selector.Matches(labels.Set(resource.GetLabels()))
+				if want := i == owner && kind != "Namespace"; matches != want {
+					t.Errorf("%s matches %s %s: got %t, want %t", selector, kind, resource.GetName(), matches, want)
+				}
+				if matches && !slices.Contains(kinds, strings.ToLower(kind)) {
+					t.Errorf("the command deletes %v, but not %s", kinds, kind)
+				}
+			}
+		}
+	}
+	for i, manifest := range manifests {
+		check(manifest, i)
+	}
+	page, err := os.ReadFile("../../../docs/upgrade.md")
+	must.NoError(t, err)
+	check(string(page), 0)
 }
 
 func TestManifest_AppliesImageAndOpenShiftOptions(t *testing.T) {

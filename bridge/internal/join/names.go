@@ -14,12 +14,21 @@ const defaultName = "fairlead-agent"
 // maxSuffixLength leaves room for the suffixes of a pod's name within a host name of 63 characters.
 const maxSuffixLength = 31
 
+// The labels that select one exported agent. The namespace is a label too, because agents with the same name in two
+// namespaces each have a ClusterRole. app.kubernetes.io/instance does not fit, because Helm and Argo CD also set it.
+const (
+	nameLabel      = "fairlead.io/agent-name"
+	namespaceLabel = "fairlead.io/agent-namespace"
+)
+
 // names are the names of an agent's resources.
 type names struct {
 	// agent names the ServiceAccount, the ConfigMap and the Deployment.
 	agent string
 	// role names the ClusterRole and the ClusterRoleBinding.
 	role string
+	// labels select the agent's resources. They are empty for the default names.
+	labels map[string]string
 }
 
 func (n names) secret() string { return n.agent + "-token" }
@@ -41,5 +50,7 @@ func (p *Plan) accountNames() names {
 		suffix = strings.NewReplacer(".", "-", "_", "-").Replace(strings.ToLower(suffix))
 		suffix = fmt.Sprintf("%.*s-%x", maxSuffixLength-9, suffix, hash[:4])
 	}
-	return names{agent: defaultName + "-" + suffix, role: defaultName + ":" + p.Namespace + ":" + suffix}
+	agent := defaultName + "-" + suffix
+	return names{agent: agent, role: defaultName + ":" + p.Namespace + ":" + suffix,
+		labels: map[string]string{nameLabel: agent, namespaceLabel: p.Namespace}}
 }

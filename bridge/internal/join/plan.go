@@ -147,7 +147,7 @@ func (p *Plan) Enroll(ctx context.Context, client adminv1connect.AdminServiceCli
 		return nil, err
 	}
 	in := &Installation{Plan: *p, Token: created.Msg.GetToken(), TokenID: created.Msg.GetId()}
-	if in.Manifest, err = in.manifest(in.accountNames()); err != nil {
+	if in.Manifest, err = in.export(); err != nil {
 		return nil, fmt.Errorf("cannot render the manifest: %w", err)
 	}
 	if in.Scripts, err = in.scripts(); err != nil {

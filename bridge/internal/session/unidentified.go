@@ -29,7 +29,7 @@ const (
 // maxHealthConnections limits the connections of health checkers. Load balancers keep these connections open and never
 // authenticate, so they have a separate pool without a time limit. Each is closed after unidentifiedBytes, and the
 // oldest is closed when the pool is full.
-const maxHealthConnections = 128
+const maxHealthConnections = limits.HealthConnections
 
 // healthCloseDelay is how long a health checker's connection stays open at its read limit. A proxy may have reused the
 // connection for an agent that is about to be authenticated. A longer delay would fail several health checks.

@@ -55,7 +55,8 @@ func runPush(ctx context.Context) error {
 	if err := r.InstallCLI(ctx, tools, cliPath); err != nil {
 		return fmt.Errorf("the release was pushed, but %s was not written: %w", cliPath, err)
 	}
-	fmt.Printf("Wrote %[1]s. Next: %[1]s install --registry %[2]s --output-dir DIR\n", cliPath, prefix)
+	fmt.Printf("Wrote %[1]s. Next: %[1]s install --registry %[2]s --base KUSTOMIZATION --output-dir DIR\n",
+		cliPath, prefix)
 	return nil
 }
 
