@@ -48,6 +48,8 @@ func (p pluginAccounts) List() (all []plugin.Account, complete bool) {
 	return p.views(stay), complete
 }
 
+func (p pluginAccounts) Complete() bool { return p.registry.Complete() }
+
 // split parts the accounts that Clouddriver has from those that leave it.
 func (p pluginAccounts) split() (stay, leave []accounts.Account, complete bool) {
 	all, _, complete := p.registry.List()

@@ -71,6 +71,9 @@ func (g *Groups) List() ([]plugin.Account, bool) {
 	return listed, complete
 }
 
+// Complete implements plugin.Accounts.
+func (g *Groups) Complete() bool { return g.Accounts.Complete() }
+
 // Own are the groups alone.
 func (g *Groups) Own() []plugin.Account {
 	all, _ := g.Accounts.List()

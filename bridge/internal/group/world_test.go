@@ -168,6 +168,8 @@ func (w *world) ReleaseBrake(context.Context, string) error {
 
 func (w *world) List() ([]plugin.Account, bool) { return w.accounts, !w.starting }
 
+func (w *world) Complete() bool { return !w.starting }
+
 func (w *world) Find(_ context.Context, name string) (plugin.Account, bool) {
 	i := slices.IndexFunc(w.accounts, func(a plugin.Account) bool { return a.Declared.GetName() == name })
 	if i < 0 {

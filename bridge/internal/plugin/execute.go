@@ -93,7 +93,7 @@ func (s *Server) find(
 	for {
 		// Both come before the account is looked for, so that no change falls between.
 		changed := s.o.Accounts.Changed()
-		_, complete = s.o.Accounts.List()
+		complete = s.o.Accounts.Complete()
 		account, known = s.o.Accounts.Find(ctx, name)
 		if known || complete {
 			return account, known, complete

@@ -49,6 +49,11 @@ func (r *registry) List() ([]Account, bool) {
 	return r.all, r.complete
 }
 
+func (r *registry) Complete() bool {
+	_, complete := r.List()
+	return complete
+}
+
 func (r *registry) Find(_ context.Context, name string) (Account, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -1,0 +1,33 @@
+package plugin
+
+import (
+	"sync/atomic"
+	"testing"
+)
+
+// listCounter counts how often the list of all accounts is built.
+type listCounter struct {
+	Accounts
+
+	lists atomic.Int32
+}
+
+func (c *listCounter) List() ([]Account, bool) {
+	c.lists.Add(1)
+	return c.Accounts.List()
+}
+
+// When Gate reads /credentials, Clouddriver refreshes the namespaces of every account at once. If each of those commands
+// built the whole list, they would hold the registry's lock long enough to disconnect the agents.
+func TestFind_DoesNotListAllAccounts(t *testing.T) {
+	accounts := &listCounter{Accounts: newRegistry(account("prod", "shop"))}
+	s := &Server{o: Options{Accounts: accounts}}
+	for name, want := range map[string]bool{"prod": true, "missing": false} {
+		if _, known, complete := s.find(t.Context(), name, 0); known != want || !complete {
+			t.Errorf("%s: got known %t and complete %t, want %t and true", name, known, complete, want)
+		}
+	}
+	if n := accounts.lists.Load(); n != 0 {
+		t.Errorf("the accounts were listed %d times, want 0", n)
+	}
+}
