@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -32,6 +33,9 @@ type trust struct {
 	store  *store.Store
 	tokens *identity.Tokens
 	log    *slog.Logger
+	// keyFileFault is nil unless keyMonitor found a missing key.
+	keyFileFault atomic.Pointer[doctor.Finding]
+	keyMonitor   identity.KeyFileMonitor
 	// authority is nil until it has been read. own and ownForPlugin are the certificates that it makes for this bridge:
 	// for agents, and for a plugin that calls over a network.
 	authority         atomic.Pointer[identity.Authority]

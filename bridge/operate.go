@@ -81,7 +81,11 @@ func (b *Bridge) diagnose(ctx context.Context) []doctor.Finding {
 	if address := b.trust.agentsAddress(); address != "" {
 		p.Dial = &doctor.Dial{Address: address, Pin: b.trust.shownPin()}
 	}
-	return doctor.Examine(ctx, p)
+	findings := doctor.Examine(ctx, p)
+	if fault := b.trust.keyFileFault.Load(); fault != nil {
+		findings = append([]doctor.Finding{*fault}, findings...)
+	}
+	return findings
 }
 
 // Examine looks for known faults with the configuration alone, for a bridge that does not start. The findings begin

@@ -115,6 +115,9 @@ func (b *Bridge) ownProblems() (list []string) {
 		list = append(list, fmt.Sprintf("the configuration file is invalid; the bridge is using its previous settings and would fail to restart. "+
 			`For details, run "fairlead config check --bridge-config %s"`, b.cfg.File))
 	}
+	if fault := b.trust.keyFileFault.Load(); fault != nil {
+		list = append(list, fault.Text+". To fix this, "+fault.Fix)
+	}
 	list = append(list, b.trust.problems()...)
 	if problem := b.plugin.Problem(); problem != "" {
 		list = append(list, problem)

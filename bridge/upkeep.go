@@ -40,6 +40,7 @@ func (t *trust) keepHouse(ctx context.Context) error {
 		if err := t.tellKeys(ctx); err != nil && ctx.Err() == nil {
 			t.log.Debug("failed to exchange encryption key IDs with other bridges", "error", err)
 		}
+		t.checkKeyFile(ctx)
 		if err := t.readAuthority(ctx); err != nil && !store.IsUnavailable(err) && ctx.Err() == nil {
 			t.log.Warn("failed to reload the CA; keeping the current CA", "error", err)
 		}

@@ -222,4 +222,23 @@ func TestInstall_KubectlNeverReplacesOrPrunesTheKey(t *testing.T) {
 	kubectl("annotate", "secret", "fairlead-keys", "kubectl.kubernetes.io/last-applied-configuration-")
 	kubectl(append(prune, install("--offline", "--existing-key"))...)
 	expectKey("an offline upgrade with --prune")
+
+	// The rotation in docs/security.md recreates the Secret with another type.
+	rotated := filepath.Join(t.TempDir(), "secret.json")
+	for _, arguments := range [][]string{
+		{"get", "secret", "fairlead-keys", "-o", "json"},
+		{"patch", "--local", "-f", rotated, "--type", "merge", "-o", "json", "-p",
+			`{"type": "fairlead.io/rotated-key-1", "data": {"key": "bmV3"}}`},
+	} {
+		if err := os.WriteFile(rotated, []byte(kubectl(arguments...)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	kubectl("replace", "--force", "-f", rotated)
+	installed = "bmV3"
+	if out, err := try("apply", "-k", first); err == nil || !strings.Contains(out, "field is immutable") {
+		t.Errorf("the output from before the rotation was not rejected: %v\n%s", err, out)
+	}
+	kubectl(append(prune, install())...)
+	expectKey("a rotation and an upgrade with --prune")
 }

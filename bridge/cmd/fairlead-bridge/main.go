@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/bridge"
+	"github.com/fairlead/fairlead/bridge/internal/shell"
 	"github.com/fairlead/fairlead/internal/container"
 	"github.com/fairlead/fairlead/proto/logs"
 )
@@ -91,7 +92,7 @@ Environment variables override settings in the configuration file.`,
 
   # Rotate the key. Copy the file to every bridge after each change.
   fairlead-bridge key add bridge.key
-  fairlead key rotate
+  fairlead key rotate --key-file bridge.key
   fairlead-bridge key drop bridge.key --yes`,
 	}
 	key.AddCommand(&cobra.Command{
@@ -117,7 +118,8 @@ Bridges encrypt with the newest key and can still decrypt with the older keys.`,
 					return err
 				}
 				_, err = fmt.Fprintf(c.OutOrStdout(),
-					"Added key %s. Copy the updated file to every bridge, then run \"fairlead key rotate\" to re-encrypt all secrets.\n", id)
+					"Added key %s. Copy the updated file to every bridge, then run "+
+						"\"fairlead key rotate --key-file %s\" to re-encrypt all secrets.\n", id, shell.Word(args[0]))
 				return err
 			},
 		},
@@ -152,14 +154,15 @@ func dropCommand() *cobra.Command {
 		Short: "Remove all but the newest key from a key file",
 		Long: `Remove all but the newest key from a key file.
 
-Run "fairlead key rotate" first to re-encrypt all secrets with the newest key.
+Run "fairlead key rotate --key-file FILE" first to re-encrypt all secrets with the newest key.
 Keep a copy of the original file, because older database backups require the older keys.`,
 		Example: `  fairlead-bridge key drop bridge.key --yes`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if !yes {
 				return fmt.Errorf("dropping the older keys from %s makes any secrets still encrypted with them unreadable; "+
-					`run "fairlead key rotate" first, save a copy of the file so that you can restore older backups, and then rerun with --yes`, args[0])
+					`run "fairlead key rotate --key-file %s" first, save a copy of the file so that you can `+
+					"restore older backups, and then rerun with --yes", args[0], shell.Word(args[0]))
 			}
 			dropped, err := bridge.DropKeys(args[0])
 			if err != nil {

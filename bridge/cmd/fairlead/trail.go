@@ -42,34 +42,3 @@ func auditCommand(o *options) *cobra.Command {
 	audit.AddCommand(list)
 	return audit
 }
-
-func keyCommand(o *options) *cobra.Command {
-	rotate := &cobra.Command{
-		Use:   "rotate",
-		Short: "Re-encrypt stored secrets with the newest key in the key file",
-		Args:  arguments(0, 0),
-		Long: `Re-encrypt all stored secrets with the newest key in the key file. You can safely run the command
-more than once. If a running bridge does not have the new key yet, the command fails.
-
-To rotate the encryption key:
-
-  1. Run "fairlead-bridge key add FILE" and distribute the file to every bridge.
-  2. Run "fairlead key rotate".
-  3. Run "fairlead-bridge key drop FILE" to remove the old key.`,
-		Example: `  # Re-encrypt after every bridge has the new key file
-  fairlead key rotate`,
-		RunE: func(c *cobra.Command, _ []string) error {
-			answer, err := ask(o, c, api.RotateKey, &adminv1.RotateKeyRequest{})
-			if err != nil {
-				return err
-			}
-			return o.print(c.OutOrStdout(), answer, func(w io.Writer) {
-				fmt.Fprintf(w, "All secrets are now encrypted with key %s (%d re-encrypted).\n",
-					answer.GetKeyId(), answer.GetSealed())
-			})
-		},
-	}
-	key := &cobra.Command{Use: "key", Short: "Manage the encryption key for stored secrets"}
-	key.AddCommand(rotate)
-	return key
-}

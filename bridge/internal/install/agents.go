@@ -126,6 +126,7 @@ func (p *plan) resolveLoadBalancer(ctx context.Context) error {
 		}
 		maps.Copy(a.annotations, live.Annotations)
 		delete(a.annotations, corev1.LastAppliedConfigAnnotation)
+		delete(a.annotations, existingKeyAnnotation)
 		if s := live.Spec; s.Type == corev1.ServiceTypeLoadBalancer || s.Type == corev1.ServiceTypeNodePort {
 			a.spec = corev1.ServiceSpec{Type: s.Type, LoadBalancerSourceRanges: s.LoadBalancerSourceRanges,
 				LoadBalancerClass: s.LoadBalancerClass, LoadBalancerIP: s.LoadBalancerIP,
@@ -164,6 +165,9 @@ func (p *plan) editAgentService(service *yaml.Node) {
 	set(child(service, "metadata"), "name", scalar(a.service))
 	for _, key := range slices.Sorted(maps.Keys(a.annotations)) {
 		set(ensure(service, "metadata", "annotations"), key, quoted(a.annotations[key]))
+	}
+	if p.key.recordExisting {
+		set(ensure(service, "metadata", "annotations"), existingKeyAnnotation, quoted("true"))
 	}
 	if a.besideArmory {
 		set(items(child(spec, "ports"))[0], "targetPort", number(besideArmoryPort))

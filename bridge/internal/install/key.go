@@ -20,12 +20,17 @@ const (
 	// Secret is immutable, so the API server rejects a generated Secret if any other Secret of that name exists. This
 	// protects the key when the command cannot see it: offline, or when two runs precede the first apply.
 	keyTypePrefix = "fairlead.io/encryption-key-"
+
+	// existingKeyAnnotation on the Service for agents records --existing-key, so that later runs also omit the Secret.
+	existingKeyAnnotation = "fairlead.io/existing-key"
 )
 
 // encryptionKey describes how the output handles keySecret.
 type encryptionKey struct {
 	// exists is false if this run generated the key.
 	exists bool
+	// recordExisting is true if the output needs existingKeyAnnotation.
+	recordExisting bool
 	// secretType and data are empty if the output omits the Secret.
 	secretType string
 	data       map[string][]byte
@@ -62,12 +67,21 @@ func (p *plan) resolveKey(ctx context.Context) error {
 			"cluster, or pass --existing-key and the flags of the first install", p.Base)
 	}
 	generatedEarlier := strings.HasPrefix(string(live.Type), keyTypePrefix)
+	existing, source := p.ExistingKey, "--existing-key"
+	if !existing && generatedEarlier && p.previous != nil {
+		var err error
+		if existing, err = p.wasInstalledWithExistingKey(ctx); err != nil {
+			return err
+		}
+		source = "--existing-key of an earlier install"
+	}
 	p.key.exists = true
 	switch {
 	case p.base.data[objectRef{secretKind, keySecret}] != nil:
 		p.found(setting, "Secret "+keySecret+", unchanged", "--base")
-	case p.ExistingKey:
-		p.found(setting, "Secret "+keySecret+", unchanged", "--existing-key")
+	case existing:
+		p.found(setting, "Secret "+keySecret+", unchanged", source)
+		p.key.recordExisting = generatedEarlier || !found
 		if _, applied := live.Annotations[corev1.LastAppliedConfigAnnotation]; applied || !found {
 			p.protectKeyFromPrune()
 		}
@@ -91,6 +105,19 @@ func (p *plan) resolveKey(ctx context.Context) error {
 			"the existing key. In that case, run this command again with --existing-key.", keySecret)
 	}
 	return nil
+}
+
+func (p *plan) wasInstalledWithExistingKey(ctx context.Context) (bool, error) {
+	for _, name := range []string{sidecarService, standaloneService, besideArmoryService} {
+		var live corev1.Service
+		if _, err := p.cluster.get(ctx, p.namespace, "services", name, &live); err != nil {
+			return false, err
+		}
+		if live.Annotations[existingKeyAnnotation] == "true" {
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
 func (p *plan) protectKeyFromPrune() {

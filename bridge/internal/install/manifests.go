@@ -252,7 +252,7 @@ func (p *plan) addSecrets(files fileSet) {
 		generator := generate(keySecret, p.key.data)
 		generator.HeadComment = "The encryption key. Do not change the type. Because the type of a Secret is immutable, " +
 			"the API server\nrejects this Secret instead of replacing a different key.\n" +
-			"To rotate the key, edit its file here and apply, and delete older copies of this directory."
+			"To rotate the key, follow docs/security.md. Do not edit the key file here."
 		set(generator, "type", scalar(p.key.secretType))
 		set(ensure(generator, "options"), "annotations", mapping(
 			"argocd.argoproj.io/sync-options", "Prune=false,Delete=false",

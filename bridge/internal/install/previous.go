@@ -79,9 +79,12 @@ func (p *plan) warnAboutDroppedVariables(files fileSet) {
 	if p.previous == nil {
 		return
 	}
+	// Only a sidecar needs these variables, and the command generates them.
+	sidecarVariables := []string{"FAIRLEAD_PLUGIN_SECRET_FILE", "FAIRLEAD_PLUGIN_OUTLIVE"}
 	var dropped []string
 	for _, e := range p.previous.container.Env {
-		if strings.HasPrefix(e.Name, "FAIRLEAD_") && !files.mentions(e.Name) {
+		if strings.HasPrefix(e.Name, "FAIRLEAD_") && !files.mentions(e.Name) &&
+			!slices.Contains(sidecarVariables, e.Name) {
 			dropped = append(dropped, e.Name)
 		}
 	}

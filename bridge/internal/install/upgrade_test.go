@@ -82,3 +82,30 @@ func TestKey_IsNotGeneratedForAnInstalledBridge(t *testing.T) {
 		Cluster: fakeCluster{objects: installed}.start(t)})
 	expectContains(t, fmt.Sprint(err), "restore it from your backup")
 }
+
+func TestUpgrade_ToStandaloneIgnoresGeneratedVariables(t *testing.T) {
+	installed := run(t, Options{Base: releasedBase}).build()
+	out := run(t, Options{Method: Standalone, Base: releasedBase, Cluster: fakeCluster{objects: installed}.start(t)})
+	if warnings := fmt.Sprint(out.Warnings); strings.Contains(warnings, "The installed bridge sets") {
+		t.Errorf("unexpected warning: %s", warnings)
+	}
+}
+
+func TestKey_IsOmittedAfterRotation(t *testing.T) {
+	installed := run(t, Options{Base: releasedBase}).build()
+	installed.find("Secret", keySecret).Object["type"] = "fairlead.io/rotated-key-1"
+	out := run(t, Options{Base: releasedBase, Cluster: fakeCluster{objects: installed}.start(t)})
+	if out.build().find("Secret", keySecret) != nil {
+		t.Error("the output contains the key Secret")
+	}
+}
+
+func TestKey_StaysOmittedAfterExistingKey(t *testing.T) {
+	first := run(t, Options{Base: releasedBase}).build()
+	installed := append(run(t, Options{Base: releasedBase, ExistingKey: true,
+		Cluster: fakeCluster{objects: first}.start(t)}).build(), first.find("Secret", keySecret))
+	out := run(t, Options{Base: releasedBase, Cluster: fakeCluster{objects: installed}.start(t)})
+	if out.build().find("Secret", keySecret) != nil {
+		t.Error("the output contains the key Secret")
+	}
+}

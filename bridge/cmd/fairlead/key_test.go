@@ -1,0 +1,60 @@
+package main
+
+import (
+	"context"
+	"net/http/httptest"
+	"path/filepath"
+	"testing"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
+)
+
+// keyBridge reports a fixed set of keys, and rotates to rotatedID.
+type keyBridge struct {
+	adminv1connect.UnimplementedAdminServiceHandler
+	newestID, rotatedID string
+	olderIDs            []string
+}
+
+func (b keyBridge) GetStatus(context.Context,
+	*connect.Request[adminv1.GetStatusRequest]) (*connect.Response[adminv1.GetStatusResponse], error) {
+	return connect.NewResponse(&adminv1.GetStatusResponse{SealingKey: b.newestID, FormerKeys: b.olderIDs}), nil
+}
+
+func (b keyBridge) RotateKey(context.Context,
+	*connect.Request[adminv1.RotateKeyRequest]) (*connect.Response[adminv1.RotateKeyResponse], error) {
+	return connect.NewResponse(&adminv1.RotateKeyResponse{KeyId: b.rotatedID}), nil
+}
+
+func TestKeyRotate_NeverReportsSuccessForTheOldKey(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "key")
+	must.NoError(t, identity.CreateKey(file))
+	oldID, err := newestKeyID(file)
+	must.NoError(t, err)
+	newID, err := identity.AddKey(file)
+	must.NoError(t, err)
+	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", write(t, "token", "token"))
+	start := func(b keyBridge) {
+		_, handler := adminv1connect.NewAdminServiceHandler(b)
+		server := httptest.NewServer(handler)
+		t.Cleanup(server.Close)
+		t.Setenv("FAIRLEAD_BRIDGE", server.URL)
+	}
+	command := "key rotate --key-file " + file
+
+	start(keyBridge{newestID: oldID, rotatedID: oldID})
+	expectOutput(t, command, exitFailed, oldID, newID, "do not drop any key")
+	expectOutput(t, "key rotate", 0, "Nothing was rotated", oldID, "Do not drop any key")
+	expectOutput(t, command+".missing", exitUsage, "--key-file", "no such file")
+
+	start(keyBridge{newestID: newID, olderIDs: []string{oldID}, rotatedID: oldID})
+	expectOutput(t, command, exitFailed, "do not drop any key")
+
+	start(keyBridge{newestID: newID, olderIDs: []string{oldID}, rotatedID: newID})
+	expectOutput(t, command, 0, "All secrets are now encrypted with key "+newID)
+}

@@ -1,0 +1,64 @@
+package identity
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"slices"
+	"sync"
+)
+
+// KeyFileMonitor detects keys that the database needs and that exist only in this process's memory.
+type KeyFileMonitor struct {
+	mu sync.Mutex
+	// unused holds the removed keys that the last scan found no use of. Every completed rotation leaves such a key, and
+	// it must not cause a scan on each call.
+	unused []sealingKey
+}
+
+// MissingKeys returns the sorted IDs of the keys that encrypt stored data but can no longer be read from the key file.
+func (m *KeyFileMonitor) MissingKeys(ctx context.Context, s SealedStore, key *Key) ([]string, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	removed := key.removedKeys()
+	if slices.EqualFunc(removed, m.unused, func(a, b sealingKey) bool { return a.id == b.id }) {
+		return nil, nil
+	}
+	var missing []string
+	errAllFound := errors.New("all removed keys are in use")
+	err := s.EachSealed(ctx, func(name string, sealed []byte) error {
+		removed = slices.DeleteFunc(removed, func(candidate sealingKey) bool {
+			// The oldest format has no key ID, so only decryption identifies the key.
+			secret, err := (&Key{keys: []sealingKey{candidate}}).open(name, sealed)
+			clear(secret)
+			if err == nil {
+				missing = append(missing, hex.EncodeToString(candidate.id[:]))
+			}
+			return err == nil
+		})
+		if len(removed) == 0 {
+			return errAllFound
+		}
+		return nil
+	})
+	if err != nil && !errors.Is(err, errAllFound) {
+		return nil, err
+	}
+	m.unused = removed
+	slices.Sort(missing)
+	return missing, nil
+}
+
+// removedKeys returns the keys in memory that a restart would lose: all of them if the key file is unreadable.
+func (k *Key) removedKeys() (removed []sealingKey) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	inFile, _ := readKeys(k.file)
+	for _, key := range slices.Concat(k.former, k.keys) {
+		hasSameID := func(other sealingKey) bool { return other.id == key.id }
+		if !slices.ContainsFunc(slices.Concat(inFile, removed), hasSameID) {
+			removed = append(removed, key)
+		}
+	}
+	return removed
+}

@@ -1,0 +1,38 @@
+package bridge
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/doctor"
+)
+
+// checkKeyFile records whether the key file lacks a key that the database needs. If the database is unavailable, the
+// previous result stays.
+func (t *trust) checkKeyFile(ctx context.Context) {
+	missing, err := t.keyMonitor.MissingKeys(ctx, t.store, t.key)
+	if err != nil {
+		t.log.Debug("failed to compare the key file with the database", "error", err)
+		return
+	}
+	if len(missing) == 0 {
+		if t.keyFileFault.Swap(nil) != nil {
+			t.log.Info("the key file contains all required encryption keys again")
+		}
+		return
+	}
+	ids := strings.Join(missing, ", ")
+	fault := &doctor.Finding{
+		Check: "key-file",
+		Level: doctor.Fault,
+		Text: fmt.Sprintf("the database needs encryption key %s, which can no longer be read from the key file; "+
+			"the bridge has the key only in memory", ids),
+		Fix: "restore the key to the key file (Secret fairlead-keys) before any bridge restarts; " +
+			"see docs/runbooks/lost-key.md",
+	}
+	if previous := t.keyFileFault.Swap(fault); previous == nil || *previous != *fault {
+		t.log.Error("the key file lacks an encryption key that the database needs", "key", ids, "file", t.cfg.KeyFile,
+			"fix", fault.Fix)
+	}
+}
