@@ -53,7 +53,8 @@ func configureHelp(root *cobra.Command) {
 		{"deploy", "Deployment Commands:", []string{"freeze", "unfreeze", "kubectl", "operations"}},
 		{"troubleshoot", "Troubleshooting Commands:", []string{"status", "doctor", "log-level", "support-bundle"}},
 		{"security", "Security Commands:", []string{"token", "ca", "key", "plugin", "audit", "receipt"}},
-		{"install", "Installation Commands:", []string{"install", "adopt", "migrate", "config", "upgrade", "uninstall"}},
+		{"install", "Installation Commands:",
+			[]string{"install", "adopt", "migrate", "config", "upgrade", "uninstall"}},
 		{"other", "Other Commands:", []string{"version"}},
 	} {
 		root.AddGroup(&cobra.Group{ID: group.id, Title: group.title})

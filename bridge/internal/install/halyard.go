@@ -238,7 +238,8 @@ func (p *plan) mergeEnvironment(environment, template *yaml.Node, service, plugi
 
 	if len(p.services) > 1 && pluginVolume != pluginContainer && key("initContainers") == "clouddriver" {
 		// The other services may not have this volume, so the service gets its own copy of the shared list.
-		set(child(environment, "initContainers"), "spin-"+service, clone(child(environment, "initContainers", "clouddriver")))
+		lists := child(environment, "initContainers")
+		set(lists, "spin-"+service, clone(child(lists, "clouddriver")))
 	}
 	plugin := named(first("initContainers"), pluginContainer)
 	set(named(child(plugin, "volumeMounts"), pluginContainer), "name", scalar(pluginVolume))

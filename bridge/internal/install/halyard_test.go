@@ -137,7 +137,7 @@ func TestHalyard_RunsStandaloneBridges(t *testing.T) {
 func TestHalyard_MountsEachSplitServicesOwnPluginVolume(t *testing.T) {
 	home := halyardHome(t, true)
 	settings := filepath.Join(home, "prod/service-settings")
-	must.NoError(t, os.Rename(filepath.Join(settings, "clouddriver.yml"), filepath.Join(settings, "clouddriver-rw.yml")))
+	must.NoError(t, os.Rename(settings+"/clouddriver.yml", settings+"/clouddriver-rw.yml"))
 	out := run(t, Options{Base: home})
 	lists := child(named(child(out.document("halyard/config"), "deploymentConfigurations"), "prod"),
 		"deploymentEnvironment", "initContainers")
