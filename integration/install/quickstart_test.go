@@ -142,7 +142,8 @@ func (q *quickstart) installAndDeploy(useImages func(*Pod)) {
 	healthy := regexp.MustCompile(`(?im)^` + guideAccount + ` .*healthy`)
 	must.NoError(t, testenv.Wait(must.Within(t, 3*time.Minute), func(ctx context.Context) error {
 		names, err := env.REST().Accounts(ctx)
-		if out := q.shell(q.steps[4]); err == nil && (!healthy.MatchString(out) || !slices.Contains(names, guideAccount)) {
+		out := q.shell(q.steps[4])
+		if err == nil && (!healthy.MatchString(out) || !slices.Contains(names, guideAccount)) {
 			err = fmt.Errorf("the accounts in Clouddriver are %v, and the CLI shows:\n%s", names, out)
 		}
 		return err
@@ -173,7 +174,8 @@ func (q *quickstart) startSpinnaker(useImages func(*Pod)) (*testenv.Env, *spinna
 	newBalancer(t, q.bridges, pod.bridge.Agents)
 
 	fakekubelet.Start(t, testenv.Kube(t).Kubeconfig).Run(t, &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: q.namespace, Name: "clouddriver-0"}, Spec: deployment.Spec.Template.Spec,
+		ObjectMeta: metav1.ObjectMeta{Namespace: q.namespace, Name: "clouddriver-0"},
+		Spec:       deployment.Spec.Template.Spec,
 	}, fakekubelet.Runtime{Ports: pod.Ports,
 		Command: func(ctx context.Context, name string, command []string) (*exec.Cmd, error) {
 			container, err := pod.Container(name)
@@ -186,7 +188,7 @@ func (q *quickstart) startSpinnaker(useImages func(*Pod)) (*testenv.Env, *spinna
 	return env, pod
 }
 
-// withoutDatabaseProfile empties the user's SQL profile, because the test environment configures Clouddriver's database.
+// withoutDatabaseProfile empties the user's SQL profile, because the test environment configures the database.
 func withoutDatabaseProfile(t *testing.T, all []*object) []*object {
 	t.Helper()
 	i := slices.IndexFunc(all, func(o *object) bool {
@@ -209,8 +211,9 @@ func runPipeline(t *testing.T, env *testenv.Env, s *story.Story) {
 	must.NoError(t, orca.Do(ctx, http.MethodPost, "/orchestrate", map[string]any{
 		"application": s.App, "name": "deploy", "trigger": map[string]any{"type": "manual"},
 		"stages": []any{map[string]any{
-			"type": "deployManifest", "name": "deploy", "refId": "1", "account": s.Account, "cloudProvider": "kubernetes",
-			"source": "text", "moniker": map[string]any{"app": s.App}, "manifests": s.Manifests(2, "one"),
+			"type": "deployManifest", "name": "deploy", "refId": "1", "account": s.Account,
+			"cloudProvider": "kubernetes", "source": "text", "moniker": map[string]any{"app": s.App},
+			"manifests": s.Manifests(2, "one"),
 		}},
 	}, &started))
 	var execution struct {

@@ -3,8 +3,11 @@ package main
 import (
 	"context"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -57,4 +60,20 @@ func TestKeyRotate_NeverReportsSuccessForTheOldKey(t *testing.T) {
 
 	start(keyBridge{newestID: newID, olderIDs: []string{oldID}, rotatedID: newID})
 	expectOutput(t, command, 0, "All secrets are now encrypted with key "+newID)
+}
+
+func TestStatus_ReportsKeyThatLeftTheKeyFile(t *testing.T) {
+	b, _ := begin(t, "v1.0.0")
+	needed, err := newestKeyID(b.Config.KeyFile)
+	must.NoError(t, err)
+	other := filepath.Join(filepath.Dir(b.Config.KeyFile), "other-key")
+	must.NoError(t, identity.CreateKey(other))
+	must.NoError(t, os.Rename(other, b.Config.KeyFile))
+
+	want := "the database needs encryption key " + needed
+	must.Eventually(t, 2*time.Minute, "status to report the missing key", func() bool {
+		out, _ := typed(t, "status")
+		return strings.Contains(strings.Join(strings.Fields(out), " "), want)
+	})
+	expectOutput(t, "doctor", exitFault, want, "before any bridge restarts")
 }
