@@ -209,7 +209,7 @@ func runPipeline(t *testing.T, env *testenv.Env, s *story.Story) {
 	orca.Header = http.Header{"X-Spinnaker-User": {"alice"}, "X-Spinnaker-Accounts": {s.Account}}
 	var started struct{ Ref string }
 	must.NoError(t, orca.Do(ctx, http.MethodPost, "/orchestrate", map[string]any{
-		"application": s.App, "name": "deploy", "trigger": map[string]any{"type": "manual"},
+		"application": s.App, "name": "deploy", "id": "deploy", "trigger": map[string]any{"type": "manual"},
 		"stages": []any{map[string]any{
 			"type": "deployManifest", "name": "deploy", "refId": "1", "account": s.Account,
 			"cloudProvider": "kubernetes", "source": "text", "moniker": map[string]any{"app": s.App},
