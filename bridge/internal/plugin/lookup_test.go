@@ -17,7 +17,7 @@ func (c *listCounter) List() ([]Account, bool) {
 	return c.Accounts.List()
 }
 
-// When Gate reads /credentials, Clouddriver refreshes the namespaces of every account at once. If each of those commands
+// When Gate reads /credentials, Clouddriver refreshes the namespaces of every account at once. If each command
 // built the whole list, they would hold the registry's lock long enough to disconnect the agents.
 func TestFind_DoesNotListAllAccounts(t *testing.T) {
 	accounts := &listCounter{Accounts: newRegistry(account("prod", "shop"))}
