@@ -80,8 +80,9 @@ func life(t *testing.T, server *storetest.Server) {
 	if _, body := b.Get("/healthz"); json.Unmarshal([]byte(body), &health) != nil || health.Status != "ok" {
 		t.Errorf("healthz: %s", body)
 	}
-	for _, file := range []string{b.Config.Admin.TokenFile, b.Config.Plugin.SecretFile} {
-		if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
+	// Clouddriver may run as another user in the pod's group, and needs only the plugin secret.
+	for file, mode := range map[string]os.FileMode{b.Config.Admin.TokenFile: 0o600, b.Config.Plugin.SecretFile: 0o640} {
+		if info, err := os.Stat(file); err != nil || info.Mode().Perm() != mode {
 			t.Errorf("%s: %v, %v", file, info, err)
 		}
 	}
