@@ -54,6 +54,7 @@ var elsewhere = map[string]string{
 	"SessionsASecond":     "bridge/internal/session TestOneIdentityCannotTakeAllTurns",
 	"SessionsASecondEach": "bridge/internal/session TestOneIdentityCannotTakeAllTurns",
 	"SessionWait":         "bridge/internal/session TestOneIdentityCannotTakeAllTurns",
+	"HealthConnections":   "bridge/internal/session TestHealth_ConnectionsHaveSeparateLimits",
 	"PluginConnections":   "internal/httplimits TestConnectionsAreRefusedWhileAllAreBusy",
 	"AgentConnections":    "internal/httplimits TestAProbeGetsThroughWhileOthersKeepAllConnections",
 	"UnreadBodyTime":      "internal/httplimits TestACallerWhoseBodyDoesNotComeIsAnsweredAndLeaves",
