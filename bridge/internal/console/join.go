@@ -134,7 +134,7 @@ func newJoinResult(in *join.Installation, method string) joinResult {
 	return result
 }
 
-// mayAdd tells whether somebody may add accounts, if not all.
+// mayAdd reports whether the role allows a user to add at least some accounts.
 func mayAdd(who identity.Identity) bool {
 	return who.Role == identity.RoleOperator || who.Role == identity.RoleAccountManager
 }
@@ -200,7 +200,7 @@ func (c *Console) join(v *visit) error {
 		page{Title: "Add " + f.Account, Nav: "join", Still: true, Body: newJoinResult(installation, f.Method)})
 }
 
-// arrival tells whether an account's agent is there.
+// arrival shows whether the agent of an account has connected.
 func (c *Console) arrival(v *visit) error {
 	name := v.URL.Query().Get("account")
 	r, err := c.api.GetAccount(v.Context(), connect.NewRequest(&adminv1.GetAccountRequest{Name: name}))

@@ -120,7 +120,7 @@ func (c *Console) put(v *visit, definition string, dryRun bool) (*adminv1.Dynami
 	return result, nil
 }
 
-// read says what a kubeconfig is about. Files that it names are not looked at: they are on somebody else's machine.
+// read summarizes a kubeconfig. It does not open referenced files, because they are on the user's machine.
 func read(text, context string) (*understood, error) {
 	file, err := kubeconfig.Read([]byte(text))
 	if err != nil {
