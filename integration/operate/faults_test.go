@@ -55,8 +55,6 @@ func (s *site) healed() []fault {
 			heal:    func(context.Context) { s.certificate(90 * 24 * time.Hour) }},
 		{what: "rows are stored other than they were written, by a trigger in the database",
 			alert: "FairleadCacheDiffers", produce: s.falsify, heal: s.falsifyNoMore},
-		{what: "an account has more applications than `cache.maximumApplications`", alert: "FairleadItemsRejected",
-			produce: s.crowd, heal: s.disperse},
 		{what: "an agent's file is changed and is not YAML", alert: "FairleadAgentConfigRefused",
 			produce: func(context.Context) { s.spoilConfig() },
 			heal:    func(context.Context) { s.spoilConfig() }},
@@ -82,6 +80,10 @@ func (s *site) healed() []fault {
 			alert: "FairleadGroupsBraked", produce: s.failures, heal: s.release},
 		{what: "another session holds the pods' table locked", alert: "FairleadCacheBehind", produce: s.lock,
 			heal: s.unlock},
+		// This fault must be last. The bridge recounts an account at its limit only every 30 seconds, so it would
+		// reject an application that a later fault creates before the next count.
+		{what: "an account has more applications than `cache.maximumApplications`", alert: "FairleadItemsRejected",
+			produce: s.crowd, heal: s.disperse},
 	}
 }
 
@@ -291,7 +293,7 @@ func (s *site) rights(ctx context.Context, all bool) {
 // leaveOut deploys to a group while the agent of one of its accounts is away.
 func (s *site) leaveOut(ctx context.Context) {
 	must.NoError(s.t, s.Stop(ctx, "agent", 1, false))
-	st := s.story("shortlived") // the account has no room for another application
+	st := s.story("shortlived")
 	st.Account = everywhere
 	_, err := st.Deploy(ctx, st.Manifests(1, "one")...)
 	must.NoError(s.t, err)
