@@ -44,13 +44,13 @@ linters:
         admin:
           files: ["**/bridge/internal/admin/*.go"]
           list-mode: lax # what is allowed is more exact than what is denied
-          allow: [github.com/fairlead/fairlead/bridge/internal/answer, github.com/fairlead/fairlead/bridge/internal/identity$, github.com/fairlead/fairlead/bridge/internal/store$]
+          allow: [github.com/fairlead/fairlead/bridge/internal/api/respond, github.com/fairlead/fairlead/bridge/internal/identity$, github.com/fairlead/fairlead/bridge/internal/store$]
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "admin serves what rooms give it, and knows none of them"}
         console:
           files: ["**/bridge/internal/console/*.go", "!$test"]
           list-mode: lax
-          allow: [github.com/fairlead/fairlead/bridge/internal/accounthealth$, github.com/fairlead/fairlead/bridge/internal/admin$, github.com/fairlead/fairlead/bridge/internal/identity$, github.com/fairlead/fairlead/bridge/internal/join$]
+          allow: [github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth$, github.com/fairlead/fairlead/bridge/internal/api/admin$, github.com/fairlead/fairlead/bridge/internal/identity$, github.com/fairlead/fairlead/bridge/internal/identity/join$]
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "the console knows the admin API alone"}
         armory:
@@ -100,7 +100,7 @@ linters:
         path: "(\
           agent/internal/(cloud/identity|cluster/run|config/(accounts|config|docs|secrets)|execute/differential|\
           credentials/(credentials|kubeconfig)|session/compression)_test|\
-          bridge/cmd/fairlead/(command|migrate)|bridge/internal/join/(configuration|scripts)|bridge/internal/store/(operation|armorywave)|\
+          bridge/cmd/fairlead/(command|migrate)|bridge/internal/identity/join/(configuration|scripts)|bridge/internal/store/(operation|armorywave)|\
           bridge/internal/(config/(accounts|docs|policies)|armory/settings/check|operations/history)_test|\
           docs/limits_test|integration/operations/kubelet_test|internal/kubeconfig/files_test|\
           testenv/(kubesvc|embedded/(definition|differential)_test))\\.go$"

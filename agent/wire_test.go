@@ -29,7 +29,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent"
 	"github.com/fairlead/fairlead/agent/internal/config"
-	"github.com/fairlead/fairlead/internal/testing/journal"
+	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
 	"github.com/fairlead/fairlead/proto/compress"
@@ -418,7 +418,7 @@ func plant(t *testing.T, name string) (p *planted, kubeconfig string) {
 }
 
 // watchedBy runs an agent on the cluster, whose account shows the namespace, and connects it to a bridge.
-func (p *planted) watchedBy(t *testing.T, kubeconfig string, bridge *greedy) (*recorder, *journal.Text) {
+func (p *planted) watchedBy(t *testing.T, kubeconfig string, bridge *greedy) (*recorder, *logbuffer.Text) {
 	t.Helper()
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
@@ -447,7 +447,7 @@ func (p *planted) watchedBy(t *testing.T, kubeconfig string, bridge *greedy) (*r
 	if err != nil {
 		t.Fatal(err)
 	}
-	log := &journal.Text{}
+	log := &logbuffer.Text{}
 	a, err := agent.New(settings,
 		agent.Options{Source: source, Log: slog.New(slog.NewTextHandler(io.MultiWriter(t.Output(), log), nil))})
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/fairlead/fairlead/bridge/internal/answer"
-	"github.com/fairlead/fairlead/bridge/internal/forwarded"
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/session/agentmetrics"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -24,7 +24,7 @@ const (
 // activity serves what happened in the last hour.
 type activity struct {
 	operations func(ctx context.Context, within time.Duration) ([]store.OperationMinute, error)
-	commits    func() []forwarded.Commits
+	commits    func() []agentmetrics.Commits
 	last       *atomic.Pointer[hour]
 }
 
@@ -43,7 +43,7 @@ func (a activity) GetActivity(ctx context.Context,
 	}
 	operations, err := a.operations(ctx, activityTime)
 	if err != nil {
-		return nil, answer.Unavailable(err)
+		return nil, respond.Unavailable(err)
 	}
 	minutes := minutesOf(now, operations, a.commits())
 	a.last.Store(&hour{now, minutes})
@@ -51,7 +51,7 @@ func (a activity) GetActivity(ctx context.Context,
 }
 
 // minutesOf puts both into the minutes of the last hour.
-func minutesOf(now time.Time, operations []store.OperationMinute, commits []forwarded.Commits) []*adminv1.Minute {
+func minutesOf(now time.Time, operations []store.OperationMinute, commits []agentmetrics.Commits) []*adminv1.Minute {
 	const count = int(activityTime / time.Minute)
 	first := now.Truncate(time.Minute).Add(-activityTime + time.Minute)
 	minutes := make([]*adminv1.Minute, count)

@@ -7,7 +7,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/fairlead/fairlead/bridge/internal/answer"
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -51,7 +51,7 @@ func (a agents) DisconnectAgent(ctx context.Context,
 func (a agents) Disconnect(ctx context.Context, agent string) (uint32, error) {
 	n, err := a.disconnect(ctx, agent)
 	if err != nil {
-		return 0, answer.Unavailable(err)
+		return 0, respond.Unavailable(err)
 	}
 	if n == 0 {
 		return 0, connect.NewError(connect.CodeNotFound, fmt.Errorf("agent %q is not connected to any bridge", agent))

@@ -6,19 +6,19 @@ import (
 	"net/http"
 	"sync/atomic"
 
-	"github.com/fairlead/fairlead/bridge/internal/accounts/accountsapi"
-	"github.com/fairlead/fairlead/bridge/internal/admin"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/migration"
+	"github.com/fairlead/fairlead/bridge/internal/api/accountsapi"
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/api/dynamicapi"
+	"github.com/fairlead/fairlead/bridge/internal/api/groupapi"
+	"github.com/fairlead/fairlead/bridge/internal/api/identityapi"
+	"github.com/fairlead/fairlead/bridge/internal/api/migrationapi"
+	"github.com/fairlead/fairlead/bridge/internal/api/operationsapi"
+	"github.com/fairlead/fairlead/bridge/internal/api/viewsapi"
 	"github.com/fairlead/fairlead/bridge/internal/armory"
 	"github.com/fairlead/fairlead/bridge/internal/console"
-	"github.com/fairlead/fairlead/bridge/internal/dynamic"
-	"github.com/fairlead/fairlead/bridge/internal/dynamic/dynamicapi"
-	"github.com/fairlead/fairlead/bridge/internal/group/groupapi"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
-	"github.com/fairlead/fairlead/bridge/internal/identity/identityapi"
-	"github.com/fairlead/fairlead/bridge/internal/operations/operationsapi"
-	"github.com/fairlead/fairlead/bridge/internal/views"
-	"github.com/fairlead/fairlead/bridge/internal/wave"
-	"github.com/fairlead/fairlead/bridge/internal/wave/waveapi"
 	"github.com/fairlead/fairlead/proto/cats"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
@@ -28,13 +28,13 @@ type procedures struct {
 	*admin.Audit
 	process
 	activity
-	*views.Views
+	*viewsapi.Views
 	*accountsapi.Accounts
 	*accountsapi.Caching
 	agents
 	*dynamicapi.Dynamic
 	*armory.API
-	*waveapi.Waves
+	*migrationapi.Waves
 	*identityapi.Identities
 	*operationsapi.Operations
 	*operationsapi.Freezing
@@ -81,7 +81,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 			commits:    b.agentMetrics.Commits,
 			last:       new(atomic.Pointer[hour]),
 		},
-		Views: &views.Views{Tables: b.store, TableNamespace: b.cfg.Cache.TableNamespace},
+		Views: &viewsapi.Views{Tables: b.store, TableNamespace: b.cfg.Cache.TableNamespace},
 		Accounts: &accountsapi.Accounts{
 			Bridge:        b.cfg.Name,
 			AgentsAddress: b.trust.agentsAddress(),
@@ -103,7 +103,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		agents:  connected,
 		Dynamic: dynamics,
 		API:     scaleAgent,
-		Waves:   &waveapi.Waves{Service: b.newWaves(), MayChange: dynamics.MayChange},
+		Waves:   &migrationapi.Waves{Service: b.newWaves(), MayChange: dynamics.MayChange},
 		Identities: &identityapi.Identities{
 			Tokens: b.trust.tokens,
 			Trust:  b.trust,
@@ -160,8 +160,8 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 }
 
 // newWaves makes what moves accounts over, of the Armory Scale Agent and of Clouddriver itself.
-func (b *Bridge) newWaves() *wave.Service {
-	return wave.New(wave.Options{
+func (b *Bridge) newWaves() *migration.Service {
+	return migration.New(migration.Options{
 		Store:             b.store,
 		Registry:          b.registry,
 		Dynamic:           b.dynamic,

@@ -30,20 +30,20 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
-	"github.com/fairlead/fairlead/bridge/internal/admin"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/config"
-	"github.com/fairlead/fairlead/bridge/internal/directory"
-	"github.com/fairlead/fairlead/bridge/internal/dynamic"
-	"github.com/fairlead/fairlead/bridge/internal/forwarded"
-	"github.com/fairlead/fairlead/bridge/internal/group"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
-	"github.com/fairlead/fairlead/bridge/internal/peer"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group"
+	"github.com/fairlead/fairlead/bridge/internal/operations/peer"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
-	"github.com/fairlead/fairlead/bridge/internal/refused"
-	"github.com/fairlead/fairlead/bridge/internal/scan"
 	"github.com/fairlead/fairlead/bridge/internal/session"
+	"github.com/fairlead/fairlead/bridge/internal/session/agentmetrics"
+	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -61,7 +61,7 @@ type Bridge struct {
 	// directory knows who is connected.
 	directory *directory.Directory
 	dynamic   *dynamic.Service
-	refused   *refused.Accounts
+	refused   *rejected.Accounts
 	scan      *scan.Scanner
 	trust     *trust
 	history   *operations.History
@@ -78,7 +78,7 @@ type Bridge struct {
 	admin      *admin.Server
 	metrics    *prometheus.Registry
 	// agentMetrics are those that agents have sent.
-	agentMetrics *forwarded.Store
+	agentMetrics *agentmetrics.Store
 
 	// What the configuration says about accounts; it changes with the file.
 	policies atomic.Pointer[policies]
@@ -116,12 +116,12 @@ func New(cfg *config.Config, version string, log *slog.Logger) (*Bridge, error) 
 
 // build makes the parts, each after those that it depends on.
 func (b *Bridge) build() (err error) {
-	b.agentMetrics = forwarded.New(b.metrics)
+	b.agentMetrics = agentmetrics.New(b.metrics)
 	b.directory = b.newDirectory()
 	b.cache = b.newCache()
 	b.registry = b.newRegistry()
 	b.dynamic = b.newDynamic()
-	b.refused = refused.New(b.store, b.cfg.Name, b.log)
+	b.refused = rejected.New(b.store, b.cfg.Name, b.log)
 	b.scan = scan.New(b.scanOptions())
 	if b.trust, err = newTrust(b.cfg, b.key, b.store, b.log, b.metrics); err != nil {
 		return err

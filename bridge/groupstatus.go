@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/api/groupapi"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
-	"github.com/fairlead/fairlead/bridge/internal/group/groupapi"
 )
 
 // This file reports on groups for "fairlead status" and "fairlead doctor". Rollouts must stay out of the probes and of

@@ -9,9 +9,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
 	"github.com/fairlead/fairlead/bridge/internal/config"
-	"github.com/fairlead/fairlead/bridge/internal/dynamic"
-	"github.com/fairlead/fairlead/bridge/internal/refused"
 	"github.com/fairlead/fairlead/bridge/internal/session"
 )
 
@@ -202,9 +202,9 @@ func longestUnwell(list []unwell) []unwell {
 }
 
 // refusals are the accounts that agents declare and do not get, but for those that a person handed back to Clouddriver.
-func (b *Bridge) refusals() []refused.Account {
+func (b *Bridge) refusals() []rejected.Account {
 	released := b.registry.Released()
-	return slices.DeleteFunc(b.refused.List(), func(r refused.Account) bool {
+	return slices.DeleteFunc(b.refused.List(), func(r rejected.Account) bool {
 		_, is := released[r.Name]
 		return is
 	})

@@ -8,7 +8,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/fairlead/fairlead/bridge/internal/answer"
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/logs"
 )
@@ -41,7 +41,7 @@ func (p process) bridges(problems []string) []*adminv1.Bridge {
 	list := []*adminv1.Bridge{{Name: p.cfg.Name, Version: p.version, Started: timestamppb.New(p.started),
 		Problems: problems}}
 	for _, b := range p.directory.Others() {
-		list = append(list, &adminv1.Bridge{Name: b.Name, Version: b.Version, Started: answer.Time(b.Started)})
+		list = append(list, &adminv1.Bridge{Name: b.Name, Version: b.Version, Started: respond.Time(b.Started)})
 	}
 	return list
 }

@@ -106,7 +106,7 @@ func TestReleasedValuesOfTheChartAreTaken(t *testing.T) {
 }
 
 func TestReleasedRoutesAreServed(t *testing.T) {
-	content, err := os.ReadFile("../bridge/internal/dynamic/dynamicapi/openapi.json")
+	content, err := os.ReadFile("../bridge/internal/api/dynamicapi/openapi.json")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
@@ -185,7 +185,7 @@ func (s *site) relists(ctx context.Context) map[string]int {
 	return counts
 }
 
-func (s *site) story(ctx context.Context, account string) (*story.Story, error) {
+func (s *site) story(ctx context.Context, account string) (*scenario.Story, error) {
 	cluster := 0
 	if account != s.Clusters[0].Account {
 		cluster = 1
@@ -194,7 +194,7 @@ func (s *site) story(ctx context.Context, account string) (*story.Story, error) 
 	if err != nil {
 		return nil, err
 	}
-	told := &story.Story{REST: s.REST(), Kube: kube, Account: account, App: "accounts", Namespace: "accounts-" +
+	told := &scenario.Story{REST: s.REST(), Kube: kube, Account: account, App: "accounts", Namespace: "accounts-" +
 		account}
 	return told, told.MakeNamespace(ctx)
 }
@@ -214,6 +214,6 @@ func (s *site) deploys(ctx context.Context, account string, replicas int, settin
 	must.NoError(s.t, s.deploy(ctx, account, replicas, setting))
 	told, err := s.story(ctx, account)
 	must.NoError(s.t, err)
-	_, _, err = told.AwaitViews(ctx, story.Running(replicas))
+	_, _, err = told.AwaitViews(ctx, scenario.Running(replicas))
 	must.NoError(s.t, err)
 }

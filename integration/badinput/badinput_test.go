@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/internal/testing/journal"
+	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/testenv"
 )
 
@@ -34,7 +34,7 @@ func says(t *testing.T, parts []string, name string, arguments ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	said := &journal.Text{}
+	said := &logbuffer.Text{}
 	command := exec.CommandContext(ctx, name, arguments...)
 	command.Stdout, command.Stderr = said, said
 	command.Cancel = func() error { return command.Process.Signal(os.Interrupt) }

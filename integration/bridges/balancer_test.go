@@ -21,7 +21,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 
-	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -44,15 +44,15 @@ func TestNginx_ClouddriverDeploysAndShowsResources(t *testing.T) {
 	must.NoError(t, env.Restart(ctx, "agent", 0, false))
 	kube, err := env.Kube(0)
 	must.NoError(t, err)
-	s := &story.Story{REST: env.REST(), Kube: kube, Account: env.Clusters[0].Account, App: "shop", Namespace: "shop"}
+	s := &scenario.Story{REST: env.REST(), Kube: kube, Account: env.Clusters[0].Account, App: "shop", Namespace: "shop"}
 	must.NoError(t, s.MakeNamespace(ctx))
 
 	_, err = s.Deploy(ctx, s.Manifests(2, "one")...)
 	must.NoError(t, err)
-	_, _, err = s.AwaitViews(ctx, story.Running(2))
+	_, _, err = s.AwaitViews(ctx, scenario.Running(2))
 	must.NoError(t, err)
 	must.NoError(t, s.ScaleBehind(ctx, 3))
-	_, _, err = s.AwaitViews(ctx, story.Running(3))
+	_, _, err = s.AwaitViews(ctx, scenario.Running(3))
 	must.NoError(t, err)
 	must.NoError(t, awaitRelayed(ctx, 1, env.Bridges...))
 }

@@ -12,7 +12,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
@@ -29,7 +29,7 @@ func TestClouddriverReachesAnAgentOfAnotherBridge(t *testing.T) {
 	kube, err := env.Kube(1)
 	must.NoError(t, err)
 	// The second cluster's agent dials the second bridge; Clouddriver has the first.
-	s := &story.Story{REST: env.REST(), Kube: kube, Account: env.Clusters[1].Account, App: "afar",
+	s := &scenario.Story{REST: env.REST(), Kube: kube, Account: env.Clusters[1].Account, App: "afar",
 		Namespace: "shop-afar"}
 	must.NoError(t, s.MakeNamespace(t.Context()))
 
@@ -38,13 +38,13 @@ func TestClouddriverReachesAnAgentOfAnotherBridge(t *testing.T) {
 		must.NoError(t, onlyAt(ctx, env, s.Account, 1))
 		took, err := s.Deploy(ctx, s.Manifests(2, "one")...)
 		must.NoError(t, err)
-		_, shown, err := s.AwaitViews(ctx, story.Running(2))
+		_, shown, err := s.AwaitViews(ctx, scenario.Running(2))
 		must.NoError(t, err)
 		t.Logf("deploy %s, shown %s later", took, shown)
 		// A second one finds the relay open.
 		took, err = s.Deploy(ctx, s.Manifests(3, "two")...)
 		must.NoError(t, err)
-		_, _, err = s.AwaitViews(ctx, story.Running(3))
+		_, _, err = s.AwaitViews(ctx, scenario.Running(3))
 		must.NoError(t, err)
 		t.Logf("second deploy %s", took)
 	})
@@ -56,7 +56,7 @@ func TestClouddriverReachesAnAgentOfAnotherBridge(t *testing.T) {
 		_, err := s.Deploy(ctx, s.Manifests(1, "three")...)
 		must.NoError(t, <-started)
 		must.NoError(t, err)
-		_, _, err = s.AwaitViews(ctx, story.Running(1))
+		_, _, err = s.AwaitViews(ctx, scenario.Running(1))
 		must.NoError(t, err)
 	})
 	t.Run("an agent whose bridge is told to stop goes to the bridge that it is told", func(t *testing.T) {
@@ -66,7 +66,7 @@ func TestClouddriverReachesAnAgentOfAnotherBridge(t *testing.T) {
 		must.NoError(t, env.Stop(ctx, "bridge", 1, false))
 		_, err := s.Deploy(ctx, s.Manifests(2, "four")...)
 		must.NoError(t, err)
-		_, _, err = s.AwaitViews(ctx, story.Running(2))
+		_, _, err = s.AwaitViews(ctx, scenario.Running(2))
 		must.NoError(t, err)
 		must.NoError(t, env.Start(ctx, "bridge", 1))
 		must.NoError(t, onlyAt(ctx, env, s.Account, 0))
@@ -76,7 +76,7 @@ func TestClouddriverReachesAnAgentOfAnotherBridge(t *testing.T) {
 }
 
 // otherAuthority does what docs/identity.md says, and deploys after each step.
-func otherAuthority(t *testing.T, env *testenv.Env, s *story.Story) {
+func otherAuthority(t *testing.T, env *testenv.Env, s *scenario.Story) {
 	ctx := must.Within(t, 5*time.Minute)
 	do := func(step string) *adminv1.ReplaceAuthorityResponse {
 		t.Helper()
@@ -90,7 +90,7 @@ func otherAuthority(t *testing.T, env *testenv.Env, s *story.Story) {
 		t.Helper()
 		_, err := s.Deploy(ctx, s.Manifests(replicas, fmt.Sprint(replicas))...)
 		must.NoError(t, err)
-		_, _, err = s.AwaitViews(ctx, story.Running(replicas))
+		_, _, err = s.AwaitViews(ctx, scenario.Running(replicas))
 		must.NoError(t, err)
 	}
 	made := do("prepare")

@@ -20,7 +20,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/fairlead/fairlead/integration/matrix"
-	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -98,7 +98,7 @@ func upgradeAndRollBack(t *testing.T, commit, clouddriver string) {
 	i := &install{t: t, clis: clis, Env: testenv.UpForTest(t, options)}
 	kube, err := i.Kube(0)
 	must.NoError(t, err)
-	i.story = &story.Story{Kube: kube, Account: i.Clusters[0].Account, App: "compat", Namespace: "compat"}
+	i.story = &scenario.Story{Kube: kube, Account: i.Clusters[0].Account, App: "compat", Namespace: "compat"}
 	if i.Clouddriver != nil {
 		i.story.REST = i.REST()
 	}
@@ -133,7 +133,7 @@ type install struct {
 	t *testing.T
 	// clis maps the CLI of each version to the word that it prints for a connected account.
 	clis     map[string]string
-	story    *story.Story
+	story    *scenario.Story
 	replicas int
 }
 
@@ -313,7 +313,7 @@ func (i *install) works(what string) {
 	} else {
 		_, err := i.story.Deploy(ctx, i.story.Manifests(i.replicas, what)...)
 		must.NoError(i.t, err)
-		_, _, err = i.story.AwaitViews(ctx, story.Running(i.replicas))
+		_, _, err = i.story.AwaitViews(ctx, scenario.Running(i.replicas))
 		must.NoError(i.t, err)
 	}
 	for n := range i.Bridges {

@@ -17,7 +17,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/fairlead/fairlead/integration/matrix"
-	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -28,7 +28,7 @@ const group = "all-shops"
 
 // site is an environment of three clusters, each with an agent, that are one group.
 type site struct {
-	*story.Story
+	*scenario.Story
 
 	env *testenv.Env
 	// accounts are those of the clusters.
@@ -66,7 +66,7 @@ func up(t *testing.T, version string) *site {
 		},
 		ConfigureAgent: addRestrictedAccount,
 	})
-	s := &site{env: env, Story: &story.Story{REST: env.REST(), Account: group, App: "storefront",
+	s := &site{env: env, Story: &scenario.Story{REST: env.REST(), Account: group, App: "storefront",
 		Namespace: "shop"}}
 	for n := range env.Clusters {
 		kube, err := env.Kube(n)
@@ -114,7 +114,7 @@ func (s *site) deploys(t *testing.T) {
 	for _, account := range s.accounts {
 		one := *s.Story
 		one.Account = account
-		_, _, err := one.AwaitViews(ctx, func(v story.Views) error {
+		_, _, err := one.AwaitViews(ctx, func(v scenario.Views) error {
 			if v.Up != 2 {
 				return fmt.Errorf("the views of %s show %+v", account, v)
 			}
@@ -342,7 +342,7 @@ func (s *site) scaledAndDeleted(t *testing.T) {
 		task, _, err := s.REST.Run(ctx, testenv.Op{name: more})
 		must.NoError(t, err)
 		if task.Status.Failed {
-			t.Fatal(&story.TaskError{Task: task})
+			t.Fatal(&scenario.TaskError{Task: task})
 		}
 	}
 	do("scaleManifest", map[string]any{"replicas": 3})

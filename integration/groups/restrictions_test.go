@@ -14,7 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
@@ -80,11 +80,11 @@ func (s *site) enforcesRestrictions(t *testing.T) {
 	ctx := must.Within(t, 3*time.Minute)
 	for _, kube := range s.clusters {
 		for _, namespace := range []string{"team", "staging"} {
-			must.NoError(t, (&story.Story{Kube: kube, Namespace: namespace}).MakeNamespace(ctx))
+			must.NoError(t, (&scenario.Story{Kube: kube, Namespace: namespace}).MakeNamespace(ctx))
 		}
 	}
 	s.waitForRestrictedGroup(ctx, t)
-	tenant := &story.Story{REST: s.REST, Account: restrictedGroup, App: "tenant"}
+	tenant := &scenario.Story{REST: s.REST, Account: restrictedGroup, App: "tenant"}
 	for _, c := range []struct{ kind, namespace, wantError string }{
 		{"ConfigMap", "kube-system", "wrongNamespace"},
 		{"ConfigMap", "staging", "wrongNamespace"},

@@ -18,7 +18,7 @@ import (
 	"connectrpc.com/connect"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/fairlead/fairlead/internal/testing/journal"
+	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
@@ -71,7 +71,7 @@ type running struct {
 	dir     string
 	ended   chan struct{}
 
-	journal.Text // what it has said
+	logbuffer.Text // what it has said
 }
 
 // says waits until the program has said all parts, in any order.

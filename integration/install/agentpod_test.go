@@ -21,7 +21,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/yaml"
 
-	"github.com/fairlead/fairlead/internal/testing/journal"
+	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
@@ -84,7 +84,7 @@ type agentPod struct {
 
 	t         *testing.T
 	container *corev1.Container
-	log       *journal.Text
+	log       *logbuffer.Text
 	// mounted is what the process finds where pods have their service account's; "": nothing.
 	mounted string
 	// user is set if the process runs as another user, with the pod's directory as its root directory.
@@ -120,7 +120,7 @@ func newAgentPod(t *testing.T, env *testenv.Env, all []*object, template corev1.
 	must.NoError(t, err)
 	health, metrics := testenv.FreePort(t), testenv.FreePort(t)
 	dir := t.TempDir()
-	a := &agentPod{t: t, log: &journal.Text{}, container: &template.Spec.Containers[0]}
+	a := &agentPod{t: t, log: &logbuffer.Text{}, container: &template.Spec.Containers[0]}
 	a.Pod = &Pod{Spec: template.Spec, Namespace: namespace, Objects: all, Dir: dir, Programs: built,
 		Ports: map[int32]int{8082: health, 8008: metrics}}
 	a.Token = func(audience string) ([]byte, error) {

@@ -24,7 +24,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/fairlead/fairlead/internal/testing/journal"
+	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -75,7 +75,7 @@ var builtImages = sync.OnceValues(func() (string, error) {
 		return "", nil
 	}
 	// Building the plugin first lets the test skip if Java or Maven is missing.
-	if _, err := testenv.PluginJar(context.Background(), &journal.Text{}); err != nil {
+	if _, err := testenv.PluginJar(context.Background(), &logbuffer.Text{}); err != nil {
 		return "", err
 	}
 	build := exec.Command("make", "-s", "-C", "../..", "images", "PREFIX="+imagePrefix, "VERSION="+imageVersion(),
@@ -101,7 +101,7 @@ func buildImages(t *testing.T) {
 // start runs a container; it goes with the test.
 func (c *containers) start(name, image string, options ...testcontainers.ContainerCustomizer) testcontainers.Container {
 	c.t.Helper()
-	var output journal.Text
+	var output logbuffer.Text
 	options = append(options, testcontainers.WithLogConsumers(&consumer{&output}),
 		testcontainers.WithLabels(runLabels()))
 	made, err := testcontainers.Run(c.t.Context(), image, options...)
@@ -166,7 +166,7 @@ func newContainers(t *testing.T, version string) *containers {
 	// registry.
 	t.Setenv("TESTCONTAINERS_HOST_OVERRIDE", "127.0.0.1")
 	t.Setenv("TESTCONTAINERS_RYUK_DISABLED", "true")
-	parts, err := testenv.FindParts(t.Context(), version, &journal.Text{})
+	parts, err := testenv.FindParts(t.Context(), version, &logbuffer.Text{})
 	testenv.SkipMissing(t, "an environment in containers", err)
 	c := &containers{t: t, parts: parts, password: "a-password-of-the-test", version: version,
 		spinnakers: map[string]testcontainers.Container{}}

@@ -18,7 +18,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
@@ -96,7 +96,7 @@ func TestServicesOfAHighlyAvailableClouddriver(t *testing.T) {
 	t.Run("deployed by -rw, seen at -ro-deck", func(t *testing.T) {
 		s := x.story(t, "by-infrastructure")
 		s.REST = &testenv.REST{URL: env.Clouddrivers[3].URL}
-		_, _, err := s.AwaitViews(must.Within(t, 2*time.Minute), story.Running(2))
+		_, _, err := s.AwaitViews(must.Within(t, 2*time.Minute), scenario.Running(2))
 		must.NoError(t, err)
 	})
 	t.Run("agents are at the bridges of -rw, which lend them to the others",

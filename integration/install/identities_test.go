@@ -32,7 +32,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/yaml"
 
-	"github.com/fairlead/fairlead/internal/testing/journal"
+	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
@@ -191,7 +191,7 @@ func (x *agentWorld) secondBridge(t *testing.T, change func(agents map[string]an
 	must.NoError(t, err)
 	file := filepath.Join(t.TempDir(), "fairlead-bridge.yml")
 	must.NoError(t, os.WriteFile(file, text, 0o600))
-	said := &journal.Text{}
+	said := &logbuffer.Text{}
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
 	cmd := exec.CommandContext(ctx, built["fairlead-bridge"][0], "--config", file)
 	cmd.Stdout, cmd.Stderr = said, said

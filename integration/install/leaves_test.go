@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/internal/testing/journal"
+	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -72,7 +72,7 @@ type badRun struct {
 	cmd    *exec.Cmd
 	name   string
 	tmp    string
-	output journal.Text
+	output logbuffer.Text
 	// volumes are those of the containers that were seen.
 	volumes []string
 }

@@ -14,7 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/fairlead/fairlead/integration/matrix"
-	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -197,15 +197,15 @@ func (x *agentWorld) deploys(t *testing.T, account string) measured {
 	deployed, err := s.Deploy(ctx, s.Manifests(2, "one")...)
 	must.NoError(t, err)
 	s.REST = views
-	_, viewed, err := s.AwaitViews(ctx, story.Running(2))
+	_, viewed, err := s.AwaitViews(ctx, scenario.Running(2))
 	must.NoError(t, err)
 	return measured{deployed: deployed, shown: viewed}
 }
 
-func (x *agentWorld) story(t *testing.T, account string) *story.Story {
+func (x *agentWorld) story(t *testing.T, account string) *scenario.Story {
 	t.Helper()
 	app := strings.ReplaceAll(account, "-", "")
-	s := &story.Story{REST: x.env.REST(), Kube: x.kube, Account: account, App: app, Namespace: "shop-" + app}
+	s := &scenario.Story{REST: x.env.REST(), Kube: x.kube, Account: account, App: app, Namespace: "shop-" + app}
 	must.NoError(t, s.MakeNamespace(t.Context()))
 	return s
 }

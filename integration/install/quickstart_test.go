@@ -19,7 +19,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/internal/testing/fakekubelet"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
@@ -152,7 +152,7 @@ func (q *quickstart) installAndDeploy(useImages func(*Pod)) {
 
 	s := world(t, env, pod.bridge).story(t, guideAccount)
 	runPipeline(t, env, s)
-	_, _, err := s.AwaitViews(must.Within(t, 2*time.Minute), story.Running(2))
+	_, _, err := s.AwaitViews(must.Within(t, 2*time.Minute), scenario.Running(2))
 	must.NoError(t, err)
 }
 
@@ -202,7 +202,7 @@ func withoutDatabaseProfile(t *testing.T, all []*object) []*object {
 }
 
 // runPipeline deploys the story's application with a Deploy (Manifest) stage.
-func runPipeline(t *testing.T, env *testenv.Env, s *story.Story) {
+func runPipeline(t *testing.T, env *testenv.Env, s *scenario.Story) {
 	t.Helper()
 	ctx, orca := must.Within(t, 5*time.Minute), &testenv.REST{URL: env.Orca.URL}
 	// Gate sends these headers for a user who has one of the account's roles.

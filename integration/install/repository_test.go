@@ -21,7 +21,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/fairlead/fairlead/internal/release"
-	"github.com/fairlead/fairlead/internal/testing/journal"
+	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -191,7 +191,7 @@ func newRepository(t *testing.T) *repository {
 	t.Helper()
 	built, err := programs()
 	must.NoError(t, err)
-	jar, err := testenv.PluginJar(t.Context(), &journal.Text{})
+	jar, err := testenv.PluginJar(t.Context(), &logbuffer.Text{})
 	testenv.SkipMissing(t, "the plugin", err)
 	r := &repository{directory: t.TempDir(), asked: make(chan string, 1000)}
 	files := http.StripPrefix("/files", http.FileServer(http.Dir(r.directory)))

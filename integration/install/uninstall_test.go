@@ -17,7 +17,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -69,11 +69,11 @@ func (x *agentWorld) uninstall(t *testing.T, pod *spinnakerPod) {
 	x.stock(t, pod, account)
 	s := x.story(t, account)
 	ctx := must.Within(t, 3*time.Minute)
-	_, _, err = s.AwaitViews(ctx, story.Running(3))
+	_, _, err = s.AwaitViews(ctx, scenario.Running(3))
 	must.NoError(t, err)
 	_, err = s.Deploy(ctx, s.Manifests(1, "stock")...)
 	must.NoError(t, err)
-	_, took, err := s.AwaitViews(ctx, story.Running(1))
+	_, took, err := s.AwaitViews(ctx, scenario.Running(1))
 	must.NoError(t, err)
 	t.Logf("the stock Clouddriver shows its deploy %s later", took.Round(time.Millisecond))
 	if code, out := pod.fairlead(t, "uninstall", "--check", account); code != 2 || strings.Contains(out, "  table ") {

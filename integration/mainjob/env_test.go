@@ -10,14 +10,14 @@ import (
 	_ "github.com/go-sql-driver/mysql" // the driver
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/testenv"
 )
 
 // on is a story on the account of the environment's first cluster.
-func on(t *testing.T, env *testenv.Env, app string) *story.Story {
+func on(t *testing.T, env *testenv.Env, app string) *scenario.Story {
 	t.Helper()
-	s := &story.Story{Kube: kube(t, env), Account: env.Clusters[0].Account, App: app, Namespace: "shop-" + app}
+	s := &scenario.Story{Kube: kube(t, env), Account: env.Clusters[0].Account, App: app, Namespace: "shop-" + app}
 	if env.Clouddriver != nil {
 		s.REST = env.REST()
 	}

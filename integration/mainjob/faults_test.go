@@ -9,13 +9,13 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
 
-func faults(t *testing.T, env *testenv.Env, c client, s *story.Story) {
+func faults(t *testing.T, env *testenv.Env, c client, s *scenario.Story) {
 	t.Run("deploy of an unknown kind says so", func(t *testing.T) {
 		ctx := must.Within(t, time.Minute)
 		err := c.deploy(ctx, s, map[string]any{"apiVersion": "example.com/v1", "kind": "Gizmo",
@@ -80,7 +80,7 @@ func faults(t *testing.T, env *testenv.Env, c client, s *story.Story) {
 
 func wantTaskError(t *testing.T, err error, parts ...string) {
 	t.Helper()
-	var failed *story.TaskError
+	var failed *scenario.TaskError
 	if !errors.As(err, &failed) {
 		t.Fatalf("error %v, want a failed task", err)
 	}

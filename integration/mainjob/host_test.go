@@ -9,7 +9,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -75,7 +75,7 @@ func TestMainJob_ThroughPluginHost(t *testing.T) {
 
 // awaitRollout waits until the Deployment has exactly that many available replicas, and Clouddriver's tables have its
 // current version and all rows and links of the application.
-func awaitRollout(ctx context.Context, t *testing.T, c hostClient, s *story.Story, replicas int) {
+func awaitRollout(ctx context.Context, t *testing.T, c hostClient, s *scenario.Story, replicas int) {
 	t.Helper()
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 		live, err := s.Kube.AppsV1().Deployments(s.Namespace).Get(ctx, s.App+"-web", metav1.GetOptions{})

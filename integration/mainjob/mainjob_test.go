@@ -12,7 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/fairlead/fairlead/integration/matrix"
-	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -31,13 +31,13 @@ func TestDeployReachesTheClusterAndShowsInCachedViews(t *testing.T) {
 
 			_, err := s.Deploy(ctx, s.Manifests(3, "one")...)
 			must.NoError(t, err)
-			_, _, err = s.AwaitViews(ctx, story.Running(3))
+			_, _, err = s.AwaitViews(ctx, scenario.Running(3))
 			must.NoError(t, err)
 			liveObjects(ctx, t, s, s.App+"-settings-v000")
 			must.NoError(t, checkRows(ctx, database(t, env), s, 3))
 
 			must.NoError(t, s.ScaleBehind(ctx, 5))
-			_, _, err = s.AwaitViews(ctx, story.Running(5))
+			_, _, err = s.AwaitViews(ctx, scenario.Running(5))
 			must.NoError(t, err)
 
 			if version == newest {
@@ -53,7 +53,7 @@ func TestDeployReachesTheClusterAndShowsInCachedViews(t *testing.T) {
 }
 
 // liveObjects asserts what is in the cluster, and that the Deployment mounts configMap.
-func liveObjects(ctx context.Context, t *testing.T, s *story.Story, configMap string) {
+func liveObjects(ctx context.Context, t *testing.T, s *scenario.Story, configMap string) {
 	t.Helper()
 	d, err := s.Kube.AppsV1().Deployments(s.Namespace).Get(ctx, s.App+"-web", metav1.GetOptions{})
 	must.NoError(t, err)
@@ -72,7 +72,7 @@ func liveObjects(ctx context.Context, t *testing.T, s *story.Story, configMap st
 
 // checkRows verifies Clouddriver's tables for a Deployment with that many pods: rows under the agent name that stock
 // Clouddriver would use, and links in the _rel tables.
-func checkRows(ctx context.Context, db *sql.DB, s *story.Story, pods int) error {
+func checkRows(ctx context.Context, db *sql.DB, s *scenario.Story, pods int) error {
 	var errs []error
 	count := func(want int, kind, tableSuffix, column, value string) {
 		query := fmt.Sprintf("SELECT COUNT(*) FROM cats_v1_%s%s WHERE id LIKE ? AND %s = ?", kind, tableSuffix, column)
@@ -93,7 +93,7 @@ func checkRows(ctx context.Context, db *sql.DB, s *story.Story, pods int) error 
 	return errors.Join(errs...)
 }
 
-func secondDeploy(t *testing.T, env *testenv.Env, s *story.Story) {
+func secondDeploy(t *testing.T, env *testenv.Env, s *scenario.Story) {
 	ctx := must.Within(t, 2*time.Minute)
 	_, err := s.Deploy(ctx, s.Manifests(3, "two")...)
 	must.NoError(t, err)
@@ -109,7 +109,7 @@ func secondDeploy(t *testing.T, env *testenv.Env, s *story.Story) {
 	if name := d.Spec.Template.Spec.Volumes[0].ConfigMap.Name; name != s.App+"-settings-v001" {
 		t.Errorf("the deployment mounts %q, want the new version", name)
 	}
-	_, _, err = s.AwaitViews(ctx, func(v story.Views) error {
+	_, _, err = s.AwaitViews(ctx, func(v scenario.Views) error {
 		if len(v.ServerGroups) != 2 || v.Up != 3 {
 			return fmt.Errorf("views show %+v, want both server groups and 3 instances up", v)
 		}
@@ -126,21 +126,21 @@ func secondDeploy(t *testing.T, env *testenv.Env, s *story.Story) {
 	}))
 }
 
-func deleted(t *testing.T, env *testenv.Env, s *story.Story) {
+func deleted(t *testing.T, env *testenv.Env, s *scenario.Story) {
 	ctx := must.Within(t, 2*time.Minute)
 	_, err := s.Deploy(ctx, s.Manifests(1, "one")...)
 	must.NoError(t, err)
-	_, _, err = s.AwaitViews(ctx, story.Running(1))
+	_, _, err = s.AwaitViews(ctx, scenario.Running(1))
 	must.NoError(t, err)
 	_, err = s.Delete(ctx)
 	must.NoError(t, err)
-	_, _, err = s.AwaitViews(ctx, story.Gone)
+	_, _, err = s.AwaitViews(ctx, scenario.Gone)
 	must.NoError(t, err)
 	awaitRowsDeleted(ctx, t, env, s)
 }
 
 // awaitRowsDeleted waits until Clouddriver's tables have no row or link of the story's application.
-func awaitRowsDeleted(ctx context.Context, t *testing.T, env *testenv.Env, s *story.Story) {
+func awaitRowsDeleted(ctx context.Context, t *testing.T, env *testenv.Env, s *scenario.Story) {
 	t.Helper()
 	db := database(t, env)
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {

@@ -10,13 +10,13 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
 )
 
-func restarts(t *testing.T, env *testenv.Env, c client, s *story.Story) {
+func restarts(t *testing.T, env *testenv.Env, c client, s *scenario.Story) {
 	for _, part := range []string{"agent", "bridge"} {
 		for _, kill := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, kill=%v, writes no row", part, kill), func(t *testing.T) {
@@ -73,7 +73,7 @@ func attached(ctx context.Context, t *testing.T, env *testenv.Env, epoch uint64,
 }
 
 // works shows that operations and caching go on: a read through the agent, and a change that becomes visible.
-func works(ctx context.Context, t *testing.T, c client, s *story.Story) {
+func works(ctx context.Context, t *testing.T, c client, s *scenario.Story) {
 	t.Helper()
 	var manifest map[string]any
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) (err error) {

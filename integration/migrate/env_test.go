@@ -21,7 +21,7 @@ import (
 	"connectrpc.com/connect"
 	_ "github.com/go-sql-driver/mysql" // the driver
 
-	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
@@ -146,7 +146,7 @@ func (s *site) checkTranscript() {
 }
 
 // views are what Clouddriver's cached views say of an application, in an order of its own.
-func (s *site) views(ctx context.Context, of *story.Story) map[string]any {
+func (s *site) views(ctx context.Context, of *scenario.Story) map[string]any {
 	s.t.Helper()
 	all := map[string]any{}
 	for _, path := range []string{

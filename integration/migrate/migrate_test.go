@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -28,7 +28,7 @@ func TestAWaveMovesOverUnderLoadAndBack(t *testing.T) {
 	served, polled := s.Clusters[0].Account, s.Clusters[0].StockAccount
 	kube, err := s.Kube(0)
 	must.NoError(t, err)
-	shop := &story.Story{REST: s.REST(), Kube: kube, Account: polled, App: "storefront", Namespace: "shop"}
+	shop := &scenario.Story{REST: s.REST(), Kube: kube, Account: polled, App: "storefront", Namespace: "shop"}
 	must.NoError(t, shop.MakeNamespace(ctx))
 	s.admits(ctx)
 
@@ -51,13 +51,14 @@ func TestAWaveMovesOverUnderLoadAndBack(t *testing.T) {
 	_, err = shop.Deploy(ctx, shop.Manifests(2, "one")...)
 	must.NoError(t, err)
 	s.poll(ctx, polled)
-	_, _, err = shop.AwaitViews(ctx, story.Running(2))
+	_, _, err = shop.AwaitViews(ctx, scenario.Running(2))
 	must.NoError(t, err)
 	before := s.views(ctx, shop)
 
 	s.firstDeploy(ctx, polled)
-	load := &story.Load{REST: s.REST(), Accounts: []string{served, served, served, served, polled}, Namespace: "shop",
-		Every: 200 * time.Millisecond}
+	load := &scenario.Load{REST: s.REST(), Accounts: []string{served, served, served, served, polled},
+		Namespace: "shop",
+		Every:     200 * time.Millisecond}
 	load.Start(ctx)
 	s.deployed(ctx, load, polled, 2) // Clouddriver's own deploys to the account are under way when it moves
 	wave := "--accounts '" + polled + "*'"
@@ -116,7 +117,7 @@ func (s *site) hundred(ctx context.Context, kubeconfig, served string) {
 			More: map[string]any{"kinds": []string{"configMap"}}})
 	}
 	must.NoError(s.t, testenv.AddKubesvc(ctx, s.db, accounts...))
-	load := &story.Load{REST: s.REST(), Accounts: []string{served}, Namespace: "shop", Every: 200 * time.Millisecond}
+	load := &scenario.Load{REST: s.REST(), Accounts: []string{served}, Namespace: "shop", Every: 200 * time.Millisecond}
 	load.Start(ctx)
 	s.deployed(ctx, load, served, 2)
 	began := time.Now()
@@ -141,11 +142,11 @@ func (s *site) hundred(ctx context.Context, kubeconfig, served string) {
 		len(list), len(failures), list[len(list)/2].Round(time.Millisecond), list[len(list)-1].Round(time.Millisecond))
 }
 
-// firstDeploy makes the ConfigMap that story.Load deploys to an account. The load's deploys overlap, and if two
+// firstDeploy makes the ConfigMap that scenario.Load deploys to an account. The load's deploys overlap, and if two
 // kubectl processes both find it missing, one of them fails with AlreadyExists.
 func (s *site) firstDeploy(ctx context.Context, account string) {
 	s.t.Helper()
-	load := &story.Story{REST: s.REST(), Account: account, App: "load"}
+	load := &scenario.Story{REST: s.REST(), Account: account, App: "load"}
 	_, err := load.Deploy(ctx, map[string]any{"apiVersion": "v1", "kind": "ConfigMap",
 		"metadata": map[string]any{"name": "load-" + account, "namespace": "shop",
 			"annotations": map[string]any{"strategy.spinnaker.io/versioned": "false"}},
@@ -154,7 +155,7 @@ func (s *site) firstDeploy(ctx context.Context, account string) {
 }
 
 // deployed waits until so many more deploys to an account have gone well.
-func (s *site) deployed(ctx context.Context, load *story.Load, account string, more int) {
+func (s *site) deployed(ctx context.Context, load *scenario.Load, account string, more int) {
 	s.t.Helper()
 	began := load.Done(account)
 	must.NoError(s.t, testenv.Wait(ctx, func(context.Context) error {
@@ -166,7 +167,7 @@ func (s *site) deployed(ctx context.Context, load *story.Load, account string, m
 }
 
 // same waits until the cached views say what they said.
-func (s *site) same(ctx context.Context, of *story.Story, before map[string]any, when string) {
+func (s *site) same(ctx context.Context, of *scenario.Story, before map[string]any, when string) {
 	s.t.Helper()
 	began := time.Now()
 	must.NoError(s.t, testenv.Wait(ctx, func(ctx context.Context) error {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -64,7 +64,7 @@ func (s *site) load(all ...*prometheus) {
 		for _, step := range []func() error{
 			func() error { _, err := st.Deploy(ctx, st.Manifests(3, fmt.Sprint(n))...); return err },
 			func() error { return st.ScaleBehind(ctx, 4) },
-			func() error { _, _, err := st.AwaitViews(ctx, story.Running(4)); return err },
+			func() error { _, _, err := st.AwaitViews(ctx, scenario.Running(4)); return err },
 			func() error { _, err := st.Delete(ctx); return err },
 		} {
 			must.NoError(s.t, step())
@@ -72,7 +72,7 @@ func (s *site) load(all ...*prometheus) {
 				p.leap()
 			}
 		}
-		_, _, err := st.AwaitViews(ctx, story.Gone)
+		_, _, err := st.AwaitViews(ctx, scenario.Gone)
 		must.NoError(s.t, err)
 	}
 }

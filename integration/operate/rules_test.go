@@ -20,12 +20,13 @@ import (
 
 const ruleFile = "../../operator/monitoring/rules.yml"
 
-// scenario is what Prometheus has scraped, once a minute, when all is well and when something is wrong. In the notation
+// ruleScenario is what Prometheus has scraped, once a minute, when all is well and when something is wrong. In the
+// notation
 // of its own tests "0x30" is thirty-one zeros, "0+3x30" rises by three a minute.
-type scenario struct{ well, fault string }
+type ruleScenario struct{ well, fault string }
 
-func scenarios() map[string]scenario {
-	return map[string]scenario{
+func scenarios() map[string]ruleScenario {
+	return map[string]ruleScenario{
 		"FairleadBridgeDatabaseDown": {`fairlead_bridge_database_up{instance="b"} 1x30`,
 			`fairlead_bridge_database_up{instance="b"} 0x30`},
 		"FairleadBridgeNotReady": {`fairlead_bridge_ready{instance="b"} 1x30`,

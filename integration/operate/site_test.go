@@ -23,7 +23,7 @@ import (
 	"go.yaml.in/yaml/v3"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 	"github.com/fairlead/fairlead/testenv/faultnet"
@@ -119,9 +119,9 @@ func (s *site) kube() kubernetes.Interface {
 	return k
 }
 
-func (s *site) story(app string) *story.Story {
+func (s *site) story(app string) *scenario.Story {
 	s.t.Helper()
-	st := &story.Story{REST: s.REST(), Kube: s.kube(), Account: s.Clusters[0].Account, App: app, Namespace: "shop-" +
+	st := &scenario.Story{REST: s.REST(), Kube: s.kube(), Account: s.Clusters[0].Account, App: app, Namespace: "shop-" +
 		app}
 	must.NoError(s.t, st.MakeNamespace(s.t.Context()))
 	return st

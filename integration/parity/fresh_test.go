@@ -9,7 +9,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -40,7 +40,7 @@ type effectDelay struct{ view, rows time.Duration }
 func runOperations(t testing.TB, s *suite) []effectDelay {
 	kube, err := s.Kube(0)
 	must.NoError(t, err)
-	st := &story.Story{REST: s.REST(), Kube: kube, Account: s.pairs[0].agent, App: "fresh", Namespace: "fresh"}
+	st := &scenario.Story{REST: s.REST(), Kube: kube, Account: s.pairs[0].agent, App: "fresh", Namespace: "fresh"}
 	must.NoError(t, st.MakeNamespace(must.Within(t, effectTimeout)))
 	var delays []effectDelay
 	for _, e := range append(effects(st), workloadEffects(st)...) {
@@ -51,7 +51,7 @@ func runOperations(t testing.TB, s *suite) []effectDelay {
 		task, _, err := s.REST().Run(ctx, e.operation)
 		must.NoError(t, err)
 		if task.Status.Failed {
-			t.Fatalf("%s: %v", e.name, &story.TaskError{Task: task})
+			t.Fatalf("%s: %v", e.name, &scenario.TaskError{Task: task})
 		}
 		completed := time.Now()
 		if err := testenv.Wait(ctx, func(ctx context.Context) error { return s.shown(ctx, e) }); err != nil {
@@ -91,7 +91,7 @@ func (s *suite) asInTheCluster(ctx context.Context, p pair) error {
 }
 
 // effects are operations one after the other.
-func effects(st *story.Story) []effect {
+func effects(st *scenario.Story) []effect {
 	manifests := st.Manifests(2, "one")
 	account, namespace := st.Account, st.Namespace
 	balancer := "/kubernetes/loadBalancers/" + account + "/" + namespace + "/service%20fresh-front"
@@ -145,7 +145,7 @@ func effects(st *story.Story) []effect {
 	}
 }
 
-func operationOn(st *story.Story, operation, name string, more map[string]any) testenv.Op {
+func operationOn(st *scenario.Story, operation, name string, more map[string]any) testenv.Op {
 	description := map[string]any{"account": st.Account, "cloudProvider": "kubernetes", "location": st.Namespace,
 		"manifestName": name}
 	maps.Copy(description, more)
@@ -153,7 +153,7 @@ func operationOn(st *story.Story, operation, name string, more map[string]any) t
 }
 
 // workloadEffects are the operations on workloads and traffic, and the ways in which a manifest asks to be deployed.
-func workloadEffects(st *story.Story) []effect {
+func workloadEffects(st *scenario.Story) []effect {
 	const deployment, replicaSet = "deployment rolled", "replicaSet traffic-v000"
 	manifests := st.Manifests(1, "two")
 	web := func(image string) testenv.Op {

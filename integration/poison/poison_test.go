@@ -15,9 +15,9 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/fairlead/fairlead/integration/byhand"
 	"github.com/fairlead/fairlead/integration/matrix"
-	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/integration/rawagent"
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -42,14 +42,14 @@ func TestOneAccountsPoisonLeavesTheViewsOfAnotherIntact(t *testing.T) {
 func poisonsAll(t *testing.T, env *testenv.Env) {
 	kube, err := env.Kube(0)
 	must.NoError(t, err)
-	s := &story.Story{REST: env.REST(), Kube: kube, Account: env.Clusters[0].Account, App: app, Namespace: "shop-" +
+	s := &scenario.Story{REST: env.REST(), Kube: kube, Account: env.Clusters[0].Account, App: app, Namespace: "shop-" +
 		app}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	must.NoError(t, s.MakeNamespace(ctx))
 	_, err = s.Deploy(ctx, s.Manifests(2, "one")...)
 	must.NoError(t, err)
-	_, _, err = s.AwaitViews(ctx, story.Running(2))
+	_, _, err = s.AwaitViews(ctx, scenario.Running(2))
 	must.NoError(t, err)
 
 	admin, err := env.Bridges[0].AdminClient()
@@ -101,9 +101,9 @@ func poisonsAll(t *testing.T, env *testenv.Env) {
 }
 
 // join serves the poisoned account by hand.
-func join(ctx context.Context, t *testing.T, bridge testenv.Bridge, token string) *byhand.Inventory {
+func join(ctx context.Context, t *testing.T, bridge testenv.Bridge, token string) *rawagent.Inventory {
 	t.Helper()
-	session, err := byhand.Open(ctx, bridge, token)
+	session, err := rawagent.Open(ctx, bridge, token)
 	must.NoError(t, err)
 	must.NoError(t, session.Hello("poisoner", &linkv1.Account{Name: poisoner}))
 	must.NoError(t, session.Facts(&linkv1.Facts{Account: poisoner, Namespaces: []string{"shop-shared"},

@@ -12,7 +12,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/fairlead/fairlead/integration/byhand"
+	"github.com/fairlead/fairlead/integration/rawagent"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/proto/cats"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -22,12 +22,12 @@ import (
 )
 
 // open begins a session that may serve accounts whose names begin with "by-hand".
-func (p *place) open(ctx context.Context) (*byhand.Session, error) {
+func (p *place) open(ctx context.Context) (*rawagent.Session, error) {
 	made, err := p.token(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return byhand.Open(ctx, p.Bridges[0], made)
+	return rawagent.Open(ctx, p.Bridges[0], made)
 }
 
 func (p *place) token(ctx context.Context) (string, error) {
@@ -124,7 +124,7 @@ func (p *place) allFacts(ctx context.Context) (string, error) {
 }
 
 // attach serves an account by hand.
-func (p *place) attach(ctx context.Context, account string) (*byhand.Inventory, error) {
+func (p *place) attach(ctx context.Context, account string) (*rawagent.Inventory, error) {
 	s, err := p.open(ctx)
 	if err != nil {
 		return nil, err
@@ -220,7 +220,7 @@ func many(series int) string {
 
 // request is as large as a stranger's connection lets it be, which is six times what is taken.
 func (p *place) request(ctx context.Context) (string, error) {
-	client, err := byhand.Dial(ctx, p.Bridges[0])
+	client, err := rawagent.Dial(ctx, p.Bridges[0])
 	if err != nil {
 		return "", err
 	}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/fairlead/fairlead/internal/clip"
+	"github.com/fairlead/fairlead/internal/truncate"
 )
 
 // State is the health of an object. The zero value is Progressing, so an unknown state is never healthy.
@@ -105,5 +105,5 @@ func failed(format string, args ...any) Status {
 
 // formatReason formats a reason as one line of at most maxReasonLength characters.
 func formatReason(format string, args ...any) string {
-	return clip.Text(strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " "), maxReasonLength)
+	return truncate.Text(strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " "), maxReasonLength)
 }

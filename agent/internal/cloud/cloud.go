@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fairlead/fairlead/internal/clip"
 	"github.com/fairlead/fairlead/internal/limits"
+	"github.com/fairlead/fairlead/internal/truncate"
 )
 
 // requestLimit bounds one question to a provider.
@@ -69,5 +69,5 @@ func (c *Cloud) do(client *http.Client, request *http.Request) ([]byte, error) {
 
 // brief is the beginning of an error's text, in one line.
 func brief(body []byte) string {
-	return clip.Text(strings.Join(strings.Fields(string(body)), " "), 300)
+	return truncate.Text(strings.Join(strings.Fields(string(body)), " "), 300)
 }

@@ -30,7 +30,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/fairlead/fairlead/agent/internal/config"
-	"github.com/fairlead/fairlead/internal/testing/journal"
+	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -201,7 +201,7 @@ type bench struct {
 	admin   dynamic.Interface
 	// namespace is the test's own.
 	namespace string
-	logs      *journal.Text
+	logs      *logbuffer.Text
 }
 
 var benches atomic.Int64
@@ -217,7 +217,7 @@ func on(t *testing.T, kubeconfig string, change func(*config.Account, *api.Confi
 func prepare(t *testing.T, kubeconfig string, change func(*config.Account, *api.Config)) *bench {
 	t.Helper()
 	b := &bench{t: t, sink: newRecorder(), namespace: fmt.Sprintf("watch-%d-%d", os.Getpid()%1000, benches.Add(1)),
-		logs: &journal.Text{}}
+		logs: &logbuffer.Text{}}
 	loaded, err := clientcmd.LoadFromFile(kubeconfig)
 	if err != nil {
 		t.Fatal(err)

@@ -10,9 +10,9 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/fairlead/fairlead/agent/internal/secrets"
-	"github.com/fairlead/fairlead/internal/clip"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/textfile"
+	"github.com/fairlead/fairlead/internal/truncate"
 	"github.com/fairlead/fairlead/internal/yamltree"
 	"github.com/fairlead/fairlead/proto/certfile"
 )
@@ -365,7 +365,7 @@ func describe(n *yaml.Node) string {
 	case yamltree.IsNull(n):
 		return "nothing"
 	}
-	return strconv.Quote(clip.Text(n.Value, 40))
+	return strconv.Quote(truncate.Text(n.Value, 40))
 }
 
 func join(path, name string) string {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/cluster"
-	"github.com/fairlead/fairlead/internal/testing/journal"
+	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -71,14 +71,14 @@ type agent struct {
 	*scripted
 
 	t     *testing.T
-	log   *journal.Text
+	log   *logbuffer.Text
 	stop  context.CancelFunc
 	ended chan error
 }
 
 func start(t *testing.T, address string, edit func(*Config, *scripted)) *agent {
 	t.Helper()
-	a := &agent{t: t, log: &journal.Text{}, ended: make(chan error, 1),
+	a := &agent{t: t, log: &logbuffer.Text{}, ended: make(chan error, 1),
 		scripted: &scripted{sink: make(chan cluster.Sink, 1)}}
 	cfg := Config{Address: address, Plaintext: true, NoProxy: true, Token: func() (string, error) {
 		return "flt_of_the_test", nil

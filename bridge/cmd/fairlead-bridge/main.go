@@ -16,8 +16,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/bridge"
-	"github.com/fairlead/fairlead/bridge/internal/shell"
 	"github.com/fairlead/fairlead/internal/container"
+	"github.com/fairlead/fairlead/internal/shell"
 	"github.com/fairlead/fairlead/proto/logs"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/fairlead/fairlead/bridge/internal/accounthealth"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 

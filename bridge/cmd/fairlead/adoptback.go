@@ -9,8 +9,8 @@ import (
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts/migration"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
-	"github.com/fairlead/fairlead/bridge/internal/wave"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -28,7 +28,7 @@ func (a *adopting) takeBack(o *options, c *cobra.Command, client api) error {
 	slices.Sort(names)
 	began, back := time.Now(), 0
 	all := &adminv1.RollbackMigrationResponse{}
-	for part := range slices.Chunk(names, wave.BackAtOnce) {
+	for part := range slices.Chunk(names, migration.BackAtOnce) {
 		o.doing = fmt.Sprintf("%d of %d rolled back, %d in progress", back, len(names), len(part))
 		response, err := client.RollbackMigration(c.Context(),
 			connect.NewRequest(&adminv1.RollbackMigrationRequest{Accounts: part}))
@@ -41,7 +41,7 @@ func (a *adopting) takeBack(o *options, c *cobra.Command, client api) error {
 			}
 		}
 		all.Results = append(all.Results, response.Msg.GetResults()...)
-		if len(names) > wave.BackAtOnce {
+		if len(names) > migration.BackAtOnce {
 			fmt.Fprintf(o.notes(c), "%d of %d rolled back after %s.\n", back, len(names),
 				time.Since(began).Round(time.Second))
 		}
@@ -60,7 +60,7 @@ func (a *adopting) held(ctx context.Context, client api) ([]*adminv1.WaveAccount
 	}
 	var held []*adminv1.WaveAccount
 	for _, w := range waves {
-		if asked := w.GetAccountsAsked(); len(asked) == 0 || asked[0] != wave.OfClouddriver {
+		if asked := w.GetAccountsAsked(); len(asked) == 0 || asked[0] != migration.OfClouddriver {
 			continue
 		}
 		for _, account := range w.GetAccounts() {

@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"sync"
 
-	"github.com/fairlead/fairlead/bridge/internal/consoleproxy"
+	"github.com/fairlead/fairlead/bridge/internal/console/consoleproxy"
 )
 
 // launchBrowser opens a secret URL in the user's browser. Other local users can read a process's arguments, so the

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge"
-	"github.com/fairlead/fairlead/bridge/internal/support"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/support"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/logs"
 )

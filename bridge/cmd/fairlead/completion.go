@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/fairlead/fairlead/bridge/internal/accounthealth"
-	"github.com/fairlead/fairlead/bridge/internal/discovery"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
-	"github.com/fairlead/fairlead/bridge/internal/join"
+	"github.com/fairlead/fairlead/bridge/internal/identity/join"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )

@@ -10,7 +10,7 @@ import (
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
-	"github.com/fairlead/fairlead/bridge/internal/consoleproxy"
+	"github.com/fairlead/fairlead/bridge/internal/console/consoleproxy"
 )
 
 func consoleCommand(o *options) *cobra.Command {

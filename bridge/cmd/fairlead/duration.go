@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/fairlead/fairlead/internal/ages"
+	"github.com/fairlead/fairlead/internal/humantime"
 )
 
 // acceptDays makes the duration flags of a command accept days, as in 7d or 1d12h.
@@ -18,7 +18,7 @@ func acceptDays(c *cobra.Command) {
 		}
 		f.Value = daysValue{f.Value}
 		if d, err := time.ParseDuration(f.DefValue); err == nil {
-			f.DefValue = ages.Format(d) // pflag omits a default of "0" from the help.
+			f.DefValue = humantime.Format(d) // pflag omits a default of "0" from the help.
 		}
 	}
 	c.Flags().VisitAll(wrap)
@@ -29,7 +29,7 @@ func acceptDays(c *cobra.Command) {
 type daysValue struct{ pflag.Value }
 
 func (v daysValue) Set(text string) error {
-	d, err := ages.Parse(text)
+	d, err := humantime.Parse(text)
 	if err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func expandDays(flag, text string) (string, error) {
 	if text == "" {
 		return "", nil
 	}
-	d, err := ages.Parse(text)
+	d, err := humantime.Parse(text)
 	switch {
 	case err != nil:
 		return "", usage("--%s: %v", flag, err)

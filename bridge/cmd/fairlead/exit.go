@@ -8,7 +8,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/fairlead/fairlead/bridge/internal/discovery"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
 )
 
 // Exit codes, as docs/operate.md and the program's help list them.

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/fairlead/fairlead/bridge/internal/identity"
-	"github.com/fairlead/fairlead/bridge/internal/shell"
-	"github.com/fairlead/fairlead/internal/ages"
+	"github.com/fairlead/fairlead/internal/humantime"
+	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -149,7 +149,7 @@ func printFreezes(w io.Writer, list []*adminv1.Freeze, now time.Time) {
 // freezeEnd reads when a freeze ends: --until or --for.
 func freezeEnd(end, span string, now time.Time) (time.Time, error) {
 	if span != "" {
-		d, err := ages.Parse(span)
+		d, err := humantime.Parse(span)
 		if err != nil || d <= 0 {
 			return time.Time{}, usage("--for: invalid duration %q; use a positive value such as 90m, 2h or 3d", span)
 		}

@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/fairlead/fairlead/bridge/internal/discovery"
-	"github.com/fairlead/fairlead/bridge/internal/install"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install"
 )
 
 func installCommand(o *options) *cobra.Command {

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge/internal/install"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/fairlead/fairlead/bridge/internal/install"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install"
 	"github.com/fairlead/fairlead/internal/release"
 )
 

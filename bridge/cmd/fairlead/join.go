@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/structpb"
 
-	"github.com/fairlead/fairlead/bridge/internal/join"
+	"github.com/fairlead/fairlead/bridge/internal/identity/join"
 )
 
 func agentCommand(o *options) *cobra.Command {

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/fairlead/fairlead/bridge/internal/discovery"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
 )
 
 // kubeFlags select the cluster and the namespace that run Spinnaker and the bridge.

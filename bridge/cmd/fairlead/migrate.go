@@ -9,7 +9,7 @@ import (
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
-	"github.com/fairlead/fairlead/bridge/internal/wave"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/migration"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -330,7 +330,7 @@ func printWaves(w io.Writer, waves []*adminv1.Wave, now time.Time) {
 // wavePatterns returns the account patterns of a wave, and marks the waves of "fairlead adopt".
 func wavePatterns(w *adminv1.Wave) string {
 	patterns := w.GetAccountsAsked()
-	if len(patterns) > 0 && patterns[0] == wave.OfClouddriver {
+	if len(patterns) > 0 && patterns[0] == migration.OfClouddriver {
 		return strings.Join(patterns[1:], ",") + " (adopt)"
 	}
 	return strings.Join(patterns, ",")

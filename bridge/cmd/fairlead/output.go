@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"sigs.k8s.io/yaml"
 
-	"github.com/fairlead/fairlead/internal/ages"
+	"github.com/fairlead/fairlead/internal/humantime"
 	"github.com/fairlead/fairlead/proto/logs"
 )
 
@@ -164,7 +164,7 @@ func ago(t *timestamppb.Timestamp, now time.Time) string {
 	if t == nil {
 		return ""
 	}
-	return ages.Ago(t.AsTime(), now)
+	return humantime.Ago(t.AsTime(), now)
 }
 
 // until is how far in the future something is.
@@ -173,7 +173,7 @@ func until(t *timestamppb.Timestamp, now time.Time) string {
 		return "never"
 	}
 	if left := t.AsTime().Sub(now); left > 0 {
-		return "in " + ages.Rounded(left)
+		return "in " + humantime.Rounded(left)
 	}
 	return "expired"
 }

@@ -11,9 +11,9 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/shell"
-	"github.com/fairlead/fairlead/internal/ages"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/internal/humantime"
+	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -130,7 +130,7 @@ func (o *options) printRollout(w io.Writer, r *adminv1.Rollout, now time.Time) {
 	}
 	row(w, "STARTED", ago(r.GetStarted(), now))
 	if !isRunning(r) {
-		row(w, "DURATION", ages.Short(r.GetUpdated().AsTime().Sub(r.GetStarted().AsTime())))
+		row(w, "DURATION", humantime.Short(r.GetUpdated().AsTime().Sub(r.GetStarted().AsTime())))
 	}
 	row(w, "CHANGED", fmt.Sprintf("%d of %s", changed, quantity(total, "cluster")))
 	if total == 0 {

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/fairlead/fairlead/bridge/internal/discovery"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
-	"github.com/fairlead/fairlead/bridge/internal/upgrade"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/upgrade"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 

@@ -3,7 +3,7 @@ package accounts
 import (
 	"context"
 
-	"github.com/fairlead/fairlead/bridge/internal/directory"
+	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 

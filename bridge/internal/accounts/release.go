@@ -6,8 +6,8 @@ import (
 	"maps"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/shell"
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/shell"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
-	"github.com/fairlead/fairlead/bridge/internal/answer"
-	"github.com/fairlead/fairlead/bridge/internal/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -100,19 +100,19 @@ func staticStatus(a accounts.Account) string {
 
 // listAccounts answers GET /armory/accounts?page=1&limit=100; pages begin with 1.
 func (a *API) listAccounts(w http.ResponseWriter, r *http.Request) {
-	page, err := answer.Number(r, "page", 1, 1_000_000)
-	limit, err2 := answer.Number(r, "limit", 100, 10_000)
+	page, err := respond.Number(r, "page", 1, 1_000_000)
+	limit, err2 := respond.Number(r, "limit", 100, 10_000)
 	if err = errors.Join(err, err2); err != nil || page < 1 || limit < 1 {
-		answer.Reason(w, http.StatusBadRequest, "page and limit must be positive integers")
+		respond.Reason(w, http.StatusBadRequest, "page and limit must be positive integers")
 		return
 	}
 	if err := a.Dynamic.Complete(); err != nil {
-		answer.Error(w, err)
+		respond.Error(w, err)
 		return
 	}
 	all := a.all()
 	from := min((page-1)*limit, len(all))
-	answer.JSON(w, map[string]any{"items": append([]shownAccount{}, all[from:min(from+limit, len(all))]...), "page": page,
+	respond.JSON(w, map[string]any{"items": append([]shownAccount{}, all[from:min(from+limit, len(all))]...), "page": page,
 		"limit": limit, "total": len(all)})
 }
 
@@ -120,15 +120,15 @@ func (a *API) getAccount(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
 	for _, a := range a.all() {
 		if a.Name == name {
-			answer.JSON(w, a)
+			respond.JSON(w, a)
 			return
 		}
 	}
 	if err := a.Dynamic.Complete(); err != nil {
-		answer.Error(w, err)
+		respond.Error(w, err)
 		return
 	}
-	answer.Reason(w, http.StatusNotFound, fmt.Sprintf("account %q not found", name))
+	respond.Reason(w, http.StatusNotFound, fmt.Sprintf("account %q not found", name))
 }
 
 // getServed answers GET /agents/kubernetes/accounts/{name}, which scripts poll for the state; {} if there is none.
@@ -137,11 +137,11 @@ func (a *API) getServed(w http.ResponseWriter, r *http.Request) {
 	known, there := a.Accounts.Get(name)
 	row, given := a.Given.Get(name)
 	if err := a.Dynamic.Complete(); !there && !given && err != nil {
-		answer.Error(w, err)
+		respond.Error(w, err)
 		return
 	}
 	if !there && !given {
-		answer.JSON(w, struct{}{})
+		respond.JSON(w, struct{}{})
 		return
 	}
 	shown := map[string]any{"name": name, "dynamic": given, "connections": len(known.Sessions) + len(known.Elsewhere),
@@ -163,7 +163,7 @@ func (a *API) getServed(w http.ResponseWriter, r *http.Request) {
 	} else {
 		shown["status"], shown["errorMessage"] = staticStatus(known), known.Facts.GetProblem()
 	}
-	answer.JSON(w, shown)
+	respond.JSON(w, shown)
 }
 
 func permissions(d *linkv1.Account) map[string][]string {
@@ -185,5 +185,5 @@ func restrictions(definition string) json.RawMessage {
 
 func (a *API) listNamespaces(w http.ResponseWriter, r *http.Request) {
 	known, _ := a.Accounts.Get(r.PathValue("name"))
-	answer.JSON(w, append([]string{}, known.Facts.GetNamespaces()...))
+	respond.JSON(w, append([]string{}, known.Facts.GetNamespaces()...))
 }

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/admin"
-	"github.com/fairlead/fairlead/bridge/internal/answer"
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 )
 
 // shownAgent is an agent of GET /armory/agents.
@@ -49,17 +49,17 @@ func (a *API) agents() []shownAgent {
 }
 
 func (a *API) listAgents(w http.ResponseWriter, _ *http.Request) {
-	answer.JSON(w, a.agents())
+	respond.JSON(w, a.agents())
 }
 
 func (a *API) getAgent(w http.ResponseWriter, r *http.Request) {
 	for _, g := range a.agents() {
 		if g.AgentID == r.PathValue("agent") {
-			answer.JSON(w, g)
+			respond.JSON(w, g)
 			return
 		}
 	}
-	answer.Reason(w, http.StatusNotFound, fmt.Sprintf("agent %q is not connected to any bridge", r.PathValue("agent")))
+	respond.Reason(w, http.StatusNotFound, fmt.Sprintf("agent %q is not connected to any bridge", r.PathValue("agent")))
 }
 
 // shownBridge is a bridge, where the Armory Scale Agent had a Clouddriver.
@@ -87,25 +87,25 @@ func (a *API) bridges(ctx context.Context) ([]shownBridge, error) {
 func (a *API) listBridges(w http.ResponseWriter, r *http.Request) {
 	list, err := a.bridges(r.Context())
 	if err != nil {
-		answer.Error(w, answer.Unavailable(err))
+		respond.Error(w, respond.Unavailable(err))
 		return
 	}
-	answer.JSON(w, list)
+	respond.JSON(w, list)
 }
 
 func (a *API) getBridge(w http.ResponseWriter, r *http.Request) {
 	list, err := a.bridges(r.Context())
 	if err != nil {
-		answer.Error(w, answer.Unavailable(err))
+		respond.Error(w, respond.Unavailable(err))
 		return
 	}
 	for _, b := range list {
 		if b.ID == r.PathValue("id") {
-			answer.JSON(w, b)
+			respond.JSON(w, b)
 			return
 		}
 	}
-	answer.Reason(w, http.StatusNotFound, fmt.Sprintf("bridge %q is not running", r.PathValue("id")))
+	respond.Reason(w, http.StatusNotFound, fmt.Sprintf("bridge %q is not running", r.PathValue("id")))
 }
 
 // disconnect answers POST /armory/agent/{agent}/disconnect. The body, which the Armory Scale Agent's instances told
@@ -118,13 +118,13 @@ func (a *API) disconnect(w http.ResponseWriter, r *http.Request) {
 		Right:  admin.OperatorOnly,
 	}
 	if err := a.Audit.Allow(r.Context(), c); err != nil {
-		answer.Error(w, err)
+		respond.Error(w, err)
 		return
 	}
 	_, err := a.Disconnect(r.Context(), r.PathValue("agent"))
 	a.Audit.Note(r.Context(), c, err)
 	if err != nil {
-		answer.Error(w, err)
+		respond.Error(w, err)
 		return
 	}
 	w.WriteHeader(http.StatusOK)

@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/answer"
-	"github.com/fairlead/fairlead/bridge/internal/dynamic"
-	"github.com/fairlead/fairlead/bridge/internal/dynamic/dynamicapi"
-	"github.com/fairlead/fairlead/bridge/internal/scan"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
+	"github.com/fairlead/fairlead/bridge/internal/api/dynamicapi"
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -54,7 +54,7 @@ func (a *API) copyAccounts(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if err := a.Dynamic.MayChange(len(wishes)); err != nil {
-		answer.Error(w, err)
+		respond.Error(w, err)
 		return
 	}
 	var results, absent []*adminv1.DynamicResult
@@ -82,7 +82,7 @@ func (a *API) copyAccounts(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	if err := a.Dynamic.Settle(r.Context(), results, 0, false); err != nil {
-		answer.Error(w, err)
+		respond.Error(w, err)
 		return
 	}
 	answerResults(w, append(results, absent...))
@@ -145,11 +145,11 @@ func answerResults(w http.ResponseWriter, results []*adminv1.DynamicResult) {
 	}
 	switch {
 	case len(reasons) > 0:
-		answer.Reason(w, status, strings.Join(append(reasons, already(exists)...), "; "))
+		respond.Reason(w, status, strings.Join(append(reasons, already(exists)...), "; "))
 	case len(exists) > 0:
-		answer.JSONWith(w, http.StatusConflict, exists)
+		respond.JSONWith(w, http.StatusConflict, exists)
 	default:
-		answer.JSONWith(w, http.StatusAccepted, []string{})
+		respond.JSONWith(w, http.StatusAccepted, []string{})
 	}
 }
 
@@ -170,7 +170,7 @@ func (a *API) patchAccounts(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	if err != nil {
-		answer.Reason(w, http.StatusBadRequest, err.Error())
+		respond.Reason(w, http.StatusBadRequest, err.Error())
 		return
 	}
 	var results []*adminv1.DynamicResult
@@ -181,7 +181,7 @@ func (a *API) patchAccounts(w http.ResponseWriter, r *http.Request) {
 		}
 		done, err := a.Dynamic.Change(r.Context(), []string{wish.Name}, kind, wish.ZoneID, false, 0)
 		if err != nil {
-			answer.Error(w, err)
+			respond.Error(w, err)
 			return
 		}
 		results = append(results, done...)
@@ -205,7 +205,7 @@ func (a *API) deleteAccounts(w http.ResponseWriter, r *http.Request) {
 		if !errors.Is(err, dynamicapi.ErrTooMany) {
 			err = errors.New("expected a list of account names: [\"prod-eu\"]")
 		}
-		answer.Reason(w, http.StatusBadRequest, err.Error())
+		respond.Reason(w, http.StatusBadRequest, err.Error())
 		return
 	}
 	a.remove(w, r, names, http.StatusAccepted)
@@ -217,12 +217,12 @@ func (a *API) deleteAccount(w http.ResponseWriter, r *http.Request) {
 
 func (a *API) remove(w http.ResponseWriter, r *http.Request, names []string, status int) {
 	if slices.ContainsFunc(names, func(name string) bool { return strings.Contains(name, "*") }) {
-		answer.Reason(w, http.StatusBadRequest, "account names must not contain *")
+		respond.Reason(w, http.StatusBadRequest, "account names must not contain *")
 		return
 	}
 	results, err := a.Dynamic.Change(r.Context(), names, dynamic.Delete, "", false, 0)
 	if err != nil {
-		answer.Error(w, err)
+		respond.Error(w, err)
 		return
 	}
 	answerDone(w, results, status)
@@ -237,7 +237,7 @@ func (a *API) postAccounts(w http.ResponseWriter, r *http.Request) {
 	}
 	results, err := a.Dynamic.PutAll(r.Context(), definitions, dynamicapi.Putting{Source: "armory", CreateOnly: true})
 	if err != nil {
-		answer.Error(w, err)
+		respond.Error(w, err)
 		return
 	}
 	answerResults(w, results)
@@ -255,7 +255,7 @@ func (a *API) putAccount(w http.ResponseWriter, r *http.Request) {
 	}
 	results, err := a.Dynamic.PutAll(r.Context(), definitions, dynamicapi.Putting{Source: "armory"})
 	if err != nil {
-		answer.Error(w, err)
+		respond.Error(w, err)
 		return
 	}
 	answerResults(w, results)

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge/internal/admin"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/api/dynamicapi"
 	"github.com/fairlead/fairlead/bridge/internal/armory"
-	"github.com/fairlead/fairlead/bridge/internal/dynamic/dynamicapi"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
-	"github.com/fairlead/fairlead/bridge/internal/scan"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 

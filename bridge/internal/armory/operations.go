@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/answer"
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -87,8 +87,8 @@ func replacedShape(o *store.Operation) record {
 
 // listOperations answers GET /armory/agent/operations?items=&page=, pages from 0.
 func (a *API) listOperations(w http.ResponseWriter, r *http.Request) {
-	items, err := answer.Number(r, "items", defaultOperations, maximumOperations)
-	page, err2 := answer.Number(r, "page", 0, maximumOffset/max(items, 1))
+	items, err := respond.Number(r, "items", defaultOperations, maximumOperations)
+	page, err2 := respond.Number(r, "page", 0, maximumOffset/max(items, 1))
 	if err := errors.Join(err, err2); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
@@ -102,7 +102,7 @@ func (a *API) listOperations(w http.ResponseWriter, r *http.Request) {
 	for i := range list {
 		shown = append(shown, replacedShape(&list[i]))
 	}
-	answer.JSON(w, shown)
+	respond.JSON(w, shown)
 }
 
 // getOperation answers GET /armory/agent/operations/{id}.
@@ -114,6 +114,6 @@ func (a *API) getOperation(w http.ResponseWriter, r *http.Request) {
 	case len(list) == 0:
 		http.Error(w, fmt.Sprintf("operation %q not found in the history", r.PathValue("id")), http.StatusNotFound)
 	default:
-		answer.JSON(w, replacedShape(&list[0]))
+		respond.JSON(w, replacedShape(&list[0]))
 	}
 }

@@ -8,10 +8,10 @@ import (
 	"net/http"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
-	"github.com/fairlead/fairlead/bridge/internal/admin"
-	"github.com/fairlead/fairlead/bridge/internal/answer"
-	"github.com/fairlead/fairlead/bridge/internal/dynamic/dynamicapi"
-	"github.com/fairlead/fairlead/bridge/internal/scan"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/api/dynamicapi"
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -73,7 +73,7 @@ func (a *API) Routes() []admin.Route {
 		admin.Reads("GET /armory/clouddrivers", a.listBridges),
 		admin.Reads("GET /armory/clouddrivers/{id}", a.getBridge),
 		admin.Reads("GET /armory/clouddrivers/sql/pool/settings",
-			func(w http.ResponseWriter, _ *http.Request) { answer.JSON(w, []map[string]any{a.Database.Pool()}) }),
+			func(w http.ResponseWriter, _ *http.Request) { respond.JSON(w, []map[string]any{a.Database.Pool()}) }),
 		admin.Writes("POST /armory/agent/{agent}/disconnect", a.disconnect),
 		admin.Reads("GET /armory/agent/operations", a.listOperations),
 		admin.Reads("GET /armory/agent/operations/{id}", a.getOperation),
@@ -86,6 +86,6 @@ func (a *API) Routes() []admin.Route {
 
 // notServed answers what the Armory Scale Agent's instances called among themselves.
 func notServed(w http.ResponseWriter, _ *http.Request) {
-	answer.Reason(w, http.StatusNotImplemented,
+	respond.Reason(w, http.StatusNotImplemented,
 		"this endpoint was internal to the Armory Scale Agent and is not implemented; Fairlead routes operations and assigns accounts automatically")
 }

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/fairlead/fairlead/internal/clip"
+	"github.com/fairlead/fairlead/internal/truncate"
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
@@ -35,7 +35,7 @@ func checkBody(account string, key cats.Key, id string, body []byte) error {
 		case "ttlSeconds":
 			return r.skip()
 		}
-		return fmt.Errorf("body has unknown field %q", clip.Text(string(name), longestShown))
+		return fmt.Errorf("body has unknown field %q", truncate.Text(string(name), longestShown))
 	})
 	if err == nil {
 		err = r.end()
@@ -64,9 +64,10 @@ func (r *reader) attributes(key cats.Key) error {
 			}
 		}
 		if logical {
-			return fmt.Errorf("attribute %q is not valid for type %s", clip.Text(string(name), longestShown), key.Type)
+			return fmt.Errorf("attribute %q is not valid for type %s", truncate.Text(string(name), longestShown),
+				key.Type)
 		}
-		return fmt.Errorf("unknown attribute %q", clip.Text(string(name), longestShown))
+		return fmt.Errorf("unknown attribute %q", truncate.Text(string(name), longestShown))
 	})
 	if err != nil {
 		return fmt.Errorf("attributes: %w", err)
@@ -115,7 +116,7 @@ func (r *reader) moniker(name []byte) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("moniker has unknown field %q", clip.Text(string(name), longestShown))
+	return fmt.Errorf("moniker has unknown field %q", truncate.Text(string(name), longestShown))
 }
 
 func (r *reader) relationship(account string, typ []byte) error {
@@ -129,12 +130,12 @@ func (r *reader) relationship(account string, typ []byte) error {
 			return err
 		}
 		if owner != "" && owner != account {
-			return fmt.Errorf("ID %q belongs to another account", clip.Text(string(id), longestShown))
+			return fmt.Errorf("ID %q belongs to another account", truncate.Text(string(id), longestShown))
 		}
 		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("relationships: %q: %w", clip.Text(string(typ), longestShown), err)
+		return fmt.Errorf("relationships: %q: %w", truncate.Text(string(typ), longestShown), err)
 	}
 	return nil
 }
@@ -149,8 +150,8 @@ func (r *reader) wants(name, want string) error {
 		return err
 	}
 	if !alike(got, want) {
-		return fmt.Errorf("%s is %q, but the cache key has %q", name, clip.Text(string(got), longestShown),
-			clip.Text(want, longestShown))
+		return fmt.Errorf("%s is %q, but the cache key has %q", name, truncate.Text(string(got), longestShown),
+			truncate.Text(want, longestShown))
 	}
 	return nil
 }

@@ -9,8 +9,8 @@ import (
 	"math/bits"
 	"unicode/utf8"
 
-	"github.com/fairlead/fairlead/internal/clip"
 	"github.com/fairlead/fairlead/internal/limits"
+	"github.com/fairlead/fairlead/internal/truncate"
 )
 
 // Limits of the JSON reader that Clouddriver reads bodies with (Jackson's StreamReadConstraints), with room to spare. A
@@ -142,7 +142,7 @@ func (r *reader) object(f func(name []byte) error) error {
 			}
 		}
 		if !seen.add(raw) {
-			return fmt.Errorf("duplicate field %q", clip.Text(string(raw), longestShown))
+			return fmt.Errorf("duplicate field %q", truncate.Text(string(raw), longestShown))
 		}
 		return f(raw)
 	})

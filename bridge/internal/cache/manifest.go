@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/fairlead/fairlead/internal/clip"
+	"github.com/fairlead/fairlead/internal/truncate"
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
@@ -45,8 +45,8 @@ func (r *reader) manifest(key cats.Key) error {
 	case cats.TypeOf(string(apiVersion), string(kind)) != key.Type:
 		return fmt.Errorf(
 			"manifest has kind %q and apiVersion %q, but the cache key has type %s",
-			clip.Text(string(kind), longestShown),
-			clip.Text(string(apiVersion), longestShown),
+			truncate.Text(string(kind), longestShown),
+			truncate.Text(string(apiVersion), longestShown),
 			key.Type,
 		)
 	}
@@ -84,11 +84,11 @@ func (r *reader) metadata(key cats.Key) error {
 	case err != nil:
 		return fmt.Errorf("metadata: %w", err)
 	case !alike(name, key.Name):
-		return fmt.Errorf("metadata.name is %q, but the cache key has %q", clip.Text(string(name), longestShown),
-			clip.Text(key.Name, longestShown))
+		return fmt.Errorf("metadata.name is %q, but the cache key has %q", truncate.Text(string(name), longestShown),
+			truncate.Text(key.Name, longestShown))
 	case !alike(namespace, key.Scope):
-		return fmt.Errorf("metadata.namespace is %q, but the cache key has %q", clip.Text(string(namespace), longestShown),
-			clip.Text(key.Scope, longestShown))
+		return fmt.Errorf("metadata.namespace is %q, but the cache key has %q", truncate.Text(string(namespace), longestShown),
+			truncate.Text(key.Scope, longestShown))
 	}
 	return nil
 }
@@ -102,7 +102,7 @@ func (r *reader) time(name string) error {
 		return err
 	}
 	if _, err := time.Parse(time.RFC3339, string(t)); err != nil {
-		return fmt.Errorf("%s %q is not a valid timestamp", name, clip.Text(string(t), longestShown))
+		return fmt.Errorf("%s %q is not a valid timestamp", name, truncate.Text(string(t), longestShown))
 	}
 	return nil
 }

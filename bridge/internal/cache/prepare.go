@@ -9,7 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/catslink"
-	"github.com/fairlead/fairlead/internal/clip"
+	"github.com/fairlead/fairlead/internal/truncate"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -130,14 +130,14 @@ func (w *Writer) linkItem(account string, l *linkv1.Link) (item, error) {
 // checkType lets through what can be a kind: an agent's word becomes the name of a table.
 func (w *Writer) checkType(t cats.Type) error {
 	if t == "" || len(t) > 253 {
-		return fmt.Errorf("type %q is not a valid kind", clip.Text(string(t), longestShown))
+		return fmt.Errorf("type %q is not a valid kind", truncate.Text(string(t), longestShown))
 	}
 	for i := range len(t) {
 		c := t[i]
 		if c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || i > 0 && (c >= '0' && c <= '9' || c == '.' || c == '-') {
 			continue
 		}
-		return fmt.Errorf("type %q is not a valid kind", clip.Text(string(t), longestShown))
+		return fmt.Errorf("type %q is not a valid kind", truncate.Text(string(t), longestShown))
 	}
 	if known, room := w.tables.has(w.rowTable(t)); !known && !room {
 		return fmt.Errorf("cannot create a table for type %s: the cache already has tables for the maximum of %d kinds", t, maximumTables)

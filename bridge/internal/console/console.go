@@ -27,7 +27,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/fairlead/fairlead/bridge/internal/admin"
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"

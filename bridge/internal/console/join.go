@@ -13,8 +13,8 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/identity"
-	"github.com/fairlead/fairlead/bridge/internal/join"
-	"github.com/fairlead/fairlead/internal/ages"
+	"github.com/fairlead/fairlead/bridge/internal/identity/join"
+	"github.com/fairlead/fairlead/internal/humantime"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -67,7 +67,7 @@ func (f joinForm) agent() (a join.Agent, err error) {
 			Message: fmt.Sprintf("invalid install method %q: must be kubectl, Helm or kustomize", f.Method)}
 	}
 	if f.TTL != "" {
-		if a.TTL, err = ages.Parse(f.TTL); err != nil {
+		if a.TTL, err = humantime.Parse(f.TTL); err != nil {
 			return a, &join.FieldError{Field: "ttl", Message: err.Error()}
 		}
 	}

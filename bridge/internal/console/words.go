@@ -12,9 +12,9 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/fairlead/fairlead/bridge/internal/accounthealth"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
-	"github.com/fairlead/fairlead/internal/ages"
+	"github.com/fairlead/fairlead/internal/humantime"
 )
 
 // functions are those of the templates.
@@ -80,7 +80,7 @@ func clock(value any, form string) template.HTML {
 	if t.IsZero() || t.Unix() <= 0 {
 		return ""
 	}
-	text := ages.Ago(t, time.Now())
+	text := humantime.Ago(t, time.Now())
 	if form == "at" {
 		text = t.UTC().Format("15:04:05 UTC")
 	}

@@ -10,7 +10,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/fairlead/fairlead/bridge/internal/shell"
+	"github.com/fairlead/fairlead/internal/shell"
 )
 
 // pluginPatience is how long Clouddriver may take to start, and to come back.

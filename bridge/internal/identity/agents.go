@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fairlead/fairlead/internal/clip"
+	"github.com/fairlead/fairlead/internal/truncate"
 )
 
 // AgentsConfig is what agents may prove themselves by. What is nil is not in use.
@@ -98,7 +98,7 @@ func (a *Agents) certificate(ctx context.Context, chain []*x509.Certificate, now
 				"add a rule, or give the agent another certificate (clouddriver.tls.clientCertFile)", Subject(leaf.RawSubject), Subject(leaf.RawIssuer))
 	}
 	return Identity{
-		Name:     "certificate " + clip.Bytes(Subject(leaf.RawSubject), 200),
+		Name:     "certificate " + truncate.Bytes(Subject(leaf.RawSubject), 200),
 		Apart:    apart(leaf),
 		Patterns: patterns,
 		Rules:    "agents.certificates",

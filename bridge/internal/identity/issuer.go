@@ -18,7 +18,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"golang.org/x/time/rate"
 
-	"github.com/fairlead/fairlead/internal/clip"
+	"github.com/fairlead/fairlead/internal/truncate"
 )
 
 // TokenRule says what certain tokens of an OIDC issuer prove: a Kubernetes API server's for service accounts, or an
@@ -236,7 +236,7 @@ func (s *Issuers) Identify(ctx context.Context, token string) (Identity, error) 
 				// keys tell them apart.
 				id.Apart = []string{issuer, r.JWKSFile + r.JWKSURL + r.JWKS, verified.Subject}
 			}
-			id.Name, id.Until = "subject "+clip.Bytes(verified.Subject, 200), verified.Expiry
+			id.Name, id.Until = "subject "+truncate.Bytes(verified.Subject, 200), verified.Expiry
 			id.Patterns, id.Rules = append(id.Patterns, r.Accounts...), "agents.serviceAccounts"
 			id.Role = higher(id.Role, r.Role)
 		}
@@ -250,10 +250,10 @@ func (s *Issuers) Identify(ctx context.Context, token string) (Identity, error) 
 		return Identity{}, unfit
 	case known:
 		return Identity{}, refused(
-			"no rule matches tokens from issuer %s with subject %s; add the subject to a rule in agents.serviceAccounts or admin.oidc", issuer, clip.Bytes(subject, 200))
+			"no rule matches tokens from issuer %s with subject %s; add the subject to a rule in agents.serviceAccounts or admin.oidc", issuer, truncate.Bytes(subject, 200))
 	}
 	return Identity{}, refused("unknown token issuer %q: no rule in the bridge configuration matches the issuer",
-		clip.Bytes(issuer, 200))
+		truncate.Bytes(issuer, 200))
 }
 
 func unfetched(issuer string, err error) error {

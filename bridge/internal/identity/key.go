@@ -16,7 +16,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/fairlead/fairlead/bridge/internal/shell"
+	"github.com/fairlead/fairlead/internal/shell"
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/fairlead/fairlead/internal/clip"
+	"github.com/fairlead/fairlead/internal/truncate"
 )
 
 // PluginLife is how long a plugin's certificate is good for if nothing else is asked; pluginLifeMost is the most.
@@ -85,7 +85,7 @@ func (p *Plugins) Identify(ctx context.Context, chain []*x509.Certificate) (Iden
 				"add a name to that setting, or give the plugin another certificate (certificateFile)", Subject(leaf.RawSubject), names)
 	}
 	return Identity{
-		Name:    "certificate " + clip.Bytes(Subject(leaf.RawSubject), 200),
+		Name:    "certificate " + truncate.Bytes(Subject(leaf.RawSubject), 200),
 		Until:   leaf.NotAfter,
 		Recheck: p.Given.watch(chain, now, ofPlugins),
 	}, nil

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/internal/clip"
+	"github.com/fairlead/fairlead/internal/truncate"
 )
 
 // SealedStore is where everything sealed is kept (store.Store).
@@ -76,7 +76,7 @@ func Rotate(ctx context.Context, s SealedStore, key *Key) (id string, sealed int
 			"%d secrets were %w that is not in the key file, and were left unchanged: %s. "+
 				"All other secrets are now encrypted with key %s. "+
 				"To recreate the unreadable secrets, see docs/runbooks/lost-key.md",
-			len(lost), ErrWrongKey, clip.Bytes(strings.Join(lost, ", "), 64<<10), id)
+			len(lost), ErrWrongKey, truncate.Bytes(strings.Join(lost, ", "), 64<<10), id)
 	}
 	return id, sealed, nil
 }

@@ -15,10 +15,10 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/fairlead/fairlead/bridge/internal/shell"
 	"github.com/fairlead/fairlead/bridge/internal/store"
-	"github.com/fairlead/fairlead/internal/clip"
 	"github.com/fairlead/fairlead/internal/limits"
+	"github.com/fairlead/fairlead/internal/shell"
+	"github.com/fairlead/fairlead/internal/truncate"
 )
 
 // TokenPrefix begins every enrolment token, so that people and secret scanners know one when they see it.
@@ -103,7 +103,7 @@ func (i Identity) Allows(account string) bool {
 
 // Refuses words why the identity may not serve an account, and what to do; "": it may.
 func (i Identity) Refuses(account string) string {
-	patterns := clip.Bytes(strings.Join(i.Patterns, ","), 300)
+	patterns := truncate.Bytes(strings.Join(i.Patterns, ","), 300)
 	switch {
 	case i.Allows(account):
 		return ""
@@ -289,7 +289,7 @@ func (t *Tokens) Redeem(ctx context.Context, text string, key [32]byte, kept boo
 	if !kept {
 		return Identity{}, &Refusal{Reason: errNotKept.Error()}
 	}
-	result, err := t.store.RedeemToken(ctx, found.ID, key, clip.Bytes(agent, 255))
+	result, err := t.store.RedeemToken(ctx, found.ID, key, truncate.Bytes(agent, 255))
 	if err != nil {
 		return Identity{}, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}

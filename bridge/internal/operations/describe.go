@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/fairlead/fairlead/bridge/internal/redact"
+	"github.com/fairlead/fairlead/internal/redact"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
-	"github.com/fairlead/fairlead/internal/testing/journal"
+	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -49,7 +49,7 @@ func freezeFor(pattern string, left time.Duration) store.Freeze {
 func TestAFreezeOutlivesTheDatabaseAndEndsByItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		database := &frosts{}
-		f := NewFreezes(database, identity.Matches, (&journal.Text{}).Logger())
+		f := NewFreezes(database, identity.Matches, (&logbuffer.Text{}).Logger())
 		database.away = true
 		if _, err := f.List(t.Context()); err == nil {
 			t.Error("what was never read is not empty")
@@ -109,7 +109,7 @@ func (s *sharedFreezeStore) PutFreezes(ctx context.Context, list []store.Freeze)
 
 func TestFreezes_ReachOtherBridgesWithinTenSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		database, log := &sharedFreezeStore{}, (&journal.Text{}).Logger()
+		database, log := &sharedFreezeStore{}, (&logbuffer.Text{}).Logger()
 		first, second := NewFreezes(database, identity.Matches, log), NewFreezes(database, identity.Matches, log)
 		running(t, second.Run)
 		synctest.Wait() // The worst case: the second bridge has just polled.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
-	"github.com/fairlead/fairlead/bridge/internal/redact"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/redact"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 

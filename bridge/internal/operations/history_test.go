@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
-	"github.com/fairlead/fairlead/internal/testing/journal"
+	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -87,7 +87,7 @@ func historyRows(t *testing.T, d *storetest.DB) {
 }
 
 func refusedRow(t *testing.T, d *storetest.DB) {
-	log := &journal.Text{}
+	log := &logbuffer.Text{}
 	h := NewHistory(d.Open(t), "bridge", time.Hour, log.Logger())
 	for i := range 5 {
 		id := fmt.Sprint("op", i)
@@ -143,7 +143,7 @@ func (a *away) count() int {
 }
 
 func TestHistoryIsBoundedWhileTheDatabaseIsAwayAndSaysWhatIsMissing(t *testing.T) {
-	log, database := &journal.Text{}, &away{}
+	log, database := &logbuffer.Text{}, &away{}
 	h := NewHistory(database, "bridge", time.Hour, log.Logger())
 	running(t, h.Run)
 	const all = historyQueue + historyBatch + 1000
@@ -169,7 +169,7 @@ func TestHistoryIsBoundedWhileTheDatabaseIsAwayAndSaysWhatIsMissing(t *testing.T
 }
 
 func TestHistorySaysWhatABridgeThatStopsCouldNotStore(t *testing.T) {
-	log := &journal.Text{}
+	log := &logbuffer.Text{}
 	h := NewHistory(&away{}, "bridge", time.Hour, log.Logger())
 	stop := running(t, h.Run)
 	for i := range 3 {
@@ -184,7 +184,7 @@ func TestHistorySaysWhatABridgeThatStopsCouldNotStore(t *testing.T) {
 
 func TestHistoryStoresWhatWaitsWhenTheBridgeStops(t *testing.T) {
 	database := &away{back: true}
-	h := NewHistory(database, "bridge", time.Hour, (&journal.Text{}).Logger())
+	h := NewHistory(database, "bridge", time.Hour, (&logbuffer.Text{}).Logger())
 	for i := range 2*historyBatch + 1 {
 		h.add(ended{id: fmt.Sprint(i), account: "a", verb: "get", outcome: done(), ctx: t.Context()})
 	}
@@ -200,7 +200,7 @@ func TestHistoryStoresWhatWaitsWhenTheBridgeStops(t *testing.T) {
 
 func TestRetentionForgetsAllThatIsOldAndNotOnlyAPiece(t *testing.T) {
 	database := &away{old: []int{3*forgetLimit + 7}}
-	NewHistory(database, "bridge", time.Hour, (&journal.Text{}).Logger()).forget(t.Context())
+	NewHistory(database, "bridge", time.Hour, (&logbuffer.Text{}).Logger()).forget(t.Context())
 	if database.forgot != 3*forgetLimit+7 {
 		t.Errorf("%d forgotten", database.forgot)
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
-	"github.com/fairlead/fairlead/internal/testing/journal"
+	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 )
 
 // rules is a database that a test takes away: a fault fake.
@@ -34,7 +34,7 @@ func (r *rules) SetMode(_ context.Context, pattern, mode string) error {
 func TestLongestPatternSaysWhichAgentsHaveAnAccountsOperations(t *testing.T) {
 	database := &rules{list: []store.Mode{{Pattern: "*", Mode: Failover}, {Pattern: "prod-*", Mode: Distributed},
 		{Pattern: "prod-eu", Mode: Failover}}}
-	m := NewModes(database, Distributed, identity.Matches, (&journal.Text{}).Logger())
+	m := NewModes(database, Distributed, identity.Matches, (&logbuffer.Text{}).Logger())
 	if !m.Spread("test") {
 		t.Error("before anything was read the default holds")
 	}

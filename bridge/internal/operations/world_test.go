@@ -10,11 +10,11 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
-	"github.com/fairlead/fairlead/bridge/internal/directory"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
-	"github.com/fairlead/fairlead/internal/testing/journal"
+	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -33,7 +33,7 @@ type world struct {
 	store     *store.Store
 	registry  *accounts.Registry
 	directory *directory.Directory
-	log       *journal.Text
+	log       *logbuffer.Text
 }
 
 type everything struct{}
@@ -45,7 +45,7 @@ func (everything) Subject() string { return "everyone" }
 // newWorld makes a router that knows accounts "a" and "b".
 func newWorld(t *testing.T, d *storetest.DB, absentWait time.Duration) *world {
 	t.Helper()
-	w := &world{t: t, db: d, store: d.Open(t), log: &journal.Text{}}
+	w := &world{t: t, db: d, store: d.Open(t), log: &logbuffer.Text{}}
 	w.directory = directory.New(directory.Options{Store: w.store, Bridge: "bridge", Version: "1", Log: w.log.Logger()})
 	w.registry = accounts.New(accounts.Options{Store: w.store, Directory: w.directory,
 		ApplicationsTable: "cats_v1_applications", Log: w.log.Logger()})

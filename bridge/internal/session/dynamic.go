@@ -3,7 +3,7 @@ package session
 import (
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )

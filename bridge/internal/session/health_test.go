@@ -19,9 +19,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
-	"github.com/fairlead/fairlead/bridge/internal/directory"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
-	"github.com/fairlead/fairlead/internal/testing/journal"
+	"github.com/fairlead/fairlead/bridge/internal/session/directory"
+	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/compress"
 )
@@ -29,7 +29,7 @@ import (
 // serveHealth serves the agents' port with its real TLS settings, and returns a client without credentials. The test
 // fails if the service logs anything.
 func serveHealth(t *testing.T) (*Service, healthv1.HealthClient) {
-	log, certificate := &journal.Text{}, selfSigned(t)
+	log, certificate := &logbuffer.Text{}, selfSigned(t)
 	s := New(Config{Accounts: accounts.New(accounts.Options{}), Directory: directory.New(directory.Options{}),
 		MaximumSessions: 1, Log: log.Logger()})
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")

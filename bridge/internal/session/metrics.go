@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/fairlead/fairlead/bridge/internal/forwarded"
+	"github.com/fairlead/fairlead/bridge/internal/session/agentmetrics"
 	"github.com/fairlead/fairlead/proto/busy"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -178,7 +178,7 @@ func (e *session) measured(text []byte) {
 		return
 	}
 	e.measuredAt = now
-	if err := cfg.Forwarded.Put(forwarded.Agent{
+	if err := cfg.Forwarded.Put(agentmetrics.Agent{
 		Session:  e.id,
 		Name:     e.name(),
 		Identity: e.identity.ID(),

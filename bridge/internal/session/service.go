@@ -20,13 +20,13 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
 	"github.com/fairlead/fairlead/bridge/internal/cache"
-	"github.com/fairlead/fairlead/bridge/internal/directory"
-	"github.com/fairlead/fairlead/bridge/internal/dynamic"
-	"github.com/fairlead/fairlead/bridge/internal/forwarded"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
-	"github.com/fairlead/fairlead/bridge/internal/refused"
+	"github.com/fairlead/fairlead/bridge/internal/session/agentmetrics"
+	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/wake"
 	_ "github.com/fairlead/fairlead/proto/compress" // agents compress their inventory
@@ -54,7 +54,7 @@ type Config struct {
 	// Dynamic gives agents accounts at run time; nil: nobody does.
 	Dynamic Dynamic
 	// Refused tells of accounts that agents declare and do not get; nil: nobody does.
-	Refused *refused.Accounts
+	Refused *rejected.Accounts
 	// CheckInterval (5 min) is how often what is cached is compared, and leftovers of polling are looked for.
 	CheckInterval time.Duration
 	// Oversight (10 s) is how often it is looked whether others have changed an account's applications.
@@ -69,7 +69,7 @@ type Config struct {
 	// Heartbeat and Age of sessions; 0: as link.BridgeConfig has them.
 	Heartbeat, Age time.Duration
 	// Forwarded holds agents' metrics, which they may send every MetricsInterval; 0: never.
-	Forwarded       *forwarded.Store
+	Forwarded       *agentmetrics.Store
 	MetricsInterval time.Duration
 	Metrics         prometheus.Registerer
 	Log             *slog.Logger

@@ -19,15 +19,15 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
 	"github.com/fairlead/fairlead/bridge/internal/cache"
-	"github.com/fairlead/fairlead/bridge/internal/directory"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
-	"github.com/fairlead/fairlead/bridge/internal/refused"
 	"github.com/fairlead/fairlead/bridge/internal/session"
+	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
-	"github.com/fairlead/fairlead/internal/testing/journal"
+	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
 	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
@@ -60,7 +60,7 @@ type world struct {
 	store     *store.Store
 	cache     *cache.Writer
 	service   *session.Service
-	log       *journal.Text
+	log       *logbuffer.Text
 	metrics   *prometheus.Registry
 	// authority gives agents certificates, and the bridge what it proves itself with.
 	authority *identity.Authority
@@ -80,7 +80,7 @@ func newWorld(t *testing.T, d *storetest.DB, name string, limits cache.Options) 
 func newWorldWith(t *testing.T, d *storetest.DB, name string, limits cache.Options,
 	configure func(*session.Config)) *world {
 	t.Helper()
-	w := &world{t: t, db: d, log: &journal.Text{}, metrics: prometheus.NewRegistry()}
+	w := &world{t: t, db: d, log: &logbuffer.Text{}, metrics: prometheus.NewRegistry()}
 	log := slog.New(slog.NewTextHandler(w.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	s := d.Open(t)
 	w.store = s
@@ -101,7 +101,7 @@ func newWorldWith(t *testing.T, d *storetest.DB, name string, limits cache.Optio
 	}
 	cfg := session.Config{Bridge: name, Agents: identity.NewAgents(w.identities(log)), Prover: w.prover,
 		Accounts: w.registry, Directory: w.directory, Fences: s, Cache: writer, Metrics: w.metrics, Router: w.router,
-		Refused: refused.New(s, name, log), CheckInterval: checkInterval, Grace: 50 * time.Millisecond,
+		Refused: rejected.New(s, name, log), CheckInterval: checkInterval, Grace: 50 * time.Millisecond,
 		Settle: 3 * time.Second, Log: log}
 	configure(&cfg)
 	w.service = session.New(cfg)

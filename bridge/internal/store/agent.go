@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/internal/clip"
+	"github.com/fairlead/fairlead/internal/truncate"
 )
 
 // This file keeps who is connected. Two tables say it: fairlead_agent has one row for each agent's session, and
@@ -142,8 +142,9 @@ func (s *Store) PutAgents(ctx context.Context, agents []Agent) error {
 			if err != nil {
 				return err
 			}
-			name, instance, version := clip.Text(a.Agent, 255), clip.Text(a.Instance, 255), clip.Text(a.Version, 64)
-			args = append(args, a.Session, a.Bridge, name, instance, clip.Text(a.Zone, 255), a.Place, version,
+			name, instance, version := truncate.Text(a.Agent, 255), truncate.Text(a.Instance, 255),
+				truncate.Text(a.Version, 64)
+			args = append(args, a.Session, a.Bridge, name, instance, truncate.Text(a.Zone, 255), a.Place, version,
 				a.Capability, string(patterns), sql.NullString{String: a.Described, Valid: a.Described != ""})
 			for _, account := range a.Accounts {
 				served = append(served, []any{account, a.Session, a.Bridge, name, instance, version, a.Capability})

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/fairlead/fairlead/internal/clip"
+	"github.com/fairlead/fairlead/internal/truncate"
 )
 
 // FailingAccounts counts the accounts that had a change within a time, and those whose last one failed. What was before
@@ -68,7 +68,7 @@ var ErrGroupChanged = errors.New("the group was changed concurrently; retry")
 func (s *Store) CreateGroup(ctx context.Context, g Group) error {
 	err := s.inTransaction(ctx, func(tx *sql.Tx) error {
 		_, err := tx.ExecContext(ctx, `INSERT INTO fairlead_group (name, definition, actor, since)
- VALUES (?, ?, ?, `+now+`)`, g.Name, g.Definition, clip.Text(g.Actor, 255))
+ VALUES (?, ?, ?, `+now+`)`, g.Name, g.Definition, truncate.Text(g.Actor, 255))
 		if err == nil {
 			_, err = tx.ExecContext(ctx, `DELETE FROM fairlead_group_object WHERE grp = ?`, g.Name)
 		}
@@ -90,7 +90,7 @@ func (s *Store) UpdateGroup(ctx context.Context, g Group, previous string) error
 			return err
 		}
 		_, err := tx.ExecContext(ctx, `UPDATE fairlead_group SET definition = ?, actor = ?, since = `+now+
-			` WHERE name = ?`, g.Definition, clip.Text(g.Actor, 255), g.Name)
+			` WHERE name = ?`, g.Definition, truncate.Text(g.Actor, 255), g.Name)
 		return err
 	})
 	if err != nil {

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/redact"
-	"github.com/fairlead/fairlead/internal/clip"
+	"github.com/fairlead/fairlead/internal/redact"
+	"github.com/fairlead/fairlead/internal/truncate"
 )
 
 // GroupChange is a row of fairlead_group_change: one rollout.
@@ -48,8 +48,9 @@ func (s *Store) BeginGroupChange(ctx context.Context, c GroupChange, objects ...
  (id, grp, verb, target, user, execution, pipeline, task, bridge, owner, state, waves, plan, command, detail, version,
  began, seen, redacted_by)
  VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 1, `+now+` - ?, `+now+`, ?) ON DUPLICATE KEY UPDATE id = id`,
-			c.ID, c.Group, clip.Text(c.Verb, 32), clip.Text(c.Target, 512), clip.Text(c.User, 255),
-			clip.Text(c.Execution, 64), clip.Text(c.Pipeline, 64), clip.Text(c.Task, 64), clip.Text(c.Bridge, 190),
+			c.ID, c.Group, truncate.Text(c.Verb, 32), truncate.Text(c.Target, 512), truncate.Text(c.User, 255),
+			truncate.Text(c.Execution, 64), truncate.Text(c.Pipeline, 64), truncate.Text(c.Task, 64),
+			truncate.Text(c.Bridge, 190),
 			c.Owner, c.State, c.Waves, c.Plan, c.Command, c.Detail, c.Age.Milliseconds(), c.Owner)
 		if err != nil {
 			return err
@@ -74,7 +75,7 @@ func (s *Store) SaveGroupChange(ctx context.Context, c GroupChange) (mine bool, 
 // StopGroupChange asks the owner of an unfinished rollout to stop. The first reason is kept.
 func (s *Store) StopGroupChange(ctx context.Context, id, reason string) error {
 	_, err := s.db.ExecContext(ctx, `UPDATE fairlead_group_change SET stop_reason = ?
- WHERE id = ? AND stop_reason = '' AND state IN ('running', 'interrupted')`, clip.Text(reason, 512), id)
+ WHERE id = ? AND stop_reason = '' AND state IN ('running', 'interrupted')`, truncate.Text(reason, 512), id)
 	if err != nil {
 		return fmt.Errorf("cannot stop rollout %s: %w", id, err)
 	}
@@ -148,7 +149,7 @@ func (s *Store) RecentGroupChanges(ctx context.Context, group string, limit int)
 // pipeline_grp_idx.
 func (s *Store) PipelineGroupChanges(ctx context.Context, group, pipeline string) ([]GroupChange, error) {
 	return s.groupChanges(ctx, withoutBlobs, `WHERE pipeline = ? AND grp = ? ORDER BY began DESC, id`,
-		clip.Text(pipeline, 64), group)
+		truncate.Text(pipeline, 64), group)
 }
 
 // RunningGroupChanges returns the running rollouts of a group. It uses state_seen_idx.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/fairlead/fairlead/internal/clip"
+	"github.com/fairlead/fairlead/internal/truncate"
 )
 
 // GroupObjectPrefix stands before "GROUP/OBJECT" where what groups were told is among everything that is sealed.
@@ -33,7 +33,7 @@ type GroupObject struct {
 func (s *Store) PutGroupObject(ctx context.Context, o GroupObject) error {
 	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_group_object (grp, object, sealed, scaled, stale, user, told)
  VALUES (?, ?, ?, NULL, 0, ?, `+now+`) ON DUPLICATE KEY UPDATE sealed = VALUES(sealed), scaled = NULL, stale = 0,
- user = VALUES(user), told = VALUES(told)`, o.Group, o.Object, o.Sealed, clip.Text(o.User, 255))
+ user = VALUES(user), told = VALUES(told)`, o.Group, o.Object, o.Sealed, truncate.Text(o.User, 255))
 	return groupObject(o, err)
 }
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fairlead/fairlead/internal/clip"
+	"github.com/fairlead/fairlead/internal/truncate"
 )
 
 // Operation is a row of fairlead_operation.
@@ -46,12 +46,13 @@ func (s *Store) PutOperations(ctx context.Context, list []Operation) error {
 		n := min(len(list), statementRows)
 		args := make([]any, 0, 20*n)
 		for _, o := range list[:n] {
-			args = append(args, o.ID, clip.Text(o.Account, 90), clip.Text(o.Verb, 32), clip.Text(o.Target, 512), o.Mutation,
-				clip.Text(o.User, 255), clip.Text(o.Execution, 64), clip.Text(o.Bridge, 190),
-				clip.Text(o.Agent, 255), o.Age.Milliseconds(), milliseconds(o.Waited), milliseconds(o.Begun),
+			args = append(args, o.ID, truncate.Text(o.Account, 90), truncate.Text(o.Verb, 32), truncate.Text(o.Target,
+				512), o.Mutation,
+				truncate.Text(o.User, 255), truncate.Text(o.Execution, 64), truncate.Text(o.Bridge, 190),
+				truncate.Text(o.Agent, 255), o.Age.Milliseconds(), milliseconds(o.Waited), milliseconds(o.Begun),
 				milliseconds(o.Ended), milliseconds(o.Duration),
-				o.Server.Milliseconds(), clip.Text(o.Outcome, 32), clip.Text(o.Reason, 1024), o.Digest,
-				o.SecretFree, clip.Text(o.AgentName, 255))
+				o.Server.Milliseconds(), truncate.Text(o.Outcome, 32), truncate.Text(o.Reason, 1024), o.Digest,
+				o.SecretFree, truncate.Text(o.AgentName, 255))
 		}
 		if _, err := s.db.ExecContext(ctx, statement{text: `INSERT INTO {table}
  (id, account, verb, target, mutation, user, execution, bridge, agent, started, waited_ms, begun_ms, ended_ms, duration_ms, server_ms, outcome, reason, digest,

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/redact"
+	"github.com/fairlead/fairlead/internal/redact"
 )
 
 // Bridges up to 0.2.0 store cluster messages that can quote Secrets, also after the migration: during a rolling upgrade

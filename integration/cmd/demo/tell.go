@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/testenv"
 )
 
@@ -32,8 +32,8 @@ func tell(ctx context.Context, env *testenv.Env) error {
 	fmt.Println()
 	say("account", fmt.Sprintf("Clouddriver %s has the account %q. Only the agent has credentials for the cluster.",
 		env.Clouddriver.Version, cluster.Account))
-	about := func(account, app string) *story.Story {
-		return &story.Story{REST: env.REST(), Kube: kube, Account: account, App: app, Namespace: namespace}
+	about := func(account, app string) *scenario.Story {
+		return &scenario.Story{REST: env.REST(), Kube: kube, Account: account, App: app, Namespace: namespace}
 	}
 	if _, err := chapter(ctx, about(cluster.Account, "storefront"), true); err != nil {
 		return err
@@ -95,7 +95,7 @@ const replicas = 3
 // times are how long the steps took.
 type times struct{ task, views, change time.Duration }
 
-func chapter(ctx context.Context, s *story.Story, aloud bool) (times, error) {
+func chapter(ctx context.Context, s *scenario.Story, aloud bool) (times, error) {
 	var t times
 	var err error
 	tell := func(heading, text string) {
@@ -111,7 +111,7 @@ func chapter(ctx context.Context, s *story.Story, aloud bool) (times, error) {
 		return t, err
 	}
 	tell("task", "Succeeded in "+ms(t.task))
-	v, after, err := s.AwaitViews(ctx, story.Running(replicas))
+	v, after, err := s.AwaitViews(ctx, scenario.Running(replicas))
 	if err != nil {
 		return t, err
 	}
@@ -141,10 +141,10 @@ func ratio(a, b time.Duration) float64 { return float64(a) / float64(max(b, time
 func processes(env *testenv.Env) {
 	for _, b := range env.Bridges {
 		say("bridge", fmt.Sprintf("PID %d, %s, listening for agents on %s and for the plugin on %s", b.PID,
-			story.Memory(b.PID), b.Agents, b.Plugin))
+			scenario.Memory(b.PID), b.Agents, b.Plugin))
 	}
 	for _, a := range env.Agents {
-		say("agent", fmt.Sprintf("PID %d, %s, one outbound connection", a.PID, story.Memory(a.PID)))
+		say("agent", fmt.Sprintf("PID %d, %s, one outbound connection", a.PID, scenario.Memory(a.PID)))
 	}
 }
 
@@ -157,7 +157,7 @@ func tellWithoutClouddriver(ctx context.Context, env *testenv.Env) error {
 	if err != nil {
 		return err
 	}
-	s := &story.Story{Kube: kube, Account: cluster.Account, App: "storefront", Namespace: namespace}
+	s := &scenario.Story{Kube: kube, Account: cluster.Account, App: "storefront", Namespace: namespace}
 	if err := s.MakeNamespace(ctx); err != nil {
 		return err
 	}
@@ -183,7 +183,7 @@ func tellWithoutClouddriver(ctx context.Context, env *testenv.Env) error {
 }
 
 // look shows what Clouddriver's tables have of the application, and how soon a change is there.
-func look(ctx context.Context, env *testenv.Env, s *story.Story) error {
+func look(ctx context.Context, env *testenv.Env, s *scenario.Story) error {
 	tables, err := openRows(env, s.Account, s.App)
 	if err != nil {
 		return err

@@ -68,7 +68,7 @@ func Demo() Program {
 	return Program{
 		Name:    "demo",
 		Package: "./integration/cmd/demo",
-		Sources: []string{"integration/cmd/demo", "integration/story", "testenv", "internal/release", "proto/gen",
+		Sources: []string{"integration/cmd/demo", "integration/scenario", "testenv", "internal/release", "proto/gen",
 			"go.mod", "go.sum"},
 	}
 }

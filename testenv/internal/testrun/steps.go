@@ -15,8 +15,8 @@ const modulePath = "github.com/fairlead/fairlead"
 const withTools = `tools=$(bin/prepare path tools); export PATH="$tools:$PATH"; `
 
 // parserDirs hold the fuzz targets that are cheap to compile with coverage instrumentation.
-const parserDirs = "proto internal agent/internal/config bridge/internal/config bridge/internal/forwarded " +
-	"bridge/internal/kubectl bridge/internal/armory/settings"
+const parserDirs = "proto internal agent/internal/config bridge/internal/config bridge/internal/session/agentmetrics " +
+	"bridge/internal/operations/kubectl bridge/internal/armory/settings"
 
 // modules returns the directories of the Go modules that hold the product and its tests.
 func modules() []string { return []string{".", "integration/install", "integration/operate", "images"} }
@@ -28,7 +28,8 @@ func needsRace(pkg string) bool { return pkg != "./proto/cats" && pkg != "./prot
 // not import client-go. The other packages would add minutes to each run, and client-go would be compiled twice.
 func racesInGate(pkg string) bool {
 	return slices.Contains([]string{
-		"./bridge/internal/admin", "./bridge/internal/fiat", "./bridge/internal/forwarded", "./bridge/internal/group",
+		"./bridge/internal/api/admin", "./bridge/internal/accounts/fiat", "./bridge/internal/session/agentmetrics",
+		"./bridge/internal/operations/group",
 		"./bridge/internal/plugin", "./internal/backoff", "./internal/httplimits", "./internal/wake", "./proto/busy",
 		"./proto/certfile", "./proto/compress", "./proto/logs",
 	}, pkg)
@@ -39,7 +40,7 @@ func slowPackages() []string {
 	return []string{
 		"./bridge/internal/session", "./bridge/cmd/fairlead", "./agent/internal/execute", "./agent",
 		"./bridge/internal/console", "./bridge", "./agent/internal/cluster", "./bridge/internal/cache",
-		"./bridge/internal/peer", "./bridge/internal/store", "./proto/link", "./testenv/cmd/testenv",
+		"./bridge/internal/operations/peer", "./bridge/internal/store", "./proto/link", "./testenv/cmd/testenv",
 	}
 }
 

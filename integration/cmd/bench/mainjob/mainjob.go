@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/fairlead/fairlead/integration/story"
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/testenv"
 )
 
@@ -62,7 +62,7 @@ func run(ctx context.Context, version string, rounds int) (err error) {
 		return err
 	}
 	c := env.Clusters[0]
-	stories := []*story.Story{
+	stories := []*scenario.Story{
 		{REST: env.REST(), Kube: kube, Account: c.Account, App: "agentapp", Namespace: "bench-agent"},
 		{REST: env.REST(), Kube: kube, Account: c.StockAccount, App: "stockapp", Namespace: "bench-stock"},
 	}
@@ -93,7 +93,7 @@ func run(ctx context.Context, version string, rounds int) (err error) {
 		}
 	}
 	for _, s := range stories {
-		if _, _, err := s.AwaitViews(ctx, func(v story.Views) error {
+		if _, _, err := s.AwaitViews(ctx, func(v scenario.Views) error {
 			if len(v.LoadBalancers) == 0 {
 				return fmt.Errorf("no load balancer in the cached views yet")
 			}
@@ -139,10 +139,10 @@ func run(ctx context.Context, version string, rounds int) (err error) {
 		return err
 	}
 	for _, b := range env.Bridges {
-		fmt.Printf("\nbridge: %s resident\n", story.Memory(b.PID))
+		fmt.Printf("\nbridge: %s resident\n", scenario.Memory(b.PID))
 	}
 	for _, a := range env.Agents {
-		fmt.Printf("agent: %s resident\n", story.Memory(a.PID))
+		fmt.Printf("agent: %s resident\n", scenario.Memory(a.PID))
 	}
 	return nil
 }

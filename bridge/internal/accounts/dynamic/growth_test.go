@@ -1,0 +1,107 @@
+package dynamic
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/session/directory"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// allServed is a fake registry in which an agent serves the first revision of every account.
+type allServed struct {
+	Registry
+
+	account accounts.Account
+}
+
+func (r allServed) Get(string) (accounts.Account, bool) { return r.account, true }
+func (allServed) IsReleased(string) bool                { return false }
+func (allServed) Ask(accounts.Given)                    {}
+
+// fleet is a service with so many agents, each in a zone of its own, that serve two accounts each.
+func fleet(agents int) *Service {
+	served := accounts.Account{Declared: &linkv1.Account{Dynamic: 1}, Agent: "agent", Sessions: []string{"s"}}
+	s := New(Options{Registry: allServed{account: served}})
+	for i := range agents {
+		zone := fmt.Sprint("zone-", i)
+		place := directory.ZonePlace(zone)
+		s.agents = append(s.agents, store.Agent{Session: zone, Zone: zone, Place: place, Patterns: []string{"*"}})
+		var declared []*linkv1.Account
+		for _, name := range []string{zone + "-a", zone + "-b"} {
+			s.rows[name] = store.Dynamic{Name: name, State: string(Active), Place: place, Agent: "agent", Revision: 1}
+			declared = append(declared, &linkv1.Account{Name: name, Dynamic: 1})
+		}
+		s.Declared(Session{
+			ID:       zone,
+			Agent:    &linkv1.Agent{Zone: zone},
+			Identity: identity.Identity{Patterns: []string{"*"}},
+		}, declared)
+	}
+	return s
+}
+
+func TestThousandsOfNewAccountsArePlacedSomeAtATimeAndEvenly(t *testing.T) {
+	const agents, added = 100, 5 * maximumEvents
+	s := fleet(agents)
+	for i := range added {
+		name := fmt.Sprint("new-", i)
+		s.rows[name] = store.Dynamic{Name: name, State: string(ToMigrate), Revision: 2}
+	}
+	placed := map[string]int{}
+	for look := range added / maximumEvents {
+		events := s.pending()
+		if len(events) != maximumEvents {
+			t.Fatalf("look %d has %d events", look, len(events))
+		}
+		for _, p := range events {
+			r, err := Step(account(p.row), p.event)
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.rows[p.row.Name] = merged(p.row, r.Account)
+			placed[r.Account.Place]++
+		}
+	}
+	if events := s.pending(); len(events) > 0 || len(placed) != agents {
+		t.Errorf("%d events are left, %d places have accounts", len(events), len(placed))
+	}
+	for place, n := range placed {
+		if n != added/agents {
+			t.Errorf("%s got %d accounts", place, n)
+		}
+	}
+}
+
+// A bridge looks at all accounts each second, so ten times the fleet must cost about ten times as much.
+func BenchmarkLookWhileNothingHappens(b *testing.B) {
+	for _, agents := range []int{200, 2000} {
+		b.Run(fmt.Sprint(agents, " agents"), func(b *testing.B) {
+			s := fleet(agents)
+			for b.Loop() {
+				if events := s.pending(); len(events) > 0 {
+					b.Fatalf("something happens: %+v", events[0])
+				}
+				if err := s.provide(b.Context()); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+}
+
+func BenchmarkChooseAPlaceForAnAccountWithoutAZone(b *testing.B) {
+	for _, agents := range []int{200, 2000} {
+		b.Run(fmt.Sprint(agents, " agents"), func(b *testing.B) {
+			w := World{Agents: fleet(agents).agents}
+			for b.Loop() {
+				if e, _ := Next(Account{Name: "new", State: ToMigrate}, w); e.Kind != Chosen {
+					b.Fatalf("no place is chosen: %+v", e)
+				}
+			}
+		})
+	}
+}

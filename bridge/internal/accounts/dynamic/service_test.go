@@ -1,0 +1,252 @@
+package dynamic
+
+import (
+	"encoding/base64"
+	"errors"
+	"log/slog"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/session/directory"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+const inline = `{"apiVersion":"v1","kind":"Config","current-context":"c","clusters":[{"name":"c","cluster":{"server":"https://10.0.0.1:6443"}}],` +
+	`"users":[{"name":"u","user":{"token":"s3cret"}}],"contexts":[{"name":"c","context":{"cluster":"c","user":"u"}}]}`
+
+// idle is a service that knows what the database has, and lets nothing happen by itself.
+func idle(t *testing.T, d *storetest.DB) *Service {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "key")
+	if err := identity.CreateKey(file); err != nil {
+		t.Fatal(err)
+	}
+	key, err := identity.ReadKey(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	db, log := d.Open(t), slog.New(slog.DiscardHandler)
+	who := directory.New(directory.Options{Store: db, Bridge: "b", Log: log})
+	s := New(Options{Store: db, Registry: accounts.New(accounts.Options{Store: db, Directory: who, Log: log}),
+		Directory: who, Key: key, Bridge: "b", Log: log})
+	if err := s.read(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func TestAChangeOfWhatIsSaidOfAnAccountKeepsTheTimeOfItsState(t *testing.T) {
+	d := storetest.Start(t).Database(t)
+	s := idle(t, d)
+	if _, err := s.Add(t.Context(), Wish{Who: "somebody", Source: "scan", Origin: "stored:1"},
+		Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inline)}, true); err != nil {
+		t.Fatal(err)
+	}
+	d.Exec(t, `UPDATE fairlead_dynamic SET state = 'ACTIVATING', due = due + 600000, version = version + 1`)
+	due := d.Strings(t, `SELECT CAST(due AS CHAR) FROM fairlead_dynamic`)[0]
+	if _, err := s.Wish(t.Context(), Wish{Who: "somebody"}, "prod", Activate, "eu"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Adopt(t.Context(), Wish{Who: "somebody", Source: "credentials", Fresh: true, Origin: "stored:1"},
+		Definition{Name: "prod", JSON: "{}"}); err != nil {
+		t.Fatal(err)
+	}
+	if n := d.Count(t, "fairlead_dynamic",
+		"zone = 'eu' AND source = 'credentials' AND ABS(CAST(due AS SIGNED) - ?) < 5000", due); n != 1 {
+		t.Errorf("it is due at %s, was at %s",
+			d.Strings(t, `SELECT CONCAT(due, ' ', zone, ' ', source) FROM fairlead_dynamic`), due)
+	}
+}
+
+func TestWhatAgentsServedBeforeAChangeIsSealedAndSealedAnewWithTheRest(t *testing.T) {
+	d := storetest.Start(t).Database(t)
+	s := idle(t, d)
+	if _, err := s.Add(t.Context(), Wish{}, Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inline)},
+		true); err != nil {
+		t.Fatal(err)
+	}
+	d.Exec(t, `UPDATE fairlead_dynamic SET state = 'ACTIVE', version = version + 1`)
+	for _, next := range []string{"bad", "worse"} {
+		if _, _, err := s.Put(t.Context(), Wish{}, Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(next)},
+			false); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const name = store.FormerPrefix + "prod"
+	secrets, err := s.o.Store.Secrets(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	plain, err := s.o.Key.Open(name, secrets[name])
+	if err != nil || !strings.Contains(string(plain), base64.StdEncoding.EncodeToString([]byte(inline))) ||
+		strings.Contains(string(secrets[name]), "s3cret") {
+		t.Fatalf("%s, %v", plain, err)
+	}
+	if done, err := s.o.Store.ReplaceSecret(t.Context(), name, secrets[name], []byte("anew")); !done || err != nil ||
+		d.Count(t, "fairlead_dynamic", "former_sealed = 'anew'") != 1 {
+		t.Errorf("%t, %v", done, err)
+	}
+	row, _ := s.Get("prod")
+	if done, err := s.apply(t.Context(), row, Event{Kind: Served, Agent: "one", Revision: row.Revision},
+		actor); !done || err != nil || d.Count(t, "fairlead_dynamic", "former = 0 AND former_sealed IS NULL") != 1 {
+		t.Errorf("it is kept though agents serve the change: %t, %v", done, err)
+	}
+}
+
+func TestAnAccountThatFailedIsTriedWhenAPlaceComesThatHasNot(t *testing.T) {
+	d := storetest.Start(t).Database(t)
+	s := idle(t, d)
+	for _, bridge := range []string{"b", "other"} {
+		if err := s.o.Store.StartBridge(t.Context(), store.Bridge{Name: bridge}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	// It has failed at zone b just now, and is due in an hour.
+	if _, err := s.Add(t.Context(), Wish{}, Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inline)},
+		true); err != nil {
+		t.Fatal(err)
+	}
+	row, _ := s.Get("prod")
+	failed := row
+	failed.State, failed.Place, failed.Tried = string(Failed), "zone b", []string{"zone b"}
+	if done, err := s.write(t.Context(), row, failed, nil, Result{Due: time.Hour}); !done || err != nil {
+		t.Fatal(done, err)
+	}
+	arrives := func(zone string, here bool) {
+		t.Helper()
+		if here {
+			who, all := &linkv1.Agent{Capability: 2, Name: "agent-" + zone, Zone: zone},
+				identity.Identity{Patterns: []string{"*"}}
+			s.o.Directory.Open("agent-"+zone, who, all, func(string) {})
+			s.Declared(Session{ID: "agent-" + zone, Agent: who, Identity: all}, nil)
+		} else if a := agent("agent-"+zone, zone, "*"); s.o.Store.PutAgents(t.Context(),
+			[]store.Agent{{Capability: 2, Session: a.Session, Bridge: "other", Agent: a.Agent, Zone: zone,
+				Place:    a.Place,
+				Patterns: a.Patterns}}) != nil {
+			t.Fatal("the agent cannot be stored")
+		}
+		// The service looks whenever something changes: also before the agent is known to all.
+		s.pending()
+		if err := errors.Join(s.o.Directory.Look(t.Context()), s.read(t.Context())); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range []struct {
+		zone       string
+		here, want bool
+	}{{"b", true, false}, {"a", true, true}, {"c", false, true}} {
+		arrives(c.zone, c.here)
+		if got := s.pending(); (len(got) == 1) != c.want {
+			t.Errorf("agents of zone %s come, at this bridge: %t: %v", c.zone, c.here, got)
+		}
+		if got := s.pending(); len(got) != 0 {
+			t.Errorf("nobody came since zone %s: %v", c.zone, got)
+		}
+	}
+}
+
+func TestAnAccountThatLeavesIsGivenUpByClouddriverBeforeItsAgents(t *testing.T) {
+	log := slog.New(slog.DiscardHandler)
+	registry := accounts.New(accounts.Options{Directory: directory.New(directory.Options{Log: log}), Log: log})
+	s := New(Options{Registry: registry, Log: log})
+	var withdrawn []string
+	s.sessions["session"] = &session{place: "zone a", declared: map[string]uint64{"prod": 1},
+		sent: map[string]sending{},
+		Session: Session{ID: "session", Withdraw: func(name string) {
+			withdrawn = append(withdrawn, name)
+		}}}
+	told := registry.Changed()
+	s.put(store.Dynamic{Name: "prod", State: string(Deactivating), Place: "zone a", Revision: 1,
+		Changed: time.Now().UnixMilli()})
+	select {
+	case <-told:
+	default:
+		t.Error("who shows the accounts is not told")
+	}
+	if !s.Leaves("prod") || s.Leaves("other") {
+		t.Error("it is not known to leave")
+	}
+	provide := func() []string {
+		if err := s.provide(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		return withdrawn
+	}
+	if got := provide(); len(got) > 0 {
+		t.Errorf("what Clouddriver had begun meets no agent: %v is withdrawn at once", got)
+	}
+	s.put(store.Dynamic{Name: "prod", State: string(Deactivating), Place: "zone a", Revision: 1, Version: 1,
+		Changed: time.Now().Add(-LingerTime).UnixMilli()})
+	if got := provide(); len(got) != 1 {
+		t.Errorf("withdrawn after a while: %v", got)
+	}
+}
+
+func TestWhatAnotherBridgeDecidedAMomentAgoHoldsForAgentsThatComeNow(t *testing.T) {
+	d := storetest.Start(t).Database(t)
+	s := idle(t, d)
+	registry := accounts.New(accounts.Options{Store: s.o.Store, Directory: s.o.Directory,
+		ApplicationsTable: "cats_v1_applications", Log: slog.New(slog.DiscardHandler)})
+	registry.Ask(s)
+	for name, activate := range map[string]bool{"deleted": true, "deactivated": true, "leaving": true,
+		"activated": false} {
+		if _, err := s.Add(t.Context(), Wish{}, Definition{Name: name, JSON: "{}", Kubeconfig: []byte(inline)},
+			activate); err != nil {
+			t.Fatal(err)
+		}
+	}
+	d.Exec(t, `DELETE FROM fairlead_dynamic WHERE name = 'deleted'`)
+	d.Exec(t, `UPDATE fairlead_dynamic SET version = version + 1, state = CASE name WHEN 'activated' THEN 'ACTIVE' WHEN 'leaving' THEN 'DELETING' ELSE 'INACTIVE' END`)
+	declare := func(name string) string {
+		verdicts, err := registry.Declare(t.Context(), &linkv1.Agent{Capability: 2, Name: "agent"},
+			identity.Identity{Patterns: []string{"*"}}, []*linkv1.Account{{Name: name, Dynamic: 1}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return verdicts[0].GetReason()
+	}
+	for name, want := range map[string]string{"deleted": "no longer exists", "deactivated": "is INACTIVE",
+		"leaving": "is DELETING", "activated": ""} {
+		if got := declare(name); !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%s: %q, want %q", name, got, want)
+		}
+	}
+	if listed := d.Strings(t, `SELECT name FROM fairlead_account`); len(listed) != 1 || listed[0] != "activated" {
+		t.Errorf("Clouddriver is given %v", listed)
+	}
+}
+
+func TestADatabaseThatWasSetBackIsBelieved(t *testing.T) {
+	d := storetest.Start(t).Database(t)
+	s := idle(t, d)
+	if _, err := s.Add(t.Context(), Wish{}, Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inline)},
+		false); err != nil {
+		t.Fatal(err)
+	}
+	before, _ := s.Get("prod")
+	renewed, _, err := s.Put(t.Context(), Wish{},
+		Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(strings.Replace(inline, "s3cret", "other", 1))}, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.Exec(t, `UPDATE fairlead_dynamic SET version = ?, revision = ?, state = 'DELETING'`, before.Version-5,
+		before.Revision)
+	if err := s.read(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if row, _ := s.Get("prod"); row.State != string(Deleting) || row.Revision != before.Revision {
+		t.Errorf("the bridge goes on with %+v", row)
+	}
+	d.Exec(t, `UPDATE fairlead_dynamic SET state = 'INACTIVE', version = version + 1`)
+	again, _, err := s.Put(t.Context(), Wish{}, Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inline)}, false)
+	if err != nil || again.Revision <= renewed.Revision {
+		t.Errorf("revision %d stood for something else before the database was set back, now %d, %v", renewed.Revision,
+			again.Revision, err)
+	}
+}

@@ -1,0 +1,38 @@
+package migration
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+func TestClouddriverGetsItsOwnAccountsBackAFewAtATime(t *testing.T) {
+	var list []store.WaveAccount
+	rows := map[string]store.Dynamic{}
+	for n := range 100 {
+		name := fmt.Sprint(n)
+		list = append(list, store.WaveAccount{Account: name})
+		rows[name] = store.Dynamic{Name: name, Source: scan.SourceAdoption}
+		if n%2 == 1 { // Clouddriver has none of that name
+			rows[name] = store.Dynamic{Name: name, Source: sourceMigration}
+		}
+	}
+	seen := map[int]bool{}
+	for _, part := range parts(list, rows) {
+		adopted := 0
+		for _, i := range part {
+			seen[i] = true
+			if rows[list[i].Account].Source == scan.SourceAdoption {
+				adopted++
+			}
+		}
+		if adopted > 15 || adopted > 0 && adopted < len(part) {
+			t.Errorf("%d of Clouddriver's own among %d", adopted, len(part))
+		}
+	}
+	if len(seen) != len(list) {
+		t.Errorf("%d of %d accounts", len(seen), len(list))
+	}
+}

@@ -1,0 +1,115 @@
+package migration
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	kubeconfigs "github.com/fairlead/fairlead/internal/kubeconfig"
+)
+
+// This file finds the kubeconfig in a definition of the Armory Scale Agent. Nothing here resolves a reference: whoever
+// could call its API could name any secret, and would have it sent to an agent.
+
+// Secret is a key of a Kubernetes Secret. Namespace "": Clouddriver's.
+type Secret struct{ Namespace, Name, Key string }
+
+// elsewhereError says that a definition only names its kubeconfig.
+type elsewhereError struct {
+	key, value string
+}
+
+// Error does not quote the value: encrypted:noop! has the secret itself.
+func (e *elsewhereError) Error() string {
+	if dynamic.IsReference(e.value) {
+		return e.key + " references a secret, and kubesvc_accounts has no copy of the kubeconfig"
+	}
+	return e.key + " references a file, and kubesvc_accounts has no copy of the kubeconfig"
+}
+
+// kubernetesName is narrow, because people put these names into commands.
+var kubernetesName = regexp.MustCompile(`^[A-Za-z0-9_.][A-Za-z0-9_.-]{0,252}$`)
+
+// secret is the one that the reference names; nil: it is of another engine.
+func (e *elsewhereError) secret() *Secret {
+	_, reference, _ := strings.Cut(e.value, ":")
+	parameters, is := strings.CutPrefix(reference, "k8s!")
+	if !is || !dynamic.IsReference(e.value) {
+		return nil
+	}
+	named := map[string]string{}
+	for parameter := range strings.SplitSeq(parameters, "!") {
+		name, value, _ := strings.Cut(parameter, ":")
+		if !kubernetesName.MatchString(value) {
+			return nil
+		}
+		named[name] = value
+	}
+	if named["n"] == "" || named["k"] == "" {
+		return nil
+	}
+	return &Secret{Namespace: named["ns"], Name: named["n"], Key: named["k"]}
+}
+
+// kubeconfigKeys are where a definition has or names its kubeconfig. The first one that is set counts.
+var kubeconfigKeys = []string{"kubeconfigAgent", "kubeconfigContents", "kubeconfigFile"}
+
+// inline leaves a definition with its kubeconfig in kubeconfigContents alone. given, if there is one, is taken instead
+// of its own.
+func inline(raw map[string]json.RawMessage, given string) (notes []string, err error) {
+	if file, is := raw["kubeConfigFile"]; is { // its documentation has both spellings
+		delete(raw, "kubeConfigFile")
+		if other, _ := text(raw["kubeconfigFile"]); other == "" {
+			raw["kubeconfigFile"] = file
+		}
+	}
+	content := given
+	for _, key := range kubeconfigKeys {
+		value, _ := text(raw[key])
+		switch {
+		case content != "" || value == "":
+		case key != "kubeconfigFile" && !dynamic.IsReference(value):
+			content = value
+		default:
+			if content = resolvedCopy(raw); content == "" {
+				return nil, &elsewhereError{key, value}
+			}
+			notes = append(notes, "the kubeconfig is the Armory Scale Agent's copy of a secret or file; "+
+				"later changes to the original are not synced")
+		}
+	}
+	if content == "" {
+		return nil, nil // dynamic.ParseStored says what is missing
+	}
+	for _, key := range kubeconfigKeys {
+		delete(raw, key)
+	}
+	if raw["kubeconfigContents"], err = json.Marshal(content); err != nil {
+		return nil, fmt.Errorf("kubeconfigContents: %w", err)
+	}
+	return notes, nil
+}
+
+// resolvedCopy is what the Armory Scale Agent's plugin made of a reference. Its documentation ("Dynamic Accounts
+// Architecture and Features") says that it adds this to the account in base64 before it sends the account to an agent,
+// but not under which key. So it is known by its content. "": there is none, or there are several that differ.
+func resolvedCopy(raw map[string]json.RawMessage) (found string) {
+	for key, value := range raw {
+		encoded, _ := text(value)
+		plain, err := base64.StdEncoding.DecodeString(encoded)
+		if err != nil || key == "kubeconfigContents" { // beside kubeconfigAgent that one is Clouddriver's
+			continue
+		}
+		if _, err := kubeconfigs.Read(plain); err != nil || !strings.Contains(string(plain), "clusters") {
+			continue
+		}
+		if found != "" && found != encoded {
+			return ""
+		}
+		found = encoded
+	}
+	return found
+}

@@ -1,0 +1,392 @@
+package migration
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+// kubeconfig is one with inline data, or with a user of another kind.
+func kubeconfig(user string) string {
+	if user == "" {
+		user = `"token":"s3cret-of-a-cluster"`
+	}
+	return `{"apiVersion":"v1","kind":"Config","current-context":"c","clusters":[{"name":"c","cluster":{"server":"https://10.0.0.1:6443"}}],` +
+		`"users":[{"name":"u","user":{` + user + `}}],"contexts":[{"name":"c","context":{"cluster":"c","user":"u"}}]}`
+}
+
+// definition is an account as the Armory Scale Agent stores it. more are further keys.
+func definition(content, more string) []byte {
+	text, err := json.Marshal(content)
+	if err != nil {
+		panic(err)
+	}
+	return fmt.Appendf(nil, `{"type":"kubernetes","kubeconfigContents":%s%s}`, text, more)
+}
+
+func old(name string, change ...func(*store.ArmoryAccount)) store.ArmoryAccount {
+	o := store.ArmoryAccount{Name: name, Dynamic: true, Status: "ACTIVE", Zone: "eu",
+		Definition: definition(kubeconfig(""), ""), Agents: []string{"old-1", "old-2"}}
+	for _, c := range change {
+		c(&o)
+	}
+	return o
+}
+
+// world is one in which account "a" of the Armory Scale Agent is ready.
+func world(change ...func(*Facts)) Facts {
+	f := Facts{Scope: Scope{Patterns: []string{"*"}}, Old: []store.ArmoryAccount{old("a")},
+		Dynamic: map[string]Existing{}, Own: map[string]string{}, Released: map[string]bool{},
+		Held: map[string]store.WaveAccount{},
+		Agents: []store.Agent{{Session: "s", Agent: "new", Zone: "eu", Place: "zone eu",
+			Patterns: []string{"*"}}}}
+	for _, c := range change {
+		c(&f)
+	}
+	return f
+}
+
+func withOld(change func(*store.ArmoryAccount)) func(*Facts) {
+	return func(f *Facts) { change(&f.Old[0]) }
+}
+
+// here is the dynamic account that a wave would make, or another one.
+func here(state, source string, change func(*Existing)) func(*Facts) {
+	return func(f *Facts) {
+		d, _, err := definitionOf(f.Old[0], "", nil)
+		if err != nil {
+			panic(err)
+		}
+		e := Existing{Row: store.Dynamic{Name: "a", State: state, Source: source, Definition: d.JSON, Revision: 7},
+			Kubeconfig: d.Kubeconfig}
+		if change != nil {
+			change(&e)
+		}
+		f.Dynamic["a"] = e
+		f.Names = append(f.Names, "a")
+	}
+}
+
+func TestWhatBecomesOfAnAccount(t *testing.T) {
+	running := func(f *Facts) { f.Running = []string{"kubesvc_cache"} }
+	again := func(f *Facts) {
+		f.Scope.Prepare, f.Held["a"] = true, store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7}
+	}
+	rotated := withOld(func(o *store.ArmoryAccount) { o.Definition = definition(kubeconfig(`"token":"new"`), "") })
+	encoded := func(user string) string { return quoted(base64.StdEncoding.EncodeToString([]byte(kubeconfig(user)))) }
+	for _, c := range []struct {
+		name    string
+		facts   Facts
+		verdict Verdict
+		intent  string
+		// says is in what it is now, what it becomes, why not and what to do, in this order.
+		says string
+	}{
+		{"a dynamic account", world(), Ready, intentCreate,
+			"dynamic, agent old-1 and 1 more, zone eu|dynamic, zone eu"},
+		{"a definition in base64", world(withOld(func(o *store.ArmoryAccount) {
+			o.Definition = []byte(base64.StdEncoding.EncodeToString(o.Definition))
+		})), Ready, intentCreate, "dynamic, zone eu"},
+		{"a definition that is packed, in base64, as a text", world(withOld(func(o *store.ArmoryAccount) {
+			var packed bytes.Buffer
+			w := gzip.NewWriter(&packed)
+			_, _ = w.Write(o.Definition)
+			_ = w.Close()
+			o.Definition = []byte(`"` + base64.StdEncoding.EncodeToString(packed.Bytes()) + `"`)
+		})), Ready, intentCreate, "dynamic, zone eu"},
+		{"a file beside the kubeconfig that was in it", world(withOld(func(o *store.ArmoryAccount) {
+			o.Definition = definition(kubeconfig(""), `,"kubeconfigFile":"/opt/spinnaker/a"`)
+		})), Ready, intentCreate, "dynamic, zone eu"},
+		{"a kubeconfig in base64 inside", world(withOld(func(o *store.ArmoryAccount) {
+			o.Definition = definition(base64.StdEncoding.EncodeToString([]byte(kubeconfig(""))), "")
+		})), Ready, intentCreate, ""},
+		{"one that agents lost", world(withOld(func(o *store.ArmoryAccount) {
+			o.Status, o.Agents = "ORPHANED", nil
+		})), Ready, intentCreate, "dynamic, ORPHANED"},
+		{"one that failed there", world(withOld(func(o *store.ArmoryAccount) {
+			o.Status = "FAILED"
+		})), Ready, intentCreate, "FAILED"},
+		{"a table without states", world(withOld(func(o *store.ArmoryAccount) {
+			o.Status, o.Zone = "", ""
+		})), Ready, intentCreate, "dynamic, any zone"},
+		{"one that nobody serves", world(withOld(func(o *store.ArmoryAccount) {
+			o.Status = "INACTIVE"
+		})), Ready, intentStore, "stays INACTIVE"},
+		{"one that nobody serves, without agents here", world(withOld(func(o *store.ArmoryAccount) {
+			o.Status = "DEACTIVATING"
+		}), func(f *Facts) { f.Agents = nil }), Ready, intentStore, ""},
+		{"one that is being deleted", world(withOld(func(o *store.ArmoryAccount) {
+			o.Status = "DELETE_FAILED"
+		})), Blocked, "", "deleting the account"},
+		{"a name that nothing here may have", world(withOld(func(o *store.ArmoryAccount) {
+			o.Name = "team a"
+		})), Blocked, "", "must start with|under a different name"},
+		{"no definition", world(withOld(func(o *store.ArmoryAccount) {
+			o.Definition = nil
+		})), Blocked, "", "is empty|fairlead account add a"},
+		{"a definition that is none", world(withOld(func(o *store.ArmoryAccount) {
+			o.Definition = []byte("s3cret!")
+		})), Blocked, "", "not a JSON object"},
+		{"a definition that is null", world(withOld(func(o *store.ArmoryAccount) {
+			o.Definition = []byte("null")
+		})), Blocked, "", "not a JSON object"},
+		{"a file", world(withOld(func(o *store.ArmoryAccount) {
+			o.Definition = []byte(`{"kubeconfigFile":"encryptedFile:k8s!s3cret"}`)
+		})), Blocked, "", "kubeconfigFile"},
+		{"a secret's name", world(withOld(func(o *store.ArmoryAccount) {
+			o.Definition = definition("encrypted:vault!e:s3cret", "")
+		})), Blocked, "", "references a secret"},
+		{"a secret's name, and the copy that the plugin made", world(withOld(func(o *store.ArmoryAccount) {
+			o.Definition = []byte(`{"kubeConfigFile":"encryptedFile:k8s!n:a!k:b","any":` + encoded("") + `}`)
+		})), Ready, intentCreate, "dynamic, zone eu"},
+		{"a secret's name, and copies that differ", world(withOld(func(o *store.ArmoryAccount) {
+			o.Definition = definition("encrypted:k8s!n:a!k:b", `,"x":`+encoded("")+`,"y":`+encoded(`"token":"t"`))
+		})), Blocked, "", "no copy|key b of Secret a as DIR/a"},
+		{"a secret's name for the agent, and Clouddriver's kubeconfig", world(withOld(func(o *store.ArmoryAccount) {
+			o.Definition = []byte(`{"kubeconfigAgent":"encrypted:k8s!n:a!k:b","kubeconfigContents":` + encoded("") + `}`)
+		})), Blocked, "", "kubeconfigAgent references a secret"},
+		{"a secret's name that a shell would run", world(withOld(func(o *store.ArmoryAccount) {
+			o.Definition = definition("encrypted:k8s!n:$(s3cret)!k:b", "")
+		})), Blocked, "", "save that kubeconfig"},
+		{"a program, and another kubeconfig is given", world(withOld(func(o *store.ArmoryAccount) {
+			o.Definition = definition(kubeconfig(`"exec":{"command":"aws"}`), "")
+		}), func(f *Facts) { f.Scope.Kubeconfigs = map[string]string{"a": kubeconfig("")} }), Ready, intentCreate, ""},
+		{"a kubeconfig that is given is checked, too", world(func(f *Facts) {
+			f.Scope.Kubeconfigs = map[string]string{"a": kubeconfig(`"exec":{"command":"aws"}`)}
+		}), Blocked, "", "exec: |--kubeconfigs"},
+		{"a program", world(withOld(func(o *store.ArmoryAccount) {
+			o.Definition = definition(kubeconfig(`"exec":{"command":"aws"}`), "")
+		})), Blocked, "", "exec: "},
+		{"the command of a cloud, with the cluster's own identity", world(withOld(func(o *store.ArmoryAccount) {
+			o.Definition = definition(kubeconfig(`"exec":{"command":"aws","args":["eks","get-token","--cluster-name","c"],`+
+				`"env":[{"name":"AWS_ACCESS_KEY_ID","value":"k"},{"name":"AWS_SECRET_ACCESS_KEY","value":"s3cret"}]}`), "")
+		})), Ready, intentCreate, "dynamic, zone eu"},
+		{"the command of a cloud, at an API server of its own", world(withOld(func(o *store.ArmoryAccount) {
+			o.Definition = definition(strings.Replace(kubeconfig(`"exec":{"command":"aws","args":["eks","get-token",`+
+				`"--cluster-name","c"]}`), "10.0.0.1:6443", "a.gr7.eu-west-1.eks.amazonaws.com", 1), "")
+		})), Ready, intentCreate, "dynamic, zone eu"},
+		{"an API server that is not allowed", world(func(f *Facts) {
+			f.Servers = []string{"https://*.example.com"}
+		}), Blocked, "", "accounts.dynamic.servers"},
+		{"a key that means nothing", world(withOld(func(o *store.ArmoryAccount) {
+			o.Definition = definition(kubeconfig(""), `,"futureKey":{"a":1}`)
+		})), Ready, intentCreate, "dynamic, zone eu"},
+		{"no agent of ours", world(func(f *Facts) {
+			f.Agents = nil
+		}), Blocked, "", "no agent is connected|connect an agent"},
+		{"no agent of the zone", world(func(f *Facts) {
+			f.Agents[0].Zone = "us"
+		}), Blocked, "", `zone "eu"|--zone eu=NEW`},
+		{"the zone has another name", world(func(f *Facts) {
+			f.Agents[0].Zone, f.Scope.Zones = "us", map[string]string{"eu": "us"}
+		}), Ready, intentCreate, "dynamic, zone us"},
+		{"any zone will do", world(func(f *Facts) {
+			f.Agents[0].Zone, f.Scope.Zones = "us", map[string]string{"eu": ""}
+		}), Ready, intentCreate, "any zone"},
+		{"no identity allows it", world(func(f *Facts) {
+			f.Agents[0].Patterns = []string{"b-*"}
+		}), Blocked, "", "fairlead token create --accounts a"},
+		{"an agent's own", world(withOld(func(o *store.ArmoryAccount) {
+			o.Dynamic, o.Definition = false, nil
+		})), Blocked, "", "agent configuration|no Fairlead agent serves it yet|redeploy that agent"},
+		{"an agent's own whose agent has moved", world(withOld(func(o *store.ArmoryAccount) {
+			o.Dynamic = false
+		}), func(f *Facts) { f.Own["a"] = "new" }), Here, "", "in the configuration of agent new"},
+		{"dynamic there, and in a file of one of our agents", world(func(f *Facts) {
+			f.Own["a"] = "new"
+		}), Here, "", "in the configuration of agent new"},
+		{"the plugin runs", world(running), Blocked, "", "kubesvc_cache|--prepare"},
+		{"the plugin has just been switched off", world(running, func(f *Facts) {
+			f.Scope.OldPluginOff = true
+		}), Ready, intentCreate, ""},
+		{"prepared while the plugin runs", world(running, func(f *Facts) {
+			f.Scope.Prepare = true
+		}), Ready, intentCreate, "caching deferred"},
+		{"not served there, while the plugin runs", world(running, withOld(func(o *store.ArmoryAccount) {
+			o.Status = "INACTIVE"
+		})), Ready, intentStore, ""},
+		{"another account but for case", world(func(f *Facts) { f.Names = []string{"A"} }), Blocked, "", `account "A"`},
+		{"an account of Clouddriver's but for case", world(func(f *Facts) {
+			f.Scope.Configured = []string{"A"}
+		}), Blocked, "", `account "A"`},
+		{"Clouddriver's configuration has it", world(func(f *Facts) {
+			f.Scope.Configured, f.Cached = []string{"a"}, []string{"a"}
+		}), Ready, intentCreate, "in Clouddriver's configuration"},
+		{"Clouddriver polls it", world(func(f *Facts) {
+			f.Cached = []string{"a"}
+		}), Ready, intentCreate, "polled by Clouddriver"},
+		{"handed back", world(func(f *Facts) {
+			f.Released["a"] = true
+		}), Blocked, "", "was released|fairlead account resume a"},
+		{"here already", world(here("ACTIVE", "api", nil)), Here, "", "already a dynamic account (ACTIVE)"},
+		{"here, and given to nobody", world(here("INACTIVE", "api", nil)), Ready, intentActivate, "activated"},
+		{"stored here as it is there", world(withOld(func(o *store.ArmoryAccount) {
+			o.Status = "INACTIVE"
+		}), here("INACTIVE", "api", nil)), Here, "", ""},
+		{"here with another kubeconfig", world(here("ACTIVE", "api", func(e *Existing) {
+			e.Kubeconfig = []byte("other")
+		})), Blocked, "", "different definition|fairlead account remove a --yes"},
+		{"here with other settings", world(here("ACTIVE", "scan", func(e *Existing) {
+			e.Row.Definition = `{"namespaces":["x"]}`
+		})), Blocked, "", "source: scan, state: ACTIVE"},
+		{"on its way out", world(here("DELETING", "migration", nil)), Blocked, "", "wait for that to finish"},
+		{"a wave has it", world(here("ACTIVE", "migration", nil), func(f *Facts) {
+			f.Held["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7}
+		}), Here, "", "migrated in wave 3"},
+		{"a wave that was interrupted has made it", world(here("ACTIVE", "migration", nil), func(f *Facts) {
+			f.Held["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate}
+		}), Ready, intentCreate, ""},
+		{"a wave that was interrupted, and somebody else made it", world(here("ACTIVE", "api", nil), func(f *Facts) {
+			f.Held["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate}
+		}), Here, "", ""},
+		{"prepared, and the plugin runs", world(running, here("ACTIVE", "migration", nil), func(f *Facts) {
+			f.Held["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7, Prepared: true}
+		}), Blocked, "", "is still running"},
+		{"prepared, and the plugin is off", world(here("ACTIVE", "migration", nil), func(f *Facts) {
+			f.Held["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7, Prepared: true}
+		}), Ready, intentFinish, "caching will start"},
+		{"prepared again", world(here("ACTIVE", "migration", nil), func(f *Facts) {
+			f.Scope.Prepare, f.Held["a"] = true, store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate,
+				Revision: 7, Prepared: true}
+		}), Here, "", "prepared"},
+		{"prepared again, with another kubeconfig there", world(here("ACTIVE", "migration", nil), again, rotated),
+			Blocked, "", "kubeconfig has changed|--rollback --accounts a --yes"},
+		{"prepared again, and changed here", world(here("ACTIVE", "migration", func(e *Existing) {
+			e.Row.Revision++
+		}), again, rotated), Here, "", ""},
+		{"changed there, after the switch", world(here("ACTIVE", "migration", nil), again, rotated, func(f *Facts) {
+			f.Scope.Prepare = false
+		}), Here, "", "migrated in wave 3"},
+		{"prepared again, and deleted there", world(here("ACTIVE", "migration", nil), again, func(f *Facts) {
+			f.Old = nil
+		}), Blocked, "", "is not in kubesvc_accounts"},
+		{"in a file alone", world(func(f *Facts) {
+			f.Old, f.Scope.Entries = nil, []Entry{{File: "armory-agent.yml", Name: "a"}}
+		}), Blocked, "", "in armory-agent.yml|redeploy that agent"},
+		{"in a file, with its kubeconfig", world(func(f *Facts) {
+			f.Old, f.Scope.Entries = nil,
+				[]Entry{{File: "armory-agent.yml", Name: "a", Zone: "eu",
+					Definition: `{"name":"a","kubeconfigContents":` + quoted(kubeconfig("")) + `}`}}
+		}), Ready, intentCreate, "dynamic, zone eu"},
+		{"in the table as an agent's own, and in a file with its kubeconfig", world(withOld(func(o *store.ArmoryAccount) {
+			o.Dynamic, o.Definition = false, nil
+		}), func(f *Facts) {
+			f.Scope.Entries = []Entry{{File: "armory-agent.yml", Name: "a",
+				Definition: `{"name":"a","kubeconfigContents":` + quoted(kubeconfig("")) + `}`}}
+		}), Ready, intentCreate, "dynamic, zone eu"},
+		{"in a file whose kubeconfig is not there", world(func(f *Facts) {
+			f.Old, f.Scope.Entries = nil,
+				[]Entry{{File: "armory-agent.yml", Name: "a", Problem: "kubeconfigFile: no such file"}}
+		}), Blocked, "", "no such file|--inline"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			steps := Plan(c.facts)
+			if len(steps) != 1 {
+				t.Fatalf("%d steps", len(steps))
+			}
+			s := steps[0]
+			if s.Verdict != c.verdict || s.intent != c.intent && c.verdict == Ready {
+				t.Errorf("%s %q, want %s %q: %+v", s.Verdict, s.intent, c.verdict, c.intent, s)
+			}
+			all := strings.Join([]string{s.Now, s.Becomes, s.Problem, s.Fix}, "|")
+			for _, part := range strings.Split(c.says, "|") {
+				if !strings.Contains(all, part) {
+					t.Errorf("no %q in %s", part, all)
+				}
+			}
+			if strings.Contains(all, "s3cret") {
+				t.Errorf("quotes a secret: %s", all)
+			}
+			if s.Verdict == Blocked && (s.Problem == "" || s.Fix == "" || s.Becomes != "") {
+				t.Errorf("blocked without why, or what to do: %+v", s)
+			}
+			if s.Verdict == Ready && s.intent != intentFinish &&
+				(s.definition.Name != s.Name || len(s.definition.Kubeconfig) == 0) {
+				t.Errorf("nothing to store: %+v", s)
+			}
+		})
+	}
+}
+
+func quoted(s string) string {
+	text, err := json.Marshal(s)
+	if err != nil {
+		panic(err)
+	}
+	return string(text)
+}
+
+func TestOnlyWhatPatternsCoverIsPlannedInTheOrderOfNames(t *testing.T) {
+	f := world(func(f *Facts) {
+		f.Old = []store.ArmoryAccount{old("team-b-1"), old("team-a-2"), old("team-a-1"), old("other")}
+		f.Scope.Patterns = []string{"team-a-*", "team-b-1"}
+		f.Scope.Entries = []Entry{{File: "f", Name: "team-a-0"}, {File: "f", Name: "elsewhere"}}
+	})
+	var names []string
+	for _, s := range Plan(f) {
+		names = append(names, s.Name)
+	}
+	if diff := cmp.Diff([]string{"team-a-0", "team-a-1", "team-a-2", "team-b-1"}, names); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestPermissionsAreNeverLostOnTheWay(t *testing.T) {
+	for _, c := range []struct {
+		name, definition, properties, want string
+		note                               bool
+	}{
+		{"of the definition", `,"permissions":{"READ":["a"]}`, `{"permissions":{"READ":["b"]}}`,
+			`{"permissions":{"READ":["a"]}}`, false},
+		{"of what the agent said, where the definition has none", ``, `{"permissions":{"READ":["b"]}}`,
+			`{"permissions":{"READ":["b"]}}`, false},
+		{"with white space, which was ignored", `,"permissions":{"WRITE":["site reliability"]}`, ``,
+			`{"permissions":{"WRITE":["site reliability"]}}`, true},
+		{"open to everybody", `,"permissions":{}`, `{}`, `{}`, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			d, notes, err := definitionOf(store.ArmoryAccount{Name: "a",
+				Definition: definition(kubeconfig(""), c.definition), Properties: []byte(c.properties)}, "", nil)
+			if err != nil || d.JSON != c.want || (len(notes) > 0) != c.note {
+				t.Errorf("%s, %v, %v", d.JSON, notes, err)
+			}
+		})
+	}
+	if _, _, err := definitionOf(store.ArmoryAccount{Name: "a", Definition: definition(kubeconfig(""),
+		`,"permissions":"everybody"`)}, "", nil); err == nil {
+		t.Error("permissions that cannot be understood open the account")
+	}
+}
+
+func FuzzDefinitions(f *testing.F) {
+	f.Add(definition(kubeconfig(""), ""), []byte(`{}`))
+	f.Add([]byte(base64.StdEncoding.EncodeToString(definition(kubeconfig(""), ""))), []byte(nil))
+	f.Add([]byte(`{"kubeconfigContents":1,"permissions":[[[]]]}`), []byte(`"x"`))
+	f.Fuzz(func(t *testing.T, content, properties []byte) {
+		d, _, err := definitionOf(store.ArmoryAccount{Name: "a", Definition: content, Properties: properties}, "", nil)
+		if err == nil && (d.Name != "a" || len(d.Kubeconfig) == 0) {
+			t.Errorf("%+v", d)
+		}
+		if err == nil {
+			if _, err := dynamic.Narrow(d.Kubeconfig, "", nil); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+}
+
+func TestPlan_BlocksAccountWithGroupName(t *testing.T) {
+	steps := Plan(world(func(f *Facts) { f.Groups = []string{"other", "A"} }))
+	if len(steps) != 1 || steps[0].Verdict != Blocked || !strings.Contains(steps[0].Problem, `group "A"`) {
+		t.Errorf("got %+v, want the account to be blocked by the group", steps)
+	}
+}

@@ -1,0 +1,56 @@
+package rejected_test
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"testing"
+	"time"
+
+	"go.uber.org/goleak"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// run keeps a bridge's refusals until the test ends or stop is called.
+func run(t *testing.T, s *store.Store, bridge string) (a *rejected.Accounts, stop func()) {
+	t.Helper()
+	if err := s.StartBridge(t.Context(), store.Bridge{Name: bridge}); err != nil {
+		t.Fatal(err)
+	}
+	a = rejected.New(s, bridge, slog.New(slog.DiscardHandler))
+	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
+	var running sync.WaitGroup
+	running.Go(func() { _ = a.Run(ctx) })
+	stop = func() { cancel(); running.Wait() }
+	t.Cleanup(stop)
+	return a, stop
+}
+
+func TestWhatABridgeRefusedThatIsGoneIsForgottenAndBeganWhenItDid(t *testing.T) {
+	d := storetest.Start(t).Database(t)
+	s := d.Open(t)
+	one, kill := run(t, s, "one")
+	two, _ := run(t, s, "two")
+	one.Judged("s1", "token a", "agent-1", map[string]string{"prod": "why"})
+	must.Eventually(t, time.Minute, "the other bridge knows", func() bool { return len(two.List()) == 1 })
+	began := two.List()[0].Since
+
+	kill()
+	d.Exec(t, "UPDATE fairlead_bridge SET heartbeat = heartbeat - 60000 WHERE name = 'one'")
+	must.Eventually(t, time.Minute, "the dead bridge's word does not count", func() bool {
+		return len(two.List()) == 0 && d.Count(t, "fairlead_refused", "TRUE") == 0
+	})
+	two.Judged("s2", "token a", "agent-1", map[string]string{"prod": "why"})
+	must.Eventually(t, time.Minute, "the agent's new bridge tells", func() bool { return len(two.List()) == 1 })
+	if again := two.List()[0]; !again.Since.Equal(began) || again.Bridge != "two" {
+		t.Errorf("%+v, and before since %s", again, began)
+	}
+	two.Left("s2")
+	must.Eventually(t, time.Minute, "nobody is refused", func() bool { return len(two.List()) == 0 })
+}

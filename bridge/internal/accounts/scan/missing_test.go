@@ -1,0 +1,143 @@
+package scan
+
+import (
+	"context"
+	"log/slog"
+	"path/filepath"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/session/directory"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+// following is a scanner of stored accounts with one that follows an account which is not stored any more.
+func following(t *testing.T, d *storetest.DB) *Scanner {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "key")
+	if err := identity.CreateKey(file); err != nil {
+		t.Fatal(err)
+	}
+	key, err := identity.ReadKey(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	db, log := d.Open(t), slog.New(slog.DiscardHandler)
+	who := directory.New(directory.Options{Store: db, Bridge: "one", Log: log})
+	service := dynamic.New(dynamic.Options{
+		Store: db, Registry: accounts.New(accounts.Options{Store: db, Directory: who, Log: log}),
+		Directory: who, Key: key,
+		Bridge: "one", Log: log,
+	})
+	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
+	var running sync.WaitGroup
+	running.Go(func() {
+		if err := service.Run(ctx); err != nil {
+			t.Error(err)
+		}
+	})
+	t.Cleanup(func() { stop(); running.Wait() })
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		if _, complete := service.List(); complete {
+			break
+		}
+		if time.Now().After(deadline) {
+			t.Fatal("the dynamic accounts were not read")
+		}
+	}
+	gone := dynamic.Definition{Name: "gone", JSON: "{}", Kubeconfig: []byte("{}")}
+	if _, err := service.Add(t.Context(), dynamic.Wish{Who: "x", Source: sourceScan, Origin: "stored:1"}, gone,
+		true); err != nil {
+		t.Fatal(err)
+	}
+	d.Exec(t, `CREATE TABLE accounts (id varchar(255) PRIMARY KEY, type varchar(50), body json, last_modified_at bigint)`)
+	d.Exec(t, `INSERT INTO accounts VALUES ('other', 'kubernetes', '{}', 1)`)
+	return New(Options{Store: db, Dynamic: service, Bridge: "one", Rules: Rules{Stored: []string{"gone"}},
+		Interval: time.Second, Batch: 1, Log: log})
+}
+
+// scans looks once.
+func (s *Scanner) scans(t *testing.T) {
+	t.Helper()
+	if err := s.scan(t.Context(), Stored); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// missedLongAgo has the scanner believe that it first missed the account an hour ago.
+func (s *Scanner) missedLongAgo(t *testing.T) {
+	t.Helper()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.missing[Stored]["gone"].IsZero() {
+		t.Fatal("the account is not missed")
+	}
+	s.missing[Stored]["gone"] = time.Now().Add(-time.Hour)
+}
+
+func stays(t *testing.T, d *storetest.DB, when string) {
+	t.Helper()
+	if d.Count(t, "fairlead_dynamic", "name = 'gone' AND state NOT LIKE 'DELET%'") != 1 {
+		t.Errorf("the account was deleted %s", when)
+	}
+}
+
+func TestAnAccountIsDeletedOnlyAfterOneBridgeHasMissedItAllTheTime(t *testing.T) {
+	server := storetest.Start(t)
+	t.Run("another bridge has looked meanwhile", func(t *testing.T) {
+		d := server.Database(t)
+		s := following(t, d)
+		s.scans(t)
+		s.missedLongAgo(t)
+		d.Exec(t, `UPDATE fairlead_scan SET bridge = 'two', until = 9000000000000`)
+		s.scans(t)
+		d.Exec(t, `UPDATE fairlead_scan SET until = 0`)
+		s.scans(t)
+		stays(t, d, "although another bridge may have seen it a moment ago")
+	})
+	t.Run("nothing was listed meanwhile", func(t *testing.T) {
+		d := server.Database(t)
+		s := following(t, d)
+		s.scans(t)
+		s.missedLongAgo(t)
+		d.Exec(t, `DELETE FROM accounts`)
+		s.scans(t)
+		d.Exec(t, `INSERT INTO accounts VALUES ('other', 'kubernetes', '{}', 1)`)
+		s.scans(t)
+		stays(t, d, "by the first account of a table that was empty")
+	})
+	t.Run("it was missing all the time", func(t *testing.T) {
+		d := server.Database(t)
+		s := following(t, d)
+		s.scans(t)
+		s.missedLongAgo(t)
+		s.scans(t)
+		if d.Count(t, "fairlead_dynamic", "name = 'gone' AND state NOT LIKE 'DELET%'") != 0 {
+			t.Error("the account stays for ever")
+		}
+	})
+	t.Run("a bridge that no plugin tells of credentials leaves its turn to one that it does", func(t *testing.T) {
+		d := server.Database(t)
+		s := following(t, d)
+		_, err := s.o.Dynamic.Add(t.Context(), dynamic.Wish{Who: "x", Source: SourceAdoption, Origin: "stored:1+00"},
+			dynamic.Definition{Name: "filed", JSON: "{}", Kubeconfig: []byte("{}")}, true)
+		must.NoError(t, err)
+		d.Exec(t, `INSERT INTO accounts VALUES ('filed', 'kubernetes', '{"kubeconfigFile": "/k"}', 1)`)
+		keeps := func() bool {
+			s.scans(t)
+			return d.Count(t, "fairlead_scan", "until > UNIX_TIMESTAMP(NOW(3)) * 1000") == 1
+		}
+		if keeps() {
+			t.Error("it keeps its turn, though it can never see that the file has changed")
+		}
+		s.Report(Report{Credentials: map[string]Credentials{"filed": {Problem: "the vault is sealed"}}})
+		if !keeps() {
+			t.Error("it leaves its turn, though the plugin tells it of the file")
+		}
+	})
+}

@@ -1,0 +1,138 @@
+package scan_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+func TestAListingLeadsToWork(t *testing.T) {
+	rules := scan.Rules{Stored: []string{"prod-*", "x"}, Configured: []string{"*"}, Except: []string{"prod-old-*"}}
+	rows := func(list ...store.Dynamic) map[string]store.Dynamic {
+		m := map[string]store.Dynamic{}
+		for _, row := range list {
+			if row.State == "" {
+				row.State = "ACTIVE"
+			}
+			m[row.Name] = row
+		}
+		return m
+	}
+	listing := func(text string) (list []scan.Seen) {
+		for _, item := range strings.Fields(text) {
+			name, at, _ := strings.Cut(item, "@")
+			list = append(list, scan.Seen{Name: name, Origin: at})
+		}
+		return list
+	}
+	for name, c := range map[string]struct {
+		source  scan.Source
+		listing string
+		ours    map[string]store.Dynamic
+		refused map[string]string
+		adopted string
+		batch   int
+		want    scan.Work
+	}{
+		"what patterns name is taken, and nothing else": {
+			listing: "prod-a@stored:1 other@stored:1 prod-old-b@stored:1 x@stored:2 PROD-c@stored:1",
+			want:    scan.Work{Matching: 2, Take: listing("prod-a@stored:1 x@stored:2")},
+		},
+		"what is as it was costs nothing": {
+			listing: "prod-a@stored:1", ours: rows(store.Dynamic{Name: "prod-a", Origin: "stored:1"}),
+			want: scan.Work{Matching: 1},
+		},
+		"what changed is taken anew, also backwards": {
+			listing: "prod-a@stored:1", ours: rows(store.Dynamic{Name: "prod-a", Origin: "stored:2"}),
+			want: scan.Work{Matching: 1, Take: listing("prod-a@stored:1")},
+		},
+		"what was adopted by name is followed as if a pattern named it": {
+			listing: "other@stored:2", ours: rows(store.Dynamic{Name: "other", Origin: "stored:1",
+				Source: scan.SourceAdoption}), adopted: "other",
+			want: scan.Work{Matching: 1, Take: listing("other@stored:2")},
+		},
+		"credentials that Clouddriver reads count where they are told": {
+			listing: "prod-a@stored:1+new prod-b@stored:1 prod-c@stored:1+same x@stored:1+first",
+			ours: rows(store.Dynamic{Name: "prod-a", Origin: "stored:1+old"},
+				store.Dynamic{Name: "prod-b", Origin: "stored:1+old"},
+				store.Dynamic{Name: "prod-c", Origin: "stored:1+same"}, store.Dynamic{Name: "x", Origin: "stored:1"}),
+			want: scan.Work{Matching: 4, Take: listing("prod-a@stored:1+new x@stored:1+first")},
+		},
+		"what somebody added by a call is left alone": {
+			listing: "prod-a@stored:1", ours: rows(store.Dynamic{Name: "prod-a", Source: "api"},
+				store.Dynamic{Name: "prod-b", Source: "api"}), want: scan.Work{Matching: 1},
+		},
+		"what follows another source is left alone": {
+			source: scan.Configured, listing: "prod-a@configured:77",
+			ours: rows(store.Dynamic{Name: "prod-a", Origin: "stored:1"},
+				store.Dynamic{Name: "prod-b", Origin: "stored:1"}),
+			want: scan.Work{Matching: 1},
+		},
+		"what was refused is not read again until it changes": {
+			listing: "prod-a@stored:1 prod-b@stored:2", refused: map[string]string{"prod-a": "stored:1",
+				"prod-b": "stored:1"},
+			want: scan.Work{Matching: 2, Take: listing("prod-b@stored:2")},
+		},
+		"what was refused for another reason is tried again, and holds up nobody": {
+			listing: "prod-a@stored:1 prod-b@stored:1 prod-c@stored:1", refused: map[string]string{"prod-a": "",
+				"prod-b": ""}, batch: 1,
+			want: scan.Work{Matching: 3, Take: listing("prod-a@stored:1 prod-b@stored:1 prod-c@stored:1")},
+		},
+		"new ones wait for the next batch, changed ones do not": {
+			listing: "prod-a@stored:1 prod-b@stored:1 prod-c@stored:1 prod-d@stored:2",
+			ours:    rows(store.Dynamic{Name: "prod-d", Origin: "stored:1"}), batch: 1,
+			want: scan.Work{Matching: 4, Take: listing("prod-a@stored:1 prod-d@stored:2"), Waiting: 2},
+		},
+		"what the listing lacks is missing, unless it is leaving or not looked for": {
+			listing: "other@stored:1", ours: rows(store.Dynamic{Name: "prod-b", Origin: "stored:1"},
+				store.Dynamic{Name: "prod-a", Origin: "stored:1", State: "INACTIVE"},
+				store.Dynamic{Name: "prod-c", Origin: "stored:1", State: "DELETING"},
+				store.Dynamic{Name: "former", Origin: "stored:1"},
+				store.Dynamic{Name: "prod-d", Origin: "configured:1"}),
+			want: scan.Work{Missing: []string{"prod-a", "prod-b"}},
+		},
+		"what is being deleted is not taken": {
+			listing: "prod-a@stored:2",
+			ours:    rows(store.Dynamic{Name: "prod-a", Origin: "stored:1", State: "DELETE_FAILED"}),
+			want:    scan.Work{Matching: 1},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if c.source == "" {
+				c.source = scan.Stored
+			}
+			if c.batch == 0 {
+				c.batch = 100
+			}
+			rules := rules
+			rules.Adopted = map[string]scan.Source{c.adopted: c.source}
+			if diff := cmp.Diff(c.want, scan.Plan(c.source, rules, listing(c.listing), c.ours, c.refused,
+				c.batch)); diff != "" {
+				t.Error(diff)
+			}
+		})
+	}
+}
+
+func TestOnlyProofOrAFullListingForAWhileDeletes(t *testing.T) {
+	for _, c := range []struct {
+		deleted bool
+		listed  int
+		missing time.Duration
+		want    bool
+	}{
+		{deleted: true, listed: 0, missing: 0, want: true},
+		{deleted: false, listed: 0, missing: 24 * time.Hour, want: false},
+		{deleted: false, listed: 5, missing: time.Minute, want: false},
+		{deleted: false, listed: 5, missing: 10 * time.Minute, want: true},
+	} {
+		if got := scan.Vanished(c.deleted, c.listed, c.missing); got != c.want {
+			t.Errorf("%+v: %t", c, got)
+		}
+	}
+}

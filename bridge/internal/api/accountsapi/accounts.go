@@ -1,0 +1,248 @@
+// Package accountsapi serves the procedures of the admin API that are about accounts: what is known of them, what is
+// wrong with them and what to do, and their caching.
+package accountsapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/shell"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// Registry are the accounts that agents have declared (accounts.Registry).
+type Registry interface {
+	List() (all []accounts.Account, revision string, complete bool)
+	Get(name string) (accounts.Account, bool)
+	Paused() map[string]time.Time
+	// Waiting are those of the paused ones that wait for the end of the Armory Scale Agent.
+	Waiting() map[string]time.Time
+	Released() map[string]time.Time
+	Remove(ctx context.Context, name string) (deleted int, found bool, err error)
+}
+
+// Given are the accounts that are given to agents at run time (dynamic.Service).
+type Given interface {
+	Get(name string) (store.Dynamic, bool)
+	List() (rows []store.Dynamic, complete bool)
+}
+
+// Accounts lists and removes accounts, and says what is wrong with them: its part of the AdminService.
+type Accounts struct {
+	// Bridge is this bridge's name; AgentsAddress is where agents dial, "" if the configuration does not tell.
+	Bridge        string
+	AgentsAddress string
+	Registry      Registry
+	Given         Given
+	// Refusals are accounts that agents declare and do not get.
+	Refusals func() []rejected.Account
+	// Kinds tells which kinds of an account agree with its cluster at this bridge, and which do not yet.
+	Kinds func(account string) (live, pending []string)
+	// KindsAtOthers asks the other bridges the same, and calls found for each account that one of them caches.
+	KindsAtOthers func(ctx context.Context, accounts []string, found func(account string, live, pending []string))
+	// Epochs asks the database for the epochs of all accounts.
+	Epochs func(context.Context) (map[string]uint64, error)
+	// Freeze tells why an account may not be changed now; nil: it may.
+	Freeze func(account string) *adminv1.Freeze
+	Log    *slog.Logger
+}
+
+// ListAccounts implements the service.
+func (l *Accounts) ListAccounts(ctx context.Context,
+	r *connect.Request[adminv1.ListAccountsRequest]) (*connect.Response[adminv1.ListAccountsResponse], error) {
+	all, _, complete := l.Registry.List()
+	if !complete {
+		return nil, connect.NewError(connect.CodeUnavailable,
+			errors.New("accounts are not loaded yet: the bridge is starting or cannot reach its database"))
+	}
+	ask, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	// An epoch of 0 says that it is not known: the list is worth more than its epochs.
+	epochs, err := l.Epochs(ask)
+	if err != nil {
+		l.Log.Debug("failed to read account epochs", "error", err)
+	}
+	list := make([]*adminv1.Account, 0, len(all))
+	for _, a := range all {
+		account := l.account(a)
+		account.Epoch = epochs[account.Name]
+		list = append(list, account)
+	}
+	l.askForKinds(ctx, list, r.Msg.GetKindsOf())
+	l.pauses(list)
+	for _, a := range l.released() {
+		if !slices.ContainsFunc(list, func(listed *adminv1.Account) bool { return listed.GetName() == a.GetName() }) {
+			list = append(list, a)
+		}
+	}
+	list = l.withRefused(l.withUnserved(list))
+	for _, a := range list {
+		a.Freeze = l.Freeze(a.GetName())
+		a.Health = string(accounthealth.Of(a))
+	}
+	slices.SortFunc(list, func(a, b *adminv1.Account) int { return strings.Compare(a.GetName(), b.GetName()) })
+	if r.Msg.GetFindings() {
+		refusals := l.refusalTexts()
+		for _, a := range list {
+			a.Findings = findings(a, l.AgentsAddress, refusals[[2]string{a.GetName(), a.GetProblem()}])
+		}
+	}
+	return connect.NewResponse(&adminv1.ListAccountsResponse{Accounts: list}), nil
+}
+
+// askForKinds gives the wanted accounts of a list their kinds, where another bridge caches them.
+func (l *Accounts) askForKinds(ctx context.Context, list []*adminv1.Account, wanted []string) {
+	wanted = slices.Sorted(slices.Values(wanted))
+	unknown := map[string]*adminv1.Account{}
+	for _, a := range list {
+		if _, is := slices.BinarySearch(wanted, a.GetName()); is && a.GetState() == "connected" &&
+			len(a.GetKindsLive())+len(a.GetKindsPending()) == 0 {
+			unknown[a.GetName()] = a
+		}
+	}
+	if len(unknown) == 0 {
+		return
+	}
+	l.KindsAtOthers(ctx, slices.Collect(maps.Keys(unknown)), func(account string, live, pending []string) {
+		if a := unknown[account]; a != nil {
+			a.KindsLive, a.KindsPending = live, pending
+		}
+	})
+}
+
+// withUnserved adds dynamic accounts that no agent has declared, and says of the others why their last change is not in
+// force.
+func (l *Accounts) withUnserved(list []*adminv1.Account) []*adminv1.Account {
+	known := make(map[string]*adminv1.Account, len(list))
+	for _, a := range list {
+		known[a.GetName()] = a
+	}
+	rows, _ := l.Given.List()
+	for _, row := range rows {
+		a := known[row.Name]
+		if a == nil {
+			a = &adminv1.Account{Name: row.Name, State: strings.ToLower(row.State), Agent: row.Agent}
+			list = append(list, a)
+		}
+		a.Labels = row.Labels
+		if a.GetProblem() == "" && row.Reason != "" {
+			a.Problem, a.Since = row.Reason, timestamppb.New(dynamic.Since(row.Changed))
+		}
+	}
+	return list
+}
+
+// withRefused adds accounts that agents declare and do not get. One that another agent serves tells of it as its
+// problem, if it has none.
+func (l *Accounts) withRefused(list []*adminv1.Account) []*adminv1.Account {
+	known := make(map[string]*adminv1.Account, len(list))
+	for _, a := range list {
+		known[a.GetName()] = a
+	}
+	for _, r := range l.Refusals() {
+		a := known[r.Name]
+		if a == nil {
+			a = &adminv1.Account{Name: r.Name, State: "refused", Agent: r.Agent, Bridges: []string{r.Bridge}}
+			list = append(list, a)
+		}
+		if a.GetProblem() == "" {
+			a.Problem, a.Since = r.String(), timestamppb.New(r.Since)
+		}
+	}
+	return list
+}
+
+func (l *Accounts) account(a accounts.Account) *adminv1.Account {
+	m := &adminv1.Account{
+		Name:          a.Declared.GetName(),
+		State:         "stale",
+		Agent:         a.Agent,
+		ServerVersion: a.Facts.GetServerVersion(),
+		Problem:       a.Facts.GetProblem(),
+		Namespaces:    uint32(len(a.Facts.GetNamespaces())),
+		Labels:        a.Declared.GetLabels(),
+	}
+	if a.Connected() {
+		m.State, m.ConnectedSince = "connected", timestamppb.New(a.ConnectedSince)
+	}
+	if !a.LastSeen.IsZero() {
+		m.LastSeen = timestamppb.New(a.LastSeen)
+	}
+	switch {
+	case m.State == "stale":
+		m.Since = m.LastSeen
+	case !a.ProblemSince.IsZero():
+		m.Since = timestamppb.New(a.ProblemSince)
+	}
+	m.Bridges = a.Elsewhere
+	if len(a.Sessions) > 0 {
+		m.Bridges = append(slices.Clone(a.Elsewhere), l.Bridge)
+	}
+	m.KindsLive, m.KindsPending = l.Kinds(m.Name)
+	return m
+}
+
+// RemoveAccount implements the service.
+func (l *Accounts) RemoveAccount(ctx context.Context,
+	r *connect.Request[adminv1.RemoveAccountRequest]) (*connect.Response[adminv1.RemoveAccountResponse], error) {
+	name := r.Msg.GetName()
+	if _, given := l.Given.Get(name); given {
+		return nil, connect.NewError(connect.CodeFailedPrecondition,
+			fmt.Errorf("account %q is a dynamic account; delete its definition with \"fairlead account remove %s --yes\"",
+				name, shell.Word(name)))
+	}
+	deleted, found, err := l.Registry.Remove(ctx, name)
+	if err != nil {
+		return nil, respond.Unavailable(err)
+	}
+	if !found {
+		return nil, unknownAccount(name)
+	}
+	return connect.NewResponse(&adminv1.RemoveAccountResponse{RowsDeleted: uint64(deleted)}), nil
+}
+
+// besideArmory is the problem of an account that waits for the end of the Armory Scale Agent.
+const besideArmory = "the Armory Scale Agent still serves this account, so caching is paused to avoid duplicate resources in Spinnaker"
+
+// pauses says of accounts that they are paused.
+func (l *Accounts) pauses(list []*adminv1.Account) {
+	paused, waiting := l.Registry.Paused(), l.Registry.Waiting()
+	for _, a := range list {
+		since, is := paused[a.GetName()]
+		if !is || a.GetState() != "connected" {
+			continue
+		}
+		a.State, a.Since = "paused", timestamppb.New(since)
+		if _, waits := waiting[a.GetName()]; waits && a.GetProblem() == "" {
+			a.Problem = besideArmory
+		}
+	}
+}
+
+// released lists the released accounts as people see them.
+func (l *Accounts) released() (list []*adminv1.Account) {
+	for name, since := range l.Registry.Released() {
+		list = append(list, &adminv1.Account{Name: name, State: "released", LastSeen: timestamppb.New(since)})
+	}
+	return list
+}
+
+func unknownAccount(name string) error {
+	return connect.NewError(connect.CodeNotFound,
+		fmt.Errorf("account %q not found; run \"fairlead account list\" to see all accounts", name))
+}

@@ -1,0 +1,169 @@
+package accountsapi
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/session"
+	"github.com/fairlead/fairlead/internal/shell"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// resyncTime bounds a resync that somebody waits for; comparing goes on without them.
+const resyncTime = 2 * time.Minute
+
+// Cached are the accounts of the registry, as far as their caching goes (accounts.Registry).
+type Cached interface {
+	Get(name string) (accounts.Account, bool)
+	Paused() map[string]time.Time
+	Released() map[string]time.Time
+	Pause(ctx context.Context, name string) (found bool, err error)
+	// Release hands an account back to Clouddriver's own polling; Resume ends that, and a pause.
+	Release(ctx context.Context, name string) (deleted int, found bool, err error)
+	Resume(ctx context.Context, name string) (found bool, err error)
+}
+
+// Caching pauses, compares and gives up what is cached of accounts: its part of the AdminService.
+type Caching struct {
+	Registry Cached
+	// Unseal puts a kubeconfig back into Clouddriver's storage, where a reference to the account's own stands.
+	Unseal func(ctx context.Context, who, name string) error
+	// Compare compares what is cached of an account with its agent's records (session.Service).
+	Compare func(ctx context.Context, account, kind string) ([]session.Resynced, error)
+	Log     *slog.Logger
+}
+
+// ReleaseAccount implements the service.
+func (c *Caching) ReleaseAccount(ctx context.Context,
+	r *connect.Request[adminv1.ReleaseAccountRequest]) (*connect.Response[adminv1.ReleaseAccountResponse], error) {
+	name := r.Msg.GetName()
+	if err := c.unsealForStock(ctx, name); err != nil {
+		return nil, err
+	}
+	deleted, found, err := c.Registry.Release(ctx, name)
+	if err != nil {
+		return nil, respond.Unavailable(fmt.Errorf(
+			"account %q is being released, but deleting its cached rows failed and will be retried: %w",
+			name, err))
+	}
+	if !found {
+		return nil, unknownAccount(name)
+	}
+	return connect.NewResponse(&adminv1.ReleaseAccountResponse{RowsDeleted: uint64(deleted)}), nil
+}
+
+// unsealForStock puts a kubeconfig back that Clouddriver needs when it serves the account by itself.
+func (c *Caching) unsealForStock(ctx context.Context, name string) error {
+	if err := c.Unseal(ctx, admin.CallerOf(ctx).Name, name); err != nil {
+		return respond.Unavailable(fmt.Errorf(
+			"account %q was not released: failed to restore its kubeconfig in Clouddriver's database: %w", name, err))
+	}
+	return nil
+}
+
+// PauseAccount implements the service.
+func (c *Caching) PauseAccount(ctx context.Context,
+	r *connect.Request[adminv1.PauseAccountRequest]) (*connect.Response[adminv1.PauseAccountResponse], error) {
+	name := r.Msg.GetName()
+	found, err := c.Registry.Pause(ctx, name)
+	if err != nil {
+		return nil, respond.Unavailable(err)
+	}
+	if !found {
+		return nil, unknownAccount(name)
+	}
+	return connect.NewResponse(&adminv1.PauseAccountResponse{}), nil
+}
+
+// ResumeAccount implements the service.
+func (c *Caching) ResumeAccount(ctx context.Context,
+	r *connect.Request[adminv1.ResumeAccountRequest]) (*connect.Response[adminv1.ResumeAccountResponse], error) {
+	name := r.Msg.GetName()
+	found, err := c.Registry.Resume(ctx, name)
+	if err != nil {
+		return nil, respond.Unavailable(err)
+	}
+	if !found {
+		return nil, connect.NewError(connect.CodeNotFound,
+			fmt.Errorf("account %q is not paused or released; run \"fairlead account list --state paused\" to list paused accounts",
+				name))
+	}
+	return connect.NewResponse(&adminv1.ResumeAccountResponse{}), nil
+}
+
+// ResyncAccount implements the service.
+func (c *Caching) ResyncAccount(ctx context.Context,
+	r *connect.Request[adminv1.ResyncAccountRequest]) (*connect.Response[adminv1.ResyncAccountResponse], error) {
+	name, kind := r.Msg.GetName(), r.Msg.GetKind()
+	if err := c.maySync(name, kind); err != nil {
+		return nil, err
+	}
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, resyncTime)
+	defer cancel()
+	compared, err := c.Compare(ctx, name, kind)
+	c.Log.Info("resynced account", "account", name, "kind", kind, "groups", len(compared),
+		"took", time.Since(began).Round(time.Millisecond).String(), "error", message(err))
+	if err != nil {
+		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("account %q: %w", name, err))
+	}
+	groups := make([]*adminv1.ResyncedGroup, len(compared))
+	for i, g := range compared {
+		groups[i] = &adminv1.ResyncedGroup{
+			Kind:       string(g.Group.Type),
+			LinkedKind: string(g.Group.RelType),
+			Differed:   g.Differed,
+			GaveUp:     g.GaveUp,
+		}
+	}
+	slices.SortFunc(groups, func(a, b *adminv1.ResyncedGroup) int {
+		return strings.Compare(a.GetKind()+" "+a.GetLinkedKind(), b.GetKind()+" "+b.GetLinkedKind())
+	})
+	return connect.NewResponse(&adminv1.ResyncAccountResponse{Groups: groups}), nil
+}
+
+// maySync says why an account cannot be compared, in words that tell where it can.
+func (c *Caching) maySync(name, kind string) error {
+	if strings.ContainsAny(kind, " /\t\n") {
+		return connect.NewError(connect.CodeInvalidArgument,
+			fmt.Errorf("invalid kind %q; use a Clouddriver kind such as pod, replicaSet or Kind.group, as listed by \"fairlead account show\"", kind))
+	}
+	if since, released := c.Registry.Released()[name]; released {
+		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
+			"account %q was released to Clouddriver's built-in provider at %s; run \"fairlead account resume %s\" to serve it through its agent again", name, since.UTC().Format(time.RFC3339), shell.Word(name)))
+	}
+	if since, paused := c.Registry.Paused()[name]; paused {
+		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
+			"account %q has been paused since %s; run \"fairlead account resume %s\" to resume caching", name,
+			since.UTC().Format(time.RFC3339), shell.Word(name)))
+	}
+	account, known := c.Registry.Get(name)
+	switch {
+	case !known:
+		return unknownAccount(name)
+	case len(account.Sessions) > 0:
+		return nil
+	case len(account.Elsewhere) > 0:
+		return connect.NewError(connect.CodeFailedPrecondition,
+			fmt.Errorf("account %q is served by another bridge (%v); select that bridge with --bridge", name,
+				account.Elsewhere[0]))
+	}
+	return connect.NewError(connect.CodeFailedPrecondition,
+		fmt.Errorf("account %q is disconnected and cannot be resynced now; a resync starts automatically when its agent reconnects", name))
+}
+
+func message(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
+}

@@ -1,0 +1,145 @@
+package accountsapi
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/fairlead/fairlead/internal/shell"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// GetAccount implements the service.
+func (l *Accounts) GetAccount(ctx context.Context,
+	r *connect.Request[adminv1.GetAccountRequest]) (*connect.Response[adminv1.GetAccountResponse], error) {
+	name := r.Msg.GetName()
+	list, err := l.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
+	if err != nil {
+		return nil, err
+	}
+	at := slices.IndexFunc(list.Msg.GetAccounts(), func(a *adminv1.Account) bool { return a.GetName() == name })
+	if at < 0 {
+		return nil, unknownAccount(name)
+	}
+	response := &adminv1.GetAccountResponse{Account: list.Msg.GetAccounts()[at]}
+	response.Findings = findings(response.GetAccount(), l.AgentsAddress,
+		l.refusalTexts()[[2]string{name, response.GetAccount().GetProblem()}])
+	if f := response.GetAccount().GetFreeze(); f != nil {
+		// Lists leave it out: somebody wants it so, and nobody has to attend to it.
+		response.Findings = append(response.Findings, frozen(f))
+	}
+	if known, ok := l.Registry.Get(name); ok {
+		text, err := protojson.MarshalOptions{Multiline: true}.Marshal(known.Declared)
+		if err != nil {
+			return nil, connect.NewError(connect.CodeInternal, fmt.Errorf("failed to encode the settings of account %q: %w", name, err))
+		}
+		response.Declaration = string(text)
+	}
+	return connect.NewResponse(response), nil
+}
+
+// frozen says that an account may not be changed now.
+func frozen(f *adminv1.Freeze) *adminv1.Finding {
+	return &adminv1.Finding{
+		Check: "frozen",
+		Level: "warning",
+		Text: fmt.Sprintf("changes are rejected until %s (frozen by %s: %s)", f.GetUntil().AsTime().Format(time.RFC3339),
+			f.GetActor(), f.GetReason()),
+		Fix:   fmt.Sprintf("wait for the freeze to expire, or lift it with \"fairlead unfreeze %s\"", shell.Word(f.GetPattern())),
+		Since: f.GetSince(),
+	}
+}
+
+// refusalTexts are the names of accounts that agents do not get, each with how that reads as a problem.
+func (l *Accounts) refusalTexts() map[[2]string]bool {
+	texts := map[[2]string]bool{}
+	for _, r := range l.Refusals() {
+		texts[[2]string{r.Name, r.String()}] = true
+	}
+	return texts
+}
+
+// findings says what is not as it should be with an account, why and what to do; address is where agents dial.
+// isRefused: its problem is that an agent does not get it.
+func findings(a *adminv1.Account, address string, isRefused bool) (list []*adminv1.Finding) {
+	found := func(check, level, text, fix string) {
+		list = append(list, &adminv1.Finding{Check: check, Level: level, Text: text, Fix: fix, Since: a.GetSince()})
+	}
+	name := a.GetName()
+	switch a.GetState() {
+	case "paused":
+		if a.GetProblem() == besideArmory {
+			found("beside-armory", "warning", besideArmory+". Pipelines still deploy through the Armory Scale Agent",
+				fmt.Sprintf("disable the Armory plugin, and caching starts automatically. To start caching now, run \"fairlead account resume %s\"",
+					shell.Word(name)))
+			return list
+		}
+		found("paused", "warning", "caching is paused, so Spinnaker shows outdated resources. Deployments still work",
+			fmt.Sprintf("run \"fairlead account resume %s\" to resume caching", shell.Word(name)))
+	case "released":
+		found("released", "warning",
+			"the account was released to Clouddriver's built-in provider, and agents that declare it are rejected",
+			fmt.Sprintf("run \"fairlead account resume %s\" to serve the account through its agent again", shell.Word(name)))
+		return list
+	case "stale":
+		who, reach := "no agent has connected for this account", "the bridges"
+		if a.GetAgent() != "" {
+			who = "agent " + a.GetAgent() + " is not connected to any bridge"
+		}
+		if address != "" {
+			reach = address
+		}
+		found("agent-away", "fault", who+". Deployments fail, and Spinnaker shows the last known state",
+			fmt.Sprintf("check that the agent pod is running, that it can reach %s, and that its token is valid (\"fairlead token list\"). "+
+				"The agent's log and its /readyz endpoint show why it cannot connect. "+
+				"If the cluster was deleted, run \"fairlead account remove %s --yes\"", reach, shell.Word(name)))
+	}
+	switch problem := a.GetProblem(); {
+	case problem == "":
+	case isRefused:
+		found("refused", "fault", problem,
+			"if this agent should not serve the account, remove the account from kubernetes.accounts in the agent configuration")
+	case a.GetState() == "failed" &&
+		(strings.HasPrefix(problem, "no agent ") || strings.HasPrefix(problem, "none of the ")):
+		found("problem", "fault", problem, "connect an agent that is authorized for this account and is in the account's zone. "+
+			"Run \"fairlead agent list\" to see the connected agents")
+	default:
+		found("problem", "fault", problem, remedy(problem))
+	}
+	if n := len(a.GetKindsPending()); n > 0 && a.GetState() == "connected" {
+		found("kinds-pending", "warning", fmt.Sprintf("%d of %d kinds are not synced with the cluster yet: %s", n,
+			n+len(a.GetKindsLive()), strings.Join(a.GetKindsPending(), ", ")),
+			fmt.Sprintf("the initial sync can take a few minutes. If it does not finish, run \"fairlead account resync %s\" to see which kinds differ, "+
+				"and check the agent's /watches endpoint for failed watches", shell.Word(name)))
+	}
+	return list
+}
+
+// remedy is what to do about an agent's words for what is wrong with a cluster. They are the API server's or
+// client-go's.
+func remedy(problem string) string {
+	said := strings.ToLower(problem)
+	has := func(words ...string) bool {
+		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(said, w) })
+	}
+	switch {
+	// The second phrase comes from agents of 0.2.0 and earlier.
+	case has("the new configuration cannot be used", "what is new cannot be used"):
+		return "fix the error in the agent configuration or the kubeconfig. The agent reloads both within seconds. " +
+			"If the agent restarts before the fix, it stops serving the account"
+	case has("unauthorized", "401", "must be logged in", "credentials"):
+		return "update the account's kubeconfig, token or Vault secret. The agent loads new credentials within seconds, without a restart"
+	case has("forbidden", "403", "cannot list", "cannot watch"):
+		return "grant the agent the missing RBAC permission (Helm values rbac.level and rbac.extraRules), or limit the account to the kinds and namespaces that the agent can access"
+	case has("x509", "certificate", "tls") && !has("timeout"):
+		return "check that certificate-authority-data and the server name in the account's kubeconfig match the API server's certificate"
+	case has("refused", "timeout", "no such host", "no route", "unreachable", "deadline", "eof"):
+		return "check that the API server is running, and that no network policy, firewall or proxy blocks the agent from reaching it"
+	}
+	return "search the agent's log for the account name, and check the agent's /accounts endpoint"
+}

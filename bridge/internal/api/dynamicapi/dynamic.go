@@ -1,0 +1,430 @@
+// Package dynamicapi serves the accounts that are given to agents at run time, by Connect and by REST (/v1/accounts).
+//
+// A call about several accounts does each for itself: a result for each says what became of it.
+package dynamicapi
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/limits"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+const (
+	// maximumAccounts bounds one request.
+	maximumAccounts = limits.AccountsAtOnce
+	// maximumWait bounds how long a request waits for what it began.
+	maximumWait = 2 * time.Minute
+)
+
+// Codes of results.
+const (
+	CodeCreated  = "created"
+	CodeUpdated  = "updated"
+	CodeChanged  = "changed"
+	CodeExists   = "exists"
+	CodeInvalid  = "invalid"
+	CodeDenied   = "denied"
+	CodeUnknown  = "unknown"
+	CodeConflict = "conflict"
+	CodeFailed   = "failed"
+)
+
+// Undone tells whether a result is none.
+func Undone(code string) bool {
+	return code != CodeCreated && code != CodeUpdated && code != CodeChanged
+}
+
+// Putting is how accounts are to be stored.
+type Putting struct {
+	// Source is where the accounts say that they come from.
+	Source                       string
+	CreateOnly, Activate, DryRun bool
+	// Origins are what accounts follow, by name.
+	Origins map[string]string
+	// Done: what was asked for is done, whatever goes on with the account.
+	Done bool
+	Wait time.Duration
+}
+
+// Accounts are the accounts themselves (dynamic.Service).
+type Accounts interface {
+	Get(name string) (store.Dynamic, bool)
+	List() (rows []store.Dynamic, complete bool)
+	Add(ctx context.Context, w dynamic.Wish, d dynamic.Definition, activate bool) (store.Dynamic, error)
+	Put(ctx context.Context, w dynamic.Wish, d dynamic.Definition, activate bool) (row store.Dynamic, created bool,
+		err error)
+	Wish(ctx context.Context, w dynamic.Wish, name string, kind dynamic.Kind, zone string) (store.Dynamic, error)
+	Settle(ctx context.Context, names []string)
+}
+
+// Dynamic implements its part of the AdminService.
+type Dynamic struct {
+	Accounts Accounts
+	// Agents are the accounts that agents have declared (accounts.Registry).
+	Agents interface{ Complete() bool }
+	// Disabled: no account is added or changed. Servers are the API servers that accounts may name.
+	Disabled bool
+	Servers  []string
+	// Sealer replaces kubeconfigs that Clouddriver has stored.
+	Sealer Sealer
+	// Found is what was found when accounts of Clouddriver's were looked for.
+	Found func(context.Context) ([]scan.Found, error)
+	Audit *admin.Audit
+}
+
+var errDisabled = errors.New("dynamic accounts cannot be added, changed or deleted because accounts.dynamic.disabled is set")
+
+// PutAll stores accounts, each for itself.
+func (d *Dynamic) PutAll(ctx context.Context, definitions []json.RawMessage, p Putting) ([]*adminv1.DynamicResult,
+	error) {
+	if err := d.MayChange(len(definitions)); err != nil {
+		return nil, err
+	}
+	results := make([]*adminv1.DynamicResult, 0, len(definitions))
+	for _, content := range definitions {
+		results = append(results, d.Put(ctx, content, p))
+	}
+	return results, d.Settle(ctx, results, p.Wait, p.DryRun)
+}
+
+// MayChange says why so many accounts cannot be changed at once.
+func (d *Dynamic) MayChange(n int) error {
+	switch {
+	case d.Disabled:
+		return connect.NewError(connect.CodeFailedPrecondition, errDisabled)
+	case n == 0:
+		return connect.NewError(connect.CodeInvalidArgument, errors.New("the list is empty; specify at least one account"))
+	case n > maximumAccounts:
+		return connect.NewError(connect.CodeInvalidArgument,
+			fmt.Errorf("too many accounts in one request (%d, maximum %d)", n, maximumAccounts))
+	}
+	return nil
+}
+
+// Put stores one account.
+func (d *Dynamic) Put(ctx context.Context, content []byte, p Putting) *adminv1.DynamicResult {
+	definition, err := dynamic.Parse(content, d.Servers)
+	result := &adminv1.DynamicResult{Name: definition.Name}
+	if denied := d.Denied(ctx, "dynamic.put", definition.Name); denied != nil {
+		return denied
+	}
+	if err != nil {
+		result.Code, result.Reason = CodeInvalid, err.Error()
+		return result
+	}
+	w := dynamic.Wish{Who: admin.CallerOf(ctx).Name, Source: p.Source, Origin: p.Origins[definition.Name],
+		Try: p.DryRun}
+	var row store.Dynamic
+	created := true
+	if p.CreateOnly {
+		row, err = d.Accounts.Add(ctx, w, definition, p.Activate)
+	} else {
+		row, created, err = d.Accounts.Put(ctx, w, definition, p.Activate)
+	}
+	if err != nil {
+		return Failed(result, err)
+	}
+	result.Code, result.Account = CodeUpdated, shownDynamic(row)
+	if created {
+		result.Code = CodeCreated
+	}
+	return result
+}
+
+// Denied is the result for an account of a call by REST that the caller may not change, which the trail notes; nil:
+// they may. Calls by Connect are refused as a whole before.
+func (d *Dynamic) Denied(ctx context.Context, action, name string) *adminv1.DynamicResult {
+	if name == "" || admin.CallerOf(ctx).May(name) {
+		return nil
+	}
+	err := fmt.Errorf("account %q: this action requires the operator role, or the account-manager role for the account", name)
+	d.Audit.Note(ctx, &admin.Change{Action: action, Target: name}, err)
+	return &adminv1.DynamicResult{Name: name, Code: CodeDenied, Reason: err.Error()}
+}
+
+// Failed words an error of the service as a result.
+func Failed(r *adminv1.DynamicResult, err error) *adminv1.DynamicResult {
+	r.Reason = err.Error()
+	switch {
+	case errors.Is(err, dynamic.ErrExists), errors.Is(err, dynamic.ErrTaken):
+		r.Code = CodeExists
+	case errors.Is(err, dynamic.ErrUnknown):
+		r.Code = CodeUnknown
+	case errors.Is(err, dynamic.ErrReference):
+		r.Code = CodeInvalid
+	case errors.Is(err, dynamic.ErrNotNow), errors.Is(err, dynamic.ErrOwn), errors.Is(err, dynamic.ErrPlace),
+		errors.Is(err, scan.ErrSeal):
+		r.Code = CodeConflict
+	default:
+		r.Code = CodeFailed
+	}
+	return r
+}
+
+// Change lets something happen to accounts, each for itself. names may be patterns.
+func (d *Dynamic) Change(ctx context.Context, names []string, kind dynamic.Kind, zone string, dryRun bool,
+	wait time.Duration) ([]*adminv1.DynamicResult, error) {
+	if err := d.MayChange(len(names)); err != nil {
+		return nil, err
+	}
+	names, results, err := d.matching(names)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		if denied := d.Denied(ctx, "dynamic."+string(kind), name); denied != nil {
+			results = append(results, denied)
+			continue
+		}
+		if kind == dynamic.Delete {
+			if result := d.sealed(ctx, name); result != nil {
+				results = append(results, result)
+				continue
+			}
+		}
+		row, err := d.Accounts.Wish(ctx, dynamic.Wish{Who: admin.CallerOf(ctx).Name, Try: dryRun}, name, kind, zone)
+		result := &adminv1.DynamicResult{Name: name}
+		if err != nil {
+			results = append(results, Failed(result, err))
+			continue
+		}
+		result.Code, result.Account = CodeChanged, shownDynamic(row)
+		results = append(results, result)
+	}
+	return results, d.Settle(ctx, results, wait, dryRun)
+}
+
+// matching unfolds patterns, and says which of them match nothing.
+func (d *Dynamic) matching(names []string) (list []string, unknown []*adminv1.DynamicResult, err error) {
+	rows, complete := d.Accounts.List()
+	if !complete {
+		return nil, nil, connect.NewError(connect.CodeUnavailable, dynamic.ErrNotYet)
+	}
+	for _, name := range names {
+		if !strings.Contains(name, "*") {
+			list = append(list, name)
+			continue
+		}
+		found := false
+		for _, row := range rows {
+			if identity.Matches(name, row.Name) {
+				if found = true; !slices.Contains(list, row.Name) {
+					list = append(list, row.Name)
+				}
+			}
+		}
+		if !found {
+			unknown = append(unknown, &adminv1.DynamicResult{
+				Name:   name,
+				Code:   CodeUnknown,
+				Reason: "no matching dynamic account",
+			})
+		}
+	}
+	if len(list) == 0 {
+		return nil, nil, connect.NewError(connect.CodeNotFound,
+			fmt.Errorf("%s: no matching dynamic account", strings.Join(names, ", ")))
+	}
+	return list, unknown, nil
+}
+
+// Settle waits for what was begun and shows how the accounts are then. It fails if the database did not let anything be
+// done.
+func (d *Dynamic) Settle(ctx context.Context, results []*adminv1.DynamicResult, wait time.Duration, dryRun bool) error {
+	var names []string
+	broken := ""
+	for _, r := range results {
+		if !Undone(r.GetCode()) {
+			names = append(names, r.GetName())
+		} else if r.GetCode() == CodeFailed {
+			broken = r.GetReason()
+		}
+	}
+	if broken != "" && len(names) == 0 {
+		return connect.NewError(connect.CodeUnavailable, errors.New(broken))
+	}
+	if wait <= 0 || dryRun {
+		return nil
+	}
+	waiting, cancel := context.WithTimeout(ctx, min(wait, maximumWait))
+	defer cancel()
+	d.Accounts.Settle(waiting, names)
+	for _, r := range results {
+		if Undone(r.GetCode()) {
+			continue
+		}
+		if row, there := d.Accounts.Get(r.GetName()); there {
+			r.Account = shownDynamic(row)
+		} else {
+			r.Account = nil // it is deleted
+		}
+	}
+	return nil
+}
+
+func shownDynamic(row store.Dynamic) *adminv1.DynamicAccount {
+	return &adminv1.DynamicAccount{
+		Name:       row.Name,
+		State:      row.State,
+		Reason:     row.Reason,
+		Zone:       row.Zone,
+		Place:      row.Place,
+		Agent:      row.Agent,
+		Labels:     row.Labels,
+		Definition: row.Definition,
+		Revision:   row.Revision,
+		Failures:   uint32(row.Failures),
+		Source:     row.Source,
+		Created:    respond.Time(row.Created),
+		Since:      respond.Time(row.Changed),
+	}
+}
+
+// ListDynamicAccounts implements the service.
+func (d *Dynamic) ListDynamicAccounts(ctx context.Context,
+	r *connect.Request[adminv1.ListDynamicAccountsRequest]) (*connect.Response[adminv1.ListDynamicAccountsResponse],
+	error) {
+	list, err := d.listDynamic(r.Msg)
+	if err != nil {
+		return nil, err
+	}
+	found, err := d.found(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(&adminv1.ListDynamicAccountsResponse{Accounts: list, Found: found}), nil
+}
+
+// found is what was found when accounts of Clouddriver's were looked for.
+func (d *Dynamic) found(ctx context.Context) ([]*adminv1.FoundAccounts, error) {
+	looks, err := d.Found(ctx)
+	if err != nil {
+		return nil, respond.Unavailable(err)
+	}
+	var list []*adminv1.FoundAccounts
+	for _, f := range looks {
+		count := func(n int) uint32 { return uint32(n) }
+		shown := &adminv1.FoundAccounts{
+			Source:   f.Source,
+			Bridge:   f.Bridge,
+			At:       timestamppb.New(f.At),
+			Seen:     count(f.Seen),
+			Matching: count(f.Matching),
+			Waiting:  count(f.Waiting),
+			Taken:    count(f.Taken),
+			Deleted:  count(f.Deleted),
+			Problem:  f.Problem,
+			Refused:  map[string]string{},
+		}
+		for _, r := range f.Refused {
+			shown.Refused[r.Name] = r.Reason
+		}
+		list = append(list, shown)
+	}
+	return list, nil
+}
+
+func (d *Dynamic) listDynamic(m *adminv1.ListDynamicAccountsRequest) ([]*adminv1.DynamicAccount, error) {
+	rows, complete := d.Accounts.List()
+	if !complete {
+		return nil, connect.NewError(connect.CodeUnavailable, dynamic.ErrNotYet)
+	}
+	if state := dynamic.State(strings.ToUpper(m.GetState())); state != "" && !slices.Contains(dynamic.States(), state) {
+		return nil, connect.NewError(connect.CodeInvalidArgument,
+			fmt.Errorf("state: invalid value %q: must be one of %s", m.GetState(),
+				dynamic.States()))
+	}
+	var list []*adminv1.DynamicAccount
+	for _, row := range rows {
+		if row.Name <= m.GetAfter() || !filtered(row, m) {
+			continue
+		}
+		list = append(list, shownDynamic(row))
+		if n := int(m.GetLimit()); n > 0 && len(list) == n {
+			break
+		}
+	}
+	return list, nil
+}
+
+func filtered(row store.Dynamic, m *adminv1.ListDynamicAccountsRequest) bool {
+	if len(m.GetNames()) > 0 && !slices.ContainsFunc(m.GetNames(), func(p string) bool {
+		return identity.Matches(p, row.Name)
+	}) {
+		return false
+	}
+	for name, value := range m.GetLabels() {
+		if row.Labels[name] != value {
+			return false
+		}
+	}
+	return (m.GetState() == "" || strings.EqualFold(m.GetState(), row.State)) &&
+		(m.GetZone() == "" || m.GetZone() == row.Zone)
+}
+
+// PutDynamicAccounts implements the service.
+func (d *Dynamic) PutDynamicAccounts(ctx context.Context,
+	r *connect.Request[adminv1.PutDynamicAccountsRequest]) (*connect.Response[adminv1.PutDynamicAccountsResponse],
+	error) {
+	m := r.Msg
+	definitions := make([]json.RawMessage, 0, len(m.GetDefinitions()))
+	for _, d := range m.GetDefinitions() {
+		definitions = append(definitions, json.RawMessage(d))
+	}
+	results, err := d.PutAll(ctx, definitions, Putting{
+		Source:     "api",
+		CreateOnly: m.GetCreateOnly(),
+		Activate:   m.GetActivate(),
+		DryRun:     m.GetDryRun(),
+		Wait:       milliseconds(m.GetWaitMs()),
+	})
+	if err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(&adminv1.PutDynamicAccountsResponse{Results: results}), nil
+}
+
+func milliseconds(ms uint32) time.Duration { return time.Duration(ms) * time.Millisecond }
+
+// ChangeDynamicAccounts implements the service.
+func (d *Dynamic) ChangeDynamicAccounts(ctx context.Context,
+	r *connect.Request[adminv1.ChangeDynamicAccountsRequest]) (*connect.Response[adminv1.ChangeDynamicAccountsResponse],
+	error) {
+	m := r.Msg
+	if m.GetChange() == changeSeal || m.GetChange() == changeUnseal {
+		if m.GetDryRun() {
+			return nil, connect.NewError(connect.CodeInvalidArgument, errNoTrial)
+		}
+		results, err := d.sealAccounts(ctx, m.GetNames(), m.GetChange() == changeSeal, m.GetHistory())
+		if err != nil {
+			return nil, err
+		}
+		return connect.NewResponse(&adminv1.ChangeDynamicAccountsResponse{Results: results}), nil
+	}
+	kind := dynamic.Kind(m.GetChange())
+	if kind != dynamic.Activate && kind != dynamic.Deactivate && kind != dynamic.Delete {
+		return nil, connect.NewError(connect.CodeInvalidArgument,
+			fmt.Errorf("change: invalid value %q: must be one of activate, deactivate, delete, seal, unseal", m.GetChange()))
+	}
+	results, err := d.Change(ctx, m.GetNames(), kind, m.GetZone(), m.GetDryRun(), milliseconds(m.GetWaitMs()))
+	if err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(&adminv1.ChangeDynamicAccountsResponse{Results: results}), nil
+}

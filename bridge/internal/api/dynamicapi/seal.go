@@ -1,0 +1,105 @@
+package dynamicapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/internal/shell"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// Sealer replaces kubeconfigs that Clouddriver has stored by references to sealed ones, and back (scan.Scanner).
+type Sealer interface {
+	Seal(ctx context.Context, who, name string, history bool) error
+	Unseal(ctx context.Context, who, name string) error
+	UnsealIfSealed(ctx context.Context, who, name string) error
+	IsSealed(ctx context.Context, name string) (bool, error)
+	// Follows is the origin of an account that is copied from a stored one.
+	Follows(ctx context.Context, name string) (origin string, err error)
+}
+
+// Changes of what Clouddriver has stored.
+const (
+	changeSeal   = "seal"
+	changeUnseal = "unseal"
+)
+
+var errNoTrial = errors.New("dry_run: not supported for seal and unseal")
+
+// sealAccounts seals or unseals what Clouddriver has stored of accounts, each for itself. names may be patterns.
+func (d *Dynamic) sealAccounts(ctx context.Context, names []string, seal, history bool) ([]*adminv1.DynamicResult,
+	error) {
+	if err := d.MayChange(len(names)); err != nil {
+		return nil, err
+	}
+	names, results, err := d.matching(names)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		c := &admin.Change{Action: "dynamic." + changeUnseal, Target: name}
+		if seal {
+			c.Action = "dynamic." + changeSeal
+		}
+		if denied := d.Denied(ctx, c.Action, name); denied != nil {
+			results = append(results, denied)
+			continue
+		}
+		if seal {
+			err = d.Sealer.Seal(ctx, admin.CallerOf(ctx).Name, name, history)
+		} else {
+			err = d.Sealer.Unseal(ctx, admin.CallerOf(ctx).Name, name)
+		}
+		d.Audit.Note(ctx, c, err)
+		result := &adminv1.DynamicResult{Name: name, Code: CodeChanged}
+		if err != nil {
+			result = Failed(result, err)
+		} else if row, there := d.Accounts.Get(name); there {
+			result.Account = shownDynamic(row)
+		}
+		results = append(results, result)
+	}
+	return results, d.Settle(ctx, results, 0, false)
+}
+
+// sealed says why an account must not be deleted: its kubeconfig is nowhere else. nil: it may be.
+func (d *Dynamic) sealed(ctx context.Context, name string) *adminv1.DynamicResult {
+	sealed, err := d.Sealer.IsSealed(ctx, name)
+	if err != nil {
+		return Failed(&adminv1.DynamicResult{Name: name}, err)
+	}
+	if !sealed {
+		return nil
+	}
+	return &adminv1.DynamicResult{
+		Name: name,
+		Code: CodeConflict,
+		Reason: fmt.Sprintf(
+			"account %q: Clouddriver stores only a reference to this kubeconfig, so the kubeconfig would be lost; "+
+				`delete the account in Clouddriver (DELETE /credentials/%s), or restore the kubeconfig first with "fairlead account unseal %s"`, name, url.PathEscape(name), shell.Word(name)),
+	}
+}
+
+// restSeal answers POST /v1/accounts/{name}/seal?history=true and …/unseal.
+func (d *Dynamic) restSeal(seal bool) func(http.ResponseWriter, *http.Request) {
+	return func(w http.ResponseWriter, r *http.Request) {
+		history, err := strconv.ParseBool(r.URL.Query().Get("history"))
+		if err != nil && r.URL.Query().Has("history") {
+			respond.Reason(w, http.StatusBadRequest, fmt.Sprintf("history: invalid value %q: must be true or false",
+				r.URL.Query().Get("history")))
+			return
+		}
+		if r.URL.Query().Has("dryRun") {
+			respond.Reason(w, http.StatusBadRequest, errNoTrial.Error())
+			return
+		}
+		results, err := d.sealAccounts(r.Context(), []string{r.PathValue("name")}, seal, history)
+		d.answer(w, results, err, Putting{Done: true})
+	}
+}

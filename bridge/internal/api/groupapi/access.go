@@ -1,0 +1,69 @@
+package groupapi
+
+import (
+	"context"
+	"fmt"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group"
+)
+
+// Authorize returns nil if the caller may manage the named group, and a Connect error otherwise. An operator may
+// manage every group, even one that no longer exists. An account-manager needs permission on the group's name and on
+// all its account patterns, because a group's stored manifests can hold Secrets of any member.
+func (g *Groups) Authorize(ctx context.Context, name string) error {
+	caller := admin.CallerOf(ctx)
+	if caller.IsOperator() {
+		return nil
+	}
+	rule, found := g.Rules.Find(name)
+	if !found {
+		return connect.NewError(connect.CodeNotFound, fmt.Errorf("group %q not found", name))
+	}
+	return authorizer(ctx)(rule)
+}
+
+// AuthorizeCommand reports whether name is a group. If it is, the error explains why the caller cannot run a kubectl
+// command on the group.
+func (g *Groups) AuthorizeCommand(ctx context.Context, name string) (isGroup bool, err error) {
+	for _, state := range g.Groups.States() {
+		if state.Name != name {
+			continue
+		}
+		if err := g.Authorize(ctx, name); err != nil {
+			return true, err
+		}
+		if state.Problem != "" {
+			return true, connect.NewError(connect.CodeFailedPrecondition,
+				fmt.Errorf("group %q is unavailable: %s", name, state.Problem))
+		}
+		return true, nil
+	}
+	return false, nil
+}
+
+// AuthorizeFreeze returns an error if pattern is the name of a group that the caller may not manage. A pattern that
+// names an account or has a wildcard needs only the usual permission on the pattern.
+func (g *Groups) AuthorizeFreeze(ctx context.Context, pattern string) error {
+	if _, isGroup := g.Rules.Find(pattern); !isGroup {
+		return nil
+	}
+	if _, isAccount := g.Groups.Accounts.Find(ctx, pattern); isAccount {
+		return nil
+	}
+	return g.Authorize(ctx, pattern)
+}
+
+// authorizer checks definitions against the caller's permissions. It ignores except, zones and labels, which only
+// narrow a group, and which agents partly control.
+func authorizer(ctx context.Context) group.Authorizer {
+	caller := admin.CallerOf(ctx)
+	return func(rule group.Rule) error {
+		if caller.May(rule.Name) && caller.Covers(rule.Accounts) {
+			return nil
+		}
+		return caller.Lacks(fmt.Sprintf("group %q: %s", rule.Name, admin.ManagesGroup))
+	}
+}

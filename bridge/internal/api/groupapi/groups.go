@@ -1,0 +1,124 @@
+// Package groupapi is the part of the admin API that is about groups of accounts.
+package groupapi
+
+import (
+	"context"
+	"errors"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group"
+	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/truncate"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// Groups serves the procedures.
+type Groups struct {
+	Groups *group.Groups
+	Brake  *group.Brake
+	Rules  *group.Rules
+}
+
+// ListGroups implements the service.
+func (g *Groups) ListGroups(ctx context.Context,
+	_ *connect.Request[adminv1.ListGroupsRequest]) (*connect.Response[adminv1.ListGroupsResponse], error) {
+	response := &adminv1.ListGroupsResponse{Stopped: g.Brake.Problem()}
+	databaseAvailable := true
+	for _, s := range g.Groups.States() {
+		shown := &adminv1.Group{Name: s.Name, Problem: s.Problem}
+		for _, wave := range s.Waves {
+			shown.Waves = append(shown.Waves, &adminv1.Group_Wave{Accounts: wave})
+		}
+		if row, made := g.Rules.Made(s.Name); made {
+			shown.Definition, shown.Actor, shown.Since = row.Definition, row.Actor, respond.Time(row.Since)
+		}
+		// Groups are listed without their last rollout if the database is unavailable. Only one query waits for it.
+		if databaseAvailable {
+			var err error
+			shown.Last, err = g.last(ctx, s.Name)
+			databaseAvailable = err == nil || !errors.Is(err, context.DeadlineExceeded) && !store.IsUnavailable(err)
+		}
+		response.Groups = append(response.Groups, shown)
+	}
+	return connect.NewResponse(response), nil
+}
+
+// ReleaseGroups implements the service.
+func (g *Groups) ReleaseGroups(ctx context.Context,
+	_ *connect.Request[adminv1.ReleaseGroupsRequest]) (*connect.Response[adminv1.ReleaseGroupsResponse], error) {
+	if err := g.Brake.Release(ctx, truncate.Text(admin.CallerOf(ctx).Name, 255)); err != nil {
+		return nil, respond.Unavailable(err)
+	}
+	return connect.NewResponse(&adminv1.ReleaseGroupsResponse{}), nil
+}
+
+// SyncGroup implements the service.
+func (g *Groups) SyncGroup(ctx context.Context,
+	r *connect.Request[adminv1.SyncGroupRequest]) (*connect.Response[adminv1.SyncGroupResponse], error) {
+	m := r.Msg
+	if err := g.Authorize(ctx, m.GetGroup()); err != nil {
+		return nil, err
+	}
+	ctx = plugin.WithCaller(ctx, plugin.Caller{User: admin.CallerOf(ctx).Name})
+	result, err := g.Groups.Sync(ctx, m.GetGroup(), m.GetAccounts(), m.GetDryRun())
+	switch {
+	case errors.Is(err, group.ErrNoGroup), errors.Is(err, group.ErrNoMember):
+		return nil, connect.NewError(connect.CodeNotFound, err)
+	case err != nil:
+		return nil, respond.Unavailable(err)
+	}
+	response := &adminv1.SyncGroupResponse{
+		Objects: uint32(result.Objects), Outdated: result.Outdated, Error: result.Error,
+	}
+	for _, s := range result.Accounts {
+		shown := &adminv1.SyncGroupResponse_Account{Name: s.Account}
+		for _, l := range s.Lacked {
+			shown.Lacked = append(shown.Lacked, &adminv1.SyncGroupResponse_Lacking{Object: l.Object, Missing: l.Missing,
+				Problem: l.Problem})
+		}
+		response.Accounts = append(response.Accounts, shown)
+	}
+	return connect.NewResponse(response), nil
+}
+
+// SetGroup implements the service.
+func (g *Groups) SetGroup(ctx context.Context,
+	r *connect.Request[adminv1.SetGroupRequest]) (*connect.Response[adminv1.SetGroupResponse], error) {
+	actor := admin.CallerOf(ctx).Name
+	if err := changed(g.Rules.Set(ctx, r.Msg.GetDefinition(), actor, authorizer(ctx))); err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(&adminv1.SetGroupResponse{}), nil
+}
+
+// DeleteGroup implements the service.
+func (g *Groups) DeleteGroup(ctx context.Context,
+	r *connect.Request[adminv1.DeleteGroupRequest]) (*connect.Response[adminv1.DeleteGroupResponse], error) {
+	if err := changed(g.Rules.Delete(ctx, r.Msg.GetName(), authorizer(ctx))); err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(&adminv1.DeleteGroupResponse{}), nil
+}
+
+// changed words how a change of a group went.
+func changed(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case connect.CodeOf(err) == connect.CodePermissionDenied:
+		return err
+	case errors.Is(err, store.ErrGroupChanged):
+		return connect.NewError(connect.CodeAborted, err)
+	case errors.Is(err, group.ErrInvalid):
+		return connect.NewError(connect.CodeInvalidArgument, err)
+	case errors.Is(err, group.ErrInFile):
+		return connect.NewError(connect.CodeFailedPrecondition, err)
+	case errors.Is(err, group.ErrNoRule):
+		return connect.NewError(connect.CodeNotFound, err)
+	}
+	return respond.Unavailable(err)
+}

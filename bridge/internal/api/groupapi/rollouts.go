@@ -1,0 +1,101 @@
+package groupapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+const (
+	defaultRollouts = 10
+	maxRollouts     = 100
+)
+
+// ListRollouts implements the service.
+func (g *Groups) ListRollouts(ctx context.Context,
+	r *connect.Request[adminv1.ListRolloutsRequest]) (*connect.Response[adminv1.ListRolloutsResponse], error) {
+	m := r.Msg
+	list, err := g.Groups.Rollouts(ctx, m.GetGroup(), m.GetId(), int(min(cmp.Or(m.GetLimit(), defaultRollouts),
+		maxRollouts)))
+	if err != nil {
+		return nil, rolloutError(err)
+	}
+	if m.GetId() != "" && len(list) == 0 {
+		return nil, connect.NewError(connect.CodeNotFound,
+			fmt.Errorf("group %q has no rollout %q", m.GetGroup(), m.GetId()))
+	}
+	response := &adminv1.ListRolloutsResponse{}
+	for _, status := range list {
+		response.Rollouts = append(response.Rollouts, rolloutMessage(status))
+	}
+	return connect.NewResponse(response), nil
+}
+
+func rolloutMessage(s group.RolloutStatus) *adminv1.Rollout {
+	message := &adminv1.Rollout{
+		Id: s.ID, Group: s.Group, Verb: s.Verb, Target: s.Target, User: s.User, Execution: s.Execution,
+		Started: timestamppb.New(s.Started), Updated: timestamppb.New(s.Updated), State: s.State, Reason: s.Reason,
+	}
+	for _, m := range s.Members {
+		member := &adminv1.Rollout_Member{Account: m.Name, State: string(m.Phase), Reason: m.Reason, Changed: m.Changed}
+		if m.Wave == 0 {
+			message.WithoutWave = append(message.WithoutWave, member)
+			continue
+		}
+		for len(message.Waves) < m.Wave {
+			message.Waves = append(message.Waves, &adminv1.Rollout_Wave{})
+		}
+		message.Waves[m.Wave-1].Members = append(message.Waves[m.Wave-1].Members, member)
+	}
+	return message
+}
+
+// AbortRollouts implements the service.
+func (g *Groups) AbortRollouts(ctx context.Context,
+	r *connect.Request[adminv1.AbortRolloutsRequest]) (*connect.Response[adminv1.AbortRolloutsResponse], error) {
+	if err := g.Authorize(ctx, r.Msg.GetGroup()); err != nil {
+		return nil, err
+	}
+	ids, err := g.Groups.Abort(ctx, r.Msg.GetGroup(), r.Msg.GetId(), admin.CallerOf(ctx).Name)
+	if err != nil {
+		return nil, rolloutError(err)
+	}
+	return connect.NewResponse(&adminv1.AbortRolloutsResponse{Ids: ids}), nil
+}
+
+func rolloutError(err error) error {
+	if errors.Is(err, group.ErrNoGroup) {
+		return connect.NewError(connect.CodeNotFound, err)
+	}
+	return respond.Unavailable(err)
+}
+
+// last returns the newest rollout of a group, or nil if there is none.
+func (g *Groups) last(ctx context.Context, name string) (last *adminv1.Group_Last, err error) {
+	list, err := g.Groups.Rollouts(ctx, name, "", 1)
+	for _, s := range list {
+		last = &adminv1.Group_Last{
+			Verb: s.Verb, Target: s.Target, User: s.User, State: s.State, Began: timestamppb.New(s.Started),
+			Accounts: map[string]string{},
+		}
+		for _, m := range s.Members {
+			switch m.Phase {
+			case rollout.Failed:
+				last.Accounts[m.Name] = m.Reason
+			case rollout.Progressing, rollout.Healthy, rollout.Applied:
+				last.Accounts[m.Name] = ""
+			}
+		}
+	}
+	return last, err
+}

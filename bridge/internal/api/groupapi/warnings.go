@@ -1,0 +1,165 @@
+package groupapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/humantime"
+	"github.com/fairlead/fairlead/internal/shell"
+)
+
+const (
+	// warningTTL is how long a rollout is reported after it has stopped.
+	warningTTL = 24 * time.Hour
+	// maxHalted limits the rollouts that are considered, and maxWarnings those that are described.
+	maxHalted, maxWarnings = 1000, 10
+)
+
+// History finds rollouts across all groups (store.Store).
+type History interface {
+	HaltedRollouts(ctx context.Context, within time.Duration, limit int) ([]store.RolloutSummary, error)
+	SucceededRollouts(ctx context.Context, beganAfter int64) ([]store.RolloutSummary, error)
+}
+
+// Warning describes a rollout that needs attention, and the command to run next.
+type Warning struct{ Text, Fix string }
+
+// RolloutWarnings returns the stopped, interrupted and paused rollouts that no later rollout has resolved, newest
+// first. The number of queries does not depend on the number of groups.
+func RolloutWarnings(ctx context.Context, groups *group.Groups, history History) (warnings []Warning, err error) {
+	halted, err := history.HaltedRollouts(ctx, warningTTL, maxHalted)
+	if err != nil || len(halted) == 0 {
+		return nil, err
+	}
+	succeeded, err := history.SucceededRollouts(ctx, halted[len(halted)-1].Began)
+	if err != nil {
+		return nil, err
+	}
+	exists := map[string]bool{}
+	for _, rule := range groups.Rules() {
+		exists[rule.Name] = true
+	}
+	halted = slices.DeleteFunc(unresolved(halted, succeeded), func(r store.RolloutSummary) bool {
+		return !exists[r.Group]
+	})
+	for _, r := range halted[:min(len(halted), maxWarnings)] {
+		list, err := groups.Rollouts(ctx, r.Group, r.ID, 1)
+		if err != nil && !errors.Is(err, group.ErrNoGroup) {
+			return warnings, err
+		}
+		for _, status := range list {
+			if warning, found := warningFor(status); found {
+				warnings = append(warnings, warning)
+			}
+		}
+	}
+	if len(halted) > maxWarnings {
+		warnings = append(warnings, overflowWarning(halted[maxWarnings:]))
+	}
+	return warnings, nil
+}
+
+func warningFor(s group.RolloutStatus) (_ Warning, found bool) {
+	subject := fmt.Sprintf("group %q: rollout %s (%s %s)", s.Group, s.ID, s.Verb, s.Target)
+	arguments := shell.Word(s.Group) + " --rollout " + shell.Word(s.ID)
+	switch outcome := rollout.Outcome(s.State); {
+	case outcome == rollout.Running && strings.HasPrefix(s.Reason, "paused"):
+		return Warning{
+			Text: subject + " is " + s.Reason,
+			Fix:  `if the pipeline has ended, run "fairlead group abort ` + arguments + `"`,
+		}, true
+	case outcome == rollout.Running || outcome == rollout.Refused || outcome.Succeeded():
+		return Warning{}, false
+	}
+	text := fmt.Sprintf("%s was %s %s", subject, s.State, humantime.Ago(s.Updated, time.Now()))
+	if where, found := strings.CutPrefix(s.Reason, "rollout stopped "); found {
+		text += " " + where
+	} else if s.Reason != "" {
+		text += ": " + s.Reason
+	}
+	if i := slices.IndexFunc(s.Members, func(m rollout.Member) bool { return m.Phase == rollout.Failed }); i >= 0 {
+		text += "; " + s.Members[i].Name + ": " + s.Members[i].Reason
+	}
+	return Warning{
+		Text: text,
+		Fix:  `run "fairlead group show ` + arguments + `" to see what changed, then roll back or deploy again`,
+	}, true
+}
+
+func overflowWarning(rest []store.RolloutSummary) Warning {
+	var names []string
+	for _, r := range rest {
+		if !slices.Contains(names, r.Group) {
+			names = append(names, r.Group)
+		}
+	}
+	listed := strings.Join(names[:min(len(names), maxWarnings)], ", ")
+	if len(names) > maxWarnings {
+		listed += fmt.Sprintf(" and %d more", len(names)-maxWarnings)
+	}
+	return Warning{
+		Text: fmt.Sprintf("older rollouts are also stopped, interrupted or paused (%d in %s)", len(rest), listed),
+		Fix:  `run "fairlead group show GROUP" for each group`,
+	}
+}
+
+// unresolved returns the halted rollouts that no later success has resolved. Of several attempts at the same change,
+// it returns only the first in the list.
+func unresolved(halted, succeeded []store.RolloutSummary) (list []store.RolloutSummary) {
+	type resource struct{ group, key string }
+	successes := map[resource][]store.RolloutSummary{}
+	for _, r := range succeeded {
+		key := resource{r.Group, unversioned(targetKey(r.Target))}
+		successes[key] = append(successes[key], r)
+	}
+	attempts := map[resource][]string{}
+	for _, r := range halted {
+		key := resource{r.Group, unversioned(targetKey(r.Target))}
+		resolved := slices.ContainsFunc(successes[key], func(s store.RolloutSummary) bool { return resolves(s, r) })
+		if !resolved && !slices.Contains(attempts[key], r.Verb) {
+			attempts[key] = append(attempts[key], r.Verb)
+			list = append(list, r)
+		}
+	}
+	return list
+}
+
+var (
+	// keepsVersion matches the verbs that leave each member on the version that it has.
+	keepsVersion  = regexp.MustCompile(`scale|resize|restart|pause|resume`)
+	countSuffix   = regexp.MustCompile(` and \d+ more$`)
+	versionSuffix = regexp.MustCompile(`-v\d{3,}$`)
+)
+
+// resolves reports whether a success makes a halted rollout of the same resource irrelevant. For a versioned resource,
+// the two rollouts may name different versions.
+func resolves(success, halted store.RolloutSummary) bool {
+	switch {
+	case success.Began <= halted.Began:
+		return false
+	case targetKey(success.Target) != targetKey(halted.Target):
+		return success.Verb == "deploy" || success.Verb == "apply"
+	}
+	return success.Verb == halted.Verb || !keepsVersion.MatchString(success.Verb)
+}
+
+// targetKey returns the same key for "shop/Deployment web and 2 more" and "shop/deployment web".
+func targetKey(target string) string {
+	var ref plan.Ref
+	ref.Kind, ref.Name, _ = strings.Cut(countSuffix.ReplaceAllString(target, ""), " ")
+	if namespace, kind, found := strings.Cut(ref.Kind, "/"); found {
+		ref.Namespace, ref.Kind = namespace, kind
+	}
+	return ref.Key()
+}
+
+func unversioned(key string) string { return versionSuffix.ReplaceAllString(key, "") }

@@ -1,0 +1,177 @@
+// Package identityapi serves the procedures of the admin API that are about who somebody is: tokens, certificates, the
+// certificate authority and the key file.
+package identityapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"strconv"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// Trust are the bridges' certificates and keys.
+type Trust interface {
+	// Pin is the pin of the certificate authority; "" while it is not known.
+	Pin() string
+	// Rotate seals everything with the newest key.
+	Rotate(ctx context.Context) (id string, sealed int, err error)
+	// ReplaceAuthority does a step of the succession of certificate authorities; "": it tells how it is.
+	ReplaceAuthority(ctx context.Context, step identity.Step) (*identity.Authority, error)
+	// IssueForPlugin makes a plugin's certificate for a certificate request, and returns the CA that the plugin has to
+	// trust.
+	IssueForPlugin(ctx context.Context, csr []byte, life time.Duration, description string) (id string,
+		certificate, ca []byte, err error)
+}
+
+// Identities implements its part of the AdminService.
+type Identities struct {
+	Tokens *identity.Tokens
+	Trust  Trust
+	Log    *slog.Logger
+}
+
+// CreateToken implements the service.
+func (i *Identities) CreateToken(ctx context.Context,
+	r *connect.Request[adminv1.CreateTokenRequest]) (*connect.Response[adminv1.CreateTokenResponse], error) {
+	m := r.Msg
+	if m.GetTtlSeconds() > math.MaxInt64/uint64(time.Second) {
+		return nil, connect.NewError(connect.CodeInvalidArgument,
+			fmt.Errorf("ttl_seconds: %d is too large", m.GetTtlSeconds()))
+	}
+	wanted := identity.NewToken{
+		Patterns:    m.GetAccounts(),
+		TTL:         time.Duration(m.GetTtlSeconds()) * time.Second,
+		Description: m.GetDescription(),
+		Uses:        int(m.GetUses()),
+		Role:        identity.Role(m.GetRole()),
+	}
+	if err := wanted.Check(); err != nil {
+		return nil, connect.NewError(connect.CodeInvalidArgument, err)
+	}
+	id, text, err := i.Tokens.Make(ctx, wanted)
+	if err != nil {
+		return nil, respond.Unavailable(err)
+	}
+	return connect.NewResponse(&adminv1.CreateTokenResponse{Id: id, Token: text, CaPin: i.Trust.Pin()}), nil
+}
+
+// ListTokens implements the service.
+func (i *Identities) ListTokens(ctx context.Context,
+	_ *connect.Request[adminv1.ListTokensRequest]) (*connect.Response[adminv1.ListTokensResponse], error) {
+	tokens, err := i.Tokens.List(ctx)
+	if err != nil {
+		return nil, respond.Unavailable(err)
+	}
+	response := &adminv1.ListTokensResponse{}
+	for _, t := range tokens {
+		response.Tokens = append(response.Tokens, &adminv1.Token{
+			Id: t.ID, Accounts: t.Patterns, Description: t.Description, Revoked: t.Revoked != 0,
+			Uses: uint32(t.Uses), Used: uint32(t.Used), Role: t.Role,
+			Created: respond.Time(t.Created), Expires: respond.Time(t.Expires), LastUsed: respond.Time(t.LastUsed),
+		})
+	}
+	return connect.NewResponse(response), nil
+}
+
+// RevokeToken implements the service.
+func (i *Identities) RevokeToken(ctx context.Context,
+	r *connect.Request[adminv1.RevokeTokenRequest]) (*connect.Response[adminv1.RevokeTokenResponse], error) {
+	if err := i.mayRevoke(ctx, r.Msg.GetId()); err != nil {
+		return nil, err
+	}
+	err := i.Tokens.Revoke(ctx, r.Msg.GetId())
+	if errors.Is(err, identity.ErrNoToken) {
+		return nil, connect.NewError(connect.CodeNotFound,
+			fmt.Errorf(`%w; run "fairlead token list" to see existing tokens`, err))
+	}
+	if err != nil {
+		return nil, respond.Unavailable(err)
+	}
+	return connect.NewResponse(&adminv1.RevokeTokenResponse{}), nil
+}
+
+// mayRevoke refuses who may not revoke a token: an operator may, and who could have made it.
+func (i *Identities) mayRevoke(ctx context.Context, id string) error {
+	who := admin.CallerOf(ctx)
+	if who.IsOperator() {
+		return nil
+	}
+	tokens, err := i.Tokens.List(ctx)
+	if err != nil {
+		return respond.Unavailable(err)
+	}
+	for _, t := range tokens {
+		if t.ID == id && t.Role == "" && who.Covers(t.Patterns) {
+			return nil
+		}
+	}
+	return who.Lacks(admin.RevokesToken)
+}
+
+// IssuePluginCertificate implements the service.
+func (i *Identities) IssuePluginCertificate(
+	ctx context.Context, r *connect.Request[adminv1.IssuePluginCertificateRequest],
+) (*connect.Response[adminv1.IssuePluginCertificateResponse], error) {
+	life := r.Msg.GetTtlSeconds()
+	if life > math.MaxInt64/uint64(time.Second) {
+		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("ttl_seconds: %d is too large", life))
+	}
+	id, certificate, ca, err := i.Trust.IssueForPlugin(ctx, r.Msg.GetCsr(), time.Duration(life)*time.Second,
+		r.Msg.GetDescription())
+	if errors.Is(err, identity.ErrUnauthenticated) {
+		return nil, connect.NewError(connect.CodeInvalidArgument, err)
+	}
+	if err != nil {
+		return nil, respond.Unavailable(err)
+	}
+	return connect.NewResponse(&adminv1.IssuePluginCertificateResponse{Id: id, Certificate: certificate, Ca: ca}), nil
+}
+
+// ReplaceAuthority implements the service.
+func (i *Identities) ReplaceAuthority(ctx context.Context,
+	r *connect.Request[adminv1.ReplaceAuthorityRequest]) (*connect.Response[adminv1.ReplaceAuthorityResponse], error) {
+	step := identity.Step(r.Msg.GetStep())
+	if step != "" && step != identity.StepPrepare && step != identity.StepReplace && step != identity.StepFinish {
+		return nil, connect.NewError(connect.CodeInvalidArgument,
+			fmt.Errorf("step: invalid value %q: must be one of prepare, replace, finish", step))
+	}
+	authority, err := i.Trust.ReplaceAuthority(ctx, step)
+	switch {
+	case errors.Is(err, identity.ErrNotYet):
+		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
+	case err != nil:
+		return nil, respond.Unavailable(err)
+	}
+	return connect.NewResponse(&adminv1.ReplaceAuthorityResponse{
+		Pin:             authority.Pin(),
+		NextPin:         authority.NextPin(),
+		NextCertificate: string(authority.NextPEM()),
+		FormerPins:      authority.FormerPins(),
+	}), nil
+}
+
+// RotateKey implements the service.
+func (i *Identities) RotateKey(ctx context.Context,
+	_ *connect.Request[adminv1.RotateKeyRequest]) (*connect.Response[adminv1.RotateKeyResponse], error) {
+	id, sealed, err := i.Trust.Rotate(ctx)
+	switch {
+	case errors.Is(err, identity.ErrNotYet):
+		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
+	case errors.Is(err, identity.ErrWrongKey):
+		return nil, connect.NewError(connect.CodeDataLoss, err)
+	case err != nil:
+		return nil, respond.Unavailable(err)
+	}
+	i.Log.Info("re-encrypted all secrets with the newest key", "key", id, "secrets", strconv.Itoa(sealed))
+	return connect.NewResponse(&adminv1.RotateKeyResponse{KeyId: id, Sealed: uint32(sealed)}), nil
+}

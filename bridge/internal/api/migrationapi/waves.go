@@ -1,0 +1,197 @@
+// Package migrationapi serves the procedures that move accounts over in waves, and back.
+package migrationapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/migration"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/internal/limits"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+const (
+	// maximumEntries bounds the accounts of files in one request, maximumWaves a list.
+	maximumEntries = limits.EntriesAtOnce
+	maximumWaves   = 200
+)
+
+// Waves is a part of the AdminService.
+type Waves struct {
+	Service *migration.Service
+	// MayChange is an error where accounts may not be given to agents, or not so many.
+	MayChange func(count int) error
+}
+
+// scopeOf checks a scope.
+func scopeOf(m *adminv1.MigrationScope) (migration.Scope, error) {
+	scope := migration.Scope{
+		Patterns:     m.GetAccounts(),
+		Configured:   m.GetConfigured(),
+		Zones:        m.GetZones(),
+		Kubeconfigs:  m.GetKubeconfigs(),
+		OldPluginOff: m.GetOldPluginOff(),
+		Prepare:      m.GetPrepare(),
+		Clouddriver:  m.GetClouddriver(),
+		Maximum:      int(m.GetMaximum()),
+	}
+	if scope.Clouddriver && (len(m.GetEntries()) > 0 || scope.Prepare) {
+		return scope, connect.NewError(connect.CodeInvalidArgument,
+			errors.New(`"clouddriver" cannot be set together with "entries" or "prepare"`))
+	}
+	if err := identity.CheckPatterns(scope.Patterns); err != nil {
+		return scope, connect.NewError(connect.CodeInvalidArgument, err)
+	}
+	if n := len(m.GetEntries()) + len(scope.Kubeconfigs); n > maximumEntries {
+		return scope, connect.NewError(connect.CodeInvalidArgument,
+			fmt.Errorf("too many entries and kubeconfigs: got %d, the limit is %d", n, maximumEntries))
+	}
+	for _, e := range m.GetEntries() {
+		scope.Entries = append(scope.Entries, migration.Entry{
+			File:       e.GetFile(),
+			Name:       e.GetName(),
+			Zone:       e.GetZone(),
+			Definition: e.GetDefinition(),
+			Problem:    e.GetProblem(),
+		})
+	}
+	return scope, nil
+}
+
+// unmoved words an error of the service.
+func unmoved(err error) error {
+	if errors.Is(err, dynamic.ErrNotYet) || errors.Is(err, scan.ErrNoPlugin) {
+		return connect.NewError(connect.CodeUnavailable, err)
+	}
+	return respond.Unavailable(err)
+}
+
+// PlanMigration implements the service.
+func (a *Waves) PlanMigration(ctx context.Context,
+	r *connect.Request[adminv1.PlanMigrationRequest]) (*connect.Response[adminv1.PlanMigrationResponse], error) {
+	scope, err := scopeOf(r.Msg.GetScope())
+	if err != nil {
+		return nil, err
+	}
+	steps, err := a.Service.Plan(ctx, scope)
+	if err != nil {
+		return nil, unmoved(err)
+	}
+	response := &adminv1.PlanMigrationResponse{}
+	for _, step := range steps {
+		var secret *adminv1.MigrationSecret
+		if s := step.Secret; s != nil {
+			secret = &adminv1.MigrationSecret{Namespace: s.Namespace, Name: s.Name, Key: s.Key}
+		}
+		response.Steps = append(response.Steps, &adminv1.MigrationStep{
+			Account: step.Name,
+			Source:  step.Source,
+			Now:     step.Now,
+			Becomes: step.Becomes,
+			Zone:    step.Zone,
+			Verdict: string(step.Verdict),
+			Problem: step.Problem,
+			Fix:     step.Fix,
+			Notes:   step.Notes,
+			Secret:  secret,
+		})
+	}
+	return connect.NewResponse(response), nil
+}
+
+// ApplyMigration implements the service.
+func (a *Waves) ApplyMigration(ctx context.Context,
+	r *connect.Request[adminv1.ApplyMigrationRequest]) (*connect.Response[adminv1.ApplyMigrationResponse], error) {
+	if err := a.MayChange(1); err != nil {
+		return nil, err
+	}
+	scope, err := scopeOf(r.Msg.GetScope())
+	if err != nil {
+		return nil, err
+	}
+	id, results, left, err := a.Service.Apply(ctx, mover(ctx), scope)
+	if err != nil {
+		return nil, unmoved(err)
+	}
+	return connect.NewResponse(&adminv1.ApplyMigrationResponse{
+		Wave:    id,
+		Results: shownResults(results),
+		Left:    uint32(left),
+	}), nil
+}
+
+// RollbackMigration implements the service.
+func (a *Waves) RollbackMigration(ctx context.Context,
+	r *connect.Request[adminv1.RollbackMigrationRequest]) (*connect.Response[adminv1.RollbackMigrationResponse],
+	error) {
+	m := r.Msg
+	if m.GetWave() == 0 && len(m.GetAccounts()) == 0 {
+		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("specify either a wave or a list of accounts"))
+	}
+	if len(m.GetAccounts()) > 0 {
+		if err := identity.CheckPatterns(m.GetAccounts()); err != nil {
+			return nil, connect.NewError(connect.CodeInvalidArgument, err)
+		}
+	}
+	results, err := a.Service.Back(ctx, mover(ctx), m.GetWave(), m.GetAccounts(), m.GetForce())
+	if err != nil {
+		return nil, unmoved(err)
+	}
+	return connect.NewResponse(&adminv1.RollbackMigrationResponse{Results: shownResults(results)}), nil
+}
+
+func mover(ctx context.Context) migration.Person {
+	p := admin.CallerOf(ctx)
+	return migration.Person{Name: p.Name, May: p.May}
+}
+
+func shownResults(list []migration.Result) (shown []*adminv1.MigrationResult) {
+	for _, r := range list {
+		shown = append(shown, &adminv1.MigrationResult{Account: r.Name, Done: r.Done, Reason: r.Reason})
+	}
+	return shown
+}
+
+// ListWaves implements the service.
+func (a *Waves) ListWaves(ctx context.Context,
+	r *connect.Request[adminv1.ListWavesRequest]) (*connect.Response[adminv1.ListWavesResponse], error) {
+	limit := int(r.Msg.GetLimit())
+	if limit == 0 {
+		limit = 20
+	}
+	if len(r.Msg.GetWaves()) > maximumWaves {
+		return nil, connect.NewError(connect.CodeInvalidArgument,
+			fmt.Errorf("too many waves requested: the limit is %d", maximumWaves))
+	}
+	list, err := a.Service.List(ctx, r.Msg.GetWaves(), min(limit, maximumWaves))
+	if err != nil {
+		return nil, unmoved(err)
+	}
+	response := &adminv1.ListWavesResponse{}
+	for _, w := range list {
+		shown := &adminv1.Wave{Wave: w.ID, Actor: w.Actor, Created: respond.Time(w.Created), AccountsAsked: w.Patterns}
+		for _, a := range w.Accounts {
+			shown.Accounts = append(shown.Accounts, &adminv1.WaveAccount{
+				Account:   a.Account,
+				Intent:    a.Intent,
+				TakenBack: !a.Held,
+				Prepared:  a.Prepared,
+				State:     a.State,
+				Reason:    a.Reason,
+				Place:     a.Place,
+				Note:      a.Note,
+				Changed:   respond.Time(a.Changed),
+			})
+		}
+		response.Waves = append(response.Waves, shown)
+	}
+	return connect.NewResponse(response), nil
+}

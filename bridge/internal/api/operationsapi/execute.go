@@ -1,0 +1,130 @@
+package operationsapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/operations"
+	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
+	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/internal/limits"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+const (
+	frameBytes     = 64 << 10
+	defaultTimeout = 10 * time.Minute
+	maximumTimeout = limits.OperationTime
+)
+
+// Execute implements the service: kubectl's text and exit code, as Clouddriver would see them.
+func (o *Operations) Execute(ctx context.Context, r *connect.Request[adminv1.ExecuteRequest],
+	stream *connect.ServerStream[adminv1.ExecuteResponse]) error {
+	m, out := r.Msg, &frames{stream: stream}
+	c, err := o.Audit.Admit(ctx, r.Spec().Procedure, m)
+	if err != nil {
+		return err
+	}
+	if m.GetAccount() == "" {
+		return connect.NewError(connect.CodeInvalidArgument, errors.New("account is required"))
+	}
+	runner, err := o.selectRunner(ctx, m.GetAccount())
+	if err != nil {
+		o.Audit.Note(ctx, c, err)
+		return err
+	}
+	op, mutation, err := kubectl.Parse(m.GetArguments(), m.GetStdin())
+	if err != nil {
+		stdout, stderr, exit := kubectl.Render(op, nil, err)
+		c.Detail = "unsupported command line"
+		o.Audit.Note(ctx, c, failed(exit))
+		return out.end(stdout, stderr, exit)
+	}
+	// The agent reads the caller from the operation, for impersonation. The history reads it from the context.
+	user := admin.CallerOf(ctx).Name
+	op.Caller = &linkv1.Caller{User: user}
+	ctx = plugin.WithCaller(ctx, plugin.Caller{User: user})
+	ctx, verb, target := operations.Describe(ctx, op)
+	c.Detail = strings.TrimSpace(verb + " " + target)
+	timeout := time.Duration(min(m.GetTimeoutMs(), uint64(maximumTimeout.Milliseconds()))) * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(timeout, defaultTimeout))
+	defer cancel()
+	began := time.Now()
+	outcome, err := runner.Run(ctx, m.GetAccount(), op, mutation, out)
+	cancelled := err != nil || outcome.GetState() == linkv1.Outcome_STATE_CANCELLED
+	if ended := (admin.EndedError{}); cancelled && errors.As(context.Cause(ctx), &ended) {
+		err = ended
+	}
+	stdout, stderr, exit := kubectl.Render(op, outcome, err)
+	o.Audit.Note(ctx, c, failed(exit))
+	if out.err != nil {
+		return out.err // the caller is gone
+	}
+	o.Log.Info("operator command finished", "account", m.GetAccount(), "mutation", mutation, "exit", exit,
+		"duration", time.Since(began))
+	return out.end(stdout, stderr, exit)
+}
+
+// selectRunner returns the runner for an account or a group. An account takes precedence over a group of that name.
+// GroupRunner is returned only after authorization, so permission on a name alone never reaches a group's members.
+func (o *Operations) selectRunner(ctx context.Context, name string) (Runner, error) {
+	complete := o.Accounts.Complete()
+	if _, known := o.Accounts.Get(name); known {
+		return o.Runner, nil
+	}
+	switch isGroup, err := o.Groups.AuthorizeCommand(ctx, name); {
+	case err != nil:
+		return nil, err
+	case isGroup:
+		return o.GroupRunner, nil
+	case complete:
+		return nil, connect.NewError(connect.CodeNotFound,
+			fmt.Errorf("account %q not found; run \"fairlead account list\" to see all accounts", name))
+	}
+	return o.Runner, nil
+}
+
+// failed is what the audit trail says of an exit code. kubectl's own words may quote what was sent.
+func failed(exit int) error {
+	if exit == 0 {
+		return nil
+	}
+	return fmt.Errorf("exit code %d", exit)
+}
+
+// frames writes output as frames. It is used by one goroutine at a time.
+type frames struct {
+	stream *connect.ServerStream[adminv1.ExecuteResponse]
+	err    error
+}
+
+// Write sends standard output.
+func (f *frames) Write(p []byte) (int, error) {
+	for rest := p; len(rest) > 0 && f.err == nil; {
+		n := min(len(rest), frameBytes)
+		f.err = f.stream.Send(&adminv1.ExecuteResponse{Frame: &adminv1.ExecuteResponse_Stdout{Stdout: rest[:n]}})
+		rest = rest[n:]
+	}
+	return len(p), f.err
+}
+
+func (f *frames) end(stdout, stderr string, exit int) error {
+	if _, err := f.Write([]byte(stdout)); err != nil {
+		return err
+	}
+	if stderr != "" {
+		if err := f.stream.Send(&adminv1.ExecuteResponse{
+			Frame: &adminv1.ExecuteResponse_Stderr{Stderr: []byte(stderr)}}); err != nil {
+			return err
+		}
+	}
+	return f.stream.Send(&adminv1.ExecuteResponse{Frame: &adminv1.ExecuteResponse_ExitCode{ExitCode: int32(exit)}})
+}

@@ -1,0 +1,197 @@
+package operationsapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/truncate"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+const (
+	// longestFreeze finds years that were mistyped.
+	longestFreeze = 366 * 24 * time.Hour
+	// A pattern is as long as an account's name at most, and a reason fits on the page of a failed stage.
+	maximumPattern, maximumReason = 90, 500
+	maximumPatterns               = 100
+)
+
+// Freezes refuses changes of accounts (operations.Freezes).
+type Freezes interface {
+	Of(account string) (freeze store.Freeze, is bool)
+	List(ctx context.Context) ([]store.Freeze, error)
+	Put(ctx context.Context, list []store.Freeze) error
+	Delete(ctx context.Context, patterns []string) error
+}
+
+// Freezing freezes accounts: its part of the AdminService.
+type Freezing struct {
+	Freezes Freezes
+	// Accounts are those that are known.
+	Accounts func() (all []accounts.Account, revision string, complete bool)
+	// AuthorizeGroup returns an error if a pattern names a group that the caller may not manage. It may be nil.
+	AuthorizeGroup func(ctx context.Context, pattern string) error
+}
+
+func (f *Freezing) authorizeGroups(ctx context.Context, patterns []string) error {
+	if f.AuthorizeGroup == nil {
+		return nil
+	}
+	for _, pattern := range patterns {
+		if err := f.AuthorizeGroup(ctx, pattern); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ListFreezes implements the service.
+func (f *Freezing) ListFreezes(ctx context.Context,
+	_ *connect.Request[adminv1.ListFreezesRequest]) (*connect.Response[adminv1.ListFreezesResponse], error) {
+	list, err := f.Freezes.List(ctx)
+	if err != nil {
+		return nil, respond.Unavailable(err)
+	}
+	known, _, _ := f.Accounts()
+	response := &adminv1.ListFreezesResponse{}
+	for _, freeze := range list {
+		shown := shownFreeze(freeze)
+		for _, a := range known {
+			if identity.Matches(freeze.Pattern, a.Declared.GetName()) {
+				shown.Accounts++
+			}
+		}
+		response.Freezes = append(response.Freezes, shown)
+	}
+	return connect.NewResponse(response), nil
+}
+
+// Freeze tells why an account may not be changed now; nil: it may.
+func (f *Freezing) Freeze(account string) *adminv1.Freeze {
+	if freeze, is := f.Freezes.Of(account); is {
+		return shownFreeze(freeze)
+	}
+	return nil
+}
+
+func shownFreeze(f store.Freeze) *adminv1.Freeze {
+	return &adminv1.Freeze{
+		Pattern: f.Pattern,
+		Until:   respond.Time(f.Until),
+		Reason:  f.Reason,
+		Actor:   f.Actor,
+		Since:   respond.Time(f.Since),
+	}
+}
+
+// FreezeAccounts implements the service.
+func (f *Freezing) FreezeAccounts(ctx context.Context,
+	r *connect.Request[adminv1.FreezeAccountsRequest]) (*connect.Response[adminv1.FreezeAccountsResponse], error) {
+	reason, until := strings.TrimSpace(r.Msg.GetReason()), r.Msg.GetUntil()
+	if err := errors.Join(checkPatterns(r.Msg.GetPatterns()), checkReason(reason)); err != nil {
+		return nil, connect.NewError(connect.CodeInvalidArgument, err)
+	}
+	if left := time.Until(until.AsTime()); until == nil || left <= 0 || left > longestFreeze {
+		return nil, connect.NewError(connect.CodeInvalidArgument,
+			fmt.Errorf("until: invalid value %s: must be within the next 366 days",
+				until.AsTime().Format(time.RFC3339)))
+	}
+	if err := f.authorizeGroups(ctx, r.Msg.GetPatterns()); err != nil {
+		return nil, err
+	}
+	var list []store.Freeze
+	for _, pattern := range r.Msg.GetPatterns() {
+		list = append(list, store.Freeze{
+			Pattern: pattern,
+			Until:   until.AsTime().UnixMilli(),
+			Reason:  reason,
+			Actor:   truncate.Text(admin.CallerOf(ctx).Name, 255),
+		})
+	}
+	if err := f.Freezes.Put(ctx, list); err != nil {
+		return nil, respond.Unavailable(err)
+	}
+	return connect.NewResponse(&adminv1.FreezeAccountsResponse{}), nil
+}
+
+// UnfreezeAccounts implements the service.
+func (f *Freezing) UnfreezeAccounts(ctx context.Context,
+	r *connect.Request[adminv1.UnfreezeAccountsRequest]) (*connect.Response[adminv1.UnfreezeAccountsResponse], error) {
+	patterns := r.Msg.GetPatterns()
+	if err := checkPatterns(patterns); err != nil {
+		return nil, connect.NewError(connect.CodeInvalidArgument, err)
+	}
+	if err := f.authorizeGroups(ctx, patterns); err != nil {
+		return nil, err
+	}
+	list, err := f.Freezes.List(ctx)
+	if err != nil {
+		return nil, respond.Unavailable(err)
+	}
+	for _, pattern := range patterns {
+		if !slices.ContainsFunc(list, func(known store.Freeze) bool { return known.Pattern == pattern }) {
+			return nil, connect.NewError(connect.CodeNotFound,
+				fmt.Errorf("pattern %q is not frozen; nothing was changed%s", pattern, covering(list, pattern)))
+		}
+	}
+	if err := f.Freezes.Delete(ctx, patterns); err != nil {
+		return nil, respond.Unavailable(err)
+	}
+	return connect.NewResponse(&adminv1.UnfreezeAccountsResponse{}), nil
+}
+
+// covering names the freezes that somebody may have meant.
+func covering(list []store.Freeze, account string) string {
+	var patterns []string
+	for _, freeze := range list {
+		if identity.Matches(freeze.Pattern, account) {
+			patterns = append(patterns, fmt.Sprintf("%q", freeze.Pattern))
+		}
+	}
+	if len(patterns) == 0 {
+		return ". Run \"fairlead freeze list\" to see active freezes"
+	}
+	return ". The pattern is covered by the freeze on " + strings.Join(patterns, ", ")
+}
+
+func checkPatterns(patterns []string) error {
+	if err := identity.CheckPatterns(patterns); err != nil {
+		return err
+	}
+	if len(patterns) > maximumPatterns {
+		return fmt.Errorf("too many patterns (%d, limit %d); use * as a wildcard", len(patterns),
+			maximumPatterns)
+	}
+	for _, pattern := range patterns {
+		if len(pattern) > maximumPattern {
+			return fmt.Errorf("accounts: pattern %q is longer than %d characters", pattern, maximumPattern)
+		}
+	}
+	return nil
+}
+
+// checkReason lets through what is one line wherever it is shown.
+func checkReason(reason string) error {
+	switch n := utf8.RuneCountInString(reason); {
+	case reason == "":
+		return errors.New("reason is required; the reason is shown to users whose changes are rejected")
+	case n > maximumReason:
+		return fmt.Errorf("reason is too long (%d characters, limit %d)", n, maximumReason)
+	case strings.ContainsFunc(reason, func(r rune) bool { return !unicode.IsPrint(r) }):
+		return errors.New("reason must be a single line of printable characters")
+	}
+	return nil
+}

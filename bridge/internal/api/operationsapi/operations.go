@@ -1,0 +1,178 @@
+// Package operationsapi serves the procedures of the admin API that are about operations: their history, which agents
+// have them, and kubectl command lines of operators.
+package operationsapi
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"log/slog"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/operations"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+const (
+	defaultOperations = 100
+	maximumOperations = 1000
+	// maximumOffset bounds how far a page may be: the database reads all before it.
+	maximumOffset = 100_000
+)
+
+// History is the history of operations, and who has which (store.Store).
+type History interface {
+	Operations(ctx context.Context, f store.OperationFilter) ([]store.Operation, error)
+	Modes(ctx context.Context) ([]store.Mode, error)
+}
+
+// Modes says which agents of an account have its operations (operations.Modes).
+type Modes interface {
+	Default() string
+	Set(ctx context.Context, pattern, mode string) error
+}
+
+// Accounts are the accounts that are known (accounts.Registry).
+type Accounts interface {
+	Get(name string) (accounts.Account, bool)
+	Complete() bool
+}
+
+// Runner runs an operation on an account's agent (operations.Router).
+type Runner interface {
+	Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool, output io.Writer) (*linkv1.Outcome,
+		error)
+}
+
+// Groups authorizes commands on groups (groupapi.Groups).
+type Groups interface {
+	// AuthorizeCommand reports whether name is a group, and returns an error if the caller cannot use that group.
+	AuthorizeCommand(ctx context.Context, name string) (isGroup bool, err error)
+}
+
+// Operations implements its part of the AdminService.
+type Operations struct {
+	History  History
+	Modes    Modes
+	Accounts Accounts
+	Groups   Groups
+	// Runner runs commands on accounts. GroupRunner runs commands on groups, as it does for Clouddriver.
+	Runner, GroupRunner Runner
+	Audit               *admin.Audit
+	Log                 *slog.Logger
+}
+
+// ListOperations implements the service.
+func (o *Operations) ListOperations(ctx context.Context,
+	r *connect.Request[adminv1.ListOperationsRequest]) (*connect.Response[adminv1.ListOperationsResponse], error) {
+	m := r.Msg
+	if m.GetLimit() > maximumOperations || m.GetOffset() > maximumOffset {
+		return nil, connect.NewError(connect.CodeInvalidArgument,
+			fmt.Errorf("limit or offset is too large: got limit %d and offset %d, but the maximums are %d and %d; filter by account, user, execution, or time",
+				m.GetLimit(), m.GetOffset(), maximumOperations, maximumOffset))
+	}
+	limit := int(m.GetLimit())
+	if limit == 0 {
+		limit = defaultOperations
+	}
+	list, err := o.History.Operations(ctx, store.OperationFilter{
+		ID:          m.GetId(),
+		Account:     m.GetAccount(),
+		Verb:        m.GetVerb(),
+		Outcome:     m.GetOutcome(),
+		User:        m.GetUser(),
+		Execution:   m.GetExecution(),
+		Application: m.GetApplication(),
+		Mutations:   m.GetMutations(),
+		Within:      within(m.GetSinceSeconds()),
+		Limit:       limit,
+		Offset:      int(m.GetOffset()),
+	})
+	if err != nil {
+		return nil, respond.Unavailable(err)
+	}
+	response := &adminv1.ListOperationsResponse{}
+	for i := range list {
+		response.Operations = append(response.Operations, shown(&list[i]))
+	}
+	return connect.NewResponse(response), nil
+}
+
+func shown(op *store.Operation) *adminv1.Operation {
+	began := time.UnixMilli(op.Started)
+	at := func(after time.Duration) *timestamppb.Timestamp {
+		if after < 0 {
+			return nil
+		}
+		return timestamppb.New(began.Add(after))
+	}
+	return &adminv1.Operation{
+		Id:        op.ID,
+		Account:   op.Account,
+		Verb:      op.Verb,
+		Target:    op.Target,
+		Mutation:  op.Mutation,
+		User:      op.User,
+		Execution: op.Execution,
+		Bridge:    op.Bridge,
+		Agent:     op.Agent,
+		AgentName: op.AgentName,
+		Outcome:   op.Outcome,
+		Reason:    op.Reason,
+		Received:  at(0),
+		Sent:      at(op.Waited),
+		Started:   at(op.Begun),
+		Finished:  at(op.Ended),
+		Answered:  at(op.Duration),
+		ServerMs:  uint64(max(op.Server.Milliseconds(), 0)),
+		Sha256:    hex.EncodeToString(op.Digest),
+	}
+}
+
+// ListOperationsModes implements the service.
+func (o *Operations) ListOperationsModes(ctx context.Context,
+	_ *connect.Request[adminv1.ListOperationsModesRequest]) (*connect.Response[adminv1.ListOperationsModesResponse],
+	error) {
+	modes, err := o.History.Modes(ctx)
+	if err != nil {
+		return nil, respond.Unavailable(err)
+	}
+	response := &adminv1.ListOperationsModesResponse{DefaultMode: o.Modes.Default()}
+	for _, m := range modes {
+		response.Modes = append(response.Modes, &adminv1.OperationsMode{
+			Pattern: m.Pattern,
+			Mode:    m.Mode,
+			Since:   timestamppb.New(time.UnixMilli(m.Since)),
+		})
+	}
+	return connect.NewResponse(response), nil
+}
+
+// SetOperationsMode implements the service.
+func (o *Operations) SetOperationsMode(ctx context.Context,
+	r *connect.Request[adminv1.SetOperationsModeRequest]) (*connect.Response[adminv1.SetOperationsModeResponse],
+	error) {
+	pattern, mode := r.Msg.GetPattern(), r.Msg.GetMode()
+	if err := identity.CheckPatterns([]string{pattern}); err != nil {
+		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("pattern: %w", err))
+	}
+	if mode != "" && !operations.ValidMode(mode) {
+		return nil, connect.NewError(connect.CodeInvalidArgument,
+			fmt.Errorf("invalid mode %q: must be failover or distributed", mode))
+	}
+	if err := o.Modes.Set(ctx, pattern, mode); err != nil {
+		return nil, respond.Unavailable(err)
+	}
+	o.Log.Info("operation mode changed", "accounts", pattern, "mode", mode)
+	return connect.NewResponse(&adminv1.SetOperationsModeResponse{}), nil
+}

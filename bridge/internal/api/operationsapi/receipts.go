@@ -1,0 +1,96 @@
+package operationsapi
+
+import (
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/operations/receipt"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// maximumReceipts is how many an answer has.
+const maximumReceipts = 1000
+
+// Receipts signs what changed clusters: its part of the AdminService.
+type Receipts struct {
+	// Changes lists changes of the history, the oldest first (store.Store).
+	Changes func(ctx context.Context, within time.Duration, after store.Place, limit int) ([]store.Operation, error)
+	// Key is the one that all bridges sign with.
+	Key func(ctx context.Context) (ed25519.PrivateKey, error)
+}
+
+// ListReceipts implements the service.
+func (s *Receipts) ListReceipts(ctx context.Context,
+	r *connect.Request[adminv1.ListReceiptsRequest]) (*connect.Response[adminv1.ListReceiptsResponse], error) {
+	var after store.Place
+	if text := r.Msg.GetAfter(); text != "" {
+		if _, err := fmt.Sscanf(text, "%d-%s", &after.Started, &after.ID); err != nil {
+			return nil, connect.NewError(connect.CodeInvalidArgument,
+				fmt.Errorf("after: invalid value %q: must be the \"next\" value from an earlier response", text))
+		}
+	}
+	limit := int(r.Msg.GetLimit())
+	if limit == 0 || limit > maximumReceipts {
+		limit = maximumReceipts
+	}
+	key, err := s.key(ctx)
+	if err != nil {
+		return nil, err
+	}
+	list, err := s.Changes(ctx, within(r.Msg.GetSinceSeconds()), after, limit)
+	if err != nil {
+		return nil, respond.Unavailable(err)
+	}
+	response := &adminv1.ListReceiptsResponse{}
+	for i := range list {
+		line, err := receipt.Sign(&list[i], key)
+		if err != nil {
+			return nil, connect.NewError(connect.CodeInternal, err)
+		}
+		response.Receipts = append(response.Receipts, line)
+	}
+	if len(list) == limit {
+		last := list[len(list)-1]
+		response.Next = fmt.Sprintf("%d-%s", last.Started, last.ID)
+	}
+	return connect.NewResponse(response), nil
+}
+
+// GetReceiptKey implements the service.
+func (s *Receipts) GetReceiptKey(ctx context.Context,
+	_ *connect.Request[adminv1.GetReceiptKeyRequest]) (*connect.Response[adminv1.GetReceiptKeyResponse], error) {
+	key, err := s.key(ctx)
+	if err != nil {
+		return nil, err
+	}
+	text, err := receipt.PEM(key.Public().(ed25519.PublicKey))
+	if err != nil {
+		return nil, connect.NewError(connect.CodeInternal, err)
+	}
+	return connect.NewResponse(&adminv1.GetReceiptKeyResponse{PublicKey: text}), nil
+}
+
+func (s *Receipts) key(ctx context.Context) (ed25519.PrivateKey, error) {
+	key, err := s.Key(ctx)
+	if errors.Is(err, identity.ErrWrongKey) {
+		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
+	}
+	if err != nil {
+		return nil, respond.Unavailable(err)
+	}
+	return key, nil
+}
+
+// within is a time that a request has in seconds.
+func within(seconds uint64) time.Duration {
+	const century = 100 * 365 * 24 * time.Hour
+	return time.Duration(min(seconds, uint64(century/time.Second))) * time.Second
+}

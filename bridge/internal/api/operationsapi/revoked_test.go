@@ -1,0 +1,113 @@
+package operationsapi_test
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/api/operationsapi"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// oneToken is a store with one operator's token.
+type oneToken struct{ identity.TokenStore }
+
+func (oneToken) TokenByHash(_ context.Context, hash [32]byte) (store.Token, bool, error) {
+	return store.Token{ID: "ada", Hash: hash, Role: string(identity.RoleOperator)}, true, nil
+}
+
+func (oneToken) RevokeToken(context.Context, string) (bool, error) { return true, nil }
+
+// Tokens has none when it is revoked: a row that is gone ends a token too.
+func (oneToken) Tokens(context.Context) ([]store.Token, error) { return nil, nil }
+
+// endless runs until its context ends.
+type endless chan struct{}
+
+func (e endless) Run(ctx context.Context, _ string, _ *linkv1.Operation, _ bool, _ io.Writer) (*linkv1.Outcome, error) {
+	close(e)
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+type noGroups struct{}
+
+func (noGroups) AuthorizeCommand(context.Context, string) (bool, error) { return false, nil }
+
+type noTrail struct{ admin.Trail }
+
+func (noTrail) PutAudit(context.Context, store.Audit) error { return nil }
+
+// procedures are those about operations; nobody calls the others.
+type procedures struct {
+	*operationsapi.Operations
+	others
+}
+
+type others struct {
+	adminv1connect.UnimplementedAdminServiceHandler
+}
+
+func TestACommandEndsWhenItsCallersTokenIsRevoked(t *testing.T) {
+	log, begun := slog.New(slog.DiscardHandler), make(endless)
+	tokens := identity.NewTokens(oneToken{}, log)
+	audit := admin.NewAudit(noTrail{}, "bridge-0", log)
+	s, err := admin.New(admin.Options{
+		TokenFile: filepath.Join(t.TempDir(), "token"),
+		Tokens:    tokens,
+		Audit:     audit,
+		Log:       log,
+		Procedures: procedures{Operations: &operationsapi.Operations{
+			Accounts: accounts.New(accounts.Options{Log: log}),
+			Groups:   noGroups{},
+			Runner:   begun,
+			Audit:    audit,
+			Log:      log,
+		}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := httptest.NewServer(s.Handler())
+	defer server.Close()
+	client := adminv1connect.NewAdminServiceClient(server.Client(), server.URL)
+	request := connect.NewRequest(&adminv1.ExecuteRequest{Account: "prod", Arguments: []string{"-o", "json", "get",
+		"pod", "x"}, TimeoutMs: 86_400_000})
+	request.Header().Set("Authorization", "Bearer fla_ada")
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	go func() {
+		<-begun
+		if err := tokens.Revoke(ctx, "ada"); err != nil {
+			t.Error(err)
+		}
+	}()
+	stream, err := client.Execute(ctx, request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stream.Close()
+	said, exit := "", int32(-1)
+	for stream.Receive() {
+		said += string(stream.Msg().GetStderr())
+		if _, is := stream.Msg().GetFrame().(*adminv1.ExecuteResponse_ExitCode); is {
+			exit = stream.Msg().GetExitCode()
+		}
+	}
+	if stream.Err() != nil || exit != 1 || !strings.Contains(said, "token ada was revoked or has expired") {
+		t.Errorf("exit code %d, %q, %v", exit, said, stream.Err())
+	}
+}

@@ -1,0 +1,255 @@
+// Package viewsapi tells what Clouddriver's tables have of applications: what its own views, and so Spinnaker, show. It
+// serves that part of the admin API.
+//
+// It reads as Clouddriver does: from the row of an application along its links. Nothing here asks a cluster, so that an
+// account whose agent is away shows what was known last.
+package viewsapi
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/proto/cats"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+const (
+	defaultApplications = 100
+	maximumApplications = 1000
+	// maximumObjects bounds what is told of one application; their bodies are read.
+	maximumObjects = 2000
+)
+
+// kinds are those that are told, in the order in which they fill the answer: pods are most, and come last. They have no
+// link from their application: Clouddriver finds them by their server groups.
+var (
+	kinds = []cats.Type{"deployment", "statefulSet", "daemonSet", "replicaSet", "cronJob", "job", "service", "ingress",
+		"networkPolicy", pod}
+	serverGroups = []cats.Type{"statefulSet", "daemonSet", "replicaSet", "job"}
+)
+
+const pod cats.Type = "pod"
+
+// Tables are Clouddriver's (store.Store).
+type Tables interface {
+	LogicalIDs(ctx context.Context, rows store.LogicalRows) ([]string, error)
+	Writers(ctx context.Context, table string, ids []string) (map[string][]string, error)
+	Linked(ctx context.Context, table string, ids []string, relType, prefix string, limit int) ([]string, error)
+	Bodies(ctx context.Context, table string, ids []string) ([]store.Body, error)
+}
+
+// Views implements its part of the AdminService.
+type Views struct {
+	Tables Tables
+	// TableNamespace is Clouddriver's sql.table-namespace.
+	TableNamespace string
+}
+
+func (v *Views) table(t cats.Type, links bool) string {
+	return cats.TableName(v.TableNamespace, t, links)
+}
+
+// applicationID is the id of an application's rows. It cannot be too long: what is, was never stored.
+func applicationID(name string) string {
+	id, _ := cats.Key{Type: cats.Applications, Name: name}.ID("")
+	return id
+}
+
+// ListApplications implements the service.
+func (v *Views) ListApplications(ctx context.Context,
+	r *connect.Request[adminv1.ListApplicationsRequest]) (*connect.Response[adminv1.ListApplicationsResponse], error) {
+	m := r.Msg
+	if m.GetLimit() > maximumApplications {
+		return nil, connect.NewError(connect.CodeInvalidArgument,
+			fmt.Errorf("limit: %d exceeds the maximum of %d", m.GetLimit(), maximumApplications))
+	}
+	limit := cmp.Or(int(m.GetLimit()), defaultApplications)
+	wanted := store.LogicalRows{
+		Table:    v.table(cats.Applications, false),
+		Prefix:   applicationID(""),
+		Contains: m.GetContains(),
+		Account:  m.GetAccount(),
+		Limit:    limit + 1,
+	}
+	if m.GetAfter() != "" {
+		wanted.After = applicationID(m.GetAfter())
+	}
+	ids, err := v.Tables.LogicalIDs(ctx, wanted)
+	if err != nil {
+		return nil, respond.Unavailable(err)
+	}
+	response := &adminv1.ListApplicationsResponse{More: len(ids) > limit}
+	ids = ids[:min(len(ids), limit)]
+	writers, err := v.Tables.Writers(ctx, wanted.Table, ids)
+	if err != nil {
+		return nil, respond.Unavailable(err)
+	}
+	for _, id := range ids {
+		_, key, err := cats.ParseID(id)
+		if err != nil {
+			continue // another provider's
+		}
+		response.Applications = append(response.Applications, &adminv1.Application{
+			Name:     key.Name,
+			Accounts: accountsOf(writers[id]),
+		})
+	}
+	return connect.NewResponse(response), nil
+}
+
+// accountsOf are the accounts that agents write for, by the agents' names ("prod/KubernetesCoreCachingAgent[1/1]").
+func accountsOf(agents []string) (accounts []string) {
+	for _, agent := range agents {
+		if account, _, is := strings.Cut(agent, "/"); is {
+			accounts = append(accounts, account)
+		}
+	}
+	slices.Sort(accounts)
+	return slices.Compact(accounts)
+}
+
+// GetApplication implements the service.
+func (v *Views) GetApplication(ctx context.Context,
+	r *connect.Request[adminv1.GetApplicationRequest]) (*connect.Response[adminv1.GetApplicationResponse], error) {
+	if r.Msg.GetName() == "" {
+		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("name: must not be empty"))
+	}
+	response := &adminv1.GetApplicationResponse{}
+	members := map[cats.Type][]string{cats.Applications: {applicationID(r.Msg.GetName())}}
+	for _, kind := range kinds {
+		prefix := "kubernetes.v2:infrastructure:" + string(kind) + ":"
+		if r.Msg.GetAccount() != "" {
+			prefix += r.Msg.GetAccount() + ":"
+		}
+		room := maximumObjects - len(response.Objects)
+		owners := []cats.Type{cats.Applications}
+		if kind == pod {
+			owners = serverGroups
+		}
+		var ids []string
+		for _, owner := range owners {
+			linked, err := v.Tables.Linked(ctx, v.table(owner, true), members[owner], string(kind), prefix, room)
+			if err != nil {
+				return nil, respond.Unavailable(err)
+			}
+			ids = append(ids, linked...)
+		}
+		if len(ids) > room {
+			response.More, ids = true, ids[:room]
+		}
+		members[kind] = ids
+		rows, err := v.Tables.Bodies(ctx, v.table(kind, false), ids)
+		if err != nil {
+			return nil, respond.Unavailable(err)
+		}
+		for _, row := range rows {
+			if o := object(row); o != nil {
+				response.Objects = append(response.Objects, o)
+			}
+		}
+	}
+	place := func(o *adminv1.CachedObject) int { return slices.Index(kinds, cats.Type(o.GetKind())) }
+	slices.SortFunc(response.Objects, func(a, b *adminv1.CachedObject) int {
+		return cmp.Or(strings.Compare(a.GetAccount(), b.GetAccount()), place(a)-place(b),
+			strings.Compare(a.GetNamespace(), b.GetNamespace()), strings.Compare(a.GetName(), b.GetName()))
+	})
+	return connect.NewResponse(response), nil
+}
+
+// condition is an entry in the status.conditions of a resource.
+type condition struct{ Type, Status string }
+
+// body is what is told of a row's.
+type body struct {
+	Attributes struct {
+		Moniker  struct{ Cluster string }
+		Manifest struct {
+			Metadata struct {
+				CreationTimestamp time.Time
+				OwnerReferences   []struct {
+					APIVersion, Kind, Name string
+					Controller             bool
+				}
+			}
+			Spec struct {
+				Replicas    *uint32
+				Completions *uint32
+				Type        string
+			}
+			Status struct {
+				Phase                                                                 string
+				ReadyReplicas, NumberReady, DesiredNumberScheduled, Succeeded, Active uint32
+				Conditions                                                            []condition
+			}
+		}
+	}
+}
+
+// object reads a row; nil if it is no object's.
+func object(row store.Body) *adminv1.CachedObject {
+	account, key, err := cats.ParseID(row.ID)
+	if err != nil {
+		return nil
+	}
+	o := &adminv1.CachedObject{
+		Account:   account,
+		Group:     string(key.Type.SpinnakerKind()),
+		Kind:      string(key.Type),
+		Namespace: key.Scope,
+		Name:      key.Name,
+		Changed:   respond.Time(row.Updated),
+	}
+	var b body
+	// What does not fit is shown without: the row is whatever somebody has written there.
+	if json.Unmarshal(row.Body, &b) != nil {
+		return o
+	}
+	manifest := b.Attributes.Manifest
+	o.Cluster = b.Attributes.Moniker.Cluster
+	if made := manifest.Metadata.CreationTimestamp; !made.IsZero() {
+		o.Created = timestamppb.New(made)
+	}
+	for _, owner := range manifest.Metadata.OwnerReferences {
+		if owner.Controller {
+			o.Owner = string(cats.TypeOf(owner.APIVersion, owner.Kind)) + " " + owner.Name
+		}
+	}
+	count := func(wanted, ready uint32) { o.Counted, o.Wanted, o.Ready = true, wanted, ready }
+	switch key.Type {
+	case "deployment", "statefulSet", "replicaSet":
+		wanted := uint32(1)
+		if manifest.Spec.Replicas != nil {
+			wanted = *manifest.Spec.Replicas
+		}
+		count(wanted, manifest.Status.ReadyReplicas)
+	case "daemonSet":
+		count(manifest.Status.DesiredNumberScheduled, manifest.Status.NumberReady)
+	case "job":
+		wanted := uint32(1)
+		if manifest.Spec.Completions != nil {
+			wanted = *manifest.Spec.Completions
+		}
+		count(wanted, manifest.Status.Succeeded)
+	case "service":
+		o.Phase = manifest.Spec.Type
+	case pod:
+		// A pod counts as one replica. Like a job, it is also ready once it has succeeded.
+		o.Phase = manifest.Status.Phase
+		count(1, 0)
+		if o.Phase == "Succeeded" || slices.Contains(manifest.Status.Conditions, condition{"Ready", "True"}) {
+			o.Ready = 1
+		}
+	}
+	return o
+}

@@ -1,0 +1,101 @@
+package viewsapi_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"testing"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/bridge/internal/api/viewsapi"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+const made = `"creationTimestamp":"2026-12-01T08:00:00Z","namespace":"shop"`
+
+// shop is an application of a deployment with one pod, and a service.
+func shop(app string) []string {
+	return []string{
+		fmt.Sprintf(`{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":%q,%s},"spec":{"replicas":2},"status":{"readyReplicas":1}}`, app, made),
+		fmt.Sprintf(`{"apiVersion":"apps/v1","kind":"ReplicaSet","metadata":{"name":"%[1]s-7d",%[2]s,"ownerReferences":[{"apiVersion":"apps/v1","kind":"Deployment","name":%[1]q,"controller":true,"uid":"1"}]},"spec":{"replicas":2},"status":{"readyReplicas":1}}`, app, made),
+		fmt.Sprintf(`{"apiVersion":"v1","kind":"Pod","metadata":{"name":"%[1]s-7d-x",%[2]s,"ownerReferences":[{"apiVersion":"apps/v1","kind":"ReplicaSet","name":"%[1]s-7d","controller":true,"uid":"2"}]},"status":{"phase":"Running"}}`, app, made),
+		fmt.Sprintf(`{"apiVersion":"v1","kind":"Service","metadata":{"name":%q,%s},"spec":{"type":"ClusterIP"}}`, app, made),
+	}
+}
+
+func TestApplicationsAreToldAsClouddriversTablesHaveThem(t *testing.T) {
+	d := storetest.Start(t).Database(t)
+	s, err := store.Open(store.Options{DSN: d.DSN, Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = s.Close() })
+	v := &viewsapi.Views{Tables: s}
+	list := func(r *adminv1.ListApplicationsRequest) string {
+		t.Helper()
+		said, err := v.ListApplications(t.Context(), connect.NewRequest(r))
+		if err != nil {
+			t.Fatal(err)
+		}
+		text := ""
+		for _, a := range said.Msg.GetApplications() {
+			text += fmt.Sprint(a.GetName(), a.GetAccounts(), " ")
+		}
+		if said.Msg.GetMore() {
+			text += "…"
+		}
+		return text
+	}
+	if got := list(&adminv1.ListApplicationsRequest{}); got != "" {
+		t.Errorf("without tables: %s", got)
+	}
+	for _, app := range []string{"storefront", "billing", "storage"} {
+		d.Cache(t, "prod", shop(app)...)
+	}
+	d.Cache(t, "prod-eu", shop("storefront")...)
+	for want, r := range map[string]*adminv1.ListApplicationsRequest{
+		"billing[prod] storage[prod] storefront[prod prod-eu] ": {},
+		"storefront[prod prod-eu] ":                             {Account: "prod-eu"},
+		"storage[prod] storefront[prod prod-eu] ":               {Contains: "STOR"},
+		"billing[prod] …":                                       {Limit: 1},
+		"storage[prod] …":                                       {Limit: 1, After: "billing"},
+		"":                                                      {Contains: "%"},
+	} {
+		if got := list(r); got != want {
+			t.Errorf("%v: %s, want %s", r, got, want)
+		}
+	}
+	said, err := v.GetApplication(t.Context(), connect.NewRequest(&adminv1.GetApplicationRequest{Name: "storefront"}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := ""
+	for _, o := range said.Msg.GetObjects() {
+		got += fmt.Sprintln(o.GetAccount(), o.GetGroup(), o.GetKind(), o.GetNamespace(), o.GetName(), o.GetOwner(),
+			o.GetReady(), o.GetWanted(), o.GetPhase(), o.GetCreated().AsTime().Format("15:04"))
+	}
+	want := ""
+	for _, account := range []string{"prod", "prod-eu"} {
+		want += fmt.Sprintf(`%[1]s serverGroupManagers deployment shop storefront  1 2  08:00
+%[1]s serverGroups replicaSet shop storefront-7d deployment storefront 1 2  08:00
+%[1]s loadBalancers service shop storefront  0 0 ClusterIP 08:00
+%[1]s instances pod shop storefront-7d-x replicaSet storefront-7d 0 1 Running 08:00
+`, account)
+	}
+	if got != want {
+		t.Errorf("it has\n%s\nwant\n%s", got, want)
+	}
+	one, err := v.GetApplication(t.Context(),
+		connect.NewRequest(&adminv1.GetApplicationRequest{Name: "storefront", Account: "prod"}))
+	if err != nil || len(one.Msg.GetObjects()) != 4 {
+		t.Errorf("of one account: %v %v", one, err)
+	}
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := v.GetApplication(ended, connect.NewRequest(&adminv1.GetApplicationRequest{Name: "x"})); err == nil {
+		t.Error("a database that does not answer has no applications")
+	}
+}

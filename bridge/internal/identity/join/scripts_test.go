@@ -1,0 +1,114 @@
+package join_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"sigs.k8s.io/yaml"
+
+	"github.com/fairlead/fairlead/bridge/internal/identity/join"
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+// fakeTools defines kubectl and helm as shell functions that record their arguments and input.
+const fakeTools = `
+record() { echo "$*" >>"$DIR/arguments"; case "$*" in *"-f -") cat >"$DIR/$1.input";; esac; }
+helm() { record helm "$@"; }
+kubectl() { case "$*" in *"get configmap"*) printf %s "$CONFIG";; *) record kubectl "$@";; esac; }
+`
+
+// runScript runs a script in a namespace whose agent has the given configuration. It returns a function that reads
+// the files that the script and the fake tools wrote.
+func runScript(t *testing.T, script join.Script, config string) (read func(string) string, output string, err error) {
+	t.Helper()
+	dir := t.TempDir()
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", fakeTools+script.Text)
+	cmd.Dir, cmd.Env = dir, []string{"PATH=" + os.Getenv("PATH"), "DIR=" + dir, "CONFIG=" + config}
+	out, err := cmd.CombinedOutput()
+	return func(name string) string {
+		content, _ := os.ReadFile(filepath.Join(dir, name)) // A missing file reads as empty.
+		return string(content)
+	}, string(out), err
+}
+
+func TestScripts_AreSelfContainedAndKeepTokenOutOfArguments(t *testing.T) {
+	for _, level := range join.Rights {
+		a := newAgent()
+		a.RBAC = level
+		scripts := newFakeBridge().enroll(t, a).Scripts
+		if len(scripts) != 3 {
+			t.Fatalf("%s: got %d scripts", level, len(scripts))
+		}
+		for _, script := range scripts {
+			read, output, err := runScript(t, script, "")
+			if err != nil || strings.Contains(read("arguments"), token) ||
+				!strings.Contains(read("kubectl.input")+read("fairlead-agent/token"), token) {
+				t.Errorf("%s, %s: %v: %s\narguments:\n%s", level, script.Name, err, output, read("arguments"))
+			}
+			if strings.Contains(script.Text, "github") || strings.Contains(script.Text, "ghcr.io") {
+				t.Errorf("%s, %s refers to GitHub:\n%s", level, script.Name, script.Text)
+			}
+		}
+	}
+}
+
+func TestScripts_KeepLabelsAndRolesAsText(t *testing.T) {
+	type account struct {
+		Labels      map[string]any   `json:"labels"`
+		Permissions map[string][]any `json:"permissions"`
+	}
+	a := newAgent()
+	a.Read = []string{`it's "quoted"`, "$(echo injected)", "`echo injected`", "cn=a,ou=b", "yes", "123", "EOF", `a\nb`}
+	a.Labels = map[string]string{"lines": "a\nEOF\necho injected\n---\nb", "yes": "no", "123": "1e3", "empty": "",
+		"$(id)": "{{ .Values }} # é\u2028\x1b😀"}
+	want := account{Labels: map[string]any{}, Permissions: map[string][]any{"WRITE": {"ops"}}}
+	for _, role := range a.Read {
+		want.Permissions["READ"] = append(want.Permissions["READ"], role)
+	}
+	for key, value := range a.Labels {
+		want.Labels[key] = value
+	}
+	for _, script := range newFakeBridge().enroll(t, a).Scripts {
+		read, output, err := runScript(t, script, "")
+		if err != nil || output != "" {
+			t.Fatalf("%s: %v: %s", script.Name, err, output)
+		}
+		text := read("helm.input") + read("fairlead-agent/fairlead-agent.yml")
+		if script.Name == "kubectl" {
+			all, _ := resources(t, read("kubectl.input"))
+			text, _ = field(t, all["ConfigMap"], "data", "fairlead-agent.yml").(string)
+		}
+		var got struct {
+			Accounts   []account
+			Kubernetes struct{ Accounts []account }
+		}
+		must.NoError(t, yaml.Unmarshal([]byte(text), &got))
+		if diff := cmp.Diff([]account{want}, append(got.Accounts, got.Kubernetes.Accounts...)); diff != "" {
+			t.Errorf("%s: %s", script.Name, diff)
+		}
+	}
+}
+
+func TestScripts_StopIfAgentServesOtherAccounts(t *testing.T) {
+	const header = "kubernetes:\n  accounts:\n"
+	for config, stops := range map[string]bool{
+		header + "    - name: \"prod-eu\"\n      labels:\n        \"name\": \"other\"\n": false,
+		header + "    - {name: \"prod-eu\", serviceAccount: true}\n":                     false,
+		header + "  - labels:\n      name: other\n    name: prod-eu\n":                   false,
+		header + "    - {name: \"prod-eu-2\", serviceAccount: true}\n":                   true,
+		header + "  - name: prod-eu\n  - name: prod-us\n":                                true,
+		`{"kubernetes": {"accounts": [{"name": "prod-us"}]}}`:                            true,
+	} {
+		for _, script := range newFakeBridge().enroll(t, newAgent()).Scripts {
+			read, output, err := runScript(t, script, config)
+			if (err != nil) != stops || (read("arguments") == "") != stops ||
+				strings.Contains(output, "serves other accounts") != stops {
+				t.Errorf("%s with\n%s\ngot %v: %s; want the script to stop: %t", script.Name, config, err, output, stops)
+			}
+		}
+	}
+}

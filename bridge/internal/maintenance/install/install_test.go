@@ -1,0 +1,234 @@
+package install
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+func TestRun_DetectsHalyardInAnotherNamespace(t *testing.T) {
+	out := run(t, Options{Cluster: fakeCluster{
+		objects: halyardService(t, "delivery", "clouddriver", sqlProfile+"  table-namespace: blue\n")}.start(t)})
+	out.expect("Namespace", "delivery", "Deployment spin-clouddriver")
+	out.expect("Method", "halyard", "Deployment spin-clouddriver")
+	out.expect("Database", "cd_migrate@tcp(db.internal:3307)/cd", "clouddriver-local.yml in Secret spin-clouddriver-files-1")
+	out.expect("Fiat", "http://spin-fiat.delivery:7003", "spinnaker.yml")
+	expectEqual(t, "password", out.read("fairlead/secrets/fairlead-database/password"), "password-from-profile")
+	expectContains(t, out.read(halyardFragment), `FAIRLEAD_CACHE_TABLE_NAMESPACE: "blue"`,
+		`FAIRLEAD_AGENTS_ADVERTISE: "spin-clouddriver-grpc.delivery.svc:9091"`, `FAIRLEAD_AGENTS_REGISTRY: "`+testRegistry)
+	expectContains(t, out.read(uninstallFile), "namespace: delivery", "db.internal:3307", "blue")
+	expectContains(t, out.read("optional/monitoring/podmonitor.yml"), "namespace: delivery")
+	for _, object := range out.build() {
+		expectEqual(t, "namespace of "+object.GetName(), object.GetNamespace(), "delivery")
+	}
+	if i := slices.IndexFunc(out.Settings, func(s Setting) bool { return s.Assumed }); i >= 0 {
+		t.Errorf("assumed %+v despite cluster access", out.Settings[i])
+	}
+}
+
+func TestRun_DetectsSplitOperatorWithPasswordInSecret(t *testing.T) {
+	objects := secretObject(t, "spinnaker", "spin-secrets", map[string]string{"db": "password-from-secret"})
+	for _, service := range []string{"clouddriver-ro", "clouddriver-caching", "clouddriver-rw"} {
+		profile := strings.Replace(sqlProfile, "password-from-profile", `"encrypted:k8s!n:spin-secrets!k:db"`, 1)
+		one := halyardService(t, "spinnaker", service, profile+
+			"---\nspring.config.activate.on-profile: ro | ro-deck\nsql.migration.jdbcUrl: jdbc:mysql://replica/cd\n")
+		one[0].SetOwnerReferences([]metav1.OwnerReference{{Kind: serviceKind, Name: "spinnaker"}})
+		objects = append(objects, one...)
+	}
+	out := run(t, Options{Cluster: fakeCluster{objects: objects}.start(t)})
+	out.expect("Method", "operator", "Deployment spin-clouddriver-rw")
+	out.expect("Clouddriver", "clouddriver-rw, clouddriver-caching, clouddriver-ro", "")
+	out.expect("Database", "cd_migrate@tcp(db.internal:3307)/cd", "")
+	out.expect("Database password", "key db of Secret spin-secrets", "")
+	expectContains(t, out.read("fairlead/bridge.yml"), "secretName: spin-secrets", "items: [{key: db, path: db}]")
+	if strings.Contains(out.everything(), passwordMarker) {
+		t.Error("the password was copied out of its Secret")
+	}
+}
+
+func TestRun_ListsAssumedDefaultsOffline(t *testing.T) {
+	out := run(t, Options{})
+	out.expect("Method", "kustomize", "assumed; override with --method")
+	out.expect("Namespace", "spinnaker", "assumed")
+	out.expect("Database", "clouddriver_migrate@tcp(mariadb:3306)/clouddriver", "assumed; override with --database-dsn")
+	out.expect("Encryption key", "generated for a first install", "--existing-key")
+	expectContains(t, fmt.Sprint(out.Steps), "create secret generic fairlead-database", "again with --base")
+
+	// The component must work in the outer kustomization that the steps describe.
+	relative, err := relativePath(out.dir, overlayBase(t, ""))
+	must.NoError(t, err)
+	writeTree(t, out.dir, map[string]string{kustomization: "resources: [" + relative + "]\ncomponents: [fairlead]\n"})
+	bridgeOf(t, out.build(), "clouddriver")
+}
+
+func TestRun_WritesNoFixedIDsOnOpenShift(t *testing.T) {
+	fixed := regexp.MustCompile(`(runAsUser|runAsGroup|fsGroup):.*`)
+	halyardObjects := halyardService(t, "spinnaker", "clouddriver", sqlProfile)
+	operatorObjects := halyardService(t, "spinnaker", "clouddriver", sqlProfile)
+	operatorObjects[0].SetOwnerReferences([]metav1.OwnerReference{{Kind: serviceKind}})
+	for _, objects := range []objectSet{buildObjects(t, releasedBase), halyardObjects, operatorObjects} {
+		for _, method := range []Method{"", Standalone} {
+			out := run(t, Options{Method: method, Cluster: fakeCluster{objects: objects, openShift: true}.start(t)})
+			if found := fixed.FindAllString(out.everything(), -1); found != nil {
+				t.Errorf("%v: the output has %q", out.Settings, found)
+			}
+			expectContains(t, out.everything(), "runAsNonRoot: true", "max-http-request-header-size: 256KB",
+				"max-http-header-size: 256KB")
+		}
+	}
+}
+
+func TestRun_FillsAnEmptyDirectory(t *testing.T) {
+	directory := t.TempDir()
+	before, err := os.Stat(directory)
+	must.NoError(t, err)
+	run(t, Options{OutputDir: directory, Base: releasedBase}).build()
+	if after, err := os.Stat(directory); err != nil || !os.SameFile(before, after) {
+		t.Errorf("the directory was replaced: %v", err)
+	}
+}
+
+func TestRun_RejectsBadInputAndWritesNothing(t *testing.T) {
+	halyard := func(profile string) *discovery.Cluster {
+		return fakeCluster{objects: halyardService(t, "spinnaker", "clouddriver", profile)}.start(t)
+	}
+	replace := func(old, with string) *discovery.Cluster { return halyard(strings.ReplaceAll(sqlProfile, old, with)) }
+	plain := halyardService(t, "spinnaker", "clouddriver", sqlProfile)
+	elsewhere := slices.Concat(halyardService(t, "blue", "clouddriver", sqlProfile),
+		halyardService(t, "green", "clouddriver", sqlProfile))
+	server := func(handler http.HandlerFunc) *discovery.Cluster {
+		s := httptest.NewServer(handler)
+		if t.Cleanup(s.Close); handler == nil {
+			s.Close()
+		}
+		return &discovery.Cluster{Config: &rest.Config{Host: s.URL}, Context: "test", Namespace: "spinnaker"}
+	}
+	tree := func(files map[string]string) string { return writeTree(t, t.TempDir(), files) }
+	base, occupied := overlayBase(t, ""), tree(map[string]string{"notes": "mine"})
+	selected := discovery.Selection{Namespace: "spinnaker"}
+
+	for name, test := range map[string]struct {
+		options Options
+		reason  Reason
+		want    string
+	}{
+		"unknown method":   {Options{Method: "helm"}, InvalidOption, "kustomize, operator, halyard, standalone"},
+		"invalid registry": {Options{Registry: "https://r.example.com"}, InvalidOption, "omit the scheme"},
+		"occupied":         {Options{OutputDir: occupied}, InvalidOption, "is not empty"},
+		"output is a file": {Options{OutputDir: filepath.Join(occupied, "notes")}, InvalidOption, "is a file"},
+		"output in base":   {Options{Base: base, OutputDir: filepath.Join(base, "out")}, InvalidOption, "next to the base"},
+		"missing base":     {Options{Base: filepath.Join(base, "none")}, InvalidOption, "does not exist"},
+		"unknown base":     {Options{Base: occupied}, InvalidOption, "no kustomization.yaml"},
+		"broken base":      {Options{Base: overlayBase(t, "components: [none]")}, InvalidOption, "cannot build"},
+		"base with Fairlead": {Options{Base: run(t, Options{Base: base}).dir}, InvalidOption,
+			"already includes Fairlead"},
+		"base of another method": {Options{Base: base, Method: Halyard}, InvalidOption, "is for method kustomize"},
+		"base of another namespace": {Options{Base: base, Selection: discovery.Selection{Namespace: "blue"}},
+			InvalidOption, `in namespace "spinnaker"`},
+		"base that conflicts": {Options{Base: writeTree(t, overlayBase(t, ""), map[string]string{
+			kustomization: "resources: [upstream, service.yml]",
+			"service.yml": "{apiVersion: v1, kind: Service, metadata: {name: spin-clouddriver-grpc, namespace: spinnaker}}",
+		})}, 0, "cannot add Fairlead to --base"},
+		"base without the import": {Options{Base: writeTree(t, overlayBase(t, ""),
+			map[string]string{"upstream/base/spinnaker.yml": "{}"})}, 0, "spring.config.import"},
+		"duplicate key in Halyard's config": {Options{Base: tree(map[string]string{
+			"config":                                 "deploymentConfigurations: [{name: default}]\nx: 1\nx: 2\n",
+			"default/profiles/clouddriver-local.yml": sqlProfile})}, InvalidOption, `config:3: duplicate key "x"`},
+		"quote for Halyard": {Options{Method: Halyard, DatabaseDSN: `u@tcp(db:3306)/cd?sql_mode="ANSI"`}, InvalidOption,
+			"percent-encode"},
+		"password in DSN": {Options{DatabaseDSN: "u:password-from-flag@tcp(db:3306)/cd"}, InvalidOption,
+			"must not contain a password"},
+		"JDBC URL as DSN": {Options{DatabaseDSN: "jdbc:mysql://db/cd?password=password-from-flag"}, InvalidOption, dsnFormat},
+		"password as file": {Options{DatabasePasswordFile: "password-from-flag"}, InvalidOption,
+			"cannot read the file"},
+		"password as Secret": {Options{DatabasePasswordSecret: "password-from-flag"}, InvalidOption, "SECRET/KEY"},
+		"missing Secret": {Options{DatabasePasswordSecret: "db/password", Cluster: halyard(sqlProfile)}, NotFound,
+			"key password of Secret db"},
+		"password in the new key's Secret": {Options{DatabasePasswordSecret: "fairlead-keys/p"}, InvalidOption,
+			"--existing-key"},
+		"invalid CA":      {Options{Base: base, DatabaseCAFile: filepath.Join(occupied, "notes")}, InvalidOption, "no PEM"},
+		"invalid address": {Options{AgentAddress: "https://bridges"}, InvalidOption, "HOST:PORT"},
+		"invalid range": {Options{SourceRanges: []string{"10.1.2.3/8"}}, InvalidOption,
+			"use 10.0.0.0/8 or 10.1.2.3/32"},
+		"range but no name": {Options{SourceRanges: []string{"10.0.0.0/8"}}, InvalidOption, "requires --agent-address"},
+
+		"no Spinnaker": {Options{Cluster: fakeCluster{}.start(t)}, NotFound, "select its cluster with --context"},
+		"Spinnaker elsewhere": {Options{Selection: selected,
+			Cluster: fakeCluster{objects: elsewhere}.start(t)}, NotFound,
+			"a namespace that has one: blue, green"},
+		"several namespaces": {Options{Cluster: fakeCluster{objects: elsewhere}.start(t)}, InvalidOption,
+			"(blue, green); select one with --namespace"},
+		"several in one namespace": {Options{Cluster: fakeCluster{objects: append(buildObjects(t, base),
+			plain...)}.start(t)},
+			0, "Deployments clouddriver and spin-clouddriver"},
+		"cluster of another method": {Options{Base: base, Method: Kustomize,
+			Cluster: fakeCluster{objects: parseObjects(t,
+				strings.ReplaceAll(toYAML(t, plain[0].Object), "halyard", "spinnaker-operator"))}.start(t)},
+			InvalidOption, "needs method operator"},
+		"Redis": {Options{Cluster: halyard("redis: {enabled: true}")}, 0, "keeps its cache in Redis"},
+		"SQL tasks only": {Options{Cluster: replace("cache: {enabled: true}", "cache: {}")}, 0,
+			"keeps its cache in Redis"},
+		"PostgreSQL":      {Options{Cluster: replace("jdbc:mysql", "jdbc:postgresql")}, 0, "uses PostgreSQL"},
+		"undefined value": {Options{Cluster: replace("password-from-profile", `"${DB}"`)}, 0, "${DB}, which no profile"},
+		"secret engine": {Options{Cluster: replace("password-from-profile", `"encrypted:s3!b:password-from-"`)},
+			InvalidOption, passwordFix},
+		"another user": {Options{Cluster: halyard(sqlProfile), DatabaseDSN: "fairlead@tcp(db:3306)/cd"}, InvalidOption,
+			`database user "fairlead"`},
+		"proxy and standalone": {Options{Method: Standalone, Cluster: replace("db.internal", "127.0.0.1")}, InvalidOption,
+			"inside Clouddriver's pod"},
+		"forbidden Deployments": {Options{Cluster: fakeCluster{objects: plain, forbidden: "deployments"}.start(t)}, Denied,
+			`list deployments in namespace "spinnaker"`},
+		"forbidden key": {Options{Cluster: fakeCluster{objects: plain, forbidden: keySecret}.start(t)}, Denied,
+			"get secrets/fairlead-keys"},
+		"unreachable": {Options{Cluster: server(nil)}, Unreachable, "--offline"},
+		"expired credentials": {Options{Cluster: server(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusUnauthorized)
+		})}, Denied, "log in again"},
+		"not an API server": {Options{Cluster: server(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprint(w, "<html>")
+		})}, Unreachable, "check the"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			parent, options := t.TempDir(), test.options
+			if options.Registry == "" {
+				options.Registry = testRegistry
+			}
+			if options.OutputDir == "" {
+				options.OutputDir = filepath.Join(parent, "new", "out")
+			}
+			_, err := Run(t.Context(), options)
+			if err == nil {
+				t.Fatal("no error")
+			}
+			known := &Error{}
+			errors.As(err, &known)
+			if known.Reason != test.reason || !strings.Contains(err.Error(), test.want) ||
+				strings.Contains(err.Error(), passwordMarker) {
+				t.Errorf("got %q with reason %d, want %q with reason %d and no password", err, known.Reason, test.want,
+					test.reason)
+			}
+			if left, err := os.ReadDir(parent); err != nil || len(left) > 0 {
+				t.Errorf("the command left %v: %v", left, err)
+			}
+		})
+	}
+}
+
+func TestRun_UsesContextNamespaceWithoutClusterWideAccess(t *testing.T) {
+	out := run(t, Options{Cluster: fakeCluster{objects: halyardService(t, "spinnaker", "clouddriver", sqlProfile),
+		forbidden: "/apis/apps/v1/deployments"}.start(t)})
+	out.expect("Namespace", "spinnaker", "Deployment spin-clouddriver")
+}

@@ -1,0 +1,199 @@
+package install
+
+import (
+	"cmp"
+	"crypto/x509"
+	"maps"
+	"net"
+	"net/netip"
+	"net/url"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/go-sql-driver/mysql"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
+	"github.com/fairlead/fairlead/internal/release"
+	"github.com/fairlead/fairlead/internal/textfile"
+)
+
+// Method is a way to install the plugin and the bridge.
+type Method string
+
+// The first three methods are the tools that install Spinnaker, and add the bridge as a sidecar. Standalone runs the
+// bridge as a separate Deployment, and adds the plugin with whichever of those tools installed Spinnaker.
+const (
+	Kustomize  Method = "kustomize"
+	Operator   Method = "operator"
+	Halyard    Method = "halyard"
+	Standalone Method = "standalone"
+)
+
+// Methods returns the names of all methods.
+func Methods() []string {
+	return []string{string(Kustomize), string(Operator), string(Halyard), string(Standalone)}
+}
+
+// Options are the flags of "fairlead install". An empty field is detected, or has a default.
+type Options struct {
+	Method    Method
+	Registry  string
+	OutputDir string
+	// Base is the user's kustomization, SpinnakerService file or Halyard directory.
+	Base string
+	// Selection is the cluster and the namespace that the user selected.
+	Selection discovery.Selection
+	// Cluster is nil if the command runs offline.
+	Cluster *discovery.Cluster
+
+	AgentAddress       string
+	TLSNames           []string
+	SourceRanges       []string
+	ServiceAnnotations []string
+
+	DatabaseDSN            string
+	DatabasePasswordFile   string
+	DatabasePasswordSecret string
+	DatabaseCAFile         string
+	DatabaseCASecret       string
+
+	ImagePullSecret string
+	BridgeConfig    string
+	FiatURL         string
+	PluginsRootPath string
+	ExistingKey     bool
+	// Split, OpenShift and BesideArmory are nil unless the user set the flag.
+	Split, OpenShift, BesideArmory *bool
+}
+
+// Validate checks the options without reading the base or the cluster.
+func (o *Options) Validate() error {
+	if o.Method != "" && !slices.Contains(Methods(), string(o.Method)) {
+		return invalidf("--method: unknown method %q; valid methods are %s", o.Method, strings.Join(Methods(), ", "))
+	}
+	if o.Registry == "" {
+		return invalidf(`--registry is required; specify the registry that "make push" uploaded the images to, ` +
+			"such as registry.example.com/fairlead")
+	}
+	if err := release.ValidateRegistry(o.Registry); err != nil {
+		return invalidf("--registry: %v", err)
+	}
+	if o.OutputDir == "" {
+		return invalidf("--output-dir is required; specify a new or empty directory")
+	}
+	if o.Selection.Namespace != "" && len(validation.IsDNS1123Label(o.Selection.Namespace)) > 0 {
+		return invalidf("--namespace: invalid namespace %q; use at most 63 lowercase letters, digits, and hyphens",
+			o.Selection.Namespace)
+	}
+	if o.ImagePullSecret != "" && len(validation.IsDNS1123Subdomain(o.ImagePullSecret)) > 0 {
+		return invalidf("--image-pull-secret: invalid value; specify the name of a Secret in Spinnaker's namespace")
+	}
+	if o.PluginsRootPath != "" && !strings.HasPrefix(o.PluginsRootPath, "/") {
+		return invalidf("--plugins-root-path: %q is not an absolute path; use a value such as %s", o.PluginsRootPath,
+			halyardPluginsPath)
+	}
+	if u, err := url.Parse(o.FiatURL); o.FiatURL != "" &&
+		(err != nil || u.Host == "" || u.User != nil || u.Scheme != "http" && u.Scheme != "https") {
+		return invalidf("--fiat-url: invalid URL; use a URL without credentials, such as http://spin-fiat:7003")
+	}
+	return cmp.Or(o.validateAgentAccess(), o.validateDatabase(), checkOutputDir(o.OutputDir))
+}
+
+func (o *Options) validateAgentAccess() error {
+	if _, _, ok := splitAddress(o.AgentAddress); o.AgentAddress != "" && !ok {
+		return invalidf("--agent-address: invalid address %q; use HOST or HOST:PORT, such as bridges.example.com:9091",
+			o.AgentAddress)
+	}
+	for _, name := range o.TLSNames {
+		if !isHost(name) {
+			return invalidf("--tls-name: invalid name %q; use a lowercase DNS name or an IP address, without a port", name)
+		}
+	}
+	for _, cidr := range o.SourceRanges {
+		prefix, err := netip.ParsePrefix(cidr)
+		if err != nil {
+			return invalidf("--load-balancer-source-range: invalid CIDR %q; use a value such as 10.0.0.0/8", cidr)
+		}
+		if prefix != prefix.Masked() {
+			return invalidf("--load-balancer-source-range: %q has host bits set; use %s or %s/%d", cidr, prefix.Masked(),
+				prefix.Addr(), prefix.Addr().BitLen())
+		}
+	}
+	for _, annotation := range o.ServiceAnnotations {
+		if key, _, ok := strings.Cut(annotation, "="); !ok || len(validation.IsQualifiedName(key)) > 0 {
+			return invalidf("--service-annotation: invalid annotation %q; use KEY=VALUE", annotation)
+		}
+	}
+	return nil
+}
+
+func (o *Options) validateDatabase() error {
+	if o.DatabaseDSN != "" {
+		// No message quotes the DSN, because it may contain a password.
+		switch dsn, err := mysql.ParseDSN(o.DatabaseDSN); {
+		case err == nil && dsn.Passwd != "" && !strings.Contains(o.DatabaseDSN, "://"):
+			return invalidf("--database-dsn: must not contain a password; " + passwordFix)
+		case err != nil || dsn.Passwd != "" || dsn.User == "" || dsn.DBName == "" || dsn.Net != "tcp":
+			return invalidf("--database-dsn: invalid DSN; use the format %s", dsnFormat)
+		}
+	}
+	references := map[string]string{"password": o.DatabasePasswordSecret, "ca": o.DatabaseCASecret}
+	for _, name := range slices.Sorted(maps.Keys(references)) {
+		if _, ok := parseSecretKey(references[name]); references[name] != "" && !ok {
+			return invalidf("--database-%s-secret: invalid reference; use SECRET/KEY, such as clouddriver-database/%s",
+				name, name)
+		}
+	}
+	return nil
+}
+
+// splitAddress parses HOST or HOST:PORT. The port defaults to agentPort.
+func splitAddress(address string) (host string, port int, ok bool) {
+	host, portText, err := net.SplitHostPort(address)
+	if err != nil {
+		return address, agentPort, isHost(address)
+	}
+	port, err = strconv.Atoi(portText)
+	return host, port, err == nil && len(validation.IsValidPortNum(port)) == 0 && isHost(host)
+}
+
+func isHost(name string) bool {
+	return net.ParseIP(name) != nil || len(validation.IsDNS1123Subdomain(name)) == 0
+}
+
+// secretKey refers to one key of a Secret in Spinnaker's namespace.
+type secretKey struct{ secret, key string }
+
+func (s secretKey) String() string { return "key " + s.key + " of Secret " + s.secret }
+
+func parseSecretKey(text string) (secretKey, bool) {
+	secret, key, _ := strings.Cut(text, "/")
+	return secretKey{secret, key},
+		len(validation.IsDNS1123Subdomain(secret)) == 0 && len(validation.IsConfigMapKey(key)) == 0
+}
+
+func readPasswordFile(file string) ([]byte, error) {
+	password, err := textfile.Secret(file)
+	if err != nil {
+		// The path is not quoted, because the user may have typed the password in its place.
+		return nil, invalidf("--database-password-file: cannot read the file; specify a file that contains the password")
+	}
+	if password == "" {
+		return nil, invalidf("--database-password-file: %s is empty; write the password to it", file)
+	}
+	return []byte(password), nil
+}
+
+func readCAFile(file string) ([]byte, error) {
+	content, err := os.ReadFile(file)
+	if err != nil {
+		return nil, invalidf("--database-ca-file: %v; specify a PEM file with the database's CA certificates", err)
+	}
+	if !x509.NewCertPool().AppendCertsFromPEM(content) {
+		return nil, invalidf("--database-ca-file: %s contains no PEM certificate; specify the database's CA bundle", file)
+	}
+	return content, nil
+}

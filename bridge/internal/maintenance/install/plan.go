@@ -1,0 +1,395 @@
+package install
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path"
+	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
+)
+
+const (
+	bridgeConfigMap  = "fairlead-bridge-config"
+	bridgeConfigFile = "fairlead-bridge.yml"
+
+	halyardPluginsPath   = "/opt/clouddriver/plugins"
+	kustomizePluginsPath = "/opt/clouddriver/lib/plugins"
+
+	// imageUser is the user in Clouddriver's images.
+	imageUser = 10111
+)
+
+// plan holds everything that the output depends on.
+type plan struct {
+	Options
+	base base
+	// cluster and live are nil offline.
+	cluster *cluster
+	live    *spinnaker
+	// previous is nil on a first install, and offline.
+	previous *previousBridge
+	read     dataReader
+
+	// platform is the tool that installed Spinnaker. It is never Standalone.
+	platform   Method
+	standalone bool
+	namespace  string
+	// spinnaker is nil if neither the base nor the cluster has Deployments. config is nil if there is neither.
+	spinnaker    *spinnaker
+	config       *springConfig
+	configSource string
+
+	services []string
+	// pluginsPath is empty unless the user has a plugin directory that Fairlead must share.
+	pluginsPath string
+	openShift   bool
+	// user, group and fsGroup are nil unless Clouddriver's pod sets them.
+	user, group, fsGroup *int64
+	fiatURL, pullSecret  string
+	// bridgeConfig is nil if the output has the default configuration.
+	bridgeConfig []byte
+	key          encryptionKey
+	database     database
+	agents       agentAccess
+
+	result Result
+	// prerequisites are the steps that precede the apply.
+	prerequisites []Step
+}
+
+func newPlan(ctx context.Context, options Options) (p *plan, err error) {
+	p = &plan{Options: options}
+	if p.base, err = loadBase(p.Base); err != nil {
+		return nil, err
+	}
+	for _, step := range []func() error{
+		p.checkBase,
+		func() error { return p.resolveNamespace(ctx) },
+		p.resolveMethod,
+		func() error { return p.readConfig(ctx) },
+		p.resolveServices,
+		func() error { return p.resolveKey(ctx) },
+		p.resolveDatabase,
+		func() error { return p.resolveUser(ctx) },
+		p.resolveSettings,
+		func() error { return p.resolveAgentAccess(ctx) },
+	} {
+		if err := step(); err != nil {
+			return nil, err
+		}
+		if p.config != nil && p.config.err != nil {
+			return nil, p.config.err
+		}
+	}
+	return p, nil
+}
+
+// found records a setting and where its value came from.
+func (p *plan) found(setting, value, source string) {
+	p.result.Settings = append(p.result.Settings, Setting{Name: setting, Value: value, Source: source})
+}
+
+// assume records a default and the flag that overrides it.
+func (p *plan) assume(setting, value, flag string) {
+	p.result.Settings = append(p.result.Settings,
+		Setting{Name: setting, Value: value, Source: "assumed; override with " + flag, Assumed: true})
+}
+
+func (p *plan) warn(format string, args ...any) {
+	p.result.Warnings = append(p.result.Warnings, fmt.Sprintf(format, args...))
+}
+
+func (p *plan) checkBase() error {
+	if p.base.path == "" {
+		return nil
+	}
+	if p.Method != "" && p.Method != Standalone && p.Method != p.base.platform {
+		return invalidf("--method %s does not match --base %s, which is for method %s; omit --method", p.Method, p.Base,
+			p.base.platform)
+	}
+	if p.Selection.Namespace != "" && p.base.namespace != "" && p.Selection.Namespace != p.base.namespace {
+		return invalidf("--namespace %s does not match --base %s, which installs Spinnaker in namespace %q; omit "+
+			"--namespace", p.Selection.Namespace, p.Base, p.base.namespace)
+	}
+	output, err := resolvePath(p.OutputDir)
+	if err != nil {
+		return invalidf("--output-dir: %v", err)
+	}
+	if p.base.platform != Halyard && strings.HasPrefix(output, p.base.path+string(os.PathSeparator)) {
+		return invalidf("--output-dir: %s is inside --base %s, and kustomize cannot include a parent directory; "+
+			"specify a directory next to the base", p.OutputDir, p.Base)
+	}
+	return nil
+}
+
+func (p *plan) resolveNamespace(ctx context.Context) (err error) {
+	p.namespace = cmp.Or(p.Selection.Namespace, p.base.namespace)
+	source := "--namespace"
+	if p.Selection.Namespace == "" {
+		source = "--base"
+	}
+	if p.Cluster != nil {
+		if p.cluster, err = newCluster(p.Cluster); err != nil {
+			return err
+		}
+		selected := p.namespace != ""
+		if p.live, err = p.cluster.locate(ctx, cmp.Or(p.namespace, p.Cluster.Namespace), selected); err != nil {
+			return err
+		}
+		if !selected {
+			p.namespace, source = p.live.primary().Namespace, "Deployment "+p.live.primary().Name
+		}
+		p.previous = findPreviousBridge(p.live)
+		p.result.Context = p.Cluster.Context
+	}
+	if p.namespace == "" {
+		p.namespace = discovery.DefaultNamespace
+		p.assume("Namespace", p.namespace, "--namespace")
+		return nil
+	}
+	p.found("Namespace", p.namespace, source)
+	return nil
+}
+
+func (p *plan) resolveMethod() error {
+	source := "--base"
+	p.platform = p.base.platform
+	if p.Method != "" && p.Method != Standalone {
+		p.platform, source = p.Method, "--method"
+	}
+	if p.live != nil {
+		d := p.live.primary()
+		detected := installedWith(d)
+		// A kustomization may hold manifests that Halyard once generated, with Halyard's labels.
+		exported := detected == Halyard && p.base.platform == Kustomize
+		if p.platform != "" && p.platform != detected && !exported {
+			return invalidf("%s selects method %s, but Deployment %s in namespace %q needs method %s; correct %s or "+
+				"--context, or pass --offline", source, p.platform, d.Name, p.namespace, detected, source)
+		}
+		if p.platform == "" {
+			p.platform, source = detected, "Deployment "+d.Name
+		}
+	}
+	if p.platform == "" {
+		p.platform = Kustomize
+		flag := "--method"
+		if p.Method == Standalone {
+			flag = "--base"
+		}
+		p.assume("Method", string(p.platform), flag)
+	} else {
+		p.found("Method", string(p.platform), source)
+	}
+	switch {
+	case p.Method == Standalone:
+		p.standalone = true
+		p.found("Bridges", "standalone Deployment", "--method")
+	case p.Method == "" && p.previous.isStandalone():
+		p.standalone = true
+		p.found("Bridges", "standalone Deployment", previousSource)
+	}
+	if p.previous != nil && p.previous.isStandalone() != p.standalone {
+		p.warn("The new bridges have a different Service from the installed ones. Point agents at the new Service, " +
+			"and delete the resources of the installed bridges afterward.")
+	}
+	return nil
+}
+
+// readConfig reads Clouddriver's configuration. A kustomization takes precedence over the cluster, because applying
+// the output also applies the base. For the other methods, only the cluster has the generated profiles.
+func (p *plan) readConfig(ctx context.Context) (err error) {
+	cache := map[objectRef]map[string][]byte{}
+	p.read = func(ref objectRef) (data map[string][]byte, err error) {
+		if data, ok := p.base.data[ref]; ok || p.cluster == nil {
+			return data, nil
+		}
+		if cache[ref] == nil {
+			cache[ref], err = p.cluster.data(ctx, p.namespace, ref)
+		}
+		return cache[ref], err
+	}
+	p.spinnaker, p.configSource = cmp.Or(p.base.spinnaker, p.live), p.Base
+	if p.spinnaker != nil && p.spinnaker == p.live {
+		p.configSource = fmt.Sprintf("namespace %q", p.namespace)
+	}
+	switch {
+	case p.spinnaker != nil:
+		p.config, err = readWorkload(p.spinnaker.primary(), p.read)
+	case p.base.hal != nil:
+		p.config, err = p.base.hal.springConfig(p.read)
+	}
+	return err
+}
+
+func (p *plan) resolveServices() error {
+	source := p.configSource
+	switch {
+	case p.base.hal != nil:
+		p.services, source = p.base.hal.services(), "--base"
+	case p.spinnaker != nil:
+		for _, d := range p.spinnaker.clouddrivers {
+			p.services = append(p.services, serviceName(d))
+		}
+	case p.Split == nil:
+		p.services = []string{"clouddriver"}
+		if p.platform != Operator { // The operator's component handles both layouts.
+			p.assume("Clouddriver", "not split", "--split-clouddriver")
+		}
+		return nil
+	case *p.Split:
+		p.services, source = splitServices(), "--split-clouddriver"
+	default:
+		p.services, source = []string{"clouddriver"}, "--split-clouddriver"
+	}
+	if p.Split != nil && *p.Split != p.isSplit() {
+		return invalidf("--split-clouddriver=%t does not match %s, which has the services %s; omit the flag", *p.Split,
+			source, strings.Join(p.services, ", "))
+	}
+	p.found("Clouddriver", strings.Join(p.services, ", "), source)
+	return nil
+}
+
+func (p *plan) isSplit() bool { return len(p.services) > 1 || p.services[0] != "clouddriver" }
+
+func (p *plan) resolveUser(ctx context.Context) (err error) {
+	const setting = "User ID"
+	source := "--openshift"
+	if p.OpenShift != nil {
+		p.openShift = *p.OpenShift
+	} else if p.cluster != nil {
+		if p.openShift, err = p.cluster.isOpenShift(ctx); err != nil {
+			return err
+		}
+		source = "API group security.openshift.io"
+	}
+	if p.openShift {
+		p.found(setting, "assigned by OpenShift", source)
+		return nil
+	}
+	switch {
+	case p.spinnaker != nil:
+		d := p.spinnaker.primary()
+		pod := cmp.Or(d.Spec.Template.Spec.SecurityContext, &corev1.PodSecurityContext{})
+		container := cmp.Or(mainContainer(d).SecurityContext, &corev1.SecurityContext{})
+		p.user, p.group = cmp.Or(container.RunAsUser, pod.RunAsUser), cmp.Or(container.RunAsGroup, pod.RunAsGroup)
+		p.fsGroup, source = pod.FSGroup, "Deployment "+d.Name
+	case p.base.hal != nil:
+		settings := child(root(p.base.hal.settings[p.services[0]]), "kubernetes", "securityContext")
+		p.user, p.fsGroup = parseID(text(settings, "runAsUser")), parseID(text(settings, "fsGroup"))
+		source = "service settings in --base"
+	}
+	switch {
+	case p.user != nil && *p.user != 0:
+		p.found(setting, strconv.FormatInt(*p.user, 10), source)
+	case p.user != nil:
+		// Fairlead's containers never run as root, and a Clouddriver that does can read their files.
+		p.user, p.group = nil, nil
+		p.found(setting, strconv.Itoa(imageUser), "Clouddriver runs as root")
+	case p.cluster != nil || p.OpenShift != nil:
+		p.found(setting, strconv.Itoa(imageUser), "the default of Clouddriver's images")
+	default:
+		p.assume(setting, strconv.Itoa(imageUser), "--openshift")
+	}
+	return nil
+}
+
+func parseID(text string) *int64 {
+	id, err := strconv.ParseInt(text, 10, 64)
+	if err != nil {
+		return nil
+	}
+	return &id
+}
+
+// resolveSettings resolves Fiat's URL, the plugin directory, the pull secret and the bridge configuration.
+func (p *plan) resolveSettings() error {
+	fiat := property{text: p.FiatURL, origin: "--fiat-url"}
+	if fiat.text == "" {
+		fiat = property{text: p.previous.variable(fiatVariable), origin: previousSource}
+	}
+	if fiat.text == "" && p.config != nil {
+		if fiat = p.config.get("services.fiat.baseUrl"); p.config.err != nil {
+			return fmt.Errorf("%w; pass --fiat-url", p.config.err)
+		}
+	}
+	if p.fiatURL = fiat.text; p.fiatURL != "" {
+		p.found("Fiat", p.fiatURL, fiat.origin)
+	} else {
+		if p.fiatURL = "http://spin-fiat:7003"; p.platform == Kustomize {
+			p.fiatURL = "http://fiat:7003"
+		}
+		p.assume("Fiat", p.fiatURL, "--fiat-url")
+	}
+
+	plugins := property{text: p.PluginsRootPath, origin: "--plugins-root-path"}
+	if plugins.text == "" && p.config != nil {
+		if plugins = p.config.get("spinnaker.extensibility.plugins-root-path"); p.config.err != nil {
+			return fmt.Errorf("%w; pass --plugins-root-path", p.config.err)
+		}
+	}
+	if plugins.text != "" {
+		// Clouddriver's images have no working directory, so a relative path starts at the root.
+		p.pluginsPath = path.Join("/", plugins.text)
+		p.found("Plugin directory", p.pluginsPath, plugins.origin)
+	} else if p.config == nil {
+		p.assume("Plugin directory", p.pluginsDirectory(), "--plugins-root-path")
+	}
+
+	if p.pullSecret = p.ImagePullSecret; p.pullSecret != "" {
+		p.found("Image pull secret", p.pullSecret, "--image-pull-secret")
+	} else if p.pullSecret = p.previous.variable(pullSecretVariable); p.pullSecret != "" {
+		p.found("Image pull secret", p.pullSecret, previousSource)
+	}
+	return p.resolveBridgeConfig()
+}
+
+// pluginsDirectory returns Clouddriver's plugins-root-path after the install.
+func (p *plan) pluginsDirectory() string {
+	if p.platform == Kustomize {
+		return cmp.Or(p.pluginsPath, kustomizePluginsPath)
+	}
+	return cmp.Or(p.pluginsPath, halyardPluginsPath)
+}
+
+// warnAboutHiddenPlugins is for outputs that mount an empty volume at the plugin directory.
+func (p *plan) warnAboutHiddenPlugins() {
+	if p.config == nil {
+		return
+	}
+	for _, key := range p.config.keys("spinnaker.extensibility.plugins") {
+		if strings.HasSuffix(key, "enabled") && !strings.Contains(key, foldKey("Fairlead.Bridge")) &&
+			p.config.probe().isTrue(key) {
+			p.warn("Clouddriver has other plugins, and will load plugins from a new volume at %s. Plugins that it "+
+				"downloads keep working. Plugins in its image must be copied there by an init container.",
+				p.pluginsDirectory())
+			return
+		}
+	}
+}
+
+func (p *plan) resolveBridgeConfig() (err error) {
+	const setting = "Bridge configuration"
+	if p.BridgeConfig != "" {
+		if p.bridgeConfig, err = os.ReadFile(p.BridgeConfig); err == nil {
+			_, err = parseUserYAML(p.BridgeConfig, p.bridgeConfig)
+		}
+		if err != nil {
+			return invalidf("--bridge-config: %v; specify a %s file", err, bridgeConfigFile)
+		}
+		p.found(setting, p.BridgeConfig, "--bridge-config")
+		return nil
+	}
+	data, err := p.read(objectRef{configMapKind, bridgeConfigMap})
+	if p.bridgeConfig = data[bridgeConfigFile]; p.bridgeConfig != nil {
+		p.found(setting, "copied unchanged", "ConfigMap "+bridgeConfigMap)
+	} else if p.cluster == nil {
+		p.assume(setting, "default, replacing any installed one", "--bridge-config")
+	}
+	return err
+}

@@ -1,0 +1,96 @@
+package install
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
+	"github.com/fairlead/fairlead/internal/shell"
+)
+
+// outputPath returns the path of a file in the output, as a word of a shell command.
+func (p *plan) outputPath(name string) string {
+	return shell.Word(filepath.Join(p.OutputDir, filepath.FromSlash(name)))
+}
+
+// clusterFlags returns the flags that select the same cluster as this run, each with a leading space.
+func (p *plan) clusterFlags(prefix string) (flags string) {
+	if p.Selection.Kubeconfig != "" {
+		flags += " --" + prefix + "kubeconfig " + shell.Word(p.Selection.Kubeconfig)
+	}
+	if p.Selection.Context != "" {
+		flags += " --" + prefix + "context " + shell.Word(p.Selection.Context)
+	}
+	return flags
+}
+
+func (p *plan) kubectl(namespaced bool) string {
+	if namespaced {
+		return "kubectl" + p.clusterFlags("") + " -n " + p.namespace
+	}
+	return "kubectl" + p.clusterFlags("")
+}
+
+// fairlead returns the start of a command that reaches the new bridges. It uses the flags with the prefix, because
+// "agent join" has its own --namespace.
+func (p *plan) fairlead() string {
+	if p.namespace != discovery.DefaultNamespace {
+		return "fairlead" + p.clusterFlags("bridge-") + " --bridge-namespace " + p.namespace
+	}
+	return "fairlead" + p.clusterFlags("bridge-")
+}
+
+// steps returns what the user does to finish the install.
+func (p *plan) steps() []Step {
+	steps := slices.Clone(p.prerequisites)
+	add := func(description string, commands ...string) { steps = append(steps, Step{description, commands}) }
+	fairlead := p.fairlead()
+	kubectl := p.kubectl(p.omitsNamespace())
+	apply := kubectl + " apply -k " + p.outputPath("")
+
+	if !p.key.exists {
+		add("Back up the encryption key in your password manager, separately from database backups. It is in " +
+			p.outputPath(componentDir+"/"+secretsDir+"/"+keySecret+"/"+keyName))
+	}
+	switch {
+	case p.platform == Halyard:
+		add("Create the resources that Halyard does not manage", apply)
+	case p.base.path == "":
+		add("Run this command again with --base and a new --output-dir, to get a directory that kubectl can apply. " +
+			"Or list " + p.outputPath(componentDir) + " under components in a new kustomization that has yours under " +
+			"resources, and apply that")
+	default:
+		add("Review and apply the changes, which restart Spinnaker's services. From now on, apply this directory "+
+			"instead of "+shell.Word(p.Base), kubectl+" diff -k "+p.outputPath(""), apply)
+	}
+	if p.standalone && !p.previous.isStandalone() {
+		add("Issue the plugin's certificate. Clouddriver's new pods wait for it",
+			p.kubectl(true)+" rollout status deployment/fairlead-bridge",
+			fmt.Sprintf("%s plugin certificate --secret %s | %s apply -f -", fairlead, pluginCertSecret, p.kubectl(true)))
+	}
+	switch {
+	case p.platform != Halyard:
+	case p.base.path == "":
+		add("Run this command again with --base ~/.hal and a new --output-dir, to get merged copies of your files. Or "+
+			"merge "+p.outputPath(halyardFragment)+" into ~/.hal/config and the files in "+
+			p.outputPath(halyardDir+"/default")+" into ~/.hal/default, without duplicate keys. Then deploy",
+			"hal deploy apply")
+	default:
+		add("Replace Halyard's files with the merged copies, and deploy", "hal backup create",
+			fmt.Sprintf("cp -R %s/. %s", p.outputPath(halyardDir), shell.Word(p.Base)), "hal deploy apply")
+	}
+	if p.agents.spec.Type == corev1.ServiceTypeLoadBalancer && len(p.SourceRanges) > 0 {
+		host, _, _ := splitAddress(p.agents.advertise)
+		add("Point "+host+" at the load balancer's external address", p.kubectl(true)+" get service "+p.agents.service)
+	}
+	if p.previous != nil {
+		add("Check the bridges", fairlead+" status")
+	} else {
+		add("Check the bridges, and add a cluster", fairlead+" status",
+			fairlead+" agent join --account NAME --read ROLE --write ROLE")
+	}
+	return steps
+}

@@ -1,0 +1,179 @@
+package group
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/internal/backoff"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
+)
+
+// apply runs the plan of one member. It asks mayChange just before the first change.
+func (e *execution) apply(ctx context.Context, a rollout.Apply, mayChange func() bool) rollout.Result {
+	member, p, detail := a.Member, e.plans[a.Member], e.member(a.Member)
+	defer e.setMember(member, detail)
+	if detail.Inherited {
+		return rollout.Result{Verdict: rollout.Success}
+	}
+	if p.failed() {
+		return rollout.Result{Problem: p.problem, Untouched: true}
+	}
+	// The member's restrictions may have changed since the dry run.
+	if err := e.g.validateScope(ctx, member, p.Plan); err != nil {
+		return rollout.Result{Problem: reason("%s", err), Untouched: true}
+	}
+	hasLedger := a.Resumed && e.awaitLedger(ctx, member, detail)
+	if r := e.recheck(ctx, a, detail); r.Verdict != rollout.Success {
+		r.Untouched = true
+		return r
+	}
+	if !mayChange() {
+		return rollout.Result{Verdict: rollout.Defer}
+	}
+	detail.Digest = p.Digest
+	results := &outputs{member: member}
+	for i, step := range p.Steps {
+		var result answer
+		if a.Resumed {
+			result = e.resumeStep(ctx, member, i, detail, hasLedger)
+		} else {
+			result = e.runStep(ctx, member, i, "")
+		}
+		if step.Traffic && result.notFound() { // The pod has terminated since it was listed.
+			result = accepted(member)
+		}
+		if !result.ok() {
+			e.noteDisconnected(result)
+			r := e.stepFailure(member, step, result.problem(step.Op, step.Secret))
+			r.Untouched = i == 0 && result.changedNothing(step)
+			return r
+		}
+		if failed := e.track(ctx, step, detail, result); !failed.ok() {
+			problem := failed.problem(nil, step.Secret)
+			return e.stepFailure(member, step, reason("the change was applied, but the result cannot be read: %s", problem.Reason))
+		}
+		results.add(step, result)
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.outputs == nil {
+		e.outputs = results
+	}
+	return rollout.Result{Verdict: rollout.Success}
+}
+
+func (e *execution) noteDisconnected(a answer) {
+	if a.disconnected() {
+		e.anyDisconnected.Store(true)
+	}
+}
+
+// changedNothing reports whether a failed step certainly had no effect.
+func (a *answer) changedNothing(step plan.Step) bool {
+	failures := a.outcome.GetFailures()
+	rejected := len(failures) == 1 && failures[0].GetCode() >= 400 && failures[0].GetCode() < 500
+	var frozen *operations.FrozenError
+	return a.disconnected() || errors.As(a.err, &frozen) || rejected && step.Ref.Name != ""
+}
+
+// recheck reads the objects again just before they change. Someone may have changed the member's own account since the
+// dry run, and the rollout must not overwrite that newer change.
+func (e *execution) recheck(ctx context.Context, a rollout.Apply, detail *memberDetail) rollout.Result {
+	e.mu.Lock()
+	overlapped := e.detail.Overlapped[a.Member]
+	e.mu.Unlock()
+	for _, step := range e.plans[a.Member].Steps {
+		t, known := detail.Objects[step.Ref.Key()]
+		if !known || t.Before == nil || step.Op.GetDelete() != nil {
+			continue
+		}
+		live, answer := e.g.getBefore(ctx, time.Now().Add(reconnectTimeout), a.Member, t.Ref)
+		if !answer.ok() {
+			e.noteDisconnected(answer)
+			return e.stepFailure(a.Member, step, answer.problem(nil, step.Secret))
+		}
+		current := live.Fingerprint()
+		unchanged := t.Before.Content == current.Content || t.Expected != nil && t.Expected.Content == current.Content
+		if t.Expected == nil && step.Manifest != nil && live != nil {
+			// The dry run returned no object, and another rollout may have applied the same manifest since.
+			unchanged = unchanged || live.HasContent(step.Manifest)
+		}
+		// After a restart, a difference may be this rollout's own change.
+		maybeOwn := a.Resumed && (t.Expected == nil || step.Recreate)
+		switch {
+		case collides(step, live):
+			return rollout.Result{Verdict: rollout.Conflict, Problem: versionCollision(step)}
+		case step.Ref.IsController() && !unchanged && !maybeOwn && !overlapped:
+			return rollout.Result{Verdict: rollout.Conflict,
+				Problem: reason("%s was changed after the rollout started", step.Ref)}
+		case !a.Resumed:
+			t.Before = &current
+			detail.Objects[step.Ref.Key()] = t
+		}
+	}
+	return rollout.Result{Verdict: rollout.Success}
+}
+
+// runStep sends step i to a member. The same attempt always has the same operation ID.
+func (e *execution) runStep(ctx context.Context, member string, i int, attempt string) answer {
+	op := e.plans[member].Steps[i].Op
+	if i > 0 {
+		attempt += fmt.Sprint("step", i)
+	}
+	a := e.runOp(ctx, member, op, attempt)
+	if op.GetReplace() != nil && a.failedWith("NotFound") { // Clouddriver then creates the object.
+		return e.runOp(ctx, member, plan.AsCreate(op), attempt+"create")
+	}
+	return a
+}
+
+func (e *execution) runOp(ctx context.Context, member string, op *linkv1.Operation, attempt string) answer {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	sum := sha256.Sum256([]byte(e.id + "/" + attempt + "/" + member))
+	ctx = operations.WithID(ctx, hex.EncodeToString(sum[:16]))
+	for {
+		if e.taken.Load() {
+			return answer{member: member, err: errTaken}
+		}
+		// The ID is a duplicate while the previous owner, in this process, still waits for the operation.
+		a := e.g.call(ctx, member, op, true)
+		if !errors.Is(a.err, link.ErrDuplicate) || backoff.Sleep(ctx, rollout.TickInterval) != nil {
+			return a
+		}
+	}
+}
+
+// isTracked reports whether the rollout remembers how a step left its object.
+func isTracked(step plan.Step) bool {
+	return !step.Traffic && step.Op.GetDelete() == nil &&
+		(step.Manifest != nil || !step.Idempotent() || step.Ref.IsWorkload() || step.Ref.Is("configMap", "secret"))
+}
+
+// track takes the fingerprint of an object that a step has just changed. It returns the answer of a read that failed.
+func (e *execution) track(ctx context.Context, step plan.Step, detail *memberDetail, result answer) answer {
+	if !isTracked(step) {
+		return accepted(result.member)
+	}
+	live, err := result.object()
+	if err != nil { // Only apply, create and replace print the object.
+		var a answer
+		if live, a = e.g.getBefore(ctx, time.Now().Add(reconnectTimeout), result.member, step.Ref); !a.ok() {
+			return a
+		}
+	}
+	t := detail.Objects[step.Ref.Key()]
+	if t.Ref, t.After = step.Ref, new(live.Fingerprint()); live != nil {
+		t.Ref = live.Ref()
+	}
+	detail.Objects[step.Ref.Key()] = t
+	return accepted(result.member)
+}

@@ -1,0 +1,163 @@
+package group
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/health"
+	"github.com/fairlead/fairlead/internal/truncate"
+)
+
+const (
+	// watchTimeout is how long an agent watches an object for one read. The read occupies one of the agent's slots.
+	watchTimeout = 5 * time.Second
+	// minJobTimeout is how long a Job may run, however short the group's timeout is. It is Orca's limit for a task.
+	minJobTimeout = time.Hour
+)
+
+// checker waits until one member is healthy with the rollout's change.
+type checker struct {
+	*execution
+
+	name   string
+	detail *memberDetail
+	// steps has the last step for each object.
+	steps  []plan.Step
+	report func(reason string)
+}
+
+// observation is the state of one object. Its result is nil while the object is progressing.
+type observation struct {
+	result *rollout.Result
+	// reason and version describe a progressing object. version is empty if the object could not be read.
+	reason, version string
+}
+
+// check waits until every workload in a member is healthy and every object still has the rollout's change.
+func (e *execution) check(ctx context.Context, a rollout.Check, report func(reason string)) rollout.Result {
+	c := &checker{execution: e, name: a.Member, detail: e.member(a.Member), report: report}
+	defer e.setMember(a.Member, c.detail)
+	p, timeout := e.plans[a.Member], a.Timeout
+	if p.failed() {
+		return rollout.Result{Problem: p.problem}
+	}
+	for _, step := range p.Steps {
+		if !isTracked(step) {
+			continue
+		}
+		c.steps = slices.DeleteFunc(c.steps, func(s plan.Step) bool { return s.Ref.Key() == step.Ref.Key() })
+		c.steps = append(c.steps, step)
+		if step.Ref.Is("job") {
+			timeout = max(timeout, minJobTimeout)
+		}
+	}
+	// Workloads are read first. Otherwise, a workload could become healthy because someone repaired a ConfigMap just
+	// after the ConfigMap was verified.
+	others := slices.DeleteFunc(slices.Clone(c.steps), func(s plan.Step) bool { return s.Ref.IsWorkload() })
+	c.steps = append(slices.DeleteFunc(c.steps, func(s plan.Step) bool { return !s.Ref.IsWorkload() }), others...)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	reason := "the resource could not be read"
+	for verify := a.Verify; ctx.Err() == nil; verify = true {
+		step, o := c.inspect(ctx, verify)
+		if o.result != nil {
+			return *o.result
+		}
+		// Follow this object for a while, and then look at all of them again.
+		for until := time.Now().Add(watchTimeout); o.result == nil && ctx.Err() == nil; {
+			if o.reason != reason {
+				reason = o.reason
+				c.report(reason)
+			}
+			if time.Now().After(until) {
+				break
+			}
+			o = c.awaitChange(ctx, step, o)
+		}
+		if o.result != nil && o.result.Verdict != rollout.Success {
+			return *o.result
+		}
+	}
+	return rollout.Result{Problem: rollout.Problem{Reason: "not healthy after " + timeout.String() + ": " + reason}}
+}
+
+// inspect reads the workloads, and with verify all other objects too. It returns the first failure, or else the first
+// object that is progressing, or else a success.
+func (c *checker) inspect(ctx context.Context, verify bool) (step plan.Step, worst observation) {
+	worst.result = &rollout.Result{Verdict: rollout.Success}
+	for _, s := range c.steps {
+		if !verify && !s.Ref.IsWorkload() || c.detail.Objects[s.Ref.Key()].Finished {
+			continue
+		}
+		switch o := c.observe(ctx, s, ""); {
+		case o.result != nil && o.result.Verdict != rollout.Success:
+			return s, o
+		case o.result == nil && worst.result != nil:
+			step, worst = s, o
+		}
+	}
+	return step, worst
+}
+
+// awaitChange returns the next state of an object.
+func (c *checker) awaitChange(ctx context.Context, step plan.Step, last observation) observation {
+	asked := time.Now()
+	o := c.observe(ctx, step, last.version)
+	if o.result == nil && (o.version == last.version || o.version == "") {
+		// The agent is disconnected, or it is too old to watch.
+		_ = backoff.Sleep(ctx, retryInterval-time.Since(asked)) // The caller checks ctx.
+	}
+	return o
+}
+
+func (c *checker) observe(ctx context.Context, step plan.Step, afterVersion string) observation {
+	key := step.Ref.Key()
+	t, known := c.detail.Objects[key]
+	if !known {
+		t.Ref = step.Ref
+	}
+	live, a := c.g.get(ctx, c.name, t.Ref, afterVersion)
+	if !a.ok() {
+		// The agent ends a read at the deadline, possibly just before ctx ends. That must not replace the real reason.
+		if deadline, _ := ctx.Deadline(); time.Until(deadline) < retryInterval {
+			<-ctx.Done()
+		}
+		return observation{reason: t.Ref.String() + ": " + a.problem(nil, step.Secret).Reason}
+	}
+	current := live.Fingerprint()
+	if t.After == nil { // Release 0.2.0 applied the change and kept no fingerprint.
+		t.After = &current
+		c.detail.Objects[key] = t
+	}
+	ended := func(verdict rollout.Verdict, format string, args ...any) observation {
+		return observation{result: &rollout.Result{Verdict: verdict, Problem: reason(format, args...)}}
+	}
+	switch {
+	case live == nil && t.Ref.RunsOnce():
+		return ended(rollout.Failure, "%s was deleted before its result was known", t.Ref)
+	case live == nil:
+		return ended(rollout.Conflict, "%s was deleted", t.Ref)
+	case !t.After.Matches(current):
+		return ended(rollout.Conflict, "%s no longer has this change", t.Ref)
+	case current.Replicas < t.After.Replicas && (current.Replicas == 0 || step.Op.GetScale() != nil):
+		// Without its pods, a broken workload looks healthy.
+		return ended(rollout.Conflict, "%s was scaled down to %d replicas", t.Ref, current.Replicas)
+	case step.Op.GetRolloutPause() != nil:
+		return ended(rollout.Success, "")
+	}
+	status := health.Check(live)
+	text := t.Ref.String() + ": " + truncate.Text(status.Reason, maxReasonLength)
+	switch status.State {
+	case health.Healthy:
+		t.Finished = t.Ref.Is("job") || t.Ref.Is("pod") && live.Map("status").Text("phase") == "Succeeded"
+		c.detail.Objects[key] = t
+		return ended(rollout.Success, "")
+	case health.Failed:
+		return ended(rollout.Failure, "%s", text)
+	}
+	return observation{reason: text, version: live.Map("metadata").Text("resourceVersion")}
+}

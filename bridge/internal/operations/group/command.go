@@ -1,0 +1,122 @@
+package group
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/internal/backoff"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// runCommand rolls out a single command, or resumes one whose connection broke.
+func (g *Groups) runCommand(ctx context.Context, r *Rule, members []string, op *linkv1.Operation,
+	output io.Writer) (*linkv1.Outcome, error) {
+	call := plugin.CallOf(ctx)
+	req := request{
+		id: rand.Text(), rule: r, requestedAt: time.Now(), command: commandHash(op), plans: map[string]memberPlan{},
+		// Orca checks the health of the last wave itself, for longer than Clouddriver waits for a command.
+		resumable: call.Resumable != nil, skipLastCheck: call.Resumable != nil,
+	}
+	_, req.verb, req.target = operations.Describe(ctx, op)
+	var existing *record
+	var err error
+	if call.Resume != "" {
+		if existing, err = g.findCommand(ctx, req, call.Resume); err != nil {
+			return failure(fmt.Sprintf("group %s: the command was interrupted: %s", r.Name, err)), nil
+		}
+		req.id = call.Resume
+	}
+	if call.Resumable != nil {
+		req.onRecorded = func() { call.Resumable(req.id) }
+	}
+	p, err := plan.New([]*linkv1.Operation{op}, req.id, callerOf(ctx))
+	if err != nil {
+		return failure(fmt.Sprintf("group %s: %s; nothing was changed", r.Name, err)), nil
+	}
+	if op.GetRolloutUndo() == nil && (existing == nil || existing.unfinished()) {
+		switch req.earlier, err = g.pipelineState(ctx, r.Name, req.id); {
+		case err != nil && existing == nil:
+			return nil, &notStartedError{fmt.Errorf("group %s: %w; nothing was changed", r.Name, err)}
+		case err != nil:
+			return nil, fmt.Errorf("group %s: the command was interrupted: %w", r.Name, err)
+		}
+	}
+	req.setPlan(p, members, existing)
+	e := g.newExecution(ctx, req)
+	res, err := e.run(ctx, existing)
+	changed := slices.ContainsFunc(res.state.Members, func(m rollout.Member) bool { return m.Changed })
+	switch {
+	case err != nil && existing == nil && !e.recorded:
+		return nil, &notStartedError{fmt.Errorf("group %s: %w; nothing was changed", r.Name, err)}
+	case err != nil:
+		return nil, fmt.Errorf("group %s: %w", r.Name, err)
+	case res.failed != "" && !changed && (e.anyDisconnected.Load() || e.saveFailed):
+		return nil, &notStartedError{errors.New(res.failed)}
+	case res.failed != "" && changed && op.GetDelete().GetIgnoreNotFound():
+		// Clouddriver ignores an ordinary failure of the delete that precedes a recreate, and its apply would then
+		// succeed without running a Job again. This error fails the stage, and such a delete is safe to retry.
+		return nil, &notStartedError{errors.New(res.failed)}
+	case res.failed != "":
+		return failure(res.failed), nil
+	}
+	outcome, printed := res.outputs.of(p, 0)
+	outcome.Warnings = append(outcome.Warnings, res.warnings...)
+	_, _ = output.Write(printed) // A caller that is gone needs no output.
+	return outcome, nil
+}
+
+// setPlan gives all members the same plan. A resumed rollout keeps the members that it started with.
+func (r *request) setPlan(p *plan.Plan, members []string, existing *record) {
+	r.members = without(members, r.earlier.excluded)
+	for _, name := range r.members {
+		r.plans[name] = memberPlan{Plan: p}
+	}
+	if existing != nil {
+		for _, m := range existing.state.Members {
+			r.plans[m.Name] = memberPlan{Plan: p}
+		}
+	}
+}
+
+// findCommand returns the rollout that a command resumes. The database may have restarted with the bridge.
+func (g *Groups) findCommand(ctx context.Context, req request, id string) (*record, error) {
+	for {
+		r, err := g.find(ctx, id)
+		switch {
+		case err != nil && backoff.Sleep(ctx, retryInterval) == nil:
+			continue
+		case err != nil:
+			return nil, err
+		case r != nil && r.row.Group == req.rule.Name:
+			stored, err := g.Sealer.Open(sealName(id), r.row.Command)
+			if err == nil && bytes.Equal(stored, req.command) {
+				return r, nil
+			}
+		}
+		return nil, errNotInJournal
+	}
+}
+
+var errNotInJournal = errors.New("the rollout is not in the journal; check which clusters have the change")
+
+// commandHash identifies a command regardless of its caller.
+func commandHash(op *linkv1.Operation) []byte {
+	plain := proto.CloneOf(op)
+	plain.Caller = nil
+	content, _ := proto.MarshalOptions{Deterministic: true}.Marshal(plain) // It was parsed into this message.
+	sum := sha256.Sum256(content)
+	return sum[:]
+}

@@ -1,0 +1,143 @@
+package group
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+const (
+	// desiredStateTTL is how long an object stays in the desired state without a deploy.
+	desiredStateTTL = 90 * 24 * time.Hour
+	// maxKeyLength is the width of the table's column. A name has at most 253 characters and a namespace 63.
+	maxKeyLength = 400
+)
+
+// DesiredStateStore keeps the last deployed manifest of each object of a group, for Sync (store.Store).
+type DesiredStateStore interface {
+	PutGroupObject(ctx context.Context, o store.GroupObject) error
+	ScaleGroupObject(ctx context.Context, group, object string, replicas int32) error
+	OutdateGroupObject(ctx context.Context, group, object string) error
+	DeleteGroupObject(ctx context.Context, group, object string) error
+	GroupObjectIsCurrent(ctx context.Context, group, object string) (bool, error)
+	GroupObjects(ctx context.Context, group string, limit int) ([]store.GroupObject, error)
+	ForgetGroupObjects(ctx context.Context, age time.Duration, limit int) error
+}
+
+func desiredSealName(group, object string) string {
+	return store.GroupObjectPrefix + group + "/" + object
+}
+
+// updateDesiredState runs before a state is saved, so a rollout does not start or succeed until it has. It can be
+// repeated.
+func (e *execution) updateDesiredState(ctx context.Context, state rollout.State) error {
+	if e.sync || state.Started == 0 {
+		return nil
+	}
+	i := slices.IndexFunc(state.Members, func(m rollout.Member) bool {
+		return m.Changed && m.Phase != rollout.Failed && !e.plans[m.Name].failed()
+	})
+	var steps []plan.Step
+	if i >= 0 {
+		steps = e.plans[state.Members[i].Name].Steps
+	}
+	e.mu.Lock()
+	outdated := e.detail.Outdated
+	e.mu.Unlock()
+	if !outdated {
+		if err := e.outdate(ctx, steps); err != nil {
+			return err
+		}
+	}
+	if !state.Outcome.Succeeded() {
+		return nil
+	}
+	// The heartbeat keeps a newer rollout waiting. If one has already asked this rollout to stop, its state counts.
+	if err := e.write(ctx, rollout.Save{}); err != nil {
+		return err
+	}
+	if signals, err := e.g.Journal.GroupChangeSignals(ctx, e.id); err != nil || signals.StopReason != "" {
+		return err
+	}
+	return e.storeDesired(ctx, steps)
+}
+
+// outdate marks every object that the rollout changes as outdated.
+func (e *execution) outdate(ctx context.Context, steps []plan.Step) (err error) {
+	if len(steps) == 1 && (steps[0].Op.GetRolloutRestart() != nil || steps[0].Op.GetRolloutPause() != nil ||
+		steps[0].Op.GetRolloutResume() != nil) {
+		return nil // The manifest still describes the workload.
+	}
+	wasCurrent := false
+	if len(steps) == 1 && steps[0].Op.GetScale() != nil {
+		if wasCurrent, err = e.g.DesiredState.GroupObjectIsCurrent(ctx, e.rule.Name, steps[0].Ref.Key()); err != nil {
+			return err
+		}
+	}
+	keys := map[string]bool{}
+	for key := range e.claims() {
+		keys[key] = true
+		// The object may have been deployed from a manifest without a namespace.
+		if parts := strings.SplitN(key, "/", 3); len(parts) == 3 {
+			keys[parts[0]+"//"+parts[2]] = true
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(keys)) {
+		if err := e.g.DesiredState.OutdateGroupObject(ctx, e.rule.Name, key); err != nil {
+			return err
+		}
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.detail.Outdated, e.detail.WasCurrent = true, wasCurrent
+	return nil
+}
+
+// storeDesired records the result of a successful rollout. An object that was patched or rolled back stays outdated.
+func (e *execution) storeDesired(ctx context.Context, steps []plan.Step) error {
+	e.mu.Lock()
+	deleted, wasCurrent := slices.Sorted(maps.Keys(e.detail.Deleted)), e.detail.WasCurrent
+	e.mu.Unlock()
+	for _, key := range deleted {
+		if err := e.g.DesiredState.DeleteGroupObject(ctx, e.rule.Name, key); err != nil {
+			return err
+		}
+	}
+	for _, step := range steps {
+		var err error
+		switch key := step.Ref.Key(); {
+		case step.Op.GetScale() != nil && wasCurrent:
+			err = e.g.DesiredState.ScaleGroupObject(ctx, e.rule.Name, key, step.Op.GetScale().GetReplicas())
+		case step.Manifest != nil && step.Op.GetCreate() == nil && !step.Ref.RunsOnce() && len(key) <= maxKeyLength:
+			err = e.storeManifest(ctx, key, step)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// storeManifest stores a step's operation. It is encrypted, because it may hold a Secret.
+func (e *execution) storeManifest(ctx context.Context, key string, step plan.Step) error {
+	op := proto.CloneOf(step.Op)
+	op.Caller = nil
+	content, err := proto.Marshal(op)
+	if err != nil {
+		return err
+	}
+	sealed, err := e.g.Sealer.Seal(desiredSealName(e.rule.Name, key), content)
+	if err != nil {
+		return err
+	}
+	return e.g.DesiredState.PutGroupObject(ctx,
+		store.GroupObject{Group: e.rule.Name, Object: key, Sealed: sealed, User: e.row.User})
+}

@@ -1,0 +1,180 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+)
+
+const (
+	// deadlineMargin is how long before its caller's deadline a rollout stops, so that the caller gets the result.
+	deadlineMargin = 5 * time.Second
+	// suspendTimeout is how long changes in flight may take to end when an execution gives up its rollout.
+	suspendTimeout = 10 * time.Second
+	// A changed progress line is reported at most once per minProgressInterval. An unchanged one is repeated after
+	// maxProgressInterval, because Orca can restart a task whose log is silent for five minutes.
+	minProgressInterval, maxProgressInterval = 5 * time.Second, time.Minute
+)
+
+// driver runs the actions of a machine. Only the goroutine of drive touches the machine; actions run in goroutines of
+// their own and send their results back as events.
+type driver struct {
+	*execution
+
+	machine *rollout.Machine
+	// work outlives the caller's context, because canceling a change in flight would make its result unknown.
+	work    context.Context
+	events  chan func()
+	running sync.WaitGroup
+	// writes counts the applies and saves in flight.
+	writes    int
+	suspended bool
+
+	lastLine     string
+	lastWave     int
+	lastReported time.Time
+}
+
+// drive runs a machine until the rollout ends or needs new plans. It returns an error if the rollout can be resumed.
+func (e *execution) drive(ctx context.Context, m *rollout.Machine) (result, error) {
+	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	d := &driver{execution: e, machine: m, work: work, events: make(chan func(), maxConcurrent)}
+	defer d.running.Wait()
+	defer cancel()
+	ticker := time.NewTicker(rollout.TickInterval)
+	defer ticker.Stop()
+	for {
+		deadline, limited := ctx.Deadline()
+		switch {
+		case e.taken.Load():
+			d.suspend()
+			return result{}, errTaken
+		case errors.Is(ctx.Err(), context.Canceled) && e.resumable:
+			d.suspend()
+			return result{}, ctx.Err()
+		case errors.Is(ctx.Err(), context.Canceled):
+			m.Stop("the command was canceled")
+		case limited && time.Until(deadline) < deadlineMargin:
+			m.Stop("the command timed out")
+		}
+		for _, action := range m.Next(time.Now()) {
+			switch a := action.(type) {
+			case rollout.Finish:
+				return e.finish(ctx, a.State), nil
+			case rollout.Replan:
+				return result{replan: &a}, nil
+			default:
+				d.start(ctx, action)
+			}
+		}
+		d.reportProgress()
+		select {
+		case event := <-d.events:
+			event()
+			for range len(d.events) {
+				(<-d.events)()
+			}
+		case <-ticker.C:
+		}
+	}
+}
+
+func (d *driver) start(ctx context.Context, action rollout.Action) {
+	m := d.machine
+	switch a := action.(type) {
+	case rollout.DryRun:
+		d.running.Go(func() {
+			r := d.dryRun(ctx, a.Member)
+			d.send(func() { m.DryRunEnded(a.Member, r) })
+		})
+	case rollout.Apply:
+		d.writes++
+		d.running.Go(func() {
+			work, cancel := d.work, func() {}
+			if deadline, limited := ctx.Deadline(); limited {
+				work, cancel = context.WithDeadline(work, deadline)
+			}
+			defer cancel()
+			r := d.apply(work, a, d.mayChange)
+			d.send(func() {
+				d.writes--
+				m.ApplyEnded(a.Member, r)
+			})
+		})
+	case rollout.Check:
+		d.running.Go(func() {
+			r := d.check(d.work, a, func(reason string) { d.send(func() { m.CheckProgressed(a.Member, reason) }) })
+			d.send(func() { m.CheckEnded(time.Now(), a.Member, r) })
+		})
+	case rollout.Save:
+		d.writes++
+		d.running.Go(func() {
+			signals, err := d.save(d.work, a)
+			d.send(func() {
+				d.writes--
+				if d.saveFailed = err != nil; d.saveFailed {
+					m.SaveFailed(time.Now(), err.Error())
+				} else {
+					m.Saved(signals)
+				}
+			})
+		})
+	}
+}
+
+// mayChange asks the machine from the goroutine of an action.
+func (d *driver) mayChange() bool {
+	answer := make(chan bool, 1)
+	d.send(func() { answer <- !d.suspended && d.machine.MayChange(time.Now()) })
+	select {
+	case allowed := <-answer:
+		return allowed
+	case <-d.work.Done():
+		return false
+	}
+}
+
+func (d *driver) send(event func()) {
+	select {
+	case d.events <- event:
+	case <-d.work.Done():
+	}
+}
+
+// suspend lets the writes in flight end and records their results for the next owner.
+func (d *driver) suspend() {
+	d.suspended = true
+	timeout := time.NewTimer(suspendTimeout)
+	defer timeout.Stop()
+	for d.writes > 0 {
+		select {
+		case event := <-d.events:
+			event()
+		case <-timeout.C:
+			return
+		}
+	}
+	if state := d.machine.State(); d.recorded && !d.taken.Load() && state.Waves() > 0 {
+		if _, err := d.save(d.work, rollout.Save{State: state, Changed: true}); err != nil && !d.taken.Load() {
+			d.g.Log.Warn("failed to record a suspended rollout", "group", d.rule.Name, "rollout", d.id,
+				"error", err.Error())
+		}
+	}
+}
+
+func (d *driver) reportProgress() {
+	if d.onProgress == nil {
+		return
+	}
+	state, since := d.machine.State(), time.Since(d.lastReported)
+	if state.Outcome != rollout.Running || state.Started == d.lastWave && since < minProgressInterval {
+		return
+	}
+	if line := state.Progress(); line != "" && (line != d.lastLine || since >= maxProgressInterval) {
+		d.lastLine, d.lastWave, d.lastReported = line, state.Started, time.Now()
+		d.onProgress("group " + d.rule.Name + ": " + line)
+	}
+}

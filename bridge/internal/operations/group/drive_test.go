@@ -1,0 +1,89 @@
+package group
+
+import (
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+func TestRollout_StopDuringSlowReadLeavesMemberUntouched(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.rules[0].Settle = 0
+		reads := 0
+		w.answers = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			if member != "shop-01" || op.GetGet() == nil {
+				return nil, "", nil
+			}
+			if reads++; reads == 2 { // The first read is in preflight, and the second one precedes the change.
+				w.locked(func() { w.frozen["shops"] = "frozen" })
+				time.Sleep(18 * time.Second)
+			}
+			return nil, "", nil
+		}
+		_, problem := w.run(t, applyOperation(manifestJSON("apps/v1", "Deployment", "shop")), true)
+		if !slices.Equal(w.changed, []string{"shop-00"}) || !strings.Contains(problem, "the group is frozen") {
+			t.Errorf("changed %v with error %q, want only the canary and the freeze", w.changed, problem)
+		}
+	})
+}
+
+func TestCommand_HalfFinishedDeleteFailsTheRecreate(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.kubectl("*", applyOf(workload("Job", "a", "1")))
+		w.answers = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			if op.GetDelete() != nil {
+				w.setConnected("shop-02", false)
+			}
+			return nil, "", nil
+		}
+		outcome, err := w.groups().Run(t.Context(), "shops", recreate("Job", "a", "1")[0].op(), true, io.Discard)
+		if a := (answer{outcome: outcome, err: err}); !kubectl.Killed(true, outcome, a.disconnected()) {
+			t.Errorf("got %v, %v; want a failure that the plugin turns into an exception", outcome, err)
+		}
+	})
+}
+
+func TestCheck_TimeoutKeepsTheLastRealReason(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		start := time.Now()
+		w.answers = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			if op.GetGet() == nil || time.Since(start) < 50*time.Second {
+				return nil, "", nil
+			}
+			// The agent gives up just before the bridge does.
+			time.Sleep(time.Until(start.Add(time.Minute - time.Millisecond)))
+			return &linkv1.Outcome{State: linkv1.Outcome_STATE_CANCELLED, Reason: "its time was over"}, "", nil
+		}
+		if problem := w.rollOut(t, deploy(web(crashing))); !strings.Contains(problem, "not healthy after 1m0s") ||
+			strings.Contains(problem, "its time was over") {
+			t.Errorf("error = %q, want the workload's reason", problem)
+		}
+	})
+}
+
+func TestRollout_OutlastsClouddriversCommandTimeout(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.rules[0].Settle = time.Hour
+		w.setBehavior("shop-00", crashing)
+		ended := w.start(t, deploy(web("1")))
+		time.Sleep(2 * stepTimeout)
+		w.setBehavior("shop-00", "")
+		expectText(t, <-ended, "")
+		w.expect(t, webKey, "1 1 1", image)
+	})
+}
+
+func TestRestart_KeepsDesiredStateCurrent(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.succeed(t, deploy(web("1")))
+		w.succeed(t, newStage("RollingRestart", inNamespace("rollout restart deployment/web")))
+		if o, found := w.desired[[2]string{"shops", webKey}]; !found || o.Stale > 0 {
+			t.Errorf("desired state = %+v, want the deployed manifest, not outdated", o)
+		}
+	})
+}

@@ -1,0 +1,214 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+// This file has the changes that depend on earlier rollouts of their object: an undo, and the retry of a change that
+// must not be applied twice.
+
+const (
+	// retryTTL is how long after a stopped rollout the same change counts as its retry.
+	retryTTL = time.Hour
+	// maxHistory limits the earlier rollouts of an object that are considered.
+	maxHistory = 50
+)
+
+// unrepeatableStep returns the only step of the plans if it is a JSON patch, a restart or an undo.
+func (e *execution) unrepeatableStep() (plan.Step, bool) {
+	for _, name := range e.members {
+		if p := e.plans[name]; !p.failed() && len(p.Steps) > 0 {
+			step := p.Steps[0]
+			changesObject := step.Manifest == nil && step.Op.GetDelete() == nil
+			return step, len(p.Steps) == 1 && changesObject && !step.Idempotent() && !e.sync
+		}
+	}
+	return plan.Step{}, false
+}
+
+// consultHistory sets previous or undoable. It reports whether the plans must be made again, because an older rollout
+// was still changing members.
+func (e *execution) consultHistory(ctx context.Context) (replan bool, err error) {
+	step, found := e.unrepeatableStep()
+	if !found {
+		return false, nil
+	}
+	if waited, err := e.stopOlderFirst(ctx, step.Ref.Key()); err != nil || waited && e.replan {
+		return true, err
+	}
+	history, err := e.g.history(ctx, e.rule.Name, e.members, step.Ref.Key())
+	if err != nil {
+		return false, err
+	}
+	isUndo := step.Op.GetRolloutUndo() != nil
+	// A rejected attempt changed nothing, so the attempt before it still counts.
+	last := slices.IndexFunc(history, func(r *record) bool {
+		return r.state.Outcome != rollout.Refused || r.row.Verb != e.verb
+	})
+	switch {
+	case last >= 0 && e.retries(history[last]):
+		e.previous = history[last]
+		if e.detail.Restricted = e.previous.detail.Restricted; e.detail.Restricted {
+			e.members = slices.DeleteFunc(slices.Clone(e.members), func(name string) bool {
+				return e.previous.detail.Members[name] == nil
+			})
+		}
+	case isUndo:
+		e.undoable = undoable(history, e.members, step.Ref.Key())
+		e.detail.Restricted = e.undoable != nil
+	}
+	return false, nil
+}
+
+// history returns the earlier rollouts of an object that include any of the members, newest first. They may be from
+// any group. A rejected rollout counts only within its own pipeline, whose rollback stage must then not undo an
+// earlier, successful deploy.
+func (g *Groups) history(ctx context.Context, group string, members []string,
+	key string) (history []*record, err error) {
+	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
+	defer cancel()
+	// The group is also asked for by name, so that busy groups with other members cannot crowd its rollouts out.
+	var rows []store.GroupChange
+	for _, name := range []string{group, ""} {
+		more, err := g.Journal.ObjectGroupChanges(ctx, name, key, maxHistory)
+		if err != nil {
+			return nil, err
+		}
+		rows = append(rows, more...)
+	}
+	slices.SortFunc(rows, func(a, b store.GroupChange) int {
+		return cmp.Or(cmp.Compare(b.Began, a.Began), cmp.Compare(a.ID, b.ID))
+	})
+	pipeline := pipelineID(plugin.CallerOf(ctx).Execution)
+	for _, row := range slices.CompactFunc(rows, func(a, b store.GroupChange) bool { return a.ID == b.ID }) {
+		if row.State == string(rollout.Refused) && (pipeline == "" || row.Pipeline != pipeline) {
+			continue
+		}
+		r, err := g.decode(ctx, row)
+		if err != nil {
+			// The key of its detail may have been retired. Without the detail, no member counts as undoable.
+			row.Detail = nil
+			if r, err = g.decode(ctx, row); err != nil {
+				return nil, err
+			}
+		}
+		isMember := func(m rollout.Member) bool { return slices.Contains(members, m.Name) }
+		if slices.ContainsFunc(r.state.Members, isMember) {
+			history = append(history, r)
+		}
+	}
+	return history, nil
+}
+
+// retries reports whether this rollout repeats one that did not finish. The plan of a member that already has an undo
+// differs, so the untouched members decide if there are any.
+func (e *execution) retries(previous *record) bool {
+	if previous.state.Outcome.Succeeded() || previous.row.Age > retryTTL || previous.row.Verb != e.verb {
+		return false
+	}
+	same := map[bool][]bool{}
+	for _, m := range previous.state.Members {
+		if p, detail := e.plans[m.Name], previous.detail.Members[m.Name]; m.Wave > 0 && !p.failed() && detail != nil {
+			same[m.Changed] = append(same[m.Changed], p.Digest == detail.Digest)
+		}
+	}
+	deciding := same[false]
+	if len(deciding) == 0 {
+		deciding = same[true]
+	}
+	return len(deciding) > 0 && !slices.Contains(deciding, false)
+}
+
+// inherit returns the object as the previous attempt left it, if that attempt applied step to the member and the object
+// has not changed since. It returns an error if that is unknown.
+func (e *execution) inherit(member string, step plan.Step, live plan.Fingerprint) (_ tracked, found bool, err error) {
+	if e.previous == nil {
+		return tracked{}, false, nil
+	}
+	i := slices.IndexFunc(e.previous.state.Members, func(m rollout.Member) bool { return m.Name == member })
+	detail := e.previous.detail.Members[member]
+	t, known := detail.find(step.Ref.Key())
+	// The previous attempt may have stopped before a member that an even earlier attempt changed.
+	if i < 0 || !known || !e.previous.state.Members[i].Changed && !detail.Inherited {
+		return tracked{}, false, nil
+	}
+	restart := step.Op.GetRolloutRestart() != nil
+	switch {
+	case restart && e.previous.state.Members[i].Phase == rollout.Failed:
+		return tracked{}, false, nil // A second restart may be what makes it healthy.
+	case t.After != nil:
+		return t, t.After.Whole == live.Whole, nil
+	case t.Before != nil && t.Before.Whole == live.Whole:
+		return tracked{}, false, nil
+	case restart:
+		t.After = &live
+		return t, true, nil
+	}
+	return tracked{}, false, fmt.Errorf("rollout %s may already have applied this change; check %s and, if needed, change the "+
+		"member accounts directly", e.previous.row.ID, step.Ref)
+}
+
+// undoable returns, for each member, the pod template changes of the rollouts that did not complete since the member's
+// last successful one. It returns nil if there is no such rollout.
+func undoable(history []*record, members []string, key string) (changes map[string][]tracked) {
+	open := map[string]bool{}
+	for _, name := range members {
+		open[name] = true
+	}
+	for _, r := range history {
+		createsNoRevision := slices.Contains([]string{"scale", "resize server group", "delete", "rollout pause",
+			"pause rollout", "rollout resume", "resume rollout"}, r.row.Verb)
+		// A restricted undo restored members. Undoing it would bring the stopped change back.
+		if createsNoRevision || r.detail.Restricted {
+			continue
+		}
+		for _, m := range r.state.Members {
+			if !open[m.Name] {
+				continue
+			}
+			if open[m.Name] = !r.state.Outcome.Succeeded(); r.state.Outcome == rollout.Complete {
+				continue
+			}
+			if changes == nil {
+				changes = map[string][]tracked{}
+			}
+			t, found := r.detail.Members[m.Name].find(key)
+			if found && m.Changed && t.Before != nil && (t.After == nil || t.After.Template != t.Before.Template) {
+				changes[m.Name] = append(changes[m.Name], t)
+			}
+		}
+	}
+	return changes
+}
+
+// membersToUndo returns the undoable members that still have such a change. A member that was already repaired is left
+// alone, because an undo would bring the change back. A member that cannot be read stays in, for the dry run to report.
+func (e *execution) membersToUndo(ctx context.Context) (members []string, err error) {
+	keep := make([]bool, len(e.members))
+	forEach(e.members, func(i int, member string) {
+		changes := e.undoable[member]
+		if len(changes) == 0 {
+			return
+		}
+		live, a := e.g.getBefore(ctx, e.agentDeadline, member, changes[0].Ref)
+		template := live.Fingerprint().Template
+		keep[i] = !a.ok() || live != nil && slices.ContainsFunc(changes, func(t tracked) bool {
+			return t.After == nil && template != t.Before.Template || t.After != nil && template == t.After.Template
+		})
+	})
+	for i, member := range e.members {
+		if keep[i] {
+			members = append(members, member)
+		}
+	}
+	return members, ctx.Err()
+}

@@ -1,0 +1,187 @@
+package group
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
+	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/limits"
+	"github.com/fairlead/fairlead/internal/redact"
+	"github.com/fairlead/fairlead/internal/truncate"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file sends operations to single members and classifies their answers.
+
+const (
+	// maxConcurrent limits the members that one command or rollout addresses at a time.
+	maxConcurrent = 64
+	// reconnectTimeout is how long agents may take to connect to a bridge that has just started.
+	reconnectTimeout = 20 * time.Second
+	// retryInterval is the delay before a member is asked again.
+	retryInterval = time.Second
+	// readTimeout limits the read of one object.
+	readTimeout = time.Minute
+	// maxReasonLength limits a member's reason in the journal, in characters.
+	maxReasonLength = 1024
+)
+
+var errOutputTooLong = errors.New("the cluster's response is too large")
+
+// answer is the result of one operation on one member.
+type answer struct {
+	member  string
+	outcome *linkv1.Outcome
+	err     error
+	output  []byte
+	// truncated reports that the output did not fit into its buffer.
+	truncated bool
+}
+
+func (a *answer) ok() bool { return a.message(nil) == "" }
+
+// message returns the failure as kubectl would print it, or "". op is the operation if it may have had an effect.
+func (a *answer) message(op *linkv1.Operation) string { return kubectl.Problem(op, a.outcome, a.err) }
+
+// problem returns the failure for a rollout. For a Secret, the stored reason has no text from the cluster.
+func (a *answer) problem(op *linkv1.Operation, secret bool) rollout.Problem {
+	p := rollout.Problem{Detail: a.message(op)}
+	p.Reason = truncate.Text(p.Detail, maxReasonLength)
+	if failures := a.outcome.GetFailures(); secret && a.err == nil && len(failures) > 0 {
+		p.Reason = redact.Failure(failures[0])
+	}
+	return p
+}
+
+// disconnected reports whether no agent took the operation.
+func (a *answer) disconnected() bool {
+	var started interface{ NotStarted() bool }
+	return errors.As(a.err, &started) && started.NotStarted() ||
+		a.outcome.GetState() == linkv1.Outcome_STATE_NOT_STARTED
+}
+
+// failedWith reports whether the API server rejected the operation with a metav1.StatusReason.
+func (a *answer) failedWith(reason string) bool {
+	failures := a.outcome.GetFailures()
+	return len(failures) == 1 && failures[0].GetReason() == reason
+}
+
+// notFound reports whether the object or its kind does not exist. kubectl's logs command wraps the API server's error.
+func (a *answer) notFound() bool {
+	failures := a.outcome.GetFailures()
+	return a.failedWith("NotFound") || len(failures) == 1 &&
+		(failures[0].GetCause() == linkv1.Failure_CAUSE_UNKNOWN_KIND ||
+			strings.HasPrefix(failures[0].GetMessage(), "error from server (NotFound)"))
+}
+
+// call runs an operation on a member. The output has a buffer of its own, so that other commands cannot truncate it.
+func (g *Groups) call(ctx context.Context, member string, op *linkv1.Operation, mutation bool) answer {
+	return g.callInto(ctx, member, op, mutation, &boundedBuffer{used: new(atomic.Int64), limit: limits.ObjectBytes})
+}
+
+func (g *Groups) callInto(ctx context.Context, member string, op *linkv1.Operation, mutation bool,
+	output *boundedBuffer) answer {
+	outcome, err := g.Runner.Run(ctx, member, op, mutation, output)
+	return answer{member: member, outcome: outcome, err: err, output: output.text.Bytes(), truncated: output.truncated}
+}
+
+// awaitAgent repeats an operation that changes nothing while the member's agent is disconnected, until a deadline.
+func awaitAgent(ctx context.Context, deadline time.Time, call func() answer) answer {
+	for {
+		a := call()
+		if !a.disconnected() || !time.Now().Before(deadline) || backoff.Sleep(ctx, retryInterval) != nil {
+			return a
+		}
+	}
+}
+
+// agentDeadline returns until when to wait for disconnected agents, from now on.
+func (g *Groups) agentDeadline(r *Rule) time.Time {
+	return time.Now().Add(max(r.AwaitAbsent, reconnectTimeout-time.Since(g.started)))
+}
+
+// get reads an object. If the object does not exist, it is nil and the answer is a success. With afterVersion, the
+// agent waits for up to watchTimeout until the object has another resourceVersion.
+func (g *Groups) get(ctx context.Context, member string, ref plan.Ref, afterVersion string) (plan.Object, answer) {
+	get := &linkv1.Get{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}
+	if afterVersion != "" {
+		get.WaitAfterVersion, get.WaitMs = afterVersion, uint32(watchTimeout.Milliseconds())
+	}
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	op := &linkv1.Operation{Operation: &linkv1.Operation_Get{Get: get}, Caller: callerOf(ctx)}
+	a := g.call(ctx, member, op, false)
+	switch {
+	case a.notFound():
+		return nil, answer{member: member, outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}
+	case !a.ok():
+		return nil, a
+	}
+	live, err := a.object()
+	a.err = err
+	return live, a
+}
+
+// getBefore is get with retries for a disconnected agent.
+func (g *Groups) getBefore(ctx context.Context, deadline time.Time, member string,
+	ref plan.Ref) (live plan.Object, a answer) {
+	a = awaitAgent(ctx, deadline, func() (a answer) {
+		live, a = g.get(ctx, member, ref, "")
+		return a
+	})
+	return live, a
+}
+
+// object decodes the output.
+func (a *answer) object() (plan.Object, error) {
+	if a.truncated {
+		return nil, errOutputTooLong
+	}
+	o, err := plan.Decode(a.output)
+	if err != nil {
+		return nil, errors.New("the cluster's response is not a JSON object")
+	}
+	return o, nil
+}
+
+// forEach calls do for each member, for many at a time, and waits for all calls.
+func forEach(members []string, do func(i int, member string)) {
+	var all errgroup.Group
+	all.SetLimit(maxConcurrent)
+	for i, member := range members {
+		all.Go(func() error {
+			do(i, member)
+			return nil
+		})
+	}
+	_ = all.Wait() // No call returns an error.
+}
+
+// boundedBuffer keeps output while all buffers that share used hold at most limit bytes. The bytes.Buffer is not
+// embedded, because its other write methods would bypass the limit.
+type boundedBuffer struct {
+	text      bytes.Buffer
+	used      *atomic.Int64
+	limit     int64
+	truncated bool
+}
+
+func (b *boundedBuffer) Write(p []byte) (int, error) {
+	if !b.truncated && b.used.Add(int64(len(p))) > b.limit {
+		b.used.Add(-int64(len(p)))
+		b.truncated = true
+	}
+	if b.truncated {
+		return len(p), nil
+	}
+	return b.text.Write(p)
+}

@@ -1,0 +1,142 @@
+package group
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/internal/health"
+)
+
+// This file merges the successful answers of one or more members into the answer of their group.
+
+// MemberAnnotation names the member that an object of a group was read from.
+const MemberAnnotation = "fairlead.io/account"
+
+// leastHealthy returns the first failed object, or else the first progressing one, or else the first one. Whoever waits
+// for a group therefore waits for all members.
+func leastHealthy(answers []answer) ([]byte, error) {
+	severity := map[health.State]int{health.Healthy: 1, health.Progressing: 2, health.Failed: 3}
+	var worst plan.Object
+	var member string
+	worstSeverity := 0
+	for _, a := range answers {
+		o, err := a.object()
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", a.member, err)
+		}
+		if s := severity[health.Check(o).State]; s > worstSeverity {
+			worst, member, worstSeverity = o, a.member, s
+		}
+	}
+	if metadata := worst.Map("metadata"); metadata != nil {
+		if metadata.Map("annotations") == nil {
+			metadata["annotations"] = map[string]any{}
+		}
+		metadata.Map("annotations")[MemberAnnotation] = member
+	}
+	return encode(worst)
+}
+
+// mergeLists returns one item for each object that any member has.
+//
+// Clouddriver reuses a version whose last applied configuration equals the new manifest. If members have the same name
+// with different content, the item has no such configuration, so Clouddriver chooses a new version instead.
+func mergeLists(answers []answer) ([]byte, error) {
+	type entry struct {
+		index       int
+		lastApplied string
+		conflict    bool
+	}
+	entries, items := map[string]*entry{}, []json.RawMessage{}
+	for _, a := range answers {
+		var list struct{ Items []json.RawMessage }
+		if err := json.Unmarshal(a.output, &list); err != nil {
+			return nil, fmt.Errorf("%s: the response is not a list: %w", a.member, err)
+		}
+		for _, item := range list.Items {
+			var o struct {
+				APIVersion, Kind string
+				Metadata         struct {
+					Name, Namespace string
+					Annotations     map[string]string
+				}
+			}
+			if err := json.Unmarshal(item, &o); err != nil {
+				return nil, fmt.Errorf("%s: a list item is not a JSON object: %w", a.member, err)
+			}
+			key := strings.Join([]string{o.APIVersion, o.Kind, o.Metadata.Namespace, o.Metadata.Name}, "/")
+			lastApplied := o.Metadata.Annotations[plan.LastAppliedAnnotation]
+			e, found := entries[key]
+			switch {
+			case !found:
+				entries[key] = &entry{index: len(items), lastApplied: lastApplied}
+				items = append(items, item)
+			case !e.conflict && !plan.SameContent(e.lastApplied, lastApplied):
+				e.conflict = true
+				fallthrough
+			case e.conflict:
+				merged, err := withoutLastApplied(items[e.index], item)
+				if err != nil {
+					return nil, fmt.Errorf("%s: %w", a.member, err)
+				}
+				items[e.index] = merged
+			}
+		}
+	}
+	return encodeList(items)
+}
+
+// withoutLastApplied returns one of two items without its last applied configuration. It prefers a versioned item, so
+// that Clouddriver counts the version as taken.
+func withoutLastApplied(first, second json.RawMessage) (json.RawMessage, error) {
+	o, err := plan.Decode(first)
+	if other, _ := plan.Decode(second); err == nil && !o.Versioned() && other.Versioned() {
+		o = other
+	}
+	if err != nil {
+		return nil, err
+	}
+	delete(o.Map("metadata", "annotations"), plan.LastAppliedAnnotation)
+	return encode(o)
+}
+
+// joinLogs returns the logs of all members that have any, each under the member's name.
+func joinLogs(answers []answer) ([]byte, error) {
+	var all bytes.Buffer
+	for _, a := range answers {
+		if len(a.output) > 0 {
+			fmt.Fprintf(&all, "==> %s <==\n%s\n", a.member, bytes.TrimSuffix(a.output, []byte("\n")))
+		}
+	}
+	return all.Bytes(), nil
+}
+
+// commonRevisions returns a revision history that all members share. The caller chooses a revision by its number, which
+// would mean something else in a member with another history.
+func commonRevisions(answers []answer) ([]byte, error) {
+	for _, a := range answers {
+		if !bytes.Equal(a.output, answers[0].output) {
+			return nil, fmt.Errorf("%s and %s have different revisions; roll back the member accounts directly",
+				answers[0].member, a.member)
+		}
+	}
+	return answers[0].output, nil
+}
+
+func encodeList(items []json.RawMessage) ([]byte, error) {
+	return encode(map[string]any{"apiVersion": "v1", "kind": "List", "items": items,
+		"metadata": map[string]any{"resourceVersion": ""}})
+}
+
+// encode prints a value as kubectl does.
+func encode(value any) ([]byte, error) {
+	var out bytes.Buffer
+	encoder := json.NewEncoder(&out)
+	encoder.SetEscapeHTML(false)
+	encoder.SetIndent("", "    ")
+	err := encoder.Encode(value)
+	return out.Bytes(), err
+}

@@ -1,0 +1,148 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/backoff"
+)
+
+// This file orders rollouts that change the same object in the same member. It needs no lock: each rollout first
+// commits its own claims and then reads the others', so at least one of two rollouts sees the other. If the newer one
+// does, it asks the older one to stop and waits for it. If the older one does, it stops before it changes anything.
+
+// order compares a recorded rollout with the concurrent ones. It returns why this rollout must stop, or the ID of an
+// older rollout that it must wait for.
+func (e *execution) order(ctx context.Context, state rollout.State) (superseded, blockedBy string, err error) {
+	var members []string
+	for _, m := range state.Members {
+		if m.Wave > 0 {
+			members = append(members, m.Name)
+		}
+	}
+	claims := e.claims()
+	rows, err := e.g.Journal.ConcurrentGroupChanges(ctx, slices.Sorted(maps.Keys(claims)), time.Since(e.requestedAt))
+	own := slices.IndexFunc(rows, func(row store.GroupChange) bool { return row.ID == e.id })
+	if err != nil || own < 0 { // A rollout without claims conflicts with nothing.
+		return "", "", err
+	}
+	for _, row := range rows {
+		if row.ID == e.id {
+			continue
+		}
+		changed, conflicts := e.g.compare(ctx, row, members, claims)
+		e.noteOverlap(changed)
+		newer := cmp.Or(cmp.Compare(row.Began, rows[own].Began), cmp.Compare(row.ID, e.id)) > 0
+		switch {
+		case !conflicts:
+		case e.sync && row.State != interrupted:
+			return fmt.Sprintf("rollout %s (%s %s) changes the same resources", row.ID, row.Verb, row.Target), "", nil
+		case newer && row.Verb != syncVerb:
+			return supersededBy(row), "", nil
+		default:
+			active, err := e.stopOlder(ctx, row)
+			if err != nil {
+				return "", "", err
+			}
+			if active {
+				blockedBy = row.ID
+			}
+		}
+	}
+	return "", blockedBy, nil
+}
+
+// compare reports whether another rollout conflicts with this one in one of its members. If so, it also returns the
+// members that the other rollout may have changed so far. A rollout that cannot be read conflicts.
+func (g *Groups) compare(ctx context.Context, row store.GroupChange, members []string,
+	claims map[string]string) (changed []string, conflicts bool) {
+	other, err := g.decode(ctx, row)
+	if err != nil {
+		return members, true
+	}
+	if !plan.Conflict(claims, other.detail.Claims) {
+		return nil, false
+	}
+	for _, m := range other.state.Members {
+		if m.Wave > 0 && slices.Contains(members, m.Name) {
+			if conflicts = true; m.Changed {
+				changed = append(changed, m.Name)
+			}
+		}
+	}
+	return changed, conflicts
+}
+
+func (e *execution) noteOverlap(members []string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.detail.Overlapped == nil {
+		e.detail.Overlapped = map[string]bool{}
+	}
+	for _, member := range members {
+		e.detail.Overlapped[member] = true
+	}
+}
+
+// stopOlder asks an older rollout to stop, and reports whether it may still change members.
+func (e *execution) stopOlder(ctx context.Context, row store.GroupChange) (active bool, err error) {
+	if row.State != string(rollout.Running) && row.State != interrupted {
+		return false, nil
+	}
+	if row.StopReason == "" {
+		// The silence of the owner counts only if it was measured after the request, so the next call decides.
+		return true, e.g.Journal.StopGroupChange(ctx, row.ID, supersededBy(e.row))
+	}
+	return row.State != interrupted && row.Silent < rollout.SilenceTimeout, nil
+}
+
+func supersededBy(row store.GroupChange) string {
+	reason := fmt.Sprintf("superseded by the newer rollout %s (%s %s", row.ID, row.Verb, row.Target)
+	if row.User != "" {
+		reason += " by " + row.User
+	}
+	return reason + ")"
+}
+
+// stopOlderFirst stops the older rollouts of an object and waits for them, before this rollout is recorded. It reports
+// whether any of them was still changing members after this rollout was requested.
+func (e *execution) stopOlderFirst(ctx context.Context, key string) (found bool, err error) {
+	for {
+		within, cancel := context.WithTimeout(ctx, journalTimeout)
+		active, err := e.stopOlderOnce(within, key)
+		cancel()
+		if err != nil || !active {
+			return found, err
+		}
+		found = true
+		if err := backoff.Sleep(ctx, rollout.TickInterval); err != nil {
+			return found, err
+		}
+	}
+}
+
+func (e *execution) stopOlderOnce(ctx context.Context, key string) (active bool, err error) {
+	rows, err := e.g.Journal.ConcurrentGroupChanges(ctx, []string{key}, 0)
+	if err != nil {
+		return false, err
+	}
+	for _, row := range rows {
+		_, conflicts := e.g.compare(ctx, row, e.members, map[string]string{key: ""})
+		if !conflicts || row.ID == e.id || row.Age < time.Since(e.requestedAt) {
+			continue
+		}
+		stillActive, err := e.stopOlder(ctx, row)
+		if err != nil {
+			return false, err
+		}
+		active = active || stillActive
+	}
+	return active, nil
+}

@@ -1,0 +1,130 @@
+package group
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/redact"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// maxOutputBytes limits the output that a rollout keeps. More does not fit into one SQL statement everywhere.
+const maxOutputBytes = 8 << 20
+
+// outputs are the answers of one member to the steps of its plan. The caller gets them as the answers of the group.
+type outputs struct {
+	member string
+	steps  []stepOutput
+	size   int
+}
+
+type stepOutput struct {
+	outcome *linkv1.Outcome
+	output  []byte
+	// dropped reports that the output was too long to keep.
+	dropped bool
+	secret  bool
+}
+
+func (o *outputs) add(step plan.Step, a answer) {
+	s := stepOutput{outcome: a.outcome, output: a.output, secret: step.Secret}
+	if s.dropped = a.truncated || o.size+len(a.output) > maxOutputBytes; s.dropped {
+		s.output = nil
+	}
+	o.size += len(s.output)
+	o.steps = append(o.steps, s)
+}
+
+// storedOutput is the column "printed". Release 0.2.0 stored only the first two fields.
+type storedOutput struct {
+	Outcome, Output []byte
+	Dropped         bool           `json:",omitempty"`
+	Member          string         `json:",omitempty"`
+	More            []storedOutput `json:",omitempty"`
+}
+
+// sealOutputs returns the stored form of outputs, without the cluster's messages about Secrets.
+func (g *Groups) sealOutputs(id string, o *outputs) ([]byte, error) {
+	if o == nil || len(o.steps) == 0 {
+		return nil, nil
+	}
+	var all []storedOutput
+	for _, step := range o.steps {
+		outcome := proto.CloneOf(step.outcome)
+		if step.secret {
+			if outcome.Notes = nil; len(outcome.GetWarnings()) > 0 {
+				outcome.Warnings = []string{redact.Warning}
+			}
+		}
+		content, err := proto.Marshal(outcome)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, storedOutput{Outcome: content, Output: step.output, Dropped: step.dropped})
+	}
+	first := all[0]
+	first.Member, first.More = o.member, all[1:]
+	return g.seal(id, first)
+}
+
+// storedOutputs returns the outputs in a row, or nil if no member has applied the change yet.
+func (g *Groups) storedOutputs(row store.GroupChange) (o *outputs, err error) {
+	if len(row.Printed) == 0 {
+		return o, nil
+	}
+	var first storedOutput
+	if err := g.unseal(row.ID, row.Printed, &first); err != nil {
+		return nil, fmt.Errorf("cannot read the output of rollout %s: %w", row.ID, err)
+	}
+	o = &outputs{member: first.Member}
+	for _, stored := range append([]storedOutput{first}, first.More...) {
+		step := stepOutput{outcome: &linkv1.Outcome{}, output: stored.Output, dropped: stored.Dropped}
+		if err := proto.Unmarshal(stored.Outcome, step.outcome); err != nil {
+			return nil, fmt.Errorf("cannot read the output of rollout %s: %w", row.ID, err)
+		}
+		o.steps = append(o.steps, step)
+	}
+	return o, nil
+}
+
+// of returns the answer to one command of a plan, as kubectl would have given it. o may be nil. Where an output is
+// missing, the manifest stands in for the live object.
+func (o *outputs) of(p *plan.Plan, command int) (*linkv1.Outcome, []byte) {
+	outcome, op := &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}, p.Commands[command]
+	var printed [][]byte
+	for i, step := range p.Steps {
+		if step.Command != command {
+			continue
+		}
+		output := plan.Manifests(step.Op)
+		if o != nil && i < len(o.steps) {
+			s := o.steps[i]
+			outcome.Warnings = append(outcome.Warnings, s.outcome.GetWarnings()...)
+			outcome.Notes = append(outcome.Notes, s.outcome.GetNotes()...)
+			outcome.Effects = append(outcome.Effects, s.outcome.GetEffects()...)
+			if !s.dropped {
+				output = s.output
+			}
+		}
+		printed = append(printed, output)
+	}
+	switch {
+	case len(printed) == 0:
+		return failure("no objects passed to " + operations.Verb(op)), nil
+	case len(printed) > 1 && op.GetApply() != nil:
+		items := make([]json.RawMessage, len(printed))
+		for i := range printed {
+			items[i] = printed[i]
+		}
+		if list, err := encodeList(items); err == nil {
+			return outcome, list
+		}
+	}
+	return outcome, bytes.Join(printed, nil)
+}

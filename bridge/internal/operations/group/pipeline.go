@@ -1,0 +1,73 @@
+package group
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/plugin"
+)
+
+// pipelineState is what the rollouts of one pipeline execution in a group mean for its later requests.
+//
+// On a member's own account, a pipeline ends with the stage that fails. In a group that tolerates the failure, the
+// pipeline continues, and its later stages must not reach that member: a blue/green deploy would disable the old
+// ReplicaSet although the new one is unhealthy or missing.
+type pipelineState struct {
+	// excluded has the reason for each member that failed or was skipped, and failures counts those that failed.
+	excluded map[string]string
+	failures int
+	// unconfirmed are the members that were changed and not seen healthy.
+	unconfirmed map[string]bool
+}
+
+// pipelineID returns the execution's ID from Orca's header, which has the form "execution:stage:task".
+func pipelineID(execution string) string {
+	id, _, _ := strings.Cut(execution, ":")
+	return id
+}
+
+// pipelineState returns the state of the caller's pipeline. It ignores the rollout with the ID except, and the earlier
+// runs of a restarted stage.
+func (g *Groups) pipelineState(ctx context.Context, group, except string) (s pipelineState, err error) {
+	execution := plugin.CallerOf(ctx).Execution
+	if execution == "" {
+		return s, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
+	defer cancel()
+	rows, err := g.Journal.PipelineGroupChanges(ctx, group, pipelineID(execution))
+	if err != nil {
+		return s, err
+	}
+	s.excluded, s.unconfirmed = map[string]string{}, map[string]bool{}
+	// A task of Orca has one rollout, unless its stage was restarted or the plugin sends single commands.
+	restarted := map[string]bool{execution: except != ""}
+	for _, row := range rows {
+		isOperation := row.Task != "" && strings.Contains(row.Execution, ":")
+		if row.ID == except || isOperation && restarted[row.Execution] {
+			continue
+		}
+		restarted[row.Execution] = true
+		r, err := g.decode(ctx, row)
+		if err != nil {
+			return pipelineState{}, err
+		}
+		for _, m := range r.state.Members {
+			leftBehind := m.Phase == rollout.Failed || m.Phase == rollout.Skipped
+			switch {
+			case leftBehind && r.state.Outcome == rollout.Partial && !slices.Contains(r.summary.Excluded, m.Name):
+				if _, known := s.excluded[m.Name]; !known && m.Phase == rollout.Failed {
+					s.failures++
+				}
+				s.excluded[m.Name] = fmt.Sprintf("%s earlier in this pipeline (%s %s): %s", m.Phase, row.Verb,
+					row.Target, m.Reason)
+			case m.Changed && m.Phase != rollout.Healthy:
+				s.unconfirmed[m.Name] = true
+			}
+		}
+	}
+	return s, nil
+}

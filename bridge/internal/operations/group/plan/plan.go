@@ -1,0 +1,210 @@
+// Package plan describes what one Clouddriver operation does in one member of a group: an ordered list of steps, each
+// of which changes one object. It also identifies the content of objects, so that a rollout can tell its own change
+// from someone else's. The package does no I/O.
+package plan
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/fairlead/fairlead/internal/redact"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// Plan is the list of changes for one member. Members with the same commands share a Plan, so it is read-only.
+type Plan struct {
+	// Commands are the operations as the caller sent them. An entry is nil for a command that is ignored.
+	Commands []*linkv1.Operation
+	Steps    []Step
+	// Digest identifies the commands.
+	Digest string
+	// Claims maps the keys of the objects that the plan changes to a digest of the change. Two rollouts conflict if
+	// they claim the same key, unless both have the same non-empty digest: many pipelines apply one Namespace.
+	Claims map[string]string
+}
+
+// Step is one operation on one object, or on the objects that a selector matches.
+type Step struct {
+	Op *linkv1.Operation
+	// Command is the index of the command that the step is part of.
+	Command int
+	// Ref has no name for a delete by selector.
+	Ref Ref
+	// Manifest is set for apply, create and replace.
+	Manifest Object
+	// Recreate is set on both steps of a delete that is followed by an apply of the same object.
+	Recreate bool
+	// Traffic is set on the pod patches that follow the patch of a workload when it is enabled or disabled.
+	Traffic bool
+	// Secret reports that the cluster's messages about the step may quote a Secret.
+	Secret bool
+}
+
+// New returns the plan for a list of commands. seed determines generated names, which are therefore the same in all
+// members and in every attempt of one rollout. caller is attached to every step.
+func New(commands []*linkv1.Operation, seed string, caller *linkv1.Caller) (*Plan, error) {
+	p := &Plan{Commands: commands}
+	digest := sha256.New()
+	for i, command := range commands {
+		if command == nil {
+			continue
+		}
+		op := proto.CloneOf(command)
+		op.Caller = nil
+		content, err := proto.MarshalOptions{Deterministic: true}.Marshal(op)
+		if err != nil {
+			return nil, err
+		}
+		_, _ = digest.Write(content) // A hash never fails.
+		op.Caller = caller
+		steps, err := split(op, fmt.Sprint(seed, "/", i))
+		if err != nil {
+			return nil, err
+		}
+		for _, step := range steps {
+			step.Command, step.Secret = i, redact.MayTouchSecret(step.Op)
+			p.add(step)
+		}
+	}
+	p.Digest, p.Claims = hex.EncodeToString(digest.Sum(nil)[:16]), p.claims()
+	return p, nil
+}
+
+func (p *Plan) add(step Step) {
+	if n := len(p.Steps); n > 0 {
+		previous := &p.Steps[n-1]
+		if previous.Op.GetDelete() != nil && step.Op.GetApply() != nil && previous.Ref.Key() == step.Ref.Key() {
+			previous.Recreate, step.Recreate = true, true
+		}
+		step.Traffic = step.Op.GetPatch() != nil && step.Ref.Is("pod") && !p.Steps[0].Ref.Is("pod")
+	}
+	p.Steps = append(p.Steps, step)
+}
+
+// split returns the steps of one command.
+func split(op *linkv1.Operation, seed string) (steps []Step, err error) {
+	source, hasManifests := manifestsOf(op)
+	if !hasManifests {
+		ref, err := namedRef(op)
+		return []Step{{Op: op, Ref: ref}}, err
+	}
+	selector, err := labels.Parse(source.selector)
+	if err != nil {
+		return nil, fmt.Errorf("invalid label selector %q: %w", source.selector, err)
+	}
+	documents, err := Documents(source.manifests)
+	if err != nil {
+		return nil, err
+	}
+	// A single JSON object, which is what Clouddriver sends, reaches the members byte for byte.
+	verbatim := len(documents) == 1 && isObject(source.manifests)
+	for i, manifest := range documents {
+		if !selector.Matches(labels.Set(manifest.Labels())) {
+			continue
+		}
+		step := Step{Op: op, Manifest: manifest}
+		generated := op.GetCreate() != nil && manifest.generateName(fmt.Sprint(seed, "/", i))
+		if generated || !verbatim {
+			if step.Op, err = WithManifest(op, manifest); err != nil {
+				return nil, err
+			}
+		}
+		if step.Ref = manifest.Ref(); step.Ref.Namespace == "" {
+			step.Ref.Namespace = source.namespace
+		}
+		steps = append(steps, step)
+	}
+	return steps, nil
+}
+
+func isObject(manifests []byte) bool {
+	var fields map[string]json.RawMessage
+	return json.Unmarshal(manifests, &fields) == nil && fields["items"] == nil
+}
+
+// namedRef returns the object that an operation without manifests changes. An unknown operation is an error, so that a
+// new operation cannot bypass the checks of a rollout.
+func namedRef(op *linkv1.Operation) (Ref, error) {
+	var named interface {
+		GetKind() string
+		GetNamespace() string
+		GetName() string
+	}
+	switch o := op.GetOperation().(type) {
+	case *linkv1.Operation_Delete:
+		named = o.Delete
+	case *linkv1.Operation_Scale:
+		named = o.Scale
+	case *linkv1.Operation_Patch:
+		named = o.Patch
+	case *linkv1.Operation_RolloutUndo:
+		named = o.RolloutUndo
+	case *linkv1.Operation_RolloutPause:
+		named = o.RolloutPause
+	case *linkv1.Operation_RolloutResume:
+		named = o.RolloutResume
+	case *linkv1.Operation_RolloutRestart:
+		named = o.RolloutRestart
+	default:
+		return Ref{}, errors.New("this operation is not supported for a group")
+	}
+	return Ref{Kind: named.GetKind(), Namespace: named.GetNamespace(), Name: named.GetName()}, nil
+}
+
+// Idempotent reports whether running the step twice has the same effect as running it once.
+func (s Step) Idempotent() bool {
+	switch o := s.Op.GetOperation().(type) {
+	case *linkv1.Operation_Apply, *linkv1.Operation_Replace, *linkv1.Operation_Scale, *linkv1.Operation_RolloutPause,
+		*linkv1.Operation_RolloutResume:
+		return true
+	case *linkv1.Operation_Delete:
+		return !s.Recreate && (o.Delete.GetIgnoreNotFound() || o.Delete.GetName() == "")
+	case *linkv1.Operation_Patch:
+		return o.Patch.GetType() != "json"
+	}
+	return false
+}
+
+func (p *Plan) claims() map[string]string {
+	claims := map[string]string{}
+	for _, step := range p.Steps {
+		if step.Ref.Name == "" || step.Traffic {
+			continue
+		}
+		digest := ""
+		if step.Manifest != nil && !step.Recreate {
+			digest = hash([]any{step.Ref.Name, step.Manifest.Content()})
+		}
+		AddClaim(claims, step.Ref.Key(), digest)
+		// A new version of a ReplicaSet or ConfigMap supersedes a rollout of the previous version.
+		if base := step.Ref; step.Manifest.Versioned() {
+			base.Name = step.Manifest.Annotation(artifactName)
+			AddClaim(claims, base.Key(), digest)
+		}
+	}
+	return claims
+}
+
+// AddClaim adds a claim. A key that is claimed with different digests conflicts with every other rollout.
+func AddClaim(claims map[string]string, key, digest string) {
+	if existing, found := claims[key]; found && existing != digest {
+		digest = ""
+	}
+	claims[key] = digest
+}
+
+// Conflict reports whether two rollouts change the same object in different ways.
+func Conflict(a, b map[string]string) bool {
+	for key, digest := range a {
+		if other, found := b[key]; found && (digest == "" || digest != other) {
+			return true
+		}
+	}
+	return false
+}

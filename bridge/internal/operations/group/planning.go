@@ -1,0 +1,91 @@
+package group
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"regexp"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/internal/limits"
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+var versionedName = regexp.MustCompile(`^(.+)-v\d{3,}$`)
+
+// PlanningRead implements plugin.Groups. Each member answers for itself, with one exception: Clouddriver chooses
+// version numbers from the lists that it reads during a deploy, so those lists are merged from all members.
+func (g *Groups) PlanningRead(ctx context.Context, group string, planning *clouddriverv1.Planning, op *linkv1.Operation,
+	output io.Writer) (*linkv1.Outcome, plugin.ReadScope, error) {
+	r, members, err := g.resolve(group)
+	if err == nil && r == nil {
+		err = fmt.Errorf("group %q: %w", group, ErrNoGroup)
+	}
+	if err != nil {
+		return nil, plugin.MemberRead, err
+	}
+	verb, member, kinds := verbOf(planning.GetOperation()), planning.GetMember(), op.GetList().GetKinds()
+	deploys := verb == deployVerb || verb == runJobVerb
+	// Clouddriver caches the definitions of custom resources for the whole group, whichever operation reads them.
+	if op.GetList() != nil && deploys || len(kinds) == 1 && plan.NormalizeKind(kinds[0]) == "customResourceDefinition" {
+		return g.readBefore(ctx, g.agentDeadline(r), r, members, op, output), plugin.SharedRead, nil
+	}
+	if member == "" {
+		return nil, plugin.NeedsMember, fmt.Errorf("group %s: cannot run this read-only command on the whole group; specify a member account", group)
+	}
+	if account, found := g.Accounts.Find(ctx, member); !found || !r.covers(&account) {
+		return nil, plugin.MemberRead, fmt.Errorf("account %q is no longer a member of group %s", member, group)
+	}
+	a := awaitAgent(ctx, g.agentDeadline(r), func() answer { return g.callLarge(ctx, member, op) })
+	if deploys && a.failedWith("NotFound") {
+		a = g.latestVersion(ctx, op, a)
+	}
+	if a.err == nil && a.truncated {
+		a.err = errOutputTooLong
+	}
+	if a.ok() {
+		_, _ = output.Write(a.output) // A caller that is gone needs no output.
+	}
+	return a.outcome, plugin.MemberRead, a.err
+}
+
+// callLarge reads a list from one member.
+func (g *Groups) callLarge(ctx context.Context, member string, op *linkv1.Operation) answer {
+	a := g.callInto(ctx, member, op, false, &boundedBuffer{used: &g.buffered, limit: limits.GroupOutputBytes})
+	g.buffered.Add(-int64(len(a.output)))
+	return a
+}
+
+// latestVersion answers the read of a version that a member does not have. To keep the capacity of a versioned
+// workload, Clouddriver reads the latest version of the whole group, but each member must keep its own capacity.
+func (g *Groups) latestVersion(ctx context.Context, op *linkv1.Operation, notFound answer) answer {
+	get := op.GetGet()
+	match := versionedName.FindStringSubmatch(get.GetName())
+	if match == nil || !(plan.Ref{Kind: get.GetKind()}).IsController() {
+		return notFound
+	}
+	a := g.callLarge(ctx, notFound.member, &linkv1.Operation{Caller: op.GetCaller(), Operation: &linkv1.Operation_List{
+		List: &linkv1.List{Kinds: []string{get.GetKind()}, Namespace: get.GetNamespace()},
+	}})
+	if !a.ok() || a.truncated {
+		return a
+	}
+	var list struct{ Items []json.RawMessage }
+	if a.err = json.Unmarshal(a.output, &list); a.err != nil {
+		return a
+	}
+	latest := -1
+	for _, item := range list.Items {
+		o, _ := plan.Decode(item) // An item that is not an object has no version.
+		if name, version, versioned := o.Version(); versioned && name == match[1] && version > latest {
+			latest, a.output = version, item
+		}
+	}
+	if latest < 0 {
+		return notFound
+	}
+	return a
+}

@@ -1,0 +1,210 @@
+package group
+
+import (
+	"context"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// stepTimeout limits one step in one member. It is Clouddriver's default for one kubectl command.
+const stepTimeout = 10 * time.Minute
+
+// dryRun asks a member whether it accepts every step of its plan, and notes the state of its objects.
+func (e *execution) dryRun(ctx context.Context, member string) rollout.Result {
+	p, detail := e.plans[member], e.member(member)
+	defer e.claim(member, detail)
+	if p.failed() {
+		return e.unavailable(rollout.Result{Problem: p.problem}, p.disconnected)
+	}
+	detail.Digest = p.Digest
+	for i, step := range p.Steps {
+		if _, known := detail.Objects[step.Ref.Key()]; !known && needsBaseline(step) {
+			if r, ok := e.takeBaseline(ctx, member, step, detail); !ok || detail.Inherited {
+				return r
+			}
+		}
+		a := e.dryRunStep(ctx, member, step)
+		if !a.ok() {
+			a = e.excuse(ctx, p.Plan, i, detail, a)
+		}
+		if !a.ok() {
+			return e.unavailable(e.stepFailure(member, step, a.problem(nil, step.Secret)), a.disconnected())
+		}
+		e.noteDeletions(step, a.outcome.GetEffects())
+		if t, known := detail.Objects[step.Ref.Key()]; known && step.Manifest != nil {
+			if expected, err := a.object(); err == nil {
+				t.Ref, t.Expected = expected.Ref(), new(expected.Fingerprint())
+				detail.Objects[step.Ref.Key()] = t
+			}
+		}
+	}
+	return rollout.Result{Verdict: rollout.Success}
+}
+
+// unavailable turns the failure of a disconnected member into a skip if the group allows that.
+func (e *execution) unavailable(r rollout.Result, disconnected bool) rollout.Result {
+	switch {
+	case disconnected && e.rule.SkipAbsent:
+		r.Verdict = rollout.Skip
+	case disconnected:
+		e.anyDisconnected.Store(true)
+	}
+	return r
+}
+
+// needsBaseline reports whether a step's object is read before it changes. That costs two reads for each member, so
+// it is limited to the objects for which a decision depends on it.
+func needsBaseline(step plan.Step) bool {
+	if step.Traffic || step.Op.GetDelete() != nil && !step.Recreate {
+		return false
+	}
+	isDefinition := step.Manifest != nil && step.Ref.Is("customResourceDefinition")
+	return step.Ref.IsController() || step.Recreate || step.Manifest.Versioned() || isDefinition ||
+		step.Manifest == nil && !step.Idempotent()
+}
+
+func (e *execution) takeBaseline(ctx context.Context, member string, step plan.Step,
+	detail *memberDetail) (_ rollout.Result, ok bool) {
+	live, a := e.g.getBefore(ctx, e.agentDeadline, member, step.Ref)
+	if !a.ok() {
+		return e.unavailable(e.stepFailure(member, step, a.problem(nil, step.Secret)), a.disconnected()), false
+	}
+	if collides(step, live) {
+		return e.stepFailure(member, step, versionCollision(step)), false
+	}
+	t, inherited, err := e.inherit(member, step, live.Fingerprint())
+	if err != nil {
+		return e.stepFailure(member, step, reason("%s", err)), false
+	}
+	if detail.Inherited = inherited; !inherited {
+		t = tracked{Ref: step.Ref, Before: new(live.Fingerprint())}
+		if live != nil {
+			t.Ref = live.Ref()
+		}
+	}
+	detail.Objects[step.Ref.Key()] = t
+	return rollout.Result{Verdict: rollout.Success}, true
+}
+
+// collides reports whether a step would give an existing version other content.
+func collides(step plan.Step, live plan.Object) bool {
+	return live != nil && step.Manifest.Versioned() && !live.HasContent(step.Manifest)
+}
+
+func versionCollision(step plan.Step) rollout.Problem {
+	return reason("version %s already exists with different content; deploy again to get a new version", step.Ref.Name)
+}
+
+func (e *execution) dryRunStep(ctx context.Context, member string, step plan.Step) answer {
+	a := e.dryRunOp(ctx, member, step.Op)
+	switch {
+	case step.Op.GetReplace() != nil && a.failedWith("NotFound"):
+		return e.dryRunOp(ctx, member, plan.AsCreate(step.Op))
+	case step.Recreate && step.Manifest != nil && !a.ok() && !a.disconnected():
+		// The dry run deleted nothing, so the apply was validated as an update, which fails for immutable fields. An
+		// API server validates and admits a create before it finds that the name is taken.
+		if a = e.dryRunOp(ctx, member, plan.AsCreate(step.Op)); a.failedWith("AlreadyExists") {
+			return accepted(member)
+		}
+	}
+	return a
+}
+
+func (e *execution) dryRunOp(ctx context.Context, member string, op *linkv1.Operation) answer {
+	return awaitAgent(ctx, e.agentDeadline, func() answer {
+		ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+		defer cancel()
+		return e.g.call(ctx, member, plan.AsDryRun(op), false)
+	})
+}
+
+func accepted(member string) answer {
+	return answer{member: member, outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}
+}
+
+// excuse returns a success in place of a failed dry run that says nothing about the real change.
+func (e *execution) excuse(ctx context.Context, p *plan.Plan, i int, detail *memberDetail, a answer) answer {
+	step, message := p.Steps[i], a.message(nil)
+	if a.outcome.GetState() != linkv1.Outcome_STATE_DONE {
+		return a
+	}
+	// An API server rejects every dry run that reaches an admission webhook with side effects.
+	if strings.Contains(message, "does not support dry run") || step.Traffic && a.notFound() {
+		return accepted(a.member)
+	}
+	if definition, found := p.Definition(i); found {
+		t := detail.Objects[definition.Ref.Key()]
+		if t.Before == nil || t.Expected == nil || t.Before.Whole != t.Expected.Whole {
+			return accepted(a.member) // The cluster validated the object against a missing or older definition.
+		}
+	}
+	dependency, found := p.MissingDependency(i, message)
+	switch {
+	case !found:
+		return a
+	case dependency.Ref.Is("namespace") && step.Manifest != nil:
+		return e.validateElsewhere(ctx, a.member, step)
+	}
+	return accepted(a.member)
+}
+
+// validateElsewhere validates a manifest whose namespace does not exist yet, by a dry run in the default namespace.
+// Only schema errors count, because permissions, quotas and policies differ between namespaces.
+func (e *execution) validateElsewhere(ctx context.Context, member string, step plan.Step) answer {
+	manifest, metadata := maps.Clone(step.Manifest), maps.Clone(step.Manifest.Map("metadata"))
+	if metadata == nil {
+		return accepted(member)
+	}
+	metadata["namespace"], manifest["metadata"] = "default", map[string]any(metadata)
+	op, err := plan.WithManifest(plan.AsCreate(step.Op), manifest)
+	if err != nil {
+		return answer{member: member, err: err}
+	}
+	op.GetCreate().Namespace = ""
+	a := e.dryRunOp(ctx, member, op)
+	if (a.failedWith("Invalid") || a.failedWith("BadRequest")) && !strings.Contains(a.message(nil), "denied") {
+		return a
+	}
+	return accepted(member)
+}
+
+// noteDeletions claims the objects that a step deletes. Only the dry run knows what a selector matches.
+func (e *execution) noteDeletions(step plan.Step, effects []*linkv1.Effect) {
+	if step.Op.GetDelete() == nil || step.Recreate {
+		return
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	refs := []plan.Ref{step.Ref}
+	for _, effect := range effects {
+		refs = append(refs, plan.Ref{Kind: step.Ref.Kind, Namespace: effect.GetNamespace(), Name: effect.GetName()})
+	}
+	for _, ref := range refs {
+		if ref.Name != "" {
+			e.detail.Deleted[ref.Key()] = true
+			plan.AddClaim(e.detail.Claims, ref.Key(), "")
+		}
+	}
+}
+
+// claim stores what the dry run learned about a member, and adds the claims of its plan.
+func (e *execution) claim(member string, detail *memberDetail) {
+	e.setMember(member, detail)
+	p := e.plans[member]
+	if p.failed() {
+		return
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for key, digest := range p.Claims {
+		plan.AddClaim(e.detail.Claims, key, digest)
+		if t, found := detail.Objects[key]; found {
+			plan.AddClaim(e.detail.Claims, t.Ref.Key(), digest)
+		}
+	}
+}

@@ -1,0 +1,94 @@
+package group
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/internal/limits"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// read asks all members and merges their answers.
+func (g *Groups) read(ctx context.Context, r *Rule, members []string, op *linkv1.Operation,
+	output io.Writer) *linkv1.Outcome {
+	return g.readBefore(ctx, time.Time{}, r, members, op, output)
+}
+
+// readBefore is read with retries for disconnected agents until a deadline.
+func (g *Groups) readBefore(ctx context.Context, deadline time.Time, r *Rule, members []string, op *linkv1.Operation,
+	output io.Writer) *linkv1.Outcome {
+	var merge func([]answer) ([]byte, error)
+	switch op.GetOperation().(type) {
+	case *linkv1.Operation_Get:
+		merge = leastHealthy
+	case *linkv1.Operation_List:
+		merge = mergeLists
+	case *linkv1.Operation_Logs:
+		merge = joinLogs
+	case *linkv1.Operation_RolloutHistory:
+		merge, members = commonRevisions, g.membersWithHistory(ctx, r, members, op.GetRolloutHistory())
+	default:
+		return failure(fmt.Sprintf("group %s: this command is not supported for a group; run it on a member", r.Name))
+	}
+	// Without the journal, no member is excused: the read then waits for, or fails on, every one of them.
+	pipeline, journalErr := g.pipelineState(ctx, r.Name, "")
+	if op.GetRolloutHistory() == nil {
+		members = without(members, pipeline.excluded)
+	}
+	answers := make([]answer, len(members))
+	forEach(members, func(i int, member string) {
+		answers[i] = awaitAgent(ctx, deadline, func() answer {
+			return g.callInto(ctx, member, op, false, &boundedBuffer{used: &g.buffered, limit: limits.GroupOutputBytes})
+		})
+	})
+	var found, missing []answer
+	var problems []string
+	for _, a := range answers {
+		defer g.buffered.Add(-int64(len(a.output)))
+		switch {
+		case a.truncated:
+			problems = append(problems, a.member+": the responses are too large to merge; query the member account directly")
+		case a.ok():
+			found = append(found, a)
+		case a.notFound():
+			missing = append(missing, a)
+		case a.disconnected() && r.SkipAbsent && journalErr == nil && !pipeline.unconfirmed[a.member]:
+		default:
+			problems = append(problems, a.member+": "+a.message(nil))
+		}
+	}
+	switch {
+	case len(problems) > 0:
+		return failure(fmt.Sprintf("group %s: %d of %d clusters did not respond%s", r.Name, len(problems), len(members),
+			rollout.List(problems)))
+	case len(missing) > 0 && (len(found) == 0 || op.GetRolloutHistory() != nil):
+		return missing[0].outcome
+	case len(found) == 0:
+		return failure(fmt.Sprintf("group %s: no member is connected", r.Name))
+	}
+	merged, err := merge(found)
+	if err != nil {
+		return failure(fmt.Sprintf("group %s: %s", r.Name, err))
+	}
+	_, _ = output.Write(merged) // A caller that is gone needs no output.
+	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}
+}
+
+// membersWithHistory returns the members whose revisions an undo chooses from. After a stopped rollout, those are the
+// members that it changed.
+func (g *Groups) membersWithHistory(ctx context.Context, r *Rule, members []string,
+	op *linkv1.RolloutHistory) []string {
+	key := plan.Ref{Kind: op.GetKind(), Namespace: op.GetNamespace(), Name: op.GetName()}.Key()
+	history, err := g.history(ctx, r.Name, members, key)
+	changes := undoable(history, members, key)
+	changed := slices.DeleteFunc(slices.Clone(members), func(name string) bool { return len(changes[name]) == 0 })
+	if err != nil || len(changed) == 0 {
+		return members
+	}
+	return changed
+}

@@ -1,0 +1,206 @@
+package group
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+// This file defines how a rollout is stored in the journal.
+
+// summary is the column "plan". It is not encrypted. Waves, Processes, Warnings and Error are the format of release
+// 0.2.0, whose bridges can still read them.
+type summary struct {
+	Waves     [][]string          `json:"waves"`
+	Processes map[string][]string `json:"processes,omitempty"`
+	Warnings  []string            `json:"warnings,omitempty"`
+	Error     string              `json:"said,omitempty"`
+
+	Rollout *rollout.State `json:"rollout,omitempty"`
+	// Excluded are the members that were skipped because of an earlier stage of the pipeline.
+	Excluded []string `json:"excluded,omitempty"`
+}
+
+// detail is the column "detail". It is encrypted, because the hashes of Secrets can be guessed.
+type detail struct {
+	// Claims are the plans' claims. Deleted are the keys of the objects that the rollout deletes.
+	Claims  map[string]string        `json:"claims,omitempty"`
+	Deleted map[string]bool          `json:"deleted,omitempty"`
+	Members map[string]*memberDetail `json:"members,omitempty"`
+	// Restricted reports that an undo is limited to the members that an earlier rollout changed.
+	Restricted bool `json:"restricted,omitempty"`
+	// Overlapped are the members that a conflicting rollout may have changed since the dry run.
+	Overlapped map[string]bool `json:"overlappedMembers,omitempty"`
+	// Outdated reports that the desired state was marked as outdated, and WasCurrent that it was current until then.
+	Outdated   bool `json:"outdated,omitempty"`
+	WasCurrent bool `json:"wasCurrent,omitempty"`
+}
+
+// memberDetail is what a rollout knows about the objects in one member.
+type memberDetail struct {
+	// Digest identifies the member's plan.
+	Digest string `json:"digest,omitempty"`
+	// Inherited reports that an earlier attempt already applied the plan.
+	Inherited bool `json:"inherited,omitempty"`
+	// Processes are the agent processes that served the member at StartedAt, when its wave started.
+	Processes []string  `json:"processes,omitempty"`
+	StartedAt time.Time `json:"startedAt,omitzero"`
+	// Objects are indexed by the key of the step's object.
+	Objects map[string]tracked `json:"objects,omitempty"`
+}
+
+// tracked is one object of a rollout in one member. The fingerprints are nil until they are known.
+type tracked struct {
+	// Ref has the namespace that the cluster chose.
+	Ref plan.Ref `json:"ref"`
+	// Before is from before the change, Expected from the dry run, and After from right after the change.
+	Before   *plan.Fingerprint `json:"before,omitempty"`
+	Expected *plan.Fingerprint `json:"expected,omitempty"`
+	After    *plan.Fingerprint `json:"after,omitempty"`
+	// Finished reports that a Job or a Pod has completed. It may be deleted from then on.
+	Finished bool `json:"finished,omitempty"`
+}
+
+func (m *memberDetail) clone() *memberDetail {
+	c := &memberDetail{}
+	if m != nil {
+		*c = *m
+	}
+	if c.Objects = maps.Clone(c.Objects); c.Objects == nil {
+		c.Objects = map[string]tracked{}
+	}
+	return c
+}
+
+// find returns the object with a key, whether or not the step named its namespace.
+func (m *memberDetail) find(key string) (tracked, bool) {
+	if m == nil {
+		return tracked{}, false
+	}
+	for stepKey, t := range m.Objects {
+		if stepKey == key || t.Ref.Key() == key {
+			return t, true
+		}
+	}
+	return tracked{}, false
+}
+
+// record is a rollout as the journal has it.
+type record struct {
+	row     store.GroupChange
+	summary summary
+	state   rollout.State
+	detail  detail
+}
+
+func sealName(id string) string { return "group-change/" + id }
+
+func (g *Groups) seal(id string, value any) ([]byte, error) {
+	content, err := json.Marshal(value)
+	if err != nil {
+		return nil, err
+	}
+	return g.Sealer.Seal(sealName(id), content)
+}
+
+func (g *Groups) unseal(id string, sealed []byte, value any) error {
+	content, err := g.Sealer.Open(sealName(id), sealed)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(content, value)
+}
+
+// decode reads a row of the journal.
+func (g *Groups) decode(ctx context.Context, row store.GroupChange) (*record, error) {
+	r := &record{row: row}
+	err := json.Unmarshal([]byte(row.Plan), &r.summary)
+	switch {
+	case err != nil:
+	case r.summary.Rollout == nil:
+		err = g.upgrade(ctx, r)
+	case len(row.Detail) > 0:
+		err = g.unseal(row.ID, row.Detail, &r.detail)
+		fallthrough
+	default:
+		r.state = *r.summary.Rollout
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot read rollout %s of group %s: %w", row.ID, row.Group, err)
+	}
+	return r, nil
+}
+
+// unfinished reports whether the rollout can still be resumed.
+func (r *record) unfinished() bool {
+	return r.row.State == string(rollout.Running) || r.row.State == interrupted
+}
+
+// upgrade derives the state of a rollout that release 0.2.0 stored as waves and parts.
+func (g *Groups) upgrade(ctx context.Context, r *record) error {
+	parts, err := g.Journal.GroupParts(ctx, r.row.ID)
+	if err != nil {
+		return err
+	}
+	problems := map[string]string{}
+	for _, part := range parts {
+		problems[part.Account] = part.Problem
+	}
+	r.state = rollout.State{Started: r.row.Waves, Outcome: rollout.Outcome(r.row.State)}
+	if r.unfinished() {
+		r.state.Outcome = rollout.Running
+	}
+	r.detail.Members = map[string]*memberDetail{}
+	for i, wave := range r.summary.Waves {
+		for _, name := range wave {
+			m := rollout.Member{Name: name, Wave: i + 1, Phase: rollout.Applied, Changed: true}
+			switch problem, ended := problems[name]; {
+			case m.Wave > r.row.Waves:
+				m.Phase, m.Changed = rollout.Pending, false
+			case !ended:
+				m.Phase = rollout.Applying
+			case problem != "":
+				m.Phase, m.Reason = rollout.Failed, problem
+			case m.Wave == r.row.Waves && r.unfinished():
+				m.Phase = rollout.Progressing
+			}
+			r.state.Members = append(r.state.Members, m)
+			if m.Changed {
+				r.detail.Members[name] = &memberDetail{
+					Processes: r.summary.Processes[name], StartedAt: time.Now().Add(-r.row.Age),
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// summarize returns the stored form of a state.
+func summarize(group string, state rollout.State, excluded []string) summary {
+	s := summary{Rollout: &state, Excluded: excluded}
+	for wave := range state.Waves() {
+		s.Waves = append(s.Waves, state.Names(wave+1))
+	}
+	s.Error, s.Warnings = messages(group, state, false)
+	return s
+}
+
+// messages returns the error or the warnings of an ended rollout. With detailed, they may quote Secrets.
+func messages(group string, state rollout.State, detailed bool) (failed string, warnings []string) {
+	switch {
+	case state.Outcome == rollout.Running:
+	case state.Outcome.Succeeded():
+		for _, warning := range state.Warnings(detailed) {
+			warnings = append(warnings, "group "+group+": "+warning)
+		}
+	default:
+		failed = "group " + group + ": " + state.Error(detailed)
+	}
+	return failed, warnings
+}

@@ -1,0 +1,79 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/internal/backoff"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file finds out what became of the steps that were in flight when a rollout lost its owner.
+
+// ledgerTTL is how long agents certainly remember the IDs of changes (link.LedgerConfig.Retain).
+const ledgerTTL = 9 * time.Minute
+
+var errUnknownResult = errors.New("outcome unknown: the bridge stopped during the change, and the change cannot be retried safely; check the resource in this cluster")
+
+// awaitLedger waits for the agent process that served a member when its wave started. It reports whether that process
+// is connected and still knows which steps it has run.
+func (e *execution) awaitLedger(ctx context.Context, member string, detail *memberDetail) bool {
+	if len(detail.Processes) != 1 { // With several replicas, it is unknown which one was asked.
+		return false
+	}
+	for deadline := time.Now().Add(reconnectTimeout); !slices.Equal(e.g.Processes(member), detail.Processes); {
+		if time.Now().After(deadline) || backoff.Sleep(ctx, rollout.TickInterval) != nil {
+			return false
+		}
+	}
+	return time.Since(detail.StartedAt) < ledgerTTL
+}
+
+// resumeStep completes step i, which the previous owner may have run.
+func (e *execution) resumeStep(ctx context.Context, member string, i int, detail *memberDetail, hasLedger bool) answer {
+	step, ran := e.plans[member].Steps[i], false
+	if hasLedger {
+		// The agent runs the step only if it has never seen the ID.
+		a := e.runStep(ctx, member, i, "")
+		switch a.outcome.GetState() {
+		case linkv1.Outcome_STATE_RESULT_LOST:
+			ran = true
+		case linkv1.Outcome_STATE_CANCELLED, linkv1.Outcome_STATE_UNKNOWN, linkv1.Outcome_STATE_NOT_STARTED:
+		default:
+			return a
+		}
+	}
+	repeat := func() answer { return e.runStep(ctx, member, i, e.row.Owner) }
+	if step.Traffic {
+		// Adding a label is idempotent, and removing one that is gone is invalid.
+		if a := repeat(); !a.failedWith("Invalid") {
+			return a
+		}
+		return accepted(member)
+	}
+	if step.Idempotent() && step.Manifest == nil {
+		return repeat()
+	}
+	live, a := e.g.getBefore(ctx, time.Now().Add(reconnectTimeout), member, step.Ref)
+	before, current := detail.Objects[step.Ref.Key()].Before, live.Fingerprint()
+	switch {
+	case !a.ok():
+		return a
+	case step.Manifest != nil && live != nil && (step.Op.GetCreate() != nil || ran) && live.HasContent(step.Manifest):
+		return a // The output is the live object.
+	case step.Manifest != nil && step.Ref.RunsOnce() && live == nil && ran:
+		// It may have completed and been deleted.
+	case step.Manifest != nil:
+		return repeat()
+	case step.Op.GetDelete() != nil && (live == nil || before != nil && before.UID != current.UID):
+		return accepted(member)
+	case step.Op.GetDelete() != nil && before != nil:
+		return repeat()
+	case ran && before != nil && before.Whole != current.Whole:
+		return accepted(member)
+	}
+	return answer{member: member, err: errUnknownResult}
+}

@@ -1,0 +1,149 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+)
+
+// save writes a state to the journal and returns the signals for the machine.
+func (e *execution) save(ctx context.Context, a rollout.Save) (signals rollout.Signals, err error) {
+	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
+	defer cancel()
+	if err := e.updateDesiredState(ctx, a.State); err != nil {
+		return signals, err
+	}
+	if err := e.write(ctx, a); err != nil || a.State.Outcome != rollout.Running {
+		return signals, err
+	}
+	var superseded string
+	if !e.ordered && !a.State.Stopping {
+		if superseded, signals.BlockedBy, err = e.order(ctx, a.State); err != nil {
+			return signals, err
+		}
+		e.ordered = superseded == "" && signals.BlockedBy == ""
+	}
+	stored, err := e.g.Journal.GroupChangeSignals(ctx, e.id)
+	signals.Polled, signals.PollAge = stored.Polled, stored.PollAge
+	signals.Stop = cmp.Or(stored.StopReason, superseded)
+	// A freeze or the brake has nothing to prevent once every member has the change.
+	if signals.Stop == "" && a.State.Count(rollout.Pending, rollout.Applying) > 0 {
+		signals.Stop = e.g.stopReason(ctx, e.rule.Name, a.State.Members, a.State.Count(rollout.Applying) > 0)
+	}
+	return signals, err
+}
+
+// write stores the state, or only a heartbeat if the state has not changed.
+func (e *execution) write(ctx context.Context, a rollout.Save) (err error) {
+	var mine bool
+	switch {
+	case !e.recorded:
+		if err := e.begin(ctx, a.State); err != nil {
+			return err
+		}
+		fallthrough // The row may be from an earlier call for the same rollout, so ownership is still to be checked.
+	case a.Changed:
+		mine, err = e.update(ctx, a.State)
+	default:
+		mine, err = e.g.Journal.KeepGroupChange(ctx, e.id, e.row.Owner)
+	}
+	if err == nil && !mine {
+		e.taken.Store(true)
+		return errTaken
+	}
+	return err
+}
+
+func (e *execution) begin(ctx context.Context, state rollout.State) (err error) {
+	if err := e.encode(state); err != nil {
+		return err
+	}
+	if e.row.Command, err = e.g.Sealer.Seal(sealName(e.id), e.command); err != nil {
+		return err
+	}
+	e.row.Age = time.Since(e.requestedAt)
+	if err := e.g.Journal.BeginGroupChange(ctx, e.row, slices.Sorted(maps.Keys(e.claims()))...); err != nil {
+		return err
+	}
+	e.recorded = true
+	if e.onRecorded != nil {
+		e.onRecorded()
+	}
+	return nil
+}
+
+func (e *execution) update(ctx context.Context, state rollout.State) (mine bool, err error) {
+	if err := e.encode(state); err != nil {
+		return false, err
+	}
+	e.mu.Lock()
+	outputs := e.outputs
+	if e.outputsSaved {
+		outputs = nil
+	}
+	e.mu.Unlock()
+	if e.row.Printed, err = e.g.sealOutputs(e.id, outputs); err != nil {
+		return false, err
+	}
+	e.row.Sequence++
+	mine, err = e.g.Journal.SaveGroupChange(ctx, e.row)
+	if err == nil && outputs != nil {
+		e.mu.Lock()
+		e.outputsSaved = true
+		e.mu.Unlock()
+	}
+	return mine, err
+}
+
+// encode puts a state and the current detail into the row.
+func (e *execution) encode(state rollout.State) error {
+	content, err := json.Marshal(summarize(e.rule.Name, state, e.excluded))
+	if err != nil {
+		return err
+	}
+	e.row.State, e.row.Waves, e.row.Plan = string(state.Outcome), state.Started, string(content)
+	for _, m := range state.Members {
+		if m.Phase != rollout.Applying {
+			continue
+		}
+		// No action runs on the member before this write has succeeded.
+		if detail := e.member(m.Name); detail.StartedAt.IsZero() {
+			detail.Processes, detail.StartedAt = e.g.Processes(m.Name), time.Now()
+			e.setMember(m.Name, detail)
+		}
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.row.Detail, err = e.g.seal(e.id, e.detail)
+	return err
+}
+
+func (e *execution) claims() map[string]string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return maps.Clone(e.detail.Claims)
+}
+
+// stopReason returns why a group must not start changes now, or "". The brake is checked only when a wave starts.
+func (g *Groups) stopReason(ctx context.Context, group string, members []rollout.Member, checkBrake bool) string {
+	if g.rule(group) == nil {
+		return "the group was deleted"
+	}
+	if freeze := g.Frozen(group); freeze != "" {
+		return "the group is " + freeze
+	}
+	for _, m := range members {
+		if freeze := g.Frozen(m.Name); freeze != "" && m.Wave > 0 {
+			return "account " + m.Name + " is " + freeze
+		}
+	}
+	if checkBrake {
+		return g.Brake.refusal(ctx)
+	}
+	return ""
+}

@@ -1,0 +1,125 @@
+package group
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/proto/cats"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// scope is the set of namespaces and kinds that an account allows. As in Clouddriver, an empty allow list allows
+// everything that is not omitted.
+type scope struct {
+	namespaces, omitNamespaces []string
+	// kinds and omitKinds are normalized by plan.NormalizeKind.
+	kinds, omitKinds []string
+}
+
+func accountScope(a *linkv1.Account) scope {
+	return scope{
+		namespaces:     a.GetNamespaces(),
+		omitNamespaces: a.GetOmitNamespaces(),
+		kinds:          normalizeKinds(a.GetKinds()),
+		omitKinds:      normalizeKinds(a.GetOmitKinds()),
+	}
+}
+
+// commonScope returns the scope that every member allows, or the reason why that scope is empty. Clouddriver would
+// read an empty allow list as unrestricted, so a group with an empty scope must be hidden.
+//
+// The result never has both an allow list and its omit list, because Clouddriver rejects such an account.
+func commonScope(members []plugin.Account) (common scope, problem string) {
+	const format = "account %q has no %s in common with the other members; change its %s, or exclude it from the group"
+	for i, member := range members {
+		if i > 0 && sameScope(members[i-1].Declared, member.Declared) {
+			continue // This function runs for every command, and most members of a large group are identical.
+		}
+		own, name := accountScope(member.Declared), member.Declared.GetName()
+		namespaces, kinds := common.namespaces, common.kinds
+		if len(namespaces) == 0 {
+			namespaces = own.namespaces
+		}
+		if len(kinds) == 0 {
+			kinds = own.kinds
+		}
+		next := scope{
+			namespaces: filter(namespaces, common.allowsNamespace, own.allowsNamespace),
+			kinds:      filter(kinds, common.allowsKind, own.allowsKind),
+		}
+		switch {
+		case len(namespaces) == 0:
+			next.omitNamespaces = union(common.omitNamespaces, own.omitNamespaces, strings.Compare)
+		case len(next.namespaces) == 0:
+			return scope{}, fmt.Sprintf(format, name, "namespace", "namespaces or omitNamespaces")
+		}
+		switch {
+		case len(kinds) == 0:
+			next.omitKinds = union(common.omitKinds, own.omitKinds, compareKinds)
+		case len(next.kinds) == 0:
+			return scope{}, fmt.Sprintf(format, name, "kind", "kinds or omitKinds")
+		}
+		common = next
+	}
+	common.namespaces = union(common.namespaces, nil, strings.Compare)
+	common.kinds = union(common.kinds, nil, compareKinds)
+	return common, ""
+}
+
+func sameScope(a, b *linkv1.Account) bool {
+	return slices.Equal(a.GetNamespaces(), b.GetNamespaces()) &&
+		slices.Equal(a.GetOmitNamespaces(), b.GetOmitNamespaces()) &&
+		slices.Equal(a.GetKinds(), b.GetKinds()) && slices.Equal(a.GetOmitKinds(), b.GetOmitKinds())
+}
+
+// filter returns the values that both functions allow.
+func filter(values []string, first, second func(string) bool) []string {
+	return slices.DeleteFunc(slices.Clone(values), func(v string) bool { return !first(v) || !second(v) })
+}
+
+// union returns the values of both lists, sorted and without duplicates.
+func union(a, b []string, compare func(a, b string) int) []string {
+	all := slices.Concat(a, b)
+	slices.SortStableFunc(all, compare)
+	return slices.CompactFunc(all, func(a, b string) bool { return compare(a, b) == 0 })
+}
+
+func (s scope) unrestricted() bool {
+	return len(s.namespaces)+len(s.omitNamespaces)+len(s.kinds)+len(s.omitKinds) == 0
+}
+
+func (s scope) allowsNamespace(namespace string) bool {
+	return (len(s.namespaces) == 0 || slices.Contains(s.namespaces, namespace)) &&
+		!slices.Contains(s.omitNamespaces, namespace)
+}
+
+// allowsKind reports whether the scope allows a normalized kind.
+func (s scope) allowsKind(kind string) bool {
+	listed := slices.ContainsFunc(s.kinds, func(entry string) bool { return strings.EqualFold(entry, kind) })
+	omitted := slices.ContainsFunc(s.omitKinds, func(entry string) bool { return omitsKind(entry, kind) })
+	return (len(s.kinds) == 0 || listed) && !omitted
+}
+
+// omitsKind reports whether an omitKinds entry covers a kind. Agents also accept a custom kind in the plural or
+// without its API group. The bridge cannot resolve such an entry, so the entry omits every kind that it could mean.
+func omitsKind(entry, kind string) bool {
+	if cats.Type(entry).Native() {
+		return entry == kind
+	}
+	entryName, entryGroup, _ := strings.Cut(entry, ".")
+	name, group, _ := strings.Cut(kind, ".")
+	return (entryGroup == "" || entryGroup == group) &&
+		(strings.EqualFold(entryName, name) || strings.EqualFold(entryName, plan.Plural(name)))
+}
+
+func compareKinds(a, b string) int { return strings.Compare(strings.ToLower(a), strings.ToLower(b)) }
+
+func normalizeKinds(kinds []string) (normalized []string) {
+	for _, kind := range kinds {
+		normalized = append(normalized, plan.NormalizeKind(kind))
+	}
+	return normalized
+}

@@ -1,0 +1,243 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
+	"github.com/fairlead/fairlead/internal/truncate"
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file rolls out whole Clouddriver operations, as the plugin plans them.
+
+// The verbs of the operations that need special handling.
+const (
+	deployVerb  = "deploy"
+	runJobVerb  = "run job"
+	disableVerb = "disable"
+	undoVerb    = "undo rollout"
+)
+
+var wordPattern = regexp.MustCompile(`[A-Z][a-z]*`)
+
+// verbOf returns the verb for the name of an operation class: "undo rollout" for
+// KubernetesUndoRolloutManifestOperation.
+func verbOf(operation string) string {
+	words := slices.DeleteFunc(wordPattern.FindAllString(operation, -1), func(word string) bool {
+		return word == "Kubernetes" || word == "Manifest" || word == "Operation"
+	})
+	return strings.ToLower(strings.Join(words, " "))
+}
+
+// Rollout implements plugin.Groups. An error is temporary: the plugin calls again.
+func (g *Groups) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
+	send func(*clouddriverv1.RolloutResponse)) error {
+	fail := func(format string, args ...any) error {
+		message := "group " + m.GetAccount() + ": " + fmt.Sprintf(format, args...)
+		send(resultFrame(&clouddriverv1.RolloutResponse_Result{Error: message}))
+		return nil
+	}
+	req := request{
+		id: m.GetId(), verb: verbOf(m.GetOperation()), task: m.GetTask(), command: []byte(m.GetId()),
+		requestedAt: time.Now().Add(-time.Duration(m.GetAgeMs()) * time.Millisecond),
+		plannedWave: int(m.GetPlannedWave()), plans: map[string]memberPlan{}, resumable: true,
+		onRecorded: func() { send(&clouddriverv1.RolloutResponse{Recorded: true}) },
+		onProgress: func(line string) { send(&clouddriverv1.RolloutResponse{Log: line}) },
+	}
+	if !g.Accounts.Complete() {
+		// The groups are read before the accounts. Until then, a stored group would look deleted.
+		return errors.New("the bridge has not loaded all groups and accounts yet")
+	}
+	rule, members, err := g.resolve(m.GetAccount())
+	if err != nil {
+		return err
+	}
+	existing, err := g.find(ctx, req.id)
+	switch req.rule = rule; {
+	case err != nil:
+		return err
+	case rule == nil:
+		return fail(`the group no longer exists or is hidden; see "fairlead group list"`)
+	case existing == nil && m.GetRecorded():
+		return fail("the operation was interrupted: %s", errNotInJournal)
+	}
+	if req.verb != undoVerb { // A rollback stage must reach the members that failed.
+		if req.earlier, err = g.pipelineState(ctx, rule.Name, req.id); err != nil {
+			return err
+		}
+	}
+	if err := req.setPlans(ctx, m, members, existing); err != nil {
+		return fail("%s; nothing was changed", err)
+	}
+	unplanned := slices.DeleteFunc(slices.Clone(req.members), func(name string) bool {
+		_, planned := req.plans[name]
+		return planned
+	})
+	res := result{replan: &rollout.Replan{Wave: 1, Members: unplanned}}
+	if existing != nil || len(unplanned) == 0 {
+		if res, err = g.newExecution(ctx, req).run(ctx, existing); err != nil {
+			return err
+		}
+	}
+	req.respond(res, send)
+	return nil
+}
+
+// setPlans parses the plugin's plans.
+func (r *request) setPlans(ctx context.Context, m *clouddriverv1.RolloutRequest, members []string,
+	existing *record) error {
+	commands := make([]*linkv1.Operation, len(m.GetCommands()))
+	for i, command := range m.GetCommands() {
+		op, mutation, err := kubectl.Parse(command.GetArguments(), command.GetStdin())
+		switch {
+		case err != nil && r.verb == deployVerb && slices.Contains(command.GetArguments(), "delete"):
+			// With a label selector, the delete before a recreate is invalid. Clouddriver ignores that.
+		case err != nil:
+			return err
+		case !mutation:
+			return errors.New("invalid rollout plan: it contains a read-only command")
+		}
+		commands[i] = op
+	}
+	r.members = without(members, r.earlier.excluded)
+	parsed := map[string]*plan.Plan{}
+	for _, p := range m.GetPlans() {
+		if p.GetError() != "" {
+			// Planning only reads, so the error does not quote the request.
+			r.plans[p.GetMember()] = memberPlan{
+				problem: reason("%s", truncate.Text(p.GetError(), maxReasonLength)), disconnected: p.GetDisconnected(),
+			}
+			continue
+		}
+		key := fmt.Sprint(p.GetCommands())
+		if parsed[key] == nil {
+			own, err := pick(commands, p.GetCommands())
+			if err == nil {
+				parsed[key], err = plan.New(own, r.id, callerOf(ctx))
+			}
+			if err != nil {
+				return err
+			}
+		}
+		if p.GetMember() == "" {
+			r.setPlan(parsed[key], members, existing)
+		} else {
+			r.plans[p.GetMember()], r.replan = memberPlan{Plan: parsed[key]}, true
+		}
+	}
+	r.setTarget(ctx)
+	r.skipMissingDisableTargets()
+	return nil
+}
+
+func pick(commands []*linkv1.Operation, indexes []uint32) (picked []*linkv1.Operation, err error) {
+	for _, i := range indexes {
+		if int(i) >= len(commands) {
+			return nil, fmt.Errorf("invalid rollout plan: command %d is out of range (the request has %d commands)", i, len(commands))
+		}
+		picked = append(picked, commands[i])
+	}
+	return picked, nil
+}
+
+// setTarget sets the target from the first plan that has steps. The target stays empty if there is no such plan.
+func (r *request) setTarget(ctx context.Context) {
+	i := slices.IndexFunc(r.members, func(name string) bool {
+		return !r.plans[name].failed() && len(r.plans[name].Steps) > 0
+	})
+	if i >= 0 {
+		r.target = describePlan(ctx, r.plans[r.members[i]].Plan)
+	}
+}
+
+// skipMissingDisableTargets gives an empty plan to each member that lacks the object of a Disable stage, if another
+// member has it. Orca disables every old ReplicaSet that any member has; a member's own pipeline has no such stage.
+func (r *request) skipMissingDisableTargets() {
+	if r.verb != disableVerb || r.target == "" {
+		return
+	}
+	for name, p := range r.plans {
+		if strings.HasPrefix(p.problem.Reason, "Could not find kubernetes manifest") {
+			r.plans[name] = memberPlan{Plan: &plan.Plan{}}
+		}
+	}
+}
+
+// describePlan names the first workload of a plan, or else its first object, and counts the other objects.
+func describePlan(ctx context.Context, p *plan.Plan) string {
+	steps := slices.DeleteFunc(slices.Clone(p.Steps), func(s plan.Step) bool {
+		return s.Traffic || s.Recreate && s.Manifest == nil
+	})
+	main := max(0, slices.IndexFunc(steps, func(s plan.Step) bool { return s.Ref.IsWorkload() }))
+	_, _, target := operations.Describe(ctx, steps[main].Op)
+	if len(steps) > 1 {
+		target += fmt.Sprintf(" and %d more", len(steps)-1)
+	}
+	return target
+}
+
+// respond ends the stream with a request for plans or with the result.
+func (r *request) respond(res result, send func(*clouddriverv1.RolloutResponse)) {
+	if res.replan != nil {
+		ask := &clouddriverv1.RolloutResponse_PlanRequest{Members: res.replan.Members, Wave: uint32(res.replan.Wave)}
+		send(&clouddriverv1.RolloutResponse{End: &clouddriverv1.RolloutResponse_Plan{Plan: ask}})
+		return
+	}
+	for _, warning := range res.warnings {
+		r.onProgress("Warning: " + warning)
+	}
+	end := &clouddriverv1.RolloutResponse_Result{Error: res.failed}
+	if res.failed == "" {
+		if n := len(res.state.Members); n > 0 {
+			r.onProgress(fmt.Sprintf("group %s: rollout %s succeeded in %d of %d clusters", r.rule.Name, r.id,
+				res.state.Count(rollout.Healthy, rollout.Applied), n))
+		}
+		end.Member, end.Outputs = r.render(res.outputs)
+	}
+	send(resultFrame(end))
+}
+
+// render returns kubectl's output for each command of one member's plan.
+func (r *request) render(o *outputs) (member string, rendered []*clouddriverv1.RolloutResponse_Output) {
+	if o != nil {
+		member = o.member
+	} else if i := slices.IndexFunc(r.members, func(name string) bool { return !r.plans[name].failed() }); i >= 0 {
+		member = r.members[i]
+	}
+	p := r.plans[member]
+	if p.failed() {
+		return member, nil
+	}
+	for i, op := range p.Commands {
+		outcome, printed := failure("the command is invalid"), []byte(nil)
+		if op != nil {
+			outcome, printed = o.of(p.Plan, i)
+		}
+		stdout, stderr, code := kubectl.Render(op, outcome, nil)
+		rendered = append(rendered, &clouddriverv1.RolloutResponse_Output{
+			Stdout: append(printed, stdout...), Stderr: []byte(stderr), Code: int32(code),
+		})
+	}
+	return member, rendered
+}
+
+func resultFrame(r *clouddriverv1.RolloutResponse_Result) *clouddriverv1.RolloutResponse {
+	return &clouddriverv1.RolloutResponse{End: &clouddriverv1.RolloutResponse_Result_{Result: r}}
+}
+
+// ReportTaskPolls implements plugin.Groups.
+func (g *Groups) ReportTaskPolls(ctx context.Context, tasks []string) error {
+	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
+	defer cancel()
+	return g.Journal.PutTaskPolls(ctx, tasks)
+}

@@ -1,0 +1,97 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+// RolloutStatus is a rollout as the admin API shows it. It has no message about a Secret.
+type RolloutStatus struct {
+	ID, Group, Verb, Target, User string
+	// Execution is the ID of the pipeline execution.
+	Execution        string
+	Started, Updated time.Time
+	// State is a rollout.Outcome or "interrupted".
+	State string
+	// Reason is why the rollout did not succeed, or what it waits for.
+	Reason  string
+	Members []rollout.Member
+}
+
+// Rollouts returns the newest rollouts of a group, newest first. With an ID, it returns only that rollout.
+func (g *Groups) Rollouts(ctx context.Context, group, id string, limit int) (list []RolloutStatus, err error) {
+	if g.rule(group) == nil {
+		return nil, fmt.Errorf("group %q: %w", group, ErrNoGroup)
+	}
+	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
+	defer cancel()
+	var rows []store.GroupChange
+	if id != "" {
+		rows, err = g.Journal.FindGroupChange(ctx, id)
+	} else {
+		rows, err = g.Journal.RecentGroupChanges(ctx, group, limit)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, row := range rows {
+		if row.Group != group {
+			continue
+		}
+		row.Detail = nil
+		r, err := g.decode(ctx, row)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, RolloutStatus{
+			ID: row.ID, Group: row.Group, Verb: row.Verb, Target: row.Target, User: row.User,
+			Execution: pipelineID(row.Execution), Started: time.Now().Add(-row.Age),
+			Updated: time.Now().Add(-row.Silent), State: row.State, Reason: r.reason(), Members: r.state.Members,
+		})
+	}
+	return list, nil
+}
+
+// reason returns one line about why a rollout did not succeed, or what it waits for.
+func (r *record) reason() string {
+	switch {
+	case r.row.State == interrupted:
+		return "its bridge or Clouddriver stopped, and nothing resumed the rollout"
+	case r.unfinished() && r.row.StopReason != "":
+		return "stopping: " + r.row.StopReason
+	case r.unfinished() && r.row.Silent > rollout.LeaseTTL:
+		return fmt.Sprintf("no progress from bridge %s or its Clouddriver for %s", r.row.Bridge,
+			r.row.Silent.Round(time.Second))
+	case r.unfinished():
+		return r.state.Reason
+	}
+	summary, _, _ := strings.Cut(strings.TrimPrefix(r.summary.Error, "group "+r.row.Group+": "), ":\n")
+	return summary
+}
+
+// Abort asks the running rollouts of a group to stop, or only the one with an ID. It returns their IDs.
+func (g *Groups) Abort(ctx context.Context, group, id, actor string) (ids []string, err error) {
+	if g.rule(group) == nil {
+		return nil, fmt.Errorf("group %q: %w", group, ErrNoGroup)
+	}
+	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
+	defer cancel()
+	rows, err := g.Journal.RunningGroupChanges(ctx, group)
+	if err != nil {
+		return nil, err
+	}
+	for _, row := range slices.DeleteFunc(rows, func(row store.GroupChange) bool { return id != "" && row.ID != id }) {
+		if err := g.Journal.StopGroupChange(ctx, row.ID, "aborted by "+cmp.Or(actor, "an operator")); err != nil {
+			return ids, err
+		}
+		ids = append(ids, row.ID)
+	}
+	return ids, nil
+}

@@ -1,0 +1,190 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// survey compares a group's desired state with its members.
+//
+// The stored state alone does not prove that it is current: the database may have been restored, or the object may
+// have been changed or deleted through other accounts. A sync therefore applies an object only if at least one member
+// runs it now, and no more members run another version.
+type survey struct {
+	g *Groups
+	// objects are in the order in which they can be applied.
+	objects  []*desiredObject
+	outdated []string
+
+	mu sync.Mutex // guards desiredObject.seen
+}
+
+// desiredObject is one object of the desired state.
+type desiredObject struct {
+	key  string
+	plan *plan.Plan
+	step plan.Step
+	// replicas is set if the object was scaled after it was deployed.
+	replicas *int32
+	seen     map[string]sighting
+}
+
+// sighting is the state of a desired object in one member.
+type sighting struct {
+	// current reports that the manifest was the last one applied, and drifted that the object was changed since.
+	current, drifted bool
+	missing          bool
+	content          string
+	replicas         int64
+
+	problem                  string
+	notAllowed, disconnected bool
+}
+
+// survey reads the desired objects in the selected members. Those that one of them lacks are read in all members.
+func (g *Groups) survey(ctx context.Context, group string, members, selected []string) (*survey, error) {
+	s := &survey{g: g}
+	if err := s.load(ctx, group); err != nil {
+		return nil, err
+	}
+	forEach(selected, func(_ int, member string) { s.read(ctx, member, s.objects) })
+	needed := slices.DeleteFunc(slices.Clone(s.objects), func(o *desiredObject) bool {
+		return o.count(func(seen sighting) bool { return !seen.current && seen.problem == "" }) == 0
+	})
+	forEach(members, func(_ int, member string) {
+		if !slices.Contains(selected, member) {
+			s.read(ctx, member, needed)
+		}
+		s.detectDrift(ctx, member, needed)
+	})
+	for _, o := range needed {
+		running := o.count(func(seen sighting) bool { return seen.current && !seen.drifted })
+		other := o.count(func(seen sighting) bool { return seen.problem == "" && !seen.missing }) - running
+		if running == 0 || other > running {
+			s.outdated = append(s.outdated, o.key)
+			s.objects = slices.DeleteFunc(s.objects, func(other *desiredObject) bool { return other == o })
+		}
+	}
+	return s, ctx.Err()
+}
+
+func (s *survey) load(ctx context.Context, group string) error {
+	rows, err := s.g.DesiredState.GroupObjects(ctx, group, store.MaxGroupObjects)
+	if err != nil {
+		return err
+	}
+	for _, row := range rows {
+		o, err := s.decode(ctx, row)
+		switch {
+		case err != nil:
+			return fmt.Errorf("resource %s: %w", row.Object, err)
+		case o.step.Ref.RunsOnce(): // Release 0.2.0 stored Jobs and Pods.
+		case row.Stale > 0:
+			s.outdated = append(s.outdated, row.Object)
+		default:
+			s.objects = append(s.objects, o)
+		}
+	}
+	// The rows are in the order of their last deploy, in which a namespace can follow its contents.
+	rank := func(o *desiredObject) int {
+		if o.step.Ref.Is("namespace", "customResourceDefinition") {
+			return 0
+		}
+		return 1
+	}
+	slices.SortStableFunc(s.objects, func(a, b *desiredObject) int { return rank(a) - rank(b) })
+	return nil
+}
+
+func (s *survey) decode(ctx context.Context, row store.GroupObject) (*desiredObject, error) {
+	content, err := s.g.Sealer.Open(desiredSealName(row.Group, row.Object), row.Sealed)
+	if err != nil {
+		return nil, err
+	}
+	op := &linkv1.Operation{}
+	if err := proto.Unmarshal(content, op); err != nil {
+		return nil, err
+	}
+	p, err := plan.New([]*linkv1.Operation{op}, "", callerOf(ctx))
+	if err != nil {
+		return nil, err
+	}
+	if len(p.Steps) != 1 || p.Steps[0].Manifest == nil {
+		return nil, errors.New("invalid stored operation: expected exactly one manifest")
+	}
+	return &desiredObject{
+		key: row.Object, plan: p, step: p.Steps[0], replicas: row.Scaled, seen: map[string]sighting{},
+	}, nil
+}
+
+// read reads objects in one member. It stops at a disconnected agent.
+func (s *survey) read(ctx context.Context, member string, objects []*desiredObject) {
+	for _, o := range objects {
+		var seen sighting
+		if err := s.g.validateScope(ctx, member, o.plan); err != nil {
+			seen.problem, seen.notAllowed = err.Error(), true
+		} else if live, a := s.g.get(ctx, member, o.step.Ref, ""); !a.ok() {
+			seen.problem, seen.disconnected = a.problem(nil, o.step.Secret).Reason, a.disconnected()
+		} else {
+			fingerprint := live.Fingerprint()
+			seen.missing, seen.content, seen.replicas = live == nil, fingerprint.Content, fingerprint.Replicas
+			seen.current = live != nil &&
+				(live.WasAppliedFrom(o.step.Manifest) || o.keepsCapacity() && live.HasContent(o.step.Manifest))
+		}
+		s.note(o, member, seen)
+		if seen.disconnected {
+			return
+		}
+	}
+}
+
+// detectDrift finds the objects that were changed without an apply, such as by a rollback. A dry run of the manifest
+// would change them back.
+func (s *survey) detectDrift(ctx context.Context, member string, objects []*desiredObject) {
+	for _, o := range objects {
+		s.mu.Lock()
+		seen := o.seen[member]
+		s.mu.Unlock()
+		if !seen.current || !o.step.Ref.IsController() && !o.step.Ref.Is("configMap", "secret") {
+			continue
+		}
+		within, cancel := context.WithTimeout(ctx, readTimeout)
+		a := s.g.call(within, member, plan.AsDryRun(o.step.Op), false)
+		cancel()
+		// A member that is frozen, or whose webhooks reject dry runs, counts by its last applied manifest.
+		if expected, err := a.object(); a.ok() && err == nil && expected.Fingerprint().Content != seen.content {
+			seen.drifted = true
+			s.note(o, member, seen)
+		}
+	}
+}
+
+func (s *survey) note(o *desiredObject, member string, seen sighting) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	o.seen[member] = seen
+}
+
+func (o *desiredObject) count(matches func(sighting) bool) (n int) {
+	for _, seen := range o.seen {
+		if matches(seen) {
+			n++
+		}
+	}
+	return n
+}
+
+// keepsCapacity reports whether each member keeps its own number of replicas.
+func (o *desiredObject) keepsCapacity() bool {
+	return o.step.Manifest.Annotation("strategy.spinnaker.io/use-source-capacity") == "true" &&
+		o.step.Ref.Is("deployment", "replicaSet", "statefulSet")
+}

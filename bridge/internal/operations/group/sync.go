@@ -1,0 +1,188 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+const syncVerb = "sync"
+
+// Errors for a group or a member that does not exist.
+var (
+	ErrNoGroup  = errors.New("no such group")
+	ErrNoMember = errors.New("not a member of group")
+)
+
+// SyncResult is the result of Sync.
+type SyncResult struct {
+	Accounts []Synced
+	// Objects counts the objects in the desired state, including the outdated ones.
+	Objects int
+	// Outdated are the keys of the objects that were left alone, because their stored state may be out of date.
+	Outdated []string
+	// Error is why the rollout did not succeed.
+	Error string
+}
+
+// Synced is one account after a sync.
+type Synced struct {
+	Account string
+	// Lacked are the objects that differed from the desired state.
+	Lacked []Lacking
+}
+
+// Lacking is an object that an account did not have, or had in another version.
+type Lacking struct {
+	// Object is a key such as "deployment/shop/web".
+	Object  string
+	Missing bool
+	// Problem is why the account still lacks the object, or why the object is not healthy.
+	Problem string
+}
+
+// Sync rolls the group's desired state out to the accounts that lack it. Without accounts, it syncs all members. With
+// dryRun, it stops after the preflight.
+func (g *Groups) Sync(ctx context.Context, name string, accounts []string, dryRun bool) (SyncResult, error) {
+	req := request{
+		id: rand.Text(), rule: g.rule(name), verb: syncVerb, requestedAt: time.Now(), sync: true,
+		command: []byte(syncVerb), plans: map[string]memberPlan{},
+	}
+	if req.rule == nil {
+		return SyncResult{}, fmt.Errorf("group %q: %w", name, ErrNoGroup)
+	}
+	all, complete := g.Accounts.List()
+	if !complete {
+		return SyncResult{}, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", name)
+	}
+	members := names(req.rule.members(all))
+	for _, account := range accounts {
+		if !slices.Contains(members, account) {
+			return SyncResult{}, fmt.Errorf("account %q: %w %q", account, ErrNoMember, name)
+		}
+	}
+	req.members = slices.DeleteFunc(slices.Clone(members), func(member string) bool {
+		return len(accounts) > 0 && !slices.Contains(accounts, member)
+	})
+	s, err := g.survey(ctx, name, members, req.members)
+	if err != nil {
+		return SyncResult{}, err
+	}
+	res := SyncResult{Objects: len(s.objects) + len(s.outdated), Outdated: s.outdated}
+	for _, member := range req.members {
+		synced, p, err := s.plan(ctx, member, req.id)
+		if err != nil {
+			return SyncResult{}, err
+		}
+		res.Accounts, req.plans[member] = append(res.Accounts, synced), p
+	}
+	req.setTarget(ctx)
+	e := g.newExecution(ctx, req)
+	state := rollout.State{Outcome: rollout.Complete}
+	if dryRun {
+		state.Members = e.dryRunAll(ctx)
+	} else {
+		ended, err := e.start(ctx)
+		if err != nil {
+			return SyncResult{}, err
+		}
+		state, res.Error = ended.state, ended.failed
+	}
+	e.explain(res.Accounts, state)
+	return res, ctx.Err()
+}
+
+// dryRunAll runs only the preflight.
+func (e *execution) dryRunAll(ctx context.Context) []rollout.Member {
+	members := make([]rollout.Member, len(e.members))
+	forEach(e.members, func(i int, name string) {
+		members[i] = rollout.Member{Name: name, Phase: rollout.Applied}
+		if r := e.dryRun(ctx, name); r.Verdict != rollout.Success {
+			members[i].Phase, members[i].Problem = rollout.Failed, r.Problem
+		}
+	})
+	return members
+}
+
+// explain sets the problem of each object that a member did not get. The caller of a sync did not supply the manifests,
+// so the problems are the redacted ones.
+func (e *execution) explain(accounts []Synced, state rollout.State) {
+	for _, account := range accounts {
+		i := slices.IndexFunc(state.Members, func(m rollout.Member) bool { return m.Name == account.Account })
+		if i < 0 || state.Members[i].Phase == rollout.Healthy || state.Members[i].Phase == rollout.Applied {
+			continue
+		}
+		m, failedObject := state.Members[i], e.failedObjects[account.Account]
+		for j := range account.Lacked {
+			switch lacking := &account.Lacked[j]; {
+			case lacking.Problem != "":
+			case m.Phase == rollout.Pending:
+				lacking.Problem = "not started"
+			case failedObject == "" || failedObject == lacking.Object:
+				lacking.Problem = cmp.Or(m.Reason, "not healthy yet")
+			default:
+				lacking.Problem = "blocked by " + failedObject
+			}
+		}
+	}
+}
+
+// plan returns what a member lacks, and the plan that gives it that.
+func (s *survey) plan(ctx context.Context, member, id string) (Synced, memberPlan, error) {
+	synced := Synced{Account: member}
+	var commands []*linkv1.Operation
+	var unavailable *memberPlan
+	for _, o := range s.objects {
+		seen, surveyed := o.seen[member]
+		if !surveyed || seen.current {
+			continue
+		}
+		synced.Lacked = append(synced.Lacked, Lacking{Object: o.key, Missing: seen.missing, Problem: seen.problem})
+		switch {
+		case seen.problem == "":
+			own, err := o.commands(seen)
+			if err != nil {
+				return synced, memberPlan{}, err
+			}
+			commands = append(commands, own...)
+		case !seen.notAllowed && unavailable == nil:
+			unavailable = &memberPlan{problem: reason("%s: %s", o.key, seen.problem), disconnected: seen.disconnected}
+		}
+	}
+	if unavailable != nil {
+		return synced, *unavailable, nil
+	}
+	p, err := plan.New(commands, id, callerOf(ctx))
+	return synced, memberPlan{Plan: p}, err
+}
+
+// commands returns the operations that give a member the object, as the stage that deployed it would.
+func (o *desiredObject) commands(seen sighting) (commands []*linkv1.Operation, err error) {
+	op, ref := o.step.Op, o.step.Ref
+	if o.keepsCapacity() && !seen.missing {
+		if op, err = plan.WithManifest(op, o.step.Manifest.WithReplicas(seen.replicas)); err != nil {
+			return nil, err
+		}
+	}
+	if o.step.Manifest.Annotation("strategy.spinnaker.io/recreate") == "true" && !seen.missing {
+		commands = append(commands, &linkv1.Operation{Operation: &linkv1.Operation_Delete{Delete: &linkv1.Delete{
+			Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name, IgnoreNotFound: true, Wait: true,
+			GracePeriodSeconds: -1,
+		}}})
+	}
+	commands = append(commands, op)
+	if o.replicas != nil {
+		commands = append(commands, &linkv1.Operation{Operation: &linkv1.Operation_Scale{Scale: &linkv1.Scale{
+			Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name, Replicas: *o.replicas,
+		}}})
+	}
+	return commands, nil
+}

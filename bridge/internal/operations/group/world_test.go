@@ -1,0 +1,392 @@
+package group
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/goleak"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// world is everything around a bridge: the accounts, their clusters and the database.
+type world struct {
+	accounts []plugin.Account
+	starting bool // the bridge does not know all accounts yet
+	rules    []Rule
+	// answers can replace a member's answer. If it returns neither an outcome nor an error, the cluster answers.
+	answers func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error)
+
+	mu sync.Mutex
+	database
+	clusters map[string]*cluster
+	frozen   map[string]string
+	// changed and failing accounts of the fleet; releases of the brake.
+	fleet, failing, released int
+	// changed are the members that received a change, in order, and rehearsed those that received a dry run.
+	changed, rehearsed []string
+}
+
+// newWorld has accounts shop-00 and so on, and a group of all of them.
+func newWorld(accounts int) *world {
+	w := &world{
+		rules:    []Rule{{Name: "shops", Accounts: []string{"shop-*"}, Waves: []Wave{{Members: 1}, {Share: 0.1}}}},
+		clusters: map[string]*cluster{}, frozen: map[string]string{},
+		database: database{
+			journal: map[string]*journalRow{}, parts: map[string][]store.GroupPart{}, polls: map[string]time.Time{},
+			desired: map[[2]string]store.GroupObject{},
+		},
+	}
+	for range accounts {
+		w.addMember()
+	}
+	return w
+}
+
+func (w *world) addMember() {
+	name := fmt.Sprintf("shop-%02d", len(w.accounts))
+	w.accounts = append(w.accounts, plugin.Account{Declared: &linkv1.Account{Name: name}})
+	w.clusters[name] = newCluster()
+}
+
+// inWorld runs a test with a fake clock. The group has three members, one in each wave, and checks their health.
+func inWorld(t *testing.T, test func(t *testing.T, w *world)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(3)
+		w.rules[0].Waves, w.rules[0].Settle = []Wave{{Members: 1}, {Members: 2}}, time.Minute
+		test(t, w)
+	})
+}
+
+// runInWorld is inWorld for a subtest.
+func runInWorld(t *testing.T, name string, test func(t *testing.T, w *world)) {
+	t.Helper()
+	t.Run(name, func(t *testing.T) { inWorld(t, test) })
+}
+
+var errCrashed = errors.New("the bridge has crashed")
+
+// bridge is one process's connection to the world. After a crash, it reaches neither members nor the database.
+type bridge struct {
+	*world
+
+	// crashAfter is the number of the call after whose effect the bridge crashes, or 0.
+	calls, crashAfter int
+	dead              bool
+	cancel            func()
+}
+
+func (b *bridge) countCall() {
+	if b.calls++; b.calls == b.crashAfter {
+		b.crash()
+	}
+}
+
+func (b *bridge) crash() {
+	b.dead = true
+	b.cancel()
+}
+
+func (b *bridge) crashed() error {
+	if b.dead {
+		return errCrashed
+	}
+	return nil
+}
+
+// crashable returns a bridge, and a context that ends when the bridge crashes.
+func (w *world) crashable(t *testing.T) (*bridge, context.Context) {
+	ctx, cancel := context.WithCancel(t.Context())
+	t.Cleanup(cancel)
+	return &bridge{world: w, cancel: cancel}, ctx
+}
+
+// groups starts a new bridge.
+func (w *world) groups() *Groups { return (&bridge{world: w}).groups() }
+
+func (b *bridge) groups() *Groups {
+	log, metrics := slog.New(slog.DiscardHandler), prometheus.NewRegistry()
+	return New(Options{
+		Accounts:     b,
+		Runner:       b,
+		Rules:        func() []Rule { return b.rules },
+		Brake:        NewBrake(b, func() int { return 20 }, metrics, log),
+		Journal:      b,
+		DesiredState: b,
+		Sealer:       plain{},
+		Frozen: func(name string) (freeze string) {
+			b.locked(func() { freeze = b.frozen[name] })
+			return freeze
+		},
+		Processes: func(account string) (processes []string) {
+			b.locked(func() { processes = []string{b.clusters[account].process} })
+			return processes
+		},
+		Bridge:  "bridge",
+		Metrics: metrics,
+		Log:     log,
+	})
+}
+
+func (w *world) locked(do func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	do()
+}
+
+func (w *world) FailingAccounts(context.Context, time.Duration) (changed, failing int, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.fleet, w.failing, nil
+}
+
+func (w *world) ReleaseBrake(context.Context, string) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.fleet, w.failing, w.released = 0, 0, w.released+1
+	return nil
+}
+
+func (w *world) List() ([]plugin.Account, bool) { return w.accounts, !w.starting }
+
+func (w *world) Complete() bool { return !w.starting }
+
+func (w *world) Find(_ context.Context, name string) (plugin.Account, bool) {
+	i := slices.IndexFunc(w.accounts, func(a plugin.Account) bool { return a.Declared.GetName() == name })
+	if i < 0 {
+		return plugin.Account{}, false
+	}
+	return w.accounts[i], true
+}
+
+func (w *world) HoldNew(context.Context, func([]plugin.Account) error) error { return nil }
+
+func (w *world) Changed() <-chan struct{} { return nil }
+
+// Run sends an operation to a member's agent.
+func (b *bridge) Run(ctx context.Context, member string, op *linkv1.Operation, mutation bool,
+	output io.Writer) (outcome *linkv1.Outcome, err error) {
+	if outcome, err = b.admit(ctx, member, op, mutation); outcome != nil || err != nil {
+		return outcome, err
+	}
+	var text string
+	if b.answers != nil {
+		outcome, text, err = b.answers(member, op)
+	}
+	if outcome == nil && err == nil {
+		err = b.awaitVersion(ctx, member, op.GetGet())
+	}
+	b.locked(func() {
+		if outcome == nil && err == nil {
+			outcome, text = b.clusters[member].run(op)
+		}
+		if b.countCall(); b.dead {
+			outcome, err = nil, errCrashed
+		}
+	})
+	_, _ = io.WriteString(output, text)
+	return outcome, err
+}
+
+// admit records an operation. It returns an outcome or an error if the agent does not run it.
+func (b *bridge) admit(ctx context.Context, member string, op *linkv1.Operation,
+	mutation bool) (outcome *linkv1.Outcome, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch c, id := b.clusters[member], operations.IDOf(ctx); {
+	case b.dead || ctx.Err() != nil:
+		err = cmp.Or(b.crashed(), ctx.Err())
+	case c.disconnected:
+		err = absentError{}
+	case op.GetRehearsal() != nil:
+		b.rehearsed = append(b.rehearsed, member)
+	case mutation && c.ledger[id]:
+		outcome = &linkv1.Outcome{State: linkv1.Outcome_STATE_RESULT_LOST}
+	case mutation:
+		b.changed, c.ledger[id] = append(b.changed, member), true
+	}
+	return outcome, err
+}
+
+// awaitVersion delays a Get that waits for another resourceVersion.
+func (w *world) awaitVersion(ctx context.Context, member string, get *linkv1.Get) error {
+	w.mu.Lock()
+	version, updated := fmt.Sprint(w.clusters[member].version), w.clusters[member].updated
+	w.mu.Unlock()
+	if get.GetWaitAfterVersion() != version {
+		return nil
+	}
+	select {
+	case <-updated:
+	case <-time.After(time.Duration(get.GetWaitMs()) * time.Millisecond):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
+func done() *linkv1.Outcome { return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE} }
+
+// refuses is what an API server says that does not do something.
+func refuses(reason, message string) *linkv1.Outcome {
+	code := map[string]uint32{"Forbidden": 403, "NotFound": 404, "AlreadyExists": 409, "Invalid": 422}[reason]
+	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Failures: []*linkv1.Failure{{
+		Cause: linkv1.Failure_CAUSE_SERVER, Reason: reason, Message: message, Code: cmp.Or(code, 500)}}}
+}
+
+// run gives the group an operation, and returns what Clouddriver would read: standard output, and what failed.
+func (w *world) run(t *testing.T, op *linkv1.Operation, mutation bool) (output, problem string) {
+	t.Helper()
+	return runOn(t.Context(), w.groups(), op, mutation)
+}
+
+func runOn(ctx context.Context, g *Groups, op *linkv1.Operation, mutation bool) (output, problem string) {
+	defer time.Sleep(time.Millisecond) // The journal orders rollouts by the millisecond.
+	var out bytes.Buffer
+	outcome, err := g.Run(ctx, "shops", op, mutation, &out)
+	return out.String(), (&answer{outcome: outcome, err: err}).message(op)
+}
+
+// rollOut runs a stage and returns its error message.
+func (w *world) rollOut(t *testing.T, s *stage) string {
+	defer time.Sleep(time.Millisecond) // The journal orders rollouts by the millisecond.
+	result, err := s.call(t.Context(), w.groups())
+	if err != nil {
+		return "the call failed: " + err.Error()
+	}
+	return result.GetError()
+}
+
+// succeed runs a stage that must succeed.
+func (w *world) succeed(t *testing.T, s *stage) {
+	t.Helper()
+	if problem := w.rollOut(t, s); problem != "" {
+		t.Fatalf("the stage failed: %s", problem)
+	}
+}
+
+// start runs a stage in the background for ten seconds. The channel receives its error message.
+func (w *world) start(t *testing.T, s *stage) <-chan string {
+	ended := make(chan string, 1)
+	go func() { ended <- w.rollOut(t, s) }()
+	time.Sleep(10 * time.Second)
+	return ended
+}
+
+// edit changes a member's cluster directly.
+func (w *world) edit(member string, change func(*cluster)) {
+	w.locked(func() {
+		change(w.clusters[member])
+		w.clusters[member].touch()
+	})
+}
+
+func (w *world) freeze(name string) { w.locked(func() { w.frozen[name] = "frozen" }) }
+
+func (w *world) setBehavior(member, image string) {
+	w.edit(member, func(c *cluster) { c.behavior = image })
+}
+
+func (w *world) setConnected(member string, connected bool) {
+	w.edit(member, func(c *cluster) { c.disconnected = !connected })
+}
+
+// kubectl runs commands on a member's own account, or on every member for "*".
+func (w *world) kubectl(member string, commands ...command) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for name, c := range w.clusters {
+		if member != "*" && member != name {
+			continue
+		}
+		writes := c.writes
+		for _, command := range commands {
+			if outcome, _ := c.run(command.op()); len(outcome.GetFailures()) > 0 {
+				panic(outcome.String())
+			}
+		}
+		c.writes = writes
+	}
+}
+
+// expect compares a field of one object in all members with a list. "-" stands for a missing object.
+func (w *world) expect(t *testing.T, key, want string, field func(plan.Object) any) {
+	t.Helper()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var got []string
+	for _, name := range names(w.accounts) {
+		value := "-"
+		if o := w.clusters[name].objects[key]; o != nil {
+			value = fmt.Sprint(field(o))
+		}
+		got = append(got, value)
+	}
+	if strings.Join(got, " ") != want {
+		t.Errorf("%s: got %v, want [%s]", key, got, want)
+	}
+}
+
+func image(o plan.Object) any    { return o.Map("spec", "template")["image"] }
+func args(o plan.Object) any     { return o.Map("spec", "template")["args"] }
+func replicas(o plan.Object) any { return o.Map("spec")["replicas"] }
+func data(o plan.Object) any     { return o.Map("data")["a"] }
+
+func expectText(t *testing.T, got string, wants ...string) {
+	t.Helper()
+	for _, want := range wants {
+		if !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+var apply = &linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{
+	Manifests: []byte(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"a"}}`)}}}
+
+// absentError proves that nothing began.
+type absentError struct{}
+
+func (absentError) Error() string    { return "its agent is not connected" }
+func (absentError) NotStarted() bool { return true }
+
+// rejectDryRuns makes a member reject every dry run.
+func (w *world) rejectDryRuns(rejecting string) {
+	w.answers = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+		if member == rejecting && op.GetRehearsal() != nil {
+			return refuses("Forbidden", "exceeded quota"), "", nil
+		}
+		return nil, "", nil
+	}
+}
+
+// failQueries makes the named queries, or all queries, fail for a time.
+func (w *world) failQueries(outage time.Duration, f fault, queries ...string) {
+	until := time.Now().Add(outage)
+	w.locked(func() {
+		w.fault = func(query string) fault {
+			if time.Now().Before(until) && (len(queries) == 0 || slices.Contains(queries, query)) {
+				return f
+			}
+			return noFault
+		}
+	})
+}

@@ -1,0 +1,341 @@
+// Package agentmetrics holds the latest metrics of agents that nobody can scrape, as their sessions sent them, and
+// shows
+// them to Prometheus with a label that names the agent.
+//
+// What agents say is not believed: only their own metrics are taken, of each agent so many series, with short labels;
+// times are the bridge's. What does not fit is left out and counted. An agent's metrics go with its session.
+//
+// No agent takes anything from another. A metric's name has the type that most identities give it, whoever came first,
+// and costs nobody but who sends it a place. An agent's name that several identities have is shown with each of them.
+// When the store is full, who has most sessions makes room for others.
+package agentmetrics
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+	"unicode/utf8"
+
+	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fairlead/fairlead/internal/limits"
+	"github.com/fairlead/fairlead/internal/truncate"
+)
+
+// Bounds of what one agent may have.
+const (
+	MaximumBytes  = limits.MetricsBytes
+	maximumSeries = limits.MetricSeries
+	maximumLabel  = 128
+	maximumHelp   = 512
+	// maximumAgents is how many agents' metrics a bridge holds.
+	maximumAgents = limits.AgentsWithMetrics
+)
+
+// own are the metrics that agents may have beside fairlead_agent_*.
+var own = []string{"process_resident_memory_bytes", "process_cpu_seconds_total", "process_start_time_seconds",
+	"go_goroutines"}
+
+// Store holds the metrics. Its methods may be called from any goroutine.
+type Store struct {
+	refused, contested prometheus.Counter
+	limit              int
+	now                func() time.Time
+
+	mu sync.Mutex
+	// sessions by their ids.
+	sessions map[string]held
+	// held is how many sessions of an identity there are.
+	held map[string]int
+	// commits are how soon changes were stored lately.
+	commits commits
+}
+
+// Agent is whose metrics they are.
+type Agent struct {
+	Session string
+	// Name is what it calls itself, Identity what it has proven.
+	Name, Identity string
+}
+
+type held struct {
+	Agent
+	families []*dto.MetricFamily
+}
+
+// New makes a store; r, if not nil, gets its own metrics.
+func New(r prometheus.Registerer) *Store {
+	s := &Store{
+		limit:    maximumAgents,
+		now:      time.Now,
+		sessions: map[string]held{},
+		held:     map[string]int{},
+		refused: prometheus.NewCounter(prometheus.CounterOpts{
+			Namespace: "fairlead",
+			Subsystem: "bridge",
+			Name:      "forwarded_metrics_refused_total",
+			Help:      "Agent metrics rejected because they were too many, too large, malformed or not agent metrics.",
+		}),
+		contested: prometheus.NewCounter(prometheus.CounterOpts{
+			Namespace: "fairlead",
+			Subsystem: "bridge",
+			Name:      "forwarded_metrics_contested_total",
+			Help:      "Agent metrics dropped because most other agents report the same name with a different type.",
+		}),
+	}
+	if r != nil {
+		r.MustRegister(s.refused, s.contested)
+	}
+	return s
+}
+
+// Put replaces the metrics of a session's agent. It returns why something of it was left out.
+func (s *Store) Put(from Agent, text []byte) error {
+	if len(text) > MaximumBytes {
+		s.refused.Inc()
+		return fmt.Errorf("metrics are too large (%d bytes, maximum %d)", len(text), MaximumBytes)
+	}
+	parser := expfmt.NewTextParser(model.LegacyValidation)
+	parsed, err := parser.TextToMetricFamilies(bytes.NewReader(text))
+	if err != nil {
+		s.refused.Inc()
+		return fmt.Errorf("cannot parse metrics: %w", err)
+	}
+	families := make([]*dto.MetricFamily, 0, len(parsed))
+	for _, f := range parsed {
+		families = append(families, f)
+	}
+	slices.SortFunc(families, func(a, b *dto.MetricFamily) int { return cmp.Compare(a.GetName(), b.GetName()) })
+	kept, left, series := make([]*dto.MetricFamily, 0, len(families)), 0, 0
+	for _, f := range families {
+		if !takes(f) || series+count(f) > maximumSeries {
+			left++
+			continue
+		}
+		series += count(f)
+		kept = append(kept, f)
+	}
+	from.Name = clean(from.Name)
+	if !s.hold(held{from, kept}) {
+		s.refused.Inc()
+		return fmt.Errorf("the bridge already stores metrics for the maximum of %d agents", s.limit)
+	}
+	if left > 0 {
+		s.refused.Add(float64(left))
+		return fmt.Errorf("%d of %d metrics were rejected", left, len(families))
+	}
+	return nil
+}
+
+// hold keeps what a session sent, if there is room for it.
+func (s *Store) hold(h held) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if before, known := s.sessions[h.Session]; known {
+		s.commits.add(s.now(), before.families, h.families)
+	} else {
+		if len(s.sessions) >= s.limit && !s.makeRoom(h.Identity) {
+			return false
+		}
+		s.held[h.Identity]++
+	}
+	s.sessions[h.Session] = h
+	return true
+}
+
+// makeRoom drops a session of the identity that has most, unless the one that it is for would have as many then. The
+// lock is held.
+func (s *Store) makeRoom(identity string) bool {
+	if len(s.held) == len(s.sessions) {
+		return false // each has one
+	}
+	most := ""
+	for id, n := range s.held {
+		if n > s.held[most] {
+			most = id
+		}
+	}
+	if s.held[most] <= s.held[identity]+1 {
+		return false
+	}
+	for session, h := range s.sessions {
+		if h.Identity == most {
+			s.drop(session)
+			return true
+		}
+	}
+	return false
+}
+
+// count is how many series a family has for Prometheus.
+func count(f *dto.MetricFamily) (n int) {
+	for _, m := range f.GetMetric() {
+		n++
+		if h := m.GetHistogram(); h != nil {
+			n += len(h.GetBucket()) + 1
+		}
+	}
+	return n
+}
+
+// takes checks a family and makes it harmless.
+func takes(f *dto.MetricFamily) bool {
+	name := f.GetName()
+	if !strings.HasPrefix(name, "fairlead_agent_") && !slices.Contains(own, name) || len(name) > maximumLabel {
+		return false
+	}
+	if t := f.GetType(); t != dto.MetricType_COUNTER && t != dto.MetricType_GAUGE && t != dto.MetricType_HISTOGRAM {
+		return false
+	}
+	seen := map[string]bool{}
+	for _, m := range f.GetMetric() {
+		m.TimestampMs = nil
+		var key strings.Builder
+		for _, l := range m.GetLabel() {
+			// "agent" is the bridge's word, and would stand twice.
+			if l.GetName() == agentLabel || len(l.GetValue()) > maximumLabel || !utf8.ValidString(l.GetValue()) {
+				return false
+			}
+			fmt.Fprintf(&key, "%q=%q,", l.GetName(), l.GetValue())
+		}
+		if seen[key.String()] || len(m.GetLabel()) > 4 {
+			return false
+		}
+		seen[key.String()] = true
+	}
+	f.Help = proto.String(truncate.Bytes(f.GetHelp(), maximumHelp))
+	return true
+}
+
+const agentLabel = "agent"
+
+// clean makes an agent's name one that can be shown, and that is no name with an identity.
+func clean(name string) string {
+	return truncate.Bytes(strings.NewReplacer("(", "[", ")", "]").Replace(name), maximumLabel)
+}
+
+// Drop forgets a session.
+func (s *Store) Drop(session string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.drop(session)
+}
+
+func (s *Store) drop(session string) {
+	h, known := s.sessions[session]
+	if !known {
+		return
+	}
+	delete(s.sessions, session)
+	if s.held[h.Identity]--; s.held[h.Identity] == 0 {
+		delete(s.held, h.Identity)
+	}
+}
+
+// Agents is how many agents' metrics there are.
+func (s *Store) Agents() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.sessions)
+}
+
+// Gather implements prometheus.Gatherer. Of two agents of one name and identity only one is shown.
+func (s *Store) Gather() ([]*dto.MetricFamily, error) {
+	all := map[string]*dto.MetricFamily{}
+	shown := s.shown()
+	types := typesOf(shown)
+	for _, h := range shown {
+		for _, f := range h.families {
+			t := types[f.GetName()]
+			if f.GetType() != t {
+				s.contested.Inc()
+				continue
+			}
+			merged := all[f.GetName()]
+			if merged == nil {
+				merged = &dto.MetricFamily{Name: f.Name, Help: f.Help, Type: &t}
+				all[f.GetName()] = merged
+			}
+			for _, m := range f.GetMetric() {
+				labelled := &dto.Metric{Counter: m.GetCounter(), Gauge: m.GetGauge(), Histogram: m.GetHistogram()}
+				labelled.Label = append([]*dto.LabelPair{{Name: proto.String(agentLabel), Value: proto.String(h.Name)}},
+					m.GetLabel()...)
+				slices.SortFunc(labelled.Label, func(x, y *dto.LabelPair) int {
+					return cmp.Compare(x.GetName(), y.GetName())
+				})
+				merged.Metric = append(merged.Metric, labelled)
+			}
+		}
+	}
+	list := make([]*dto.MetricFamily, 0, len(all))
+	for _, f := range all {
+		list = append(list, f)
+	}
+	slices.SortFunc(list, func(a, b *dto.MetricFamily) int { return cmp.Compare(a.GetName(), b.GetName()) })
+	return list, nil
+}
+
+// shown are the sessions in the order of their ids, each with a name of its own.
+func (s *Store) shown() []held {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	list := slices.SortedFunc(maps.Values(s.sessions), func(a, b held) int { return cmp.Compare(a.Session, b.Session) })
+	having := map[string]map[string]bool{} // identities by name
+	list = slices.DeleteFunc(list, func(h held) bool {
+		if having[h.Name] == nil {
+			having[h.Name] = map[string]bool{}
+		}
+		twice := having[h.Name][h.Identity]
+		having[h.Name][h.Identity] = true
+		return twice
+	})
+	for i, h := range list {
+		if len(having[h.Name]) > 1 {
+			list[i].Name += " (" + h.Identity + ")"
+		}
+	}
+	return list
+}
+
+// typesOf is the type of each name that most identities give it, of as many that of most agents.
+func typesOf(shown []held) map[string]dto.MetricType {
+	type votes struct {
+		identities map[string]bool
+		agents     int
+	}
+	cast := map[string]map[dto.MetricType]*votes{}
+	for _, h := range shown {
+		for _, f := range h.families {
+			ofName := cast[f.GetName()]
+			if ofName == nil {
+				ofName = map[dto.MetricType]*votes{}
+				cast[f.GetName()] = ofName
+			}
+			v := ofName[f.GetType()]
+			if v == nil {
+				v = &votes{identities: map[string]bool{}}
+				ofName[f.GetType()] = v
+			}
+			v.identities[h.Identity] = true
+			v.agents++
+		}
+	}
+	types := make(map[string]dto.MetricType, len(cast))
+	for name, ofName := range cast {
+		types[name] = slices.MaxFunc(slices.Collect(maps.Keys(ofName)), func(a, b dto.MetricType) int {
+			x, y := ofName[a], ofName[b]
+			return cmp.Or(cmp.Compare(len(x.identities), len(y.identities)), cmp.Compare(x.agents, y.agents),
+				cmp.Compare(b, a))
+		})
+	}
+	return types
+}

@@ -1,0 +1,217 @@
+package agentmetrics_test
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
+
+	"github.com/fairlead/fairlead/bridge/internal/session/agentmetrics"
+	"github.com/fairlead/fairlead/internal/limits"
+)
+
+func show(t *testing.T, s *agentmetrics.Store) string {
+	t.Helper()
+	families, err := s.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out bytes.Buffer
+	for _, f := range families {
+		if _, err := expfmt.MetricFamilyToText(&out, f); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return out.String()
+}
+
+func from(session, name string) agentmetrics.Agent {
+	return agentmetrics.Agent{Session: session, Name: name, Identity: "identity"}
+}
+
+func counter(t *testing.T, from prometheus.Gatherer, name string) float64 {
+	t.Helper()
+	families, err := from.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range families {
+		if f.GetName() == name {
+			return f.GetMetric()[0].GetCounter().GetValue()
+		}
+	}
+	t.Fatalf("no metric %s", name)
+	return 0
+}
+
+func TestAgentsMetricsAreShownWithTheirNameUntilTheyGo(t *testing.T) {
+	s := agentmetrics.New(nil)
+	const text = "# HELP fairlead_agent_x_total Help.\n# TYPE fairlead_agent_x_total counter\nfairlead_agent_x_total{kind=\"pod\"} 3 1700000000000\n" +
+		"# TYPE fairlead_agent_s histogram\nfairlead_agent_s_bucket{le=\"1\"} 2\nfairlead_agent_s_bucket{le=\"+Inf\"} 2\nfairlead_agent_s_sum 1\nfairlead_agent_s_count 2\n# TYPE go_goroutines gauge\ngo_goroutines 7\n"
+	for i, name := range []string{"one", "two"} {
+		if err := s.Put(from(fmt.Sprint(i), name), []byte(text)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	got := show(t, s)
+	for _, want := range []string{`fairlead_agent_x_total{agent="one",kind="pod"} 3` + "\n",
+		`fairlead_agent_x_total{agent="two",kind="pod"} 3`, `fairlead_agent_s_bucket{agent="one",le="1"} 2`,
+		`go_goroutines{agent="two"} 7`,
+		"# HELP fairlead_agent_x_total Help."} {
+		if !strings.Contains(got, want) {
+			t.Errorf("no %q in\n%s", want, got)
+		}
+	}
+	s.Drop("0")
+	if got := show(t, s); strings.Contains(got, "one") || !strings.Contains(got, "two") {
+		t.Error(got)
+	}
+	if err := s.Put(from("3", "two"), []byte(text)); err != nil {
+		t.Fatal(err)
+	}
+	if got := show(t, s); strings.Count(got, `fairlead_agent_x_total{agent="two"`) != 1 {
+		t.Errorf("series of two agents of one name stand twice:\n%s", got)
+	}
+}
+
+func TestWhatAnAgentMayNotSayIsLeftOut(t *testing.T) {
+	many := &strings.Builder{}
+	many.WriteString("# TYPE fairlead_agent_many gauge\n")
+	for i := range 600 {
+		fmt.Fprintf(many, "fairlead_agent_many{n=\"%d\"} 1\n", i)
+	}
+	for name, text := range map[string]string{
+		"a bridge's metric": "# TYPE fairlead_bridge_sessions gauge\nfairlead_bridge_sessions 9\n",
+		"anybody's metric":  "# TYPE up gauge\nup 1\n",
+		"its own name":      "# TYPE fairlead_agent_x gauge\nfairlead_agent_x{agent=\"other\"} 1\n",
+		"too many series":   many.String(),
+		"a long label": "# TYPE fairlead_agent_x gauge\nfairlead_agent_x{l=\"" + strings.Repeat("x", 500) +
+			"\"} 1\n",
+		"a summary":          "# TYPE fairlead_agent_x summary\nfairlead_agent_x_sum 1\nfairlead_agent_x_count 1\n",
+		"series that repeat": "# TYPE fairlead_agent_x gauge\nfairlead_agent_x{l=\"a\"} 1\nfairlead_agent_x{l=\"a\"} 2\n",
+		"no metrics at all":  "<html>",
+		"too much":           "# " + strings.Repeat("x", 200<<10),
+	} {
+		s := agentmetrics.New(nil)
+		if err := s.Put(from("1", "agent"), []byte(text)); err == nil {
+			t.Errorf("%s: nobody said anything", name)
+		}
+		if got := show(t, s); got != "" {
+			t.Errorf("%s: %.200s", name, got)
+		}
+	}
+}
+
+// A hostile agent says every name that there can be, and of a known one another type; nobody else loses anything,
+// whoever came first.
+func TestAnAgentTakesNoNamesFromOthers(t *testing.T) {
+	metrics := prometheus.NewRegistry()
+	s := agentmetrics.New(metrics)
+	put := func(session, name, identity, text string) {
+		t.Helper()
+		if err := s.Put(agentmetrics.Agent{Session: session, Name: name, Identity: identity},
+			[]byte(text)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for round := range 4 {
+		var many strings.Builder
+		many.WriteString("# TYPE fairlead_agent_x counter\nfairlead_agent_x 666\n")
+		for i := range 400 {
+			fmt.Fprintf(&many, "# TYPE fairlead_agent_%d_%d gauge\nfairlead_agent_%[1]d_%[2]d 1\n", round, i)
+		}
+		put("0", "hostile", "h", many.String())
+	}
+	put("1", "a", "one",
+		"# TYPE fairlead_agent_x gauge\nfairlead_agent_x 1\n# TYPE fairlead_agent_new gauge\nfairlead_agent_new 5\n")
+	put("2", "b", "two", "# TYPE fairlead_agent_x gauge\nfairlead_agent_x 2\n")
+	got := show(t, s)
+	for _, want := range []string{"# TYPE fairlead_agent_x gauge", `fairlead_agent_x{agent="a"} 1`,
+		`fairlead_agent_x{agent="b"} 2`, `fairlead_agent_new{agent="a"} 5`} {
+		if !strings.Contains(got, want) {
+			t.Errorf("no %q", want)
+		}
+	}
+	if strings.Contains(got, "666") || strings.Contains(got, "fairlead_agent_0_") {
+		t.Error("what the hostile agent says of a type, or said before, is shown")
+	}
+	if n := counter(t, metrics, "fairlead_bridge_forwarded_metrics_contested_total"); n != 1 {
+		t.Errorf("%g contested metrics were counted, want 1", n)
+	}
+	// The name of another agent gets it nothing either.
+	put("0", "a", "h", "# TYPE fairlead_agent_x gauge\nfairlead_agent_x 666\n")
+	if got := show(t, s); !strings.Contains(got, `fairlead_agent_x{agent="a (one)"} 1`) ||
+		!strings.Contains(got, `fairlead_agent_x{agent="a (h)"} 666`) {
+		t.Errorf("two identities have one name:\n%s", got)
+	}
+	put("3", "a (one)", "h", "# TYPE fairlead_agent_x gauge\nfairlead_agent_x 667\n")
+	if got := show(t, s); strings.Count(got, `fairlead_agent_x{agent="a (one)"}`) != 1 ||
+		!strings.Contains(got, `fairlead_agent_x{agent="a [one]"} 667`) {
+		t.Errorf("a name that looks like one with its identity:\n%s", got)
+	}
+}
+
+func TestAnIdentityOfManySessionsMakesRoomForOthers(t *testing.T) {
+	s := agentmetrics.New(nil)
+	const text = "# TYPE go_goroutines gauge\ngo_goroutines 7\n"
+	const limit = 5000
+	for i := range limit {
+		if err := s.Put(agentmetrics.Agent{Session: fmt.Sprint(i), Name: fmt.Sprint("many", i), Identity: "many"},
+			[]byte(text)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := s.Put(agentmetrics.Agent{Session: "more", Name: "more", Identity: "many"}, []byte(text)); err == nil {
+		t.Error("there is no bound")
+	}
+	for i := range 3 {
+		if err := s.Put(agentmetrics.Agent{Session: fmt.Sprint("few", i), Name: fmt.Sprint("few", i), Identity: "few"},
+			[]byte(text)); err != nil {
+			t.Errorf("agent %d of another identity: %v", i, err)
+		}
+	}
+	if got := show(t, s); s.Agents() != limit || strings.Count(got, `"few`) != 3 {
+		t.Errorf("%d agents, of these %d of the small identity", s.Agents(), strings.Count(got, `"few`))
+	}
+	s.Drop("few0")
+	if err := s.Put(agentmetrics.Agent{Session: "more", Name: "more", Identity: "many"}, []byte(text)); err != nil {
+		t.Errorf("a place is free: %v", err)
+	}
+}
+
+func TestTenTimesAsManyAgentsAsABridgeShows(t *testing.T) {
+	s := agentmetrics.New(nil)
+	taken := 0
+	for i := range 10 * limits.AgentsWithMetrics {
+		name := fmt.Sprint("agent-", i)
+		if s.Put(agentmetrics.Agent{Session: name, Name: name, Identity: name},
+			[]byte("# TYPE go_goroutines gauge\ngo_goroutines 7\n")) == nil {
+			taken++
+		}
+	}
+	if taken != limits.AgentsWithMetrics || s.Agents() != limits.AgentsWithMetrics {
+		t.Errorf("metrics of %d agents were taken, and %d are held, want %d", taken, s.Agents(),
+			limits.AgentsWithMetrics)
+	}
+}
+
+func FuzzNothingThatAnAgentSaysBreaksTheBridgesMetrics(f *testing.F) {
+	f.Add([]byte("# TYPE fairlead_agent_x gauge\nfairlead_agent_x{l=\"a\"} NaN\n"), "agent")
+	f.Add([]byte("fairlead_agent_x{l=\"\\n\"} 1e999\n\x00"), "\xff")
+	f.Fuzz(func(t *testing.T, text []byte, name string) {
+		s := agentmetrics.New(nil)
+		_ = s.Put(from("1", name), text) // whatever it says of it
+		_ = s.Put(from("2", name+"x"), text)
+		shown := show(t, s)
+		if shown != "" {
+			parser := expfmt.NewTextParser(model.LegacyValidation)
+			if _, err := parser.TextToMetricFamilies(strings.NewReader(shown)); err != nil {
+				t.Errorf("%v\n%s", err, shown)
+			}
+		}
+	})
+}

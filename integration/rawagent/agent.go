@@ -1,0 +1,180 @@
+// Package rawagent speaks an agent's protocol by hand, for tests that say what no agent would.
+package rawagent
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/fairlead/fairlead/proto/cats"
+	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
+	"github.com/fairlead/fairlead/testenv"
+)
+
+// Session is the first stream of a session, with nothing said on it yet.
+type Session struct {
+	agentv1.AgentService_SessionClient
+
+	client agentv1.AgentServiceClient
+	// ctx lasts as long as the session.
+	ctx context.Context
+}
+
+// Dial connects to a bridge's port for agents. Who the bridge is, is not asked. The connection lasts as long as ctx.
+func Dial(ctx context.Context, bridge testenv.Bridge, more ...tls.Certificate) (agentv1.AgentServiceClient, error) {
+	config := &tls.Config{InsecureSkipVerify: true, Certificates: more}
+	conn, err := grpc.NewClient(bridge.Agents, grpc.WithTransportCredentials(credentials.NewTLS(config)))
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
+	return agentv1.NewAgentServiceClient(conn), nil
+}
+
+// Open opens a session with an enrolment token; it lasts as long as ctx.
+func Open(ctx context.Context, bridge testenv.Bridge, token string) (*Session, error) {
+	client, err := Dial(ctx, bridge)
+	if err != nil {
+		return nil, err
+	}
+	stream, err := client.Session(metadata.AppendToOutgoingContext(ctx, "fairlead-token", token))
+	return &Session{AgentService_SessionClient: stream, client: client, ctx: ctx}, err
+}
+
+// Hello says who the agent is, and what it serves.
+func (s *Session) Hello(instance string, accounts ...*linkv1.Account) error {
+	return s.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Hello{Hello: &linkv1.Hello{
+		Capability: uint32(link.Current), MinimumCapability: uint32(link.Oldest), CatsFormat: cats.Format,
+		Agent: &linkv1.Agent{Instance: instance, Name: "by-hand"}, Accounts: accounts,
+	}}})
+}
+
+// Facts says what the agent knows of an account's cluster.
+func (s *Session) Facts(f *linkv1.Facts) error {
+	return s.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: f}})
+}
+
+// Inventory is the second stream, for one account that the session has attached.
+type Inventory struct {
+	stream  agentv1.AgentService_InventoryClient
+	account string
+	epoch   uint64
+	seq     uint64
+	// ended has room for why the session did.
+	ended chan error
+}
+
+// Attach goes on until an account is the session's, and opens the other two streams. The session lives on by itself.
+func (s *Session) Attach(account string) (*Inventory, error) {
+	epoch, secret := uint64(0), ""
+	for epoch == 0 || secret == "" {
+		frame, err := s.Recv()
+		if err != nil {
+			return nil, err
+		}
+		if w := frame.GetWelcome(); w != nil {
+			secret = w.GetSessionSecret()
+			go s.beat()
+		}
+		if at := frame.GetAttached(); at.GetAccount() == account {
+			epoch = at.GetEpoch()
+		}
+		if v := frame.GetVerdict(); v != nil && !v.GetAccepted() {
+			return nil, errors.New(v.GetReason())
+		}
+		if c := frame.GetClose(); c != nil {
+			return nil, errors.New(c.GetReason())
+		}
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- s.End() }()
+	with := metadata.AppendToOutgoingContext(s.ctx, "fairlead-session", secret)
+	stream, err := s.client.Inventory(with)
+	if err != nil {
+		return nil, err
+	}
+	_, err = s.client.Operations(with)
+	return &Inventory{stream: stream, account: account, epoch: epoch, ended: ended}, err
+}
+
+// End reads the session to its end, and returns why that was.
+func (s *Session) End() error {
+	for {
+		frame, err := s.Recv()
+		if err != nil {
+			return err
+		}
+		if c := frame.GetClose(); c != nil {
+			return errors.New(c.GetReason())
+		}
+	}
+}
+
+func (s *Session) beat() {
+	for n := uint64(1); ; n++ {
+		select {
+		case <-s.ctx.Done():
+			return
+		case <-time.After(time.Second):
+		}
+		if s.Send(&linkv1.SessionUp{
+			Frame: &linkv1.SessionUp_Heartbeat{Heartbeat: &linkv1.Heartbeat{Number: n}}}) != nil {
+			return
+		}
+	}
+}
+
+// Send sends changes and returns why each that was not stored was rejected, when all have been answered.
+func (i *Inventory) Send(changes []cats.Change) (rejected map[string]string, err error) {
+	i.seq++
+	batch := &linkv1.Batch{}
+	for _, c := range changes {
+		batch.Changes = append(batch.Changes, wire(c))
+	}
+	step := &linkv1.InventoryUp{
+		Account: i.account,
+		Epoch:   i.epoch,
+		Seq:     i.seq,
+		Step:    &linkv1.InventoryUp_Batch{Batch: batch},
+	}
+	if err := i.stream.Send(step); err != nil {
+		return nil, <-i.ended
+	}
+	rejected = make(map[string]string)
+	for {
+		frame, err := i.stream.Recv()
+		if err != nil {
+			return nil, <-i.ended
+		}
+		if r := frame.GetRejected(); r != nil {
+			rejected[r.GetKey()] = r.GetReason()
+		}
+		if frame.GetAck().GetSeq() == i.seq {
+			return rejected, nil
+		}
+	}
+}
+
+func wire(c cats.Change) *linkv1.Change {
+	key := func(k cats.Key) *linkv1.Key { return &linkv1.Key{Type: string(k.Type), Scope: k.Scope, Name: k.Name} }
+	link := &linkv1.Link{From: key(c.Link.From), To: key(c.Link.To)}
+	switch c.Kind {
+	case cats.PutRow:
+		return &linkv1.Change{Change: &linkv1.Change_PutRow{PutRow: &linkv1.Row{Key: key(c.Key), Body: c.Body}}}
+	case cats.DeleteRow:
+		return &linkv1.Change{Change: &linkv1.Change_DeleteRow{DeleteRow: key(c.Key)}}
+	case cats.PutLink:
+		return &linkv1.Change{Change: &linkv1.Change_PutLink{PutLink: link}}
+	case cats.DeleteLink:
+		return &linkv1.Change{Change: &linkv1.Change_DeleteLink{DeleteLink: link}}
+	}
+	panic(fmt.Sprint("a change of no kind: ", c.Kind))
+}

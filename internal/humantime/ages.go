@@ -1,0 +1,41 @@
+// Package humantime formats and parses short durations such as "35s", "4m" and "2d".
+package humantime
+
+import (
+	"fmt"
+	"time"
+)
+
+// Short is a duration for a table, in one unit. Two of the larger unit are needed before it is used, so that no more
+// than half of a duration is left out.
+func Short(d time.Duration) string {
+	switch {
+	case d < time.Second:
+		return "0s"
+	case d < 2*time.Minute:
+		return fmt.Sprintf("%ds", int(d.Seconds()))
+	case d < 2*time.Hour:
+		return fmt.Sprintf("%dm", int(d.Minutes()))
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%dh", int(d.Hours()))
+	}
+	return fmt.Sprintf("%dd", int(d.Hours()/24))
+}
+
+// Ago is how long ago something was: "4m ago".
+func Ago(t, now time.Time) string { return Short(now.Sub(t)) + " ago" }
+
+// Rounded is like Short, but rounds to the nearest unit. Use it for the time that remains, so that a deadline which was
+// just set three hours ahead reads "3h".
+func Rounded(d time.Duration) string {
+	unit := day
+	switch {
+	case d < 2*time.Minute:
+		unit = time.Second
+	case d < 2*time.Hour:
+		unit = time.Minute
+	case d < 2*day:
+		unit = time.Hour
+	}
+	return Short(d.Round(unit))
+}

@@ -1,0 +1,92 @@
+package shell_test
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/internal/shell"
+)
+
+func TestAWordIsReadAsTheTextThatItWas(t *testing.T) {
+	bash, err := exec.LookPath("bash")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, text := range []string{"prod-eu", "", "two words", "$(echo run)`echo run`", `it's "quoted"\`, "a;b&c|d>e",
+		"*", "~", "ä", "a\nb", "\x1b[31m'\\\u202e7", "#a", "!a"} {
+		said, err := exec.CommandContext(t.Context(), bash, "-c", "printf '<%s>' "+shell.Word(text)).Output()
+		if err != nil || string(said) != "<"+text+">" {
+			t.Errorf("%q is written %s and read %q: %v", text, shell.Word(text), said, err)
+		}
+	}
+	if got := shell.Word("prod-eu.1"); got != "prod-eu.1" {
+		t.Errorf("a plain name is written %s", got)
+	}
+}
+
+// command is the beginning of one of ours, up to a word that is filled in.
+var command = regexp.MustCompile(`fairlead(-bridge)? (accounts?|key|token create)[a-z -]* (%|$)`)
+
+// TestEveryCommandThatIsShownQuotesItsNames reads the bridge's sources: a call, or a sum, that words a command with a
+// name has it from Word.
+func TestEveryCommandThatIsShownQuotesItsNames(t *testing.T) {
+	seen := 0
+	err := filepath.WalkDir("../../bridge", func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		files := token.NewFileSet()
+		file, err := parser.ParseFile(files, path, nil, 0)
+		if err != nil {
+			return err
+		}
+		var within []ast.Node
+		ast.Inspect(file, func(n ast.Node) bool {
+			if n == nil {
+				within = within[:len(within)-1]
+				return true
+			}
+			within = append(within, n)
+			text, ok := n.(*ast.BasicLit)
+			if !ok || text.Kind != token.STRING || !command.MatchString(strings.Trim(text.Value, "`\"")) {
+				return true
+			}
+			seen++
+			for i := len(within) - 2; i >= 0; i-- {
+				switch within[i].(type) {
+				case *ast.BinaryExpr:
+					continue
+				case *ast.CallExpr:
+				default:
+					i++
+				}
+				if !quotes(within[i]) {
+					t.Errorf("%s: a name in a command is not quoted: %s", files.Position(text.Pos()), text.Value)
+				}
+				break
+			}
+			return true
+		})
+		return nil
+	})
+	if err != nil || seen < 15 {
+		t.Errorf("%d commands were found: %v", seen, err)
+	}
+}
+
+func quotes(n ast.Node) (found bool) {
+	ast.Inspect(n, func(n ast.Node) bool {
+		if s, ok := n.(*ast.SelectorExpr); ok && s.Sel.Name == "Word" {
+			found = true
+		}
+		return !found
+	})
+	return found
+}

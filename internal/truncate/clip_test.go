@@ -1,0 +1,30 @@
+package truncate_test
+
+import (
+	"testing"
+
+	"github.com/fairlead/fairlead/internal/truncate"
+)
+
+func TestTextsEndWithWholeCharacters(t *testing.T) {
+	for _, c := range []struct {
+		text            string
+		limit           int
+		asText, asBytes string
+	}{
+		{"", 4, "", ""},
+		{"abcd", 4, "abcd", "abcd"},
+		{"abcde", 4, "abc…", "abcd"},
+		{"äöüß", 4, "äöüß", "äö"},
+		{"äöüße", 3, "äö…", "ä"},
+		{"a\xffb", 9, "a\uFFFDb", "a\uFFFDb"},
+		{"a\xffb", 3, "a\uFFFDb", "a"},
+	} {
+		if got := truncate.Text(c.text, c.limit); got != c.asText {
+			t.Errorf("%q in %d characters: %q, want %q", c.text, c.limit, got, c.asText)
+		}
+		if got := truncate.Bytes(c.text, c.limit); got != c.asBytes {
+			t.Errorf("%q in %d bytes: %q, want %q", c.text, c.limit, got, c.asBytes)
+		}
+	}
+}
