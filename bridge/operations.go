@@ -5,17 +5,17 @@ import (
 	"io"
 	"sync/atomic"
 
-	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/peer"
+	"github.com/fairlead/fairlead/internal/glob"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // buildOperations makes what gives operations to sessions, here and at other bridges.
 func (b *Bridge) buildOperations() error {
 	b.history = operations.NewHistory(b.store, b.cfg.Name, b.cfg.Operations.Retention, b.log)
-	b.modes = operations.NewModes(b.store, b.cfg.Operations.Mode, identity.Matches, b.log)
-	b.freezes = operations.NewFreezes(b.store, identity.Matches, b.log)
+	b.modes = operations.NewModes(b.store, b.cfg.Operations.Mode, glob.Match, b.log)
+	b.freezes = operations.NewFreezes(b.store, glob.Match, b.log)
 	router, err := operations.New(operations.Config{
 		AbsentWait: b.cfg.Operations.AbsentWait,
 		Accounts:   b.registry,

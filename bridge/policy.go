@@ -3,8 +3,8 @@ package bridge
 import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/config"
-	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
+	"github.com/fairlead/fairlead/internal/glob"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -30,7 +30,7 @@ func policiesOf(c *config.Config) *policies {
 func (p *policies) of(account string) accounts.Policy {
 	policy := cachePolicyOf(&p.cache, account)
 	policy.Settings = &linkv1.AccountSettings{}
-	if s := p.accounts.Of(account, identity.Matches); s != nil {
+	if s := p.accounts.Of(account, glob.Match); s != nil {
 		policy.Settings = &linkv1.AccountSettings{
 			LogLevel:         s.LogLevel,
 			RequestRate:      s.Limits.RequestsPerSecond,
@@ -46,7 +46,7 @@ func (p *policies) of(account string) accounts.Policy {
 
 func cachePolicyOf(c *config.Cache, account string) accounts.Policy {
 	policy := accounts.Policy{Cache: &linkv1.CachePolicy{}}
-	p := c.Policy(account, identity.Matches)
+	p := c.Policy(account, glob.Match)
 	if p == nil {
 		return policy
 	}

@@ -7,7 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
-	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/internal/glob"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -59,7 +59,7 @@ func (f *accountFilter) matches(a *adminv1.Account) bool {
 		return state == a.GetState() || strings.EqualFold(state, accounthealth.Of(a).String()) ||
 			state == "frozen" && a.GetFreeze() != nil
 	}
-	return (len(f.patterns) == 0 || identity.MatchesAny(f.patterns, a.GetName())) &&
+	return (len(f.patterns) == 0 || glob.MatchAny(f.patterns, a.GetName())) &&
 		(len(f.states) == 0 || slices.ContainsFunc(f.states, hasState)) &&
 		f.selector.Matches(labels.Set(a.GetLabels()))
 }

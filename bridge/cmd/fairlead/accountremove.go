@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/structpb"
 
-	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/internal/glob"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -117,7 +117,7 @@ func (o *options) resolveRemoval(c *cobra.Command, args []string, f removeFlags)
 			return nil, nil, err
 		}
 		for _, a := range all.GetAccounts() {
-			if a.GetState() == "stale" && identity.MatchesAny(args, a.GetName()) {
+			if a.GetState() == "stale" && glob.MatchAny(args, a.GetName()) {
 				names = append(names, a.GetName())
 			}
 		}

@@ -11,7 +11,7 @@ import (
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
-	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -82,7 +82,7 @@ func (a *adopting) check(c *cobra.Command) error {
 			return usage("--%s can be used only with --apply; use --accounts to select accounts", flag)
 		}
 	}
-	switch err := identity.CheckPatterns(a.accounts); {
+	switch err := glob.ValidateAccountPatterns(a.accounts); {
 	case err != nil:
 		return usage("--%v", err)
 	case a.wait < 0:

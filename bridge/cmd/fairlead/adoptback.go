@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/migration"
-	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/internal/glob"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -64,7 +64,7 @@ func (a *adopting) held(ctx context.Context, client api) ([]*adminv1.WaveAccount
 			continue
 		}
 		for _, account := range w.GetAccounts() {
-			if !account.GetTakenBack() && identity.MatchesAny(a.accounts, account.GetAccount()) {
+			if !account.GetTakenBack() && glob.MatchAny(a.accounts, account.GetAccount()) {
 				held = append(held, account)
 			}
 		}

@@ -10,7 +10,7 @@ import (
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
-	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
@@ -93,7 +93,7 @@ func forEach(ctx context.Context, client adminv1connect.AdminServiceClient, args
 		names = slices.DeleteFunc(names, isPattern)
 		for _, a := range response.Msg.GetAccounts() {
 			covered := slices.ContainsFunc(args, func(p string) bool {
-				return isPattern(p) && identity.Matches(p, a.GetName())
+				return isPattern(p) && glob.Match(p, a.GetName())
 			})
 			if covered && slices.Contains(states, a.GetState()) && !slices.Contains(names, a.GetName()) {
 				names = append(names, a.GetName())

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/humantime"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -83,7 +83,7 @@ func (o *options) warnUnmatched(c *cobra.Command, freezes []*adminv1.Freeze, pat
 		if f.GetAccounts() > 0 || !slices.Contains(patterns, f.GetPattern()) {
 			continue
 		}
-		matches := func(g *adminv1.Group) bool { return identity.Matches(f.GetPattern(), g.GetName()) }
+		matches := func(g *adminv1.Group) bool { return glob.Match(f.GetPattern(), g.GetName()) }
 		if !slices.ContainsFunc(groups(), matches) {
 			warnf(c, `%q matches no account; the freeze applies to matching accounts that are added later. `+
 				`To undo, run "fairlead unfreeze %s"`, f.GetPattern(), shell.Word(f.GetPattern()))

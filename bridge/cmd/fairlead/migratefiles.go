@@ -9,7 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/fairlead/fairlead/bridge/internal/armory/settings"
-	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/textfile"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -85,7 +85,7 @@ func kubeconfigsIn(dir string, patterns []string) (map[string]string, error) {
 	}
 	for _, file := range files {
 		// A mounted Secret has directories and links whose names begin with dots.
-		if file.IsDir() || file.Name()[0] == '.' || !identity.MatchesAny(patterns, file.Name()) {
+		if file.IsDir() || file.Name()[0] == '.' || !glob.MatchAny(patterns, file.Name()) {
 			continue
 		}
 		path := filepath.Join(dir, file.Name())

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/config"
-	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/internal/glob"
 )
 
 func TestTheFirstAccountPolicyThatCoversAnAccountHolds(t *testing.T) {
@@ -25,12 +25,12 @@ accounts:
 		Limits: config.AccountLimits{RequestsPerSecond: 100, RequestBurst: 7, RequestsAtOnce: 20,
 			OperationsAtOnce: 8, InventoryRequestsPerSecond: 3, InventoryRequestBurst: 4},
 	}
-	if got := c.Accounts.Policies.Of("prod-eu", identity.Matches); got == nil || !reflect.DeepEqual(*got, want) {
+	if got := c.Accounts.Policies.Of("prod-eu", glob.Match); got == nil || !reflect.DeepEqual(*got, want) {
 		t.Errorf("%+v", got)
 	}
 	if got := c.Accounts.Policies.Of(
 		"test",
-		identity.Matches,
+		glob.Match,
 	); got == nil || got.Limits.OperationsAtOnce != 2 ||
 		got.LogLevel != "" {
 		t.Errorf("%+v", got)

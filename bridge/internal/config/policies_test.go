@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/config"
-	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/internal/glob"
 )
 
 const policies = `
@@ -34,14 +34,14 @@ func TestTheFirstPolicyThatCoversAnAccountHolds(t *testing.T) {
 			{KubernetesKind: "A.example.com", Namespaced: true}},
 		CachingPolicies: []config.CachingPolicy{{KubernetesKind: "pod", MaxEntriesPerAgent: 5000}}}
 	for _, account := range []string{"prod-eu", "prod-us", "other"} {
-		if got := c.Cache.Policy(account, identity.Matches); got == nil || !reflect.DeepEqual(*got, want) {
+		if got := c.Cache.Policy(account, glob.Match); got == nil || !reflect.DeepEqual(*got, want) {
 			t.Errorf("%s: %+v", account, got)
 		}
 	}
-	if got := c.Cache.Policy("test-eu", identity.Matches); got == nil || !got.All || len(got.Kinds) > 0 {
+	if got := c.Cache.Policy("test-eu", glob.Match); got == nil || !got.All || len(got.Kinds) > 0 {
 		t.Errorf("%+v", got)
 	}
-	if got := c.Cache.Policy("test", identity.Matches); got != nil {
+	if got := c.Cache.Policy("test", glob.Match); got != nil {
 		t.Errorf("%+v", got)
 	}
 	c, err = parse(minimal+policies,

@@ -9,7 +9,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/internal/glob"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -125,7 +125,7 @@ func (p *accountPage) declared(declaration string) {
 func modeOf(account string, r *adminv1.ListOperationsModesResponse) (mode, pattern string) {
 	mode = r.GetDefaultMode()
 	for _, m := range r.GetModes() {
-		if identity.Matches(m.GetPattern(), account) && len(m.GetPattern()) > len(pattern) {
+		if glob.Match(m.GetPattern(), account) && len(m.GetPattern()) > len(pattern) {
 			mode, pattern = m.GetMode(), m.GetPattern()
 		}
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/glob"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -153,7 +154,7 @@ func TestPatternsCoverNames(t *testing.T) {
 		}
 	}
 	for _, bad := range [][]string{nil, {""}, {"a b"}, {"prod", "a/b"}} {
-		if identity.CheckPatterns(bad) == nil {
+		if glob.ValidateAccountPatterns(bad) == nil {
 			t.Errorf("patterns %q were accepted", bad)
 		}
 	}

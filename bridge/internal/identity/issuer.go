@@ -18,6 +18,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"golang.org/x/time/rate"
 
+	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
@@ -67,7 +68,7 @@ func (r *TokenRule) Check() error {
 		}
 		return nil
 	}
-	return CheckPatterns(r.Accounts)
+	return glob.ValidateAccountPatterns(r.Accounts)
 }
 
 // Issuers verifies tokens by rules. How many are tried is not limited: with keys that are known one costs less than the

@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/fairlead/fairlead/internal/glob"
 )
 
 // CertificateRule says which accounts the holders of certain client certificates may serve. Everything that it names
@@ -29,7 +31,7 @@ type CertificateRule struct {
 
 // Compile checks a rule and makes it ready for use.
 func (r *CertificateRule) Compile() error {
-	if err := CheckPatterns(r.Accounts); err != nil {
+	if err := glob.ValidateAccountPatterns(r.Accounts); err != nil {
 		return err
 	}
 	if len(r.Subject)+len(r.Issuer)+len(r.DNS)+len(r.URI) == 0 {
@@ -82,7 +84,7 @@ func found(list []filter, name []byte) bool {
 func fits(patterns, names []string) bool {
 	for _, p := range patterns {
 		for _, name := range names {
-			if matches(p, name) {
+			if glob.Match(p, name) {
 				return true
 			}
 		}

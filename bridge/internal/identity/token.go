@@ -16,6 +16,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/shell"
 	"github.com/fairlead/fairlead/internal/truncate"
@@ -94,7 +95,7 @@ func (i Identity) ID() string { return i.Name }
 // Allows tells whether the identity may serve an account.
 func (i Identity) Allows(account string) bool {
 	for _, p := range i.Patterns {
-		if matches(p, account) {
+		if glob.Match(p, account) {
 			return true
 		}
 	}
@@ -164,7 +165,7 @@ type NewToken struct {
 // Check tells what is wrong with it.
 func (n NewToken) Check() error {
 	if n.Role == "" || n.Role == RoleAccountManager {
-		if err := CheckPatterns(n.Patterns); err != nil {
+		if err := glob.ValidateAccountPatterns(n.Patterns); err != nil {
 			return err
 		}
 	} else if len(n.Patterns) > 0 {

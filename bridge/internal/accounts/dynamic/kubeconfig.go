@@ -6,8 +6,8 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/internal/cloudexec"
+	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/kubeconfig"
 	"github.com/fairlead/fairlead/internal/limits"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -91,7 +91,7 @@ func checkServer(field, server string, allowed []string) error {
 	}
 	origin := strings.ToLower(address.Scheme + "://" + address.Host)
 	for _, pattern := range allowed {
-		if identity.Matches(strings.ToLower(strings.TrimRight(pattern, "/")), origin) {
+		if glob.Match(strings.ToLower(strings.TrimRight(pattern, "/")), origin) {
 			return nil
 		}
 	}

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/shell"
 )
 
@@ -195,14 +195,14 @@ func places(a Account, agents []store.Agent) []string {
 
 // mayHave tells whether an agent's identity and zone allow it an account.
 func mayHave(a Account, g store.Agent) bool {
-	return (a.Zone == "" || g.Zone == a.Zone) && identity.MatchesAny(g.Patterns, a.Name)
+	return (a.Zone == "" || g.Zone == a.Zone) && glob.MatchAny(g.Patterns, a.Name)
 }
 
 // whyNone says why no agent may have the account, and what to do.
 func whyNone(a Account, agents []store.Agent) string {
 	var zones []string
 	for _, g := range agents {
-		if identity.MatchesAny(g.Patterns, a.Name) {
+		if glob.MatchAny(g.Patterns, a.Name) {
 			zones = append(zones, fmt.Sprintf("%q", g.Zone))
 		}
 	}

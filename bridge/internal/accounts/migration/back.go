@@ -10,8 +10,8 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
-	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/glob"
 )
 
 // leaveTime bounds how long taking back waits until accounts are out of Clouddriver. Beyond, the accounts leave by
@@ -29,7 +29,7 @@ func (s *Service) Back(ctx context.Context, who Person, id uint64, patterns []st
 		return nil, err
 	}
 	list = slices.DeleteFunc(list, func(a store.WaveAccount) bool {
-		return id != 0 && a.Wave != id || len(patterns) > 0 && !identity.MatchesAny(patterns, a.Account)
+		return id != 0 && a.Wave != id || len(patterns) > 0 && !glob.MatchAny(patterns, a.Account)
 	})
 	rows, err := s.rows(ctx, list)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
-	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/shell"
 )
 
@@ -170,7 +170,7 @@ func Plan(f Facts) []Step {
 	}
 	var steps []Step
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		if !identity.MatchesAny(f.Scope.Patterns, name) {
+		if !glob.MatchAny(f.Scope.Patterns, name) {
 			continue
 		}
 		o, inTable := old[name]

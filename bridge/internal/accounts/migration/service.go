@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/glob"
 )
 
 // sourceMigration is where dynamic accounts say that they come from if the Armory Scale Agent had them.
@@ -150,7 +151,7 @@ func (s *Service) facts(ctx context.Context, scope Scope) (f Facts, err error) {
 func (s *Service) existing(ctx context.Context, rows []store.Dynamic, patterns []string) (map[string]Existing, error) {
 	found := map[string]Existing{}
 	for _, row := range rows {
-		if identity.MatchesAny(patterns, row.Name) {
+		if glob.MatchAny(patterns, row.Name) {
 			found[row.Name] = Existing{Row: row}
 		}
 	}

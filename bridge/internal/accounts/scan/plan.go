@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
-	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/glob"
 )
 
 // Rules say which accounts are looked for, as patterns of names.
@@ -34,7 +34,7 @@ func (r Rules) covers(source Source, name string) bool {
 	if source == Configured {
 		patterns = r.Configured
 	}
-	return (matched(patterns, name) || r.Adopted[name] == source) && !r.excepts(name)
+	return (glob.MatchAny(patterns, name) || r.Adopted[name] == source) && !r.excepts(name)
 }
 
 // leavesWith tells whether an account of ours is deleted when its original in a source is.
@@ -46,7 +46,7 @@ func (r Rules) leavesWith(source Source, row store.Dynamic) bool {
 }
 
 // excepts tells whether accounts of a name are taken from no source.
-func (r Rules) excepts(name string) bool { return matched(r.Except, name) }
+func (r Rules) excepts(name string) bool { return glob.MatchAny(r.Except, name) }
 
 // adopted are the accounts that were taken over by name from a source.
 func (r Rules) adopted(source Source) (names []string) {
@@ -63,10 +63,6 @@ func (r Rules) adopted(source Source) (names []string) {
 func (r Rules) looks(source Source) bool {
 	return source == Stored && len(r.Stored) > 0 || source == Configured && len(r.Configured) > 0 ||
 		len(r.adopted(source)) > 0
-}
-
-func matched(patterns []string, name string) bool {
-	return slices.ContainsFunc(patterns, func(p string) bool { return identity.Matches(p, name) })
 }
 
 // Seen is an account of a listing. Origin tells its source and changes with its definition.

@@ -19,8 +19,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
-	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/limits"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -223,7 +223,7 @@ func (d *Dynamic) matching(names []string) (list []string, unknown []*adminv1.Dy
 		}
 		found := false
 		for _, row := range rows {
-			if identity.Matches(name, row.Name) {
+			if glob.Match(name, row.Name) {
 				if found = true; !slices.Contains(list, row.Name) {
 					list = append(list, row.Name)
 				}
@@ -365,7 +365,7 @@ func (d *Dynamic) listDynamic(m *adminv1.ListDynamicAccountsRequest) ([]*adminv1
 
 func filtered(row store.Dynamic, m *adminv1.ListDynamicAccountsRequest) bool {
 	if len(m.GetNames()) > 0 && !slices.ContainsFunc(m.GetNames(), func(p string) bool {
-		return identity.Matches(p, row.Name)
+		return glob.Match(p, row.Name)
 	}) {
 		return false
 	}

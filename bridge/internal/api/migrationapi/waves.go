@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
-	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/limits"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -47,7 +47,7 @@ func scopeOf(m *adminv1.MigrationScope) (migration.Scope, error) {
 		return scope, connect.NewError(connect.CodeInvalidArgument,
 			errors.New(`"clouddriver" cannot be set together with "entries" or "prepare"`))
 	}
-	if err := identity.CheckPatterns(scope.Patterns); err != nil {
+	if err := glob.ValidateAccountPatterns(scope.Patterns); err != nil {
 		return scope, connect.NewError(connect.CodeInvalidArgument, err)
 	}
 	if n := len(m.GetEntries()) + len(scope.Kubeconfigs); n > maximumEntries {
@@ -137,7 +137,7 @@ func (a *Waves) RollbackMigration(ctx context.Context,
 		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("specify either a wave or a list of accounts"))
 	}
 	if len(m.GetAccounts()) > 0 {
-		if err := identity.CheckPatterns(m.GetAccounts()); err != nil {
+		if err := glob.ValidateAccountPatterns(m.GetAccounts()); err != nil {
 			return nil, connect.NewError(connect.CodeInvalidArgument, err)
 		}
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
-	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/truncate"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -70,7 +70,7 @@ func (f *Freezing) ListFreezes(ctx context.Context,
 	for _, freeze := range list {
 		shown := shownFreeze(freeze)
 		for _, a := range known {
-			if identity.Matches(freeze.Pattern, a.Declared.GetName()) {
+			if glob.Match(freeze.Pattern, a.Declared.GetName()) {
 				shown.Accounts++
 			}
 		}
@@ -157,7 +157,7 @@ func (f *Freezing) UnfreezeAccounts(ctx context.Context,
 func covering(list []store.Freeze, account string) string {
 	var patterns []string
 	for _, freeze := range list {
-		if identity.Matches(freeze.Pattern, account) {
+		if glob.Match(freeze.Pattern, account) {
 			patterns = append(patterns, fmt.Sprintf("%q", freeze.Pattern))
 		}
 	}
@@ -168,7 +168,7 @@ func covering(list []store.Freeze, account string) string {
 }
 
 func checkPatterns(patterns []string) error {
-	if err := identity.CheckPatterns(patterns); err != nil {
+	if err := glob.ValidateAccountPatterns(patterns); err != nil {
 		return err
 	}
 	if len(patterns) > maximumPatterns {

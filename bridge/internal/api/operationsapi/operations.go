@@ -16,9 +16,9 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
-	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/glob"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -163,7 +163,7 @@ func (o *Operations) SetOperationsMode(ctx context.Context,
 	r *connect.Request[adminv1.SetOperationsModeRequest]) (*connect.Response[adminv1.SetOperationsModeResponse],
 	error) {
 	pattern, mode := r.Msg.GetPattern(), r.Msg.GetMode()
-	if err := identity.CheckPatterns([]string{pattern}); err != nil {
+	if err := glob.ValidateAccountPatterns([]string{pattern}); err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("pattern: %w", err))
 	}
 	if mode != "" && !operations.ValidMode(mode) {

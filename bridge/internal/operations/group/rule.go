@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/internal/glob"
 )
 
 // Rule is a group as the configuration has it.
@@ -51,7 +51,7 @@ func (r *Rule) covers(a *plugin.Account) bool {
 		return false
 	}
 	for label, pattern := range r.Labels {
-		if value, has := a.Labels[label]; !has || !identity.Matches(pattern, value) {
+		if value, has := a.Labels[label]; !has || !glob.Match(pattern, value) {
 			return false
 		}
 	}
@@ -72,7 +72,7 @@ func (r *Rule) wanted() string {
 
 // matches tells whether one of the patterns covers a text.
 func matches(patterns []string, text string) bool {
-	return slices.ContainsFunc(patterns, func(pattern string) bool { return identity.Matches(pattern, text) })
+	return slices.ContainsFunc(patterns, func(pattern string) bool { return glob.Match(pattern, text) })
 }
 
 // parts cuts members into waves.
