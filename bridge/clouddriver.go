@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/proto/cats"
@@ -31,7 +32,7 @@ func (b *Bridge) newPlugin() (*plugin.Server, error) {
 }
 
 // groupRunner returns the runner that supports both groups and accounts.
-func (b *Bridge) groupRunner() plugin.Runner { return thawed{b.groups, b.runner, b.freezes.Refusal} }
+func (b *Bridge) groupRunner() call.Runner { return thawed{b.groups, b.runner, b.freezes.Refusal} }
 
 // pluginAccounts is the registry as the plugin's endpoint sees it.
 type pluginAccounts struct {
@@ -43,7 +44,7 @@ type pluginAccounts struct {
 	labels func(account string) map[string]string
 }
 
-func (p pluginAccounts) List() (all []plugin.Account, complete bool) {
+func (p pluginAccounts) List() (all []call.Account, complete bool) {
 	stay, _, complete := p.split()
 	return p.views(stay), complete
 }
@@ -63,24 +64,24 @@ func (p pluginAccounts) split() (stay, leave []accounts.Account, complete bool) 
 	return stay, leave, complete
 }
 
-func (p pluginAccounts) views(list []accounts.Account) []plugin.Account {
-	views := make([]plugin.Account, len(list))
+func (p pluginAccounts) views(list []accounts.Account) []call.Account {
+	views := make([]call.Account, len(list))
 	for i, a := range list {
 		views[i] = p.view(a)
 	}
 	return views
 }
 
-func (p pluginAccounts) Find(ctx context.Context, name string) (plugin.Account, bool) {
+func (p pluginAccounts) Find(ctx context.Context, name string) (call.Account, bool) {
 	a, known := p.registry.Find(ctx, name)
 	if !known {
-		return plugin.Account{}, false
+		return call.Account{}, false
 	}
 	return p.view(a), true
 }
 
-func (p pluginAccounts) view(a accounts.Account) plugin.Account {
-	view := plugin.Account{Declared: a.Declared, Facts: a.Facts, Labels: a.Declared.GetLabels()}
+func (p pluginAccounts) view(a accounts.Account) call.Account {
+	view := call.Account{Declared: a.Declared, Facts: a.Facts, Labels: a.Declared.GetLabels()}
 	if a.Declared.GetDynamic() != 0 {
 		view.Labels = p.labels(a.Declared.GetName())
 	}
@@ -111,7 +112,7 @@ func names(kinds []string, qualified string) bool {
 	return false
 }
 
-func (p pluginAccounts) HoldNew(ctx context.Context, held func(leaving []plugin.Account) error) error {
+func (p pluginAccounts) HoldNew(ctx context.Context, held func(leaving []call.Account) error) error {
 	return p.registry.HoldNew(ctx, func(leaving []accounts.Account) error {
 		_, leave, _ := p.split() // they have rows still
 		return held(p.views(append(leaving, leave...)))

@@ -7,8 +7,8 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -54,11 +54,11 @@ func (e everyAccount) List() (all []accounts.Account, revision string, complete 
 
 // thawed lets groups do what no freeze refuses. A group that is frozen itself is refused by the router, which notes it.
 type thawed struct {
-	groups, router plugin.Runner
+	groups, router call.Runner
 	refusal        func(account string) error
 }
 
-// Run implements plugin.Runner.
+// Run implements call.Runner.
 func (t thawed) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
 	output io.Writer) (*linkv1.Outcome, error) {
 	if mutation && t.refusal(account) != nil {

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/redact"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -97,7 +97,7 @@ func (h *History) add(e ended) {
 }
 
 func (h *History) row(e ended) store.Operation {
-	caller := plugin.CallerOf(e.ctx)
+	caller := call.CallerOf(e.ctx)
 	return store.Operation{
 		ID:        e.id,
 		Account:   e.account,

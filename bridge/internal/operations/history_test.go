@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/logbuffer"
@@ -21,7 +21,7 @@ import (
 func historyRows(t *testing.T, d *storetest.DB) {
 	w := newWorld(t, d, 0)
 	a := w.connect("s", "i", "a")
-	ctx := plugin.WithCaller(t.Context(), plugin.Caller{User: "ada", Execution: "01EXECUTION"})
+	ctx := call.WithCaller(t.Context(), call.Caller{User: "ada", Execution: "01EXECUTION"})
 	manifest := []byte("kind: ConfigMap\nmetadata: {name: s, namespace: web}\ndata: {password: hunter2}\n")
 	apply := &linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Manifests: manifest}}}
 	for _, outcome := range []*linkv1.Outcome{

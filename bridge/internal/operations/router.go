@@ -83,7 +83,7 @@ type Router struct {
 
 	mu      sync.Mutex
 	tracker *link.Operations
-	calls   map[string]*call
+	calls   map[string]*pendingCall
 	streams map[string]*Stream
 	// sought is when an account's sessions elsewhere were last looked for; wanted are those that are to be looked for.
 	sought map[string]time.Time
@@ -96,7 +96,7 @@ func New(cfg Config) (*Router, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Router{cfg: cfg, tracker: tracker, calls: map[string]*call{}, streams: map[string]*Stream{},
+	r := &Router{cfg: cfg, tracker: tracker, calls: map[string]*pendingCall{}, streams: map[string]*Stream{},
 		missing: wake.New(), sought: map[string]time.Time{}, wanted: map[string]bool{}}
 	r.metrics = newMetrics(cfg.Metrics, r)
 	return r, nil
@@ -183,7 +183,7 @@ func (r *Router) step(feed func(now time.Time)) {
 }
 
 // call is a caller that waits. Its fields are guarded by Router.mu.
-type call struct {
+type pendingCall struct {
 	wake     chan struct{}
 	output   [][]byte
 	finished *link.Finished
@@ -235,7 +235,7 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 		Spread:     r.cfg.Spread != nil && r.cfg.Spread(account),
 	}
 	record := ended{id: request.ID, account: account, mutation: mutation, began: began, ctx: ctx}
-	c := &call{wake: make(chan struct{}, 1)}
+	c := &pendingCall{wake: make(chan struct{}, 1)}
 	var err error
 	r.step(func(now time.Time) {
 		if err = r.tracker.Submit(now, request); err == nil {
@@ -294,7 +294,7 @@ func (r *Router) absent(account string, began time.Time) error {
 }
 
 // wait passes output on until the operation has ended.
-func (r *Router) wait(ctx context.Context, id string, c *call, output io.Writer) (link.Finished, error) {
+func (r *Router) wait(ctx context.Context, id string, c *pendingCall, output io.Writer) (link.Finished, error) {
 	var failed error // the writer's
 	var late <-chan time.Time
 	done := ctx.Done()
@@ -339,7 +339,7 @@ func cancelReason(ctx context.Context) string {
 	return "the caller disconnected"
 }
 
-func (r *Router) take(c *call) ([][]byte, *link.Finished) {
+func (r *Router) take(c *pendingCall) ([][]byte, *link.Finished) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	chunks := c.output
@@ -347,7 +347,7 @@ func (r *Router) take(c *call) ([][]byte, *link.Finished) {
 	return chunks, c.finished
 }
 
-func (r *Router) agentName(c *call) string {
+func (r *Router) agentName(c *pendingCall) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return c.agentName

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/structpb"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/proto/cats"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -17,7 +18,7 @@ import (
 const deployPriority = "1000"
 
 // message is an account as the plugin gets it.
-func message(a Account) (*clouddriverv1.Account, error) {
+func message(a call.Account) (*clouddriverv1.Account, error) {
 	definition, err := structpb.NewStruct(definition(a))
 	if err != nil {
 		return nil, fmt.Errorf("account %q: %w", a.Declared.GetName(), err)
@@ -29,7 +30,7 @@ func message(a Account) (*clouddriverv1.Account, error) {
 
 // rows names what keeps Clouddriver's clean-up of unknown agents away from the account's rows. Too much does no harm,
 // too little loses rows: a custom kind has both names that its rows may carry.
-func rows(a Account) (types, agents []string) {
+func rows(a call.Account) (types, agents []string) {
 	all := slices.Concat(cats.DefaultTypes(), []cats.Type{cats.Applications, cats.Clusters}, a.Types)
 	for _, kind := range a.Declared.GetKinds() {
 		all = append(all, cats.ParseType(kind))
@@ -66,7 +67,7 @@ func sorted(names []string) []string {
 // Clouddriver's own default applies. The five fixed fields make every command of the account arrive at the plugin's
 // executor (kubectlExecutable), without kubeconfig or context (serviceAccount), and keep Clouddriver from polling it
 // (cacheThreads, checkPermissionsOnStartup; metrics costs a "top" at the first look).
-func definition(a Account) map[string]any {
+func definition(a call.Account) map[string]any {
 	d := a.Declared
 	m := map[string]any{
 		"name":                      d.GetName(),

@@ -12,6 +12,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
 	"github.com/fairlead/fairlead/internal/limits"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -68,12 +69,13 @@ func (s *Server) answer(ctx context.Context, m *clouddriverv1.ExecuteRequest, ou
 		return answerNamespaces(account, op, out)
 	}
 	op.Caller = &linkv1.Caller{User: m.GetUser(), Execution: m.GetExecution()}
-	ctx, cancel := context.WithTimeout(WithCaller(ctx, Caller{User: m.GetUser(), Execution: m.GetExecution()}), limit)
+	ctx, cancel := context.WithTimeout(call.WithCaller(ctx, call.Caller{User: m.GetUser(),
+		Execution: m.GetExecution()}), limit)
 	defer cancel()
 	if m.GetPlanning() != nil {
 		return s.planningRead(ctx, m, op, mutation, out)
 	}
-	ctx = WithCall(ctx, Call{Resume: m.GetResume(), Resumable: func(resume string) {
+	ctx = call.WithResumption(ctx, call.Resumption{Resume: m.GetResume(), Resumable: func(resume string) {
 		_ = out.put(&clouddriverv1.ExecuteResponse{Resume: resume})
 	}})
 	outcome, err := s.run(ctx, m.GetAccount(), op, mutation, out)
@@ -87,7 +89,7 @@ func (s *Server) answer(ctx context.Context, m *clouddriverv1.ExecuteRequest, ou
 // accounts when it looked.
 func (s *Server) find(
 	ctx context.Context, name string, patience time.Duration,
-) (account Account, known, complete bool) {
+) (account call.Account, known, complete bool) {
 	timer := time.NewTimer(patience)
 	defer timer.Stop()
 	for {
@@ -143,7 +145,7 @@ type result struct {
 	outcome  *linkv1.Outcome
 	err      error
 	// scope is set for a planning read.
-	scope ReadScope
+	scope call.ReadScope
 }
 
 // end sends what kubectl would have printed, and the exit.
@@ -152,7 +154,7 @@ func (s *Server) end(m *clouddriverv1.ExecuteRequest, out *frames, started time.
 	// What goes on after a break has begun, whatever became of it now.
 	exit := &clouddriverv1.Exit{Code: int32(code), Killed: code != 0 && !namespaces(r.op) && m.GetResume() == "" &&
 		kubectl.Killed(r.mutation, r.outcome, notStarted(r.err))}
-	exit.Shared, exit.NeedsMember = r.scope == SharedRead, r.scope == NeedsMember
+	exit.Shared, exit.NeedsMember = r.scope == call.SharedRead, r.scope == call.NeedsMember
 	s.o.Log.Debug("command finished", "account", m.GetAccount(), "operation", operationName(r.op), "exit", code,
 		"killed", exit.Killed,
 		"duration", time.Since(started), "user", m.GetUser(), "execution", m.GetExecution())
@@ -214,7 +216,7 @@ func namespaces(op *linkv1.Operation) bool {
 
 // answerNamespaces answers from what an agent last reported, however long ago. An account of which nothing was ever
 // seen fails at once: an empty list would make Clouddriver believe that it has no namespaces.
-func answerNamespaces(a Account, op *linkv1.Operation, out *frames) result {
+func answerNamespaces(a call.Account, op *linkv1.Operation, out *frames) result {
 	r := result{op: op, outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}
 	if len(a.Facts.GetNamespaces()) == 0 {
 		reason := cmp.Or(a.Facts.GetProblem(), "the agent has not reported the cluster's namespaces yet")

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/limits"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -29,7 +30,7 @@ func TestACommandRunsOnItsAccountAndAnswersAsKubectl(t *testing.T) {
 			output io.Writer) (*linkv1.Outcome, error) {
 			deadline, _ := ctx.Deadline()
 			seen = fmt.Sprint(account, " ", op.GetApply().GetServerSide(), " ", string(op.GetApply().GetManifests()),
-				" ", mutation, " ", CallerOf(ctx), " ", deadline.Sub(began) > 50*time.Second)
+				" ", mutation, " ", call.CallerOf(ctx), " ", deadline.Sub(began) > 50*time.Second)
 			_, _ = output.Write([]byte(`{"kind":"ConfigMap"}`))
 			o := done()
 			o.Warnings = []string{"careful"}

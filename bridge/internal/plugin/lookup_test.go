@@ -3,16 +3,18 @@ package plugin
 import (
 	"sync/atomic"
 	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 )
 
 // listCounter counts how often the list of all accounts is built.
 type listCounter struct {
-	Accounts
+	call.Accounts
 
 	lists atomic.Int32
 }
 
-func (c *listCounter) List() ([]Account, bool) {
+func (c *listCounter) List() ([]call.Account, bool) {
 	c.lists.Add(1)
 	return c.Accounts.List()
 }

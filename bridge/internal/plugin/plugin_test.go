@@ -20,6 +20,7 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -28,22 +29,22 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // registry is a registry of accounts that a test sets.
 type registry struct {
 	mu       sync.Mutex
-	all      []Account
+	all      []call.Account
 	complete bool
 	changed  chan struct{}
 	// let gets why a HoldNew has ended; unread is why it cannot begin.
 	let     chan error
 	unread  error
-	leaving []Account
+	leaving []call.Account
 	// asked is called when an account is looked for the first time.
 	asked func()
 }
 
-func newRegistry(all ...Account) *registry {
+func newRegistry(all ...call.Account) *registry {
 	return &registry{all: all, complete: true, changed: make(chan struct{}), let: make(chan error, 1)}
 }
 
-func (r *registry) List() ([]Account, bool) {
+func (r *registry) List() ([]call.Account, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.all, r.complete
@@ -54,7 +55,7 @@ func (r *registry) Complete() bool {
 	return complete
 }
 
-func (r *registry) Find(_ context.Context, name string) (Account, bool) {
+func (r *registry) Find(_ context.Context, name string) (call.Account, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.asked != nil {
@@ -66,7 +67,7 @@ func (r *registry) Find(_ context.Context, name string) (Account, bool) {
 			return a, true
 		}
 	}
-	return Account{}, false
+	return call.Account{}, false
 }
 
 func (r *registry) Changed() <-chan struct{} {
@@ -75,7 +76,7 @@ func (r *registry) Changed() <-chan struct{} {
 	return r.changed
 }
 
-func (r *registry) HoldNew(ctx context.Context, held func([]Account) error) error {
+func (r *registry) HoldNew(ctx context.Context, held func([]call.Account) error) error {
 	if r.unread != nil {
 		return r.unread
 	}
@@ -87,7 +88,7 @@ func (r *registry) HoldNew(ctx context.Context, held func([]Account) error) erro
 	return nil
 }
 
-func (r *registry) set(complete bool, all ...Account) {
+func (r *registry) set(complete bool, all ...call.Account) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.all, r.complete = all, complete
@@ -103,8 +104,8 @@ func (r runner) Run(ctx context.Context, account string, op *linkv1.Operation, m
 	return r(ctx, account, op, mutation, output)
 }
 
-func account(name string, namespaces ...string) Account {
-	a := Account{Declared: &linkv1.Account{Name: name}}
+func account(name string, namespaces ...string) call.Account {
+	a := call.Account{Declared: &linkv1.Account{Name: name}}
 	if namespaces != nil {
 		a.Facts = &linkv1.Facts{Account: name, Namespaces: namespaces}
 	}
@@ -120,7 +121,7 @@ type endpoint struct {
 	stop   func()
 }
 
-func server(t *testing.T, file string, accounts Accounts, r Runner) *Server {
+func server(t *testing.T, file string, accounts call.Accounts, r call.Runner) *Server {
 	t.Helper()
 	s, err := New(Options{
 		Address: "127.0.0.1:0", SecretFile: file, Accounts: accounts, Runner: r, Scan: &clouddriverHas{},
@@ -137,15 +138,16 @@ func server(t *testing.T, file string, accounts Accounts, r Runner) *Server {
 }
 
 // record calls a server without a network, so that it can be in a bubble of time, and returns the whole answer.
-func record(ctx context.Context, t *testing.T, accounts Accounts, r Runner, call string, message any) io.Reader {
+func record(ctx context.Context, t *testing.T, accounts call.Accounts, r call.Runner, procedure string,
+	message any) io.Reader {
 	t.Helper()
 	e := &endpoint{t: t, url: "http://127.0.0.1", file: filepath.Join(t.TempDir(), "secret")}
 	s, answer := server(t, e.file, accounts, r), httptest.NewRecorder()
-	s.Handler().ServeHTTP(answer, e.envelope(ctx, call, message))
+	s.Handler().ServeHTTP(answer, e.envelope(ctx, procedure, message))
 	return answer.Body
 }
 
-func serve(t *testing.T, accounts Accounts, r Runner) *endpoint {
+func serve(t *testing.T, accounts call.Accounts, r call.Runner) *endpoint {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -155,15 +157,15 @@ func serve(t *testing.T, accounts Accounts, r Runner) *endpoint {
 }
 
 // serveInMemory is like serve, but uses no sockets, so that it works with synctest.
-func serveInMemory(t *testing.T, accounts Accounts, r Runner) *endpoint {
+func serveInMemory(t *testing.T, accounts call.Accounts, r call.Runner) *endpoint {
 	t.Helper()
 	listener := bufconn.Listen(64 << 10)
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return listener.DialContext(ctx) }
 	return serveOn(t, listener, "http://127.0.0.1", &http.Transport{DialContext: dial}, accounts, r)
 }
 
-func serveOn(t *testing.T, listener net.Listener, url string, transport *http.Transport, accounts Accounts,
-	r Runner) *endpoint {
+func serveOn(t *testing.T, listener net.Listener, url string, transport *http.Transport, accounts call.Accounts,
+	r call.Runner) *endpoint {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "secret")
 	s := server(t, file, accounts, r)
@@ -182,8 +184,8 @@ func serveOn(t *testing.T, listener net.Listener, url string, transport *http.Tr
 	return e
 }
 
-func (e *endpoint) request(ctx context.Context, method, call, contentType string, body []byte) *http.Request {
-	r, err := http.NewRequestWithContext(ctx, method, e.url+"/fairlead.clouddriver.v1.ClouddriverService/"+call,
+func (e *endpoint) request(ctx context.Context, method, procedure, contentType string, body []byte) *http.Request {
+	r, err := http.NewRequestWithContext(ctx, method, e.url+"/fairlead.clouddriver.v1.ClouddriverService/"+procedure,
 		bytes.NewReader(body))
 	if err != nil {
 		e.t.Fatal(err)
@@ -211,20 +213,20 @@ func (e *endpoint) send(r *http.Request) *http.Response {
 	return response
 }
 
-func (e *endpoint) stream(ctx context.Context, call string, message any) *http.Response {
+func (e *endpoint) stream(ctx context.Context, procedure string, message any) *http.Response {
 	e.t.Helper()
-	return e.send(e.envelope(ctx, call, message))
+	return e.send(e.envelope(ctx, procedure, message))
 }
 
 // envelope is the request of a call that is answered by a stream.
-func (e *endpoint) envelope(ctx context.Context, call string, message any) *http.Request {
+func (e *endpoint) envelope(ctx context.Context, procedure string, message any) *http.Request {
 	e.t.Helper()
 	content, err := json.Marshal(message)
 	if err != nil {
 		e.t.Fatal(err)
 	}
 	body := binary.BigEndian.AppendUint32([]byte{0}, uint32(len(content)))
-	return e.request(ctx, "POST", call, "application/connect+json", append(body, content...))
+	return e.request(ctx, "POST", procedure, "application/connect+json", append(body, content...))
 }
 
 // frame is what the plugin sees of one envelope.

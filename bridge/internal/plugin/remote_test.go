@@ -22,6 +22,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 )
 
 // selfSigned is a certificate that says who its holder is; who believes it is the test's to say.
@@ -41,7 +42,7 @@ func selfSigned(t *testing.T, name string) tls.Certificate {
 }
 
 // remotely serves over TLS; who answers by whom a connection shows.
-func remotely(t *testing.T, accounts Accounts, who func(name string) (identity.Identity, error),
+func remotely(t *testing.T, accounts call.Accounts, who func(name string) (identity.Identity, error),
 	show ...tls.Certificate) (*endpoint, *Server) {
 	t.Helper()
 	own := selfSigned(t, "bridge")

@@ -10,6 +10,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -27,23 +28,10 @@ type Groups interface {
 	Rollout(ctx context.Context, request *clouddriverv1.RolloutRequest, send func(*clouddriverv1.RolloutResponse)) error
 	// PlanningRead runs a read that Clouddriver makes while the plugin plans an operation.
 	PlanningRead(ctx context.Context, group string, planning *clouddriverv1.Planning, op *linkv1.Operation,
-		output io.Writer) (*linkv1.Outcome, ReadScope, error)
+		output io.Writer) (*linkv1.Outcome, call.ReadScope, error)
 	// ReportTaskPolls records that Orca has polled tasks.
 	ReportTaskPolls(ctx context.Context, tasks []string) error
 }
-
-// ReadScope is whose state a planning read returns.
-type ReadScope int
-
-// The scopes of a planning read.
-const (
-	// MemberRead is answered by the member that the plan is for.
-	MemberRead ReadScope = iota
-	// SharedRead has the same answer for all members.
-	SharedRead
-	// NeedsMember was not run, because the plan is not for one member.
-	NeedsMember
-)
 
 // Rollout implements the service.
 func (s *Server) Rollout(ctx context.Context, request *connect.Request[clouddriverv1.RolloutRequest],
@@ -67,7 +55,7 @@ func (s *Server) Rollout(ctx context.Context, request *connect.Request[clouddriv
 		_ = stream.Send(frame) // If the plugin is gone, ctx ends.
 	}
 	send(&clouddriverv1.RolloutResponse{})
-	ctx, cancel := context.WithCancel(WithCaller(ctx, Caller{User: m.GetUser(), Execution: m.GetExecution()}))
+	ctx, cancel := context.WithCancel(call.WithCaller(ctx, call.Caller{User: m.GetUser(), Execution: m.GetExecution()}))
 	var keepAlive sync.WaitGroup
 	defer keepAlive.Wait()
 	defer cancel()

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -22,20 +23,20 @@ import (
 type fakeGroups struct {
 	calls    []string
 	duration time.Duration
-	scope    ReadScope
+	scope    call.ReadScope
 	err      error
 }
 
 func (g *fakeGroups) Rollout(ctx context.Context, request *clouddriverv1.RolloutRequest,
 	send func(*clouddriverv1.RolloutResponse)) error {
-	g.calls = append(g.calls, fmt.Sprint(request.GetId(), " ", CallerOf(ctx)))
+	g.calls = append(g.calls, fmt.Sprint(request.GetId(), " ", call.CallerOf(ctx)))
 	time.Sleep(g.duration)
 	send(&clouddriverv1.RolloutResponse{Log: "progress"})
 	return g.err
 }
 
 func (g *fakeGroups) PlanningRead(_ context.Context, group string, planning *clouddriverv1.Planning,
-	op *linkv1.Operation, _ io.Writer) (*linkv1.Outcome, ReadScope, error) {
+	op *linkv1.Operation, _ io.Writer) (*linkv1.Outcome, call.ReadScope, error) {
 	g.calls = append(g.calls, group+" "+planning.GetMember()+" "+op.GetCaller().GetUser())
 	return done(), g.scope, g.err
 }
@@ -56,10 +57,10 @@ func serveGroups(t *testing.T, groups Groups, request func(*endpoint) *http.Requ
 }
 
 // streamGroups returns the number of frames of a streaming call, and its error code.
-func streamGroups(t *testing.T, groups Groups, call string, message map[string]any) (frames int, code string) {
+func streamGroups(t *testing.T, groups Groups, procedure string, message map[string]any) (frames int, code string) {
 	t.Helper()
 	response := serveGroups(t, groups, func(e *endpoint) *http.Request {
-		return e.envelope(t.Context(), call, message)
+		return e.envelope(t.Context(), procedure, message)
 	})
 	for ; ; frames++ {
 		switch f := next(t, response.Body); {
@@ -127,12 +128,12 @@ func TestReportTaskPolls_ValidatesTasks(t *testing.T) {
 func TestExecute_PlanningReadsButNeverWrites(t *testing.T) {
 	for _, c := range []struct {
 		command    string
-		scope      ReadScope
+		scope      call.ReadScope
 		call, want string
 	}{
-		{"-o json get pod a", SharedRead, "shops shop-1 ada", `"shared"`},
-		{"-o json get pod a", NeedsMember, "shops shop-1 ada", `"needsMember"`},
-		{"delete pod a", MemberRead, "", `"code"`},
+		{"-o json get pod a", call.SharedRead, "shops shop-1 ada", `"shared"`},
+		{"-o json get pod a", call.NeedsMember, "shops shop-1 ada", `"needsMember"`},
+		{"delete pod a", call.MemberRead, "", `"code"`},
 	} {
 		groups, message := &fakeGroups{scope: c.scope}, get("shops", strings.Fields(c.command)...)
 		message["planning"], message["user"] = map[string]any{"member": "shop-1"}, "ada"

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/httplimits"
 	"github.com/fairlead/fairlead/internal/limits"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -50,8 +51,8 @@ type Options struct {
 	SecretFile string
 	// Remote is how the plugin is known that calls over a network; nil: it calls by loopback and shows the secret.
 	Remote   *Remote
-	Accounts Accounts
-	Runner   Runner
+	Accounts call.Accounts
+	Runner   call.Runner
 	Groups   Groups
 	// Scan takes over accounts that Clouddriver has.
 	Scan    Scan
@@ -64,6 +65,16 @@ type Options struct {
 type Remote struct {
 	TLS      *tls.Config
 	Identify func(ctx context.Context, chain []*x509.Certificate) (identity.Identity, error)
+}
+
+// Status is what Clouddriver shows of its bridge in /health.
+type Status struct {
+	Version           string
+	Agents            int
+	Accounts          int
+	AccountsConnected int
+	// Problems are sentences for a person; empty when all is well.
+	Problems []string
 }
 
 // Server answers the plugin.

@@ -12,6 +12,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
@@ -71,7 +72,7 @@ func (s *Server) HoldNewAccounts(ctx context.Context, _ *connect.Request[clouddr
 		}
 	}()
 	defer func() { cancel(nil); <-stopped }()
-	err := s.o.Accounts.HoldNew(ctx, func(leaving []Account) error {
+	err := s.o.Accounts.HoldNew(ctx, func(leaving []call.Account) error {
 		list, err := s.list()
 		if err != nil {
 			return err
@@ -133,7 +134,7 @@ func (s *Server) capture() *clouddriverv1.Capture {
 	}
 }
 
-func (s *Server) add(list *clouddriverv1.WatchAccountsResponse, accounts []Account) {
+func (s *Server) add(list *clouddriverv1.WatchAccountsResponse, accounts []call.Account) {
 	for _, a := range accounts {
 		m, err := message(a)
 		if err != nil {

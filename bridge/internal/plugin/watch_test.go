@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -71,7 +72,7 @@ func TestAHerdOfChangesIsOneList(t *testing.T) {
 		r := newRegistry()
 		ctx, cancel := context.WithTimeout(t.Context(), repeatEvery/2)
 		defer cancel()
-		var all []Account
+		var all []call.Account
 		for i, name := range []string{"a", "b", "c", "d", "e"} {
 			all = append(all, account(name))
 			so := slices.Clone(all)
@@ -110,7 +111,7 @@ func TestAStoppingBridgeEndsTheStreamAtOnce(t *testing.T) {
 
 func TestNewAccountsAreHeldFromTheListUntilTheCallerGoes(t *testing.T) {
 	r := newRegistry(account("a"))
-	r.leaving = []Account{account("b")} // the cleanup would delete rows that it shares with others
+	r.leaving = []call.Account{account("b")} // the cleanup would delete rows that it shares with others
 	e := serve(t, r, nil)
 	ctx, leave := context.WithCancel(t.Context())
 	list := next(t, e.stream(ctx, "HoldNewAccounts", struct{}{}).Body)
@@ -149,7 +150,7 @@ func TestNewAccountsAreHeldFromTheListUntilTheCallerGoes(t *testing.T) {
 
 func TestRowsAreClaimedUnderEachNameThatTheyMayCarry(t *testing.T) {
 	types, agents := rows(
-		Account{
+		call.Account{
 			Declared: &linkv1.Account{Name: "a", Kinds: []string{"configMap"}},
 			Types:    []cats.Type{"CronTab.stable.example.com"},
 		},
@@ -170,7 +171,7 @@ func TestRowsAreClaimedUnderEachNameThatTheyMayCarry(t *testing.T) {
 }
 
 func TestTheDefinitionIsAManagedAccount(t *testing.T) {
-	a := Account{
+	a := call.Account{
 		Declared: &linkv1.Account{
 			Name:                 "prod",
 			Environment:          "production",

@@ -9,8 +9,8 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/truncate"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -63,7 +63,7 @@ func (g *Groups) SyncGroup(ctx context.Context,
 	if err := g.Authorize(ctx, m.GetGroup()); err != nil {
 		return nil, err
 	}
-	ctx = plugin.WithCaller(ctx, plugin.Caller{User: admin.CallerOf(ctx).Name})
+	ctx = call.WithCaller(ctx, call.Caller{User: admin.CallerOf(ctx).Name})
 	result, err := g.Groups.Sync(ctx, m.GetGroup(), m.GetAccounts(), m.GetDryRun())
 	switch {
 	case errors.Is(err, group.ErrNoGroup), errors.Is(err, group.ErrNoMember):

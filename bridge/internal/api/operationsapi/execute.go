@@ -12,8 +12,8 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/internal/limits"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -51,7 +51,7 @@ func (o *Operations) Execute(ctx context.Context, r *connect.Request[adminv1.Exe
 	// The agent reads the caller from the operation, for impersonation. The history reads it from the context.
 	user := admin.CallerOf(ctx).Name
 	op.Caller = &linkv1.Caller{User: user}
-	ctx = plugin.WithCaller(ctx, plugin.Caller{User: user})
+	ctx = call.WithCaller(ctx, call.Caller{User: user})
 	ctx, verb, target := operations.Describe(ctx, op)
 	c.Detail = strings.TrimSpace(verb + " " + target)
 	timeout := time.Duration(min(m.GetTimeoutMs(), uint64(maximumTimeout.Milliseconds()))) * time.Millisecond

@@ -12,7 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -27,16 +27,15 @@ type Groups struct {
 }
 
 var (
-	_ plugin.Accounts = (*Groups)(nil)
-	_ plugin.Runner   = (*Groups)(nil)
-	_ plugin.Groups   = (*Groups)(nil)
+	_ call.Accounts = (*Groups)(nil)
+	_ call.Runner   = (*Groups)(nil)
 )
 
 // Options is what Groups are made of.
 type Options struct {
 	// Accounts get the groups beside them, Runner does the parts of their members.
-	Accounts plugin.Accounts
-	Runner   plugin.Runner
+	Accounts call.Accounts
+	Runner   call.Runner
 	// Rules may change. Whoever changes them has Accounts say that its list has changed.
 	Rules func() []Rule
 	Brake *Brake
@@ -61,26 +60,26 @@ func New(o Options) *Groups {
 	return &Groups{Options: o, metrics: newMetrics(o.Metrics), started: time.Now()}
 }
 
-// List implements plugin.Accounts.
-func (g *Groups) List() ([]plugin.Account, bool) {
+// List implements call.Accounts.
+func (g *Groups) List() ([]call.Account, bool) {
 	all, complete := g.Accounts.List()
 	listed := append(slices.Clone(all), g.own(all)...)
-	slices.SortFunc(listed, func(a, b plugin.Account) int {
+	slices.SortFunc(listed, func(a, b call.Account) int {
 		return strings.Compare(a.Declared.GetName(), b.Declared.GetName())
 	})
 	return listed, complete
 }
 
-// Complete implements plugin.Accounts.
+// Complete implements call.Accounts.
 func (g *Groups) Complete() bool { return g.Accounts.Complete() }
 
 // Own are the groups alone.
-func (g *Groups) Own() []plugin.Account {
+func (g *Groups) Own() []call.Account {
 	all, _ := g.Accounts.List()
 	return g.own(all)
 }
 
-func (g *Groups) own(all []plugin.Account) (own []plugin.Account) {
+func (g *Groups) own(all []call.Account) (own []call.Account) {
 	for _, r := range g.Rules() {
 		if account, problem := r.account(all); problem == "" {
 			own = append(own, account)
@@ -125,15 +124,15 @@ func (g *Groups) Problems() (problems []string) {
 	return problems
 }
 
-func names(members []plugin.Account) (names []string) {
+func names(members []call.Account) (names []string) {
 	for _, m := range members {
 		names = append(names, m.Declared.GetName())
 	}
 	return names
 }
 
-// Find implements plugin.Accounts.
-func (g *Groups) Find(ctx context.Context, name string) (plugin.Account, bool) {
+// Find implements call.Accounts.
+func (g *Groups) Find(ctx context.Context, name string) (call.Account, bool) {
 	if r := g.rule(name); r != nil {
 		all, _ := g.Accounts.List()
 		if account, problem := r.account(all); problem == "" {
@@ -143,12 +142,12 @@ func (g *Groups) Find(ctx context.Context, name string) (plugin.Account, bool) {
 	return g.Accounts.Find(ctx, name)
 }
 
-// HoldNew implements plugin.Accounts. Groups have no rows.
-func (g *Groups) HoldNew(ctx context.Context, held func(leaving []plugin.Account) error) error {
+// HoldNew implements call.Accounts. Groups have no rows.
+func (g *Groups) HoldNew(ctx context.Context, held func(leaving []call.Account) error) error {
 	return g.Accounts.HoldNew(ctx, held)
 }
 
-// Changed implements plugin.Accounts.
+// Changed implements call.Accounts.
 func (g *Groups) Changed() <-chan struct{} { return g.Accounts.Changed() }
 
 func (g *Groups) rule(name string) *Rule {
@@ -161,7 +160,7 @@ func (g *Groups) rule(name string) *Rule {
 }
 
 // members are the accounts that a rule covers.
-func (r *Rule) members(all []plugin.Account) (members []plugin.Account) {
+func (r *Rule) members(all []call.Account) (members []call.Account) {
 	for i := range all {
 		if r.covers(&all[i]) {
 			members = append(members, all[i])
@@ -171,9 +170,9 @@ func (r *Rule) members(all []plugin.Account) (members []plugin.Account) {
 }
 
 // account is the group as Clouddriver has it; problem: why it cannot have it.
-func (r *Rule) account(all []plugin.Account) (account plugin.Account, problem string) {
+func (r *Rule) account(all []call.Account) (account call.Account, problem string) {
 	members := r.members(all)
-	taken := slices.ContainsFunc(all, func(a plugin.Account) bool {
+	taken := slices.ContainsFunc(all, func(a call.Account) bool {
 		return strings.EqualFold(a.Declared.GetName(), r.Name)
 	})
 	permissions, somebody := rights(members)
@@ -188,7 +187,7 @@ func (r *Rule) account(all []plugin.Account) (account plugin.Account, problem st
 	case emptyScope != "":
 		return account, emptyScope
 	}
-	return plugin.Account{
+	return call.Account{
 		Declared: &linkv1.Account{
 			Name:            r.Name,
 			Environment:     unanimous(members, (*linkv1.Account).GetEnvironment),
@@ -208,21 +207,21 @@ func (r *Rule) account(all []plugin.Account) (account plugin.Account, problem st
 
 // unanimous returns the value of a setting if all members agree on it. Otherwise it returns "", which selects
 // Clouddriver's default. members must not be empty.
-func unanimous(members []plugin.Account, setting func(*linkv1.Account) string) string {
+func unanimous(members []call.Account, setting func(*linkv1.Account) string) string {
 	value := setting(members[0].Declared)
-	if slices.ContainsFunc(members, func(m plugin.Account) bool { return setting(m.Declared) != value }) {
+	if slices.ContainsFunc(members, func(m call.Account) bool { return setting(m.Declared) != value }) {
 		return ""
 	}
 	return value
 }
 
 // declared are the custom resources that members' agents name; what the first member says of a kind holds.
-func declared(members []plugin.Account) []*linkv1.CustomResource {
-	return kinds(members, func(a plugin.Account) []*linkv1.CustomResource { return a.Declared.GetCustomResources() })
+func declared(members []call.Account) []*linkv1.CustomResource {
+	return kinds(members, func(a call.Account) []*linkv1.CustomResource { return a.Declared.GetCustomResources() })
 }
 
 // facts are the allowed namespaces and the custom resources of all members together.
-func facts(members []plugin.Account, allowed scope) *linkv1.Facts {
+func facts(members []call.Account, allowed scope) *linkv1.Facts {
 	namespaces := map[string]bool{}
 	for _, m := range members {
 		for _, name := range m.Facts.GetNamespaces() {
@@ -233,12 +232,12 @@ func facts(members []plugin.Account, allowed scope) *linkv1.Facts {
 	return &linkv1.Facts{
 		Namespaces: slices.Sorted(maps.Keys(namespaces)),
 		CustomResources: kinds(members,
-			func(a plugin.Account) []*linkv1.CustomResource { return a.Facts.GetCustomResources() }),
+			func(a call.Account) []*linkv1.CustomResource { return a.Facts.GetCustomResources() }),
 	}
 }
 
-func kinds(members []plugin.Account,
-	of func(plugin.Account) []*linkv1.CustomResource) (all []*linkv1.CustomResource) {
+func kinds(members []call.Account,
+	of func(call.Account) []*linkv1.CustomResource) (all []*linkv1.CustomResource) {
 	seen := map[string]bool{}
 	for _, m := range members {
 		for _, r := range of(m) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/limits"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -96,8 +96,8 @@ func TestRead_FailsForDisconnectedMemberThatHasUnconfirmedChange(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.rules[0].SkipAbsent = true
 		w.setBehavior("shop-02", crashing)
-		ctx := plugin.WithCaller(t.Context(), plugin.Caller{Execution: "release"})
-		resumable := plugin.WithCall(ctx, plugin.Call{Resumable: func(string) {}})
+		ctx := call.WithCaller(t.Context(), call.Caller{Execution: "release"})
+		resumable := call.WithResumption(ctx, call.Resumption{Resumable: func(string) {}})
 		_, problem := runOn(resumable, w.groups(), web("1").op(), true)
 		expectText(t, problem, "")
 		w.setConnected("shop-02", false)

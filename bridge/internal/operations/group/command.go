@@ -14,9 +14,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/internal/backoff"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -24,23 +24,23 @@ import (
 // runCommand rolls out a single command, or resumes one whose connection broke.
 func (g *Groups) runCommand(ctx context.Context, r *Rule, members []string, op *linkv1.Operation,
 	output io.Writer) (*linkv1.Outcome, error) {
-	call := plugin.CallOf(ctx)
+	resumption := call.ResumptionOf(ctx)
 	req := request{
 		id: rand.Text(), rule: r, requestedAt: time.Now(), command: commandHash(op), plans: map[string]memberPlan{},
 		// Orca checks the health of the last wave itself, for longer than Clouddriver waits for a command.
-		resumable: call.Resumable != nil, skipLastCheck: call.Resumable != nil,
+		resumable: resumption.Resumable != nil, skipLastCheck: resumption.Resumable != nil,
 	}
 	_, req.verb, req.target = operations.Describe(ctx, op)
 	var existing *record
 	var err error
-	if call.Resume != "" {
-		if existing, err = g.findCommand(ctx, req, call.Resume); err != nil {
+	if resumption.Resume != "" {
+		if existing, err = g.findCommand(ctx, req, resumption.Resume); err != nil {
 			return failure(fmt.Sprintf("group %s: the command was interrupted: %s", r.Name, err)), nil
 		}
-		req.id = call.Resume
+		req.id = resumption.Resume
 	}
-	if call.Resumable != nil {
-		req.onRecorded = func() { call.Resumable(req.id) }
+	if resumption.Resumable != nil {
+		req.onRecorded = func() { resumption.Resumable(req.id) }
 	}
 	p, err := plan.New([]*linkv1.Operation{op}, req.id, callerOf(ctx))
 	if err != nil {

@@ -12,9 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -107,7 +107,7 @@ type execution struct {
 }
 
 func (g *Groups) newExecution(ctx context.Context, r request) *execution {
-	caller := plugin.CallerOf(ctx)
+	caller := call.CallerOf(ctx)
 	return &execution{
 		request: r, g: g, agentDeadline: g.agentDeadline(r.rule), failedObjects: map[string]string{},
 		row: store.GroupChange{

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -142,7 +142,7 @@ func (s *stage) request(plannedWave uint32) *clouddriverv1.RolloutRequest {
 
 // call runs the stage on one bridge and answers its requests for plans. After an error, it can be called again.
 func (s *stage) call(ctx context.Context, g *Groups) (*clouddriverv1.RolloutResponse_Result, error) {
-	ctx = plugin.WithCaller(ctx, plugin.Caller{User: "ada", Execution: s.execution})
+	ctx = call.WithCaller(ctx, call.Caller{User: "ada", Execution: s.execution})
 	for wave := uint32(0); ; {
 		var last *clouddriverv1.RolloutResponse
 		err := g.Rollout(ctx, s.request(wave), func(frame *clouddriverv1.RolloutResponse) {

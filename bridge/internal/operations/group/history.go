@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -88,7 +88,7 @@ func (g *Groups) history(ctx context.Context, group string, members []string,
 	slices.SortFunc(rows, func(a, b store.GroupChange) int {
 		return cmp.Or(cmp.Compare(b.Began, a.Began), cmp.Compare(a.ID, b.ID))
 	})
-	pipeline := pipelineID(plugin.CallerOf(ctx).Execution)
+	pipeline := pipelineID(call.CallerOf(ctx).Execution)
 	for _, row := range slices.CompactFunc(rows, func(a, b store.GroupChange) bool { return a.ID == b.ID }) {
 		if row.State == string(rollout.Refused) && (pipeline == "" || row.Pipeline != pipeline) {
 			continue

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -24,7 +24,7 @@ func (w *world) dies(t *testing.T, op *linkv1.Operation, at string) (resume stri
 		}
 		return nil, "", nil
 	}
-	runOn(plugin.WithCall(ctx, plugin.Call{Resumable: func(id string) { resume = id }}), b.groups(), op, true)
+	runOn(call.WithResumption(ctx, call.Resumption{Resumable: func(id string) { resume = id }}), b.groups(), op, true)
 	w.answers = nil
 	if resume == "" || w.journal[resume].State != "running" {
 		t.Fatalf("the journal has %+v", w.journal)
@@ -35,7 +35,7 @@ func (w *world) dies(t *testing.T, op *linkv1.Operation, at string) (resume stri
 // again asks for a change that broke off.
 func (w *world) again(t *testing.T, op *linkv1.Operation, resume string) (output, problem string) {
 	t.Helper()
-	return runOn(plugin.WithCall(t.Context(), plugin.Call{Resume: resume}), w.groups(), op, true)
+	return runOn(call.WithResumption(t.Context(), call.Resumption{Resume: resume}), w.groups(), op, true)
 }
 
 func TestAnotherBridgeGoesOnWithAChangeAndNoAccountGetsItTwice(t *testing.T) {

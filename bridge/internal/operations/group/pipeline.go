@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
 )
 
 // pipelineState is what the rollouts of one pipeline execution in a group mean for its later requests.
@@ -32,7 +32,7 @@ func pipelineID(execution string) string {
 // pipelineState returns the state of the caller's pipeline. It ignores the rollout with the ID except, and the earlier
 // runs of a restarted stage.
 func (g *Groups) pipelineState(ctx context.Context, group, except string) (s pipelineState, err error) {
-	execution := plugin.CallerOf(ctx).Execution
+	execution := call.CallerOf(ctx).Execution
 	if execution == "" {
 		return s, nil
 	}

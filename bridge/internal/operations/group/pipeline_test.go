@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 )
 
 // leaveBehind runs the first stage of the pipeline "release", in which shop-01 fails or is skipped and then recovers.
@@ -75,7 +75,7 @@ func TestPipeline_ReadsLeaveOutFailedMember(t *testing.T) {
 		w.leaveBehind(t, "failed")
 		w.setBehavior("shop-01", crashing)
 		for execution, shown := range map[string]string{"release:first:2": `"shop-00"`, "other:first:2": `"shop-01"`} {
-			ctx := plugin.WithCaller(t.Context(), plugin.Caller{Execution: execution})
+			ctx := call.WithCaller(t.Context(), call.Caller{Execution: execution})
 			output, _ := runOn(ctx, w.groups(), inNamespace("-o json get deployment web").op(), false)
 			expectText(t, output, shown)
 		}
@@ -88,11 +88,11 @@ func TestPipeline_ResumedCommandKeepsFailureLimit(t *testing.T) {
 		w.setBehavior("shop-00", crashing)
 		b, ctx := w.crashable(t)
 		time.AfterFunc(10*time.Second, func() { w.locked(b.crash) })
-		var call plugin.Call
-		caller := plugin.Caller{Execution: "release:second:1"}
-		ctx = plugin.WithCall(ctx, plugin.Call{Resumable: func(id string) { call.Resume = id }})
-		runOn(plugin.WithCaller(ctx, caller), b.groups(), web("3").op(), true)
-		ctx = plugin.WithCall(plugin.WithCaller(t.Context(), caller), call)
+		var resumption call.Resumption
+		caller := call.Caller{Execution: "release:second:1"}
+		ctx = call.WithResumption(ctx, call.Resumption{Resumable: func(id string) { resumption.Resume = id }})
+		runOn(call.WithCaller(ctx, caller), b.groups(), web("3").op(), true)
+		ctx = call.WithResumption(call.WithCaller(t.Context(), caller), resumption)
 		_, problem := runOn(ctx, w.groups(), web("3").op(), true)
 		expectText(t, problem, "stopped in wave 1")
 		w.expect(t, webKey, "3 2 2", image)

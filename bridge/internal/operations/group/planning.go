@@ -7,8 +7,8 @@ import (
 	"io"
 	"regexp"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/internal/limits"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -19,25 +19,25 @@ var versionedName = regexp.MustCompile(`^(.+)-v\d{3,}$`)
 // PlanningRead implements plugin.Groups. Each member answers for itself, with one exception: Clouddriver chooses
 // version numbers from the lists that it reads during a deploy, so those lists are merged from all members.
 func (g *Groups) PlanningRead(ctx context.Context, group string, planning *clouddriverv1.Planning, op *linkv1.Operation,
-	output io.Writer) (*linkv1.Outcome, plugin.ReadScope, error) {
+	output io.Writer) (*linkv1.Outcome, call.ReadScope, error) {
 	r, members, err := g.resolve(group)
 	if err == nil && r == nil {
 		err = fmt.Errorf("group %q: %w", group, ErrNoGroup)
 	}
 	if err != nil {
-		return nil, plugin.MemberRead, err
+		return nil, call.MemberRead, err
 	}
 	verb, member, kinds := verbOf(planning.GetOperation()), planning.GetMember(), op.GetList().GetKinds()
 	deploys := verb == deployVerb || verb == runJobVerb
 	// Clouddriver caches the definitions of custom resources for the whole group, whichever operation reads them.
 	if op.GetList() != nil && deploys || len(kinds) == 1 && plan.NormalizeKind(kinds[0]) == "customResourceDefinition" {
-		return g.readBefore(ctx, g.agentDeadline(r), r, members, op, output), plugin.SharedRead, nil
+		return g.readBefore(ctx, g.agentDeadline(r), r, members, op, output), call.SharedRead, nil
 	}
 	if member == "" {
-		return nil, plugin.NeedsMember, fmt.Errorf("group %s: cannot run this read-only command on the whole group; specify a member account", group)
+		return nil, call.NeedsMember, fmt.Errorf("group %s: cannot run this read-only command on the whole group; specify a member account", group)
 	}
 	if account, found := g.Accounts.Find(ctx, member); !found || !r.covers(&account) {
-		return nil, plugin.MemberRead, fmt.Errorf("account %q is no longer a member of group %s", member, group)
+		return nil, call.MemberRead, fmt.Errorf("account %q is no longer a member of group %s", member, group)
 	}
 	a := awaitAgent(ctx, g.agentDeadline(r), func() answer { return g.callLarge(ctx, member, op) })
 	if deploys && a.failedWith("NotFound") {
@@ -49,7 +49,7 @@ func (g *Groups) PlanningRead(ctx context.Context, group string, planning *cloud
 	if a.ok() {
 		_, _ = output.Write(a.output) // A caller that is gone needs no output.
 	}
-	return a.outcome, plugin.MemberRead, a.err
+	return a.outcome, call.MemberRead, a.err
 }
 
 // callLarge reads a list from one member.

@@ -4,14 +4,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // rights are the permissions that no member is narrower than: a role has a right to the group that it has to each
 // member. Nil with somebody: everybody may use all members. Without somebody nobody may; Clouddriver would take empty
 // permissions for open ones, so that such a group must not be shown to it.
-func rights(members []plugin.Account) (permissions map[string]*linkv1.Roles, somebody bool) {
+func rights(members []call.Account) (permissions map[string]*linkv1.Roles, somebody bool) {
 	for _, m := range members {
 		own := restrictions(m.Declared)
 		switch {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/glob"
 )
 
@@ -44,7 +44,7 @@ func (w Wave) of(all int) int {
 }
 
 // covers tells whether an account is a member.
-func (r *Rule) covers(a *plugin.Account) bool {
+func (r *Rule) covers(a *call.Account) bool {
 	name := a.Declared.GetName()
 	if name == r.Name || !matches(r.Accounts, name) || matches(r.Except, name) ||
 		len(r.Zones) > 0 && !matches(r.Zones, a.Declared.GetZone()) {

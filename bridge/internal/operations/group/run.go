@@ -6,11 +6,11 @@ import (
 	"io"
 	"slices"
 
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Run implements plugin.Runner.
+// Run implements call.Runner.
 func (g *Groups) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
 	output io.Writer) (*linkv1.Outcome, error) {
 	r, members, err := g.resolve(account)
@@ -56,7 +56,7 @@ func failure(message string) *linkv1.Outcome {
 
 // callerOf returns the caller as it travels in an operation, where the agent needs it for impersonation.
 func callerOf(ctx context.Context) *linkv1.Caller {
-	caller := plugin.CallerOf(ctx)
+	caller := call.CallerOf(ctx)
 	return &linkv1.Caller{User: caller.User, Execution: caller.Execution}
 }
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -32,7 +32,7 @@ func accountScope(a *linkv1.Account) scope {
 // read an empty allow list as unrestricted, so a group with an empty scope must be hidden.
 //
 // The result never has both an allow list and its omit list, because Clouddriver rejects such an account.
-func commonScope(members []plugin.Account) (common scope, problem string) {
+func commonScope(members []call.Account) (common scope, problem string) {
 	const format = "account %q has no %s in common with the other members; change its %s, or exclude it from the group"
 	for i, member := range members {
 		if i > 0 && sameScope(members[i-1].Declared, member.Declared) {

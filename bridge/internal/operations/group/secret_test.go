@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -84,7 +84,7 @@ func TestJournal_ResumedSecretChangeCountsRedactedFailures(t *testing.T) {
 			return nil, "", nil
 		}
 		var resume string
-		ctx = plugin.WithCall(ctx, plugin.Call{Resumable: func(id string) { resume = id }})
+		ctx = call.WithResumption(ctx, call.Resumption{Resumable: func(id string) { resume = id }})
 		runOn(ctx, b.groups(), applySecret, true)
 		w.answers, w.rules[0].MaximumFailures = nil, 0
 		_, problem := w.again(t, applySecret, resume)

@@ -3,7 +3,7 @@ package group
 import (
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -19,9 +19,9 @@ func TestGroupAccount_InheritsUnanimousSettings(t *testing.T) {
 		"first has none":  {[]settings{{}, prod}, settings{}},
 		"second has none": {[]settings{prod, {}}, settings{}},
 	} {
-		var members []plugin.Account
+		var members []call.Account
 		for _, s := range c.members {
-			members = append(members, plugin.Account{Declared: &linkv1.Account{Name: "shop",
+			members = append(members, call.Account{Declared: &linkv1.Account{Name: "shop",
 				Environment: s.environment, AccountType: s.accountType, NamingStrategy: s.namingStrategy}})
 		}
 		account, problem := (&Rule{Name: "shops", Accounts: []string{"*"}}).account(members)

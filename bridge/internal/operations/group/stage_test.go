@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
@@ -220,7 +220,7 @@ func TestRollout_DeploysDependenciesOfSameStage(t *testing.T) {
 	}
 }
 
-func (w *world) planningRead(t *testing.T, operation, member, args string) (string, plugin.ReadScope, string) {
+func (w *world) planningRead(t *testing.T, operation, member, args string) (string, call.ReadScope, string) {
 	var out bytes.Buffer
 	planning := &clouddriverv1.Planning{Operation: newStage(operation).operation, Member: member}
 	op := inNamespace("-o json " + args).op()
@@ -235,7 +235,7 @@ func TestPlanningRead_SharesListsOfDeploy(t *testing.T) {
 		w.kubectl("shop-02", version("different", "v001"), version("2", "v002"))
 		output, scope, problem := w.planningRead(t, "Deploy", "shop-00", "get configMap")
 		items, err := plan.Documents([]byte(output))
-		if scope != plugin.SharedRead || problem != "" || err != nil || len(items) != 3 {
+		if scope != call.SharedRead || problem != "" || err != nil || len(items) != 3 {
 			t.Fatalf("got scope %d, %q, %v and %s", scope, problem, err, output)
 		}
 		for _, item := range items { // Clouddriver must not reuse the version whose content differs.
@@ -257,16 +257,16 @@ func TestPlanningRead_AnswersFromMember(t *testing.T) {
 		const get = "get replicaSet web-v1001"
 		for _, c := range []struct {
 			operation, member, args, output, problem string
-			scope                                    plugin.ReadScope
+			scope                                    call.ReadScope
 		}{
-			{"Deploy", "", get, "", "specify a member account", plugin.NeedsMember},
-			{"Disable", "", "get replicaSet", "", "specify a member account", plugin.NeedsMember},
-			{"Deploy", "shop-00", get, `"name":"web-v1001"`, "", plugin.MemberRead},
-			{"Deploy", "shop-01", get, `"name":"web-v1000"`, "", plugin.MemberRead},
-			{"Deploy", "shop-02", get, "", "NotFound", plugin.MemberRead},
-			{"Disable", "shop-01", get, "", "NotFound", plugin.MemberRead},
-			{"Disable", "shop-02", "get replicaSet", `"items":[]`, "", plugin.MemberRead},
-			{"Deploy", "bank-1", get, "", "no longer a member", plugin.MemberRead},
+			{"Deploy", "", get, "", "specify a member account", call.NeedsMember},
+			{"Disable", "", "get replicaSet", "", "specify a member account", call.NeedsMember},
+			{"Deploy", "shop-00", get, `"name":"web-v1001"`, "", call.MemberRead},
+			{"Deploy", "shop-01", get, `"name":"web-v1000"`, "", call.MemberRead},
+			{"Deploy", "shop-02", get, "", "NotFound", call.MemberRead},
+			{"Disable", "shop-01", get, "", "NotFound", call.MemberRead},
+			{"Disable", "shop-02", "get replicaSet", `"items":[]`, "", call.MemberRead},
+			{"Deploy", "bank-1", get, "", "no longer a member", call.MemberRead},
 		} {
 			output, scope, problem := w.planningRead(t, c.operation, c.member, c.args)
 			expectText(t, output, c.output)

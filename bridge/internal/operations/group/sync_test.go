@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -219,7 +219,7 @@ func TestSync_SendsCallerWithEveryOperation(t *testing.T) {
 			}
 			return nil, "", nil
 		}
-		_, err := w.groups().Sync(plugin.WithCaller(t.Context(), plugin.Caller{User: "grace"}), "shops", nil, false)
+		_, err := w.groups().Sync(call.WithCaller(t.Context(), call.Caller{User: "grace"}), "shops", nil, false)
 		must.NoError(t, err)
 		w.expect(t, webKey, "4 4 4 4", replicas)
 	})

@@ -19,8 +19,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -29,7 +29,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // world is everything around a bridge: the accounts, their clusters and the database.
 type world struct {
-	accounts []plugin.Account
+	accounts []call.Account
 	starting bool // the bridge does not know all accounts yet
 	rules    []Rule
 	// answers can replace a member's answer. If it returns neither an outcome nor an error, the cluster answers.
@@ -63,7 +63,7 @@ func newWorld(accounts int) *world {
 
 func (w *world) addMember() {
 	name := fmt.Sprintf("shop-%02d", len(w.accounts))
-	w.accounts = append(w.accounts, plugin.Account{Declared: &linkv1.Account{Name: name}})
+	w.accounts = append(w.accounts, call.Account{Declared: &linkv1.Account{Name: name}})
 	w.clusters[name] = newCluster()
 }
 
@@ -166,19 +166,19 @@ func (w *world) ReleaseBrake(context.Context, string) error {
 	return nil
 }
 
-func (w *world) List() ([]plugin.Account, bool) { return w.accounts, !w.starting }
+func (w *world) List() ([]call.Account, bool) { return w.accounts, !w.starting }
 
 func (w *world) Complete() bool { return !w.starting }
 
-func (w *world) Find(_ context.Context, name string) (plugin.Account, bool) {
-	i := slices.IndexFunc(w.accounts, func(a plugin.Account) bool { return a.Declared.GetName() == name })
+func (w *world) Find(_ context.Context, name string) (call.Account, bool) {
+	i := slices.IndexFunc(w.accounts, func(a call.Account) bool { return a.Declared.GetName() == name })
 	if i < 0 {
-		return plugin.Account{}, false
+		return call.Account{}, false
 	}
 	return w.accounts[i], true
 }
 
-func (w *world) HoldNew(context.Context, func([]plugin.Account) error) error { return nil }
+func (w *world) HoldNew(context.Context, func([]call.Account) error) error { return nil }
 
 func (w *world) Changed() <-chan struct{} { return nil }
 

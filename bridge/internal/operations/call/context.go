@@ -1,0 +1,40 @@
+package call
+
+import "context"
+
+// Caller identifies the user and the pipeline execution that requested an operation, where they are known.
+type Caller struct{ User, Execution string }
+
+type callerKey struct{}
+
+// WithCaller returns a copy of ctx that passes c to a Runner.
+func WithCaller(ctx context.Context, c Caller) context.Context {
+	return context.WithValue(ctx, callerKey{}, c)
+}
+
+// CallerOf returns the Caller that WithCaller stored in ctx.
+func CallerOf(ctx context.Context) Caller {
+	c, _ := ctx.Value(callerKey{}).(Caller)
+	return c
+}
+
+// Resumption lets a client resume a command after the response was interrupted.
+type Resumption struct {
+	// Resume is the token that an earlier attempt passed to Resumable. It is empty for a new command.
+	Resume string
+	// Resumable sends the client the token with which it can resume the command. It is nil if the client cannot resume.
+	Resumable func(resume string)
+}
+
+type resumptionKey struct{}
+
+// WithResumption returns a copy of ctx that passes r to a Runner.
+func WithResumption(ctx context.Context, r Resumption) context.Context {
+	return context.WithValue(ctx, resumptionKey{}, r)
+}
+
+// ResumptionOf returns the Resumption that WithResumption stored in ctx.
+func ResumptionOf(ctx context.Context) Resumption {
+	r, _ := ctx.Value(resumptionKey{}).(Resumption)
+	return r
+}
