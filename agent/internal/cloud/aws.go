@@ -1,6 +1,7 @@
 package cloud
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -58,7 +59,7 @@ const (
 func (c *Cloud) credentials(ctx context.Context, who AWS) (aws.Credentials, awsPlace, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestLimit)
 	defer cancel()
-	who.Region = firstOf(who.Region, c.Variable(who.Environment, "AWS_REGION", "AWS_DEFAULT_REGION"))
+	who.Region = cmp.Or(who.Region, c.Variable(who.Environment, "AWS_REGION", "AWS_DEFAULT_REGION"))
 	id := identityOf(who)
 	if known := c.known(id); known != nil {
 		keys, err := known.Retrieve(ctx)

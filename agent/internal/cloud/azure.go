@@ -1,6 +1,7 @@
 package cloud
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -111,7 +112,7 @@ func (c *Cloud) managedIdentity(ctx context.Context, a AKS) (*http.Request, erro
 	read := func(name string) string { return c.Variable(a.Variables, name) }
 	query := url.Values{"api-version": {"2018-02-01"}, "resource": {a.Server}}
 	header, value, resource := "Metadata", "true", "msi_res_id"
-	base := strings.TrimSuffix(firstOf(read("AZURE_POD_IDENTITY_AUTHORITY_HOST"), "http://169.254.169.254"), "/") +
+	base := strings.TrimSuffix(cmp.Or(read("AZURE_POD_IDENTITY_AUTHORITY_HOST"), "http://169.254.169.254"), "/") +
 		"/metadata/identity/oauth2/token"
 	if endpoint, secret := read("IDENTITY_ENDPOINT"), read("IDENTITY_HEADER"); endpoint != "" && secret != "" {
 		if read("IDENTITY_SERVER_THUMBPRINT") != "" {

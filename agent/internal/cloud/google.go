@@ -2,6 +2,7 @@ package cloud
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -110,7 +111,7 @@ func (c *Cloud) impersonated(ctx context.Context, client *http.Client, g GKE, ca
 	if err != nil {
 		return Token{}, err
 	}
-	base := firstOf(c.Variable(g.Environment, "CLOUDSDK_API_ENDPOINT_OVERRIDES_IAMCREDENTIALS"),
+	base := cmp.Or(c.Variable(g.Environment, "CLOUDSDK_API_ENDPOINT_OVERRIDES_IAMCREDENTIALS"),
 		"https://iamcredentials.googleapis.com/")
 	address := strings.TrimSuffix(base, "/") + "/v1/" + names[last] + ":generateAccessToken"
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(body))

@@ -1,6 +1,7 @@
 package cloud
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -26,7 +27,7 @@ func hash(body []byte) string {
 
 // endpoint is where a service is: AWS_ENDPOINT_URL_SERVICE and AWS_ENDPOINT_URL move it, as for AWS's own tools.
 func (c *Cloud) endpoint(ctx context.Context, service, variable, region string) (*url.URL, error) {
-	address := firstOf(c.getenv("AWS_ENDPOINT_URL_"+variable), c.getenv("AWS_ENDPOINT_URL"))
+	address := cmp.Or(c.getenv("AWS_ENDPOINT_URL_"+variable), c.getenv("AWS_ENDPOINT_URL"))
 	if address == "" {
 		// All services of a region are in its partition's domain, which the SDK knows: sts.REGION.DOMAIN.
 		place, err := placeOf(ctx, sts.Options{Region: region})
@@ -106,13 +107,4 @@ func (c *Cloud) AWSSecret(ctx context.Context, region, name string) ([]byte, err
 		return secret.SecretBinary, nil
 	}
 	return []byte(secret.SecretString), nil
-}
-
-func firstOf(values ...string) string {
-	for _, v := range values {
-		if v != "" {
-			return v
-		}
-	}
-	return ""
 }

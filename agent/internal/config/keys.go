@@ -1,5 +1,7 @@
 package config
 
+import "maps"
+
 // shape is what a value must look like.
 type shape int
 
@@ -54,9 +56,7 @@ func each(s shape, names ...string) map[string]key {
 func merged(all ...map[string]key) map[string]key {
 	keys := map[string]key{}
 	for _, m := range all {
-		for n, k := range m {
-			keys[n] = k
-		}
+		maps.Copy(keys, m)
 	}
 	return keys
 }

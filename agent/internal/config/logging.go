@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -117,7 +118,10 @@ func (b *builder) ownField(name string) string {
 	case "agentNamespace":
 		return b.namespace()
 	case "agentCluster":
-		return firstOf(b.getenv("KUBERNETES_SERVICE_NAME"), b.getenv("KUBERNETES_SERVICE_HOST"))
+		return cmp.Or(
+			strings.TrimSpace(b.getenv("KUBERNETES_SERVICE_NAME")),
+			strings.TrimSpace(b.getenv("KUBERNETES_SERVICE_HOST")),
+		)
 	default:
 		return ""
 	}

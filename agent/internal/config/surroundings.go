@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -86,12 +85,4 @@ func (b *builder) zone(given string, trees []*tree) string {
 		return ""
 	}
 	return pod[1] + "_" + namespace
-}
-
-// firstOf is the first text that holds something.
-func firstOf(texts ...string) string {
-	for i := range texts {
-		texts[i] = strings.TrimSpace(texts[i])
-	}
-	return cmp.Or(texts...)
 }

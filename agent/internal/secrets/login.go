@@ -1,6 +1,7 @@
 package secrets
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,25 +66,25 @@ func (l Login) check() error {
 func (l Login) do(ctx context.Context, client *api.Client) (*api.SecretAuth, error) {
 	switch l.Method {
 	case MethodKubernetes:
-		jwt, err := word(orElse(l.TokenFile, serviceAccountToken))
+		jwt, err := word(cmp.Or(l.TokenFile, serviceAccountToken))
 		if err != nil {
 			return nil, err
 		}
-		return write(ctx, client, "auth/"+orElse(l.Mount, "kubernetes")+"/login", map[string]any{"role": l.Role,
+		return write(ctx, client, "auth/"+cmp.Or(l.Mount, "kubernetes")+"/login", map[string]any{"role": l.Role,
 			"jwt": jwt})
 	case MethodUserpass:
 		password, err := l.secret()
 		if err != nil {
 			return nil, err
 		}
-		return write(ctx, client, "auth/"+orElse(l.Mount, "userpass")+"/login/"+url.PathEscape(l.Username),
+		return write(ctx, client, "auth/"+cmp.Or(l.Mount, "userpass")+"/login/"+url.PathEscape(l.Username),
 			map[string]any{"password": password})
 	case MethodAppRole:
 		id, err := l.secret()
 		if err != nil {
 			return nil, err
 		}
-		return write(ctx, client, "auth/"+orElse(l.Mount, "approle")+"/login", map[string]any{"role_id": l.RoleID,
+		return write(ctx, client, "auth/"+cmp.Or(l.Mount, "approle")+"/login", map[string]any{"role_id": l.RoleID,
 			"secret_id": id})
 	case MethodToken:
 		return l.lookUp(ctx, client)
@@ -139,11 +140,4 @@ func word(file string) (string, error) {
 		return "", fmt.Errorf("%s is empty", file)
 	}
 	return value, nil
-}
-
-func orElse(value, other string) string {
-	if value != "" {
-		return value
-	}
-	return other
 }
