@@ -9,6 +9,7 @@ import (
 	"math/big"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -60,7 +61,7 @@ func TestRevocationListsAreReadAnewAndOnlyThoseOfTheCAsCount(t *testing.T) {
 		cas, lists := filepath.Join(dir, "ca.crt"), filepath.Join(dir, "crl.pem")
 		save := func(file string, parts ...[]byte) {
 			t.Helper()
-			if err := os.WriteFile(file, append([]byte(nil), join(parts)...), 0o600); err != nil {
+			if err := os.WriteFile(file, slices.Concat(parts...), 0o600); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(2 * time.Second)
@@ -123,13 +124,6 @@ func TestRevocationListsAreReadAnewAndOnlyThoseOfTheCAsCount(t *testing.T) {
 			t.Errorf("next update %s", next)
 		}
 	})
-}
-
-func join(parts [][]byte) (all []byte) {
-	for _, p := range parts {
-		all = append(all, p...)
-	}
-	return all
 }
 
 func FuzzRevocations(f *testing.F) {

@@ -3,6 +3,7 @@ package link
 import (
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -234,13 +235,7 @@ func (a *Agent) renew(name string) {
 }
 
 func without(names []string, name string) []string {
-	kept := names[:0]
-	for _, n := range names {
-		if n != name {
-			kept = append(kept, n)
-		}
-	}
-	return kept
+	return slices.DeleteFunc(names, func(n string) bool { return n == name })
 }
 
 // SetFacts replaces the facts of an account; they are told to each bridge again.

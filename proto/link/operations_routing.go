@@ -1,6 +1,7 @@
 package link
 
 import (
+	"slices"
 	"sort"
 	"time"
 )
@@ -274,7 +275,7 @@ func (o *Operations) Unserved() []string {
 	for account := range waiting {
 		accounts = append(accounts, account)
 	}
-	sort.Strings(accounts)
+	slices.Sort(accounts)
 	return accounts
 }
 

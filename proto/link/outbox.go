@@ -1,6 +1,7 @@
 package link
 
 import (
+	"slices"
 	"time"
 
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -135,7 +136,7 @@ func (o *outbox) touched(set *changeSet) (oldest *changeSet, total int) {
 			continue
 		}
 		total -= p.set.items[p.at].size // the new state takes its place
-		if contains(seen, p.set) {
+		if slices.Contains(seen, p.set) {
 			continue
 		}
 		seen = append(seen, p.set)
@@ -145,15 +146,6 @@ func (o *outbox) touched(set *changeSet) (oldest *changeSet, total int) {
 		}
 	}
 	return oldest, total
-}
-
-func contains(sets []*changeSet, set *changeSet) bool {
-	for _, s := range sets {
-		if s == set {
-			return true
-		}
-	}
-	return false
 }
 
 // absorb moves the items of a newer set into an older one.
