@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -41,7 +42,7 @@ var gracefulRestarts = []fault{
 				name string
 				n    int
 			}{{"bridge", 1}, {"bridge", 2}, {"agent", 0}, {"agent", 1}} {
-				if err := firstError(i.Restart(ctx, part.name, part.n, false), pause(ctx, 2*time.Second)); err != nil {
+				if err := cmp.Or(i.Restart(ctx, part.name, part.n, false), pause(ctx, 2*time.Second)); err != nil {
 					return err
 				}
 			}
@@ -57,22 +58,22 @@ var gracefulRestarts = []fault{
 var faults = []fault{
 	{"a bridge is killed and comes back", func(ctx context.Context, i *install) error {
 		bridge := max(i.bridgeOf(ctx, "demo"), 0)
-		return firstError(i.Stop(ctx, "bridge", bridge, true), pause(ctx, 2*time.Second),
+		return cmp.Or(i.Stop(ctx, "bridge", bridge, true), pause(ctx, 2*time.Second),
 			i.Start(ctx, "bridge", bridge))
 	}, anything, nil, false},
 	{"a bridge stands still with batches in its hand and wakes when its agents are elsewhere",
 		func(ctx context.Context, i *install) error {
 			bridge := max(i.bridgeOf(ctx, "demo-b"), 0)
 			// Longer than the silence of four seconds.
-			return firstError(i.Pause("bridge", bridge), pause(ctx, 7*time.Second), i.Resume("bridge", bridge),
+			return cmp.Or(i.Pause("bridge", bridge), pause(ctx, 7*time.Second), i.Resume("bridge", bridge),
 				pause(ctx, 2*time.Second))
 		}, anything, nil, false},
 	{"an agent is killed, its replica takes over, and it comes back", func(ctx context.Context, i *install) error {
-		return firstError(i.Stop(ctx, "agent", 0, true), pause(ctx, 9*time.Second), i.Start(ctx, "agent", 0))
+		return cmp.Or(i.Stop(ctx, "agent", 0, true), pause(ctx, 9*time.Second), i.Start(ctx, "agent", 0))
 	}, anything, nil, false},
 	{"an agent stands still for longer than the silence and wakes as one that was replaced",
 		func(ctx context.Context, i *install) error {
-			return firstError(i.Pause("agent", 1), pause(ctx, 7*time.Second), i.Resume("agent", 1))
+			return cmp.Or(i.Pause("agent", 1), pause(ctx, 7*time.Second), i.Resume("agent", 1))
 		}, anything, nil, false},
 	{"the network is half open, cut, slow and lossy", func(ctx context.Context, i *install) error {
 		for _, name := range []string{"half-open", "none", "cut", "none", "slow", "lossy", "none"} {
@@ -80,7 +81,7 @@ var faults = []fault{
 			if name == "half-open" {
 				wait = 6 * time.Second
 			}
-			if err := firstError(i.SetNetwork(ctx, faultnet.Named()[name]), pause(ctx, wait)); err != nil {
+			if err := cmp.Or(i.SetNetwork(ctx, faultnet.Named()[name]), pause(ctx, wait)); err != nil {
 				return err
 			}
 		}
@@ -99,7 +100,7 @@ var faults = []fault{
 			}
 			for _, off := range []time.Duration{10 * time.Minute, -10 * time.Minute, 0} {
 				// Longer than a silence, and than a bridge's heartbeat.
-				if err := firstError(i.SetClock("bridge", bridge, off), pause(ctx, 6*time.Second)); err != nil {
+				if err := cmp.Or(i.SetClock("bridge", bridge, off), pause(ctx, 6*time.Second)); err != nil {
 					return err
 				}
 				if after, err := i.fences(ctx); err != nil || !maps.Equal(before, after) {
@@ -111,26 +112,26 @@ var faults = []fault{
 		}, []outcome{done}, nil, true},
 	{"agents come to bridges whose clocks are ten minutes ahead and behind, and go on to others",
 		func(ctx context.Context, i *install) error {
-			return firstError(i.SetClock("bridge", 0, 10*time.Minute), i.SetClock("bridge", 1, -10*time.Minute),
+			return cmp.Or(i.SetClock("bridge", 0, 10*time.Minute), i.SetClock("bridge", 1, -10*time.Minute),
 				i.Restart(ctx, "agent", 0, false), i.Restart(ctx, "agent", 1, false),
 				pause(ctx, 2*time.Second), i.ResetNetwork(ctx), pause(ctx, 2*time.Second), i.SetClock("bridge", 0, 0),
 				i.SetClock("bridge", 1, 0))
 		}, []outcome{done, nothing}, nil, true},
 	{"a NAT forgets connections without a word, a balancer ends idle ones",
 		func(ctx context.Context, i *install) error {
-			return firstError(i.lose(ctx, faultnet.Faults{Forget: 30 * time.Millisecond}),
+			return cmp.Or(i.lose(ctx, faultnet.Faults{Forget: 30 * time.Millisecond}),
 				i.lose(ctx, faultnet.Faults{Idle: 30 * time.Millisecond}))
 		}, anything, nil, false},
 	{"a proxy ends connections of a certain age", func(ctx context.Context, i *install) error {
-		return firstError(i.SetNetwork(ctx, faultnet.Faults{Age: 3 * time.Second}), pause(ctx, 7*time.Second),
+		return cmp.Or(i.SetNetwork(ctx, faultnet.Faults{Age: 3 * time.Second}), pause(ctx, 7*time.Second),
 			i.SetNetwork(ctx, faultnet.Faults{}))
 	}, anything, nil, false},
 	{"the database is killed, stands still, and cannot be written", func(ctx context.Context, i *install) error {
-		if err := firstError(i.Restart(ctx, "mysql", 0, true), pause(ctx, time.Second), i.Pause("mysql", 0),
+		if err := cmp.Or(i.Restart(ctx, "mysql", 0, true), pause(ctx, time.Second), i.Pause("mysql", 0),
 			pause(ctx, 4*time.Second), i.Resume("mysql", 0)); err != nil {
 			return err
 		}
-		return firstError(i.exec(ctx, "SET GLOBAL read_only = 1"), pause(ctx, 4*time.Second),
+		return cmp.Or(i.exec(ctx, "SET GLOBAL read_only = 1"), pause(ctx, 4*time.Second),
 			i.exec(ctx, "SET GLOBAL read_only = 0"))
 	}, anything, nil, false},
 	{"the database is far away and slow", func(ctx context.Context, i *install) error {
@@ -196,7 +197,7 @@ func (i *install) lose(ctx context.Context, f faultnet.Faults) error {
 		return err
 	}
 	for {
-		if err := firstError(i.SetNetwork(ctx, f), pause(ctx, 500*time.Millisecond),
+		if err := cmp.Or(i.SetNetwork(ctx, f), pause(ctx, 500*time.Millisecond),
 			i.SetNetwork(ctx, faultnet.Faults{})); err != nil {
 			return err
 		}
@@ -228,7 +229,7 @@ func (i *install) setBack(t *testing.T) {
 	l := i.begin(ctx, 0)
 	must.NoError(t, pause(ctx, time.Second))
 	// Epochs go on: another holder, and back.
-	must.NoError(t, firstError(i.Restart(ctx, "agent", 0, true), pause(ctx, 4*time.Second)))
+	must.NoError(t, cmp.Or(i.Restart(ctx, "agent", 0, true), pause(ctx, 4*time.Second)))
 	must.NoError(t, i.exec(ctx, "DROP TRIGGER failover_noted"))
 	// writers may be in the way
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return i.restore(ctx, tables) }))
@@ -302,14 +303,4 @@ func pause(ctx context.Context, d time.Duration) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-}
-
-// firstError is the first of what several steps returned, which have all been done by then, in order.
-func firstError(errs ...error) error {
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -11,6 +11,7 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 )
 
 const scheduledAnnotation = batchv1.CronJobScheduledTimestampAnnotation
@@ -39,8 +40,8 @@ func planCronJob(cron *batchv1.CronJob, jobs []*batchv1.Job, now time.Time) (p p
 		})
 	}
 	for kind, limit := range map[batchv1.JobConditionType]int32{
-		batchv1.JobComplete: number(cron.Spec.SuccessfulJobsHistoryLimit, 3),
-		batchv1.JobFailed:   number(cron.Spec.FailedJobsHistoryLimit, 1),
+		batchv1.JobComplete: ptr.Deref(cron.Spec.SuccessfulJobsHistoryLimit, 3),
+		batchv1.JobFailed:   ptr.Deref(cron.Spec.FailedJobsHistoryLimit, 1),
 	} {
 		for _, job := range ended[kind][:max(0, len(ended[kind])-int(limit))] {
 			p.add(remove, job)

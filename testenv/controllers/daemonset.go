@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/utils/ptr"
 )
 
 var daemonSetKind = appsv1.SchemeGroupVersion.WithKind("DaemonSet")
@@ -33,7 +34,7 @@ func planDaemonSet(
 		object:    set,
 		kind:      daemonSetKind,
 		template:  &set.Spec.Template,
-		limit:     number(set.Spec.RevisionHistoryLimit, 10),
+		limit:     ptr.Deref(set.Spec.RevisionHistoryLimit, 10),
 		hash:      hash,
 		hashLabel: appsv1.ControllerRevisionHashLabelKey,
 	}, known, used)

@@ -11,6 +11,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 )
 
 // Annotations of deployments and their replica sets, which kubectl and Clouddriver read.
@@ -34,7 +35,7 @@ type rollout struct {
 }
 
 func newRollout(d *appsv1.Deployment, sets []*appsv1.ReplicaSet) rollout {
-	r := rollout{Deployment: d, replicas: number(d.Spec.Replicas, 1)}
+	r := rollout{Deployment: d, replicas: ptr.Deref(d.Spec.Replicas, 1)}
 	r.surge, r.unavailable = margins(&d.Spec.Strategy, r.replicas)
 	slices.SortFunc(sets, byAge)
 	for _, set := range sets {
@@ -165,7 +166,7 @@ func (r rollout) annotate(set *appsv1.ReplicaSet, revision string) (changed bool
 
 // forget deletes old replica sets without pods beyond the history's limit.
 func (r rollout) forget(p *plan) {
-	limit := number(r.Spec.RevisionHistoryLimit, 10)
+	limit := ptr.Deref(r.Spec.RevisionHistoryLimit, 10)
 	leaving := func(set *appsv1.ReplicaSet) bool { return set.DeletionTimestamp != nil }
 	old := slices.DeleteFunc(slices.Clone(r.old), leaving)
 	if limit == math.MaxInt32 || len(old) <= int(limit) {

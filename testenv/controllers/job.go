@@ -8,6 +8,7 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 )
 
 var jobKind = batchv1.SchemeGroupVersion.WithKind("Job")
@@ -44,7 +45,7 @@ func planJob(job *batchv1.Job, owned, orphans []*corev1.Pod, now time.Time) (p p
 	if status.StartTime == nil && !isSuspended(job) {
 		status.StartTime = &metav1.Time{Time: now}
 	}
-	wanted := number(job.Spec.Parallelism, 1)
+	wanted := ptr.Deref(job.Spec.Parallelism, 1)
 	missing := int32(math.MaxInt32) // of a job that ends when one of its pods has done all work
 	if job.Spec.Completions != nil {
 		missing = *job.Spec.Completions - status.Succeeded
@@ -56,7 +57,7 @@ func planJob(job *batchv1.Job, owned, orphans []*corev1.Pod, now time.Time) (p p
 	case isSuspended(job):
 		wanted = 0
 		setJobCondition(status, batchv1.JobSuspended, "JobSuspended", "Job suspended", now)
-	case status.Failed > number(job.Spec.BackoffLimit, 6):
+	case status.Failed > ptr.Deref(job.Spec.BackoffLimit, 6):
 		wanted = 0
 		conclude(status, false, batchv1.JobReasonBackoffLimitExceeded, "Job has reached the specified backoff limit",
 			now)

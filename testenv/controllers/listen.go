@@ -1,6 +1,8 @@
 package controllers
 
 import (
+	"cmp"
+
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -19,7 +21,7 @@ func (c *cluster) listen() {
 	itself(c, c.volumes, "PersistentVolume")
 	itself(c, c.ingresses, "Ingress")
 	c.replicaSets.changed = func(before, set *appsv1.ReplicaSet) {
-		c.loops["ReplicaSet"].look(keyOf(either(before, set)))
+		c.loops["ReplicaSet"].look(keyOf(cmp.Or(before, set)))
 		lookAtOwners(c, before, set)
 		if isOrphan(set) {
 			lookAtTakers(c, c.deployments, "Deployment", set, func(d *appsv1.Deployment) *metav1.LabelSelector {
@@ -28,11 +30,11 @@ func (c *cluster) listen() {
 		}
 	}
 	c.jobs.changed = func(before, job *batchv1.Job) {
-		c.loops["Job"].look(keyOf(either(before, job)))
+		c.loops["Job"].look(keyOf(cmp.Or(before, job)))
 		lookAtOwners(c, before, job)
 	}
 	c.claims.changed = func(before, claim *corev1.PersistentVolumeClaim) {
-		c.loops["PersistentVolumeClaim"].look(keyOf(either(before, claim)))
+		c.loops["PersistentVolumeClaim"].look(keyOf(cmp.Or(before, claim)))
 		if claim == nil && before.Spec.VolumeName != "" {
 			c.loops["PersistentVolume"].look(key{Name: before.Spec.VolumeName})
 		}
@@ -53,11 +55,11 @@ func (c *cluster) listen() {
 
 // itself has an object of the kind looked at when it changes.
 func itself[T any, P pointer[T]](c *cluster, k *kind[P], name string) {
-	k.changed = func(before, after P) { c.loops[name].look(keyOf(P(either[T](before, after)))) }
+	k.changed = func(before, after P) { c.loops[name].look(keyOf(P(cmp.Or[*T](before, after)))) }
 }
 
 func (c *cluster) podChanged(before, pod *corev1.Pod) {
-	c.loops["Pod"].look(keyOf(either(before, pod)))
+	c.loops["Pod"].look(keyOf(cmp.Or(before, pod)))
 	if before == nil {
 		c.addresses.skip(pod.Status.PodIP)
 	}
@@ -73,7 +75,7 @@ func (c *cluster) podChanged(before, pod *corev1.Pod) {
 			return s.Spec.Selector
 		})
 	}
-	for _, service := range c.services.in(either(before, pod).Namespace) {
+	for _, service := range c.services.in(cmp.Or(before, pod).Namespace) {
 		if selects(service, before) || selects(service, pod) {
 			c.loops["Service"].lookSoon(keyOf(service))
 		}
@@ -96,13 +98,6 @@ func (c *cluster) nodeChanged(_, _ *corev1.Node) {
 type pointer[T any] interface {
 	*T
 	object
-}
-
-func either[T any](a, b *T) *T {
-	if a != nil {
-		return a
-	}
-	return b
 }
 
 // lookAtOwners looks at the controllers that an object has or had.

@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 )
 
 // planPod does what a scheduler and a kubelet do for a pod: it gets a node, then an address and containers that run,
@@ -14,7 +15,7 @@ import (
 func planPod(pod *corev1.Pod, nodes []*corev1.Node, turn int, address func() string, now time.Time) (p plan) {
 	switch {
 	case pod.DeletionTimestamp != nil:
-		if number64(pod.DeletionGracePeriodSeconds, 1) > 0 { // otherwise only finalizers keep it
+		if ptr.Deref(pod.DeletionGracePeriodSeconds, 1) > 0 { // otherwise only finalizers keep it
 			p.add(destroy, pod)
 		}
 	case isOver(pod):
@@ -57,13 +58,6 @@ func tellTrouble(p *plan, pod *corev1.Pod, now time.Time) {
 }
 
 var podKind = corev1.SchemeGroupVersion.WithKind("Pod")
-
-func number64(field *int64, otherwise int64) int64 {
-	if field == nil {
-		return otherwise
-	}
-	return *field
-}
 
 func schedule(p *plan, pod *corev1.Pod, nodes []*corev1.Node, turn int, now time.Time) {
 	fitting := slices.DeleteFunc(slices.Clone(nodes), func(node *corev1.Node) bool { return !fits(pod, node) })

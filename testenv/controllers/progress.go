@@ -9,6 +9,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 )
 
 // Reasons of a deployment's condition Progressing, as kubectl rollout status and Clouddriver compare them.
@@ -45,7 +46,7 @@ func (r rollout) status(now time.Time) appsv1.DeploymentStatus {
 	return status
 }
 
-func terminating(set *appsv1.ReplicaSet) int32 { return number(set.Status.TerminatingReplicas, 0) }
+func terminating(set *appsv1.ReplicaSet) int32 { return ptr.Deref(set.Status.TerminatingReplicas, 0) }
 
 // progress says how the rollout goes, compared with the status that was written last.
 func (r rollout) progress(status *appsv1.DeploymentStatus, now time.Time) {
@@ -100,7 +101,7 @@ func (r rollout) moved(status *appsv1.DeploymentStatus) bool {
 }
 
 func (r rollout) hasDeadline() bool {
-	return number(r.Spec.ProgressDeadlineSeconds, 600) != math.MaxInt32
+	return ptr.Deref(r.Spec.ProgressDeadlineSeconds, 600) != math.MaxInt32
 }
 
 // late is how long a rollout without progress has left. One that is over, or has not begun, has for ever.
@@ -112,7 +113,7 @@ func (r rollout) late(progressing *appsv1.DeploymentCondition, now time.Time) ti
 	case reasonAvailable, reasonTimedOut, reasonPaused:
 		return math.MaxInt64
 	}
-	deadline := time.Duration(number(r.Spec.ProgressDeadlineSeconds, 600)) * time.Second
+	deadline := time.Duration(ptr.Deref(r.Spec.ProgressDeadlineSeconds, 600)) * time.Second
 	return progressing.LastUpdateTime.Add(deadline).Sub(now)
 }
 

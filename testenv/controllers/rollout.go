@@ -8,6 +8,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/utils/ptr"
 )
 
 // margins are how many pods a rollout may have too many, and how many too few. Surge is rounded up and unavailability
@@ -35,7 +36,7 @@ func scaled(value *intstr.IntOrString, whole int32, up bool) int32 {
 	return int32(n)
 }
 
-func replicasOf(set *appsv1.ReplicaSet) int32 { return number(set.Spec.Replicas, 1) }
+func replicasOf(set *appsv1.ReplicaSet) int32 { return ptr.Deref(set.Spec.Replicas, 1) }
 
 // all are all replica sets, the current one last. The caller may change the list.
 func (r rollout) all() []*appsv1.ReplicaSet {

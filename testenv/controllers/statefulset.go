@@ -10,6 +10,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 )
 
 var statefulSetKind = appsv1.SchemeGroupVersion.WithKind("StatefulSet")
@@ -43,7 +44,7 @@ func planStatefulSet(
 	if set.Spec.Ordinals != nil {
 		s.first = int(set.Spec.Ordinals.Start)
 	}
-	s.end = s.first + int(number(set.Spec.Replicas, 1))
+	s.end = s.first + int(ptr.Deref(set.Spec.Replicas, 1))
 	used := map[string]bool{set.Status.CurrentRevision: true}
 	for _, pod := range pods {
 		s.pods[ordinalOf(pod)] = pod
@@ -54,8 +55,8 @@ func planStatefulSet(
 		object:    set,
 		kind:      statefulSetKind,
 		template:  &set.Spec.Template,
-		limit:     number(set.Spec.RevisionHistoryLimit, 10),
-		hash:      patchHash(templatePatch(&set.Spec.Template), number(set.Status.CollisionCount, 0)),
+		limit:     ptr.Deref(set.Spec.RevisionHistoryLimit, 10),
+		hash:      patchHash(templatePatch(&set.Spec.Template), ptr.Deref(set.Status.CollisionCount, 0)),
 		hashLabel: "controller.kubernetes.io/hash",
 	}, known, used)
 	s.current = s.update
@@ -134,7 +135,7 @@ func (s ordinals) surplus() (numbers []int) {
 // partition is how many pods keep the revision that they have.
 func (s ordinals) partition() int {
 	if rolling := s.Spec.UpdateStrategy.RollingUpdate; rolling != nil {
-		return int(number(rolling.Partition, 0))
+		return int(ptr.Deref(rolling.Partition, 0))
 	}
 	return 0
 }

@@ -57,11 +57,3 @@ func with(labels map[string]string, name, value string) map[string]string {
 	labels[name] = value
 	return labels
 }
-
-// number reads a field that the API server fills in when it is left out.
-func number(field *int32, otherwise int32) int32 {
-	if field == nil {
-		return otherwise
-	}
-	return *field
-}

@@ -12,6 +12,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/duration"
+	"k8s.io/utils/ptr"
 	kjson "sigs.k8s.io/json"
 )
 
@@ -22,7 +23,7 @@ var tables = map[string]*fakekube.Table{
 			o.Status.AvailableReplicas}
 	}),
 	"replicasets": table("Desired Current Ready", func(o *appsv1.ReplicaSet) []any {
-		return []any{number(o.Spec.Replicas), o.Status.Replicas, o.Status.ReadyReplicas}
+		return []any{ptr.Deref(o.Spec.Replicas, 0), o.Status.Replicas, o.Status.ReadyReplicas}
 	}),
 	"statefulsets": table("Ready", func(o *appsv1.StatefulSet) []any {
 		return []any{ratio(o.Status.ReadyReplicas, o.Spec.Replicas)}
@@ -99,14 +100,7 @@ func age(since metav1.Time) string {
 	return duration.HumanDuration(time.Since(since.Time))
 }
 
-func number(n *int32) int32 {
-	if n == nil {
-		return 0
-	}
-	return *n
-}
-
-func ratio(ready int32, of *int32) string { return fmt.Sprintf("%d/%d", ready, number(of)) }
+func ratio(ready int32, of *int32) string { return fmt.Sprintf("%d/%d", ready, ptr.Deref(of, 0)) }
 
 func jobCells(o *batchv1.Job) []any {
 	status, took := "Running", ""

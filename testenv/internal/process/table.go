@@ -9,7 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"sort"
+	"slices"
 	"strings"
 	"syscall"
 )
@@ -146,7 +146,7 @@ func (t *Table) List() ([]*Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	sort.Strings(files)
+	slices.Sort(files)
 	var all []*Process
 	for _, file := range files {
 		p, err := t.Get(strings.TrimSuffix(filepath.Base(file), ".json"))
