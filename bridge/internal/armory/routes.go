@@ -1,6 +1,6 @@
 // Package armory is all that Fairlead knows of the product that it replaces, the Armory Scale Agent: its REST API,
-// which scripts call, and its settings. Its accounts move over in waves (package wave), as Clouddriver's own do. The
-// folder can be deleted once nobody has the Armory Scale Agent any more.
+// which scripts call, its settings and its account definitions. Package migration moves its accounts in waves, and
+// its SQL is in package store. The folder can be deleted once nobody runs the Armory Scale Agent.
 package armory
 
 import (

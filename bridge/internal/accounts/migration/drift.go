@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/armory/definitions"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -17,14 +18,14 @@ func (f Facts) drift(held store.WaveAccount, old store.ArmoryAccount, inTable bo
 	case !inTable:
 		return "the account is not in kubesvc_accounts (it was deleted there, " +
 			"or came from an --agent-config file that was not passed this time)"
-	case inStates(old.Status, leaving), inStates(old.Status, idle) != (held.Intent == intentStore):
+	case definitions.IsDeleting(old.Status), definitions.IsInactive(old.Status) != (held.Intent == intentStore):
 		return "the account is now " + old.Status + " in kubesvc_accounts"
 	case here.Row.Revision != held.Revision:
 		return "" // somebody has changed it here, and that counts
 	}
-	d, _, err := definitionOf(old, f.Scope.Kubeconfigs[old.Name], f.Servers)
+	d, _, err := definitions.Parse(old, f.Scope.Kubeconfigs[old.Name], f.Servers)
 	if err != nil { // its kubeconfig was given to the wave: the rest can still be compared
-		d, _, err = definitionOf(old, dynamic.Reference(old.Name), f.Servers)
+		d, _, err = definitions.Parse(old, dynamic.Reference(old.Name), f.Servers)
 	}
 	switch {
 	case err != nil || d.JSON != here.Row.Definition:

@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/armory/definitions"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/shell"
@@ -124,7 +125,7 @@ type Step struct {
 	Problem, Fix string
 	Notes        []string
 	// Secret has the kubeconfig that a blocked account lacks, if that is known.
-	Secret *Secret
+	Secret *definitions.Secret
 
 	intent     string
 	definition dynamic.Definition
@@ -197,7 +198,7 @@ func (f Facts) begin(name string, old store.ArmoryAccount, inTable bool, e Entry
 	var now []string
 	switch {
 	case inTable:
-		now = append(now, where(old))
+		now = append(now, definitions.Describe(old))
 		if old.Strange != "" {
 			s.Notes = append(s.Notes, "kubesvc_accounts "+old.Strange)
 		}
@@ -244,7 +245,7 @@ func (f Facts) step(s Step, old store.ArmoryAccount, inTable bool, e Entry) Step
 	case f.Released[s.Name]:
 		return s.blocked("the account was released to the built-in Kubernetes provider",
 			"run fairlead account resume "+shell.Word(s.Name))
-	case inTable && inStates(old.Status, leaving):
+	case inTable && definitions.IsDeleting(old.Status):
 		return s.blocked("the Armory Scale Agent is deleting the account ("+old.Status+")",
 			"to keep the account, add it with \"fairlead account add\"; otherwise no action is needed")
 	case e.Problem != "":
@@ -265,7 +266,7 @@ func (f Facts) give(s Step, old store.ArmoryAccount, e Entry) Step {
 		s.definition, err = f.parse(e)
 		s.Zone = cmp.Or(e.Zone, old.Zone)
 	} else {
-		s.definition, notes, err = definitionOf(old, f.Scope.Kubeconfigs[s.Name], f.Servers)
+		s.definition, notes, err = definitions.Parse(old, f.Scope.Kubeconfigs[s.Name], f.Servers)
 		s.Zone = old.Zone
 	}
 	s.Notes = append(s.Notes, notes...)
@@ -284,7 +285,7 @@ func (f Facts) give(s Step, old store.ArmoryAccount, e Entry) Step {
 	if s.Zone != "" {
 		s.Becomes = "dynamic, zone " + s.Zone
 	}
-	if inStates(old.Status, idle) {
+	if definitions.IsInactive(old.Status) {
 		s.intent = intentStore
 		s.Becomes += ", stays INACTIVE"
 	}
@@ -310,7 +311,7 @@ func (f Facts) give(s Step, old store.ArmoryAccount, e Entry) Step {
 
 // mendable tells whether an account lacks nothing but a kubeconfig that can be taken.
 func mendable(old store.ArmoryAccount, servers []string) bool {
-	_, _, err := definitionOf(old, dynamic.Reference(old.Name), servers)
+	_, _, err := definitions.Parse(old, dynamic.Reference(old.Name), servers)
 	return err == nil
 }
 
@@ -326,9 +327,9 @@ func (f Facts) unreadable(s Step, err error, kubeconfigHelps bool) Step {
 			" --kubeconfig FILE\" with a kubeconfig that contains a token or a certificate, or "+other)
 	}
 	what := "a kubeconfig that contains a token or a certificate"
-	if elsewhere, is := errors.AsType[*elsewhereError](err); is {
+	if elsewhere, is := errors.AsType[*definitions.KubeconfigReferenceError](err); is {
 		what = "that kubeconfig"
-		if s.Secret = elsewhere.secret(); s.Secret != nil {
+		if s.Secret = elsewhere.Secret(); s.Secret != nil {
 			what = fmt.Sprintf("key %s of Secret %s", s.Secret.Key, s.Secret.Name)
 		}
 	}

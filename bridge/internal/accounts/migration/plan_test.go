@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/armory/definitions"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -62,7 +62,7 @@ func withOld(change func(*store.ArmoryAccount)) func(*Facts) {
 // here is the dynamic account that a wave would make, or another one.
 func here(state, source string, change func(*Existing)) func(*Facts) {
 	return func(f *Facts) {
-		d, _, err := definitionOf(f.Old[0], "", nil)
+		d, _, err := definitions.Parse(f.Old[0], "", nil)
 		if err != nil {
 			panic(err)
 		}
@@ -338,50 +338,6 @@ func TestOnlyWhatPatternsCoverIsPlannedInTheOrderOfNames(t *testing.T) {
 	if diff := cmp.Diff([]string{"team-a-0", "team-a-1", "team-a-2", "team-b-1"}, names); diff != "" {
 		t.Error(diff)
 	}
-}
-
-func TestPermissionsAreNeverLostOnTheWay(t *testing.T) {
-	for _, c := range []struct {
-		name, definition, properties, want string
-		note                               bool
-	}{
-		{"of the definition", `,"permissions":{"READ":["a"]}`, `{"permissions":{"READ":["b"]}}`,
-			`{"permissions":{"READ":["a"]}}`, false},
-		{"of what the agent said, where the definition has none", ``, `{"permissions":{"READ":["b"]}}`,
-			`{"permissions":{"READ":["b"]}}`, false},
-		{"with white space, which was ignored", `,"permissions":{"WRITE":["site reliability"]}`, ``,
-			`{"permissions":{"WRITE":["site reliability"]}}`, true},
-		{"open to everybody", `,"permissions":{}`, `{}`, `{}`, false},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			d, notes, err := definitionOf(store.ArmoryAccount{Name: "a",
-				Definition: definition(kubeconfig(""), c.definition), Properties: []byte(c.properties)}, "", nil)
-			if err != nil || d.JSON != c.want || (len(notes) > 0) != c.note {
-				t.Errorf("%s, %v, %v", d.JSON, notes, err)
-			}
-		})
-	}
-	if _, _, err := definitionOf(store.ArmoryAccount{Name: "a", Definition: definition(kubeconfig(""),
-		`,"permissions":"everybody"`)}, "", nil); err == nil {
-		t.Error("permissions that cannot be understood open the account")
-	}
-}
-
-func FuzzDefinitions(f *testing.F) {
-	f.Add(definition(kubeconfig(""), ""), []byte(`{}`))
-	f.Add([]byte(base64.StdEncoding.EncodeToString(definition(kubeconfig(""), ""))), []byte(nil))
-	f.Add([]byte(`{"kubeconfigContents":1,"permissions":[[[]]]}`), []byte(`"x"`))
-	f.Fuzz(func(t *testing.T, content, properties []byte) {
-		d, _, err := definitionOf(store.ArmoryAccount{Name: "a", Definition: content, Properties: properties}, "", nil)
-		if err == nil && (d.Name != "a" || len(d.Kubeconfig) == 0) {
-			t.Errorf("%+v", d)
-		}
-		if err == nil {
-			if _, err := dynamic.Narrow(d.Kubeconfig, "", nil); err != nil {
-				t.Error(err)
-			}
-		}
-	})
 }
 
 func TestPlan_BlocksAccountWithGroupName(t *testing.T) {

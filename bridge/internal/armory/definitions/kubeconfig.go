@@ -1,4 +1,4 @@
-package migration
+package definitions
 
 import (
 	"encoding/base64"
@@ -14,16 +14,16 @@ import (
 // This file finds the kubeconfig in a definition of the Armory Scale Agent. Nothing here resolves a reference: whoever
 // could call its API could name any secret, and would have it sent to an agent.
 
-// Secret is a key of a Kubernetes Secret. Namespace "": Clouddriver's.
+// Secret identifies a key of a Kubernetes Secret. An empty Namespace means Clouddriver's namespace.
 type Secret struct{ Namespace, Name, Key string }
 
-// elsewhereError says that a definition only names its kubeconfig.
-type elsewhereError struct {
+// KubeconfigReferenceError means that a definition references its kubeconfig instead of containing it.
+type KubeconfigReferenceError struct {
 	key, value string
 }
 
 // Error does not quote the value: encrypted:noop! has the secret itself.
-func (e *elsewhereError) Error() string {
+func (e *KubeconfigReferenceError) Error() string {
 	if dynamic.IsReference(e.value) {
 		return e.key + " references a secret, and kubesvc_accounts has no copy of the kubeconfig"
 	}
@@ -33,8 +33,8 @@ func (e *elsewhereError) Error() string {
 // kubernetesName is narrow, because people put these names into commands.
 var kubernetesName = regexp.MustCompile(`^[A-Za-z0-9_.][A-Za-z0-9_.-]{0,252}$`)
 
-// secret is the one that the reference names; nil: it is of another engine.
-func (e *elsewhereError) secret() *Secret {
+// Secret returns the referenced Kubernetes Secret. It returns nil for any other kind of reference.
+func (e *KubeconfigReferenceError) Secret() *Secret {
 	_, reference, _ := strings.Cut(e.value, ":")
 	parameters, is := strings.CutPrefix(reference, "k8s!")
 	if !is || !dynamic.IsReference(e.value) {
@@ -75,7 +75,7 @@ func inline(raw map[string]json.RawMessage, given string) (notes []string, err e
 			content = value
 		default:
 			if content = resolvedCopy(raw); content == "" {
-				return nil, &elsewhereError{key, value}
+				return nil, &KubeconfigReferenceError{key, value}
 			}
 			notes = append(notes, "the kubeconfig is the Armory Scale Agent's copy of a secret or file; "+
 				"later changes to the original are not synced")

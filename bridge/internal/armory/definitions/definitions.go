@@ -1,4 +1,11 @@
-package migration
+// Package definitions interprets the accounts that the Armory Scale Agent stored in kubesvc_accounts. Package store
+// reads the rows, and package migration decides what becomes of them.
+//
+// Invariants:
+//   - it does no I/O, and never resolves a reference to a secret or file;
+//   - errors quote no credentials;
+//   - permissions are never dropped: a definition with invalid permissions is an error.
+package definitions
 
 import (
 	"bytes"
@@ -22,10 +29,15 @@ var (
 	leaving = []string{"DELETING", "DELETE_FAILED"}
 )
 
-// definitionOf reads what the Armory Scale Agent stored of an account. given is a kubeconfig to take instead of its
-// own, or "". servers is as for dynamic.Parse. Errors quote no credential.
-func definitionOf(old store.ArmoryAccount, given string, servers []string) (d dynamic.Definition, notes []string,
-	err error) {
+// IsInactive reports whether status is that of an account that is inactive or being deactivated.
+func IsInactive(status string) bool { return slices.Contains(idle, status) }
+
+// IsDeleting reports whether status is that of an account whose deletion has started.
+func IsDeleting(status string) bool { return slices.Contains(leaving, status) }
+
+// Parse converts a stored account to a dynamic account definition, and returns notes for the user. If given is not
+// empty, it replaces the account's kubeconfig. servers has the same meaning as in dynamic.Parse.
+func Parse(old store.ArmoryAccount, given string, servers []string) (d dynamic.Definition, notes []string, err error) {
 	raw, err := object(old.Definition)
 	if err != nil {
 		return d, nil, fmt.Errorf("the account definition in kubesvc_accounts %w", err)
@@ -122,8 +134,8 @@ func spaced(permissions json.RawMessage) bool {
 	return found
 }
 
-// where says in words where the Armory Scale Agent has an account.
-func where(old store.ArmoryAccount) string {
+// Describe returns a summary of an account's source, status, agents and zone.
+func Describe(old store.ArmoryAccount) string {
 	said := "agent configuration"
 	if old.Dynamic {
 		said = "dynamic"
@@ -142,5 +154,3 @@ func where(old store.ArmoryAccount) string {
 	}
 	return said
 }
-
-func inStates(status string, states []string) bool { return slices.Contains(states, status) }
