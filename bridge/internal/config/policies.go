@@ -183,11 +183,6 @@ func alike(name string, all []string) string {
 	return ""
 }
 
-// Slip returns which of the known names a name was meant to be; "": none, it is another name and no slip of the hand.
-func Slip(name string, known []string) string {
-	return spelling.Nearest(name, known, min(len(name)/4, 3)+1)
-}
-
 func (r *reader) decode(n *yaml.Node, path, want string, into any) {
 	if yamltree.IsNull(n) {
 		return

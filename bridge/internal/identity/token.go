@@ -92,14 +92,12 @@ func (i Identity) Subject() string {
 // ID names the proof, for logs.
 func (i Identity) ID() string { return i.Name }
 
+// AccountPatterns returns the patterns of the accounts that the identity may serve.
+func (i Identity) AccountPatterns() []string { return i.Patterns }
+
 // Allows tells whether the identity may serve an account.
 func (i Identity) Allows(account string) bool {
-	for _, p := range i.Patterns {
-		if glob.Match(p, account) {
-			return true
-		}
-	}
-	return false
+	return glob.MatchAny(i.Patterns, account)
 }
 
 // Refuses words why the identity may not serve an account, and what to do; "": it may.

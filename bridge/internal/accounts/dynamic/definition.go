@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
-	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/internal/labels"
 	"github.com/fairlead/fairlead/internal/limits"
+	"github.com/fairlead/fairlead/internal/spelling"
 )
 
 // Definition is an account as somebody wants it.
@@ -234,7 +234,7 @@ func spelt(raw map[string]json.RawMessage) (known, unknown map[string]json.RawMe
 func strange(unknown map[string]json.RawMessage) error {
 	var problems []string
 	for _, key := range slices.Sorted(maps.Keys(unknown)) {
-		if meant := config.Slip(key, slices.Concat(used, own)); meant != "" {
+		if meant := spelling.Nearest(key, slices.Concat(used, own), min(len(key)/4, 3)+1); meant != "" {
 			problems = append(problems, fmt.Sprintf("%s: unknown account field; did you mean %s?", key, meant))
 		} else if asks(unknown[key]) {
 			problems = append(problems, key+": unknown account field")

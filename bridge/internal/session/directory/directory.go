@@ -12,7 +12,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/truncate"
 	"github.com/fairlead/fairlead/internal/wake"
@@ -105,9 +104,17 @@ func (d *Directory) Announce(address string) { d.self.Address = address }
 // maximumDescription bounds what is stored of an agent beyond its own columns, in bytes.
 const maximumDescription = 16 << 10
 
+// Identity is the authenticated identity of an agent. identity.Identity implements it.
+type Identity interface {
+	// Subject returns a name that is the same for all agents with this identity.
+	Subject() string
+	// AccountPatterns returns the patterns of the accounts that the agent may serve.
+	AccountPatterns() []string
+}
+
 // Open tells that an agent has a session at this bridge. closes ends it, so that the agent connects again; it must not
 // block. Of a session that is open already nothing changes.
-func (d *Directory) Open(id string, agent *linkv1.Agent, proven identity.Identity, closes func(reason string)) {
+func (d *Directory) Open(id string, agent *linkv1.Agent, proven Identity, closes func(reason string)) {
 	described, err := protojson.Marshal(agent)
 	if err != nil || len(described) > maximumDescription {
 		described = nil // its columns say the most important of it
@@ -126,7 +133,7 @@ func (d *Directory) Open(id string, agent *linkv1.Agent, proven identity.Identit
 		Place:      Place(agent, proven),
 		Version:    agent.GetVersion(),
 		Capability: agent.GetCapability(),
-		Patterns:   proven.Patterns,
+		Patterns:   proven.AccountPatterns(),
 		Since:      time.Now().UnixMilli(),
 		Described:  string(described),
 		Listed:     true,
@@ -319,7 +326,7 @@ func Describe(a store.Agent) *linkv1.Agent {
 }
 
 // Place names the agents that share accounts: those of a zone, or those with one identity where they tell no zone.
-func Place(agent *linkv1.Agent, proven identity.Identity) string {
+func Place(agent *linkv1.Agent, proven Identity) string {
 	if zone := agent.GetZone(); zone != "" {
 		return ZonePlace(zone)
 	}
