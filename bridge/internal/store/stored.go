@@ -33,6 +33,9 @@ func (s *Store) StoredAccount(ctx context.Context, name string) (a Stored, found
 	return a, true, nil
 }
 
+// SealedReference returns the placeholder that replaces an account's kubeconfig in Clouddriver's account storage.
+func SealedReference(name string) string { return "fairlead-sealed:" + name }
+
 // StoredReferences lists the accounts that Clouddriver has stored with a text in the place of something, as a reference
 // is.
 func (s *Store) StoredReferences(ctx context.Context, reference string) (names []string, err error) {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/labels"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/spelling"
@@ -171,7 +172,7 @@ func parse(content []byte, servers []string, strange func(map[string]json.RawMes
 	if err := strange(unknown); err != nil {
 		return d, err
 	}
-	if kubeconfig == Reference(d.Name) {
+	if kubeconfig == store.SealedReference(d.Name) {
 		d.Kept = true
 		return d, errors.Join(d.keys(raw), labels.Check(d.Labels))
 	}
@@ -189,9 +190,6 @@ func parse(content []byte, servers []string, strange func(map[string]json.RawMes
 	}
 	return d, labels.Check(d.Labels)
 }
-
-// Reference is what stands for an account's kubeconfig where it is not to be read: in Clouddriver's storage.
-func Reference(name string) string { return "fairlead-sealed:" + name }
 
 // IsReference tells whether a value is one of Spinnaker's references to a secret.
 func IsReference(value string) bool {

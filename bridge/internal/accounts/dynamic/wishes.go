@@ -290,6 +290,3 @@ func settled(row store.Dynamic) bool {
 	}
 	return (row.Former == 0 || row.Reason != "") && (row.Zone == "" || row.Place == directory.ZonePlace(row.Zone))
 }
-
-// Since is a time of a row.
-func Since(ms int64) time.Time { return time.UnixMilli(ms).UTC() }

@@ -311,7 +311,7 @@ func (f Facts) give(s Step, old store.ArmoryAccount, e Entry) Step {
 
 // mendable tells whether an account lacks nothing but a kubeconfig that can be taken.
 func mendable(old store.ArmoryAccount, servers []string) bool {
-	_, _, err := definitions.Parse(old, dynamic.Reference(old.Name), servers)
+	_, _, err := definitions.Parse(old, store.SealedReference(old.Name), servers)
 	return err == nil
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -50,7 +49,7 @@ func (s *Scanner) Found(ctx context.Context) ([]Found, error) {
 	}
 	var list []Found
 	for _, row := range rows {
-		f := Found{Source: row.Source, Bridge: row.Bridge, At: dynamic.Since(row.At)}
+		f := Found{Source: row.Source, Bridge: row.Bridge, At: time.UnixMilli(row.At).UTC()}
 		if !s.o.Rules.looks(Source(row.Source)) && time.Since(f.At) > forgotten {
 			continue // accounts.dynamic.scan was taken out
 		}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
 // ErrSeal says that an account's stored kubeconfig cannot be replaced, as things are. What wraps it says why.
@@ -21,7 +22,7 @@ func (s *Scanner) Seal(ctx context.Context, who, name string, history bool) erro
 		state != dynamic.Orphaned {
 		return fmt.Errorf("account %q is %s, so Clouddriver still needs its kubeconfig; retry when the account is %s: %w", name, state, dynamic.Active, ErrSeal)
 	}
-	reference := dynamic.Reference(name)
+	reference := store.SealedReference(name)
 	var scrubbed *string
 	if history {
 		scrubbed = &reference
@@ -32,7 +33,7 @@ func (s *Scanner) Seal(ctx context.Context, who, name string, history bool) erro
 // Unseal puts the kubeconfig back: what agents have, with the chosen context alone.
 func (s *Scanner) Unseal(ctx context.Context, who, name string) error {
 	return s.replace(ctx, who, name, nil, func(present string) (string, error) {
-		if present != dynamic.Reference(name) {
+		if present != store.SealedReference(name) {
 			return present, nil
 		}
 		return s.o.Dynamic.Kubeconfig(ctx, name)
@@ -59,7 +60,7 @@ func (s *Scanner) IsSealed(ctx context.Context, name string) (bool, error) {
 		return false, err
 	}
 	var body struct{ KubeconfigContents string }
-	return json.Unmarshal(stored.Body, &body) == nil && body.KubeconfigContents == dynamic.Reference(name), nil
+	return json.Unmarshal(stored.Body, &body) == nil && body.KubeconfigContents == store.SealedReference(name), nil
 }
 
 // replace gives a stored account another kubeconfig.

@@ -17,7 +17,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
-	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -141,7 +140,7 @@ func (l *Accounts) withUnserved(list []*adminv1.Account) []*adminv1.Account {
 		}
 		a.Labels = row.Labels
 		if a.GetProblem() == "" && row.Reason != "" {
-			a.Problem, a.Since = row.Reason, timestamppb.New(dynamic.Since(row.Changed))
+			a.Problem, a.Since = row.Reason, timestamppb.New(time.UnixMilli(row.Changed).UTC())
 		}
 	}
 	return list

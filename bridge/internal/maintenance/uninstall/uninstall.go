@@ -15,7 +15,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -125,7 +124,7 @@ func (d *Database) running(ctx context.Context) ([]string, error) {
 }
 
 func (d *Database) references(ctx context.Context) ([]string, error) {
-	return d.store.StoredReferences(ctx, `"`+dynamic.Reference(""))
+	return d.store.StoredReferences(ctx, `"`+store.SealedReference(""))
 }
 
 // declared are the accounts that agents declared and that nobody handed back.
