@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/migration"
 	"github.com/fairlead/fairlead/bridge/internal/api/accountsapi"
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/api/agentsapi"
 	"github.com/fairlead/fairlead/bridge/internal/api/dynamicapi"
 	"github.com/fairlead/fairlead/bridge/internal/api/groupapi"
 	"github.com/fairlead/fairlead/bridge/internal/api/identityapi"
@@ -19,9 +20,11 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/armory"
 	"github.com/fairlead/fairlead/bridge/internal/console"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/support"
 	"github.com/fairlead/fairlead/proto/cats"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
+
 
 // procedures are those of the admin API. Each room serves its own.
 type procedures struct {
@@ -31,7 +34,7 @@ type procedures struct {
 	*viewsapi.Views
 	*accountsapi.Accounts
 	*accountsapi.Caching
-	agents
+	*agentsapi.Agents
 	*dynamicapi.Dynamic
 	*armory.API
 	*migrationapi.Waves
@@ -56,7 +59,13 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		Found:    b.scan.Found,
 		Audit:    audit,
 	}
-	connected := agents{version: b.version, list: b.listAgents, disconnect: b.directory.Close}
+	connected := &agentsapi.Agents{
+Bridge: b.cfg.Name,
+Version: b.version,
+Directory: b.directory,
+Sessions: b.sessions,
+Log: b.log,
+}
 	scaleAgent := &armory.API{
 		Database:   b.store,
 		Accounts:   b.registry,
@@ -75,7 +84,14 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 	}
 	served := procedures{
 		Audit:   audit,
-		process: process{b},
+		process: process{b, &support.Collector{
+Config: b.cfg,
+Version: b.version,
+Started: b.started,
+Store: b.store,
+Metrics: b.metrics,
+Log: b.log,
+}},
 		activity: activity{
 			operations: b.store.OperationMinutes,
 			commits:    b.agentMetrics.Commits,
@@ -84,7 +100,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		Views: &viewsapi.Views{Tables: b.store, TableNamespace: b.cfg.Cache.TableNamespace},
 		Accounts: &accountsapi.Accounts{
 			Bridge:        b.cfg.Name,
-			AgentsAddress: b.trust.agentsAddress(),
+			AgentsAddress: b.trust.AgentsAddress(),
 			Registry:      b.registry,
 			Given:         b.dynamic,
 			Refusals:      b.refusals,
@@ -100,12 +116,12 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 			Compare:  b.sessions.Resync,
 			Log:      b.log,
 		},
-		agents:  connected,
+		Agents: connected,
 		Dynamic: dynamics,
 		API:     scaleAgent,
 		Waves:   &migrationapi.Waves{Service: b.newWaves(), MayChange: dynamics.MayChange},
 		Identities: &identityapi.Identities{
-			Tokens: b.trust.tokens,
+			Tokens: b.trust.Tokens(),
 			Trust:  b.trust,
 			Log:    b.log,
 		},
@@ -131,10 +147,10 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 	return admin.New(admin.Options{
 		Address:     b.cfg.Admin.Address,
 		TokenFile:   b.cfg.Admin.TokenFile,
-		Certificate: b.trust.certificate,
+		Certificate: b.trust.Certificate,
 		Plaintext:   b.cfg.Admin.Plaintext,
-		Tokens:      b.trust.tokens,
-		People:      b.trust.people,
+		Tokens:      b.trust.Tokens(),
+		People:      b.trust.UserIssuers(),
 		Audit:       audit,
 		Probes: admin.Probes{
 			Started:    b.started,

@@ -37,6 +37,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/identity/trust"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
 	"github.com/fairlead/fairlead/bridge/internal/operations/peer"
@@ -46,6 +47,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
+
 
 // Bridge is one bridge process.
 type Bridge struct {
@@ -63,7 +65,7 @@ type Bridge struct {
 	dynamic   *dynamic.Service
 	refused   *rejected.Accounts
 	scan      *scan.Scanner
-	trust     *trust
+	trust     *trust.Manager
 	history   *operations.History
 	modes     *operations.Modes
 	freezes   *operations.Freezes
@@ -123,7 +125,7 @@ func (b *Bridge) build() (err error) {
 	b.dynamic = b.newDynamic()
 	b.refused = rejected.New(b.store, b.cfg.Name, b.log)
 	b.scan = scan.New(b.scanOptions())
-	if b.trust, err = newTrust(b.cfg, b.key, b.store, b.log, b.metrics); err != nil {
+	if b.trust, err = trust.New(b.cfg, b.key, b.store, b.log, b.metrics); err != nil {
 		return err
 	}
 	if err = b.buildOperations(); err != nil {

@@ -5,11 +5,13 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/proto/cats"
 )
+
 
 // newPlugin makes the endpoint that Clouddriver calls.
 func (b *Bridge) newPlugin() (*plugin.Server, error) {
@@ -20,7 +22,7 @@ func (b *Bridge) newPlugin() (*plugin.Server, error) {
 	return plugin.New(plugin.Options{
 		Address:    b.cfg.Plugin.Address,
 		SecretFile: b.cfg.Plugin.SecretFile,
-		Remote:     b.trust.pluginRemote(),
+		Remote:     b.pluginRemote(),
 		Accounts:   b.groups,
 		Runner:     b.groupRunner(),
 		Groups:     b.groups,
@@ -29,6 +31,14 @@ func (b *Bridge) newPlugin() (*plugin.Server, error) {
 		Metrics:    b.metrics,
 		Log:        b.log,
 	})
+}
+
+// pluginRemote returns the mutual TLS settings of the plugin endpoint, or nil if the plugin connects over loopback.
+func (b *Bridge) pluginRemote() *plugin.Remote {
+	if !b.cfg.Plugin.MutualTLS {
+		return nil
+	}
+	return &plugin.Remote{TLS: identity.PluginTLS(b.trust.PluginCertificate), Identify: b.trust.Plugins().Identify}
 }
 
 // groupRunner returns the runner that supports both groups and accounts.

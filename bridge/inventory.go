@@ -9,6 +9,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
+
 // newCache makes what writes Clouddriver's tables.
 func (b *Bridge) newCache() *cache.Writer {
 	return cache.New(cache.Options{
@@ -31,8 +32,8 @@ func (b *Bridge) newCache() *cache.Writer {
 func (b *Bridge) newSessions() *session.Service {
 	return session.New(session.Config{
 		Bridge:                    b.cfg.Name,
-		Agents:                    b.trust.agents,
-		Prover:                    b.trust.prover(),
+		Agents:                    b.trust.Agents(),
+		Prover:                    b.trust.Prover(),
 		Accounts:                  b.registry,
 		Directory:                 b.directory,
 		Peers:                     b.peers,

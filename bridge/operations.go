@@ -11,6 +11,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
+
 // buildOperations makes what gives operations to sessions, here and at other bridges.
 func (b *Bridge) buildOperations() error {
 	b.history = operations.NewHistory(b.store, b.cfg.Name, b.cfg.Operations.Retention, b.log)
@@ -32,7 +33,7 @@ func (b *Bridge) buildOperations() error {
 	b.peers = peer.NewClient(peer.Options{
 		Router:    router,
 		Directory: b.directory,
-		TLS:       b.peerTLS,
+		TLS:       b.trust.PeerClientTLS,
 		Log:       b.log,
 	})
 	return nil

@@ -2,7 +2,6 @@ package bridge
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -16,6 +15,7 @@ import (
 	peerv1 "github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
+
 
 // listenPeers opens the endpoint for other bridges and tells them where it is; nil: none is wanted.
 func (b *Bridge) listenPeers(ctx context.Context) (net.Listener, error) {
@@ -57,7 +57,7 @@ func (b *Bridge) reachable(ctx context.Context, listening string) string {
 // servePeers serves other bridges until ctx ends.
 func (b *Bridge) servePeers(ctx context.Context, listener net.Listener) error {
 	server := grpc.NewServer(
-		grpc.Creds(credentials.NewTLS(b.trust.peersTLS())),
+		grpc.Creds(credentials.NewTLS(b.trust.PeerServerTLS())),
 		grpc.MaxRecvMsgSize(link.MaxFrameBytes),
 		grpc.ConnectionTimeout(15*time.Second),
 		grpc.WaitForHandlers(true),
@@ -83,7 +83,3 @@ func (b *Bridge) servePeers(ctx context.Context, listener net.Listener) error {
 	return nil
 }
 
-// peerTLS is how another bridge is dialled. Operations wait for it only once the authority has been read.
-func (b *Bridge) peerTLS(name string) *tls.Config {
-	return b.trust.authority.Load().PeerClientConfig(b.cfg.Name, name)
-}

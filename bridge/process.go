@@ -9,13 +9,18 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/support"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/logs"
 )
 
+
 // process serves the procedures of the admin API that are about this bridge's process: how it is, known faults, and
 // what helps others to understand it.
-type process struct{ *Bridge }
+type process struct {
+*Bridge
+bundle *support.Collector
+}
 
 // GetStatus implements the service.
 func (p process) GetStatus(ctx context.Context,
@@ -30,8 +35,8 @@ func (p process) GetStatus(ctx context.Context,
 		Version: p.version, Bridge: p.cfg.Name, Started: timestamppb.New(p.started), CaPin: p.trust.Pin(),
 		Sessions: p.listSessions(), Problems: slices.Concat(own, p.accountProblems(), starting, p.groupProblems(ctx)),
 		RowsWritten: rows, LinksWritten: links, Operations: p.runner.count.Load(),
-		AgentsAddress: p.trust.agentsAddress(), SealingKey: keys[len(keys)-1], FormerKeys: keys[:len(keys)-1],
-		Bridges: p.bridges(slices.Concat(own, starting)), AgentsTlsNames: p.trust.certificateNames(),
+		AgentsAddress: p.trust.AgentsAddress(), SealingKey: keys[len(keys)-1], FormerKeys: keys[:len(keys)-1],
+		Bridges: p.bridges(slices.Concat(own, starting)), AgentsTlsNames: p.trust.CertificateNames(),
 		AgentsRegistry: p.cfg.Agents.Registry, AgentsImagePullSecret: p.cfg.Agents.ImagePullSecret, Release: Release,
 	}), nil
 }
@@ -51,7 +56,7 @@ func (p process) Diagnose(ctx context.Context,
 	_ *connect.Request[adminv1.DiagnoseRequest]) (*connect.Response[adminv1.DiagnoseResponse], error) {
 	ctx, cancel := context.WithTimeout(ctx, diagnoseTime)
 	defer cancel()
-	response := &adminv1.DiagnoseResponse{AgentsAddress: p.trust.agentsAddress(), CaPin: p.trust.shownPin()}
+	response := &adminv1.DiagnoseResponse{AgentsAddress: p.trust.AgentsAddress(), CaPin: p.trust.PresentedPin()}
 	for _, f := range p.diagnose(ctx) {
 		response.Findings = append(response.Findings, &adminv1.Finding{
 			Check: f.Check,
@@ -70,7 +75,7 @@ const diagnoseTime = time.Minute
 // GetSupport implements the service.
 func (p process) GetSupport(ctx context.Context,
 	_ *connect.Request[adminv1.GetSupportRequest]) (*connect.Response[adminv1.GetSupportResponse], error) {
-	return connect.NewResponse(&adminv1.GetSupportResponse{Files: p.support(ctx)}), nil
+	return connect.NewResponse(&adminv1.GetSupportResponse{Files: p.bundle.Collect(ctx)}), nil
 }
 
 // SetLogLevel implements the service.

@@ -14,9 +14,11 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/fiat"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/scrub"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/proto/link"
 )
+
 
 const (
 	// drainTime is how long agents and operations may take to leave when the bridge stops: less than the 30 s that
@@ -38,7 +40,7 @@ func (b *Bridge) serve(asked, running context.Context, leave func()) error {
 	if err != nil {
 		return err
 	}
-	b.trust.adopt(authority)
+	b.trust.SetAuthority(authority)
 	peers, err := b.listenPeers(running)
 	if err != nil {
 		return err
@@ -62,9 +64,9 @@ func (b *Bridge) serve(asked, running context.Context, leave func()) error {
 	group.Go(func() error { return b.dynamic.Run(parts) })
 	group.Go(func() error { return b.refused.Run(parts) })
 	group.Go(func() error { return b.scan.Run(parts) })
-	group.Go(func() error { return b.trust.tokens.Run(parts) })
+	group.Go(func() error { return b.trust.Tokens().Run(parts) })
 	group.Go(func() error { return b.history.Run(parts) })
-	group.Go(func() error { return b.scrub(parts) })
+	group.Go(func() error { return scrub.Run(parts, b.store, b.log) })
 	group.Go(func() error { return b.modes.Run(parts) })
 	group.Go(func() error { return b.freezes.Run(parts) })
 	group.Go(func() error { return b.brake.Run(parts) })
@@ -75,7 +77,7 @@ func (b *Bridge) serve(asked, running context.Context, leave func()) error {
 	if peers != nil {
 		group.Go(func() error { return b.servePeers(parts, peers) })
 	}
-	group.Go(func() error { return b.trust.keepHouse(parts) })
+	group.Go(func() error { return b.trust.Run(parts) })
 	group.Go(func() error { return b.sessions.Run(parts) })
 	group.Go(func() error { return b.followConfig(parts) })
 	group.Go(func() error { return b.awaitTemplates(parts) })
@@ -208,5 +210,5 @@ func (b *Bridge) grpcOptions() []grpc.ServerOption {
 	if b.cfg.Agents.Plaintext {
 		return append(options, grpc.Creds(b.sessions.Credentials(nil)))
 	}
-	return append(options, grpc.Creds(b.sessions.Credentials(identity.AgentsTLS(b.trust.certificate))))
+	return append(options, grpc.Creds(b.sessions.Credentials(identity.AgentsTLS(b.trust.Certificate))))
 }

@@ -1,16 +1,18 @@
 package bridge
 
 import (
+	"context"
 	"io"
 	"log/slog"
 	"os"
 
-	"github.com/fairlead/fairlead/internal/versions"
-
 	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/internal/versions"
 	"github.com/fairlead/fairlead/proto/logs"
 )
+
 
 // LoadConfig reads a bridge's configuration: defaults, the file (none if it is ""), the environment.
 func LoadConfig(file string) (*config.Config, error) { return config.Load(file, os.LookupEnv) }
@@ -42,3 +44,9 @@ var version string
 
 // Version of this build.
 func Version() string { return versions.Of(version) }
+
+// Examine looks for known faults with the configuration alone, for a bridge that does not start. The findings begin
+// with what keeps it from starting.
+func Examine(ctx context.Context, cfg *config.Config, profiles []doctor.Profile) []doctor.Finding {
+	return doctor.ExamineOffline(ctx, cfg, Version(), profiles)
+}

@@ -18,6 +18,7 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
+
 // health is what is known of the parts that the bridge depends on.
 type health struct {
 	// Nil while the database answers.
@@ -74,7 +75,7 @@ func (b *Bridge) isReady() (ready bool, reason string) {
 	switch {
 	case b.ready.Load():
 		return true, ""
-	case b.trust.authority.Load() == nil:
+	case !b.trust.HasAuthority():
 		return false, "the bridge is waiting for the database"
 	}
 	return false, "the bridge has not loaded the accounts yet"
@@ -101,7 +102,7 @@ func (b *Bridge) ownProblems() (list []string) {
 	if o := b.health.database.Load(); o != nil {
 		list = append(list, fmt.Sprintf("the database %s has been unavailable for %s: %v", b.store.Address(),
 			time.Since(o.since).Round(time.Second), o.err))
-	} else if b.trust.authority.Load() != nil && !b.health.templates.Load() &&
+	} else if b.trust.HasAuthority() && !b.health.templates.Load() &&
 		time.Since(b.started) > templatesPatience {
 		list = append(list, "nothing can be cached because Clouddriver has not created its cats_v1 template tables; "+
 			"check that Clouddriver has started with sql.cache.enabled")
@@ -115,10 +116,10 @@ func (b *Bridge) ownProblems() (list []string) {
 		list = append(list, fmt.Sprintf("the configuration file is invalid; the bridge is using its previous settings and would fail to restart. "+
 			`For details, run "fairlead config check --bridge-config %s"`, b.cfg.File))
 	}
-	if fault := b.trust.keyFileFault.Load(); fault != nil {
+	if fault := b.trust.KeyFileFault(); fault != nil {
 		list = append(list, fault.Text+". To fix this, "+fault.Fix)
 	}
-	list = append(list, b.trust.problems()...)
+	list = append(list, b.trust.Problems()...)
 	if problem := b.plugin.Problem(); problem != "" {
 		list = append(list, problem)
 	}

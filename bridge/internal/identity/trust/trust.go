@@ -1,4 +1,8 @@
-package bridge
+// Package trust holds the certificates that a bridge presents and the authenticators for its clients. It keeps them in
+// sync with the CA and the encryption keys that all bridges share through the database.
+//
+// New reads only files. The CA is unavailable until SetAuthority is called; after that, it is only ever replaced.
+package trust
 
 import (
 	"bytes"
@@ -17,24 +21,23 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/fairlead/fairlead/bridge/internal/config"
-	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
-	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/textfile"
 	"github.com/fairlead/fairlead/proto/certfile"
 	"github.com/fairlead/fairlead/proto/proof"
 )
 
-// trust is who the bridge is for agents, plugins and other bridges, and by what it knows them and people.
-type trust struct {
+
+// Manager is who the bridge is for agents, plugins and other bridges, and by what it knows them and people.
+type Manager struct {
 	cfg    *config.Config
 	key    *identity.Key
 	store  *store.Store
 	tokens *identity.Tokens
 	log    *slog.Logger
 	// keyFileFault is nil unless keyMonitor found a missing key.
-	keyFileFault atomic.Pointer[doctor.Finding]
+	keyFileFault atomic.Pointer[KeyFileFault]
 	keyMonitor   identity.KeyFileMonitor
 	// authority is nil until it has been read. own and ownForPlugin are the certificates that it makes for this bridge:
 	// for agents, and for a plugin that calls over a network.
@@ -53,10 +56,10 @@ type trust struct {
 	clients map[string]*identity.Given
 }
 
-// newTrust reads what the configuration names.
-func newTrust(cfg *config.Config, key *identity.Key, s *store.Store, log *slog.Logger,
-	metrics prometheus.Registerer) (*trust, error) {
-	t := &trust{cfg: cfg, key: key, store: s, log: log, tokens: identity.NewTokens(s, log)}
+// New reads what the configuration names.
+func New(cfg *config.Config, key *identity.Key, s *store.Store, log *slog.Logger,
+	metrics prometheus.Registerer) (*Manager, error) {
+	t := &Manager{cfg: cfg, key: key, store: s, log: log, tokens: identity.NewTokens(s, log)}
 	metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Namespace: "fairlead",
 		Subsystem: "bridge",
@@ -66,12 +69,24 @@ func newTrust(cfg *config.Config, key *identity.Key, s *store.Store, log *slog.L
 	return t, t.read()
 }
 
-func (t *trust) read() (err error) {
+// Tokens returns the tokens of agents, plugins and users.
+func (t *Manager) Tokens() *identity.Tokens { return t.tokens }
+
+// Agents returns the authenticator for agents.
+func (t *Manager) Agents() *identity.Agents { return t.agents }
+
+// Plugins returns the authenticator for plugins that connect over a network.
+func (t *Manager) Plugins() *identity.Plugins { return t.plugins }
+
+// UserIssuers returns the OIDC issuers for users, or nil if none are configured.
+func (t *Manager) UserIssuers() *identity.Issuers { return t.people }
+
+func (t *Manager) read() (err error) {
 	c, p := &t.cfg.Agents, &t.cfg.Plugin
-	if t.given, err = openPair("agents", c.TLS.CertFile, given(c.TLS)); err != nil {
+	if t.given, err = openPair("agents", c.TLS.CertFile, CertificateFiles(c.TLS)); err != nil {
 		return err
 	}
-	if t.pluginGiven, err = openPair("plugin", p.TLS.CertFile, given(config.TLS{
+	if t.pluginGiven, err = openPair("plugin", p.TLS.CertFile, CertificateFiles(config.TLS{
 		CertFile:        p.TLS.CertFile,
 		KeyFile:         p.TLS.KeyFile,
 		KeyPasswordFile: p.TLS.KeyPasswordFile,
@@ -120,7 +135,7 @@ func openPair(section, certFile string, files certfile.Files) (*certfile.Pair, e
 }
 
 // openClients reads whose client certificates a section believes that the bridges did not give; nil: nobody's.
-func (t *trust) openClients(section, casFile, listsFile string) (g *identity.Given, err error) {
+func (t *Manager) openClients(section, casFile, listsFile string) (g *identity.Given, err error) {
 	if casFile == "" {
 		return nil, nil
 	}
@@ -137,7 +152,8 @@ func (t *trust) openClients(section, casFile, listsFile string) (g *identity.Giv
 	return g, nil
 }
 
-func given(t config.TLS) certfile.Files {
+// CertificateFiles returns the certificate files that a TLS section of the configuration names.
+func CertificateFiles(t config.TLS) certfile.Files {
 	files := certfile.Files{Certificate: t.CertFile, Key: t.KeyFile, CA: t.CAFile}
 	if t.KeyPasswordFile != "" {
 		files.Password = func() ([]byte, error) {
@@ -148,8 +164,8 @@ func given(t config.TLS) certfile.Files {
 	return files
 }
 
-// certificate is what agents see of the bridge.
-func (t *trust) certificate() (*tls.Certificate, error) {
+// Certificate is what agents see of the bridge.
+func (t *Manager) Certificate() (*tls.Certificate, error) {
 	if t.given != nil {
 		return t.given.Get(), nil
 	}
@@ -159,8 +175,8 @@ func (t *trust) certificate() (*tls.Certificate, error) {
 	return nil, errors.New("the bridge is still starting and has no certificate yet")
 }
 
-// pluginCertificate is what a plugin sees that calls over a network.
-func (t *trust) pluginCertificate() (*tls.Certificate, error) {
+// PluginCertificate is what a plugin sees that calls over a network.
+func (t *Manager) PluginCertificate() (*tls.Certificate, error) {
 	if t.pluginGiven != nil {
 		return t.pluginGiven.Get(), nil
 	}
@@ -170,22 +186,15 @@ func (t *trust) pluginCertificate() (*tls.Certificate, error) {
 	return nil, errors.New("the bridge is still starting and has no certificate yet")
 }
 
-// pluginRemote is how the plugin is known that calls over a network; nil: it calls by loopback.
-func (t *trust) pluginRemote() *plugin.Remote {
-	if !t.cfg.Plugin.MutualTLS {
-		return nil
-	}
-	return &plugin.Remote{TLS: identity.PluginTLS(t.pluginCertificate), Identify: t.plugins.Identify}
-}
 
 // IssueForPlugin makes a certificate for a plugin, and tells whom it has to trust.
-func (t *trust) IssueForPlugin(ctx context.Context, csr []byte, life time.Duration, description string) (id string,
+func (t *Manager) IssueForPlugin(ctx context.Context, csr []byte, life time.Duration, description string) (id string,
 	certificate, ca []byte, err error) {
 	made, err := t.plugins.Issue(ctx, csr, life, description)
 	if err != nil {
 		return "", nil, nil, err
 	}
-	shown, err := t.pluginCertificate()
+	shown, err := t.PluginCertificate()
 	if err != nil {
 		return "", nil, nil, fmt.Errorf("%w: %w", identity.ErrUnavailable, err)
 	}
@@ -197,16 +206,16 @@ func (t *trust) IssueForPlugin(ctx context.Context, csr []byte, life time.Durati
 	return made.ID, made.Certificate, top.Raw, nil
 }
 
-// prover is what the bridge proves itself with inside the stream; nil where TLS does that.
-func (t *trust) prover() func() (*tls.Certificate, error) {
+// Prover is what the bridge proves itself with inside the stream; nil where TLS does that.
+func (t *Manager) Prover() func() (*tls.Certificate, error) {
 	if !t.cfg.Agents.Plaintext && !t.cfg.Agents.Proxied {
 		return nil
 	}
-	return t.certificate
+	return t.Certificate
 }
 
-// adopt takes the authority that was read.
-func (t *trust) adopt(authority *identity.Authority) {
+// SetAuthority takes the authority that was read.
+func (t *Manager) SetAuthority(authority *identity.Authority) {
 	host, err := os.Hostname()
 	if err != nil {
 		t.log.Warn("cannot determine the hostname; omitting it from the certificate", "error", err)
@@ -232,7 +241,7 @@ func authorityOf(shown *tls.Certificate) (*x509.Certificate, bool) {
 
 // Pin is what agents know the bridges by: the last certificate of the chain that they are shown; "": none of it would
 // last.
-func (t *trust) Pin() string {
+func (t *Manager) Pin() string {
 	if t.given != nil {
 		if top, lasts := authorityOf(t.given.Get()); top != nil && (lasts || t.cfg.Agents.TLS.CAFile != "") {
 			return proof.Pin(top)
@@ -249,25 +258,25 @@ func (t *trust) Pin() string {
 	return authority.Pin()
 }
 
-// shownPin is the pin of what agents find where they dial; "" where something else ends TLS, or nothing has it.
-func (t *trust) shownPin() string {
+// PresentedPin is the pin of what agents find where they dial; "" where something else ends TLS, or nothing has it.
+func (t *Manager) PresentedPin() string {
 	if t.cfg.Agents.Plaintext || t.cfg.Agents.Proxied {
 		return ""
 	}
 	return t.Pin()
 }
 
-func (t *trust) certificateExpiry() float64 {
-	c, err := t.certificate()
+func (t *Manager) certificateExpiry() float64 {
+	c, err := t.Certificate()
 	if err != nil || c.Leaf == nil {
 		return 0
 	}
 	return float64(c.Leaf.NotAfter.Unix())
 }
 
-// certificateNames are the hosts by which agents may dial; nil: the bridge shows them no certificate.
-func (t *trust) certificateNames() []string {
-	c, err := t.certificate()
+// CertificateNames are the hosts by which agents may dial; nil: the bridge shows them no certificate.
+func (t *Manager) CertificateNames() []string {
+	c, err := t.Certificate()
 	if err != nil || c.Leaf == nil || t.cfg.Agents.Plaintext {
 		return nil
 	}
@@ -278,8 +287,8 @@ func (t *trust) certificateNames() []string {
 	return names
 }
 
-// agentsAddress is where agents dial, as far as the configuration tells.
-func (t *trust) agentsAddress() string {
+// AgentsAddress is where agents dial, as far as the configuration tells.
+func (t *Manager) AgentsAddress() string {
 	if t.cfg.Agents.Advertise != "" || len(t.cfg.Agents.TLSNames) == 0 {
 		return t.cfg.Agents.Advertise
 	}
@@ -290,8 +299,8 @@ func (t *trust) agentsAddress() string {
 	return net.JoinHostPort(t.cfg.Agents.TLSNames[0], port)
 }
 
-// problems says what is wrong with given files.
-func (t *trust) problems() (list []string) {
+// Problems says what is wrong with given files.
+func (t *Manager) Problems() (list []string) {
 	for _, p := range []struct {
 		section, whose string
 		pair           *certfile.Pair
@@ -317,6 +326,6 @@ func (t *trust) problems() (list []string) {
 }
 
 // Rotate seals everything that is stored encrypted with the newest key.
-func (t *trust) Rotate(ctx context.Context) (id string, sealed int, err error) {
+func (t *Manager) Rotate(ctx context.Context) (id string, sealed int, err error) {
 	return identity.Rotate(ctx, t.store, t.key)
 }

@@ -1,36 +1,43 @@
-package bridge
+// Package agentsapi serves the admin API procedures that list and disconnect the agents of all bridges. If the database
+// is unavailable, the list contains the last known agents and a warning.
+package agentsapi
 
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/session"
+	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// agents serves the procedures of the admin API that are about agents.
-type agents struct {
-	version string
-	// list lists the agents of all bridges, and those that were turned away.
-	list func(context.Context) (all []*adminv1.Agent, warning string)
-	// disconnect ends the sessions of an agent, at whichever bridge.
-	disconnect func(ctx context.Context, agent string) (sessions int64, err error)
+
+
+// Agents serves the admin API procedures for agents.
+type Agents struct {
+	// Bridge and Version are the name and version of this bridge.
+	Bridge, Version string
+	Directory *directory.Directory
+	Sessions *session.Service
+	Log *slog.Logger
 }
 
 // ListAgents implements the service.
-func (a agents) ListAgents(ctx context.Context,
+func (s *Agents) ListAgents(ctx context.Context,
 	r *connect.Request[adminv1.ListAgentsRequest]) (*connect.Response[adminv1.ListAgentsResponse], error) {
-	list, warning := a.list(ctx)
+	list, warning := s.listAgents(ctx)
 	if r.Msg.GetOutdated() {
 		list = slices.DeleteFunc(list, func(agent *adminv1.Agent) bool { return agent.GetOutdated() == "" })
 	}
 	return connect.NewResponse(&adminv1.ListAgentsResponse{
 		Agents:            list,
-		Version:           a.version,
+		Version:           s.Version,
 		Capability:        uint32(link.Current),
 		MinimumCapability: uint32(link.Oldest),
 		Warning:           warning,
@@ -38,9 +45,9 @@ func (a agents) ListAgents(ctx context.Context,
 }
 
 // DisconnectAgent implements the service.
-func (a agents) DisconnectAgent(ctx context.Context,
+func (s *Agents) DisconnectAgent(ctx context.Context,
 	r *connect.Request[adminv1.DisconnectAgentRequest]) (*connect.Response[adminv1.DisconnectAgentResponse], error) {
-	n, err := a.Disconnect(ctx, r.Msg.GetAgent())
+	n, err := s.Disconnect(ctx, r.Msg.GetAgent())
 	if err != nil {
 		return nil, err
 	}
@@ -48,8 +55,8 @@ func (a agents) DisconnectAgent(ctx context.Context,
 }
 
 // Disconnect ends the sessions of an agent; an error if it has none.
-func (a agents) Disconnect(ctx context.Context, agent string) (uint32, error) {
-	n, err := a.disconnect(ctx, agent)
+func (s *Agents) Disconnect(ctx context.Context, agent string) (uint32, error) {
+	n, err := s.Directory.Close(ctx, agent)
 	if err != nil {
 		return 0, respond.Unavailable(err)
 	}

@@ -1,12 +1,17 @@
-package bridge
+// Package scrub removes cluster messages that may contain Secret data from the operation history and the group journal.
+// A failed pass is retried and never stops the bridge.
+package scrub
 
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/limits"
 )
+
 
 const (
 	scrubInterval = 10 * time.Minute
@@ -17,9 +22,9 @@ const (
 	deepScrubOverlap  = limits.OperationTime + deepScrubInterval + scrubOverlap
 )
 
-// scrub removes cluster messages that may quote Secrets from the rows that older bridges wrote, until ctx ends. It
+// Run removes cluster messages that may quote Secrets from the rows that older bridges wrote, until ctx ends. It
 // repeats because older bridges keep writing during a rolling upgrade.
-func (b *Bridge) scrub(ctx context.Context) error {
+func Run(ctx context.Context, database *store.Store, log *slog.Logger) error {
 	ticker := time.NewTicker(scrubInterval)
 	defer ticker.Stop()
 	var nextDeep time.Time
@@ -28,13 +33,13 @@ func (b *Bridge) scrub(ctx context.Context) error {
 		if deep {
 			overlap = deepScrubOverlap
 		}
-		journal, journalErr := b.store.ScrubGroupChanges(ctx)
-		history, historyErr := b.store.ScrubOperations(ctx, overlap)
+		journal, journalErr := database.ScrubGroupChanges(ctx)
+		history, historyErr := database.ScrubOperations(ctx, overlap)
 		switch err := errors.Join(journalErr, historyErr); {
 		case err != nil && ctx.Err() == nil:
-			b.log.Warn("failed to scrub stored cluster messages", "retry_in", scrubInterval.String(), "error", err)
+			log.Warn("failed to scrub stored cluster messages", "retry_in", scrubInterval.String(), "error", err)
 		case err == nil && (deep || journal+history > 0):
-			b.log.Info("scrubbed stored cluster messages", "history_rows", history, "journal_rows", journal)
+			log.Info("scrubbed stored cluster messages", "history_rows", history, "journal_rows", journal)
 		}
 		if deep && historyErr == nil {
 			nextDeep = time.Now().Add(deepScrubInterval)

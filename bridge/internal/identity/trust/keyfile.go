@@ -1,16 +1,21 @@
-package bridge
+package trust
 
 import (
 	"context"
 	"fmt"
 	"strings"
-
-	"github.com/fairlead/fairlead/bridge/internal/doctor"
 )
+
+
+// KeyFileFault describes an encryption key that is missing from the key file, and how to restore it.
+type KeyFileFault struct{ Text, Fix string }
+
+// KeyFileFault returns the result of the last key file check, or nil if no key is missing.
+func (t *Manager) KeyFileFault() *KeyFileFault { return t.keyFileFault.Load() }
 
 // checkKeyFile records whether the key file lacks a key that the database needs. If the database is unavailable, the
 // previous result stays.
-func (t *trust) checkKeyFile(ctx context.Context) {
+func (t *Manager) checkKeyFile(ctx context.Context) {
 	missing, err := t.keyMonitor.MissingKeys(ctx, t.store, t.key)
 	if err != nil {
 		t.log.Debug("failed to compare the key file with the database", "error", err)
@@ -23,9 +28,7 @@ func (t *trust) checkKeyFile(ctx context.Context) {
 		return
 	}
 	ids := strings.Join(missing, ", ")
-	fault := &doctor.Finding{
-		Check: "key-file",
-		Level: doctor.Fault,
+	fault := &KeyFileFault{
 		Text: fmt.Sprintf("the database needs encryption key %s, which can no longer be read from the key file; "+
 			"the bridge has the key only in memory", ids),
 		Fix: "restore the key to the key file (Secret fairlead-keys) before any bridge restarts; " +

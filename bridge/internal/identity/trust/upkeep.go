@@ -1,4 +1,4 @@
-package bridge
+package trust
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
+
 
 const (
 	keysInterval   = 10 * time.Second
@@ -18,7 +19,7 @@ const (
 )
 
 // tellKeys tells other bridges which keys this one has, and learns which they have.
-func (t *trust) tellKeys(ctx context.Context) error {
+func (t *Manager) tellKeys(ctx context.Context) error {
 	if err := t.store.SetKeyIDs(ctx, t.cfg.Name, strings.Join(t.key.IDs(), ",")); err != nil {
 		return err
 	}
@@ -29,9 +30,9 @@ func (t *trust) tellKeys(ctx context.Context) error {
 	return err
 }
 
-// keepHouse keeps the bridges' keys known to each other, and forgets old entries of the audit trail and ended tokens,
+// Run keeps the bridges' keys known to each other, and forgets old entries of the audit trail and ended tokens,
 // until ctx ends.
-func (t *trust) keepHouse(ctx context.Context) error {
+func (t *Manager) Run(ctx context.Context) error {
 	keys := time.NewTicker(keysInterval)
 	defer keys.Stop()
 	forget := time.NewTicker(forgetInterval)
@@ -56,7 +57,7 @@ func (t *trust) keepHouse(ctx context.Context) error {
 }
 
 // forget deletes what is older than age, batch by batch.
-func (t *trust) forget(ctx context.Context, what string, age time.Duration,
+func (t *Manager) forget(ctx context.Context, what string, age time.Duration,
 	batch func(ctx context.Context, age int64, limit int) (int64, error)) {
 	for ctx.Err() == nil {
 		n, err := batch(ctx, age.Milliseconds(), forgetBatch)

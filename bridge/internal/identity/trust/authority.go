@@ -1,4 +1,4 @@
-package bridge
+package trust
 
 import (
 	"context"
@@ -10,9 +10,10 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 )
 
+
 // ReplaceAuthority does a step of the succession of certificate authorities; "": it tells how it is. Other bridges read
-// it in keepHouse.
-func (t *trust) ReplaceAuthority(ctx context.Context, step identity.Step) (*identity.Authority, error) {
+// it in Run.
+func (t *Manager) ReplaceAuthority(ctx context.Context, step identity.Step) (*identity.Authority, error) {
 	present := t.authority.Load()
 	if present == nil {
 		return nil, fmt.Errorf("%w: the bridge is still starting", identity.ErrUnavailable)
@@ -40,7 +41,7 @@ func (t *trust) ReplaceAuthority(ctx context.Context, step identity.Step) (*iden
 
 // pluginsBefore refuses while a plugin may have a certificate of the former authority: it is good for a year, and
 // nothing renews it.
-func (t *trust) pluginsBefore(ctx context.Context, replaced time.Time) error {
+func (t *Manager) pluginsBefore(ctx context.Context, replaced time.Time) error {
 	tokens, err := t.store.Tokens(ctx)
 	if err != nil {
 		return err
@@ -57,16 +58,16 @@ func (t *trust) pluginsBefore(ctx context.Context, replaced time.Time) error {
 }
 
 // follow has connections that come from now on see another authority, if it is one.
-func (t *trust) follow(authority *identity.Authority) {
+func (t *Manager) follow(authority *identity.Authority) {
 	if present := t.authority.Load(); present == nil || !present.Equal(authority) {
-		t.adopt(authority)
+		t.SetAuthority(authority)
 	}
 }
 
 // readAuthority learns what another bridge has done.
-func (t *trust) readAuthority(ctx context.Context) error {
+func (t *Manager) readAuthority(ctx context.Context) error {
 	if t.authority.Load() == nil {
-		return nil // prepare reads it
+		return nil // The bridge loads the CA at startup.
 	}
 	authority, err := identity.ReadAuthority(ctx, t.store, t.key)
 	if authority != nil {
@@ -75,8 +76,8 @@ func (t *trust) readAuthority(ctx context.Context) error {
 	return err
 }
 
-// peersTLS is the TLS of the endpoint for other bridges, which is another one when the authority is.
-func (t *trust) peersTLS() *tls.Config {
+// PeerServerTLS is the TLS of the endpoint for other bridges, which is another one when the authority is.
+func (t *Manager) PeerServerTLS() *tls.Config {
 	var mu sync.Mutex
 	var of *identity.Authority
 	var config *tls.Config
@@ -92,3 +93,11 @@ func (t *trust) peersTLS() *tls.Config {
 	first.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return made(), nil }
 	return first
 }
+
+// PeerClientTLS returns the TLS configuration for dialing the named bridge. The CA must be loaded.
+func (t *Manager) PeerClientTLS(name string) *tls.Config {
+	return t.authority.Load().PeerClientConfig(t.cfg.Name, name)
+}
+
+// HasAuthority reports whether the CA has been loaded.
+func (t *Manager) HasAuthority() bool { return t.authority.Load() != nil }

@@ -1,4 +1,4 @@
-package bridge
+package agentsapi
 
 import (
 	"cmp"
@@ -15,21 +15,22 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
+
 // directoryTime is how long a list of agents waits for the database. Then it says what was known before.
 const directoryTime = 3 * time.Second
 
 // listAgents lists the agents of all bridges by name, those that were turned away here first. The warning says why
 // the list may be out of date.
-func (b *Bridge) listAgents(ctx context.Context) (list []*adminv1.Agent, warning string) {
+func (s *Agents) listAgents(ctx context.Context) (list []*adminv1.Agent, warning string) {
 	look, cancel := context.WithTimeout(ctx, directoryTime)
 	defer cancel()
-	if err := b.directory.Look(look); err != nil {
-		b.log.Debug("cannot read the database; using the last known agents of other bridges", "error", err)
+	if err := s.Directory.Look(look); err != nil {
+		s.Log.Debug("cannot read the database; using the last known agents of other bridges", "error", err)
 		warning = `cannot read the database, so the list of agents on other bridges may be out of date; run "fairlead doctor" to find the cause`
 	}
-	list = b.turnedAway()
-	for _, a := range b.directory.Agents() {
-		shown := b.describe(directory.Describe(a), a.Bridge, time.UnixMilli(a.Since))
+	list = s.turnedAway()
+	for _, a := range s.Directory.Agents() {
+		shown := s.describe(directory.Describe(a), a.Bridge, time.UnixMilli(a.Since))
 		shown.Accounts = a.Accounts
 		list = append(list, shown)
 	}
@@ -46,7 +47,7 @@ func (b *Bridge) listAgents(ctx context.Context) (list []*adminv1.Agent, warning
 }
 
 // describe is an agent as lists show it. One more fact that agents tell of themselves belongs here.
-func (b *Bridge) describe(agent *linkv1.Agent, bridge string, since time.Time) *adminv1.Agent {
+func (s *Agents) describe(agent *linkv1.Agent, bridge string, since time.Time) *adminv1.Agent {
 	return &adminv1.Agent{
 		Agent:      agent.GetName(),
 		Instance:   agent.GetInstance(),
@@ -54,14 +55,14 @@ func (b *Bridge) describe(agent *linkv1.Agent, bridge string, since time.Time) *
 		Capability: agent.GetCapability(),
 		Bridge:     bridge,
 		Since:      timestamppb.New(since),
-		Outdated:   session.Outdated(agent, b.version),
+		Outdated:   session.Outdated(agent, s.Version),
 	}
 }
 
 // turnedAway lists the agents that this bridge does not serve at all.
-func (b *Bridge) turnedAway() (list []*adminv1.Agent) {
-	for _, a := range b.sessions.TurnedAway() {
-		shown := b.describe(a.Agent, b.cfg.Name, a.Last)
+func (s *Agents) turnedAway() (list []*adminv1.Agent) {
+	for _, a := range s.Sessions.TurnedAway() {
+		shown := s.describe(a.Agent, s.Bridge, a.Last)
 		shown.Outdated, shown.Refused = a.Reason, true
 		list = append(list, shown)
 	}

@@ -1,0 +1,125 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/identity/trust"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/proto/certfile"
+)
+
+
+// ExamineOffline looks for known faults with the configuration alone, for a bridge that does not start. The findings begin
+// with what keeps it from starting.
+func ExamineOffline(ctx context.Context, cfg *config.Config, version string, profiles []Profile) []Finding {
+	p := &Patient{Config: cfg, Version: version, Profiles: profiles, Now: time.Now()}
+	if _, err := cfg.Database.Password(); err != nil {
+		return append([]Finding{{
+			Check: "database-password",
+			Level: Fault,
+			Text:  err.Error(),
+			Fix:   "mount the Secret with the password at that path, and make it readable by the bridge's user",
+		}}, Examine(ctx, p)...)
+	}
+	opened, err := store.Open(store.Options{DSN: cfg.Database.DSN, Password: cfg.Database.Password, MaxConnections: 1})
+	if err != nil {
+		found := Finding{Check: "database-dsn", Level: Fault, Text: err.Error(),
+			Fix: "set database.dsn in the format user@tcp(host:3306)/database"}
+		if errors.Is(err, store.ErrAuthorities) {
+			found.Check = "database-ca"
+			found.Fix = "mount the database's CA bundle, in PEM format, at the path in database.caFile (see docs/install.md#mysql)"
+		}
+		return append([]Finding{found}, Examine(ctx, p)...)
+	}
+	defer func() { _ = opened.Close() }()
+	p.Database, p.Address = opened, opened.Address()
+	p.AccountsHeader = storedAccountsHeader(ctx, cfg, opened, profiles)
+	if file := cfg.Agents.TLS.CertFile; file != "" {
+		p.Certificates = append(p.Certificates, givenCertificate(cfg))
+	}
+	return append(keyFindings(ctx, cfg, opened), Examine(ctx, p)...)
+}
+
+// givenCertificate reads the certificate of agents.tls.certFile.
+func givenCertificate(cfg *config.Config) Certificate {
+	c := Certificate{What: fmt.Sprintf("agents.tls.certFile (%s)", cfg.Agents.TLS.CertFile)}
+	pair, err := certfile.Open(trust.CertificateFiles(cfg.Agents.TLS))
+	if err != nil {
+		c.Err = err
+		return c
+	}
+	c.Leaf = pair.Get().Leaf
+	return c
+}
+
+// keyFindings tells whether the key file opens what bridges keep in the database.
+func keyFindings(ctx context.Context, cfg *config.Config, s *store.Store) []Finding {
+	key, err := identity.ReadKey(cfg.KeyFile)
+	if err != nil {
+		return []Finding{{
+			Check: "key-file",
+			Level: Fault,
+			Text:  err.Error(),
+			Fix:   `mount this installation's encryption key file in the bridge; for a new installation, run "fairlead-bridge key create FILE"`,
+		}}
+	}
+	err = s.Reach(ctx)
+	if err == nil {
+		err = identity.CheckKey(ctx, s, key)
+	}
+	switch {
+	case errors.Is(err, identity.ErrWrongKey):
+		return []Finding{{
+			Check: "key-file",
+			Level: Fault,
+			Text: fmt.Sprintf("key file %s cannot decrypt the secrets in database %s: %v", cfg.KeyFile, s.Address(),
+				err),
+			Fix: "use the same key file for all bridges of an installation; if the file is lost, see docs/runbooks/lost-key.md",
+		}}
+	case err != nil:
+		return []Finding{{
+			Check: "key-file",
+			Level: Skipped,
+			Text:  "the database is unavailable, or no bridge has initialized it yet",
+		}}
+	}
+	return []Finding{{
+		Check: "key-file",
+		Level: OK,
+		Text:  "the key file decrypts the secrets in the database",
+	}}
+}
+
+const accountNamesTimeout = 5 * time.Second
+
+// storedAccountsHeader returns the header for the accounts and groups in the database, the configuration and the
+// profiles. It returns nil if the database cannot be read; the database checks report why.
+func storedAccountsHeader(ctx context.Context, cfg *config.Config, database *store.Store,
+	profiles []Profile) *AccountsHeader {
+	ctx, cancel := context.WithTimeout(ctx, accountNamesTimeout)
+	defer cancel()
+	revisions, err := database.AccountRevisions(ctx)
+	if err != nil {
+		return nil
+	}
+	groups, err := database.Groups(ctx)
+	if err != nil {
+		return nil
+	}
+	var names []string
+	for name := range revisions {
+		names = append(names, name)
+	}
+	for _, group := range groups {
+		names = append(names, group.Name)
+	}
+	for _, group := range cfg.Accounts.Groups {
+		names = append(names, group.Name)
+	}
+	return NewAccountsHeader(names, profiles)
+}

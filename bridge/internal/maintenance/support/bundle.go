@@ -1,0 +1,106 @@
+package support
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"runtime/pprof"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/common/expfmt"
+
+	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	"github.com/fairlead/fairlead/proto/logs"
+)
+
+// Collector builds the support bundle of a running bridge.
+type Collector struct {
+	Config *config.Config
+	Version string
+	Started time.Time
+	Store *store.Store
+	Metrics prometheus.Gatherer
+	Log *slog.Logger
+}
+
+// maximumFile bounds one file of a support bundle.
+const maximumFile = 8 << 20
+
+// Collect makes what helps somebody else to understand this bridge, without secrets. It tells what it cannot.
+func (c *Collector) Collect(ctx context.Context) []*adminv1.SupportFile {
+	redactor := NewRedactor(c.secrets()...)
+	var files []*adminv1.SupportFile
+	add := func(name string, content []byte, err error) {
+		if err != nil {
+			content = fmt.Appendf(nil, "failed to collect: %v\n", err)
+		}
+		content = redactor.Redact(content)
+		files = append(files, &adminv1.SupportFile{Name: name, Content: content[:min(len(content), maximumFile)]})
+	}
+	asJSON := func(name string, value any, err error) {
+		var content []byte
+		if err == nil {
+			content, err = json.MarshalIndent(value, "", "  ")
+		}
+		add(name, content, err)
+	}
+	info, _ := debug.ReadBuildInfo()
+	add("build.txt", fmt.Appendf(nil, "bridge %s, %s, started %s, %d goroutines\n%s", c.Version, runtime.Version(),
+		c.Started.UTC().Format(time.RFC3339), runtime.NumGoroutine(), info), nil)
+	settings := map[string]any{}
+	for _, s := range c.Config.Settings() {
+		settings[s.Path] = s.Value
+	}
+	asJSON("configuration.json", settings, nil)
+	add("log.txt", logs.Of(c.Log).Tail(), nil)
+	text, err := c.metricsText()
+	add("metrics.txt", text, err)
+	var stacks bytes.Buffer
+	err = pprof.Lookup("goroutine").WriteTo(&stacks, 1)
+	add("goroutines.txt", stacks.Bytes(), err)
+	bridges, err := c.Store.Bridges(ctx)
+	asJSON("bridges.json", bridges, err)
+	operations, err := c.Store.Operations(ctx, store.OperationFilter{Limit: 500})
+	asJSON("operations.json", operations, err)
+	audit, err := c.Store.Audits(ctx, store.AuditFilter{Limit: 200})
+	asJSON("audit.json", audit, err)
+	examination, err := c.Store.Examine(ctx)
+	asJSON("database.json", examination, err)
+	return files
+}
+
+// secrets are the contents of the files that hold some.
+func (c *Collector) secrets() (list []string) {
+	for _, file := range []string{c.Config.KeyFile, c.Config.Database.PasswordFile, c.Config.Plugin.SecretFile,
+		c.Config.Admin.TokenFile, c.Config.Agents.TLS.KeyPasswordFile, c.Config.Agents.TLS.KeyFile,
+		c.Config.Plugin.TLS.KeyPasswordFile, c.Config.Plugin.TLS.KeyFile} {
+		if file == "" {
+			continue
+		}
+		if content, err := os.ReadFile(file); err == nil {
+			// A file may hold several, one a line.
+			list = append(append(list, string(content)), strings.Fields(string(content))...)
+		}
+	}
+	return append(list, config.Password(c.Config.Database.DSN))
+}
+
+func (c *Collector) metricsText() ([]byte, error) {
+	families, err := c.Metrics.Gather()
+	var text bytes.Buffer
+	for _, f := range families {
+		if _, err := expfmt.MetricFamilyToText(&text, f); err != nil {
+			return nil, err
+		}
+	}
+	return text.Bytes(), err
+}
