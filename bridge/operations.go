@@ -7,7 +7,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/peer"
-	"github.com/fairlead/fairlead/internal/glob"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -15,8 +14,8 @@ import (
 // buildOperations makes what gives operations to sessions, here and at other bridges.
 func (b *Bridge) buildOperations() error {
 	b.history = operations.NewHistory(b.store, b.cfg.Name, b.cfg.Operations.Retention, b.log)
-	b.modes = operations.NewModes(b.store, b.cfg.Operations.Mode, glob.Match, b.log)
-	b.freezes = operations.NewFreezes(b.store, glob.Match, b.log)
+	b.modes = operations.NewModes(b.store, b.cfg.Operations.Mode, b.log)
+	b.freezes = operations.NewFreezes(b.store, b.log)
 	router, err := operations.New(operations.Config{
 		AbsentWait: b.cfg.Operations.AbsentWait,
 		Accounts:   b.registry,

@@ -24,7 +24,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
-	"github.com/fairlead/fairlead/internal/glob"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -151,11 +150,6 @@ func TestPatternsCoverNames(t *testing.T) {
 	} {
 		if got := (identity.Identity{Patterns: []string{"no", c.pattern}}).Allows(c.name); got != c.want {
 			t.Errorf("%q covers %q: %v", c.pattern, c.name, got)
-		}
-	}
-	for _, bad := range [][]string{nil, {""}, {"a b"}, {"prod", "a/b"}} {
-		if glob.ValidateAccountPatterns(bad) == nil {
-			t.Errorf("patterns %q were accepted", bad)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/glob"
 )
 
 // FreezeStore keeps what people froze (store.Store).
@@ -23,9 +24,8 @@ type FreezeStore interface {
 //
 // A freeze ends when its time is over by the database's clock, whether the database can be reached then or not.
 type Freezes struct {
-	store   FreezeStore
-	matches func(pattern, account string) bool
-	log     *slog.Logger
+	store FreezeStore
+	log   *slog.Logger
 
 	current atomic.Pointer[[]frozen] // nil: the database was never read
 	reading sync.Mutex               // so that an older reading does not replace a newer one
@@ -40,14 +40,14 @@ type frozen struct {
 
 // NewFreezes makes freezes. Read must have succeeded before the first operation, so that a bridge that starts lets
 // through no change that the others refuse.
-func NewFreezes(s FreezeStore, matches func(pattern, account string) bool, log *slog.Logger) *Freezes {
-	return &Freezes{store: s, matches: matches, log: log}
+func NewFreezes(s FreezeStore, log *slog.Logger) *Freezes {
+	return &Freezes{store: s, log: log}
 }
 
 // Of is the freeze of an account; of several it is the one that ends last.
 func (f *Freezes) Of(account string) (freeze store.Freeze, is bool) {
 	for _, known := range f.now() {
-		if f.matches(known.Pattern, account) && (!is || known.Until > freeze.Until) {
+		if glob.Match(known.Pattern, account) && (!is || known.Until > freeze.Until) {
 			freeze, is = known, true
 		}
 	}

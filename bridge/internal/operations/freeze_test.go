@@ -12,7 +12,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
-	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -49,7 +48,7 @@ func freezeFor(pattern string, left time.Duration) store.Freeze {
 func TestAFreezeOutlivesTheDatabaseAndEndsByItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		database := &frosts{}
-		f := NewFreezes(database, glob.Match, (&logbuffer.Text{}).Logger())
+		f := NewFreezes(database, (&logbuffer.Text{}).Logger())
 		database.away = true
 		if _, err := f.List(t.Context()); err == nil {
 			t.Error("what was never read is not empty")
@@ -110,7 +109,7 @@ func (s *sharedFreezeStore) PutFreezes(ctx context.Context, list []store.Freeze)
 func TestFreezes_ReachOtherBridgesWithinTenSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		database, log := &sharedFreezeStore{}, (&logbuffer.Text{}).Logger()
-		first, second := NewFreezes(database, glob.Match, log), NewFreezes(database, glob.Match, log)
+		first, second := NewFreezes(database, log), NewFreezes(database, log)
 		running(t, second.Run)
 		synctest.Wait() // The worst case: the second bridge has just polled.
 		must.NoError(t, first.Put(t.Context(), []store.Freeze{freezeFor("prod-*", time.Hour)}))
@@ -136,7 +135,7 @@ func TestARefusalSaysWhoFrozeTheAccountUntilWhenAndWhy(t *testing.T) {
 
 func frozenAccount(t *testing.T, d *storetest.DB) {
 	w := newWorld(t, d, time.Hour)
-	freezes := NewFreezes(w.store, glob.Match, w.log.Logger())
+	freezes := NewFreezes(w.store, w.log.Logger())
 	w.cfg.Refusal = freezes.Refusal
 	if err := freezes.Put(t.Context(), []store.Freeze{freezeFor("a", time.Hour)}); err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/glob"
 )
 
 // Failover gives an account's operations to the agent that also caches it, Distributed to all agents of the account in
@@ -34,7 +35,6 @@ type ModeStore interface {
 type Modes struct {
 	store     ModeStore
 	otherwise string
-	matches   func(pattern, account string) bool
 	log       *slog.Logger
 
 	current atomic.Pointer[[]store.Mode]
@@ -42,8 +42,8 @@ type Modes struct {
 }
 
 // NewModes makes modes; otherwise holds for accounts that no pattern covers.
-func NewModes(s ModeStore, otherwise string, matches func(pattern, account string) bool, log *slog.Logger) *Modes {
-	return &Modes{store: s, otherwise: otherwise, matches: matches, log: log}
+func NewModes(s ModeStore, otherwise string, log *slog.Logger) *Modes {
+	return &Modes{store: s, otherwise: otherwise, log: log}
 }
 
 // Default is the mode of accounts that no pattern covers.
@@ -55,7 +55,7 @@ func (m *Modes) Spread(account string) bool {
 	mode, longest := m.otherwise, -1
 	if current := m.current.Load(); current != nil {
 		for _, rule := range *current {
-			if len(rule.Pattern) > longest && m.matches(rule.Pattern, account) {
+			if len(rule.Pattern) > longest && glob.Match(rule.Pattern, account) {
 				mode, longest = rule.Mode, len(rule.Pattern)
 			}
 		}

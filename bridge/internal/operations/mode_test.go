@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
-	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 )
 
@@ -34,7 +33,7 @@ func (r *rules) SetMode(_ context.Context, pattern, mode string) error {
 func TestLongestPatternSaysWhichAgentsHaveAnAccountsOperations(t *testing.T) {
 	database := &rules{list: []store.Mode{{Pattern: "*", Mode: Failover}, {Pattern: "prod-*", Mode: Distributed},
 		{Pattern: "prod-eu", Mode: Failover}}}
-	m := NewModes(database, Distributed, glob.Match, (&logbuffer.Text{}).Logger())
+	m := NewModes(database, Distributed, (&logbuffer.Text{}).Logger())
 	if !m.Spread("test") {
 		t.Error("before anything was read the default holds")
 	}
