@@ -50,7 +50,7 @@ linters:
         console:
           files: ["**/bridge/internal/console/*.go", "!$test"]
           list-mode: lax
-          allow: [github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth$, github.com/fairlead/fairlead/bridge/internal/api/admin$, github.com/fairlead/fairlead/bridge/internal/identity$, github.com/fairlead/fairlead/bridge/internal/identity/join$]
+          allow: [github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth$, github.com/fairlead/fairlead/bridge/internal/api/admin$, github.com/fairlead/fairlead/bridge/internal/identity$, github.com/fairlead/fairlead/bridge/internal/identity/join$, github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec$]
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "the console knows the admin API alone"}
         armory:

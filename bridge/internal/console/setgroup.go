@@ -12,81 +12,98 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// setGroupPage is the form for a group that bridges keep. Its fields are those of accounts.groups, lists as people
-// write them.
+// setGroupPage is the form that creates or edits a stored group.
 type setGroupPage struct {
-	Name, Accounts, Except, Zones, Labels, Waves, MaximumFailures, Settle, AwaitAbsent string
-
-	SkipAbsent bool
+	// Form has the text of each input, by the key of its field in groupspec.Definition.
+	Form map[string]string
 	// There: the group is there already.
 	There   bool
 	Problem string
 }
 
-// definition is a group as the API takes it.
-type definition struct {
-	Name            string            `json:"name"`
-	Accounts        []string          `json:"accounts,omitempty"`
-	Except          []string          `json:"except,omitempty"`
-	Zones           []string          `json:"zones,omitempty"`
-	Labels          map[string]string `json:"labels,omitempty"`
-	Waves           []string          `json:"waves,omitempty"`
-	MaximumFailures json.Number       `json:"maximumFailures,omitempty"`
-	SkipAbsent      bool              `json:"skipAbsent,omitempty"`
-	AwaitAbsent     string            `json:"awaitAbsent,omitempty"`
-	Settle          string            `json:"settle,omitempty"`
-}
-
 // showSetGroup shows the form, with what the group of the query has.
 func (c *Console) showSetGroup(v *visit) error {
-	p := setGroupPage{Waves: "1, 10%"}
+	p := setGroupPage{Form: groupFormValues(&groupspec.Definition{Waves: []string{"1", "10%"}})}
 	if name := v.URL.Query().Get("name"); name != "" {
 		r, err := c.api.ListGroups(v.Context(), connect.NewRequest(&adminv1.ListGroupsRequest{}))
 		if err != nil {
 			return err
 		}
 		for _, g := range r.Msg.GetGroups() {
-			var d definition
-			if g.GetName() == name && json.Unmarshal([]byte(g.GetDefinition()), &d) == nil {
-				p = formOf(&d)
+			if d, err := groupspec.DefinitionOf(g); g.GetName() == name && err == nil {
+				p = setGroupPage{Form: groupFormValues(&d), There: true}
 			}
 		}
 	}
 	return c.setGroupForm(v, http.StatusOK, p)
 }
 
-func formOf(d *definition) setGroupPage {
-	join := func(words []string) string { return strings.Join(words, ", ") }
-	return setGroupPage{Name: d.Name, Accounts: join(d.Accounts), Except: join(d.Except), Zones: join(d.Zones),
-		Labels: join(labelPairs(d.Labels)), Waves: join(d.Waves), MaximumFailures: d.MaximumFailures.String(),
-		Settle: d.Settle, AwaitAbsent: d.AwaitAbsent, SkipAbsent: d.SkipAbsent, There: true}
+// groupFormValues returns the text of each input for a definition.
+func groupFormValues(d *groupspec.Definition) map[string]string {
+	form := map[string]string{}
+	for key, field := range d.Fields() {
+		var text string
+		switch field := field.(type) {
+		case *string:
+			text = *field
+		case *json.Number:
+			text = field.String()
+		case *[]string:
+			text = strings.Join(*field, ", ")
+		case *map[string]string:
+			text = strings.Join(labelPairs(*field), ", ")
+		case *bool:
+			if *field {
+				text = "1"
+			}
+		}
+		form[key] = text
+	}
+	return form
+}
+
+// parseGroupForm returns the submitted definition, and the form as the user filled it in.
+func parseGroupForm(v *visit) (d groupspec.Definition, p setGroupPage) {
+	value := func(key string) string { return strings.TrimSpace(v.PostFormValue(key)) }
+	p = setGroupPage{Form: map[string]string{}, There: value("there") != ""}
+	for key, field := range d.Fields() {
+		text := value(key)
+		p.Form[key] = text
+		switch field := field.(type) {
+		case *string:
+			*field = text
+		case *json.Number:
+			*field = json.Number(text)
+		case *[]string:
+			*field = list(text)
+		case *map[string]string:
+			*field = map[string]string{}
+			for _, pair := range list(text) {
+				name, pattern, _ := strings.Cut(pair, "=")
+				(*field)[name] = pattern
+			}
+		case *bool:
+			*field = text != ""
+		}
+	}
+	return d, p
 }
 
 func (c *Console) setGroupForm(v *visit, status int, p setGroupPage) error {
 	title := "Create group"
 	if p.There {
-		title = "Edit group " + p.Name
+		title = "Edit group " + p.Form["name"]
 	}
 	return c.show(v, status, "setgroup", page{Title: title, Nav: "groups", Still: true, Body: p})
 }
 
 // setGroup makes a group, or changes one.
 func (c *Console) setGroup(v *visit) error {
-	field := func(name string) string { return strings.TrimSpace(v.PostFormValue(name)) }
-	p := setGroupPage{Name: field("name"), Accounts: field("accounts"), Except: field("except"), Zones: field("zones"),
-		Labels: field("labels"), Waves: field("waves"), MaximumFailures: field("maximumFailures"),
-		Settle: field("settle"), AwaitAbsent: field("awaitAbsent"), SkipAbsent: field("skipAbsent") != "",
-		There: field("there") != ""}
-	d := definition{Name: p.Name, Accounts: list(p.Accounts), Except: list(p.Except), Zones: list(p.Zones),
-		Waves: list(p.Waves), MaximumFailures: json.Number(p.MaximumFailures), SkipAbsent: p.SkipAbsent,
-		AwaitAbsent: p.AwaitAbsent, Settle: p.Settle, Labels: map[string]string{}}
-	for _, label := range list(p.Labels) {
-		name, value, _ := strings.Cut(label, "=")
-		d.Labels[name] = value
-	}
+	d, p := parseGroupForm(v)
 	if !p.There {
 		// SetGroup would replace an existing group, and so change the targets of the pipelines that use it.
 		r, err := c.api.ListGroups(v.Context(), connect.NewRequest(&adminv1.ListGroupsRequest{}))
@@ -94,24 +111,26 @@ func (c *Console) setGroup(v *visit) error {
 			p.Problem = said(err)
 			return c.setGroupForm(v, statusOf(err), p)
 		}
-		if slices.ContainsFunc(r.Msg.GetGroups(), func(g *adminv1.Group) bool { return g.GetName() == p.Name }) {
-			p.Problem = fmt.Sprintf("Group %q already exists. Choose another name, or edit the existing group.", p.Name)
+		if slices.ContainsFunc(r.Msg.GetGroups(), func(g *adminv1.Group) bool { return g.GetName() == d.Name }) {
+			p.Problem = fmt.Sprintf("Group %q already exists. Choose another name, or edit the existing group.", d.Name)
 			return c.setGroupForm(v, http.StatusConflict, p)
 		}
 	}
-	if _, err := strconv.ParseUint(cmp.Or(p.MaximumFailures, "0"), 10, 32); err != nil {
+	if _, err := strconv.ParseUint(cmp.Or(d.MaximumFailures.String(), "0"), 10, 32); err != nil {
 		p.Problem = "Maximum failures must be a whole number, 0 or greater."
 		return c.setGroupForm(v, http.StatusBadRequest, p)
 	}
-	content, err := json.Marshal(d)
+	request, err := d.SetRequest()
 	if err == nil {
-		_, err = c.api.SetGroup(v.Context(), connect.NewRequest(&adminv1.SetGroupRequest{Definition: string(content)}))
+		// The audit log records the definition, where the console omits all empty inputs.
+		request.Definition = strings.Replace(request.GetDefinition(), `,"accounts":[]`, "", 1)
+		_, err = c.api.SetGroup(v.Context(), connect.NewRequest(request))
 	}
 	if err != nil {
 		p.Problem = said(err)
 		return c.setGroupForm(v, max(statusOf(err), http.StatusBadRequest), p)
 	}
-	http.Redirect(v.w, v.Request, pathTo("groups", p.Name), http.StatusSeeOther)
+	http.Redirect(v.w, v.Request, pathTo("groups", d.Name), http.StatusSeeOther)
 	return nil
 }
 

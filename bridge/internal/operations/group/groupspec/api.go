@@ -1,0 +1,22 @@
+package groupspec
+
+import (
+	"encoding/json"
+
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// SetRequest returns the admin API request that creates or replaces the group.
+func (d *Definition) SetRequest() (*adminv1.SetGroupRequest, error) {
+	content, err := json.Marshal(d)
+	if err != nil {
+		return nil, err
+	}
+	return &adminv1.SetGroupRequest{Definition: string(content)}, nil
+}
+
+// DefinitionOf returns the stored definition of a group. It fails for a group from the configuration, which has none.
+func DefinitionOf(g *adminv1.Group) (d Definition, err error) {
+	err = json.Unmarshal([]byte(g.GetDefinition()), &d)
+	return d, err
+}

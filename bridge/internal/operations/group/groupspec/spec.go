@@ -1,0 +1,126 @@
+// Package groupspec defines a group of accounts for the configuration, the admin API, the CLI and the console.
+//
+// A group has two forms. Definition is what a user wrote. Its JSON is the "definition" field of the admin API and is
+// stored unchanged. Spec is the parsed form with defaults applied. Package config parses both accounts.groups and
+// stored definitions into a Spec, so both accept the same keys and values.
+//
+// To add an option, add a field to both types and to both Fields methods. The configuration decoder and the console's
+// form handler find it there. Then add a flag to "fairlead group set" and an input to the console's setgroup.html.
+//
+// Keys are stored in the database and must never change. This package imports no other package of the bridge.
+package groupspec
+
+import (
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	defaultReadinessTimeout = 3 * time.Minute
+	// defaultLastWaveTimeout is how long Orca waits for a single account. No later wave depends on the last one.
+	defaultLastWaveTimeout = 30 * time.Minute
+)
+
+var namePattern = regexp.MustCompile(`^[A-Za-z0-9._-]+$`)
+
+// Spec describes a group: a Clouddriver account that deploys to many member accounts.
+type Spec struct {
+	Name string
+	// Accounts and Except are patterns that include and exclude members by name.
+	Accounts, Except []string
+	// Zones has patterns for the zone of a member's agent. If it is empty, any zone matches.
+	Zones []string
+	// Labels has a pattern for the value of each label that a member must have.
+	Labels map[string]string
+	// Waves are cumulative. An implicit last wave updates the remaining members.
+	Waves []Wave
+	// MaximumFailures is how many members may fail without stopping the rollout.
+	MaximumFailures int
+	// SkipAbsent skips members whose agent is disconnected. Otherwise, such a member blocks the whole change.
+	SkipAbsent bool
+	// AwaitAbsent is how long a change first waits for disconnected agents.
+	AwaitAbsent time.Duration
+	// Settle is how long the workloads of a wave may take to become ready.
+	Settle time.Duration
+	// LastWaveSettle extends Settle for the last wave. It has no key, and it is zero if "settle" is set.
+	LastWaveSettle time.Duration
+}
+
+// Fields returns a pointer to each field that a user can set, by key.
+func (s *Spec) Fields() map[string]any {
+	return map[string]any{
+		"name":            &s.Name,
+		"accounts":        &s.Accounts,
+		"except":          &s.Except,
+		"zones":           &s.Zones,
+		"labels":          &s.Labels,
+		"waves":           &s.Waves,
+		"maximumFailures": &s.MaximumFailures,
+		"skipAbsent":      &s.SkipAbsent,
+		"awaitAbsent":     &s.AwaitAbsent,
+		"settle":          &s.Settle,
+	}
+}
+
+// Definition is a group as a user wrote it, without defaults or validation. Spec documents the fields.
+type Definition struct {
+	Name            string            `json:"name"`
+	Accounts        []string          `json:"accounts"`
+	Except          []string          `json:"except,omitempty"`
+	Zones           []string          `json:"zones,omitempty"`
+	Labels          map[string]string `json:"labels,omitempty"`
+	Waves           []string          `json:"waves,omitempty"`
+	MaximumFailures json.Number       `json:"maximumFailures,omitempty"`
+	SkipAbsent      bool              `json:"skipAbsent,omitempty"`
+	AwaitAbsent     string            `json:"awaitAbsent,omitempty"`
+	Settle          string            `json:"settle,omitempty"`
+}
+
+// Fields returns a pointer to each field, by key.
+func (d *Definition) Fields() map[string]any {
+	return map[string]any{
+		"name":            &d.Name,
+		"accounts":        &d.Accounts,
+		"except":          &d.Except,
+		"zones":           &d.Zones,
+		"labels":          &d.Labels,
+		"waves":           &d.Waves,
+		"maximumFailures": &d.MaximumFailures,
+		"skipAbsent":      &d.SkipAbsent,
+		"awaitAbsent":     &d.AwaitAbsent,
+		"settle":          &d.Settle,
+	}
+}
+
+// Default returns the spec of a group that sets no keys.
+func Default() Spec {
+	return Spec{
+		Waves:          []Wave{{Accounts: 1}, {Share: 0.1}},
+		Settle:         defaultReadinessTimeout,
+		LastWaveSettle: defaultLastWaveTimeout,
+	}
+}
+
+// MarkSet drops the defaults that apply only while key is not set. A decoder calls it for each key that it reads.
+func (s *Spec) MarkSet(key string) {
+	if key == "settle" {
+		s.LastWaveSettle = 0
+	}
+}
+
+// Validate returns the problems of a spec that is defined along with others. Each error begins with a key. The syntax
+// of account patterns is not checked here, because the configuration has one rule for all of its patterns.
+func (s *Spec) Validate(others []Spec) (problems []error) {
+	if !namePattern.MatchString(s.Name) {
+		problems = append(problems,
+			fmt.Errorf("name: %q is not a valid account name; use the name that pipelines will deploy to", s.Name))
+	}
+	if slices.ContainsFunc(others, func(other Spec) bool { return strings.EqualFold(other.Name, s.Name) }) {
+		problems = append(problems, fmt.Errorf("name: duplicate group name %q; rename one of the groups", s.Name))
+	}
+	return problems
+}
