@@ -5,19 +5,20 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-
 // newPlugin makes the endpoint that Clouddriver calls.
 func (b *Bridge) newPlugin() (*plugin.Server, error) {
 	b.brake = group.NewBrake(b.store, func() int { return b.policies.Load().groupBrake }, b.metrics, b.log)
-	b.groupRules = group.NewRules(b.store, func() []group.Rule { return b.policies.Load().groups }, parseGroup,
-		b.registry.Shown, b.log)
+	b.groupRules = group.NewRules(b.store, func() []groupspec.Spec { return b.policies.Load().groups },
+		config.ParseGroup, b.registry.Shown, b.log)
 	b.groups = b.newGroups()
 	return plugin.New(plugin.Options{
 		Address:    b.cfg.Plugin.Address,

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
-	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -65,36 +64,4 @@ func (t thawed) Run(ctx context.Context, account string, op *linkv1.Operation, m
 		return t.router.Run(ctx, account, op, mutation, output)
 	}
 	return t.groups.Run(ctx, account, op, mutation, output)
-}
-
-func groupRules(configured config.Groups) (rules []group.Rule) {
-	for i := range configured {
-		rules = append(rules, groupRule(&configured[i]))
-	}
-	return rules
-}
-
-// parseGroup reads a group that was made at run time.
-func parseGroup(definition string) (group.Rule, error) {
-	g, err := config.ParseGroup(definition)
-	return groupRule(&g), err
-}
-
-func groupRule(g *config.Group) group.Rule {
-	rule := group.Rule{
-		Name:            g.Name,
-		Accounts:        g.Accounts,
-		Except:          g.Except,
-		Zones:           g.Zones,
-		Labels:          g.Labels,
-		MaximumFailures: g.MaximumFailures,
-		SkipAbsent:      g.SkipAbsent,
-		AwaitAbsent:     g.AwaitAbsent,
-		Settle:          g.Settle,
-		LastWaveSettle:  g.LastWaveSettle,
-	}
-	for _, w := range g.Waves {
-		rule.Waves = append(rule.Waves, group.Wave{Members: w.Accounts, Share: w.Share})
-	}
-	return rule
 }

@@ -1,9 +1,11 @@
 package bridge
 
 import (
+	"slices"
+
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/config"
-	"github.com/fairlead/fairlead/bridge/internal/operations/group"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/internal/glob"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -12,7 +14,7 @@ import (
 type policies struct {
 	cache    config.Cache
 	accounts config.AccountPolicies
-	groups   []group.Rule
+	groups   []groupspec.Spec
 	// groupBrake is the percentage of accounts that may fail before groups stop.
 	groupBrake int
 }
@@ -21,7 +23,7 @@ func policiesOf(c *config.Config) *policies {
 	return &policies{
 		cache:      config.Cache{Policies: c.Cache.Policies},
 		accounts:   c.Accounts.Policies,
-		groups:     groupRules(c.Accounts.Groups),
+		groups:     slices.Clone(c.Accounts.Groups),
 		groupBrake: c.Accounts.GroupBrake,
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 )
 
 // Authorize returns nil if the caller may manage the named group, and a Connect error otherwise. An operator may
@@ -60,7 +61,7 @@ func (g *Groups) AuthorizeFreeze(ctx context.Context, pattern string) error {
 // narrow a group, and which agents partly control.
 func authorizer(ctx context.Context) group.Authorizer {
 	caller := admin.CallerOf(ctx)
-	return func(rule group.Rule) error {
+	return func(rule groupspec.Spec) error {
 		if caller.May(rule.Name) && caller.Covers(rule.Accounts) {
 			return nil
 		}

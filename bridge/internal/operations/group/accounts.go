@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -37,7 +38,7 @@ type Options struct {
 	Accounts call.Accounts
 	Runner   call.Runner
 	// Rules may change. Whoever changes them has Accounts say that its list has changed.
-	Rules func() []Rule
+	Rules func() []groupspec.Spec
 	Brake *Brake
 	// Frozen describes the freeze of a group or an account, such as "frozen until 12:00 by ada: reason". It returns ""
 	// if there is none.
@@ -81,7 +82,7 @@ func (g *Groups) Own() []call.Account {
 
 func (g *Groups) own(all []call.Account) (own []call.Account) {
 	for _, r := range g.Rules() {
-		if account, problem := r.account(all); problem == "" {
+		if account, problem := groupAccount(&r, all); problem == "" {
 			own = append(own, account)
 		}
 	}
@@ -105,11 +106,11 @@ func (g *Groups) States() (states []State) {
 	}
 	all, complete := g.Accounts.List()
 	for _, r := range rules {
-		_, problem := r.account(all)
+		_, problem := groupAccount(&r, all)
 		if !complete {
 			problem = "" // accounts that are not known yet may be its members
 		}
-		states = append(states, State{Name: r.Name, Waves: r.parts(names(r.members(all))), Problem: problem})
+		states = append(states, State{Name: r.Name, Waves: r.SplitWaves(names(membersOf(&r, all))), Problem: problem})
 	}
 	return states
 }
@@ -135,7 +136,7 @@ func names(members []call.Account) (names []string) {
 func (g *Groups) Find(ctx context.Context, name string) (call.Account, bool) {
 	if r := g.rule(name); r != nil {
 		all, _ := g.Accounts.List()
-		if account, problem := r.account(all); problem == "" {
+		if account, problem := groupAccount(r, all); problem == "" {
 			return account, true
 		}
 	}
@@ -150,7 +151,7 @@ func (g *Groups) HoldNew(ctx context.Context, held func(leaving []call.Account) 
 // Changed implements call.Accounts.
 func (g *Groups) Changed() <-chan struct{} { return g.Accounts.Changed() }
 
-func (g *Groups) rule(name string) *Rule {
+func (g *Groups) rule(name string) *groupspec.Spec {
 	for _, r := range g.Rules() {
 		if r.Name == name {
 			return &r
@@ -159,19 +160,23 @@ func (g *Groups) rule(name string) *Rule {
 	return nil
 }
 
-// members are the accounts that a rule covers.
-func (r *Rule) members(all []call.Account) (members []call.Account) {
+// membersOf returns the accounts that a group selects.
+func membersOf(r *groupspec.Spec, all []call.Account) (members []call.Account) {
 	for i := range all {
-		if r.covers(&all[i]) {
+		if isMember(r, &all[i]) {
 			members = append(members, all[i])
 		}
 	}
 	return members
 }
 
-// account is the group as Clouddriver has it; problem: why it cannot have it.
-func (r *Rule) account(all []call.Account) (account call.Account, problem string) {
-	members := r.members(all)
+func isMember(r *groupspec.Spec, a *call.Account) bool {
+	return r.Selects(a.Declared.GetName(), a.Declared.GetZone(), a.Labels)
+}
+
+// groupAccount returns the Clouddriver account of a group, or the problem that hides the group from Clouddriver.
+func groupAccount(r *groupspec.Spec, all []call.Account) (account call.Account, problem string) {
+	members := membersOf(r, all)
 	taken := slices.ContainsFunc(all, func(a call.Account) bool {
 		return strings.EqualFold(a.Declared.GetName(), r.Name)
 	})
@@ -181,7 +186,7 @@ func (r *Rule) account(all []call.Account) (account call.Account, problem string
 	case taken:
 		return account, "an account has the same name; rename the group (accounts.groups)"
 	case len(members) == 0:
-		return account, "no account matches " + r.wanted()
+		return account, "no account matches " + r.DescribeSelector()
 	case !somebody:
 		return account, "no role has permission to use all member accounts; give the accounts a common role"
 	case emptyScope != "":

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -54,7 +55,7 @@ func TestNobodyMayUseAGroupWhoMayNotUseAllItsAccounts(t *testing.T) {
 
 func TestAGroupsNameIsNeverAnAccounts(t *testing.T) {
 	w := newWorld(2)
-	w.rules = append(w.rules, Rule{Name: "shop-00", Accounts: []string{"*"}}, Rule{Name: "empty",
+	w.rules = append(w.rules, groupspec.Spec{Name: "shop-00", Accounts: []string{"*"}}, groupspec.Spec{Name: "empty",
 		Accounts: []string{"x-*"}})
 	list, complete := w.groups().List()
 	if len(list) != 3 || !complete || list[2].Declared.GetName() != "shops" {

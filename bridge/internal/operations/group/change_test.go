@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -123,7 +124,7 @@ func deployed(ready string) string { return strings.ReplaceAll(deployment, "READ
 func TestTheNextWaveWaitsUntilTheLastOneIsReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(3)
-		w.rules[0].Waves, w.rules[0].Settle = []Wave{{Members: 1}}, time.Minute
+		w.rules[0].Waves, w.rules[0].Settle = []groupspec.Wave{{Accounts: 1}}, time.Minute
 		ready, op := "1", web("1").op()
 		w.answers = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			switch {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	"github.com/fairlead/fairlead/internal/backoff"
@@ -22,7 +23,7 @@ import (
 )
 
 // runCommand rolls out a single command, or resumes one whose connection broke.
-func (g *Groups) runCommand(ctx context.Context, r *Rule, members []string, op *linkv1.Operation,
+func (g *Groups) runCommand(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
 	output io.Writer) (*linkv1.Outcome, error) {
 	resumption := call.ResumptionOf(ctx)
 	req := request{

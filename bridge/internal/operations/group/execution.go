@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -24,7 +25,7 @@ var errTaken = errors.New("another bridge has taken over the rollout")
 // request is a rollout as its source describes it.
 type request struct {
 	id           string
-	rule         *Rule
+	rule         *groupspec.Spec
 	verb, target string
 	task         string
 	requestedAt  time.Time
@@ -202,7 +203,7 @@ func (e *execution) resume(ctx context.Context, r *record) (result, error) {
 
 func (e *execution) config() rollout.Config {
 	c := rollout.Config{
-		Split: e.rule.parts, MaxFailures: max(0, e.rule.MaximumFailures-e.earlier.failures),
+		Split: e.rule.SplitWaves, MaxFailures: max(0, e.rule.MaximumFailures-e.earlier.failures),
 		MaxConcurrent: maxConcurrent, HealthTimeout: e.rule.Settle,
 		LastWaveTimeout: max(e.rule.Settle, e.rule.LastWaveSettle), Replan: e.replan, PlannedWave: e.plannedWave,
 	}

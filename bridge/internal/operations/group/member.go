@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
@@ -105,7 +106,7 @@ func awaitAgent(ctx context.Context, deadline time.Time, call func() answer) ans
 }
 
 // agentDeadline returns until when to wait for disconnected agents, from now on.
-func (g *Groups) agentDeadline(r *Rule) time.Time {
+func (g *Groups) agentDeadline(r *groupspec.Spec) time.Time {
 	return time.Now().Add(max(r.AwaitAbsent, reconnectTimeout-time.Since(g.started)))
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -12,7 +13,7 @@ import (
 func TestRollout_NewerRolloutSupersedesOlder(t *testing.T) {
 	for group, images := range map[string]string{"shops": "fixed fixed fixed", "overlapping": "1 fixed fixed"} {
 		runInWorld(t, group, func(t *testing.T, w *world) {
-			w.rules = append(w.rules, Rule{Name: "overlapping", Accounts: []string{"shop-01", "shop-02"}})
+			w.rules = append(w.rules, groupspec.Spec{Name: "overlapping", Accounts: []string{"shop-01", "shop-02"}})
 			w.kubectl("*", web("0"))
 			w.setBehavior("shop-00", crashing)
 			older, fix := w.start(t, deploy(web("1"))), deploy(web("fixed"))
@@ -71,7 +72,7 @@ func TestRollout_IdenticalManifestsDoNotConflict(t *testing.T) {
 		"same namespace":                     {web("1"), applyOf(workload("Deployment", "other", "1"))},
 	} {
 		runInWorld(t, name, func(t *testing.T, w *world) {
-			w.rules = append(w.rules, Rule{Name: "last", Accounts: []string{"shop-02"}})
+			w.rules = append(w.rules, groupspec.Spec{Name: "last", Accounts: []string{"shop-02"}})
 			w.setBehavior("shop-00", crashing)
 			first := w.start(t, deploy(applyOf(sharedNamespace), c[0]))
 			second := deploy(applyOf(sharedNamespace), c[1])

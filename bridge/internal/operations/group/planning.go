@@ -36,7 +36,7 @@ func (g *Groups) PlanningRead(ctx context.Context, group string, planning *cloud
 	if member == "" {
 		return nil, call.NeedsMember, fmt.Errorf("group %s: cannot run this read-only command on the whole group; specify a member account", group)
 	}
-	if account, found := g.Accounts.Find(ctx, member); !found || !r.covers(&account) {
+	if account, found := g.Accounts.Find(ctx, member); !found || !isMember(r, &account) {
 		return nil, call.MemberRead, fmt.Errorf("account %q is no longer a member of group %s", member, group)
 	}
 	a := awaitAgent(ctx, g.agentDeadline(r), func() answer { return g.callLarge(ctx, member, op) })

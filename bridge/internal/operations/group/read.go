@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	"github.com/fairlead/fairlead/internal/limits"
@@ -14,14 +15,14 @@ import (
 )
 
 // read asks all members and merges their answers.
-func (g *Groups) read(ctx context.Context, r *Rule, members []string, op *linkv1.Operation,
+func (g *Groups) read(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
 	output io.Writer) *linkv1.Outcome {
 	return g.readBefore(ctx, time.Time{}, r, members, op, output)
 }
 
 // readBefore is read with retries for disconnected agents until a deadline.
-func (g *Groups) readBefore(ctx context.Context, deadline time.Time, r *Rule, members []string, op *linkv1.Operation,
-	output io.Writer) *linkv1.Outcome {
+func (g *Groups) readBefore(ctx context.Context, deadline time.Time, r *groupspec.Spec, members []string,
+	op *linkv1.Operation, output io.Writer) *linkv1.Outcome {
 	var merge func([]answer) ([]byte, error)
 	switch op.GetOperation().(type) {
 	case *linkv1.Operation_Get:
@@ -81,7 +82,7 @@ func (g *Groups) readBefore(ctx context.Context, deadline time.Time, r *Rule, me
 
 // membersWithHistory returns the members whose revisions an undo chooses from. After a stopped rollout, those are the
 // members that it changed.
-func (g *Groups) membersWithHistory(ctx context.Context, r *Rule, members []string,
+func (g *Groups) membersWithHistory(ctx context.Context, r *groupspec.Spec, members []string,
 	op *linkv1.RolloutHistory) []string {
 	key := plan.Ref{Kind: op.GetKind(), Namespace: op.GetNamespace(), Name: op.GetName()}.Key()
 	history, err := g.history(ctx, r.Name, members, key)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -51,7 +52,7 @@ func TestResume_RecreatesOnceAfterCrashAtAnyPoint(t *testing.T) {
 	for _, restartAgents := range []bool{false, true} {
 		t.Run(fmt.Sprint("agents restart=", restartAgents), func(t *testing.T) {
 			crashEverywhere(t, func(w *world) *stage {
-				w.rules[0].Waves = []Wave{{Members: 1}}
+				w.rules[0].Waves = []groupspec.Wave{{Accounts: 1}}
 				w.kubectl("*", applyOf(workload("Job", "a", "1")))
 				return newStage("RunJob", recreate("Job", "a", "2")...)
 			}, func(t *testing.T, w *world, s *stage) {

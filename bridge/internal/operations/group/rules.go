@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -34,15 +35,15 @@ type RuleStore interface {
 }
 
 // Authorizer returns an error unless the caller may manage a group with the given definition.
-type Authorizer func(Rule) error
+type Authorizer func(groupspec.Spec) error
 
 // Rules are the groups: those of the configuration, and those that people made at run time. Where both have a name, the
 // configuration's counts. All bridges of a database have the latter, seconds after they were set.
 type Rules struct {
 	store RuleStore
 	// configured may change; parse reads a definition as the configuration has it.
-	configured func() []Rule
-	parse      func(definition string) (Rule, error)
+	configured func() []groupspec.Spec
+	parse      func(definition string) (groupspec.Spec, error)
 	changed    func()
 	log        *slog.Logger
 
@@ -50,17 +51,17 @@ type Rules struct {
 
 	mu    sync.Mutex
 	rows  []store.Group
-	rules []Rule
+	rules []groupspec.Spec
 }
 
 // NewRules makes rules. changed is told when others than those of the configuration change.
-func NewRules(s RuleStore, configured func() []Rule, parse func(string) (Rule, error), changed func(),
-	log *slog.Logger) *Rules {
+func NewRules(s RuleStore, configured func() []groupspec.Spec, parse func(string) (groupspec.Spec, error),
+	changed func(), log *slog.Logger) *Rules {
 	return &Rules{store: s, configured: configured, parse: parse, changed: changed, log: log}
 }
 
 // All are the rules that count.
-func (r *Rules) All() []Rule {
+func (r *Rules) All() []groupspec.Spec {
 	configured := r.configured()
 	all := slices.Clone(configured)
 	r.mu.Lock()
@@ -74,13 +75,13 @@ func (r *Rules) All() []Rule {
 }
 
 // Find returns the group that has exactly the given name.
-func (r *Rules) Find(name string) (Rule, bool) {
+func (r *Rules) Find(name string) (groupspec.Spec, bool) {
 	for _, rule := range r.All() {
 		if rule.Name == name {
 			return rule, true
 		}
 	}
-	return Rule{}, false
+	return groupspec.Spec{}, false
 }
 
 // Named returns the group that has a name, ignoring case, or "" if there is none. It queries the database, so it also
@@ -95,8 +96,8 @@ func (r *Rules) Named(ctx context.Context, name string) (string, error) {
 }
 
 // taken tells whether one of the rules has a name, whatever its case.
-func taken(rules []Rule, name string) bool {
-	return slices.ContainsFunc(rules, func(r Rule) bool { return strings.EqualFold(r.Name, name) })
+func taken(rules []groupspec.Spec, name string) bool {
+	return slices.ContainsFunc(rules, func(r groupspec.Spec) bool { return strings.EqualFold(r.Name, name) })
 }
 
 // Read takes over what the database has.
@@ -113,7 +114,7 @@ func (r *Rules) Read(ctx context.Context) error {
 	if same {
 		return nil
 	}
-	var rules []Rule
+	var rules []groupspec.Spec
 	for _, row := range rows {
 		rule, err := r.parse(row.Definition)
 		if err != nil { // a newer bridge may have stored what this one does not know
@@ -205,10 +206,10 @@ func (r *Rules) update(ctx context.Context, current, next store.Group, authorize
 
 // storedRule returns a row's definition for authorization. A definition that this bridge cannot parse may cover any
 // account.
-func (r *Rules) storedRule(row store.Group) Rule {
+func (r *Rules) storedRule(row store.Group) groupspec.Spec {
 	rule, err := r.parse(row.Definition)
 	if err != nil {
-		return Rule{Name: row.Name, Accounts: []string{"*"}}
+		return groupspec.Spec{Name: row.Name, Accounts: []string{"*"}}
 	}
 	return rule
 }

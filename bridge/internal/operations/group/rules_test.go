@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -34,18 +35,18 @@ func (m *made) DeleteGroup(_ context.Context, name, _ string) error {
 func (*made) AccountNamed(context.Context, string) (string, error) { return "", nil }
 func (*made) GroupNamed(context.Context, string) (string, error)   { return "", nil }
 
-func allowAll(Rule) error { return nil }
+func allowAll(groupspec.Spec) error { return nil }
 
 func TestGroupsThatPeopleMakeStandBesideThoseOfTheConfiguration(t *testing.T) {
-	stored, configured, told := &made{}, []Rule{{Name: "file"}}, 0
-	parse := func(definition string) (Rule, error) {
+	stored, configured, told := &made{}, []groupspec.Spec{{Name: "file"}}, 0
+	parse := func(definition string) (groupspec.Spec, error) {
 		if definition == "" {
-			return Rule{}, errors.New("is empty")
+			return groupspec.Spec{}, errors.New("is empty")
 		}
-		return Rule{Name: definition, Accounts: []string{"a"}}, nil
+		return groupspec.Spec{Name: definition, Accounts: []string{"a"}}, nil
 	}
 	rules := func() *Rules {
-		return NewRules(stored, func() []Rule { return configured }, parse, func() { told++ },
+		return NewRules(stored, func() []groupspec.Spec { return configured }, parse, func() { told++ },
 			slog.New(slog.DiscardHandler))
 	}
 	r, other, ctx := rules(), rules(), t.Context()
@@ -70,7 +71,7 @@ func TestGroupsThatPeopleMakeStandBesideThoseOfTheConfiguration(t *testing.T) {
 			t.Errorf("%q: %v", definition, err)
 		}
 	}
-	configured = append(configured, Rule{Name: "Eu"})
+	configured = append(configured, groupspec.Spec{Name: "Eu"})
 	if _, is := r.Made("eu"); is || names(r) != "file Eu" {
 		t.Errorf("the configuration's does not count: %s", names(r))
 	}

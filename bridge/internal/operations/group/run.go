@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -27,7 +28,7 @@ func (g *Groups) Run(ctx context.Context, account string, op *linkv1.Operation, 
 
 // resolve returns the group that Clouddriver knows by a name, and its members. The rule is nil if there is no such
 // group.
-func (g *Groups) resolve(name string) (r *Rule, members []string, err error) {
+func (g *Groups) resolve(name string) (r *groupspec.Spec, members []string, err error) {
 	if r = g.rule(name); r == nil {
 		return nil, nil, nil
 	}
@@ -37,10 +38,10 @@ func (g *Groups) resolve(name string) (r *Rule, members []string, err error) {
 		return nil, nil, &notStartedError{
 			fmt.Errorf("group %q: the bridge has not loaded all accounts yet; nothing was changed", name)}
 	}
-	if _, problem := r.account(all); problem != "" {
+	if _, problem := groupAccount(r, all); problem != "" {
 		return nil, nil, nil
 	}
-	return r, names(r.members(all)), nil
+	return r, names(membersOf(r, all)), nil
 }
 
 // notStartedError tells Clouddriver that it may retry the command, usually because nothing was changed.

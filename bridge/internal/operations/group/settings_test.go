@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -24,7 +25,7 @@ func TestGroupAccount_InheritsUnanimousSettings(t *testing.T) {
 			members = append(members, call.Account{Declared: &linkv1.Account{Name: "shop",
 				Environment: s.environment, AccountType: s.accountType, NamingStrategy: s.namingStrategy}})
 		}
-		account, problem := (&Rule{Name: "shops", Accounts: []string{"*"}}).account(members)
+		account, problem := groupAccount(&groupspec.Spec{Name: "shops", Accounts: []string{"*"}}, members)
 		d := account.Declared
 		got := settings{d.GetEnvironment(), d.GetAccountType(), d.GetNamingStrategy()}
 		if got != c.want || problem != "" {

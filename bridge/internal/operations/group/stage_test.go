@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -150,7 +151,7 @@ func TestRollout_DisableSkipsMemberWithoutReplicaSet(t *testing.T) {
 
 func TestResume_DisablesOnceAfterCrashAtAnyPoint(t *testing.T) {
 	crashEverywhere(t, func(w *world) *stage {
-		w.rules[0].Waves = []Wave{{Members: 1}}
+		w.rules[0].Waves = []groupspec.Wave{{Accounts: 1}}
 		w.withPods()
 		return w.disable()
 	}, func(t *testing.T, w *world, s *stage) {

@@ -63,7 +63,7 @@ func (g *Groups) Sync(ctx context.Context, name string, accounts []string, dryRu
 	if !complete {
 		return SyncResult{}, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", name)
 	}
-	members := names(req.rule.members(all))
+	members := names(membersOf(req.rule, all))
 	for _, account := range accounts {
 		if !slices.Contains(members, account) {
 			return SyncResult{}, fmt.Errorf("account %q: %w %q", account, ErrNoMember, name)

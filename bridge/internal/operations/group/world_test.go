@@ -20,6 +20,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -31,7 +32,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type world struct {
 	accounts []call.Account
 	starting bool // the bridge does not know all accounts yet
-	rules    []Rule
+	rules    []groupspec.Spec
 	// answers can replace a member's answer. If it returns neither an outcome nor an error, the cluster answers.
 	answers func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error)
 
@@ -48,7 +49,8 @@ type world struct {
 // newWorld has accounts shop-00 and so on, and a group of all of them.
 func newWorld(accounts int) *world {
 	w := &world{
-		rules:    []Rule{{Name: "shops", Accounts: []string{"shop-*"}, Waves: []Wave{{Members: 1}, {Share: 0.1}}}},
+		rules: []groupspec.Spec{{Name: "shops", Accounts: []string{"shop-*"},
+			Waves: []groupspec.Wave{{Accounts: 1}, {Share: 0.1}}}},
 		clusters: map[string]*cluster{}, frozen: map[string]string{},
 		database: database{
 			journal: map[string]*journalRow{}, parts: map[string][]store.GroupPart{}, polls: map[string]time.Time{},
@@ -72,7 +74,7 @@ func inWorld(t *testing.T, test func(t *testing.T, w *world)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(3)
-		w.rules[0].Waves, w.rules[0].Settle = []Wave{{Members: 1}, {Members: 2}}, time.Minute
+		w.rules[0].Waves, w.rules[0].Settle = []groupspec.Wave{{Accounts: 1}, {Accounts: 2}}, time.Minute
 		test(t, w)
 	})
 }
@@ -128,7 +130,7 @@ func (b *bridge) groups() *Groups {
 	return New(Options{
 		Accounts:     b,
 		Runner:       b,
-		Rules:        func() []Rule { return b.rules },
+		Rules:        func() []groupspec.Spec { return b.rules },
 		Brake:        NewBrake(b, func() int { return 20 }, metrics, log),
 		Journal:      b,
 		DesiredState: b,
