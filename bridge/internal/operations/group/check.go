@@ -12,6 +12,8 @@ import (
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
+// This file runs the Check action: it waits until one member is healthy.
+
 const (
 	// watchTimeout is how long an agent watches an object for one read. The read occupies one of the agent's slots.
 	watchTimeout = 5 * time.Second

@@ -7,6 +7,21 @@
 //   - Groups.Run gets a single command from "fairlead kubectl" or from a plugin of release 0.2.0 or earlier;
 //   - Groups.Sync builds plans from the group's desired state.
 //
+// To follow one change, read the files in this order:
+//  1. request_operation.go, request_command.go or sync.go builds a request (request.go). It leaves out the members that
+//     earlier stages lost (pipeline.go).
+//  2. start.go selects the members, or resumes a stored rollout. An undo or a retry first consults history.go.
+//  3. drive.go runs the state machine. The next four steps are its actions; steps 5 to 7 repeat for each wave.
+//  4. dryrun.go validates the change in every member.
+//  5. save.go writes the journal, updates the desired state (desired.go) and orders overlapping rollouts (order.go).
+//  6. apply.go changes a member. After a takeover, apply_resume.go completes the steps that were in flight.
+//  7. check.go waits until the member is healthy.
+//  8. finish.go reports the result, with the commands' output (output.go).
+//
+// All phases use execution.go (shared state), member.go (calls to one member) and record.go (the journal's format).
+// Package groupspec defines a group's options, rules.go stores groups, and accounts.go presents them as accounts.
+// Reads start in read.go and planning.go.
+//
 // In addition to the invariants of package rollout, these hold:
 //   - A role can use a group only if it can use each member, and no member gets a change that its current namespace and
 //     kind restrictions do not allow.

@@ -9,6 +9,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 )
 
+// This file runs the state machine and dispatches its actions.
+
 const (
 	// deadlineMargin is how long before its caller's deadline a rollout stops, so that the caller gets the result.
 	deadlineMargin = 5 * time.Second

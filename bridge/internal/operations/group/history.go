@@ -3,7 +3,6 @@ package group
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/backoff"
 )
 
 // This file has the changes that depend on earlier rollouts of their object: an undo, and the retry of a change that
@@ -67,6 +67,42 @@ func (e *execution) consultHistory(ctx context.Context) (replan bool, err error)
 		e.detail.Restricted = e.undoable != nil
 	}
 	return false, nil
+}
+
+// stopOlderFirst stops the older rollouts of an object and waits for them, before this rollout is recorded. It reports
+// whether any of them was still changing members after this rollout was requested.
+func (e *execution) stopOlderFirst(ctx context.Context, key string) (found bool, err error) {
+	for {
+		within, cancel := context.WithTimeout(ctx, journalTimeout)
+		active, err := e.stopOlderOnce(within, key)
+		cancel()
+		if err != nil || !active {
+			return found, err
+		}
+		found = true
+		if err := backoff.Sleep(ctx, rollout.TickInterval); err != nil {
+			return found, err
+		}
+	}
+}
+
+func (e *execution) stopOlderOnce(ctx context.Context, key string) (active bool, err error) {
+	rows, err := e.g.Journal.ConcurrentGroupChanges(ctx, []string{key}, 0)
+	if err != nil {
+		return false, err
+	}
+	for _, row := range rows {
+		_, conflicts := e.g.compare(ctx, row, e.members, map[string]string{key: ""})
+		if !conflicts || row.ID == e.id || row.Age < time.Since(e.requestedAt) {
+			continue
+		}
+		stillActive, err := e.stopOlder(ctx, row)
+		if err != nil {
+			return false, err
+		}
+		active = active || stillActive
+	}
+	return active, nil
 }
 
 // history returns the earlier rollouts of an object that include any of the members, newest first. They may be from
@@ -128,35 +164,6 @@ func (e *execution) retries(previous *record) bool {
 	return len(deciding) > 0 && !slices.Contains(deciding, false)
 }
 
-// inherit returns the object as the previous attempt left it, if that attempt applied step to the member and the object
-// has not changed since. It returns an error if that is unknown.
-func (e *execution) inherit(member string, step plan.Step, live plan.Fingerprint) (_ tracked, found bool, err error) {
-	if e.previous == nil {
-		return tracked{}, false, nil
-	}
-	i := slices.IndexFunc(e.previous.state.Members, func(m rollout.Member) bool { return m.Name == member })
-	detail := e.previous.detail.Members[member]
-	t, known := detail.find(step.Ref.Key())
-	// The previous attempt may have stopped before a member that an even earlier attempt changed.
-	if i < 0 || !known || !e.previous.state.Members[i].Changed && !detail.Inherited {
-		return tracked{}, false, nil
-	}
-	restart := step.Op.GetRolloutRestart() != nil
-	switch {
-	case restart && e.previous.state.Members[i].Phase == rollout.Failed:
-		return tracked{}, false, nil // A second restart may be what makes it healthy.
-	case t.After != nil:
-		return t, t.After.Whole == live.Whole, nil
-	case t.Before != nil && t.Before.Whole == live.Whole:
-		return tracked{}, false, nil
-	case restart:
-		t.After = &live
-		return t, true, nil
-	}
-	return tracked{}, false, fmt.Errorf("rollout %s may already have applied this change; check %s and, if needed, change the "+
-		"member accounts directly", e.previous.row.ID, step.Ref)
-}
-
 // undoable returns, for each member, the pod template changes of the rollouts that did not complete since the member's
 // last successful one. It returns nil if there is no such rollout.
 func undoable(history []*record, members []string, key string) (changes map[string][]tracked) {
@@ -188,27 +195,4 @@ func undoable(history []*record, members []string, key string) (changes map[stri
 		}
 	}
 	return changes
-}
-
-// membersToUndo returns the undoable members that still have such a change. A member that was already repaired is left
-// alone, because an undo would bring the change back. A member that cannot be read stays in, for the dry run to report.
-func (e *execution) membersToUndo(ctx context.Context) (members []string, err error) {
-	keep := make([]bool, len(e.members))
-	forEach(e.members, func(i int, member string) {
-		changes := e.undoable[member]
-		if len(changes) == 0 {
-			return
-		}
-		live, a := e.g.getBefore(ctx, e.agentDeadline, member, changes[0].Ref)
-		template := live.Fingerprint().Template
-		keep[i] = !a.ok() || live != nil && slices.ContainsFunc(changes, func(t tracked) bool {
-			return t.After == nil && template != t.Before.Template || t.After != nil && template == t.After.Template
-		})
-	})
-	for i, member := range e.members {
-		if keep[i] {
-			members = append(members, member)
-		}
-	}
-	return members, ctx.Err()
 }

@@ -88,14 +88,3 @@ func (g *Groups) sweep(ctx context.Context) error {
 	}
 	return g.Journal.ForgetGroupChanges(ctx, journalTTL, maxSweptRows)
 }
-
-// find returns the rollout with an ID, or nil.
-func (g *Groups) find(ctx context.Context, id string) (*record, error) {
-	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
-	defer cancel()
-	rows, err := g.Journal.FindGroupChange(ctx, id)
-	if err != nil || len(rows) == 0 {
-		return nil, err
-	}
-	return g.decode(ctx, rows[0])
-}

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
@@ -36,6 +37,9 @@ const (
 	maxReasonLength = 1024
 )
 
+// stepTimeout limits one step in one member. It is Clouddriver's default for one kubectl command.
+const stepTimeout = 10 * time.Minute
+
 var errOutputTooLong = errors.New("the cluster's response is too large")
 
 // answer is the result of one operation on one member.
@@ -46,6 +50,10 @@ type answer struct {
 	output  []byte
 	// truncated reports that the output did not fit into its buffer.
 	truncated bool
+}
+
+func accepted(member string) answer {
+	return answer{member: member, outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}
 }
 
 func (a *answer) ok() bool { return a.message(nil) == "" }
@@ -152,6 +160,18 @@ func (a *answer) object() (plan.Object, error) {
 		return nil, errors.New("the cluster's response is not a JSON object")
 	}
 	return o, nil
+}
+
+// failure returns the outcome of a command that failed with a message of the bridge.
+func failure(message string) *linkv1.Outcome {
+	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Failures: []*linkv1.Failure{{
+		Cause: linkv1.Failure_CAUSE_CLIENT, Message: message}}}
+}
+
+// callerOf returns the caller as it travels in an operation, where the agent needs it for impersonation.
+func callerOf(ctx context.Context) *linkv1.Caller {
+	caller := call.CallerOf(ctx)
+	return &linkv1.Caller{User: caller.User, Execution: caller.Execution}
 }
 
 // forEach calls do for each member, for many at a time, and waits for all calls.

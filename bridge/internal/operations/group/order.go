@@ -11,7 +11,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
-	"github.com/fairlead/fairlead/internal/backoff"
 )
 
 // This file orders rollouts that change the same object in the same member. It needs no lock: each rollout first
@@ -109,40 +108,4 @@ func supersededBy(row store.GroupChange) string {
 		reason += " by " + row.User
 	}
 	return reason + ")"
-}
-
-// stopOlderFirst stops the older rollouts of an object and waits for them, before this rollout is recorded. It reports
-// whether any of them was still changing members after this rollout was requested.
-func (e *execution) stopOlderFirst(ctx context.Context, key string) (found bool, err error) {
-	for {
-		within, cancel := context.WithTimeout(ctx, journalTimeout)
-		active, err := e.stopOlderOnce(within, key)
-		cancel()
-		if err != nil || !active {
-			return found, err
-		}
-		found = true
-		if err := backoff.Sleep(ctx, rollout.TickInterval); err != nil {
-			return found, err
-		}
-	}
-}
-
-func (e *execution) stopOlderOnce(ctx context.Context, key string) (active bool, err error) {
-	rows, err := e.g.Journal.ConcurrentGroupChanges(ctx, []string{key}, 0)
-	if err != nil {
-		return false, err
-	}
-	for _, row := range rows {
-		_, conflicts := e.g.compare(ctx, row, e.members, map[string]string{key: ""})
-		if !conflicts || row.ID == e.id || row.Age < time.Since(e.requestedAt) {
-			continue
-		}
-		stillActive, err := e.stopOlder(ctx, row)
-		if err != nil {
-			return false, err
-		}
-		active = active || stillActive
-	}
-	return active, nil
 }

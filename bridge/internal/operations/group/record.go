@@ -117,6 +117,17 @@ func (g *Groups) unseal(id string, sealed []byte, value any) error {
 	return json.Unmarshal(content, value)
 }
 
+// find returns the rollout with an ID, or nil.
+func (g *Groups) find(ctx context.Context, id string) (*record, error) {
+	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
+	defer cancel()
+	rows, err := g.Journal.FindGroupChange(ctx, id)
+	if err != nil || len(rows) == 0 {
+		return nil, err
+	}
+	return g.decode(ctx, rows[0])
+}
+
 // decode reads a row of the journal.
 func (g *Groups) decode(ctx context.Context, row store.GroupChange) (*record, error) {
 	r := &record{row: row}
@@ -189,18 +200,4 @@ func summarize(group string, state rollout.State, excluded []string) summary {
 	}
 	s.Error, s.Warnings = messages(group, state, false)
 	return s
-}
-
-// messages returns the error or the warnings of an ended rollout. With detailed, they may quote Secrets.
-func messages(group string, state rollout.State, detailed bool) (failed string, warnings []string) {
-	switch {
-	case state.Outcome == rollout.Running:
-	case state.Outcome.Succeeded():
-		for _, warning := range state.Warnings(detailed) {
-			warnings = append(warnings, "group "+group+": "+warning)
-		}
-	default:
-		failed = "group " + group + ": " + state.Error(detailed)
-	}
-	return failed, warnings
 }

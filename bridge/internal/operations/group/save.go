@@ -11,6 +11,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 )
 
+// This file runs the Save action: it writes the state to the journal and reads the signals to stop or wait.
+
 // save writes a state to the journal and returns the signals for the machine.
 func (e *execution) save(ctx context.Context, a rollout.Save) (signals rollout.Signals, err error) {
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
@@ -121,29 +123,4 @@ func (e *execution) encode(state rollout.State) error {
 	defer e.mu.Unlock()
 	e.row.Detail, err = e.g.seal(e.id, e.detail)
 	return err
-}
-
-func (e *execution) claims() map[string]string {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return maps.Clone(e.detail.Claims)
-}
-
-// stopReason returns why a group must not start changes now, or "". The brake is checked only when a wave starts.
-func (g *Groups) stopReason(ctx context.Context, group string, members []rollout.Member, checkBrake bool) string {
-	if g.rule(group) == nil {
-		return "the group was deleted"
-	}
-	if freeze := g.Frozen(group); freeze != "" {
-		return "the group is " + freeze
-	}
-	for _, m := range members {
-		if freeze := g.Frozen(m.Name); freeze != "" && m.Wave > 0 {
-			return "account " + m.Name + " is " + freeze
-		}
-	}
-	if checkBrake {
-		return g.Brake.refusal(ctx)
-	}
-	return ""
 }

@@ -95,3 +95,10 @@ func (g *Groups) Abort(ctx context.Context, group, id, actor string) (ids []stri
 	}
 	return ids, nil
 }
+
+// ReportTaskPolls implements plugin.Groups.
+func (g *Groups) ReportTaskPolls(ctx context.Context, tasks []string) error {
+	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
+	defer cancel()
+	return g.Journal.PutTaskPolls(ctx, tasks)
+}

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// This file models the plugin's calls and the driver of package group (execution.go and drive.go).
+// This file models the plugin's calls and the driver of package group (start.go and drive.go).
 
 const suspendTimeout = 10 * time.Second
 

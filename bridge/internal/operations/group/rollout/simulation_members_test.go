@@ -2,7 +2,7 @@ package rollout
 
 import "time"
 
-// This file models how members answer (preflight.go, apply.go, resume.go and check.go of package group). A plan has
+// This file models how members answer (dryrun.go, apply*.go and check.go of package group). A plan has
 // one step, and the driver's read before a change does not protect it, as for every object that is not a controller.
 
 func failure(reason string) Result { return Result{Problem: Problem{Reason: reason}} }

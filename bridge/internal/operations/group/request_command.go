@@ -22,6 +22,23 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
+// This file turns a single command into a request.
+
+// Run implements call.Runner.
+func (g *Groups) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
+	output io.Writer) (*linkv1.Outcome, error) {
+	r, members, err := g.resolve(account)
+	switch {
+	case err != nil:
+		return nil, err
+	case r == nil:
+		return g.Runner.Run(ctx, account, op, mutation, output)
+	case mutation:
+		return g.runCommand(ctx, r, members, op, output)
+	}
+	return g.read(ctx, r, members, op, output), nil
+}
+
 // runCommand rolls out a single command, or resumes one whose connection broke.
 func (g *Groups) runCommand(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
 	output io.Writer) (*linkv1.Outcome, error) {
@@ -77,19 +94,6 @@ func (g *Groups) runCommand(ctx context.Context, r *groupspec.Spec, members []st
 	outcome.Warnings = append(outcome.Warnings, res.warnings...)
 	_, _ = output.Write(printed) // A caller that is gone needs no output.
 	return outcome, nil
-}
-
-// setPlan gives all members the same plan. A resumed rollout keeps the members that it started with.
-func (r *request) setPlan(p *plan.Plan, members []string, existing *record) {
-	r.members = without(members, r.earlier.excluded)
-	for _, name := range r.members {
-		r.plans[name] = memberPlan{Plan: p}
-	}
-	if existing != nil {
-		for _, m := range existing.state.Members {
-			r.plans[m.Name] = memberPlan{Plan: p}
-		}
-	}
 }
 
 // findCommand returns the rollout that a command resumes. The database may have restarted with the bridge.

@@ -2,17 +2,17 @@ package group
 
 import (
 	"context"
+	"fmt"
 	"maps"
+	"slices"
 	"strings"
-	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// stepTimeout limits one step in one member. It is Clouddriver's default for one kubectl command.
-const stepTimeout = 10 * time.Minute
+// This file runs the DryRun action: it validates the plan of one member without changing the member.
 
 // dryRun asks a member whether it accepts every step of its plan, and notes the state of its objects.
 func (e *execution) dryRun(ctx context.Context, member string) rollout.Result {
@@ -91,6 +91,35 @@ func (e *execution) takeBaseline(ctx context.Context, member string, step plan.S
 	return rollout.Result{Verdict: rollout.Success}, true
 }
 
+// inherit returns the object as the previous attempt left it, if that attempt applied step to the member and the object
+// has not changed since. It returns an error if that is unknown.
+func (e *execution) inherit(member string, step plan.Step, live plan.Fingerprint) (_ tracked, found bool, err error) {
+	if e.previous == nil {
+		return tracked{}, false, nil
+	}
+	i := slices.IndexFunc(e.previous.state.Members, func(m rollout.Member) bool { return m.Name == member })
+	detail := e.previous.detail.Members[member]
+	t, known := detail.find(step.Ref.Key())
+	// The previous attempt may have stopped before a member that an even earlier attempt changed.
+	if i < 0 || !known || !e.previous.state.Members[i].Changed && !detail.Inherited {
+		return tracked{}, false, nil
+	}
+	restart := step.Op.GetRolloutRestart() != nil
+	switch {
+	case restart && e.previous.state.Members[i].Phase == rollout.Failed:
+		return tracked{}, false, nil // A second restart may be what makes it healthy.
+	case t.After != nil:
+		return t, t.After.Whole == live.Whole, nil
+	case t.Before != nil && t.Before.Whole == live.Whole:
+		return tracked{}, false, nil
+	case restart:
+		t.After = &live
+		return t, true, nil
+	}
+	return tracked{}, false, fmt.Errorf("rollout %s may already have applied this change; check %s and, if needed, change the "+
+		"member accounts directly", e.previous.row.ID, step.Ref)
+}
+
 // collides reports whether a step would give an existing version other content.
 func collides(step plan.Step, live plan.Object) bool {
 	return live != nil && step.Manifest.Versioned() && !live.HasContent(step.Manifest)
@@ -121,10 +150,6 @@ func (e *execution) dryRunOp(ctx context.Context, member string, op *linkv1.Oper
 		defer cancel()
 		return e.g.call(ctx, member, plan.AsDryRun(op), false)
 	})
-}
-
-func accepted(member string) answer {
-	return answer{member: member, outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}
 }
 
 // excuse returns a success in place of a failed dry run that says nothing about the real change.
@@ -188,23 +213,6 @@ func (e *execution) noteDeletions(step plan.Step, effects []*linkv1.Effect) {
 		if ref.Name != "" {
 			e.detail.Deleted[ref.Key()] = true
 			plan.AddClaim(e.detail.Claims, ref.Key(), "")
-		}
-	}
-}
-
-// claim stores what the dry run learned about a member, and adds the claims of its plan.
-func (e *execution) claim(member string, detail *memberDetail) {
-	e.setMember(member, detail)
-	p := e.plans[member]
-	if p.failed() {
-		return
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	for key, digest := range p.Claims {
-		plan.AddClaim(e.detail.Claims, key, digest)
-		if t, found := detail.Objects[key]; found {
-			plan.AddClaim(e.detail.Claims, t.Ref.Key(), digest)
 		}
 	}
 }

@@ -1,0 +1,108 @@
+package group
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+)
+
+// This file reports the result of a rollout in metrics, in the log and to the plugin.
+
+// result is how an execution ended.
+type result struct {
+	// replan is set if the rollout needs new plans before it can continue.
+	replan   *rollout.Replan
+	state    rollout.State
+	failed   string
+	warnings []string
+	// outputs is nil if no step ran.
+	outputs *outputs
+}
+
+// finish reports a rollout that has just ended.
+func (e *execution) finish(ctx context.Context, state rollout.State) result {
+	e.g.metrics.ended(state.Outcome)
+	level := slog.LevelWarn
+	if state.Outcome == rollout.Complete {
+		level = slog.LevelInfo
+	}
+	stored, _ := messages(e.rule.Name, state, false)
+	e.g.Log.Log(ctx, level, "rollout ended", "group", e.rule.Name, "rollout", e.id, "outcome", state.Outcome,
+		"change", e.verb+" "+e.target, "succeeded", state.Count(rollout.Healthy, rollout.Applied),
+		"failed", state.Count(rollout.Failed), "skipped", state.Count(rollout.Skipped),
+		"notStarted", state.Count(rollout.Pending), "reason", stored, "duration", time.Since(e.requestedAt))
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	r := result{state: state, outputs: e.outputs}
+	r.failed, r.warnings = messages(e.rule.Name, state, !e.sync)
+	return r
+}
+
+// messages returns the error or the warnings of an ended rollout. With detailed, they may quote Secrets.
+func messages(group string, state rollout.State, detailed bool) (failed string, warnings []string) {
+	switch {
+	case state.Outcome == rollout.Running:
+	case state.Outcome.Succeeded():
+		for _, warning := range state.Warnings(detailed) {
+			warnings = append(warnings, "group "+group+": "+warning)
+		}
+	default:
+		failed = "group " + group + ": " + state.Error(detailed)
+	}
+	return failed, warnings
+}
+
+// respond ends the stream with a request for plans or with the result.
+func (r *request) respond(res result, send func(*clouddriverv1.RolloutResponse)) {
+	if res.replan != nil {
+		ask := &clouddriverv1.RolloutResponse_PlanRequest{Members: res.replan.Members, Wave: uint32(res.replan.Wave)}
+		send(&clouddriverv1.RolloutResponse{End: &clouddriverv1.RolloutResponse_Plan{Plan: ask}})
+		return
+	}
+	for _, warning := range res.warnings {
+		r.onProgress("Warning: " + warning)
+	}
+	end := &clouddriverv1.RolloutResponse_Result{Error: res.failed}
+	if res.failed == "" {
+		if n := len(res.state.Members); n > 0 {
+			r.onProgress(fmt.Sprintf("group %s: rollout %s succeeded in %d of %d clusters", r.rule.Name, r.id,
+				res.state.Count(rollout.Healthy, rollout.Applied), n))
+		}
+		end.Member, end.Outputs = r.render(res.outputs)
+	}
+	send(resultFrame(end))
+}
+
+// render returns kubectl's output for each command of one member's plan.
+func (r *request) render(o *outputs) (member string, rendered []*clouddriverv1.RolloutResponse_Output) {
+	if o != nil {
+		member = o.member
+	} else if i := slices.IndexFunc(r.members, func(name string) bool { return !r.plans[name].failed() }); i >= 0 {
+		member = r.members[i]
+	}
+	p := r.plans[member]
+	if p.failed() {
+		return member, nil
+	}
+	for i, op := range p.Commands {
+		outcome, printed := failure("the command is invalid"), []byte(nil)
+		if op != nil {
+			outcome, printed = o.of(p.Plan, i)
+		}
+		stdout, stderr, code := kubectl.Render(op, outcome, nil)
+		rendered = append(rendered, &clouddriverv1.RolloutResponse_Output{
+			Stdout: append(printed, stdout...), Stderr: []byte(stderr), Code: int32(code),
+		})
+	}
+	return member, rendered
+}
+
+func resultFrame(r *clouddriverv1.RolloutResponse_Result) *clouddriverv1.RolloutResponse {
+	return &clouddriverv1.RolloutResponse{End: &clouddriverv1.RolloutResponse_Result_{Result: r}}
+}

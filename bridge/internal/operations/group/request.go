@@ -1,0 +1,98 @@
+package group
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+)
+
+// This file has what all sources of a rollout share: the request and the lookup of its group.
+
+// request is a rollout as its source describes it.
+type request struct {
+	id           string
+	rule         *groupspec.Spec
+	verb, target string
+	task         string
+	requestedAt  time.Time
+	// command identifies a single command, so that only the same command can resume the rollout.
+	command []byte
+
+	// members are the candidates, in order. Each one has an entry in plans.
+	members []string
+	plans   map[string]memberPlan
+	// replan and plannedWave are as in rollout.Config.
+	replan      bool
+	plannedWave int
+	// earlier is what earlier stages of the pipeline left behind.
+	earlier pipelineState
+
+	// resumable reports that a caller whose connection breaks will resume the rollout.
+	resumable bool
+	// skipLastCheck leaves the health of the last wave to the caller.
+	skipLastCheck bool
+	// sync reports that the plans come from the desired state. Such a rollout yields to any other.
+	sync bool
+
+	// onRecorded is called once the journal has the rollout, and onProgress with lines for the caller. Both may be nil.
+	onRecorded func()
+	onProgress func(line string)
+}
+
+// memberPlan is a member's plan, or the reason why it has none.
+type memberPlan struct {
+	*plan.Plan
+
+	problem      rollout.Problem
+	disconnected bool
+}
+
+func (p memberPlan) failed() bool { return p.Plan == nil }
+
+// resolve returns the group that Clouddriver knows by a name, and its members. The rule is nil if there is no such
+// group.
+func (g *Groups) resolve(name string) (r *groupspec.Spec, members []string, err error) {
+	if r = g.rule(name); r == nil {
+		return nil, nil, nil
+	}
+	all, complete := g.Accounts.List()
+	if !complete {
+		// Some of the members would be mistaken for all of them.
+		return nil, nil, &notStartedError{
+			fmt.Errorf("group %q: the bridge has not loaded all accounts yet; nothing was changed", name)}
+	}
+	if _, problem := groupAccount(r, all); problem != "" {
+		return nil, nil, nil
+	}
+	return r, names(membersOf(r, all)), nil
+}
+
+// notStartedError tells Clouddriver that it may retry the command, usually because nothing was changed.
+type notStartedError struct{ error }
+
+func (*notStartedError) NotStarted() bool { return true }
+
+// setPlan gives all members the same plan. A resumed rollout keeps the members that it started with.
+func (r *request) setPlan(p *plan.Plan, members []string, existing *record) {
+	r.members = without(members, r.earlier.excluded)
+	for _, name := range r.members {
+		r.plans[name] = memberPlan{Plan: p}
+	}
+	if existing != nil {
+		for _, m := range existing.state.Members {
+			r.plans[m.Name] = memberPlan{Plan: p}
+		}
+	}
+}
+
+// without returns the names that are not keys of excluded.
+func without(names []string, excluded map[string]string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		_, found := excluded[name]
+		return found
+	})
+}

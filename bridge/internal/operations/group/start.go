@@ -1,0 +1,267 @@
+package group
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+// This file selects the members of a new rollout, or loads an existing rollout from the journal.
+
+func (g *Groups) newExecution(ctx context.Context, r request) *execution {
+	caller := call.CallerOf(ctx)
+	return &execution{
+		request: r, g: g, agentDeadline: g.agentDeadline(r.rule), failedObjects: map[string]string{},
+		row: store.GroupChange{
+			ID: r.id, Owner: rand.Text(), Group: r.rule.Name, Verb: r.verb, Target: r.target, User: caller.User,
+			Execution: caller.Execution, Pipeline: pipelineID(caller.Execution), Task: r.task, Bridge: g.Bridge,
+		},
+		detail: detail{
+			Claims: map[string]string{}, Deleted: map[string]bool{}, Members: map[string]*memberDetail{},
+		},
+	}
+}
+
+// run resumes an existing rollout, or starts a new one if existing is nil.
+func (e *execution) run(ctx context.Context, existing *record) (result, error) {
+	if existing != nil {
+		return e.resume(ctx, existing)
+	}
+	return e.start(ctx)
+}
+
+// start runs a new rollout. An error means that the journal is unavailable or that the rollout can be resumed.
+func (e *execution) start(ctx context.Context) (result, error) {
+	if replan, err := e.consultHistory(ctx); err != nil || replan {
+		return result{replan: &rollout.Replan{Wave: 1, Members: e.members}}, err
+	}
+	members, notes, err := e.selectMembers(ctx)
+	if err != nil {
+		return result{}, err
+	}
+	if len(members) == 0 {
+		return result{state: rollout.State{Outcome: rollout.Complete}, warnings: notes}, nil
+	}
+	for _, note := range notes {
+		e.progress(note)
+	}
+	// A rollout that is rejected before its dry run is recorded with its objects too.
+	for _, member := range members {
+		e.claim(member.Name, e.member(member.Name))
+	}
+	m := rollout.New(time.Now(), e.config(), members)
+	if reason := e.g.stopReason(ctx, e.rule.Name, nil, true); reason != "" {
+		m.Stop(reason)
+	}
+	return e.drive(ctx, m)
+}
+
+// selectMembers returns the members that take part. It returns none if there is nothing to do.
+func (e *execution) selectMembers(ctx context.Context) (members []rollout.Member, notes []string, err error) {
+	candidates := e.members
+	if e.undoable != nil {
+		if candidates, err = e.membersToUndo(ctx); err != nil {
+			return nil, nil, err
+		}
+		note := fmt.Sprintf("only the %d of %d clusters that still have its pod template are rolled back",
+			len(candidates), len(e.members))
+		if len(candidates) == 0 {
+			note = "nothing was rolled back, because no cluster has a pod template from that rollout. " +
+				"An undo restores only pod templates; to restore replicas or other resources, or to go further back, deploy again"
+		}
+		notes = append(notes, fmt.Sprintf("group %s: a recent rollout of %s did not complete: %s", e.rule.Name,
+			e.target, note))
+	}
+	active, idle, outOfScope := 0, 0, e.outOfScope(ctx)
+	for _, name := range candidates {
+		p := e.plans[name]
+		if !p.failed() && len(p.Steps) == 0 {
+			idle++
+			continue
+		}
+		if !p.disconnected || !e.rule.SkipAbsent {
+			active++
+		}
+		member := rollout.Member{Name: name, Phase: rollout.Pending}
+		if err := outOfScope[name]; err != nil {
+			member.Phase, member.Problem = rollout.Failed, reason("%s", err)
+		}
+		members = append(members, member)
+	}
+	if active == 0 && (idle > 0 || len(candidates) == 0 && len(e.members) > 0) {
+		return nil, notes, nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(e.earlier.excluded)) {
+		e.excluded = append(e.excluded, name)
+		members = append(members, rollout.Member{
+			Name: name, Phase: rollout.Skipped, Problem: rollout.Problem{Reason: e.earlier.excluded[name]},
+		})
+	}
+	return members, notes, nil
+}
+
+// membersToUndo returns the undoable members that still have such a change. A member that was already repaired is left
+// alone, because an undo would bring the change back. A member that cannot be read stays in, for the dry run to report.
+func (e *execution) membersToUndo(ctx context.Context) (members []string, err error) {
+	keep := make([]bool, len(e.members))
+	forEach(e.members, func(i int, member string) {
+		changes := e.undoable[member]
+		if len(changes) == 0 {
+			return
+		}
+		live, a := e.g.getBefore(ctx, e.agentDeadline, member, changes[0].Ref)
+		template := live.Fingerprint().Template
+		keep[i] = !a.ok() || live != nil && slices.ContainsFunc(changes, func(t tracked) bool {
+			return t.After == nil && template != t.Before.Template || t.After != nil && template == t.After.Template
+		})
+	})
+	for i, member := range e.members {
+		if keep[i] {
+			members = append(members, member)
+		}
+	}
+	return members, ctx.Err()
+}
+
+// outOfScope returns the members, connected or not, that do not allow their plans, with the reasons.
+func (e *execution) outOfScope(ctx context.Context) map[string]error {
+	rejected := map[string]error{}
+	for _, member := range e.members {
+		if p := e.plans[member]; !p.failed() {
+			if err := e.g.validateScope(ctx, member, p.Plan); err != nil {
+				rejected[member] = err
+			}
+		}
+	}
+	return rejected
+}
+
+// validateScope returns an error unless the current definition of a member allows every step of a plan.
+//
+// The group's definition in Clouddriver is not enough: Clouddriver validates only namespaces (KubernetesValidationUtil,
+// 2026.2), its copy of the definition lags behind the members, and it takes no part in a sync.
+func (g *Groups) validateScope(ctx context.Context, member string, p *plan.Plan) error {
+	account, found := g.Accounts.Find(ctx, member)
+	if !found {
+		return errors.New("cannot check the account's namespace and kind restrictions: account not found")
+	}
+	allowed := accountScope(account.Declared)
+	if allowed.unrestricted() {
+		return nil
+	}
+	for _, step := range p.Steps {
+		// Clouddriver also accepts an empty namespace for the member itself: the resource is cluster-scoped, or it
+		// goes to the default namespace of the member's kubeconfig.
+		if namespace := step.Ref.Namespace; namespace != "" && !allowed.allowsNamespace(namespace) {
+			return fmt.Errorf("namespace %.63q is not allowed by the account's namespaces or omitNamespaces", namespace)
+		}
+		// Clouddriver patches the pods of a workload that it enables or disables, whatever the account's kinds are.
+		if kind := plan.NormalizeKind(step.Ref.Kind); !step.Traffic && !allowed.allowsKind(kind) {
+			return fmt.Errorf("kind %.253q is not allowed by the account's kinds or omitKinds", kind)
+		}
+	}
+	return nil
+}
+
+// claim stores what the dry run learned about a member, and adds the claims of its plan.
+func (e *execution) claim(member string, detail *memberDetail) {
+	e.setMember(member, detail)
+	p := e.plans[member]
+	if p.failed() {
+		return
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for key, digest := range p.Claims {
+		plan.AddClaim(e.detail.Claims, key, digest)
+		if t, found := detail.Objects[key]; found {
+			plan.AddClaim(e.detail.Claims, t.Ref.Key(), digest)
+		}
+	}
+}
+
+// stopReason returns why a group must not start changes now, or "". The brake is checked only when a wave starts.
+func (g *Groups) stopReason(ctx context.Context, group string, members []rollout.Member, checkBrake bool) string {
+	if g.rule(group) == nil {
+		return "the group was deleted"
+	}
+	if freeze := g.Frozen(group); freeze != "" {
+		return "the group is " + freeze
+	}
+	for _, m := range members {
+		if freeze := g.Frozen(m.Name); freeze != "" && m.Wave > 0 {
+			return "account " + m.Name + " is " + freeze
+		}
+	}
+	if checkBrake {
+		return g.Brake.refusal(ctx)
+	}
+	return ""
+}
+
+// resume continues a rollout from the journal, or returns its result if it has ended.
+func (e *execution) resume(ctx context.Context, r *record) (result, error) {
+	if r.unfinished() {
+		within, cancel := context.WithTimeout(ctx, journalTimeout)
+		defer cancel()
+		mine, err := e.g.Journal.TakeGroupChange(within, r.row.ID, r.row.Owner, e.row.Owner, e.g.Bridge,
+			string(rollout.Running))
+		if err != nil {
+			return result{}, err
+		}
+		// The previous owner may have written until now.
+		if r, err = e.g.find(ctx, r.row.ID); err != nil {
+			return result{}, err
+		}
+		if r == nil || !mine && r.unfinished() {
+			return result{}, errTaken
+		}
+	}
+	outputs, err := e.g.storedOutputs(r.row)
+	if err != nil {
+		return result{}, err
+	}
+	if !r.unfinished() {
+		return result{state: r.state, failed: r.summary.Error, warnings: r.summary.Warnings, outputs: outputs}, nil
+	}
+	e.row, e.excluded, e.recorded = r.row, r.summary.Excluded, true
+	e.outputs, e.outputsSaved = outputs, outputs != nil
+	if e.onRecorded != nil {
+		e.onRecorded()
+	}
+	if len(r.state.Members) == 0 { // Release 0.2.0 recorded a rollout before its dry run.
+		return e.start(ctx)
+	}
+	claims, deleted, members := e.detail.Claims, e.detail.Deleted, e.detail.Members
+	maps.Copy(claims, r.detail.Claims)
+	maps.Copy(deleted, r.detail.Deleted)
+	maps.Copy(members, r.detail.Members)
+	e.detail = r.detail
+	e.detail.Claims, e.detail.Deleted, e.detail.Members = claims, deleted, members
+	if e.plannedWave == 0 {
+		e.g.Log.Warn("resuming a rollout that was interrupted", "group", e.rule.Name, "rollout", e.id,
+			"change", r.row.Verb+" "+r.row.Target, "wavesStarted", r.state.Started)
+	}
+	return e.drive(ctx, rollout.Resume(time.Now(), e.config(), r.state))
+}
+
+func (e *execution) config() rollout.Config {
+	c := rollout.Config{
+		Split: e.rule.SplitWaves, MaxFailures: max(0, e.rule.MaximumFailures-e.earlier.failures),
+		MaxConcurrent: maxConcurrent, HealthTimeout: e.rule.Settle,
+		LastWaveTimeout: max(e.rule.Settle, e.rule.LastWaveSettle), Replan: e.replan, PlannedWave: e.plannedWave,
+	}
+	if e.skipLastCheck {
+		c.LastWaveTimeout = 0
+	}
+	return c
+}
