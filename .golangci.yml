@@ -54,7 +54,7 @@ linters:
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "the console knows the admin API alone"}
         armory:
-          files: ["**/bridge/internal/**", "!**/bridge/internal/armory/**"]
+          files: ["**/bridge/internal/**", "!**/bridge/internal/armory/**", "!**/bridge/internal/cli/**"]
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal/armory, desc: "armory can be deleted some day: only bridge and its commands know it"}
         pure:
@@ -100,7 +100,7 @@ linters:
         path: "(\
           agent/internal/(cloud/identity|cluster/run|config/(accounts|config|docs|secrets)|execute/differential|\
           credentials/(credentials|kubeconfig)|session/compression)_test|\
-          bridge/cmd/fairlead/(command|migrate)|bridge/internal/identity/join/(configuration|scripts)|bridge/internal/store/(operation|armorywave)|\
+          bridge/internal/cli/(root|migratecmd/armory)|bridge/internal/identity/join/(configuration|scripts)|bridge/internal/store/(operation|armorywave)|\
           bridge/internal/(config/(accounts|docs|policies)|armory/settings/check|operations/history)_test|\
           docs/limits_test|integration/operations/kubelet_test|internal/kubeconfig/files_test|\
           testenv/(kubesvc|embedded/(definition|differential)_test))\\.go$"

@@ -106,7 +106,7 @@ func TestAnAccountThatSomebodyTookOrPausedIsNotHeldOrLetGoBesideTheArmoryScaleAg
 	}
 }
 
-// A wave's own tests are beside its command (cmd/fairlead). This is about what ends by itself.
+// A wave's own tests are beside its command (internal/cli). This is about what ends by itself.
 func TestPreparedAccountsAreCachedOnceTheArmoryScaleAgentIsOff(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).Database(t)

@@ -14,7 +14,7 @@ import (
 // TestValuesMadeOfTheArmoryScaleAgentsInstallOurAgent renders the chart with what `fairlead migrate values` prints,
 // once a person has added what its comments ask for.
 func TestValuesMadeOfTheArmoryScaleAgentsInstallOurAgent(t *testing.T) {
-	files, err := filepath.Glob("../../bridge/cmd/fairlead/testdata/values/*.out.yaml")
+	files, err := filepath.Glob("../../bridge/internal/cli/testdata/values/*.out.yaml")
 	must.NoError(t, err)
 	if len(files) < 3 {
 		t.Fatalf("only %v", files)

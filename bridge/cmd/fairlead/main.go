@@ -1,26 +1,19 @@
-// Command fairlead is what an operator types: it asks a bridge through its admin API.
+// Command fairlead manages Fairlead's bridges, agents and accounts through a bridge's admin API.
 package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"os"
 	"os/signal"
 	"syscall"
-	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli"
 )
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	defer stop()
-	o := &options{patience: 2 * time.Second, terminal: isTerminal}
-	err := newCommand(o).ExecuteContext(ctx)
-	var exit exitCode
-	if err != nil && !errors.As(err, &exit) {
-		fmt.Fprintln(os.Stderr, "fairlead: "+legible(textOf(err)))
-	}
-	if code := o.codeOf(err); code != 0 {
+	if code := cli.Run(ctx); code != 0 {
 		os.Exit(code)
 	}
 }

@@ -38,7 +38,7 @@ func racesInGate(pkg string) bool {
 // slowPackages are started first, so that the other packages run alongside them.
 func slowPackages() []string {
 	return []string{
-		"./bridge/internal/session", "./bridge/cmd/fairlead", "./agent/internal/execute", "./agent",
+		"./bridge/internal/session", "./bridge/internal/cli", "./agent/internal/execute", "./agent",
 		"./bridge/internal/console", "./bridge", "./agent/internal/cluster", "./bridge/internal/cache",
 		"./bridge/internal/operations/peer", "./bridge/internal/store", "./proto/link", "./testenv/cmd/testenv",
 	}

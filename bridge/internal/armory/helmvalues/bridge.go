@@ -1,0 +1,91 @@
+package helmvalues
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+)
+
+// This file converts the values that say where the bridges are, and who the agent is.
+
+// armoryCloud is the host that Armory's earlier chart, agent-k8s, has by default.
+const armoryCloud = "agents.cloud.armory.io"
+
+func (m *valuesMaker) bridge() {
+	address := cmp.Or(word(taken(m.config, "clouddriver", "grpc")), word(m.take("grpcUrl")))
+	comments := []string{"TODO: set caPin to the CA pin shown by `fairlead status`."}
+	cloud := strings.HasPrefix(address, armoryCloud+":")
+	if cloud {
+		address = ""
+	}
+	if hub := m.take("hub"); hub != nil || cloud {
+		m.leave("hub", "Armory Cloud has been shut down")
+		if address == "" {
+			comments = append(comments, m.decide("bridge.address",
+				"set the HOST:PORT of the bridges; the Armory agent connected through Armory Cloud"))
+		}
+	} else if address == "" {
+		address = "spin-clouddriver-grpc:9091" // the former agent's default
+	}
+	if _, port, err := net.SplitHostPort(address); address != "" && (err != nil || !isNumber(port)) {
+		comments = append(comments, m.decide("bridge.address", fmt.Sprintf("set the HOST:PORT of the bridges, without a scheme; the previous value was %q",
+			address)))
+		address = ""
+	}
+	if address != "" {
+		comments = append(comments,
+			"This is the address that the Armory agent used. While the Armory plugin is running, the bridges need a different one:",
+			"use fairlead-grpc.spinnaker:9091 or its load balancer (see docs/migrate-from-armory.md).")
+	}
+	bridge := map[string]any{"address": address, "caPin": ""}
+	if name := word(taken(m.config, "clouddriver", "tls", "serverName")); name != "" {
+		bridge["serverName"] = name
+	}
+	if file := word(taken(m.config, "clouddriver", "tls", "cacertFile")); file != "" {
+		comments = append(comments, "If the bridge certificates are signed by the CA in "+clean(file)+
+			", you can instead set ca.secretName to a Secret that contains that CA.")
+	}
+	if word(taken(m.config, "clouddriver", "insecure")) == "true" {
+		m.leave("config.clouddriver.insecure", "agents use TLS; set bridge.plaintext only if another layer encrypts the connection")
+	}
+	if word(taken(m.config, "clouddriver", "tls", "insecureSkipVerify")) == "true" {
+		m.leave("config.clouddriver.tls.insecureSkipVerify", "the bridge's certificate is always verified")
+	}
+	m.section("bridge", bridge, comments...)
+}
+
+func isNumber(port string) bool {
+	n, err := strconv.Atoi(port)
+	return err == nil && n > 0 && n < 65536
+}
+
+func (m *valuesMaker) identity() {
+	if taken(m.config, "clouddriver", "auth", "token") != nil {
+		m.open = append(m.open, "config.clouddriver.auth.token: omitted because a ConfigMap must not contain secrets; "+
+			"if a proxy between the agent and the bridges requires this token, use clouddriver.auth.tokenCommand")
+		m.leave("config.clouddriver.auth.token", "a ConfigMap must not contain secrets")
+	}
+	certificate := false
+	for _, key := range []string{"clientCertFile", "clientKeyFile", "clientKeyFilePassword", "clientKeyPassword"} {
+		certificate = taken(m.config, "clouddriver", "tls", key) != nil || certificate
+	}
+	if certificate {
+		m.section("clientCertificate", map[string]any{"secretName": ""},
+			"TODO: either set secretName to a kubernetes.io/tls Secret with the existing client certificate,",
+			"or use the token below. Do not set both.")
+	}
+	m.section("token", map[string]any{"secretName": "fairlead-agent-token"},
+		"TODO: create this Secret with an enrollment token. The token must cover the accounts in this file and any",
+		"dynamic accounts that the agent should serve: `fairlead token create --accounts NAME,PATTERN`.")
+}
+
+// zoneComment asks for the zone if the former agent made its own of its Deployment's name, which values do not tell.
+func (m *valuesMaker) zoneComment() {
+	if word(m.config["zoneId"]) == "" {
+		m.out.WriteString("\n# TODO: set config.zoneId if the Armory agent has dynamic accounts. " +
+			"Its zone was DEPLOYMENT_NAMESPACE.\n" +
+			"# Run `fairlead migrate armory --plan --prepare` to see the zone.\n")
+	}
+}

@@ -1,0 +1,100 @@
+// Package accountcmd implements "fairlead account", which shows accounts, controls their caching and manages dynamic
+// accounts.
+package accountcmd
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// NewCommand returns the "account" command.
+func NewCommand(o *cmdutil.Options) *cobra.Command {
+	accounts := &cobra.Command{
+		Use:     "account",
+		Aliases: []string{"accounts"},
+		Short:   "List, add, and remove accounts",
+		Long: `List, add, and remove accounts.
+
+An account represents a Kubernetes cluster in Spinnaker. You can declare an account in an agent
+configuration or add it as a dynamic account. The bridge stores dynamic accounts and assigns them to
+agents.`,
+	}
+	accounts.AddCommand(dynamicCommands(o)...)
+	accounts.AddCommand(listAccountsCommand(o), showCommand(o), removeAccountCommand(o), evictCommand(o),
+		pauseCommand(o), releaseCommand(o), resumeCommand(o), resyncCommand(o))
+	return accounts
+}
+
+func showCommand(o *cmdutil.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "show ACCOUNT",
+		Short: "Show an account's health, problems, and suggested fixes",
+		Example: `  fairlead account show prod-eu
+
+  # Include the account's settings
+  fairlead account show prod-eu -o wide`,
+		Args: cmdutil.RangeArgs(1, 1),
+		RunE: func(c *cobra.Command, args []string) error {
+			answer, err := cmdutil.Call(o, c, cmdutil.API.GetAccount, &adminv1.GetAccountRequest{Name: args[0]})
+			if err != nil {
+				return o.ExplainGroupName(c.Context(), args[0], err)
+			}
+			return o.Print(c.OutOrStdout(), answer,
+				func(w io.Writer) { printAccount(o, w, answer, time.Now()) })
+		},
+	}
+}
+
+func printAccount(o *cmdutil.Options, w io.Writer, r *adminv1.GetAccountResponse, now time.Time) {
+	a := r.GetAccount()
+	output.Row(w, "ACCOUNT", a.GetName())
+	output.Row(w, "HEALTH", accounthealth.Of(a).String())
+	if reason := accountReason(a); reason != "" {
+		output.Row(w, "REASON", reason)
+	}
+	if a.GetSince() != nil {
+		output.Row(w, "SINCE", output.Ago(a.GetSince(), now))
+	}
+	output.Row(w, "CONNECTION", accounthealth.Connection(a))
+	if a.GetConnectedSince() != nil {
+		output.Row(w, "CONNECTED", output.Ago(a.GetConnectedSince(), now))
+	}
+	output.Row(w, "LABELS", labels.Set(a.GetLabels()).String())
+	output.Row(w, "AGENT", a.GetAgent())
+	output.Row(w, "BRIDGES", output.TruncateList(a.GetBridges()))
+	output.Row(w, "KUBERNETES", a.GetServerVersion())
+	output.Row(w, "NAMESPACES", fmt.Sprint(a.GetNamespaces()))
+	if live, pending := a.GetKindsLive(), a.GetKindsPending(); len(live)+len(pending) == 0 &&
+		a.GetState() == "connected" {
+		output.Row(w, "KINDS PENDING", "unknown; run this command against the bridge that caches the account")
+	} else {
+		output.Row(w, "KINDS LIVE", strings.Join(live, ", "))
+		output.Row(w, "KINDS PENDING", strings.Join(pending, ", "))
+	}
+	output.Row(w, "EPOCH", fmt.Sprint(a.GetEpoch()))
+	if len(r.GetFindings()) == 0 {
+		output.Row(w, "PROBLEMS", "none")
+	}
+	if o.IsWide() {
+		var declared map[string]any
+		if json.Unmarshal([]byte(r.GetDeclaration()), &declared) == nil {
+			compact, _ := json.Marshal(declared) // what was read can be written
+			output.Row(w, "SETTINGS", string(compact))
+		}
+	}
+	for _, f := range r.GetFindings() {
+		fmt.Fprintln(w)
+		output.PrintFinding(w, f, now)
+	}
+}

@@ -1,0 +1,200 @@
+package accountcmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/internal/glob"
+	"github.com/fairlead/fairlead/internal/shell"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
+)
+
+func releaseCommand(o *cmdutil.Options) *cobra.Command {
+	var yes bool
+	release := &cobra.Command{
+		Use:   "release ACCOUNT",
+		Short: "Return an account to the built-in Kubernetes provider",
+		Long: `Return an account to Clouddriver's built-in Kubernetes provider. Fairlead deletes the account's
+cached resources and stops serving the account. If Clouddriver's own configuration has an account
+with the same name, that account takes effect. Nothing in the cluster changes.
+
+Unlike "fairlead account remove", this command also prevents agents from adding the account again.
+To undo the release, run "fairlead account resume".`,
+		Example: `  fairlead account release prod-eu --yes`,
+		Args:    cmdutil.RangeArgs(1, 1),
+		RunE: func(c *cobra.Command, args []string) error {
+			if !yes {
+				return cmdutil.UsageErrorf("releasing account %q deletes its cached resources and blocks agents from serving it; "+
+					"add --yes to confirm",
+					args[0])
+			}
+			answer, err := cmdutil.Call(o, c, cmdutil.API.ReleaseAccount, &adminv1.ReleaseAccountRequest{Name: args[0]})
+			if err != nil {
+				return err
+			}
+			return o.Print(c.OutOrStdout(), answer, func(w io.Writer) {
+				fmt.Fprintf(w, "Released account %s and deleted %s. To undo, run \"fairlead account resume %s\".\n",
+					args[0], output.Pluralize(int(answer.GetRowsDeleted()), "cache row"), shell.Word(args[0]))
+			})
+		},
+	}
+	release.Flags().BoolVar(&yes, "yes", false, "confirm the release")
+	return release
+}
+
+func resumeCommand(o *cmdutil.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "resume ACCOUNT...",
+		Short: "Resume caching for paused or released accounts",
+		Long: `Resume caching for paused or released accounts. Each account is cached again by the agent that
+declares it. When caching is complete, the cache entries written by the built-in Kubernetes provider
+are deleted.
+
+ACCOUNT is a name or a pattern, in which * matches any characters.`,
+		Example: `  fairlead account resume prod-eu
+  fairlead account resume 'prod-*'`,
+		Args: cmdutil.RangeArgs(1, cmdutil.MaxArgs),
+		RunE: func(c *cobra.Command, args []string) error {
+			client, err := o.Client()
+			if err != nil {
+				return err
+			}
+			return forEach(c.Context(), client, args, []string{"paused", "released"}, func(name string) error {
+				response, err := client.ResumeAccount(c.Context(),
+					connect.NewRequest(&adminv1.ResumeAccountRequest{Name: name}))
+				if err != nil {
+					return err
+				}
+				return o.Print(c.OutOrStdout(), response.Msg, func(w io.Writer) {
+					fmt.Fprintf(w, "Resumed account %s. Caching starts as soon as its agent is connected.\n", name)
+				})
+			})
+		},
+	}
+}
+
+// forEach does something with each account that arguments name, until something fails. A pattern covers accounts in
+// some states.
+func forEach(ctx context.Context, client adminv1connect.AdminServiceClient, args, states []string,
+	do func(name string) error) error {
+	names := slices.Clone(args)
+	if slices.ContainsFunc(args, isPattern) {
+		response, err := client.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
+		if err != nil {
+			return err
+		}
+		names = slices.DeleteFunc(names, isPattern)
+		for _, a := range response.Msg.GetAccounts() {
+			covered := slices.ContainsFunc(args, func(p string) bool {
+				return isPattern(p) && glob.Match(p, a.GetName())
+			})
+			if covered && slices.Contains(states, a.GetState()) && !slices.Contains(names, a.GetName()) {
+				names = append(names, a.GetName())
+			}
+		}
+		if len(names) == 0 {
+			return cmdutil.NewError(cmdutil.ExitNotFound, fmt.Sprintf("no %s account matches %s",
+				strings.ReplaceAll(strings.Join(states, " or "), "stale", "disconnected"), strings.Join(args, ", ")))
+		}
+	}
+	for _, name := range names {
+		if err := do(name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func isPattern(name string) bool { return strings.Contains(name, "*") }
+
+func pauseCommand(o *cmdutil.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "pause ACCOUNT",
+		Short: "Pause cache updates for an account",
+		Long: `Pause cache updates for an account on all bridges, until you run "fairlead account resume". When you
+resume the account, its entire cache is compared with the cluster.
+
+Unlike "fairlead account remove", this command deletes nothing. Spinnaker continues to show the last
+cached state of the account, and you can still deploy to it. To block deployments, use
+"fairlead freeze".`,
+		Example: `  fairlead account pause prod-eu`,
+		Args:    cmdutil.RangeArgs(1, 1),
+		RunE: func(c *cobra.Command, args []string) error {
+			answer, err := cmdutil.Call(o, c, cmdutil.API.PauseAccount, &adminv1.PauseAccountRequest{Name: args[0]})
+			if err != nil {
+				return err
+			}
+			return o.Print(c.OutOrStdout(), answer, func(w io.Writer) {
+				fmt.Fprintf(w, "Paused cache updates for account %s. To resume, run \"fairlead account resume %s\".\n",
+					args[0], shell.Word(args[0]))
+			})
+		},
+	}
+}
+
+func resyncCommand(o *cmdutil.Options) *cobra.Command {
+	var kind string
+	resync := &cobra.Command{
+		Use:   "resync ACCOUNT",
+		Short: "Compare an account's cache with the cluster and repair differences",
+		Long: `Compare an account's cached resources with the resources that the agent reports for the cluster. The
+comparison includes manifests. The command waits until all differences are repaired, and fails if a
+difference remains.
+
+Bridges also run this comparison automatically every few minutes (cache.checkInterval).`,
+		Example: `  fairlead account resync prod-eu
+  fairlead account resync prod-eu --kind pod`,
+		Args: cmdutil.RangeArgs(1, 1),
+		RunE: func(c *cobra.Command, args []string) error {
+			answer, err := cmdutil.Call(o, c, cmdutil.API.ResyncAccount, &adminv1.ResyncAccountRequest{Name: args[0],
+				Kind: kind})
+			if err != nil {
+				return err
+			}
+			groups := answer.GetGroups()
+			if err := o.Print(c.OutOrStdout(), answer, func(w io.Writer) { printResync(w, groups) }); err != nil {
+				return err
+			}
+			for _, g := range groups {
+				if g.GetGaveUp() {
+					return fmt.Errorf("account %q: the cache for %s is still out of sync after two attempts; "+
+						"see the bridge's log for the resources that cannot be stored", args[0], groupName(g))
+				}
+			}
+			return nil
+		},
+	}
+	resync.Flags().StringVar(&kind, "kind", "",
+		"resync only this kind (such as pod, replicaSet, or CronTab.stable.example.com) and its relationships")
+	return resync
+}
+
+func groupName(g *adminv1.ResyncedGroup) string {
+	if g.GetLinkedKind() == "" {
+		return g.GetKind()
+	}
+	return "links from " + g.GetKind() + " to " + g.GetLinkedKind()
+}
+
+func printResync(w io.Writer, groups []*adminv1.ResyncedGroup) {
+	output.Row(w, "KIND", "LINKED KIND", "RESULT")
+	for _, g := range groups {
+		result := "in sync"
+		switch {
+		case g.GetGaveUp():
+			result = "out of sync"
+		case g.GetDiffered():
+			result = "repaired"
+		}
+		output.Row(w, g.GetKind(), g.GetLinkedKind(), result)
+	}
+}

@@ -1,0 +1,89 @@
+package accountcmd
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/fairlead/fairlead/internal/textfile"
+)
+
+// readDefinitions reads accounts that are to be added: JSON, or YAML as accounts stand in the files of Clouddriver
+// and Halyard; one, several one after the other, or a list.
+func readDefinitions(file string) ([]string, error) {
+	name, read := file, os.ReadFile
+	if file == "-" {
+		name, read = "standard input", func(string) ([]byte, error) { return io.ReadAll(os.Stdin) }
+	}
+	content, err := read(file)
+	if err == nil {
+		content, err = textfile.DecodeFile(name, content)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("--file: %w", err)
+	}
+	values, ok := jsonValues(content)
+	if !ok {
+		if values, err = yamlValues(name, content); err != nil {
+			return nil, fmt.Errorf("--file: %w", err)
+		}
+	}
+	var texts []string
+	for _, value := range values {
+		var list []json.RawMessage
+		if json.Unmarshal(value, &list) != nil {
+			list = []json.RawMessage{value}
+		}
+		for _, d := range list {
+			if !bytes.HasPrefix(bytes.TrimSpace(d), []byte("{")) {
+				return nil, fmt.Errorf(
+					"--file: %s must contain an account definition or a list of definitions, in JSON or YAML",
+					name,
+				)
+			}
+			texts = append(texts, string(d))
+		}
+	}
+	return texts, nil
+}
+
+// jsonValues are the values that follow one another; false: it is not all JSON.
+func jsonValues(content []byte) (values []json.RawMessage, ok bool) {
+	decoder := json.NewDecoder(bytes.NewReader(content))
+	for {
+		var value json.RawMessage
+		switch err := decoder.Decode(&value); {
+		case errors.Is(err, io.EOF):
+			return values, len(values) > 0
+		case err != nil:
+			return nil, false
+		}
+		values = append(values, value)
+	}
+}
+
+func yamlValues(name string, content []byte) ([]json.RawMessage, error) {
+	documents, err := textfile.Documents(name, content)
+	if err != nil {
+		return nil, err
+	}
+	var values []json.RawMessage
+	for _, d := range documents {
+		var value any
+		if err := d.Decode(&value); err != nil {
+			return nil, fmt.Errorf("%s:%d: %w", name, d.Line, err)
+		}
+		text, err := json.Marshal(value)
+		if err != nil {
+			return nil, fmt.Errorf("%s:%d: cannot convert the document to JSON: all keys must be strings", name, d.Line)
+		}
+		values = append(values, text)
+	}
+	if len(values) == 0 {
+		return nil, &textfile.Error{File: name, Cause: "contains no account definition"}
+	}
+	return values, nil
+}

@@ -1,0 +1,353 @@
+package accountcmd
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
+)
+
+// dynamicCommands are about accounts that are given to agents at run time.
+func dynamicCommands(o *cmdutil.Options) []*cobra.Command {
+	return []*cobra.Command{
+		addAccountCommand(o), dynamicListCommand(o),
+		wishCommand(o, "activate", &cobra.Command{
+			Short: "Assign inactive dynamic accounts to agents",
+			Long: `Assign dynamic accounts to agents, which makes the accounts available in Spinnaker.
+
+ACCOUNT is a name or a pattern, in which * matches any characters.`,
+			Example: `  fairlead account activate prod-eu
+  fairlead account activate 'shop-*' --zone eu`,
+		}),
+		wishCommand(o, "deactivate", &cobra.Command{
+			Short: "Take dynamic accounts out of service but keep their definitions",
+			Long: `Unassign dynamic accounts from their agents and remove them from Clouddriver.
+
+Unlike "fairlead account remove", this command keeps each account's definition and kubeconfig. To
+restore an account, run "fairlead account activate".
+
+ACCOUNT is a name or a pattern, in which * matches any characters.`,
+			Example: `  fairlead account deactivate prod-eu
+  fairlead account deactivate 'shop-*' --dry-run`,
+		}),
+		wishCommand(o, "seal", &cobra.Command{
+			Short: "Replace a kubeconfig in Clouddriver's storage with a reference",
+			Long: `Replace the kubeconfig in Clouddriver's account storage with a reference to the encrypted copy
+that the bridge stores. Run "fairlead account unseal" to restore the kubeconfig.
+
+ACCOUNT is a name or a pattern, in which * matches any characters.`,
+			Example: `  fairlead account seal prod-eu
+  fairlead account seal 'prod-*' --history`,
+		}),
+		wishCommand(o, "unseal", &cobra.Command{
+			Short: "Restore a kubeconfig in Clouddriver's storage",
+			Long: `Restore the kubeconfig in Clouddriver's account storage. This undoes "fairlead account seal".
+
+ACCOUNT is a name or a pattern, in which * matches any characters.`,
+			Example: `  fairlead account unseal prod-eu`,
+		}),
+		wishCommand(o, "delete", &cobra.Command{
+			Hidden: true,
+			Short:  "Delete dynamic accounts",
+			Long: `Delete dynamic accounts, including their definitions and cached resources.
+
+Prefer "fairlead account remove", which works for every account.`,
+		}),
+	}
+}
+
+// adding are the flags of "account add".
+type adding struct {
+	kubeconfig, file, zone  string
+	labels                  map[string]string
+	namespaces, read, write []string
+	inactive, dryRun        bool
+	wait                    time.Duration
+}
+
+func addAccountCommand(o *cmdutil.Options) *cobra.Command {
+	var f adding
+	add := &cobra.Command{
+		Use:   "add ACCOUNT --kubeconfig FILE | add --file FILE",
+		Short: "Add or update dynamic accounts",
+		Long: `Add a dynamic account. The bridge encrypts and stores the account, and then assigns it to an agent
+that is authorized to serve it. If you specify --zone, the bridge chooses an agent in that zone.
+Otherwise, the bridge chooses an agent in any zone that can reach the account's API server.
+
+If the account already exists, its kubeconfig is replaced. Other account settings change only if you
+specify the corresponding flag.
+
+With --file, the command reads one definition or a list of definitions from JSON or YAML. Use the
+account format of Clouddriver or the Armory Scale Agent API. Put the kubeconfig in the
+kubeconfigContents field.`,
+		Example: `  fairlead account add prod-eu --kubeconfig prod-eu.yaml --zone eu --labels env=prod
+  fairlead account add prod-eu --kubeconfig prod-eu.yaml --read dev,ops --write ops
+  fairlead account add --file accounts.yaml --dry-run`,
+		Args: cmdutil.RangeArgs(0, 1),
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := f.check(args); err != nil {
+				return err
+			}
+			client, err := o.Client()
+			if err != nil {
+				return err
+			}
+			definitions, err := f.definitions(c.Context(), client, args)
+			if err != nil {
+				return err
+			}
+			response, err := client.PutDynamicAccounts(c.Context(),
+				connect.NewRequest(&adminv1.PutDynamicAccountsRequest{
+					Definitions: definitions,
+					Activate:    !f.inactive,
+					DryRun:      f.dryRun,
+					WaitMs:      waitMs(f.wait),
+				}))
+			if err != nil {
+				return err
+			}
+			return results(o, c, response.Msg.GetResults(), f.wait, f.dryRun)
+		},
+	}
+	flags := add.Flags()
+	flags.StringVar(&f.kubeconfig, "kubeconfig", "",
+		"kubeconfig file for the account; any referenced certificate and token files are embedded")
+	flags.StringVarP(&f.file, "file", "f", "", "JSON or YAML file with account definitions, or - for standard input")
+	flags.StringVar(&f.zone, "zone", "", "assign the account only to agents in this zone")
+	flags.StringSliceVar(&f.namespaces, "namespaces", nil, "restrict the account to these namespaces")
+	flags.StringSliceVar(&f.read, "read", nil, "allow only these roles to view the account (permissions.READ)")
+	flags.StringSliceVar(&f.write, "write", nil, "allow only these roles to deploy to the account (permissions.WRITE)")
+	flags.StringToStringVar(&f.labels, "labels", nil, "labels for the account, such as env=prod,region=eu")
+	flags.BoolVar(&f.inactive, "inactive", false, "store the account without assigning it to an agent")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "show what would happen without changing anything")
+	flags.DurationVar(&f.wait, "wait", 30*time.Second, "how long to wait for an agent to serve the account")
+	return add
+}
+
+func (f *adding) check(args []string) error {
+	switch {
+	case f.file != "" && (len(args) > 0 || f.kubeconfig != ""):
+		return cmdutil.UsageErrorf("--file cannot be combined with ACCOUNT or --kubeconfig")
+	case f.file == "" && (len(args) == 0 || f.kubeconfig == ""):
+		return cmdutil.UsageErrorf("specify either ACCOUNT and --kubeconfig, or --file")
+	}
+	return checkWait(f.wait)
+}
+
+func (f *adding) definitions(ctx context.Context, client adminv1connect.AdminServiceClient, args []string) ([]string,
+	error) {
+	if f.file != "" {
+		return readDefinitions(f.file)
+	}
+	// A definition replaces the one that is there: what is not said here stays as it is.
+	d := map[string]any{}
+	known, err := client.ListDynamicAccounts(ctx, connect.NewRequest(&adminv1.ListDynamicAccountsRequest{Names: args}))
+	if err != nil {
+		return nil, err
+	}
+	for _, a := range known.Msg.GetAccounts() {
+		if err := json.Unmarshal([]byte(a.GetDefinition()), &d); err != nil {
+			return nil, fmt.Errorf("account %q: cannot parse the current definition: %w", args[0], err)
+		}
+	}
+	context, _ := d["context"].(string)
+	content, err := inlineKubeconfig(f.kubeconfig, context)
+	if err != nil {
+		return nil, fmt.Errorf("--kubeconfig: %w", err)
+	}
+	d["name"], d["kubeconfigContents"] = args[0], content
+	if f.zone != "" {
+		d["zoneId"] = f.zone
+	}
+	if len(f.labels) > 0 {
+		d["labels"] = f.labels
+	}
+	if len(f.namespaces) > 0 {
+		d["namespaces"] = f.namespaces
+	}
+	for right, roles := range map[string][]string{"READ": f.read, "WRITE": f.write} {
+		if len(roles) > 0 {
+			rights, is := d["permissions"].(map[string]any)
+			if !is {
+				rights = map[string]any{}
+				d["permissions"] = rights
+			}
+			rights[right] = roles
+		}
+	}
+	text, err := json.Marshal(d)
+	return []string{string(text)}, err
+}
+
+// longestWait is a bridge's.
+const longestWait = 2 * time.Minute
+
+func checkWait(d time.Duration) error {
+	if d < 0 || d > longestWait {
+		return cmdutil.UsageErrorf("--wait must be between 0 and %s, got %s", longestWait, d)
+	}
+	return nil
+}
+
+func waitMs(d time.Duration) uint32 { return uint32(d.Milliseconds()) }
+
+func dynamicListCommand(o *cmdutil.Options) *cobra.Command {
+	var m adminv1.ListDynamicAccountsRequest
+	list := &cobra.Command{
+		Use:   "dynamic [PATTERN...]",
+		Short: "List dynamic accounts and their assignment to agents",
+		Long: `List dynamic accounts and their assignment to agents. Dynamic accounts are stored by the bridge
+instead of being declared in an agent configuration.`,
+		Example: `  fairlead account dynamic
+  fairlead account dynamic 'shop-*' --state FAILED`,
+		RunE: func(c *cobra.Command, args []string) error {
+			m.Names = args
+			answer, err := cmdutil.Call(o, c, cmdutil.API.ListDynamicAccounts, &m)
+			if err != nil {
+				return err
+			}
+			names := output.Names(answer.GetAccounts(), (*adminv1.DynamicAccount).GetName)
+			return o.PrintList(c.OutOrStdout(), answer, names, func(w io.Writer) {
+				printDynamic(w, answer.GetAccounts(), time.Now())
+				printFound(w, answer.GetFound(), answer.GetAccounts(), time.Now())
+			})
+		},
+	}
+	list.Flags().StringVar(&m.State, "state", "", "list only accounts in this state, such as FAILED")
+	list.Flags().StringVar(&m.Zone, "zone", "", "list only accounts in this zone")
+	list.Flags().StringToStringVar(&m.Labels, "labels", nil, "list only accounts with these labels, such as env=prod")
+	return cmdutil.WithNameOutput(list)
+}
+
+func printDynamic(w io.Writer, accounts []*adminv1.DynamicAccount, now time.Time) {
+	if len(accounts) == 0 {
+		fmt.Fprintln(w, `No dynamic accounts found. Run "fairlead account add" to add one.`)
+		return
+	}
+	output.Row(w, "ACCOUNT", "STATE", "AGE", "ASSIGNMENT", "AGENT", "SOURCE", "REASON")
+	for _, a := range accounts {
+		output.Row(w, a.GetName(), a.GetState(), strings.TrimSuffix(output.Ago(a.GetSince(), now), " ago"),
+			a.GetPlace(), a.GetAgent(), a.GetSource(), a.GetReason())
+	}
+}
+
+// printFound shows what bridges found when they looked for accounts of Clouddriver's.
+func printFound(w io.Writer, looks []*adminv1.FoundAccounts, accounts []*adminv1.DynamicAccount, now time.Time) {
+	for _, f := range looks {
+		if f.GetProblem() != "" {
+			fmt.Fprintf(w, "\nThe scan of Clouddriver's %s accounts failed (%s, bridge %s): %s\n",
+				f.GetSource(), output.Ago(f.GetAt(), now), f.GetBridge(), f.GetProblem())
+			continue
+		}
+		fmt.Fprintf(w, "\nScan of Clouddriver's %s accounts: %d found, %d matching, %d waiting for the next scan (%s, bridge %s).\n",
+			f.GetSource(), f.GetSeen(), f.GetMatching(), f.GetWaiting(), output.Ago(f.GetAt(), now), f.GetBridge())
+		for _, name := range slices.Sorted(maps.Keys(f.GetRefused())) {
+			what := "not adopted"
+			if slices.ContainsFunc(accounts, func(a *adminv1.DynamicAccount) bool { return a.GetName() == name }) {
+				what = "update rejected"
+			}
+			output.Row(w, what, name, f.GetRefused()[name])
+		}
+	}
+}
+
+// wishCommand completes c, which has the help text, as the command that requests a change to dynamic accounts.
+func wishCommand(o *cmdutil.Options, change string, c *cobra.Command) *cobra.Command {
+	m := adminv1.ChangeDynamicAccountsRequest{Change: change}
+	var yes bool
+	var wait time.Duration
+	c.Use, c.Args = change+" ACCOUNT...", cmdutil.RangeArgs(1, cmdutil.MaxArgs)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if change == "delete" && !yes && !m.DryRun {
+			return fmt.Errorf("deleting %s also deletes the stored definition and cached resources; add --yes to confirm",
+				strings.Join(args, ", "))
+		}
+		if err := checkWait(wait); err != nil {
+			return err
+		}
+		m.Names, m.WaitMs = args, waitMs(wait)
+		answer, err := cmdutil.Call(o, c, cmdutil.API.ChangeDynamicAccounts, &m)
+		if err != nil {
+			return err
+		}
+		err = results(o, c, answer.GetResults(), wait, m.DryRun)
+		if err != nil && change == "delete" && slices.ContainsFunc(answer.GetResults(), isUnknownAccount) {
+			return cmdutil.NewError(o.ExitCode(err), err.Error()+
+				`; to remove an account that is not dynamic, run "fairlead account remove ACCOUNT --yes"`)
+		}
+		return err
+	}
+	if change != "seal" && change != "unseal" { // they are done when the call returns
+		c.Flags().BoolVar(&m.DryRun, "dry-run", false, "show what would happen without changing anything")
+		c.Flags().DurationVar(&wait, "wait", 30*time.Second, "how long to wait for the change to complete")
+	}
+	if change == "seal" {
+		c.Flags().BoolVar(&m.History, "history", false,
+			"also replace the kubeconfig in Clouddriver's earlier revisions of the account; this cannot be undone")
+	}
+	if change == "activate" {
+		c.Flags().StringVar(&m.Zone, "zone", "", "change the accounts' zone, so that they are assigned only to agents in this zone")
+	}
+	if change == "delete" {
+		c.Flags().BoolVar(&yes, "yes", false, "confirm the deletion")
+	}
+	return c
+}
+
+func isUnknownAccount(r *adminv1.DynamicResult) bool { return r.GetCode() == "unknown" }
+
+// onTheWay are states in which nothing that was asked for is in force.
+var onTheWay = []string{"ORPHANED", "TO_MIGRATE", "ACTIVATING", "TO_DEACTIVATE", "DEACTIVATING", "DELETING"}
+
+// results shows what became of accounts; it fails if something was not done. waited: it should be by now.
+func results(o *cmdutil.Options, c *cobra.Command, list []*adminv1.DynamicResult, wait time.Duration,
+	dryRun bool) error {
+	waited, bad := wait > 0 && !dryRun, 0
+	err := o.Print(c.OutOrStdout(), &adminv1.PutDynamicAccountsResponse{Results: list}, func(w io.Writer) {
+		output.Row(w, "ACCOUNT", "RESULT", "STATE", "ASSIGNMENT", "REASON")
+		for _, r := range list {
+			state, reason := r.GetAccount().GetState(), r.GetReason()
+			if r.GetAccount() == nil && r.GetReason() == "" {
+				state = "deleted"
+			}
+			if reason == "" {
+				reason = r.GetAccount().GetReason()
+			}
+			output.Row(w, r.GetName(), r.GetCode(), state, r.GetAccount().GetPlace(), reason)
+		}
+		if dryRun {
+			fmt.Fprintln(w, "\nDry run: nothing was changed.")
+		}
+	})
+	unknown := 0
+	for _, r := range list {
+		state := r.GetAccount().GetState()
+		// One that is ACTIVE with a reason goes on with what it had before a change.
+		if r.GetReason() != "" || state == "FAILED" || state == "DELETE_FAILED" || waited &&
+			slices.Contains(onTheWay, state) || state == "ACTIVE" && r.GetAccount().GetReason() != "" {
+			bad++
+		}
+		if isUnknownAccount(r) {
+			unknown++
+		}
+	}
+	if err == nil && unknown > 0 && unknown == len(list) {
+		return cmdutil.NewError(cmdutil.ExitNotFound, "no such dynamic account")
+	}
+	if err == nil && bad > 0 {
+		err = fmt.Errorf("%d of %s did not reach the requested state", bad, output.Pluralize(len(list), "account"))
+	}
+	return err
+}

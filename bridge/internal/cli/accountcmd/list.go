@@ -1,0 +1,158 @@
+package accountcmd
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+func listAccountsCommand(o *cmdutil.Options) *cobra.Command {
+	var states []string
+	var selector string
+	var watch bool
+	list := &cobra.Command{
+		Use:     "list [PATTERN...]",
+		Aliases: []string{"ls"},
+		Short:   "List accounts and their health",
+		Long: `List accounts and their health. Accounts that have problems appear first in the table. In a PATTERN,
+* matches any characters. Filters apply to every output format.
+
+With --watch, the command keeps running and prints an account again whenever it changes. An account
+that is removed or no longer matches the filters is printed one last time. The watch continues after
+a bridge restart. Press Ctrl-C to stop it.`,
+		Example: `  fairlead account list
+  fairlead account list 'prod-*' --state degraded,disconnected
+  fairlead account list -l 'env=prod,region in (eu,us)' -o name
+  fairlead account list --watch`,
+		RunE: func(c *cobra.Command, args []string) error {
+			filter, err := newAccountFilter(args, states, selector)
+			if err != nil {
+				return err
+			}
+			return listAccounts(o, c, filter, watch)
+		},
+	}
+	flags := list.Flags()
+	flags.StringSliceVar(&states, "state", nil, "filter by health (healthy, degraded, disconnected, paused, frozen) "+
+		"or by the state field of the JSON output")
+	flags.StringVarP(&selector, "selector", "l", "", "filter by a Kubernetes label selector, such as env=prod,tier!=edge")
+	flags.BoolVarP(&watch, "watch", "w", false, "keep running and print accounts when they change")
+	return cmdutil.WithNameOutput(list)
+}
+
+func listAccounts(o *cmdutil.Options, c *cobra.Command, filter *accountFilter, watch bool) error {
+	response, err := cmdutil.Call(o, c, cmdutil.API.ListAccounts, &adminv1.ListAccountsRequest{})
+	if err != nil {
+		return err
+	}
+	// Bridges that report no health report no labels either, so a selector such as env!=prod would match everything.
+	if all := response.GetAccounts(); !filter.selector.Empty() && len(all) > 0 && all[0].GetHealth() == "" {
+		return cmdutil.NewError(cmdutil.ExitUnreachable, fmt.Sprintf("%s does not report account labels; "+
+			"upgrade the bridge to use --selector", o.BridgeName()))
+	}
+	if watch {
+		return watchAccounts(o, c, filter, response.GetAccounts())
+	}
+	accounts := filter.apply(response.GetAccounts())
+	response.Accounts = accounts
+	return o.PrintList(c.OutOrStdout(), response, output.Names(accounts, (*adminv1.Account).GetName),
+		func(w io.Writer) {
+			switch {
+			case len(accounts) > 0:
+				printAccounts(o, w, accounts, time.Now())
+			case filter.isEmpty():
+				fmt.Fprintln(w, `No accounts found. Run "fairlead agent join" to connect a cluster.`)
+			default:
+				fmt.Fprintln(w, "No accounts match the filters.")
+			}
+		})
+}
+
+func printAccounts(o *cmdutil.Options, w io.Writer, accounts []*adminv1.Account, now time.Time) {
+	output.Row(w, accountColumns(o.IsWide())...)
+	for _, a := range problemsFirst(accounts) {
+		output.Row(w, accountCells(a, o.IsWide(), now)...)
+	}
+}
+
+func problemsFirst(accounts []*adminv1.Account) []*adminv1.Account {
+	rank := func(a *adminv1.Account) int {
+		switch {
+		case a.GetProblem() != "":
+			return 0
+		case accounthealth.Of(a).NeedsAttention():
+			return 1
+		case accounthealth.Of(a) != accounthealth.Healthy:
+			return 2
+		}
+		return 3
+	}
+	return slices.SortedStableFunc(slices.Values(accounts),
+		func(a, b *adminv1.Account) int { return rank(a) - rank(b) })
+}
+
+func accountColumns(wide bool) []string {
+	columns := []string{"ACCOUNT", "HEALTH", "CONNECTION", "AGENT", "LAST SEEN", "KUBERNETES", "NAMESPACES", "KINDS"}
+	if wide {
+		columns = append(columns, "SINCE", "EPOCH", "BRIDGES", "PENDING", "LABELS")
+	}
+	return append(columns, "REASON")
+}
+
+func accountCells(a *adminv1.Account, wide bool, now time.Time) []string {
+	seen := output.Ago(a.GetLastSeen(), now)
+	switch {
+	case a.GetState() == "released":
+		seen = "" // The built-in provider may be serving it.
+	case accounthealth.Connection(a) == "Connected":
+		seen = "now"
+	}
+	kinds := ""
+	if n := len(a.GetKindsLive()) + len(a.GetKindsPending()); n > 0 {
+		kinds = fmt.Sprintf("%d of %d live", len(a.GetKindsLive()), n)
+	}
+	cells := []string{a.GetName(), accounthealth.Of(a).String(), accounthealth.Connection(a), a.GetAgent(), seen,
+		a.GetServerVersion(), fmt.Sprint(a.GetNamespaces()), kinds}
+	if wide {
+		cells = append(cells, output.Ago(a.GetSince(), now), fmt.Sprint(a.GetEpoch()),
+			output.TruncateList(a.GetBridges()),
+			output.TruncateList(a.GetKindsPending()), labels.Set(a.GetLabels()).String())
+	}
+	return append(cells, accountReason(a))
+}
+
+// accountReason returns why an account is not healthy, or "" if it is.
+func accountReason(a *adminv1.Account) string {
+	var reasons []string
+	switch state := a.GetState(); state {
+	case "connected":
+	case "stale":
+		reasons = append(reasons, "the agent is not connected")
+	case "paused":
+		reasons = append(reasons, "cache updates are paused")
+	case "released":
+		reasons = append(reasons, "released to the built-in Kubernetes provider")
+	default:
+		if a.GetProblem() == "" {
+			reasons = append(reasons, "no agent serves the account (state: "+strings.ToUpper(state)+")")
+		}
+	}
+	if a.GetProblem() != "" {
+		reasons = append(reasons, a.GetProblem())
+	}
+	if f := a.GetFreeze(); f != nil {
+		reasons = append(reasons, fmt.Sprintf("frozen until %s (%s)", f.GetUntil().AsTime().Local().
+			Format(output.TimeLayout), f.GetReason()))
+	}
+	return strings.Join(reasons, "; ")
+}

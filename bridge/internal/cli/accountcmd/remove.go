@@ -1,0 +1,191 @@
+package accountcmd
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/structpb"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/internal/glob"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// removeFlags are the flags of "account remove".
+type removeFlags struct {
+	yes, dryRun, includeDynamic bool
+	wait                        time.Duration
+}
+
+func removeAccountCommand(o *cmdutil.Options) *cobra.Command {
+	var f removeFlags
+	remove := &cobra.Command{
+		Use:   "remove ACCOUNT...",
+		Short: "Remove accounts from Spinnaker",
+		Long: `Remove accounts from Spinnaker and delete their cached resources. Nothing in the clusters changes.
+
+For a dynamic account, this also deletes the stored definition and kubeconfig. If an account is
+declared in an agent configuration, delete it from that configuration first. Otherwise, the agent
+adds the account again.
+
+ACCOUNT is a name or a pattern, in which * matches any characters. For safety, patterns skip
+connected accounts and dynamic accounts by default. With --include-dynamic, patterns also match
+dynamic accounts, whether connected or disconnected.
+
+For a change that you can undo, see the deactivate, pause, and release commands.`,
+		Example: `  fairlead account remove prod-eu --yes
+  fairlead account remove 'team-a-*' --include-dynamic --dry-run`,
+		Args: cmdutil.RangeArgs(1, cmdutil.MaxArgs),
+		RunE: func(c *cobra.Command, args []string) error { return removeAccounts(o, c, args, f) },
+	}
+	flags := remove.Flags()
+	flags.BoolVar(&f.yes, "yes", false, "confirm the removal")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "show what would be removed without changing anything")
+	flags.BoolVar(&f.includeDynamic, "include-dynamic", false,
+		"let patterns also match dynamic accounts, including connected ones")
+	flags.DurationVar(&f.wait, "wait", 30*time.Second, "how long to wait until dynamic accounts are removed")
+	return remove
+}
+
+func removeAccounts(o *cmdutil.Options, c *cobra.Command, args []string, f removeFlags) error {
+	if !f.yes && !f.dryRun {
+		return cmdutil.UsageErrorf("removing %s deletes cached resources and, for a dynamic account, the stored kubeconfig; "+
+			"add --yes to confirm or --dry-run to preview", strings.Join(args, ", "))
+	}
+	if err := checkWait(f.wait); err != nil {
+		return err
+	}
+	declared, dynamic, err := resolveRemoval(o, c, args, f)
+	if err != nil {
+		return err
+	}
+	for _, name := range declared {
+		if f.dryRun {
+			err = previewEviction(o, c, name)
+		} else {
+			err = evictAccount(o, c, name)
+		}
+		if err != nil {
+			return o.ExplainGroupName(c.Context(), name, err)
+		}
+	}
+	if len(dynamic) == 0 {
+		return nil
+	}
+	response, err := cmdutil.Call(o, c, cmdutil.API.ChangeDynamicAccounts, &adminv1.ChangeDynamicAccountsRequest{
+		Change: "delete", Names: dynamic, DryRun: f.dryRun, WaitMs: waitMs(f.wait),
+	})
+	if err != nil {
+		return err
+	}
+	action := "Removing"
+	if f.dryRun {
+		action = "Would remove"
+	}
+	fmt.Fprintf(o.StatusWriter(c), "%s %s, including stored definitions and kubeconfigs:\n", action,
+		output.Pluralize(len(dynamic), "dynamic account"))
+	return results(o, c, response.GetResults(), f.wait, f.dryRun)
+}
+
+// resolveRemoval expands patterns and separates the accounts that agents declare from dynamic accounts.
+func resolveRemoval(o *cmdutil.Options, c *cobra.Command, args []string, f removeFlags) (declared, dynamic []string,
+	_ error) {
+	stored, err := cmdutil.Call(o, c, cmdutil.API.ListDynamicAccounts, &adminv1.ListDynamicAccountsRequest{Names: args})
+	if err != nil {
+		return nil, nil, err
+	}
+	isDynamic := map[string]bool{}
+	var skipped []string
+	for _, a := range stored.GetAccounts() {
+		isDynamic[a.GetName()] = true
+		if f.includeDynamic || slices.Contains(args, a.GetName()) {
+			dynamic = append(dynamic, a.GetName())
+		} else {
+			skipped = append(skipped, a.GetName())
+		}
+	}
+	if len(skipped) > 0 {
+		cmdutil.Warnf(c, "skipped %s (%s); add --include-dynamic to remove dynamic accounts by pattern",
+			output.Pluralize(len(skipped), "dynamic account"), output.TruncateList(skipped))
+	}
+	names := slices.DeleteFunc(slices.Clone(args), isPattern)
+	if len(names) < len(args) {
+		all, err := cmdutil.Call(o, c, cmdutil.API.ListAccounts, &adminv1.ListAccountsRequest{})
+		if err != nil {
+			return nil, nil, err
+		}
+		for _, a := range all.GetAccounts() {
+			if a.GetState() == "stale" && glob.MatchAny(args, a.GetName()) {
+				names = append(names, a.GetName())
+			}
+		}
+	}
+	for _, name := range names {
+		if !isDynamic[name] && !slices.Contains(declared, name) {
+			declared = append(declared, name)
+		}
+	}
+	if len(declared)+len(dynamic) == 0 {
+		return nil, nil, cmdutil.NewError(cmdutil.ExitNotFound, "no disconnected account matches "+strings.Join(args,
+			", "))
+	}
+	return declared, dynamic, nil
+}
+
+// evictAccount removes an account that is not dynamic.
+func evictAccount(o *cmdutil.Options, c *cobra.Command, name string) error {
+	response, err := cmdutil.Call(o, c, cmdutil.API.RemoveAccount, &adminv1.RemoveAccountRequest{Name: name})
+	if err != nil {
+		return err
+	}
+	return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
+		fmt.Fprintf(w, "Removed account %s and deleted %s. An agent that still declares the account will add it again.\n",
+			name, output.Pluralize(int(response.GetRowsDeleted()), "cache row"))
+	})
+}
+
+func previewEviction(o *cmdutil.Options, c *cobra.Command, name string) error {
+	if _, err := cmdutil.Call(o, c, cmdutil.API.GetAccount, &adminv1.GetAccountRequest{Name: name}); err != nil {
+		return err
+	}
+	document, err := structpb.NewStruct(map[string]any{"name": name, "dryRun": true})
+	if err != nil {
+		return err
+	}
+	return o.Print(c.OutOrStdout(), document, func(w io.Writer) {
+		fmt.Fprintf(w, "Would remove account %s and delete its cached resources.\n", name)
+	})
+}
+
+// evictCommand is the released predecessor of "account remove". It rejects dynamic accounts.
+func evictCommand(o *cmdutil.Options) *cobra.Command {
+	var yes bool
+	evict := &cobra.Command{
+		Use:    "evict ACCOUNT...",
+		Hidden: true,
+		Short:  "Remove accounts that are not dynamic",
+		Long: `Remove accounts that are not dynamic, and delete their cached resources. A pattern matches only
+disconnected accounts.
+
+Prefer "fairlead account remove", which works for every account.`,
+		Args: cmdutil.RangeArgs(1, cmdutil.MaxArgs),
+		RunE: func(c *cobra.Command, args []string) error {
+			if !yes {
+				return cmdutil.UsageErrorf("removing %s deletes cached resources; add --yes to confirm", strings.Join(args, ", "))
+			}
+			client, err := o.Client()
+			if err != nil {
+				return err
+			}
+			return forEach(c.Context(), client, args, []string{"stale"},
+				func(name string) error { return evictAccount(o, c, name) })
+		},
+	}
+	evict.Flags().BoolVar(&yes, "yes", false, "confirm the removal")
+	return evict
+}

@@ -1,0 +1,165 @@
+package accountcmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/internal/backoff"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+const (
+	// accountWatchInterval is longer than that of rollouts, because each poll lists the whole fleet.
+	accountWatchInterval = 2 * time.Second
+	// removedState is the state that a watch reports for an account that no longer exists.
+	removedState = "removed"
+)
+
+// watchAccounts prints the matching accounts and then their changes, until it is interrupted.
+func watchAccounts(o *cmdutil.Options, c *cobra.Command, filter *accountFilter, accounts []*adminv1.Account) error {
+	w := &accountWatch{options: o, filter: filter, out: c.OutOrStdout(), printed: map[string]string{}}
+	for {
+		if err := w.print(w.changes(accounts)); err != nil {
+			return err
+		}
+		var err error
+		switch accounts, err = pollAccounts(o, c); {
+		case c.Context().Err() != nil:
+			// This is how a watch normally ends, so there is no message.
+			return cmdutil.SilentExit(cmdutil.ExitInterrupted)
+		case err != nil:
+			return err
+		}
+	}
+}
+
+// pollAccounts waits for the next poll and lists the accounts. It retries as long as the bridge is unavailable.
+func pollAccounts(o *cmdutil.Options, c *cobra.Command) ([]*adminv1.Account, error) {
+	for failed := false; ; failed = true {
+		if err := backoff.Sleep(c.Context(), accountWatchInterval); err != nil {
+			return nil, err
+		}
+		client, err := o.Client() // This reads the token file again, which may have been rotated.
+		if err != nil {
+			return nil, err
+		}
+		ctx, cancel := context.WithTimeout(c.Context(), cmdutil.WatchRequestTimeout)
+		response, err := client.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
+		cancel()
+		switch {
+		case err == nil:
+			if failed {
+				fmt.Fprintln(c.ErrOrStderr(), "Reconnected.")
+			}
+			return response.Msg.GetAccounts(), nil
+		case c.Context().Err() != nil || o.ExitCode(err) == cmdutil.ExitDenied:
+			return nil, err
+		case !failed:
+			fmt.Fprintln(c.ErrOrStderr(), "Cannot list accounts; retrying: "+output.OneLine(err.Error()))
+		}
+	}
+}
+
+// accountWatch remembers what a watch has printed.
+type accountWatch struct {
+	options *cmdutil.Options
+	filter  *accountFilter
+	out     io.Writer
+	// printed has the last printed fingerprint of each account that matches the filter.
+	printed map[string]string
+	// widths keeps later rows aligned with the heading. It is nil until the heading is printed.
+	widths []int
+}
+
+// changes returns the accounts that are new, have changed, stopped matching the filter or were removed.
+func (w *accountWatch) changes(accounts []*adminv1.Account) (changed []*adminv1.Account) {
+	previous := w.printed
+	w.printed = make(map[string]string, len(previous))
+	for _, a := range accounts {
+		before, wasPrinted := previous[a.GetName()]
+		delete(previous, a.GetName())
+		if w.filter.matches(a) {
+			w.printed[a.GetName()] = w.fingerprint(a)
+		}
+		if now, matches := w.printed[a.GetName()]; matches != wasPrinted || now != before {
+			changed = append(changed, a)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(previous)) {
+		changed = append(changed, &adminv1.Account{Name: name, State: removedState})
+	}
+	return changed
+}
+
+// fingerprint returns an account's row without its timestamps, which change even if the account does not.
+func (w *accountWatch) fingerprint(a *adminv1.Account) string {
+	a = proto.CloneOf(a)
+	a.LastSeen, a.Since = nil, nil
+	return strings.Join(accountCells(a, w.options.IsWide() || w.options.IsMachineReadable(), time.Time{}), "\t")
+}
+
+// print writes table rows, names, or one JSON or YAML document for each account.
+func (w *accountWatch) print(accounts []*adminv1.Account) error {
+	o := w.options
+	if o.Output == "table" || o.IsWide() {
+		return w.printRows(accounts)
+	}
+	for _, a := range accounts {
+		if o.Output == "yaml" {
+			fmt.Fprintln(w.out, "---")
+		}
+		if err := o.PrintList(w.out, a, []string{a.GetName()}, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *accountWatch) printRows(accounts []*adminv1.Account) error {
+	var rows [][]string
+	if w.widths == nil {
+		rows = append(rows, accountColumns(w.options.IsWide()))
+		w.widths = make([]int, len(rows[0]))
+		w.widths[1], w.widths[2] = len("Disconnected"), len("Disconnected") // HEALTH and CONNECTION change most.
+	}
+	for _, a := range problemsFirst(accounts) {
+		cells := accountCells(a, w.options.IsWide(), time.Now())
+		if a.GetState() == removedState {
+			clear(cells[1:])
+			cells[len(cells)-1] = "the account was removed"
+		}
+		rows = append(rows, cells)
+	}
+	if len(rows) == 0 {
+		return nil
+	}
+	for _, cells := range rows {
+		for i, cell := range cells {
+			cells[i] = cmp.Or(output.OneLine(cell), "-")
+			w.widths[i] = max(w.widths[i], utf8.RuneCountInString(cells[i]))
+		}
+	}
+	var text strings.Builder
+	for _, cells := range rows {
+		last := len(cells) - 1
+		for i, cell := range cells[:last] {
+			fmt.Fprintf(&text, "%-*s  ", w.widths[i], cell)
+		}
+		text.WriteString(cells[last] + "\n")
+	}
+	_, err := io.WriteString(w.out, w.options.Colorize(w.out, text.String()))
+	return err
+}

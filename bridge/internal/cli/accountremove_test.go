@@ -1,0 +1,56 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+)
+
+// addInactiveAccount stores a dynamic account that no agent receives.
+func addInactiveAccount(t *testing.T, name string) {
+	t.Helper()
+	kubeconfig := write(t, "kubeconfig", `{"current-context": "c",
+"contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}],
+"clusters": [{"name": "c", "cluster": {"server": "https://cluster.invalid"}}],
+"users": [{"name": "u", "user": {"token": "test"}}]}`)
+	expectOutput(t, "account add "+name+" --inactive --zone eu --kubeconfig "+kubeconfig, 0)
+}
+
+func TestAccountRemove_HandlesEveryKindOfAccount(t *testing.T) {
+	b, d := begin(t, "test")
+	b.Agent(bridgetest.Hello("agent-1", "a-live"))
+	for _, name := range []string{"a-gone", "b-gone"} {
+		d.Exec(t, `INSERT INTO fairlead_account (name, folded, declaration, facts, agent, last_seen, removing, revision)
+VALUES ('`+name+`', '`+name+`', '{"name":"`+name+`"}', '{}', 'agent-2', 1000, FALSE, 1)`)
+	}
+	for _, name := range []string{"a-dynamic", "b-dynamic", "c-dynamic"} {
+		addInactiveAccount(t, name)
+	}
+	awaitAccounts := func(want string) {
+		t.Helper()
+		b.Until("the accounts are "+want, func() bool {
+			out, _ := typed(t, "account list -o name")
+			return strings.Join(strings.Fields(out), " ") == want
+		})
+	}
+	const all = "a-dynamic a-gone a-live b-dynamic b-gone c-dynamic"
+	awaitAccounts(all)
+
+	expectOutput(t, "account remove a-dynamic", cmdutil.ExitUsage, "add --yes to confirm")
+	expectOutput(t, "account remove a-gone a-dynamic --dry-run --yes", 0, "Would remove account a-gone",
+		"Would remove 1 dynamic account")
+	expectOutput(t, "account remove nobody --dry-run", cmdutil.ExitNotFound)
+	expectOutput(t, "account remove none-* --yes", cmdutil.ExitNotFound, "no disconnected account matches none-*")
+	expectOutput(t, "account delete a-gone --yes", cmdutil.ExitNotFound, `run "fairlead account remove ACCOUNT --yes"`)
+	expectOutput(t, "account evict a-dynamic --yes", cmdutil.ExitFailed)
+	awaitAccounts(all)
+
+	expectOutput(t, "account remove a-* --yes", 0, "Removed account a-gone", "skipped 1 dynamic account (a-dynamic)")
+	awaitAccounts("a-dynamic a-live b-dynamic b-gone c-dynamic")
+	expectOutput(t, "account remove b-gone b-dynamic b-gone --yes", 0, "Removed account b-gone", "b-dynamic changed deleted")
+	expectOutput(t, "account remove a-* --include-dynamic --yes", 0, "a-dynamic changed deleted")
+	expectOutput(t, "account delete c-dynamic --yes", 0)
+	awaitAccounts("a-live")
+}

@@ -1,0 +1,187 @@
+package agentcmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/structpb"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/identity/join"
+)
+
+// joinFlags are the flags of "agent join".
+type joinFlags struct {
+	agent  join.Agent
+	labels []string
+	export bool
+}
+
+func joinCommand(o *cmdutil.Options) *cobra.Command {
+	f := &joinFlags{}
+	command := &cobra.Command{
+		Use:   "join --account ACCOUNT",
+		Short: "Print the manifests that install an agent in a cluster",
+		Long: `Create an enrollment token for one account and print what installs an agent in the account's
+cluster.
+
+With --export, the output is a manifest for "kubectl apply". Its resources are named
+fairlead-agent-ACCOUNT, so several accounts can share a namespace. Otherwise, the output is one
+script each for Helm, kustomize and kubectl. The scripts name the resources fairlead-agent, and stop
+if the namespace already has an agent for other accounts.
+
+Without --read and --write, every Spinnaker user can deploy to the account.
+
+The output contains the token. Do not paste it into a chat or a ticket.`,
+		Example: `  # Install an agent with kubectl
+  fairlead agent join --account prod-eu --read dev,ops --write ops --export | kubectl apply -f -
+
+  # Print scripts for Helm, kustomize and kubectl
+  fairlead agent join --account prod-eu --label env=prod --label region=eu --rbac view
+
+  # Create a token that expires, and print the result as JSON
+  fairlead agent join --account prod-eu --address bridges.example.com:9091 --ttl 30d -o json`,
+		Args: cmdutil.RangeArgs(0, 0),
+		RunE: func(c *cobra.Command, _ []string) error { return asUsageError(f.run(c, o)) },
+	}
+	a, flags := &f.agent, command.Flags()
+	flags.StringVar(&a.Account, "account", "", "name of the account for the cluster that the agent runs in (required)")
+	flags.BoolVar(&f.export, "export", false, "print only a Kubernetes manifest")
+	flags.StringSliceVar(&a.Read, "read", nil, "allow only these roles to view the account (permissions.READ)")
+	flags.StringSliceVar(&a.Write, "write", nil, "allow only these roles to deploy to the account (permissions.WRITE)")
+	flags.StringArrayVar(&f.labels, "label", nil, "label that groups can select, as KEY=VALUE; repeat for more labels")
+	flags.StringVar(&a.Address, "address", "",
+		"HOST:PORT that the agent connects to (default: the bridge's agents.advertise setting)")
+	flags.BoolVar(&a.Proxied, "proxied", false,
+		"connect through a proxy or load balancer that terminates TLS; requires agents.proxied on the bridges")
+	flags.StringVar(&a.Registry, "registry", "",
+		"registry with the agent image and chart (default: the bridge's agents.registry setting)")
+	flags.StringVar(&a.ImagePullSecret, "image-pull-secret", "",
+		"image pull Secret in the agent's namespace (default: the bridge's agents.imagePullSecret setting)")
+	flags.StringVar(&a.Namespace, "namespace", join.DefaultNamespace, "namespace to install the agent in")
+	flags.BoolVar(&a.OpenShift, "openshift", false, "omit the fixed user and group IDs, which OpenShift assigns")
+	flags.StringVar(&a.RBAC, "rbac", join.DefaultRBAC, `permission level for the agent: "view" (read-only), `+
+		`"deploy" (write access to workloads and related resources), or "admin" (full access)`)
+	cmdutil.AddFlagAlias(command, "rights", "rbac")
+	flags.DurationVar(&a.TTL, "ttl", 0,
+		"how long the token grants the agent access, such as 30d (default: never expires)")
+	return command
+}
+
+// severalLabelsPattern matches a value such as env=prod,region=eu, which the --labels flag of other commands splits.
+var severalLabelsPattern = regexp.MustCompile(`,[^, ]+=`)
+
+// complete validates the flags and fills in the agent.
+func (f *joinFlags) complete(c *cobra.Command, o *cmdutil.Options) (err error) {
+	if f.agent.Account == "" {
+		return cmdutil.UsageErrorf("--account is required; specify the Spinnaker account name for the cluster, such as --account prod-eu")
+	}
+	if f.export && o.IsMachineReadable() {
+		return cmdutil.UsageErrorf("--export cannot be combined with --output %s; omit --output to print the manifest", o.Output)
+	}
+	// An unset shell variable must not open the account to every user.
+	for flag, roles := range map[string][]string{"read": f.agent.Read, "write": f.agent.Write} {
+		if c.Flags().Changed(flag) && len(roles) == 0 {
+			return cmdutil.UsageErrorf("--%s: the value is empty; specify roles, such as --%[1]s dev,ops", flag)
+		}
+	}
+	if f.agent.RBAC == "" {
+		f.agent.RBAC = join.DefaultRBAC
+	}
+	if f.agent.Labels, err = join.ParseLabels(f.labels); err != nil {
+		return err
+	}
+	for _, label := range f.labels {
+		if severalLabelsPattern.MatchString(label) {
+			cmdutil.Warnf(c, "--label %q sets one label; repeat --label to set several", label)
+		}
+	}
+	return f.agent.Validate()
+}
+
+func (f *joinFlags) run(c *cobra.Command, o *cmdutil.Options) error {
+	if err := f.complete(c, o); err != nil {
+		return err
+	}
+	client, err := o.Client()
+	if err != nil {
+		return err
+	}
+	plan, err := join.Prepare(c.Context(), client, f.agent)
+	if err != nil {
+		return err
+	}
+	installation, err := plan.Enroll(c.Context(), client)
+	if err != nil {
+		return err
+	}
+	for _, warning := range installation.Warnings {
+		cmdutil.Warnf(c, "%s", warning)
+	}
+	switch {
+	case f.export:
+		fmt.Fprintf(c.ErrOrStderr(), "Created token %s for account %s.\n", installation.TokenID, installation.Account)
+		_, err := io.WriteString(c.OutOrStdout(), installation.Manifest)
+		return err
+	case o.IsMachineReadable():
+		document, err := joinDocument(installation)
+		if err != nil {
+			return err
+		}
+		return o.Print(c.OutOrStdout(), document, nil)
+	}
+	return printScripts(c.OutOrStdout(), installation)
+}
+
+// asUsageError converts an invalid value to a usage error that names its flag.
+func asUsageError(err error) error {
+	if invalid := (*join.FieldError)(nil); errors.As(err, &invalid) {
+		return cmdutil.UsageErrorf("--%s: %s", invalid.Field, invalid.Message)
+	}
+	return err
+}
+
+// joinDocument returns the result of "agent join" for JSON and YAML output.
+func joinDocument(in *join.Installation) (*structpb.Struct, error) {
+	var methods []any
+	for _, script := range in.Scripts {
+		methods = append(methods, map[string]any{"name": script.Name, "note": script.Note, "script": script.Text})
+	}
+	labels := map[string]any{}
+	for key, value := range in.Labels {
+		labels[key] = value
+	}
+	list := func(texts []string) (items []any) {
+		for _, text := range texts {
+			items = append(items, text)
+		}
+		return items
+	}
+	return structpb.NewStruct(map[string]any{
+		"account": in.Account, "namespace": in.Namespace, "rbac": in.RBAC, "address": in.Address, "caPin": in.Pin,
+		"labels": labels, "permissions": map[string]any{"READ": list(in.Read), "WRITE": list(in.Write)},
+		"image": in.Image(), "imagePullSecret": in.ImagePullSecret, "tokenId": in.TokenID, "token": in.Token,
+		"manifest": in.Manifest, "installMethods": methods, "warnings": list(in.Warnings),
+	})
+}
+
+func printScripts(out io.Writer, in *join.Installation) error {
+	var text strings.Builder
+	fmt.Fprintf(&text, "Created token %s for account %s. Run one of the following blocks against the target cluster.\n",
+		in.TokenID, in.Account)
+	for _, script := range in.Scripts {
+		heading := script.Name
+		if script.Note != "" {
+			heading += ": " + script.Note
+		}
+		fmt.Fprintf(&text, "\n# --- %s\n%s", heading, script.Text)
+	}
+	fmt.Fprintf(&text, "\n# The agent appears in \"fairlead agent list\" within seconds.\n"+
+		"# To revoke its access, run \"fairlead token revoke %s\".\n", in.TokenID)
+	_, err := io.WriteString(out, text.String())
+	return err
+}

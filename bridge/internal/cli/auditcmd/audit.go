@@ -1,0 +1,49 @@
+// Package auditcmd implements "fairlead audit", which reads the audit log.
+package auditcmd
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// NewCommand returns the "audit" command.
+func NewCommand(o *cmdutil.Options) *cobra.Command {
+	var limit uint32
+	var before uint64
+	list := &cobra.Command{
+		Use:   "list",
+		Short: "List audit trail entries, newest first",
+		Example: `  # List the 50 most recent entries
+  fairlead audit list
+
+  # List the 100 entries before entry 1200
+  fairlead audit list --before 1200 --limit 100`,
+		Args: cmdutil.RangeArgs(0, 0),
+		RunE: func(c *cobra.Command, _ []string) error {
+			answer, err := cmdutil.Call(o, c, cmdutil.API.ListAudit, &adminv1.ListAuditRequest{Limit: limit,
+				Before: before})
+			if err != nil {
+				return err
+			}
+			return o.Print(c.OutOrStdout(), answer, func(w io.Writer) {
+				output.Row(w, "ID", "TIME", "USER", "ROLE", "ADDRESS", "ACTION", "TARGET", "DETAIL", "OUTCOME")
+				for _, e := range answer.GetEntries() {
+					output.Row(w, fmt.Sprint(e.GetId()), e.GetAt().AsTime().Format(time.RFC3339), e.GetActor(),
+						e.GetRole(), e.GetRemoteAddress(), e.GetAction(), e.GetTarget(), e.GetDetail(), e.GetOutcome())
+				}
+			})
+		},
+	}
+	list.Flags().Uint32Var(&limit, "limit", 50, "maximum number of entries")
+	list.Flags().Uint64Var(&before, "before", 0, "list only entries older than this ID")
+	audit := &cobra.Command{Use: "audit", Short: "Show the audit trail"}
+	audit.AddCommand(list)
+	return audit
+}

@@ -1,0 +1,55 @@
+package cli
+
+import (
+	"context"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cacmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
+)
+
+// stepEchoBridge returns the requested rotation step as the CA pin.
+type stepEchoBridge struct {
+	adminv1connect.UnimplementedAdminServiceHandler
+}
+
+func (stepEchoBridge) ReplaceAuthority(
+	_ context.Context, r *connect.Request[adminv1.ReplaceAuthorityRequest],
+) (*connect.Response[adminv1.ReplaceAuthorityResponse], error) {
+	return connect.NewResponse(&adminv1.ReplaceAuthorityResponse{Pin: "step=" + r.Msg.GetStep() + ";"}), nil
+}
+
+func TestCA_NewAndReleasedNamesRunTheSameStep(t *testing.T) {
+	_, handler := adminv1connect.NewAdminServiceHandler(stepEchoBridge{})
+	server := httptest.NewServer(handler)
+	defer server.Close()
+	flags := " --bridge " + server.URL + " --token-file " + write(t, "token", "fla_x")
+	for name, step := range map[string]string{
+		"show": "", "generate": "prepare", "activate": "replace", "retire": "finish",
+		"prepare": "prepare", "replace": "replace", "finish": "finish",
+	} {
+		if out, code := typed(t, "ca "+name+flags); code != 0 || !strings.Contains(out, "step="+step+";") {
+			t.Errorf("fairlead ca %s: exit code %d, want step %q in\n%s", name, code, step, out)
+		}
+	}
+}
+
+func TestCA_HelpOmitsReleasedNames(t *testing.T) {
+	var listed []string
+	for _, c := range cacmd.NewCommand(&cmdutil.Options{}).Commands() {
+		if c.IsAvailableCommand() {
+			listed = append(listed, c.Name())
+		}
+	}
+	slices.Sort(listed)
+	if want := []string{"activate", "generate", "retire", "show"}; !slices.Equal(listed, want) {
+		t.Errorf("help lists %v, want %v", listed, want)
+	}
+}

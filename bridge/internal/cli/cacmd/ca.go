@@ -1,0 +1,98 @@
+// Package cacmd implements "fairlead ca", which shows and rotates the certificate authority.
+package cacmd
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// NewCommand returns the "ca" command.
+func NewCommand(o *cmdutil.Options) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "ca",
+		Short: "Show or rotate the bridge certificate authority (CA)",
+		Long: `Show or rotate the CA that the bridges generate automatically. Rotation causes no downtime and has
+three steps: generate, activate, and retire.
+
+If agents.tls.certFile is set, you manage the CA yourself. See docs/identity.md.`,
+	}
+	for _, step := range []struct {
+		// step is the name in the API. It is also the released name of the command, which stays as a hidden command.
+		step, name, short, example string
+		show                       func(io.Writer, *adminv1.ReplaceAuthorityResponse)
+	}{
+		{"", "show", "Show the active, next, and previous CAs", "Show the pins of all trusted CAs", showAuthorities},
+		{"prepare", "generate", "Generate the next CA", "Start a rotation and print the pins for agents", showPrepared},
+		{"replace", "activate", "Activate the next CA", "Switch CAs after every agent has both pins", showReplaced},
+		{"finish", "retire", "Stop trusting previous CAs", "Finish the rotation a day after activation", showFinished},
+	} {
+		run := func(c *cobra.Command, _ []string) error {
+			answer, err := cmdutil.Call(o, c, cmdutil.API.ReplaceAuthority,
+				&adminv1.ReplaceAuthorityRequest{Step: step.step})
+			if err != nil {
+				return err
+			}
+			return o.Print(c.OutOrStdout(), answer, func(w io.Writer) { step.show(w, answer) })
+		}
+		example := fmt.Sprintf("  # %s\n  fairlead ca %s", step.example, step.name)
+		var long string
+		if step.name == "activate" {
+			long = activateHelp
+		}
+		c.AddCommand(&cobra.Command{
+			Use: step.name, Short: step.short, Long: long, Example: example, Args: cmdutil.RangeArgs(0, 0), RunE: run,
+		})
+		if step.step != "" {
+			c.AddCommand(&cobra.Command{
+				Use: step.step, Short: step.short, Example: example, Args: cmdutil.RangeArgs(0, 0), RunE: run,
+				Hidden: true,
+			})
+		}
+	}
+	return c
+}
+
+func showAuthorities(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
+	output.Row(w, "Active CA", m.GetPin())
+	if m.GetNextPin() != "" {
+		output.Row(w, "Next CA", m.GetNextPin())
+	}
+	if former := m.GetFormerPins(); len(former) > 0 {
+		output.Row(w, "Previous CA (still trusted)", strings.Join(former, " "))
+	}
+}
+
+func showPrepared(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
+	fmt.Fprintf(w, "Configure both pins on every agent (clouddriver.tls.pin, or bridge.caPin in the Helm chart):\n  %s\n"+
+		"If Clouddriver connects to standalone bridges, add this certificate to the plugin's caFile:\n%s"+
+		"Then run: fairlead ca activate\n", pinsForAgents(m), m.GetNextCertificate())
+}
+
+const activateHelp = `Activate the next CA on all bridges.
+
+First, configure every agent with the pins of both CAs. The bridges cannot check this, and an agent
+without the new pin is locked out when it reconnects.`
+
+func showReplaced(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
+	fmt.Fprintf(w, "The bridges now use CA %s. Wait one day, then run: fairlead ca retire\n", m.GetPin())
+	fmt.Fprintln(w, "An agent that does not have this pin cannot reconnect until you add it.")
+}
+
+func showFinished(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
+	fmt.Fprintf(w, "Previous CAs are no longer trusted. Agents now need only: %s\n", pinsForAgents(m))
+}
+
+// pinsForAgents are those that agents have to know: without the one to come, the next step locks them out.
+func pinsForAgents(m *adminv1.ReplaceAuthorityResponse) string {
+	if m.GetNextPin() == "" {
+		return m.GetPin()
+	}
+	return m.GetPin() + "," + m.GetNextPin()
+}

@@ -1,0 +1,145 @@
+package cmdutil
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"path"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
+)
+
+// API has the procedures of the admin API: Call(o, c, API.ListTokens, &adminv1.ListTokensRequest{}).
+type API = adminv1connect.AdminServiceClient
+
+// Call calls a procedure at the bridge and returns its answer.
+func Call[Q, A any](
+	o *Options, c *cobra.Command,
+	procedure func(API, context.Context, *connect.Request[Q]) (*connect.Response[A], error), question *Q,
+) (*A, error) {
+	client, err := o.Client()
+	if err != nil {
+		return nil, err
+	}
+	response, err := procedure(client, c.Context(), connect.NewRequest(question))
+	if err != nil {
+		return nil, err
+	}
+	return response.Msg, nil
+}
+
+// lookupTimeout limits requests for optional information, such as shell completions and hints.
+const lookupTimeout = 3 * time.Second
+
+// LookUp is like Call, but gives up after lookupTimeout and never shows progress.
+func LookUp[Q, A any](
+	ctx context.Context, o *Options,
+	procedure func(API, context.Context, *connect.Request[Q]) (*connect.Response[A], error), request *Q,
+) (*A, error) {
+	quiet := *o
+	quiet.RetryReads = false
+	quiet.IsTerminal = func(any) bool { return false }
+	client, err := quiet.Client()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	response, err := procedure(client, ctx, connect.NewRequest(request))
+	if err != nil {
+		return nil, err
+	}
+	return response.Msg, nil
+}
+
+// Client returns a client for the admin API. It does not contact the cluster or the bridge until the first request.
+func (o *Options) Client() (API, error) {
+	r, err := o.Route()
+	if err != nil {
+		return nil, err
+	}
+	calls, transport := &caller{options: o}, r.Transport
+	if o.TokenFile == "" {
+		transport = r.Pod.AdminTransport()
+	} else if calls.token, err = o.ReadTokenFile(); err != nil {
+		return nil, err
+	}
+	return adminv1connect.NewAdminServiceClient(&http.Client{Transport: transport}, r.URL,
+		connect.WithInterceptors(calls)), nil
+}
+
+// caller authenticates requests, shows progress, and explains failures.
+type caller struct {
+	// token is empty if the transport adds the pod's admin token.
+	token   string
+	options *Options
+}
+
+func (c *caller) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
+	return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
+		o, procedure := c.options, r.Spec().Procedure
+		c.authenticate(r.Header())
+		if !isReadOnly(procedure) {
+			if err := o.AnnounceBridge(ctx); err != nil {
+				return nil, err
+			}
+		}
+		done := o.StartProgress(os.Stderr, cmp.Or(o.ProgressMessage, "waiting for "+o.BridgeName()))
+		defer done()
+		for deadline := time.Now().Add(WatchRetryTimeout); ; {
+			response, err := next(ctx, r)
+			switch {
+			case connect.CodeOf(err) == connect.CodeUnimplemented && isRolloutProcedure(procedure):
+				return nil, NewError(ExitUnreachable, fmt.Sprintf("%s does not support this command; upgrade the "+
+					"bridge to the version of this CLI, or check that --bridge is its admin address", o.BridgeName()))
+			case !isReadOnly(procedure):
+				return response, o.ExplainWriteError(err)
+			case !o.RetryReads || !isBridgeRestarting(err) || time.Now().After(deadline):
+				return response, o.ExplainError(err)
+			}
+			if err := backoff.Sleep(ctx, WatchInterval); err != nil {
+				return nil, err
+			}
+		}
+	}
+}
+
+func (c *caller) authenticate(header http.Header) {
+	if c.token != "" {
+		header.Set("Authorization", "Bearer "+c.token)
+	}
+}
+
+// isReadOnly reports whether a procedure is known to change nothing.
+func isReadOnly(procedure string) bool {
+	name := path.Base(procedure)
+	return strings.HasPrefix(name, "Get") || strings.HasPrefix(name, "List") ||
+		procedure == adminv1connect.AdminServiceDiagnoseProcedure ||
+		procedure == adminv1connect.AdminServicePlanMigrationProcedure
+}
+
+// isRolloutProcedure reports whether a procedure is one that bridges of release 0.2.0 and earlier lack.
+func isRolloutProcedure(procedure string) bool {
+	return procedure == adminv1connect.AdminServiceListRolloutsProcedure ||
+		procedure == adminv1connect.AdminServiceAbortRolloutsProcedure
+}
+
+func (c *caller) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
+	return func(ctx context.Context, spec connect.Spec) connect.StreamingClientConn {
+		conn := next(ctx, spec)
+		c.authenticate(conn.RequestHeader())
+		return conn
+	}
+}
+
+func (c *caller) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
+	return next
+}

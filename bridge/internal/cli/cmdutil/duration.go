@@ -1,0 +1,54 @@
+package cmdutil
+
+import (
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/fairlead/fairlead/internal/humantime"
+)
+
+// AcceptDays makes the duration flags of a command accept days, as in 7d or 1d12h.
+func AcceptDays(c *cobra.Command) {
+	wrap := func(f *pflag.Flag) {
+		if f.Value.Type() != "duration" {
+			return
+		}
+		f.Value = daysValue{f.Value}
+		if d, err := time.ParseDuration(f.DefValue); err == nil {
+			f.DefValue = humantime.Format(d) // pflag omits a default of "0" from the help.
+		}
+	}
+	c.Flags().VisitAll(wrap)
+	c.PersistentFlags().VisitAll(wrap)
+}
+
+// daysValue is a duration flag that also accepts days.
+type daysValue struct{ pflag.Value }
+
+func (v daysValue) Set(text string) error {
+	d, err := humantime.Parse(text)
+	if err != nil {
+		return err
+	}
+	return v.Value.Set(d.String())
+}
+
+// ExpandDays converts the days in a string flag to hours, because the bridge parses the value without them.
+func ExpandDays(flag, text string) (string, error) {
+	if text == "" {
+		return "", nil
+	}
+	d, err := humantime.Parse(text)
+	switch {
+	case err != nil:
+		return "", UsageErrorf("--%s: %v", flag, err)
+	case d < 0:
+		return "", UsageErrorf("--%s must not be negative, got %s", flag, text)
+	case !strings.Contains(text, "d"):
+		return text, nil
+	}
+	return d.String(), nil
+}

@@ -1,0 +1,120 @@
+package cmdutil
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
+)
+
+// Exit codes, as docs/operate.md and the program's help list them.
+const (
+	ExitFailed      = 1
+	ExitUsage       = 2
+	ExitUnreachable = 3
+	ExitDenied      = 4
+	ExitNotFound    = 5
+	ExitCheckFailed = 6
+	ExitInterrupted = 130
+)
+
+// ExitError is an error that has an exit code of its own.
+type ExitError struct {
+	Code    int
+	Message string
+}
+
+func (f *ExitError) Error() string { return f.Message }
+
+// NewError returns an error that makes the CLI print text and exit with code.
+func NewError(code int, text string) error { return &ExitError{Code: code, Message: text} }
+
+// UsageErrorf is a mistake in what was typed, which is found only when a command looks closer.
+func UsageErrorf(format string, args ...any) error {
+	return &ExitError{Code: ExitUsage, Message: fmt.Sprintf(format, args...)}
+}
+
+// SilentExit is an exit code that is passed on; everything has been said already.
+type SilentExit int
+
+func (e SilentExit) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
+
+// ExitCode is the exit code of what a command returned.
+func (o *Options) ExitCode(err error) int {
+	var exit SilentExit
+	var known *ExitError
+	switch {
+	case err == nil:
+		return 0
+	case errors.As(err, &exit):
+		return int(exit)
+	case errors.As(err, &known):
+		return known.Code
+	case errors.Is(err, context.Canceled):
+		return ExitInterrupted
+	case !o.Validated:
+		return ExitUsage // flags or arguments were not taken
+	}
+	return ExitFailed
+}
+
+// ErrorMessage is what a person reads of an error. What a command was doing when it was interrupted is no fault of
+// that.
+func ErrorMessage(err error) string {
+	var known *ExitError
+	if errors.Is(err, context.Canceled) && !errors.As(err, &known) {
+		return "interrupted"
+	}
+	return err.Error()
+}
+
+// ExplainError turns a failed call into what a person can act on.
+func (o *Options) ExplainError(err error) error {
+	if reason := o.distrust(err); reason != "" {
+		return NewError(ExitUnreachable, reason)
+	}
+	if unreachable := (*discovery.Error)(nil); errors.As(err, &unreachable) {
+		return explainDiscovery(unreachable)
+	}
+	var refused *connect.Error
+	if !errors.As(err, &refused) {
+		return err
+	}
+	switch code := refused.Code(); {
+	case code == connect.CodeUnauthenticated && o.TokenFile == "":
+		return NewError(ExitDenied, o.BridgeName()+" rejected the token in its admin.tokenFile, which may have "+
+			"changed since the bridge started; restart the pod, or pass a user token with --token-file")
+	case code == connect.CodeUnauthenticated:
+		return NewError(ExitDenied,
+			fmt.Sprintf("%s rejected the token in %s; use the bridge's admin token (admin.tokenFile) "+
+				`or a valid user token from "fairlead token create --role ROLE"`, o.BridgeName(), o.TokenFile))
+	case code == connect.CodePermissionDenied:
+		return NewError(ExitDenied, refused.Message())
+	case code == connect.CodeUnimplemented && o.podClient() != nil:
+		return NewError(ExitUnreachable, fmt.Sprintf("%s does not support this command (%s); upgrade the bridge to "+
+			"the version of this CLI", o.BridgeName(), refused.Message()))
+	case code == connect.CodeUnimplemented || code == connect.CodeUnknown &&
+		strings.Contains(refused.Message(), "content-type"):
+		return NewError(ExitUnreachable,
+			fmt.Sprintf("the server at %s is not a bridge's admin API, or the bridge is too old for this command (%s); "+
+				"set --bridge to the bridge's admin.address (port 8082 by default)", o.bridgeAddress(), refused.Message()))
+	case !connect.IsWireError(err) && code == connect.CodeUnavailable:
+		return NewError(ExitUnreachable,
+			fmt.Sprintf("cannot connect to %s (%s); check that the bridge is running and that --bridge is its "+
+				"admin.address. To find the bridge in Kubernetes, pass --bridge-context or --bridge-namespace instead",
+				o.BridgeName(), refused.Message()))
+	case code == connect.CodeCanceled:
+		return NewError(ExitInterrupted, "interrupted")
+	case code == connect.CodeUnavailable:
+		return NewError(ExitUnreachable, refused.Message())
+	case code == connect.CodeNotFound:
+		return NewError(ExitNotFound, refused.Message())
+	case code == connect.CodeInvalidArgument:
+		return NewError(ExitUsage, refused.Message())
+	}
+	return errors.New(refused.Message())
+}

@@ -1,0 +1,90 @@
+package cmdutil
+
+import (
+	"cmp"
+	"errors"
+	"os"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
+)
+
+// KubeFlags select the cluster and the namespace that run Spinnaker and the bridge.
+type KubeFlags struct {
+	// Unprefixed holds --kubeconfig, --context and --namespace. A command's own flag of the same name hides the global
+	// flag.
+	Unprefixed discovery.Selection
+	// prefixed holds --bridge-kubeconfig, --bridge-context and --bridge-namespace, which work on every command.
+	prefixed discovery.Selection
+	pod      string
+	port     uint16
+}
+
+func (k *KubeFlags) register(flags *pflag.FlagSet) {
+	flags.StringVar(&k.Unprefixed.Kubeconfig, "kubeconfig", "",
+		"kubeconfig file for Spinnaker's cluster (default: $KUBECONFIG or ~/.kube/config)")
+	flags.StringVar(&k.Unprefixed.Context, "context", "",
+		"kubeconfig context of Spinnaker's cluster (default: the current context)")
+	flags.StringVarP(&k.Unprefixed.Namespace, "namespace", "n", "",
+		"namespace of Spinnaker and the bridge (default: detected)")
+	flags.StringVar(&k.prefixed.Kubeconfig, "bridge-kubeconfig", "",
+		"kubeconfig file for finding the bridge, on any command (env FAIRLEAD_BRIDGE_KUBECONFIG)")
+	flags.StringVar(&k.prefixed.Context, "bridge-context", "",
+		"kubeconfig context of the bridge, on any command (env FAIRLEAD_BRIDGE_CONTEXT)")
+	flags.StringVar(&k.prefixed.Namespace, "bridge-namespace", "",
+		"namespace of the bridge, on any command (env FAIRLEAD_BRIDGE_NAMESPACE)")
+	flags.StringVar(&k.pod, "bridge-pod", "", "name of the bridge's pod (default: a ready pod)")
+	flags.Uint16Var(&k.port, "bridge-port", 0, "admin port in the bridge's pod (default: detected)")
+}
+
+// isSet reports whether the command line selects a bridge in Kubernetes.
+func (k *KubeFlags) isSet() bool { return *k != KubeFlags{} }
+
+// ValidateShadowed rejects --context next to a command's own --kubeconfig. The pair looks as if it selected a context
+// in
+// that file, but the command would use the file's current context.
+func (k *KubeFlags) ValidateShadowed(c *cobra.Command) error {
+	if k.Unprefixed.Context != "" && HasOwnFlag(c, "kubeconfig") && c.Flags().Changed("kubeconfig") {
+		return UsageErrorf("--context is ambiguous with this command's --kubeconfig, whose current context is always used; " +
+			"to select the bridge's context, use --bridge-context")
+	}
+	return nil
+}
+
+// HasOwnFlag reports whether a command hides a global flag with its own flag.
+func HasOwnFlag(c *cobra.Command, name string) bool {
+	return c.Flag(name) != c.Root().PersistentFlags().Lookup(name)
+}
+
+// Selection merges the flags and the environment variables. Flags take precedence.
+func (k *KubeFlags) Selection() (discovery.Selection, error) {
+	var conflict error
+	merge := func(name, short, prefixed, variable string) string {
+		if short != "" && prefixed != "" && short != prefixed {
+			conflict = UsageErrorf("--%s %q conflicts with --bridge-%s %q; specify only one", name, short, name, prefixed)
+		}
+		return cmp.Or(prefixed, short, os.Getenv(variable))
+	}
+	selection := discovery.Selection{
+		Kubeconfig: merge("kubeconfig", k.Unprefixed.Kubeconfig, k.prefixed.Kubeconfig, "FAIRLEAD_BRIDGE_KUBECONFIG"),
+		Context:    merge("context", k.Unprefixed.Context, k.prefixed.Context, "FAIRLEAD_BRIDGE_CONTEXT"),
+		Namespace:  merge("namespace", k.Unprefixed.Namespace, k.prefixed.Namespace, "FAIRLEAD_BRIDGE_NAMESPACE"),
+	}
+	return selection, conflict
+}
+
+// Cluster returns the REST config, context and namespace that the global flags select. It sends no request.
+// The error matches discovery.ErrNoKubeconfig if no cluster is configured; any other error is a usage error.
+func (o *Options) Cluster() (*discovery.Cluster, error) {
+	selection, err := o.Kube.Selection()
+	if err != nil {
+		return nil, err
+	}
+	cluster, err := discovery.Load(selection)
+	if err != nil && !errors.Is(err, discovery.ErrNoKubeconfig) {
+		return nil, UsageErrorf("%v", err)
+	}
+	return cluster, err
+}

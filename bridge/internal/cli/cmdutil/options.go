@@ -1,0 +1,60 @@
+// Package cmdutil contains what all commands share: global flags, the connection to the bridge, output formats and
+// exit codes.
+//
+// Nothing contacts the cluster or the bridge before the first request. A request that may change something is never
+// retried. This package imports no command package.
+package cmdutil
+
+import (
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+// Options are the flags that every command has, and what the program knows of its surroundings.
+type Options struct {
+	BridgeURL string
+	TokenFile string
+	// Whose certificate an https bridge must have; none of them: one of the system's CAs.
+	Pin, CAFile string
+	Output      string
+	Kube        KubeFlags
+	// root is the root command, for the global flags, the context and standard error.
+	root *cobra.Command
+	// discovered is the state of bridge discovery. Copies of the options share it.
+	discovered *discoveryState
+	// RetryReads retries read-only requests while the bridge is unreachable, for commands that poll for a long time.
+	RetryReads bool
+
+	// ProgressDelay is how long a call may take before it is said that it does.
+	ProgressDelay time.Duration
+	// IsTerminal tells whether a person reads along there.
+	IsTerminal func(any) bool
+	// ProgressMessage is what is said then; "": that it waits for the bridge.
+	ProgressMessage string
+	// Validated is set when flags and arguments have been found to be right.
+	Validated bool
+}
+
+// NewOptions returns the options for a run of the CLI, before flags are parsed.
+func NewOptions() *Options {
+	return &Options{ProgressDelay: 2 * time.Second, IsTerminal: IsTerminal}
+}
+
+// AddGlobalFlags binds the options to the root command and registers the flags that every command inherits.
+func (o *Options) AddGlobalFlags(root *cobra.Command) {
+	o.root, o.discovered = root, &discoveryState{}
+	flags := root.PersistentFlags()
+	flags.StringVar(&o.BridgeURL, "bridge", os.Getenv("FAIRLEAD_BRIDGE"),
+		"URL of a bridge's admin API, instead of finding the bridge's pod (env FAIRLEAD_BRIDGE)")
+	flags.StringVar(&o.TokenFile, "token-file", os.Getenv("FAIRLEAD_ADMIN_TOKEN_FILE"),
+		"file that contains a user token or the bridge's admin token (env FAIRLEAD_ADMIN_TOKEN_FILE)")
+	flags.StringVar(&o.Pin, "pin", os.Getenv("FAIRLEAD_PIN"),
+		"CA pin for verifying an HTTPS bridge, as shown by \"fairlead status\" (env FAIRLEAD_PIN)")
+	flags.StringVar(&o.CAFile, "ca-file", os.Getenv("FAIRLEAD_CA_FILE"),
+		"PEM file with the CA for verifying an HTTPS bridge, instead of --pin (env FAIRLEAD_CA_FILE)")
+	o.Kube.register(flags)
+	flags.StringVarP(&o.Output, "output", "o", "table",
+		"output format: table, wide, json, or yaml; most list commands also support \"name\"")
+}

@@ -1,0 +1,203 @@
+package cmdutil
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
+	"github.com/fairlead/fairlead/internal/textfile"
+)
+
+// DefaultBridgeURL is the bridge for a token file without a Kubernetes flag, as in the bridge's own pod.
+const DefaultBridgeURL = "http://127.0.0.1:8082"
+
+// Route is how requests reach the bridge.
+type Route struct {
+	URL string
+	// Transport adds no token.
+	Transport http.RoundTripper
+	// Pod is nil if the bridge is reached directly. Such a route always has a token file.
+	Pod *discovery.Client
+}
+
+// discoveryState is what one run of the CLI keeps between requests.
+type discoveryState struct {
+	create    sync.Mutex
+	client    atomic.Pointer[discovery.Client]
+	announced atomic.Bool
+}
+
+// Route selects a route from the flags, as "fairlead help connecting" describes. It sends no request.
+func (o *Options) Route() (Route, error) {
+	// A script's unset variable must not select the admin token or the current context.
+	if o.isGlobalFlagSet("bridge") && o.BridgeURL == "" {
+		return Route{}, UsageErrorf(`--bridge: invalid URL ""; use a URL such as %s`, DefaultBridgeURL)
+	}
+	if o.isGlobalFlagSet("token-file") && o.TokenFile == "" {
+		return Route{}, UsageErrorf("--token-file is empty; specify a file, or omit the flag to use the bridge's admin token")
+	}
+	if o.isGlobalFlagSet("bridge") && o.Kube.isSet() {
+		return Route{}, UsageErrorf("--bridge cannot be combined with --context, --namespace, --kubeconfig or a " +
+			"--bridge-* flag, which find the bridge in Kubernetes; remove one of them")
+	}
+	selection, err := o.Kube.Selection()
+	if err != nil {
+		return Route{}, err
+	}
+	config, err := o.tlsConfig()
+	if err != nil {
+		return Route{}, err
+	}
+	if o.Kube.isSet() || o.BridgeURL == "" && (selection != discovery.Selection{} || o.TokenFile == "") {
+		return o.podRoute(config)
+	}
+	bridge := cmp.Or(o.BridgeURL, DefaultBridgeURL)
+	address, err := url.Parse(bridge)
+	if err != nil || address.Host == "" || address.Scheme != "http" && address.Scheme != "https" {
+		return Route{}, UsageErrorf("--bridge: invalid URL %q; use a URL such as %s", bridge, DefaultBridgeURL)
+	}
+	if o.TokenFile == "" {
+		return Route{}, UsageErrorf("--token-file or FAIRLEAD_ADMIN_TOKEN_FILE is required with --bridge or " +
+			"FAIRLEAD_BRIDGE; specify a file that contains a user token or the bridge's admin token (admin.tokenFile)")
+	}
+	return Route{URL: strings.TrimRight(bridge, "/"), Transport: directTransport(config)}, nil
+}
+
+func (o *Options) isGlobalFlagSet(name string) bool {
+	return o.root != nil && o.root.PersistentFlags().Changed(name)
+}
+
+func (o *Options) podRoute(config *tls.Config) (Route, error) {
+	o.discovered.create.Lock()
+	defer o.discovered.create.Unlock()
+	client := o.podClient()
+	if client == nil {
+		cluster, err := o.Cluster()
+		if errors.Is(err, discovery.ErrNoKubeconfig) {
+			return Route{}, UsageErrorf("cannot find a bridge: %v; specify the kubeconfig of Spinnaker's cluster with "+
+				"--bridge-kubeconfig or KUBECONFIG, or connect directly with --bridge and --token-file", err)
+		}
+		if err != nil {
+			return Route{}, err
+		}
+		client, err = discovery.New(cluster, discovery.Options{
+			Pod: o.Kube.pod, Port: int(o.Kube.port), ReadToken: o.TokenFile == "", TLS: config,
+		})
+		if err != nil {
+			return Route{}, UsageErrorf("%v", err)
+		}
+		o.discovered.client.Store(client)
+		context.AfterFunc(o.root.Context(), client.Close)
+	}
+	return Route{URL: client.URL(), Transport: client.Transport(), Pod: client}, nil
+}
+
+// podClient returns the client that finds the bridge's pod, or nil if no such route has been selected.
+func (o *Options) podClient() *discovery.Client {
+	if o.discovered == nil {
+		return nil
+	}
+	return o.discovered.client.Load()
+}
+
+func (o *Options) ReadTokenFile() (string, error) {
+	content, err := textfile.Secret(o.TokenFile)
+	if err != nil {
+		return "", UsageErrorf("--token-file: %v", err)
+	}
+	token := strings.TrimSpace(content)
+	if token == "" || strings.ContainsAny(token, "\r\n") {
+		return "", UsageErrorf("--token-file: %s must contain exactly one token", o.TokenFile)
+	}
+	return token, nil
+}
+
+// FindBridge connects to the bridge's pod before the first request. It does nothing for a direct route.
+func (o *Options) FindBridge(ctx context.Context) error {
+	r, err := o.Route()
+	if err != nil || r.Pod == nil {
+		return err
+	}
+	defer o.StartProgress(os.Stderr, "finding the bridge")()
+	return o.ExplainError(r.Pod.Connect(ctx))
+}
+
+// AnnounceBridge prints the cluster and pod that were selected, once, before a command's first change.
+func (o *Options) AnnounceBridge(ctx context.Context) error {
+	if o.podClient() == nil || o.discovered.announced.Load() {
+		return nil
+	}
+	if err := o.FindBridge(ctx); err != nil {
+		return err
+	}
+	if !o.discovered.announced.Swap(true) {
+		fmt.Fprintln(o.root.ErrOrStderr(), output.OneLine("Using "+o.BridgeName()+"."))
+	}
+	return nil
+}
+
+// BridgeLocation returns the pod that the CLI is connected to, and reports whether there is one.
+func (o *Options) BridgeLocation() (discovery.Location, bool) {
+	if client := o.podClient(); client != nil {
+		return client.Location()
+	}
+	return discovery.Location{}, false
+}
+
+// bridgeAddress returns the bridge's URL or pod, for messages.
+func (o *Options) bridgeAddress() string {
+	switch location, found := o.BridgeLocation(); {
+	case found:
+		return location.String()
+	case o.podClient() != nil:
+		return "the forwarded port"
+	}
+	return cmp.Or(o.BridgeURL, DefaultBridgeURL)
+}
+
+// BridgeName returns "the bridge" with its URL or pod, for messages.
+func (o *Options) BridgeName() string {
+	switch location, found := o.BridgeLocation(); {
+	case found:
+		return "the bridge in " + location.String()
+	case o.podClient() != nil:
+		return "the bridge"
+	}
+	return "the bridge at " + o.bridgeAddress()
+}
+
+func explainDiscovery(err *discovery.Error) error {
+	switch err.Reason {
+	case discovery.Denied:
+		return NewError(ExitDenied, err.Message)
+	case discovery.Ambiguous:
+		return NewError(ExitUsage, err.Message)
+	}
+	return NewError(ExitUnreachable, err.Message)
+}
+
+// ExplainWriteError is like ExplainError, for a request that may change something.
+func (o *Options) ExplainWriteError(err error) error {
+	if lost := (*discovery.Error)(nil); errors.As(err, &lost) && lost.Reason == discovery.ConnectionLost {
+		return NewError(ExitUnreachable, lost.Message+"; the outcome is unknown, and the request was not resent. "+
+			`Check "fairlead audit list" before you retry`)
+	}
+	return o.ExplainError(err)
+}
+
+// isBridgeRestarting reports whether an error is one that a restart of the bridge's pod causes.
+func isBridgeRestarting(err error) bool {
+	var unreachable *discovery.Error
+	return errors.As(err, &unreachable) && unreachable.Reason != discovery.Denied &&
+		unreachable.Reason != discovery.Ambiguous
+}

@@ -1,0 +1,89 @@
+package cmdutil
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"golang.org/x/term"
+)
+
+// IsTerminal tells whether a person reads along.
+func IsTerminal(w any) bool {
+	f, ok := w.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+// StartProgress says on a terminal that something takes long, second by second, until the returned function is called.
+func (o *Options) StartProgress(w io.Writer, what string) (done func()) {
+	if !o.IsTerminal(w) {
+		return func() {}
+	}
+	stop, stopped := make(chan struct{}), make(chan struct{})
+	began := time.Now()
+	go func() {
+		defer close(stopped)
+		said := false
+		timer := time.NewTimer(o.ProgressDelay)
+		defer timer.Stop()
+		for {
+			select {
+			case <-stop:
+				if said {
+					fmt.Fprint(w, "\r\x1b[K")
+				}
+				return
+			case <-timer.C:
+				said = true
+				fmt.Fprintf(w, "\r\x1b[K%s… %s", what, time.Since(began).Round(time.Second))
+				timer.Reset(time.Second)
+			}
+		}
+	}()
+	return func() {
+		close(stop)
+		<-stopped
+	}
+}
+
+const (
+	red, yellow, green, plain = "\x1b[31m", "\x1b[33m", "\x1b[32m", "\x1b[0m"
+)
+
+// colours are those of whole cells.
+var colours = map[string]string{
+	"connected": green, "ok": green, "succeeded": green, "live": green, "none": green,
+	"failed": red, "PROBLEM": red, "unknown": red, "refused": red, "out of sync": red,
+	"result_lost": red,
+	"paused":      yellow, "released": yellow, "warning": yellow, "revoked": yellow, "expired": yellow,
+	"running":   yellow,
+	"cancelled": yellow, "absent": yellow,
+
+	"Healthy": green, "Connected": green, "in sync": green, "Degraded": yellow, "Paused": yellow, "Frozen": yellow,
+	"Disconnected": red, "Rejected": red, "rejected": red, "error": red,
+
+	"healthy": green, "complete": green, "stopped": red, "interrupted": red, "partial": yellow, "progressing": yellow,
+}
+
+// Colorize colours the cells of a finished table, which stay where they are: the codes have no width. Only a terminal
+// gets colours, and not where NO_COLOR (no-color.org) is set.
+func (o *Options) Colorize(out io.Writer, table string) string {
+	if !o.IsTerminal(out) || os.Getenv("NO_COLOR") != "" || os.Getenv("TERM") == "dumb" {
+		return table
+	}
+	lines := strings.Split(table, "\n")
+	for i, line := range lines {
+		// Cells are two spaces apart at least.
+		cells := strings.Split(line, "  ")
+		for j, cell := range cells {
+			if colour := colours[strings.TrimSpace(cell)]; colour != "" {
+				word := strings.TrimSpace(cell)
+				cells[j] = strings.Replace(cell, word, colour+word+plain, 1)
+			}
+		}
+		lines[i] = strings.Join(cells, "  ")
+	}
+	return strings.Join(lines, "\n")
+}

@@ -1,0 +1,69 @@
+package cmdutil
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"time"
+
+	"github.com/fairlead/fairlead/proto/proof"
+)
+
+// directTransport returns the transport for a bridge that is reached by its URL.
+func directTransport(config *tls.Config) http.RoundTripper {
+	if config == nil {
+		return http.DefaultTransport
+	}
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	// A command makes few calls, and nothing would close the idle connections.
+	transport.DisableKeepAlives = true
+	transport.TLSClientConfig = config
+	return transport
+}
+
+// tlsConfig returns the TLS settings for --pin or --ca-file, or nil if neither is set.
+func (o *Options) tlsConfig() (*tls.Config, error) {
+	if o.Pin+o.CAFile == "" {
+		return nil, nil
+	}
+	config := &tls.Config{MinVersion: tls.VersionTLS12}
+	if o.Pin != "" {
+		// All bridges of a CA are as good, and it gives certificates for servers to nobody else: the name by which one
+		// was called does not matter.
+		config.InsecureSkipVerify = true
+		config.VerifyConnection = func(state tls.ConnectionState) error {
+			return proof.VerifyPinned(state.PeerCertificates, o.Pin, "", time.Now())
+		}
+		return config, nil
+	}
+	content, err := os.ReadFile(o.CAFile)
+	if err != nil {
+		return nil, UsageErrorf("--ca-file: %v", err)
+	}
+	config.RootCAs = x509.NewCertPool()
+	if !config.RootCAs.AppendCertsFromPEM(content) {
+		return nil, UsageErrorf("--ca-file: %s contains no PEM certificate", o.CAFile)
+	}
+	return config, nil
+}
+
+// distrust words why a bridge's certificate was not taken; "": that was not it.
+func (o *Options) distrust(err error) string {
+	var unknown x509.UnknownAuthorityError
+	var name x509.HostnameError
+	switch {
+	case errors.Is(err, proof.ErrPin):
+		return fmt.Sprintf("the certificate of the server at %s does not match the CA pin %s; "+
+			`to see the correct pin, run "fairlead status" without --bridge and --pin`, o.bridgeAddress(), o.Pin)
+	case errors.As(err, &unknown):
+		return fmt.Sprintf("the certificate of the bridge at %s is signed by an unknown CA; specify --pin or --ca-file. "+
+			`To see the CA pin, run "fairlead status" without --bridge and --ca-file`, o.bridgeAddress())
+	case errors.As(err, &name):
+		return fmt.Sprintf("the certificate of the bridge at %s is not valid for this host name (%v); "+
+			"add the name to the bridge's agents.tls.names, or use --pin, which does not check the name", o.bridgeAddress(), name)
+	}
+	return ""
+}

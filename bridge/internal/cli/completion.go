@@ -1,0 +1,274 @@
+package cli
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
+	"github.com/fairlead/fairlead/bridge/internal/cli/accountcmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/groupcmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/operationscmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/identity/join"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// completer returns the candidates for an argument or flag. args are the arguments that were already typed.
+type completer func(ctx context.Context, args []string) ([]cobra.Completion, error)
+
+// completers looks up completion candidates in the bridge and the kubeconfig.
+type completers struct{ *cmdutil.Options }
+
+// registerCompletions adds shell completion for the arguments and flags of a command.
+func (o completers) registerCompletions(c *cobra.Command) {
+	path := strings.TrimPrefix(c.CommandPath(), "fairlead ")
+	if complete := o.argumentCompleter(path); complete != nil {
+		c.ValidArgsFunction = completionFunc(complete, false)
+	}
+	// Registration fails only if the flag does not exist or already has a completion.
+	c.Flags().VisitAll(func(f *pflag.Flag) {
+		kind := f.Value.Type()
+		if complete := o.flagCompleter(path, f.Name); complete != nil && kind != "bool" && kind != "stringToString" {
+			_ = c.RegisterFlagCompletionFunc(f.Name, completionFunc(complete, kind == "stringSlice"))
+		}
+	})
+	if !c.HasParent() {
+		for _, flag := range []string{"context", "bridge-context"} {
+			_ = c.RegisterFlagCompletionFunc(flag, completionFunc(o.completeContexts, false))
+		}
+		_ = c.RegisterFlagCompletionFunc("output",
+			func(c *cobra.Command, _ []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
+				return cmdutil.OutputFormats(c), cobra.ShellCompDirectiveNoFileComp
+			})
+	}
+}
+
+func (o completers) argumentCompleter(path string) completer {
+	switch path {
+	case "account show", "account pause", "account release", "account resync":
+		return byPosition(o.completeAccounts)
+	case "account list", "account remove", "account evict", "account resume", "freeze", "uninstall":
+		return withoutRepeats(o.completeAccounts)
+	case "account activate", "account deactivate", "account delete", "account seal", "account unseal",
+		"account dynamic":
+		return withoutRepeats(o.completeDynamicAccounts)
+	case "account add":
+		return byPosition(o.completeDynamicAccounts)
+	case "group show", "group status", "group sync", "group abort", "group set", "group delete":
+		return byPosition(o.completeGroups)
+	case "kubectl":
+		return byPosition(o.completeAccountsAndGroups)
+	case "operations show":
+		return byPosition(o.completeOperations)
+	case "operations mode":
+		return byPosition(o.completeAccounts, oneOf("failover", "distributed", "default"))
+	case "token revoke":
+		return byPosition(o.completeTokens)
+	case "unfreeze":
+		return withoutRepeats(o.completeFreezes)
+	}
+	return nil
+}
+
+func (o completers) flagCompleter(path, flag string) completer {
+	switch flag {
+	case "account", "accounts", "except":
+		return o.completeAccounts
+	case "zone", "zones":
+		return o.completeZones
+	case "rollout":
+		return o.completeRollouts
+	case "kind":
+		return o.completeKinds
+	case "role":
+		return oneOf(strings.Split(identity.Roles, ", ")...)
+	case "rbac", "rights":
+		return oneOf(join.Rights...)
+	case "outcome":
+		return oneOf(operationscmd.Outcomes()...)
+	case "verb":
+		return oneOf(operationVerbs()...)
+	case "state":
+		if path == "account dynamic" {
+			return oneOf(accountcmd.DynamicStates()...)
+		}
+		return oneOf(accountcmd.States()...)
+	}
+	return nil
+}
+
+// completionFunc adapts a completer to cobra. If isList is set, it completes the last of comma-separated values.
+func completionFunc(complete completer, isList bool) cobra.CompletionFunc {
+	return func(c *cobra.Command, args []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		if isList {
+			typed = typed[:strings.LastIndex(typed, ",")+1]
+		} else {
+			typed = ""
+		}
+		candidates, err := complete(c.Context(), args)
+		if err != nil {
+			return nil, cobra.ShellCompDirectiveError
+		}
+		var completions []cobra.Completion
+		for _, candidate := range excluding(candidates, strings.Split(typed, ",")) {
+			completions = append(completions, typed+candidate)
+		}
+		return completions, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveKeepOrder
+	}
+}
+
+func excluding(candidates []cobra.Completion, names []string) []cobra.Completion {
+	return slices.DeleteFunc(slices.Clone(candidates), func(candidate cobra.Completion) bool {
+		name, _, _ := strings.Cut(candidate, "\t")
+		return slices.Contains(names, name)
+	})
+}
+
+// byPosition completes each argument with the completer at its position.
+func byPosition(completers ...completer) completer {
+	return func(ctx context.Context, args []string) ([]cobra.Completion, error) {
+		if len(args) >= len(completers) {
+			return nil, nil
+		}
+		return completers[len(args)](ctx, args)
+	}
+}
+
+// withoutRepeats completes any number of arguments, and omits those that were already typed.
+func withoutRepeats(complete completer) completer {
+	return func(ctx context.Context, args []string) ([]cobra.Completion, error) {
+		candidates, err := complete(ctx, args)
+		return excluding(candidates, args), err
+	}
+}
+
+func oneOf(values ...string) completer {
+	return func(context.Context, []string) ([]cobra.Completion, error) { return values, nil }
+}
+
+// describedAs returns a candidate with a description. Either can contain text from an agent or a cluster.
+func describedAs(name, description string) cobra.Completion {
+	return cobra.CompletionWithDesc(output.OneLine(name), output.OneLine(description))
+}
+
+func (o completers) completeContexts(context.Context, []string) ([]cobra.Completion, error) {
+	selection, err := o.Kube.Selection()
+	if err != nil {
+		return nil, err
+	}
+	return discovery.Contexts(selection.Kubeconfig)
+}
+
+func (o completers) completeAccounts(ctx context.Context, _ []string) ([]cobra.Completion, error) {
+	response, err := cmdutil.LookUp(ctx, o.Options, cmdutil.API.ListAccounts, &adminv1.ListAccountsRequest{})
+	return output.Names(response.GetAccounts(), func(a *adminv1.Account) string {
+		return describedAs(a.GetName(), accounthealth.Of(a).String())
+	}), err
+}
+
+func (o completers) completeDynamicAccounts(ctx context.Context, _ []string) ([]cobra.Completion, error) {
+	response, err := cmdutil.LookUp(ctx, o.Options, cmdutil.API.ListDynamicAccounts,
+		&adminv1.ListDynamicAccountsRequest{})
+	return output.Names(response.GetAccounts(), func(a *adminv1.DynamicAccount) string {
+		return describedAs(a.GetName(), a.GetState())
+	}), err
+}
+
+// completeGroups includes groups that are unavailable.
+func (o completers) completeGroups(ctx context.Context, _ []string) ([]cobra.Completion, error) {
+	response, err := cmdutil.LookUp(ctx, o.Options, cmdutil.API.ListGroups, &adminv1.ListGroupsRequest{})
+	return output.Names(response.GetGroups(), (*adminv1.Group).GetName), err
+}
+
+// completeAccountsAndGroups omits groups that are unavailable.
+func (o completers) completeAccountsAndGroups(ctx context.Context, args []string) ([]cobra.Completion, error) {
+	names, err := o.completeAccounts(ctx, args)
+	if err != nil {
+		return nil, err
+	}
+	for _, group := range o.FindGroups(ctx) {
+		if group.GetProblem() == "" {
+			names = append(names, describedAs(group.GetName(), "group"))
+		}
+	}
+	return names, nil
+}
+
+// completeRollouts completes the rollouts of the group in the first argument.
+func (o completers) completeRollouts(ctx context.Context, args []string) ([]cobra.Completion, error) {
+	if len(args) == 0 {
+		return nil, nil
+	}
+	response, err := cmdutil.LookUp(ctx, o.Options, cmdutil.API.ListRollouts,
+		&adminv1.ListRolloutsRequest{Group: args[0], Limit: groupcmd.MaxRollouts})
+	return output.Names(response.GetRollouts(), func(r *adminv1.Rollout) string {
+		return describedAs(r.GetId(), r.GetState()+": "+groupcmd.DescribeChange(r))
+	}), err
+}
+
+// completeKinds completes the kinds of the account in the first argument.
+func (o completers) completeKinds(ctx context.Context, args []string) ([]cobra.Completion, error) {
+	if len(args) == 0 {
+		return nil, nil
+	}
+	response, err := cmdutil.LookUp(ctx, o.Options, cmdutil.API.GetAccount, &adminv1.GetAccountRequest{Name: args[0]})
+	return output.Names(slices.Concat(response.GetAccount().GetKindsLive(), response.GetAccount().GetKindsPending()),
+		output.OneLine), err
+}
+
+func (o completers) completeOperations(ctx context.Context, _ []string) ([]cobra.Completion, error) {
+	response, err := cmdutil.LookUp(ctx, o.Options, cmdutil.API.ListOperations, &adminv1.ListOperationsRequest{})
+	return output.Names(response.GetOperations(), func(p *adminv1.Operation) string {
+		return describedAs(p.GetId(), p.GetAccount()+": "+p.GetVerb()+" "+p.GetTarget())
+	}), err
+}
+
+func (o completers) completeTokens(ctx context.Context, _ []string) ([]cobra.Completion, error) {
+	response, err := cmdutil.LookUp(ctx, o.Options, cmdutil.API.ListTokens, &adminv1.ListTokensRequest{})
+	return output.Names(slices.DeleteFunc(response.GetTokens(), (*adminv1.Token).GetRevoked),
+		func(t *adminv1.Token) string {
+			return describedAs(t.GetId(), t.GetDescription())
+		}), err
+}
+
+func (o completers) completeFreezes(ctx context.Context, _ []string) ([]cobra.Completion, error) {
+	response, err := cmdutil.LookUp(ctx, o.Options, cmdutil.API.ListFreezes, &adminv1.ListFreezesRequest{})
+	return output.Names(response.GetFreezes(), func(f *adminv1.Freeze) string {
+		return describedAs(f.GetPattern(), f.GetReason())
+	}), err
+}
+
+// completeZones completes the zones of dynamic accounts. The admin API does not report the zones of agents.
+func (o completers) completeZones(ctx context.Context, _ []string) ([]cobra.Completion, error) {
+	response, err := cmdutil.LookUp(ctx, o.Options, cmdutil.API.ListDynamicAccounts,
+		&adminv1.ListDynamicAccountsRequest{})
+	var zones []string
+	for _, a := range response.GetAccounts() {
+		if zone, found := strings.CutPrefix(a.GetPlace(), "zone "); found {
+			zones = append(zones, output.OneLine(zone))
+		}
+		if a.GetZone() != "" {
+			zones = append(zones, output.OneLine(a.GetZone()))
+		}
+	}
+	slices.Sort(zones)
+	return slices.Compact(zones), err
+}
+
+// operationVerbs returns the verbs as the history stores them.
+func operationVerbs() []string {
+	fields := (&linkv1.Operation{}).ProtoReflect().Descriptor().Oneofs().ByName("operation").Fields()
+	verbs := make([]string, fields.Len())
+	for i := range verbs {
+		verbs[i] = strings.ReplaceAll(string(fields.Get(i).Name()), "_", " ")
+	}
+	return verbs
+}

@@ -1,0 +1,119 @@
+package cli
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/migratecmd"
+)
+
+func TestConfigCheckGoesThroughAProfile(t *testing.T) {
+	check := func(content string) (string, error) {
+		t.Helper()
+		file := filepath.Join(t.TempDir(), "clouddriver-local.yml")
+		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c := newRootCommand(cmdutil.NewOptions())
+		var out bytes.Buffer
+		c.SetOut(&out)
+		c.SetErr(&out)
+		c.SetArgs([]string{"config", "check", file})
+		err := c.Execute()
+		return out.String(), err
+	}
+	out, err := check("armory:\n  kubesvc:\n    cluster: kubernetes\n    cache: {operationWaitMs: 60000, cacheKind: [x]}\n")
+	if err == nil || err.Error() != "1 setting is unsupported, unknown, or invalid" {
+		t.Error(err)
+	}
+	for _, want := range []string{"clouddriver-local.yml:3", "obsolete", "operations.absentWait",
+		"did you mean cache.cacheKinds?"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("%q is not in\n%s", want, out)
+		}
+	}
+	if out, err := check("kubernetes: {enabled: true}\n"); err != nil ||
+		!strings.Contains(out, "no Armory Scale Agent plugin settings found") {
+		t.Error(out, err)
+	}
+}
+
+func TestConfigCheckTakesNoOtherFileForAProfile(t *testing.T) {
+	for name, way := range map[string]string{"armory-agent.yml": "fairlead-agent config check --config",
+		"fairlead-bridge.yml": "--bridge-config"} {
+		file := filepath.Join(t.TempDir(), name)
+		if err := os.WriteFile(file, []byte("kubernetes: {acounts: []}\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c := newRootCommand(cmdutil.NewOptions())
+		c.SetOut(&bytes.Buffer{})
+		c.SetErr(&bytes.Buffer{})
+		c.SetArgs([]string{"config", "check", file})
+		if err := c.Execute(); err == nil || !strings.Contains(err.Error(), way) ||
+			!strings.Contains(err.Error(), file) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestConfigCheckTakesABridgesFileWithoutTheVariablesOfItsContainer(t *testing.T) {
+	for name, c := range map[string]struct {
+		content, fails string
+		lines          []string
+	}{
+		"as installs have it": {"cache: {policies: [{accounts: ['*'], kinds: [pods, cm, lease, Foo.example.com]}]}", "",
+			[]string{"  ok", "FAIRLEAD_KEY_FILE, FAIRLEAD_DATABASE_DSN"}},
+		"a misspelt kind": {"cache: {policies: [{accounts: ['*'], kinds: [configMapp]}]}", "",
+			[]string{"did you mean configMap?", "FAIRLEAD_KEY_FILE"}},
+		"two mistakes": {"log: {level: loud, format: xml}", "2 settings are unsupported, unknown, or invalid",
+			[]string{"log.level", "log.format", "FAIRLEAD_KEY_FILE"}},
+		"a misspelt key": {"cahce: {}", "1 setting is unsupported, unknown, or invalid", []string{"did you mean cache?"}},
+	} {
+		file := filepath.Join(t.TempDir(), "fairlead-bridge.yml")
+		if err := os.WriteFile(file, []byte(c.content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		var out bytes.Buffer
+		check := newRootCommand(cmdutil.NewOptions())
+		check.SetOut(&out)
+		check.SetErr(&out)
+		check.SetArgs([]string{"config", "check", "--bridge-config", file})
+		if err := check.Execute(); (err == nil) != (c.fails == "") || err != nil && err.Error() != c.fails {
+			t.Errorf("%s: %v, want %q", name, err, c.fails)
+		}
+		lines := strings.Split(strings.TrimSpace(out.String()), "\n")
+		if !slices.EqualFunc(lines, c.lines, strings.Contains) {
+			t.Errorf("%s: want a line for each of %q in\n%s", name, c.lines, &out)
+		}
+	}
+}
+
+func TestTheProfileIsFoundInASpinnakerService(t *testing.T) {
+	const head = "kind: SpinnakerService\nspec:\n  spinnakerConfig:\n"
+	const text = "        kubernetes: {accounts: [{name: own}]}\n        kubesvc: {cache: {operationWaitMs: 1}}\n"
+	for name, content := range map[string]string{
+		"as a section":      head + "    profiles:\n      clouddriver:\n" + text,
+		"as a text":         head + "    profiles:\n      clouddriver: |\n" + text,
+		"of a split one":    head + "    profiles:\n      clouddriver-rw:\n" + text,
+		"of all services":   head + "    profiles:\n      spinnaker:\n" + text,
+		"among the files":   head + "    files:\n      profiles__clouddriver-local.yml: |\n" + text,
+		"in kubectl's list": "items:\n- spec:\n   spinnakerConfig:\n    profiles:\n      clouddriver:\n" + text,
+	} {
+		file := filepath.Join(t.TempDir(), "spinsvc.yml")
+		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		names, found, err := migratecmd.ReadProfile(file)
+		if err != nil || len(names) != 1 || len(found) != 1 || found[0].GetCheck() != file+":7 cache.operationWaitMs" {
+			t.Errorf("%s: %v, %v, %v", name, names, found, err)
+		}
+		if out, code := typed(t, "config check "+file); code != 0 || !strings.Contains(out, "operations.absentWait") {
+			t.Errorf("%s: exit code %d\n%s", name, code, out)
+		}
+	}
+}

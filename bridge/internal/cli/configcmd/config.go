@@ -1,0 +1,140 @@
+// Package configcmd implements "fairlead config", which validates configuration files.
+package configcmd
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/bridge/internal/armory/settings"
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/internal/textfile"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// NewCommand returns the "config" command.
+func NewCommand(o *cmdutil.Options) *cobra.Command {
+	parent := &cobra.Command{Use: "config", Short: "Validate configuration files"}
+	var bridgeFile string
+	check := &cobra.Command{
+		Use:   "check [PROFILE...]",
+		Short: "Validate a bridge configuration or the Armory settings in Clouddriver profiles",
+		Long: `Check the Armory Scale Agent plugin settings (kubesvc and armory.kubesvc) in Clouddriver profiles or
+a SpinnakerService manifest. Each setting is reported as moved, obsolete, unsupported, or unknown.
+With --bridge-config, the command also validates a bridge configuration.
+
+This command runs offline. It exits with code 6 if a setting is unsupported, unknown, or invalid.
+To validate an agent configuration, run "fairlead-agent config check".`,
+		Example: `  # Validate a bridge configuration
+  fairlead config check --bridge-config fairlead-bridge.yml
+
+  # Show the Fairlead equivalent of each Armory plugin setting
+  fairlead config check clouddriver-local.yml`,
+		Args: func(_ *cobra.Command, files []string) error {
+			if len(files) == 0 && bridgeFile == "" {
+				return fmt.Errorf("no file to check: specify Clouddriver profiles or --bridge-config fairlead-bridge.yml")
+			}
+			return nil
+		},
+		RunE: func(c *cobra.Command, files []string) error { return checkConfig(o, c, bridgeFile, files) },
+	}
+	check.Flags().StringVar(&bridgeFile, "bridge-config", "", "bridge configuration file to validate")
+	parent.AddCommand(check)
+	return parent
+}
+
+func checkConfig(o *cmdutil.Options, c *cobra.Command, bridgeFile string, files []string) error {
+	response := &adminv1.DiagnoseResponse{}
+	open, quiet := 0, []string{}
+	add := func(where, fate, text string) {
+		response.Findings = append(response.Findings, &adminv1.Finding{Check: where, Level: fate, Text: text})
+	}
+	if bridgeFile != "" {
+		verdict := config.Check(bridgeFile, os.LookupEnv)
+		open += len(verdict.Problems)
+		for _, problem := range verdict.Problems {
+			add(bridgeFile, "wrong", problem.Error())
+		}
+		for _, doubt := range verdict.Doubts {
+			add(bridgeFile, "doubtful", doubt)
+		}
+		if len(verdict.Problems)+len(verdict.Doubts) == 0 {
+			quiet = append(quiet, bridgeFile+"\tok")
+		}
+		if len(verdict.Unset) > 0 {
+			add(bridgeFile, "note", "the bridge container must set "+strings.Join(verdict.Unset, ", ")+
+				" (the provided manifests already do)")
+		}
+	}
+	for _, file := range files {
+		if other := NonProfileHint(file); other != "" {
+			return cmdutil.NewError(cmdutil.ExitUsage, file+other)
+		}
+		content, err := textfile.Read(file)
+		if err != nil {
+			return cmdutil.NewError(cmdutil.ExitUsage, err.Error())
+		}
+		found, err := settings.Check(file, content)
+		if err != nil {
+			return err
+		}
+		if len(found) == 0 {
+			quiet = append(quiet, file+"\tno Armory Scale Agent plugin settings found")
+		}
+		for _, s := range found {
+			if s.Fate == settings.Refused || s.Fate == settings.Unknown {
+				open++
+			}
+			add(fmt.Sprintf("%s:%d %s", file, s.Line, s.Path), string(s.Fate), s.Text)
+		}
+	}
+	err := o.Print(c.OutOrStdout(), response, func(w io.Writer) {
+		for _, line := range quiet {
+			fmt.Fprintln(w, line)
+		}
+		for _, f := range response.GetFindings() {
+			output.Row(w, f.GetCheck(), SettingLabel(f.GetLevel()), f.GetText())
+		}
+	})
+	switch {
+	case err != nil || open == 0:
+		return err
+	case open == 1:
+		return cmdutil.NewError(cmdutil.ExitCheckFailed, "1 setting is unsupported, unknown, or invalid")
+	}
+	return cmdutil.NewError(cmdutil.ExitCheckFailed, fmt.Sprintf("%d settings are unsupported, unknown, or invalid", open))
+}
+
+// SettingLabel returns the level of a configuration finding as it is shown in tables. JSON output keeps the released
+// value.
+func SettingLabel(level string) string {
+	switch level {
+	case "wrong":
+		return "error"
+	case "doubtful":
+		return "warning"
+	case string(settings.Refused):
+		return "unsupported"
+	}
+	return level
+}
+
+// NonProfileHint says what a file is by its name when it is no profile of Clouddriver: as a profile it would have
+// nothing
+// wrong, whatever is in it.
+func NonProfileHint(file string) string {
+	switch name := filepath.Base(file); {
+	case strings.HasPrefix(name, "armory-agent"), strings.HasPrefix(name, "fairlead-agent"),
+		strings.HasPrefix(name, "kubesvc"):
+		return " is an agent configuration; check it with `fairlead-agent config check --config " + file + "`"
+	case strings.HasPrefix(name, "fairlead-bridge"):
+		return " is a bridge configuration; check it with `fairlead config check --bridge-config " + file + "`"
+	}
+	return ""
+}

@@ -1,0 +1,65 @@
+package consolecmd
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"sync"
+
+	"github.com/fairlead/fairlead/bridge/internal/console/consoleproxy"
+)
+
+// launchBrowser opens a secret URL in the user's browser. Other local users can read a process's arguments, so the
+// browser gets the path of a private page that redirects to the URL. The caller must remove the page.
+func launchBrowser(link string) (removePage func(), err error) {
+	command, err := browserCommand(runtime.GOOS, os.Getenv)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := os.MkdirTemp(browserReadableDir(), "fairlead-console-")
+	if err != nil {
+		return nil, err
+	}
+	// A page that cannot be removed is harmless once its link was used or the command has ended.
+	removePage = sync.OnceFunc(func() { _ = os.RemoveAll(dir) })
+	page := filepath.Join(dir, "login.html")
+	browser := exec.Command(command[0], append(command[1:], page)...)
+	if err = os.WriteFile(page, []byte(consoleproxy.RedirectPage(link)), 0o600); err == nil {
+		err = browser.Start()
+	}
+	if err != nil {
+		removePage()
+		return nil, err
+	}
+	// The process may be the browser itself, which runs until the user closes it.
+	go func() { _ = browser.Wait() }()
+	return removePage, nil
+}
+
+// browserCommand returns the command that opens the file in its last argument.
+func browserCommand(goos string, getenv func(string) string) ([]string, error) {
+	switch {
+	case getenv("BROWSER") != "":
+		return []string{getenv("BROWSER")}, nil
+	case goos == "darwin":
+		return []string{"open"}, nil
+	case goos == "windows":
+		return []string{"rundll32", "url.dll,FileProtocolHandler"}, nil
+	case getenv("DISPLAY") == "" && getenv("WAYLAND_DISPLAY") == "":
+		return nil, errors.New("no display is available")
+	}
+	return []string{"xdg-open"}, nil
+}
+
+// browserReadableDir returns the parent directory for the page, or "" for the temporary directory. Browsers that are
+// installed as snaps, as on Ubuntu, can read the home directory but not /tmp.
+func browserReadableDir() string {
+	for _, snap := range []string{"/snap/bin/firefox", "/snap/bin/chromium"} {
+		if _, err := os.Stat(snap); err == nil {
+			return os.Getenv("HOME")
+		}
+	}
+	return ""
+}

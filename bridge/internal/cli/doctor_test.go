@@ -1,0 +1,505 @@
+package cli
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"fmt"
+	"math/big"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/go-sql-driver/mysql"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/doctor"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// sick is a fault: how it is made, and what the doctor has to say.
+type sick struct {
+	name string
+	// make breaks something and returns the arguments for the doctor.
+	make func(t *testing.T, d *storetest.DB) string
+	// check finds it, with a sentence and a fix.
+	check, sentence, fix string
+}
+
+// bridgeFile writes a bridge's file; more are further lines.
+func bridgeFile(t *testing.T, dsn string, more ...string) string {
+	t.Helper()
+	dir := t.TempDir()
+	key := filepath.Join(dir, "key")
+	if err := identity.CreateKey(key); err != nil {
+		t.Fatal(err)
+	}
+	return "--config " +
+		write(t, "bridge.yml",
+			fmt.Sprintf("keyFile: %s\ndatabase: {dsn: %q}\nplugin: {secretFile: %s/secret}\nadmin: {tokenFile: %[3]s/token}\n%s\n", key, dsn, dir, strings.Join(more, "\n")))
+}
+
+func write(t *testing.T, name, content string) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), name)
+	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+// as changes a DSN.
+func as(t *testing.T, dsn string, change func(*mysql.Config)) string {
+	t.Helper()
+	c, err := mysql.ParseDSN(dsn)
+	if err != nil {
+		t.Fatal(err)
+	}
+	change(c)
+	return c.FormatDSN()
+}
+
+// limited is a user who may do only some things.
+func limited(t *testing.T, d *storetest.DB, rights string) string {
+	t.Helper()
+	name := strings.ToLower("u" + rand.Text()[:10])
+	d.Exec(t, fmt.Sprintf("CREATE USER %s@'127.0.0.1' IDENTIFIED BY 'limited-password'", name))
+	d.Exec(t, fmt.Sprintf("GRANT %s ON %s.* TO %s@'127.0.0.1'", rights, d.Name, name))
+	t.Cleanup(func() { d.Exec(t, fmt.Sprintf("DROP USER %s@'127.0.0.1'", name)) })
+	return as(t, d.DSN, func(c *mysql.Config) { c.User, c.Passwd = name, "limited-password" })
+}
+
+// certificate writes one that ends at a time, with its key.
+func certificate(t *testing.T, ends time.Time) (cert, key string) {
+	t.Helper()
+	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "bridge"},
+		DNSNames: []string{"bridge"}, NotBefore: ends.Add(-48 * time.Hour), NotAfter: ends}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, &private.PublicKey, private)
+	if err != nil {
+		t.Fatal(err)
+	}
+	encoded, err := x509.MarshalPKCS8PrivateKey(private)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return write(t, "tls.crt", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))),
+		write(t, "tls.key", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encoded})))
+}
+
+const goodProfile = `
+sql: {enabled: true, cache: {enabled: true}}
+redis: {enabled: true, cache: {enabled: false}}
+spinnaker: {extensibility: {plugins: {Fairlead.Bridge: {enabled: true}}}}
+`
+
+// profile is a good one with further lines.
+func profile(t *testing.T, more string) string {
+	return "--profile " + write(t, "clouddriver.yml", goodProfile) + " --profile " + write(t, "clouddriver-local.yml",
+		more)
+}
+
+func TestTheDoctorFindsFaultsOfABridgeThatDoesNotStart(t *testing.T) {
+	server := storetest.Start(t)
+	var transcripts transcripts
+	for _, c := range []sick{
+		{"unknown key", func(t *testing.T, d *storetest.DB) string {
+			return bridgeFile(t, d.DSN, "cash: {}")
+		}, "configuration", "cash: unknown setting; did you mean cache?", "fairlead-bridge config keys"},
+		{"database is down", func(t *testing.T, d *storetest.DB) string {
+			return bridgeFile(t, as(t, d.DSN, func(c *mysql.Config) { c.Addr = "127.0.0.1:1" }))
+		}, "database-reachable", "the database 127.0.0.1:1/", "network policy"},
+		{"wrong password", func(t *testing.T, d *storetest.DB) string {
+			return bridgeFile(t, as(t, limited(t, d, "ALL"), func(c *mysql.Config) { c.Passwd = "wrong" }))
+		}, "database-reachable", "denied access to the bridge", "compare the user in database.dsn and the password"},
+		{"no password file", func(t *testing.T, d *storetest.DB) string {
+			return bridgeFile(t, d.DSN) + replaceIn(t, "database: {", "database: {passwordFile: /absent, ")
+		}, "database-password", "database.passwordFile: open /absent", "mount the Secret"},
+		{"no CA file", func(t *testing.T, d *storetest.DB) string {
+			return bridgeFile(t, d.DSN) + replaceIn(t, "database: {", "database: {caFile: /absent, ")
+		}, "database-ca", "stat /absent", "mount the database's CA bundle, in PEM format, at the path in database.caFile"},
+		{"reader's address", func(t *testing.T, d *storetest.DB) string {
+			d.Exec(t, "SET GLOBAL read_only = ON")
+			t.Cleanup(func() { d.Exec(t, "SET GLOBAL read_only = OFF") })
+			return bridgeFile(t, d.Restricted(t))
+		}, "database-writable", "is read-only; it is a replica or a reader endpoint",
+			"set database.dsn to the writer endpoint"},
+		{"rights", func(t *testing.T, d *storetest.DB) string {
+			return bridgeFile(t, limited(t, d, "SELECT, INSERT, UPDATE, CREATE, DROP"))
+		}, "database-rights", "is missing privileges on", "GRANT ALTER, INDEX, DELETE ON"},
+		{"no templates", func(t *testing.T, d *storetest.DB) string {
+			d.Exec(t, "DROP TABLE cats_v1_rel_template")
+			return bridgeFile(t, d.DSN)
+		}, "database-templates", "template tables are missing from",
+			"start Clouddriver once with sql.enabled, sql.cache.enabled"},
+		{"small packets", func(t *testing.T, d *storetest.DB) string {
+			d.Exec(t, "SET GLOBAL max_allowed_packet = 1048576")
+			t.Cleanup(func() { d.Exec(t, "SET GLOBAL max_allowed_packet = 16777216") })
+			return bridgeFile(t, d.DSN)
+		}, "database-packet", "the database's max_allowed_packet is 1048576",
+			"set max_allowed_packet to at least 2097152"},
+		{"another namespace", func(t *testing.T, d *storetest.DB) string {
+			d.Exec(t, "CREATE TABLE cats_v1_blue_applications LIKE cats_v1_resource_template")
+			return bridgeFile(t, d.DSN, "cache: {tableNamespace: green}")
+		}, "database-namespace", `cache.tableNamespace is "green", but Clouddriver's tables in`,
+			"the value of Clouddriver's sql.table-namespace"},
+		{"newer tables", func(t *testing.T, d *storetest.DB) string {
+			_ = d.Open(t)
+			d.Exec(t, "INSERT INTO fairlead_schema (version_id, is_applied) VALUES (99999, TRUE)")
+			return bridgeFile(t, d.DSN)
+		}, "database-newer", "to schema version 99999, which this bridge does not recognize", "upgrade this bridge"},
+		{"old plugin writes", func(t *testing.T, d *storetest.DB) string {
+			d.Exec(t, "CREATE TABLE kubesvc_accounts (name varchar(90))")
+			d.Exec(t, "INSERT INTO kubesvc_accounts VALUES ('prod')")
+			return bridgeFile(t, d.DSN)
+		}, "old-plugin-tables", "the Armory Scale Agent plugin is still writing to", "disable the Armory.Kubesvc plugin"},
+		{"clock", func(t *testing.T, d *storetest.DB) string {
+			return bridgeFile(t, as(t, d.DSN, func(c *mysql.Config) {
+				c.Params = map[string]string{"timestamp": fmt.Sprint(time.Now().Add(-time.Hour).Unix())}
+			}))
+		}, "clock", "behind this host's", "run NTP or chrony"},
+		{"expired certificate", func(t *testing.T, d *storetest.DB) string {
+			cert, key := certificate(t, time.Now().Add(-time.Hour))
+			return bridgeFile(t, d.DSN, fmt.Sprintf("agents: {tls: {certFile: %s, keyFile: %s}}", cert, key))
+		}, "certificate", "expired at", "replace the certificate and key files"},
+		{"key of another certificate", func(t *testing.T, d *storetest.DB) string {
+			cert, _ := certificate(t, time.Now().Add(time.Hour))
+			_, key := certificate(t, time.Now().Add(time.Hour))
+			return bridgeFile(t, d.DSN, fmt.Sprintf("agents: {tls: {certFile: %s, keyFile: %s}}", cert, key))
+		}, "certificate", "cannot be used", "readable by the bridge's user"},
+		{"another key file", func(t *testing.T, d *storetest.DB) string {
+			file := filepath.Join(t.TempDir(), "key")
+			if err := identity.CreateKey(file); err != nil {
+				t.Fatal(err)
+			}
+			key, err := identity.ReadKey(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := identity.LoadAuthority(t.Context(), d.Open(t), key); err != nil {
+				t.Fatal(err)
+			}
+			return bridgeFile(t, d.DSN)
+		}, "key-file", "cannot decrypt the secrets in database", "docs/runbooks/lost-key.md"},
+
+		{"no SQL cache", func(t *testing.T, d *storetest.DB) string {
+			return bridgeFile(t, d.DSN) + " " + profile(t, "sql.cache.enabled: false")
+		}, "clouddriver-cache", "Clouddriver does not use the SQL cache", "set sql.enabled and sql.cache.enabled to true"},
+		{"Redis cache", func(t *testing.T, d *storetest.DB) string {
+			return bridgeFile(t, d.DSN) + " --profile " + write(t, "clouddriver.yml",
+				strings.Replace(goodProfile, "redis:", "other:", 1))
+		}, "clouddriver-cache", "both the Redis cache and the SQL cache are enabled", "set redis.cache.enabled: false"},
+		{"old plugin is on", func(t *testing.T, d *storetest.DB) string {
+			return bridgeFile(t, d.DSN) + " " + profile(t,
+				"spinnaker.extensibility.plugins: {Armory.Kubesvc: {enabled: true}}")
+		}, "clouddriver-old-plugin", "the Armory Scale Agent plugin is still enabled", "set this setting to false"},
+		{"plugin is off", func(t *testing.T, d *storetest.DB) string {
+			return bridgeFile(t, d.DSN) + " " + profile(t,
+				"spinnaker.extensibility.plugins.Fairlead.Bridge.enabled: false")
+		}, "clouddriver-plugin", "Clouddriver does not load the plugin", "add the snippet"},
+		{"no account storage", func(t *testing.T, d *storetest.DB) string {
+			return bridgeFile(t, d.DSN) + " " + profile(t,
+				"kubesvc: {dynamicAccounts: {scan: CLOUDDRIVER}}\naccount.storage.enabled: false")
+		}, "clouddriver-account-storage", "there are no accounts to scan",
+			"account.storage.kubernetes.enabled to true"},
+		{"no account storage, and the bridge looks for stored accounts", func(t *testing.T, d *storetest.DB) string {
+			return bridgeFile(t, d.DSN, `accounts: {dynamic: {scan: {stored: ["prod-*"]}}}`) + " " + profile(t,
+				"account: {storage: {enabled: true, kubernetes: {enabled: false}}}")
+		}, "clouddriver-account-storage", "the bridge sets accounts.dynamic.scan.stored",
+			"account.storage.kubernetes.enabled to true"},
+		{"retries", func(t *testing.T, d *storetest.DB) string {
+			return bridgeFile(t, d.DSN) + " " + profile(t,
+				"kubernetes: {job-executor: {retries: {enabled: true, retryable-error-messages: [TLS handshake timeout, no result from account]}}}")
+		}, "clouddriver-retries", `retries commands whose error contains "no result from account"`,
+			"docs/at-most-once.md"},
+		{"Fiat that hears of nothing", func(t *testing.T, d *storetest.DB) string {
+			return bridgeFile(t, d.DSN) + " " + profile(t, "services: {fiat: {enabled: true, baseUrl: 'http://spin-fiat:7003'}}")
+		}, "clouddriver-fiat", "the bridge does not notify Fiat of new accounts", "set the bridge's fiat.url"},
+		{"two namespaces", func(t *testing.T, d *storetest.DB) string {
+			return bridgeFile(t, d.DSN) + " " + profile(t, "sql: {tableNamespace: blue}")
+		}, "clouddriver-table-namespace", `sql.table-namespace in`, "set both to the same value"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			d := server.Database(t)
+			d.Exec(t, "CREATE TABLE cats_v1_applications LIKE cats_v1_resource_template")
+			if c.name == "another namespace" {
+				d.Exec(t, "DROP TABLE cats_v1_applications")
+			}
+			args := c.make(t, d)
+			if strings.Contains(args, replaced) {
+				args = apply(t, args)
+			}
+			out, code := typed(t, "doctor "+args)
+			want := cmdutil.ExitCheckFailed
+			if strings.Contains(out, "0 errors") {
+				want = 0 // a warning alone
+			}
+			if code != want || !strings.Contains(out, c.check) || !strings.Contains(out, c.sentence) ||
+				!strings.Contains(out, c.fix) {
+				t.Errorf("exit code %d\n%s\nwant %q of %s, and %q", code, out, c.sentence, c.check, c.fix)
+			}
+			if n := strings.Count(out, "\nwhy "); n != 1 {
+				t.Errorf("%d findings for one fault:\n%s", n, out)
+			}
+			warns := c.check == "database-packet" || c.check == "database-newer" || c.check == "clouddriver-fiat"
+			if !warns && code != cmdutil.ExitCheckFailed {
+				t.Errorf("exit code %d\n%s", code, out)
+			}
+			transcripts.add(c.name, args, out, code)
+		})
+	}
+	transcripts.compare(t, "bridges that do not start")
+	t.Run("nothing is wrong", func(t *testing.T) {
+		d := server.Database(t)
+		d.Exec(t, "CREATE TABLE cats_v1_applications LIKE cats_v1_resource_template")
+		out, code := typed(t, "doctor --all "+bridgeFile(t, d.Restricted(t))+" "+profile(t, ""))
+		if code != 0 || strings.Contains(out, "warning ") ||
+			!strings.Contains(out, "the database user has the required privileges") {
+			t.Errorf("%d\n%s", code, out)
+		}
+		if n := d.Count(t, "information_schema.tables",
+			"table_schema = DATABASE() AND table_name LIKE 'fairlead%'"); n != 0 {
+			t.Errorf("it left %d tables", n)
+		}
+	})
+}
+
+// replaced marks an edit of the file that was just written; apply makes it.
+const replaced = " replace="
+
+func replaceIn(_ *testing.T, from, to string) string {
+	return replaced + strings.ReplaceAll(from, " ", "_") + "=" + strings.ReplaceAll(to, " ", "_")
+}
+
+func apply(t *testing.T, args string) string {
+	t.Helper()
+	args, edit, _ := strings.Cut(args, replaced)
+	from, to, _ := strings.Cut(edit, "=")
+	file := strings.TrimPrefix(args, "--config ")
+	content, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	changed := strings.ReplaceAll(string(content), strings.ReplaceAll(from, "_", " "), strings.ReplaceAll(to, "_", " "))
+	if err := os.WriteFile(file, []byte(changed), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return args
+}
+
+func TestTheDoctorAsksABridgeThatRuns(t *testing.T) {
+	d := storetest.Start(t).Database(t)
+	c := bridgetest.Configure(t, d.DSN)
+	c.Agents.Advertise = c.Agents.Address
+	b := bridgetest.RunVersion(t, c, "v0.9.0")
+	b.UntilReady()
+	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
+	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", c.Admin.TokenFile)
+	var transcripts transcripts
+	finds := func(args string, code int, wants ...string) {
+		t.Helper()
+		out, got := typed(t, "doctor "+args)
+		if got != code {
+			t.Errorf("exit code %d, want %d\n%s", got, code, out)
+		}
+		for _, want := range wants {
+			if !strings.Contains(out, want) {
+				t.Errorf("doctor %s: no %q in\n%s", args, want, out)
+			}
+		}
+		if code == cmdutil.ExitCheckFailed {
+			transcripts.add(wants[0], args, out, got)
+		}
+	}
+	b.Until("the bridge listens for agents", func() bool {
+		out, _ := typed(t, "doctor")
+		return !strings.Contains(out, "agents-reach")
+	})
+	finds("", 0, "plugin-loaded", "has not connected yet", "Fairlead.Bridge.enabled")
+	finds("--agents-address 127.0.0.1:1", cmdutil.ExitCheckFailed, "agents-reach",
+		"the agent endpoint 127.0.0.1:1 is unreachable from this host", "publishNotReadyAddresses")
+	finds("--agents-address "+c.Admin.Address, cmdutil.ExitCheckFailed, "did not complete a TLS handshake as a bridge",
+		"not the admin or metrics port")
+	other := httptest.NewUnstartedServer(http.NotFoundHandler())
+	other.EnableHTTP2 = true
+	other.StartTLS()
+	defer other.Close()
+	finds("--agents-address "+other.Listener.Addr().String(), cmdutil.ExitCheckFailed, "not signed by this bridge's CA",
+		"another installation's bridge")
+
+	// A plugin of another version, as it calls.
+	secret, err := os.ReadFile(c.Plugin.SecretFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	call := func(version string) {
+		request, err := http.NewRequestWithContext(ctx, http.MethodPost,
+			"http://"+c.Plugin.Address+"/fairlead.clouddriver.v1.ClouddriverService/GetStatus", strings.NewReader("{}"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		request.Header.Set("Content-Type", "application/json")
+		request.Header.Set("User-Agent", "fairlead-plugin/"+version)
+		request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(secret)))
+		response, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = response.Body.Close()
+	}
+	call("0.8.3")
+	finds("", cmdutil.ExitCheckFailed, "plugin-version", "the plugin version 0.8.3 does not match the bridge version v0.9.0",
+		"install the plugin version that matches the bridge")
+	call("0.9.1")
+	finds("--all", 0, "the plugin and bridge versions match")
+	b.Agent(bridgetest.Hello("agent-1", "prod"))
+	b.Until("the agent is there", func() bool {
+		out, _ := typed(t, "agent list")
+		return strings.Contains(out, "agent-1")
+	})
+	finds("-o json", 0, `"findings"`)
+	relic := bridgetest.Hello("relic", "prod")
+	relic.Capability = 0
+	b.Agent(relic).Hears("the refusal", func(f *linkv1.SessionDown) bool { return f.GetClose() != nil })
+	finds("", cmdutil.ExitCheckFailed, "agents-current", "agent relic (version v1.0.0) is too old",
+		"upgrade the agent to the bridge's version")
+	transcripts.compare(t, "bridges that run")
+}
+
+// diagnosis is a bridge's admin API that answers a doctor alone: nobody waits for minutes until a plugin counts as
+// silent.
+type diagnosis struct {
+	adminv1connect.UnimplementedAdminServiceHandler
+
+	plugin doctor.Plugin
+	// accounts are as in doctor.Patient.
+	accounts map[string]string
+	// agents is where agents dial.
+	agents string
+}
+
+func (d *diagnosis) Diagnose(ctx context.Context,
+	_ *connect.Request[adminv1.DiagnoseRequest]) (*connect.Response[adminv1.DiagnoseResponse], error) {
+	answer := &adminv1.DiagnoseResponse{Now: timestamppb.Now(), AgentsAddress: d.agents}
+	for _, f := range doctor.Examine(ctx, &doctor.Patient{Plugin: &d.plugin, Accounts: d.accounts, Now: time.Now()}) {
+		answer.Findings = append(answer.Findings, &adminv1.Finding{Check: f.Check, Level: string(f.Level), Text: f.Text,
+			Fix: f.Fix})
+	}
+	return connect.NewResponse(answer), nil
+}
+
+func TestTheDoctorSaysThatAPluginDoesNotCallAfterAWhile(t *testing.T) {
+	now := time.Now()
+	for name, c := range map[string]struct {
+		seen doctor.Plugin
+		want string
+	}{
+		"never": {doctor.Plugin{Since: now.Add(-time.Hour)}, "has not connected since the bridge started 1h0m"},
+		"gone": {doctor.Plugin{Since: now.Add(-2 * time.Hour), Last: now.Add(-time.Hour)},
+			"has been disconnected for 1h0m"},
+		"network": {doctor.Plugin{Since: now.Add(-time.Hour), Network: true}, ""},
+		"calling": {doctor.Plugin{Since: now.Add(-time.Hour), Last: now.Add(-time.Hour), Calling: true}, ""},
+		"restart": {doctor.Plugin{Since: now.Add(-time.Hour), Last: now.Add(-time.Minute)}, ""},
+	} {
+		_, handler := adminv1connect.NewAdminServiceHandler(&diagnosis{plugin: c.seen})
+		server := httptest.NewServer(handler)
+		out, code := typed(t, "doctor --bridge "+server.URL+" --token-file "+write(t, "token", "fla_x"))
+		server.Close()
+		switch {
+		case c.want == "" && (code != 0 || strings.Contains(out, "plugin-loaded") != c.seen.Network):
+			t.Errorf("%s: %d\n%s", name, code, out)
+		case c.want != "" && (code != cmdutil.ExitCheckFailed || !strings.Contains(out, "error  plugin-loaded") ||
+			!strings.Contains(out, c.want) ||
+			!strings.Contains(out, "spinnaker.extensibility.plugins.Fairlead.Bridge.enabled")):
+			t.Errorf("%s: %d\n%s", name, code, out)
+		}
+		if name == "never" {
+			var transcripts transcripts
+			transcripts.add("plugin-loaded", "", out, code)
+			transcripts.compare(t, "a silent plugin")
+		}
+	}
+}
+
+func TestTheDoctorNamesAccountsThatDoNotWork(t *testing.T) {
+	accounts := map[string]string{"fine": ""}
+	for i := range 12 {
+		accounts[fmt.Sprintf("broken-%02d", i)] = "API server https://a does not take the account's credentials"
+	}
+	_, handler := adminv1connect.NewAdminServiceHandler(&diagnosis{plugin: doctor.Plugin{Calling: true},
+		accounts: accounts})
+	server := httptest.NewServer(handler)
+	defer server.Close()
+	out, code := typed(t, "doctor --bridge "+server.URL+" --token-file "+write(t, "token", "fla_x"))
+	for _, want := range []string{"error  accounts-work", "account broken-09: API server https://a does not take",
+		`"fairlead account show broken-09" for the cause and the fix`, "2 more accounts"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("%q is not in\n%s", want, out)
+		}
+	}
+	if code != cmdutil.ExitCheckFailed || strings.Contains(out, "fine:") || strings.Contains(out, "broken-10") {
+		t.Errorf("%d\n%s", code, out)
+	}
+}
+
+func TestTheDoctorDialsFromHereOnlyWhenAsked(t *testing.T) {
+	// In every install snippet the address is one of the cluster's, and the command runs elsewhere.
+	_, handler := adminv1connect.NewAdminServiceHandler(&diagnosis{plugin: doctor.Plugin{Calling: true},
+		agents: "127.0.0.1:1"})
+	server := httptest.NewServer(handler)
+	defer server.Close()
+	asks := "doctor --bridge " + server.URL + " --token-file " + write(t, "token", "fla_x")
+	if out, code := typed(t, asks); code != 0 {
+		t.Errorf("%d, though the bridge finds nothing:\n%s", code, out)
+	}
+	if out, code := typed(t, asks+" --agents-address 127.0.0.1:1"); code != cmdutil.ExitCheckFailed ||
+		!strings.Contains(out, "agents-reach") {
+		t.Errorf("%d\n%s", code, out)
+	}
+}
+
+func TestTheDoctorTriesOnlyThePortWhereSomethingElseEndsTLS(t *testing.T) {
+	c := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
+	c.Agents.Plaintext, c.Agents.Advertise = true, c.Agents.Address
+	b := bridgetest.Run(t, c)
+	b.UntilReady()
+	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
+	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", c.Admin.TokenFile)
+	b.Until("the doctor finds nothing", func() bool {
+		_, code := typed(t, "doctor --agents-address "+c.Agents.Address)
+		return code == 0
+	})
+}
+
+func TestEveryCheckIsDocumented(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/troubleshooting.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	names := append(doctor.Names(), "configuration", "database-password", "database-dsn", "database-ca", "key-file")
+	for _, name := range names {
+		if !strings.Contains(string(page), "`"+name+"`") {
+			t.Errorf("docs/troubleshooting.md does not list the check %s", name)
+		}
+	}
+}

@@ -1,0 +1,61 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+)
+
+func TestGroupSet_AcceptsNewAndReleasedNames(t *testing.T) {
+	f := newGroupFixture(t)
+	f.connect("shop-1")
+	for name, flags := range map[string]string{
+		"new": "--readiness-timeout 1d --max-failures 2 --skip-disconnected --wait-for-disconnected 5m",
+		"old": "--settle 1d --maximum-failures 2 --skip-absent --await-absent 5m",
+	} {
+		expectOutput(t, "group set "+name+" --accounts shop-* "+flags, 0, "Saved group "+name)
+		f.await("group list -o name", name+"\n")
+		out, _ := typed(t, "group show "+name+" -o json")
+		for _, want := range []string{`settle\":\"24h`, `maximumFailures\":2`, `skipAbsent\":true`, `awaitAbsent\":\"5m`} {
+			if !strings.Contains(out, want) {
+				t.Errorf("%s: the definition lacks %s:\n%s", flags, want, out)
+			}
+		}
+		expectOutput(t, "group delete "+name, 0, "Deleted group "+name)
+	}
+	expectOutput(t, "group set g --accounts a --readiness-timeout 1day", cmdutil.ExitUsage, `invalid duration "1day"`)
+	expectOutput(t, "group reset", 0, "Reset the circuit breaker")
+	expectOutput(t, "group release", 0, "Reset the circuit breaker")
+}
+
+func TestGroupName_IsRecognizedWhereAnAccountIsExpected(t *testing.T) {
+	newGroupFixture(t).connect("shop-1")
+	expectOutput(t, "account show shops", cmdutil.ExitNotFound, `"shops" is a group, not an account`)
+	expectOutput(t, "kubectl empty -- get pods", cmdutil.ExitFailed, `group "empty" is unavailable`)
+	if out := expectOutput(t, "freeze shops --for 1h --reason test", 0); strings.Contains(out, "warning") {
+		t.Error("freezing a group prints a warning")
+	}
+
+	var stdout, stderr strings.Builder
+	c := newRootCommand(&cmdutil.Options{ProgressDelay: time.Hour, IsTerminal: func(w any) bool {
+		return w == any(&stderr)
+	}})
+	c.SetOut(&stdout)
+	c.SetErr(&stderr)
+	c.SetArgs(strings.Fields("kubectl shops -- get pod missing"))
+	_ = c.ExecuteContext(t.Context()) // The pod does not exist.
+	if text := stderr.String(); !strings.Contains(text, `"shops" is a group`) || strings.Contains(text, "-o json") {
+		t.Errorf("got %q, want a note about the group and no complaint about -o json", text)
+	}
+}
+
+func TestGroupSet_ErrorsUseTheTermsOfTheCommand(t *testing.T) {
+	begin(t, "test")
+	const set = "group set g --accounts a "
+	expectOutput(t, set+"--readiness-timeout foo", cmdutil.ExitUsage, `--readiness-timeout: invalid duration "foo"`)
+	expectOutput(t, set+"--wait-for-disconnected=-5m", cmdutil.ExitUsage, "--wait-for-disconnected must not be negative")
+	expectOutput(t, set+"--max-failures=-1", cmdutil.ExitUsage, `"--max-failures" flag: must be a non-negative integer`)
+	expectOutput(t, set+"--waves many", cmdutil.ExitUsage, `nothing was changed: waves: invalid value "many"`)
+}

@@ -1,0 +1,189 @@
+// Package groupcmd implements "fairlead group", which manages groups and their rollouts.
+package groupcmd
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// NewCommand returns the "group" command.
+func NewCommand(o *cmdutil.Options) *cobra.Command {
+	group := &cobra.Command{
+		Use:   "group",
+		Short: "Manage groups of clusters and their rollouts",
+		Long: `Manage groups of clusters and their rollouts.
+
+A group is a Spinnaker account that deploys to many clusters in waves. Define groups in the bridge
+configuration (accounts.groups) or with "fairlead group set". See docs/groups.md.`,
+	}
+	release := groupResetCommand(o)
+	release.Use, release.Hidden = "release", true // the released name of "reset"
+	group.AddCommand(groupListCommand(o), groupSetCommand(o), groupDeleteCommand(o), groupSyncCommand(o),
+		groupShowCommand(o), groupStatusCommand(o), groupAbortCommand(o), groupResetCommand(o), release)
+	return group
+}
+
+func groupListCommand(o *cmdutil.Options) *cobra.Command {
+	return cmdutil.WithNameOutput(&cobra.Command{
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List groups and their waves",
+		Example: `  fairlead group list
+  fairlead group list -o name`,
+		Args: cmdutil.RangeArgs(0, 0),
+		RunE: func(c *cobra.Command, _ []string) error {
+			answer, err := cmdutil.Call(o, c, cmdutil.API.ListGroups, &adminv1.ListGroupsRequest{})
+			if err != nil {
+				return err
+			}
+			names := output.Names(answer.GetGroups(), (*adminv1.Group).GetName)
+			return o.PrintList(c.OutOrStdout(), answer, names, func(w io.Writer) {
+				printGroups(w, answer.GetGroups())
+				if why := answer.GetStopped(); why != "" {
+					fmt.Fprintln(w, "\nWarning: "+why+".")
+				}
+			})
+		},
+	})
+}
+
+func groupResetCommand(o *cmdutil.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "reset",
+		Short: "Reset the circuit breaker that stops all groups",
+		Long: `Reset the circuit breaker. The circuit breaker stops rollouts in all groups when changes fail in too
+many accounts (accounts.groupBrake). A reset clears the failure count, so you can deploy a fix or
+roll back.`,
+		Example: `  fairlead group reset`,
+		Args:    cmdutil.RangeArgs(0, 0),
+		RunE: func(c *cobra.Command, _ []string) error {
+			if _, err := cmdutil.Call(o, c, cmdutil.API.ReleaseGroups, &adminv1.ReleaseGroupsRequest{}); err != nil {
+				return err
+			}
+			fmt.Fprintln(c.OutOrStdout(), "Reset the circuit breaker. Groups accept changes again.")
+			return nil
+		},
+	}
+}
+
+// groupDefinition is a group as accounts.groups has it.
+type groupDefinition struct {
+	Name            string            `json:"name"`
+	Accounts        []string          `json:"accounts"`
+	Except          []string          `json:"except,omitempty"`
+	Zones           []string          `json:"zones,omitempty"`
+	Labels          map[string]string `json:"labels,omitempty"`
+	Waves           []string          `json:"waves,omitempty"`
+	MaximumFailures uint32            `json:"maximumFailures,omitempty"`
+	SkipAbsent      bool              `json:"skipAbsent,omitempty"`
+	AwaitAbsent     string            `json:"awaitAbsent,omitempty"`
+	Settle          string            `json:"settle,omitempty"`
+}
+
+func groupSetCommand(o *cmdutil.Options) *cobra.Command {
+	var d groupDefinition
+	set := &cobra.Command{
+		Use:   "set GROUP --accounts PATTERN,...",
+		Short: "Create or replace a group",
+		Long: `Create a group, or replace the definition of an existing group. The change reaches all bridges
+within seconds. Settings that you omit revert to their defaults (see docs/groups.md).
+
+To change a group that is defined in the bridge configuration, edit that configuration instead.`,
+		Example: `  fairlead group set eu-shops --accounts 'shop-eu-*' --labels env=prod --waves 1,10%
+  fairlead group set edge --accounts 'edge-*' --skip-disconnected --readiness-timeout 10m`,
+		Args: cmdutil.RangeArgs(1, 1),
+		RunE: func(c *cobra.Command, args []string) error {
+			d.Name = args[0]
+			var err error
+			if d.Settle, err = cmdutil.ExpandDays("readiness-timeout", d.Settle); err != nil {
+				return err
+			}
+			if d.AwaitAbsent, err = cmdutil.ExpandDays("wait-for-disconnected", d.AwaitAbsent); err != nil {
+				return err
+			}
+			definition, err := json.Marshal(d)
+			if err != nil {
+				return err
+			}
+			client, err := o.Client()
+			if err != nil {
+				return err
+			}
+			request := connect.NewRequest(&adminv1.SetGroupRequest{Definition: string(definition)})
+			if _, err := client.SetGroup(c.Context(), request); err != nil {
+				return err
+			}
+			fmt.Fprintf(c.OutOrStdout(), "Saved group %s.\n", d.Name)
+			return nil
+		},
+	}
+	flags := set.Flags()
+	flags.StringSliceVar(&d.Accounts, "accounts", nil, "include accounts whose names match these patterns")
+	flags.StringSliceVar(&d.Except, "except", nil, "exclude accounts whose names match these patterns")
+	flags.StringSliceVar(&d.Zones, "zones", nil, "include only accounts served by agents in zones that match these patterns")
+	flags.StringToStringVar(&d.Labels, "labels", nil, "include only accounts with these labels, such as env=prod,region=eu-*")
+	flags.StringSliceVar(&d.Waves, "waves", nil,
+		`total number or percentage of clusters updated by the end of each wave, separated by commas (default "1,10%", then the rest)`)
+	flags.Uint32Var(&d.MaximumFailures, "max-failures", 0, "number of clusters that may fail without stopping the rollout")
+	flags.BoolVar(&d.SkipAbsent, "skip-disconnected", false, "skip clusters whose agent is disconnected")
+	flags.StringVar(&d.AwaitAbsent, "wait-for-disconnected", "", "how long to wait for disconnected agents, such as 5m")
+	flags.StringVar(&d.Settle, "readiness-timeout", "",
+		"how long to wait for a cluster to become healthy (default 30m for the last wave, 3m for other waves)")
+	cmdutil.AddFlagAlias(set, "maximum-failures", "max-failures")
+	cmdutil.AddFlagAlias(set, "skip-absent", "skip-disconnected")
+	cmdutil.AddFlagAlias(set, "await-absent", "wait-for-disconnected")
+	cmdutil.AddFlagAlias(set, "settle", "readiness-timeout")
+	return set
+}
+
+func groupDeleteCommand(o *cmdutil.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:     "delete GROUP",
+		Aliases: []string{"rm"},
+		Short:   "Delete a group but keep its member accounts",
+		Example: `  fairlead group delete eu-shops`,
+		Args:    cmdutil.RangeArgs(1, 1),
+		RunE: func(c *cobra.Command, args []string) error {
+			client, err := o.Client()
+			if err != nil {
+				return err
+			}
+			request := connect.NewRequest(&adminv1.DeleteGroupRequest{Name: args[0]})
+			if _, err := client.DeleteGroup(c.Context(), request); err != nil {
+				return err
+			}
+			fmt.Fprintf(c.OutOrStdout(), "Deleted group %s. Its member accounts were not changed.\n", args[0])
+			return nil
+		},
+	}
+}
+
+func printGroups(w io.Writer, list []*adminv1.Group) {
+	if len(list) == 0 {
+		fmt.Fprintln(w, `No groups found. Run "fairlead group set" to create one (see docs/groups.md).`)
+		return
+	}
+	output.Row(w, "GROUP", "ACCOUNTS", "WAVES", "SOURCE", "PROBLEM")
+	for _, g := range list {
+		accounts, waves := 0, make([]string, len(g.GetWaves()))
+		for i, wave := range g.GetWaves() {
+			n := len(wave.GetAccounts())
+			accounts, waves[i] = accounts+n, fmt.Sprint(n)
+			if n == 1 {
+				waves[i] = wave.GetAccounts()[0]
+			}
+		}
+		output.Row(w, g.GetName(), fmt.Sprint(accounts), strings.Join(waves, ", then "),
+			cmp.Or(g.GetActor(), "configuration"), g.GetProblem())
+	}
+}

@@ -1,0 +1,54 @@
+package groupcmd
+
+import (
+	"strings"
+	"testing"
+
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+func TestGroupsAreListedWithTheirWaves(t *testing.T) {
+	wave := func(accounts ...string) *adminv1.Group_Wave { return &adminv1.Group_Wave{Accounts: accounts} }
+	var out strings.Builder
+	printGroups(&out, []*adminv1.Group{
+		{Name: "eu", Waves: []*adminv1.Group_Wave{wave("eu-1"), wave("eu-2", "eu-3")}},
+		{Name: "us", Actor: "ada", Problem: "no account matches us-*"},
+	})
+	for _, want := range []string{"eu\t3\teu-1, then 2\tconfiguration", "us\t0\t-\tada", "no account matches us-*"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%q is not in\n%s", want, &out)
+		}
+	}
+}
+
+func TestASyncSaysWhatAccountsLackedAndWhatTheyStillLack(t *testing.T) {
+	lacking := func(object string, missing bool, problem string) *adminv1.SyncGroupResponse_Lacking {
+		return &adminv1.SyncGroupResponse_Lacking{Object: object, Missing: missing, Problem: problem}
+	}
+	response := &adminv1.SyncGroupResponse{Objects: 3, Outdated: []string{"deployment/n/old"},
+		Accounts: []*adminv1.SyncGroupResponse_Account{{Name: "eu-1"},
+			{Name: "eu-2", Lacked: []*adminv1.SyncGroupResponse_Lacking{lacking("configmap/n/a", true, ""),
+				lacking("deployment/n/b", false, "")}},
+			{Name: "eu-3", Lacked: []*adminv1.SyncGroupResponse_Lacking{lacking("configmap/n/a", false, "its agent is away")}}}}
+	for _, c := range []struct {
+		dry  bool
+		want []string
+	}{
+		{want: []string{"eu-2\tconfigmap/n/a\tmissing\tcreated", "eu-2\tdeployment/n/b\tdifferent\tupdated",
+			"eu-3\tconfigmap/n/a\tunknown\tits agent is away",
+			"1 of 3 clusters already in sync (2 resources).", "deploy them again: deployment/n/old"}},
+		{dry: true, want: []string{"missing\twould be created"}},
+	} {
+		var out strings.Builder
+		request := &adminv1.SyncGroupRequest{Group: "eu", DryRun: c.dry}
+		printSync(&out, response, request)
+		if err := syncError(response, request); err == nil || !strings.HasPrefix(err.Error(), "1 cluster ") {
+			t.Errorf("got %v, want an error about 1 cluster", err)
+		}
+		for _, want := range c.want {
+			if !strings.Contains(out.String(), want) {
+				t.Errorf("%q is not in\n%s", want, &out)
+			}
+		}
+	}
+}

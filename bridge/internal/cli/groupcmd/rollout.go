@@ -1,0 +1,168 @@
+package groupcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/internal/humantime"
+	"github.com/fairlead/fairlead/internal/shell"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// This file reads and prints rollouts for "group show", "group status" and "group abort".
+
+const (
+	// MaxRollouts is the most that a bridge returns. A running rollout can be older than many finished ones.
+	MaxRollouts = 100
+	// maxNamedMembers is how many members a row names.
+	maxNamedMembers = 5
+)
+
+// listRollouts returns the rollouts of a group, newest first, or only the one with an ID.
+func listRollouts(ctx context.Context, o *cmdutil.Options, group, id string) ([]*adminv1.Rollout, error) {
+	client, err := o.Client()
+	if err != nil {
+		return nil, err
+	}
+	response, err := client.ListRollouts(ctx,
+		connect.NewRequest(&adminv1.ListRolloutsRequest{Group: group, Id: id, Limit: MaxRollouts}))
+	if err != nil {
+		return nil, explainNotFound(err, group, id)
+	}
+	return response.Msg.GetRollouts(), nil
+}
+
+// explainNotFound adds the command that lists what exists to the error for an unknown group or rollout.
+func explainNotFound(err error, group, id string) error {
+	var known *cmdutil.ExitError
+	switch {
+	case !errors.As(err, &known) || known.Code != cmdutil.ExitNotFound:
+		return err
+	case id != "" && strings.Contains(known.Message, "has no rollout"):
+		return cmdutil.NewError(cmdutil.ExitNotFound,
+			fmt.Sprintf(`%s; run "fairlead group show %s" to list its rollouts`, known.Message, shell.Word(group)))
+	}
+	return groupNotFound(group)
+}
+
+func groupNotFound(name string) error {
+	return cmdutil.NewError(cmdutil.ExitNotFound, fmt.Sprintf(`group %q not found; run "fairlead group list" to list groups`, name))
+}
+
+func isRunning(r *adminv1.Rollout) bool { return r.GetState() == string(rollout.Running) }
+
+func DescribeChange(r *adminv1.Rollout) string {
+	return strings.TrimSpace(r.GetVerb() + " " + r.GetTarget())
+}
+
+// currentRollouts returns the running rollouts of a list, or else its first one.
+func currentRollouts(list []*adminv1.Rollout) []*adminv1.Rollout {
+	running := slices.DeleteFunc(slices.Clone(list), func(r *adminv1.Rollout) bool { return !isRunning(r) })
+	if len(running) > 0 {
+		return running
+	}
+	return list[:min(len(list), 1)]
+}
+
+func countChanged(r *adminv1.Rollout) (changed, total int) {
+	for _, wave := range r.GetWaves() {
+		for _, m := range wave.GetMembers() {
+			if total++; m.GetChanged() {
+				changed++
+			}
+		}
+	}
+	return changed, total + len(r.GetWithoutWave())
+}
+
+// memberSet is the members of a wave that have the same state and reason.
+type memberSet struct {
+	state, reason string
+	changed       bool
+	names         []string
+}
+
+// foldMembers groups members by state and reason, in the order of their first appearance.
+func foldMembers(members []*adminv1.Rollout_Member) (sets []memberSet) {
+	for _, m := range members {
+		i := slices.IndexFunc(sets, func(s memberSet) bool {
+			return s.state == m.GetState() && s.reason == m.GetReason() && s.changed == m.GetChanged()
+		})
+		if i < 0 {
+			i = len(sets)
+			sets = append(sets, memberSet{state: m.GetState(), reason: m.GetReason(), changed: m.GetChanged()})
+		}
+		sets[i].names = append(sets[i].names, m.GetAccount())
+	}
+	return sets
+}
+
+// needsAttention reports whether the members failed, were skipped or keep the rollout waiting.
+func (s memberSet) needsAttention() bool {
+	return !slices.Contains([]rollout.Phase{rollout.Healthy, rollout.Applied, rollout.Pending}, rollout.Phase(s.state))
+}
+
+// label names the members, or only counts them if they are many and need no attention.
+func (s memberSet) label() string {
+	if len(s.names) > maxNamedMembers && !s.needsAttention() {
+		return output.Pluralize(len(s.names), "cluster")
+	}
+	return output.TruncateList(s.names)
+}
+
+func printRollout(o *cmdutil.Options, w io.Writer, r *adminv1.Rollout, now time.Time) {
+	changed, total := countChanged(r)
+	output.Row(w, "ROLLOUT", r.GetId())
+	output.Row(w, "CHANGE", DescribeChange(r))
+	output.Row(w, "STATE", r.GetState())
+	for _, field := range [][2]string{
+		{"REASON", r.GetReason()}, {"USER", r.GetUser()}, {"EXECUTION", r.GetExecution()},
+	} {
+		if field[1] != "" {
+			output.Row(w, field[0], field[1])
+		}
+	}
+	output.Row(w, "STARTED", output.Ago(r.GetStarted(), now))
+	if !isRunning(r) {
+		output.Row(w, "DURATION", humantime.Short(r.GetUpdated().AsTime().Sub(r.GetStarted().AsTime())))
+	}
+	output.Row(w, "CHANGED", fmt.Sprintf("%d of %s", changed, output.Pluralize(total, "cluster")))
+	if total == 0 {
+		return
+	}
+	fmt.Fprintln(w)
+	output.Row(w, "WAVE", "MEMBERS", "STATE", "CHANGED", "REASON")
+	truncated := false
+	for i, wave := range r.GetWaves() {
+		truncated = printWave(o, w, fmt.Sprint(i+1), wave.GetMembers()) || truncated
+	}
+	if printWave(o, w, "", r.GetWithoutWave()) || truncated {
+		fmt.Fprintln(w, "Use -o wide to list every member.")
+	}
+}
+
+// printWave reports whether it left out the name of a member that needs attention.
+func printWave(o *cmdutil.Options, w io.Writer, wave string, members []*adminv1.Rollout_Member) (truncated bool) {
+	yesNo := map[bool]string{true: "yes", false: "no"}
+	if o.IsWide() {
+		for _, m := range members {
+			output.Row(w, wave, m.GetAccount(), m.GetState(), yesNo[m.GetChanged()], m.GetReason())
+		}
+		return false
+	}
+	for _, s := range foldMembers(members) {
+		output.Row(w, wave, s.label(), s.state, yesNo[s.changed], s.reason)
+		truncated = truncated || s.needsAttention() && len(s.names) > maxNamedMembers
+	}
+	return truncated
+}

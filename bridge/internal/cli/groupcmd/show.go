@@ -1,0 +1,136 @@
+package groupcmd
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/structpb"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// maxHistory is how many of the newest rollouts "group show" lists, in addition to older ones that still run.
+const maxHistory = 10
+
+func groupShowCommand(o *cmdutil.Options) *cobra.Command {
+	var id string
+	show := &cobra.Command{
+		Use:   "show GROUP",
+		Short: "Show a group's members and its rollouts, wave by wave",
+		Long: `Show a group's members, its recent rollouts, and the waves of each running rollout. If no rollout is
+running, the command shows the waves of the most recent rollout.
+
+Within a wave, members with the same state and reason are combined into one row. Use -o wide for one
+row per member.`,
+		Example: `  fairlead group show eu-shops
+  fairlead group show eu-shops -o wide
+  fairlead group show eu-shops --rollout ID -o json`,
+		Args: cmdutil.RangeArgs(1, 1),
+		RunE: func(c *cobra.Command, args []string) error { return showGroup(o, c, args[0], id) },
+	}
+	show.Flags().StringVar(&id, "rollout", "", "show only the rollout with this ID")
+	return show
+}
+
+func showGroup(o *cmdutil.Options, c *cobra.Command, name, id string) error {
+	rollouts, err := listRollouts(c.Context(), o, name, id)
+	if err != nil {
+		return err
+	}
+	groups, err := cmdutil.Call(o, c, cmdutil.API.ListGroups, &adminv1.ListGroupsRequest{})
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(groups.GetGroups(), func(g *adminv1.Group) bool { return g.GetName() == name })
+	if i < 0 {
+		return groupNotFound(name)
+	}
+	group := groups.GetGroups()[i]
+	var history []*adminv1.Rollout
+	for n, r := range rollouts {
+		if n < maxHistory || isRunning(r) {
+			history = append(history, r)
+		}
+	}
+	document, err := groupDocument(group, history)
+	if err != nil {
+		return err
+	}
+	return o.Print(c.OutOrStdout(), document, func(w io.Writer) {
+		now := time.Now()
+		printGroup(o, w, group, groups.GetStopped())
+		if len(history) == 0 {
+			fmt.Fprintln(w, "\nNo recent rollouts.")
+			return
+		}
+		for _, r := range currentRollouts(history) {
+			fmt.Fprintln(w)
+			printRollout(o, w, r, now)
+		}
+		if id == "" {
+			fmt.Fprintln(w, "\nRecent rollouts:")
+			printHistory(w, history, now)
+		}
+	})
+}
+
+// groupDocument returns {"group": …, "rollouts": […]} for JSON and YAML output.
+func groupDocument(group *adminv1.Group, rollouts []*adminv1.Rollout) (*structpb.Struct, error) {
+	document, err := toStruct(&adminv1.ListRolloutsResponse{Rollouts: rollouts})
+	if err != nil {
+		return nil, err
+	}
+	fields, err := toStruct(group)
+	if err != nil {
+		return nil, err
+	}
+	document.Fields["group"] = structpb.NewStructValue(fields)
+	return document, nil
+}
+
+func toStruct(m proto.Message) (*structpb.Struct, error) {
+	text, err := protojson.MarshalOptions{EmitUnpopulated: true}.Marshal(m)
+	if err != nil {
+		return nil, err
+	}
+	s := &structpb.Struct{}
+	return s, protojson.Unmarshal(text, s)
+}
+
+func printGroup(o *cmdutil.Options, w io.Writer, g *adminv1.Group, brake string) {
+	var members, sizes []string
+	for _, wave := range g.GetWaves() {
+		members = append(members, wave.GetAccounts()...)
+		sizes = append(sizes, fmt.Sprint(len(wave.GetAccounts())))
+	}
+	output.Row(w, "GROUP", g.GetName())
+	if o.IsWide() {
+		output.Row(w, "MEMBERS", strings.Join(members, ", "))
+	} else {
+		output.Row(w, "MEMBERS", output.TruncateList(members))
+	}
+	output.Row(w, "WAVE SIZES", strings.Join(sizes, ", "))
+	if g.GetProblem() != "" {
+		output.Row(w, "PROBLEM", g.GetProblem())
+	}
+	if brake != "" {
+		output.Row(w, "PROBLEM", brake)
+	}
+}
+
+func printHistory(w io.Writer, rollouts []*adminv1.Rollout, now time.Time) {
+	output.Row(w, "ID", "AGE", "STATE", "CHANGED", "USER", "CHANGE")
+	for _, r := range rollouts {
+		changed, total := countChanged(r)
+		output.Row(w, r.GetId(), strings.TrimSuffix(output.Ago(r.GetStarted(), now), " ago"), r.GetState(),
+			fmt.Sprintf("%d/%d", changed, total), r.GetUser(), DescribeChange(r))
+	}
+}

@@ -1,0 +1,191 @@
+package groupcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/shell"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+func groupStatusCommand(o *cmdutil.Options) *cobra.Command {
+	var id string
+	var watch bool
+	status := &cobra.Command{
+		Use:   "status GROUP",
+		Short: "Show or watch the status of a group's rollout",
+		Long: `Show a group's running rollouts. If no rollout is running, the command shows the most recent one.
+
+With --watch, the command prints progress until the rollouts end. If the bridge is unavailable, the
+command retries for five minutes. Interrupting the watch does not stop a rollout.
+
+The exit code is 0 only if the rollouts have succeeded. If a rollout failed or is still running, the
+exit code is 1.`,
+		Example: `  fairlead group status eu-shops
+  fairlead group status eu-shops --watch
+  fairlead group status eu-shops --watch --rollout ID -o json`,
+		Args: cmdutil.RangeArgs(1, 1),
+		RunE: func(c *cobra.Command, args []string) error {
+			return groupStatus(o, c, args[0], id, watch)
+		},
+	}
+	status.Flags().BoolVarP(&watch, "watch", "w", false, "print progress until the rollout ends")
+	status.Flags().StringVar(&id, "rollout", "", "show the rollout with this ID")
+	return status
+}
+
+func groupStatus(o *cmdutil.Options, c *cobra.Command, group, id string, watch bool) error {
+	rollouts, err := listRollouts(c.Context(), o, group, id)
+	if err != nil {
+		return err
+	}
+	if rollouts = currentRollouts(rollouts); len(rollouts) == 0 {
+		return cmdutil.NewError(cmdutil.ExitNotFound, fmt.Sprintf("group %q has no recent rollouts", group))
+	}
+	if watch && slices.ContainsFunc(rollouts, isRunning) {
+		if err := watchRollouts(o, c, rollouts); err != nil {
+			return err
+		}
+		fmt.Fprintln(o.StatusWriter(c))
+	}
+	err = o.Print(c.OutOrStdout(), &adminv1.ListRolloutsResponse{Rollouts: rollouts}, func(w io.Writer) {
+		for i, r := range rollouts {
+			if i > 0 {
+				fmt.Fprintln(w)
+			}
+			printRollout(o, w, r, time.Now())
+		}
+	})
+	for _, r := range rollouts {
+		err = errors.Join(err, requireSuccess(r))
+	}
+	return err
+}
+
+func requireSuccess(r *adminv1.Rollout) error {
+	switch {
+	case rollout.Outcome(r.GetState()).Succeeded():
+		return nil
+	case isRunning(r):
+		return fmt.Errorf("rollout %s is still running; use --watch to wait for it", r.GetId())
+	}
+	return errors.New(output.OneLine(fmt.Sprintf("rollout %s did not succeed: %s", r.GetId(), r.GetReason())))
+}
+
+// watchRollouts prints progress and updates the list in place until all its rollouts have ended.
+func watchRollouts(o *cmdutil.Options, c *cobra.Command, rollouts []*adminv1.Rollout) error {
+	out, printed := o.StatusWriter(c), make([][]string, len(rollouts))
+	for _, r := range rollouts {
+		fmt.Fprintln(out, output.OneLine(fmt.Sprintf("Watching rollout %s (%s)", r.GetId(), DescribeChange(r))))
+	}
+	for {
+		for i, r := range rollouts {
+			prefix, lines := "", progressLines(r)
+			if len(rollouts) > 1 {
+				prefix = r.GetId() + ": "
+			}
+			for _, line := range lines {
+				if !slices.Contains(printed[i], line) {
+					fmt.Fprintln(out, output.OneLine(prefix+line))
+				}
+			}
+			printed[i] = lines
+		}
+		if !slices.ContainsFunc(rollouts, isRunning) {
+			return nil
+		}
+		if err := backoff.Sleep(c.Context(), cmdutil.WatchInterval); err != nil {
+			return err
+		}
+		for i, r := range rollouts {
+			if !isRunning(r) {
+				continue
+			}
+			var err error
+			if rollouts[i], err = pollRollout(o, c, r.GetGroup(), r.GetId()); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// pollRollout reads a rollout that is known to exist. It also retries "not found", because a bridge that has just
+// restarted may not have loaded its groups yet.
+func pollRollout(o *cmdutil.Options, c *cobra.Command, group, id string) (*adminv1.Rollout, error) {
+	for attempt, deadline := 0, time.Now().Add(cmdutil.WatchRetryTimeout); ; attempt++ {
+		ctx, cancel := context.WithTimeout(c.Context(), cmdutil.WatchRequestTimeout)
+		list, err := listRollouts(ctx, o, group, id)
+		cancel()
+		switch code := o.ExitCode(err); {
+		case err == nil && len(list) == 0:
+			return nil, fmt.Errorf("the bridge did not return rollout %s", id)
+		case err == nil:
+			if attempt > 0 {
+				fmt.Fprintln(c.ErrOrStderr(), "Reconnected.")
+			}
+			return list[0], nil
+		case c.Context().Err() != nil:
+			return nil, c.Context().Err()
+		case code == cmdutil.ExitDenied || code == cmdutil.ExitUsage:
+			return nil, err
+		case time.Now().After(deadline):
+			return nil, fmt.Errorf(`%w; the rollout may still be running; run "fairlead group status %s --watch `+
+				`--rollout %s" to continue`, err, shell.Word(group), id)
+		case attempt == 0:
+			fmt.Fprintf(c.ErrOrStderr(), "Cannot read the rollout; retrying for up to %s: %s\n", cmdutil.WatchRetryTimeout,
+				output.OneLine(err.Error()))
+		}
+		if err := backoff.Sleep(c.Context(), cmdutil.WatchInterval); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// progressLines describes a rollout in lines that change only when the rollout does.
+func progressLines(r *adminv1.Rollout) (lines []string) {
+	describe := func(prefix string, s memberSet) {
+		line := fmt.Sprintf("%s%s %s: %s", prefix, s.label(), s.state, s.reason)
+		lines = append(lines, strings.TrimSuffix(line, ": "))
+	}
+	for _, s := range foldMembers(r.GetWithoutWave()) {
+		if s.needsAttention() {
+			describe("preflight: ", s)
+		}
+	}
+	for i, wave := range r.GetWaves() {
+		prefix, started, done := fmt.Sprintf("wave %d of %d: ", i+1, len(r.GetWaves())), false, 0
+		for _, s := range foldMembers(wave.GetMembers()) {
+			switch {
+			case s.state == string(rollout.Pending):
+				continue
+			case s.needsAttention():
+				describe(prefix, s)
+			default:
+				done += len(s.names)
+			}
+			started = true
+		}
+		if started {
+			lines = append(lines, fmt.Sprintf("%s%d of %s done", prefix, done,
+				output.Pluralize(len(wave.GetMembers()), "cluster")))
+		}
+	}
+	if reason := r.GetReason(); isRunning(r) && reason != "" {
+		if strings.HasPrefix(reason, "no progress") { // It ends with a duration, which changes in every poll.
+			reason, _, _ = strings.Cut(reason, " for ")
+		}
+		lines = append(lines, reason)
+	}
+	return lines
+}

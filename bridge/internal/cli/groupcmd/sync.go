@@ -1,0 +1,114 @@
+package groupcmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+func groupSyncCommand(o *cmdutil.Options) *cobra.Command {
+	request := &adminv1.SyncGroupRequest{}
+	sync := &cobra.Command{
+		Use:   "sync GROUP",
+		Short: "Sync member clusters to the group's last deployed state",
+		Long: `Sync member clusters to the group's last deployed state. Use this command to update clusters that
+were skipped or that joined the group after a deployment. Groups never sync automatically.
+
+A sync runs as a rollout and can take several minutes. The rollout starts with a dry run on every
+cluster that is out of sync. It then updates those clusters in waves, and waits for the workloads in
+each wave to become healthy. If the command is interrupted or loses its connection, the rollout
+stops. To follow the progress, run "fairlead group status GROUP --watch" in another terminal.
+
+Outdated resources are skipped. A resource is outdated if it changed after it was last deployed, for
+example because of a patch or a stopped rollout. A resource is also outdated if it no longer runs in
+any member cluster, or if more members run another version. To sync an outdated resource, deploy it
+again.`,
+		Example: `  fairlead group sync eu-shops --dry-run
+  fairlead group sync eu-shops --account shop-eu-18`,
+		Args: cmdutil.RangeArgs(1, 1),
+		RunE: func(c *cobra.Command, args []string) error {
+			request.Group = args[0]
+			o.ProgressMessage = "syncing group " + args[0]
+			// The call has no deadline, because a deadline would stop the rollout.
+			response, err := cmdutil.Call(o, c, cmdutil.API.SyncGroup, request)
+			if err != nil {
+				return err
+			}
+			err = o.Print(c.OutOrStdout(), response, func(w io.Writer) { printSync(w, response, request) })
+			return errors.Join(err, syncError(response, request))
+		},
+	}
+	sync.Flags().StringArrayVar(&request.Accounts, "account", nil, "sync only this account; can be repeated")
+	sync.Flags().BoolVar(&request.DryRun, "dry-run", false,
+		"show what is out of sync and validate it in each cluster, without changing anything")
+	return sync
+}
+
+// syncError returns an error if the rollout failed or an account is still out of sync.
+func syncError(r *adminv1.SyncGroupResponse, request *adminv1.SyncGroupRequest) error {
+	if r.GetError() != "" {
+		lines := strings.Split(r.GetError(), "\n")
+		for i, line := range lines {
+			lines[i] = output.OneLine(line)
+		}
+		return errors.New("sync failed: " + strings.Join(lines, "\n  "))
+	}
+	failed := 0
+	for _, a := range r.GetAccounts() {
+		if slices.ContainsFunc(a.GetLacked(), func(l *adminv1.SyncGroupResponse_Lacking) bool {
+			return l.GetProblem() != ""
+		}) {
+			failed++
+		}
+	}
+	if failed > 0 {
+		return fmt.Errorf("%s of group %s cannot be synced", output.Pluralize(failed, "cluster"), request.GetGroup())
+	}
+	return nil
+}
+
+// printSync prints the resources that were out of sync and the result for each.
+func printSync(w io.Writer, r *adminv1.SyncGroupResponse, request *adminv1.SyncGroupRequest) {
+	inSync, hasRows := 0, false
+	for _, a := range r.GetAccounts() {
+		if len(a.GetLacked()) == 0 {
+			inSync++
+		}
+		for _, l := range a.GetLacked() {
+			if !hasRows {
+				output.Row(w, "ACCOUNT", "RESOURCE", "DRIFT", "RESULT")
+				hasRows = true
+			}
+			drift, result := "different", "updated"
+			if l.GetMissing() {
+				drift, result = "missing", "created"
+			}
+			switch {
+			case l.GetProblem() != "":
+				if result = l.GetProblem(); !l.GetMissing() {
+					drift = "unknown"
+				}
+			case request.GetDryRun():
+				result = "would be " + result
+			}
+			output.Row(w, a.GetName(), l.GetObject(), drift, result)
+		}
+	}
+	if hasRows {
+		fmt.Fprintln(w)
+	}
+	fmt.Fprintf(w, "%d of %s already in sync (%s).\n", inSync, output.Pluralize(len(r.GetAccounts()), "cluster"),
+		output.Pluralize(int(r.GetObjects())-len(r.GetOutdated()), "resource"))
+	if outdated := r.GetOutdated(); len(outdated) > 0 {
+		fmt.Fprintln(w, "Skipped outdated resources: they changed after their last deploy, or no member runs them.")
+		fmt.Fprintln(w, "To sync them, deploy them again: "+output.OneLine(strings.Join(outdated, ", ")))
+	}
+}

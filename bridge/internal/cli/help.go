@@ -1,0 +1,82 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+)
+
+const exits = `Exit codes:
+  0    Success
+  1    The command failed. "fairlead kubectl" returns the exit code of the kubectl command.
+  2    Invalid flags or arguments
+  3    The bridge is unreachable or not ready
+  4    The token is invalid, or its role does not allow the command
+  5    The account, group, operation or token was not found
+  6    A check found an error, a setting that needs a decision, or a blocked account
+  130  Interrupted
+
+Exit code 6 is used by "doctor", "config check", "upgrade check", "adopt" and
+"migrate armory --plan". "uninstall --check" exits with 2 if Fairlead data remains in the database.`
+
+const connectingHelp = `The CLI reaches a bridge in the first of these ways that applies:
+
+  1. --bridge: connect to that URL, with the token in --token-file.
+  2. --context, --namespace, --kubeconfig or a --bridge-* flag: find the bridge's pod.
+  3. FAIRLEAD_BRIDGE: connect to that URL, with the token in --token-file.
+  4. FAIRLEAD_BRIDGE_CONTEXT, FAIRLEAD_BRIDGE_NAMESPACE or FAIRLEAD_BRIDGE_KUBECONFIG: find the pod.
+  5. --token-file or FAIRLEAD_ADMIN_TOKEN_FILE: connect to ` + cmdutil.DefaultBridgeURL + `.
+  6. Otherwise, find the pod in the current context.
+
+Unless you select a namespace, the CLI searches the context's namespace, then "spinnaker", then all
+namespaces. It needs these RBAC permissions in the bridge's namespace:
+
+  list pods                 to find the bridge
+  create pods/portforward   to connect to the admin API
+  create pods/exec          to read the admin token; not needed with --token-file
+
+A few commands have their own --namespace or --kubeconfig flag. On those commands, select the
+bridge with --bridge-namespace, --bridge-context and --bridge-kubeconfig.`
+
+// configureHelp groups the top-level commands by purpose, adds the help topics and wraps flag descriptions.
+func configureHelp(root *cobra.Command) {
+	for _, group := range []struct {
+		id, title string
+		commands  []string
+	}{
+		{"clusters", "Cluster Commands:", []string{"account", "agent", "console", "group"}},
+		{"deploy", "Deployment Commands:", []string{"freeze", "unfreeze", "kubectl", "operations"}},
+		{"troubleshoot", "Troubleshooting Commands:", []string{"status", "doctor", "log-level", "support-bundle"}},
+		{"security", "Security Commands:", []string{"token", "ca", "key", "plugin", "audit", "receipt"}},
+		{"install", "Installation Commands:",
+			[]string{"install", "adopt", "migrate", "config", "upgrade", "uninstall"}},
+		{"other", "Other Commands:", []string{"version"}},
+	} {
+		root.AddGroup(&cobra.Group{ID: group.id, Title: group.title})
+		for _, c := range root.Commands() {
+			if slices.Contains(group.commands, c.Name()) {
+				c.GroupID = group.id
+			}
+		}
+	}
+	root.SetHelpCommandGroupID("other")
+	root.SetCompletionCommandGroupID("other")
+	root.InitDefaultHelpCmd()
+	for _, c := range root.Commands() {
+		if c.Name() == "help" {
+			c.Short, c.Example = "Show help for a command or topic", "  fairlead help account list\n  fairlead help exit-codes"
+		}
+	}
+	root.AddCommand(&cobra.Command{Use: "exit-codes", Short: "Show the exit codes of the CLI", Long: exits})
+	root.AddCommand(&cobra.Command{Use: "connecting", Short: "Show how the CLI finds a bridge", Long: connectingHelp})
+	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages ",
+		fmt.Sprintf(".FlagUsagesWrapped %d ", output.MaxWidth)))
+}
+
+// showHelp is the action of a command that only has subcommands.
+func showHelp(c *cobra.Command, _ []string) error { return c.Help() }

@@ -1,0 +1,129 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+)
+
+// helpVerbs are the words that a summary may start with. Add a verb when a new command needs it.
+var helpVerbs = strings.Fields(`Activate Add Adopt Assign Block Check Collect Compare Convert Create Delete Diagnose
+Encrypt Export Find Generate Inspect Install Issue Lift List Manage Migrate Move Open Pause Prepare Print Re-encrypt
+Remove Replace Reset Restore Resume Retire Return Revoke Rotate Run Show Stop Sync Take Uninstall Validate
+Verify View Write`)
+
+func TestHelp_FollowsTheConventions(t *testing.T) {
+	t.Setenv("FAIRLEAD_BRIDGE", "")
+	walkCommands(newRootCommand(&cmdutil.Options{}), func(c *cobra.Command) {
+		path := c.CommandPath()
+		if verb, _, _ := strings.Cut(c.Short, " "); !slices.Contains(helpVerbs, strings.TrimSuffix(verb, ",")) {
+			t.Errorf("%s: the summary %q does not start with one of helpVerbs", path, c.Short)
+		}
+		help, _ := typed(t, "help"+strings.TrimPrefix(path, "fairlead"))
+		for line := range strings.SplitSeq(help, "\n") {
+			if utf8.RuneCountInString(line) > output.MaxWidth {
+				t.Errorf("%s: a help line is wider than %d columns: %s", path, output.MaxWidth, line)
+			}
+		}
+		if c.Hidden || !c.Runnable() {
+			return
+		}
+		if c.HasParent() && !c.Parent().HasParent() && c.GroupID == "" {
+			t.Errorf("%s is not in a group of the root help", path)
+		}
+		hasExample := reflect.ValueOf(c.RunE).Pointer() == reflect.ValueOf(showHelp).Pointer() // It needs none.
+		for _, words := range exampleCommands(c.Example) {
+			found, err := parseExample(words)
+			if err != nil {
+				t.Errorf("%s: example %q: %v", path, words, err)
+			}
+			hasExample = hasExample || found == path
+		}
+		if !hasExample {
+			t.Errorf("%s has no example", path)
+		}
+	})
+}
+
+// shellWord matches a comment, an operator, or a word with its quoted parts.
+var shellWord = regexp.MustCompile(`#.*|[\n|<>&;()]|(?:'[^']*'|"[^"]*"|[^\s|<>&;()'"])+`)
+
+// exampleCommands returns the arguments of each fairlead command in a shell script.
+func exampleCommands(script string) (commands [][]string) {
+	inCommand := false
+	for _, word := range shellWord.FindAllString(strings.ReplaceAll(script, "\\\n", " "), -1) {
+		switch {
+		case strings.ContainsAny(word[:1], "#\n|<>&;()"):
+			inCommand = false
+		case inCommand:
+			last := &commands[len(commands)-1]
+			*last = append(*last, strings.NewReplacer(`'`, "", `"`, "").Replace(word))
+		case word == "fairlead":
+			commands, inCommand = append(commands, nil), true
+		}
+	}
+	return commands
+}
+
+// parseExample validates a command line without running it, and returns the path of its command.
+func parseExample(words []string) (path string, err error) {
+	c, rest, err := newRootCommand(&cmdutil.Options{}).Find(words)
+	if err != nil {
+		return "", err
+	}
+	if err := c.ParseFlags(rest); err != nil {
+		return c.CommandPath(), err
+	}
+	if c.Hidden {
+		err = errors.New("the command is hidden")
+	}
+	c.Flags().Visit(func(f *pflag.Flag) {
+		if f.Hidden {
+			err = fmt.Errorf("--%s is hidden", f.Name)
+		}
+	})
+	o := &cmdutil.Options{Output: c.Flag("output").Value.String()}
+	return c.CommandPath(), errors.Join(err, c.ValidateArgs(c.Flags().Args()), c.ValidateFlagGroups(),
+		o.ValidateOutput(c))
+}
+
+func TestParseExample_RejectsMistakes(t *testing.T) {
+	for _, example := range []string{
+		"fairlead account shwo a", "fairlead account show", "fairlead status --all | less", "fairlead status -o name",
+		"fairlead account evict a", "fairlead group set g --settle 1m", "fairlead operations --since 1w",
+	} {
+		if _, err := parseExample(exampleCommands(example)[0]); err == nil {
+			t.Errorf("%s was accepted", example)
+		}
+	}
+}
+
+func TestHelp_GroupsCommandsAndHidesOldNames(t *testing.T) {
+	expectOutput(t, "help exit-codes", 0, "130 Interrupted")
+	expectOutput(t, "--help", 0, "Cluster Commands: account", "fairlead exit-codes")
+	for args, unwanted := range map[string][]string{
+		"":           {"Exit codes:", "Additional Commands"},
+		"account":    {"evict", "\n  delete"},
+		"group":      {"release"},
+		"group set":  {"--settle", "absent", "--maximum-failures"},
+		"agent join": {"--rights", "(default 0"},
+	} {
+		out := expectOutput(t, args+" --help", 0)
+		for _, text := range unwanted {
+			if strings.Contains(out, text) {
+				t.Errorf("fairlead %s --help contains %q", args, text)
+			}
+		}
+	}
+}

@@ -1,0 +1,56 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install"
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+// installArguments returns the start of an install command, on a machine without a kubeconfig.
+func installArguments(t *testing.T) string {
+	t.Setenv("KUBECONFIG", filepath.Join(t.TempDir(), "none"))
+	t.Setenv("KUBERNETES_SERVICE_HOST", "")
+	return "install --registry registry.example.com/fairlead --output-dir " + filepath.Join(t.TempDir(), "out")
+}
+
+func TestInstall_ShowsDefaultsAndNextStepsWithoutAKubeconfig(t *testing.T) {
+	expectOutput(t, installArguments(t)+" --method halyard --namespace delivery --split-clouddriver", 0,
+		"Did not read a cluster (no kubeconfig found", "Namespace delivery --namespace", "clouddriver-rw",
+		"clouddriver_migrate@tcp(mysql:3306)/clouddriver assumed; override with --database-dsn",
+		"Back up the encryption key", "kubectl apply -k", "hal deploy apply", "fairlead --bridge-namespace delivery status")
+}
+
+func TestInstall_PrintsJSON(t *testing.T) {
+	var result install.Result
+	must.NoError(t, json.Unmarshal([]byte(expectOutput(t, installArguments(t)+" -o json", 0)), &result))
+	if !slices.Contains(result.Files, "optional/uninstall.yml") || !result.Settings[0].Assumed {
+		t.Errorf("unexpected result: %+v", result)
+	}
+}
+
+func TestInstall_RejectsInvalidFlags(t *testing.T) {
+	expectOutput(t, "install", cmdutil.ExitUsage, "--registry is required")
+	expectOutput(t, "install --registry registry.example.com/fairlead", cmdutil.ExitUsage, "--output-dir is required")
+	expectOutput(t, installArguments(t)+" --method helm", cmdutil.ExitUsage, `unknown method "helm"`)
+	expectOutput(t, installArguments(t)+" --context missing", cmdutil.ExitUsage, `context "missing" not found`, "--offline")
+}
+
+func TestInstall_DoesNotAssumeDefaultsIfTheClusterIsUnreachable(t *testing.T) {
+	closed := httptest.NewServer(nil)
+	closed.Close()
+	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
+	must.NoError(t, os.WriteFile(kubeconfig, fmt.Appendf(nil, `{"current-context": "c",
+		"contexts": [{"name": "c", "context": {"cluster": "c"}}],
+		"clusters": [{"name": "c", "cluster": {"server": %q}}]}`, closed.URL), 0o600))
+	command := installArguments(t) + " --kubeconfig " + kubeconfig
+	expectOutput(t, command, cmdutil.ExitUnreachable, `with context "c"`, "--offline")
+	expectOutput(t, command+" --offline", 0, "Did not read a cluster (--offline)")
+}

@@ -1,0 +1,144 @@
+// Package installcmd implements "fairlead install", which generates the configuration that adds Fairlead to Spinnaker.
+package installcmd
+
+import (
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install"
+)
+
+// NewCommand returns the "install" command.
+func NewCommand(o *cmdutil.Options) *cobra.Command {
+	var settings install.Options
+	var offline, split, openShift, besideArmory bool
+	c := &cobra.Command{
+		Use:   "install",
+		Short: "Write the files that install the plugin and the bridge",
+		Long: `Write the files that add the Fairlead plugin and the bridge to Spinnaker, or that upgrade them.
+
+The command changes nothing in the cluster or in --base. It reads both to detect the method, the
+namespace, the database, and Clouddriver's layout, and shows each value with its source. Flags take
+precedence. With --offline, or without a kubeconfig, it reads only --base and lists the defaults
+that it assumed.
+
+A first install includes a new encryption key. An upgrade keeps the installed key, database
+settings, agent address, load balancer, and bridge configuration. For an offline upgrade, pass
+--existing-key and --bridge-config along with the flags of the first install.
+
+Methods:
+  kustomize    A sidecar, for spinnaker-kustomize
+  operator     A sidecar, for the Spinnaker Operator or the Armory Operator
+  halyard      A sidecar, for Halyard
+  standalone   Bridges in a separate Deployment, for any of these tools`,
+		Example: `  # Install into a Spinnaker that runs from spinnaker-kustomize
+  fairlead install --registry registry.example.com/fairlead --base ../spinnaker-kustomize \
+    --output-dir ../fairlead-install
+  kubectl apply -k ../fairlead-install
+
+  # Accept agents from other clusters through an internal load balancer on GKE
+  fairlead install --registry registry.example.com/fairlead --base spinnakerservice.yml \
+    --output-dir fairlead-install --agent-address bridges.example.com \
+    --load-balancer-source-range 10.0.0.0/8 \
+    --service-annotation networking.gke.io/load-balancer-type=Internal
+
+  # Write merged copies of Halyard's files, without access to the cluster
+  fairlead install --registry registry.example.com/fairlead --base ~/.hal --offline \
+    --output-dir fairlead-install`,
+		Args: cmdutil.RangeArgs(0, 0),
+		RunE: func(c *cobra.Command, _ []string) (err error) {
+			ifChanged := func(flag string, value *bool) *bool {
+				if c.Flags().Changed(flag) {
+					return value
+				}
+				return nil
+			}
+			settings.Split = ifChanged("split-clouddriver", &split)
+			settings.OpenShift = ifChanged("openshift", &openShift)
+			settings.BesideArmory = ifChanged("beside-armory", &besideArmory)
+			if settings.Selection, err = o.Kube.Selection(); err != nil {
+				return err
+			}
+			// A mistake in the flags is reported before a mistake in the kubeconfig.
+			if err := settings.Validate(); err != nil {
+				return installError(err)
+			}
+			offlineReason := "--offline"
+			if !offline {
+				if settings.Cluster, err = o.Cluster(); errors.Is(err, discovery.ErrNoKubeconfig) {
+					offlineReason = err.Error()
+				} else if err != nil {
+					return cmdutil.UsageErrorf("%v; or pass --offline to use flags and defaults instead", err)
+				}
+			}
+			done := o.StartProgress(c.ErrOrStderr(), "reading Spinnaker's configuration")
+			result, err := install.Run(c.Context(), settings)
+			done()
+			if err != nil {
+				return installError(err)
+			}
+			return printInstall(o, c.OutOrStdout(), result, settings.OutputDir, offlineReason)
+		},
+	}
+	flags := c.Flags()
+	flags.SortFlags = false
+	flags.StringVar(&settings.Registry, "registry", "", "registry that has Fairlead's images and chart (required)")
+	flags.StringVar(&settings.OutputDir, "output-dir", "", "new or empty directory to write to (required)")
+	flags.StringVar(&settings.Base, "base", "",
+		"your kustomization directory, SpinnakerService file, or Halyard directory")
+	flags.StringVar((*string)(&settings.Method), "method", "",
+		"kustomize, operator, halyard, or standalone (default: detected)")
+	flags.BoolVar(&offline, "offline", false, "do not read the cluster")
+	flags.StringVar(&settings.ImagePullSecret, "image-pull-secret", "",
+		"name of the Secret for pulling images, for bridges and agents")
+	flags.StringVar(&settings.AgentAddress, "agent-address", "",
+		"HOST[:PORT] that agents connect to (default: the Service's name in the cluster)")
+	flags.StringSliceVar(&settings.TLSNames, "tls-name", nil,
+		"additional name for the certificate that agents verify (repeatable)")
+	flags.StringSliceVar(&settings.SourceRanges, "load-balancer-source-range", nil,
+		"create a load balancer that accepts agents from this CIDR (repeatable)")
+	flags.StringArrayVar(&settings.ServiceAnnotations, "service-annotation", nil,
+		"KEY=VALUE for the Service that agents connect to (repeatable)")
+	flags.StringVar(&settings.DatabaseDSN, "database-dsn", "",
+		"USER@tcp(HOST:3306)/DATABASE, without a password (default: detected)")
+	flags.StringVar(&settings.DatabasePasswordFile, "database-password-file", "",
+		"file that contains the database password (default: detected)")
+	flags.StringVar(&settings.DatabasePasswordSecret, "database-password-secret", "",
+		"SECRET/KEY of an existing Secret with the database password")
+	flags.StringVar(&settings.DatabaseCAFile, "database-ca-file", "", "PEM file with the database's CA; enables TLS")
+	flags.StringVar(&settings.DatabaseCASecret, "database-ca-secret", "",
+		"SECRET/KEY of an existing Secret with the database's CA")
+	flags.BoolVar(&settings.ExistingKey, "existing-key", false,
+		"omit the encryption key, because Secret fairlead-keys exists or you manage it")
+	flags.StringVar(&settings.BridgeConfig, "bridge-config", "",
+		"bridge configuration file to install (default: the installed one)")
+	flags.StringVar(&settings.FiatURL, "fiat-url", "", "URL of Fiat (default: detected)")
+	flags.StringVar(&settings.PluginsRootPath, "plugins-root-path", "",
+		"Clouddriver's existing plugin directory (default: detected)")
+	flags.BoolVar(&split, "split-clouddriver", false,
+		"Clouddriver runs as -rw, -ro, and -caching services (default: detected)")
+	flags.BoolVar(&openShift, "openshift", false, "let OpenShift assign user and group IDs (default: detected)")
+	flags.BoolVar(&besideArmory, "beside-armory", false,
+		"leave port 9091 and its Service to the Armory Scale Agent (default: detected)")
+	c.MarkFlagsMutuallyExclusive("database-password-file", "database-password-secret")
+	c.MarkFlagsMutuallyExclusive("database-ca-file", "database-ca-secret")
+	// Registration fails only for an unknown flag.
+	_ = c.RegisterFlagCompletionFunc("method",
+		cobra.FixedCompletions(install.Methods(), cobra.ShellCompDirectiveNoFileComp))
+	return c
+}
+
+// installError gives an error of package install its exit code.
+func installError(err error) error {
+	var known *install.Error
+	if !errors.As(err, &known) {
+		return err
+	}
+	return &cmdutil.ExitError{Message: err.Error(), Code: map[install.Reason]int{
+		install.InvalidOption: cmdutil.ExitUsage, install.Unreachable: cmdutil.ExitUnreachable,
+		install.Denied: cmdutil.ExitDenied, install.NotFound: cmdutil.ExitNotFound,
+	}[known.Reason]}
+}

@@ -1,0 +1,128 @@
+package cli
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/release"
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+func TestJoinWarnsOfAnAddressThatTheBridgesCertificateLacks(t *testing.T) {
+	c := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
+	c.Agents.TLSNames = []string{"grpc.spinnaker.svc", "192.0.2.7"}
+	b := bridgetest.Run(t, c)
+	b.UntilReady()
+	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
+	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", c.Admin.TokenFile)
+	for address, warns := range map[string]bool{
+		"bridges.example.com:9091":           true,
+		"192.0.2.8:9091":                     true,
+		"GRPC.spinnaker.svc:443":             false,
+		"192.0.2.7:9091":                     false,
+		"bridges.example.com:9091 --proxied": false, // the agent sees the proxy's certificate
+	} {
+		out, code := typed(t, "agent join --account prod --address "+address)
+		if code != 0 || !strings.Contains(out, "# --- Helm") ||
+			strings.Contains(out, "FAIRLEAD_AGENTS_TLS_NAMES") != warns {
+			t.Errorf("%s: exit code %d, want a warning: %t\n%s", address, code, warns, out)
+		}
+	}
+}
+
+func TestAgentJoin_SupportsRBACAndStructuredOutput(t *testing.T) {
+	begin(t, "test")
+	const join = "agent join --account prod --address bridge.invalid:9091 "
+	expectOutput(t, join+"--rbac view -o json", 0, `"rbac": "view"`, `"token": "flt_`, "rbac.level=view")
+	expectOutput(t, join+"--rights admin -o yaml", 0, "rbac: admin", "name: Helm")
+	expectOutput(t, join+"--rbac root", cmdutil.ExitUsage, "--rbac: ")
+}
+
+func TestAgentJoin_RejectsTTLThatWouldNeverExpire(t *testing.T) {
+	begin(t, "test")
+	for _, ttl := range []string{"-1d", "500ms"} {
+		expectOutput(t, "agent join --account prod --address bridge.invalid:9091 --ttl="+ttl, cmdutil.ExitUsage,
+			"--ttl: must be at least 1s")
+	}
+	expectOutput(t, "token list", 0, "No tokens found")
+}
+
+// runJoin runs "agent join" and returns standard output and standard error separately.
+func runJoin(t *testing.T, args ...string) (stdout, stderr string) {
+	t.Helper()
+	c := newRootCommand(&cmdutil.Options{ProgressDelay: time.Hour, IsTerminal: func(any) bool { return false }})
+	var out, errOut strings.Builder
+	c.SetOut(&out)
+	c.SetErr(&errOut)
+	c.SetArgs(append([]string{"agent", "join", "--account", "prod", "--address", "bridge.invalid:9091"}, args...))
+	must.NoError(t, c.ExecuteContext(t.Context()))
+	return out.String(), errOut.String()
+}
+
+func TestAgentJoin_ExportsOnlyYAMLAndWarnsOnStandardError(t *testing.T) {
+	begin(t, "test")
+	stdout, stderr := runJoin(t, "--export")
+	for document := range strings.SplitSeq(stdout, "\n---\n") {
+		var resource struct{ Kind string }
+		if err := yaml.Unmarshal([]byte(document), &resource); err != nil || resource.Kind == "" {
+			t.Errorf("not a resource (%v):\n%s", err, document)
+		}
+	}
+	for _, want := range []string{"warning: every Spinnaker user can deploy", "are not published", "Created token"} {
+		if !strings.Contains(stderr, want) || strings.Contains(stdout, want) {
+			t.Errorf("%q must be on standard error only:\n%s", want, stderr)
+		}
+	}
+	if strings.Contains(stderr, "flt_") {
+		t.Errorf("standard error has the token:\n%s", stderr)
+	}
+}
+
+func TestAgentJoin_FlagsOverrideBridgeRegistry(t *testing.T) {
+	c := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
+	c.Agents.Registry, c.Agents.ImagePullSecret = "registry.example.com/fairlead", "pull"
+	b := bridgetest.Run(t, c)
+	b.UntilReady()
+	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
+	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", c.Admin.TokenFile)
+	for _, test := range []struct{ flags, registry, secret string }{
+		{"", "registry.example.com/fairlead", "pull"},
+		{"--registry mirror.example.com --image-pull-secret mirror", "mirror.example.com", "mirror"},
+	} {
+		stdout, _ := runJoin(t, strings.Fields("-o json --label env=prod --read dev,ops "+test.flags)...)
+		var got struct {
+			Image, ImagePullSecret, Manifest string
+			Labels                           map[string]string
+			Permissions                      map[string][]string
+		}
+		must.NoError(t, json.Unmarshal([]byte(stdout), &got))
+		if got.Image != release.Image(test.registry, release.AgentImage) || got.ImagePullSecret != test.secret ||
+			!strings.Contains(got.Manifest, got.Image) || got.Labels["env"] != "prod" ||
+			!slices.Equal(got.Permissions["READ"], []string{"dev", "ops"}) {
+			t.Errorf("%q: got %+v", test.flags, got)
+		}
+	}
+}
+
+func TestAgentJoin_RejectsInvalidFlagsWithoutCreatingToken(t *testing.T) {
+	begin(t, "test")
+	for flags, want := range map[string]string{
+		"--export -o json":               "--export cannot be combined with --output json",
+		"--write=":                       "--write: the value is empty",
+		"--read dev,,ops":                "--read: a role name is empty",
+		"--label prod":                   `--label: invalid label "prod"`,
+		"--label a=1 --label a=2":        `--label: label "a" is set twice`,
+		"--registry https://example.com": "--registry: invalid registry",
+	} {
+		expectOutput(t, "agent join --account prod --address bridge.invalid:9091 "+flags, cmdutil.ExitUsage, want)
+	}
+	expectOutput(t, "token list", 0, "No tokens found")
+}

@@ -1,0 +1,33 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+)
+
+func TestKubectl_CompletesAccountsAndGroups(t *testing.T) {
+	cfg := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
+	cfg.Accounts.Groups = config.Groups{
+		{Name: "shops", Accounts: []string{"shop-*"}},
+		{Name: "hidden", Accounts: []string{"none-*"}},
+	}
+	b := bridgetest.Run(t, cfg)
+	b.UntilReady()
+	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
+	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", b.Config.Admin.TokenFile)
+	b.Agent(bridgetest.Hello("agent", "shop-1"))
+	var out string
+	b.Until("the account is completed", func() bool {
+		out, _, _ = fairlead(t, cobra.ShellCompRequestCmd, "kubectl", "")
+		return strings.Contains(out, "shop-1\t")
+	})
+	if !strings.Contains(out, "shops\tgroup") || strings.Contains(out, "hidden") {
+		t.Errorf("got completions %q, want the group shops and no hidden group", out)
+	}
+}

@@ -1,0 +1,151 @@
+// Package kubectlcmd implements "fairlead kubectl", which runs a kubectl command through an agent and returns its exit
+// code.
+package kubectlcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
+	"github.com/fairlead/fairlead/internal/textfile"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
+)
+
+// maximumInput is what the bridge takes on standard input.
+const maximumInput = 16 << 20
+
+// NewCommand returns the "kubectl" command.
+func NewCommand(o *cmdutil.Options) *cobra.Command {
+	var timeout time.Duration
+	command := &cobra.Command{
+		Use:   "kubectl ACCOUNT -- COMMAND [ARGS]",
+		Short: "Run a kubectl command on an account or group",
+		Long: `Run a kubectl command on an account, the same way that Clouddriver does. Only the commands and
+flags that Clouddriver uses are supported. Resources are always printed as JSON, and manifests are
+read from standard input (-f -).
+
+If ACCOUNT is a group, a change rolls out to all its member clusters in waves.
+
+Flags after "--" are passed to kubectl. Before "--", --namespace and --context select the bridge.
+
+This command returns the exit code of the kubectl command.`,
+		Example: `  fairlead kubectl prod-eu -- get pods --namespace web
+  fairlead kubectl prod-eu -- apply -f - < deployment.yml`,
+		Args: func(c *cobra.Command, args []string) error {
+			if c.ArgsLenAtDash() != 1 || len(args) < 2 {
+				return errors.New(`specify an account or group, followed by "--" and a kubectl command; ` +
+					"usage: fairlead kubectl ACCOUNT -- COMMAND [ARGS]")
+			}
+			return nil
+		},
+		RunE: func(c *cobra.Command, args []string) error {
+			client, err := o.Client()
+			if err != nil {
+				return err
+			}
+			stdin, err := input(args[1:])
+			if err != nil {
+				return err
+			}
+			if err := o.AnnounceBridge(c.Context()); err != nil {
+				if o.Kube.Unprefixed.Namespace != "" && o.ExitCode(err) != cmdutil.ExitInterrupted {
+					return fmt.Errorf("%w\nTo pass --namespace to kubectl, put it after \"--\"", err)
+				}
+				return err
+			}
+			// Scripts get only what kubectl would print.
+			if o.IsTerminal(c.ErrOrStderr()) {
+				if group := o.FindGroup(c.Context(), args[0]); group != nil && group.GetProblem() == "" {
+					fmt.Fprintf(c.ErrOrStderr(), "%q is a group; changes roll out to all its member clusters.\n", args[0])
+				}
+			}
+			err = Execute(c.Context(), o, client, &adminv1.ExecuteRequest{
+				Account:   args[0],
+				Arguments: withJSONOutput(args[1:], stdin),
+				Stdin:     stdin,
+				TimeoutMs: uint64(max(timeout, 0).Milliseconds()),
+			}, c.OutOrStdout(), c.ErrOrStderr())
+			return o.ExplainGroupName(c.Context(), args[0], err)
+		},
+	}
+	command.Flags().DurationVar(&timeout, "timeout", 0, "time limit for the command (default: the bridge's limit of 10 minutes)")
+	return command
+}
+
+// withJSONOutput adds "-o json" to a command line that is valid only with it.
+func withJSONOutput(arguments []string, stdin []byte) []string {
+	if _, _, err := kubectl.Parse(arguments, stdin); err == nil {
+		return arguments
+	}
+	extended := append([]string{"-o", "json"}, arguments...)
+	if _, _, err := kubectl.Parse(extended, stdin); err != nil {
+		return arguments
+	}
+	return extended
+}
+
+// input reads standard input when the command line asks for it ("-f -") and it is not a terminal: a pipe that nobody
+// closes must not hold up a command that does not read it.
+func input(arguments []string) ([]byte, error) {
+	if !slices.ContainsFunc(arguments, func(a string) bool {
+		return a == "-" || strings.HasSuffix(a, "=-") || a == "-f-"
+	}) {
+		return nil, nil
+	}
+	info, err := os.Stdin.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if info.Mode()&os.ModeCharDevice != 0 {
+		return nil, errors.New("cannot read standard input from a terminal; redirect a file or use a pipe")
+	}
+	content, err := io.ReadAll(io.LimitReader(os.Stdin, maximumInput+1))
+	if err == nil && len(content) > maximumInput {
+		err = fmt.Errorf("standard input exceeds the limit of %d bytes", maximumInput)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return textfile.DecodeFile("standard input", content)
+}
+
+// Execute passes output on as it comes, and the exit code.
+func Execute(ctx context.Context, o *cmdutil.Options, client adminv1connect.AdminServiceClient,
+	request *adminv1.ExecuteRequest, stdout, stderr io.Writer) error {
+	stream, err := client.Execute(ctx, connect.NewRequest(request))
+	if err != nil {
+		return o.ExplainWriteError(err)
+	}
+	defer func() { _ = stream.Close() }()
+	for stream.Receive() {
+		switch f := stream.Msg().GetFrame().(type) {
+		case *adminv1.ExecuteResponse_Stdout:
+			_, err = stdout.Write(f.Stdout)
+		case *adminv1.ExecuteResponse_Stderr:
+			_, err = stderr.Write(f.Stderr)
+		case *adminv1.ExecuteResponse_ExitCode:
+			if f.ExitCode != 0 {
+				return cmdutil.SilentExit(f.ExitCode)
+			}
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := stream.Err(); err != nil {
+		return o.ExplainWriteError(err)
+	}
+	return errors.New("the response from the bridge ended before the command returned an exit code")
+}

@@ -1,0 +1,222 @@
+package migratecmd
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/internal/glob"
+	"github.com/fairlead/fairlead/internal/shell"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+const adoptLong = `Migrate accounts from Clouddriver's built-in Kubernetes provider to agents, in waves, while
+pipelines keep running. By default, the command only shows the plan, which lists each account as
+ready, already migrated, or blocked. For a blocked account, the plan includes the reason and the
+fix.
+
+Clouddriver's configuration and stored accounts are not modified. While an agent serves an account,
+the account's definition in Clouddriver is inactive. Changes to that definition are still synced to
+the agent. A rollback reactivates the definition.
+
+The migration stops if an account does not become usable in time, is not fully cached, or has a
+failed operation. To resume after a failure or Ctrl-C, run the same command again. The command then
+checks that all migrated accounts are usable and monitors the last wave again. To continue without
+an unusable account, run "fairlead account deactivate NAME".`
+
+const adoptExample = `  # Show which accounts can be migrated
+  fairlead adopt
+
+  # Migrate production accounts 10% at a time, monitoring each wave for 30 seconds
+  fairlead adopt --apply --accounts 'prod-*'
+
+  # Return all adopted accounts to the built-in provider
+  fairlead adopt --rollback --yes`
+
+// adopting are the flags of "adopt".
+type adopting struct {
+	apply, rollback, yes bool
+	accounts             []string
+	wave                 string
+	wait, watch          time.Duration
+}
+
+// NewAdoptCommand returns the "adopt" command.
+func NewAdoptCommand(o *cmdutil.Options) *cobra.Command {
+	var a adopting
+	adopt := &cobra.Command{
+		Use:     "adopt [--apply | --rollback]",
+		Short:   "Migrate accounts from the built-in Kubernetes provider to agents",
+		Long:    adoptLong,
+		Example: adoptExample,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				return fmt.Errorf("unexpected argument %q; use --accounts %s to select accounts", args[0],
+					shell.Word(strings.Join(args, ",")))
+			}
+			return nil
+		},
+		RunE: func(c *cobra.Command, _ []string) error { return a.run(o, c) },
+	}
+	flags := adopt.Flags()
+	flags.BoolVar(&a.apply, "apply", false, "migrate the accounts that are ready")
+	flags.BoolVar(&a.rollback, "rollback", false, "return migrated accounts to the built-in provider")
+	flags.BoolVar(&a.yes, "yes", false, "confirm --rollback")
+	flags.StringSliceVar(&a.accounts, "accounts", []string{"*"}, "account name patterns (* is a wildcard)")
+	flags.StringVar(&a.wave, "wave", "10%", "number or percentage of accounts that --apply migrates in each wave")
+	flags.DurationVar(&a.wait, "wait", 2*time.Minute, "how long --apply waits for a wave to become usable")
+	flags.DurationVar(&a.watch, "watch", 30*time.Second, "how long --apply monitors a wave before starting the next")
+	adopt.MarkFlagsMutuallyExclusive("apply", "rollback")
+	return adopt
+}
+
+// check refuses flags that would not be followed: "--rollback --wave 1" must not take back all waves.
+func (a *adopting) check(c *cobra.Command) error {
+	for _, flag := range []string{"wave", "wait", "watch"} {
+		if c.Flags().Changed(flag) && !a.apply {
+			return cmdutil.UsageErrorf("--%s can be used only with --apply; use --accounts to select accounts", flag)
+		}
+	}
+	switch err := glob.ValidateAccountPatterns(a.accounts); {
+	case err != nil:
+		return cmdutil.UsageErrorf("--%v", err)
+	case a.wait < 0:
+		return cmdutil.UsageErrorf("--wait must not be negative, got %s", a.wait)
+	case a.watch < 0:
+		return cmdutil.UsageErrorf("--watch must not be negative, got %s", a.watch)
+	case a.rollback && !a.yes:
+		return cmdutil.UsageErrorf("--rollback requires confirmation; check that Clouddriver can access these clusters directly, then pass --yes to confirm")
+	}
+	_, err := portion(a.wave, 1)
+	return err
+}
+
+func (a *adopting) run(o *cmdutil.Options, c *cobra.Command) error {
+	if err := a.check(c); err != nil {
+		return err
+	}
+	client, err := o.Client()
+	if err != nil {
+		return err
+	}
+	if a.rollback {
+		return a.takeBack(o, c, client)
+	}
+	o.ProgressMessage = "listing Clouddriver's accounts"
+	response, err := client.PlanMigration(c.Context(),
+		connect.NewRequest(&adminv1.PlanMigrationRequest{Scope: a.scope(0)}))
+	o.ProgressMessage = ""
+	if err != nil {
+		return err
+	}
+	if a.apply {
+		return a.move(o, c, client, response.Msg)
+	}
+	return a.showPlan(o, c, response.Msg)
+}
+
+func (a *adopting) scope(maximum uint32) *adminv1.MigrationScope {
+	return &adminv1.MigrationScope{Accounts: a.accounts, Clouddriver: true, Maximum: maximum}
+}
+
+// portion reads --wave: how many of all accounts are moved at a time.
+func portion(text string, all int) (uint32, error) {
+	number, share := strings.CutSuffix(strings.TrimSpace(text), "%")
+	n, err := strconv.ParseUint(strings.TrimSpace(number), 10, 31)
+	if err != nil || n == 0 || share && n > 100 {
+		return 0, cmdutil.UsageErrorf("invalid --wave %q: expected a number of accounts (25) or a percentage (10%%)", text)
+	}
+	if share {
+		n = (uint64(all)*n + 99) / 100
+	}
+	return uint32(max(n, 1)), nil
+}
+
+func (a *adopting) showPlan(o *cmdutil.Options, c *cobra.Command, plan *adminv1.PlanMigrationResponse) error {
+	err := o.Print(c.OutOrStdout(), plan, func(w io.Writer) {
+		if len(plan.GetSteps()) > 0 {
+			output.Row(w, "ACCOUNT", "PLAN", "CURRENT", "TARGET")
+		}
+		for _, s := range plan.GetSteps() {
+			output.Row(w, s.GetAccount(), verdictLabel(s.GetVerdict()), s.GetNow(), s.GetBecomes())
+		}
+	})
+	if err != nil {
+		return err
+	}
+	counts := map[string]int{}
+	for _, s := range plan.GetSteps() {
+		counts[s.GetVerdict()]++
+	}
+	blocked := counts["blocked"]
+	if !o.IsMachineReadable() {
+		out := c.OutOrStdout()
+		if len(plan.GetSteps()) == 0 {
+			fmt.Fprintln(out, "No matching accounts found in the built-in Kubernetes provider.")
+			return nil
+		}
+		fmt.Fprintf(out, "\n%d ready, %d already migrated, %d blocked.\n", counts["ready"], counts["here"], blocked)
+		obstacles(out, plan.GetSteps())
+		if counts["ready"] > 0 {
+			fmt.Fprintln(out, "\nTo migrate the ready accounts: "+a.command("--apply"))
+		}
+	}
+	if blocked > 0 {
+		return blockedFailure(blocked)
+	}
+	return nil
+}
+
+// withPlaceholder replaces the account with NAME where a fix uses it as an argument, so that equal fixes are grouped.
+func withPlaceholder(fix, account string) string {
+	for _, before := range []string{"--accounts ", "account resume ", "account add ", "DIR/"} {
+		fix = strings.ReplaceAll(fix, before+account, before+"NAME")
+	}
+	return fix
+}
+
+// obstacles says what blocks accounts, each thing once: of hundreds of accounts many have the same problem.
+func obstacles(w io.Writer, steps []*adminv1.MigrationStep) {
+	type obstacle struct{ problem, fix string }
+	names := map[obstacle][]string{}
+	var order []obstacle
+	for _, s := range steps {
+		if s.GetProblem() == "" {
+			continue
+		}
+		what := obstacle{output.OneLine(s.GetProblem()), output.OneLine(withPlaceholder(s.GetFix(), s.GetAccount()))}
+		if names[what] == nil {
+			order = append(order, what)
+		}
+		names[what] = append(names[what], output.OneLine(s.GetAccount()))
+	}
+	slices.SortStableFunc(order, func(a, b obstacle) int { return len(names[b]) - len(names[a]) })
+	for _, what := range order {
+		fmt.Fprintf(w, "\n%d blocked (%s): %s.\n", len(names[what]), output.TruncateList(names[what]), what.problem)
+		fmt.Fprintf(w, "  Fix: %s.\n", what.fix)
+	}
+}
+
+// command is "fairlead adopt" with some flags, for the same accounts.
+func (a *adopting) command(flags string) string {
+	if slices.Equal(a.accounts, []string{"*"}) {
+		return "fairlead adopt " + flags
+	}
+	return "fairlead adopt " + flags + " --accounts " + shell.Word(strings.Join(a.accounts, ","))
+}
+
+// resumable says of a command that was interrupted, or has lost its bridge, that it may be repeated.
+func resumable(o *cmdutil.Options, err error) error {
+	if o.ExitCode(err) == cmdutil.ExitUnreachable {
+		return cmdutil.NewError(cmdutil.ExitUnreachable, err.Error()+"\n"+resumeHelp)
+	}
+	return again(o, err)
+}

@@ -1,0 +1,341 @@
+// Package migratecmd implements "fairlead migrate" and "fairlead adopt", which move accounts to agents in waves.
+//
+// The bridge stores all migration state, so running an interrupted command again resumes the migration.
+package migratecmd
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts/migration"
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/configcmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// migrating are the flags of "migrate armory".
+type migrating struct {
+	plan, apply, rollback, list bool
+
+	scope                adminv1.MigrationScope
+	agentFiles, profiles []string
+	kubeconfigs          string
+	inline, force, yes   bool
+	wave                 uint64
+	wait                 time.Duration
+}
+
+const migrateLong = `Migrate accounts from the Armory Scale Agent in waves, or roll a wave back. Armory's kubesvc_*
+tables are read but never modified.
+
+--plan shows what would happen to each account. If an account is blocked, the command prints the fix
+and exits with code 6.
+
+--apply migrates the accounts that are ready and waits until agents serve them. Run the command
+again to resume after Ctrl-C, or to migrate accounts that are no longer blocked.
+
+--list shows the waves. --rollback restores the accounts in a wave to the state that they had before
+the migration.
+
+Armory's dynamic accounts become Fairlead dynamic accounts. An account that is defined in
+armory-agent.yml is migrated when you replace the Armory agent with a Fairlead agent. The Fairlead
+agent can read that file without changes.
+
+Use --agent-config to include the accounts of agents that never connected. Add --inline to migrate
+those accounts as dynamic accounts, using the kubeconfig files on this machine. Use --profile to
+include Clouddriver's own accounts in the plan and to check Clouddriver's kubesvc settings.
+
+While the Armory plugin is still enabled, use --apply --prepare. The accounts are assigned to
+agents, so you can test deployments with "fairlead kubectl", but they are not cached yet. Caching
+starts automatically when a Clouddriver instance runs without the Armory plugin.`
+
+const migrateExample = `  # Show the plan for one team's accounts
+  fairlead migrate armory --plan --accounts 'team-a-*'
+
+  # Migrate those accounts
+  fairlead migrate armory --apply --accounts 'team-a-*'
+
+  # Roll back wave 3
+  fairlead migrate armory --rollback --wave 3 --yes`
+
+const (
+	noArmoryAccounts = "No matching accounts found in the Armory Scale Agent's tables or in --agent-config files."
+	resumeHelp       = "Changes that already started continue on the bridges. Run the same command again to resume."
+)
+
+// NewCommand returns the "migrate" command.
+func NewCommand(o *cmdutil.Options) *cobra.Command {
+	parent := &cobra.Command{Use: "migrate", Short: "Migrate from the Armory Scale Agent"}
+	var m migrating
+	armory := &cobra.Command{
+		Use:     "armory --plan | --apply | --rollback | --list",
+		Short:   "Migrate accounts from the Armory Scale Agent in waves",
+		Long:    migrateLong,
+		Example: migrateExample,
+		Args:    cobra.NoArgs,
+		RunE:    func(c *cobra.Command, _ []string) error { return m.run(o, c) },
+	}
+	flags := armory.Flags()
+	flags.BoolVar(&m.plan, "plan", false, "show the migration plan without changing anything")
+	flags.BoolVar(&m.apply, "apply", false, "migrate the accounts that are ready")
+	flags.BoolVar(&m.rollback, "rollback", false, "roll back migrated accounts")
+	flags.BoolVar(&m.list, "list", false, "list waves and the status of their accounts")
+	flags.StringSliceVar(&m.scope.Accounts, "accounts", nil,
+		"account name patterns (* is a wildcard); --plan defaults to all accounts")
+	flags.Uint64Var(&m.wave, "wave", 0, "wave number for --rollback or --list")
+	flags.StringSliceVar(&m.agentFiles, "agent-config", nil,
+		"armory-agent.yml files with accounts that are not in the database")
+	flags.BoolVar(&m.inline, "inline", false,
+		"convert the accounts defined in --agent-config to dynamic accounts; reads their kubeconfigs from local files")
+	flags.StringVar(&m.kubeconfigs, "kubeconfigs", "",
+		"directory of kubeconfig files to use instead of those in Armory's kubesvc_accounts table; name each file after its account")
+	flags.StringSliceVar(&m.profiles, "profile", nil, "Clouddriver profiles or a SpinnakerService manifest")
+	flags.StringToStringVar(&m.scope.Zones, "zone", nil,
+		"rename an Armory zone, in the form OLD=NEW; leave NEW empty to allow any zone")
+	flags.BoolVar(&m.scope.Prepare, "prepare", false,
+		"assign accounts to agents, but do not cache them until the Armory plugin is disabled; use with --plan or --apply")
+	flags.BoolVar(&m.scope.OldPluginOff, "old-plugin-off", false,
+		"assume that the Armory plugin is disabled, even if it wrote to its tables in the last 10 minutes")
+	flags.DurationVar(&m.wait, "wait", 2*time.Minute, "how long --apply waits for accounts to become usable")
+	flags.BoolVar(&m.force, "force", false, "also roll back accounts that changed after the migration")
+	flags.BoolVar(&m.yes, "yes", false, "confirm --rollback")
+	armory.MarkFlagsMutuallyExclusive("plan", "apply", "rollback", "list")
+	armory.MarkFlagsOneRequired("plan", "apply", "rollback", "list")
+	parent.AddCommand(armory, migrateValuesCommand())
+	return parent
+}
+
+func (m *migrating) run(o *cmdutil.Options, c *cobra.Command) error {
+	switch {
+	case m.apply && len(m.scope.Accounts) == 0:
+		return cmdutil.UsageErrorf("--apply requires --accounts; use '*' for all accounts")
+	case m.rollback && m.wave == 0 && len(m.scope.Accounts) == 0:
+		return cmdutil.UsageErrorf("--rollback requires --wave (see --list) or --accounts")
+	case m.rollback && !m.yes:
+		return cmdutil.UsageErrorf("--rollback removes accounts from Spinnaker unless Clouddriver has its own definition of them; pass --yes to confirm")
+	case m.inline && len(m.agentFiles) == 0:
+		return cmdutil.UsageErrorf("--inline requires --agent-config")
+	}
+	switch {
+	case m.plan:
+		return m.showPlan(o, c)
+	case m.apply:
+		return m.move(o, c)
+	case m.rollback:
+		return m.takeBack(o, c)
+	}
+	return m.listWaves(o, c)
+}
+
+// gather reads the files that were named.
+func (m *migrating) gather() (settings []*adminv1.Finding, err error) {
+	if len(m.scope.Accounts) == 0 {
+		m.scope.Accounts = []string{"*"}
+	}
+	if m.scope.Kubeconfigs, err = kubeconfigsIn(m.kubeconfigs, m.scope.GetAccounts()); err != nil {
+		return nil, err
+	}
+	for _, file := range m.agentFiles {
+		entries, err := agentEntries(file, m.inline)
+		if err != nil {
+			return nil, err
+		}
+		m.scope.Entries = append(m.scope.Entries, entries...)
+	}
+	for _, file := range m.profiles {
+		names, found, err := ReadProfile(file)
+		if err != nil {
+			return nil, err
+		}
+		m.scope.Configured = append(m.scope.Configured, names...)
+		settings = append(settings, found...)
+	}
+	return settings, nil
+}
+
+func (m *migrating) showPlan(o *cmdutil.Options, c *cobra.Command) error {
+	settings, err := m.gather()
+	if err != nil {
+		return err
+	}
+	answer, err := cmdutil.Call(o, c, cmdutil.API.PlanMigration, &adminv1.PlanMigrationRequest{Scope: &m.scope})
+	if err != nil {
+		return err
+	}
+	answer.Settings = settings
+	counts := map[string]int{}
+	for _, s := range answer.GetSteps() {
+		counts[s.GetVerdict()]++
+	}
+	err = o.Print(c.OutOrStdout(), answer, func(w io.Writer) { printPlan(w, answer, counts) })
+	if err == nil && counts["blocked"] > 0 {
+		err = blockedFailure(counts["blocked"])
+	}
+	return err
+}
+
+// blockedFailure returns the error for a plan with n blocked accounts.
+func blockedFailure(n int) error {
+	return cmdutil.NewError(cmdutil.ExitCheckFailed, output.Pluralize(n, "account")+" blocked; --apply skips blocked accounts")
+}
+
+// verdictLabel returns a plan's verdict as it is shown in tables. JSON output keeps the released value.
+func verdictLabel(verdict string) string {
+	if verdict == "here" {
+		return "migrated"
+	}
+	return verdict
+}
+
+func printPlan(w io.Writer, plan *adminv1.PlanMigrationResponse, counts map[string]int) {
+	if len(plan.GetSteps()) == 0 {
+		fmt.Fprintln(w, noArmoryAccounts)
+	} else {
+		output.Row(w, "ACCOUNT", "PLAN", "CURRENT", "TARGET")
+	}
+	notes := map[string][]string{}
+	for _, s := range plan.GetSteps() {
+		output.Row(w, s.GetAccount(), verdictLabel(s.GetVerdict()), s.GetNow(), s.GetBecomes())
+		for _, note := range s.GetNotes() {
+			notes[note] = append(notes[note], s.GetAccount())
+		}
+	}
+	if len(plan.GetSteps()) > 0 {
+		fmt.Fprintf(w, "\n%d ready, %d already migrated, %d blocked.\n", counts["ready"], counts["here"], counts["blocked"])
+	}
+	for _, s := range plan.GetSteps() {
+		if s.GetProblem() != "" {
+			fmt.Fprintf(w, "\n%s: %s.\n  Fix: %s.\n", output.OneLine(s.GetAccount()), output.OneLine(s.GetProblem()),
+				output.OneLine(s.GetFix()))
+		}
+	}
+	for _, s := range plan.GetSteps() { // in the order of accounts, each once
+		for _, note := range s.GetNotes() {
+			if list := notes[note]; len(list) > 0 {
+				fmt.Fprintf(w, "Note: %s (%s).\n", note, output.TruncateList(list))
+				delete(notes, note)
+			}
+		}
+	}
+	if len(plan.GetSettings()) > 0 {
+		fmt.Fprintln(w)
+		output.Row(w, "SETTING", "STATUS", "DETAILS")
+	}
+	for _, f := range plan.GetSettings() {
+		output.Row(w, f.GetCheck(), configcmd.SettingLabel(f.GetLevel()), f.GetText())
+	}
+}
+
+func (m *migrating) takeBack(o *cmdutil.Options, c *cobra.Command) error {
+	client, err := o.Client()
+	if err != nil {
+		return err
+	}
+	response, err := client.RollbackMigration(c.Context(), connect.NewRequest(&adminv1.RollbackMigrationRequest{
+		Wave:     m.wave,
+		Accounts: m.scope.GetAccounts(),
+		Force:    m.force,
+	}))
+	if err != nil {
+		return again(o, err)
+	}
+	if len(response.Msg.GetResults()) == 0 {
+		return cmdutil.NewError(cmdutil.ExitNotFound,
+			"nothing to roll back: no wave contains a matching account; run \"fairlead migrate armory --list\" to see the waves")
+	}
+	return tookBack(o, c, response.Msg)
+}
+
+// tookBack says which accounts are as they were before.
+func tookBack(o *cmdutil.Options, c *cobra.Command, response *adminv1.RollbackMigrationResponse) error {
+	list := response.GetResults()
+	left := 0
+	for _, r := range list {
+		if !r.GetDone() {
+			left++
+		}
+	}
+	err := o.Print(c.OutOrStdout(), response, func(w io.Writer) {
+		output.Row(w, "ACCOUNT", "RESULT", "REASON")
+		for _, r := range list {
+			output.Row(w, r.GetAccount(), map[bool]string{true: standsBack, false: "not rolled back"}[r.GetDone()],
+				r.GetReason())
+		}
+		fmt.Fprintf(w, "\n%d of %d accounts rolled back.\n", len(list)-left, len(list))
+	})
+	if err == nil && left > 0 {
+		err = fmt.Errorf("%d of %d accounts were not rolled back", left, len(list))
+	}
+	return err
+}
+
+// again says of an interrupted command that it may be repeated.
+func again(o *cmdutil.Options, err error) error {
+	if err != nil && o.ExitCode(err) == cmdutil.ExitInterrupted {
+		return cmdutil.NewError(cmdutil.ExitInterrupted, "interrupted\n"+resumeHelp)
+	}
+	return err
+}
+
+func (m *migrating) listWaves(o *cmdutil.Options, c *cobra.Command) error {
+	client, err := o.Client()
+	if err != nil {
+		return err
+	}
+	request := &adminv1.ListWavesRequest{}
+	if m.wave != 0 {
+		request.Waves = []uint64{m.wave}
+	}
+	response, err := client.ListWaves(c.Context(), connect.NewRequest(request))
+	if err != nil {
+		return err
+	}
+	waves := response.Msg.GetWaves()
+	if m.wave != 0 && len(waves) == 0 {
+		return cmdutil.NewError(cmdutil.ExitNotFound, fmt.Sprintf("wave %d not found", m.wave))
+	}
+	return o.Print(c.OutOrStdout(), response.Msg, func(w io.Writer) {
+		if m.wave != 0 {
+			printWave(w, waves[0])
+			return
+		}
+		printWaves(w, waves, time.Now())
+	})
+}
+
+func printWaves(w io.Writer, waves []*adminv1.Wave, now time.Time) {
+	if len(waves) == 0 {
+		fmt.Fprintln(w, "No waves found. Run \"fairlead migrate armory --plan\" to see which accounts can be migrated.")
+		return
+	}
+	output.Row(w, "WAVE", "STARTED", "USER", "PATTERNS", "ACCOUNTS", "USABLE", "NOT READY", "ROLLED BACK")
+	for _, wave := range waves {
+		n := counted(wave.GetAccounts())
+		output.Row(w, fmt.Sprint(wave.GetWave()), output.Ago(wave.GetCreated(), now), wave.GetActor(),
+			wavePatterns(wave), fmt.Sprint(len(wave.GetAccounts())),
+			fmt.Sprint(n.usable+n.stored), fmt.Sprint(n.failed+n.waiting), fmt.Sprint(n.back))
+	}
+}
+
+// wavePatterns returns the account patterns of a wave, and marks the waves of "fairlead adopt".
+func wavePatterns(w *adminv1.Wave) string {
+	patterns := w.GetAccountsAsked()
+	if len(patterns) > 0 && patterns[0] == migration.OfClouddriver {
+		return strings.Join(patterns[1:], ",") + " (adopt)"
+	}
+	return strings.Join(patterns, ",")
+}
+
+func printWave(w io.Writer, wave *adminv1.Wave) {
+	output.Row(w, "ACCOUNT", "RESULT", "STATE", "LOCATION", "REASON")
+	for _, a := range wave.GetAccounts() {
+		result, reason := stands(a)
+		output.Row(w, a.GetAccount(), result, a.GetState(), a.GetPlace(), reason)
+	}
+}

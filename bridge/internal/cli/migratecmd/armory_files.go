@@ -1,0 +1,150 @@
+package migratecmd
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/fairlead/fairlead/bridge/internal/armory/settings"
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/configcmd"
+	"github.com/fairlead/fairlead/internal/glob"
+	"github.com/fairlead/fairlead/internal/textfile"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// agentEntries reads the accounts of an agent's file. inline: those with a kubeconfigFile become definitions, with that
+// file's content.
+func agentEntries(file string, inline bool) ([]*adminv1.MigrationEntry, error) {
+	content, err := textfile.Read(file)
+	if err != nil {
+		return nil, cmdutil.NewError(cmdutil.ExitUsage, "--agent-config: "+err.Error())
+	}
+	var parsed struct {
+		ZoneID     string `yaml:"zoneId"`
+		Kubernetes struct {
+			Accounts []map[string]any `yaml:"accounts"`
+		} `yaml:"kubernetes"`
+	}
+	if err := yaml.Unmarshal(content, &parsed); err != nil {
+		return nil, cmdutil.NewError(cmdutil.ExitUsage, fmt.Sprintf("--agent-config: %s is not a valid agent configuration: %v", file, err))
+	}
+	var entries []*adminv1.MigrationEntry
+	for i, account := range parsed.Kubernetes.Accounts {
+		name, _ := account["name"].(string)
+		if name == "" {
+			return nil, cmdutil.NewError(cmdutil.ExitUsage, fmt.Sprintf("--agent-config: %s: kubernetes.accounts[%d] has no name", file,
+				i))
+		}
+		e := &adminv1.MigrationEntry{File: file, Name: name, Zone: parsed.ZoneID}
+		if inline {
+			e.Definition, e.Problem = inlined(account)
+		}
+		entries = append(entries, e)
+	}
+	return entries, nil
+}
+
+// inlined is an account of an agent's file as a definition, or why it cannot be one. What is in it the bridge checks.
+func inlined(account map[string]any) (definition, problem string) {
+	if own, _ := account["serviceAccount"].(bool); own {
+		return "", "" // it is that agent's cluster: its agent brings it
+	}
+	file, _ := account["kubeconfigFile"].(string)
+	if file == "" {
+		file, _ = account["kubeConfigFile"].(string)
+	}
+	if file == "" {
+		return "", "kubeconfigFile is not set, so there is no kubeconfig to send to agents"
+	}
+	content, err := textfile.Read(file)
+	if err != nil {
+		return "", "kubeconfigFile: " + err.Error()
+	}
+	delete(account, "kubeconfigFile")
+	delete(account, "kubeConfigFile")
+	delete(account, "serviceAccount")
+	account["kubeconfigContents"] = string(content)
+	text, err := json.Marshal(account)
+	if err != nil {
+		return "", "the account cannot be converted to JSON because one of its keys is not a string"
+	}
+	return string(text), ""
+}
+
+// kubeconfigsIn reads the files of a directory whose names patterns cover. What is in them the bridge checks.
+func kubeconfigsIn(dir string, patterns []string) (map[string]string, error) {
+	found := map[string]string{}
+	if dir == "" {
+		return found, nil
+	}
+	files, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, cmdutil.UsageErrorf("--kubeconfigs: %v", err)
+	}
+	for _, file := range files {
+		// A mounted Secret has directories and links whose names begin with dots.
+		if file.IsDir() || file.Name()[0] == '.' || !glob.MatchAny(patterns, file.Name()) {
+			continue
+		}
+		path := filepath.Join(dir, file.Name())
+		content, err := textfile.Read(path)
+		if err != nil {
+			return nil, cmdutil.UsageErrorf("--kubeconfigs: %v", err)
+		}
+		if len(content) == 0 {
+			return nil, cmdutil.UsageErrorf("--kubeconfigs: %s is empty; add the account's kubeconfig or delete the file", path)
+		}
+		found[file.Name()] = string(content)
+	}
+	return found, nil
+}
+
+// ReadProfile reads the names of the accounts that a profile of Clouddriver has, and what becomes of the settings of
+// the Armory Scale Agent's plugin in it.
+func ReadProfile(file string) (names []string, findings []*adminv1.Finding, err error) {
+	if other := configcmd.NonProfileHint(file); other != "" {
+		return nil, nil, cmdutil.NewError(cmdutil.ExitUsage, "--profile: "+file+other)
+	}
+	content, err := textfile.Read(file)
+	if err != nil {
+		return nil, nil, cmdutil.NewError(cmdutil.ExitUsage, "--profile: "+err.Error())
+	}
+	found, err := settings.Check(file, content)
+	if err != nil {
+		return nil, nil, cmdutil.NewError(cmdutil.ExitUsage, fmt.Sprintf("--profile: %v", err))
+	}
+	for _, s := range found {
+		findings = append(findings, &adminv1.Finding{
+			Check: fmt.Sprintf("%s:%d %s", file, s.Line, s.Path),
+			Level: string(s.Fate),
+			Text:  s.Text,
+		})
+	}
+	documents, err := settings.Profiles(file, content)
+	if err != nil {
+		return nil, nil, cmdutil.NewError(cmdutil.ExitUsage, fmt.Sprintf("--profile: %v", err))
+	}
+	for _, document := range documents {
+		var profile struct {
+			Kubernetes struct {
+				Accounts []struct {
+					Name string `yaml:"name"`
+				} `yaml:"accounts"`
+			} `yaml:"kubernetes"`
+		}
+		if err := document.Decode(&profile); err != nil {
+			return nil, nil, cmdutil.NewError(cmdutil.ExitUsage, fmt.Sprintf("--profile: %s: kubernetes.accounts: %v",
+				file, err))
+		}
+		for _, a := range profile.Kubernetes.Accounts {
+			if a.Name != "" {
+				names = append(names, a.Name)
+			}
+		}
+	}
+	return names, findings, nil
+}

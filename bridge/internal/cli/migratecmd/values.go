@@ -1,0 +1,60 @@
+package migratecmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/bridge/internal/armory/helmvalues"
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/internal/textfile"
+)
+
+const valuesLong = `Convert the Helm values of the Armory Scale Agent (chart agent-k8s-full) to values for the
+fairlead-agent chart. Pass - as FILE to read standard input. This command runs offline.
+
+Comments in the output list the values that you must add and the values that have no equivalent.
+Values that need a decision are also reported on standard error. If you installed the Armory chart
+with --set-file agentyml=FILE, the output of "helm get values" already includes that file.`
+
+// migrateValuesCommand is "migrate values".
+func migrateValuesCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "values FILE",
+		Short: "Convert Armory Scale Agent Helm values for the fairlead-agent chart",
+		Long:  valuesLong,
+		Example: `  # Convert the values of an installed release
+  helm get values armory-agent -n spinnaker -o yaml | fairlead migrate values - >values.yaml`,
+		Args: cmdutil.RangeArgs(1, 1),
+		RunE: func(c *cobra.Command, files []string) error {
+			content, err := readValues(c.InOrStdin(), files[0])
+			if err != nil {
+				return cmdutil.NewError(cmdutil.ExitUsage, err.Error())
+			}
+			made, open, err := helmvalues.Convert(files[0], content)
+			if err != nil {
+				return cmdutil.NewError(cmdutil.ExitUsage, err.Error())
+			}
+			for _, problem := range open {
+				fmt.Fprintln(c.ErrOrStderr(), problem)
+			}
+			_, err = c.OutOrStdout().Write(made)
+			return err
+		},
+	}
+}
+
+// readValues reads a file, or standard input for "-". What is decoded is up to who parses it.
+func readValues(stdin io.Reader, file string) ([]byte, error) {
+	if file != "-" {
+		return textfile.Read(file)
+	}
+	const most = 16 << 20 // more than Helm stores of a release
+	content, err := io.ReadAll(io.LimitReader(stdin, most+1))
+	if len(content) > most {
+		return nil, errors.New("standard input exceeds the 16 MiB limit for Helm values")
+	}
+	return content, err
+}

@@ -1,0 +1,104 @@
+package cli
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+)
+
+func migrateValues(t *testing.T, stdin string, file string) (out, problems string, err error) {
+	t.Helper()
+	c := newRootCommand(cmdutil.NewOptions())
+	var stdout, stderr bytes.Buffer
+	c.SetIn(strings.NewReader(stdin))
+	c.SetOut(&stdout)
+	c.SetErr(&stderr)
+	c.SetArgs([]string{"migrate", "values", file})
+	err = c.Execute()
+	return stdout.String(), stderr.String(), err
+}
+
+// TestValuesOfTheArmoryScaleAgentsChartBecomeOurs makes testdata/values/NAME.out.yaml of NAME.yml (-update writes them
+// anew). integration/install renders our chart with each.
+func TestValuesOfTheArmoryScaleAgentsChartBecomeOurs(t *testing.T) {
+	files, err := filepath.Glob("testdata/values/*.yml")
+	if err != nil || len(files) < 3 {
+		t.Fatal(files, err)
+	}
+	for _, file := range files {
+		out, problems, err := migrateValues(t, "", file)
+		if err != nil {
+			t.Errorf("%s: %v", file, err)
+		}
+		if strings.Contains(out+problems, "hunter2") {
+			t.Errorf("%s: a secret is shown\n%s%s", file, out, problems)
+		}
+		for name, got := range map[string]string{".out.yaml": out, ".problems.txt": problems} {
+			golden := strings.TrimSuffix(file, ".yml") + name
+			if *update {
+				if err := os.WriteFile(golden, []byte(got), 0o644); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if want, err := os.ReadFile(golden); err != nil || string(want) != got {
+				t.Errorf("%s, %v\ngot\n%s\nwant\n%s", golden, err, got, want)
+			}
+		}
+	}
+}
+
+func TestValuesAreReadFromStandardInputAsPeopleSaveThem(t *testing.T) {
+	const text = "config: {clouddriver: {grpc: 'a:1'}}\n"
+	clean, _, err := migrateValues(t, text, "-")
+	if err != nil || !strings.Contains(clean, "address: a:1") {
+		t.Fatal(clean, err)
+	}
+	utf16 := "\xFF\xFE"
+	for _, r := range strings.ReplaceAll(text, "\n", "\r\n") {
+		utf16 += string([]byte{byte(r), 0})
+	}
+	for name, same := range map[string]string{"with a byte-order mark": "\uFEFF" + text, "in UTF-16": utf16,
+		"with a second document that is empty": "---\n" + text + "---\n"} {
+		if out, _, err := migrateValues(t, same, "-"); err != nil || out != clean {
+			t.Errorf("%s: %v\n%s", name, err, out)
+		}
+	}
+}
+
+func TestNoAgentIsSentToArmoryCloud(t *testing.T) {
+	out, problems, err := migrateValues(t, "grpcUrl: agents.cloud.armory.io:443", "-")
+	if err != nil || !strings.Contains(out, `address: ""`) || !strings.Contains(problems, "bridge.address: set the HOST:PORT") {
+		t.Error(err, out, problems)
+	}
+}
+
+func TestWhatIsNoFileOfValuesIsRefusedWithItsLine(t *testing.T) {
+	for text, want := range map[string]string{
+		"":                                "- is empty",
+		"- a":                             "-:1: expected a YAML mapping",
+		"a: 1\n\tb: 2":                    "-:2: invalid YAML: the line is indented with a tab",
+		"a: 1\n---\nb: 2":                 "multiple YAML documents are not supported",
+		"apiVersion: v1\nkind: ConfigMap": "is a Kubernetes manifest (ConfigMap), not a Helm values file",
+		"config: text":                    "config must be a mapping of armory-agent.yml settings",
+		"agentyml: '- a'":                 "agentyml:1: expected a YAML mapping",
+	} {
+		if out, _, err := migrateValues(t, text, "-"); err == nil || !strings.Contains(err.Error(), want) || out != "" {
+			t.Errorf("%q: %v, want %s", text, err, want)
+		}
+	}
+	if _, _, err := migrateValues(t, "", "/nonexistent/values.yaml"); err == nil {
+		t.Error("a file that is not there is read")
+	}
+}
+
+func TestValuesWithoutAZoneAskForIt(t *testing.T) {
+	for values, asks := range map[string]bool{"{}": true, "config: {zoneId: eu}": false} {
+		if out, _, err := migrateValues(t, values, "-"); err != nil || strings.Contains(out, "config.zoneId") != asks {
+			t.Errorf("%s: %v\n%s", values, err, out)
+		}
+	}
+}

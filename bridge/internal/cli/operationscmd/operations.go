@@ -1,0 +1,283 @@
+// Package operationscmd implements "fairlead operations", which shows the operation history and sets the operation
+// mode of an account.
+package operationscmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// NewCommand returns the "operations" command.
+func NewCommand(o *cmdutil.Options) *cobra.Command {
+	request := &adminv1.ListOperationsRequest{}
+	var since time.Duration
+	run := func(c *cobra.Command, _ []string) error {
+		if since < 0 {
+			return cmdutil.UsageErrorf("--since must not be negative, got %s", since)
+		}
+		request.SinceSeconds = uint64(since.Seconds())
+		if request.GetVerb() == dryRunLabel {
+			request.Verb = dryRunVerb
+		}
+		return listOperations(o, c, request)
+	}
+	all := &cobra.Command{
+		Use:     "operations",
+		Aliases: []string{"operation", "ops"},
+		Short:   "List and inspect the operations that ran on clusters",
+		Long: `List and inspect the operations that ran on clusters. Without a subcommand, this is the same as
+"fairlead operations list".`,
+		Example: `  fairlead operations --account prod-eu --since 1d`,
+		Args:    cmdutil.RangeArgs(0, 0),
+		RunE:    run,
+	}
+	list := &cobra.Command{
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List operations, newest first",
+		Example: `  fairlead operations list --account prod-eu --changes --since 7d
+  fairlead operations list --outcome failed -o wide`,
+		Args: cmdutil.RangeArgs(0, 0),
+		RunE: run,
+	}
+	for _, c := range []*cobra.Command{all, list} {
+		flags := cmdutil.WithNameOutput(c).Flags()
+		flags.StringVar(&request.Account, "account", "", "filter by account")
+		flags.StringVar(&request.Application, "application", "", "filter by Spinnaker application, based on resource names")
+		flags.StringVar(&request.Verb, "verb", "", `filter by verb, such as get, apply, scale, "rollout undo", or "dry run"`)
+		flags.StringVar(&request.Outcome, "outcome", "", "filter by outcome: "+strings.Join(Outcomes(), ", "))
+		flags.StringVar(&request.User, "user", "", "filter by Spinnaker user")
+		flags.StringVar(&request.Execution, "execution", "", "filter by pipeline execution ID")
+		flags.BoolVar(&request.Mutations, "changes", false, "list only operations that may have changed a cluster")
+		flags.DurationVar(&since, "since", 0, "list only operations newer than this duration, such as 90m or 7d")
+		flags.Uint32Var(&request.Limit, "limit", 50, "maximum number of operations to list, up to 1000")
+		flags.Uint32Var(&request.Offset, "offset", 0, "number of operations to skip")
+	}
+	show := &cobra.Command{
+		Use:   "show ID",
+		Short: "Show an operation and its timeline",
+		Long: `Show an operation and its timeline.
+
+For the 1,000 most recent operations, a unique prefix of the ID is enough.`,
+		Example: `  fairlead operations show 3f9c2a71`,
+		Args:    cmdutil.RangeArgs(1, 1),
+		RunE: func(c *cobra.Command, args []string) error {
+			found, err := findOperation(o, c, args[0])
+			if err != nil {
+				return err
+			}
+			return o.Print(c.OutOrStdout(), found, func(w io.Writer) {
+				printOperation(w, found, lookUpAgentNames(c.Context(), o))
+			})
+		},
+	}
+	all.AddCommand(list, show, modeCommand(o))
+	return all
+}
+
+func Outcomes() []string {
+	return []string{"running", "succeeded", "failed", "not_started", "cancelled", "result_lost", "unknown", "absent",
+		"refused", "caller gone"}
+}
+
+// maxOperations is the most that a bridge returns for one request.
+const maxOperations = 1000
+
+// findOperation returns the operation with an ID, or the only recent operation whose ID has that prefix.
+func findOperation(o *cmdutil.Options, c *cobra.Command, id string) (*adminv1.Operation, error) {
+	if id == "" {
+		return nil, cmdutil.UsageErrorf("the operation ID must not be empty")
+	}
+	exact, err := cmdutil.Call(o, c, cmdutil.API.ListOperations, &adminv1.ListOperationsRequest{Id: id, Limit: 1})
+	if err != nil {
+		return nil, err
+	}
+	if len(exact.GetOperations()) > 0 {
+		return exact.GetOperations()[0], nil
+	}
+	recent, err := cmdutil.Call(o, c, cmdutil.API.ListOperations, &adminv1.ListOperationsRequest{Limit: maxOperations})
+	if err != nil {
+		return nil, err
+	}
+	matches := slices.DeleteFunc(recent.GetOperations(), func(p *adminv1.Operation) bool {
+		return !strings.HasPrefix(p.GetId(), id)
+	})
+	switch len(matches) {
+	case 0:
+		return nil, cmdutil.NewError(cmdutil.ExitNotFound, fmt.Sprintf("operation %q not found in the history", id))
+	case 1:
+		return matches[0], nil
+	}
+	return nil, cmdutil.UsageErrorf("operation ID %q is ambiguous; it matches %s", id, output.TruncateList(output.Names(matches, (*adminv1.Operation).GetId)))
+}
+
+// agentNames maps the instance IDs of connected agents to their names. It is nil if they could not be listed.
+type agentNames map[string]string
+
+func lookUpAgentNames(ctx context.Context, o *cmdutil.Options) agentNames {
+	response, err := cmdutil.LookUp(ctx, o, cmdutil.API.ListAgents, &adminv1.ListAgentsRequest{})
+	if err != nil {
+		return nil
+	}
+	names := agentNames{}
+	for _, a := range response.GetAgents() {
+		names[a.GetInstance()] = a.GetAgent()
+	}
+	return names
+}
+
+// of returns the name of the agent that ran an operation. Bridges up to 0.2.0 recorded only "INSTANCE.IDENTITY". If
+// that instance is gone, of returns its ID, which the bridge logs with the name.
+func (n agentNames) of(p *adminv1.Operation) string {
+	instance := p.GetAgent()
+	if i := strings.LastIndex(instance, "."); i >= 0 {
+		instance = instance[:i]
+	}
+	switch {
+	case p.GetAgentName() != "" || instance == "":
+		return p.GetAgentName()
+	case n[instance] != "":
+		return n[instance]
+	case n == nil:
+		return "instance " + instance
+	}
+	return "instance " + instance + " (no longer connected)"
+}
+
+func listOperations(o *cmdutil.Options, c *cobra.Command, request *adminv1.ListOperationsRequest) error {
+	answer, err := cmdutil.Call(o, c, cmdutil.API.ListOperations, request)
+	if err != nil {
+		return err
+	}
+	// This check follows the request, because a newer bridge may know more outcomes.
+	if outcome := request.GetOutcome(); len(answer.GetOperations()) == 0 && outcome != "" &&
+		!slices.Contains(Outcomes(), outcome) {
+		return cmdutil.UsageErrorf("--outcome: unknown outcome %q; valid outcomes are %s", outcome, strings.Join(Outcomes(), ", "))
+	}
+	ids := output.Names(answer.GetOperations(), (*adminv1.Operation).GetId)
+	return o.PrintList(c.OutOrStdout(), answer, ids, func(w io.Writer) {
+		var agents agentNames
+		if o.IsWide() {
+			agents = lookUpAgentNames(c.Context(), o)
+		}
+		output.Row(w, o.AppendWide([]string{"RECEIVED", "ACCOUNT", "VERB", "TARGET", "OUTCOME", "DURATION",
+			"AGENT TIME", "USER", "EXECUTION", "ID"}, "BRIDGE", "AGENT", "REASON")...)
+		for _, p := range answer.GetOperations() {
+			output.Row(w, o.AppendWide([]string{p.GetReceived().AsTime().Format(time.RFC3339), p.GetAccount(),
+				verbOf(p), p.GetTarget(), outcomeOf(p), between(p.GetReceived(), p.GetAnswered()),
+				between(p.GetStarted(), p.GetFinished()), p.GetUser(), p.GetExecution(), p.GetId()}, p.GetBridge(),
+				agents.of(p), p.GetReason())...)
+		}
+	})
+}
+
+// The history stores a dry run with the verb dryRunVerb.
+const dryRunVerb, dryRunLabel = "rehearsal", "dry run"
+
+// verbOf returns the verb to display for an operation.
+func verbOf(p *adminv1.Operation) string {
+	if p.GetVerb() == dryRunVerb {
+		return dryRunLabel
+	}
+	return p.GetVerb()
+}
+
+// outcomeOf tells apart what succeeded with a warning. Its reason is the warning, which "operations show" and
+// "-o wide" have in full.
+func outcomeOf(p *adminv1.Operation) string {
+	if p.GetOutcome() == "succeeded" && p.GetReason() != "" {
+		return p.GetOutcome() + " (with warning)"
+	}
+	return p.GetOutcome()
+}
+
+func between(from, to *timestamppb.Timestamp) string {
+	if from == nil || to == nil {
+		return ""
+	}
+	return to.AsTime().Sub(from.AsTime()).String()
+}
+
+func printOperation(w io.Writer, p *adminv1.Operation, agents agentNames) {
+	for _, line := range [][2]string{
+		{"ID", p.GetId()}, {"ACCOUNT", p.GetAccount()}, {"VERB", verbOf(p)}, {"TARGET", p.GetTarget()},
+		{"OUTCOME", outcomeOf(p)}, {"REASON", p.GetReason()}, {"SHA-256", p.GetSha256()},
+		{"USER", p.GetUser()}, {"EXECUTION", p.GetExecution()}, {"BRIDGE", p.GetBridge()},
+		{"AGENT", agents.of(p)},
+		{"RECEIVED", p.GetReceived().AsTime().Format(time.RFC3339Nano)},
+	} {
+		output.Row(w, line[0], line[1])
+	}
+	for _, hop := range []struct {
+		name string
+		at   *timestamppb.Timestamp
+	}{{"SENT", p.GetSent()}, {"STARTED", p.GetStarted()}, {"FINISHED", p.GetFinished()},
+		{"ANSWERED", p.GetAnswered()}} {
+		after := ""
+		if hop.at != nil {
+			after = "+" + between(p.GetReceived(), hop.at)
+		}
+		output.Row(w, hop.name, after)
+	}
+	output.Row(w, "API SERVER TIME", fmt.Sprintf("%dms", p.GetServerMs()))
+}
+
+func modeCommand(o *cmdutil.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "mode [PATTERN failover|distributed|default]",
+		Short: "Show or set how operations are routed to an account's agents",
+		Long: `Show or set how operations are routed when several agents serve an account:
+
+  failover     Use the agent that also caches the account.
+  distributed  Use the least busy agent.
+  default      Use the operations.mode setting in the bridge configuration.
+
+PATTERN is an account name or a pattern, in which * matches any characters. If several patterns
+match an account, the longest one applies. In-progress operations are not affected.`,
+		Example: `  fairlead operations mode
+  fairlead operations mode 'prod-*' distributed`,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 0 && len(args) != 2 {
+				return fmt.Errorf("expected either no arguments or two (a pattern and a mode), got %s", output.Pluralize(len(args), "argument"))
+			}
+			return nil
+		},
+		RunE: func(c *cobra.Command, args []string) error {
+			client, err := o.Client()
+			if err != nil {
+				return err
+			}
+			if len(args) == 2 {
+				mode := strings.TrimSuffix(args[1], "default")
+				if _, err := client.SetOperationsMode(c.Context(),
+					connect.NewRequest(&adminv1.SetOperationsModeRequest{Pattern: args[0], Mode: mode})); err != nil {
+					return err
+				}
+			}
+			response, err := client.ListOperationsModes(c.Context(),
+				connect.NewRequest(&adminv1.ListOperationsModesRequest{}))
+			if err != nil {
+				return err
+			}
+			return o.Print(c.OutOrStdout(), response.Msg, func(w io.Writer) {
+				output.Row(w, "PATTERN", "MODE", "SINCE")
+				for _, m := range response.Msg.GetModes() {
+					output.Row(w, m.GetPattern(), m.GetMode(), output.Ago(m.GetSince(), time.Now()))
+				}
+				output.Row(w, "(default)", response.Msg.GetDefaultMode(), "")
+			})
+		},
+	}
+}

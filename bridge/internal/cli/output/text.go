@@ -1,0 +1,86 @@
+// Package output formats tables, times and lists for the CLI.
+//
+// Much of the text comes from agents and clusters, so Row, OneLine and Sanitize replace terminal control characters.
+// This package does not depend on flags or on the connection to the bridge.
+package output
+
+import (
+	"fmt"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/fairlead/fairlead/internal/humantime"
+)
+
+func Pluralize(n int, what string) string {
+	if n != 1 {
+		what += "s"
+	}
+	return fmt.Sprintf("%d %s", n, what)
+}
+
+// TimeLayout is a time by the clock of whoever reads it.
+const TimeLayout = "2006-01-02 15:04 MST"
+
+// MaxWidth is the number of columns that help text may use.
+const MaxWidth = 100
+
+// Names returns the name of each item.
+func Names[T any](items []T, name func(T) string) []string {
+	names := make([]string, len(items))
+	for i, item := range items {
+		names[i] = name(item)
+	}
+	return names
+}
+
+// OneLine returns text as a single line without terminal control characters.
+func OneLine(text string) string {
+	return strings.Join(strings.Fields(strings.Map(sanitizeRune, text)), " ")
+}
+
+// Sanitize is a text of several lines without what steers a terminal: agents, clusters and the database have their say
+// in it.
+func Sanitize(text string) string {
+	return strings.Map(sanitizeRune, strings.ReplaceAll(text, "\r", ""))
+}
+
+// sanitizeRune replaces characters that a terminal does not show but obeys.
+func sanitizeRune(r rune) rune {
+	if unicode.IsSpace(r) || unicode.IsPrint(r) {
+		return r
+	}
+	return utf8.RuneError
+}
+
+// Ago is how long ago something was, in words for a table.
+func Ago(t *timestamppb.Timestamp, now time.Time) string {
+	if t == nil {
+		return ""
+	}
+	return humantime.Ago(t.AsTime(), now)
+}
+
+// Until is how far in the future something is.
+func Until(t *timestamppb.Timestamp, now time.Time) string {
+	if t == nil {
+		return "never"
+	}
+	if left := t.AsTime().Sub(now); left > 0 {
+		return "in " + humantime.Rounded(left)
+	}
+	return "expired"
+}
+
+// TruncateList shows a few items of a list.
+func TruncateList(list []string) string {
+	const shown = 5
+	if len(list) <= shown {
+		return strings.Join(list, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(list[:shown], ", "), len(list)-shown)
+}

@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"unicode"
+
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
+
+	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// planted means something to whatever shows it: a terminal's title and colours, a line of its own in a log, a cell, a
+// label's end, an element, a command, a formula, text that reads backwards.
+const planted = "\x1b]0;owned\x07\x1b[31m\u0085\r\nlevel=ERROR msg=owned\t\"} 1\n<script>alert(1)</script>$(id)`id`;'=1+1\u202e"
+
+// steers tells what a terminal obeys, or turns around.
+func steers(r rune) bool {
+	return r != '\n' && unicode.IsControl(r) || !unicode.IsSpace(r) && !unicode.IsPrint(r)
+}
+
+// TestWhatAgentsSayStaysText has an agent say it wherever it can say anything.
+func TestWhatAgentsSayStaysText(t *testing.T) {
+	b, _ := begin(t, "v1.0.0")
+	hello := bridgetest.Hello("agent-1", "prod", "ill")
+	hello.Agent.Version, hello.Agent.Zone, hello.Agent.Group = planted, planted, planted
+	hello.Accounts[0].Environment = planted
+	agent := b.Agent(hello)
+	agent.Hears("the attach", func(f *linkv1.SessionDown) bool { return f.GetAttached().GetAccount() == "ill" })
+	agent.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "ill", Problem: planted}}})
+	b.Until("the bridge knows the problem", func() bool {
+		out, _ := typed(t, "account list")
+		return strings.Contains(out, "alert(1)")
+	})
+
+	heard := 0
+	for _, command := range append(listing(newRootCommand(&cmdutil.Options{})), "status", "doctor --all",
+		"account show ill", "account show prod") {
+		for _, output := range []string{"", " -o wide", " -o json", " -o yaml"} {
+			out, _ := typed(t, command+output)
+			if strings.Contains(out, "alert(1)") {
+				heard++
+			}
+			if i := strings.IndexFunc(out, steers); i >= 0 {
+				t.Errorf("fairlead %s%s steers the terminal: %q", command, output,
+					out[max(0, i-40):min(len(out), i+40)])
+			}
+			if strings.Contains(out, "\nlevel=ERROR") {
+				t.Errorf("fairlead %s%s has a line of the agent's: %s", command, output, out)
+			}
+		}
+	}
+	if heard < 8 {
+		t.Errorf("only %d outputs have what the agent says", heard)
+	}
+	for _, path := range []string{"/armory/agents", "/agents/kubernetes/accounts/ill", "/healthz"} {
+		if _, page := b.Get(path); !strings.Contains(page, "alert(1)") || strings.ContainsFunc(page, steers) {
+			t.Errorf("%s steers a terminal, or lacks what the agent says: %q", path, page)
+		}
+	}
+
+	answer, err := http.Get("http://" + b.Config.Metrics.Address + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	page, err := io.ReadAll(answer.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	parser := expfmt.NewTextParser(model.LegacyValidation)
+	if _, err := parser.TextToMetricFamilies(strings.NewReader(string(page))); err != nil {
+		t.Errorf("/metrics: %v", err)
+	}
+}

@@ -1,0 +1,181 @@
+// Package receiptcmd implements "fairlead receipt", which exports and verifies signed receipts.
+package receiptcmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/structpb"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/operations/receipt"
+	"github.com/fairlead/fairlead/internal/textfile"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// NewCommand returns the "receipt" command.
+func NewCommand(o *cmdutil.Options) *cobra.Command {
+	since := 24 * time.Hour
+	export := &cobra.Command{
+		Use:   "export",
+		Short: "Export receipts as JSON lines, oldest first",
+		Example: `  # Export the receipts of the last 7 days
+  fairlead receipt export --since 7d >receipts.jsonl`,
+		Args: cmdutil.RangeArgs(0, 0),
+		RunE: func(c *cobra.Command, _ []string) error {
+			if since <= 0 {
+				return cmdutil.UsageErrorf("--since must be a positive duration such as 24h or 30d, got %s", since)
+			}
+			return exportReceipts(o, c, &adminv1.ListReceiptsRequest{SinceSeconds: uint64(max(since/time.Second, 1))})
+		},
+	}
+	export.Flags().DurationVar(&since, "since", since,
+		"how far back to export (limited by the bridge setting operations.retention)")
+	var keyFile string
+	verify := &cobra.Command{
+		Use:   "verify FILE",
+		Short: "Verify the signatures of exported receipts",
+		Long: `Verify the signature of each receipt in FILE. Pass - as FILE to read standard input. By default, the
+public key is fetched from the bridge. To verify offline, pass --key.
+
+Verification detects modified receipts, but not receipts that were removed from the file.`,
+		Example: `  # Verify receipts with the bridge's public key
+  fairlead receipt verify receipts.jsonl
+
+  # Verify receipts offline
+  fairlead receipt verify receipts.jsonl --key receipts.pem`,
+		Args: cmdutil.RangeArgs(1, 1),
+		RunE: func(c *cobra.Command, args []string) error { return verifyReceipts(o, c, args[0], keyFile) },
+	}
+	verify.Flags().StringVar(&keyFile, "key", "", "public key file, as printed by \"fairlead receipt key\"")
+	key := &cobra.Command{
+		Use:   "key",
+		Short: "Print the PEM-encoded public key for verifying receipts",
+		Example: `  # Save the key for offline verification
+  fairlead receipt key >receipts.pem`,
+		Args: cmdutil.RangeArgs(0, 0),
+		RunE: func(c *cobra.Command, _ []string) error {
+			text, err := receiptKey(o, c, "")
+			if err == nil {
+				_, err = io.WriteString(c.OutOrStdout(), text)
+			}
+			return err
+		},
+	}
+	receipts := &cobra.Command{
+		Use:     "receipt",
+		Aliases: []string{"receipts"},
+		Short:   "Export and verify receipts (signed audit records of cluster changes)",
+	}
+	receipts.AddCommand(export, verify, key)
+	return receipts
+}
+
+func exportReceipts(o *cmdutil.Options, c *cobra.Command, request *adminv1.ListReceiptsRequest) error {
+	client, err := o.Client()
+	if err != nil {
+		return err
+	}
+	for {
+		response, err := client.ListReceipts(c.Context(), connect.NewRequest(request))
+		if err != nil {
+			return err
+		}
+		for _, line := range response.Msg.GetReceipts() {
+			if _, err := fmt.Fprintln(c.OutOrStdout(), line); err != nil {
+				return err
+			}
+		}
+		if request.After = response.Msg.GetNext(); request.GetAfter() == "" {
+			return nil
+		}
+	}
+}
+
+// receiptKey is the public key in PEM, of a file or, without one, of the bridge.
+func receiptKey(o *cmdutil.Options, c *cobra.Command, file string) (string, error) {
+	if file != "" {
+		text, err := textfile.Read(file)
+		if err != nil {
+			err = cmdutil.UsageErrorf("--key: %v", err)
+		}
+		return string(text), err
+	}
+	client, err := o.Client()
+	if err != nil {
+		return "", err
+	}
+	response, err := client.GetReceiptKey(c.Context(), connect.NewRequest(&adminv1.GetReceiptKeyRequest{}))
+	if err != nil {
+		return "", err
+	}
+	return response.Msg.GetPublicKey(), nil
+}
+
+func verifyReceipts(o *cmdutil.Options, c *cobra.Command, file, keyFile string) error {
+	text, err := receiptsIn(c, file)
+	if err != nil {
+		return err
+	}
+	pem, err := receiptKey(o, c, keyFile)
+	if err != nil {
+		return err
+	}
+	key, err := receipt.ReadPEM(pem)
+	if err != nil {
+		return cmdutil.UsageErrorf("invalid public key from %s: %v", cmp.Or(keyFile, "the bridge"), err)
+	}
+	whole, broken := 0, []any{}
+	for i, line := range strings.Split(text, "\n") {
+		if strings.TrimSpace(line) == "" {
+			continue
+		}
+		if err := receipt.Check(line, key); err != nil {
+			broken = append(broken, map[string]any{"line": i + 1, "reason": err.Error()})
+			continue
+		}
+		whole++
+	}
+	if whole+len(broken) == 0 {
+		return fmt.Errorf("%s contains no receipts", file)
+	}
+	result, err := structpb.NewStruct(map[string]any{"whole": whole, "broken": broken})
+	if err != nil {
+		return err
+	}
+	if err := o.Print(c.OutOrStdout(), result, func(w io.Writer) {
+		for _, b := range result.GetFields()["broken"].GetListValue().GetValues() {
+			f := b.GetStructValue().GetFields()
+			fmt.Fprintf(w, "line %.0f: %s\n", f["line"].GetNumberValue(), f["reason"].GetStringValue())
+		}
+		fmt.Fprintf(w, "%d of %d signatures are valid (key %s).\n", whole, whole+len(broken), receipt.KeyID(key))
+	}); err != nil {
+		return err
+	}
+	if len(broken) > 0 {
+		return cmdutil.SilentExit(cmdutil.ExitFailed)
+	}
+	return nil
+}
+
+// receiptsIn reads a file as people save it; -: standard input.
+func receiptsIn(c *cobra.Command, file string) (string, error) {
+	var content []byte
+	var err error
+	if file == "-" {
+		if content, err = io.ReadAll(c.InOrStdin()); err == nil {
+			content, err = textfile.DecodeFile("standard input", content)
+		}
+	} else {
+		content, err = textfile.Read(file)
+	}
+	if err != nil {
+		return "", cmdutil.UsageErrorf("cannot read receipts: %v", err)
+	}
+	return string(content), nil
+}

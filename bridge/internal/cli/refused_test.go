@@ -1,0 +1,71 @@
+package cli
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+var refusedSince = regexp.MustCompile(
+	`fairlead_bridge_account_unwell_seconds\{account="stranger",why="refused"\} ([0-9.e-]+)`)
+
+// An account that a bridge refuses has no row among the accounts: agents' logs alone would tell of it.
+func TestAnAccountThatABridgeRefusesIsUnwellAtEveryBridgeAsLongAsItIsRefused(t *testing.T) {
+	one, d := begin(t, "test")
+	config := bridgetest.Configure(t, d.DSN)
+	config.KeyFile, config.Name = one.Config.KeyFile, "two"
+	two := bridgetest.Run(t, config)
+	two.UntilReady()
+	metrics := func(b *bridgetest.Bridge) string {
+		_, text := b.Get("http://" + b.Config.Metrics.Address + "/metrics")
+		return text
+	}
+	refused := func(b *bridgetest.Bridge) bool {
+		text := metrics(b)
+		return strings.Contains(text, "fairlead_bridge_accounts_unwell{why=\"refused\"} 1\n") &&
+			refusedSince.MatchString(text)
+	}
+
+	hello := bridgetest.Hello("agent-1", "prod", "stranger")
+	token := one.Token("prod*")
+	agent := one.AgentWith(token, hello)
+	for _, b := range []*bridgetest.Bridge{one, two} {
+		b.Until("its metrics tell", func() bool { return refused(b) })
+		at := " --bridge " + b.URL + " --token-file " + b.Config.Admin.TokenFile
+		if out, _ := typed(t, "account list -o wide"+at); !strings.Contains(out, "Rejected") ||
+			!strings.Contains(out, "declared by agent agent-1 but rejected: ") {
+			t.Error(out)
+		}
+		if out, _ := typed(t, "account show stranger"+at); !strings.Contains(out, "error  refused (since ") ||
+			!strings.Contains(out, "remove the account from kubernetes.accounts") {
+			t.Error(out)
+		}
+	}
+	if out, _ := typed(t, "account list"); strings.Index(out, "stranger") > strings.Index(out, "prod") {
+		t.Errorf("problems come first:\n%s", out)
+	}
+
+	// The agent is sent to the other bridge: it is the same refusal.
+	since := func(bridge string) string {
+		return strings.Join(d.Strings(t, "SELECT since FROM fairlead_refused WHERE bridge = ?", bridge), " ")
+	}
+	before := since(one.Config.Name)
+	agent.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
+	agent = two.AgentWith(token, hello)
+	one.Until("the other bridge tells of it", func() bool { return since("two") != "" })
+	if after := since("two"); after != before {
+		t.Errorf("it is refused since %q, and before it moved since %q", after, before)
+	}
+
+	// Its file is corrected.
+	agent.Say(&linkv1.SessionUp{
+		Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{Accounts: hello.GetAccounts()[:1]}}})
+	for _, b := range []*bridgetest.Bridge{one, two} {
+		b.Until("all is well", func() bool {
+			return strings.Contains(metrics(b), "fairlead_bridge_accounts_unwell{why=\"refused\"} 0\n")
+		})
+	}
+}

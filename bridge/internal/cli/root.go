@@ -1,0 +1,148 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/fairlead/fairlead/bridge"
+	"github.com/fairlead/fairlead/bridge/internal/cli/accountcmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/agentcmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/auditcmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/cacmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/configcmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/consolecmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/doctorcmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/freezecmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/groupcmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/installcmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/keycmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/kubectlcmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/loglevelcmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/migratecmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/operationscmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/plugincmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/receiptcmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/statuscmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/supportcmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/tokencmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/uninstallcmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/upgradecmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/versioncmd"
+)
+
+func newRootCommand(o *cmdutil.Options) *cobra.Command {
+	root := &cobra.Command{
+		Use:     "fairlead",
+		Short:   "Manage Fairlead's bridges, agents, and accounts",
+		Version: bridge.Version(),
+		Long: `Manage Fairlead's bridges, agents, and accounts.
+
+Most commands call the admin API of a bridge. The CLI finds the bridge's pod with your kubeconfig,
+reads the admin token from the pod, and connects through the Kubernetes API server. Use --context
+and --namespace to select an installation. Run "fairlead help connecting" for the other options.`,
+		Example: `  fairlead status
+  fairlead --context staging --namespace spinnaker doctor
+  fairlead agent join --account prod-eu
+  fairlead account list --state degraded,disconnected`,
+		SilenceUsage:  true,
+		SilenceErrors: true,
+	}
+	o.AddGlobalFlags(root)
+	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
+		if err := o.ValidateOutput(c); err != nil {
+			return err
+		}
+		if err := o.Kube.ValidateShadowed(c); err != nil {
+			return err
+		}
+		// Cobra looks at these only afterwards.
+		if err := c.ValidateFlagGroups(); err != nil {
+			return wrongFlags(c, err)
+		}
+		o.Validated = true
+		return nil
+	}
+	root.AddCommand(
+		statuscmd.NewCommand(o),
+		accountcmd.NewCommand(o),
+		tokencmd.NewCommand(o),
+		agentcmd.NewCommand(o),
+		plugincmd.NewCommand(o),
+		keycmd.NewCommand(o),
+		auditcmd.NewCommand(o),
+		operationscmd.NewCommand(o),
+		kubectlcmd.NewCommand(o),
+		groupcmd.NewCommand(o),
+		freezecmd.NewCommand(o),
+		freezecmd.NewUnfreezeCommand(o),
+		receiptcmd.NewCommand(o),
+		configcmd.NewCommand(o),
+		doctorcmd.NewCommand(o),
+		supportcmd.NewCommand(o),
+		loglevelcmd.NewCommand(o),
+		upgradecmd.NewCommand(o),
+		cacmd.NewCommand(o),
+		uninstallcmd.NewCommand(o),
+		migratecmd.NewCommand(o),
+		migratecmd.NewAdoptCommand(o),
+		versioncmd.NewCommand(o),
+		installcmd.NewCommand(o),
+		consolecmd.NewCommand(o),
+	)
+	strict(root)
+	configureHelp(root)
+	walkCommands(root, cmdutil.AcceptDays)
+	walkCommands(root, completers{o}.registerCompletions)
+	root.SetFlagErrorFunc(wrongFlags)
+	return root
+}
+
+// walkCommands calls visit for c and every command below it.
+func walkCommands(c *cobra.Command, visit func(*cobra.Command)) {
+	visit(c)
+	for _, child := range c.Commands() {
+		walkCommands(child, visit)
+	}
+}
+
+func wrongFlags(c *cobra.Command, err error) error {
+	if number := (*strconv.NumError)(nil); errors.As(err, &number) && number.Func == "ParseUint" &&
+		errors.Is(err, strconv.ErrSyntax) {
+		err = errors.New(strings.Replace(err.Error(), number.Error(), "must be a non-negative integer", 1))
+	}
+	if unknown := (*pflag.NotExistError)(nil); errors.As(err, &unknown) && unknown.GetSpecifiedName() == "n" &&
+		cmdutil.HasOwnFlag(c, "namespace") {
+		err = errors.New("-n is ambiguous for this command; use --namespace for the command's own setting, " +
+			"or --bridge-namespace to select the bridge")
+	}
+	return fmt.Errorf("%w; run \"%s --help\" for usage", err, c.CommandPath())
+}
+
+// strict has commands that only hold others refuse words that name none of them; cobra prints their help and reports
+// success.
+func strict(c *cobra.Command) {
+	for _, child := range c.Commands() {
+		strict(child)
+	}
+	if !c.HasParent() || c.Runnable() || !c.HasSubCommands() {
+		return
+	}
+	c.SuggestionsMinimumDistance = 2
+	c.Args = func(c *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return nil
+		}
+		text := fmt.Sprintf("unknown command %q for %q", args[0], c.CommandPath())
+		if near := c.SuggestionsFor(args[0]); len(near) > 0 {
+			text += "; did you mean " + strings.Join(near, " or ") + "?"
+		}
+		return errors.New(text)
+	}
+	c.RunE = showHelp
+}

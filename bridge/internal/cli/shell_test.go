@@ -1,0 +1,165 @@
+//go:build unix
+
+package cli
+
+import (
+	"bytes"
+	"encoding/json"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"sigs.k8s.io/yaml"
+
+	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+)
+
+func TestShellsAcceptTheCompletionScripts(t *testing.T) {
+	for _, shell := range []string{"bash", "zsh", "fish"} {
+		script, code := typed(t, "completion "+shell)
+		if code != 0 || !strings.Contains(script, cobra.ShellCompRequestCmd) || !strings.Contains(script, "fairlead") {
+			t.Errorf("%s: exit code %d\n%s", shell, code, script)
+		}
+		program, err := exec.LookPath(shell)
+		if err != nil {
+			t.Log(shell, "is not installed: its script is not read by it")
+			continue
+		}
+		read := exec.Command(program, "-n", "/dev/stdin")
+		read.Stdin = strings.NewReader(script)
+		if out, err := read.CombinedOutput(); err != nil {
+			t.Errorf("%s does not accept its script: %v\n%s", shell, err, out)
+		}
+	}
+}
+
+// listing are the commands that list something, found in the tree of commands.
+func listing(c *cobra.Command) (paths []string) {
+	for _, child := range c.Commands() {
+		paths = append(paths, listing(child)...)
+	}
+	if c.Name() == "list" {
+		paths = append(paths, strings.TrimPrefix(c.CommandPath(), "fairlead "))
+	}
+	return paths
+}
+
+func TestEveryListIsATableJSONAndYAML(t *testing.T) {
+	b, _ := begin(t, "test")
+	b.Agent(bridgetest.Hello("agent-1", "prod"))
+	b.Until("the account is known", func() bool {
+		out, _ := typed(t, "account list")
+		return strings.Contains(out, "prod")
+	})
+	lists := listing(newRootCommand(&cmdutil.Options{}))
+	if len(lists) < 4 {
+		t.Fatal(lists)
+	}
+	for _, path := range append(lists, "status") {
+		table, code := typed(t, path)
+		if code != 0 || table == "" {
+			t.Errorf("fairlead %s: exit code %d: %s", path, code, table)
+		}
+		if out, code := typed(t, path+" -o table"); code != 0 || lines(out) != lines(table) {
+			t.Errorf("fairlead %s: exit code %d, not as without it:\n%s%s", path, code, out, table)
+		}
+		wide, code := typed(t, path+" -o wide")
+		heading, _, _ := strings.Cut(table, "\n")
+		wider, _, _ := strings.Cut(wide, "\n")
+		for _, column := range strings.Fields(heading) {
+			if code != 0 || !strings.Contains(wider, column) {
+				t.Errorf("fairlead %s -o wide: exit code %d, no %s in\n%s", path, code, column, wide)
+			}
+		}
+		text, code := typed(t, path+" -o json")
+		var fromJSON, fromYAML map[string]any
+		if err := json.Unmarshal([]byte(text), &fromJSON); err != nil || code != 0 || len(fromJSON) == 0 {
+			t.Errorf("fairlead %s -o json: exit code %d, %v: %s", path, code, err, text)
+		}
+		text, code = typed(t, path+" -o yaml")
+		if err := yaml.Unmarshal([]byte(text), &fromYAML); err != nil || code != 0 {
+			t.Errorf("fairlead %s -o yaml: exit code %d, %v: %s", path, code, err, text)
+		}
+		for key := range fromJSON {
+			if _, there := fromYAML[key]; !there {
+				t.Errorf("fairlead %s: %s is in its JSON and not in its YAML", path, key)
+			}
+		}
+	}
+}
+
+func lines(text string) int { return strings.Count(text, "\n") }
+
+func TestCtrlCEndsACommandThatWaits(t *testing.T) {
+	program := filepath.Join(t.TempDir(), "fairlead")
+	build := exec.Command("go", "build", "-tags", "kustomize_disable_go_plugin_support", "-o", program, ".")
+	// The race detector's CGO_ENABLED=1 would have every package compiled once more.
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	// A bridge that takes a call and never answers it.
+	asked := make(chan struct{}, 1)
+	bridge := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		// What is not read keeps the server from seeing that the caller has gone.
+		_, _ = new(bytes.Buffer).ReadFrom(r.Body)
+		asked <- struct{}{}
+		<-r.Context().Done()
+	}))
+	defer bridge.Close()
+	token := filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(token, []byte("secret"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	// A database that takes a connection and never answers it.
+	database, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer database.Close()
+	go func() {
+		var taken []net.Conn
+		for {
+			c, err := database.Accept()
+			if err != nil {
+				break
+			}
+			taken = append(taken, c)
+			asked <- struct{}{}
+		}
+		for _, c := range taken {
+			_ = c.Close()
+		}
+	}()
+	t.Setenv("FAIRLEAD_DATABASE_DSN", "fairlead@tcp("+database.Addr().String()+")/clouddriver")
+	for _, args := range []string{"status", "account list", "doctor", "support-bundle", "ca replace", "upgrade check",
+		"uninstall --check"} {
+		var out bytes.Buffer
+		c := exec.CommandContext(t.Context(), program, append(strings.Fields(args), "--bridge", bridge.URL,
+			"--token-file", token)...)
+		c.Dir, c.Stdout, c.Stderr = t.TempDir(), &out, &out
+		if err := c.Start(); err != nil {
+			t.Fatal(err)
+		}
+		<-asked
+		if err := c.Process.Signal(os.Interrupt); err != nil {
+			t.Fatal(err)
+		}
+		_ = c.Wait() // its state tells
+		if status, ok := c.ProcessState.Sys().(syscall.WaitStatus); !ok ||
+			status.ExitStatus() != cmdutil.ExitInterrupted || out.String() != "fairlead: interrupted\n" {
+			t.Errorf("fairlead %s: %v, %q", args, c.ProcessState, out.String())
+		}
+		if left, err := os.ReadDir(c.Dir); err != nil || len(left) > 0 {
+			t.Errorf("fairlead %s leaves %v, %v", args, left, err)
+		}
+	}
+}

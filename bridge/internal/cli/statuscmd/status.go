@@ -1,0 +1,112 @@
+// Package statuscmd implements "fairlead status", which summarizes bridges, agents and accounts.
+package statuscmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// NewCommand returns the "status" command.
+func NewCommand(o *cmdutil.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "status",
+		Short: "Show the status of a bridge and a summary of account health",
+		Long: `Show the bridge's version, CA pin, and problems. The output also includes a summary of account
+health and the agents that are connected to this bridge. Run "fairlead agent list" to see the agents
+of all bridges.`,
+		Example: `  fairlead status
+  fairlead status -o json`,
+		Args: cmdutil.RangeArgs(0, 0),
+		RunE: func(c *cobra.Command, _ []string) error {
+			status, err := cmdutil.Call(o, c, cmdutil.API.GetStatus, &adminv1.GetStatusRequest{})
+			if err != nil {
+				return err
+			}
+			slices.SortStableFunc(status.GetSessions(), func(a, b *adminv1.Session) int {
+				return cmp.Or(cmp.Compare(a.GetAgent(), b.GetAgent()), cmp.Compare(a.GetInstance(), b.GetInstance()))
+			})
+			return o.Print(c.OutOrStdout(), status, func(w io.Writer) {
+				printStatus(o, w, status, time.Now())
+				// The status is most needed when the bridge cannot list its accounts.
+				if accounts, err := cmdutil.Call(o, c, cmdutil.API.ListAccounts,
+					&adminv1.ListAccountsRequest{}); err != nil {
+					output.Row(w, "ACCOUNTS", "unknown ("+err.Error()+")")
+				} else {
+					printHealthSummary(w, accounts.GetAccounts())
+				}
+				fmt.Fprintln(w)
+				printSessions(o, w, status, time.Now())
+			})
+		},
+	}
+}
+
+// printHealthSummary counts accounts by health, and names the first few of each kind that is not healthy.
+func printHealthSummary(w io.Writer, accounts []*adminv1.Account) {
+	names := map[accounthealth.Health][]string{}
+	for _, a := range accounts {
+		health := accounthealth.Of(a)
+		names[health] = append(names[health], a.GetName())
+	}
+	output.Row(w, "ACCOUNTS", fmt.Sprint(len(accounts)))
+	for _, health := range accounthealth.All() {
+		list := names[health]
+		if len(list) == 0 {
+			continue
+		}
+		text := fmt.Sprint(len(list))
+		if health != accounthealth.Healthy {
+			text += " (" + output.TruncateList(list) + ")"
+		}
+		fmt.Fprintf(w, "  %s\t%s\n", health, output.OneLine(text))
+	}
+}
+
+func printStatus(o *cmdutil.Options, w io.Writer, s *adminv1.GetStatusResponse, now time.Time) {
+	output.Row(w, "BRIDGE", s.GetBridge())
+	if location, found := o.BridgeLocation(); found {
+		output.Row(w, "CONTEXT", location.Context)
+		output.Row(w, "POD", location.Namespace+"/"+location.Pod)
+	}
+	output.Row(w, "VERSION", s.GetVersion())
+	output.Row(w, "STARTED", output.Ago(s.GetStarted(), now))
+	output.Row(w, "CA PIN", s.GetCaPin())
+	key := s.GetSealingKey()
+	if previous := s.GetFormerKeys(); len(previous) > 0 {
+		key += " (previous: " + output.TruncateList(previous) + ")"
+	}
+	output.Row(w, "ENCRYPTION KEY", key)
+	output.Row(w, "CACHE WRITES", fmt.Sprintf("%d rows, %d links", s.GetRowsWritten(), s.GetLinksWritten()))
+	output.Row(w, "OPERATIONS", fmt.Sprint(s.GetOperations()))
+	if len(s.GetProblems()) == 0 {
+		output.Row(w, "PROBLEMS", "none")
+	}
+	for _, p := range s.GetProblems() {
+		output.Row(w, "PROBLEM", p)
+	}
+}
+
+func printSessions(o *cmdutil.Options, w io.Writer, s *adminv1.GetStatusResponse, now time.Time) {
+	if len(s.GetSessions()) == 0 {
+		fmt.Fprintln(w, `No agent is connected to this bridge. Run "fairlead agent list" to see the agents of all bridges.`)
+		return
+	}
+	output.Row(w, o.AppendWide([]string{"AGENT", "VERSION", "ADDRESS", "CONNECTED", "ACCOUNTS"}, "CAPABILITY",
+		"INSTANCE", "SESSION", "OUTDATED")...)
+	for _, v := range s.GetSessions() {
+		output.Row(w, o.AppendWide([]string{v.GetAgent(), v.GetVersion(), v.GetRemoteAddress(), output.Ago(v.GetSince(),
+			now),
+			output.TruncateList(v.GetAccounts())},
+			fmt.Sprint(v.GetCapability()), v.GetInstance(), v.GetSession(), v.GetOutdated())...)
+	}
+}

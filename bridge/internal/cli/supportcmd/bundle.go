@@ -1,0 +1,158 @@
+// Package supportcmd implements "fairlead support-bundle", which writes diagnostic data to an archive that contains no
+// secrets.
+package supportcmd
+
+import (
+	"archive/tar"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fairlead/fairlead/bridge"
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/support"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	"github.com/fairlead/fairlead/proto/logs"
+)
+
+// standardOutput is a file's name for it, as other programs have it.
+const standardOutput = "-"
+
+// NewCommand returns the "support-bundle" command.
+func NewCommand(o *cmdutil.Options) *cobra.Command {
+	file := ""
+	c := &cobra.Command{
+		Use:   "support-bundle",
+		Short: "Create a diagnostic archive with secrets redacted",
+		Args:  cmdutil.RangeArgs(0, 0),
+		Long: `Create a .tar.gz archive with a bridge's configuration, recent logs, metrics, goroutine dump,
+accounts, agents, recent operations, audit entries, and "fairlead doctor" results. This command
+requires the operator role.
+
+Known secrets and values that look like secrets are redacted. The names of accounts, namespaces,
+resources, and users are not redacted.`,
+		Example: `  # Write the bundle to the current directory
+  fairlead support-bundle
+
+  # Write the bundle to standard output
+  fairlead support-bundle -f - >bundle.tgz`,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if file == "" {
+				file = "fairlead-support-" + time.Now().UTC().Format("20060102-150405") + ".tar.gz"
+			}
+			out, said, name := c.OutOrStdout(), c.OutOrStdout(), file
+			if file == standardOutput {
+				if o.IsTerminal(out) {
+					return cmdutil.UsageErrorf("cannot write the archive to a terminal; redirect it: fairlead support-bundle -f - >bundle.tgz")
+				}
+				said, name = c.ErrOrStderr(), "The bundle"
+			}
+			files, err := gather(o, c)
+			if err != nil {
+				return err
+			}
+			if file == standardOutput {
+				err = pack(out, files)
+			} else {
+				err = writeBundle(file, files)
+			}
+			if err != nil {
+				return err
+			}
+			_, err = fmt.Fprintf(said, "%s contains %d files. Review the contents before you share it.\n", name,
+				len(files))
+			return err
+		},
+	}
+	c.Flags().StringVarP(&file, "file", "f", "",
+		"output file, or - for standard output (default fairlead-support-TIME.tar.gz)")
+	return c
+}
+
+// gather asks for everything. What cannot be had is told in its file, but for what the bridge itself makes.
+func gather(o *cmdutil.Options, c *cobra.Command) ([]*adminv1.SupportFile, error) {
+	client, err := o.Client()
+	if err != nil {
+		return nil, err
+	}
+	made, err := client.GetSupport(c.Context(), connect.NewRequest(&adminv1.GetSupportRequest{}))
+	if err != nil {
+		return nil, err
+	}
+	files := made.Msg.GetFiles()
+	redactor := support.NewRedactor()
+	add := func(name string, m proto.Message, err error) {
+		content := []byte{}
+		if err == nil {
+			content, err = protojson.MarshalOptions{Multiline: true}.Marshal(m)
+			content = logs.JSON(content)
+		}
+		if err != nil {
+			content = fmt.Appendf(nil, "could not be collected: %v\n", err)
+		}
+		files = append(files, &adminv1.SupportFile{Name: name, Content: redactor.Redact(content)})
+	}
+	status, err := client.GetStatus(c.Context(), connect.NewRequest(&adminv1.GetStatusRequest{}))
+	add("status.json", message(status), err)
+	accounts, err := client.ListAccounts(c.Context(), connect.NewRequest(&adminv1.ListAccountsRequest{}))
+	add("accounts.json", message(accounts), err)
+	agents, err := client.ListAgents(c.Context(), connect.NewRequest(&adminv1.ListAgentsRequest{}))
+	add("agents.json", message(agents), err)
+	modes, err := client.ListOperationsModes(c.Context(), connect.NewRequest(&adminv1.ListOperationsModesRequest{}))
+	add("operation-modes.json", message(modes), err)
+	findings, err := client.Diagnose(c.Context(), connect.NewRequest(&adminv1.DiagnoseRequest{}))
+	add("doctor.json", message(findings), err)
+	return append(files,
+		&adminv1.SupportFile{Name: "command.txt", Content: fmt.Appendf(nil, "fairlead %s\n", bridge.Version())}), nil
+}
+
+// message is what a response holds; nil if there is none.
+func message[M any, P interface {
+	*M
+	proto.Message
+}](r *connect.Response[M]) proto.Message {
+	if r == nil {
+		return nil
+	}
+	return P(r.Msg)
+}
+
+// writeBundle writes the files, readable by their owner alone. It replaces nothing.
+func writeBundle(name string, files []*adminv1.SupportFile) (err error) {
+	out, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if err != nil {
+		return cmdutil.UsageErrorf("--file: %v; use \"-f - >FILE\" to write through your shell instead", err)
+	}
+	defer func() { err = errors.Join(err, out.Close()) }()
+	return pack(out, files)
+}
+
+// pack writes a .tar.gz.
+func pack(out io.Writer, files []*adminv1.SupportFile) error {
+	packed := gzip.NewWriter(out)
+	archive := tar.NewWriter(packed)
+	now := time.Now()
+	for _, f := range files {
+		header := &tar.Header{
+			Name:    "fairlead-support/" + f.GetName(),
+			Mode:    0o600,
+			Size:    int64(len(f.GetContent())),
+			ModTime: now,
+		}
+		if err := archive.WriteHeader(header); err != nil {
+			return err
+		}
+		if _, err := archive.Write(f.GetContent()); err != nil {
+			return err
+		}
+	}
+	return errors.Join(archive.Close(), packed.Close())
+}

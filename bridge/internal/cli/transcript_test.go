@@ -1,0 +1,96 @@
+package cli
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+var update = flag.Bool("update", false, "write the transcripts of testdata/doctor.md")
+
+// transcripts are what the program printed, for testdata/doctor.md.
+type transcripts struct{ text strings.Builder }
+
+// same are what differs from run to run, in the order in which it is replaced.
+var same = []struct {
+	what *regexp.Regexp
+	by   func(string) string
+}{
+	{regexp.MustCompile(`/\S*/Test[^\s,:)"]*`), func(path string) string {
+		return strings.Replace(filepath.Base(path), "bridge.yml", "fairlead-bridge.yml", 1)
+	}},
+	{regexp.MustCompile(`127\.0\.0\.1:\d+/\w+`), func(string) string { return "mysql:3306/clouddriver" }},
+	{regexp.MustCompile(`dial tcp 127\.0\.0\.1:1\b`), func(string) string { return "dial tcp 10.0.0.7" }},
+	{regexp.MustCompile(`127\.0\.0\.1:\d+`), func(string) string { return "bridges.example.com:9091" }},
+	{regexp.MustCompile(`'?\bu[a-z2-7]{10}\b'?`), func(user string) string {
+		if user == "unreachable" { // This word looks like a generated database user.
+			return user
+		}
+		return "fairlead"
+	}},
+	{regexp.MustCompile(`\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\dZ?`), func(string) string { return "2026-11-02T08:00:00Z" }},
+	{regexp.MustCompile(`\b(\d+h)?(\d+m)?\d+(\.\d+)?(ms|s)\b`), func(d string) string {
+		if strings.Contains(d, "h") || strings.Contains(d, "59m") {
+			return "1h0m0s"
+		}
+		return "1s"
+	}},
+	{regexp.MustCompile(`\bID [0-9a-f]{8}`), func(string) string { return "ID 1a2b3c4d" }},
+	{regexp.MustCompile(`sha256:[0-9a-f]{8,}`), func(string) string { return "sha256:…" }},
+}
+
+// add notes what a command printed.
+func (n *transcripts) add(name, args, out string, code int) {
+	text := fmt.Sprintf("$ fairlead doctor %s\n%s", args, out)
+	for _, s := range same {
+		text = s.what.ReplaceAllStringFunc(text, s.by)
+	}
+	text = strings.ReplaceAll(strings.TrimRight(text, "\n"), "doctor \n", "doctor\n")
+	fmt.Fprintf(&n.text, "**%s**\n\n    %s\n    $ echo $?\n    %d\n\n", name,
+		strings.ReplaceAll(strings.ReplaceAll(text, "\n", "\n    "), "    \n", "\n"), code)
+}
+
+// compare asserts that the page's section holds what was printed; with -update it writes it.
+func (n *transcripts) compare(t *testing.T, section string) {
+	t.Helper()
+	const file = "testdata/doctor.md"
+	content, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	from, to := "<!-- "+section+": written by a test (-update) -->\n\n", "<!-- end of "+section+" -->"
+	before, rest, found := strings.Cut(string(content), from)
+	was, after, closed := strings.Cut(rest, to)
+	switch {
+	case !found || !closed:
+		t.Errorf("%s has no section %q", file, section)
+	case was == n.text.String():
+	case *update:
+		if err := os.WriteFile(file, []byte(before+from+n.text.String()+to+after), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	default:
+		t.Errorf("%s differs from the actual output (go test ./bridge/internal/cli -run Doctor -update):\n%s",
+			file, n.text.String())
+	}
+}
+
+func TestTheTranscriptOfTheManualIsOneOfTheDoctors(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/troubleshooting.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	all, err := os.ReadFile("testdata/doctor.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, shown, _ := strings.Cut(string(page), "    $ fairlead doctor ")
+	shown, _, ended := strings.Cut(shown, "    $ echo $?\n    6\n")
+	if !ended || !strings.Contains(string(all), "    $ fairlead doctor "+shown+"    $ echo $?\n    6\n") {
+		t.Errorf("docs/troubleshooting.md shows output that fairlead doctor does not print:\n%s", shown)
+	}
+}

@@ -1,0 +1,180 @@
+// Package uninstallcmd implements "fairlead uninstall", which returns accounts to Clouddriver and reports the data
+// that remains.
+package uninstallcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/uninstall"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// ExitDataRemains is the exit code of `fairlead uninstall --check` when something is left. That it could not be told is 1,
+// as every failure.
+const ExitDataRemains cmdutil.SilentExit = 2
+
+// NewCommand returns the "uninstall" command.
+func NewCommand(o *cmdutil.Options) *cobra.Command {
+	var accounts, tables, check, yes bool
+	var file string
+	c := &cobra.Command{
+		Use:   "uninstall --accounts | --tables | --check [ACCOUNT...]",
+		Short: "Remove Fairlead from Clouddriver's database",
+		Long: `Remove Fairlead from Clouddriver's database in three steps:
+
+  1. While the bridges are running, use --accounts to return every account to the built-in
+     Kubernetes provider and delete Fairlead's cached data.
+  2. Remove the plugin and the bridges from the Clouddriver pods.
+  3. Use --tables to drop Fairlead's tables and delete the cached data of any remaining accounts.
+
+--check lists what remains and changes nothing. It exits with code 0 if nothing remains, 2 if
+something remains, and 1 if the check fails. For each ACCOUNT argument, it also lists the resource
+types in Clouddriver's cache.
+
+--accounts requires a running bridge. --tables and --check connect directly to the database. For
+those, pass --config, or set both FAIRLEAD_DATABASE_DSN and FAIRLEAD_DATABASE_PASSWORD_FILE.`,
+		Example: `  # Release all accounts while the bridges are running
+  fairlead uninstall --accounts --yes
+
+  # Drop Fairlead's tables after the bridges have stopped
+  fairlead uninstall --tables --yes --config fairlead-bridge.yml
+
+  # Check that nothing remains
+  fairlead uninstall --check --config fairlead-bridge.yml`,
+		RunE: func(c *cobra.Command, args []string) error {
+			if !check && len(args) > 0 {
+				return cmdutil.UsageErrorf("unexpected argument %q: only --check accepts account names; the other steps apply to all accounts", args[0])
+			}
+			if !check && !yes {
+				return cmdutil.UsageErrorf("uninstall requires confirmation, so nothing was changed; pass --yes to confirm")
+			}
+			if accounts {
+				return handBack(c.Context(), o, c.OutOrStdout())
+			}
+			database, err := uninstall.Open(file, slog.New(slog.DiscardHandler))
+			if err != nil {
+				return err
+			}
+			err = database.Reach(c.Context())
+			if err == nil && tables {
+				err = database.Remove(c.Context(), func(step string) { fmt.Fprintln(c.OutOrStdout(), step) })
+			}
+			if err == nil {
+				err = printRemains(c, database, args)
+			}
+			return errors.Join(err, database.Close())
+		},
+	}
+	flags := c.Flags()
+	flags.BoolVar(&accounts, "accounts", false, "return all accounts to the built-in Kubernetes provider (requires a running bridge)")
+	flags.BoolVar(&tables, "tables", false, "drop Fairlead's tables (all bridges must be stopped)")
+	flags.BoolVar(&check, "check", false, "list what remains in the database")
+	flags.BoolVar(&yes, "yes", false, "confirm --accounts or --tables")
+	flags.StringVar(&file, "config", os.Getenv("FAIRLEAD_CONFIG"),
+		"bridge configuration file (env FAIRLEAD_CONFIG); if unset, only environment variables are used")
+	c.MarkFlagsMutuallyExclusive("accounts", "tables", "check")
+	c.MarkFlagsOneRequired("accounts", "tables", "check")
+	return c
+}
+
+// handBack releases every account.
+func handBack(ctx context.Context, o *cmdutil.Options, out io.Writer) error {
+	client, err := o.Client()
+	if err != nil {
+		return err
+	}
+	list, err := client.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
+	if err != nil {
+		return err
+	}
+	n := 0
+	var failed []error
+	var resting []string
+	for _, a := range list.Msg.GetAccounts() {
+		// Clouddriver has nothing of others
+		if !slices.Contains([]string{"connected", "stale", "paused"}, a.GetState()) {
+			if a.GetState() != "refused" && a.GetState() != "released" {
+				resting = append(resting, a.GetName())
+			}
+			continue
+		}
+		response, err := client.ReleaseAccount(ctx,
+			connect.NewRequest(&adminv1.ReleaseAccountRequest{Name: a.GetName()}))
+		if err != nil {
+			failed = append(failed, fmt.Errorf("account %q: %w", a.GetName(), err))
+			continue
+		}
+		n++
+		fmt.Fprintf(out, "Released account %s (%d cache rows deleted).\n", a.GetName(), response.Msg.GetRowsDeleted())
+	}
+	// What rests here may be stored by Clouddriver with a reference to our kubeconfig. Of those that are not nothing is
+	// said.
+	for part := range slices.Chunk(resting, 1000) {
+		answer, err := client.ChangeDynamicAccounts(ctx,
+			connect.NewRequest(&adminv1.ChangeDynamicAccountsRequest{Names: part, Change: "unseal"}))
+		switch {
+		case err == nil:
+			for _, r := range answer.Msg.GetResults() {
+				if r.GetCode() == "failed" {
+					failed = append(failed, errors.New(r.GetReason()))
+				}
+			}
+		// where accounts.dynamic.disabled is set; --tables says if one is left
+		case connect.CodeOf(err) != connect.CodeFailedPrecondition:
+			failed = append(failed, err)
+		}
+	}
+	if len(failed) > 0 {
+		fmt.Fprintf(out, "Released %s; %d failed. Run the same command again to retry.\n", output.Pluralize(n, "account"),
+			len(failed))
+		return errors.Join(failed...)
+	}
+	fmt.Fprintf(out, "Released %s. Next, remove the plugin and the bridges from the Clouddriver pods, then run:\n"+
+		"  fairlead uninstall --tables --yes\n", output.Pluralize(n, "account"))
+	return nil
+}
+
+// printRemains tells what is left, and fails if that is something.
+func printRemains(c *cobra.Command, database *uninstall.Database, accounts []string) error {
+	left, err := database.Find(c.Context(), accounts...)
+	if err != nil {
+		return fmt.Errorf("database %s: %w", database.Address(), err)
+	}
+	var out strings.Builder
+	defer func() { fmt.Fprint(c.OutOrStdout(), output.Sanitize(out.String())) }()
+	if left.None() {
+		fmt.Fprintf(&out, "No Fairlead data remains in %s.\n", database.Address())
+		return nil
+	}
+	fmt.Fprintf(&out, "Remaining in %s:\n", database.Address())
+	for _, b := range left.Bridges {
+		fmt.Fprintf(&out, "  bridge %s is still running\n", b)
+	}
+	for _, a := range slices.Sorted(maps.Keys(left.Accounts)) {
+		held := "nothing in Clouddriver's cache"
+		if types := left.Accounts[a]; len(types) > 0 {
+			held = "in Clouddriver's cache: " + strings.Join(types, ", ")
+		}
+		fmt.Fprintf(&out, "  account %s, %s\n", a, held)
+	}
+	for _, a := range left.References {
+		fmt.Fprintf(&out, "  account %s references a kubeconfig stored in Fairlead's tables\n", a)
+	}
+	for _, t := range left.Tables {
+		fmt.Fprintf(&out, "  table %s\n", t)
+	}
+	return ExitDataRemains
+}
