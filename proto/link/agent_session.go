@@ -2,8 +2,6 @@ package link
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -343,7 +341,7 @@ func (a *Agent) hello() *linkv1.Hello {
 		}
 	}
 	// Those that left, too: they may come back during the session.
-	for _, name := range slices.Sorted(maps.Keys(a.epochs)) {
+	for _, name := range sortedNames(a.epochs) {
 		if a.accounts[name] == nil {
 			h.Resumes = append(h.Resumes, &linkv1.Resume{Account: name, Epoch: a.epochs[name], Anew: true})
 		}

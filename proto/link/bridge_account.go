@@ -1,9 +1,7 @@
 package link
 
 import (
-	"cmp"
-	"maps"
-	"slices"
+	"sort"
 	"time"
 
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -55,6 +53,15 @@ type openWrite struct {
 
 func newBridgeAccount(name string, resume *linkv1.Resume) *bridgeAccount {
 	return &bridgeAccount{name: name, last: resume.GetEpoch(), anew: resume.GetAnew()}
+}
+
+func sortedNames[T any](accounts map[string]T) []string {
+	names := make([]string, 0, len(accounts))
+	for name := range accounts {
+		names = append(names, name)
+	}
+	sort.Strings(names)
+	return names
 }
 
 // isAt tells whether the account is attached at an epoch. Frames and answers of any other one say nothing.
@@ -194,9 +201,14 @@ func (b *Bridge) detach(acc *bridgeAccount, reason string) {
 }
 
 func sortedGroups(groups map[groupKey]*comparison) []groupKey {
-	return slices.SortedFunc(maps.Keys(groups), func(a, b groupKey) int {
-		return cmp.Or(cmp.Compare(a.typ, b.typ), cmp.Compare(a.rel, b.rel))
+	keys := make([]groupKey, 0, len(groups))
+	for k := range groups {
+		keys = append(keys, k)
+	}
+	sort.Slice(keys, func(i, j int) bool {
+		return keys[i].typ < keys[j].typ || keys[i].typ == keys[j].typ && keys[i].rel < keys[j].rel
 	})
+	return keys
 }
 
 // again detaches and attaches later: whatever failed, the agent sends again what is not acknowledged, in order, under a

@@ -2,8 +2,6 @@ package link
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -52,7 +50,7 @@ func (b *Bridge) declare(accounts []*linkv1.Account, removed []string) {
 		b.accounts[name] = acc
 		b.order = append(b.order, acc)
 	}
-	for _, name := range slices.Sorted(maps.Keys(before)) {
+	for _, name := range sortedNames(before) {
 		b.withdraw(before[name], "the agent no longer declares the account")
 	}
 	b.removed = append(b.removed, removed...)
