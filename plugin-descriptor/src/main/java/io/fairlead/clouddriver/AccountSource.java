@@ -25,55 +25,55 @@ import org.slf4j.LoggerFactory;
 final class AccountSource implements CredentialsDefinitionSource<CredentialsDefinition> {
   private static final Logger log = LoggerFactory.getLogger(AccountSource.class);
   // Clouddrivers differ in what an account may have.
-  private static final ObjectMapper LENIENT = new ObjectMapper().disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES);
+  private static final ObjectMapper LENIENT_MAPPER = new ObjectMapper().disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES);
 
-  private static final class Made {
-    JsonNode from;
+  private static final class CachedDefinition {
+    JsonNode source;
     CredentialsDefinition account; // null: Clouddriver cannot read the definition
   }
 
-  private final Accounts accounts;
+  private final AccountWatcher accounts;
   private final Class<?> managedAccount;
-  private final Supplier<List<?>> configured;
+  private final Supplier<List<?>> configuredSource;
   // below: guarded by this
-  private final Map<String, Made> made = new HashMap<>();
-  private final Set<String> said = new HashSet<>();
+  private final Map<String, CachedDefinition> cache = new HashMap<>();
+  private final Set<String> loggedWarnings = new HashSet<>();
 
-  AccountSource(Accounts accounts, Class<?> managedAccount, Supplier<List<?>> configured) {
+  AccountSource(AccountWatcher accounts, Class<?> managedAccount, Supplier<List<?>> configuredSource) {
     this.accounts = accounts;
     this.managedAccount = managedAccount;
-    this.configured = configured;
+    this.configuredSource = configuredSource;
   }
 
   @Override
   public synchronized List<CredentialsDefinition> getCredentialsDefinitions() {
-    accounts.awaitComplete();
-    Collection<JsonNode> bridges = accounts.view().known.values();
-    List<CredentialsDefinition> own = new ArrayList<>();
-    configured.get().forEach(a -> own.add((CredentialsDefinition) a));
-    Map<String, String> ownNames = new HashMap<>(); // folded as the database folds
-    own.forEach(a -> ownNames.put(fold(a.getName()), a.getName()));
+    accounts.awaitInitialList();
+    Collection<JsonNode> agentAccounts = accounts.snapshot().accounts.values();
+    List<CredentialsDefinition> configuredAccounts = new ArrayList<>();
+    configuredSource.get().forEach(a -> configuredAccounts.add((CredentialsDefinition) a));
+    Map<String, String> configuredNames = new HashMap<>(); // folded as the database folds
+    configuredAccounts.forEach(a -> configuredNames.put(foldCase(a.getName()), a.getName()));
 
     List<CredentialsDefinition> all = new ArrayList<>();
     Set<String> names = new HashSet<>();
-    for (JsonNode known : bridges) {
-      String name = known.path("name").asText();
-      String same = ownNames.get(fold(name));
-      if (same != null && !same.equals(name)) {
-        once("Fairlead: rejected agent account \"{}\" because its cache rows would collide "
-            + "with account \"{}\" in Clouddriver's configuration; rename one of them", name, same);
+    for (JsonNode agentAccount : agentAccounts) {
+      String name = agentAccount.path("name").asText();
+      String conflictingName = configuredNames.get(foldCase(name));
+      if (conflictingName != null && !conflictingName.equals(name)) {
+        warnOnce("Fairlead: rejected agent account \"{}\" because its cache rows would collide "
+            + "with account \"{}\" in Clouddriver's configuration; rename one of them", name, conflictingName);
         continue;
       }
-      CredentialsDefinition account = make(name, known.path("definition"));
+      CredentialsDefinition account = toDefinition(name, agentAccount.path("definition"));
       if (account != null) {
         all.add(account);
         names.add(name);
       }
     }
-    made.keySet().retainAll(names(bridges));
-    for (CredentialsDefinition account : own) {
+    cache.keySet().retainAll(namesOf(agentAccounts));
+    for (CredentialsDefinition account : configuredAccounts) {
       if (names.contains(account.getName())) {
-        once("Fairlead: account \"{}\" in Clouddriver's configuration is replaced by the agent account with the same name{}", account.getName(), "");
+        warnOnce("Fairlead: account \"{}\" in Clouddriver's configuration is replaced by the agent account with the same name{}", account.getName(), "");
       } else {
         all.add(account);
       }
@@ -82,33 +82,33 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
   }
 
   /** The same instance while the definition is unchanged; the last good one when the new one cannot be read. */
-  private CredentialsDefinition make(String name, JsonNode definition) {
-    Made m = made.computeIfAbsent(name, n -> new Made());
-    if (!definition.equals(m.from)) {
-      m.from = definition;
+  private CredentialsDefinition toDefinition(String name, JsonNode definition) {
+    CachedDefinition cached = cache.computeIfAbsent(name, n -> new CachedDefinition());
+    if (!definition.equals(cached.source)) {
+      cached.source = definition;
       try {
-        m.account = (CredentialsDefinition) LENIENT.convertValue(definition, managedAccount);
+        cached.account = (CredentialsDefinition) LENIENT_MAPPER.convertValue(definition, managedAccount);
       } catch (IllegalArgumentException e) {
         log.error("Fairlead: Clouddriver cannot read the definition of account \"{}\" ({}): {}", name,
-            m.account == null ? "skipping the account" : "keeping the last valid definition", e.getMessage());
+            cached.account == null ? "skipping the account" : "keeping the last valid definition", e.getMessage());
       }
     }
-    return m.account;
+    return cached.account;
   }
 
-  private static Set<String> names(Collection<JsonNode> accounts) {
+  private static Set<String> namesOf(Collection<JsonNode> accounts) {
     Set<String> names = new HashSet<>();
     accounts.forEach(a -> names.add(a.path("name").asText()));
     return names;
   }
 
-  private void once(String text, String a, String b) {
-    if (said.add(text + a)) {
-      log.warn(text, a, b);
+  private void warnOnce(String format, String a, String b) {
+    if (loggedWarnings.add(format + a)) {
+      log.warn(format, a, b);
     }
   }
 
-  private static String fold(String name) {
+  private static String foldCase(String name) {
     return name == null ? "" : name.toLowerCase(Locale.ROOT);
   }
 }

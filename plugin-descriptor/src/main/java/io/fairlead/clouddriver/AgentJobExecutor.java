@@ -41,56 +41,56 @@ final class AgentJobExecutor implements JobExecutor {
   static final String SCHEME = "agent://";
   static final String USER = "X-SPINNAKER-USER", EXECUTION = "X-SPINNAKER-EXECUTION-ID";
   private static final Logger log = LoggerFactory.getLogger(AgentJobExecutor.class);
-  private static final Set<String> READS = Set.of("get", "logs", "top", "rollout history");
+  private static final Set<String> READ_VERBS = Set.of("get", "logs", "top", "rollout history");
   private static final Set<String> FLAGS_WITH_VALUE = Set.of("-o", "-v", "-n", "--namespace", "--output", "--request-timeout");
   /** The bridge ends a command by itself; this much later it counts as gone. */
-  private static final Duration GRACE = Duration.ofSeconds(30);
-  private static final int MAXIMUM_ERROR = 1 << 20;
+  private static final Duration GRACE_TIMEOUT = Duration.ofSeconds(30);
+  private static final int MAX_STDERR_BYTES = 1 << 20;
   /** How long a bridge that went away in a command may take to be back, and the pause between two attempts. */
-  private static final Duration ABSENCE = Duration.ofMinutes(2), PAUSE = Duration.ofSeconds(1);
+  private static final Duration RESUME_TIMEOUT = Duration.ofMinutes(2), RESUME_INTERVAL = Duration.ofSeconds(1);
 
   private final JobExecutor delegate;
-  private final Bridge bridge;
+  private final BridgeClient bridge;
   private final Duration timeout;
-  private final Duration silence;
+  private final Duration idleTimeout;
 
   /** silence is how long a bridge may say nothing: it sends an empty frame at once, and more while a command runs. */
-  AgentJobExecutor(JobExecutor delegate, Bridge bridge, Duration timeout, Duration silence) {
+  AgentJobExecutor(JobExecutor delegate, BridgeClient bridge, Duration timeout, Duration idleTimeout) {
     this.delegate = delegate;
     this.bridge = bridge;
     this.timeout = timeout;
-    this.silence = silence;
+    this.idleTimeout = idleTimeout;
   }
 
   @Override
   public JobResult<String> runJob(JobRequest request) {
-    return ours(request) ? run(request, AgentJobExecutor::text) : stock(AgentJobExecutor::text, () -> delegate.runJob(request));
+    return isAgentCommand(request) ? run(request, AgentJobExecutor::readText) : runLocally(AgentJobExecutor::readText, () -> delegate.runJob(request));
   }
 
   @Override
   public <T> JobResult<T> runJob(JobRequest request, ReaderConsumer<T> consumer) {
-    return ours(request) ? run(request, consumer) : stock(consumer, () -> delegate.runJob(request, consumer));
+    return isAgentCommand(request) ? run(request, consumer) : runLocally(consumer, () -> delegate.runJob(request, consumer));
   }
 
   /**
    * Runs a command of Clouddriver's own. A program that cannot be started is a failure like any other: the exception for it would end Clouddriver's start
    * when it asks an account for its namespaces, and all other accounts with it.
    */
-  private static <T> JobResult<T> stock(ReaderConsumer<T> consumer, Supplier<JobResult<T>> run) {
+  private static <T> JobResult<T> runLocally(ReaderConsumer<T> consumer, Supplier<JobResult<T>> run) {
     try {
       return run.get();
     } catch (JobExecutionException e) {
-      String reason = notStarted(e);
+      String reason = findStartError(e);
       if (reason == null) {
         throw e;
       }
       log.warn("Fairlead: cannot start a command for an account of the built-in Kubernetes provider: {}", reason);
-      return JobResult.<T>builder().result(JobResult.Result.FAILURE).output(nothing(consumer)).error("error: " + reason + "\n").killed(false).build();
+      return JobResult.<T>builder().result(JobResult.Result.FAILURE).output(emptyOutput(consumer)).error("error: " + reason + "\n").killed(false).build();
     }
   }
 
   /** Why a program could not be started, as ProcessBuilder words it; null: it was. */
-  private static String notStarted(Throwable e) {
+  private static String findStartError(Throwable e) {
     for (Throwable cause = e; cause != null; cause = cause.getCause()) {
       if (cause instanceof IOException && cause.getMessage() != null && cause.getMessage().startsWith("Cannot run program")) {
         return cause.getMessage();
@@ -99,12 +99,12 @@ final class AgentJobExecutor implements JobExecutor {
     return null;
   }
 
-  private static boolean ours(JobRequest request) {
+  private static boolean isAgentCommand(JobRequest request) {
     List<String> command = request.getTokenizedCommand();
     return command != null && !command.isEmpty() && command.get(0) != null && command.get(0).startsWith(SCHEME);
   }
 
-  private static String text(BufferedReader reader) throws IOException {
+  private static String readText(BufferedReader reader) throws IOException {
     StringWriter all = new StringWriter();
     reader.transferTo(all);
     return all.toString();
@@ -113,24 +113,24 @@ final class AgentJobExecutor implements JobExecutor {
   private <T> JobResult<T> run(JobRequest request, ReaderConsumer<T> consumer) {
     String account = request.getTokenizedCommand().get(0).substring(SCHEME.length());
     List<String> arguments = request.getTokenizedCommand().subList(1, request.getTokenizedCommand().size());
-    OperationRun planned = OperationRun.of(account);
+    OperationRun planned = OperationRun.currentFor(account);
     if (planned != null) {
-      return answer(planned, arguments, request, consumer);
+      return runInOperation(planned, arguments, request, consumer);
     }
-    boolean read = reads(arguments);
+    boolean readOnly = isReadOnly(arguments);
     Command command = new Command();
-    T output = command.run(account, read, () -> message(account, arguments, request), consumer);
+    T output = command.run(account, readOnly, () -> buildRequest(account, arguments, request), consumer);
     boolean success = command.succeeded();
     if (output == null) {
-      output = nothing(consumer);
+      output = emptyOutput(consumer);
     }
-    if (success && !read) {
-      Warnings.tell(command.error());
+    if (success && !readOnly) {
+      TaskWarnings.addToTaskLog(command.error());
     }
     if (command.failure != null) {
       log.warn("Fairlead: command for account \"{}\" failed: {}", account, command.failure);
     }
-    if (command.killed && verb(arguments).equals("delete")) {
+    if (command.killed && verbOf(arguments).equals("delete")) {
       // To recreate an object, Clouddriver deletes it and takes no notice of a FAILURE: its apply would then meet the old one, a finished job for instance.
       throw new JobExecutionException(command.error().trim(), null);
     }
@@ -138,16 +138,16 @@ final class AgentJobExecutor implements JobExecutor {
         .result(success ? JobResult.Result.SUCCESS : JobResult.Result.FAILURE)
         .output(output)
         .error(command.error())
-        .killed(command.killed && !namespaces(arguments))
+        .killed(command.killed && !isNamespaceList(arguments))
         .build();
   }
 
   /** Answers a command of an operation on a group. It is never killed, because Clouddriver would then retry it for each member. */
-  private static <T> JobResult<T> answer(OperationRun run, List<String> arguments, JobRequest request, ReaderConsumer<T> consumer) {
+  private static <T> JobResult<T> runInOperation(OperationRun run, List<String> arguments, JobRequest request, ReaderConsumer<T> consumer) {
     try {
-      Answer answer = run.command(arguments, stdin(request));
-      T output = answer.success ? consumer.consume(new BufferedReader(new StringReader(answer.output))) : nothing(consumer);
-      return JobResult.<T>builder().result(answer.success ? JobResult.Result.SUCCESS : JobResult.Result.FAILURE).output(output).error(answer.error)
+      CommandResult result = run.handleCommand(arguments, readStdin(request));
+      T output = result.success ? consumer.consume(new BufferedReader(new StringReader(result.output))) : emptyOutput(consumer);
+      return JobResult.<T>builder().result(result.success ? JobResult.Result.SUCCESS : JobResult.Result.FAILURE).output(output).error(result.error)
           .killed(false).build();
     } catch (IOException e) {
       throw new JobExecutionException("Error parsing output of job", e);
@@ -155,21 +155,21 @@ final class AgentJobExecutor implements JobExecutor {
   }
 
   /** Runs a read with the protocol's {@code Planning}. */
-  Answer plan(String group, List<String> arguments, Map<String, String> planning) {
-    Map<String, Object> message = message(group, arguments);
+  CommandResult runPlanningRead(String group, List<String> arguments, Map<String, String> planning) {
+    Map<String, Object> message = buildRequest(group, arguments);
     message.put("planning", planning);
     Command command = new Command();
-    String output = command.run(group, true, () -> message, AgentJobExecutor::text);
-    Answer answer = new Answer(Objects.toString(output, ""), command.error(), command.succeeded());
-    answer.unanswered = !command.exited;
-    answer.rejected = command.rejected;
-    answer.killed = command.exit.path("killed").asBoolean();
-    answer.shared = command.exit.path("shared").asBoolean();
-    answer.needsMember = command.exit.path("needsMember").asBoolean();
-    return answer;
+    String output = command.run(group, true, () -> message, AgentJobExecutor::readText);
+    CommandResult result = new CommandResult(Objects.toString(output, ""), command.error(), command.succeeded());
+    result.noResponse = !command.exited;
+    result.rejected = command.rejected;
+    result.killed = command.exit.path("killed").asBoolean();
+    result.shared = command.exit.path("shared").asBoolean();
+    result.needsMember = command.exit.path("needsMember").asBoolean();
+    return result;
   }
 
-  private static byte[] stdin(JobRequest request) throws IOException {
+  private static byte[] readStdin(JobRequest request) throws IOException {
     if (request.getInputStream() == null) {
       return new byte[0];
     }
@@ -180,15 +180,15 @@ final class AgentJobExecutor implements JobExecutor {
     return stdin;
   }
 
-  private Map<String, Object> message(String account, List<String> arguments, JobRequest request) throws IOException {
-    Map<String, Object> message = message(account, arguments);
+  private Map<String, Object> buildRequest(String account, List<String> arguments, JobRequest request) throws IOException {
+    Map<String, Object> message = buildRequest(account, arguments);
     if (request.getInputStream() != null) {
-      message.put("stdin", stdin(request)); // base64 by Jackson, as the protocol has it
+      message.put("stdin", readStdin(request)); // base64 by Jackson, as the protocol has it
     }
     return message;
   }
 
-  private Map<String, Object> message(String account, List<String> arguments) {
+  private Map<String, Object> buildRequest(String account, List<String> arguments) {
     Map<String, Object> message = new HashMap<>();
     message.put("account", account);
     message.put("arguments", arguments);
@@ -203,7 +203,7 @@ final class AgentJobExecutor implements JobExecutor {
   }
 
   /** What the consumer makes of no output: an empty list, an empty text. */
-  private static <T> T nothing(ReaderConsumer<T> consumer) {
+  private static <T> T emptyOutput(ReaderConsumer<T> consumer) {
     try {
       return consumer.consume(new BufferedReader(new StringReader("")));
     } catch (IOException e) {
@@ -215,18 +215,18 @@ final class AgentJobExecutor implements JobExecutor {
    * Whether this is what Clouddriver asks of each account, one after the other, when it starts. It asks again by itself after 30 s; its retries, with their pauses,
    * would hold the start up for every account.
    */
-  private static boolean namespaces(List<String> arguments) {
+  private static boolean isNamespaceList(List<String> arguments) {
     int n = arguments.size();
     return n >= 2 && arguments.subList(n - 2, n).equals(List.of("get", "namespace"));
   }
 
   /** Whether the command changes nothing. */
-  static boolean reads(List<String> arguments) {
-    return READS.contains(verb(arguments));
+  static boolean isReadOnly(List<String> arguments) {
+    return READ_VERBS.contains(verbOf(arguments));
   }
 
   /** The command's first word; "rollout" has two. */
-  private static String verb(List<String> arguments) {
+  private static String verbOf(List<String> arguments) {
     String first = "";
     for (int i = 0; i < arguments.size(); i++) {
       String argument = Objects.toString(arguments.get(i), "");
@@ -244,8 +244,8 @@ final class AgentJobExecutor implements JobExecutor {
   }
 
   /** Consumers close what they read ({@link ReaderConsumer} says so), Clouddriver's list as soon as its JSON ends: the exit is still to come. */
-  private static final class Unclosed extends FilterInputStream {
-    Unclosed(InputStream in) {
+  private static final class NonClosingInputStream extends FilterInputStream {
+    NonClosingInputStream(InputStream in) {
       super(in);
     }
 
@@ -257,48 +257,48 @@ final class AgentJobExecutor implements JobExecutor {
 
   /** A running command; reading it is reading its standard output. */
   private final class Command extends InputStream {
-    private final long deadline = System.nanoTime() + timeout.plus(GRACE).toNanos();
-    private final ByteArrayOutputStream error = new ByteArrayOutputStream();
+    private final long deadline = System.nanoTime() + timeout.plus(GRACE_TIMEOUT).toNanos();
+    private final ByteArrayOutputStream stderr = new ByteArrayOutputStream();
     private Map<String, Object> message;
-    private Bridge.Stream stream;
+    private BridgeClient.Stream stream;
     /** By what a bridge goes on with the command if this answer breaks off; null: none does. */
-    private String resume;
+    private String resumeToken;
     /** When it broke off, in nanoseconds; 0: it goes on. */
-    private long lost;
+    private long disconnectedAt;
     private byte[] stdout = {};
-    private int at;
-    private boolean answered;
+    private int position;
+    private boolean receivedFrame;
     private boolean exited;
-    private int code;
+    private int exitCode;
     private boolean killed;
     private boolean rejected;
     private String failure;
-    private JsonNode exit = Bridge.JSON.createObjectNode();
+    private JsonNode exit = BridgeClient.JSON.createObjectNode();
 
     /** Runs the command to its end. Returns what the consumer made of the output, or null if there was a failure before. */
-    <T> T run(String account, boolean read, Callable<Map<String, Object>> request, ReaderConsumer<T> consumer) {
+    <T> T run(String account, boolean readOnly, Callable<Map<String, Object>> request, ReaderConsumer<T> consumer) {
       T output = null;
       try {
         message = request.call();
-        stream = bridge.stream("Execute", message, patience());
-        output = consumer.consume(new BufferedReader(new InputStreamReader(new Unclosed(this), StandardCharsets.UTF_8)));
+        stream = bridge.stream("Execute", message, readTimeout());
+        output = consumer.consume(new BufferedReader(new InputStreamReader(new NonClosingInputStream(this), StandardCharsets.UTF_8)));
         transferTo(OutputStream.nullOutputStream()); // a consumer may leave before the end; the exit comes last
       } catch (Exception e) {
-        failed(e, account, read);
+        recordFailure(e, account, readOnly);
       } finally {
-        end();
+        release();
       }
       return output;
     }
 
     boolean succeeded() {
-      return exited && code == 0 && failure == null;
+      return exited && exitCode == 0 && failure == null;
     }
 
     /** How long the bridge may say nothing from now on. */
-    Duration patience() {
-      Duration left = Duration.ofNanos(deadline - System.nanoTime());
-      return silence.compareTo(left) < 0 ? silence : left;
+    Duration readTimeout() {
+      Duration remaining = Duration.ofNanos(deadline - System.nanoTime());
+      return idleTimeout.compareTo(remaining) < 0 ? idleTimeout : remaining;
     }
 
     @Override
@@ -308,69 +308,69 @@ final class AgentJobExecutor implements JobExecutor {
     }
 
     @Override
-    public int read(byte[] to, int offset, int length) throws IOException {
-      while (at == stdout.length && !exited) {
-        next();
+    public int read(byte[] buffer, int offset, int length) throws IOException {
+      while (position == stdout.length && !exited) {
+        readFrame();
       }
-      if (at == stdout.length) {
+      if (position == stdout.length) {
         return -1;
       }
-      int n = Math.min(length, stdout.length - at);
-      System.arraycopy(stdout, at, to, offset, n);
-      at += n;
+      int n = Math.min(length, stdout.length - position);
+      System.arraycopy(stdout, position, buffer, offset, n);
+      position += n;
       return n;
     }
 
-    private void next() throws IOException {
+    private void readFrame() throws IOException {
       JsonNode frame;
       try {
-        stream.patience(patience());
+        stream.setReadTimeout(readTimeout());
         frame = stream.next();
         if (frame == null) {
           throw new IOException("the response from the bridge ended without an exit code");
         }
       } catch (IOException e) {
-        if (resume == null) {
+        if (resumeToken == null) {
           throw e;
         }
-        goOn(e);
+        resume(e);
         return;
       }
-      answered = true;
-      lost = 0;
+      receivedFrame = true;
+      disconnectedAt = 0;
       if (frame.has("resume")) {
-        resume = frame.get("resume").asText();
+        resumeToken = frame.get("resume").asText();
       }
       if (frame.has("stdout")) {
-        resume = null; // what the consumer has read cannot be taken back
+        resumeToken = null; // what the consumer has read cannot be taken back
         stdout = frame.get("stdout").binaryValue();
-        at = 0;
+        position = 0;
       } else if (frame.has("stderr")) {
-        byte[] more = frame.get("stderr").binaryValue();
-        error.write(more, 0, Math.min(more.length, MAXIMUM_ERROR - error.size()));
+        byte[] chunk = frame.get("stderr").binaryValue();
+        stderr.write(chunk, 0, Math.min(chunk.length, MAX_STDERR_BYTES - stderr.size()));
       } else if (frame.has("exit")) {
         exited = true;
         exit = frame.get("exit");
-        code = exit.path("code").asInt();
+        exitCode = exit.path("code").asInt();
         killed = exit.path("killed").asBoolean();
       }
     }
 
     /** Has the bridge, once it is back, or another one go on with the command. */
-    private void goOn(IOException reason) throws IOException {
+    private void resume(IOException reason) throws IOException {
       log.warn("Fairlead: lost the connection to the bridge during a command for account \"{}\"; trying to resume the command: {}", message.get("account"), reason.getMessage());
-      lost = lost == 0 ? System.nanoTime() : lost;
+      disconnectedAt = disconnectedAt == 0 ? System.nanoTime() : disconnectedAt;
       stream.close();
       while (true) {
-        long left = deadline - System.nanoTime() - GRACE.toNanos();
-        if (left <= 0 || System.nanoTime() - lost > ABSENCE.toNanos()) {
+        long remaining = deadline - System.nanoTime() - GRACE_TIMEOUT.toNanos();
+        if (remaining <= 0 || System.nanoTime() - disconnectedAt > RESUME_TIMEOUT.toNanos()) {
           throw reason;
         }
-        message.put("resume", resume);
-        message.put("timeoutMs", left / 1_000_000);
+        message.put("resume", resumeToken);
+        message.put("timeoutMs", remaining / 1_000_000);
         try {
-          Thread.sleep(PAUSE.toMillis());
-          stream = bridge.stream("Execute", message, patience());
+          Thread.sleep(RESUME_INTERVAL.toMillis());
+          stream = bridge.stream("Execute", message, readTimeout());
           return;
         } catch (InterruptedException e) {
           Thread.currentThread().interrupt();
@@ -382,32 +382,32 @@ final class AgentJobExecutor implements JobExecutor {
     }
 
     /** Puts a failure outside of the cluster into words. */
-    void failed(Exception e, String account, boolean read) {
+    void recordFailure(Exception e, String account, boolean readOnly) {
       if (exited) {
         // The command has ended; it is its output that the consumer cannot read. Half of an answer is worth nothing, but of a
         // failed command what it said on standard error is the better text.
-        failure = code != 0 ? null : "account \"" + account + "\": cannot read the output: " + e;
+        failure = exitCode != 0 ? null : "account \"" + account + "\": cannot read the output: " + e;
         return;
       }
-      boolean notBegun = e instanceof Bridge.NotTaken && !answered;
-      killed = notBegun || read;
-      rejected = e instanceof Bridge.Rejected && !((Bridge.Rejected) e).exhausted;
+      boolean notStarted = e instanceof BridgeClient.NotStartedException && !receivedFrame;
+      killed = notStarted || readOnly;
+      rejected = e instanceof BridgeClient.RejectedException && !((BridgeClient.RejectedException) e).exhausted;
       failure = "account \"" + account + "\": " + (e.getMessage() == null ? e : e.getMessage())
-          + (notBegun ? "; the command was not started" : read ? "" : " (outcome unknown); the cluster may have been changed, so check the resource before you retry");
+          + (notStarted ? "; the command was not started" : readOnly ? "" : " (outcome unknown); the cluster may have been changed, so check the resource before you retry");
     }
 
     String error() {
-      String said = error.toString(StandardCharsets.UTF_8);
-      return failure == null ? said : said + "error: " + failure + "\n";
+      String text = stderr.toString(StandardCharsets.UTF_8);
+      return failure == null ? text : text + "error: " + failure + "\n";
     }
 
     /** Not close, which is what a consumer calls when it has read enough: the exit code is still to come. */
-    void end() {
+    void release() {
       if (stream == null) {
         return;
       }
       if (exited) {
-        stream.finish();
+        stream.drain();
       }
       stream.close();
     }

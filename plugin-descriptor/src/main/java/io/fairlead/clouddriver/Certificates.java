@@ -27,12 +27,12 @@ import javax.net.ssl.TrustManagerFactory;
 
 /** Makes TLS of PEM files: a client certificate with its key, and the CAs that a bridge's certificate must be of. */
 final class Certificates {
-  private static final Pattern KEY = Pattern.compile("-----BEGIN ((?:RSA |EC |ENCRYPTED )?PRIVATE KEY)-----([^-]*)-----END \\1-----", Pattern.DOTALL);
+  private static final Pattern PRIVATE_KEY_PEM = Pattern.compile("-----BEGIN ((?:RSA |EC |ENCRYPTED )?PRIVATE KEY)-----([^-]*)-----END \\1-----", Pattern.DOTALL);
 
   private Certificates() {}
 
   /** The content of the files, to notice that one has changed. */
-  static byte[][] read(Path... files) throws IOException {
+  static byte[][] readFiles(Path... files) throws IOException {
     byte[][] contents = new byte[files.length][];
     for (int i = 0; i < files.length; i++) {
       contents[i] = Files.readAllBytes(files[i]);
@@ -41,29 +41,29 @@ final class Certificates {
   }
 
   /** TLS of a certificate chain, its key and CAs. What is wrong is said without what the files hold. */
-  static SSLContext context(byte[] certificate, byte[] key, byte[] cas) throws GeneralSecurityException, IOException {
-    Certificate[] chain = certificates("certificateFile", certificate).toArray(new Certificate[0]);
-    char[] none = {};
-    KeyStore own = KeyStore.getInstance("PKCS12");
-    own.load(null, none);
-    own.setKeyEntry("plugin", key(key, chain[0].getPublicKey()), none, chain);
+  static SSLContext createSslContext(byte[] certificate, byte[] key, byte[] cas) throws GeneralSecurityException, IOException {
+    Certificate[] chain = parseCertificates("certificateFile", certificate).toArray(new Certificate[0]);
+    char[] noPassword = {};
+    KeyStore keyStore = KeyStore.getInstance("PKCS12");
+    keyStore.load(null, noPassword);
+    keyStore.setKeyEntry("plugin", parsePrivateKey(key, chain[0].getPublicKey()), noPassword, chain);
     KeyManagerFactory keys = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
-    keys.init(own, none);
+    keys.init(keyStore, noPassword);
 
-    KeyStore trusted = KeyStore.getInstance("PKCS12");
-    trusted.load(null, none);
+    KeyStore trustStore = KeyStore.getInstance("PKCS12");
+    trustStore.load(null, noPassword);
     int n = 0;
-    for (Certificate ca : certificates("caFile", cas)) {
-      trusted.setCertificateEntry("ca" + n++, ca);
+    for (Certificate ca : parseCertificates("caFile", cas)) {
+      trustStore.setCertificateEntry("ca" + n++, ca);
     }
     TrustManagerFactory trust = TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());
-    trust.init(trusted);
+    trust.init(trustStore);
     SSLContext context = SSLContext.getInstance("TLS");
     context.init(keys.getKeyManagers(), trust.getTrustManagers(), null);
     return context;
   }
 
-  private static Collection<? extends Certificate> certificates(String setting, byte[] pem) throws GeneralSecurityException {
+  private static Collection<? extends Certificate> parseCertificates(String setting, byte[] pem) throws GeneralSecurityException {
     Collection<? extends Certificate> list;
     try {
       list = CertificateFactory.getInstance("X.509").generateCertificates(new ByteArrayInputStream(pem));
@@ -76,23 +76,23 @@ final class Certificates {
     return list;
   }
 
-  private static PrivateKey key(byte[] pem, PublicKey partner) throws GeneralSecurityException {
-    Matcher found = KEY.matcher(new String(pem, StandardCharsets.ISO_8859_1));
-    if (!found.find()) {
+  private static PrivateKey parsePrivateKey(byte[] pem, PublicKey publicKey) throws GeneralSecurityException {
+    Matcher matcher = PRIVATE_KEY_PEM.matcher(new String(pem, StandardCharsets.ISO_8859_1));
+    if (!matcher.find()) {
       throw new GeneralSecurityException("keyFile: no PEM private key found (-----BEGIN PRIVATE KEY-----)");
     }
-    if (found.group(1).startsWith("ENCRYPTED") || found.group(2).contains("ENCRYPTED")) {
+    if (matcher.group(1).startsWith("ENCRYPTED") || matcher.group(2).contains("ENCRYPTED")) {
       throw new GeneralSecurityException("keyFile: the key is encrypted; decrypt it with \"openssl pkcs8 -topk8 -nocrypt\"");
     }
     PrivateKey key;
     try {
-      byte[] der = Base64.getMimeDecoder().decode(found.group(2));
-      String algorithm = partner.getAlgorithm();
-      key = KeyFactory.getInstance(algorithm).generatePrivate(new PKCS8EncodedKeySpec(found.group(1).equals("PRIVATE KEY") ? der : pkcs8(der, partner)));
+      byte[] der = Base64.getMimeDecoder().decode(matcher.group(2));
+      String algorithm = publicKey.getAlgorithm();
+      key = KeyFactory.getInstance(algorithm).generatePrivate(new PKCS8EncodedKeySpec(matcher.group(1).equals("PRIVATE KEY") ? der : wrapInPkcs8(der, publicKey)));
       Signature signature = Signature.getInstance(algorithm.equals("RSA") || algorithm.equals("EC") ? "SHA256with" + (algorithm.equals("EC") ? "ECDSA" : "RSA") : algorithm);
       signature.initSign(key);
       byte[] signed = signature.sign();
-      signature.initVerify(partner);
+      signature.initVerify(publicKey);
       if (signature.verify(signed)) {
         return key;
       }
@@ -104,17 +104,17 @@ final class Certificates {
   }
 
   /** PKCS #1 and EC keys, cert-manager's default, are PKCS #8 without a header: it holds the algorithm, which the public key names too. */
-  private static byte[] pkcs8(byte[] inner, PublicKey partner) {
-    ByteBuffer spki = ByteBuffer.wrap(partner.getEncoded());
-    length(spki); // the outer sequence
+  private static byte[] wrapInPkcs8(byte[] inner, PublicKey publicKey) {
+    ByteBuffer spki = ByteBuffer.wrap(publicKey.getEncoded());
+    readDerLength(spki); // the outer sequence
     int from = spki.position();
-    int size = length(spki);
+    int size = readDerLength(spki);
     byte[] algorithm = Arrays.copyOfRange(spki.array(), from, spki.position() + size);
-    return der(0x30, new byte[] {2, 1, 0}, algorithm, der(0x04, inner));
+    return encodeDer(0x30, new byte[] {2, 1, 0}, algorithm, encodeDer(0x04, inner));
   }
 
   /** Reads a tag and its length. */
-  private static int length(ByteBuffer in) {
+  private static int readDerLength(ByteBuffer in) {
     in.get();
     int first = in.get() & 0xff;
     if (first < 0x80) {
@@ -127,7 +127,7 @@ final class Certificates {
     return n;
   }
 
-  private static byte[] der(int tag, byte[]... parts) {
+  private static byte[] encodeDer(int tag, byte[]... parts) {
     int size = Arrays.stream(parts).mapToInt(p -> p.length).sum();
     ByteBuffer out = ByteBuffer.allocate(size + 4).put((byte) tag);
     if (size > 0xff) {

@@ -51,7 +51,7 @@ final class Clouddriver {
   private static final String SECURITY = "com.netflix.spinnaker.clouddriver.security.";
   private static final String REPOSITORY = SECURITY + "AccountDefinitionRepository";
   private static final String REPOSITORY_SOURCE = SECURITY + "AccountDefinitionSource";
-  private static final String FILES = "com.netflix.spinnaker.kork.configserver.ConfigFileService";
+  private static final String CONFIG_FILE_SERVICE = "com.netflix.spinnaker.kork.configserver.ConfigFileService";
   static final String UNKNOWN_AGENT_CLEANUP = "com.netflix.spinnaker.cats.sql.cache.SqlUnknownAgentCleanupAgent";
   static final String OPERATIONS_CONTROLLER = "com.netflix.spinnaker.clouddriver.controllers.OperationsController";
   static final String HEALTH_INDICATOR = "org.springframework.boot.actuate.health.HealthIndicator";
@@ -66,11 +66,11 @@ final class Clouddriver {
     this.beans = beans;
     // A plugin's own class loader sees the application's classes, but only that of an application's class is sure to.
     ClassLoader application = PrivilegedSpringPlugin.class.getClassLoader();
-    this.managedAccount = first(MANAGED_ACCOUNTS, application);
+    this.managedAccount = loadFirstClass(MANAGED_ACCOUNTS, application);
     this.credentials = Class.forName(ACCOUNT_CREDENTIALS, false, application);
   }
 
-  private static Class<?> first(List<String> names, ClassLoader loader) throws ClassNotFoundException {
+  private static Class<?> loadFirstClass(List<String> names, ClassLoader loader) throws ClassNotFoundException {
     for (String name : names) {
       try {
         return Class.forName(name, false, loader);
@@ -133,9 +133,9 @@ final class Clouddriver {
   /** A stored account with the secrets to which it refers. */
   static Object storedAccount(Object repository, String name) {
     try {
-      Method byName = repository.getClass().getMethod("getByName", String.class);
-      byName.setAccessible(true); // its class may not be public
-      Object account = byName.invoke(repository, name);
+      Method getByName = repository.getClass().getMethod("getByName", String.class);
+      getByName.setAccessible(true); // its class may not be public
+      Object account = getByName.invoke(repository, name);
       if (account == null) {
         throw new IllegalStateException("the account is no longer stored");
       }
@@ -150,38 +150,38 @@ final class Clouddriver {
   /** Where a file is that a definition names: Clouddriver fetches those of a config server. */
   String localPath(String file) {
     try {
-      Class<?> type = Class.forName(FILES, false, managedAccount.getClassLoader());
+      Class<?> type = Class.forName(CONFIG_FILE_SERVICE, false, managedAccount.getClassLoader());
       return (String) type.getMethod("getLocalPath", String.class).invoke(beans.getBean(type), file);
     } catch (InvocationTargetException e) {
       throw new IllegalStateException(e.getCause().getMessage(), e.getCause());
     } catch (ReflectiveOperationException e) {
-      throw new IllegalStateException("this Clouddriver has no " + FILES, e);
+      throw new IllegalStateException("this Clouddriver has no " + CONFIG_FILE_SERVICE, e);
     }
   }
 
   /** Returns the names of the accounts of all providers, as /credentials lists them. */
   Collection<String> accountNames() {
     Object provider = beans.getBean(ClassUtils.resolveClassName(SECURITY + "AccountCredentialsProvider", managedAccount.getClassLoader()));
-    return ((Collection<?>) get(provider, "getAll")).stream().map(account -> ((Credentials) account).getName()).collect(Collectors.toSet());
+    return ((Collection<?>) callGetter(provider, "getAll")).stream().map(account -> ((Credentials) account).getName()).collect(Collectors.toSet());
   }
 
   /** Fills the cache from which /credentials reads an account's namespaces. Clouddriver refreshes that cache when it is read. */
   static void loadNamespaces(Credentials account) {
-    get(get(account, "getCredentials"), "getDeclaredNamespaces");
+    callGetter(callGetter(account, "getCredentials"), "getDeclaredNamespaces");
   }
 
   /** Returns the request header limit in bytes if the event announces the start of Clouddriver's main web server. */
   static OptionalInt headerLimit(Object event) {
-    if (!event.getClass().getName().endsWith("WebServerInitializedEvent") || get(get(event, "getApplicationContext"), "getServerNamespace") != null) {
+    if (!event.getClass().getName().endsWith("WebServerInitializedEvent") || callGetter(callGetter(event, "getApplicationContext"), "getServerNamespace") != null) {
       return OptionalInt.empty();
     }
-    Object protocol = get(get(get(get(event, "getWebServer"), "getTomcat"), "getConnector"), "getProtocolHandler");
+    Object protocol = callGetter(callGetter(callGetter(callGetter(event, "getWebServer"), "getTomcat"), "getConnector"), "getProtocolHandler");
     // Older versions of Tomcat have one limit for requests and responses.
     String getter = "getMaxHttpRequestHeaderSize";
-    return OptionalInt.of((Integer) get(protocol, ClassUtils.hasMethod(protocol.getClass(), getter) ? getter : "getMaxHttpHeaderSize"));
+    return OptionalInt.of((Integer) callGetter(protocol, ClassUtils.hasMethod(protocol.getClass(), getter) ? getter : "getMaxHttpHeaderSize"));
   }
 
-  private static Object get(Object target, String getter) {
+  private static Object callGetter(Object target, String getter) {
     return ReflectionUtils.invokeMethod(ClassUtils.getMethod(target.getClass(), getter, new Class<?>[0]), target);
   }
 
@@ -193,22 +193,22 @@ final class Clouddriver {
 
   /** Loads accounts from the source into the repository; null when the Kubernetes provider is off. */
   AbstractCredentialsLoader<Credentials> loader() {
-    return bean(ResolvableType.forClassWithGenerics(AbstractCredentialsLoader.class, credentials));
+    return findBean(ResolvableType.forClassWithGenerics(AbstractCredentialsLoader.class, credentials));
   }
 
   /** Makes credentials of an account. Up to 1.27 only the loader itself has one. Null when the Kubernetes provider is off. */
   CredentialsParser<CredentialsDefinition, Credentials> parser() {
-    CredentialsParser<CredentialsDefinition, Credentials> own = bean(ResolvableType.forClassWithGenerics(CredentialsParser.class, managedAccount, credentials));
-    if (own != null) {
-      return own;
+    CredentialsParser<CredentialsDefinition, Credentials> parserBean = findBean(ResolvableType.forClassWithGenerics(CredentialsParser.class, managedAccount, credentials));
+    if (parserBean != null) {
+      return parserBean;
     }
-    Constructor<?> maker = Arrays.stream(credentials.getConstructors())
+    Constructor<?> constructor = Arrays.stream(credentials.getConstructors())
         .filter(c -> c.getParameterCount() == 2 && c.getParameterTypes()[0] == managedAccount).findFirst()
         .orElseThrow(() -> new IllegalStateException("Fairlead: this Clouddriver has no supported constructor for " + credentials.getName()));
-    Object factory = beans.getBeanProvider(maker.getParameterTypes()[1]).getIfAvailable();
+    Object factory = beans.getBeanProvider(constructor.getParameterTypes()[1]).getIfAvailable();
     return factory == null ? null : account -> {
       try {
-        return (Credentials) maker.newInstance(account, factory);
+        return (Credentials) constructor.newInstance(account, factory);
       } catch (InvocationTargetException e) {
         throw new IllegalStateException(e.getCause().getMessage(), e.getCause());
       } catch (ReflectiveOperationException e) {
@@ -218,7 +218,7 @@ final class Clouddriver {
   }
 
   @SuppressWarnings("unchecked")
-  private <T> T bean(ResolvableType type) {
+  private <T> T findBean(ResolvableType type) {
     return (T) beans.getBeanProvider(type).getIfAvailable();
   }
 }

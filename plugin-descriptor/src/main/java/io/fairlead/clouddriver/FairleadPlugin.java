@@ -22,7 +22,7 @@ public class FairleadPlugin extends PrivilegedSpringPlugin {
   private static final Logger log = LoggerFactory.getLogger(FairleadPlugin.class);
 
   /** Where Kubernetes mounts a pod's service account. */
-  private static final Path POD = Path.of("/var/run/secrets/kubernetes.io/serviceaccount");
+  private static final Path SERVICE_ACCOUNT_DIR = Path.of("/var/run/secrets/kubernetes.io/serviceaccount");
 
   private final PluginWrapper pluginWrapper;
 
@@ -39,36 +39,36 @@ public class FairleadPlugin extends PrivilegedSpringPlugin {
       clouddriver = new Clouddriver(beans);
     } catch (ClassNotFoundException e) {
       log.error("Fairlead: the plugin is disabled because this Clouddriver has no Kubernetes provider ({})", e.getMessage());
-      addHealthIndicator(beans, () -> Refused.class, () -> new Refused(List.of("this Clouddriver has no Kubernetes provider: " + e.getMessage())));
+      addHealthIndicator(beans, () -> DisabledHealthIndicator.class, () -> new DisabledHealthIndicator(List.of("this Clouddriver has no Kubernetes provider: " + e.getMessage())));
       return;
     }
     Environment environment = beans.getBean(Environment.class);
-    List<String> obstacles = Preconditions.obstacles(environment);
-    if (!obstacles.isEmpty()) {
+    List<String> problems = Preconditions.findProblems(environment);
+    if (!problems.isEmpty()) {
       // Clouddriver goes on without agents: what it served before, it serves.
-      obstacles.forEach(obstacle -> log.error("Fairlead is disabled: {}", obstacle));
-      addHealthIndicator(beans, () -> Refused.class, () -> new Refused(obstacles));
+      problems.forEach(problem -> log.error("Fairlead is disabled: {}", problem));
+      addHealthIndicator(beans, () -> DisabledHealthIndicator.class, () -> new DisabledHealthIndicator(problems));
       return;
     }
     Settings settings = Settings.read(environment);
-    Bridge bridge = new Bridge(settings);
+    BridgeClient bridge = new BridgeClient(settings);
     log.info("Fairlead {}: bridge {}, credentials {}, state directory {}", pluginWrapper.getDescriptor().getVersion(),
         settings.bridge, settings.certificateFile == null ? settings.secretFile : settings.certificateFile,
         settings.stateDir);
 
     HeaderReport headerReport = new HeaderReport(clouddriver::accountNames);
-    add(beans, "fairleadHeaderReport", HeaderReport.class, () -> headerReport);
-    add(beans, "fairleadAccounts", Accounts.class, () -> new Accounts(bridge, settings, headerReport::headers));
-    add(beans, "fairleadAccountSource", clouddriver.accountSourceType(),
-        () -> new AccountSource(beans.getBean(Accounts.class), clouddriver.managedAccount, clouddriver::configuredAccounts));
-    add(beans, "fairleadReloader", Reloader.class,
-        () -> new Reloader(beans.getBean(Accounts.class), (AccountSource) beans.getBean("fairleadAccountSource"), clouddriver::loader, clouddriver::parser,
+    registerBean(beans, "fairleadHeaderReport", HeaderReport.class, () -> headerReport);
+    registerBean(beans, "fairleadAccounts", AccountWatcher.class, () -> new AccountWatcher(bridge, settings, headerReport::headers));
+    registerBean(beans, "fairleadAccountSource", clouddriver.accountSourceType(),
+        () -> new AccountSource(beans.getBean(AccountWatcher.class), clouddriver.managedAccount, clouddriver::configuredAccounts));
+    registerBean(beans, "fairleadReloader", AccountReloader.class,
+        () -> new AccountReloader(beans.getBean(AccountWatcher.class), (AccountSource) beans.getBean("fairleadAccountSource"), clouddriver::loader, clouddriver::parser,
             Clouddriver::loadNamespaces));
-    add(beans, "fairleadStorage", Storage.class,
-        () -> new Storage(bridge, beans.getBean(Accounts.class), clouddriver.managedAccount, clouddriver::serves, clouddriver::otherAccounts,
-            new References(clouddriver::localPath, POD, System::getenv)));
-    add(beans, "fairleadAnchors", Anchors.class, () -> new Anchors(bridge));
-    addHealthIndicator(beans, () -> FairleadHealth.class, () -> new FairleadHealth(beans.getBean(Accounts.class)));
+    registerBean(beans, "fairleadStorage", AccountStorageProxy.class,
+        () -> new AccountStorageProxy(bridge, beans.getBean(AccountWatcher.class), clouddriver.managedAccount, clouddriver::serves, clouddriver::otherAccounts,
+            new CredentialResolver(clouddriver::localPath, SERVICE_ACCOUNT_DIR, System::getenv)));
+    registerBean(beans, "fairleadAnchors", CleanupGuard.class, () -> new CleanupGuard(bridge));
+    addHealthIndicator(beans, () -> BridgeHealthIndicator.class, () -> new BridgeHealthIndicator(beans.getBean(AccountWatcher.class)));
 
     // At once, so that it sees every bean.
     beans.addBeanPostProcessor(new BeanPostProcessor() {
@@ -77,7 +77,7 @@ public class FairleadPlugin extends PrivilegedSpringPlugin {
       @Override
       public Object postProcessBeforeInitialization(Object bean, String name) {
         if (bean.getClass().getName().equals(Clouddriver.OPERATIONS_CONTROLLER)) {
-          new Rollouts(bridge, account -> beans.getBean(Accounts.class).isGroup(account), () -> executor).install(bean);
+          new RolloutInterceptor(bridge, account -> beans.getBean(AccountWatcher.class).isGroup(account), () -> executor).install(bean);
         }
         return bean;
       }
@@ -86,17 +86,17 @@ public class FairleadPlugin extends PrivilegedSpringPlugin {
       public Object postProcessAfterInitialization(Object bean, String name) {
         if (bean instanceof JobExecutor) {
           log.info("Fairlead: intercepting commands for agent accounts from {} ({})", name, bean.getClass().getSimpleName());
-          executor = new AgentJobExecutor((JobExecutor) bean, bridge, settings.commandTimeout, Bridge.SILENCE);
+          executor = new AgentJobExecutor((JobExecutor) bean, bridge, settings.commandTimeout, BridgeClient.IDLE_TIMEOUT);
           return executor;
         }
         if (bean.getClass().getName().equals(Clouddriver.UNKNOWN_AGENT_CLEANUP)) {
-          return beans.getBean(Anchors.class).guard(bean);
+          return beans.getBean(CleanupGuard.class).wrap(bean);
         }
         if (Clouddriver.isLoader(bean)) {
-          return new SerialLoader<>((AbstractCredentialsLoader<?>) bean, beans.getBean(Accounts.class));
+          return new SerialLoader<>((AbstractCredentialsLoader<?>) bean, beans.getBean(AccountWatcher.class));
         }
         if (Clouddriver.isRepository(bean)) {
-          return beans.getBean(Storage.class).guard(bean);
+          return beans.getBean(AccountStorageProxy.class).wrap(bean);
         }
         return bean;
       }
@@ -106,20 +106,20 @@ public class FairleadPlugin extends PrivilegedSpringPlugin {
   /** Spring Boot 4 moves the health types. Without them, the indicator's class cannot be loaded, and Clouddriver must still start. */
   private static void addHealthIndicator(DefaultListableBeanFactory beans, Supplier<Class<?>> type, Supplier<?> factory) {
     if (ClassUtils.isPresent(Clouddriver.HEALTH_INDICATOR, FairleadPlugin.class.getClassLoader())) {
-      add(beans, "fairleadHealthIndicator", ResolvableType.forClass(type.get()), factory);
+      registerBean(beans, "fairleadHealthIndicator", ResolvableType.forClass(type.get()), factory);
     } else {
       log.warn("Fairlead: /health does not show the plugin because this Clouddriver has no {}", Clouddriver.HEALTH_INDICATOR);
     }
   }
 
-  private static <T> void add(DefaultListableBeanFactory beans, String name, Class<T> type, Supplier<T> maker) {
-    add(beans, name, ResolvableType.forClass(type), maker);
+  private static <T> void registerBean(DefaultListableBeanFactory beans, String name, Class<T> type, Supplier<T> factory) {
+    registerBean(beans, name, ResolvableType.forClass(type), factory);
   }
 
-  private static void add(DefaultListableBeanFactory beans, String name, ResolvableType type, Supplier<?> maker) {
+  private static void registerBean(DefaultListableBeanFactory beans, String name, ResolvableType type, Supplier<?> factory) {
     RootBeanDefinition definition = new RootBeanDefinition();
     definition.setTargetType(type);
-    definition.setInstanceSupplier(maker);
+    definition.setInstanceSupplier(factory);
     beans.registerBeanDefinition(name, definition);
   }
 }

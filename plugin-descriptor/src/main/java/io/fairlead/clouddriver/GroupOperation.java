@@ -33,22 +33,22 @@ final class GroupOperation implements AtomicOperation<Object> {
   /** Opens when the task is marked. */
   final CountDownLatch marked = new CountDownLatch(1);
 
-  private final AtomicOperation<Object> stock;
+  private final AtomicOperation<Object> delegate;
   private final String group;
-  private final Bridge bridge;
+  private final BridgeClient bridge;
   private final AgentJobExecutor executor;
   private final Duration retryInterval;
   private final Map<String, Object> request = new HashMap<>();
   private Task task;
-  private long started;
+  private long startedAt;
   private volatile boolean recorded;
   /** A call broke, so the rollout may have started without the plugin's knowledge. */
   private boolean mayHaveStarted;
   /** The first read that the bridge did not answer. Clouddriver ignores some failed reads, so no plan is valid after it. */
-  private volatile Answer unanswered;
+  private volatile CommandResult failedRead;
 
-  GroupOperation(AtomicOperation<Object> stock, String group, Bridge bridge, AgentJobExecutor executor, Duration retryInterval) {
-    this.stock = stock;
+  GroupOperation(AtomicOperation<Object> delegate, String group, BridgeClient bridge, AgentJobExecutor executor, Duration retryInterval) {
+    this.delegate = delegate;
     this.group = group;
     this.bridge = bridge;
     this.executor = executor;
@@ -57,73 +57,73 @@ final class GroupOperation implements AtomicOperation<Object> {
 
   @Override
   public Object operate(List<Object> priorOutputs) {
-    started = System.nanoTime();
+    startedAt = System.nanoTime();
     task = TaskRepository.threadLocalTask.get();
     try {
       task.updateStatus(PHASE, "group " + group + ": planning " + name());
     } finally {
       marked.countDown();
     }
-    Plans plans = new Plans(group, () -> stock.operate(priorOutputs), this::read, task);
-    OperationRun all = plans.planForAll();
-    requireAnswers();
-    if (all != null && all.failure != null) {
-      throw all.failure;
+    Plans plans = new Plans(group, () -> delegate.operate(priorOutputs), this::read, task);
+    OperationRun sharedPlan = plans.planForAll();
+    requireReadResponses();
+    if (sharedPlan != null && sharedPlan.failure != null) {
+      throw sharedPlan.failure;
     }
-    if (all != null && all.writes.isEmpty()) {
-      return all.result;
+    if (sharedPlan != null && sharedPlan.writes.isEmpty()) {
+      return sharedPlan.result;
     }
     request.putAll(Map.of("id", UUID.randomUUID().toString().replace("-", ""), "account", group, "operation", name(), "task", task.getId(),
         "user", Objects.toString(MDC.get(AgentJobExecutor.USER), ""), "execution", Objects.toString(MDC.get(AgentJobExecutor.EXECUTION), "")));
     while (true) {
       plans.addTo(request);
-      JsonNode end = rollOut();
-      if (end.has("result")) {
-        return finish(plans, end.get("result"));
+      JsonNode lastFrame = rollOut();
+      if (lastFrame.has("result")) {
+        return finish(plans, lastFrame.get("result"));
       }
       List<String> members = new ArrayList<>();
-      end.path("plan").path("members").forEach(member -> members.add(member.asText()));
+      lastFrame.path("plan").path("members").forEach(member -> members.add(member.asText()));
       plans.plan(members);
-      requireAnswers();
-      request.put("plannedWave", end.path("plan").path("wave").asInt());
+      requireReadResponses();
+      request.put("plannedWave", lastFrame.path("plan").path("wave").asInt());
     }
   }
 
   private String name() {
-    return stock.getClass().getSimpleName();
+    return delegate.getClass().getSimpleName();
   }
 
   private Object finish(Plans plans, JsonNode result) {
     if (result.has("error")) {
       throw new IllegalStateException(result.get("error").asText());
     }
-    List<Answer> outputs = new ArrayList<>();
-    result.path("outputs").forEach(o -> outputs.add(new Answer(text(o.path("stdout")), text(o.path("stderr")), o.path("code").asInt() == 0)));
-    outputs.forEach(output -> Warnings.tell(output.error));
+    List<CommandResult> outputs = new ArrayList<>();
+    result.path("outputs").forEach(o -> outputs.add(new CommandResult(decodeBase64(o.path("stdout")), decodeBase64(o.path("stderr")), o.path("code").asInt() == 0)));
+    outputs.forEach(output -> TaskWarnings.addToTaskLog(output.error));
     return plans.replay(result.path("member").asText(), outputs);
   }
 
-  private static String text(JsonNode bytes) {
+  private static String decodeBase64(JsonNode bytes) {
     return new String(Base64.getDecoder().decode(bytes.asText()), StandardCharsets.UTF_8);
   }
 
-  private Answer read(String member, List<String> arguments) {
+  private CommandResult read(String member, List<String> arguments) {
     long since = System.nanoTime();
-    while (unanswered == null) {
-      Answer answer = executor.plan(group, arguments, Map.of("operation", name(), "member", member));
-      if (!answer.unanswered) {
-        return answer;
+    while (failedRead == null) {
+      CommandResult result = executor.runPlanningRead(group, arguments, Map.of("operation", name(), "member", member));
+      if (!result.noResponse) {
+        return result;
       }
-      if (!recorded && answer.rejected || !awaitRetry(since)) {
-        unanswered = answer;
+      if (!recorded && result.rejected || !awaitRetry(since)) {
+        failedRead = result;
       }
     }
-    return unanswered;
+    return failedRead;
   }
 
-  private void requireAnswers() {
-    if (unanswered != null) {
-      throw bridgeFailure("planning failed: " + unanswered.error.trim(), null);
+  private void requireReadResponses() {
+    if (failedRead != null) {
+      throw bridgeFailure("planning failed: " + failedRead.error.trim(), null);
     }
   }
 
@@ -134,34 +134,34 @@ final class GroupOperation implements AtomicOperation<Object> {
 
   /** Calls the bridge until a call ends with a plan request or a result. Any bridge continues the rollout. */
   private JsonNode rollOut() {
-    long lost = 0;
+    long disconnectedAt = 0;
     while (true) {
-      request.put("ageMs", (System.nanoTime() - started) / 1_000_000);
+      request.put("ageMs", (System.nanoTime() - startedAt) / 1_000_000);
       request.put("recorded", recorded);
-      try (Bridge.Stream stream = bridge.stream("Rollout", request, Bridge.SILENCE)) {
+      try (BridgeClient.Stream stream = bridge.stream("Rollout", request, BridgeClient.IDLE_TIMEOUT)) {
         for (JsonNode frame = stream.next(); frame != null; frame = stream.next()) {
           if (frame.path("recorded").asBoolean()) {
             recorded = true;
-            lost = 0;
+            disconnectedAt = 0;
           }
           if (frame.has("log")) {
-            report(frame.get("log").asText());
+            logProgress(frame.get("log").asText());
           }
           if (frame.has("plan") || frame.has("result")) {
-            stream.finish();
+            stream.drain();
             return frame;
           }
         }
         throw new IOException("the response from the bridge ended without a rollout result");
       } catch (IOException e) {
         request.remove("plannedWave");
-        mayHaveStarted |= !(e instanceof Bridge.NotTaken);
-        if (lost == 0) {
-          lost = System.nanoTime();
+        mayHaveStarted |= !(e instanceof BridgeClient.NotStartedException);
+        if (disconnectedAt == 0) {
+          disconnectedAt = System.nanoTime();
           log.warn("Fairlead: the rollout to group \"{}\" is waiting for the bridge: {}", group, e.getMessage());
-          report("group " + group + ": waiting for the bridge: " + e.getMessage());
+          logProgress("group " + group + ": waiting for the bridge: " + e.getMessage());
         }
-        if (!recorded && e instanceof Bridge.Rejected || !awaitRetry(lost)) {
+        if (!recorded && e instanceof BridgeClient.RejectedException || !awaitRetry(disconnectedAt)) {
           throw bridgeFailure(e.getMessage(), e);
         }
       }
@@ -182,7 +182,7 @@ final class GroupOperation implements AtomicOperation<Object> {
     }
   }
 
-  private void report(String line) {
+  private void logProgress(String line) {
     try {
       task.updateStatus(PHASE, line);
     } catch (RuntimeException e) {

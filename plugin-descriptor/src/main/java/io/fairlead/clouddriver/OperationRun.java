@@ -19,24 +19,24 @@ final class OperationRun {
   private static final ThreadLocal<OperationRun> CURRENT = new ThreadLocal<>();
 
   private final String group;
-  private final Function<List<String>, Answer> reader;
-  private final List<Answer> outputs;
+  private final Function<List<String>, CommandResult> reader;
+  private final List<CommandResult> outputs;
 
   /** Each write, as the protocol's {@code Command}. */
   final List<Map<String, Object>> writes = new ArrayList<>();
-  final Map<List<String>, Answer> reads = new HashMap<>();
+  final Map<List<String>, CommandResult> reads = new HashMap<>();
   boolean deploysManifests;
   Object result;
   RuntimeException failure;
 
-  OperationRun(String group, Function<List<String>, Answer> reader, List<Answer> outputs) {
+  OperationRun(String group, Function<List<String>, CommandResult> reader, List<CommandResult> outputs) {
     this.group = group;
     this.reader = reader;
     this.outputs = outputs;
   }
 
   /** Returns the run on this thread if it is for the account, or null. */
-  static OperationRun of(String account) {
+  static OperationRun currentFor(String account) {
     OperationRun run = CURRENT.get();
     return run != null && run.group.equals(account) ? run : null;
   }
@@ -57,15 +57,15 @@ final class OperationRun {
     return this;
   }
 
-  Answer command(List<String> arguments, byte[] stdin) {
-    if (AgentJobExecutor.reads(arguments)) {
-      Answer answer = reader.apply(List.copyOf(arguments));
-      reads.put(List.copyOf(arguments), answer);
-      return answer;
+  CommandResult handleCommand(List<String> arguments, byte[] stdin) {
+    if (AgentJobExecutor.isReadOnly(arguments)) {
+      CommandResult result = reader.apply(List.copyOf(arguments));
+      reads.put(List.copyOf(arguments), result);
+      return result;
     }
     String input = new String(stdin, StandardCharsets.UTF_8);
     deploysManifests |= !input.isEmpty();
     writes.add(Map.of("arguments", List.copyOf(arguments), "stdin", Base64.getEncoder().encodeToString(stdin)));
-    return writes.size() <= outputs.size() ? outputs.get(writes.size() - 1) : new Answer(input, "", true);
+    return writes.size() <= outputs.size() ? outputs.get(writes.size() - 1) : new CommandResult(input, "", true);
   }
 }

@@ -20,20 +20,20 @@ import org.slf4j.MDC;
  */
 final class Plans {
   /** The member of the plan for all members. */
-  private static final String ALL = "";
+  private static final String ALL_MEMBERS = "";
   private static final int MAX_THREADS = 32;
 
   private final String group;
   private final Supplier<Object> operation;
   /** Runs a planning read for a member. */
-  private final BiFunction<String, List<String>, Answer> reader;
+  private final BiFunction<String, List<String>, CommandResult> reader;
   /** The answers that are the same for all members. They never change, so that every plan chooses the same versions. */
-  private final Map<List<String>, Answer> shared = new ConcurrentHashMap<>();
+  private final Map<List<String>, CommandResult> sharedReads = new ConcurrentHashMap<>();
   private final Map<String, OperationRun> runs = new ConcurrentHashMap<>();
   private final Map<String, Boolean> disconnected = new ConcurrentHashMap<>();
   private final Task task;
 
-  Plans(String group, Supplier<Object> operation, BiFunction<String, List<String>, Answer> reader, Task task) {
+  Plans(String group, Supplier<Object> operation, BiFunction<String, List<String>, CommandResult> reader, Task task) {
     this.group = group;
     this.operation = operation;
     this.reader = reader;
@@ -42,11 +42,11 @@ final class Plans {
 
   /** Returns the plan for all members, or null if the operation needs one for each member. */
   OperationRun planForAll() {
-    OperationRun run = run(ALL);
-    if (run.reads.values().stream().anyMatch(answer -> answer.needsMember)) {
+    OperationRun run = run(ALL_MEMBERS);
+    if (run.reads.values().stream().anyMatch(result -> result.needsMember)) {
       return null;
     }
-    runs.put(ALL, run);
+    runs.put(ALL_MEMBERS, run);
     return run;
   }
 
@@ -70,7 +70,7 @@ final class Plans {
 
   private void planMember(String member) {
     OperationRun run = run(member);
-    disconnected.put(member, run.reads.values().stream().anyMatch(answer -> answer.killed));
+    disconnected.put(member, run.reads.values().stream().anyMatch(result -> result.killed));
     if (!run.deploysManifests) {
       run.reads.clear(); // They can be lists of all pods, and only a deploy is replayed.
     }
@@ -78,19 +78,19 @@ final class Plans {
   }
 
   private OperationRun run(String member) {
-    return new OperationRun(group, arguments -> read(member, arguments), List.of()).run(operation, muted(task));
+    return new OperationRun(group, arguments -> read(member, arguments), List.of()).run(operation, discardUpdates(task));
   }
 
-  private Answer read(String member, List<String> arguments) {
-    Answer answer = shared.get(arguments);
-    if (answer == null) {
-      answer = reader.apply(member, arguments);
+  private CommandResult read(String member, List<String> arguments) {
+    CommandResult result = sharedReads.get(arguments);
+    if (result == null) {
+      result = reader.apply(member, arguments);
     }
-    return answer.shared && answer.success ? Objects.requireNonNullElse(shared.putIfAbsent(arguments, answer), answer) : answer;
+    return result.shared && result.success ? Objects.requireNonNullElse(sharedReads.putIfAbsent(arguments, result), result) : result;
   }
 
   /** Returns a task that ignores updates: the log must not show what was only planned. */
-  private static Task muted(Task task) {
+  private static Task discardUpdates(Task task) {
     return Proxies.wrap(Task.class, (method, arguments) -> method.getReturnType() == void.class ? null : method.invoke(task, arguments));
   }
 
@@ -115,9 +115,9 @@ final class Plans {
   }
 
   /** Returns the result of the operation. It replays a member's plan with the outputs that the member really gave. */
-  Object replay(String member, List<Answer> outputs) {
-    OperationRun planned = runs.getOrDefault(member, runs.get(ALL));
-    if (planned == null || !planned.deploysManifests && !runs.containsKey(ALL)) {
+  Object replay(String member, List<CommandResult> outputs) {
+    OperationRun planned = runs.getOrDefault(member, runs.get(ALL_MEMBERS));
+    if (planned == null || !planned.deploysManifests && !runs.containsKey(ALL_MEMBERS)) {
       return planned == null ? null : planned.result;
     }
     OperationRun run = new OperationRun(group,

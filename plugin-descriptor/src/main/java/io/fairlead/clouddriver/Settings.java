@@ -19,7 +19,7 @@ import org.springframework.core.env.PropertySource;
 final class Settings {
   static final String PREFIX = "spinnaker.extensibility.plugins.Fairlead.Bridge.config.";
   private static final List<String> KEYS = List.of("bridge", "secretFile", "certificateFile", "keyFile", "caFile", "stateDir", "startTimeoutSeconds");
-  private static final String BRIDGE = "http://127.0.0.1:9092";
+  private static final String DEFAULT_BRIDGE = "http://127.0.0.1:9092";
   private static final Logger log = LoggerFactory.getLogger(Settings.class);
 
   /** Base URL of the bridge's plugin endpoint. */
@@ -47,25 +47,25 @@ final class Settings {
   }
 
   static Settings read(Environment env) {
-    warnOfUnknownKeys(env);
+    warnAboutUnknownKeys(env);
     Path secretFile = Path.of(env.getProperty(PREFIX + "secretFile", "/var/run/fairlead/secret").trim());
     String stateDir = env.getProperty(PREFIX + "stateDir");
     return new Settings(
-        env.getProperty(PREFIX + "bridge", BRIDGE),
+        env.getProperty(PREFIX + "bridge", DEFAULT_BRIDGE),
         secretFile,
-        new Path[] {file(env, "certificateFile"), file(env, "keyFile"), file(env, "caFile")},
+        new Path[] {optionalPath(env, "certificateFile"), optionalPath(env, "keyFile"), optionalPath(env, "caFile")},
         stateDir != null ? Path.of(stateDir.trim()) : secretFile.toAbsolutePath().getParent(),
-        Duration.ofSeconds(positive(env, PREFIX + "startTimeoutSeconds", 60, 1_000_000_000)),
-        Duration.ofMinutes(positive(env, "jobs.local.timeout-minutes", 10, 10_000_000)));
+        Duration.ofSeconds(readPositiveLong(env, PREFIX + "startTimeoutSeconds", 60, 1_000_000_000)),
+        Duration.ofMinutes(readPositiveLong(env, "jobs.local.timeout-minutes", 10, 10_000_000)));
   }
 
-  private static Path file(Environment env, String name) {
+  private static Path optionalPath(Environment env, String name) {
     String value = env.getProperty(PREFIX + name, "");
     return value.isBlank() ? null : Path.of(value.trim());
   }
 
   /** Why the plugin cannot call its bridge as it is set; empty when it can. Each names the key to change. */
-  static List<String> obstacles(Environment env) {
+  static List<String> findProblems(Environment env) {
     for (String name : List.of("secretFile", "certificateFile", "keyFile", "caFile", "stateDir")) {
       try {
         Path.of(env.getProperty(PREFIX + name, "").trim());
@@ -73,7 +73,7 @@ final class Settings {
         return List.of(PREFIX + name + ": invalid path: " + e.getReason() + " (non-ASCII characters require a UTF-8 locale)");
       }
     }
-    String bridge = env.getProperty(PREFIX + "bridge", BRIDGE).trim();
+    String bridge = env.getProperty(PREFIX + "bridge", DEFAULT_BRIDGE).trim();
     URI address;
     try {
       address = new URI(bridge);
@@ -82,42 +82,42 @@ final class Settings {
     }
     boolean https = "https".equalsIgnoreCase(address.getScheme());
     if (address.getHost() == null || !https && !"http".equalsIgnoreCase(address.getScheme())) {
-      return List.of(PREFIX + "bridge: \"" + bridge + "\" is not a valid address; use " + BRIDGE + " for a bridge in the same pod, or https://HOST:9092");
+      return List.of(PREFIX + "bridge: \"" + bridge + "\" is not a valid address; use " + DEFAULT_BRIDGE + " for a bridge in the same pod, or https://HOST:9092");
     }
     if (!https) {
-      return loopback(address.getHost()) ? List.of() : List.of(PREFIX + "bridge: \"" + bridge + "\" is outside this pod and requires mutual TLS. "
-          + "Use https://, set plugin.mutualTLS on the bridge, and set certificateFile, keyFile, and caFile on the plugin (" + Preconditions.IDENTITY + ")");
+      return isLoopback(address.getHost()) ? List.of() : List.of(PREFIX + "bridge: \"" + bridge + "\" is outside this pod and requires mutual TLS. "
+          + "Use https://, set plugin.mutualTLS on the bridge, and set certificateFile, keyFile, and caFile on the plugin (" + Preconditions.IDENTITY_GUIDE_URL + ")");
     }
-    List<String> found = new ArrayList<>();
+    List<String> problems = new ArrayList<>();
     for (String name : List.of("certificateFile", "keyFile", "caFile")) {
-      if (file(env, name) == null) {
-        found.add(PREFIX + name + ": required when the bridge address uses https; "
-            + "run \"fairlead plugin certificate\" to create the certificate, key, and CA files (" + Preconditions.IDENTITY + ")");
+      if (optionalPath(env, name) == null) {
+        problems.add(PREFIX + name + ": required when the bridge address uses https; "
+            + "run \"fairlead plugin certificate\" to create the certificate, key, and CA files (" + Preconditions.IDENTITY_GUIDE_URL + ")");
       }
     }
-    return found;
+    return problems;
   }
 
-  private static boolean loopback(String host) {
+  private static boolean isLoopback(String host) {
     return host.equalsIgnoreCase("localhost") || host.matches("127(\\.\\d{1,3}){3}") || host.equals("[::1]");
   }
 
   /** most keeps what is reckoned with the time within a long of nanoseconds. */
-  private static long positive(Environment env, String key, long otherwise, long most) {
+  private static long readPositiveLong(Environment env, String key, long defaultValue, long max) {
     String value = env.getProperty(key);
     try {
-      long number = value == null ? otherwise : Long.parseLong(value.trim());
-      if (number > 0 && number <= most) {
+      long number = value == null ? defaultValue : Long.parseLong(value.trim());
+      if (number > 0 && number <= max) {
         return number;
       }
     } catch (NumberFormatException e) { // said below
     }
-    log.error("Fairlead: {} is \"{}\" but must be an integer from 1 to {}; using {}", key, value, most, otherwise);
-    return otherwise;
+    log.error("Fairlead: {} is \"{}\" but must be an integer from 1 to {}; using {}", key, value, max, defaultValue);
+    return defaultValue;
   }
 
   /** A misspelt key must not be taken for a default in silence. */
-  private static void warnOfUnknownKeys(Environment env) {
+  private static void warnAboutUnknownKeys(Environment env) {
     if (!(env instanceof ConfigurableEnvironment)) {
       return;
     }

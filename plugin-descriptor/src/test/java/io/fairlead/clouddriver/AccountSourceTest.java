@@ -29,13 +29,13 @@ import org.springframework.boot.actuate.health.Status;
 
 class AccountSourceTest {
   /** As Clouddriver's ManagedAccount, with what these tests look at. */
-  public static class Managed implements CredentialsDefinition {
+  public static class FakeAccount implements CredentialsDefinition {
     public String name;
     public String kubectlExecutable;
 
-    Managed() {}
+    FakeAccount() {}
 
-    Managed(String name, String kubectlExecutable) {
+    FakeAccount(String name, String kubectlExecutable) {
       this.name = name;
       this.kubectlExecutable = kubectlExecutable;
     }
@@ -48,8 +48,8 @@ class AccountSourceTest {
 
   @TempDir Path dir;
   FakeBridge bridge;
-  final List<Accounts> open = new ArrayList<>();
-  final List<Managed> configured = new ArrayList<>();
+  final List<AccountWatcher> watchers = new ArrayList<>();
+  final List<FakeAccount> configured = new ArrayList<>();
 
   @BeforeEach
   void start() throws IOException {
@@ -58,142 +58,142 @@ class AccountSourceTest {
 
   @AfterEach
   void stop() {
-    open.forEach(Accounts::destroy);
+    watchers.forEach(AccountWatcher::destroy);
     bridge.close();
   }
 
-  Accounts accounts(Settings settings) {
-    Accounts accounts = new Accounts(new Bridge(settings), settings);
-    open.add(accounts);
+  AccountWatcher startWatcher(Settings settings) {
+    AccountWatcher accounts = new AccountWatcher(new BridgeClient(settings), settings);
+    watchers.add(accounts);
     return accounts;
   }
 
-  AccountSource source(Accounts accounts) {
-    return new AccountSource(accounts, Managed.class, () -> configured);
+  AccountSource newSource(AccountWatcher accounts) {
+    return new AccountSource(accounts, FakeAccount.class, () -> configured);
   }
 
   static String names(AccountSource source) {
     return source.getCredentialsDefinitions().stream().map(CredentialsDefinition::getName).collect(Collectors.joining(" "));
   }
 
-  static void eventually(BooleanSupplier holds) throws InterruptedException {
-    long end = System.nanoTime() + Duration.ofSeconds(15).toNanos();
-    while (!holds.getAsBoolean()) {
-      assertTrue(System.nanoTime() < end, "never");
+  static void eventually(BooleanSupplier condition) throws InterruptedException {
+    long deadline = System.nanoTime() + Duration.ofSeconds(15).toNanos();
+    while (!condition.getAsBoolean()) {
+      assertTrue(System.nanoTime() < deadline, "never");
       Thread.sleep(10);
     }
   }
 
   @Test
-  void theBridgesAccountsComeFirstAndWinOverConfiguredOnesOfTheirName() {
+  void listsAgentAccountsFirstAndOverridesConfiguredAccounts() {
     for (String name : List.of("b", "stock", "C")) {
-      Managed account = new Managed();
+      FakeAccount account = new FakeAccount();
       account.name = name;
       configured.add(account);
     }
-    bridge.lists.add(FakeBridge.list(true, "a", "b", "c"));
-    AccountSource source = source(accounts(bridge.settings(Duration.ofSeconds(10))));
+    bridge.accountLists.add(FakeBridge.list(true, "a", "b", "c"));
+    AccountSource source = newSource(startWatcher(bridge.settings(Duration.ofSeconds(10))));
     assertEquals("a b stock C", names(source));
-    assertEquals("agent://b", ((Managed) source.getCredentialsDefinitions().get(1)).kubectlExecutable);
+    assertEquals("agent://b", ((FakeAccount) source.getCredentialsDefinitions().get(1)).kubectlExecutable);
   }
 
   @Test
-  void anAccountIsTheSameInstanceWhileItIsUnchanged() throws InterruptedException {
-    bridge.lists.add(FakeBridge.list(true, "a", "b"));
-    Accounts accounts = accounts(bridge.settings(Duration.ofSeconds(10)));
-    AccountSource source = source(accounts);
+  void reusesInstanceOfUnchangedAccount() throws InterruptedException {
+    bridge.accountLists.add(FakeBridge.list(true, "a", "b"));
+    AccountWatcher accounts = startWatcher(bridge.settings(Duration.ofSeconds(10)));
+    AccountSource source = newSource(accounts);
     List<CredentialsDefinition> first = source.getCredentialsDefinitions();
-    long version = accounts.awaitNewer(-1, Duration.ZERO);
-    bridge.lists.add(FakeBridge.list(true, "a", "b"));
-    bridge.lists.add(FakeBridge.list(true, "a", "b").replace("agent://b", "agent://b2"));
-    assertEquals(version + 1, accounts.awaitNewer(version, Duration.ofSeconds(10)), "a list without a change is a change");
+    long version = accounts.awaitNewerVersion(-1, Duration.ZERO);
+    bridge.accountLists.add(FakeBridge.list(true, "a", "b"));
+    bridge.accountLists.add(FakeBridge.list(true, "a", "b").replace("agent://b", "agent://b2"));
+    assertEquals(version + 1, accounts.awaitNewerVersion(version, Duration.ofSeconds(10)), "a list without a change is a change");
     List<CredentialsDefinition> second = source.getCredentialsDefinitions();
     assertSame(first.get(0), second.get(0));
     assertNotSame(first.get(1), second.get(1));
   }
 
   @Test
-  void aDefinitionThatCannotBeReadLeavesTheLastGoodOne() throws InterruptedException {
-    bridge.lists.add(FakeBridge.list(true, "a"));
-    Accounts accounts = accounts(bridge.settings(Duration.ofSeconds(10)));
-    AccountSource source = source(accounts);
+  void keepsLastValidDefinition() throws InterruptedException {
+    bridge.accountLists.add(FakeBridge.list(true, "a"));
+    AccountWatcher accounts = startWatcher(bridge.settings(Duration.ofSeconds(10)));
+    AccountSource source = newSource(accounts);
     CredentialsDefinition good = source.getCredentialsDefinitions().get(0);
-    bridge.lists.add(FakeBridge.list(true, "a", "b").replace("\"agent://a\"", "{}").replace("\"agent://b\"", "[]"));
-    accounts.awaitNewer(accounts.awaitNewer(-1, Duration.ZERO), Duration.ofSeconds(10));
-    eventually(() -> accounts.known().size() == 2);
+    bridge.accountLists.add(FakeBridge.list(true, "a", "b").replace("\"agent://a\"", "{}").replace("\"agent://b\"", "[]"));
+    accounts.awaitNewerVersion(accounts.awaitNewerVersion(-1, Duration.ZERO), Duration.ofSeconds(10));
+    eventually(() -> accounts.listAccounts().size() == 2);
     assertEquals(List.of(good), source.getCredentialsDefinitions());
   }
 
   @Test
-  void onlyACompleteListTakesAccountsOut() throws InterruptedException {
-    bridge.lists.add(FakeBridge.list(true, "a", "b"));
-    Accounts accounts = accounts(bridge.settings(Duration.ofSeconds(10)));
-    AccountSource source = source(accounts);
+  void removesAccountsOnlyForCompleteList() throws InterruptedException {
+    bridge.accountLists.add(FakeBridge.list(true, "a", "b"));
+    AccountWatcher accounts = startWatcher(bridge.settings(Duration.ofSeconds(10)));
+    AccountSource source = newSource(accounts);
     assertEquals("a b", names(source));
-    bridge.lists.add(FakeBridge.list(false, "c"));
-    eventually(() -> accounts.known().size() == 3);
+    bridge.accountLists.add(FakeBridge.list(false, "c"));
+    eventually(() -> accounts.listAccounts().size() == 3);
     assertEquals("a b c", names(source));
     assertTrue(accounts.problem().contains("has not loaded all accounts"));
-    bridge.lists.add(FakeBridge.list(true, "c"));
+    bridge.accountLists.add(FakeBridge.list(true, "c"));
     eventually(() -> names(source).equals("c"));
   }
 
   @Test
-  void aListThatIsUnchangedNeedNotBeSentAgain() throws InterruptedException {
-    bridge.lists.add(FakeBridge.list(true, "a", "b"));
-    Accounts accounts = accounts(bridge.settings(Duration.ofSeconds(10)));
-    eventually(() -> bridge.asked.get() == 1);
+  void keepsAccountsOnUnchangedMessage() throws InterruptedException {
+    bridge.accountLists.add(FakeBridge.list(true, "a", "b"));
+    AccountWatcher accounts = startWatcher(bridge.settings(Duration.ofSeconds(10)));
+    eventually(() -> bridge.statusCalls.get() == 1);
     assertEquals("{\"unchanged\":true}", bridge.requests.get(0).toString());
-    bridge.lists.add("{\"unchanged\":true}");
-    eventually(() -> bridge.asked.get() == 2);
-    assertEquals("a b", names(source(accounts)));
+    bridge.accountLists.add("{\"unchanged\":true}");
+    eventually(() -> bridge.statusCalls.get() == 2);
+    assertEquals("a b", names(newSource(accounts)));
     assertNull(accounts.problem());
   }
 
   @Test
-  void anErrorIsNotTheEndOfAllAccounts() throws InterruptedException {
-    Accounts accounts = accounts(bridge.settings(Duration.ofSeconds(10)));
+  void keepsWatchingAfterError() throws InterruptedException {
+    AccountWatcher accounts = startWatcher(bridge.settings(Duration.ofSeconds(10)));
     // To compare the second with the first takes more stack than there is.
-    String deep = FakeBridge.captures("{\"x\":".repeat(100_000) + "1" + "}".repeat(100_000), "a");
-    bridge.lists.add(deep);
-    bridge.lists.add(deep);
+    String deep = FakeBridge.listWithCapture("{\"x\":".repeat(100_000) + "1" + "}".repeat(100_000), "a");
+    bridge.accountLists.add(deep);
+    bridge.accountLists.add(deep);
     eventually(() -> String.valueOf(accounts.problem()).contains("StackOverflowError"));
-    eventually(() -> bridge.lists.add(FakeBridge.captures("{}", "b")) && accounts.has("b"));
+    eventually(() -> bridge.accountLists.add(FakeBridge.listWithCapture("{}", "b")) && accounts.contains("b"));
   }
 
   @Test
-  void aBridgeThatGoesAwayTakesNothingWithItAndIsFoundAgain() throws Exception {
-    bridge.lists.add(FakeBridge.list(true, "a"));
-    Accounts accounts = accounts(bridge.settings(Duration.ofSeconds(10)));
-    AccountSource source = source(accounts);
+  void keepsAccountsDuringOutageAndReconnects() throws Exception {
+    bridge.accountLists.add(FakeBridge.list(true, "a"));
+    AccountWatcher accounts = startWatcher(bridge.settings(Duration.ofSeconds(10)));
+    AccountSource source = newSource(accounts);
     assertEquals("a", names(source));
-    bridge.lists.add("");
+    bridge.accountLists.add("");
     bridge.stop();
     eventually(() -> accounts.problem() != null);
     assertEquals("a", names(source));
-    assertEquals(Status.UNKNOWN, new FairleadHealth(accounts).health().getStatus());
+    assertEquals(Status.UNKNOWN, new BridgeHealthIndicator(accounts).health().getStatus());
     bridge.start();
-    bridge.lists.add(FakeBridge.list(true, "a", "b"));
+    bridge.accountLists.add(FakeBridge.list(true, "a", "b"));
     eventually(() -> names(source).equals("a b"));
     eventually(() -> accounts.status() != null);
-    assertEquals(Status.UP, new FairleadHealth(accounts).health().getStatus());
-    assertEquals(3, new FairleadHealth(accounts).health().getDetails().get("agents"));
+    assertEquals(Status.UP, new BridgeHealthIndicator(accounts).health().getStatus());
+    assertEquals(3, new BridgeHealthIndicator(accounts).health().getDetails().get("agents"));
   }
 
   @Test
-  void theLastKnownAccountsAreReadFromDiskWhenTheBridgeIsAway() throws Exception {
-    bridge.lists.add(FakeBridge.list(true, "a", "b"));
+  void restoresSavedAccountsWhenBridgeIsUnavailable() throws Exception {
+    bridge.accountLists.add(FakeBridge.list(true, "a", "b"));
     Settings settings = bridge.settings();
-    Accounts before = accounts(bridge.settings(Duration.ofSeconds(10)));
-    source(before).getCredentialsDefinitions();
+    AccountWatcher before = startWatcher(bridge.settings(Duration.ofSeconds(10)));
+    newSource(before).getCredentialsDefinitions();
     Path file = settings.stateDir.resolve("accounts.json");
     eventually(() -> Files.exists(file));
     assertEquals("rw-------", PosixFilePermissions.toString(Files.getPosixFilePermissions(file)));
     before.destroy();
     bridge.stop();
 
-    Accounts after = accounts(settings);
-    assertEquals("a b", names(source(after)));
+    AccountWatcher after = startWatcher(settings);
+    assertEquals("a b", names(newSource(after)));
     try (var files = Files.list(settings.stateDir)) {
       assertEquals(1, files.count(), "something was left behind");
     }
@@ -201,19 +201,19 @@ class AccountSourceTest {
 
   @Test
   @Timeout(120) // A start that waits for the bridge never returns.
-  void aStartWithoutBridgeAndWithoutDiskIsNotHeldUpForLong() throws Exception {
+  void startsAfterTimeoutWithoutBridgeOrSavedAccounts() throws Exception {
     bridge.stop();
     Files.createDirectories(dir.resolve("state"));
     Files.writeString(dir.resolve("state/accounts.json"), "{broken");
-    Managed account = new Managed();
+    FakeAccount account = new FakeAccount();
     account.name = "stock";
     configured.add(account);
-    Accounts accounts = accounts(bridge.settings());
+    AccountWatcher accounts = startWatcher(bridge.settings());
     assertEquals(bridge.settings().startTimeout, accounts.startTimeout());
-    AccountSource source = source(accounts);
+    AccountSource source = newSource(accounts);
     assertEquals("stock", names(source));
     bridge.start();
-    bridge.lists.add(FakeBridge.list(true, "a"));
+    bridge.accountLists.add(FakeBridge.list(true, "a"));
     eventually(() -> names(source).equals("a stock"));
   }
 
@@ -224,15 +224,15 @@ class AccountSourceTest {
   }
 
   @Test
-  void theCleanupSeesAnAnchorForEachAgentWithRowsAndRunsOnlyOnACompleteListOfThatMoment() throws Exception {
-    Anchors anchors = new Anchors(new Bridge(bridge.settings()));
+  void cleanupSeesPlaceholdersAndRequiresFreshCompleteList() throws Exception {
+    CleanupGuard guard = new CleanupGuard(new BridgeClient(bridge.settings()));
     List<String> seen = new ArrayList<>();
-    Cleanup cleanup = (Cleanup) anchors.guard(new Cleanup() {
+    Cleanup cleanup = (Cleanup) guard.wrap(new Cleanup() {
       @Override
       public void run() {
-        Collection<Agent> agents = anchors.getAgents();
+        Collection<Agent> agents = guard.getAgents();
         seen.add(agents.stream().map(Agent::getAgentType).collect(Collectors.joining(" ")));
-        assertEquals(1, bridge.let.getCount(), "new accounts are held as long as it runs");
+        assertEquals(1, bridge.holdReleased.getCount(), "new accounts are held as long as it runs");
       }
 
       @Override
@@ -241,12 +241,12 @@ class AccountSourceTest {
       }
     });
     assertEquals("cleanup", cleanup.getAgentType());
-    bridge.held = FakeBridge.list(false, "a");
+    bridge.heldList = FakeBridge.list(false, "a");
     cleanup.run();
     assertEquals(List.of(), seen);
-    assertTrue(bridge.let.await(10, TimeUnit.SECONDS), "new accounts are let go");
-    bridge.let = new CountDownLatch(1);
-    bridge.held = FakeBridge.list(true, "a", "b");
+    assertTrue(bridge.holdReleased.await(10, TimeUnit.SECONDS), "new accounts are let go");
+    bridge.holdReleased = new CountDownLatch(1);
+    bridge.heldList = FakeBridge.list(true, "a", "b");
     // A list that was good a moment ago does not count: the bridge is asked.
     bridge.status = 503;
     cleanup.run();
@@ -254,7 +254,7 @@ class AccountSourceTest {
     bridge.status = 200;
     cleanup.run();
     assertEquals(List.of("a/Core b/Core"), seen);
-    assertEquals(List.of(), anchors.getAgents(), "schedulers would schedule them");
-    assertTrue(bridge.let.await(10, TimeUnit.SECONDS), "new accounts are let go");
+    assertEquals(List.of(), guard.getAgents(), "schedulers would schedule them");
+    assertTrue(bridge.holdReleased.await(10, TimeUnit.SECONDS), "new accounts are let go");
   }
 }

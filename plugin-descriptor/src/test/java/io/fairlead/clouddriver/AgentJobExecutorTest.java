@@ -45,15 +45,15 @@ class AgentJobExecutorTest {
   FakeBridge bridge;
   AgentJobExecutor executor;
 
-  static final JobResult<String> STOCK = JobResult.<String>builder().result(JobResult.Result.SUCCESS).output("stock").error("").build();
+  static final JobResult<String> LOCAL_RESULT = JobResult.<String>builder().result(JobResult.Result.SUCCESS).output("stock").error("").build();
 
   @BeforeEach
   void start() throws IOException {
     bridge = new FakeBridge(dir);
-    JobExecutor stock = new JobExecutor() {
+    JobExecutor local = new JobExecutor() {
       @Override
       public JobResult<String> runJob(JobRequest request) {
-        return STOCK;
+        return LOCAL_RESULT;
       }
 
       @Override
@@ -61,7 +61,7 @@ class AgentJobExecutorTest {
         throw new IllegalStateException("stock");
       }
     };
-    executor = new AgentJobExecutor(stock, new Bridge(bridge.settings()), Duration.ofSeconds(20), Bridge.SILENCE);
+    executor = new AgentJobExecutor(local, new BridgeClient(bridge.settings()), Duration.ofSeconds(20), BridgeClient.IDLE_TIMEOUT);
   }
 
   @AfterEach
@@ -73,19 +73,19 @@ class AgentJobExecutorTest {
     return new JobRequest(List.of(command));
   }
 
-  JobResult<List<String>> lines(String... command) {
+  JobResult<List<String>> runForLines(String... command) {
     return executor.runJob(request(command), reader -> reader.lines().collect(Collectors.toList()));
   }
 
   @Test
-  void otherCommandsGoWhereTheyWent() {
-    assertSame(STOCK, executor.runJob(request("kubectl", "get", "pod")));
+  void delegatesOtherCommands() {
+    assertSame(LOCAL_RESULT, executor.runJob(request("kubectl", "get", "pod")));
   }
 
   @Test
-  void aProgramThatCannotBeStartedFailsItsCommandAndNothingElse() {
+  void returnsFailureIfProgramCannotStart() {
     RuntimeException[] thrown = {new JobExecutionException("Error executing job", new IOException("Cannot run program \"/nonexistent/kubectl\": error=2, No such file or directory"))};
-    JobExecutor stock = new JobExecutor() {
+    JobExecutor local = new JobExecutor() {
       @Override
       public JobResult<String> runJob(JobRequest request) {
         throw thrown[0];
@@ -96,12 +96,12 @@ class AgentJobExecutorTest {
         throw thrown[0];
       }
     };
-    executor = new AgentJobExecutor(stock, new Bridge(bridge.settings()), Duration.ofSeconds(20), Bridge.SILENCE);
+    executor = new AgentJobExecutor(local, new BridgeClient(bridge.settings()), Duration.ofSeconds(20), BridgeClient.IDLE_TIMEOUT);
     JobResult<String> text = executor.runJob(request("/nonexistent/kubectl", "get", "namespace"));
     assertEquals(JobResult.Result.FAILURE, text.getResult());
     assertEquals("", text.getOutput());
     assertTrue(text.getError().contains("Cannot run program \"/nonexistent/kubectl\""), text.getError());
-    JobResult<List<String>> list = lines("/nonexistent/kubectl", "get", "namespace");
+    JobResult<List<String>> list = runForLines("/nonexistent/kubectl", "get", "namespace");
     assertEquals(List.of(), list.getOutput());
     assertFalse(list.isKilled());
     thrown[0] = new JobExecutionException("Error executing job", new IOException("broken pipe"));
@@ -109,7 +109,7 @@ class AgentJobExecutorTest {
   }
 
   @Test
-  void aCommandAndItsInputAreSentWholeAndAnsweredWhole() {
+  void sendsCommandWithStdinAndReturnsFullOutput() {
     bridge.execute = (request, out) -> {
       FakeBridge.frame(out, "stdout", "{\"a\":");
       FakeBridge.frame(out, "stderr", "Warning: careful\n");
@@ -123,14 +123,14 @@ class AgentJobExecutorTest {
     assertEquals("Warning: careful\n", result.getError());
     assertFalse(result.isKilled());
     assertEquals(Map.of("account", "prod", "arguments", List.of("apply", "-o", "json", "-f", "-"), "stdin", "a2luZDogw4Q=", "timeoutMs", 20000),
-        Bridge.JSON.convertValue(bridge.requests.get(0), Map.class));
+        BridgeClient.JSON.convertValue(bridge.requests.get(0), Map.class));
     assertEquals("Bearer the secret", bridge.secrets.get(0));
     executor.runJob(request); // as the retries of Spinnaker 1.28 and 1.29 do
     assertEquals(bridge.requests.get(0), bridge.requests.get(1));
   }
 
   @Test
-  void aCommandThatABridgeCanGoOnWithSurvivesItsEnd() {
+  void resumesCommandAfterBrokenStream() {
     bridge.execute = (request, out) -> {
       if (request.path("resume").asText().isEmpty()) {
         FakeBridge.envelope(out, 0, "{}");
@@ -153,7 +153,7 @@ class AgentJobExecutorTest {
   }
 
   @Test
-  void aCommandWhoseOutputWasReadIsNotGoneOnWith() {
+  void doesNotResumeAfterOutputWasRead() {
     bridge.execute = (request, out) -> {
       FakeBridge.envelope(out, 0, "{\"resume\":\"r1\"}");
       FakeBridge.frame(out, "stdout", "half");
@@ -165,7 +165,7 @@ class AgentJobExecutorTest {
   }
 
   @Test
-  void oneConnectionServesOneCommandAfterTheOther() {
+  void reusesConnection() {
     bridge.execute = (request, out) -> {
       FakeBridge.envelope(out, 0, "{\"exit\":{}}");
       Thread.sleep(100);
@@ -177,7 +177,7 @@ class AgentJobExecutorTest {
   }
 
   @Test
-  void theConsumerReadsWhileTheCommandRuns() throws Exception {
+  void streamsOutputToConsumer() throws Exception {
     CountDownLatch firstRead = new CountDownLatch(1);
     bridge.execute = (request, out) -> {
       FakeBridge.frame(out, "stdout", "one\n");
@@ -196,7 +196,7 @@ class AgentJobExecutorTest {
   }
 
   @Test
-  void whatASuccessfulChangeWarnsOfIsInItsTasksLog() {
+  void addsWarningsOfSuccessfulWriteToTaskLog() {
     bridge.execute = (request, out) -> {
       FakeBridge.frame(out, "stderr", "Warning: applied server-side\nno warning\nWarning: " + "long ".repeat(1000) + "\n");
       FakeBridge.exit(out, "{}");
@@ -210,15 +210,15 @@ class AgentJobExecutorTest {
     } finally {
       TaskRepository.threadLocalTask.remove();
     }
-    List<String> said = task.getHistory().stream().map(status -> status.getPhase() + ": " + status.getStatus()).collect(Collectors.toList());
-    assertEquals(3, said.size(), said.toString());
-    assertEquals("DEPLOY: Warning: applied server-side", said.get(1));
-    assertTrue(said.get(2).length() < 1100, "a warning is cut");
+    List<String> taskLog = task.getHistory().stream().map(status -> status.getPhase() + ": " + status.getStatus()).collect(Collectors.toList());
+    assertEquals(3, taskLog.size(), taskLog.toString());
+    assertEquals("DEPLOY: Warning: applied server-side", taskLog.get(1));
+    assertTrue(taskLog.get(2).length() < 1100, "a warning is cut");
     executor.runJob(request("agent://a", "apply", "-f", "-")); // outside of a task
   }
 
   @Test
-  void aTaskWhoseLogCannotBeWrittenDoesNotFailTheChange() {
+  void succeedsIfTaskLogIsUnavailable() {
     bridge.execute = (request, out) -> {
       FakeBridge.frame(out, "stderr", "Warning: applied server-side\n");
       FakeBridge.exit(out, "{}");
@@ -234,7 +234,7 @@ class AgentJobExecutorTest {
   }
 
   @Test
-  void aProxyOfTheWholeJVMIsNotAskedForTheBridgeOfThisPod() throws IOException {
+  void bypassesJvmProxyForSidecarBridge() throws IOException {
     bridge.execute = (request, out) -> FakeBridge.exit(out, "{}");
     ProxySelector before = ProxySelector.getDefault();
     InetSocketAddress closed;
@@ -243,7 +243,7 @@ class AgentJobExecutorTest {
     }
     try {
       ProxySelector.setDefault(ProxySelector.of(closed));
-      executor = new AgentJobExecutor(null, new Bridge(bridge.settings()), Duration.ofSeconds(20), Bridge.SILENCE);
+      executor = new AgentJobExecutor(null, new BridgeClient(bridge.settings()), Duration.ofSeconds(20), BridgeClient.IDLE_TIMEOUT);
       JobResult<String> result = executor.runJob(request("agent://a", "get", "pod"));
       assertEquals(JobResult.Result.SUCCESS, result.getResult(), result.getError());
     } finally {
@@ -252,7 +252,7 @@ class AgentJobExecutorTest {
   }
 
   @Test
-  void aConsumerMayCloseBeforeTheEnd() {
+  void allowsConsumerToCloseEarly() {
     bridge.execute = (request, out) -> {
       FakeBridge.frame(out, "stdout", "{}\n");
       FakeBridge.frame(out, "stdout", "more\n");
@@ -270,7 +270,7 @@ class AgentJobExecutorTest {
   }
 
   @Test
-  void aConsumerThatClosesItsReaderEarlyDoesNotMissTheExit() {
+  void waitsForExitAfterConsumerCloses() {
     bridge.execute = (request, out) -> {
       FakeBridge.frame(out, "stdout", "one\ntwo\n");
       Thread.sleep(200);
@@ -288,7 +288,7 @@ class AgentJobExecutorTest {
   }
 
   @Test
-  void muchOutputComesThrough() {
+  void returnsLargeOutput() {
     String line = "x".repeat(60_000) + "\n";
     bridge.execute = (request, out) -> {
       for (int i = 0; i < 300; i++) {
@@ -300,12 +300,12 @@ class AgentJobExecutorTest {
   }
 
   @Test
-  void aFailureIsTextAndTheConsumerIsCalledAllTheSame() {
+  void returnsErrorTextAndCallsConsumerOnFailure() {
     bridge.execute = (request, out) -> {
       FakeBridge.frame(out, "stderr", "Error from server (NotFound): pods \"x\" not found\n");
       FakeBridge.exit(out, "{\"code\":1}");
     };
-    JobResult<List<String>> result = lines("agent://a", "-o", "json", "get", "pod", "x");
+    JobResult<List<String>> result = runForLines("agent://a", "-o", "json", "get", "pod", "x");
     assertEquals(JobResult.Result.FAILURE, result.getResult());
     assertEquals(List.of(), result.getOutput());
     assertEquals("Error from server (NotFound): pods \"x\" not found\n", result.getError());
@@ -313,13 +313,13 @@ class AgentJobExecutorTest {
   }
 
   @Test
-  void whatTheBridgeSaysMayRunAgainMayRunAgain() {
+  void propagatesKilledFlag() {
     bridge.execute = (request, out) -> FakeBridge.exit(out, "{\"code\":1,\"killed\":true}");
-    assertTrue(lines("agent://a", "scale", "pod/x").isKilled());
+    assertTrue(runForLines("agent://a", "scale", "pod/x").isKilled());
   }
 
   @Test
-  void aDeletionThatDidNotBeginIsNoResultThatCanBeOverlooked() {
+  void throwsIfDeleteWasNotStarted() {
     bridge.execute = (request, out) -> {
       FakeBridge.frame(out, "stderr", "error: its agent is away; nothing was changed\n");
       FakeBridge.exit(out, "{\"code\":1,\"killed\":true}");
@@ -327,15 +327,15 @@ class AgentJobExecutorTest {
     JobExecutionException e = assertThrows(JobExecutionException.class, () -> executor.runJob(request("agent://a", "--namespace=x", "delete", "job/x")));
     assertEquals("error: its agent is away; nothing was changed", e.getMessage());
     bridge.execute = (request, out) -> FakeBridge.exit(out, "{\"code\":1}");
-    assertEquals(JobResult.Result.FAILURE, lines("agent://a", "delete", "job/x").getResult());
+    assertEquals(JobResult.Result.FAILURE, runForLines("agent://a", "delete", "job/x").getResult());
     bridge.stop();
     assertThrows(JobExecutionException.class, () -> executor.runJob(request("agent://a", "delete", "job/x")));
   }
 
   @Test
-  void aBridgeThatIsAwayIsAFailureOfWhatDidNotBegin() {
+  void reportsNotStartedIfBridgeIsUnavailable() {
     bridge.stop();
-    JobResult<List<String>> result = lines("agent://a", "scale", "pod/x");
+    JobResult<List<String>> result = runForLines("agent://a", "scale", "pod/x");
     assertEquals(JobResult.Result.FAILURE, result.getResult());
     assertEquals(List.of(), result.getOutput());
     assertTrue(result.isKilled());
@@ -344,16 +344,16 @@ class AgentJobExecutorTest {
   }
 
   @Test
-  void theQuestionForNamespacesIsNotRepeatedByWhoeverAsksItOfOneAccountAfterTheOther() {
+  void doesNotRetryNamespaceList() {
     bridge.execute = (request, out) -> FakeBridge.exit(out, "{\"code\":1,\"killed\":true}");
-    assertFalse(lines("agent://a", "-o", "json", "get", "namespace").isKilled());
+    assertFalse(runForLines("agent://a", "-o", "json", "get", "namespace").isKilled());
     bridge.stop();
-    assertFalse(lines("agent://a", "-o", "json", "get", "namespace").isKilled());
-    assertTrue(lines("agent://a", "-o", "json", "get", "namespace", "x").isKilled());
+    assertFalse(runForLines("agent://a", "-o", "json", "get", "namespace").isKilled());
+    assertTrue(runForLines("agent://a", "-o", "json", "get", "namespace", "x").isKilled());
   }
 
   @Test
-  void aMissingSecretIsNamed() throws IOException {
+  void reportsPathOfMissingSecret() throws IOException {
     Files.delete(dir.resolve("secret"));
     JobResult<String> result = executor.runJob(request("agent://a", "scale", "pod/x"));
     assertTrue(result.isKilled());
@@ -361,7 +361,7 @@ class AgentJobExecutorTest {
   }
 
   @Test
-  void aRefusedCallDidNotBegin() {
+  void reportsRejectedCallAsNotStarted() {
     bridge.execute = (request, out) -> FakeBridge.envelope(out, 2, "{\"error\":{\"code\":\"unauthenticated\",\"message\":\"wrong secret\"}}");
     JobResult<String> result = executor.runJob(request("agent://a", "apply"));
     assertTrue(result.isKilled());
@@ -371,7 +371,7 @@ class AgentJobExecutorTest {
   }
 
   @Test
-  void aBrokenAnswerLetsOnlyReadsRunAgain() {
+  void retriesOnlyReadsAfterBrokenStream() {
     bridge.execute = (request, out) -> FakeBridge.frame(out, "stdout", "half");
     JobResult<String> read = executor.runJob(request("agent://a", "--namespace=x", "-o", "json", "get", "pod"));
     assertEquals(JobResult.Result.FAILURE, read.getResult());
@@ -383,7 +383,7 @@ class AgentJobExecutorTest {
   }
 
   @Test
-  void anErrorOfTheCallAfterOutputProvesNothing() {
+  void doesNotRetryWriteThatFailsAfterOutput() {
     bridge.execute = (request, out) -> {
       FakeBridge.frame(out, "stdout", "half");
       FakeBridge.envelope(out, 2, "{\"error\":{\"code\":\"internal\",\"message\":\"oh\"}}");
@@ -393,7 +393,7 @@ class AgentJobExecutorTest {
 
   @Test
   @Timeout(120)
-  void aSilentBridgeIsGivenUp() {
+  void timesOutIfBridgeDoesNotRespond() {
     bridge.execute = (request, out) -> new CountDownLatch(1).await();
     JobResult<String> result = retryWithLongerTimeout(
         // The executor adds a grace period of 30 seconds to the command's timeout.
@@ -405,44 +405,44 @@ class AgentJobExecutorTest {
 
   @Test
   @Timeout(300)
-  void aBridgeThatSpeaksWhileACommandRunsIsGoneWhenItDoesNot() throws Exception {
+  void timesOutOnlyWhenHeartbeatsStop() throws Exception {
     // Only the silence timeout can end a command that has this timeout.
     Duration commandTimeout = Duration.ofHours(1);
-    retryWithLongerTimeout(silence -> {
+    retryWithLongerTimeout(idleTimeout -> {
       // Heartbeats keep the command alive for longer than the silence timeout.
       bridge.execute = (request, out) -> {
         for (int i = 0; i < 15; i++) {
           FakeBridge.envelope(out, 0, "{}");
-          Thread.sleep(silence.toMillis() / 10);
+          Thread.sleep(idleTimeout.toMillis() / 10);
         }
         FakeBridge.exit(out, "{}");
       };
-      return apply(commandTimeout, silence);
-    }, (silence, result) -> result.getResult() == JobResult.Result.SUCCESS);
+      return apply(commandTimeout, idleTimeout);
+    }, (idleTimeout, result) -> result.getResult() == JobResult.Result.SUCCESS);
 
     bridge.execute = (request, out) -> {
       FakeBridge.envelope(out, 0, "{}");
       new CountDownLatch(1).await();
     };
-    assertUnknownAfterSilence(commandTimeout, "no data received from the bridge for");
+    assertUnknownAfterIdleTimeout(commandTimeout, "no data received from the bridge for");
     bridge.stop();
     int port = URI.create(bridge.settings().bridge).getPort();
-    try (ServerSocket mute = new ServerSocket(port, 0, InetAddress.getLoopbackAddress())) {
-      assertUnknownAfterSilence(commandTimeout, mute.getLocalPort() + " did not respond within");
+    try (ServerSocket unresponsive = new ServerSocket(port, 0, InetAddress.getLoopbackAddress())) {
+      assertUnknownAfterIdleTimeout(commandTimeout, unresponsive.getLocalPort() + " did not respond within");
     }
   }
 
   /** Asserts that the silence timeout, which the error names, ends a command with an unknown outcome. */
-  private void assertUnknownAfterSilence(Duration commandTimeout, String reason) {
+  private void assertUnknownAfterIdleTimeout(Duration commandTimeout, String reason) {
     JobResult<String> result = retryWithLongerTimeout(
-        silence -> apply(commandTimeout, silence),
-        (silence, r) -> r.getError().contains(reason + " " + silence.toSeconds() + "s"));
+        idleTimeout -> apply(commandTimeout, idleTimeout),
+        (idleTimeout, r) -> r.getError().contains(reason + " " + idleTimeout.toSeconds() + "s"));
     assertFalse(result.isKilled());
     assertTrue(result.getError().contains("the cluster may have been changed"), result.getError());
   }
 
-  private JobResult<String> apply(Duration commandTimeout, Duration silence) {
-    return new AgentJobExecutor(null, new Bridge(bridge.settings()), commandTimeout, silence)
+  private JobResult<String> apply(Duration commandTimeout, Duration idleTimeout) {
+    return new AgentJobExecutor(null, new BridgeClient(bridge.settings()), commandTimeout, idleTimeout)
         .runJob(request("agent://a", "apply"));
   }
 
@@ -462,7 +462,7 @@ class AgentJobExecutorTest {
   }
 
   @Test
-  void outputThatCannotBeReadIsAFailureNotAnException() {
+  void returnsFailureForUnparsableOutput() {
     bridge.execute = (request, out) -> {
       FakeBridge.frame(out, "stdout", "no json");
       FakeBridge.exit(out, "{}");
@@ -480,12 +480,12 @@ class AgentJobExecutorTest {
   }
 
   @Test
-  void readsAreToldFromWhatMayChangeACluster() {
+  void distinguishesReadsFromWrites() {
     for (String line : List.of("get pod", "-o json get pod", "--namespace=n logs p -c=c", "-n n top po", "--namespace=n rollout history deployment/d", "-v 9 rollout history deployment/d")) {
-      assertTrue(AgentJobExecutor.reads(List.of(line.split(" "))), line);
+      assertTrue(AgentJobExecutor.isReadOnly(List.of(line.split(" "))), line);
     }
     for (String line : List.of("apply -f -", "rollout undo deployment/d", "rollout pause deployment/history", "scale d/x", "patch d history", "rollout", "--namespace=n", "history")) {
-      assertFalse(AgentJobExecutor.reads(List.of(line.split(" "))), line);
+      assertFalse(AgentJobExecutor.isReadOnly(List.of(line.split(" "))), line);
     }
   }
 }

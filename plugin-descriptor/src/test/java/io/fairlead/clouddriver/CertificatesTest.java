@@ -36,11 +36,11 @@ class CertificatesTest {
   @TempDir Path dir;
 
   /** A key with a certificate that it signed itself. */
-  static final class Pair {
+  static final class TestCertificate {
     final X509Certificate certificate;
     final Key key;
 
-    Pair(Path dir, String name, String algorithm, String size, String address) throws Exception {
+    TestCertificate(Path dir, String name, String algorithm, String size, String address) throws Exception {
       Path store = dir.resolve(name + ".p12");
       Process keytool = new ProcessBuilder(Path.of(System.getProperty("java.home"), "bin", "keytool").toString(),
           "-J-XX:+UseSerialGC", "-J-Dkeystore.pkcs12.keyPbeIterationCount=1",
@@ -48,8 +48,8 @@ class CertificatesTest {
           "-genkeypair", "-alias", "x", "-keyalg", algorithm, "-keysize", size,
           "-dname", "CN=" + name, "-ext", "san=ip:" + address, "-validity", "1", "-keystore", store.toString(), "-storetype", "PKCS12", "-storepass", "changeit")
           .redirectErrorStream(true).start();
-      String said = new String(keytool.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-      assertEquals(0, keytool.waitFor(), said);
+      String output = new String(keytool.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+      assertEquals(0, keytool.waitFor(), output);
       KeyStore keys = KeyStore.getInstance("PKCS12");
       try (InputStream in = Files.newInputStream(store)) {
         keys.load(in, "changeit".toCharArray());
@@ -58,26 +58,26 @@ class CertificatesTest {
       key = keys.getKey("x", "changeit".toCharArray());
     }
 
-    byte[] crt() throws Exception {
+    byte[] certificatePem() throws Exception {
       return pem("CERTIFICATE", certificate.getEncoded());
     }
 
-    byte[] pkcs8() {
+    byte[] pkcs8KeyPem() {
       return pem("PRIVATE KEY", key.getEncoded());
     }
 
     /** PKCS #1 or SEC 1: what is inside of PKCS #8. */
-    byte[] bare() {
+    byte[] traditionalKeyPem() {
       ByteBuffer in = ByteBuffer.wrap(key.getEncoded());
-      enter(in);
-      skip(in);
-      skip(in);
-      byte[] inner = new byte[enter(in)];
+      readDerLength(in);
+      skipDerValue(in);
+      skipDerValue(in);
+      byte[] inner = new byte[readDerLength(in)];
       in.get(inner);
       return pem(key.getAlgorithm() + " PRIVATE KEY", inner);
     }
 
-    private static int enter(ByteBuffer in) {
+    private static int readDerLength(ByteBuffer in) {
       in.get();
       int n = in.get() & 0xff;
       if (n == 0x81) {
@@ -86,8 +86,8 @@ class CertificatesTest {
       return n == 0x82 ? in.getShort() & 0xffff : n;
     }
 
-    private static void skip(ByteBuffer in) {
-      int n = enter(in);
+    private static void skipDerValue(ByteBuffer in) {
+      int n = readDerLength(in);
       in.position(in.position() + n);
     }
   }
@@ -97,103 +97,103 @@ class CertificatesTest {
   }
 
   @Test
-  void keysAreReadInEachFormThatCertManagerAndTheCommandLineWrite() throws Exception {
-    for (Pair p : List.of(new Pair(dir, "rsa", "RSA", "2048", "127.0.0.1"), new Pair(dir, "ec", "EC", "256", "127.0.0.1"), new Pair(dir, "ec384", "EC", "384", "127.0.0.1"),
-        new Pair(dir, "rsa4096", "RSA", "4096", "127.0.0.1"))) {
-      Certificates.context(p.crt(), p.pkcs8(), p.crt());
-      Certificates.context(p.crt(), p.bare(), p.crt());
+  void parsesAllSupportedKeyFormats() throws Exception {
+    for (TestCertificate p : List.of(new TestCertificate(dir, "rsa", "RSA", "2048", "127.0.0.1"), new TestCertificate(dir, "ec", "EC", "256", "127.0.0.1"), new TestCertificate(dir, "ec384", "EC", "384", "127.0.0.1"),
+        new TestCertificate(dir, "rsa4096", "RSA", "4096", "127.0.0.1"))) {
+      Certificates.createSslContext(p.certificatePem(), p.pkcs8KeyPem(), p.certificatePem());
+      Certificates.createSslContext(p.certificatePem(), p.traditionalKeyPem(), p.certificatePem());
     }
   }
 
   @Test
-  void filesThatMakeNoSenseAreRefusedInWordsWithoutWhatTheyHold() throws Exception {
-    Pair one = new Pair(dir, "one", "EC", "256", "127.0.0.1");
-    Pair two = new Pair(dir, "two", "EC", "256", "127.0.0.1");
-    byte[] nonsense = "nonsense".getBytes(StandardCharsets.US_ASCII);
-    refused("certificateFile: invalid PEM certificates", nonsense, one.pkcs8(), one.crt());
-    refused("certificateFile: no PEM certificate", new byte[0], one.pkcs8(), one.crt());
-    refused("caFile: no", one.crt(), one.pkcs8(), new byte[0]);
-    refused("keyFile: no PEM private key", one.crt(), nonsense, one.crt());
-    refused("keyFile: the private key does not match certificateFile", one.crt(), two.pkcs8(), one.crt());
-    refused("keyFile: the private key is corrupt", one.crt(), pem("PRIVATE KEY", "hunter2".getBytes(StandardCharsets.US_ASCII)), one.crt());
-    refused("keyFile: the private key is corrupt", one.crt(), pem("EC PRIVATE KEY", "hunter2".getBytes(StandardCharsets.US_ASCII)), one.crt());
-    refused("keyFile: the key is encrypted", one.crt(), pem("ENCRYPTED PRIVATE KEY", "hunter2".getBytes(StandardCharsets.US_ASCII)), one.crt());
+  void rejectsInvalidFilesWithoutLeakingContent() throws Exception {
+    TestCertificate one = new TestCertificate(dir, "one", "EC", "256", "127.0.0.1");
+    TestCertificate two = new TestCertificate(dir, "two", "EC", "256", "127.0.0.1");
+    byte[] garbage = "nonsense".getBytes(StandardCharsets.US_ASCII);
+    assertRejected("certificateFile: invalid PEM certificates", garbage, one.pkcs8KeyPem(), one.certificatePem());
+    assertRejected("certificateFile: no PEM certificate", new byte[0], one.pkcs8KeyPem(), one.certificatePem());
+    assertRejected("caFile: no", one.certificatePem(), one.pkcs8KeyPem(), new byte[0]);
+    assertRejected("keyFile: no PEM private key", one.certificatePem(), garbage, one.certificatePem());
+    assertRejected("keyFile: the private key does not match certificateFile", one.certificatePem(), two.pkcs8KeyPem(), one.certificatePem());
+    assertRejected("keyFile: the private key is corrupt", one.certificatePem(), pem("PRIVATE KEY", "hunter2".getBytes(StandardCharsets.US_ASCII)), one.certificatePem());
+    assertRejected("keyFile: the private key is corrupt", one.certificatePem(), pem("EC PRIVATE KEY", "hunter2".getBytes(StandardCharsets.US_ASCII)), one.certificatePem());
+    assertRejected("keyFile: the key is encrypted", one.certificatePem(), pem("ENCRYPTED PRIVATE KEY", "hunter2".getBytes(StandardCharsets.US_ASCII)), one.certificatePem());
   }
 
-  private static void refused(String want, byte[] certificate, byte[] key, byte[] cas) {
-    GeneralSecurityException e = assertThrows(GeneralSecurityException.class, () -> Certificates.context(certificate, key, cas));
+  private static void assertRejected(String want, byte[] certificate, byte[] key, byte[] cas) {
+    GeneralSecurityException e = assertThrows(GeneralSecurityException.class, () -> Certificates.createSslContext(certificate, key, cas));
     assertTrue(e.getMessage().contains(want), e.getMessage());
     assertFalse(e.getMessage().contains("hunter2"), e.getMessage());
   }
 
   @Test
-  void aBridgeIsCalledWithTheCertificateThatTheFilesHold() throws Exception {
-    Pair server = new Pair(dir, "server", "EC", "256", "127.0.0.1");
-    Pair first = new Pair(dir, "first", "EC", "256", "127.0.0.1");
-    Pair second = new Pair(dir, "second", "RSA", "2048", "127.0.0.1");
-    Pair elsewhere = new Pair(dir, "elsewhere", "EC", "256", "127.0.0.2");
-    byte[] clients = (new String(first.crt(), StandardCharsets.US_ASCII) + new String(second.crt(), StandardCharsets.US_ASCII)).getBytes(StandardCharsets.US_ASCII);
-    try (Listening bridge = new Listening(Certificates.context(server.crt(), server.pkcs8(), clients)); Listening other = new Listening(Certificates.context(elsewhere.crt(), elsewhere.pkcs8(), clients))) {
+  void usesCurrentCertificateFiles() throws Exception {
+    TestCertificate server = new TestCertificate(dir, "server", "EC", "256", "127.0.0.1");
+    TestCertificate first = new TestCertificate(dir, "first", "EC", "256", "127.0.0.1");
+    TestCertificate second = new TestCertificate(dir, "second", "RSA", "2048", "127.0.0.1");
+    TestCertificate otherHost = new TestCertificate(dir, "elsewhere", "EC", "256", "127.0.0.2");
+    byte[] clients = (new String(first.certificatePem(), StandardCharsets.US_ASCII) + new String(second.certificatePem(), StandardCharsets.US_ASCII)).getBytes(StandardCharsets.US_ASCII);
+    try (TlsBridge bridge = new TlsBridge(Certificates.createSslContext(server.certificatePem(), server.pkcs8KeyPem(), clients)); TlsBridge other = new TlsBridge(Certificates.createSslContext(otherHost.certificatePem(), otherHost.pkcs8KeyPem(), clients))) {
       // The state of a Secret's volume that is not there yet.
-      Bridge plugin = new Bridge(settings(bridge));
-      notTaken("cannot read the certificates for the bridge at " + bridge.address(), plugin);
-      save(first.crt(), first.pkcs8(), server.crt());
-      assertEquals("first", who(plugin));
+      BridgeClient plugin = new BridgeClient(settings(bridge));
+      assertNotStarted("cannot read the certificates for the bridge at " + bridge.address(), plugin);
+      writeFiles(first.certificatePem(), first.pkcs8KeyPem(), server.certificatePem());
+      assertEquals("first", callerName(plugin));
       // Renewed while it runs; half of a change, and one that makes no sense, leave the former in use.
-      Files.write(dir.resolve("tls.crt"), second.crt());
-      await("first", plugin, 3);
-      Files.write(dir.resolve("tls.key"), second.bare());
-      await("second", plugin, 1);
+      Files.write(dir.resolve("tls.crt"), second.certificatePem());
+      awaitCaller("first", plugin, 3);
+      Files.write(dir.resolve("tls.key"), second.traditionalKeyPem());
+      awaitCaller("second", plugin, 1);
       Files.delete(dir.resolve("tls.key"));
-      await("second", plugin, 3);
-      Files.write(dir.resolve("tls.key"), second.bare());
+      awaitCaller("second", plugin, 3);
+      Files.write(dir.resolve("tls.key"), second.traditionalKeyPem());
 
       // The bridge is another one, or at another address than its certificate says.
-      save(first.crt(), first.pkcs8(), first.crt());
-      notTaken("TLS handshake with the bridge", new Bridge(settings(bridge)));
-      save(first.crt(), first.pkcs8(), elsewhere.crt());
-      notTaken("the host name is listed in plugin.tls.names", new Bridge(settings(other)));
+      writeFiles(first.certificatePem(), first.pkcs8KeyPem(), first.certificatePem());
+      assertNotStarted("TLS handshake with the bridge", new BridgeClient(settings(bridge)));
+      writeFiles(first.certificatePem(), first.pkcs8KeyPem(), otherHost.certificatePem());
+      assertNotStarted("the host name is listed in plugin.tls.names", new BridgeClient(settings(other)));
     }
   }
 
   @Test
-  void afterASilenceNoConnectionOfBeforeIsUsed() throws Exception {
-    Pair both = new Pair(dir, "both", "EC", "256", "127.0.0.1");
-    save(both.crt(), both.pkcs8(), both.crt());
-    try (Listening bridge = new Listening(Certificates.context(both.crt(), both.pkcs8(), both.crt()))) {
-      Bridge plugin = new Bridge(settings(bridge));
-      try (Bridge.Stream silent = plugin.stream("WatchAccounts", Map.of(), Duration.ofSeconds(20))) {
-        who(plugin);
-        InetSocketAddress kept = bridge.caller;
-        who(plugin);
-        assertEquals(kept, bridge.caller);
-        silent.patience(Duration.ofMillis(1));
-        assertThrows(HttpTimeoutException.class, silent::next);
-        who(plugin);
-        assertNotEquals(kept, bridge.caller);
+  void discardsConnectionsAfterReadTimeout() throws Exception {
+    TestCertificate shared = new TestCertificate(dir, "both", "EC", "256", "127.0.0.1");
+    writeFiles(shared.certificatePem(), shared.pkcs8KeyPem(), shared.certificatePem());
+    try (TlsBridge bridge = new TlsBridge(Certificates.createSslContext(shared.certificatePem(), shared.pkcs8KeyPem(), shared.certificatePem()))) {
+      BridgeClient plugin = new BridgeClient(settings(bridge));
+      try (BridgeClient.Stream idle = plugin.stream("WatchAccounts", Map.of(), Duration.ofSeconds(20))) {
+        callerName(plugin);
+        InetSocketAddress reused = bridge.caller;
+        callerName(plugin);
+        assertEquals(reused, bridge.caller);
+        idle.setReadTimeout(Duration.ofMillis(1));
+        assertThrows(HttpTimeoutException.class, idle::next);
+        callerName(plugin);
+        assertNotEquals(reused, bridge.caller);
       }
     }
   }
 
-  private Settings settings(Listening bridge) {
+  private Settings settings(TlsBridge bridge) {
     return new Settings(bridge.address() + "/", dir.resolve("no-secret"), new Path[] {dir.resolve("tls.crt"), dir.resolve("tls.key"), dir.resolve("ca.crt")}, dir, Duration.ofSeconds(1), Duration.ofSeconds(1));
   }
 
-  private void save(byte[] certificate, byte[] key, byte[] cas) throws Exception {
+  private void writeFiles(byte[] certificate, byte[] key, byte[] cas) throws Exception {
     Files.write(dir.resolve("tls.crt"), certificate);
     Files.write(dir.resolve("tls.key"), key);
     Files.write(dir.resolve("ca.crt"), cas);
   }
 
-  private static String who(Bridge plugin) throws Exception {
+  private static String callerName(BridgeClient plugin) throws Exception {
     return plugin.call("GetStatus", Map.of(), Duration.ofSeconds(20)).path("version").asText();
   }
 
   /** Calls until the bridge has seen the name so many times in a row; files are looked at once a second. */
-  private static void await(String want, Bridge plugin, int times) throws Exception {
+  private static void awaitCaller(String want, BridgeClient plugin, int times) throws Exception {
     int seen = 0;
     for (int i = 0; i < 200 && seen < times; i++) {
-      seen = who(plugin).equals(want) ? seen + 1 : 0;
+      seen = callerName(plugin).equals(want) ? seen + 1 : 0;
       if (seen < times) {
         Thread.sleep(times == 1 ? 50 : 600);
       }
@@ -201,24 +201,24 @@ class CertificatesTest {
     assertEquals(times, seen, "calls in a row by " + want);
   }
 
-  private static void notTaken(String want, Bridge plugin) {
-    Bridge.NotTaken e = assertThrows(Bridge.NotTaken.class, () -> who(plugin));
+  private static void assertNotStarted(String want, BridgeClient plugin) {
+    BridgeClient.NotStartedException e = assertThrows(BridgeClient.NotStartedException.class, () -> callerName(plugin));
     assertTrue(e.getMessage().contains(want), e.getMessage());
   }
 
   /** Answers with the name of who calls, and WatchAccounts with silence; the protocol is FakeBridge's, certificates the JDK's. */
-  private static final class Listening implements AutoCloseable {
+  private static final class TlsBridge implements AutoCloseable {
     private final HttpsServer server = HttpsServer.create(new InetSocketAddress("127.0.0.1", 0), 0);
     private final ExecutorService threads = Executors.newCachedThreadPool();
     volatile InetSocketAddress caller;
 
-    Listening(SSLContext context) throws Exception {
+    TlsBridge(SSLContext context) throws Exception {
       server.setHttpsConfigurator(new HttpsConfigurator(context) {
         @Override
         public void configure(HttpsParameters p) {
-          SSLParameters wanted = context.getDefaultSSLParameters();
-          wanted.setNeedClientAuth(true);
-          p.setSSLParameters(wanted);
+          SSLParameters parameters = context.getDefaultSSLParameters();
+          parameters.setNeedClientAuth(true);
+          p.setSSLParameters(parameters);
         }
       });
       server.createContext("/", e -> {

@@ -13,7 +13,7 @@ import org.springframework.beans.factory.support.DefaultListableBeanFactory;
 /** With fakes of the types that Clouddriver 1.26 has, which no other release has this way. */
 class ClouddriverTest {
   @Test
-  void accountsAreFoundAndMadeInReleasesThatHaveThemElsewhere() throws Exception {
+  void findsAndParsesAccountsInOldReleases() throws Exception {
     DefaultListableBeanFactory beans = new DefaultListableBeanFactory();
     beans.registerSingleton("properties", new KubernetesConfigurationProperties());
     beans.registerSingleton("factory", new KubernetesCredentials.Factory());

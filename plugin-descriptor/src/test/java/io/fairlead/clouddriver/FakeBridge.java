@@ -27,7 +27,7 @@ import java.util.function.Function;
 
 /** What a bridge says on the wire, and no more. */
 final class FakeBridge implements AutoCloseable {
-  interface Answer {
+  interface Responder {
     void write(JsonNode request, OutputStream out) throws Exception;
   }
 
@@ -35,26 +35,26 @@ final class FakeBridge implements AutoCloseable {
   final List<JsonNode> requests = new CopyOnWriteArrayList<>();
   final List<String> secrets = new CopyOnWriteArrayList<>();
   /** Lists of accounts to send; an empty text ends the stream. */
-  final BlockingQueue<String> lists = new LinkedBlockingQueue<>();
-  volatile Answer execute = (request, out) -> {};
+  final BlockingQueue<String> accountLists = new LinkedBlockingQueue<>();
+  volatile Responder execute = (request, out) -> {};
   /** The responses to Rollout calls, each used once. Any further call is rejected. */
-  final Queue<Answer> rollouts = new ConcurrentLinkedQueue<>();
+  final Queue<Responder> rollouts = new ConcurrentLinkedQueue<>();
   /** The task IDs that ReportTaskPolls received. */
   final BlockingQueue<String> polls = new LinkedBlockingQueue<>();
   /** What HoldNewAccounts sends; then it waits until the plugin goes. */
-  volatile String held = list(false);
-  volatile CountDownLatch let = new CountDownLatch(1);
+  volatile String heldList = list(false);
+  volatile CountDownLatch holdReleased = new CountDownLatch(1);
   volatile int status = 200;
   /** How often GetStatus was called: once for each message of WatchAccounts that was taken. */
-  final AtomicInteger asked = new AtomicInteger();
+  final AtomicInteger statusCalls = new AtomicInteger();
   /** From where streams were asked for. */
   final List<InetSocketAddress> callers = new CopyOnWriteArrayList<>();
   /** What NoticeAccount was told, and what it answers; what ReportAccounts was told. */
   final BlockingQueue<String> notices = new LinkedBlockingQueue<>();
-  volatile String notice = "{\"taken\":true}";
+  volatile String noticeResponse = "{\"taken\":true}";
   final BlockingQueue<JsonNode> reports = new LinkedBlockingQueue<>();
   /** Answers to reports, each once. */
-  final Queue<String> missing = new ConcurrentLinkedQueue<>();
+  final Queue<String> reportResponses = new ConcurrentLinkedQueue<>();
 
   private final ExecutorService threads = Executors.newCachedThreadPool();
   private final int port;
@@ -94,24 +94,24 @@ final class FakeBridge implements AutoCloseable {
       return "{}";
     }));
     server.createContext(service + "WatchAccounts", e -> stream(e, (request, out) -> {
-      for (String list = lists.take(); !list.isEmpty(); list = lists.take()) {
+      for (String list = accountLists.take(); !list.isEmpty(); list = accountLists.take()) {
         envelope(out, 0, list);
       }
       envelope(out, 2, "{}");
     }));
     server.createContext(service + "HoldNewAccounts", e -> stream(e, (request, out) -> {
-      envelope(out, 0, held);
+      envelope(out, 0, heldList);
       try {
         while (true) {
           Thread.sleep(20); // nothing else tells this server that its client has gone
           envelope(out, 0, "{}");
         }
-      } catch (UncheckedIOException left) {
-        let.countDown();
+      } catch (UncheckedIOException disconnected) {
+        holdReleased.countDown();
       }
     }));
     server.createContext(service + "GetStatus", e -> {
-      asked.incrementAndGet();
+      statusCalls.incrementAndGet();
       byte[] body = "{\"version\":\"v1\",\"agents\":3,\"accountsConnected\":2}".getBytes(StandardCharsets.UTF_8);
       e.sendResponseHeaders(200, body.length);
       e.getResponseBody().write(body);
@@ -119,34 +119,34 @@ final class FakeBridge implements AutoCloseable {
     });
     server.createContext(service + "NoticeAccount", e -> unary(e, request -> {
       notices.add(request.path("name").asText() + (request.path("fresh").asBoolean() ? " fresh" : ""));
-      return notice;
+      return noticeResponse;
     }));
     server.createContext(service + "ReportAccounts", e -> unary(e, request -> {
       reports.add(request);
-      return missing.isEmpty() ? "{}" : missing.remove();
+      return reportResponses.isEmpty() ? "{}" : reportResponses.remove();
     }));
     server.setExecutor(threads);
     server.start();
   }
 
-  private void unary(HttpExchange e, Function<JsonNode, String> answer) throws IOException {
-    byte[] body = answer.apply(Bridge.JSON.readTree(e.getRequestBody().readAllBytes())).getBytes(StandardCharsets.UTF_8);
+  private void unary(HttpExchange e, Function<JsonNode, String> responder) throws IOException {
+    byte[] body = responder.apply(BridgeClient.JSON.readTree(e.getRequestBody().readAllBytes())).getBytes(StandardCharsets.UTF_8);
     e.sendResponseHeaders(200, body.length);
     e.getResponseBody().write(body);
     e.close();
   }
 
-  private void stream(HttpExchange e, Answer answer) throws IOException {
+  private void stream(HttpExchange e, Responder responder) throws IOException {
     byte[] body = e.getRequestBody().readAllBytes();
     secrets.add(e.getRequestHeaders().getFirst("Authorization"));
-    JsonNode request = Bridge.JSON.readTree(body, 5, body.length - 5);
+    JsonNode request = BridgeClient.JSON.readTree(body, 5, body.length - 5);
     requests.add(request);
     callers.add(e.getRemoteAddress());
     e.sendResponseHeaders(status, status == 200 ? 0 : -1);
     if (status == 200) {
       try {
-        answer.write(request, e.getResponseBody());
-      } catch (IOException left) {
+        responder.write(request, e.getResponseBody());
+      } catch (IOException disconnected) {
         // the plugin left
       } catch (Exception other) {
         throw new IOException(other);
@@ -175,12 +175,12 @@ final class FakeBridge implements AutoCloseable {
   }
 
   /** Returns a response that consists of a Connect error. */
-  static Answer error(String code) {
+  static Responder error(String code) {
     return (request, out) -> envelope(out, 2, "{\"error\":{\"code\":\"" + code + "\",\"message\":\"no\"}}");
   }
 
   /** A complete list with what is said of Clouddriver's own accounts. */
-  static String captures(String capture, String... names) {
+  static String listWithCapture(String capture, String... names) {
     return list(true, names).replaceFirst("\\{", "{\"capture\":" + capture + ",");
   }
 

@@ -36,7 +36,7 @@ import org.springframework.core.env.StandardEnvironment;
  */
 class FuzzTest {
   private static final long SEED = seed();
-  private static final Duration EACH = Duration.ofSeconds(Long.getLong("fuzz.seconds", 0));
+  private static final Duration FUZZ_TIMEOUT = Duration.ofSeconds(Long.getLong("fuzz.seconds", 0));
   /** The number of inputs for tests that run in memory, that use sockets or files, or load keys. */
   private static final int FAST_INPUTS = 2000, SLOW_INPUTS = 200, CERTIFICATE_INPUTS = 50;
   /** What parsers stumble over. */
@@ -46,7 +46,7 @@ class FuzzTest {
   @TempDir Path dir;
 
   interface Input {
-    void tryOut(Random random, int n) throws Throwable;
+    void run(Random random, int n) throws Throwable;
   }
 
   private static long seed() {
@@ -63,11 +63,11 @@ class FuzzTest {
 
   /** Runs count inputs, and more until fuzz.seconds have passed. Each input has its own seed. */
   private static void fuzz(int count, Input input) {
-    long end = System.nanoTime() + EACH.toNanos();
+    long deadline = System.nanoTime() + FUZZ_TIMEOUT.toNanos();
     int n = 0;
-    for (; n < count || System.nanoTime() - end < 0; n++) {
+    for (; n < count || System.nanoTime() - deadline < 0; n++) {
       try {
-        input.tryOut(new Random(SEED + n), n);
+        input.run(new Random(SEED + n), n);
       } catch (Throwable e) {
         throw new AssertionError(
             "input " + n + " of seed " + SEED + "; repeat it with FAIRLEAD_TEST_SEED=" + (SEED + n), e);
@@ -76,7 +76,7 @@ class FuzzTest {
     System.out.println(n + " inputs from seed " + SEED);
   }
 
-  static String mutated(Random random, String... corpus) {
+  static String mutate(Random random, String... corpus) {
     StringBuilder text = new StringBuilder(corpus[random.nextInt(corpus.length)]);
     for (int changes = random.nextInt(6); changes > 0; changes--) {
       int from = random.nextInt(text.length() + 1);
@@ -109,10 +109,10 @@ class FuzzTest {
     "{\"error\":{\"code\":\"unavailable\",\"message\":\"m\"}}", "{\"stdout\":5}", "{\"stderr\":{}}", "[]", "5", "null", ""};
 
   /** An answer of a bridge, or what is left of one. */
-  private static byte[] answer(Random random) throws IOException {
+  private static byte[] randomResponse(Random random) throws IOException {
     ByteArrayOutputStream out = new ByteArrayOutputStream();
     for (int frames = random.nextInt(5); frames >= 0; frames--) {
-      byte[] content = bytes(mutated(random, FRAMES));
+      byte[] content = bytes(mutate(random, FRAMES));
       int length = random.nextInt(30) == 0 ? random.nextInt() : content.length;
       out.write(ByteBuffer.allocate(5 + content.length).put((byte) (random.nextInt(3) == 0 ? random.nextInt() : 0)).putInt(length).put(content).array());
     }
@@ -120,8 +120,8 @@ class FuzzTest {
     return random.nextInt(4) == 0 ? Arrays.copyOf(all, random.nextInt(all.length)) : all;
   }
 
-  private static Bridge.Stream stream(byte[] answer) {
-    Body body = new Body(Duration.ofSeconds(5), () -> {});
+  private static BridgeClient.Stream stream(byte[] response) {
+    ResponseBody body = new ResponseBody(Duration.ofSeconds(5), () -> {});
     body.onSubscribe(new Flow.Subscription() {
       @Override
       public void request(long n) {}
@@ -129,34 +129,34 @@ class FuzzTest {
       @Override
       public void cancel() {}
     });
-    body.onNext(List.of(ByteBuffer.wrap(answer)));
+    body.onNext(List.of(ByteBuffer.wrap(response)));
     body.onComplete();
-    return new Bridge.Stream(body);
+    return new BridgeClient.Stream(body);
   }
 
   @Test
-  void anAnswerIsReadOrRefused() {
+  void parsesOrRejectsAnyResponse() {
     fuzz(FAST_INPUTS, (random, n) -> {
-      try (Bridge.Stream stream = stream(answer(random))) {
+      try (BridgeClient.Stream stream = stream(randomResponse(random))) {
         for (JsonNode message = stream.next(); message != null; message = stream.next()) {
           message.path("exit");
         }
-      } catch (IOException refused) {
-        assertNotNull(refused.getMessage());
+      } catch (IOException rejected) {
+        assertNotNull(rejected.getMessage());
       }
     });
   }
 
   @Test
-  void aCommandHasAResultWhateverTheBridgeAnswersAndWhateverTheCommandIs() throws Exception {
+  void returnsResultForAnyCommandAndResponse() throws Exception {
     try (FakeBridge bridge = new FakeBridge(dir)) {
-      AgentJobExecutor executor = new AgentJobExecutor(null, new Bridge(bridge.settings()), Duration.ofSeconds(20), Bridge.SILENCE);
+      AgentJobExecutor executor = new AgentJobExecutor(null, new BridgeClient(bridge.settings()), Duration.ofSeconds(20), BridgeClient.IDLE_TIMEOUT);
       fuzz(SLOW_INPUTS, (random, n) -> {
-        byte[] answer = answer(random);
-        bridge.execute = (request, out) -> out.write(answer);
-        List<String> command = new ArrayList<>(List.of("agent://" + mutated(random, "prod", "")));
+        byte[] response = randomResponse(random);
+        bridge.execute = (request, out) -> out.write(response);
+        List<String> command = new ArrayList<>(List.of("agent://" + mutate(random, "prod", "")));
         for (int words = random.nextInt(6); words > 0; words--) {
-          command.add(random.nextInt(20) == 0 ? null : mutated(random, "get", "delete", "-o", "--namespace", "rollout", "history", "namespace", ""));
+          command.add(random.nextInt(20) == 0 ? null : mutate(random, "get", "delete", "-o", "--namespace", "rollout", "history", "namespace", ""));
         }
         try {
           JobResult<String> result = executor.runJob(new JobRequest(command));
@@ -174,46 +174,46 @@ class FuzzTest {
   }
 
   private static final String[] LISTS = {FakeBridge.list(true, "a", "b"), FakeBridge.list(false, "c"), FakeBridge.list(true), "{\"unchanged\":true}",
-    FakeBridge.captures("{\"stored\":[\"team-*\",\"x\"],\"configured\":[\"*\"],\"except\":[\"team-a*b\"],\"names\":[\"team-c\"]}", "a")};
+    FakeBridge.listWithCapture("{\"stored\":[\"team-*\",\"x\"],\"configured\":[\"*\"],\"except\":[\"team-a*b\"],\"names\":[\"team-c\"]}", "a")};
 
   @Test
-  void aListOfAccountsIsTakenWhateverItHolds() throws Exception {
+  void acceptsAnyAccountList() throws Exception {
     try (FakeBridge bridge = new FakeBridge(dir)) {
-      Accounts accounts = new Accounts(new Bridge(bridge.settings()), bridge.settings());
-      AccountSource source = new AccountSource(accounts, AccountSourceTest.Managed.class, List::of);
-      accounts.awaitComplete();
+      AccountWatcher accounts = new AccountWatcher(new BridgeClient(bridge.settings()), bridge.settings());
+      AccountSource source = new AccountSource(accounts, AccountSourceTest.FakeAccount.class, List::of);
+      accounts.awaitInitialList();
       fuzz(FAST_INPUTS, (random, n) -> {
         JsonNode list;
         try {
-          list = Bridge.JSON.readTree(mutated(random, LISTS));
-        } catch (IOException refused) {
+          list = BridgeClient.JSON.readTree(mutate(random, LISTS));
+        } catch (IOException rejected) {
           return;
         }
-        accounts.take(list);
-        look(accounts, source);
+        accounts.applyAccountList(list);
+        exerciseReads(accounts, source);
       });
-      accounts.take(Bridge.JSON.readTree(FakeBridge.list(true, "good")));
-      assertTrue(accounts.has("good") && accounts.known().size() == 1);
+      accounts.applyAccountList(BridgeClient.JSON.readTree(FakeBridge.list(true, "good")));
+      assertTrue(accounts.contains("good") && accounts.listAccounts().size() == 1);
       accounts.destroy();
     }
   }
 
-  private static void look(Accounts accounts, AccountSource source) {
+  private static void exerciseReads(AccountWatcher accounts, AccountSource source) {
     source.getCredentialsDefinitions().forEach(a -> assertNotNull(a));
-    accounts.capture().stored("team-a".repeat(20));
-    accounts.capture().configured("team-b");
-    assertFalse(accounts.has(""), "an account without a name");
+    accounts.capture().matchesStored("team-a".repeat(20));
+    accounts.capture().matchesConfigured("team-b");
+    assertFalse(accounts.contains(""), "an account without a name");
   }
 
   @Test
-  void clouddriverStartsWhateverTheFileOfAccountsHolds() throws Exception {
+  void startsWithAnyStateFile() throws Exception {
     Settings settings = new Settings("http://127.0.0.1:1", dir.resolve("none"), new Path[3], dir, Duration.ofMillis(1), Duration.ofSeconds(1));
     String file = "{\"accounts\":[{\"name\":\"a\",\"definition\":{\"name\":\"a\",\"kubectlExecutable\":\"agent://a\"}}],\"capture\":{\"stored\":[\"x*\"]},\"expected\":[\"e\"]}";
     fuzz(SLOW_INPUTS, (random, n) -> {
-      Files.write(dir.resolve("accounts.json"), bytes(mutated(random, file, "")));
-      Accounts accounts = new Accounts(new Bridge(settings), settings);
+      Files.write(dir.resolve("accounts.json"), bytes(mutate(random, file, "")));
+      AccountWatcher accounts = new AccountWatcher(new BridgeClient(settings), settings);
       try {
-        look(accounts, new AccountSource(accounts, AccountSourceTest.Managed.class, List::of));
+        exerciseReads(accounts, new AccountSource(accounts, AccountSourceTest.FakeAccount.class, List::of));
       } finally {
         accounts.destroy();
       }
@@ -221,43 +221,43 @@ class FuzzTest {
   }
 
   @Test
-  void settingsAreReadOrRefusedByName() {
+  void parsesSettingsOrReportsInvalidKey() {
     fuzz(SLOW_INPUTS, (random, n) -> {
       Map<String, Object> values = new HashMap<>();
       for (String key : List.of("bridge", "secretFile", "certificateFile", "keyFile", "caFile", "stateDir", "startTimeoutSeconds", "unheard")) {
         if (random.nextInt(3) == 0) {
-          values.put(Settings.PREFIX + key, mutated(random, "http://127.0.0.1:9092", "https://bridge:9092/", "/var/run/secret", "60", "9223372036854775807", ""));
+          values.put(Settings.PREFIX + key, mutate(random, "http://127.0.0.1:9092", "https://bridge:9092/", "/var/run/secret", "60", "9223372036854775807", ""));
         }
       }
-      values.put("jobs.local.timeout-minutes", mutated(random, "10", "9223372036854775807"));
+      values.put("jobs.local.timeout-minutes", mutate(random, "10", "9223372036854775807"));
       StandardEnvironment env = new StandardEnvironment();
       env.getPropertySources().addFirst(new MapPropertySource("fuzz", values));
-      List<String> obstacles = Settings.obstacles(env);
-      if (obstacles.isEmpty()) {
+      List<String> problems = Settings.findProblems(env);
+      if (problems.isEmpty()) {
         Settings settings = Settings.read(env);
-        new Bridge(settings);
+        new BridgeClient(settings);
         assertTrue(settings.startTimeout.toNanos() > 0 && settings.commandTimeout.plusMinutes(1).toNanos() > 0);
       }
-      obstacles.forEach(o -> assertTrue(o.startsWith(Settings.PREFIX), o));
+      problems.forEach(o -> assertTrue(o.startsWith(Settings.PREFIX), o));
     });
   }
 
   @Test
-  void certificatesAreReadOrRefusedBySetting() throws Exception {
-    List<CertificatesTest.Pair> pairs = List.of(new CertificatesTest.Pair(dir, "rsa", "RSA", "2048", "127.0.0.1"), new CertificatesTest.Pair(dir, "ec", "EC", "256", "127.0.0.1"));
+  void parsesCertificatesOrReportsInvalidSetting() throws Exception {
+    List<CertificatesTest.TestCertificate> certificates = List.of(new CertificatesTest.TestCertificate(dir, "rsa", "RSA", "2048", "127.0.0.1"), new CertificatesTest.TestCertificate(dir, "ec", "EC", "256", "127.0.0.1"));
     List<byte[][]> files = new ArrayList<>();
-    for (CertificatesTest.Pair p : pairs) {
-      files.add(new byte[][] {p.crt(), p.pkcs8(), p.crt()});
-      files.add(new byte[][] {p.crt(), p.bare(), p.crt()});
+    for (CertificatesTest.TestCertificate p : certificates) {
+      files.add(new byte[][] {p.certificatePem(), p.pkcs8KeyPem(), p.certificatePem()});
+      files.add(new byte[][] {p.certificatePem(), p.traditionalKeyPem(), p.certificatePem()});
     }
     fuzz(CERTIFICATE_INPUTS, (random, n) -> {
-      byte[][] some = files.get(random.nextInt(files.size())).clone();
+      byte[][] pem = files.get(random.nextInt(files.size())).clone();
       int changed = random.nextInt(3);
-      some[changed] = bytes(mutated(random, new String(some[changed], StandardCharsets.UTF_8)));
+      pem[changed] = bytes(mutate(random, new String(pem[changed], StandardCharsets.UTF_8)));
       try {
-        Certificates.context(some[0], some[1], some[2]);
-      } catch (GeneralSecurityException refused) {
-        assertTrue(refused.getMessage().matches("(?s)(certificate|key|ca)File: .*"), "it names no setting: " + refused);
+        Certificates.createSslContext(pem[0], pem[1], pem[2]);
+      } catch (GeneralSecurityException rejected) {
+        assertTrue(rejected.getMessage().matches("(?s)(certificate|key|ca)File: .*"), "it names no setting: " + rejected);
       }
     });
   }

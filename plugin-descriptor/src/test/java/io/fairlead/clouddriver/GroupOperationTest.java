@@ -45,7 +45,7 @@ class GroupOperationTest {
 
   @TempDir Path dir;
   FakeBridge bridge;
-  Bridge client;
+  BridgeClient client;
   AgentJobExecutor executor;
   final Task task = new InMemoryTaskRepository().create("ORCHESTRATION", "started");
   /** What "get replicas" returns in each member. A member without an entry is disconnected. */
@@ -54,9 +54,9 @@ class GroupOperationTest {
   @BeforeEach
   void start() throws IOException {
     bridge = new FakeBridge(dir);
-    bridge.execute = this::answerRead;
-    client = new Bridge(bridge.settings());
-    executor = new AgentJobExecutor(null, client, Duration.ofSeconds(20), Bridge.SILENCE);
+    bridge.execute = this::respondToRead;
+    client = new BridgeClient(bridge.settings());
+    executor = new AgentJobExecutor(null, client, Duration.ofSeconds(20), BridgeClient.IDLE_TIMEOUT);
     TaskRepository.threadLocalTask.set(task);
     MDC.put(AgentJobExecutor.USER, "ann");
     MDC.put(AgentJobExecutor.EXECUTION, "execution-1");
@@ -70,7 +70,7 @@ class GroupOperationTest {
   }
 
   /** "get versions" is a shared read, and any other read needs a member. */
-  void answerRead(JsonNode request, OutputStream out) {
+  void respondToRead(JsonNode request, OutputStream out) {
     String member = request.at("/planning/member").asText();
     if (!request.has("planning")) {
       FakeBridge.exit(out, "{}");
@@ -89,7 +89,7 @@ class GroupOperationTest {
   }
 
   /** Returns a response with frames in single-quoted JSON. The stream breaks unless the last frame ends the call. */
-  static FakeBridge.Answer frames(String... frames) {
+  static FakeBridge.Responder frames(String... frames) {
     return (request, out) -> {
       for (String frame : frames) {
         FakeBridge.envelope(out, 0, frame.replace('\'', '"'));
@@ -248,7 +248,7 @@ class GroupOperationTest {
     assertEquals(List.of("FAIRLEAD_ROLLOUT group fleet: planning FakeOperation", "FAIRLEAD_ROLLOUT wave 1 of 2",
         "DEPLOY deploying v7"), taskLog());
     assertSame(task, TaskRepository.threadLocalTask.get());
-    assertNull(OperationRun.of("fleet"));
+    assertNull(OperationRun.currentFor("fleet"));
   }
 
   @Test
@@ -266,7 +266,7 @@ class GroupOperationTest {
       throw new IllegalStateException("invalid");
     }));
     assertEquals(List.of(), rollouts());
-    assertNull(OperationRun.of("fleet"));
+    assertNull(OperationRun.currentFor("fleet"));
   }
 
   @Test
@@ -336,7 +336,7 @@ class GroupOperationTest {
   }
 
   @Test
-  void sendsNoPlanThatDependsOnAnUnansweredRead() {
+  void sendsNoPlanThatDependsOnAFailedRead() {
     bridge.rollouts.add((request, out) -> {
       bridge.execute = FakeBridge.error("unauthenticated");
       frames(PLAN_ALL_MEMBERS).write(request, out);
@@ -352,10 +352,10 @@ class GroupOperationTest {
 
   @Test
   void retriesAReadWhileTheBridgeIsUnavailableOrBusy() {
-    List<FakeBridge.Answer> answers = List.of(FakeBridge.error("unavailable"), FakeBridge.error("resource_exhausted"),
-        frames("{}"), this::answerRead);
+    List<FakeBridge.Responder> responders = List.of(FakeBridge.error("unavailable"), FakeBridge.error("resource_exhausted"),
+        frames("{}"), this::respondToRead);
     AtomicInteger calls = new AtomicInteger();
-    bridge.execute = (request, out) -> answers.get(calls.getAndIncrement()).write(request, out);
+    bridge.execute = (request, out) -> responders.get(calls.getAndIncrement()).write(request, out);
     assertEquals("v7", operate(() -> kubectl("get versions", "")));
   }
 }

@@ -28,16 +28,16 @@ import org.springframework.util.ClassUtils;
  * everybody else they would be agents to schedule and lock. It runs only on a list that the bridge has just read from the database,
  * and as long as it runs no account gets rows that the list lacks: another pod may have brought one a moment ago.
  */
-final class Anchors implements Provider {
-  private static final Logger log = LoggerFactory.getLogger(Anchors.class);
+final class CleanupGuard implements Provider {
+  private static final Logger log = LoggerFactory.getLogger(CleanupGuard.class);
 
   /** How long the bridge's list may take. */
-  private static final Duration PATIENCE = Duration.ofSeconds(20);
+  private static final Duration LIST_TIMEOUT = Duration.ofSeconds(20);
 
-  private final Bridge bridge;
-  private final ThreadLocal<List<Agent>> cleaning = ThreadLocal.withInitial(List::of);
+  private final BridgeClient bridge;
+  private final ThreadLocal<List<Agent>> placeholders = ThreadLocal.withInitial(List::of);
 
-  Anchors(Bridge bridge) {
+  CleanupGuard(BridgeClient bridge) {
     this.bridge = bridge;
   }
 
@@ -49,56 +49,56 @@ final class Anchors implements Provider {
 
   @Override
   public Collection<Agent> getAgents() {
-    return cleaning.get();
+    return placeholders.get();
   }
 
-  private static List<Agent> anchors(JsonNode list) {
+  private static List<Agent> createPlaceholders(JsonNode list) {
     List<Agent> agents = new ArrayList<>();
     for (JsonNode account : list.path("accounts")) {
       List<AgentDataType> types = new ArrayList<>();
       account.path("types").forEach(t -> types.add(AgentDataType.Authority.AUTHORITATIVE.forType(t.asText())));
-      account.path("cachingAgents").forEach(name -> agents.add(new Anchor(name.asText(), types)));
+      account.path("cachingAgents").forEach(name -> agents.add(new PlaceholderAgent(name.asText(), types)));
     }
     return agents;
   }
 
   /** Stands in for the cleanup bean. */
-  Object guard(Object cleanup) {
+  Object wrap(Object cleanup) {
     Class<?>[] interfaces = ClassUtils.getAllInterfaces(cleanup);
     log.info("Fairlead: protecting agent accounts' cache rows from {}", cleanup.getClass().getSimpleName());
     return Proxy.newProxyInstance(cleanup.getClass().getClassLoader(), interfaces, (proxy, method, arguments) ->
         method.getName().equals("run") && method.getParameterCount() == 0
-            ? run(() -> invoke(cleanup, method, arguments))
+            ? runGuarded(() -> invoke(cleanup, method, arguments))
             : invoke(cleanup, method, arguments));
   }
 
-  private interface Call {
-    Object make() throws Throwable;
+  private interface Invocation {
+    Object proceed() throws Throwable;
   }
 
-  private Object run(Call call) throws Throwable {
-    try (Bridge.Stream held = hold()) {
-      return held == null ? null : call.make();
+  private Object runGuarded(Invocation invocation) throws Throwable {
+    try (BridgeClient.Stream hold = holdNewAccounts()) {
+      return hold == null ? null : invocation.proceed();
     } finally {
-      cleaning.remove();
+      placeholders.remove();
     }
   }
 
   /** Shows the anchors of every account to this thread, and keeps new ones waiting until the stream is closed; null when the cleanup must not run. */
-  private Bridge.Stream hold() {
-    Bridge.Stream held = null;
+  private BridgeClient.Stream holdNewAccounts() {
+    BridgeClient.Stream hold = null;
     try {
-      held = bridge.stream("HoldNewAccounts", Map.of(), PATIENCE);
-      JsonNode list = held.next();
+      hold = bridge.stream("HoldNewAccounts", Map.of(), LIST_TIMEOUT);
+      JsonNode list = hold.next();
       if (list == null || !list.path("complete").asBoolean()) {
         throw new IOException("the bridge has not loaded all accounts");
       }
-      cleaning.set(anchors(list));
-      return held;
+      placeholders.set(createPlaceholders(list));
+      return hold;
     } catch (IOException e) {
       log.warn("Fairlead: postponing the cleanup of unknown caching agents' rows because the account list is incomplete ({})", e.getMessage());
-      if (held != null) {
-        held.close();
+      if (hold != null) {
+        hold.close();
       }
       return null;
     }
@@ -112,11 +112,11 @@ final class Anchors implements Provider {
     }
   }
 
-  private static final class Anchor implements CachingAgent {
+  private static final class PlaceholderAgent implements CachingAgent {
     private final String name;
     private final Collection<AgentDataType> types;
 
-    Anchor(String name, Collection<AgentDataType> types) {
+    PlaceholderAgent(String name, Collection<AgentDataType> types) {
       this.name = name;
       this.types = types;
     }

@@ -27,16 +27,16 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** With the stock loader, whose way of giving up this is about. */
-class ReloaderTest {
+class AccountReloaderTest {
   @TempDir Path dir;
   FakeBridge bridge;
-  Accounts accounts;
-  Reloader reloader;
+  AccountWatcher accounts;
+  AccountReloader reloader;
   CredentialsRepository<Credentials> repository;
   final Set<String> failing = ConcurrentHashMap.newKeySet();
   final Set<String> failingOnce = ConcurrentHashMap.newKeySet();
   final Set<String> updated = ConcurrentHashMap.newKeySet();
-  final Set<String> refused = ConcurrentHashMap.newKeySet();
+  final Set<String> rejected = ConcurrentHashMap.newKeySet();
   final List<String> namespaceLoads = new CopyOnWriteArrayList<>();
   AccountSource source;
   CredentialsParser<CredentialsDefinition, Credentials> parser;
@@ -58,8 +58,8 @@ class ReloaderTest {
   @BeforeEach
   void start() throws IOException {
     bridge = new FakeBridge(dir);
-    accounts = new Accounts(new Bridge(bridge.settings()), bridge.settings(Duration.ofSeconds(10)));
-    source = new AccountSource(accounts, AccountSourceTest.Managed.class, List::of);
+    accounts = new AccountWatcher(new BridgeClient(bridge.settings()), bridge.settings(Duration.ofSeconds(10)));
+    source = new AccountSource(accounts, AccountSourceTest.FakeAccount.class, List::of);
     repository = new MapBackedCredentialsRepository<>("kubernetes", new CredentialsLifecycleHandler<>() {
       @Override
       public void credentialsAdded(Credentials c) {
@@ -82,9 +82,9 @@ class ReloaderTest {
       @Override
       public void credentialsDeleted(Credentials c) {}
     });
-    parser = d -> refused.contains(d.getName()) ? null : credentials(d.getName());
+    parser = d -> rejected.contains(d.getName()) ? null : credentials(d.getName());
     BasicCredentialsLoader<CredentialsDefinition, Credentials> loader = new BasicCredentialsLoader<>(source, parser, repository);
-    reloader = new Reloader(accounts, source, () -> loader, () -> parser, this::loadNamespaces);
+    reloader = new AccountReloader(accounts, source, () -> loader, () -> parser, this::loadNamespaces);
   }
 
   @AfterEach
@@ -103,33 +103,33 @@ class ReloaderTest {
 
   @Test
   void loadsNamespacesOnceForEachAgentAccount() throws InterruptedException {
-    AccountSource mixed = new AccountSource(accounts, AccountSourceTest.Managed.class, () -> List.of(new AccountSourceTest.Managed("built-in", "kubectl")));
+    AccountSource mixed = new AccountSource(accounts, AccountSourceTest.FakeAccount.class, () -> List.of(new AccountSourceTest.FakeAccount("built-in", "kubectl")));
     BasicCredentialsLoader<CredentialsDefinition, Credentials> loader = new BasicCredentialsLoader<>(mixed, parser, repository);
-    reloader = new Reloader(accounts, mixed, () -> loader, () -> parser, this::loadNamespaces);
-    bridge.lists.add(FakeBridge.list(true, "a", "broken"));
+    reloader = new AccountReloader(accounts, mixed, () -> loader, () -> parser, this::loadNamespaces);
+    bridge.accountLists.add(FakeBridge.list(true, "a", "broken"));
     reloader.afterSingletonsInstantiated();
     eventually(() -> namespaceLoads.size() == 2);
-    bridge.lists.add(FakeBridge.list(true, "a", "broken", "c"));
+    bridge.accountLists.add(FakeBridge.list(true, "a", "broken", "c"));
     eventually(() -> namespaceLoads.contains("c"));
     assertEquals(List.of("a", "broken", "c"), namespaceLoads.stream().sorted().collect(Collectors.toList()));
   }
 
-  String there() {
+  String loadedNames() {
     return repository.getAll().stream().map(Credentials::getName).sorted().collect(Collectors.joining(" "));
   }
 
   @Test
-  void accountsComeAndGoWithTheBridgesList() throws InterruptedException {
-    bridge.lists.add(FakeBridge.list(true, "a", "b"));
+  void addsAndRemovesAccounts() throws InterruptedException {
+    bridge.accountLists.add(FakeBridge.list(true, "a", "b"));
     reloader.afterSingletonsInstantiated();
-    eventually(() -> there().equals("a b"));
-    bridge.lists.add(FakeBridge.list(true, "b", "c"));
-    eventually(() -> there().equals("b c"));
+    eventually(() -> loadedNames().equals("a b"));
+    bridge.accountLists.add(FakeBridge.list(true, "b", "c"));
+    eventually(() -> loadedNames().equals("b c"));
   }
 
   /** As the loader of 2026.3 does, which logs what fails. */
   @Test
-  void aChangeThatTheLoaderCouldNotSaveIsSavedAllTheSame() throws InterruptedException {
+  void savesChangeThatLoaderFailedToSave() throws InterruptedException {
     BasicCredentialsLoader<CredentialsDefinition, Credentials> quiet = new BasicCredentialsLoader<>(source, parser, repository) {
       @Override
       public void load() {
@@ -140,27 +140,27 @@ class ReloaderTest {
         }
       }
     };
-    reloader = new Reloader(accounts, source, () -> quiet, () -> parser, this::loadNamespaces);
-    bridge.lists.add(FakeBridge.list(true, "a"));
+    reloader = new AccountReloader(accounts, source, () -> quiet, () -> parser, this::loadNamespaces);
+    bridge.accountLists.add(FakeBridge.list(true, "a"));
     reloader.afterSingletonsInstantiated();
-    eventually(() -> there().equals("a"));
+    eventually(() -> loadedNames().equals("a"));
     updated.clear();
     failingOnce.add("a");
-    bridge.lists.add(FakeBridge.list(true, "a", "b").replace("agent://a", "agent://another"));
-    eventually(() -> updated.contains("a") && there().equals("a b"));
+    bridge.accountLists.add(FakeBridge.list(true, "a", "b").replace("agent://a", "agent://another"));
+    eventually(() -> updated.contains("a") && loadedNames().equals("a b"));
     assertEquals(Set.of(), failingOnce);
   }
 
   /** Clouddriver's poller has read the accounts as they were, when the bridge's list changes. */
   @Test
-  void aSlowLoadDoesNotPutBackWhatALaterOneHasReplaced() throws Exception {
-    List<CredentialsDefinition> definitions = new CopyOnWriteArrayList<>(List.of(new AccountSourceTest.Managed("a", "kubectl")));
+  void slowLoadDoesNotOverwriteNewerLoad() throws Exception {
+    List<CredentialsDefinition> definitions = new CopyOnWriteArrayList<>(List.of(new AccountSourceTest.FakeAccount("a", "kubectl")));
     CountDownLatch reading = new CountDownLatch(1);
     CountDownLatch changed = new CountDownLatch(1);
     Thread second = Thread.currentThread();
-    Map<Credentials, String> by = new ConcurrentHashMap<>();
+    Map<Credentials, String> executables = new ConcurrentHashMap<>();
     SerialLoader<Credentials> loader = new SerialLoader<>(new BasicCredentialsLoader<>(() -> List.copyOf(definitions), d -> {
-      String executable = ((AccountSourceTest.Managed) d).kubectlExecutable;
+      String executable = ((AccountSourceTest.FakeAccount) d).kubectlExecutable;
       if (executable.equals("kubectl")) {
         reading.countDown();
         try {
@@ -172,30 +172,30 @@ class ReloaderTest {
           throw new IllegalStateException(e);
         }
       }
-      Credentials made = credentials("a");
-      by.put(made, executable);
-      return made;
+      Credentials created = credentials("a");
+      executables.put(created, executable);
+      return created;
     }, repository), accounts);
     Thread poller = new Thread(loader::load);
     poller.start();
     reading.await();
-    definitions.set(0, new AccountSourceTest.Managed("a", "agent://a"));
+    definitions.set(0, new AccountSourceTest.FakeAccount("a", "agent://a"));
     loader.load();
     changed.countDown();
     poller.join();
-    assertEquals("agent://a", by.get(repository.getOne("a")));
+    assertEquals("agent://a", executables.get(repository.getOne("a")));
   }
 
   @Test
-  void anAccountThatCannotBeSavedOrReadKeepsNoOtherOut() throws InterruptedException {
+  void failingAccountDoesNotBlockOthers() throws InterruptedException {
     failing.addAll(Set.of("a", "aa"));
-    refused.add("b");
-    bridge.lists.add(FakeBridge.list(true, "a", "aa", "b", "c", "d"));
+    rejected.add("b");
+    bridge.accountLists.add(FakeBridge.list(true, "a", "aa", "b", "c", "d"));
     reloader.afterSingletonsInstantiated();
-    eventually(() -> there().equals("c d"));
+    eventually(() -> loadedNames().equals("c d"));
     failing.clear();
-    bridge.lists.add(FakeBridge.list(true, "a", "b", "c", "d", "e"));
-    eventually(() -> there().equals("a c d e"));
-    assertEquals("a c d e", there());
+    bridge.accountLists.add(FakeBridge.list(true, "a", "b", "c", "d", "e"));
+    eventually(() -> loadedNames().equals("a c d e"));
+    assertEquals("a c d e", loadedNames());
   }
 }

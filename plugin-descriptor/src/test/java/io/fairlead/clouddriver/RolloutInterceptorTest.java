@@ -25,7 +25,7 @@ import org.slf4j.MDC;
 
 @SuppressWarnings("rawtypes") // OrchestrationProcessor takes a list of raw operations.
 @Timeout(30)
-class RolloutsTest {
+class RolloutInterceptorTest {
   /** Has the private final fields of Clouddriver's OperationsController. */
   static final class Controller {
     private final OrchestrationProcessor orchestrationProcessor;
@@ -46,7 +46,7 @@ class RolloutsTest {
 
   @TempDir Path dir;
   FakeBridge bridge;
-  Rollouts rollouts;
+  RolloutInterceptor rollouts;
   final TaskRepository tasks = new InMemoryTaskRepository();
   final List<Object> processed = new ArrayList<>();
   /** Runs the first operation before it returns. */
@@ -64,7 +64,7 @@ class RolloutsTest {
   @BeforeEach
   void start() throws IOException {
     bridge = new FakeBridge(dir);
-    rollouts = new Rollouts(new Bridge(bridge.settings()), "fleet"::equals, () -> null);
+    rollouts = new RolloutInterceptor(new BridgeClient(bridge.settings()), "fleet"::equals, () -> null);
     rollouts.install(controller);
   }
 
@@ -124,7 +124,7 @@ class RolloutsTest {
   }
 
   @Test
-  void passesOnTheExceptionOfTheProcessor() {
+  void propagatesTheExceptionOfTheProcessor() {
     assertThrows(IndexOutOfBoundsException.class, this::process);
   }
 

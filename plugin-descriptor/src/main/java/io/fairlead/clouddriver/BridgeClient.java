@@ -24,39 +24,39 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Calls the bridge: {@code fairlead.clouddriver.v1.ClouddriverService} by the Connect protocol, in JSON. */
-final class Bridge {
+final class BridgeClient {
   /** The bridge could not take a call: nothing was begun. */
-  static class NotTaken extends IOException {
-    NotTaken(String message, Throwable cause) {
+  static class NotStartedException extends IOException {
+    NotStartedException(String message, Throwable cause) {
       super(message, cause);
     }
   }
 
   /** The bridge rejected the request itself, so a retry does not help. */
-  static final class Rejected extends NotTaken {
+  static final class RejectedException extends NotStartedException {
     /** The bridge is at one of its limits, which a small request may pass later. */
     final boolean exhausted;
 
-    Rejected(String message, boolean exhausted) {
+    RejectedException(String message, boolean exhausted) {
       super(message, null);
       this.exhausted = exhausted;
     }
   }
 
   private static final String SERVICE = "/fairlead.clouddriver.v1.ClouddriverService/";
-  private static final int COMPRESSED = 1, END = 2; // flags of an envelope
-  private static final int MAXIMUM_ENVELOPE = 256 << 20; // a list of 100,000 accounts
+  private static final int FLAG_COMPRESSED = 1, FLAG_END_STREAM = 2; // flags of an envelope
+  private static final int MAX_ENVELOPE_BYTES = 256 << 20; // a list of 100,000 accounts
 
   /** How long a stream may be silent: the bridge sends something at least every 10 s. */
-  static final Duration SILENCE = Duration.ofSeconds(30);
+  static final Duration IDLE_TIMEOUT = Duration.ofSeconds(30);
   /** How long the end of an answer may take once all of it is there. */
-  private static final Duration END_PATIENCE = Duration.ofSeconds(1);
+  private static final Duration DRAIN_TIMEOUT = Duration.ofSeconds(1);
 
   /** How often the certificates' files are looked at, at most. */
-  private static final Duration LOOK_EVERY = Duration.ofSeconds(1);
-  private static final Logger log = LoggerFactory.getLogger(Bridge.class);
+  private static final Duration CERTIFICATE_CHECK_INTERVAL = Duration.ofSeconds(1);
+  private static final Logger log = LoggerFactory.getLogger(BridgeClient.class);
   // Tells the bridge which version calls, "null" outside the jar.
-  private static final String AGENT = "fairlead-plugin/" + Bridge.class.getPackage().getImplementationVersion();
+  private static final String USER_AGENT = "fairlead-plugin/" + BridgeClient.class.getPackage().getImplementationVersion();
 
   static final ObjectMapper JSON = new ObjectMapper();
 
@@ -64,50 +64,50 @@ final class Bridge {
   private final boolean https;
   private HttpClient http;
   // with https: what http was made of, and when the files were looked at last
-  private byte[][] files;
-  private long looked;
-  private String said = "";
+  private byte[][] loadedPem;
+  private long lastCheckedAt;
+  private String lastProblem = "";
 
-  Bridge(Settings settings) {
+  BridgeClient(Settings settings) {
     this.settings = settings;
     this.https = settings.bridge.startsWith("https:");
     // A proxy that the JVM has for the internet does not know this pod.
-    this.http = https ? null : client().proxy(HttpClient.Builder.NO_PROXY).build();
+    this.http = https ? null : newClientBuilder().proxy(HttpClient.Builder.NO_PROXY).build();
   }
 
   // HTTP/1.1: with the default, each connection would begin with an attempt to upgrade.
-  private static HttpClient.Builder client() {
+  private static HttpClient.Builder newClientBuilder() {
     return HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).connectTimeout(Duration.ofSeconds(5));
   }
 
   /** The client, with the certificates that the files hold now. Content that makes no sense leaves the former in use. */
-  private synchronized HttpClient http() throws NotTaken {
+  private synchronized HttpClient currentClient() throws NotStartedException {
     long now = System.nanoTime();
-    if (!https || http != null && now - looked < LOOK_EVERY.toNanos()) {
+    if (!https || http != null && now - lastCheckedAt < CERTIFICATE_CHECK_INTERVAL.toNanos()) {
       return http;
     }
-    looked = now;
+    lastCheckedAt = now;
     try {
-      byte[][] present = Certificates.read(settings.certificateFile, settings.keyFile, settings.caFile);
-      if (http == null || !Arrays.deepEquals(present, files)) {
-        HttpClient next = client().sslContext(Certificates.context(present[0], present[1], present[2])).build();
-        if (files != null) {
+      byte[][] pem = Certificates.readFiles(settings.certificateFile, settings.keyFile, settings.caFile);
+      if (http == null || !Arrays.deepEquals(pem, loadedPem)) {
+        HttpClient next = newClientBuilder().sslContext(Certificates.createSslContext(pem[0], pem[1], pem[2])).build();
+        if (loadedPem != null) {
           log.info("Fairlead: loaded new certificates for the bridge at {}", settings.bridge);
         }
         http = next;
-        files = present;
+        loadedPem = pem;
       }
-      said = "";
+      lastProblem = "";
       return http;
     } catch (IOException | GeneralSecurityException e) {
       String problem = "cannot read the certificates for the bridge at " + settings.bridge + ": " + (e instanceof GeneralSecurityException ? e.getMessage() : e)
           + "; run \"fairlead plugin certificate\" to create certificateFile (" + settings.certificateFile + "), keyFile (" + settings.keyFile + ") and caFile (" + settings.caFile + ")";
       if (http == null) {
-        throw new NotTaken(problem, e);
+        throw new NotStartedException(problem, e);
       }
-      if (!problem.equals(said)) {
+      if (!problem.equals(lastProblem)) {
         log.warn("Fairlead: {}; continuing to use the previous certificates", problem);
-        said = problem;
+        lastProblem = problem;
       }
       return http;
     }
@@ -117,10 +117,10 @@ final class Bridge {
    * After a silence, gives up the connections that wait for their next call: they may be as dead, and each would cost a call as much time. A bridge in this
    * pod cannot go without closing them.
    */
-  private synchronized void renew(HttpClient silent) {
-    if (https && silent == http) {
-      files = null;
-      looked -= LOOK_EVERY.toNanos();
+  private synchronized void discardConnections(HttpClient timedOut) {
+    if (https && timedOut == http) {
+      loadedPem = null;
+      lastCheckedAt -= CERTIFICATE_CHECK_INTERVAL.toNanos();
     }
   }
 
@@ -135,99 +135,99 @@ final class Bridge {
 
   /** A unary call with additional request headers. */
   JsonNode call(String method, Map<String, String> headers, Map<String, ?> message, Duration timeout) throws IOException {
-    try (Body body = send(method, "application/json", headers, JSON.writeValueAsBytes(message), timeout, timeout)) {
+    try (ResponseBody body = send(method, "application/json", headers, JSON.writeValueAsBytes(message), timeout, timeout)) {
       return JSON.readTree(body.readAllBytes());
     }
   }
 
   /** A call that is answered by a stream. patience is how long to wait for the answer's begin, and for each of its parts. */
-  Stream stream(String method, Map<String, ?> message, Duration patience) throws IOException {
+  Stream stream(String method, Map<String, ?> message, Duration readTimeout) throws IOException {
     byte[] content = JSON.writeValueAsBytes(message);
     byte[] envelope = ByteBuffer.allocate(5 + content.length).put((byte) 0).putInt(content.length).put(content).array();
-    return new Stream(send(method, "application/connect+json", Map.of(), envelope, patience, patience));
+    return new Stream(send(method, "application/connect+json", Map.of(), envelope, readTimeout, readTimeout));
   }
 
-  private Body send(String method, String type, Map<String, String> headers, byte[] content, Duration timeout, Duration patience)
+  private ResponseBody send(String method, String type, Map<String, String> headers, byte[] content, Duration timeout, Duration readTimeout)
       throws IOException {
-    HttpClient client = http();
-    HttpResponse<Body> response;
+    HttpClient client = currentClient();
+    HttpResponse<ResponseBody> response;
     try {
       HttpRequest.Builder request = HttpRequest.newBuilder(URI.create(settings.bridge + SERVICE + method))
           .timeout(timeout)
           .header("Content-Type", type)
-          .header("User-Agent", AGENT)
+          .header("User-Agent", USER_AGENT)
           .header("Connect-Protocol-Version", "1")
           .POST(HttpRequest.BodyPublishers.ofByteArray(content));
       headers.forEach(request::header);
       if (!https) {
-        request.header("Authorization", "Bearer " + secret());
+        request.header("Authorization", "Bearer " + readSecret());
       }
-      response = client.send(request.build(), info -> new Body(patience, () -> renew(client)));
+      response = client.send(request.build(), info -> new ResponseBody(readTimeout, () -> discardConnections(client)));
     } catch (SSLHandshakeException e) {
-      throw new NotTaken("TLS handshake with the bridge at " + settings.bridge + " failed: " + reason(e)
+      throw new NotStartedException("TLS handshake with the bridge at " + settings.bridge + " failed: " + rootCauseMessage(e)
           + " (check that the bridge certificate is signed by a CA in " + settings.caFile + " and that the host name is listed in plugin.tls.names)", e);
     } catch (ConnectException | HttpConnectTimeoutException e) {
-      throw new NotTaken("the bridge at " + settings.bridge + " is unreachable (check that its container is running)", e);
+      throw new NotStartedException("the bridge at " + settings.bridge + " is unreachable (check that its container is running)", e);
     } catch (HttpTimeoutException e) {
-      renew(client);
+      discardConnections(client);
       throw new IOException("the bridge at " + settings.bridge + " did not respond within " + timeout.toSeconds() + "s", e);
     } catch (IllegalArgumentException e) {
-      throw new NotTaken("setting " + Settings.PREFIX + "bridge \"" + settings.bridge + "\" is not a valid URL: " + e.getMessage(), e);
+      throw new NotStartedException("setting " + Settings.PREFIX + "bridge \"" + settings.bridge + "\" is not a valid URL: " + e.getMessage(), e);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw new IOException("interrupted", e);
     }
     if (response.statusCode() != 200) {
-      try (Body body = response.body()) {
-        String said = new String(body.readNBytes(4096), StandardCharsets.UTF_8).trim();
-        String message = "the bridge at " + settings.bridge + " rejected the request: " + said + " (HTTP " + response.statusCode() + ")";
-        throw response.statusCode() < 500 ? new Rejected(message, response.statusCode() == 429) : new NotTaken(message, null);
+      try (ResponseBody body = response.body()) {
+        String detail = new String(body.readNBytes(4096), StandardCharsets.UTF_8).trim();
+        String message = "the bridge at " + settings.bridge + " rejected the request: " + detail + " (HTTP " + response.statusCode() + ")";
+        throw response.statusCode() < 500 ? new RejectedException(message, response.statusCode() == 429) : new NotStartedException(message, null);
       }
     }
     return response.body();
   }
 
   /** What lies at the bottom says most. */
-  private static String reason(Throwable e) {
-    Throwable deepest = e;
-    while (deepest.getCause() != null) {
-      deepest = deepest.getCause();
+  private static String rootCauseMessage(Throwable e) {
+    Throwable root = e;
+    while (root.getCause() != null) {
+      root = root.getCause();
     }
-    return deepest.getMessage() == null ? deepest.toString() : deepest.getMessage();
+    return root.getMessage() == null ? root.toString() : root.getMessage();
   }
 
   /** Read for each call, since the bridge may make a new one. */
-  private String secret() throws NotTaken {
+  private String readSecret() throws NotStartedException {
     try {
       return Files.readString(settings.secretFile).trim();
     } catch (IOException e) {
-      throw new NotTaken("cannot read the shared secret from " + settings.secretFile + " "
+      throw new NotStartedException("cannot read the shared secret from " + settings.secretFile + " "
           + "(the bridge creates it at startup; both containers must mount it, and run as the same user or share the pod's fsGroup): " + e, e);
     }
   }
 
   /** The messages of an answer. */
   static final class Stream implements AutoCloseable {
-    private final Body body;
+    private final ResponseBody body;
     private final DataInputStream in;
 
-    Stream(Body body) {
+    Stream(ResponseBody body) {
       this.body = body;
       this.in = new DataInputStream(body);
     }
 
-    void patience(Duration d) {
-      body.patience(d);
+    void setReadTimeout(Duration timeout) {
+      body.setReadTimeout(timeout);
     }
 
-    /** The next message; null at the end. An answer that ends in an error throws {@link NotTaken}. */
+    /** The next message; null at the end. An answer that ends in an error throws {@link NotStartedException}. */
     JsonNode next() throws IOException {
       int flags;
       byte[] content;
       try {
         flags = in.readUnsignedByte();
         int length = in.readInt();
-        if (length < 0 || length > MAXIMUM_ENVELOPE || (flags & COMPRESSED) != 0) {
+        if (length < 0 || length > MAX_ENVELOPE_BYTES || (flags & FLAG_COMPRESSED) != 0) {
           throw new IOException("the response is not from a Fairlead bridge: envelope of " + length + " bytes with flags " + flags);
         }
         content = in.readNBytes(length);
@@ -238,7 +238,7 @@ final class Bridge {
         throw new IOException("the response from the bridge was truncated", e);
       }
       JsonNode message = JSON.readTree(content);
-      if ((flags & END) == 0) {
+      if ((flags & FLAG_END_STREAM) == 0) {
         return message;
       }
       JsonNode error = message.path("error");
@@ -247,12 +247,12 @@ final class Bridge {
       }
       String code = error.path("code").asText();
       String text = "the bridge rejected the request: " + error.path("message").asText() + " (" + code + ")";
-      throw "unavailable".equals(code) ? new NotTaken(text, null) : new Rejected(text, "resource_exhausted".equals(code));
+      throw "unavailable".equals(code) ? new NotStartedException(text, null) : new RejectedException(text, "resource_exhausted".equals(code));
     }
 
     /** Reads the rest of an answer whose last message was read: only then can the connection serve another call. */
-    void finish() {
-      body.patience(END_PATIENCE);
+    void drain() {
+      body.setReadTimeout(DRAIN_TIMEOUT);
       try {
         body.readAllBytes();
       } catch (IOException e) {

@@ -8,10 +8,10 @@ import org.springframework.boot.actuate.health.HealthIndicator;
  * Shows the bridge in /health. It is never DOWN: a Clouddriver without its bridge still serves all cached views and all other
  * accounts, and taking it out of service would make things worse. It asks nobody, so that no probe waits for a bridge.
  */
-final class FairleadHealth implements HealthIndicator {
-  private final Accounts accounts;
+final class BridgeHealthIndicator implements HealthIndicator {
+  private final AccountWatcher accounts;
 
-  FairleadHealth(Accounts accounts) {
+  BridgeHealthIndicator(AccountWatcher accounts) {
     this.accounts = accounts;
   }
 
@@ -20,13 +20,13 @@ final class FairleadHealth implements HealthIndicator {
     String problem = accounts.problem();
     JsonNode status = accounts.status();
     Health.Builder health = problem == null ? Health.up() : Health.unknown();
-    health.withDetail("bridge", problem == null ? "connected" : problem).withDetail("accounts", accounts.known().size());
+    health.withDetail("bridge", problem == null ? "connected" : problem).withDetail("accounts", accounts.listAccounts().size());
     if (status != null) {
       health.withDetail("version", status.path("version").asText())
           .withDetail("agents", status.path("agents").asInt())
           .withDetail("accountsConnected", status.path("accountsConnected").asInt())
-          .withDetail("problems", Bridge.JSON.convertValue(status.path("problems"), Object[].class) == null
-              ? new Object[0] : Bridge.JSON.convertValue(status.path("problems"), Object[].class));
+          .withDetail("problems", BridgeClient.JSON.convertValue(status.path("problems"), Object[].class) == null
+              ? new Object[0] : BridgeClient.JSON.convertValue(status.path("problems"), Object[].class));
     }
     return health.build();
   }

@@ -27,91 +27,91 @@ import org.springframework.beans.factory.DisposableBean;
  * The accounts as the bridge last told them. A thread follows the bridge's stream; what it says is kept on disk, so that a
  * Clouddriver that starts without its bridge keeps its accounts. Only a complete list takes an account out: silence never does.
  */
-final class Accounts implements DisposableBean, Runnable {
-  private static final Logger log = LoggerFactory.getLogger(Accounts.class);
+final class AccountWatcher implements DisposableBean, Runnable {
+  private static final Logger log = LoggerFactory.getLogger(AccountWatcher.class);
   /** With a list from disk, waiting at the start only buys a newer one. */
-  private static final Duration REFRESH = Duration.ofSeconds(15);
+  private static final Duration CACHED_START_TIMEOUT = Duration.ofSeconds(15);
 
-  private final Bridge bridge;
+  private final BridgeClient bridge;
   private final Settings settings;
   private final Supplier<Map<String, String>> statusHeaders;
-  private final Path file;
+  private final Path stateFile;
   private final Thread thread = new Thread(this, "fairlead-accounts");
   private volatile boolean stopped;
-  private volatile Bridge.Stream stream;
+  private volatile BridgeClient.Stream stream;
 
   private final Object lock = new Object();
   // below: guarded by lock
-  private Map<String, JsonNode> known = new TreeMap<>(); // as in the protocol, by name; never changed in place
+  private Map<String, JsonNode> accounts = new TreeMap<>(); // as in the protocol, by name; never changed in place
   private long version; // rises with each change of known
-  private Capture capture = Capture.NOTHING;
-  private final Set<String> expected = new TreeSet<>(); // stored accounts that the bridge is to take
-  private boolean awaited; // the start has waited for the first list
+  private Capture capture = Capture.EMPTY;
+  private final Set<String> pending = new TreeSet<>(); // stored accounts that the bridge is to take
+  private boolean startupWaitDone; // the start has waited for the first list
   private boolean complete; // known was a complete list once in this process's life
   private boolean connected;
   private String problem = "no response from the bridge yet";
   private JsonNode status;
 
   /** The view of the load that this thread makes: one cell, empty until the load has looked. */
-  private final ThreadLocal<View[]> loading = new ThreadLocal<>();
+  private final ThreadLocal<AccountSnapshot[]> loadSnapshot = new ThreadLocal<>();
 
-  Accounts(Bridge bridge, Settings settings) {
+  AccountWatcher(BridgeClient bridge, Settings settings) {
     this(bridge, settings, Map::of);
   }
 
   /** statusHeaders returns the headers to send with each status request. */
-  Accounts(Bridge bridge, Settings settings, Supplier<Map<String, String>> statusHeaders) {
+  AccountWatcher(BridgeClient bridge, Settings settings, Supplier<Map<String, String>> statusHeaders) {
     this.statusHeaders = statusHeaders;
     this.bridge = bridge;
     this.settings = settings;
-    this.file = settings.stateDir.resolve("accounts.json");
-    restore();
+    this.stateFile = settings.stateDir.resolve("accounts.json");
+    restoreState();
     thread.setDaemon(true);
     thread.start();
   }
 
-  Collection<JsonNode> known() {
+  Collection<JsonNode> listAccounts() {
     synchronized (lock) {
-      return known.values();
+      return accounts.values();
     }
   }
 
   /** Makes a load, all of which sees what is known when it looks first. */
-  void load(Runnable load) {
-    loading.set(new View[1]);
+  void runLoad(Runnable load) {
+    loadSnapshot.set(new AccountSnapshot[1]);
     try {
       load.run();
     } finally {
-      loading.remove();
+      loadSnapshot.remove();
     }
   }
 
   /** What is known now, or was when this thread's load looked first. */
-  View view() {
-    View[] kept = loading.get();
-    if (kept != null && kept[0] != null) {
-      return kept[0];
+  AccountSnapshot snapshot() {
+    AccountSnapshot[] slot = loadSnapshot.get();
+    if (slot != null && slot[0] != null) {
+      return slot[0];
     }
     synchronized (lock) {
-      View now = new View(known, capture, expected);
-      if (kept != null) {
-        kept[0] = now;
+      AccountSnapshot current = new AccountSnapshot(accounts, capture, pending);
+      if (slot != null) {
+        slot[0] = current;
       }
-      return now;
+      return current;
     }
   }
 
   /** Whether this is an account of the bridge's. */
-  boolean has(String name) {
+  boolean contains(String name) {
     synchronized (lock) {
-      return known.containsKey(name);
+      return accounts.containsKey(name);
     }
   }
 
   /** Whether the bridge rolls out whole operations for this account. */
   boolean isGroup(String name) {
     synchronized (lock) {
-      return known.containsKey(name) && known.get(name).path("group").asBoolean();
+      return accounts.containsKey(name) && accounts.get(name).path("group").asBoolean();
     }
   }
 
@@ -122,35 +122,35 @@ final class Accounts implements DisposableBean, Runnable {
   }
 
   /** The stored accounts that the bridge is to take, though it may not know it yet. */
-  Set<String> expected() {
+  Set<String> pendingAccounts() {
     synchronized (lock) {
-      return new TreeSet<>(expected);
+      return new TreeSet<>(pending);
     }
   }
 
   /** Adds one of them; false: it was. */
-  boolean expect(String name) {
+  boolean addPending(String name) {
     synchronized (lock) {
-      if (!expected.add(name)) {
+      if (!pending.add(name)) {
         return false;
       }
     }
-    store();
+    saveState();
     return true;
   }
 
   /** Takes one out. If the bridge does not have it, Clouddriver's own loader has it from now on. */
-  void expectNot(String name) {
+  void removePending(String name) {
     synchronized (lock) {
-      if (!expected.remove(name)) {
+      if (!pending.remove(name)) {
         return;
       }
-      if (!known.containsKey(name) && !capture.names(name)) {
+      if (!accounts.containsKey(name) && !capture.isClaimed(name)) {
         version++;
         lock.notifyAll();
       }
     }
-    store();
+    saveState();
   }
 
   /** What is wrong with the bridge; null when nothing is. */
@@ -166,41 +166,41 @@ final class Accounts implements DisposableBean, Runnable {
     }
   }
 
-  /** Returns how long {@link #awaitComplete} waits for the first complete list. */
+  /** Returns how long {@link #awaitInitialList} waits for the first complete list. */
   Duration startTimeout() {
     synchronized (lock) {
-      return known.isEmpty() || settings.startTimeout.compareTo(REFRESH) < 0 ? settings.startTimeout : REFRESH;
+      return accounts.isEmpty() || settings.startTimeout.compareTo(CACHED_START_TIMEOUT) < 0 ? settings.startTimeout : CACHED_START_TIMEOUT;
     }
   }
 
   /** Waits at Clouddriver's start, once, for the first complete list. */
-  void awaitComplete() {
+  void awaitInitialList() {
     synchronized (lock) {
-      if (awaited) {
+      if (startupWaitDone) {
         return;
       }
-      Duration limit = startTimeout();
-      long end = System.nanoTime() + limit.toNanos();
+      Duration timeout = startTimeout();
+      long deadline = System.nanoTime() + timeout.toNanos();
       if (!complete) {
-        log.info("Fairlead: waiting up to {}s for accounts from the bridge at {}", limit.toSeconds(), bridge.address());
+        log.info("Fairlead: waiting up to {}s for accounts from the bridge at {}", timeout.toSeconds(), bridge.address());
       }
-      while (!complete && !stopped && waitUntil(end)) {
+      while (!complete && !stopped && waitUntil(deadline)) {
         // The condition does the waiting.
       }
       if (!complete) {
         log.error("Fairlead: did not receive a complete account list within {}s ({}); "
             + "starting with the {} last known accounts and loading the rest when the list arrives",
-            limit.toSeconds(), problem, known.size());
+            timeout.toSeconds(), problem, accounts.size());
       }
-      awaited = true;
+      startupWaitDone = true;
     }
   }
 
   /** Waits until the list is newer than version, or for d; returns the version of the list. */
-  long awaitNewer(long than, Duration d) {
+  long awaitNewerVersion(long previous, Duration timeout) {
     synchronized (lock) {
-      long end = System.nanoTime() + d.toNanos();
-      while (version <= than && !stopped && waitUntil(end)) {
+      long deadline = System.nanoTime() + timeout.toNanos();
+      while (version <= previous && !stopped && waitUntil(deadline)) {
         // The condition does the waiting.
       }
       return version;
@@ -208,18 +208,18 @@ final class Accounts implements DisposableBean, Runnable {
   }
 
   /** Waits until the bridge asks for something else than that, or for d; returns what it asks for. */
-  Capture awaitOther(Capture than, Duration d) {
+  Capture awaitCaptureChange(Capture previous, Duration timeout) {
     synchronized (lock) {
-      long end = System.nanoTime() + d.toNanos();
-      while (capture == than && !stopped && waitUntil(end)) {
+      long deadline = System.nanoTime() + timeout.toNanos();
+      while (capture == previous && !stopped && waitUntil(deadline)) {
         // The condition does the waiting.
       }
       return capture;
     }
   }
 
-  private boolean waitUntil(long end) {
-    long ms = TimeUnit.NANOSECONDS.toMillis(end - System.nanoTime());
+  private boolean waitUntil(long deadline) {
+    long ms = TimeUnit.NANOSECONDS.toMillis(deadline - System.nanoTime());
     if (ms <= 0) {
       return false;
     }
@@ -234,96 +234,96 @@ final class Accounts implements DisposableBean, Runnable {
 
   @Override
   public void run() {
-    long backoff = 250;
+    long backoffMs = 250;
     while (!stopped) {
-      try (Bridge.Stream s = bridge.stream("WatchAccounts", Map.of("unchanged", true), Bridge.SILENCE)) {
+      try (BridgeClient.Stream s = bridge.stream("WatchAccounts", Map.of("unchanged", true), BridgeClient.IDLE_TIMEOUT)) {
         stream = s;
         for (JsonNode list = s.next(); list != null && !stopped; list = s.next()) {
           if (!list.path("unchanged").asBoolean()) {
-            take(list);
+            applyAccountList(list);
           }
-          backoff = 250;
-          JsonNode now = bridge.call("GetStatus", statusHeaders.get(), Map.of(), Duration.ofSeconds(5));
+          backoffMs = 250;
+          JsonNode current = bridge.call("GetStatus", statusHeaders.get(), Map.of(), Duration.ofSeconds(5));
           synchronized (lock) {
-            status = now;
+            status = current;
           }
         }
-        lost("the bridge closed the account stream");
+        markDisconnected("the bridge closed the account stream");
       } catch (Throwable e) { // an error too (memory may run out for a moment): nobody else would hear the bridge
-        lost(e.getMessage() == null ? e.toString() : e.getMessage());
+        markDisconnected(e.getMessage() == null ? e.toString() : e.getMessage());
       }
       try {
-        Thread.sleep(backoff / 2 + ThreadLocalRandom.current().nextLong(backoff));
+        Thread.sleep(backoffMs / 2 + ThreadLocalRandom.current().nextLong(backoffMs));
       } catch (InterruptedException e) {
         return;
       }
-      backoff = Math.min(backoff * 2, 2_000);
+      backoffMs = Math.min(backoffMs * 2, 2_000);
     }
   }
 
-  private void lost(String why) {
+  private void markDisconnected(String reason) {
     synchronized (lock) {
-      if (!stopped && !why.equals(problem)) {
-        log.warn("Fairlead: bridge at {} is unavailable: {}; keeping the {} known accounts", bridge.address(), why, known.size());
+      if (!stopped && !reason.equals(problem)) {
+        log.warn("Fairlead: bridge at {} is unavailable: {}; keeping the {} known accounts", bridge.address(), reason, accounts.size());
       }
       connected = false;
-      problem = why;
+      problem = reason;
       status = null;
     }
   }
 
-  void take(JsonNode list) {
-    boolean whole = list.path("complete").asBoolean();
+  void applyAccountList(JsonNode list) {
+    boolean listComplete = list.path("complete").asBoolean();
     synchronized (lock) {
-      Map<String, JsonNode> next = whole ? new TreeMap<>() : new TreeMap<>(known);
-      add(list.path("accounts"), next);
+      Map<String, JsonNode> next = listComplete ? new TreeMap<>() : new TreeMap<>(accounts);
+      indexByName(list.path("accounts"), next);
       // A bridge that has just started does not know yet which stored accounts are agents': they are not kubectl's meanwhile.
-      boolean captured = false;
-      if (list.has("capture") && !capture.said.equals(list.path("capture"))) {
-        Capture other = new Capture(list.path("capture"));
-        captured = !other.loadsAs(capture);
-        capture = other;
+      boolean captureChanged = false;
+      if (list.has("capture") && !capture.json.equals(list.path("capture"))) {
+        Capture newCapture = new Capture(list.path("capture"));
+        captureChanged = !newCapture.selectsSameAccounts(capture);
+        capture = newCapture;
         lock.notifyAll();
       }
       if (!connected) {
         log.info("Fairlead: connected to the bridge at {}", bridge.address());
       }
       connected = true;
-      problem = whole ? null : "the bridge has not loaded all accounts yet (it has just started, or its database is unavailable)";
-      boolean first = whole && !complete;
-      complete |= whole;
-      if (!next.equals(known) || first || captured) {
-        log.info("Fairlead: received {} accounts (revision {}, {}), previously {}", next.size(), list.path("revision").asText(), whole ? "complete" : "incomplete", known.size());
-        known = next;
+      problem = listComplete ? null : "the bridge has not loaded all accounts yet (it has just started, or its database is unavailable)";
+      boolean firstComplete = listComplete && !complete;
+      complete |= listComplete;
+      if (!next.equals(accounts) || firstComplete || captureChanged) {
+        log.info("Fairlead: received {} accounts (revision {}, {}), previously {}", next.size(), list.path("revision").asText(), listComplete ? "complete" : "incomplete", accounts.size());
+        accounts = next;
         version++;
         lock.notifyAll();
       }
     }
-    store();
+    saveState();
   }
 
-  private static void add(JsonNode accounts, Map<String, JsonNode> to) {
+  private static void indexByName(JsonNode accounts, Map<String, JsonNode> byName) {
     for (JsonNode a : accounts) {
       if (!a.path("name").asText().isEmpty()) {
-        to.put(a.path("name").asText(), a);
+        byName.put(a.path("name").asText(), a);
       }
     }
   }
 
-  private String stored = "";
+  private String savedState = "";
 
-  private synchronized void store() {
+  private synchronized void saveState() {
     if (stopped) {
       return; // the next process may have the file
     }
-    ObjectNode content = Bridge.JSON.createObjectNode();
+    ObjectNode content = BridgeClient.JSON.createObjectNode();
     synchronized (lock) {
-      known.values().forEach(content.putArray("accounts")::add);
-      content.set("capture", capture.said);
-      expected.forEach(content.putArray("expected")::add);
+      accounts.values().forEach(content.putArray("accounts")::add);
+      content.set("capture", capture.json);
+      pending.forEach(content.putArray("expected")::add);
     }
-    String now = content.toString();
-    if (now.equals(stored)) {
+    String current = content.toString();
+    if (current.equals(savedState)) {
       return;
     }
     try {
@@ -332,32 +332,32 @@ final class Accounts implements DisposableBean, Runnable {
           PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")));
       // Not by Files: Clouddriver interrupts its threads, and that would end the writing in its middle.
       try (FileOutputStream out = new FileOutputStream(temporary.toFile())) {
-        out.write(now.getBytes(StandardCharsets.UTF_8));
+        out.write(current.getBytes(StandardCharsets.UTF_8));
       }
-      Files.move(temporary, file, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
-      stored = now;
+      Files.move(temporary, stateFile, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
+      savedState = current;
     } catch (IOException | UnsupportedOperationException e) {
       log.error("Fairlead: cannot save accounts to {}: {}. "
           + "They will be missing if Clouddriver starts while the bridge is unavailable. Set {}stateDir to a writable directory",
-          file, e, Settings.PREFIX);
-      stored = now; // said once for each list
+          stateFile, e, Settings.PREFIX);
+      savedState = current; // said once for each list
     }
   }
 
-  private void restore() {
+  private void restoreState() {
     try {
-      JsonNode content = Bridge.JSON.readTree(Files.readString(file));
+      JsonNode content = BridgeClient.JSON.readTree(Files.readString(stateFile));
       if (!content.path("accounts").isArray()) {
         throw new IOException("the file contains no account list");
       }
-      add(content.get("accounts"), known);
+      indexByName(content.get("accounts"), accounts);
       capture = new Capture(content.path("capture"));
-      content.path("expected").forEach(name -> expected.add(name.asText()));
-      log.info("Fairlead: loaded {} last known accounts from {}", known.size(), file);
+      content.path("expected").forEach(name -> pending.add(name.asText()));
+      log.info("Fairlead: loaded {} last known accounts from {}", accounts.size(), stateFile);
     } catch (NoSuchFileException e) {
-      log.info("Fairlead: no saved accounts ({} does not exist)", file);
+      log.info("Fairlead: no saved accounts ({} does not exist)", stateFile);
     } catch (IOException | RuntimeException e) {
-      log.error("Fairlead: cannot read the last known accounts from {}: {}", file, e.toString());
+      log.error("Fairlead: cannot read the last known accounts from {}: {}", stateFile, e.toString());
     }
   }
 
@@ -366,7 +366,7 @@ final class Accounts implements DisposableBean, Runnable {
     synchronized (this) { // not while the list is written
       stopped = true;
     }
-    Bridge.Stream s = stream;
+    BridgeClient.Stream s = stream;
     if (s != null) {
       s.close();
     }

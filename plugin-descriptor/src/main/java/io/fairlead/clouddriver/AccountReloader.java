@@ -20,34 +20,34 @@ import org.springframework.beans.factory.SmartInitializingSingleton;
  * Makes Clouddriver load its accounts when the bridge's list changes, and sees to it that all of them are there afterwards: the
  * stock loader stops at the first account whose saving fails, and takes what it did not save for saved.
  */
-final class Reloader implements SmartInitializingSingleton, DisposableBean, Runnable {
-  private static final Logger log = LoggerFactory.getLogger(Reloader.class);
-  private static final Duration CALM = Duration.ofMillis(200); // changes come in herds
-  private static final Duration RETRY = Duration.ofSeconds(30); // also how long a change of the repository by others goes unseen
+final class AccountReloader implements SmartInitializingSingleton, DisposableBean, Runnable {
+  private static final Logger log = LoggerFactory.getLogger(AccountReloader.class);
+  private static final Duration DEBOUNCE_DELAY = Duration.ofMillis(200); // changes come in herds
+  private static final Duration RETRY_INTERVAL = Duration.ofSeconds(30); // also how long a change of the repository by others goes unseen
 
-  private final Accounts accounts;
+  private final AccountWatcher accounts;
   private final AccountSource source;
-  private final Supplier<AbstractCredentialsLoader<Credentials>> loaders;
-  private final Supplier<CredentialsParser<CredentialsDefinition, Credentials>> parsers;
+  private final Supplier<AbstractCredentialsLoader<Credentials>> loaderSupplier;
+  private final Supplier<CredentialsParser<CredentialsDefinition, Credentials>> parserSupplier;
   private final Consumer<Credentials> namespaceLoader;
   private final Thread thread = new Thread(this, "fairlead-reloader");
   private volatile boolean stopped;
 
   // Accounts that are in the repository as they are here, or that Clouddriver refuses as they are here. Used by the
   // thread alone.
-  private final Map<String, CredentialsDefinition> settled = new HashMap<>();
-  private final Set<String> refused = new HashSet<>();
+  private final Map<String, CredentialsDefinition> synced = new HashMap<>();
+  private final Set<String> rejected = new HashSet<>();
   /** The instance of each agent account whose namespaces were loaded. */
-  private final Map<String, Credentials> withNamespaces = new HashMap<>();
+  private final Map<String, Credentials> namespacesLoaded = new HashMap<>();
 
   /** loaders and parsers give null where the Kubernetes provider is off. */
-  Reloader(Accounts accounts, AccountSource source, Supplier<AbstractCredentialsLoader<Credentials>> loaders,
-      Supplier<CredentialsParser<CredentialsDefinition, Credentials>> parsers, Consumer<Credentials> namespaceLoader) {
+  AccountReloader(AccountWatcher accounts, AccountSource source, Supplier<AbstractCredentialsLoader<Credentials>> loaderSupplier,
+      Supplier<CredentialsParser<CredentialsDefinition, Credentials>> parserSupplier, Consumer<Credentials> namespaceLoader) {
     this.namespaceLoader = namespaceLoader;
     this.accounts = accounts;
     this.source = source;
-    this.loaders = loaders;
-    this.parsers = parsers;
+    this.loaderSupplier = loaderSupplier;
+    this.parserSupplier = parserSupplier;
   }
 
   /** Clouddriver has loaded once by itself by now. */
@@ -59,20 +59,20 @@ final class Reloader implements SmartInitializingSingleton, DisposableBean, Runn
 
   @Override
   public void run() {
-    AbstractCredentialsLoader<Credentials> loader = loaders.get();
-    CredentialsParser<CredentialsDefinition, Credentials> parser = parsers.get();
+    AbstractCredentialsLoader<Credentials> loader = loaderSupplier.get();
+    CredentialsParser<CredentialsDefinition, Credentials> parser = parserSupplier.get();
     if (loader == null || parser == null) {
       log.error("Fairlead: agent accounts cannot be used because Clouddriver's Kubernetes provider is disabled (kubernetes.enabled)");
       return;
     }
-    long seen = -1;
+    long seenVersion = -1;
     while (!stopped) {
-      long now = accounts.awaitNewer(seen, RETRY);
-      boolean changed = now > seen;
+      long version = accounts.awaitNewerVersion(seenVersion, RETRY_INTERVAL);
+      boolean changed = version > seenVersion;
       try {
         if (changed) {
-          Thread.sleep(CALM.toMillis());
-          seen = accounts.awaitNewer(-1, Duration.ZERO);
+          Thread.sleep(DEBOUNCE_DELAY.toMillis());
+          seenVersion = accounts.awaitNewerVersion(-1, Duration.ZERO);
         }
         synchronized (loader) { // as SerialLoader does
           reload(loader, parser, changed);
@@ -81,7 +81,7 @@ final class Reloader implements SmartInitializingSingleton, DisposableBean, Runn
       } catch (InterruptedException e) {
         return;
       } catch (Throwable e) { // an error too: nobody else would load accounts
-        log.error("Fairlead: failed to reload accounts; retrying in {}s", RETRY.toSeconds(), e);
+        log.error("Fairlead: failed to reload accounts; retrying in {}s", RETRY_INTERVAL.toSeconds(), e);
       }
     }
   }
@@ -89,7 +89,7 @@ final class Reloader implements SmartInitializingSingleton, DisposableBean, Runn
   private void reload(AbstractCredentialsLoader<Credentials> loader, CredentialsParser<CredentialsDefinition, Credentials> parser, boolean changed) {
     boolean loaded = false;
     Map<String, Credentials> before = new HashMap<>();
-    settled.keySet().forEach(name -> before.put(name, loader.getCredentialsRepository().getOne(name)));
+    synced.keySet().forEach(name -> before.put(name, loader.getCredentialsRepository().getOne(name)));
     if (changed) {
       try {
         loader.load();
@@ -103,17 +103,17 @@ final class Reloader implements SmartInitializingSingleton, DisposableBean, Runn
     for (CredentialsDefinition account : source.getCredentialsDefinitions()) {
       String name = account.getName();
       names.add(name);
-      boolean there = loader.getCredentialsRepository().has(name);
-      boolean same = account.equals(settled.get(name)) && (there || refused.contains(name));
+      boolean present = loader.getCredentialsRepository().has(name);
+      boolean unchanged = account.equals(synced.get(name)) && (present || rejected.contains(name));
       // From 2026.3 on the loader only logs that a save failed (BasicCredentialsLoader.parse): what was there before
       // is there still.
-      boolean stale = !same && before.get(name) != null && before.get(name) == loader.getCredentialsRepository().getOne(name);
-      if (same || (loaded && there && !stale) || save(loader, parser, account)) {
-        settled.put(name, account);
+      boolean stale = !unchanged && before.get(name) != null && before.get(name) == loader.getCredentialsRepository().getOne(name);
+      if (unchanged || (loaded && present && !stale) || save(loader, parser, account)) {
+        synced.put(name, account);
       }
     }
-    settled.keySet().retainAll(names);
-    refused.retainAll(names);
+    synced.keySet().retainAll(names);
+    rejected.retainAll(names);
   }
 
   /**
@@ -121,13 +121,13 @@ final class Reloader implements SmartInitializingSingleton, DisposableBean, Runn
    * only caching agents would, and agent accounts have none. The bridge responds from memory, without a request to the cluster.
    */
   private void loadNamespaces(AbstractCredentialsLoader<Credentials> loader) {
-    withNamespaces.keySet().retainAll(settled.keySet());
-    for (String name : settled.keySet()) {
+    namespacesLoaded.keySet().retainAll(synced.keySet());
+    for (String name : synced.keySet()) {
       if (stopped || accounts.problem() != null) {
         return; // Clouddriver would cache an empty list. The next reload continues.
       }
       Credentials account = loader.getCredentialsRepository().getOne(name);
-      if (account != null && accounts.has(name) && withNamespaces.put(name, account) != account) {
+      if (account != null && accounts.contains(name) && namespacesLoaded.put(name, account) != account) {
         try {
           namespaceLoader.accept(account);
         } catch (RuntimeException e) {
@@ -143,16 +143,16 @@ final class Reloader implements SmartInitializingSingleton, DisposableBean, Runn
     try {
       Credentials credentials = parser.parse(account);
       if (credentials == null) {
-        refused.add(name);
+        rejected.add(name);
         log.error("Fairlead: Clouddriver rejected the definition of account \"{}\"; see the preceding log lines for the reason", name);
         return true;
       }
       loader.getCredentialsRepository().save(credentials);
-      refused.remove(name);
+      rejected.remove(name);
       log.info("Fairlead: saved account \"{}\" individually", name);
       return true;
     } catch (Throwable e) {
-      log.error("Fairlead: failed to add account \"{}\" to Clouddriver; retrying in {}s: {}", name, RETRY.toSeconds(), e.toString());
+      log.error("Fairlead: failed to add account \"{}\" to Clouddriver; retrying in {}s: {}", name, RETRY_INTERVAL.toSeconds(), e.toString());
       return false;
     }
   }

@@ -29,12 +29,12 @@ import org.springframework.util.ReflectionUtils;
  *
  * <p>It replaces two fields of the controller instead of the beans, because Clouddriver selects its task repositories by class name.
  */
-final class Rollouts {
+final class RolloutInterceptor {
   private static final Duration MARK_TIMEOUT = Duration.ofSeconds(2), REPORT_TIMEOUT = Duration.ofSeconds(5);
   private static final Duration RETRY_INTERVAL = Duration.ofSeconds(1);
-  private static final Logger log = LoggerFactory.getLogger(Rollouts.class);
+  private static final Logger log = LoggerFactory.getLogger(RolloutInterceptor.class);
 
-  private final Bridge bridge;
+  private final BridgeClient bridge;
   private final Predicate<String> isGroup;
   private final Supplier<AgentJobExecutor> executor;
   private final Set<String> polled = ConcurrentHashMap.newKeySet();
@@ -42,7 +42,7 @@ final class Rollouts {
   private final Executor reporter =
       new ThreadPoolExecutor(0, 1, 10, TimeUnit.SECONDS, new ArrayBlockingQueue<>(1), new ThreadPoolExecutor.DiscardPolicy());
 
-  Rollouts(Bridge bridge, Predicate<String> isGroup, Supplier<AgentJobExecutor> executor) {
+  RolloutInterceptor(BridgeClient bridge, Predicate<String> isGroup, Supplier<AgentJobExecutor> executor) {
     this.bridge = bridge;
     this.isGroup = isGroup;
     this.executor = executor;
@@ -57,13 +57,13 @@ final class Rollouts {
     }
     ReflectionUtils.makeAccessible(processor);
     ReflectionUtils.makeAccessible(tasks);
-    Object stockProcessor = ReflectionUtils.getField(processor, controller);
-    Object stockTasks = ReflectionUtils.getField(tasks, controller);
-    ReflectionUtils.setField(processor, controller, Proxies.wrap(processor.getType(), (method, arguments) -> process(stockProcessor, method, arguments)));
+    Object originalProcessor = ReflectionUtils.getField(processor, controller);
+    Object originalTasks = ReflectionUtils.getField(tasks, controller);
+    ReflectionUtils.setField(processor, controller, Proxies.wrap(processor.getType(), (method, arguments) -> process(originalProcessor, method, arguments)));
     ReflectionUtils.setField(tasks, controller, Proxies.wrap(TaskRepository.class, (method, arguments) -> {
-      Object result = method.invoke(stockTasks, arguments);
+      Object result = method.invoke(originalTasks, arguments);
       if (result instanceof Task) {
-        notePoll((Task) result);
+        recordPoll((Task) result);
       }
       return result;
     }));
@@ -99,7 +99,7 @@ final class Rollouts {
   }
 
   /** Only Orca sends the ID of an execution. */
-  private void notePoll(Task task) {
+  private void recordPoll(Task task) {
     if (MDC.get(AgentJobExecutor.EXECUTION) != null && task.getHistory().stream().anyMatch(status -> GroupOperation.PHASE.equals(status.getPhase()))) {
       polled.add(task.getId());
       reporter.execute(this::reportPolls);

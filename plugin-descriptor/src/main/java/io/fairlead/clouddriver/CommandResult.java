@@ -1,17 +1,17 @@
 package io.fairlead.clouddriver;
 
 /** The complete answer to one kubectl command of an operation on a group. */
-final class Answer {
+final class CommandResult {
   final String output, error;
   final boolean success;
   /** The fields of the protocol's {@code Exit} for a planning read. */
   boolean killed, shared, needsMember;
   /** The bridge did not answer. */
-  boolean unanswered;
+  boolean noResponse;
   /** The bridge did not answer, and a retry does not help. */
   boolean rejected;
 
-  Answer(String output, String error, boolean success) {
+  CommandResult(String output, String error, boolean success) {
     this.output = output;
     this.error = error;
     this.success = success;

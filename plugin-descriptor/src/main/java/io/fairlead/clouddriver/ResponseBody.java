@@ -20,54 +20,54 @@ import java.util.concurrent.TimeUnit;
  * bridge is noticed, and closing it ends the call. It holds at most one portion that was not read yet, so that the bridge
  * is slowed down by a slow reader.
  */
-final class Body extends InputStream implements BodySubscriber<Body> {
-  private static final List<ByteBuffer> END = new ArrayList<>(); // known by identity: portions may be empty too
+final class ResponseBody extends InputStream implements BodySubscriber<ResponseBody> {
+  private static final List<ByteBuffer> END_OF_BODY = new ArrayList<>(); // known by identity: portions may be empty too
 
-  private final BlockingQueue<List<ByteBuffer>> arrived = new LinkedBlockingQueue<>();
-  private final CompletableFuture<Flow.Subscription> subscribed = new CompletableFuture<>();
+  private final BlockingQueue<List<ByteBuffer>> chunks = new LinkedBlockingQueue<>();
+  private final CompletableFuture<Flow.Subscription> subscription = new CompletableFuture<>();
   private volatile Throwable failure;
-  private volatile Duration patience;
-  private final Runnable silent;
-  private List<ByteBuffer> portion = List.of();
-  private int at;
+  private volatile Duration readTimeout;
+  private final Runnable onTimeout;
+  private List<ByteBuffer> chunk = List.of();
+  private int bufferIndex;
   private boolean ended;
 
   /** silent is run when patience has ended. */
-  Body(Duration patience, Runnable silent) {
-    this.patience = patience;
-    this.silent = silent;
+  ResponseBody(Duration readTimeout, Runnable onTimeout) {
+    this.readTimeout = readTimeout;
+    this.onTimeout = onTimeout;
   }
 
   /** How long one read may wait from now on. */
-  void patience(Duration d) {
-    patience = d;
+  void setReadTimeout(Duration timeout) {
+    readTimeout = timeout;
   }
 
   @Override
-  public CompletionStage<Body> getBody() {
+  public CompletionStage<ResponseBody> getBody() {
     return CompletableFuture.completedFuture(this);
   }
 
   @Override
   public void onSubscribe(Flow.Subscription s) {
-    subscribed.complete(s);
+    subscription.complete(s);
     s.request(1);
   }
 
   @Override
   public void onNext(List<ByteBuffer> buffers) {
-    arrived.add(buffers);
+    chunks.add(buffers);
   }
 
   @Override
   public void onError(Throwable t) {
     failure = t;
-    arrived.add(END);
+    chunks.add(END_OF_BODY);
   }
 
   @Override
   public void onComplete() {
-    arrived.add(END);
+    chunks.add(END_OF_BODY);
   }
 
   @Override
@@ -77,56 +77,56 @@ final class Body extends InputStream implements BodySubscriber<Body> {
   }
 
   @Override
-  public int read(byte[] to, int offset, int length) throws IOException {
+  public int read(byte[] target, int offset, int length) throws IOException {
     if (length == 0) {
       return 0;
     }
     while (!ended && !hasBufferedBytes()) {
-      next();
+      awaitChunk();
     }
     if (ended) {
       return -1;
     }
-    ByteBuffer buffer = portion.get(at);
+    ByteBuffer buffer = chunk.get(bufferIndex);
     int n = Math.min(length, buffer.remaining());
-    buffer.get(to, offset, n);
+    buffer.get(target, offset, n);
     return n;
   }
 
   private boolean hasBufferedBytes() {
-    while (at < portion.size() && !portion.get(at).hasRemaining()) {
-      at++;
+    while (bufferIndex < chunk.size() && !chunk.get(bufferIndex).hasRemaining()) {
+      bufferIndex++;
     }
-    return at < portion.size();
+    return bufferIndex < chunk.size();
   }
 
-  private void next() throws IOException {
+  private void awaitChunk() throws IOException {
     List<ByteBuffer> next;
     try {
-      next = arrived.poll(Math.max(1, patience.toMillis()), TimeUnit.MILLISECONDS);
+      next = chunks.poll(Math.max(1, readTimeout.toMillis()), TimeUnit.MILLISECONDS);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw new IOException("interrupted", e);
     }
     if (next == null) {
-      silent.run();
-      throw new HttpTimeoutException("no data received from the bridge for " + patience.toSeconds() + "s");
+      onTimeout.run();
+      throw new HttpTimeoutException("no data received from the bridge for " + readTimeout.toSeconds() + "s");
     }
-    if (next == END) {
+    if (next == END_OF_BODY) {
       ended = true;
       if (failure != null) {
         throw new IOException(failure.getMessage() == null ? failure.toString() : failure.getMessage(), failure);
       }
       return;
     }
-    portion = next;
-    at = 0;
-    subscribed.join().request(1);
+    chunk = next;
+    bufferIndex = 0;
+    subscription.join().request(1);
   }
 
   @Override
   public void close() {
-    subscribed.thenAccept(Flow.Subscription::cancel);
-    arrived.add(END);
+    subscription.thenAccept(Flow.Subscription::cancel);
+    chunks.add(END_OF_BODY);
   }
 }

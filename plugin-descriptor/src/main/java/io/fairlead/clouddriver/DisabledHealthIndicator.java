@@ -5,15 +5,15 @@ import org.springframework.boot.actuate.health.Health;
 import org.springframework.boot.actuate.health.HealthIndicator;
 
 /** Says in Clouddriver's health why the plugin does nothing. Clouddriver itself is well. */
-final class Refused implements HealthIndicator {
-  private final List<String> obstacles;
+final class DisabledHealthIndicator implements HealthIndicator {
+  private final List<String> problems;
 
-  Refused(List<String> obstacles) {
-    this.obstacles = obstacles;
+  DisabledHealthIndicator(List<String> problems) {
+    this.problems = problems;
   }
 
   @Override
   public Health health() {
-    return Health.unknown().withDetail("refused", obstacles).build();
+    return Health.unknown().withDetail("refused", problems).build();
   }
 }

@@ -31,58 +31,58 @@ import org.springframework.util.ClassUtils;
  * Clouddriver loads. Shall: it is new and of a name that the bridge asked for; the bridge's list, or its refusal, ends that.
  * A thread says again what the bridge did not hear, and reports accounts of other sources, and credentials that only Clouddriver can read.
  */
-final class Storage implements SmartInitializingSingleton, DisposableBean, Runnable {
-  private static final Logger log = LoggerFactory.getLogger(Storage.class);
+final class AccountStorageProxy implements SmartInitializingSingleton, DisposableBean, Runnable {
+  private static final Logger log = LoggerFactory.getLogger(AccountStorageProxy.class);
   /** A user waits for it. */
-  private static final Duration HINT = Duration.ofSeconds(3);
-  private static final Duration PAUSE = Duration.ofSeconds(5);
+  private static final Duration NOTIFY_TIMEOUT = Duration.ofSeconds(3);
+  private static final Duration POLL_INTERVAL = Duration.ofSeconds(5);
   /** The bridge forgets a report after three of these. */
-  private static final Duration REPORT = Duration.ofMinutes(1);
+  private static final Duration REPORT_INTERVAL = Duration.ofMinutes(1);
   private static final String TYPE = "kubernetes";
   /** Begins what is stored in place of a kubeconfig that the bridge has. */
-  private static final String SEALED = "fairlead-sealed:";
+  private static final String SEALED_PREFIX = "fairlead-sealed:";
 
-  private final Bridge bridge;
-  private final Accounts accounts;
+  private final BridgeClient bridge;
+  private final AccountWatcher accounts;
   private final Class<?> managedAccount;
-  private final Predicate<String> served;
-  private final Supplier<List<CredentialsDefinition>> others;
-  private final References references;
+  private final Predicate<String> isLoaded;
+  private final Supplier<List<CredentialsDefinition>> otherAccounts;
+  private final CredentialResolver resolver;
   private final Duration pollInterval;
   private final Thread thread = new Thread(this, "fairlead-storage");
   private volatile boolean stopped;
   /** How many calls store an account just now: until they have, the bridge finds nothing to take. */
-  private final Map<String, Integer> storing = new ConcurrentHashMap<>();
-  private final Set<String> said = ConcurrentHashMap.newKeySet();
+  private final Map<String, Integer> activeWrites = new ConcurrentHashMap<>();
+  private final Set<String> warnedAccounts = ConcurrentHashMap.newKeySet();
   /** Gives a stored account with the secrets to which it refers; null until there is a repository. */
-  private volatile Function<String, Object> stored;
+  private volatile Function<String, Object> accountLookup;
   // Used by the thread alone.
-  private JsonNode reported;
+  private JsonNode lastReport;
   private long reportedAt;
-  private String problem = "";
+  private String lastProblem = "";
 
   /** served: Clouddriver has credentials of this name. others: accounts of other sources than the repository and the bridge. */
-  Storage(Bridge bridge, Accounts accounts, Class<?> managedAccount, Predicate<String> served, Supplier<List<CredentialsDefinition>> others,
-      References references) {
-    this(bridge, accounts, managedAccount, served, others, references, PAUSE);
+  AccountStorageProxy(BridgeClient bridge, AccountWatcher accounts, Class<?> managedAccount, Predicate<String> isLoaded, Supplier<List<CredentialsDefinition>> otherAccounts,
+      CredentialResolver resolver) {
+    this(bridge, accounts, managedAccount, isLoaded, otherAccounts, resolver, POLL_INTERVAL);
   }
 
   /** Takes the interval between two checks for changes, which tests shorten. */
-  Storage(Bridge bridge, Accounts accounts, Class<?> managedAccount, Predicate<String> served,
-      Supplier<List<CredentialsDefinition>> others, References references, Duration pollInterval) {
+  AccountStorageProxy(BridgeClient bridge, AccountWatcher accounts, Class<?> managedAccount, Predicate<String> isLoaded,
+      Supplier<List<CredentialsDefinition>> otherAccounts, CredentialResolver resolver, Duration pollInterval) {
     this.pollInterval = pollInterval;
     this.bridge = bridge;
     this.accounts = accounts;
     this.managedAccount = managedAccount;
-    this.served = served;
-    this.others = others;
-    this.references = references;
+    this.isLoaded = isLoaded;
+    this.otherAccounts = otherAccounts;
+    this.resolver = resolver;
   }
 
   /** Stands in for the repository bean. Its methods go by their names: {@code save} is of 1.29. */
-  Object guard(Object repository) {
+  Object wrap(Object repository) {
     log.info("Fairlead: watching stored accounts ({})", repository.getClass().getSimpleName());
-    stored = name -> Clouddriver.storedAccount(repository, name);
+    accountLookup = name -> Clouddriver.storedAccount(repository, name);
     return Proxy.newProxyInstance(repository.getClass().getClassLoader(), ClassUtils.getAllInterfaces(repository), (proxy, method, arguments) -> {
       int count = arguments == null ? 0 : arguments.length;
       switch (method.getName()) {
@@ -90,21 +90,21 @@ final class Storage implements SmartInitializingSingleton, DisposableBean, Runna
         case "save":
         case "update":
           if (count == 1 && managedAccount.isInstance(arguments[0])) {
-            return put(((CredentialsDefinition) arguments[0]).getName(), () -> invoke(repository, method, arguments));
+            return storeAccount(((CredentialsDefinition) arguments[0]).getName(), () -> invoke(repository, method, arguments));
           }
           break;
         case "delete":
           if (count == 1 && arguments[0] instanceof String) {
-            Object nothing = invoke(repository, method, arguments);
-            deleted((String) arguments[0]);
-            return nothing;
+            Object result = invoke(repository, method, arguments);
+            onDeleted((String) arguments[0]);
+            return result;
           }
           break;
         case "listByType":
           // With one argument it is what Clouddriver loads; people page through the other one.
           if (count == 1 && TYPE.equals(arguments[0])) {
-            accounts.awaitComplete();
-            return stock((List<?>) invoke(repository, method, arguments));
+            accounts.awaitInitialList();
+            return excludeAgentAccounts((List<?>) invoke(repository, method, arguments));
           }
           break;
         default:
@@ -113,51 +113,51 @@ final class Storage implements SmartInitializingSingleton, DisposableBean, Runna
     });
   }
 
-  private interface Call {
-    Object make() throws Throwable;
+  private interface Invocation {
+    Object proceed() throws Throwable;
   }
 
-  private Object put(String name, Call call) throws Throwable {
-    if (!accounts.capture().stored(name)) {
-      return call.make();
+  private Object storeAccount(String name, Invocation invocation) throws Throwable {
+    if (!accounts.capture().matchesStored(name)) {
+      return invocation.proceed();
     }
-    storing.merge(name, 1, Integer::sum);
+    activeWrites.merge(name, 1, Integer::sum);
     try {
-      boolean fresh = !accounts.has(name) && !served.test(name);
-      boolean marked = fresh && accounts.expect(name); // before it is stored: another thread may load
-      Object answer;
+      boolean fresh = !accounts.contains(name) && !isLoaded.test(name);
+      boolean addedPending = fresh && accounts.addPending(name); // before it is stored: another thread may load
+      Object result;
       try {
-        answer = call.make();
-        references.forget(name);
+        result = invocation.proceed();
+        resolver.invalidate(name);
       } catch (Throwable e) {
-        if (marked && storing.get(name) == 1) {
-          accounts.expectNot(name);
+        if (addedPending && activeWrites.get(name) == 1) {
+          accounts.removePending(name);
         }
         throw e;
       }
-      hint(name, fresh);
-      return answer;
+      notifyBridge(name, fresh);
+      return result;
     } finally {
-      storing.computeIfPresent(name, (n, calls) -> calls == 1 ? null : calls - 1);
+      activeWrites.computeIfPresent(name, (n, calls) -> calls == 1 ? null : calls - 1);
     }
   }
 
-  private void deleted(String name) {
-    accounts.expectNot(name);
-    if (accounts.capture().stored(name)) {
-      hint(name, false);
+  private void onDeleted(String name) {
+    accounts.removePending(name);
+    if (accounts.capture().matchesStored(name)) {
+      notifyBridge(name, false);
     }
   }
 
   /** Tells the bridge to look at a stored account. */
-  private void hint(String name, boolean fresh) {
+  private void notifyBridge(String name, boolean fresh) {
     try {
-      JsonNode answer = bridge.call("NoticeAccount", Map.of("name", name, "fresh", fresh), HINT);
-      if (answer.path("taken").asBoolean()) {
+      JsonNode result = bridge.call("NoticeAccount", Map.of("name", name, "fresh", fresh), NOTIFY_TIMEOUT);
+      if (result.path("taken").asBoolean()) {
         return;
       }
-      accounts.expectNot(name);
-      String reason = answer.path("reason").asText();
+      accounts.removePending(name);
+      String reason = result.path("reason").asText();
       if (!reason.isEmpty()) {
         log.warn("Fairlead: stored account \"{}\" remains with the built-in Kubernetes provider: {}", name, reason);
       }
@@ -167,41 +167,41 @@ final class Storage implements SmartInitializingSingleton, DisposableBean, Runna
   }
 
   /** What is left for Clouddriver to serve by itself. */
-  private List<?> stock(List<?> stored) {
-    View view = accounts.view(); // after the storage was read: what is stored is expected before
-    List<Object> left = new ArrayList<>();
-    for (Object read : stored) {
-      Object definition = read;
+  private List<?> excludeAgentAccounts(List<?> stored) {
+    AccountSnapshot snapshot = accounts.snapshot(); // after the storage was read: what is stored is expected before
+    List<Object> remaining = new ArrayList<>();
+    for (Object listed : stored) {
+      Object definition = listed;
       String name = ((CredentialsDefinition) definition).getName();
-      if (view.takes(name)) {
+      if (snapshot.isAgentAccount(name)) {
         continue;
       }
-      if (sealed(definition)) {
-        definition = again(definition, name); // the bridge may have put the kubeconfig back, and then given the account back
+      if (isSealed(definition)) {
+        definition = reread(definition, name); // the bridge may have put the kubeconfig back, and then given the account back
       }
-      if (sealed(definition)) {
-        if (said.add(name)) {
+      if (isSealed(definition)) {
+        if (warnedAccounts.add(name)) {
           log.warn("Fairlead: skipping stored account \"{}\" because its kubeconfig is sealed in the bridge and no agent serves it "
               + "(run \"fairlead account unseal {}\" to restore the kubeconfig)", name, name);
         }
         continue;
       }
-      said.remove(name);
-      left.add(definition);
+      warnedAccounts.remove(name);
+      remaining.add(definition);
     }
-    return left;
+    return remaining;
   }
 
-  private static boolean sealed(Object definition) {
-    return Bridge.JSON.valueToTree(definition).path("kubeconfigContents").asText().startsWith(SEALED);
+  private static boolean isSealed(Object definition) {
+    return BridgeClient.JSON.valueToTree(definition).path("kubeconfigContents").asText().startsWith(SEALED_PREFIX);
   }
 
   /** The account as it is stored now; as it was read when that cannot be told. */
-  private Object again(Object read, String name) {
+  private Object reread(Object listed, String name) {
     try {
-      return stored.apply(name);
+      return accountLookup.apply(name);
     } catch (RuntimeException e) {
-      return read; // it was deleted, or refers to a secret that is not to be had
+      return listed; // it was deleted, or refers to a secret that is not to be had
     }
   }
 
@@ -224,16 +224,16 @@ final class Storage implements SmartInitializingSingleton, DisposableBean, Runna
   public void run() {
     Capture capture = accounts.capture();
     while (!stopped) {
-      capture = accounts.awaitOther(capture, pollInterval);
+      capture = accounts.awaitCaptureChange(capture, pollInterval);
       try {
         if (accounts.problem() == null) {
-          settle();
-          report(capture);
+          reconcilePending();
+          sendReport(capture);
         }
-        problem = "";
+        lastProblem = "";
       } catch (Throwable e) { // an error too: nobody else would tell the bridge
-        if (!stopped && !problem.equals(String.valueOf(e.getMessage()))) {
-          problem = String.valueOf(e.getMessage());
+        if (!stopped && !lastProblem.equals(String.valueOf(e.getMessage()))) {
+          lastProblem = String.valueOf(e.getMessage());
           log.warn("Fairlead: failed to report Clouddriver's accounts to the bridge", e);
         }
       }
@@ -241,68 +241,68 @@ final class Storage implements SmartInitializingSingleton, DisposableBean, Runna
   }
 
   /** Ends what is expected of the bridge: it has the account, does not want it, or is told again. */
-  void settle() {
+  void reconcilePending() {
     Capture capture = accounts.capture();
-    for (String name : accounts.expected()) {
-      if (storing.containsKey(name)) {
+    for (String name : accounts.pendingAccounts()) {
+      if (activeWrites.containsKey(name)) {
         continue;
       }
-      if (accounts.has(name) || capture.names(name) || !capture.stored(name)) {
-        accounts.expectNot(name);
+      if (accounts.contains(name) || capture.isClaimed(name) || !capture.matchesStored(name)) {
+        accounts.removePending(name);
       } else {
-        hint(name, true);
+        notifyBridge(name, true);
       }
     }
   }
 
   /** Tells what the bridge asks for, if it has changed or is due again. */
-  private void report(Capture capture) throws IOException {
-    if (!capture.reports()) {
-      reported = null;
-      references.retain(Set.of());
+  private void sendReport(Capture capture) throws IOException {
+    if (!capture.wantsReport()) {
+      lastReport = null;
+      resolver.retain(Set.of());
       return;
     }
     JsonNode missing;
     do {
-      ObjectNode message = gather(capture);
-      if (message.equals(reported) && System.nanoTime() - reportedAt < REPORT.toNanos()) {
+      ObjectNode message = buildReport(capture);
+      if (message.equals(lastReport) && System.nanoTime() - reportedAt < REPORT_INTERVAL.toNanos()) {
         return;
       }
       Map<String, JsonNode> fields = new LinkedHashMap<>();
       message.fieldNames().forEachRemaining(name -> fields.put(name, message.get(name)));
       missing = bridge.call("ReportAccounts", fields, Duration.ofSeconds(20)).path("missing");
-      reported = message;
+      lastReport = message;
       reportedAt = System.nanoTime();
       for (JsonNode files : missing) {
         List<String> paths = new ArrayList<>();
         files.path("paths").forEach(path -> paths.add(path.asText()));
-        references.want(files.path("account").asText(), paths);
+        resolver.requestFiles(files.path("account").asText(), paths);
       }
     } while (missing.size() > 0);
   }
 
-  private ObjectNode gather(Capture capture) {
-    ObjectNode message = Bridge.JSON.createObjectNode();
+  private ObjectNode buildReport(Capture capture) {
+    ObjectNode message = BridgeClient.JSON.createObjectNode();
     ArrayNode definitions = message.putArray("accounts");
-    ArrayNode credentials = Bridge.JSON.createArrayNode();
+    ArrayNode credentials = BridgeClient.JSON.createArrayNode();
     Set<String> seen = new HashSet<>();
     for (String name : capture.referring) {
-      Function<String, Object> repository = stored;
+      Function<String, Object> repository = accountLookup;
       if (repository != null && seen.add(name)) {
-        credentials.add(references.of(name, () -> Bridge.JSON.valueToTree(repository.apply(name))));
+        credentials.add(resolver.resolve(name, () -> BridgeClient.JSON.valueToTree(repository.apply(name))));
       }
     }
-    for (CredentialsDefinition account : others.get()) {
-      if (account.getName() == null || !capture.configured(account.getName()) || !seen.add(account.getName())) {
+    for (CredentialsDefinition account : otherAccounts.get()) {
+      if (account.getName() == null || !capture.matchesConfigured(account.getName()) || !seen.add(account.getName())) {
         continue;
       }
-      JsonNode definition = Bridge.JSON.valueToTree(account);
+      JsonNode definition = BridgeClient.JSON.valueToTree(account);
       definitions.add(definition);
-      if (References.refers(definition)) {
-        credentials.add(references.of(account.getName(), () -> definition));
+      if (CredentialResolver.hasExternalCredentials(definition)) {
+        credentials.add(resolver.resolve(account.getName(), () -> definition));
       }
     }
-    references.retain(seen);
+    resolver.retain(seen);
     if (credentials.size() > 0) {
       message.set("credentials", credentials);
     }
