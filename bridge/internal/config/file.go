@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 
@@ -25,16 +24,6 @@ func readFile(c *Config, file string, content []byte) []error {
 	return r.problems
 }
 
-type reader struct {
-	c        *Config
-	file     string
-	problems []error
-}
-
-func (r *reader) problem(at *yaml.Node, format string, args ...any) {
-	r.problems = append(r.problems, fmt.Errorf("%s:%d: %w", r.file, at.Line, fmt.Errorf(format, args...)))
-}
-
 // section reads the members of a section; path is "" for the whole file, else it ends in a dot.
 func (r *reader) section(n *yaml.Node, path string) {
 	if yamltree.IsNull(n) {
@@ -51,30 +40,6 @@ func (r *reader) section(n *yaml.Node, path string) {
 			r.problem(name, "%s: unknown setting%s", full, nearest(full))
 		}
 	})
-}
-
-// keys hands over each key of a section once, with its path as spelt has it.
-func (r *reader) keys(
-	n *yaml.Node, path string, spelt func(path string) string, read func(name, value *yaml.Node, path string),
-) {
-	if n.Kind != yaml.MappingNode {
-		r.problem(n, "%s: expected a mapping", cmp.Or(path, "top level"))
-		return
-	}
-	keys, unread := yamltree.Keys(n, strings.ToLower)
-	if unread != nil {
-		r.problem(unread, "%s: expected a mapping after <<", cmp.Or(path, "top level"))
-	}
-	seen := map[string]bool{}
-	for _, k := range keys {
-		full := spelt(strings.TrimPrefix(path+"."+k.Name.Value, "."))
-		if seen[full] {
-			r.problem(k.Name, "%s: duplicate setting; remove one of the entries", full)
-			continue
-		}
-		seen[full] = true
-		read(k.Name, k.Value, full)
-	}
 }
 
 // value reads one key's value. One that is empty counts as not given.

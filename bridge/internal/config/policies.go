@@ -2,16 +2,11 @@ package config
 
 import (
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
-
-	"github.com/fairlead/fairlead/internal/spelling"
-	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
 // CachePolicy is what to cache of some accounts: what the Armory Scale Agent's plugin and Clouddriver itself call
@@ -136,76 +131,6 @@ func (r *reader) checkPolicy(n *yaml.Node, path string, p *CachePolicy) {
 			}
 		}
 	}
-}
-
-// items are the members of a list; none, with a complaint, if it is no list.
-func (r *reader) items(n *yaml.Node, path string) []*yaml.Node {
-	if yamltree.IsNull(n) {
-		return nil
-	}
-	if n.Kind != yaml.SequenceNode {
-		r.problem(n, "%s: expected a list", path)
-		return nil
-	}
-	items := make([]*yaml.Node, len(n.Content))
-	for i, item := range n.Content {
-		items[i] = yamltree.Value(item)
-	}
-	return items
-}
-
-// members hands each member of a section to who knows it.
-func (r *reader) members(n *yaml.Node, path string, known map[string]func(path string, value *yaml.Node)) {
-	all := slices.Sorted(maps.Keys(known))
-	spelt := func(full string) string {
-		for _, key := range all {
-			if strings.EqualFold(path+"."+key, full) {
-				return path + "." + key
-			}
-		}
-		return full
-	}
-	r.keys(n, path, spelt, func(name, value *yaml.Node, full string) {
-		key := strings.TrimPrefix(full, path+".")
-		if read, ok := known[key]; ok {
-			read(full, value)
-			return
-		}
-		r.problem(name, "%s: unknown setting (valid settings: %s)%s", full, strings.Join(all, ", "), alike(key, all))
-	})
-}
-
-// alike suggests which of a section's keys was meant.
-func alike(name string, all []string) string {
-	if best := spelling.Nearest(name, all, len(name)/3+2); best != "" {
-		return fmt.Sprintf("; did you mean %s?", best)
-	}
-	return ""
-}
-
-func (r *reader) decode(n *yaml.Node, path, want string, into any) {
-	if yamltree.IsNull(n) {
-		return
-	}
-	if err := decodeInto(into, n); err != nil {
-		r.problem(n, "%s: expected %s", path, want)
-	}
-}
-
-// decodeInto takes numbers and booleans that are written as texts, too.
-func decodeInto(into any, n *yaml.Node) error {
-	if n.Kind != yaml.ScalarNode {
-		return n.Decode(into)
-	}
-	switch to := into.(type) {
-	case *bool:
-		return set(to, n.Value)
-	case *uint32:
-		number, err := strconv.ParseUint(strings.TrimSpace(n.Value), 10, 32)
-		*to = uint32(number)
-		return err
-	}
-	return n.Decode(into)
 }
 
 // parsePolicies reads cache.policies from one text, YAML or JSON, as the environment holds it.
