@@ -43,12 +43,10 @@ func (list AccountPolicies) Of(account string, matches func(pattern, name string
 func (*AccountPolicies) kind() string { return "a list of policies" }
 
 func (list *AccountPolicies) read(r *reader, n *yaml.Node, path string) {
-	*list = nil
-	for i, item := range r.items(n, path) {
+	*list = decodeList(r, n, path, func(item *yaml.Node, at string) AccountPolicy {
 		var p AccountPolicy
-		at := fmt.Sprintf("%s[%d]", path, i)
-		r.members(item, at, map[string]func(string, *yaml.Node){
-			"accounts": func(at string, n *yaml.Node) { r.decode(n, at, "a list of patterns", &p.Accounts) },
+		r.members(item, at, fieldDecoders{
+			"accounts": r.field("a list of patterns", &p.Accounts),
 			"logLevel": func(at string, n *yaml.Node) {
 				r.decode(n, at, "a log level", &p.LogLevel)
 				p.LogLevel = strings.ToLower(p.LogLevel)
@@ -59,12 +57,12 @@ func (list *AccountPolicies) read(r *reader, n *yaml.Node, path string) {
 			"limits": func(at string, n *yaml.Node) { r.limits(n, at, &p.Limits) },
 		})
 		r.checkPatterns(item, at, p.Accounts)
-		*list = append(*list, p)
-	}
+		return p
+	})
 }
 
 func (r *reader) limits(n *yaml.Node, path string, l *AccountLimits) {
-	number := func(most uint32, into *uint32) func(string, *yaml.Node) {
+	number := func(most uint32, into *uint32) fieldDecoder {
 		return func(at string, n *yaml.Node) {
 			r.decode(n, at, "a positive integer", into)
 			if *into < 1 || *into > most {
@@ -78,7 +76,7 @@ func (r *reader) limits(n *yaml.Node, path string, l *AccountLimits) {
 			}
 		}
 	}
-	r.members(n, path, map[string]func(string, *yaml.Node){
+	r.members(n, path, fieldDecoders{
 		"requestsPerSecond":          number(100_000, &l.RequestsPerSecond),
 		"requestBurst":               number(100_000, &l.RequestBurst),
 		"requestsAtOnce":             number(10_000, &l.RequestsAtOnce),

@@ -64,8 +64,27 @@ func (r *reader) items(n *yaml.Node, path string) []*yaml.Node {
 	return items
 }
 
+// decodeList returns the decoded items of a list. decodeItem receives each item with its indexed path.
+func decodeList[T any](r *reader, n *yaml.Node, path string, decodeItem func(*yaml.Node, string) T) (list []T) {
+	for i, item := range r.items(n, path) {
+		list = append(list, decodeItem(item, fmt.Sprintf("%s[%d]", path, i)))
+	}
+	return list
+}
+
+// fieldDecoder decodes the value of one key. The path is used in error messages.
+type fieldDecoder = func(path string, value *yaml.Node)
+
+// fieldDecoders maps the valid keys of a mapping to their decoders.
+type fieldDecoders = map[string]fieldDecoder
+
+// field returns a decoder that stores a value in into. want describes the expected type in error messages.
+func (r *reader) field(want string, into any) fieldDecoder {
+	return func(path string, n *yaml.Node) { r.decode(n, path, want, into) }
+}
+
 // members hands each member of a section to who knows it.
-func (r *reader) members(n *yaml.Node, path string, known map[string]func(path string, value *yaml.Node)) {
+func (r *reader) members(n *yaml.Node, path string, known fieldDecoders) {
 	all := slices.Sorted(maps.Keys(known))
 	spelt := func(full string) string {
 		for _, key := range all {

@@ -27,7 +27,7 @@ func (list *Groups) read(r *reader, n *yaml.Node, path string) {
 	for i, item := range r.items(n, path) {
 		g := groupspec.Default()
 		at := fmt.Sprintf("%s[%d]", path, i)
-		known := map[string]func(string, *yaml.Node){}
+		known := fieldDecoders{}
 		for key, field := range g.Fields() {
 			known[key] = func(at string, n *yaml.Node) {
 				r.decodeGroupField(n, at, field)

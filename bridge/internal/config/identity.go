@@ -25,62 +25,50 @@ func (*ServiceAccountRules) kind() string { return "a list of service account to
 func (*PeopleRules) kind() string         { return "a list of OIDC token rules" }
 
 func (list *CertificateRules) read(r *reader, n *yaml.Node, path string) {
-	*list = nil
-	for i, item := range r.items(n, path) {
+	*list = decodeList(r, n, path, func(item *yaml.Node, at string) identity.CertificateRule {
 		var rule identity.CertificateRule
-		at := fmt.Sprintf("%s[%d]", path, i)
-		r.members(item, at, map[string]func(string, *yaml.Node){
-			"accounts": func(at string, n *yaml.Node) { r.decode(n, at, "a list of patterns", &rule.Accounts) },
-			"subject": func(at string, n *yaml.Node) {
-				r.decode(n, at, "a list of regular expressions",
-					&rule.Subject)
-			},
-			"issuer": func(at string, n *yaml.Node) {
-				r.decode(n, at, "a list of regular expressions",
-					&rule.Issuer)
-			},
-			"dns": func(at string, n *yaml.Node) { r.decode(n, at, "a list of patterns", &rule.DNS) },
-			"uri": func(at string, n *yaml.Node) { r.decode(n, at, "a list of patterns", &rule.URI) },
+		r.members(item, at, fieldDecoders{
+			"accounts": r.field("a list of patterns", &rule.Accounts),
+			"subject":  r.field("a list of regular expressions", &rule.Subject),
+			"issuer":   r.field("a list of regular expressions", &rule.Issuer),
+			"dns":      r.field("a list of patterns", &rule.DNS),
+			"uri":      r.field("a list of patterns", &rule.URI),
 		})
 		if err := rule.Compile(); err != nil {
 			r.problem(item, "%s: %w", at, err)
 		}
-		*list = append(*list, rule)
-	}
+		return rule
+	})
 }
 
 // ServiceAccountRules are agents.serviceAccounts.
 type ServiceAccountRules []identity.TokenRule
 
 func (list *ServiceAccountRules) read(r *reader, n *yaml.Node, path string) {
-	*list = nil
-	for i, item := range r.items(n, path) {
+	*list = decodeList(r, n, path, func(item *yaml.Node, at string) identity.TokenRule {
 		var rule identity.TokenRule
-		at := fmt.Sprintf("%s[%d]", path, i)
 		known := issuerKeys(r, &rule)
-		known["subjects"] = func(at string, n *yaml.Node) { r.decode(n, at, "a list of patterns", &rule.Values) }
-		known["accounts"] = func(at string, n *yaml.Node) { r.decode(n, at, "a list of patterns", &rule.Accounts) }
+		known["subjects"] = r.field("a list of patterns", &rule.Values)
+		known["accounts"] = r.field("a list of patterns", &rule.Accounts)
 		r.members(item, at, known)
 		if err := rule.Check(); err != nil {
 			r.problem(item, "%s: %w", at, err)
 		}
-		*list = append(*list, rule)
-	}
+		return rule
+	})
 }
 
 // PeopleRules are admin.oidc.
 type PeopleRules []identity.TokenRule
 
 func (list *PeopleRules) read(r *reader, n *yaml.Node, path string) {
-	*list = nil
-	for i, item := range r.items(n, path) {
+	*list = decodeList(r, n, path, func(item *yaml.Node, at string) identity.TokenRule {
 		rule := identity.TokenRule{Claim: "groups"}
-		at := fmt.Sprintf("%s[%d]", path, i)
 		known := issuerKeys(r, &rule)
-		known["claim"] = func(at string, n *yaml.Node) { r.decode(n, at, "a claim name", &rule.Claim) }
-		known["values"] = func(at string, n *yaml.Node) { r.decode(n, at, "a list of patterns", &rule.Values) }
-		known["role"] = func(at string, n *yaml.Node) { r.decode(n, at, "a role", &rule.Role) }
-		known["accounts"] = func(at string, n *yaml.Node) { r.decode(n, at, "a list of patterns", &rule.Accounts) }
+		known["claim"] = r.field("a claim name", &rule.Claim)
+		known["values"] = r.field("a list of patterns", &rule.Values)
+		known["role"] = r.field("a role", &rule.Role)
+		known["accounts"] = r.field("a list of patterns", &rule.Accounts)
 		r.members(item, at, known)
 		err := rule.Check()
 		if rule.Role == "" {
@@ -89,16 +77,14 @@ func (list *PeopleRules) read(r *reader, n *yaml.Node, path string) {
 		if err != nil {
 			r.problem(item, "%s: %w", at, err)
 		}
-		*list = append(*list, rule)
-	}
+		return rule
+	})
 }
 
 // issuerKeys are what rules for tokens have in common.
-func issuerKeys(r *reader, rule *identity.TokenRule) map[string]func(string, *yaml.Node) {
-	text := func(into *string) func(string, *yaml.Node) {
-		return func(at string, n *yaml.Node) { r.decode(n, at, "a string", into) }
-	}
-	return map[string]func(string, *yaml.Node){
+func issuerKeys(r *reader, rule *identity.TokenRule) fieldDecoders {
+	text := func(into *string) fieldDecoder { return r.field("a string", into) }
+	return fieldDecoders{
 		"issuer": text(&rule.Issuer), "audience": text(&rule.Audience), "jwks": text(&rule.JWKS),
 		"jwksFile": text(&rule.JWKSFile),
 		"jwksURL":  text(&rule.JWKSURL), "caFile": text(&rule.CAFile), "tokenFile": text(&rule.TokenFile),

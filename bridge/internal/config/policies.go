@@ -50,48 +50,35 @@ var (
 )
 
 // policies reads the value of cache.policies.
-func (r *reader) policies(n *yaml.Node) (list []CachePolicy) {
-	const path = "cache.policies"
-	for i, item := range r.items(n, path) {
+func (r *reader) policies(n *yaml.Node) []CachePolicy {
+	return decodeList(r, n, "cache.policies", func(item *yaml.Node, at string) CachePolicy {
 		var p CachePolicy
-		at := fmt.Sprintf("%s[%d]", path, i)
-		r.members(item, at, map[string]func(string, *yaml.Node){
-			"accounts": func(at string, n *yaml.Node) {
-				r.decode(n, at, "a list of patterns",
-					&p.Accounts)
-			},
-			"kinds":     func(at string, n *yaml.Node) { r.decode(n, at, "a list of kinds", &p.Kinds) },
-			"omitKinds": func(at string, n *yaml.Node) { r.decode(n, at, "a list of kinds", &p.OmitKinds) },
-			"all":       func(at string, n *yaml.Node) { r.decode(n, at, "true or false", &p.All) },
-			"onlySpinnakerManaged": func(at string, n *yaml.Node) {
-				r.decode(n, at, "true or false",
-					&p.OnlySpinnakerManaged)
-			},
+		r.members(item, at, fieldDecoders{
+			"accounts":             r.field("a list of patterns", &p.Accounts),
+			"kinds":                r.field("a list of kinds", &p.Kinds),
+			"omitKinds":            r.field("a list of kinds", &p.OmitKinds),
+			"all":                  r.field("true or false", &p.All),
+			"onlySpinnakerManaged": r.field("true or false", &p.OnlySpinnakerManaged),
 			"customResources": func(at string, n *yaml.Node) {
-				for i, item := range r.items(n, at) {
-					p.CustomResources = append(p.CustomResources, r.customResource(item, fmt.Sprintf("%s[%d]", at, i)))
-				}
+				p.CustomResources = decodeList(r, n, at, r.customResource)
 			},
 			"cachingPolicies": func(at string, n *yaml.Node) {
-				for i, item := range r.items(n, at) {
-					p.CachingPolicies = append(p.CachingPolicies, r.cachingPolicy(item, fmt.Sprintf("%s[%d]", at, i)))
-				}
+				p.CachingPolicies = decodeList(r, n, at, r.cachingPolicy)
 			},
 		})
 		r.checkPolicy(item, at, &p)
-		list = append(list, p)
-	}
-	return list
+		return p
+	})
 }
 
 func (r *reader) customResource(n *yaml.Node, path string) CustomResource {
 	c := CustomResource{Namespaced: true} // as Clouddriver's class has it
-	r.members(n, path, map[string]func(string, *yaml.Node){
-		"kubernetesKind": func(at string, n *yaml.Node) { r.decode(n, at, "a kind", &c.KubernetesKind) },
-		"spinnakerKind":  func(at string, n *yaml.Node) { r.decode(n, at, "a Spinnaker kind", &c.SpinnakerKind) },
-		"deployPriority": func(at string, n *yaml.Node) { r.decode(n, at, "a number", &c.DeployPriority) },
-		"versioned":      func(at string, n *yaml.Node) { r.decode(n, at, "true or false", &c.Versioned) },
-		"namespaced":     func(at string, n *yaml.Node) { r.decode(n, at, "true or false", &c.Namespaced) },
+	r.members(n, path, fieldDecoders{
+		"kubernetesKind": r.field("a kind", &c.KubernetesKind),
+		"spinnakerKind":  r.field("a Spinnaker kind", &c.SpinnakerKind),
+		"deployPriority": r.field("a number", &c.DeployPriority),
+		"versioned":      r.field("true or false", &c.Versioned),
+		"namespaced":     r.field("true or false", &c.Namespaced),
 	})
 	if !kindForm.MatchString(c.KubernetesKind) || !strings.Contains(c.KubernetesKind, ".") {
 		r.problem(n, `%s.kubernetesKind: invalid value %q: must include the API group, as in "CronTab.stable.example.com"`, path,
@@ -101,12 +88,9 @@ func (r *reader) customResource(n *yaml.Node, path string) CustomResource {
 }
 
 func (r *reader) cachingPolicy(n *yaml.Node, path string) (c CachingPolicy) {
-	r.members(n, path, map[string]func(string, *yaml.Node){
-		"kubernetesKind": func(at string, n *yaml.Node) { r.decode(n, at, "a kind", &c.KubernetesKind) },
-		"maxEntriesPerAgent": func(at string, n *yaml.Node) {
-			r.decode(n, at, "a positive integer",
-				&c.MaxEntriesPerAgent)
-		},
+	r.members(n, path, fieldDecoders{
+		"kubernetesKind":     r.field("a kind", &c.KubernetesKind),
+		"maxEntriesPerAgent": r.field("a positive integer", &c.MaxEntriesPerAgent),
 	})
 	if !kindForm.MatchString(c.KubernetesKind) {
 		r.problem(n, `%s.kubernetesKind: invalid kind %q; use a name such as "pod" or "CronTab.stable.example.com"`, path,
