@@ -25,7 +25,6 @@ import (
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
 
-
 // procedures are those of the admin API. Each room serves its own.
 type procedures struct {
 	*admin.Audit
@@ -60,12 +59,12 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		Audit:    audit,
 	}
 	connected := &agentsapi.Agents{
-Bridge: b.cfg.Name,
-Version: b.version,
-Directory: b.directory,
-Sessions: b.sessions,
-Log: b.log,
-}
+		Bridge:    b.cfg.Name,
+		Version:   b.version,
+		Directory: b.directory,
+		Sessions:  b.sessions,
+		Log:       b.log,
+	}
 	scaleAgent := &armory.API{
 		Database:   b.store,
 		Accounts:   b.registry,
@@ -83,15 +82,15 @@ Log: b.log,
 		AuthorizeGroup: groups.AuthorizeFreeze,
 	}
 	served := procedures{
-		Audit:   audit,
+		Audit: audit,
 		process: process{b, &support.Collector{
-Config: b.cfg,
-Version: b.version,
-Started: b.started,
-Store: b.store,
-Metrics: b.metrics,
-Log: b.log,
-}},
+			Config:  b.cfg,
+			Version: b.version,
+			Started: b.started,
+			Store:   b.store,
+			Metrics: b.metrics,
+			Log:     b.log,
+		}},
 		activity: activity{
 			operations: b.store.OperationMinutes,
 			commits:    b.agentMetrics.Commits,
@@ -116,7 +115,7 @@ Log: b.log,
 			Compare:  b.sessions.Resync,
 			Log:      b.log,
 		},
-		Agents: connected,
+		Agents:  connected,
 		Dynamic: dynamics,
 		API:     scaleAgent,
 		Waves:   &migrationapi.Waves{Service: b.newWaves(), MayChange: dynamics.MayChange},

@@ -48,7 +48,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-
 // Bridge is one bridge process.
 type Bridge struct {
 	cfg     *config.Config

@@ -4,8 +4,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
 )
 
-
-
 // accountsHeader returns the plugin's report, which covers all providers. Without a report, it returns the header for
 // the bridge's own accounts and groups.
 func (b *Bridge) accountsHeader() *doctor.AccountsHeader {
@@ -14,4 +12,3 @@ func (b *Bridge) accountsHeader() *doctor.AccountsHeader {
 	}
 	return doctor.NewAccountsHeader(b.plugin.AccountNames(), nil)
 }
-

@@ -9,7 +9,6 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-
 // newCache makes what writes Clouddriver's tables.
 func (b *Bridge) newCache() *cache.Writer {
 	return cache.New(cache.Options{

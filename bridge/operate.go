@@ -9,7 +9,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/session"
 )
 
-
 // diagnose looks for known faults from where this bridge is.
 func (b *Bridge) diagnose(ctx context.Context) []doctor.Finding {
 	p := &doctor.Patient{
@@ -70,12 +69,7 @@ func (b *Bridge) diagnose(ctx context.Context) []doctor.Finding {
 	findings := doctor.Examine(ctx, p)
 	if fault := b.trust.KeyFileFault(); fault != nil {
 		keyFile := doctor.Finding{Check: "key-file", Level: doctor.Fault, Text: fault.Text, Fix: fault.Fix}
-findings = append([]doctor.Finding{keyFile}, findings...)
+		findings = append([]doctor.Finding{keyFile}, findings...)
 	}
 	return findings
 }
-
-
-
-
-

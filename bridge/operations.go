@@ -10,7 +10,6 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-
 // buildOperations makes what gives operations to sessions, here and at other bridges.
 func (b *Bridge) buildOperations() error {
 	b.history = operations.NewHistory(b.store, b.cfg.Name, b.cfg.Operations.Retention, b.log)

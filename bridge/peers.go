@@ -16,7 +16,6 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-
 // listenPeers opens the endpoint for other bridges and tells them where it is; nil: none is wanted.
 func (b *Bridge) listenPeers(ctx context.Context) (net.Listener, error) {
 	if b.cfg.Peers.Address == "" {
@@ -82,4 +81,3 @@ func (b *Bridge) servePeers(ctx context.Context, listener net.Listener) error {
 	}
 	return nil
 }
-

@@ -14,12 +14,11 @@ import (
 	"github.com/fairlead/fairlead/proto/logs"
 )
 
-
 // process serves the procedures of the admin API that are about this bridge's process: how it is, known faults, and
 // what helps others to understand it.
 type process struct {
-*Bridge
-bundle *support.Collector
+	*Bridge
+	bundle *support.Collector
 }
 
 // GetStatus implements the service.

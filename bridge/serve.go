@@ -19,7 +19,6 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-
 const (
 	// drainTime is how long agents and operations may take to leave when the bridge stops: less than the 30 s that
 	// Kubernetes gives.

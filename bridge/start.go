@@ -13,7 +13,6 @@ import (
 	"github.com/fairlead/fairlead/proto/logs"
 )
 
-
 // LoadConfig reads a bridge's configuration: defaults, the file (none if it is ""), the environment.
 func LoadConfig(file string) (*config.Config, error) { return config.Load(file, os.LookupEnv) }
 

@@ -18,7 +18,6 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-
 // health is what is known of the parts that the bridge depends on.
 type health struct {
 	// Nil while the database answers.

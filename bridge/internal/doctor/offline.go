@@ -13,8 +13,8 @@ import (
 	"github.com/fairlead/fairlead/proto/certfile"
 )
 
-
-// ExamineOffline looks for known faults with the configuration alone, for a bridge that does not start. The findings begin
+// ExamineOffline looks for known faults with the configuration alone, for a bridge that does not start. The findings
+// begin
 // with what keeps it from starting.
 func ExamineOffline(ctx context.Context, cfg *config.Config, version string, profiles []Profile) []Finding {
 	p := &Patient{Config: cfg, Version: version, Profiles: profiles, Now: time.Now()}

@@ -17,15 +17,13 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-
-
 // Agents serves the admin API procedures for agents.
 type Agents struct {
 	// Bridge and Version are the name and version of this bridge.
 	Bridge, Version string
-	Directory *directory.Directory
-	Sessions *session.Service
-	Log *slog.Logger
+	Directory       *directory.Directory
+	Sessions        *session.Service
+	Log             *slog.Logger
 }
 
 // ListAgents implements the service.

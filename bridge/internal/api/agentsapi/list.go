@@ -15,7 +15,6 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-
 // directoryTime is how long a list of agents waits for the database. Then it says what was known before.
 const directoryTime = 3 * time.Second
 

@@ -10,7 +10,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 )
 
-
 // ReplaceAuthority does a step of the succession of certificate authorities; "": it tells how it is. Other bridges read
 // it in Run.
 func (t *Manager) ReplaceAuthority(ctx context.Context, step identity.Step) (*identity.Authority, error) {

@@ -6,7 +6,6 @@ import (
 	"strings"
 )
 
-
 // KeyFileFault describes an encryption key that is missing from the key file, and how to restore it.
 type KeyFileFault struct{ Text, Fix string }
 

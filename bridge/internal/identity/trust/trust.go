@@ -28,7 +28,6 @@ import (
 	"github.com/fairlead/fairlead/proto/proof"
 )
 
-
 // Manager is who the bridge is for agents, plugins and other bridges, and by what it knows them and people.
 type Manager struct {
 	cfg    *config.Config
@@ -185,7 +184,6 @@ func (t *Manager) PluginCertificate() (*tls.Certificate, error) {
 	}
 	return nil, errors.New("the bridge is still starting and has no certificate yet")
 }
-
 
 // IssueForPlugin makes a certificate for a plugin, and tells whom it has to trust.
 func (t *Manager) IssueForPlugin(ctx context.Context, csr []byte, life time.Duration, description string) (id string,

@@ -8,7 +8,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-
 const (
 	keysInterval   = 10 * time.Second
 	forgetInterval = time.Hour

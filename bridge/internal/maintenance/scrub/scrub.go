@@ -12,7 +12,6 @@ import (
 	"github.com/fairlead/fairlead/internal/limits"
 )
 
-
 const (
 	scrubInterval = 10 * time.Minute
 	// scrubOverlap covers operations that end within Clouddriver's usual timeouts.

@@ -24,12 +24,12 @@ import (
 
 // Collector builds the support bundle of a running bridge.
 type Collector struct {
-	Config *config.Config
+	Config  *config.Config
 	Version string
 	Started time.Time
-	Store *store.Store
+	Store   *store.Store
 	Metrics prometheus.Gatherer
-	Log *slog.Logger
+	Log     *slog.Logger
 }
 
 // maximumFile bounds one file of a support bundle.
