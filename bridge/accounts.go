@@ -37,7 +37,7 @@ func (b *Bridge) newRegistry() *accounts.Registry {
 		ApplicationsTable: cats.TableName(b.cfg.Cache.TableNamespace, cats.Applications, false),
 		Called:            b.isCalled,
 		GroupNamed:        b.groupNamed,
-		Policy:            b.policy,
+		Policy:            b.policies.Account,
 		Metrics:           b.metrics,
 	})
 }

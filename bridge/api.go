@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"sync/atomic"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts/catalog"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/migration"
 	"github.com/fairlead/fairlead/bridge/internal/api/accountsapi"
@@ -78,7 +79,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 	groups := &groupapi.Groups{Groups: b.groups, Brake: b.brake, Rules: b.groupRules}
 	freezing := &operationsapi.Freezing{
 		Freezes:        b.freezes,
-		Accounts:       everyAccount{b.registry, b.groups}.List,
+		Accounts:       catalog.WithGroups{Registry: b.registry, Groups: b.groups}.List,
 		AuthorizeGroup: groups.AuthorizeFreeze,
 	}
 	served := procedures{

@@ -36,6 +36,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/config/reload"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/identity/trust"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
@@ -68,7 +69,7 @@ type Bridge struct {
 	history   *operations.History
 	modes     *operations.Modes
 	freezes   *operations.Freezes
-	runner    *counted
+	runner    *operations.CountingRunner
 	groups    *group.Groups
 	brake     *group.Brake
 	// groupRules are the groups as people defined them.
@@ -82,7 +83,8 @@ type Bridge struct {
 	agentMetrics *agentmetrics.Store
 
 	// What the configuration says about accounts; it changes with the file.
-	policies atomic.Pointer[policies]
+	policies      *reload.Policies
+	configWatcher *reload.Watcher
 	// Set when the first start-up is complete; it stays set.
 	ready  atomic.Bool
 	health health
@@ -92,7 +94,7 @@ type Bridge struct {
 // where they may be made. It connects to nothing and starts nothing.
 func New(cfg *config.Config, version string, log *slog.Logger) (*Bridge, error) {
 	b := &Bridge{cfg: cfg, log: log, version: version, started: time.Now(), metrics: prometheus.NewRegistry()}
-	b.policies.Store(policiesOf(cfg))
+	b.policies = reload.NewPolicies(cfg)
 	var err error
 	if b.key, err = identity.ReadKey(cfg.KeyFile); err != nil {
 		return nil, err
@@ -131,6 +133,10 @@ func (b *Bridge) build() (err error) {
 		return err
 	}
 	b.sessions = b.newSessions()
+	b.configWatcher = reload.NewWatcher(b.cfg, b.policies, func() {
+		b.sessions.Reconsider()
+		b.registry.Shown()
+	}, b.log)
 	if b.plugin, err = b.newPlugin(); err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ func (b *Bridge) newCache() *cache.Writer {
 		Bridges:             func() int { return len(b.directory.Others()) + 1 },
 		Log:                 b.log,
 		Metrics:             b.metrics,
-		Policy:              func(account string) *linkv1.CachePolicy { return b.policy(account).Cache },
+		Policy:              func(account string) *linkv1.CachePolicy { return b.policies.Account(account).Cache },
 	})
 }
 
@@ -38,7 +38,7 @@ func (b *Bridge) newSessions() *session.Service {
 		Peers:                     b.peers,
 		Fences:                    b.store,
 		Cache:                     b.cache,
-		Router:                    b.runner.router,
+		Router:                    b.runner.Router,
 		Dynamic:                   b.dynamic,
 		Refused:                   b.refused,
 		MaximumSessions:           b.cfg.Agents.MaximumSessions,

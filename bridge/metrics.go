@@ -38,7 +38,7 @@ func (b *Bridge) registerMetrics() {
 			return oneIf(b.health.database.Load() == nil)
 		}),
 		gauge("config_valid", "Whether the configuration file is valid (1) or not (0). While it is invalid, the previous settings stay in effect.", nil,
-			func() float64 { return oneIf(!b.health.fileRefused.Load()) }),
+			func() float64 { return oneIf(!b.configWatcher.Invalid()) }),
 		gauge("sessions", "Agents connected to this bridge.", nil, func() float64 {
 			return float64(len(b.sessions.Sessions()))
 		}),
@@ -79,7 +79,7 @@ func (b *Bridge) registerMetrics() {
 			Name:      "operations_total",
 			Help:      "Operations requested by callers.",
 		},
-			func() float64 { return float64(b.runner.count.Load()) }),
+			func() float64 { return float64(b.runner.Count()) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Namespace: "fairlead",
 			Subsystem: "bridge",

@@ -1,13 +1,8 @@
 package bridge
 
 import (
-	"context"
-	"io"
-	"sync/atomic"
-
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/peer"
-	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // buildOperations makes what gives operations to sessions, here and at other bridges.
@@ -27,7 +22,7 @@ func (b *Bridge) buildOperations() error {
 	if err != nil {
 		return err
 	}
-	b.runner = &counted{router: router}
+	b.runner = &operations.CountingRunner{Router: router}
 	b.peers = peer.NewClient(peer.Options{
 		Router:    router,
 		Directory: b.directory,
@@ -35,17 +30,4 @@ func (b *Bridge) buildOperations() error {
 		Log:       b.log,
 	})
 	return nil
-}
-
-// counted is the router, as the endpoints call it.
-type counted struct {
-	router *operations.Router
-	count  atomic.Uint64
-}
-
-// Run counts an operation and runs it.
-func (c *counted) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
-	output io.Writer) (*linkv1.Outcome, error) {
-	c.count.Add(1)
-	return c.router.Run(ctx, account, op, mutation, output)
 }

@@ -64,7 +64,7 @@ func (b *Bridge) servePeers(ctx context.Context, listener net.Listener) error {
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second,
 			PermitWithoutStream: true}),
 	)
-	relays := peer.NewServer(b.runner.router, b.directory, b.sessions.Kinds)
+	relays := peer.NewServer(b.runner.Router, b.directory, b.sessions.Kinds)
 	peerv1.RegisterPeerServiceServer(server, relays)
 	b.sessions.RegisterPeer(server)
 	ended := make(chan error, 1)

@@ -33,7 +33,7 @@ func (p process) GetStatus(ctx context.Context,
 	return connect.NewResponse(&adminv1.GetStatusResponse{
 		Version: p.version, Bridge: p.cfg.Name, Started: timestamppb.New(p.started), CaPin: p.trust.Pin(),
 		Sessions: p.listSessions(), Problems: slices.Concat(own, p.accountProblems(), starting, p.groupProblems(ctx)),
-		RowsWritten: rows, LinksWritten: links, Operations: p.runner.count.Load(),
+		RowsWritten: rows, LinksWritten: links, Operations: p.runner.Count(),
 		AgentsAddress: p.trust.AgentsAddress(), SealingKey: keys[len(keys)-1], FormerKeys: keys[:len(keys)-1],
 		Bridges: p.bridges(slices.Concat(own, starting)), AgentsTlsNames: p.trust.CertificateNames(),
 		AgentsRegistry: p.cfg.Agents.Registry, AgentsImagePullSecret: p.cfg.Agents.ImagePullSecret, Release: Release,

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts/catalog"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/fiat"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/scrub"
@@ -55,7 +56,7 @@ func (b *Bridge) serve(asked, running context.Context, leave func()) error {
 			URL:      address,
 			Bridge:   b.cfg.Name,
 			Bridges:  b.store.Bridges,
-			Accounts: everyAccount{b.registry, b.groups},
+			Accounts: catalog.WithGroups{Registry: b.registry, Groups: b.groups},
 			Log:      b.log,
 		})
 		group.Go(func() error { return syncer.Run(parts) })
@@ -71,14 +72,14 @@ func (b *Bridge) serve(asked, running context.Context, leave func()) error {
 	group.Go(func() error { return b.brake.Run(parts) })
 	group.Go(func() error { return b.groups.Loop(parts) })
 	group.Go(func() error { return b.directory.Follow(parts, groupsInterval, "groups", b.groupRules.Read) })
-	group.Go(func() error { return b.runner.router.Loop(parts) })
+	group.Go(func() error { return b.runner.Router.Loop(parts) })
 	group.Go(func() error { return b.peers.Run(parts) })
 	if peers != nil {
 		group.Go(func() error { return b.servePeers(parts, peers) })
 	}
 	group.Go(func() error { return b.trust.Run(parts) })
 	group.Go(func() error { return b.sessions.Run(parts) })
-	group.Go(func() error { return b.followConfig(parts) })
+	group.Go(func() error { return b.configWatcher.Run(parts) })
 	group.Go(func() error { return b.awaitTemplates(parts) })
 	group.Go(func() error { return b.becomeReady(parts) })
 	group.Go(func() error {

@@ -25,8 +25,6 @@ type health struct {
 	templates atomic.Bool
 	// Nil while metrics can be scraped.
 	metrics atomic.Pointer[outage]
-	// The configuration's file was changed into one that is wrong.
-	fileRefused atomic.Bool
 }
 
 type outage struct {
@@ -110,7 +108,7 @@ func (b *Bridge) ownProblems() (list []string) {
 		list = append(list, fmt.Sprintf(
 			"cannot serve metrics on metrics.address: %v; free the port, or set another address and restart the bridge", o.err))
 	}
-	if b.health.fileRefused.Load() {
+	if b.configWatcher.Invalid() {
 		// Not the error itself: it quotes the file, and Clouddriver's /health shows problems to everybody.
 		list = append(list, fmt.Sprintf("the configuration file is invalid; the bridge is using its previous settings and would fail to restart. "+
 			`For details, run "fairlead config check --bridge-config %s"`, b.cfg.File))

@@ -1,4 +1,4 @@
-package bridge
+package catalog
 
 import (
 	"slices"
@@ -6,14 +6,15 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/config/reload"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 func TestThePluginNamesTheTypesThatAPolicyAddsSoThatTheirRowsAreNotTakenForOrphans(t *testing.T) {
-	p := pluginAccounts{policy: (&policies{cache: config.Cache{Policies: []config.CachePolicy{
+	p := Catalog{policy: reload.NewPolicies(&config.Config{Cache: config.Cache{Policies: []config.CachePolicy{
 		{Accounts: []string{"some"}, Kinds: []string{"cm", "crontab"}}, {Accounts: []string{"all"}, All: true},
-	}}}).of}
+	}}}).Account}
 	facts := &linkv1.Facts{CustomResources: []*linkv1.CustomResource{{KubernetesKind: "CronTab.stable.example.com"},
 		{KubernetesKind: "Other.example.com"}}}
 	for account, want := range map[string][]cats.Type{

@@ -1,7 +1,12 @@
-package bridge
+// Package reload applies changes of the configuration file to a running bridge.
+//
+// Only Policies change at run time, and all of them are replaced together. An invalid file changes nothing. All other
+// settings require a restart.
+package reload
 
 import (
 	"slices"
+	"sync/atomic"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/config"
@@ -9,6 +14,25 @@ import (
 	"github.com/fairlead/fairlead/internal/glob"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
+
+// Policies holds the settings that take effect without a restart. It is safe for concurrent use.
+type Policies struct{ current atomic.Pointer[policies] }
+
+// NewPolicies returns the policies of a configuration.
+func NewPolicies(cfg *config.Config) *Policies {
+	p := &Policies{}
+	p.current.Store(policiesOf(cfg))
+	return p
+}
+
+// Account returns the policy for an account.
+func (p *Policies) Account(name string) accounts.Policy { return p.current.Load().of(name) }
+
+// Groups returns the groups that the configuration defines.
+func (p *Policies) Groups() []groupspec.Spec { return p.current.Load().groups }
+
+// GroupBrake returns the percentage of accounts that may fail before group deployments stop.
+func (p *Policies) GroupBrake() int { return p.current.Load().groupBrake }
 
 // policies are the parts of the configuration that are followed while the bridge runs.
 type policies struct {

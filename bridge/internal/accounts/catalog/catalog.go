@@ -1,0 +1,109 @@
+// Package catalog presents the account registry as Spinnaker sees it. It keeps no state: every call reads the registry.
+package catalog
+
+import (
+	"context"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/proto/cats"
+)
+
+// Catalog is the registry as the plugin's endpoint sees it.
+type Catalog struct {
+	registry *accounts.Registry
+	policy   func(account string) accounts.Policy
+	// leaves tells of dynamic accounts that Clouddriver has to give up, before their agents do.
+	leaves func(account string) bool
+	// labels are those of dynamic accounts, which their agents do not know.
+	labels func(account string) map[string]string
+}
+
+// New returns the catalog of the accounts in registry.
+func New(registry *accounts.Registry, policy func(account string) accounts.Policy, dynamics *dynamic.Service) Catalog {
+	return Catalog{registry: registry, policy: policy, leaves: dynamics.Leaves, labels: dynamics.Labels}
+}
+
+// List implements call.Accounts.
+func (c Catalog) List() (all []call.Account, complete bool) {
+	stay, _, complete := c.split()
+	return c.views(stay), complete
+}
+
+// Complete implements call.Accounts.
+func (c Catalog) Complete() bool { return c.registry.Complete() }
+
+// split parts the accounts that Clouddriver has from those that leave it.
+func (c Catalog) split() (stay, leave []accounts.Account, complete bool) {
+	all, _, complete := c.registry.List()
+	for _, a := range all {
+		if a.Declared.GetDynamic() != 0 && c.leaves(a.Declared.GetName()) {
+			leave = append(leave, a)
+		} else {
+			stay = append(stay, a)
+		}
+	}
+	return stay, leave, complete
+}
+
+func (c Catalog) views(list []accounts.Account) []call.Account {
+	views := make([]call.Account, len(list))
+	for i, a := range list {
+		views[i] = c.view(a)
+	}
+	return views
+}
+
+// Find implements call.Accounts.
+func (c Catalog) Find(ctx context.Context, name string) (call.Account, bool) {
+	a, known := c.registry.Find(ctx, name)
+	if !known {
+		return call.Account{}, false
+	}
+	return c.view(a), true
+}
+
+func (c Catalog) view(a accounts.Account) call.Account {
+	view := call.Account{Declared: a.Declared, Facts: a.Facts, Labels: a.Declared.GetLabels()}
+	if a.Declared.GetDynamic() != 0 {
+		view.Labels = c.labels(a.Declared.GetName())
+	}
+	policy := c.policy(a.Declared.GetName()).Cache
+	for _, kind := range policy.GetKinds() {
+		view.Types = append(view.Types, cats.ParseType(kind))
+	}
+	if policy.GetAll() {
+		view.Types = append(view.Types, cats.NativeTypes()...)
+	}
+	// A kind of configuration may lack its group; the cluster's own name has it.
+	for _, r := range a.Facts.GetCustomResources() {
+		if policy.GetAll() || names(policy.GetKinds(), r.GetKubernetesKind()) {
+			view.Types = append(view.Types, cats.ParseType(r.GetKubernetesKind()))
+		}
+	}
+	return view
+}
+
+// names tells whether one of the kinds may mean a qualified one.
+func names(kinds []string, qualified string) bool {
+	kind, _, _ := strings.Cut(qualified, ".")
+	for _, k := range kinds {
+		if strings.EqualFold(k, qualified) || strings.EqualFold(k, kind) {
+			return true
+		}
+	}
+	return false
+}
+
+// HoldNew implements call.Accounts.
+func (c Catalog) HoldNew(ctx context.Context, held func(leaving []call.Account) error) error {
+	return c.registry.HoldNew(ctx, func(leaving []accounts.Account) error {
+		_, leave, _ := c.split() // they have rows still
+		return held(c.views(append(leaving, leave...)))
+	})
+}
+
+// Changed implements call.Accounts.
+func (c Catalog) Changed() <-chan struct{} { return c.registry.Changed() }

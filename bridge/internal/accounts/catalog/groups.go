@@ -1,0 +1,25 @@
+package catalog
+
+import (
+	"slices"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group"
+)
+
+// WithGroups is what Spinnaker has of this bridge's accounts, groups included.
+type WithGroups struct {
+	*accounts.Registry
+
+	Groups *group.Groups
+}
+
+// List returns the accounts of the registry, followed by one account for each group.
+func (w WithGroups) List() (all []accounts.Account, revision string, complete bool) {
+	all, revision, complete = w.Registry.List()
+	all = slices.Clone(all)
+	for _, g := range w.Groups.Own() {
+		all = append(all, accounts.Account{Declared: g.Declared})
+	}
+	return all, revision, complete
+}

@@ -1,0 +1,97 @@
+package reload
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"reflect"
+	"sync/atomic"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/config"
+)
+
+// lookInterval is between two looks at the configuration's file. A change counts once two looks have seen the same, so
+// that no half of a file that is being written does.
+const lookInterval = 2 * time.Second
+
+// Watcher polls the configuration file and updates Policies.
+type Watcher struct {
+	cfg      *config.Config
+	policies *Policies
+	onChange func()
+	log      *slog.Logger
+	invalid  atomic.Bool
+}
+
+// NewWatcher returns a watcher for the file that cfg was loaded from. It calls onChange after each policy update.
+func NewWatcher(cfg *config.Config, policies *Policies, onChange func(), log *slog.Logger) *Watcher {
+	return &Watcher{cfg: cfg, policies: policies, onChange: onChange, log: log}
+}
+
+// Invalid reports whether the last reload rejected the file.
+func (w *Watcher) Invalid() bool { return w.invalid.Load() }
+
+// Run takes other policies as the file gives them; everything else waits for a restart.
+func (w *Watcher) Run(ctx context.Context) error {
+	w.doubt(w.cfg)
+	if w.cfg.File == "" {
+		return nil
+	}
+	ticker := time.NewTicker(lookInterval)
+	defer ticker.Stop()
+	look := func() string {
+		content, err := os.ReadFile(w.cfg.File)
+		if err != nil {
+			return "error: " + err.Error()
+		}
+		return string(content)
+	}
+	// The file may have changed while the bridge waited for its database, so the first one that settles is read, too.
+	inForce := "error: not read yet"
+	for seen := look(); ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-ticker.C:
+		}
+		now := look()
+		settled := now == seen
+		if seen = now; settled && now != inForce {
+			inForce = now
+			w.reload()
+		}
+	}
+}
+
+// reload puts the file's policies in force, unless something is wrong with it.
+func (w *Watcher) reload() {
+	cfg, err := config.Load(w.cfg.File, os.LookupEnv)
+	w.invalid.Store(err != nil)
+	if err != nil {
+		w.log.Error("invalid configuration; keeping the previous configuration", "file", w.cfg.File, "error", err.Error())
+		return
+	}
+	if next := policiesOf(cfg); !reflect.DeepEqual(next, w.policies.current.Load()) {
+		w.policies.current.Store(next)
+		w.log.Info("account policies reloaded", "file", w.cfg.File)
+		w.doubt(cfg)
+		w.onChange()
+	}
+	if !reflect.DeepEqual(withoutPolicies(cfg), withoutPolicies(w.cfg)) {
+		w.log.Warn("some configuration changes require a bridge restart", "file", w.cfg.File)
+	}
+}
+
+func (w *Watcher) doubt(cfg *config.Config) {
+	for _, doubt := range cfg.Doubts() {
+		w.log.Warn("possible typo in the configuration", "detail", doubt)
+	}
+}
+
+func withoutPolicies(c *config.Config) config.Config {
+	rest := *c
+	rest.Cache.Policies, rest.Accounts.Policies, rest.Accounts.Groups = nil, nil, nil
+	rest.Accounts.GroupBrake = 0
+	return rest
+}

@@ -1,0 +1,42 @@
+package operations
+
+import (
+	"context"
+	"io"
+	"sync/atomic"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// FreezeGuard sends operations to Groups, except mutations of a frozen account or group. It sends those to Router,
+// which rejects them and records the rejection.
+type FreezeGuard struct {
+	Groups, Router call.Runner
+	Freezes        *Freezes
+}
+
+// Run implements call.Runner.
+func (g FreezeGuard) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
+	output io.Writer) (*linkv1.Outcome, error) {
+	if mutation && g.Freezes.Refusal(account) != nil {
+		return g.Router.Run(ctx, account, op, mutation, output)
+	}
+	return g.Groups.Run(ctx, account, op, mutation, output)
+}
+
+// CountingRunner counts the operations that callers send to Router. Operations relayed by other bridges bypass it.
+type CountingRunner struct {
+	Router *Router
+	count  atomic.Uint64
+}
+
+// Count returns the number of operations requested so far.
+func (c *CountingRunner) Count() uint64 { return c.count.Load() }
+
+// Run counts an operation and runs it.
+func (c *CountingRunner) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
+	output io.Writer) (*linkv1.Outcome, error) {
+	c.count.Add(1)
+	return c.Router.Run(ctx, account, op, mutation, output)
+}
