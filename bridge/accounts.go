@@ -1,11 +1,10 @@
 package bridge
 
 import (
-	"context"
-
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group"
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/proto/cats"
 )
@@ -35,20 +34,12 @@ func (b *Bridge) newRegistry() *accounts.Registry {
 			Bytes: b.cfg.Accounts.MaximumBytes, BytesOfIdentity: b.cfg.Accounts.MaximumBytesOfIdentity,
 		},
 		ApplicationsTable: cats.TableName(b.cfg.Cache.TableNamespace, cats.Applications, false),
-		Called:            b.isCalled,
-		GroupNamed:        b.groupNamed,
+		Called:            b.pluginCallers.Connected,
+		GroupNamed:        group.Names{Store: b.store, Configured: b.policies.Groups}.Named,
 		Policy:            b.policies.Account,
 		Metrics:           b.metrics,
 	})
 }
-
-// groupNamed defers the use of b.groupRules, which is created after the registry.
-func (b *Bridge) groupNamed(ctx context.Context, name string) (string, error) {
-	return b.groupRules.Named(ctx, name)
-}
-
-// isCalled tells whether a Clouddriver's plugin calls this bridge now.
-func (b *Bridge) isCalled() bool { return b.plugin.Calling().Now }
 
 // newDynamic makes what gives accounts to agents at run time.
 func (b *Bridge) newDynamic() *dynamic.Service {

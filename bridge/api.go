@@ -186,7 +186,7 @@ func (b *Bridge) newWaves() *migration.Service {
 		Follows:           b.scan.Follows,
 		Groups:            b.groupNames,
 		Survey:            b.scan.Survey,
-		Called:            b.isCalled,
+		Called:            b.pluginCallers.Connected,
 		Unseal:            b.scan.UnsealIfSealed,
 		ApplicationsTable: cats.TableName(b.cfg.Cache.TableNamespace, cats.Applications, false),
 		Log:               b.log,

@@ -77,8 +77,10 @@ type Bridge struct {
 	peers      *peer.Client
 	sessions   *session.Service
 	plugin     *plugin.Server
-	admin      *admin.Server
-	metrics    *prometheus.Registry
+	// pluginCallers records the plugins that call the plugin endpoint.
+	pluginCallers *plugin.Callers
+	admin         *admin.Server
+	metrics       *prometheus.Registry
 	// agentMetrics are those that agents have sent.
 	agentMetrics *agentmetrics.Store
 
@@ -120,6 +122,7 @@ func New(cfg *config.Config, version string, log *slog.Logger) (*Bridge, error) 
 // build makes the parts, each after those that it depends on.
 func (b *Bridge) build() (err error) {
 	b.agentMetrics = agentmetrics.New(b.metrics)
+	b.pluginCallers = plugin.NewCallers()
 	b.directory = b.newDirectory()
 	b.cache = b.newCache()
 	b.registry = b.newRegistry()
@@ -137,6 +140,7 @@ func (b *Bridge) build() (err error) {
 		b.sessions.Reconsider()
 		b.registry.Shown()
 	}, b.log)
+	b.buildGroups()
 	if b.plugin, err = b.newPlugin(); err != nil {
 		return err
 	}

@@ -1,19 +1,14 @@
 package bridge
 
 import (
-	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
-	"github.com/fairlead/fairlead/bridge/internal/operations/group"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
 )
 
 // newPlugin makes the endpoint that Clouddriver calls.
 func (b *Bridge) newPlugin() (*plugin.Server, error) {
-	b.brake = group.NewBrake(b.store, b.policies.GroupBrake, b.metrics, b.log)
-	b.groupRules = group.NewRules(b.store, b.policies.Groups, config.ParseGroup, b.registry.Shown, b.log)
-	b.groups = b.newGroups()
 	return plugin.New(plugin.Options{
 		Address:    b.cfg.Plugin.Address,
 		SecretFile: b.cfg.Plugin.SecretFile,
@@ -22,6 +17,7 @@ func (b *Bridge) newPlugin() (*plugin.Server, error) {
 		Runner:     b.groupRunner(),
 		Groups:     b.groups,
 		Scan:       b.scan,
+		Callers:    b.pluginCallers,
 		Status:     b.pluginStatus,
 		Metrics:    b.metrics,
 		Log:        b.log,

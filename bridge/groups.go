@@ -4,8 +4,16 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/catalog"
+	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
 )
+
+// buildGroups creates the circuit breaker, the group definitions and the group runner.
+func (b *Bridge) buildGroups() {
+	b.brake = group.NewBrake(b.store, b.policies.GroupBrake, b.metrics, b.log)
+	b.groupRules = group.NewRules(b.store, b.policies.Groups, config.ParseGroup, b.registry.Shown, b.log)
+	b.groups = b.newGroups()
+}
 
 // newGroups puts the configured groups between Clouddriver and the accounts.
 func (b *Bridge) newGroups() *group.Groups {

@@ -62,10 +62,10 @@ func (b *Bridge) registerMetrics() {
 			return float64(b.agentMetrics.Agents())
 		}),
 		gauge("plugin_calling",
-			"Whether a Clouddriver plugin is connected to this bridge (1) or not (0). A running plugin stays connected.", prometheus.Labels{"from": pluginFrom(b.cfg)}, func() float64 { return oneIf(b.plugin.Calling().Now) }),
+			"Whether a Clouddriver plugin is connected to this bridge (1) or not (0). A running plugin stays connected.", prometheus.Labels{"from": pluginFrom(b.cfg)}, func() float64 { return oneIf(b.pluginCallers.Calling().Now) }),
 		gauge("plugin_certificate_expiry_timestamp_seconds",
 			"Earliest expiry time of any plugin certificate, or 0 if there is none (as with a sidecar bridge).", nil, func() float64 {
-				if end := b.plugin.CertificateEnd(); !end.IsZero() {
+				if end := b.pluginCallers.CertificateEnd(); !end.IsZero() {
 					return float64(end.Unix())
 				}
 				return 0

@@ -22,7 +22,7 @@ func (b *Bridge) diagnose(ctx context.Context) []doctor.Finding {
 		Groups:   b.checkGroups(ctx),
 	}
 	p.AccountsHeader = b.accountsHeader()
-	seen := b.plugin.Calling()
+	seen := b.pluginCallers.Calling()
 	p.Plugin = &doctor.Plugin{
 		Version: seen.Version,
 		Calling: seen.Now,

@@ -117,7 +117,7 @@ func (b *Bridge) ownProblems() (list []string) {
 		list = append(list, fault.Text+". To fix this, "+fault.Fix)
 	}
 	list = append(list, b.trust.Problems()...)
-	if problem := b.plugin.Problem(); problem != "" {
+	if problem := b.pluginCallers.Problem(); problem != "" {
 		list = append(list, problem)
 	}
 	if age := b.cache.Oldest(); age > doctor.MaximumBacklog {

@@ -198,7 +198,7 @@ func changes(t *testing.T, d *storetest.DB) {
 	step("its cluster's custom resources", true, facts(&linkv1.Facts{Account: "a", CustomResources: crd}))
 	step("facts of an account that is not there", false, facts(&linkv1.Facts{Account: "zz", CustomResources: crd}))
 	step("another declaration", true, func() {
-		if _, err := r.Declare(t.Context(), agent, all,
+		if _, err := r.Declare(t.Context(), agent, all, nil,
 			[]*linkv1.Account{{Name: "a", Metrics: true, CustomResources: crd}}); err != nil {
 			t.Fatal(err)
 		}
@@ -382,12 +382,12 @@ func away(t *testing.T, d *storetest.DB) {
 	if reasons := declare(t, r, scope{""}, "a"); reasons[0] != "" {
 		t.Errorf("a known declaration: %q", reasons[0])
 	}
-	verdicts, err := r.Declare(t.Context(), agent, scope{"a"},
+	verdicts, err := r.Declare(t.Context(), agent, scope{"a"}, nil,
 		[]*linkv1.Account{{Name: "new"}, {Name: "a", Kinds: []string{"pod"}}, {Name: "another"}})
 	if err == nil || len(verdicts) != 2 || verdicts[0].GetAccepted() || !verdicts[1].GetAccepted() {
 		t.Errorf("one that is not its, a known one and an unknown one: %v, %v", verdicts, err)
 	}
-	if _, err := r.Declare(t.Context(), agent, scope{""}, []*linkv1.Account{{Name: "a"}}); err == nil {
+	if _, err := r.Declare(t.Context(), agent, scope{""}, nil, []*linkv1.Account{{Name: "a"}}); err == nil {
 		t.Error("a changed declaration was accepted without the database")
 	}
 	if _, known := r.Get("a"); !known {

@@ -14,7 +14,7 @@ import (
 func asks(t *testing.T, r *accounts.Registry, who string, d *linkv1.Account) string {
 	t.Helper()
 	d.Name = "prod"
-	v, err := r.Declare(t.Context(), &linkv1.Agent{Name: "host of " + who, Instance: who}, scope{""},
+	v, err := r.Declare(t.Context(), &linkv1.Agent{Name: "host of " + who, Instance: who}, scope{""}, nil,
 		[]*linkv1.Account{d})
 	if err != nil {
 		t.Fatal(err)

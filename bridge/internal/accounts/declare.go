@@ -32,7 +32,9 @@ type Scope interface {
 // Declare takes what an agent says about its accounts and returns a verdict for each, in the same order. An error means
 // that the database could not be asked about those that have none, and that all have to be declared again. What the
 // registry knows to be the same already is accepted without the database.
-func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope,
+//
+// given decides which dynamic accounts the agent may serve. If it is nil, the agent may serve all of them.
+func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope, given Given,
 	declared []*linkv1.Account) ([]*linkv1.AccountVerdict, error) {
 	undecided, away := r.learn(ctx, declared)
 	verdicts := make([]*linkv1.AccountVerdict, 0, len(declared))
@@ -47,7 +49,7 @@ func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope
 		if reason == "" {
 			reason = r.refuseReleased(d.GetName())
 		}
-		if given := r.decides(); reason == "" && d.GetDynamic() != 0 && given != nil {
+		if reason == "" && d.GetDynamic() != 0 && given != nil {
 			var err error
 			if reason, err = given.Forbids(ctx, d.GetName()); err != nil {
 				away = err
@@ -64,7 +66,7 @@ func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope
 			seen[store.Folded(d.GetName())] = d.GetName()
 			var err error
 			complete := policy.completes(placed(agent, r.bind(d)))
-			if reason, err = r.declare(ctx, agent, scope.Subject(), complete); err != nil {
+			if reason, err = r.declare(ctx, agent, scope.Subject(), given, complete); err != nil {
 				away = err
 				continue
 			}
@@ -109,8 +111,8 @@ func refuse(name string, scope Scope) string {
 }
 
 // declare stores a declaration; the reason is "" when it did.
-func (r *Registry) declare(ctx context.Context, agent *linkv1.Agent, identity string, d *linkv1.Account) (reason string,
-	err error) {
+func (r *Registry) declare(ctx context.Context, agent *linkv1.Agent, identity string, given Given,
+	d *linkv1.Account) (reason string, err error) {
 	name, who := d.GetName(), describe(agent)
 	r.mu.Lock()
 	known, removing := r.accounts[name], r.removing[name]
@@ -154,7 +156,7 @@ func (r *Registry) declare(ctx context.Context, agent *linkv1.Agent, identity st
 		return fmt.Sprintf("cannot store the declaration of account %q: %v", name, err), nil
 	}
 	var admission store.Admission
-	if given := r.decides(); d.GetDynamic() != 0 && given != nil {
+	if d.GetDynamic() != 0 && given != nil {
 		admission = given.Admission()
 	}
 	revision, err := r.o.Store.PutAccount(ctx, name, text, who, admission)

@@ -84,7 +84,7 @@ func TestDeclarationsHaveALimitInBytesAndThoseWithinItGoOn(t *testing.T) {
 		for i := range kinds {
 			d.Kinds = append(d.Kinds, fmt.Sprintf("%098d", i)) // 100 bytes each
 		}
-		verdicts, err := r.Declare(t.Context(), agent, s, []*linkv1.Account{d})
+		verdicts, err := r.Declare(t.Context(), agent, s, nil, []*linkv1.Account{d})
 		if err != nil {
 			t.Fatal(err)
 		}

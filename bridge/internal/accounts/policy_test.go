@@ -31,7 +31,7 @@ func TestAnAcceptedAccountIsToldItsPolicyAndARefusedOneIsNot(t *testing.T) {
 	for _, name := range []string{"prod", "test"} {
 		r.accounts[name] = &account{Account: Account{Declared: &linkv1.Account{Name: name}, Agent: "agent"}}
 	}
-	verdicts, err := r.Declare(context.Background(), agent, everything{},
+	verdicts, err := r.Declare(context.Background(), agent, everything{}, nil,
 		[]*linkv1.Account{{Name: "prod"}, {Name: "test"}, {Name: "-"}})
 	if err != nil || len(verdicts) != 3 {
 		t.Fatal(verdicts, err)

@@ -111,9 +111,8 @@ type Registry struct {
 	looked time.Time
 
 	mu sync.Mutex
-	// tells and given are whom others have named (OnLeaving, Ask); nil: nobody.
+	// tells is the listener that OnLeaving registered, or nil.
 	tells    func(account string)
-	given    Given
 	accounts map[string]*account
 	// used is what the accounts take of the limits, usedBy what those do that an identity brought.
 	used     usage
@@ -183,20 +182,6 @@ func (r *Registry) leave(account string) {
 	if told != nil {
 		told(account)
 	}
-}
-
-// Ask has somebody decide about accounts that were given to agents at run time.
-func (r *Registry) Ask(g Given) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.given = g
-}
-
-// decides is whom Ask named; nil: nobody, and agents may have any account.
-func (r *Registry) decides() Given {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.given
 }
 
 // view is an account as callers see it. The lock is held.

@@ -121,7 +121,7 @@ func declare(t *testing.T, r *accounts.Registry, s accounts.Scope, names ...stri
 	for _, n := range names {
 		list = append(list, &linkv1.Account{Name: n, Kinds: []string{"pod"}})
 	}
-	verdicts, err := r.Declare(t.Context(), agent, s, list)
+	verdicts, err := r.Declare(t.Context(), agent, s, nil, list)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -57,7 +57,7 @@ func newWorld(t *testing.T, d *storetest.DB, absentWait time.Duration) *world {
 	}
 	running(t, w.directory.Run, w.registry.Run, history.Run, w.Loop)
 	must.Eventually(t, patience, "the registry is complete", w.registry.Complete)
-	if _, err := w.registry.Declare(t.Context(), &linkv1.Agent{Name: "agent"}, everything{},
+	if _, err := w.registry.Declare(t.Context(), &linkv1.Agent{Name: "agent"}, everything{}, nil,
 		[]*linkv1.Account{{Name: "a"}, {Name: "b"}}); err != nil {
 		t.Fatal(err)
 	}

@@ -71,7 +71,7 @@ func (s *Server) identify(r *http.Request) (identity.Identity, error) {
 		}
 		who, err := s.o.Remote.Identify(r.Context(), chain)
 		if err == nil {
-			s.noteExpiry(who)
+			s.callers.noteExpiry(who)
 		}
 		return who, err
 	}

@@ -5,11 +5,12 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
-// callers counts the calls under way. A Clouddriver that lives has always one: its stream of accounts.
-type callers struct {
+// Callers counts the calls under way. A Clouddriver that lives has always one: its stream of accounts.
+type Callers struct {
 	mu    sync.Mutex
 	count int
 	// none is closed while count is 0; since is when that began.
@@ -18,6 +19,8 @@ type callers struct {
 	// called tells whether anybody ever has, version is what the last one said it is.
 	called  bool
 	version string
+	// first is the certificate that expires first among those that remote plugins present.
+	first atomic.Pointer[expiry]
 }
 
 // pluginAgent is how the plugin begins its User-Agent; its version follows.
@@ -34,20 +37,21 @@ type Calling struct {
 }
 
 // Calling tells what was seen of the plugin.
-func (s *Server) Calling() Calling {
-	c := s.callers
+func (c *Callers) Calling() Calling {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return Calling{Now: c.count > 0, Ever: c.called, Since: c.since, Version: c.version}
 }
 
-func newCallers() *callers {
-	c := &callers{none: make(chan struct{}), since: time.Now()}
+// NewCallers returns a record without calls. It is separate from Server because components that the server depends on
+// read it.
+func NewCallers() *Callers {
+	c := &Callers{none: make(chan struct{}), since: time.Now()}
 	close(c.none)
 	return c
 }
 
-func (c *callers) counted(next http.Handler) http.Handler {
+func (c *Callers) counted(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c.begin(r.UserAgent())
 		defer c.end()
@@ -55,7 +59,7 @@ func (c *callers) counted(next http.Handler) http.Handler {
 	})
 }
 
-func (c *callers) begin(agent string) {
+func (c *Callers) begin(agent string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.called = true
@@ -67,7 +71,7 @@ func (c *callers) begin(agent string) {
 	}
 }
 
-func (c *callers) end() {
+func (c *Callers) end() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.count--; c.count == 0 {
@@ -76,7 +80,7 @@ func (c *callers) end() {
 	}
 }
 
-func (c *callers) now() (none <-chan struct{}, since time.Time) {
+func (c *Callers) now() (none <-chan struct{}, since time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.none, c.since
@@ -109,3 +113,6 @@ func (s *Server) AwaitQuiet(ctx context.Context, d time.Duration) {
 		}
 	}
 }
+
+// Connected reports whether a plugin has a call in progress.
+func (c *Callers) Connected() bool { return c.Calling().Now }

@@ -11,7 +11,7 @@ import (
 
 func TestQuietIsWhenNobodyHasCalledForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &Server{callers: newCallers()}
+		s := &Server{callers: NewCallers()}
 		call := func(takes time.Duration) {
 			handler := s.callers.counted(http.HandlerFunc(func(http.ResponseWriter,
 				*http.Request) {
@@ -40,7 +40,7 @@ func TestQuietIsWhenNobodyHasCalledForAWhile(t *testing.T) {
 
 func TestNobodyIsWaitedForLongerThanAllowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &Server{callers: newCallers()}
+		s := &Server{callers: NewCallers()}
 		s.callers.begin("")
 		ctx, cancel := context.WithTimeout(t.Context(), 11*time.Minute)
 		defer cancel()

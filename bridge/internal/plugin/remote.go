@@ -63,28 +63,28 @@ func watched(ctx context.Context, who identity.Identity, accounts bool) (context
 }
 
 // noteExpiry keeps the certificate that ends first, of those that are in use.
-func (s *Server) noteExpiry(who identity.Identity) {
+func (c *Callers) noteExpiry(who identity.Identity) {
 	if who.Until.IsZero() {
 		return
 	}
 	now := time.Now()
-	if first := s.first.Load(); first == nil || now.Sub(first.heard) > expiryHeard || !who.Until.After(first.end) {
-		s.first.Store(&expiry{name: who.Name, end: who.Until, heard: now})
+	if first := c.first.Load(); first == nil || now.Sub(first.heard) > expiryHeard || !who.Until.After(first.end) {
+		c.first.Store(&expiry{name: who.Name, end: who.Until, heard: now})
 	}
 }
 
 // CertificateEnd is when the first of the certificates ends that remote plugins show; zero: none shows one.
-func (s *Server) CertificateEnd() time.Time {
-	if e := s.first.Load(); e != nil && time.Since(e.heard) <= expiryHeard {
+func (c *Callers) CertificateEnd() time.Time {
+	if e := c.first.Load(); e != nil && time.Since(e.heard) <= expiryHeard {
 		return e.end
 	}
 	return time.Time{}
 }
 
 // Problem says that a remote plugin's certificate ends soon; "": none does.
-func (s *Server) Problem() string {
-	e := s.first.Load()
-	if end := s.CertificateEnd(); end.IsZero() || time.Until(end) >= expirySoon {
+func (c *Callers) Problem() string {
+	e := c.first.Load()
+	if end := c.CertificateEnd(); end.IsZero() || time.Until(end) >= expirySoon {
 		return ""
 	}
 	return fmt.Sprintf("the plugin's %s expires at %s; run \"fairlead plugin certificate\" to issue a new one",

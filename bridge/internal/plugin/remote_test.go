@@ -123,8 +123,8 @@ func TestOverANetworkTheCertificateAndNothingElseLetsIn(t *testing.T) {
 		if n := counted(t, s); (n == 0) != (c.status == 200) {
 			t.Errorf("%s: %v refusals counted", name, n)
 		}
-		if soon := strings.Contains(s.Problem(), "expires at"); soon != (c.status == 200) {
-			t.Errorf("%s: problem %q", name, s.Problem())
+		if soon := strings.Contains(s.callers.Problem(), "expires at"); soon != (c.status == 200) {
+			t.Errorf("%s: problem %q", name, s.callers.Problem())
 		}
 	}
 	// TLS is no way around: plain HTTP is not answered.

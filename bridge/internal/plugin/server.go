@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"runtime/debug"
-	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect"
@@ -55,7 +54,9 @@ type Options struct {
 	Runner   call.Runner
 	Groups   Groups
 	// Scan takes over accounts that Clouddriver has.
-	Scan    Scan
+	Scan Scan
+	// Callers records the plugins that call the server. If it is nil, the server creates its own.
+	Callers *Callers
 	Status  func() Status
 	Metrics prometheus.Registerer
 	Log     *slog.Logger
@@ -81,13 +82,11 @@ type Status struct {
 type Server struct {
 	o        Options
 	secret   secret
-	callers  *callers
+	callers  *Callers
 	headers  headerReports
 	running  chan struct{} // one token for each operation
 	stopping chan struct{} // closed when Run ends: account streams end at once, operations are given drainFor
 	refusals prometheus.Counter
-	// first is the certificate that ends first, of those that remote plugins show.
-	first atomic.Pointer[expiry]
 }
 
 var _ clouddriverv1connect.ClouddriverServiceHandler = (*Server)(nil)
@@ -98,9 +97,12 @@ func New(o Options) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("plugin.address %q: %w", o.Address, err)
 	}
+	if o.Callers == nil {
+		o.Callers = NewCallers()
+	}
 	made := &Server{
 		o:        o,
-		callers:  newCallers(),
+		callers:  o.Callers,
 		running:  make(chan struct{}, maximumOperations),
 		stopping: make(chan struct{}),
 		refusals: prometheus.NewCounter(prometheus.CounterOpts{

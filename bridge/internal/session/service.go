@@ -75,8 +75,9 @@ type Config struct {
 	Log             *slog.Logger
 }
 
-// Dynamic gives agents accounts at run time (dynamic.Service). Its methods do not block.
+// Dynamic gives agents accounts at run time (dynamic.Service). Only the methods of accounts.Given may block.
 type Dynamic interface {
+	accounts.Given
 	Declared(session dynamic.Session, accounts []*linkv1.Account)
 	Unassigned(session string, said *linkv1.Assigned)
 	Rejected(session, account, reason string)

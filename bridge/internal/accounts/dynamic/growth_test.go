@@ -20,7 +20,6 @@ type allServed struct {
 
 func (r allServed) Get(string) (accounts.Account, bool) { return r.account, true }
 func (allServed) IsReleased(string) bool                { return false }
-func (allServed) Ask(accounts.Given)                    {}
 
 // fleet is a service with so many agents, each in a zone of its own, that serve two accounts each.
 func fleet(agents int) *Service {

@@ -46,8 +46,6 @@ type Registry interface {
 	// Clear deletes what is cached of an account, Remove takes it out.
 	Clear(ctx context.Context, name string) (deleted int, err error)
 	Remove(ctx context.Context, name string) (deleted int, found bool, err error)
-	// Ask has the service decide which of its accounts agents may declare.
-	Ask(accounts.Given)
 }
 
 // Options is what a Service is made of.
@@ -103,7 +101,7 @@ type Service struct {
 
 // New makes a service that knows nothing yet; Run makes it read.
 func New(o Options) *Service {
-	s := &Service{
+	return &Service{
 		o:        o,
 		wake:     make(chan struct{}, 1),
 		rows:     map[string]store.Dynamic{},
@@ -115,8 +113,6 @@ func New(o Options) *Service {
 		claims:   map[string]uint64{},
 		working:  map[string]bool{},
 	}
-	o.Registry.Ask(s)
-	return s
 }
 
 // Run keeps accounts moving until ctx ends.

@@ -193,7 +193,6 @@ func TestWhatAnotherBridgeDecidedAMomentAgoHoldsForAgentsThatComeNow(t *testing.
 	s := idle(t, d)
 	registry := accounts.New(accounts.Options{Store: s.o.Store, Directory: s.o.Directory,
 		ApplicationsTable: "cats_v1_applications", Log: slog.New(slog.DiscardHandler)})
-	registry.Ask(s)
 	for name, activate := range map[string]bool{"deleted": true, "deactivated": true, "leaving": true,
 		"activated": false} {
 		if _, err := s.Add(t.Context(), Wish{}, Definition{Name: name, JSON: "{}", Kubeconfig: []byte(inline)},
@@ -205,7 +204,7 @@ func TestWhatAnotherBridgeDecidedAMomentAgoHoldsForAgentsThatComeNow(t *testing.
 	d.Exec(t, `UPDATE fairlead_dynamic SET version = version + 1, state = CASE name WHEN 'activated' THEN 'ACTIVE' WHEN 'leaving' THEN 'DELETING' ELSE 'INACTIVE' END`)
 	declare := func(name string) string {
 		verdicts, err := registry.Declare(t.Context(), &linkv1.Agent{Capability: 2, Name: "agent"},
-			identity.Identity{Patterns: []string{"*"}}, []*linkv1.Account{{Name: name, Dynamic: 1}})
+			identity.Identity{Patterns: []string{"*"}}, s, []*linkv1.Account{{Name: name, Dynamic: 1}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -84,17 +84,6 @@ func (r *Rules) Find(name string) (groupspec.Spec, bool) {
 	return groupspec.Spec{}, false
 }
 
-// Named returns the group that has a name, ignoring case, or "" if there is none. It queries the database, so it also
-// finds a group that another bridge has just created.
-func (r *Rules) Named(ctx context.Context, name string) (string, error) {
-	for _, rule := range r.configured() {
-		if strings.EqualFold(rule.Name, name) {
-			return rule.Name, nil
-		}
-	}
-	return r.store.GroupNamed(ctx, name)
-}
-
 // taken tells whether one of the rules has a name, whatever its case.
 func taken(rules []groupspec.Spec, name string) bool {
 	return slices.ContainsFunc(rules, func(r groupspec.Spec) bool { return strings.EqualFold(r.Name, name) })

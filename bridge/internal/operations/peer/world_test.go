@@ -189,7 +189,7 @@ func (n *node) open(session, instance string, accounts ...string) agent {
 func (a agent) serve(account string) {
 	n := a.node
 	n.t.Helper()
-	if _, err := n.registry.Declare(n.t.Context(), a.who, everything{},
+	if _, err := n.registry.Declare(n.t.Context(), a.who, everything{}, nil,
 		[]*linkv1.Account{{Name: account}}); err != nil {
 		n.t.Fatal(err)
 	}

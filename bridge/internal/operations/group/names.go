@@ -1,0 +1,26 @@
+package group
+
+import (
+	"context"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
+)
+
+// Names looks up group names for the account registry, which must exist before the groups do.
+type Names struct {
+	Store RuleStore
+	// Configured returns the groups that the configuration file defines.
+	Configured func() []groupspec.Spec
+}
+
+// Named returns the group that has a name, ignoring case, or "" if there is none. It queries the database, so it also
+// finds a group that another bridge has just created.
+func (n Names) Named(ctx context.Context, name string) (string, error) {
+	for _, rule := range n.Configured() {
+		if strings.EqualFold(rule.Name, name) {
+			return rule.Name, nil
+		}
+	}
+	return n.Store.GroupNamed(ctx, name)
+}
