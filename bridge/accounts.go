@@ -1,8 +1,11 @@
 package bridge
 
 import (
+	"slices"
+
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
@@ -72,4 +75,13 @@ func (b *Bridge) scanOptions() scan.Options {
 		o.Rules = scan.Rules{Stored: d.Scan.Stored, Configured: d.Scan.Configured, Except: d.Scan.Except}
 	}
 	return o
+}
+
+// refusals are the accounts that agents declare and do not get, but for those that a person handed back to Clouddriver.
+func (b *Bridge) refusals() []rejected.Account {
+	released := b.registry.Released()
+	return slices.DeleteFunc(b.refused.List(), func(r rejected.Account) bool {
+		_, is := released[r.Name]
+		return is
+	})
 }

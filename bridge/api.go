@@ -4,7 +4,7 @@ import (
 	"context"
 	"crypto/ed25519"
 	"net/http"
-	"sync/atomic"
+	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/catalog"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/identityapi"
 	"github.com/fairlead/fairlead/bridge/internal/api/migrationapi"
 	"github.com/fairlead/fairlead/bridge/internal/api/operationsapi"
+	"github.com/fairlead/fairlead/bridge/internal/api/statusapi"
 	"github.com/fairlead/fairlead/bridge/internal/api/viewsapi"
 	"github.com/fairlead/fairlead/bridge/internal/armory"
 	"github.com/fairlead/fairlead/bridge/internal/console"
@@ -29,8 +30,8 @@ import (
 // procedures are those of the admin API. Each room serves its own.
 type procedures struct {
 	*admin.Audit
-	process
-	activity
+	*statusapi.Status
+	*statusapi.Activity
 	*viewsapi.Views
 	*accountsapi.Accounts
 	*accountsapi.Caching
@@ -83,21 +84,10 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		AuthorizeGroup: groups.AuthorizeFreeze,
 	}
 	served := procedures{
-		Audit: audit,
-		process: process{b, &support.Collector{
-			Config:  b.cfg,
-			Version: b.version,
-			Started: b.started,
-			Store:   b.store,
-			Metrics: b.metrics,
-			Log:     b.log,
-		}},
-		activity: activity{
-			operations: b.store.OperationMinutes,
-			commits:    b.agentMetrics.Commits,
-			last:       new(atomic.Pointer[hour]),
-		},
-		Views: &viewsapi.Views{Tables: b.store, TableNamespace: b.cfg.Cache.TableNamespace},
+		Audit:    audit,
+		Status:   b.newStatusAPI(),
+		Activity: &statusapi.Activity{Operations: b.store.OperationMinutes, Commits: b.agentMetrics.Commits},
+		Views:    &viewsapi.Views{Tables: b.store, TableNamespace: b.cfg.Cache.TableNamespace},
 		Accounts: &accountsapi.Accounts{
 			Bridge:        b.cfg.Name,
 			AgentsAddress: b.trust.AgentsAddress(),
@@ -155,8 +145,8 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		Probes: admin.Probes{
 			Started:    b.started,
 			StartLimit: b.startLimit(),
-			Ready:      b.isReady,
-			Problems:   b.problems,
+			Ready:      b.monitor.Readiness,
+			Problems:   b.monitor.Problems,
 		},
 		Procedures: served,
 		Routes:     append(dynamics.Routes(), scaleAgent.Routes()...),
@@ -173,6 +163,38 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		}},
 		Log: b.log,
 	})
+}
+
+// newStatusAPI returns the procedures that report on this process.
+func (b *Bridge) newStatusAPI() *statusapi.Status {
+	return &statusapi.Status{
+		Config:  b.cfg,
+		Version: b.version,
+		Release: Release,
+		Started: b.started,
+		Monitor: b.monitor,
+		Bundle: &support.Collector{
+			Config:  b.cfg,
+			Version: b.version,
+			Started: b.started,
+			Store:   b.store,
+			Metrics: b.metrics,
+			Log:     b.log,
+		},
+		Store:         b.store,
+		Key:           b.key,
+		Trust:         b.trust,
+		Cache:         b.cache,
+		Registry:      b.registry,
+		Directory:     b.directory,
+		Sessions:      b.sessions,
+		Runner:        b.runner,
+		Groups:        b.groups,
+		GroupRules:    b.groupRules,
+		Plugin:        b.plugin,
+		PluginCallers: b.pluginCallers,
+		Log:           b.log,
+	}
 }
 
 // newWaves makes what moves accounts over, of the Armory Scale Agent and of Clouddriver itself.
@@ -198,4 +220,17 @@ func (b *Bridge) groupNames() (names []string) {
 		names = append(names, rule.Name)
 	}
 	return names
+}
+
+// sidecarStartLimit is a little more than the plugin waits for its first accounts.
+const sidecarStartLimit = 90 * time.Second
+
+// startLimit is how long a start that is not complete keeps the bridge from being ready. A sidecar would keep its
+// Clouddriver from working too, with accounts that are not ours; a bridge in a pod of its own has nothing to offer
+// before.
+func (b *Bridge) startLimit() time.Duration {
+	if b.cfg.Plugin.MutualTLS {
+		return 0
+	}
+	return sidecarStartLimit
 }

@@ -12,18 +12,18 @@
 //	group       accounts that stand for many
 //	peer        sessions of other bridges (gRPC, peers.address)
 //	session     agents' sessions (gRPC, agents.address)
+//	status      readiness and problems
 //	plugin      Clouddriver's calls (plugin.address)
 //	admin       operators' calls and probes (admin.address)
 //
-// Each part is made in the file of its subject: accounts.go, inventory.go, operations.go, identity.go, clouddriver.go
-// and api.go, which composes the admin API of what the parts serve.
+// This package contains only the public API and the wiring. Bridge.build creates each component after its
+// dependencies, and Bridge.Run defines the startup and shutdown order. Features belong in the internal packages.
 package bridge
 
 import (
 	"context"
 	"errors"
 	"log/slog"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -39,6 +39,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/config/reload"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/identity/trust"
+	"github.com/fairlead/fairlead/bridge/internal/metrics"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
 	"github.com/fairlead/fairlead/bridge/internal/operations/peer"
@@ -46,6 +47,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/session"
 	"github.com/fairlead/fairlead/bridge/internal/session/agentmetrics"
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
+	"github.com/fairlead/fairlead/bridge/internal/status"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -87,9 +89,9 @@ type Bridge struct {
 	// What the configuration says about accounts; it changes with the file.
 	policies      *reload.Policies
 	configWatcher *reload.Watcher
-	// Set when the first start-up is complete; it stays set.
-	ready  atomic.Bool
-	health health
+
+	monitor       *status.Monitor
+	metricsServer *metrics.Server
 }
 
 // New checks everything that can be checked without the database, and reads the key and secret files, which it makes
@@ -141,6 +143,7 @@ func (b *Bridge) build() (err error) {
 		b.registry.Shown()
 	}, b.log)
 	b.buildGroups()
+	b.buildMonitoring()
 	if b.plugin, err = b.newPlugin(); err != nil {
 		return err
 	}
@@ -168,8 +171,8 @@ func (b *Bridge) Run(ctx context.Context) (err error) {
 		return b.plugin.Run(front)
 	})
 	group.Go(func() error { return b.admin.Run(running) })
-	group.Go(func() error { return b.serveMetrics(running) })
-	group.Go(func() error { return b.watchDatabase(running) })
+	group.Go(func() error { return b.metricsServer.Run(running) })
+	group.Go(func() error { return b.monitor.WatchDatabase(running) })
 	group.Go(func() error {
 		defer stop()
 		defer leave()

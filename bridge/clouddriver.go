@@ -18,7 +18,7 @@ func (b *Bridge) newPlugin() (*plugin.Server, error) {
 		Groups:     b.groups,
 		Scan:       b.scan,
 		Callers:    b.pluginCallers,
-		Status:     b.pluginStatus,
+		Status:     b.monitor.PluginStatus,
 		Metrics:    b.metrics,
 		Log:        b.log,
 	})

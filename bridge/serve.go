@@ -80,8 +80,8 @@ func (b *Bridge) serve(asked, running context.Context, leave func()) error {
 	group.Go(func() error { return b.trust.Run(parts) })
 	group.Go(func() error { return b.sessions.Run(parts) })
 	group.Go(func() error { return b.configWatcher.Run(parts) })
-	group.Go(func() error { return b.awaitTemplates(parts) })
-	group.Go(func() error { return b.becomeReady(parts) })
+	group.Go(func() error { return b.monitor.AwaitTemplates(parts) })
+	group.Go(func() error { return b.monitor.AwaitReady(parts) })
 	group.Go(func() error {
 		defer stop()
 		quit, cancel := context.WithCancel(asked)
@@ -118,32 +118,6 @@ func (b *Bridge) prepare(ctx context.Context) (*identity.Authority, error) {
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-time.After(time.Second):
-		}
-	}
-}
-
-func (b *Bridge) awaitTemplates(ctx context.Context) error {
-	// It fails only when ctx has ended.
-	if b.store.WaitForTemplates(ctx) == nil {
-		b.health.templates.Store(true)
-	}
-	return nil
-}
-
-// becomeReady says that the bridge has started once it knows the accounts.
-func (b *Bridge) becomeReady(ctx context.Context) error {
-	for {
-		changed := b.registry.Changed()
-		if b.registry.Complete() {
-			b.sessions.SetReady()
-			b.ready.Store(true)
-			b.log.Info("bridge is ready", "took", time.Since(b.started).Round(time.Millisecond))
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-changed:
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package bridge
+package metrics
 
 import (
 	"cmp"
@@ -7,98 +7,12 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
-	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
-	"github.com/fairlead/fairlead/bridge/internal/config"
-	"github.com/fairlead/fairlead/bridge/internal/session"
 )
 
-// registerMetrics adds what the bridge itself knows; the parts have added theirs.
-func (b *Bridge) registerMetrics() {
-	gauge := func(name, help string, labels prometheus.Labels, value func() float64) prometheus.Collector {
-		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Namespace:   "fairlead",
-			Subsystem:   "bridge",
-			Name:        name,
-			Help:        help,
-			ConstLabels: labels,
-		}, value)
-	}
-	b.metrics.MustRegister(
-		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		gauge("info", "Always 1. The version label is the bridge version.", prometheus.Labels{"version": b.version}, func() float64 {
-			return 1
-		}),
-		gauge("ready", "Whether the bridge has finished starting (1) or not (0).", nil, func() float64 {
-			return oneIf(b.ready.Load())
-		}),
-		gauge("database_up", "Whether the database is available (1) or not (0).", nil, func() float64 {
-			return oneIf(b.health.database.Load() == nil)
-		}),
-		gauge("config_valid", "Whether the configuration file is valid (1) or not (0). While it is invalid, the previous settings stay in effect.", nil,
-			func() float64 { return oneIf(!b.configWatcher.Invalid()) }),
-		gauge("sessions", "Agents connected to this bridge.", nil, func() float64 {
-			return float64(len(b.sessions.Sessions()))
-		}),
-		gauge("agents_outdated",
-			"Agents that should be upgraded, by whether the bridge still accepts them.",
-			prometheus.Labels{"served": "yes"}, func() float64 {
-				old := 0
-				for _, s := range b.sessions.Sessions() {
-					if session.Outdated(s.Agent, b.version) != "" {
-						old++
-					}
-				}
-				return float64(old)
-			}),
-		gauge("agents_outdated",
-			"Agents that should be upgraded, by whether the bridge still accepts them.",
-			prometheus.Labels{"served": "no"}, func() float64 {
-				return float64(len(b.sessions.TurnedAway()))
-			}),
-		gauge("forwarded_agents", "Agents whose metrics this bridge serves at /metrics/agents.", nil, func() float64 {
-			return float64(b.agentMetrics.Agents())
-		}),
-		gauge("plugin_calling",
-			"Whether a Clouddriver plugin is connected to this bridge (1) or not (0). A running plugin stays connected.", prometheus.Labels{"from": pluginFrom(b.cfg)}, func() float64 { return oneIf(b.pluginCallers.Calling().Now) }),
-		gauge("plugin_certificate_expiry_timestamp_seconds",
-			"Earliest expiry time of any plugin certificate, or 0 if there is none (as with a sidecar bridge).", nil, func() float64 {
-				if end := b.pluginCallers.CertificateEnd(); !end.IsZero() {
-					return float64(end.Unix())
-				}
-				return 0
-			}),
-		gauge("history_waiting", "Operation history rows queued for the database (at most 4,096).", nil,
-			func() float64 { return float64(b.history.Waiting()) }),
-		&accountMetrics{bridge: b},
-		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Namespace: "fairlead",
-			Subsystem: "bridge",
-			Name:      "operations_total",
-			Help:      "Operations requested by callers.",
-		},
-			func() float64 { return float64(b.runner.Count()) }),
-		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Namespace: "fairlead",
-			Subsystem: "bridge",
-			Name:      "history_dropped_total",
-			Help:      "Operations dropped from the history because the queue was full while the database was unavailable.",
-		}, func() float64 { return float64(b.history.Dropped()) }),
-	)
-}
-
-// pluginFrom is where plugins call from.
-func pluginFrom(cfg *config.Config) string {
-	if cfg.Plugin.MutualTLS {
-		return "network"
-	}
-	return "pod"
-}
-
 // accountMetrics shows accounts by state, and those that are unwell one by one.
-type accountMetrics struct{ bridge *Bridge }
+type accountMetrics struct{ Sources }
 
 // maximumUnwell bounds how many accounts are shown one by one: those that have been unwell for longest.
 const maximumUnwell = 100
@@ -139,12 +53,12 @@ type unwell struct {
 // Collect implements prometheus.Collector.
 func (m *accountMetrics) Collect(out chan<- prometheus.Metric) {
 	m.collectDynamic(out)
-	all, _, _ := m.bridge.registry.List()
-	paused, released := m.bridge.registry.Paused(), m.bridge.registry.Released()
+	all, _, _ := m.Registry.List()
+	paused, released := m.Registry.Paused(), m.Registry.Released()
 	states := map[string]int{"connected": 0, "stale": 0, "paused": 0, "released": len(released)}
 	counts := map[string]int{"agent_away": 0, "problem": 0, "refused": 0}
 	var list []unwell
-	for _, r := range m.bridge.refusals() {
+	for _, r := range m.Rejected() {
 		counts["refused"]++
 		list = append(list, unwell{r.Name, "refused", r.Since})
 	}
@@ -201,29 +115,20 @@ func longestUnwell(list []unwell) []unwell {
 	return append(refusals, others[:min(len(others), maximumUnwell-len(refusals))]...)
 }
 
-// refusals are the accounts that agents declare and do not get, but for those that a person handed back to Clouddriver.
-func (b *Bridge) refusals() []rejected.Account {
-	released := b.registry.Released()
-	return slices.DeleteFunc(b.refused.List(), func(r rejected.Account) bool {
-		_, is := released[r.Name]
-		return is
-	})
-}
-
 // collectDynamic tells of accounts that may be known to nobody else: one that failed is declared by no agent.
 func (m *accountMetrics) collectDynamic(out chan<- prometheus.Metric) {
 	states := map[string]int{}
 	for _, state := range dynamic.States() {
 		states[string(state)] = 0
 	}
-	rows, _ := m.bridge.dynamic.List()
+	rows, _ := m.Dynamic.List()
 	for _, row := range rows {
 		states[row.State]++
 	}
 	for state, n := range states {
 		out <- prometheus.MustNewConstMetric(dynamicDesc, prometheus.GaugeValue, float64(n), strings.ToLower(state))
 	}
-	for source, look := range m.bridge.scan.Health() {
+	for source, look := range m.Scan.Health() {
 		out <- prometheus.MustNewConstMetric(scanFailedDesc, prometheus.GaugeValue, oneIf(look.Failed), string(source))
 		out <- prometheus.MustNewConstMetric(scanRefusedDesc, prometheus.GaugeValue, float64(look.Refused),
 			string(source))

@@ -1,4 +1,4 @@
-package bridge
+package statusapi
 
 import (
 	"context"
@@ -18,18 +18,18 @@ const rolloutCheckTimeout = 2 * time.Second
 var errDatabaseUnavailable = errors.New("the database is unavailable")
 
 // checkGroups returns the groups and rollouts that need attention, or nil if no groups are defined.
-func (b *Bridge) checkGroups(ctx context.Context) *doctor.Groups {
-	if len(b.groupRules.All()) == 0 {
+func (s *Status) checkGroups(ctx context.Context) *doctor.Groups {
+	if len(s.GroupRules.All()) == 0 {
 		return nil
 	}
-	groups := &doctor.Groups{Hidden: b.groups.Problems()}
-	if !b.ready.Load() || b.health.database.Load() != nil {
+	groups := &doctor.Groups{Hidden: s.Groups.Problems()}
+	if !s.Monitor.Ready() || !s.Monitor.DatabaseUp() {
 		groups.RolloutsErr = errDatabaseUnavailable
 		return groups
 	}
 	ctx, cancel := context.WithTimeout(ctx, rolloutCheckTimeout)
 	defer cancel()
-	warnings, err := groupapi.RolloutWarnings(ctx, b.groups, b.store)
+	warnings, err := groupapi.RolloutWarnings(ctx, s.Groups, s.Store)
 	for _, w := range warnings {
 		groups.Rollouts = append(groups.Rollouts, doctor.Finding{Text: w.Text, Fix: w.Fix})
 	}
@@ -38,8 +38,8 @@ func (b *Bridge) checkGroups(ctx context.Context) *doctor.Groups {
 }
 
 // groupProblems returns the result of checkGroups as lines for "fairlead status".
-func (b *Bridge) groupProblems(ctx context.Context) []string {
-	groups := b.checkGroups(ctx)
+func (s *Status) groupProblems(ctx context.Context) []string {
+	groups := s.checkGroups(ctx)
 	if groups == nil {
 		return nil
 	}

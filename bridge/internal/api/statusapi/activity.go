@@ -1,4 +1,4 @@
-package bridge
+package statusapi
 
 import (
 	"context"
@@ -21,11 +21,11 @@ const (
 	activityAge = 4 * time.Second
 )
 
-// activity serves what happened in the last hour.
-type activity struct {
-	operations func(ctx context.Context, within time.Duration) ([]store.OperationMinute, error)
-	commits    func() []agentmetrics.Commits
-	last       *atomic.Pointer[hour]
+// Activity serves what happened in the last hour.
+type Activity struct {
+	Operations func(ctx context.Context, within time.Duration) ([]store.OperationMinute, error)
+	Commits    func() []agentmetrics.Commits
+	last       atomic.Pointer[hour]
 }
 
 // hour is an answer with its time.
@@ -35,17 +35,17 @@ type hour struct {
 }
 
 // GetActivity implements the service.
-func (a activity) GetActivity(ctx context.Context,
+func (a *Activity) GetActivity(ctx context.Context,
 	_ *connect.Request[adminv1.GetActivityRequest]) (*connect.Response[adminv1.GetActivityResponse], error) {
 	now := time.Now()
 	if last := a.last.Load(); last != nil && now.Sub(last.at) < activityAge {
 		return connect.NewResponse(&adminv1.GetActivityResponse{Minutes: last.minutes}), nil
 	}
-	operations, err := a.operations(ctx, activityTime)
+	operations, err := a.Operations(ctx, activityTime)
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}
-	minutes := minutesOf(now, operations, a.commits())
+	minutes := minutesOf(now, operations, a.Commits())
 	a.last.Store(&hour{now, minutes})
 	return connect.NewResponse(&adminv1.GetActivityResponse{Minutes: minutes}), nil
 }

@@ -1,0 +1,109 @@
+package statusapi
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/fairlead/fairlead/bridge/internal/doctor"
+	"github.com/fairlead/fairlead/bridge/internal/session"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// diagnose looks for known faults from where this bridge is.
+func (s *Status) diagnose(ctx context.Context) []doctor.Finding {
+	p := &doctor.Patient{
+		Config:   s.Config,
+		Database: s.Store,
+		Address:  s.Store.Address(),
+		Backlog:  new(s.Cache.Oldest()),
+		Version:  s.Version,
+		Now:      time.Now(),
+		Agents:   []doctor.Agent{},
+		Groups:   s.checkGroups(ctx),
+	}
+	p.AccountsHeader = s.accountsHeader()
+	seen := s.PluginCallers.Calling()
+	p.Plugin = &doctor.Plugin{
+		Version: seen.Version,
+		Calling: seen.Now,
+		Since:   s.Started,
+		Network: s.Config.Plugin.MutualTLS,
+	}
+	if seen.Ever {
+		p.Plugin.Last = seen.Since
+	}
+	for _, sess := range s.Sessions.Sessions() {
+		p.Agents = append(p.Agents, doctor.Agent{
+			Name:     sess.Agent.GetName(),
+			Version:  sess.Agent.GetVersion(),
+			Outdated: session.Outdated(sess.Agent, s.Version),
+		})
+	}
+	for _, a := range s.Sessions.TurnedAway() {
+		p.Agents = append(p.Agents, doctor.Agent{
+			Name:     a.Agent.GetName(),
+			Version:  a.Agent.GetVersion(),
+			Outdated: a.Reason,
+			Refused:  true,
+		})
+	}
+	p.Accounts = map[string]string{}
+	known, _, _ := s.Registry.List()
+	for _, a := range known {
+		if a.Connected() {
+			p.Accounts[a.Declared.GetName()] = a.Facts.GetProblem()
+		} else {
+			p.Unserved = append(p.Unserved, a.Declared.GetName())
+		}
+	}
+	if c, err := s.Trust.Certificate(); err == nil && c.Leaf != nil {
+		what := "the bridge"
+		if s.Config.Agents.TLS.CertFile != "" {
+			what = fmt.Sprintf("agents.tls.certFile (%s)", s.Config.Agents.TLS.CertFile)
+		}
+		p.Certificates = append(p.Certificates, doctor.Certificate{What: what, Leaf: c.Leaf})
+	}
+	if address := s.Trust.AgentsAddress(); address != "" {
+		p.Dial = &doctor.Dial{Address: address, Pin: s.Trust.PresentedPin()}
+	}
+	findings := doctor.Examine(ctx, p)
+	if fault := s.Trust.KeyFileFault(); fault != nil {
+		keyFile := doctor.Finding{Check: "key-file", Level: doctor.Fault, Text: fault.Text, Fix: fault.Fix}
+		findings = append([]doctor.Finding{keyFile}, findings...)
+	}
+	return findings
+}
+
+// Diagnose implements the service.
+func (s *Status) Diagnose(ctx context.Context,
+	_ *connect.Request[adminv1.DiagnoseRequest]) (*connect.Response[adminv1.DiagnoseResponse], error) {
+	ctx, cancel := context.WithTimeout(ctx, diagnoseTime)
+	defer cancel()
+	response := &adminv1.DiagnoseResponse{AgentsAddress: s.Trust.AgentsAddress(), CaPin: s.Trust.PresentedPin()}
+	for _, f := range s.diagnose(ctx) {
+		response.Findings = append(response.Findings, &adminv1.Finding{
+			Check: f.Check,
+			Level: string(f.Level),
+			Text:  f.Text,
+			Fix:   f.Fix,
+		})
+	}
+	response.Now = timestamppb.New(time.Now())
+	return connect.NewResponse(response), nil
+}
+
+// diagnoseTime bounds all checks together: each has a limit of its own.
+const diagnoseTime = time.Minute
+
+// accountsHeader returns the plugin's report, which covers all providers. Without a report, it returns the header for
+// the bridge's own accounts and groups.
+func (s *Status) accountsHeader() *doctor.AccountsHeader {
+	if report, ok := s.Plugin.HeaderReport(); ok {
+		return &doctor.AccountsHeader{Accounts: report.Accounts, Bytes: report.Bytes, LimitBytes: report.LimitBytes}
+	}
+	return doctor.NewAccountsHeader(s.Plugin.AccountNames(), nil)
+}

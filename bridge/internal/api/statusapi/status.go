@@ -1,0 +1,124 @@
+// Package statusapi serves the admin API procedures that report on a bridge: status, doctor, support bundle, log level
+// and recent activity. Status and doctor also respond while the database is unavailable.
+package statusapi
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/cache"
+	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/identity/trust"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/support"
+	"github.com/fairlead/fairlead/bridge/internal/operations"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group"
+	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/session"
+	"github.com/fairlead/fairlead/bridge/internal/session/directory"
+	"github.com/fairlead/fairlead/bridge/internal/status"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	"github.com/fairlead/fairlead/proto/logs"
+)
+
+// Status serves the admin API procedures for this bridge process: status, doctor, support bundle and log level.
+type Status struct {
+	Config *config.Config
+	// Version is the version of this build, and Release the release that it belongs to.
+	Version, Release string
+	Started          time.Time
+	Monitor          *status.Monitor
+	Bundle           *support.Collector
+	Store            *store.Store
+	Key              *identity.Key
+	Trust            *trust.Manager
+	Cache            *cache.Writer
+	Registry         *accounts.Registry
+	Directory        *directory.Directory
+	Sessions         *session.Service
+	Runner           *operations.CountingRunner
+	Groups           *group.Groups
+	GroupRules       *group.Rules
+	Plugin           *plugin.Server
+	PluginCallers    *plugin.Callers
+	Log              *slog.Logger
+}
+
+// GetStatus implements the service.
+func (s *Status) GetStatus(ctx context.Context,
+	_ *connect.Request[adminv1.GetStatusRequest]) (*connect.Response[adminv1.GetStatusResponse], error) {
+	keys := s.Key.IDs()
+	rows, links := s.Cache.Totals()
+	own, starting := s.Monitor.BridgeProblems(), []string(nil)
+	if ready, reason := s.Monitor.Readiness(); !ready {
+		starting = []string{reason}
+	}
+	return connect.NewResponse(&adminv1.GetStatusResponse{
+		Version: s.Version, Bridge: s.Config.Name, Started: timestamppb.New(s.Started), CaPin: s.Trust.Pin(),
+		Sessions: s.listSessions(), Problems: slices.Concat(own, s.Monitor.AccountProblems(), starting,
+			s.groupProblems(ctx)),
+		RowsWritten: rows, LinksWritten: links, Operations: s.Runner.Count(),
+		AgentsAddress: s.Trust.AgentsAddress(), SealingKey: keys[len(keys)-1], FormerKeys: keys[:len(keys)-1],
+		Bridges: s.bridges(slices.Concat(own, starting)), AgentsTlsNames: s.Trust.CertificateNames(),
+		AgentsRegistry: s.Config.Agents.Registry, AgentsImagePullSecret: s.Config.Agents.ImagePullSecret,
+		Release: s.Release,
+	}), nil
+}
+
+// bridges are this one and, sorted, the others that live.
+func (s *Status) bridges(problems []string) []*adminv1.Bridge {
+	list := []*adminv1.Bridge{{Name: s.Config.Name, Version: s.Version, Started: timestamppb.New(s.Started),
+		Problems: problems}}
+	for _, b := range s.Directory.Others() {
+		list = append(list, &adminv1.Bridge{Name: b.Name, Version: b.Version, Started: respond.Time(b.Started)})
+	}
+	return list
+}
+
+// GetSupport implements the service.
+func (s *Status) GetSupport(ctx context.Context,
+	_ *connect.Request[adminv1.GetSupportRequest]) (*connect.Response[adminv1.GetSupportResponse], error) {
+	return connect.NewResponse(&adminv1.GetSupportResponse{Files: s.Bundle.Collect(ctx)}), nil
+}
+
+// SetLogLevel implements the service.
+func (s *Status) SetLogLevel(_ context.Context,
+	r *connect.Request[adminv1.SetLogLevelRequest]) (*connect.Response[adminv1.SetLogLevelResponse], error) {
+	control := logs.Of(s.Log)
+	if r.Msg.GetLevel() == "" {
+		return connect.NewResponse(&adminv1.SetLogLevelResponse{Level: control.Level(), Before: control.Level()}), nil
+	}
+	before, err := control.SetLevel(r.Msg.GetLevel())
+	if err != nil {
+		return nil, connect.NewError(connect.CodeInvalidArgument, err)
+	}
+	s.Log.Warn("log level changed", "from", before, "to", control.Level())
+	return connect.NewResponse(&adminv1.SetLogLevelResponse{Level: control.Level(), Before: before}), nil
+}
+
+func (s *Status) listSessions() []*adminv1.Session {
+	sessions := s.Sessions.Sessions()
+	list := make([]*adminv1.Session, 0, len(sessions))
+	for _, sess := range sessions {
+		list = append(list, &adminv1.Session{
+			Session:       sess.Session,
+			Agent:         sess.Agent.GetName(),
+			Instance:      sess.Agent.GetInstance(),
+			Version:       sess.Agent.GetVersion(),
+			Capability:    sess.Agent.GetCapability(),
+			Outdated:      session.Outdated(sess.Agent, s.Version),
+			RemoteAddress: sess.Remote,
+			Since:         timestamppb.New(sess.Since),
+			Accounts:      sess.Accounts,
+		})
+	}
+	return list
+}

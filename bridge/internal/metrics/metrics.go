@@ -1,0 +1,131 @@
+// Package metrics serves the bridge's Prometheus endpoint and defines the collectors that span several components.
+//
+// A scrape reads only memory, never the database. The number of series with an account label is bounded.
+package metrics
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
+	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/operations"
+	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/session"
+	"github.com/fairlead/fairlead/bridge/internal/session/agentmetrics"
+)
+
+// Sources are the components that the collectors read on each scrape.
+type Sources struct {
+	Config  *config.Config
+	Version string
+	// Ready reports whether startup is complete.
+	Ready func() bool
+	// DatabaseUp reports whether the last database ping succeeded.
+	DatabaseUp func() bool
+	// ConfigInvalid reports whether the last reload rejected the configuration file.
+	ConfigInvalid func() bool
+	// Rejected returns the accounts that agents declare but the bridge rejects.
+	Rejected func() []rejected.Account
+
+	Registry      *accounts.Registry
+	Dynamic       *dynamic.Service
+	Scan          *scan.Scanner
+	Sessions      *session.Service
+	AgentMetrics  *agentmetrics.Store
+	PluginCallers *plugin.Callers
+	History       *operations.History
+	Runner        *operations.CountingRunner
+}
+
+// Register adds the process-wide collectors to registry. Components register their other metrics themselves.
+func Register(registry prometheus.Registerer, src Sources) {
+	gauge := func(name, help string, labels prometheus.Labels, value func() float64) prometheus.Collector {
+		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Namespace:   "fairlead",
+			Subsystem:   "bridge",
+			Name:        name,
+			Help:        help,
+			ConstLabels: labels,
+		}, value)
+	}
+	registry.MustRegister(
+		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+		gauge("info", "Always 1. The version label is the bridge version.", prometheus.Labels{"version": src.Version}, func() float64 {
+			return 1
+		}),
+		gauge("ready", "Whether the bridge has finished starting (1) or not (0).", nil, func() float64 {
+			return oneIf(src.Ready())
+		}),
+		gauge("database_up", "Whether the database is available (1) or not (0).", nil, func() float64 {
+			return oneIf(src.DatabaseUp())
+		}),
+		gauge("config_valid", "Whether the configuration file is valid (1) or not (0). While it is invalid, the previous settings stay in effect.", nil,
+			func() float64 { return oneIf(!src.ConfigInvalid()) }),
+		gauge("sessions", "Agents connected to this bridge.", nil, func() float64 {
+			return float64(len(src.Sessions.Sessions()))
+		}),
+		gauge("agents_outdated",
+			"Agents that should be upgraded, by whether the bridge still accepts them.",
+			prometheus.Labels{"served": "yes"}, func() float64 {
+				old := 0
+				for _, s := range src.Sessions.Sessions() {
+					if session.Outdated(s.Agent, src.Version) != "" {
+						old++
+					}
+				}
+				return float64(old)
+			}),
+		gauge("agents_outdated",
+			"Agents that should be upgraded, by whether the bridge still accepts them.",
+			prometheus.Labels{"served": "no"}, func() float64 {
+				return float64(len(src.Sessions.TurnedAway()))
+			}),
+		gauge("forwarded_agents", "Agents whose metrics this bridge serves at /metrics/agents.", nil, func() float64 {
+			return float64(src.AgentMetrics.Agents())
+		}),
+		gauge("plugin_calling",
+			"Whether a Clouddriver plugin is connected to this bridge (1) or not (0). A running plugin stays connected.", prometheus.Labels{"from": pluginFrom(src.Config)}, func() float64 { return oneIf(src.PluginCallers.Calling().Now) }),
+		gauge("plugin_certificate_expiry_timestamp_seconds",
+			"Earliest expiry time of any plugin certificate, or 0 if there is none (as with a sidecar bridge).", nil, func() float64 {
+				if end := src.PluginCallers.CertificateEnd(); !end.IsZero() {
+					return float64(end.Unix())
+				}
+				return 0
+			}),
+		gauge("history_waiting", "Operation history rows queued for the database (at most 4,096).", nil,
+			func() float64 { return float64(src.History.Waiting()) }),
+		&accountMetrics{src},
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Namespace: "fairlead",
+			Subsystem: "bridge",
+			Name:      "operations_total",
+			Help:      "Operations requested by callers.",
+		},
+			func() float64 { return float64(src.Runner.Count()) }),
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Namespace: "fairlead",
+			Subsystem: "bridge",
+			Name:      "history_dropped_total",
+			Help:      "Operations dropped from the history because the queue was full while the database was unavailable.",
+		}, func() float64 { return float64(src.History.Dropped()) }),
+	)
+}
+
+// pluginFrom is where plugins call from.
+func pluginFrom(cfg *config.Config) string {
+	if cfg.Plugin.MutualTLS {
+		return "network"
+	}
+	return "pod"
+}
+
+func oneIf(yes bool) float64 {
+	if yes {
+		return 1
+	}
+	return 0
+}

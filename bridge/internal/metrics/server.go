@@ -1,0 +1,80 @@
+package metrics
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+)
+
+// Server serves the metrics of the bridge and its agents.
+type Server struct {
+	address  string
+	registry *prometheus.Registry
+	agents   prometheus.Gatherer
+	log      *slog.Logger
+	// listenErr is nil unless the port cannot be opened.
+	listenErr atomic.Pointer[error]
+}
+
+// NewServer returns a server that listens on address. An empty address disables the endpoint.
+func NewServer(address string, registry *prometheus.Registry, agents prometheus.Gatherer, log *slog.Logger) *Server {
+	return &Server{address: address, registry: registry, agents: agents, log: log}
+}
+
+// Err returns the reason why the port cannot be opened, or nil.
+func (s *Server) Err() error {
+	if err := s.listenErr.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// Run serves /metrics until ctx ends.
+func (s *Server) Run(ctx context.Context) error {
+	if s.address == "" {
+		<-ctx.Done()
+		return nil
+	}
+	listener := s.listen(ctx)
+	if listener == nil {
+		return nil
+	}
+	mux := http.NewServeMux()
+	mux.Handle("/metrics/agents", promhttp.HandlerFor(s.agents, promhttp.HandlerOpts{MaxRequestsInFlight: 2}))
+	mux.Handle("/metrics", promhttp.HandlerFor(s.registry, promhttp.HandlerOpts{Registry: s.registry}))
+	return admin.Serve(ctx, listener, mux, s.log)
+}
+
+// metricsRetry is how often a port is tried that another process has.
+const metricsRetry = 10 * time.Second
+
+// listen opens the port, as soon as it can; nil: ctx ended. That it is taken, as by another container of the
+// pod, is no reason to lose agents.
+func (s *Server) listen(ctx context.Context) net.Listener {
+	ticker := time.NewTicker(metricsRetry)
+	defer ticker.Stop()
+	for {
+		listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", s.address)
+		if err == nil {
+			s.listenErr.Store(nil)
+			return listener
+		}
+		if s.listenErr.Load() == nil {
+			s.listenErr.Store(&err)
+			s.log.Error("cannot serve metrics", "metrics.address", s.address, "error", err)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-ticker.C:
+		}
+	}
+}

@@ -1,0 +1,138 @@
+// Package status tracks the readiness of a bridge and reports its problems to probes, the admin API and the plugin.
+//
+// Readiness never reverts after startup is complete. Problems are computed from memory, and must not contain secrets
+// because Clouddriver's /health shows them without authentication.
+package status
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/cache"
+	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/identity/trust"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group"
+	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/session"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+// Options are the components that a Monitor observes.
+type Options struct {
+	Config        *config.Config
+	Version       string
+	Started       time.Time
+	Store         *store.Store
+	Trust         *trust.Manager
+	Cache         *cache.Writer
+	Registry      *accounts.Registry
+	Sessions      *session.Service
+	Groups        *group.Groups
+	PluginCallers *plugin.Callers
+	// ConfigInvalid reports whether the last reload rejected the configuration file.
+	ConfigInvalid func() bool
+	// MetricsErr returns the reason why metrics cannot be served, or nil.
+	MetricsErr func() error
+	Log        *slog.Logger
+}
+
+// Monitor tracks the readiness and the problems of a bridge. It is safe for concurrent use.
+type Monitor struct {
+	o Options
+	// ready is set when startup is complete, and stays set.
+	ready atomic.Bool
+	// database is nil while the database is available.
+	database atomic.Pointer[outage]
+	// templates is set when Clouddriver's template tables exist.
+	templates atomic.Bool
+}
+
+// NewMonitor returns the monitor of a bridge that has not started yet.
+func NewMonitor(o Options) *Monitor { return &Monitor{o: o} }
+
+// Ready reports whether startup is complete.
+func (m *Monitor) Ready() bool { return m.ready.Load() }
+
+// DatabaseUp reports whether the last database ping succeeded. It is true before the first ping.
+func (m *Monitor) DatabaseUp() bool { return m.database.Load() == nil }
+
+type outage struct {
+	since time.Time
+	err   error
+}
+
+const (
+	pingInterval = 5 * time.Second
+	pingTimeout  = 3 * time.Second
+	// templatesPatience is how long after its start the bridge takes to look for Clouddriver's templates before it
+	// calls them missing.
+	templatesPatience = 5 * time.Second
+)
+
+// WatchDatabase keeps the health of the database.
+func (m *Monitor) WatchDatabase(ctx context.Context) error {
+	ticker := time.NewTicker(pingInterval)
+	defer ticker.Stop()
+	for {
+		ping, cancel := context.WithTimeout(ctx, pingTimeout)
+		err := m.o.Store.Ping(ping)
+		cancel()
+		before := m.database.Load()
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case err == nil && before != nil:
+			m.database.Store(nil)
+			m.o.Log.Info("database is available again", "downtime", time.Since(before.since).Round(time.Second))
+		case err != nil && before == nil:
+			m.database.Store(&outage{since: time.Now(), err: err})
+			m.o.Log.Warn("database is unavailable", "database", m.o.Store.Address(), "error", err)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-ticker.C:
+		}
+	}
+}
+
+// Readiness is the bridge's readiness: it stays up whatever happens after the first complete start.
+func (m *Monitor) Readiness() (ready bool, reason string) {
+	switch {
+	case m.ready.Load():
+		return true, ""
+	case !m.o.Trust.HasAuthority():
+		return false, "the bridge is waiting for the database"
+	}
+	return false, "the bridge has not loaded the accounts yet"
+}
+
+// AwaitTemplates waits until Clouddriver has created its template tables, or until ctx ends.
+func (m *Monitor) AwaitTemplates(ctx context.Context) error {
+	// It fails only when ctx has ended.
+	if m.o.Store.WaitForTemplates(ctx) == nil {
+		m.templates.Store(true)
+	}
+	return nil
+}
+
+// AwaitReady says that the bridge has started once it knows the accounts.
+func (m *Monitor) AwaitReady(ctx context.Context) error {
+	for {
+		changed := m.o.Registry.Changed()
+		if m.o.Registry.Complete() {
+			m.o.Sessions.SetReady()
+			m.ready.Store(true)
+			m.o.Log.Info("bridge is ready", "took", time.Since(m.o.Started).Round(time.Millisecond))
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+		}
+	}
+}
