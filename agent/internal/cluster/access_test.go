@@ -14,9 +14,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
-	"golang.org/x/time/rate"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd/api"
@@ -310,44 +308,5 @@ func TestAClusterThatIsAnotherOrAnEarlierOneIsNoticed(t *testing.T) {
 				t.Error("the next one takes it for the same cluster:", at < 0)
 			}
 		})
-	}
-}
-
-// Faults of an API server: no real one has them when a test wants them.
-func TestAnAnswerThatStandsStillOrHasNoEndIsGivenUp(t *testing.T) {
-	released := make(chan struct{})
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.WriteString(w, "begun")
-		w.(http.Flusher).Flush()
-		if r.URL.Path == "/stalls" {
-			<-released
-			return
-		}
-		_, _ = w.Write(make([]byte, 1<<20))
-	}))
-	defer server.Close()
-	defer close(released)
-	for _, test := range []struct {
-		path string
-		want error
-	}{{"/stalls", errStalled}, {"/stalls?limit=500", errStalled}, {"/long", errTooLong}, {"/long?limit=500", nil},
-		{"/long?watch=true", nil}} {
-		b := &bound{ctx: t.Context(), next: http.DefaultTransport, limiter: rate.NewLimiter(rate.Inf, 1),
-			whole: 1 << 10, stall: time.Minute}
-		if errors.Is(test.want, errStalled) { // on a busy machine any answer stands still for so long
-			b.stall = 50 * time.Millisecond
-		}
-		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL+test.path, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		answer, err := b.RoundTrip(request)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := io.ReadAll(answer.Body); !errors.Is(err, test.want) {
-			t.Errorf("%s: %v, want %v", test.path, err, test.want)
-		}
-		_ = answer.Body.Close()
 	}
 }

@@ -24,6 +24,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/restmapper"
 
+	"github.com/fairlead/fairlead/agent/internal/cluster/transport"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -69,7 +70,7 @@ type server struct {
 	// inventory and operations limit the rates of requests.
 	inventory, operations *rate.Limiter
 	// requests bounds how many of operations it is asked at one time.
-	requests *gate
+	requests *transport.Gate
 
 	mu sync.Mutex
 	// wants are the accounts' own limits.
@@ -90,7 +91,7 @@ func (s *Shared) server(url string) *server {
 		starts:     rate.NewLimiter(startRate, startBurst),
 		inventory:  rate.NewLimiter(inventoryRate, inventoryBurst),
 		operations: rate.NewLimiter(operationRate, operationBurst),
-		requests:   newGate(),
+		requests:   transport.NewGate(),
 		wants:      map[*Cluster]*linkv1.AccountSettings{},
 	}
 	s.servers[url] = weak.Make(made)

@@ -13,15 +13,19 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/fairlead/fairlead/agent/internal/cluster/transport"
+	"github.com/fairlead/fairlead/agent/internal/config"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // Client is what one operation needs of a cluster. Everything that it does ends with the operation's context. It is a
 // genericclioptions.RESTClientGetter, which kubectl's library is built on.
 type Client struct {
-	cluster *Cluster
-	ctx     context.Context
-	bound   *bound
-	spent   atomic.Int64
+	cluster   *Cluster
+	ctx       context.Context
+	transport *transport.Transport
+	spent     atomic.Int64
 	// namespace is the default one.
 	namespace string
 	// patient: no request has a time limit of its own.
@@ -36,12 +40,12 @@ type Client struct {
 func (c *Cluster) Client(ctx context.Context) *Client {
 	client := &Client{cluster: c, ctx: ctx, namespace: c.connection.routes.present.Load().namespace,
 		warned: map[string]bool{}}
-	client.bound = &bound{
-		ctx:     ctx,
-		next:    c.connection.routes,
-		limiter: c.server.operations,
-		gate:    c.server.requests,
-		spent:   &client.spent,
+	client.transport = &transport.Transport{
+		Context: ctx,
+		Next:    c.connection.routes,
+		Limiter: c.server.operations,
+		Gate:    c.server.requests,
+		Spent:   &client.spent,
 	}
 	return client
 }
@@ -49,6 +53,15 @@ func (c *Cluster) Client(ctx context.Context) *Client {
 // BePatient has requests end with the operation alone, whatever the configuration allows each (timeoutSeconds): of a
 // change that is cut off nobody knows whether it took effect, and the logs of a job may take as long as they like.
 func (c *Client) BePatient() { c.patient = true }
+
+// Rehearse has the API server do nothing of what it is asked for from now on, but say what it would: all requests that
+// change something are dry runs.
+func (c *Client) Rehearse() { c.transport.DryRun = true }
+
+// SpeakFor attributes all later requests to the caller. See transport.Transport.SetCaller.
+func (c *Client) SpeakFor(caller *linkv1.Caller, as config.Impersonation) error {
+	return c.transport.SetCaller(caller, as)
+}
 
 // Server is the API server's URL.
 func (c *Client) Server() string { return c.cluster.connection.server }
@@ -83,7 +96,7 @@ func (c *Client) HandleWarningHeader(code int, _ string, text string) {
 
 // ToRESTConfig returns a configuration of its own, that the caller may change.
 func (c *Client) ToRESTConfig() (*rest.Config, error) {
-	config := c.cluster.connection.config(c.bound)
+	config := c.cluster.connection.config(c.transport)
 	config.WarningHandler = c
 	if !c.patient {
 		config.Timeout = c.cluster.connection.requestTimeout

@@ -1,5 +1,5 @@
 // Package cluster is one account's API server: how to reach it, which kinds it has, what is in it, and clients for
-// operations.
+// operations. Package transport limits and retries the requests, and package kubejson decodes the responses.
 //
 // Run lists each kind page by page, then watches it, and hands every object to a Sink; objects are not kept. A kind
 // goes through

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/fairlead/fairlead/proto/cats"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/client-go/rest"
 	kjson "sigs.k8s.io/json"
+
+	"github.com/fairlead/fairlead/agent/internal/cluster/kubejson"
+	"github.com/fairlead/fairlead/proto/cats"
 )
 
 // few is up to how many objects are read one by one: a listing of a page costs about as much as that.
@@ -68,7 +70,7 @@ func (f *fetch) hand(key cats.Key, raw []byte, err error) error {
 	if err != nil {
 		return f.each(key, nil, err)
 	}
-	object, err := decodeForInventory(raw, f.mapping.GroupVersionKind)
+	object, err := kubejson.DecodeForInventory(raw, f.mapping.GroupVersionKind)
 	switch {
 	case err != nil:
 		return f.each(key, nil, err)
@@ -133,7 +135,7 @@ func (f *fetch) pick(keys map[string]cats.Key, raw []byte) error {
 	if !ok {
 		return nil
 	}
-	object, err := decodeForInventory(raw, f.mapping.GroupVersionKind)
+	object, err := kubejson.DecodeForInventory(raw, f.mapping.GroupVersionKind)
 	if err != nil {
 		return nil //nolint:nilerr // as above
 	}

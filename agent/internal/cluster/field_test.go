@@ -12,10 +12,12 @@ import (
 	"testing"
 	"time"
 
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/fairlead/fairlead/agent/internal/cluster/transport"
 	"github.com/fairlead/fairlead/agent/internal/config"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
-	"k8s.io/client-go/tools/clientcmd/api"
 )
 
 // watching counts the watches of config maps that are open.
@@ -113,8 +115,8 @@ func TestAnAPIServerThatDoesNotAnswerAListingIsAskedAgain(t *testing.T) {
 	must.NoError(t, err)
 	src := &source{client: client, mapping: mapping}
 	_, timeout := src.request(metadataList).Param("labelSelector", selector).Stream(t.Context())
-	if !errors.Is(timeout, errNoAnswer) {
-		t.Fatalf("a listing without a response returned %v, want %v", timeout, errNoAnswer)
+	if !errors.Is(timeout, transport.ErrHeaderTimeout) {
+		t.Fatalf("a listing without a response returned %v, want %v", timeout, transport.ErrHeaderTimeout)
 	}
 
 	// The first two listings of the watch fail with the same error.

@@ -5,12 +5,12 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/rest"
 
+	"github.com/fairlead/fairlead/agent/internal/cluster/transport"
 	"github.com/fairlead/fairlead/agent/internal/config"
 	"github.com/fairlead/fairlead/agent/internal/credentials"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -37,9 +37,9 @@ func TestAccountsOfOneAPIServerShareItsLimitsAndTheStrictestHolds(t *testing.T) 
 	limits := func(c *Cluster) [5]float64 {
 		s := c.server
 		return [5]float64{float64(s.operations.Limit()), float64(s.operations.Burst()), float64(s.inventory.Limit()),
-			float64(s.inventory.Burst()), float64(s.requests.most)}
+			float64(s.inventory.Burst()), float64(s.requests.Limit())}
 	}
-	unlimited := [5]float64{operationRate, operationBurst, inventoryRate, inventoryBurst, requestsAtOnce}
+	unlimited := [5]float64{operationRate, operationBurst, inventoryRate, inventoryBurst, transport.DefaultGateLimit}
 	for _, step := range []struct {
 		what    string
 		cluster *Cluster
@@ -101,43 +101,4 @@ func TestWhatOneAccountAsksOfAnAPIServerCountsForAllOfIt(t *testing.T) {
 	if asked != 2 {
 		t.Errorf("the API server was asked %d times", asked)
 	}
-}
-
-func TestRequestsEnterInTheirOrderAsThereIsRoom(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		g := newGate()
-		g.set(1)
-		entered := make(chan int, 10)
-		enter := func(ctx context.Context, n int) {
-			go func() {
-				if _, err := g.enter(ctx); err == nil {
-					entered <- n
-				}
-			}()
-			synctest.Wait()
-		}
-		gone, leave := context.WithCancel(t.Context())
-		enter(t.Context(), 1)
-		enter(gone, 2)
-		enter(t.Context(), 3)
-		enter(t.Context(), 4)
-		leave()
-		synctest.Wait()
-		if n := <-entered; n != 1 || len(entered) != 0 || g.inside != 1 {
-			t.Fatalf("%d entered, %d more, %d inside", n, len(entered), g.inside)
-		}
-		g.leave()
-		if n := <-entered; n != 3 {
-			t.Errorf("%d entered after the first; 2 has gone and 3 was next", n)
-		}
-		g.set(2) // a change lets in at once
-		if n := <-entered; n != 4 {
-			t.Errorf("%d entered", n)
-		}
-		g.leave()
-		g.leave()
-		if g.inside != 0 || len(g.queue) != 0 {
-			t.Errorf("%d inside, %d wait", g.inside, len(g.queue))
-		}
-	})
 }

@@ -17,6 +17,8 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
 	kjson "sigs.k8s.io/json"
+
+	"github.com/fairlead/fairlead/agent/internal/cluster/kubejson"
 )
 
 const (
@@ -109,9 +111,9 @@ func (s *source) list(ctx context.Context, began func(), item func(raw []byte) e
 	}
 }
 
-func readAndClose(body io.ReadCloser, item func(raw []byte) error) (Page, error) {
+func readAndClose(body io.ReadCloser, item func(raw []byte) error) (kubejson.Page, error) {
 	defer func() { _ = body.Close() }()
-	return ReadList(body, item)
+	return kubejson.ReadList(body, item)
 }
 
 // watched is an event for whoever follows a source. raw is good until the next one.
@@ -143,10 +145,10 @@ func (s *source) watch(ctx context.Context, resourceVersion string, started func
 	}
 	defer func() { _ = body.Close() }()
 	started()
-	events := newEvents(body)
-	var e event
+	events := kubejson.NewEventReader(body)
+	var e kubejson.Event
 	for {
-		switch err := events.next(&e); {
+		switch err := events.Next(&e); {
 		case errors.Is(err, io.EOF):
 			return resourceVersion, nil
 		case ctx.Err() != nil:
@@ -159,7 +161,7 @@ func (s *source) watch(ctx context.Context, resourceVersion string, started func
 		case "ERROR":
 			err = watchError(e.Object)
 		case "BOOKMARK":
-			version = versionOf(e.Object)
+			version = kubejson.ResourceVersion(e.Object)
 		case "ADDED", "MODIFIED", "DELETED":
 			version, err = each(watched{deleted: e.Type == "DELETED", raw: e.Object})
 		default:
@@ -187,16 +189,4 @@ func watchError(raw []byte) error {
 		return errExpired
 	}
 	return &apierrors.StatusError{ErrStatus: status}
-}
-
-func versionOf(raw []byte) string {
-	var object struct {
-		Metadata struct {
-			ResourceVersion string `json:"resourceVersion"`
-		} `json:"metadata"`
-	}
-	if kjson.UnmarshalCaseSensitivePreserveInts(raw, &object) != nil {
-		return ""
-	}
-	return object.Metadata.ResourceVersion
 }

@@ -11,13 +11,15 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-
-	"github.com/fairlead/fairlead/internal/backoff"
-	"github.com/fairlead/fairlead/proto/cats"
 	"golang.org/x/sync/errgroup"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/client-go/rest"
+
+	"github.com/fairlead/fairlead/agent/internal/cluster/kubejson"
+	"github.com/fairlead/fairlead/agent/internal/cluster/transport"
+	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/proto/cats"
 )
 
 // timing holds the waits of watching, which tests shorten.
@@ -130,7 +132,8 @@ func (w *kindWatch) run(ctx context.Context) {
 // and stays so.
 func (w *kindWatch) broke(err error) {
 	w.state.fail("waiting", err)
-	if errors.Is(err, errTooLarge) || errors.Is(err, errDeep) || errors.Is(err, errTooLong) {
+	if errors.Is(err, kubejson.ErrTooLarge) || errors.Is(err, kubejson.ErrTooDeep) ||
+		errors.Is(err, transport.ErrBodyTooLarge) {
 		w.cluster.facts.problem(w.of(), fmt.Sprintf("kind %s cannot be cached: %s", w.kind, err))
 		return
 	}
@@ -365,7 +368,7 @@ func (w *kindWatch) takeListed(ctx context.Context, raw []byte) error {
 // take hands one object on, and returns its state. An object that cannot be read is left out and counted: it must not
 // stop the others.
 func (w *kindWatch) take(ctx context.Context, e watched) (version string, err error) {
-	lendForInventory(e.raw, w.mapping.GroupVersionKind, func(object map[string]any, unread error) {
+	kubejson.LendForInventory(e.raw, w.mapping.GroupVersionKind, func(object map[string]any, unread error) {
 		if unread != nil {
 			w.skip(unread)
 			return

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/cluster"
+	"github.com/fairlead/fairlead/agent/internal/cluster/transport"
 	"github.com/fairlead/fairlead/agent/internal/config"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -100,7 +101,7 @@ func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writ
 	r := &run{Client: e.cluster.Client(ctx), ctx: ctx, output: output, schemas: e.schemas, policy: e.policy,
 		podTimeout: e.podTimeout}
 	err := r.SpeakFor(op.GetCaller(), e.as)
-	if e.as.Enabled && !cluster.Authenticated(op.GetCaller()) && !reads(op) {
+	if e.as.Enabled && !transport.Authenticated(op.GetCaller()) && !reads(op) {
 		err = errors.New("kubernetes.impersonate is enabled, but this change has no user to impersonate; run the pipeline as a user")
 	}
 	if err != nil {

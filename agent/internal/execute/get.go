@@ -6,8 +6,6 @@ import (
 	"io"
 	"slices"
 
-	"github.com/fairlead/fairlead/agent/internal/cluster"
-	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -15,6 +13,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/cli-runtime/pkg/resource"
 	"k8s.io/client-go/restmapper"
+
+	"github.com/fairlead/fairlead/agent/internal/cluster/kubejson"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 func (r *run) get(op *linkv1.Get) error {
@@ -153,10 +154,11 @@ func (r *run) listKind(mapping *meta.RESTMapping, op *linkv1.List, item func(map
 	}
 }
 
-func readPage(body io.ReadCloser, kind schema.GroupVersionKind, item func(map[string]any) error) (cluster.Page, error) {
+func readPage(body io.ReadCloser, kind schema.GroupVersionKind, item func(map[string]any) error) (kubejson.Page,
+	error) {
 	defer func() { _ = body.Close() }()
-	return cluster.ReadList(body, func(raw []byte) error {
-		object, err := cluster.DecodeItem(raw, kind)
+	return kubejson.ReadList(body, func(raw []byte) error {
+		object, err := kubejson.DecodeItem(raw, kind)
 		if err != nil {
 			return err
 		}

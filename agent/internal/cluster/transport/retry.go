@@ -1,4 +1,4 @@
-package cluster
+package transport
 
 import (
 	"io"
@@ -22,40 +22,40 @@ const (
 )
 
 // inOrder sends a request when its turn comes, and again while the API server has too many.
-func (b *bound) inOrder(req *http.Request) (*http.Response, error) {
-	number, err := b.gate.enter(req.Context())
+func (b *Transport) inOrder(req *http.Request) (*http.Response, error) {
+	number, err := b.Gate.enter(req.Context())
 	if err != nil {
 		return nil, err
 	}
 	for began := time.Now(); ; {
 		sent := time.Now()
-		resp, err := b.next.RoundTrip(req)
+		resp, err := b.Next.RoundTrip(req)
 		if err != nil {
-			b.gate.leave()
+			b.Gate.leave()
 			return nil, err
 		}
-		pause, refused := refusal(resp, b.gate.jitter)
+		pause, refused := refusal(resp, b.Gate.jitter)
 		if !refused {
-			b.gate.answered(time.Since(sent))
-			b.gate.leave()
+			b.Gate.answered(time.Since(sent))
+			b.Gate.leave()
 			return resp, nil
 		}
-		if b.gate.news() {
+		if b.Gate.news() {
 			slog.Warn("API server is throttling requests; operations are waiting to retry", "server", req.URL.Host)
 		}
 		if time.Since(began)+pause > refusalPatience || req.Body != nil && req.GetBody == nil {
-			b.gate.leave()
+			b.Gate.leave()
 			resp.Header.Del("Retry-After") // client-go would begin anew
 			return resp, nil
 		}
 		_, _ = io.CopyN(io.Discard, resp.Body, maximumRefusal) // a connection that breaks is not used again
 		_ = resp.Body.Close()
-		if err := b.gate.comeAgain(req.Context(), number, pause); err != nil {
+		if err := b.Gate.comeAgain(req.Context(), number, pause); err != nil {
 			return nil, err
 		}
 		if req.GetBody != nil {
 			if req.Body, err = req.GetBody(); err != nil {
-				b.gate.leave()
+				b.Gate.leave()
 				return nil, err
 			}
 		}

@@ -1,4 +1,4 @@
-package cluster
+package transport
 
 import (
 	"fmt"
@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode"
 
-	"k8s.io/client-go/transport"
+	kubetransport "k8s.io/client-go/transport"
 
 	"github.com/fairlead/fairlead/agent/internal/config"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -24,13 +24,13 @@ func Authenticated(caller *linkv1.Caller) bool {
 	return caller.GetUser() != "" && caller.GetUser() != anonymousUser
 }
 
-// SpeakFor has all requests from now on say for whom they are made: in their user agent or, where the configuration
-// wants that, as that user, so that the cluster's own rights and audit log are about people.
-func (c *Client) SpeakFor(caller *linkv1.Caller, as config.Impersonation) error {
+// SetCaller attributes all later requests to the caller: in the user agent or, if impersonation is enabled, by
+// impersonating the user, so that the cluster's RBAC rules and audit log apply to that user.
+func (b *Transport) SetCaller(caller *linkv1.Caller, as config.Impersonation) error {
 	user, execution := caller.GetUser(), caller.GetExecution()
 	if !as.Enabled || !Authenticated(caller) {
 		if user+execution != "" {
-			c.bound.remark = fmt.Sprintf(" (user %s; execution %s)", plain(user), plain(execution))
+			b.remark = fmt.Sprintf(" (user %s; execution %s)", plain(user), plain(execution))
 		}
 		return nil
 	}
@@ -39,14 +39,14 @@ func (c *Client) SpeakFor(caller *linkv1.Caller, as config.Impersonation) error 
 		return fmt.Errorf("kubernetes.impersonate: invalid user name %q", user)
 	}
 	headers := http.Header{}
-	headers.Set(transport.ImpersonateUserHeader, as.Prefix+user)
+	headers.Set(kubetransport.ImpersonateUserHeader, as.Prefix+user)
 	for _, group := range as.Groups {
-		headers.Add(transport.ImpersonateGroupHeader, group)
+		headers.Add(kubetransport.ImpersonateGroupHeader, group)
 	}
 	if execution != "" {
-		headers.Set(transport.ImpersonateUserExtraHeaderPrefix+url.PathEscape(executionKey), execution)
+		headers.Set(kubetransport.ImpersonateUserExtraHeaderPrefix+url.PathEscape(executionKey), execution)
 	}
-	c.bound.headers = headers
+	b.headers = headers
 	return nil
 }
 

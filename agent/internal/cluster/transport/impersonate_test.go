@@ -1,4 +1,4 @@
-package cluster
+package transport
 
 import (
 	"context"
@@ -21,7 +21,7 @@ func (s *sent) RoundTrip(req *http.Request) (*http.Response, error) {
 
 func TestRequestsSayForWhomTheyAreMade(t *testing.T) {
 	to := &sent{}
-	c := &Client{bound: &bound{ctx: context.Background(), next: to, limiter: rate.NewLimiter(rate.Inf, 1)}}
+	c := &Transport{Context: context.Background(), Next: to, Limiter: rate.NewLimiter(rate.Inf, 1)}
 	ask := func() http.Header {
 		t.Helper()
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://kube.example.com/api", nil)
@@ -29,7 +29,7 @@ func TestRequestsSayForWhomTheyAreMade(t *testing.T) {
 			t.Fatal(err)
 		}
 		req.Header.Set("User-Agent", "kubectl/1")
-		response, err := c.bound.RoundTrip(req)
+		response, err := c.RoundTrip(req)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -40,20 +40,20 @@ func TestRequestsSayForWhomTheyAreMade(t *testing.T) {
 		return to.headers
 	}
 	caller := &linkv1.Caller{User: "zoë (ops)", Execution: "01JF"}
-	if err := c.SpeakFor(caller, config.Impersonation{}); err != nil {
+	if err := c.SetCaller(caller, config.Impersonation{}); err != nil {
 		t.Fatal(err)
 	}
 	if got := ask().Get("User-Agent"); got != "kubectl/1 (user zo___ops_; execution 01JF)" {
 		t.Error(got)
 	}
 	as := config.Impersonation{Enabled: true, Prefix: "s:", Groups: []string{"a", "b"}}
-	if err := c.SpeakFor(&linkv1.Caller{User: "anonymous"}, as); err != nil {
+	if err := c.SetCaller(&linkv1.Caller{User: "anonymous"}, as); err != nil {
 		t.Fatal(err)
 	}
 	if got := ask().Get("Impersonate-User"); got != "" {
 		t.Errorf("an anonymous caller is impersonated as %q", got)
 	}
-	if err := c.SpeakFor(caller, as); err != nil {
+	if err := c.SetCaller(caller, as); err != nil {
 		t.Fatal(err)
 	}
 	if h := ask(); h.Get("Impersonate-User") != "s:zoë (ops)" || len(h.Values("Impersonate-Group")) != 2 ||

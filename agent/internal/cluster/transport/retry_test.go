@@ -1,4 +1,4 @@
-package cluster
+package transport
 
 import (
 	"context"
@@ -106,8 +106,8 @@ func share(t *testing.T, server *crowded, agents, callers, rounds int) (mean, p9
 		var all sync.WaitGroup
 		began, seeds := time.Now(), seed.Rand(t)
 		for agent := range agents {
-			b := &bound{ctx: t.Context(), next: server, limiter: rate.NewLimiter(rate.Inf, 0), gate: newGate()}
-			b.gate.jitter = seededJitter(seeds)
+			b := &Transport{Context: t.Context(), Next: server, Limiter: rate.NewLimiter(rate.Inf, 0), Gate: NewGate()}
+			b.Gate.jitter = seededJitter(seeds)
 			for n := range callers {
 				caller := simulatedCaller{latency: time.Duration(1 + agent*callers + n), jitter: seededJitter(seeds)}
 				ctx := context.WithValue(t.Context(), simulatedCallerKey{}, caller)
@@ -151,7 +151,7 @@ func share(t *testing.T, server *crowded, agents, callers, rounds int) (mean, p9
 
 func TestWhoIsRefusedForLongIsTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &bound{ctx: t.Context(), next: &crowded{}, limiter: rate.NewLimiter(rate.Inf, 0), gate: newGate()}
+		b := &Transport{Context: t.Context(), Next: &crowded{}, Limiter: rate.NewLimiter(rate.Inf, 0), Gate: NewGate()}
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "https://api/x",
 			strings.NewReader("change"))
 		if err != nil {

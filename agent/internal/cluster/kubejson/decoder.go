@@ -1,4 +1,4 @@
-package cluster
+package kubejson
 
 import (
 	"encoding/json"
@@ -168,7 +168,7 @@ func (d *decoder) value(depth int, where part) any {
 	switch c := d.text[d.at]; c {
 	case '{', '[':
 		if depth > maximumNesting {
-			d.fail(errDeep)
+			d.fail(ErrTooDeep)
 			return nil
 		}
 		d.at++

@@ -1,4 +1,4 @@
-package cluster
+package kubejson
 
 import (
 	"errors"
@@ -60,46 +60,33 @@ func (e *endless) Read(p []byte) (int, error) {
 }
 
 func TestAnObjectWithoutEndIsNotReadIntoMemory(t *testing.T) {
-	if _, err := ReadList(&endless{}, func([]byte) error { return nil }); !errors.Is(err, errTooLarge) {
+	if _, err := ReadList(&endless{}, func([]byte) error { return nil }); !errors.Is(err, ErrTooLarge) {
 		t.Error(err)
 	}
 }
 
 func TestAWatchIsReadEventByEvent(t *testing.T) {
-	s := newEvents(strings.NewReader(`{"type":"ADDED","object":{"a":1}}` + "\n" +
+	s := NewEventReader(strings.NewReader(`{"type":"ADDED","object":{"a":1}}` + "\n" +
 		`{"type":"BOOKMARK","object":{"metadata":{"resourceVersion":"9"}}}{"object":{},"type":"DELETED"}`))
 	var got []string
-	var e event
-	err := s.next(&e)
-	for ; err == nil; err = s.next(&e) {
-		got = append(got, e.Type+string(e.Object)+versionOf(e.Object))
+	var e Event
+	err := s.Next(&e)
+	for ; err == nil; err = s.Next(&e) {
+		got = append(got, e.Type+string(e.Object)+ResourceVersion(e.Object))
 	}
 	if want := `[ADDED{"a":1} BOOKMARK{"metadata":{"resourceVersion":"9"}}9 DELETED{}]`; fmt.Sprint(got) != want ||
 		!errors.Is(err, io.EOF) {
 		t.Error(got, err)
 	}
-	if err := newEvents(strings.NewReader(`{"type":"ADDED","obj`)).next(&e); !errors.Is(err, io.ErrUnexpectedEOF) {
+	if err := NewEventReader(strings.NewReader(`{"type":"ADDED","obj`)).Next(&e); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Error(err)
-	}
-}
-
-func TestErrorsInAWatchMeanListAgainOnlyWhenTheHistoryIsGone(t *testing.T) {
-	for text, expired := range map[string]bool{
-		`{"kind":"Status","code":410,"reason":"Expired","message":"too old resource version: 1 (2)"}`: true,
-		`{"kind":"Status","code":410,"reason":"Gone"}`:                                                true,
-		`{"kind":"Status","code":500,"reason":"InternalError","message":"etcd"}`:                      false,
-		`[]`: false,
-	} {
-		if err := watchError([]byte(text)); err == nil || errors.Is(err, errExpired) != expired {
-			t.Errorf("%s: %v", text, err)
-		}
 	}
 }
 
 var podKind = schema.GroupVersionKind{Version: "v1", Kind: "Pod"}
 
 func TestObjectsAreDecodedAsKubernetesDoes(t *testing.T) {
-	o, err := decodeForInventory([]byte(
+	o, err := DecodeForInventory([]byte(
 		`{"metadata":{"name":"p","managedFields":[{"manager":"m"}]},"spec":{"n":1,"f":1.5,"big":9007199254740993,"N":2}}`), podKind)
 	if err != nil {
 		t.Fatal(err)
@@ -113,10 +100,10 @@ func TestObjectsAreDecodedAsKubernetesDoes(t *testing.T) {
 		t.Error(o)
 	}
 	for _, bad := range []string{"", "null", "[]", "1", `{"a"`, `"x"`} {
-		if _, err := decodeForInventory([]byte(bad), podKind); err == nil {
+		if _, err := DecodeForInventory([]byte(bad), podKind); err == nil {
 			t.Errorf("%s is an object", bad)
 		}
-		if _, err := decodeForInventory([]byte(bad),
+		if _, err := DecodeForInventory([]byte(bad),
 			schema.GroupVersionKind{Version: "v1", Kind: "Secret"}); err == nil {
 			t.Errorf("%s is a Secret", bad)
 		}
@@ -128,7 +115,7 @@ func FuzzReadList(f *testing.F) {
 	f.Fuzz(func(_ *testing.T, text string) {
 		_, _ = ReadList(strings.NewReader(text), func(raw []byte) error {
 			for _, kind := range []string{"Pod", "Secret"} {
-				object, err := decodeForInventory(raw, schema.GroupVersionKind{Version: "v1", Kind: kind})
+				object, err := DecodeForInventory(raw, schema.GroupVersionKind{Version: "v1", Kind: kind})
 				if err == nil && object == nil {
 					panic("neither an object nor an error")
 				}
@@ -145,7 +132,7 @@ func BenchmarkReadList(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		_, err := ReadList(strings.NewReader(text), func(raw []byte) error {
-			_, err := decodeForInventory(raw, podKind)
+			_, err := DecodeForInventory(raw, podKind)
 			return err
 		})
 		if err != nil {
@@ -167,7 +154,7 @@ func BenchmarkPod(b *testing.B) {
 	b.Run("kept", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			if _, err := decodeForInventory(raw, podKind); err != nil {
+			if _, err := DecodeForInventory(raw, podKind); err != nil {
 				b.Fatal(err)
 			}
 		}
@@ -175,7 +162,7 @@ func BenchmarkPod(b *testing.B) {
 	b.Run("lent", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			lendForInventory(raw, podKind, func(_ map[string]any, err error) {
+			LendForInventory(raw, podKind, func(_ map[string]any, err error) {
 				if err != nil {
 					b.Fatal(err)
 				}

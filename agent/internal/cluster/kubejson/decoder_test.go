@@ -1,4 +1,4 @@
-package cluster
+package kubejson
 
 import (
 	"encoding/json"

@@ -1,4 +1,4 @@
-package cluster
+package kubejson
 
 import (
 	"errors"
@@ -17,9 +17,10 @@ const maximumNesting = limits.ObjectDepth
 
 var (
 	// errShort: the JSON goes on where the bytes end.
-	errShort  = errors.New("unexpected end of JSON")
-	errDeep   = fmt.Errorf("JSON nesting exceeds %d levels", maximumNesting)
-	errNumber = errors.New("invalid number in JSON")
+	errShort = errors.New("unexpected end of JSON")
+	// ErrTooDeep is returned for JSON that exceeds the nesting limit.
+	ErrTooDeep = fmt.Errorf("JSON nesting exceeds %d levels", maximumNesting)
+	errNumber  = errors.New("invalid number in JSON")
 )
 
 // syntaxError is a character that cannot be where it is.
@@ -36,7 +37,7 @@ func skipValue(b []byte, i, depth int, last bool) (int, error) {
 		return i, errShort
 	}
 	if depth > maximumNesting && (b[i] == '{' || b[i] == '[') {
-		return i, errDeep
+		return i, ErrTooDeep
 	}
 	switch c := b[i]; c {
 	case '{':
@@ -253,7 +254,7 @@ func (r *jsonReader) more() error {
 	case r.ended:
 		return io.ErrUnexpectedEOF
 	case len(r.buffer)-r.at > maximumObject:
-		return errTooLarge
+		return ErrTooLarge
 	}
 	left := copy(r.buffer, r.buffer[r.at:])
 	r.buffer, r.at = r.buffer[:left], 0

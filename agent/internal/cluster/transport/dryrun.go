@@ -1,4 +1,4 @@
-package cluster
+package transport
 
 import (
 	"bytes"
@@ -7,10 +7,6 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
-
-// Rehearse has the API server do nothing of what it is asked for from now on, but say what it would: all requests that
-// change something are dry runs.
-func (c *Client) Rehearse() { c.bound.rehearse = true }
 
 // dryDelete are the options of a deletion that is none. An API server that finds options in the body does not look at
 // the query.

@@ -1,0 +1,19 @@
+package cluster
+
+import (
+	"errors"
+	"testing"
+)
+
+func TestErrorsInAWatchMeanListAgainOnlyWhenTheHistoryIsGone(t *testing.T) {
+	for text, expired := range map[string]bool{
+		`{"kind":"Status","code":410,"reason":"Expired","message":"too old resource version: 1 (2)"}`: true,
+		`{"kind":"Status","code":410,"reason":"Gone"}`:                                                true,
+		`{"kind":"Status","code":500,"reason":"InternalError","message":"etcd"}`:                      false,
+		`[]`: false,
+	} {
+		if err := watchError([]byte(text)); err == nil || errors.Is(err, errExpired) != expired {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}

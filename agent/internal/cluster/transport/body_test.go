@@ -1,0 +1,51 @@
+package transport
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"golang.org/x/time/rate"
+)
+
+// Faults of an API server: no real one has them when a test wants them.
+func TestAnAnswerThatStandsStillOrHasNoEndIsGivenUp(t *testing.T) {
+	released := make(chan struct{})
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.WriteString(w, "begun")
+		w.(http.Flusher).Flush()
+		if r.URL.Path == "/stalls" {
+			<-released
+			return
+		}
+		_, _ = w.Write(make([]byte, 1<<20))
+	}))
+	defer server.Close()
+	defer close(released)
+	for _, test := range []struct {
+		path string
+		want error
+	}{{"/stalls", errStalled}, {"/stalls?limit=500", errStalled}, {"/long", ErrBodyTooLarge}, {"/long?limit=500", nil},
+		{"/long?watch=true", nil}} {
+		b := &Transport{Context: t.Context(), Next: http.DefaultTransport, Limiter: rate.NewLimiter(rate.Inf, 1),
+			MaxBodyBytes: 1 << 10, StallTimeout: time.Minute}
+		if errors.Is(test.want, errStalled) { // on a busy machine any answer stands still for so long
+			b.StallTimeout = 50 * time.Millisecond
+		}
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL+test.path, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		answer, err := b.RoundTrip(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := io.ReadAll(answer.Body); !errors.Is(err, test.want) {
+			t.Errorf("%s: %v, want %v", test.path, err, test.want)
+		}
+		_ = answer.Body.Close()
+	}
+}

@@ -1,0 +1,46 @@
+package transport
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+)
+
+func TestRequestsEnterInTheirOrderAsThereIsRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := NewGate()
+		g.SetLimit(1)
+		entered := make(chan int, 10)
+		enter := func(ctx context.Context, n int) {
+			go func() {
+				if _, err := g.enter(ctx); err == nil {
+					entered <- n
+				}
+			}()
+			synctest.Wait()
+		}
+		gone, leave := context.WithCancel(t.Context())
+		enter(t.Context(), 1)
+		enter(gone, 2)
+		enter(t.Context(), 3)
+		enter(t.Context(), 4)
+		leave()
+		synctest.Wait()
+		if n := <-entered; n != 1 || len(entered) != 0 || g.inside != 1 {
+			t.Fatalf("%d entered, %d more, %d inside", n, len(entered), g.inside)
+		}
+		g.leave()
+		if n := <-entered; n != 3 {
+			t.Errorf("%d entered after the first; 2 has gone and 3 was next", n)
+		}
+		g.SetLimit(2) // a change lets in at once
+		if n := <-entered; n != 4 {
+			t.Errorf("%d entered", n)
+		}
+		g.leave()
+		g.leave()
+		if g.inside != 0 || len(g.queue) != 0 {
+			t.Errorf("%d inside, %d wait", g.inside, len(g.queue))
+		}
+	})
+}
