@@ -1,5 +1,5 @@
 // Package agent is one agent process: the accounts of its configuration, each with its cluster, behind one session with
-// a bridge.
+// a bridge. It holds only the public API and the wiring of the packages under internal.
 package agent
 
 import (
@@ -10,24 +10,27 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/fairlead/fairlead/agent/internal/cloud"
 	"github.com/fairlead/fairlead/agent/internal/cluster"
 	"github.com/fairlead/fairlead/agent/internal/config"
-	"github.com/fairlead/fairlead/agent/internal/credentials"
-	"github.com/fairlead/fairlead/agent/internal/execute"
+	"github.com/fairlead/fairlead/agent/internal/fleet"
+	"github.com/fairlead/fairlead/agent/internal/identity"
 	"github.com/fairlead/fairlead/agent/internal/memory"
+	"github.com/fairlead/fairlead/agent/internal/metrics"
 	"github.com/fairlead/fairlead/agent/internal/server"
 	"github.com/fairlead/fairlead/agent/internal/session"
 	"github.com/fairlead/fairlead/internal/container"
-	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
+
+// ErrConnectsAnew ends an agent that has no session, when the configuration has another way to its bridge: the process
+// is to begin anew, with what the files say now. One that has a session goes on with it.
+var ErrConnectsAnew = fleet.ErrConnectionChanged
 
 // Agent is an agent that has not started yet.
 type Agent struct {
 	session *session.Session
 	server  *server.Server
-	fleet   *fleet
-	reload  *reloader
+	fleet   *fleet.Fleet
+	reload  *fleet.Reloader
 	metrics *prometheus.Registry
 	shares  bool
 }
@@ -46,77 +49,45 @@ type Options struct {
 // New prepares an agent: it reads credentials and checks what can be checked without a network. An account whose
 // credentials cannot be read is named, and served once they can; the others are served.
 func New(cfg *config.Config, o Options) (*Agent, error) {
-	identity := describe(cfg)
-	f := &fleet{
-		log:      o.Log,
-		clouds:   cloud.New(nil),
-		version:  identity.GetVersion(),
-		shared:   cluster.NewShared(),
-		reads:    credentials.NewReads(),
-		schemas:  execute.NewSchemas(),
-		changed:  make(chan struct{}, 1),
-		settings: settingsOf(cfg),
-		members:  map[string]*member{},
-		probing:  make(chan struct{}, probesAtOnce),
-	}
+	self := describe(cfg)
+	shared := cluster.NewShared()
 	if !o.SharesProcess {
-		f.shared.Listings = new(memory.Listings).Add
+		shared.Listings = new(memory.Listings).Add
 	}
-	f.apply(context.Background(), cfg)
-	served, _ := f.present()
-	kept, err := textsOf(cfg)
+	f := fleet.New(cfg, fleet.Options{Log: o.Log, Version: self.GetVersion(), Shared: shared})
+	served := f.Served()
+	kept, err := identity.NewSecretCache(cfg)
 	if err != nil {
 		return nil, err
 	}
-	connects, err := sessionConfig(cfg, identity, kept, o.Log)
+	connects, err := sessionConfig(cfg, self, kept, o.Log)
 	if err != nil {
 		return nil, err
 	}
-	metrics := prometheus.NewRegistry()
-	connects.Metrics = func() ([]byte, error) { return text(metrics) }
+	registry := prometheus.NewRegistry()
+	connects.Metrics = func() ([]byte, error) { return metrics.ForwardedText(registry) }
 	connects.Assignments = f
 	s, err := session.New(connects, served)
 	if err != nil {
 		return nil, err
 	}
-	f.tell, f.refuseAssigned = s.SetAccounts, s.RefuseAssigned
 	if len(cfg.Accounts)+len(cfg.Refused) == 0 {
 		o.Log.Warn("no accounts are configured in kubernetes.accounts; the agent will connect without any")
 	}
-	r := newReloader(cfg, f, func() bool { return s.State().Connected || len(s.Operations()) > 0 }, o)
+	r := fleet.NewReloader(cfg, f, fleet.ReloadOptions{
+		Source:    o.Source,
+		Level:     o.Level,
+		Log:       o.Log,
+		Connected: func() bool { return s.State().Connected || len(s.Operations()) > 0 },
+	})
 	return &Agent{
 		session: s,
 		fleet:   f,
 		reload:  r,
-		metrics: metrics,
-		server:  newServer(cfg, kept, s, r, metrics, o.Log),
+		metrics: registry,
+		server:  newServer(cfg, kept, s, f, r, registry, o.Log),
 		shares:  o.SharesProcess,
 	}, nil
-}
-
-func sessionConfig(cfg *config.Config, identity *linkv1.Agent, kept *texts, log *slog.Logger) (session.Config, error) {
-	tls := &cfg.Clouddriver.TLS
-	made := session.Config{
-		Address: cfg.Clouddriver.Address,
-		Trust: session.Trust{
-			Pin:        tls.Pin,
-			CAFile:     tls.CACertFile,
-			ServerName: tls.ServerName,
-			Proxied:    tls.Proxied,
-		},
-		Plaintext: cfg.Clouddriver.Insecure,
-		NoProxy:   cfg.Clouddriver.NoProxy,
-		Pauses: session.Pauses{
-			Reconnect:  cfg.Kubernetes.Reconnect,
-			Base:       cfg.Clouddriver.Backoff.Base,
-			Max:        cfg.Clouddriver.Backoff.Max,
-			Multiplier: cfg.Clouddriver.Backoff.Multiplier,
-			Jitter:     cfg.Clouddriver.Backoff.Jitter,
-		},
-		Agent: identity,
-		Log:   log,
-	}
-	return made, prove(cfg, kept, &made)
 }
 
 // Run serves until ctx ends, then takes its leave from the bridge; it may return ErrConnectsAnew before. It owns every
@@ -127,8 +98,8 @@ func (a *Agent) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return a.session.Run(ctx) })
 	g.Go(func() error { return a.server.Run(ctx) })
-	g.Go(func() error { return a.fleet.run(ctx) })
-	g.Go(func() error { return a.reload.run(ctx) })
+	g.Go(func() error { return a.fleet.Run(ctx, a.session) })
+	g.Go(func() error { return a.reload.Run(ctx) })
 	if !a.shares {
 		g.Go(func() error { memory.Keep(ctx, slog.Default()); return nil })
 		g.Go(func() error { memory.Settle(ctx); return nil })
@@ -149,7 +120,7 @@ func Leave(ctx context.Context, cfg *config.Config, log *slog.Logger) error {
 			names = append(names, r.Name)
 		}
 	}
-	kept, err := textsOf(cfg)
+	kept, err := identity.NewSecretCache(cfg)
 	if err != nil {
 		return err
 	}

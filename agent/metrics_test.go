@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 
 	"github.com/fairlead/fairlead/agent/internal/config"
+	"github.com/fairlead/fairlead/agent/internal/metrics"
 	"github.com/fairlead/fairlead/proto/metricspage"
 )
 
@@ -79,7 +80,7 @@ func gathered(t *testing.T, replacedNames bool) (*Agent, string) {
 	}
 	var families []*dto.MetricFamily
 	if replacedNames {
-		families, err = replaced{a.metrics}.Gather()
+		families, err = metrics.WithArmoryNames(a.metrics).Gather()
 	} else {
 		families, err = a.metrics.Gather()
 	}
@@ -109,7 +110,7 @@ func TestMetricsOfAnAgentAreDocumentedAndSound(t *testing.T) {
 	if strings.Contains(shown, "kubesvc_") {
 		t.Error("names of the Armory Scale Agent are there though nobody asked for them")
 	}
-	forwarded, err := text(a.metrics)
+	forwarded, err := metrics.ForwardedText(a.metrics)
 	if err != nil || bytes.Contains(forwarded, []byte("go_memstats")) ||
 		!bytes.Contains(forwarded, []byte("\nfairlead_agent_watches{state=\"live\"} 0\n")) ||
 		!bytes.Contains(forwarded, []byte("\nprocess_resident_memory_bytes ")) {
@@ -133,12 +134,6 @@ func TestTheSevenNamesOfTheReplacedProductAreThereIfAskedFor(t *testing.T) {
 	} {
 		if !strings.Contains(shown, want) {
 			t.Errorf("no %q", want)
-		}
-	}
-	for kind, want := range map[string]string{"pod": "", "replicaSet": "apps",
-		"CronTab.stable.example.com": "stable.example.com"} {
-		if got := groupOf(kind); got != want {
-			t.Errorf("%s: %q", kind, got)
 		}
 	}
 }

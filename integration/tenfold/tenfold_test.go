@@ -38,7 +38,7 @@ type attempt struct {
 // elsewhere are limits that a test of a package tries, by the test: here they would take a database, or a fleet,
 // minutes.
 var elsewhere = map[string]string{
-	"AssignedAccounts":    "agent TestTenTimesAsManyDynamicAccountsAsAnAgentTakes",
+	"AssignedAccounts":    "agent/internal/fleet TestTenTimesAsManyDynamicAccountsAsAnAgentTakes",
 	"Tables":              "bridge/internal/cache TestTenTimesAsManyKindsAsThereAreTablesFor",
 	"KindsOfAccount":      "bridge/internal/cache TestTenTimesAsManyKindsAsThereAreTablesFor",
 	"AgentsWithMetrics":   "bridge/internal/session/agentmetrics TestTenTimesAsManyAgentsAsABridgeShows",

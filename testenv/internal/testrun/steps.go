@@ -41,6 +41,7 @@ func slowPackages() []string {
 		"./bridge/internal/session", "./bridge/internal/cli", "./agent/internal/execute", "./agent",
 		"./bridge/internal/console", "./bridge", "./agent/internal/cluster", "./bridge/internal/cache",
 		"./bridge/internal/operations/peer", "./bridge/internal/store", "./proto/link", "./testenv/cmd/testenv",
+		"./agent/internal/fleet",
 	}
 }
 

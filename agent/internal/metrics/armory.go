@@ -1,4 +1,4 @@
-package agent
+package metrics
 
 import (
 	"cmp"
@@ -11,10 +11,13 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// replaced adds the seven metrics of the Armory Scale Agent under their names (prometheus.replacedNames), made of
+// armoryGatherer adds the seven metrics of the Armory Scale Agent under their names (prometheus.replacedNames), made of
 // ours, so that dashboards that people have go on. Types are as there: what counts up is a counter, but for
 // kubesvc_connection_count, which is a level.
-type replaced struct{ ours prometheus.Gatherer }
+type armoryGatherer struct{ ours prometheus.Gatherer }
+
+// WithArmoryNames returns a gatherer that adds the Armory Scale Agent's metrics to those of g.
+func WithArmoryNames(g prometheus.Gatherer) prometheus.Gatherer { return armoryGatherer{g} }
 
 // oldName is a metric of the Armory Scale Agent.
 type oldName struct {
@@ -109,7 +112,7 @@ func groupOf(kind string) string {
 }
 
 // Gather implements prometheus.Gatherer.
-func (r replaced) Gather() ([]*dto.MetricFamily, error) {
+func (r armoryGatherer) Gather() ([]*dto.MetricFamily, error) {
 	families, err := r.ours.Gather()
 	byName := map[string]*dto.MetricFamily{}
 	for _, f := range families {

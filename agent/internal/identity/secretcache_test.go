@@ -1,4 +1,4 @@
-package agent
+package identity
 
 import (
 	"context"
@@ -23,7 +23,7 @@ func TestATokenInASecretFollowsItsRotationAndOutlivesItsStore(t *testing.T) {
 		t.Fatal(err)
 	}
 	answer, away, asked := "flt_one\n", error(nil), 0
-	kept := &texts{refresh: time.Hour, have: map[string]heard{},
+	kept := &SecretCache{refresh: time.Hour, have: map[string]heard{},
 		read: func(_ context.Context, from secrets.Reference) ([]byte, error) {
 			asked++
 			if from.String() != "encrypted:k8s!n:agents!k:token" {
@@ -33,7 +33,7 @@ func TestATokenInASecretFollowsItsRotationAndOutlivesItsStore(t *testing.T) {
 		}}
 	expect := func(want string, times int) {
 		t.Helper()
-		if got, err := kept.token(cfg.Clouddriver.Token); err != nil || got != want || asked != times {
+		if got, err := kept.Token(cfg.Clouddriver.Token); err != nil || got != want || asked != times {
 			t.Errorf("%q after %d questions, %v; want %q after %d", got, asked, err, want, times)
 		}
 	}
@@ -45,20 +45,20 @@ func TestATokenInASecretFollowsItsRotationAndOutlivesItsStore(t *testing.T) {
 	away = errors.New("sealed")
 	expect("flt_two", 3)
 	clear(kept.have)
-	if _, err := kept.token(cfg.Clouddriver.Token); !errors.Is(err, away) {
+	if _, err := kept.Token(cfg.Clouddriver.Token); !errors.Is(err, away) {
 		t.Error(err)
 	}
 }
 
 func TestPasswordsAreTextsOrSecrets(t *testing.T) {
-	kept := &texts{have: map[string]heard{}, read: func(context.Context, secrets.Reference) ([]byte, error) {
+	kept := &SecretCache{have: map[string]heard{}, read: func(context.Context, secrets.Reference) ([]byte, error) {
 		return []byte(" of a secret \n"), nil
 	}}
-	if kept.password("") != nil {
+	if kept.Password("") != nil {
 		t.Error("there is a password where none is given")
 	}
 	for given, want := range map[config.Secret]string{" text ": " text ", "encrypted:k8s!n:x!k:y": " of a secret "} {
-		if got, err := kept.password(given)(); err != nil || string(got) != want {
+		if got, err := kept.Password(given)(); err != nil || string(got) != want {
 			t.Errorf("%q: %q %v", given.Reveal(), got, err)
 		}
 	}

@@ -1,4 +1,4 @@
-package agent
+package fleet
 
 import (
 	"context"
@@ -13,11 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
+	"go.uber.org/goleak"
 
 	"github.com/fairlead/fairlead/agent/internal/cloud"
 	"github.com/fairlead/fairlead/agent/internal/cluster"
@@ -26,6 +25,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/session"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // TestMain looks for goroutines that were left; idle connections of the process's clients are none.
@@ -38,7 +38,7 @@ func TestMain(m *testing.M) {
 type place struct {
 	t     *testing.T
 	dir   string
-	fleet *fleet
+	fleet *Fleet
 	level *slog.LevelVar
 
 	mu      sync.Mutex
@@ -98,33 +98,39 @@ func (p *place) load() *config.Config {
 }
 
 // start makes a fleet of what armory-agent.yml says, and has it followed until the test ends.
-func (p *place) start() *reloader {
+func (p *place) start() *Reloader {
 	p.t.Helper()
 	cfg := p.load()
 	log := slog.New(slog.DiscardHandler)
-	p.fleet = &fleet{log: log, clouds: cloud.New(nil), shared: cluster.NewShared(), schemas: execute.NewSchemas(),
+	p.fleet = &Fleet{log: log, clouds: cloud.New(nil), shared: cluster.NewShared(), schemas: execute.NewSchemas(),
 		changed: make(chan struct{}, 1), settings: settingsOf(cfg), members: map[string]*member{}}
-	p.fleet.tell = func(served []session.Account, removed []string) error {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.served = map[string]session.Account{}
-		for _, a := range served {
-			p.served[a.Declared.GetName()] = a
-		}
-		p.removed = append(p.removed, removed...)
-		p.told++
-		return nil
-	}
 	p.fleet.apply(p.t.Context(), cfg)
-	_ = p.fleet.tell(p.fleet.present())
-	r := newReloader(cfg, p.fleet, func() bool { return true }, Options{Source: p.source(), Level: p.level, Log: log})
+	_ = p.SetAccounts(p.fleet.present())
+	r := NewReloader(cfg, p.fleet, ReloadOptions{Source: p.source(), Level: p.level, Log: log,
+		Connected: func() bool { return true }})
 	ctx, stop := context.WithCancel(context.WithoutCancel(p.t.Context()))
 	var running sync.WaitGroup
-	running.Go(func() { _ = p.fleet.run(ctx) })
-	running.Go(func() { _ = r.run(ctx) })
+	running.Go(func() { _ = p.fleet.Run(ctx, p) })
+	running.Go(func() { _ = r.Run(ctx) })
 	p.t.Cleanup(func() { stop(); running.Wait() })
 	return r
 }
+
+// SetAccounts implements Session.
+func (p *place) SetAccounts(served []session.Account, removed []string) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.served = map[string]session.Account{}
+	for _, a := range served {
+		p.served[a.Declared.GetName()] = a
+	}
+	p.removed = append(p.removed, removed...)
+	p.told++
+	return nil
+}
+
+// RefuseAssigned implements Session.
+func (*place) RefuseAssigned(*linkv1.Assigned) {}
 
 // records tells accounts apart: they are others once an account was started anew.
 func (p *place) records() map[string]*cats.Inventory {
@@ -181,7 +187,7 @@ kubernetes:
 	if p.level.Level() != slog.LevelDebug {
 		t.Error("the log's level is", p.level.Level())
 	}
-	if state := r.shown(); state.Problem != "" || len(state.AfterRestart) > 0 {
+	if state := r.Status(); state.Problem != "" || len(state.AfterRestart) > 0 {
 		t.Errorf("%+v", state)
 	}
 	p.write("armory-agent.yml", `kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}]}`)
@@ -207,7 +213,7 @@ func TestWhatIsWrongLeavesInForceWhatWas(t *testing.T) {
 		"logging: {level: loud}\nkubernetes: null": "logging.level",
 	} {
 		p.write("armory-agent.yml", content)
-		p.eventually("it is refused: "+want, func() bool { return strings.Contains(r.shown().Problem, want) })
+		p.eventually("it is refused: "+want, func() bool { return strings.Contains(r.Status().Problem, want) })
 		if diff := cmp.Diff(names(before), names(p.records())); diff != "" || len(p.removed) > 0 {
 			t.Errorf("%q\n%s removed %v", content, diff, p.removed)
 		}
@@ -230,7 +236,7 @@ func TestWhatIsWrongLeavesInForceWhatWas(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.eventually("a file that has gone is told", func() bool {
-		return strings.Contains(r.shown().Problem, "no such file")
+		return strings.Contains(r.Status().Problem, "no such file")
 	})
 
 	// One entry is wrong: that account stays as it was, the others follow.

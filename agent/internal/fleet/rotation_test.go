@@ -1,4 +1,4 @@
-package agent
+package fleet
 
 import (
 	"context"
@@ -202,7 +202,7 @@ func TestAnotherVaultIsFoundWithoutARestart(t *testing.T) {
 	})
 	v.write("armory-agent.yml", string(content))
 	v.eventually("the account is served", func() bool { return len(v.records()) == 1 && v.asks() == nil })
-	if s := r.shown(); len(s.AfterRestart) > 0 {
+	if s := r.Status(); len(s.AfterRestart) > 0 {
 		t.Errorf("%+v", s)
 	}
 }

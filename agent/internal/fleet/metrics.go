@@ -1,21 +1,55 @@
-package agent
+package fleet
 
 import (
-	"bytes"
-
 	"github.com/prometheus/client_golang/prometheus"
-	dto "github.com/prometheus/client_model/go"
-	"github.com/prometheus/common/expfmt"
 )
+
+// Collectors returns the metrics of the configuration, the accounts and their clusters. The rejected function returns
+// the bridge's reason for each account that it has rejected.
+func (r *Reloader) Collectors(rejected func() map[string]string) []prometheus.Collector {
+	f := r.fleet
+	list := r.metrics(func() []standing { return judged(f.all(), rejected()) })
+	list = append(list, f.shared.Collectors()...)
+	return append(list, newWatches(f), f.reads)
+}
+
+// metrics are those of configuration and accounts; all are the accounts as they stand.
+func (r *Reloader) metrics(all func() []standing) []prometheus.Collector {
+	gauge := func(name, help string, labels prometheus.Labels, value func() float64) prometheus.Collector {
+		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: labels}, value)
+	}
+	list := []prometheus.Collector{
+		r.reloads,
+		gauge("fairlead_agent_config_valid",
+			"Whether the configuration files are valid and applied (1), or the agent is using a previous configuration (0).",
+			nil, func() float64 {
+				if r.Status().Problem != "" {
+					return 0
+				}
+				return 1
+			}),
+		gauge("fairlead_agent_config_applied_timestamp_seconds", "Time when the current configuration was applied.", nil,
+			func() float64 {
+				return float64(r.Status().Applied.UnixMilli()) / 1000
+			}),
+	}
+	for _, state := range []string{"served", "waiting", "troubled", "refused"} {
+		list = append(list, gauge("fairlead_agent_accounts",
+			"Configured accounts, by state: served, waiting (for credentials), troubled (served, "+
+				"but with a configuration or credentials problem), or refused (rejected by the agent or the bridge).",
+			prometheus.Labels{"state": state}, func() float64 { return float64(count(all())[state]) }))
+	}
+	return list
+}
 
 // watches shows the kinds of all accounts, summed: by account they would be too many.
 type watches struct {
-	fleet *fleet
+	fleet *Fleet
 
 	states, objects, relists, resumes *prometheus.Desc
 }
 
-func newWatches(f *fleet) *watches {
+func newWatches(f *Fleet) *watches {
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc("fairlead_agent_"+name, help, labels, nil)
 	}
@@ -60,33 +94,3 @@ func (w *watches) Collect(out chan<- prometheus.Metric) {
 	out <- prometheus.MustNewConstMetric(w.relists, prometheus.GaugeValue, float64(relists))
 	out <- prometheus.MustNewConstMetric(w.resumes, prometheus.GaugeValue, float64(resumes))
 }
-
-// text is what a bridge gets: all that the agent measures, without the runtime's own details.
-func text(metrics prometheus.Gatherer) ([]byte, error) {
-	families, err := metrics.Gather()
-	if err != nil {
-		return nil, err
-	}
-	var out bytes.Buffer
-	for _, f := range families {
-		if !forwarded(f) {
-			continue
-		}
-		if _, err := expfmt.MetricFamilyToText(&out, f); err != nil {
-			return nil, err
-		}
-	}
-	return out.Bytes(), nil
-}
-
-// forwarded tells whether a bridge gets a family.
-func forwarded(f *dto.MetricFamily) bool {
-	switch name := f.GetName(); name {
-	case "process_resident_memory_bytes", "process_cpu_seconds_total", "process_start_time_seconds", "go_goroutines":
-		return true
-	default:
-		return len(name) > len(prefix) && name[:len(prefix)] == prefix
-	}
-}
-
-const prefix = "fairlead_agent_"

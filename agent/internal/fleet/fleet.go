@@ -1,4 +1,4 @@
-package agent
+package fleet
 
 import (
 	"context"
@@ -9,13 +9,13 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/agent/internal/cloud"
 	"github.com/fairlead/fairlead/agent/internal/cluster"
 	"github.com/fairlead/fairlead/agent/internal/config"
+	"github.com/fairlead/fairlead/agent/internal/credentials"
 	"github.com/fairlead/fairlead/agent/internal/execute"
 	"github.com/fairlead/fairlead/agent/internal/secrets"
 	"github.com/fairlead/fairlead/agent/internal/session"
@@ -23,16 +23,15 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// fleet is the accounts that the agent serves. It follows the configuration, and for each account its credentials, and
+// Fleet is the accounts that the agent serves. It follows the configuration, and for each account its credentials, and
 // tells the session.
 //
 // An account is served from the first time that its credentials could be read. What changes in it afterwards touches it
 // alone, and no more of it than needed: what it declares is declared anew; other credentials for the same API server
 // take over from request to request; anything else starts its watches again. What is wrong with a change leaves the
 // account as it was.
-type fleet struct {
+type Fleet struct {
 	log     *slog.Logger
-	tell    func(served []session.Account, removed []string) error
 	version string
 	shared  *cluster.Shared
 	reads   *prometheus.CounterVec
@@ -59,14 +58,49 @@ type fleet struct {
 	wanted     map[string]uint64
 	// applying: one change at a time.
 	applying sync.Mutex
-	// probing bounds how many API servers of assigned accounts are asked at a time; refuseAssigned tells the bridge why
-	// one is not served.
-	probing        chan struct{}
-	refuseAssigned func(*linkv1.Assigned)
+	// probing bounds how many API servers of assigned accounts are asked at a time.
+	probing chan struct{}
 	// removed were taken out of the configuration, and the session was not told yet.
 	removed []string
-	// following is what credentials are followed until; nil before and after run.
+	// following is what credentials are followed until; nil before and after Run.
 	following context.Context
+	// session is the argument of Run. It is set whenever following is.
+	session Session
+}
+
+// Session is the connection to the bridge that a Fleet reports to.
+type Session interface {
+	// SetAccounts replaces the served accounts. The removed accounts are also deleted from Clouddriver.
+	SetAccounts(served []session.Account, removed []string) error
+	// RefuseAssigned reports why a dynamic account cannot be served.
+	RefuseAssigned(*linkv1.Assigned)
+}
+
+// Options configure a Fleet.
+type Options struct {
+	Log *slog.Logger
+	// Version is the agent version, which is sent to API servers in the user agent.
+	Version string
+	// Shared is the state that the clusters of all accounts share.
+	Shared *cluster.Shared
+}
+
+// New returns a fleet with the accounts of cfg. It reads local credentials and makes no network requests.
+func New(cfg *config.Config, o Options) *Fleet {
+	f := &Fleet{
+		log:      o.Log,
+		clouds:   cloud.New(nil),
+		version:  o.Version,
+		shared:   o.Shared,
+		reads:    credentials.NewReads(),
+		schemas:  execute.NewSchemas(),
+		changed:  make(chan struct{}, 1),
+		settings: settingsOf(cfg),
+		members:  map[string]*member{},
+		probing:  make(chan struct{}, probesAtOnce),
+	}
+	f.apply(context.Background(), cfg)
+	return f
 }
 
 // settings are what all accounts share.
@@ -85,7 +119,7 @@ func settingsOf(cfg *config.Config) settings {
 }
 
 // apply takes another configuration. Credentials that are at hand (files, the pod's own) are read at once.
-func (f *fleet) apply(ctx context.Context, cfg *config.Config) {
+func (f *Fleet) apply(ctx context.Context, cfg *config.Config) {
 	f.applying.Lock()
 	defer f.applying.Unlock()
 	f.arrange(ctx, cfg)
@@ -93,7 +127,7 @@ func (f *fleet) apply(ctx context.Context, cfg *config.Config) {
 
 // reapply takes the configuration in force again, because the assigned accounts changed. It is read once nobody else
 // can put another one in force.
-func (f *fleet) reapply(ctx context.Context) {
+func (f *Fleet) reapply(ctx context.Context) {
 	f.applying.Lock()
 	defer f.applying.Unlock()
 	f.mu.Lock()
@@ -103,7 +137,7 @@ func (f *fleet) reapply(ctx context.Context) {
 }
 
 // arrange makes the members those of a configuration. applying is held.
-func (f *fleet) arrange(ctx context.Context, cfg *config.Config) {
+func (f *Fleet) arrange(ctx context.Context, cfg *config.Config) {
 	f.mu.Lock()
 	fresh := f.update(cfg)
 	f.mu.Unlock()
@@ -120,7 +154,7 @@ func (f *fleet) arrange(ctx context.Context, cfg *config.Config) {
 
 // update decides what becomes of each account, and returns the members whose credentials are still to be read. The lock
 // is held.
-func (f *fleet) update(cfg *config.Config) (fresh []*member) {
+func (f *Fleet) update(cfg *config.Config) (fresh []*member) {
 	f.configured = cfg
 	settings := settingsOf(cfg)
 	all := !reflect.DeepEqual(f.settings, settings)
@@ -155,7 +189,7 @@ func (f *fleet) update(cfg *config.Config) (fresh []*member) {
 
 // replace makes a member whose credentials are read in another way than before; was is nil for a new account. Until
 // they are read, the account is served as it was. The lock is held.
-func (f *fleet) replace(was *member, account config.Account) *member {
+func (f *Fleet) replace(was *member, account config.Account) *member {
 	m := f.join(account)
 	if was != nil {
 		was.stopFollowing()
@@ -167,7 +201,7 @@ func (f *fleet) replace(was *member, account config.Account) *member {
 }
 
 // change gives a member its account as it is now. Its watches begin again only if they are others. The lock is held.
-func (f *fleet) change(m *member, account config.Account) {
+func (f *Fleet) change(m *member, account config.Account) {
 	same := sameWatch(m.account, account)
 	m.account = account
 	if same {
@@ -179,7 +213,7 @@ func (f *fleet) change(m *member, account config.Account) {
 }
 
 // remove ends a member. The lock is held.
-func (f *fleet) remove(m *member) {
+func (f *Fleet) remove(m *member) {
 	m.stopFollowing()
 	if m.cluster != nil {
 		m.cluster.Retire()
@@ -191,7 +225,7 @@ func (f *fleet) remove(m *member) {
 	f.log.Info("account removed from the configuration", "account", m.account.Name)
 }
 
-func (f *fleet) poke() {
+func (f *Fleet) poke() {
 	wake.Up(f.changed)
 }
 
@@ -199,11 +233,11 @@ func (f *fleet) poke() {
 // credentials at one moment are declared a few times, not two thousand times.
 const gather = 100 * time.Millisecond
 
-// run follows credentials and tells the session what is served, until ctx ends.
-func (f *fleet) run(ctx context.Context) error {
+// Run follows credentials and tells the session what is served, until ctx ends.
+func (f *Fleet) Run(ctx context.Context, s Session) error {
 	f.applying.Lock() // a change reads the credentials of new members itself, and follows them then
 	f.mu.Lock()
-	f.following = ctx
+	f.following, f.session = ctx, s
 	f.keepReader()
 	members := slices.Collect(maps.Values(f.members))
 	f.mu.Unlock()
@@ -236,7 +270,7 @@ func (f *fleet) run(ctx context.Context) error {
 		if len(removed) == 0 && sameServed(told, served) {
 			continue
 		}
-		if err := f.tell(served, removed); err != nil {
+		if err := s.SetAccounts(served, removed); err != nil {
 			return err
 		}
 		told = served
@@ -252,7 +286,7 @@ func sameServed(a, b []session.Account) bool {
 }
 
 // present returns what the session is to serve, and what left since it was asked last.
-func (f *fleet) present() ([]session.Account, []string) {
+func (f *Fleet) present() ([]session.Account, []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	removed := f.removed
@@ -260,8 +294,15 @@ func (f *fleet) present() ([]session.Account, []string) {
 	return f.serving(), removed
 }
 
+// Served returns the accounts that can be served now, sorted by name.
+func (f *Fleet) Served() []session.Account {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.serving()
+}
+
 // serving lists what is served, in the order of names. The lock is held.
-func (f *fleet) serving() []session.Account {
+func (f *Fleet) serving() []session.Account {
 	var list []session.Account
 	for _, name := range slices.Sorted(maps.Keys(f.members)) {
 		if m := f.members[name]; m.served != nil {

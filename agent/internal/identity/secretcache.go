@@ -1,4 +1,4 @@
-package agent
+package identity
 
 import (
 	"context"
@@ -12,9 +12,9 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/secrets"
 )
 
-// texts are tokens and passwords of the configuration, some of which are secrets elsewhere. A secret is asked for again
-// after refresh, so that it may be rotated; while it cannot be read, the last one is used.
-type texts struct {
+// SecretCache resolves the tokens and passwords of the configuration, which may refer to an external secret store. A
+// secret is read again after the refresh interval, so that it can be rotated. If that fails, the last value is used.
+type SecretCache struct {
 	read    func(context.Context, secrets.Reference) ([]byte, error)
 	refresh time.Duration
 
@@ -28,17 +28,17 @@ type heard struct {
 	at   time.Time
 }
 
-// textsOf reads secrets where a configuration says. It talks to nobody before it is asked.
-func textsOf(cfg *config.Config) (*texts, error) {
+// NewSecretCache reads secrets where a configuration says. It talks to nobody before it is asked.
+func NewSecretCache(cfg *config.Config) (*SecretCache, error) {
 	reader, err := secrets.New(secrets.Options{Vault: cfg.Secrets.Vault, Cloud: cloud.New(nil)})
 	if err != nil {
 		return nil, err
 	}
-	return &texts{read: reader.Read, refresh: cfg.Secrets.Refresh, have: map[string]heard{}}, nil
+	return &SecretCache{read: reader.Read, refresh: cfg.Secrets.Refresh, have: map[string]heard{}}, nil
 }
 
-// token returns a token, wherever it is.
-func (t *texts) token(source config.TokenSource) (string, error) {
+// Token returns a token, wherever it is.
+func (t *SecretCache) Token(source config.TokenSource) (string, error) {
 	from, elsewhere := source.Reference()
 	if !elsewhere {
 		token, err := source.Token()
@@ -54,8 +54,8 @@ func (t *texts) token(source config.TokenSource) (string, error) {
 	return text, nil
 }
 
-// password returns what reads a password; nil: there is none.
-func (t *texts) password(given config.Secret) func() ([]byte, error) {
+// Password returns what reads a password; nil: there is none.
+func (t *SecretCache) Password(given config.Secret) func() ([]byte, error) {
 	text := given.Reveal()
 	switch from, err := secrets.Parse(text); {
 	case text == "":
@@ -73,7 +73,7 @@ func (t *texts) password(given config.Secret) func() ([]byte, error) {
 	}
 }
 
-func (t *texts) secret(from secrets.Reference) (string, error) {
+func (t *SecretCache) secret(from secrets.Reference) (string, error) {
 	name := from.String()
 	t.mu.Lock()
 	last, known := t.have[name]

@@ -1,4 +1,4 @@
-package agent
+package fleet
 
 import (
 	"fmt"
@@ -66,7 +66,7 @@ func TestADefinitionThatIsNullIsRefused(t *testing.T) {
 }
 
 func TestTenTimesAsManyDynamicAccountsAsAnAgentTakes(t *testing.T) {
-	f := &fleet{assigned: make(map[string]config.Account)}
+	f := &Fleet{assigned: make(map[string]config.Account)}
 	for i := range limits.AssignedAccounts {
 		f.assigned[fmt.Sprint("given-", i)] = config.Account{}
 	}
@@ -79,7 +79,7 @@ func TestTenTimesAsManyDynamicAccountsAsAnAgentTakes(t *testing.T) {
 }
 
 // given is a fleet that bridges have given accounts to, and the kubeconfig of an API server that answers.
-func given(t *testing.T, accounts map[string]config.Account) (*fleet, []byte) {
+func given(t *testing.T, accounts map[string]config.Account) (*Fleet, []byte) {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
@@ -92,7 +92,7 @@ func given(t *testing.T, accounts map[string]config.Account) (*fleet, []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &fleet{log: slog.New(slog.DiscardHandler), clouds: cloud.New(nil), shared: cluster.NewShared(),
+	return &Fleet{log: slog.New(slog.DiscardHandler), clouds: cloud.New(nil), shared: cluster.NewShared(),
 		schemas: execute.NewSchemas(), changed: make(chan struct{}, 1), members: map[string]*member{},
 		configured: &config.Config{}, assigned: accounts, wanted: map[string]uint64{},
 		probing: make(chan struct{}, probesAtOnce)}, kubeconfig

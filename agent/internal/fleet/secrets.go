@@ -1,4 +1,4 @@
-package agent
+package fleet
 
 import (
 	"context"
@@ -8,7 +8,7 @@ import (
 )
 
 // readFrom has secrets read from there; true: that is another place than before. The lock is held.
-func (f *fleet) readFrom(vault *secrets.Vault) bool {
+func (f *Fleet) readFrom(vault *secrets.Vault) bool {
 	if f.reader != nil && reflect.DeepEqual(f.vault, vault) {
 		return false
 	}
@@ -24,7 +24,7 @@ func (f *fleet) readFrom(vault *secrets.Vault) bool {
 }
 
 // keepReader keeps the tokens of the present reader alive, once run has begun. The lock is held.
-func (f *fleet) keepReader() {
+func (f *Fleet) keepReader() {
 	if f.stopReader != nil {
 		f.stopReader()
 	}

@@ -1,4 +1,4 @@
-package agent
+package fleet
 
 import (
 	"context"
@@ -29,7 +29,7 @@ const (
 
 // accounts are those of the configuration and those that were assigned; the configuration's come first. The lock is
 // held.
-func (f *fleet) accounts(cfg *config.Config) []config.Account {
+func (f *Fleet) accounts(cfg *config.Config) []config.Account {
 	all := slices.Clone(cfg.Accounts)
 	for _, name := range slices.Sorted(maps.Keys(f.assigned)) {
 		if !named(cfg, name) {
@@ -46,7 +46,7 @@ func named(cfg *config.Config, name string) bool {
 }
 
 // Take implements session.Assignments: the account is served once its API server has answered.
-func (f *fleet) Take(a *linkv1.Assign) {
+func (f *Fleet) Take(a *linkv1.Assign) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.following == nil {
@@ -56,7 +56,7 @@ func (f *fleet) Take(a *linkv1.Assign) {
 		f.wanted, f.assigned = map[string]uint64{}, map[string]config.Account{}
 	}
 	f.wanted[a.GetAccount()] = a.GetRevision()
-	ctx := f.following
+	ctx, s := f.following, f.session
 	f.watchers.Go(func() {
 		err := f.take(ctx, a)
 		if err == nil || ctx.Err() != nil {
@@ -64,7 +64,7 @@ func (f *fleet) Take(a *linkv1.Assign) {
 		}
 		f.log.Warn("cannot serve dynamic account", "account", a.GetAccount(), "revision", a.GetRevision(),
 			"error", err.Error())
-		f.refuseAssigned(&linkv1.Assigned{
+		s.RefuseAssigned(&linkv1.Assigned{
 			Account:  a.GetAccount(),
 			Revision: a.GetRevision(),
 			Problem:  strings.ToValidUTF8(err.Error(), "\uFFFD"),
@@ -73,7 +73,7 @@ func (f *fleet) Take(a *linkv1.Assign) {
 }
 
 // take serves an assigned account, or says why not.
-func (f *fleet) take(ctx context.Context, a *linkv1.Assign) error {
+func (f *Fleet) take(ctx context.Context, a *linkv1.Assign) error {
 	f.mu.Lock()
 	cfg, settings, others := f.configured, f.settings, len(f.assigned)
 	_, known := f.assigned[a.GetAccount()]
@@ -121,7 +121,7 @@ func (f *fleet) take(ctx context.Context, a *linkv1.Assign) error {
 
 // fits tells whether the agent can declare an account beside those that it has: the session would leave one out. The
 // lock is held.
-func (f *fleet) fits(account config.Account) error {
+func (f *Fleet) fits(account config.Account) error {
 	bytes := link.DeclaredBytes(account.Link())
 	for name, m := range f.members {
 		switch {
@@ -144,7 +144,7 @@ func (f *fleet) fits(account config.Account) error {
 	return nil
 }
 
-func (f *fleet) probe(ctx context.Context, account config.Account, s settings) error {
+func (f *Fleet) probe(ctx context.Context, account config.Account, s settings) error {
 	select {
 	case f.probing <- struct{}{}:
 	case <-ctx.Done():
@@ -173,7 +173,7 @@ func (f *fleet) probe(ctx context.Context, account config.Account, s settings) e
 }
 
 // Drop implements session.Assignments.
-func (f *fleet) Drop(account string) {
+func (f *Fleet) Drop(account string) {
 	f.mu.Lock()
 	_, served := f.assigned[account]
 	delete(f.assigned, account)

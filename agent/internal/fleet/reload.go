@@ -1,4 +1,4 @@
-package agent
+package fleet
 
 import (
 	"context"
@@ -29,15 +29,15 @@ const (
 	lonely = 30 * time.Second
 )
 
-// ErrConnectsAnew ends an agent that has no session, when the configuration has another way to its bridge: the process
-// is to begin anew, with what the files say now. One that has a session goes on with it.
-var ErrConnectsAnew = errors.New("the bridge connection settings have changed")
+// ErrConnectionChanged is returned by Reloader.Run when the agent is disconnected and its bridge connection settings
+// have changed.
+var ErrConnectionChanged = errors.New("the bridge connection settings have changed")
 
-// reloader keeps the fleet as the configuration says. What cannot be read, or what looks like an accident, leaves in
+// Reloader keeps the fleet as the configuration says. What cannot be read, or what looks like an accident, leaves in
 // force what was.
-type reloader struct {
+type Reloader struct {
 	source config.Options
-	fleet  *fleet
+	fleet  *Fleet
 	level  *slog.LevelVar
 	log    *slog.Logger
 	// started is the configuration that the process began with.
@@ -52,9 +52,21 @@ type reloader struct {
 	state server.Config
 }
 
-func newReloader(started *config.Config, f *fleet, connected func() bool, o Options) *reloader {
-	r := &reloader{
-		source: o.Source, fleet: f, level: o.Level, log: o.Log, started: started, connected: connected,
+// ReloadOptions configure a Reloader.
+type ReloadOptions struct {
+	// Source locates the configuration files.
+	Source config.Options
+	// Level is set to the configured log level on each reload. It may be nil.
+	Level *slog.LevelVar
+	Log   *slog.Logger
+	// Connected reports whether the agent has a session or is still running operations.
+	Connected func() bool
+}
+
+// NewReloader returns a reloader for f, which was created from the configuration started.
+func NewReloader(started *config.Config, f *Fleet, o ReloadOptions) *Reloader {
+	r := &Reloader{
+		source: o.Source, fleet: f, level: o.Level, log: o.Log, started: started, connected: o.Connected,
 		reloads: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "fairlead_agent_config_reloads_total",
 			Help: "Configuration reloads, by outcome."}, []string{"outcome"}),
 		state: server.Config{Files: started.Files, Applied: time.Now()},
@@ -64,8 +76,8 @@ func newReloader(started *config.Config, f *fleet, connected func() bool, o Opti
 	return r
 }
 
-// run looks at the files until ctx ends, or it returns ErrConnectsAnew.
-func (r *reloader) run(ctx context.Context) error {
+// Run looks at the files until ctx ends, or it returns ErrConnectionChanged.
+func (r *Reloader) Run(ctx context.Context) error {
 	inForce, seen := r.started.Fingerprint, ""
 	ticker := time.NewTicker(lookInterval)
 	defer ticker.Stop()
@@ -81,7 +93,7 @@ func (r *reloader) run(ctx context.Context) error {
 		}
 		if r.moved.Load() && time.Since(alone) > lonely {
 			r.log.Info("restarting the agent because it is disconnected and its bridge connection settings have changed")
-			return ErrConnectsAnew
+			return ErrConnectionChanged
 		}
 		now := r.look()
 		settled := now == seen
@@ -97,7 +109,7 @@ func (r *reloader) run(ctx context.Context) error {
 }
 
 // look tells contents apart; what cannot be read looks like its error.
-func (r *reloader) look() string {
+func (r *Reloader) look() string {
 	print, err := config.Fingerprint(r.source)
 	if err != nil {
 		return "error: " + err.Error()
@@ -106,7 +118,7 @@ func (r *reloader) look() string {
 }
 
 // reload reads the configuration, and puts it in force unless something is wrong with it.
-func (r *reloader) reload(ctx context.Context, changed bool) {
+func (r *Reloader) reload(ctx context.Context, changed bool) {
 	cfg, err := config.Load(r.source)
 	if err == nil {
 		err = r.accident(cfg)
@@ -147,7 +159,7 @@ func (r *reloader) reload(ctx context.Context, changed bool) {
 }
 
 // accident tells a configuration that would take out every account, though nobody says so.
-func (r *reloader) accident(cfg *config.Config) error {
+func (r *Reloader) accident(cfg *config.Config) error {
 	switch {
 	case len(r.started.Files) > 0 && len(cfg.Files) == 0:
 		return fmt.Errorf("the configuration no longer exists (previously loaded from %s)", strings.Join(r.started.Files, ", "))
@@ -180,38 +192,9 @@ func untilRestart(started, cfg *config.Config) []string {
 	return list
 }
 
-// shown is the state for people.
-func (r *reloader) shown() server.Config {
+// Status is the state for people.
+func (r *Reloader) Status() server.Config {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.state
-}
-
-// metrics are those of configuration and accounts; all are the accounts as they stand.
-func (r *reloader) metrics(all func() []standing) []prometheus.Collector {
-	gauge := func(name, help string, labels prometheus.Labels, value func() float64) prometheus.Collector {
-		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: labels}, value)
-	}
-	list := []prometheus.Collector{
-		r.reloads,
-		gauge("fairlead_agent_config_valid",
-			"Whether the configuration files are valid and applied (1), or the agent is using a previous configuration (0).",
-			nil, func() float64 {
-				if r.shown().Problem != "" {
-					return 0
-				}
-				return 1
-			}),
-		gauge("fairlead_agent_config_applied_timestamp_seconds", "Time when the current configuration was applied.", nil,
-			func() float64 {
-				return float64(r.shown().Applied.UnixMilli()) / 1000
-			}),
-	}
-	for _, state := range []string{"served", "waiting", "troubled", "refused"} {
-		list = append(list, gauge("fairlead_agent_accounts",
-			"Configured accounts, by state: served, waiting (for credentials), troubled (served, "+
-				"but with a configuration or credentials problem), or refused (rejected by the agent or the bridge).",
-			prometheus.Labels{"state": state}, func() float64 { return float64(count(all())[state]) }))
-	}
-	return list
 }

@@ -1,4 +1,4 @@
-package agent
+package fleet
 
 import (
 	"slices"
@@ -9,7 +9,7 @@ import (
 // This file is about entries of the configuration that are refused: they take nothing out.
 
 // refuse notes what cannot be served. What was served before stays as it is. The lock is held.
-func (f *fleet) refuse(cfg *config.Config, next map[string]*member) {
+func (f *Fleet) refuse(cfg *config.Config, next map[string]*member) {
 	before := f.refused
 	f.refused = map[string]string{}
 	for _, r := range cfg.Refused {
@@ -29,7 +29,7 @@ func (f *fleet) refuse(cfg *config.Config, next map[string]*member) {
 // spare keeps accounts that the configuration does not name any more, as long as it has a refused entry of a name that
 // nobody knows: a slip in the name of one of them is no reason to take it out, with all that is cached of it. The lock
 // is held.
-func (f *fleet) spare(cfg *config.Config, next map[string]*member, before map[string]string) {
+func (f *Fleet) spare(cfg *config.Config, next map[string]*member, before map[string]string) {
 	i := slices.IndexFunc(cfg.Refused, func(r config.Refused) bool { return f.members[r.Name] == nil })
 	if i < 0 {
 		return

@@ -1,4 +1,4 @@
-package agent
+package fleet
 
 import (
 	"slices"
@@ -23,7 +23,7 @@ type standing struct {
 }
 
 // all returns every account that the configuration names.
-func (f *fleet) all() []standing {
+func (f *Fleet) all() []standing {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var list []standing
@@ -41,7 +41,7 @@ func (f *fleet) all() []standing {
 }
 
 // wrong says what keeps an account from being as its configuration and credentials say now. The lock is held.
-func (f *fleet) wrong(m *member) string {
+func (f *Fleet) wrong(m *member) string {
 	var problems []string
 	if p := f.refused[m.account.Name]; p != "" {
 		problems = append(problems, "the account's configuration was not applied: "+p)
@@ -56,7 +56,7 @@ func (f *fleet) wrong(m *member) string {
 }
 
 // trouble has the bridge know what is wrong with an account that is served all the same. The lock is held.
-func (f *fleet) trouble(m *member) {
+func (f *Fleet) trouble(m *member) {
 	if _, p := m.keeper.Current(); m.cluster != nil && p != credentials.ErrNone.Error() { // they are about to be read
 		m.cluster.Trouble(f.wrong(m))
 	}
@@ -98,14 +98,14 @@ func count(all []standing) map[string]int {
 	return counts
 }
 
-func (f *fleet) hasRefused() bool {
+func (f *Fleet) hasRefused() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return len(f.refused) > 0
 }
 
 // serves tells whether the configuration names any account.
-func (f *fleet) serves() bool {
+func (f *Fleet) serves() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, m := range f.members {

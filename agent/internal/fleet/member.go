@@ -1,4 +1,4 @@
-package agent
+package fleet
 
 import (
 	"context"
@@ -39,7 +39,7 @@ type member struct {
 }
 
 // join makes a member. The lock is held.
-func (f *fleet) join(account config.Account) *member {
+func (f *Fleet) join(account config.Account) *member {
 	spec := credentials.Spec{InCluster: account.ServiceAccount, File: account.KubeconfigFile,
 		Secret: account.KubeconfigSecret, Inline: account.Kubeconfig, Context: account.Context,
 		Insecure: account.Insecure}
@@ -64,7 +64,7 @@ func (f *fleet) join(account config.Account) *member {
 }
 
 // configure takes what the bridge says about serving an account.
-func (f *fleet) configure(account string, told *linkv1.AccountSettings) {
+func (f *Fleet) configure(account string, told *linkv1.AccountSettings) {
 	f.mu.Lock()
 	m := f.members[account]
 	if m == nil || proto.Equal(m.told, told) {
@@ -91,7 +91,7 @@ func (m *member) stopFollowing() {
 }
 
 // follow keeps a member's credentials up to date, once run has begun.
-func (f *fleet) follow(m *member) {
+func (f *Fleet) follow(m *member) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.following == nil || m.stop != nil || f.members[m.account.Name] != m {
@@ -103,7 +103,7 @@ func (f *fleet) follow(m *member) {
 }
 
 // renew gives a member other credentials.
-func (f *fleet) renew(m *member, access *credentials.Access) {
+func (f *Fleet) renew(m *member, access *credentials.Access) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.members[m.account.Name] != m {
@@ -130,7 +130,7 @@ func (f *fleet) renew(m *member, access *credentials.Access) {
 }
 
 // rebuild gives a member another cluster, which starts anew. The lock is held.
-func (f *fleet) rebuild(m *member, access *credentials.Access) {
+func (f *Fleet) rebuild(m *member, access *credentials.Access) {
 	a := m.account
 	c, err := cluster.New(a, cluster.Options{
 		Log:            m.log,
@@ -177,7 +177,7 @@ func (m *member) declare() {
 }
 
 // recognised has an account declared anew whose cluster has said who it is.
-func (f *fleet) recognised(account string) {
+func (f *Fleet) recognised(account string) {
 	f.mu.Lock()
 	if m := f.members[account]; m != nil && m.served != nil {
 		m.declare()
@@ -187,7 +187,7 @@ func (f *fleet) recognised(account string) {
 }
 
 // replaced starts an account anew whose API server is another cluster's by now.
-func (f *fleet) replaced(account string) {
+func (f *Fleet) replaced(account string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	m := f.members[account]
@@ -201,7 +201,7 @@ func (f *fleet) replaced(account string) {
 }
 
 // complain notes that credentials cannot be used. The lock is held.
-func (f *fleet) complain(m *member, err error) {
+func (f *Fleet) complain(m *member, err error) {
 	m.problem = err.Error()
 	f.trouble(m)
 	f.log.Error("cannot use the account's credentials", "account", m.account.Name, "error", m.problem,

@@ -1,0 +1,11 @@
+// Package fleet manages the accounts that an agent serves. A Fleet builds a cluster for each configured or dynamic
+// account, follows the account's credentials and reports the served accounts to the session. A Reloader applies changes
+// of the configuration files to the Fleet.
+//
+// Invariants:
+//   - A change to one account never restarts the watches of another account.
+//   - An invalid configuration or unusable credentials leave an account served as before, with its problem reported.
+//   - An account is removed from Clouddriver only when a valid configuration no longer contains it.
+//   - Dynamic accounts are kept in memory only, and a configured account with the same name takes precedence.
+//   - Every goroutine ends before Run returns.
+package fleet

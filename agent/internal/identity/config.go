@@ -1,0 +1,68 @@
+package identity
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/fairlead/fairlead/agent/internal/config"
+	"github.com/fairlead/fairlead/internal/textfile"
+)
+
+// KeyPassword returns a function that reads the password of the client key, or nil if the key has no password.
+func (t *SecretCache) KeyPassword(in *config.Identity) func() ([]byte, error) {
+	if in.ClientKeyPasswordFile == "" {
+		return t.Password(in.ClientKeyPassword)
+	}
+	return func() ([]byte, error) {
+		content, err := textfile.Secret(in.ClientKeyPasswordFile)
+		return []byte(content), err
+	}
+}
+
+// NewKeep returns the configured storage for an enrolled certificate, or nil if none is configured.
+func NewKeep(in *config.Identity) (Keep, error) {
+	if in.CertificateFile != "" {
+		return FileKeep(in.CertificateFile), nil
+	}
+	if in.CertificateSecret == "" {
+		return nil, nil
+	}
+	access, err := rest.InClusterConfig()
+	if err != nil {
+		return nil, fmt.Errorf("clouddriver.auth.certificateSecret: %w; use certificateFile when the agent runs outside a cluster", err)
+	}
+	namespace, err := ownNamespace()
+	if err != nil {
+		return nil, fmt.Errorf("clouddriver.auth.certificateSecret: %w", err)
+	}
+	return NewSecretKeep(access, namespace, in.CertificateSecret)
+}
+
+// ownNamespace is that of the pod.
+func ownNamespace() (string, error) {
+	if namespace := os.Getenv("POD_NAMESPACE"); namespace != "" {
+		return namespace, nil
+	}
+	content, err := os.ReadFile("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
+	if namespace := strings.TrimSpace(string(content)); err == nil && namespace != "" {
+		return namespace, nil
+	}
+	return "", errors.New("cannot determine the pod's namespace; set POD_NAMESPACE")
+}
+
+// StaticBearer is a bearer token from the configuration, as opposed to one that a Command prints.
+type StaticBearer struct {
+	Source  config.TokenSource
+	Secrets *SecretCache
+}
+
+// Token implements session.Bearer.
+func (b StaticBearer) Token(context.Context) (string, error) { return b.Secrets.Token(b.Source) }
+
+// Forget implements session.Bearer.
+func (StaticBearer) Forget() {}

@@ -1,0 +1,14 @@
+package metrics
+
+import (
+	"testing"
+)
+
+func TestGroupOf_ReturnsAPIGroupOfKind(t *testing.T) {
+	for kind, want := range map[string]string{"pod": "", "replicaSet": "apps",
+		"CronTab.stable.example.com": "stable.example.com"} {
+		if got := groupOf(kind); got != want {
+			t.Errorf("%s: %q", kind, got)
+		}
+	}
+}

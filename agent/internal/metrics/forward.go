@@ -1,0 +1,39 @@
+package metrics
+
+import (
+	"bytes"
+
+	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
+	"github.com/prometheus/common/expfmt"
+)
+
+// ForwardedText is what a bridge gets: all that the agent measures, without the runtime's own details.
+func ForwardedText(metrics prometheus.Gatherer) ([]byte, error) {
+	families, err := metrics.Gather()
+	if err != nil {
+		return nil, err
+	}
+	var out bytes.Buffer
+	for _, f := range families {
+		if !forwarded(f) {
+			continue
+		}
+		if _, err := expfmt.MetricFamilyToText(&out, f); err != nil {
+			return nil, err
+		}
+	}
+	return out.Bytes(), nil
+}
+
+// forwarded tells whether a bridge gets a family.
+func forwarded(f *dto.MetricFamily) bool {
+	switch name := f.GetName(); name {
+	case "process_resident_memory_bytes", "process_cpu_seconds_total", "process_start_time_seconds", "go_goroutines":
+		return true
+	default:
+		return len(name) > len(prefix) && name[:len(prefix)] == prefix
+	}
+}
+
+const prefix = "fairlead_agent_"

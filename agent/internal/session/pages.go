@@ -1,0 +1,46 @@
+package session
+
+import (
+	"github.com/fairlead/fairlead/agent/internal/server"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// ReadinessChecks returns the checks of the readiness probe. The agent is ready when it has a session; an unhealthy
+// account does not make it unready.
+func (s *Session) ReadinessChecks() []server.Check {
+	state := s.State()
+	checks := []server.Check{{Name: "session", Problem: state.Problem}}
+	if !state.Connected && state.Problem == "" {
+		checks[0].Problem = "not connected to a bridge"
+	}
+	return checks
+}
+
+// OperationStatuses returns the running operations for the status pages.
+func (s *Session) OperationStatuses() []server.Operation {
+	running := s.Operations()
+	list := make([]server.Operation, 0, len(running))
+	for _, r := range running {
+		list = append(
+			list,
+			server.Operation{
+				ID:        r.ID,
+				Account:   r.Account,
+				Verb:      verb(r.Operation),
+				Started:   r.Since,
+				Deadline:  r.Since.Add(r.Timeout),
+				Cancelled: r.Cancelled,
+			},
+		)
+	}
+	return list
+}
+
+func verb(op *linkv1.Operation) string {
+	if m := op.ProtoReflect(); m.IsValid() {
+		if f := m.WhichOneof(m.Descriptor().Oneofs().ByName("operation")); f != nil {
+			return string(f.Name())
+		}
+	}
+	return "unknown"
+}

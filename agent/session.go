@@ -1,0 +1,58 @@
+package agent
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+	"log/slog"
+	"os"
+
+	"github.com/fairlead/fairlead/agent/internal/config"
+	"github.com/fairlead/fairlead/agent/internal/identity"
+	"github.com/fairlead/fairlead/agent/internal/session"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// describe names this process.
+func describe(cfg *config.Config) *linkv1.Agent {
+	var instance [16]byte
+	_, _ = rand.Read(instance[:]) // never fails (crypto/rand)
+	name, err := os.Hostname()
+	if err != nil {
+		name = "agent"
+	}
+	return &linkv1.Agent{
+		Instance: hex.EncodeToString(instance[:]),
+		Name:     name,
+		Group:    cfg.Zone,
+		Zone:     cfg.Zone,
+		Version:  Version(),
+	}
+}
+
+// sessionConfig translates the agent configuration into the settings of its session.
+func sessionConfig(cfg *config.Config, self *linkv1.Agent, kept *identity.SecretCache,
+	log *slog.Logger) (session.Config, error) {
+	tls := &cfg.Clouddriver.TLS
+	made := session.Config{
+		Address: cfg.Clouddriver.Address,
+		Trust: session.Trust{
+			Pin:        tls.Pin,
+			CAFile:     tls.CACertFile,
+			ServerName: tls.ServerName,
+			Proxied:    tls.Proxied,
+		},
+		Plaintext: cfg.Clouddriver.Insecure,
+		NoProxy:   cfg.Clouddriver.NoProxy,
+		Pauses: session.Pauses{
+			Reconnect:  cfg.Kubernetes.Reconnect,
+			Base:       cfg.Clouddriver.Backoff.Base,
+			Max:        cfg.Clouddriver.Backoff.Max,
+			Multiplier: cfg.Clouddriver.Backoff.Multiplier,
+			Jitter:     cfg.Clouddriver.Backoff.Jitter,
+		},
+		Agent: self,
+		Log:   log,
+	}
+	err := made.LoadCredentials(cfg, kept)
+	return made, err
+}
