@@ -153,7 +153,7 @@ func TestATooOldAgentIsToldAtBothEnds(t *testing.T) {
 	}).GetClose()
 	if told.GetCode() != linkv1.Close_CODE_REFUSED ||
 		!strings.Contains(told.GetReason(),
-			`agent version "v1.0.0" has capability level 0, but this bridge requires at least 1; upgrade the agent`) {
+			`agent version "v1.0.0" has capability level 0, but this bridge requires at least 2; upgrade the agent`) {
 		t.Error(told)
 	}
 	b.Agent(bridgetest.Hello("fresh", "prod")).Hears("the welcome", func(f *linkv1.SessionDown) bool {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
-	"github.com/fairlead/fairlead/proto/link"
 )
 
 // tellDirectory tells that the agent is connected.
@@ -28,9 +27,6 @@ func (e *session) tellDynamic(accounts []*linkv1.Account) {
 	e.mu.Lock()
 	agent := e.agent
 	e.mu.Unlock()
-	if link.Capability(agent.GetCapability()) < link.Dynamic {
-		return
-	}
 	d.Declared(dynamic.Session{
 		ID: e.id, Agent: agent, Identity: e.identity,
 		Assign:   func(a *linkv1.Assign) { e.step(func(now time.Time) { e.core.Assign(now, a) }) },

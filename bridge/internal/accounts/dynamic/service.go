@@ -14,7 +14,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/truncate"
 	"github.com/fairlead/fairlead/internal/wake"
-	"github.com/fairlead/fairlead/proto/link"
 )
 
 const (
@@ -262,9 +261,7 @@ func (s *Service) meet() {
 	for _, g := range s.agents {
 		former[g.Session] = true
 	}
-	s.agents = slices.DeleteFunc(s.o.Directory.Agents(), func(g store.Agent) bool {
-		return link.Capability(g.Capability) < link.Dynamic // it would not understand what it is given
-	})
+	s.agents = s.o.Directory.Agents()
 	for i := range s.agents {
 		s.arrived = s.arrived || !former[s.agents[i].Session]
 	}
