@@ -1,0 +1,212 @@
+package cache_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/cache"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/invariant"
+	"github.com/fairlead/fairlead/internal/testing/seed"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+func leftovers(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newBench(t, d, cache.Options{})
+	epoch := b.attach("a")
+	set := key("replicaSet", "web", "r")
+	b.mustWrite("a", epoch, put("a", pod("p"), "1"), put("a", set, "1"), connect(set, pod("p")))
+	for _, agent := range []string{"a/KubernetesCoreCachingAgent[1/3]", "a/KubernetesCoreCachingAgent[2/3]",
+		"ab/KubernetesCoreCachingAgent[1/3]", "A/KubernetesCoreCachingAgent[1/3]"} {
+		account, _, _ := strings.Cut(agent, "/")
+		b.Exec(t, `INSERT INTO cats_v1_pod (id, agent, body_hash, body, last_updated) VALUES (?, ?, '', '{}', 1)`,
+			"kubernetes.v2:infrastructure:pod:"+account+":web:"+map[bool]string{true: "q", false: "p"}[account == "A"],
+			agent)
+		b.Exec(t, `INSERT INTO cats_v1_replicaSet_rel (uuid, id, rel_id, rel_agent, rel_type, last_updated) VALUES (LEFT(UPPER(SHA2(?, 256)), 26), 'x', 'y', CONCAT('pod:', ?), 'pod', 1)`, agent, agent)
+	}
+	b.Exec(t, `CREATE TABLE cats_v1_applications LIKE cats_v1_resource_template`)
+	for id, agent := range map[string]string{"aws:applications:web": "x/aws",
+		"kubernetes.v2:logical:applications:web": "a/KubernetesCoreCachingAgent[2/3]"} {
+		b.Exec(t, `INSERT INTO cats_v1_applications (id, agent, body_hash, body, last_updated) VALUES (?, ?, '', '{}', 1)`, id, agent)
+	}
+	found, err := b.writer.Leftovers(t.Context(), func(account string) bool { return account == "a" })
+	if groups := found["a"]; err != nil || len(groups) != 3 || groups[0].GetType() != "applications" ||
+		groups[1].GetType() != "pod" || groups[2].GetType() != "replicaSet" || groups[2].GetRelType() != "pod" {
+		t.Errorf("found %v, %v", found, err)
+	}
+	if n, err := b.writer.SweepLeftovers(t.Context(), store.Fence{Account: "a", Holder: "instance", Epoch: epoch},
+		podRows); err != nil || n != 2 {
+		t.Errorf("swept %d rows, %v", n, err)
+	}
+	if n, err := b.writer.SweepLeftovers(t.Context(), store.Fence{Account: "a", Holder: "instance", Epoch: epoch},
+		&linkv1.Group{Type: "replicaSet", RelType: "pod"}); err != nil || n != 2 {
+		t.Errorf("swept %d links, %v", n, err)
+	}
+	got := b.Strings(t, "SELECT agent FROM cats_v1_pod ORDER BY CAST(agent AS BINARY)")
+	if want := []string{"A/KubernetesCoreCachingAgent[1/3]", "a/KubernetesCoreCachingAgent[1/1]",
+		"ab/KubernetesCoreCachingAgent[1/3]"}; !slices.Equal(got, want) {
+		t.Errorf("left are %v, want %v", got, want)
+	}
+	if n := b.Count(t, "cats_v1_replicaSet_rel", "TRUE"); n != 3 {
+		t.Errorf("%d links are left, want ours and those of ab and A", n)
+	}
+}
+
+func removal(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newBench(t, d, cache.Options{TableNamespace: ""})
+	epoch := b.attach("a_b")
+	b.attach("axb")
+	set, app := key("replicaSet", "web", "r"), key("applications", "", "web")
+	for _, account := range []string{"a_b", "axb"} {
+		var changes []*linkv1.Change
+		for i := range 700 {
+			changes = append(changes, put(account, pod(fmt.Sprint("p", i)), "1"), connect(set, pod(fmt.Sprint("p", i))))
+		}
+		b.mustWrite(account, 1, append(changes, put(account, set, "1"), put(account, app, ""), connect(app, set),
+			put(account, key("X.example.com", "", "x"), "1"))...)
+	}
+	b.Exec(t, `INSERT INTO cats_v1_pod (id, agent, body_hash, body, last_updated) VALUES ('kubernetes.v2:infrastructure:pod:a_b:web:p', 'a_b/KubernetesCoreCachingAgent[1/3]', '', '{}', 1)`)
+	// Another table namespace's table is not ours.
+	b.Exec(t, "CREATE TABLE cats_v1_blue_pod LIKE cats_v1_pod")
+	b.Exec(t, `INSERT INTO cats_v1_blue_pod SELECT * FROM cats_v1_pod WHERE agent LIKE 'a\_b/%'`)
+	n, err := b.writer.Remove(t.Context(), "a_b")
+	if want := 700*2 + 2 + 1 + 1 + 1; err != nil || n != want {
+		t.Errorf("deleted %d, want %d (%v)", n, want, err)
+	}
+	if r := b.write("a_b", epoch, put("a_b", pod("late"), "1")); r.Err == nil {
+		t.Error("the removed account's session could still write")
+	}
+	for table, want := range map[string]int{"cats_v1_pod": 700, "cats_v1_replicaSet": 1, "cats_v1_replicaSet_rel": 700,
+		"cats_v1_applications": 1, "cats_v1_applications_rel": 1, "cats_v1_X_example_com": 1, "cats_v1_blue_pod": 701} {
+		if n := b.Count(t, table, "TRUE"); n != want {
+			t.Errorf("%s has %d rows, want %d", table, n, want)
+		}
+	}
+	polls := func() {
+		b.Exec(t, `REPLACE INTO cats_v1_pod (id, agent, body_hash, body, last_updated) VALUES ('kubernetes.v2:infrastructure:pod:a_b:web:p', 'a_b/KubernetesCoreCachingAgent[1/1]', '', '{}', 1)`)
+	}
+	polls()
+	for range 2 {
+		if n, err := b.writer.Remove(t.Context(), "a_b"); err != nil || n != 0 {
+			t.Errorf("again: %d, %v; what Clouddriver has polled since is not ours", n, err)
+		}
+	}
+	b.attach("a_b")
+	if n, err := b.writer.Remove(t.Context(), "a_b"); err != nil || n != 1 {
+		t.Errorf("after an attach: %d, %v; all of it is ours again", n, err)
+	}
+}
+
+// removalTwice has two bridges remove one account. Whoever says that it is removed must be right.
+func removalTwice(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	one, two := newBench(t, d, cache.Options{}), newBench(t, d, cache.Options{})
+	var changes []*linkv1.Change
+	for i := range 3000 {
+		changes = append(changes, put("a", pod(fmt.Sprint("p", i)), "1"))
+	}
+	one.mustWrite("a", one.attach("a"), changes...)
+	var both sync.WaitGroup
+	var removed atomic.Int64
+	for i, b := range []*bench{one, two} {
+		random := rand.New(rand.NewPCG(seed.Get(t), uint64(i)))
+		both.Go(func() {
+			for range 20 {
+				_, err := b.writer.Remove(t.Context(), "a")
+				if err == nil {
+					removed.Add(1)
+					if n := b.Count(t, "cats_v1_pod", "TRUE"); n != 0 {
+						t.Errorf("it counts as removed with %d rows", n)
+					}
+					return
+				}
+				if !strings.Contains(err.Error(), "another removal is in progress") {
+					t.Error(err)
+					return
+				}
+				time.Sleep(time.Duration(random.IntN(200)) * time.Millisecond) // as nobody tries again at once
+			}
+		})
+	}
+	both.Wait()
+	if removed.Load() == 0 {
+		t.Error("two removals never come to an end")
+	}
+}
+
+// removalAmongOthers has other accounts write all the time, so that deletions share their transactions.
+func removalAmongOthers(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newBench(t, d, cache.Options{Workers: 1})
+	epoch := b.attach("a")
+	var changes []*linkv1.Change
+	for i := range 1700 {
+		changes = append(changes, put("a", pod(fmt.Sprint("p", i)), "1"))
+	}
+	b.mustWrite("a", epoch, changes...)
+	const polled = 1100
+	b.Exec(t, `INSERT INTO cats_v1_pod (id, agent, body_hash, body, last_updated) SELECT id, 'a/KubernetesCoreCachingAgent[1/3]', '', '{}', 1 FROM cats_v1_pod LIMIT `+strconv.Itoa(polled))
+	var writers sync.WaitGroup
+	over := make(chan struct{})
+	for i := range 4 {
+		account := fmt.Sprint("busy", i)
+		epoch := b.attach(account)
+		writers.Go(func() {
+			for n := 0; ; n++ {
+				select {
+				case <-over:
+					return
+				default:
+					if r := b.write(account, epoch, put(account, pod("p"), strconv.Itoa(n))); r.Err != nil {
+						t.Error(r.Err)
+						return
+					}
+				}
+			}
+		})
+	}
+	n, err := b.writer.SweepLeftovers(t.Context(), store.Fence{Account: "a", Holder: "instance", Epoch: epoch}, podRows)
+	if left := b.Count(t, "cats_v1_pod", "agent LIKE 'a/%[1/3]'"); err != nil || left != 0 || n != polled {
+		t.Errorf("of the polled rows %d are left, %d deleted (%v)", left, n, err)
+	}
+	n, err = b.writer.Remove(t.Context(), "a")
+	close(over)
+	writers.Wait()
+	if left := b.Count(t, "cats_v1_pod", "agent LIKE 'a/%'"); err != nil || left != 0 || n != len(changes) {
+		t.Errorf("of the account's rows %d are left, %d deleted (%v)", left, n, err)
+	}
+}
+
+func removalOvertaken(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	invariant.Fencing(t)
+	b := newBench(t, d, cache.Options{})
+	epoch := b.attach("a")
+	var changes []*linkv1.Change
+	for i := range 3000 {
+		changes = append(changes, put("a", pod(fmt.Sprint("p", i)), "1"))
+	}
+	b.mustWrite("a", epoch, changes...)
+	var group sync.WaitGroup
+	group.Go(func() {
+		if _, err := b.writer.Remove(t.Context(), "a"); err != nil {
+			t.Error(err)
+		}
+	})
+	for b.Count(t, "cats_v1_pod", "TRUE") == 3000 {
+	}
+	again, continues, err := b.store.Attach(t.Context(), "a", "instance", epoch)
+	if err != nil || continues {
+		t.Fatalf("attach during the removal: continues %v, %v", continues, err)
+	}
+	b.mustWrite("a", again, put("a", pod("new"), "2"))
+	group.Wait()
+	if b.Count(t, "cats_v1_pod", "id LIKE '%:new'") != 1 {
+		t.Error("the removal deleted what a later session wrote")
+	}
+}
