@@ -14,6 +14,7 @@ import (
 	"connectrpc.com/connect"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/fairlead/fairlead/integration/cmd/bench/internal/setup"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 	"github.com/fairlead/fairlead/testenv"
@@ -24,12 +25,12 @@ import (
 type place struct {
 	sizes
 
-	dir   string
-	env   *testenv.Env
-	fleet *fakekube.Fleet
-	admin adminv1connect.AdminServiceClient
-	end   []func() error
-	lines []line
+	dir      string
+	env      *testenv.Env
+	fleet    *fakekube.Fleet
+	admin    adminv1connect.AdminServiceClient
+	cleanups setup.Cleanups
+	lines    []line
 	// own is Clouddriver's start without accounts to speak of.
 	own time.Duration
 	// stockEach is what a stock account adds to it; 0: not measured.
@@ -50,14 +51,10 @@ func (p *place) open(ctx context.Context) (err error) {
 	if p.dir, err = os.MkdirTemp("", "fairlead-bench-accounts-"); err != nil {
 		return err
 	}
-	p.end = append(p.end, func() error { return os.RemoveAll(p.dir) })
-	if p.fleet, err = fakekube.New(); err != nil {
+	p.cleanups.Add(func() error { return os.RemoveAll(p.dir) })
+	if p.fleet, err = setup.StartClusters(ctx, &p.cleanups); err != nil {
 		return err
 	}
-	fleet, stop := context.WithCancel(context.WithoutCancel(ctx))
-	ended := make(chan error, 1)
-	go func() { ended <- p.fleet.Run(fleet) }()
-	p.end = append(p.end, func() error { stop(); return <-ended })
 	first, err := p.account("first", nil)
 	if err != nil {
 		return err
@@ -73,7 +70,7 @@ func (p *place) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	p.end = append(p.end, func() error { return p.env.Down(context.WithoutCancel(ctx)) })
+	p.cleanups.Add(func() error { return p.env.Down(context.WithoutCancel(ctx)) })
 	if p.admin, err = p.env.Bridges[0].AdminClient(); err != nil {
 		return err
 	}
@@ -93,13 +90,7 @@ func quiet(section string) func(map[string]any) {
 }
 
 // close ends everything, the last thing first.
-func (p *place) close(err error) error {
-	for _, end := range slices.Backward(p.end) {
-		err = errors.Join(err, end())
-	}
-	p.end = nil
-	return err
-}
+func (p *place) close(err error) error { return errors.Join(err, p.cleanups.Run()) }
 
 // account makes a cluster with an application in it, and the entry of an account for it. One kind is cached of it, so
 // that two thousand of them fit on a machine; Clouddriver sees no difference.

@@ -15,6 +15,7 @@ import (
 	"connectrpc.com/connect"
 	_ "github.com/go-sql-driver/mysql" // the database
 
+	"github.com/fairlead/fairlead/integration/cmd/bench/internal/setup"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/proto/cats"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -36,7 +37,7 @@ type place struct {
 	agentMetrics string
 	// agentProfiles is its pprof endpoint; "": none are wanted.
 	agentProfiles string
-	end           []func() error
+	cleanups      setup.Cleanups
 }
 
 // newPlace brings an environment up with so many accounts; fill puts objects in their clusters before that.
@@ -55,15 +56,11 @@ func (p *place) open(ctx context.Context, accounts int, clouddriver string,
 	if err != nil {
 		return err
 	}
-	p.end = append(p.end, func() error { return os.RemoveAll(dir) })
-	if p.fleet, err = fakekube.New(); err != nil {
+	p.cleanups.Add(func() error { return os.RemoveAll(dir) })
+	if p.fleet, err = setup.StartClusters(ctx, &p.cleanups); err != nil {
 		return err
 	}
-	fleetCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
-	ended := make(chan error, 1)
-	go func() { ended <- p.fleet.Run(fleetCtx) }()
-	p.end = append(p.end, func() error { stop(); return <-ended })
-	p.end = append(p.end, func() error {
+	p.cleanups.Add(func() error {
 		if p.wire == nil {
 			return nil
 		}
@@ -74,12 +71,8 @@ func (p *place) open(ctx context.Context, accounts int, clouddriver string,
 		c := p.fleet.Add(fmt.Sprintf("fleet-%03d", i))
 		p.clusters = append(p.clusters, c)
 		fill(i, c)
-		kubeconfig, err := c.Kubeconfig()
-		if err != nil {
-			return err
-		}
 		file := filepath.Join(dir, c.Name+".kubeconfig")
-		if err := os.WriteFile(file, kubeconfig, 0o600); err != nil {
+		if err := setup.WriteKubeconfig(c, file); err != nil {
 			return err
 		}
 		declared = append(declared, map[string]any{"name": c.Name, "kubeconfigFile": file})
@@ -116,23 +109,17 @@ func (p *place) open(ctx context.Context, accounts int, clouddriver string,
 	if err != nil {
 		return err
 	}
-	p.end = append(p.end, func() error { return p.env.Down(context.WithoutCancel(ctx)) })
+	p.cleanups.Add(func() error { return p.env.Down(context.WithoutCancel(ctx)) })
 	if p.db, err = sql.Open("mysql", p.env.MySQL.DSN); err != nil {
 		return err
 	}
-	p.end = append(p.end, p.db.Close)
+	p.cleanups.Add(p.db.Close)
 	p.admin, err = p.env.Bridges[0].AdminClient()
 	return err
 }
 
 // close ends everything, the last thing first.
-func (p *place) close() (err error) {
-	for i := len(p.end) - 1; i >= 0; i-- {
-		err = errors.Join(err, p.end[i]())
-	}
-	p.end = nil
-	return err
-}
+func (p *place) close() error { return p.cleanups.Run() }
 
 // objects is how many there are of the kinds that are cached.
 func (p *place) objects() (n int) {

@@ -4,6 +4,7 @@ import (
 	"database/sql"
 	"os/exec"
 
+	"github.com/fairlead/fairlead/integration/cmd/bench/internal/setup"
 	"github.com/fairlead/fairlead/integration/figure"
 	"github.com/fairlead/fairlead/testenv"
 	"github.com/fairlead/fairlead/testenv/fakekube"
@@ -14,11 +15,11 @@ type bench struct {
 	figure.Sheet
 	sizes
 
-	json bool
-	end  []func() error
-	dir  string
-	env  *testenv.Env
-	db   *sql.DB
+	json     bool
+	cleanups setup.Cleanups
+	dir      string
+	env      *testenv.Env
+	db       *sql.DB
 	// clusters have two applications each; the first of them are changed by nothing but probes.
 	clusters     []*fakekube.Cluster
 	applications []*fakekube.Application

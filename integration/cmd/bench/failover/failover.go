@@ -72,7 +72,7 @@ func measure(ctx context.Context, b *bench, run string) (err error) {
 		return err
 	}
 	defer func() {
-		if ended := b.close(); err == nil {
+		if ended := b.cleanups.Run(); err == nil {
 			err = ended
 		}
 	}()

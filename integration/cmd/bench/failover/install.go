@@ -3,19 +3,16 @@ package failover
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"syscall"
 	"time"
 
-	"connectrpc.com/connect"
 	_ "github.com/go-sql-driver/mysql" // the database
 	"go.yaml.in/yaml/v3"
 
-	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	"github.com/fairlead/fairlead/integration/cmd/bench/internal/setup"
 	"github.com/fairlead/fairlead/testenv"
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
@@ -29,7 +26,7 @@ func (b *bench) open(ctx context.Context) error {
 	if b.keep {
 		b.Tell("everything is kept in %s", b.dir)
 	} else {
-		b.end = append(b.end, func() error { return os.RemoveAll(b.dir) })
+		b.cleanups.Add(func() error { return os.RemoveAll(b.dir) })
 	}
 	if err := b.makeClusters(ctx); err != nil {
 		return err
@@ -50,18 +47,18 @@ func (b *bench) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	b.end = append(b.end, func() error { return b.env.Down(context.WithoutCancel(ctx)) })
+	b.cleanups.Add(func() error { return b.env.Down(context.WithoutCancel(ctx)) })
 	if b.db, err = sql.Open("mysql", b.env.MySQL.DSN); err != nil {
 		return err
 	}
-	b.end = append(b.end, b.db.Close)
+	b.cleanups.Add(b.db.Close)
 	if err := b.env.Stop(ctx, "agent", 0, false); err != nil {
 		return err
 	}
 	if err := b.configureFleet(ctx); err != nil {
 		return err
 	}
-	b.end = append(b.end, func() error { b.stopFleet(); return nil })
+	b.cleanups.Add(func() error { b.stopFleet(); return nil })
 	began := time.Now()
 	if err := b.startFleet(); err != nil {
 		return err
@@ -74,14 +71,10 @@ func (b *bench) open(ctx context.Context) error {
 }
 
 func (b *bench) makeClusters(ctx context.Context) error {
-	fleet, err := fakekube.New()
+	fleet, err := setup.StartClusters(ctx, &b.cleanups)
 	if err != nil {
 		return err
 	}
-	fleetCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
-	ended := make(chan error, 1)
-	go func() { ended <- fleet.Run(fleetCtx) }()
-	b.end = append(b.end, func() error { stop(); return <-ended })
 	for i := range b.agents {
 		c := fleet.Add(fmt.Sprintf("fleet-%03d", i))
 		b.clusters = append(b.clusters, c)
@@ -91,11 +84,7 @@ func (b *bench) makeClusters(ctx context.Context) error {
 			Namespaces:   1,
 			Bytes:        2048,
 		})...)
-		kubeconfig, err := c.Kubeconfig()
-		if err != nil {
-			return err
-		}
-		if err := os.WriteFile(b.kubeconfig(i), kubeconfig, 0o600); err != nil {
+		if err := setup.WriteKubeconfig(c, b.kubeconfig(i)); err != nil {
 			return err
 		}
 	}
@@ -144,49 +133,26 @@ func (b *bench) configureFleet(ctx context.Context) error {
 }
 
 // makeToken writes a new token to the file that all agents read.
-func (b *bench) makeToken(ctx context.Context) error {
-	client, err := b.env.Bridges[0].AdminClient()
-	if err != nil {
-		return err
-	}
-	token, err := client.CreateToken(ctx,
-		connect.NewRequest(&adminv1.CreateTokenRequest{Accounts: []string{"fleet-*"}, Description: "bench"}))
-	if err != nil {
-		return err
-	}
-	b.token = token.Msg.GetId()
-	return os.WriteFile(filepath.Join(b.dir, "token"), []byte(token.Msg.GetToken()), 0o600)
+func (b *bench) makeToken(ctx context.Context) (err error) {
+	b.token, err = setup.WriteFleetToken(ctx, b.env, filepath.Join(b.dir, "token"))
+	return err
 }
 
-// startFleet starts the process with all agents. The program lies beside this one.
+// startFleet starts the process with all agents.
 func (b *bench) startFleet() error {
-	self, err := os.Executable()
+	fleet, err := setup.StartAgents(b.dir, b.files...)
 	if err != nil {
 		return err
 	}
-	log, err := os.OpenFile(filepath.Join(b.dir, "fleet.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = log.Close() }()
-	b.fleet = exec.Command(filepath.Join(filepath.Dir(self), "agent-fleet"), b.files...)
-	b.fleet.Stdout, b.fleet.Stderr = log, log
-	// The heap of hundreds of agents would be collected without end while they start.
-	b.fleet.Env = append(os.Environ(), "GOGC=400")
-	b.fleet.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	return b.fleet.Start()
+	b.fleet = fleet
+	return nil
 }
 
 // stopFleet tells all agents to stop, and waits until they have.
 func (b *bench) stopFleet() {
+	if b.fleet == nil {
+		return
+	}
 	_ = b.fleet.Process.Signal(syscall.SIGTERM) // it may have ended
 	_ = b.fleet.Wait()
-}
-
-// close ends everything, the last thing first.
-func (b *bench) close() (err error) {
-	for i := len(b.end) - 1; i >= 0; i-- {
-		err = errors.Join(err, b.end[i]())
-	}
-	return err
 }

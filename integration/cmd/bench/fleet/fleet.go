@@ -12,16 +12,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"syscall"
 	"time"
 
-	"connectrpc.com/connect"
 	_ "github.com/go-sql-driver/mysql" // the database
 	"go.yaml.in/yaml/v3"
 
+	"github.com/fairlead/fairlead/integration/cmd/bench/internal/setup"
 	"github.com/fairlead/fairlead/integration/figure"
 	"github.com/fairlead/fairlead/internal/backoff"
-	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
 )
 
@@ -102,16 +100,7 @@ func Run(ctx context.Context, arguments []string) (err error) {
 
 // prepare makes a token for the fleet, ends the environment's own agent, and looks at the bridges without agents.
 func (b *bench) prepare(ctx context.Context) error {
-	client, err := b.env.Bridges[0].AdminClient()
-	if err != nil {
-		return err
-	}
-	token, err := client.CreateToken(ctx,
-		connect.NewRequest(&adminv1.CreateTokenRequest{Accounts: []string{"fleet-*"}, Description: "bench"}))
-	if err != nil {
-		return err
-	}
-	if err := os.WriteFile(filepath.Join(b.dir, "token"), []byte(token.Msg.GetToken()), 0o600); err != nil {
+	if _, err := setup.WriteFleetToken(ctx, b.env, filepath.Join(b.dir, "token")); err != nil {
 		return err
 	}
 	text, err := os.ReadFile(b.env.Agents[0].Config)
@@ -140,25 +129,12 @@ func (b *bench) prepare(ctx context.Context) error {
 	return err
 }
 
-// begin starts the process with all agents. The program lies beside this one.
-func (b *bench) begin() error {
-	self, err := os.Executable()
-	if err != nil {
-		return err
-	}
-	log, err := os.OpenFile(filepath.Join(b.dir, "fleet.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = log.Close() }()
-	b.fleet = exec.Command(filepath.Join(filepath.Dir(self), "agent-fleet"), "resting",
+// begin starts the process with all agents.
+func (b *bench) begin() (err error) {
+	b.fleet, err = setup.StartAgents(b.dir, "resting",
 		"-address="+b.env.Network.Address, "-pin="+b.pin, "-token-file="+filepath.Join(b.dir, "token"),
 		fmt.Sprintf("-agents=%d", b.agents), fmt.Sprintf("-accounts=%d", b.accounts-b.dynamic))
-	b.fleet.Stdout, b.fleet.Stderr = log, log
-	b.fleet.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	// The heap of thousands of agents would be collected without end while they start.
-	b.fleet.Env = append(os.Environ(), "GOGC=400")
-	return b.fleet.Start()
+	return err
 }
 
 func (b *bench) stop() {

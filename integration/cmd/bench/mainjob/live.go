@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/fairlead/fairlead/integration/cmd/bench/internal/cputime"
 	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -55,12 +56,12 @@ func liveReads(ctx context.Context, env *testenv.Env, stories []*scenario.Story,
 
 // outside is the processor time so far of what works for Clouddriver: bridge, agent, and its ended kubectl processes.
 func outside(env *testenv.Env) (time.Duration, error) {
-	total, err := usedByChildren(env.Clouddriver.PID)
+	total, err := cputime.Children(env.Clouddriver.PID)
 	if err != nil {
 		return 0, err
 	}
 	for _, pid := range []int{env.Bridges[0].PID, env.Agents[0].PID} {
-		t, err := used(pid)
+		t, err := cputime.Process(pid)
 		if err != nil {
 			return 0, err
 		}

@@ -7,10 +7,10 @@ import (
 	"os"
 	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
+	"github.com/fairlead/fairlead/integration/cmd/bench/internal/cputime"
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
@@ -116,19 +116,11 @@ func (b *bench) work() []int {
 // busy is the processor time of processes so far.
 func busy(pids []int) (total time.Duration, err error) {
 	for _, pid := range pids {
-		content, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+		used, err := cputime.Process(pid)
 		if err != nil {
 			return 0, err
 		}
-		// The second field is the program's name in parentheses and may hold blanks.
-		_, rest, _ := strings.Cut(string(content), ") ")
-		fields := strings.Fields(rest)
-		var user, system int64
-		if _, err := fmt.Sscan(fields[11]+" "+fields[12], &user, &system); err != nil {
-			return 0, err
-		}
-		// USER_HZ is 100 on Linux.
-		total += time.Duration(user+system) * time.Second / 100
+		total += used
 	}
 	return total, nil
 }

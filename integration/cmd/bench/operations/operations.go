@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/fairlead/fairlead/integration/cmd/bench/internal/setup"
 	"github.com/fairlead/fairlead/testenv"
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
@@ -69,12 +70,8 @@ func (b *bench) run(ctx context.Context) (err error) {
 	}()
 	cluster := fleet.Add(noisy)
 	b.applications = cluster.Populate(fakekube.Population{Applications: 50, Pods: 17, Bytes: 4000})
-	kubeconfig, err := cluster.Kubeconfig()
-	if err != nil {
-		return err
-	}
 	file := filepath.Join(dir, "noisy.kubeconfig")
-	if err := os.WriteFile(file, kubeconfig, 0o600); err != nil {
+	if err := setup.WriteKubeconfig(cluster, file); err != nil {
 		return err
 	}
 	b.env, err = testenv.Up(ctx, testenv.Options{

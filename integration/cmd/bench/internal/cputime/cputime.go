@@ -1,4 +1,5 @@
-package mainjob
+// Package cputime reads the CPU time of processes from /proc. Every result is the sum of user and system time.
+package cputime
 
 import (
 	"fmt"
@@ -10,11 +11,11 @@ import (
 // ticksPerSecond is USER_HZ, which Linux fixes at 100 for what /proc shows.
 const ticksPerSecond = 100
 
-// used is the processor time of a process.
-func used(pid int) (time.Duration, error) { return ticks(pid, 13) }
+// Process returns the CPU time that a process has used.
+func Process(pid int) (time.Duration, error) { return ticks(pid, 13) }
 
-// usedByChildren is the processor time of a process's children that have ended: the kubectl processes of a Clouddriver.
-func usedByChildren(pid int) (time.Duration, error) { return ticks(pid, 15) }
+// Children returns the CPU time of a process's terminated children, such as Clouddriver's kubectl processes.
+func Children(pid int) (time.Duration, error) { return ticks(pid, 15) }
 
 // ticks sums a user and a system field of /proc/PID/stat, counted from 0.
 func ticks(pid, field int) (time.Duration, error) {
