@@ -40,12 +40,6 @@ bin/agent-fleet: package = ./agent/cmd/agent-fleet
 $(addprefix bin/,$(programs) prepare testrun demo bench agent-fleet):
 	@go build -tags '$(tags)' -o $@ $(package)
 
-# Each bench by the name of its own that it had: bin/bench-cache is bin/bench cache.
-benches := $(addprefix bin/bench-,operations cache accounts failover)
-.PHONY: $(benches)
-$(benches): bin/bench-%: bin/bench
-	@printf '#!/bin/sh\nexec "$$(dirname "$$0")/bench" $* "$$@"\n' >$@ && chmod +x $@
-
 .PHONY: plugin
 plugin: bin/prepare
 	@bin/prepare java maven
@@ -137,24 +131,24 @@ bench: bin/bench ## Benchmark deploys, reads and cache lag against the built-in 
 	@bin/bench
 
 .PHONY: bench-operations
-bench-operations: bin/bench-operations ## Benchmark concurrent operations against kubectl, and while watch events flow
-	@bin/bench-operations $(ARGS)
+bench-operations: bin/bench ## Benchmark concurrent operations against kubectl, and while watch events flow
+	@bin/bench operations $(ARGS)
 
 .PHONY: bench-cache
-bench-cache: bin/bench-cache ## Benchmark caching on fake API servers (ARGS="-run fresh -o json"; see bin/bench-cache -h)
-	@bin/bench-cache $(ARGS)
+bench-cache: bin/bench ## Benchmark caching on fake API servers (ARGS="-run fresh -o json"; see bin/bench cache -h)
+	@bin/bench cache $(ARGS)
 
 .PHONY: bench-accounts
-bench-accounts: bin/bench-accounts ## Benchmark Clouddriver startup and memory with 2,000 accounts on fake API servers (ARGS="-accounts 200")
-	@bin/bench-accounts $(ARGS)
+bench-accounts: bin/bench ## Benchmark Clouddriver startup and memory with 2,000 accounts on fake API servers (ARGS="-accounts 200")
+	@bin/bench accounts $(ARGS)
 
 .PHONY: bench-fleet
 bench-fleet: bin/bench bin/agent-fleet ## Benchmark 2,000 agents with 5,000 accounts on three bridges (ARGS="-agents 200 -accounts 500")
 	@bin/bench fleet $(ARGS)
 
 .PHONY: bench-failover
-bench-failover: bin/bench-failover bin/agent-fleet ## Benchmark failover of three bridges and 500 agents; takes an hour (ARGS="-run kill -agents 100")
-	@bin/bench-failover $(ARGS)
+bench-failover: bin/bench bin/agent-fleet ## Benchmark failover of three bridges and 500 agents; takes an hour (ARGS="-run kill -agents 100")
+	@bin/bench failover $(ARGS)
 
 .PHONY: generate
 generate: bin/prepare ## Regenerate proto/gen
