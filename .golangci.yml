@@ -54,9 +54,9 @@ linters:
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "the console knows the admin API alone"}
         armory:
-          files: ["**/bridge/internal/**", "!**/bridge/internal/armory/**", "!**/bridge/internal/cli/**"]
+          files: ["**/bridge/internal/**", "!**/bridge/internal/armory/**", "!**/bridge/internal/cli/**", "!**/bridge/internal/accounts/migration/**"]
           deny:
-            - {pkg: github.com/fairlead/fairlead/bridge/internal/armory, desc: "armory can be deleted some day: only bridge and its commands know it"}
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/armory, desc: "armory can be deleted some day: only bridge, its commands and migration know it"}
         pure:
           files: ["**/proto/cats/*.go", "**/proto/link/*.go", "**/internal/health/*.go", "!$test"]
           deny:
