@@ -13,6 +13,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -76,22 +77,9 @@ roll back.`,
 	}
 }
 
-// groupDefinition is a group as accounts.groups has it.
-type groupDefinition struct {
-	Name            string            `json:"name"`
-	Accounts        []string          `json:"accounts"`
-	Except          []string          `json:"except,omitempty"`
-	Zones           []string          `json:"zones,omitempty"`
-	Labels          map[string]string `json:"labels,omitempty"`
-	Waves           []string          `json:"waves,omitempty"`
-	MaximumFailures uint32            `json:"maximumFailures,omitempty"`
-	SkipAbsent      bool              `json:"skipAbsent,omitempty"`
-	AwaitAbsent     string            `json:"awaitAbsent,omitempty"`
-	Settle          string            `json:"settle,omitempty"`
-}
-
 func groupSetCommand(o *cmdutil.Options) *cobra.Command {
-	var d groupDefinition
+	var d groupspec.Definition
+	var maxFailures uint32
 	set := &cobra.Command{
 		Use:   "set GROUP --accounts PATTERN,...",
 		Short: "Create or replace a group",
@@ -111,7 +99,10 @@ To change a group that is defined in the bridge configuration, edit that configu
 			if d.AwaitAbsent, err = cmdutil.ExpandDays("wait-for-disconnected", d.AwaitAbsent); err != nil {
 				return err
 			}
-			definition, err := json.Marshal(d)
+			if maxFailures > 0 {
+				d.MaximumFailures = json.Number(fmt.Sprint(maxFailures))
+			}
+			request, err := d.SetRequest()
 			if err != nil {
 				return err
 			}
@@ -119,8 +110,7 @@ To change a group that is defined in the bridge configuration, edit that configu
 			if err != nil {
 				return err
 			}
-			request := connect.NewRequest(&adminv1.SetGroupRequest{Definition: string(definition)})
-			if _, err := client.SetGroup(c.Context(), request); err != nil {
+			if _, err := client.SetGroup(c.Context(), connect.NewRequest(request)); err != nil {
 				return err
 			}
 			fmt.Fprintf(c.OutOrStdout(), "Saved group %s.\n", d.Name)
@@ -134,7 +124,7 @@ To change a group that is defined in the bridge configuration, edit that configu
 	flags.StringToStringVar(&d.Labels, "labels", nil, "include only accounts with these labels, such as env=prod,region=eu-*")
 	flags.StringSliceVar(&d.Waves, "waves", nil,
 		`total number or percentage of clusters updated by the end of each wave, separated by commas (default "1,10%", then the rest)`)
-	flags.Uint32Var(&d.MaximumFailures, "max-failures", 0, "number of clusters that may fail without stopping the rollout")
+	flags.Uint32Var(&maxFailures, "max-failures", 0, "number of clusters that may fail without stopping the rollout")
 	flags.BoolVar(&d.SkipAbsent, "skip-disconnected", false, "skip clusters whose agent is disconnected")
 	flags.StringVar(&d.AwaitAbsent, "wait-for-disconnected", "", "how long to wait for disconnected agents, such as 5m")
 	flags.StringVar(&d.Settle, "readiness-timeout", "",
