@@ -18,7 +18,7 @@
     <maven.compiler.release>11</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
-    <!-- The newest that Maven Central holds complete. The jar runs with older and newer ones: see Clouddriver.java. -->
+    <!-- The newest complete release on Maven Central. The jar also runs with other versions: see Clouddriver.java. -->
     <clouddriver.version>5.90.0</clouddriver.version>
     <kork.version>7.254.0</kork.version>
     <kork-credentials.version>7.251.0</kork-credentials.version>
@@ -27,7 +27,7 @@
 
   <dependencyManagement>
     <dependencies>
-      <!-- Newer ones of these two are missing from Maven Central. -->
+      <!-- Newer versions of these two artifacts are missing from Maven Central. -->
       <dependency><groupId>io.spinnaker.kork</groupId><artifactId>kork-credentials</artifactId><version>${kork-credentials.version}</version></dependency>
       <dependency><groupId>io.spinnaker.kork</groupId><artifactId>kork-credentials-api</artifactId><version>${kork-credentials.version}</version></dependency>
       <dependency><groupId>io.spinnaker.kork</groupId><artifactId>kork-bom</artifactId><version>${kork.version}</version><type>pom</type><scope>import</scope></dependency>
@@ -35,7 +35,7 @@
   </dependencyManagement>
 
   <dependencies>
-    <!-- Everything comes from Clouddriver: the jar holds nothing but its own classes. -->
+    <!-- Clouddriver provides all dependencies, so the jar contains only its own classes. -->
     <dependency><groupId>io.spinnaker.kork</groupId><artifactId>kork-plugins-spring-api</artifactId><version>${kork.version}</version><scope>provided</scope></dependency>
     <dependency><groupId>io.spinnaker.kork</groupId><artifactId>kork-credentials-api</artifactId><scope>provided</scope></dependency>
     <dependency><groupId>io.spinnaker.clouddriver</groupId><artifactId>clouddriver-core</artifactId><version>${clouddriver.version}</version><scope>provided</scope></dependency>
@@ -85,7 +85,7 @@
           <archive>
             <addMavenDescriptor>false</addMavenDescriptor>
             <manifestEntries>
-              <!-- No Plugin-Requires: Clouddriver does not know its own version, and the jar fits all. -->
+              <!-- No Plugin-Requires: Clouddriver does not know its own version, and the jar supports all versions. -->
               <Plugin-Id>Fairlead.Bridge</Plugin-Id>
               <Plugin-Version>${project.version}</Plugin-Version>
               <Implementation-Version>${project.version}</Implementation-Version>

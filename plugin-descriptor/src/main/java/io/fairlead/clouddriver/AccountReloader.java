@@ -17,13 +17,14 @@ import org.springframework.beans.factory.DisposableBean;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 
 /**
- * Makes Clouddriver load its accounts when the bridge's list changes, and sees to it that all of them are there afterwards: the
- * stock loader stops at the first account whose saving fails, and takes what it did not save for saved.
+ * Reloads Clouddriver's accounts when the bridge's list changes, and verifies that all of them were saved.
+ * Clouddriver's loader stops at the first account that it fails to save, and treats the unsaved accounts as saved.
  */
 final class AccountReloader implements SmartInitializingSingleton, DisposableBean, Runnable {
   private static final Logger log = LoggerFactory.getLogger(AccountReloader.class);
-  private static final Duration DEBOUNCE_DELAY = Duration.ofMillis(200); // changes come in herds
-  private static final Duration RETRY_INTERVAL = Duration.ofSeconds(30); // also how long a change of the repository by others goes unseen
+  private static final Duration DEBOUNCE_DELAY = Duration.ofMillis(200); // Changes arrive in bursts.
+  // Also the longest time that an external change to the repository goes undetected.
+  private static final Duration RETRY_INTERVAL = Duration.ofSeconds(30);
 
   private final AccountWatcher accounts;
   private final AccountSource source;
@@ -33,14 +34,14 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
   private final Thread thread = new Thread(this, "fairlead-reloader");
   private volatile boolean stopped;
 
-  // Accounts that are in the repository as they are here, or that Clouddriver refuses as they are here. Used by the
-  // thread alone.
+  // The definitions that were last saved to the repository or rejected by Clouddriver. Only the background thread uses
+  // these fields.
   private final Map<String, CredentialsDefinition> synced = new HashMap<>();
   private final Set<String> rejected = new HashSet<>();
   /** The instance of each agent account whose namespaces were loaded. */
   private final Map<String, Credentials> namespacesLoaded = new HashMap<>();
 
-  /** loaders and parsers give null where the Kubernetes provider is off. */
+  /** Both suppliers return null if the Kubernetes provider is disabled. */
   AccountReloader(AccountWatcher accounts, AccountSource source, Supplier<AbstractCredentialsLoader<Credentials>> loaderSupplier,
       Supplier<CredentialsParser<CredentialsDefinition, Credentials>> parserSupplier, Consumer<Credentials> namespaceLoader) {
     this.namespaceLoader = namespaceLoader;
@@ -50,7 +51,7 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
     this.parserSupplier = parserSupplier;
   }
 
-  /** Clouddriver has loaded once by itself by now. */
+  /** Starts the background thread. Clouddriver has finished its initial load at this point. */
   @Override
   public void afterSingletonsInstantiated() {
     thread.setDaemon(true);
@@ -74,13 +75,13 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
           Thread.sleep(DEBOUNCE_DELAY.toMillis());
           seenVersion = accounts.awaitNewerVersion(-1, Duration.ZERO);
         }
-        synchronized (loader) { // as SerialLoader does
+        synchronized (loader) { // The same lock as in SerialLoader.load.
           reload(loader, parser, changed);
         }
         loadNamespaces(loader);
       } catch (InterruptedException e) {
         return;
-      } catch (Throwable e) { // an error too: nobody else would load accounts
+      } catch (Throwable e) { // Also catch errors: no other thread reloads accounts.
         log.error("Fairlead: failed to reload accounts; retrying in {}s", RETRY_INTERVAL.toSeconds(), e);
       }
     }
@@ -105,8 +106,7 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
       names.add(name);
       boolean present = loader.getCredentialsRepository().has(name);
       boolean unchanged = account.equals(synced.get(name)) && (present || rejected.contains(name));
-      // From 2026.3 on the loader only logs that a save failed (BasicCredentialsLoader.parse): what was there before
-      // is there still.
+      // Since 2026.3, the loader only logs a failed save (BasicCredentialsLoader.parse) and keeps the old credentials.
       boolean stale = !unchanged && before.get(name) != null && before.get(name) == loader.getCredentialsRepository().getOne(name);
       if (unchanged || (loaded && present && !stale) || save(loader, parser, account)) {
         synced.put(name, account);
@@ -117,8 +117,9 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
   }
 
   /**
-   * Loads the namespaces of new and changed agent accounts. With kubernetes.loadNamespacesInAccount and verifyAccountHealth off,
-   * only caching agents would, and agent accounts have none. The bridge responds from memory, without a request to the cluster.
+   * Loads the namespaces of new and changed agent accounts. With kubernetes.loadNamespacesInAccount and
+   * verifyAccountHealth off, only caching agents would, and agent accounts have none. The bridge responds from memory,
+   * without a request to the cluster.
    */
   private void loadNamespaces(AbstractCredentialsLoader<Credentials> loader) {
     namespacesLoaded.keySet().retainAll(synced.keySet());
@@ -137,7 +138,7 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
     }
   }
 
-  /** Saves one account past the loader; false when it is to be tried again. */
+  /** Saves one account, bypassing the loader. Returns false if the save must be retried. */
   private boolean save(AbstractCredentialsLoader<Credentials> loader, CredentialsParser<CredentialsDefinition, Credentials> parser, CredentialsDefinition account) {
     String name = account.getName();
     try {

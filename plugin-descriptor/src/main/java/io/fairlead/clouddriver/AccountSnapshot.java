@@ -6,12 +6,14 @@ import java.util.Set;
 import java.util.TreeSet;
 
 /**
- * What was known of accounts at one moment. Clouddriver's loader reads two lists that complete each other: the stored accounts, and the
- * bridge's. One that passes from one list to the other while it reads would be in neither, and pipelines would find no such account;
- * so a load has one view ({@link AccountWatcher#runLoad}).
+ * The state of agent accounts at one moment.
+ *
+ * <p>Clouddriver's loader reads two complementary lists: stored accounts and the bridge's accounts. An account that
+ * moves between them during a load could be missing from both, and pipelines would not find it. Each load therefore
+ * uses one snapshot ({@link AccountWatcher#runLoad}).
  */
 final class AccountSnapshot {
-  /** As in the protocol, by name. */
+  /** The protocol's {@code Account} messages, by name. */
   final Map<String, JsonNode> accounts;
   private final Capture capture;
   private final Set<String> pending;
@@ -22,7 +24,7 @@ final class AccountSnapshot {
     this.pending = new TreeSet<>(pending);
   }
 
-  /** Whether agents serve this stored account, or shall. */
+  /** Reports whether agents serve this stored account or are about to. */
   boolean isAgentAccount(String name) {
     return accounts.containsKey(name) || capture.isClaimed(name) || pending.contains(name);
   }

@@ -18,24 +18,26 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Clouddriver's source of Kubernetes accounts: the bridge's, and those of Clouddriver's own configuration. The bridge's come
- * first, because the stock loader gives up at the first account whose saving fails. An account is the same instance while it
- * is unchanged, because the stock one compares, and some definitions never equal themselves.
+ * Supplies Clouddriver's Kubernetes accounts: agent accounts, then the accounts in Clouddriver's configuration.
+ *
+ * <p>Agent accounts come first because Clouddriver's loader stops at the first account that it fails to save. An
+ * unchanged account is always the same instance, because the loader compares definitions and some never equal a copy of
+ * themselves.
  */
 final class AccountSource implements CredentialsDefinitionSource<CredentialsDefinition> {
   private static final Logger log = LoggerFactory.getLogger(AccountSource.class);
-  // Clouddrivers differ in what an account may have.
+  // Ignores unknown properties, because account fields differ between Clouddriver versions.
   private static final ObjectMapper LENIENT_MAPPER = new ObjectMapper().disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES);
 
   private static final class CachedDefinition {
     JsonNode source;
-    CredentialsDefinition account; // null: Clouddriver cannot read the definition
+    CredentialsDefinition account; // Null if Clouddriver cannot parse the definition.
   }
 
   private final AccountWatcher accounts;
   private final Class<?> managedAccount;
   private final Supplier<List<?>> configuredSource;
-  // below: guarded by this
+  // The fields below are guarded by this.
   private final Map<String, CachedDefinition> cache = new HashMap<>();
   private final Set<String> loggedWarnings = new HashSet<>();
 
@@ -51,7 +53,7 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
     Collection<JsonNode> agentAccounts = accounts.snapshot().accounts.values();
     List<CredentialsDefinition> configuredAccounts = new ArrayList<>();
     configuredSource.get().forEach(a -> configuredAccounts.add((CredentialsDefinition) a));
-    Map<String, String> configuredNames = new HashMap<>(); // folded as the database folds
+    Map<String, String> configuredNames = new HashMap<>(); // Keyed case-insensitively, as in the database.
     configuredAccounts.forEach(a -> configuredNames.put(foldCase(a.getName()), a.getName()));
 
     List<CredentialsDefinition> all = new ArrayList<>();
@@ -81,7 +83,7 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
     return all;
   }
 
-  /** The same instance while the definition is unchanged; the last good one when the new one cannot be read. */
+  /** Returns the cached instance if the definition is unchanged, or the last valid one if it cannot be parsed. */
   private CredentialsDefinition toDefinition(String name, JsonNode definition) {
     CachedDefinition cached = cache.computeIfAbsent(name, n -> new CachedDefinition());
     if (!definition.equals(cached.source)) {

@@ -26,20 +26,24 @@ import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.util.ClassUtils;
 
 /**
- * Stands in for Clouddriver's repository of stored accounts. Everything is stored, changed and deleted as without it; then the bridge is
- * told, which looks at what is stored: a hint, without which it looks a little later. What agents serve or shall serve is left out of the list that
- * Clouddriver loads. Shall: it is new and of a name that the bridge asked for; the bridge's list, or its refusal, ends that.
- * A thread says again what the bridge did not hear, and reports accounts of other sources, and credentials that only Clouddriver can read.
+ * Wraps Clouddriver's repository of stored accounts. Writes and deletes pass through unchanged, and then the bridge is
+ * notified to read the stored account. The notification is only a hint, because the bridge also scans periodically.
+ *
+ * <p>Agent accounts and pending accounts are hidden from Clouddriver's loader. An account is pending if it is new and
+ * its name matches the bridge's capture, until the bridge lists or rejects it.
+ *
+ * <p>A background thread retries failed notifications. It also reports the accounts of other sources, and credentials
+ * that only Clouddriver can read.
  */
 final class AccountStorageProxy implements SmartInitializingSingleton, DisposableBean, Runnable {
   private static final Logger log = LoggerFactory.getLogger(AccountStorageProxy.class);
-  /** A user waits for it. */
+  /** Short, because a user's request waits for the notification. */
   private static final Duration NOTIFY_TIMEOUT = Duration.ofSeconds(3);
   private static final Duration POLL_INTERVAL = Duration.ofSeconds(5);
-  /** The bridge forgets a report after three of these. */
+  /** The bridge discards a report after three intervals. */
   private static final Duration REPORT_INTERVAL = Duration.ofMinutes(1);
   private static final String TYPE = "kubernetes";
-  /** Begins what is stored in place of a kubeconfig that the bridge has. */
+  /** The prefix of the reference that replaces a kubeconfig held by the bridge. */
   private static final String SEALED_PREFIX = "fairlead-sealed:";
 
   private final BridgeClient bridge;
@@ -51,17 +55,20 @@ final class AccountStorageProxy implements SmartInitializingSingleton, Disposabl
   private final Duration pollInterval;
   private final Thread thread = new Thread(this, "fairlead-storage");
   private volatile boolean stopped;
-  /** How many calls store an account just now: until they have, the bridge finds nothing to take. */
+  /** The number of writes in progress for each account. The bridge cannot find a new account until they finish. */
   private final Map<String, Integer> activeWrites = new ConcurrentHashMap<>();
   private final Set<String> warnedAccounts = ConcurrentHashMap.newKeySet();
-  /** Gives a stored account with the secrets to which it refers; null until there is a repository. */
+  /** Returns a stored account with its secret references resolved. Null until the repository is wrapped. */
   private volatile Function<String, Object> accountLookup;
-  // Used by the thread alone.
+  // Only the background thread uses the fields below.
   private JsonNode lastReport;
   private long reportedAt;
   private String lastProblem = "";
 
-  /** served: Clouddriver has credentials of this name. others: accounts of other sources than the repository and the bridge. */
+  /**
+   * {@code isLoaded} reports whether Clouddriver has credentials with a name. {@code otherAccounts} supplies the
+   * accounts of all sources except the repository and the bridge.
+   */
   AccountStorageProxy(BridgeClient bridge, AccountWatcher accounts, Class<?> managedAccount, Predicate<String> isLoaded, Supplier<List<CredentialsDefinition>> otherAccounts,
       CredentialResolver resolver) {
     this(bridge, accounts, managedAccount, isLoaded, otherAccounts, resolver, POLL_INTERVAL);
@@ -79,7 +86,7 @@ final class AccountStorageProxy implements SmartInitializingSingleton, Disposabl
     this.resolver = resolver;
   }
 
-  /** Stands in for the repository bean. Its methods go by their names: {@code save} is of 1.29. */
+  /** Returns a proxy for the repository bean. Methods are matched by name, because {@code save} was added in 1.29. */
   Object wrap(Object repository) {
     log.info("Fairlead: watching stored accounts ({})", repository.getClass().getSimpleName());
     accountLookup = name -> Clouddriver.storedAccount(repository, name);
@@ -101,7 +108,7 @@ final class AccountStorageProxy implements SmartInitializingSingleton, Disposabl
           }
           break;
         case "listByType":
-          // With one argument it is what Clouddriver loads; people page through the other one.
+          // The loader calls the one-argument overload. Users page through the other overload.
           if (count == 1 && TYPE.equals(arguments[0])) {
             accounts.awaitInitialList();
             return excludeAgentAccounts((List<?>) invoke(repository, method, arguments));
@@ -124,7 +131,8 @@ final class AccountStorageProxy implements SmartInitializingSingleton, Disposabl
     activeWrites.merge(name, 1, Integer::sum);
     try {
       boolean fresh = !accounts.contains(name) && !isLoaded.test(name);
-      boolean addedPending = fresh && accounts.addPending(name); // before it is stored: another thread may load
+      // Mark the account before storing it, because another thread may be loading.
+      boolean addedPending = fresh && accounts.addPending(name);
       Object result;
       try {
         result = invocation.proceed();
@@ -149,7 +157,7 @@ final class AccountStorageProxy implements SmartInitializingSingleton, Disposabl
     }
   }
 
-  /** Tells the bridge to look at a stored account. */
+  /** Notifies the bridge that a stored account has changed. */
   private void notifyBridge(String name, boolean fresh) {
     try {
       JsonNode result = bridge.call("NoticeAccount", Map.of("name", name, "fresh", fresh), NOTIFY_TIMEOUT);
@@ -166,9 +174,10 @@ final class AccountStorageProxy implements SmartInitializingSingleton, Disposabl
     }
   }
 
-  /** What is left for Clouddriver to serve by itself. */
+  /** Returns the stored accounts that the built-in provider should serve. */
   private List<?> excludeAgentAccounts(List<?> stored) {
-    AccountSnapshot snapshot = accounts.snapshot(); // after the storage was read: what is stored is expected before
+    // Take the snapshot after the storage was read: an account is marked as pending before it is stored.
+    AccountSnapshot snapshot = accounts.snapshot();
     List<Object> remaining = new ArrayList<>();
     for (Object listed : stored) {
       Object definition = listed;
@@ -177,7 +186,8 @@ final class AccountStorageProxy implements SmartInitializingSingleton, Disposabl
         continue;
       }
       if (isSealed(definition)) {
-        definition = reread(definition, name); // the bridge may have put the kubeconfig back, and then given the account back
+        // Since the read, the bridge may have restored the kubeconfig and released the account.
+        definition = reread(definition, name);
       }
       if (isSealed(definition)) {
         if (warnedAccounts.add(name)) {
@@ -196,12 +206,12 @@ final class AccountStorageProxy implements SmartInitializingSingleton, Disposabl
     return BridgeClient.JSON.valueToTree(definition).path("kubeconfigContents").asText().startsWith(SEALED_PREFIX);
   }
 
-  /** The account as it is stored now; as it was read when that cannot be told. */
+  /** Returns the currently stored account, or the listed definition if the lookup fails. */
   private Object reread(Object listed, String name) {
     try {
       return accountLookup.apply(name);
     } catch (RuntimeException e) {
-      return listed; // it was deleted, or refers to a secret that is not to be had
+      return listed; // The account was deleted or references an unavailable secret.
     }
   }
 
@@ -213,7 +223,7 @@ final class AccountStorageProxy implements SmartInitializingSingleton, Disposabl
     }
   }
 
-  /** Sources and credentials can be asked from now on. */
+  /** Starts the background thread. Account sources and credentials are available at this point. */
   @Override
   public void afterSingletonsInstantiated() {
     thread.setDaemon(true);
@@ -231,7 +241,7 @@ final class AccountStorageProxy implements SmartInitializingSingleton, Disposabl
           sendReport(capture);
         }
         lastProblem = "";
-      } catch (Throwable e) { // an error too: nobody else would tell the bridge
+      } catch (Throwable e) { // Also catch errors: no other thread reports to the bridge.
         if (!stopped && !lastProblem.equals(String.valueOf(e.getMessage()))) {
           lastProblem = String.valueOf(e.getMessage());
           log.warn("Fairlead: failed to report Clouddriver's accounts to the bridge", e);
@@ -240,7 +250,7 @@ final class AccountStorageProxy implements SmartInitializingSingleton, Disposabl
     }
   }
 
-  /** Ends what is expected of the bridge: it has the account, does not want it, or is told again. */
+  /** Clears each pending account that the bridge has taken over or no longer wants, and renotifies it of the rest. */
   void reconcilePending() {
     Capture capture = accounts.capture();
     for (String name : accounts.pendingAccounts()) {
@@ -255,7 +265,7 @@ final class AccountStorageProxy implements SmartInitializingSingleton, Disposabl
     }
   }
 
-  /** Tells what the bridge asks for, if it has changed or is due again. */
+  /** Sends the report that the bridge requested, if the report has changed or is due again. */
   private void sendReport(Capture capture) throws IOException {
     if (!capture.wantsReport()) {
       lastReport = null;

@@ -24,12 +24,13 @@ import org.slf4j.LoggerFactory;
 import org.springframework.beans.factory.DisposableBean;
 
 /**
- * The accounts as the bridge last told them. A thread follows the bridge's stream; what it says is kept on disk, so that a
- * Clouddriver that starts without its bridge keeps its accounts. Only a complete list takes an account out: silence never does.
+ * Holds the latest account list from the bridge. A background thread watches the bridge's stream and saves the list to
+ * disk, so that Clouddriver keeps its accounts if it starts without the bridge. Only a complete list removes an
+ * account; a lost connection never does.
  */
 final class AccountWatcher implements DisposableBean, Runnable {
   private static final Logger log = LoggerFactory.getLogger(AccountWatcher.class);
-  /** With a list from disk, waiting at the start only buys a newer one. */
+  /** The startup wait is shorter with a saved list, because waiting only refreshes that list. */
   private static final Duration CACHED_START_TIMEOUT = Duration.ofSeconds(15);
 
   private final BridgeClient bridge;
@@ -41,18 +42,18 @@ final class AccountWatcher implements DisposableBean, Runnable {
   private volatile BridgeClient.Stream stream;
 
   private final Object lock = new Object();
-  // below: guarded by lock
-  private Map<String, JsonNode> accounts = new TreeMap<>(); // as in the protocol, by name; never changed in place
-  private long version; // rises with each change of known
+  // The fields below are guarded by lock.
+  private Map<String, JsonNode> accounts = new TreeMap<>(); // Protocol Accounts by name; copied on write.
+  private long version; // Increases whenever Clouddriver must reload its accounts.
   private Capture capture = Capture.EMPTY;
-  private final Set<String> pending = new TreeSet<>(); // stored accounts that the bridge is to take
-  private boolean startupWaitDone; // the start has waited for the first list
-  private boolean complete; // known was a complete list once in this process's life
+  private final Set<String> pending = new TreeSet<>(); // Stored accounts that await the bridge's takeover.
+  private boolean startupWaitDone; // Startup has already waited for the first list.
+  private boolean complete; // This process has received at least one complete list.
   private boolean connected;
   private String problem = "no response from the bridge yet";
   private JsonNode status;
 
-  /** The view of the load that this thread makes: one cell, empty until the load has looked. */
+  /** The snapshot for the load that runs on this thread: one slot, empty until the first call to snapshot(). */
   private final ThreadLocal<AccountSnapshot[]> loadSnapshot = new ThreadLocal<>();
 
   AccountWatcher(BridgeClient bridge, Settings settings) {
@@ -76,7 +77,7 @@ final class AccountWatcher implements DisposableBean, Runnable {
     }
   }
 
-  /** Makes a load, all of which sees what is known when it looks first. */
+  /** Runs an account load. Every call to {@link #snapshot} during the load returns the same snapshot. */
   void runLoad(Runnable load) {
     loadSnapshot.set(new AccountSnapshot[1]);
     try {
@@ -86,7 +87,7 @@ final class AccountWatcher implements DisposableBean, Runnable {
     }
   }
 
-  /** What is known now, or was when this thread's load looked first. */
+  /** Returns the current state or, during a load on this thread, the state at the load's first call. */
   AccountSnapshot snapshot() {
     AccountSnapshot[] slot = loadSnapshot.get();
     if (slot != null && slot[0] != null) {
@@ -101,14 +102,14 @@ final class AccountWatcher implements DisposableBean, Runnable {
     }
   }
 
-  /** Whether this is an account of the bridge's. */
+  /** Reports whether the bridge lists the account. */
   boolean contains(String name) {
     synchronized (lock) {
       return accounts.containsKey(name);
     }
   }
 
-  /** Whether the bridge rolls out whole operations for this account. */
+  /** Reports whether the account is a group for which the bridge rolls out whole operations. */
   boolean isGroup(String name) {
     synchronized (lock) {
       return accounts.containsKey(name) && accounts.get(name).path("group").asBoolean();
@@ -121,14 +122,14 @@ final class AccountWatcher implements DisposableBean, Runnable {
     }
   }
 
-  /** The stored accounts that the bridge is to take, though it may not know it yet. */
+  /** Returns the stored accounts that the bridge should take over, even if it has not been notified yet. */
   Set<String> pendingAccounts() {
     synchronized (lock) {
       return new TreeSet<>(pending);
     }
   }
 
-  /** Adds one of them; false: it was. */
+  /** Marks an account as pending. Returns false if it already was. */
   boolean addPending(String name) {
     synchronized (lock) {
       if (!pending.add(name)) {
@@ -139,7 +140,7 @@ final class AccountWatcher implements DisposableBean, Runnable {
     return true;
   }
 
-  /** Takes one out. If the bridge does not have it, Clouddriver's own loader has it from now on. */
+  /** Clears the pending mark. Unless the bridge has the account, Clouddriver's own loader then loads it. */
   void removePending(String name) {
     synchronized (lock) {
       if (!pending.remove(name)) {
@@ -153,7 +154,7 @@ final class AccountWatcher implements DisposableBean, Runnable {
     saveState();
   }
 
-  /** What is wrong with the bridge; null when nothing is. */
+  /** Returns the current problem with the bridge, or null if the bridge is healthy. */
   String problem() {
     synchronized (lock) {
       return problem;
@@ -173,7 +174,7 @@ final class AccountWatcher implements DisposableBean, Runnable {
     }
   }
 
-  /** Waits at Clouddriver's start, once, for the first complete list. */
+  /** Waits for the first complete list. Only the first call, during Clouddriver's startup, waits. */
   void awaitInitialList() {
     synchronized (lock) {
       if (startupWaitDone) {
@@ -185,7 +186,7 @@ final class AccountWatcher implements DisposableBean, Runnable {
         log.info("Fairlead: waiting up to {}s for accounts from the bridge at {}", timeout.toSeconds(), bridge.address());
       }
       while (!complete && !stopped && waitUntil(deadline)) {
-        // The condition does the waiting.
+        // The loop condition waits.
       }
       if (!complete) {
         log.error("Fairlead: did not receive a complete account list within {}s ({}); "
@@ -196,23 +197,23 @@ final class AccountWatcher implements DisposableBean, Runnable {
     }
   }
 
-  /** Waits until the list is newer than version, or for d; returns the version of the list. */
+  /** Waits until the list version exceeds {@code previous} or the timeout expires. Returns the current version. */
   long awaitNewerVersion(long previous, Duration timeout) {
     synchronized (lock) {
       long deadline = System.nanoTime() + timeout.toNanos();
       while (version <= previous && !stopped && waitUntil(deadline)) {
-        // The condition does the waiting.
+        // The loop condition waits.
       }
       return version;
     }
   }
 
-  /** Waits until the bridge asks for something else than that, or for d; returns what it asks for. */
+  /** Waits until the capture is no longer {@code previous} or the timeout expires. Returns the current capture. */
   Capture awaitCaptureChange(Capture previous, Duration timeout) {
     synchronized (lock) {
       long deadline = System.nanoTime() + timeout.toNanos();
       while (capture == previous && !stopped && waitUntil(deadline)) {
-        // The condition does the waiting.
+        // The loop condition waits.
       }
       return capture;
     }
@@ -249,7 +250,8 @@ final class AccountWatcher implements DisposableBean, Runnable {
           }
         }
         markDisconnected("the bridge closed the account stream");
-      } catch (Throwable e) { // an error too (memory may run out for a moment): nobody else would hear the bridge
+      } catch (Throwable e) {
+        // Also catch errors, such as a temporary OutOfMemoryError: no other thread watches the bridge.
         markDisconnected(e.getMessage() == null ? e.toString() : e.getMessage());
       }
       try {
@@ -277,7 +279,8 @@ final class AccountWatcher implements DisposableBean, Runnable {
     synchronized (lock) {
       Map<String, JsonNode> next = listComplete ? new TreeMap<>() : new TreeMap<>(accounts);
       indexByName(list.path("accounts"), next);
-      // A bridge that has just started does not know yet which stored accounts are agents': they are not kubectl's meanwhile.
+      // A bridge that has just started sends no capture. Keep the previous one, so that stored agent accounts do not
+      // fall back to kubectl in the meantime.
       boolean captureChanged = false;
       if (list.has("capture") && !capture.json.equals(list.path("capture"))) {
         Capture newCapture = new Capture(list.path("capture"));
@@ -314,7 +317,7 @@ final class AccountWatcher implements DisposableBean, Runnable {
 
   private synchronized void saveState() {
     if (stopped) {
-      return; // the next process may have the file
+      return; // The next process may already own the file.
     }
     ObjectNode content = BridgeClient.JSON.createObjectNode();
     synchronized (lock) {
@@ -330,7 +333,7 @@ final class AccountWatcher implements DisposableBean, Runnable {
       Files.createDirectories(settings.stateDir);
       Path temporary = Files.createTempFile(settings.stateDir, "accounts", ".tmp",
           PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")));
-      // Not by Files: Clouddriver interrupts its threads, and that would end the writing in its middle.
+      // Avoid Files.write: Clouddriver interrupts its threads, which would abort the write halfway.
       try (FileOutputStream out = new FileOutputStream(temporary.toFile())) {
         out.write(current.getBytes(StandardCharsets.UTF_8));
       }
@@ -340,7 +343,7 @@ final class AccountWatcher implements DisposableBean, Runnable {
       log.error("Fairlead: cannot save accounts to {}: {}. "
           + "They will be missing if Clouddriver starts while the bridge is unavailable. Set {}stateDir to a writable directory",
           stateFile, e, Settings.PREFIX);
-      savedState = current; // said once for each list
+      savedState = current; // Log the error only once for each list.
     }
   }
 
@@ -363,7 +366,7 @@ final class AccountWatcher implements DisposableBean, Runnable {
 
   @Override
   public void destroy() {
-    synchronized (this) { // not while the list is written
+    synchronized (this) { // Wait for a write of the state file to finish.
       stopped = true;
     }
     BridgeClient.Stream s = stream;

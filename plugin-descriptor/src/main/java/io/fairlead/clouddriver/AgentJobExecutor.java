@@ -30,12 +30,17 @@ import org.slf4j.LoggerFactory;
 import org.slf4j.MDC;
 
 /**
- * Sends the commands of agents' accounts to the bridge, and all others where they went before.
+ * Sends the commands of agent accounts to the bridge and delegates all other commands.
  *
- * <p>What Clouddriver relies on: output and error are never null; the consumer is always called; what fails in a cluster, at an
- * agent or at the bridge is a FAILURE with text, never an exception, but for a deletion that did not begin; killed, which lets
- * Clouddriver run the command again, is set only for reads and for what provably did not begin, and not for the question for an
- * account's namespaces.
+ * <p>Clouddriver relies on these invariants:
+ *
+ * <ul>
+ *   <li>Output and error are never null, and the consumer is always called.
+ *   <li>A failure in a cluster, an agent or the bridge is a FAILURE result with a message, not an exception. Only a
+ *       delete that was not started throws.
+ *   <li>{@code killed}, which lets Clouddriver retry, is set only for reads and for commands that provably did not
+ *       start. It is never set for a namespace list.
+ * </ul>
  */
 final class AgentJobExecutor implements JobExecutor {
   static final String SCHEME = "agent://";
@@ -43,10 +48,10 @@ final class AgentJobExecutor implements JobExecutor {
   private static final Logger log = LoggerFactory.getLogger(AgentJobExecutor.class);
   private static final Set<String> READ_VERBS = Set.of("get", "logs", "top", "rollout history");
   private static final Set<String> FLAGS_WITH_VALUE = Set.of("-o", "-v", "-n", "--namespace", "--output", "--request-timeout");
-  /** The bridge ends a command by itself; this much later it counts as gone. */
+  /** The bridge enforces the command timeout. After this additional time, the bridge is considered dead. */
   private static final Duration GRACE_TIMEOUT = Duration.ofSeconds(30);
   private static final int MAX_STDERR_BYTES = 1 << 20;
-  /** How long a bridge that went away in a command may take to be back, and the pause between two attempts. */
+  /** How long to try to resume a command after losing the bridge, and the interval between attempts. */
   private static final Duration RESUME_TIMEOUT = Duration.ofMinutes(2), RESUME_INTERVAL = Duration.ofSeconds(1);
 
   private final JobExecutor delegate;
@@ -54,7 +59,10 @@ final class AgentJobExecutor implements JobExecutor {
   private final Duration timeout;
   private final Duration idleTimeout;
 
-  /** silence is how long a bridge may say nothing: it sends an empty frame at once, and more while a command runs. */
+  /**
+   * {@code idleTimeout} limits the time between frames. The bridge sends an empty frame immediately, and then
+   * heartbeats while a command runs.
+   */
   AgentJobExecutor(JobExecutor delegate, BridgeClient bridge, Duration timeout, Duration idleTimeout) {
     this.delegate = delegate;
     this.bridge = bridge;
@@ -73,8 +81,8 @@ final class AgentJobExecutor implements JobExecutor {
   }
 
   /**
-   * Runs a command of Clouddriver's own. A program that cannot be started is a failure like any other: the exception for it would end Clouddriver's start
-   * when it asks an account for its namespaces, and all other accounts with it.
+   * Runs a command with Clouddriver's own executor. A program that cannot start becomes an ordinary failure. Otherwise
+   * the exception would abort Clouddriver's startup, for all accounts, when it lists one account's namespaces.
    */
   private static <T> JobResult<T> runLocally(ReaderConsumer<T> consumer, Supplier<JobResult<T>> run) {
     try {
@@ -89,7 +97,7 @@ final class AgentJobExecutor implements JobExecutor {
     }
   }
 
-  /** Why a program could not be started, as ProcessBuilder words it; null: it was. */
+  /** Returns ProcessBuilder's message if the program could not start, or null for any other failure. */
   private static String findStartError(Throwable e) {
     for (Throwable cause = e; cause != null; cause = cause.getCause()) {
       if (cause instanceof IOException && cause.getMessage() != null && cause.getMessage().startsWith("Cannot run program")) {
@@ -131,7 +139,8 @@ final class AgentJobExecutor implements JobExecutor {
       log.warn("Fairlead: command for account \"{}\" failed: {}", account, command.failure);
     }
     if (command.killed && verbOf(arguments).equals("delete")) {
-      // To recreate an object, Clouddriver deletes it and takes no notice of a FAILURE: its apply would then meet the old one, a finished job for instance.
+      // To recreate a resource, Clouddriver deletes it and ignores a FAILURE result. Its apply would then hit the old
+      // resource, such as a finished job.
       throw new JobExecutionException(command.error().trim(), null);
     }
     return JobResult.<T>builder()
@@ -142,7 +151,10 @@ final class AgentJobExecutor implements JobExecutor {
         .build();
   }
 
-  /** Answers a command of an operation on a group. It is never killed, because Clouddriver would then retry it for each member. */
+  /**
+   * Handles a command of a group operation. The result is never killed, because Clouddriver would then retry the
+   * command for each member.
+   */
   private static <T> JobResult<T> runInOperation(OperationRun run, List<String> arguments, JobRequest request, ReaderConsumer<T> consumer) {
     try {
       CommandResult result = run.handleCommand(arguments, readStdin(request));
@@ -175,7 +187,7 @@ final class AgentJobExecutor implements JobExecutor {
     }
     byte[] stdin = request.getInputStream().readAllBytes();
     if (request.getInputStream() instanceof ByteArrayInputStream) {
-      request.getInputStream().reset(); // Spinnaker 1.28 and 1.29 run the same request again
+      request.getInputStream().reset(); // Spinnaker 1.28 and 1.29 reuse the request for retries.
     }
     return stdin;
   }
@@ -183,7 +195,7 @@ final class AgentJobExecutor implements JobExecutor {
   private Map<String, Object> buildRequest(String account, List<String> arguments, JobRequest request) throws IOException {
     Map<String, Object> message = buildRequest(account, arguments);
     if (request.getInputStream() != null) {
-      message.put("stdin", readStdin(request)); // base64 by Jackson, as the protocol has it
+      message.put("stdin", readStdin(request)); // Jackson encodes it in base64, as the protocol requires.
     }
     return message;
   }
@@ -202,7 +214,7 @@ final class AgentJobExecutor implements JobExecutor {
     return message;
   }
 
-  /** What the consumer makes of no output: an empty list, an empty text. */
+  /** Returns the consumer's result for empty output, such as an empty list or string. */
   private static <T> T emptyOutput(ReaderConsumer<T> consumer) {
     try {
       return consumer.consume(new BufferedReader(new StringReader("")));
@@ -212,20 +224,20 @@ final class AgentJobExecutor implements JobExecutor {
   }
 
   /**
-   * Whether this is what Clouddriver asks of each account, one after the other, when it starts. It asks again by itself after 30 s; its retries, with their pauses,
-   * would hold the start up for every account.
+   * Reports whether the command lists namespaces, which Clouddriver does sequentially for all accounts at startup.
+   * Retries with backoff would delay startup for every account, and Clouddriver repeats the request after 30 s anyway.
    */
   private static boolean isNamespaceList(List<String> arguments) {
     int n = arguments.size();
     return n >= 2 && arguments.subList(n - 2, n).equals(List.of("get", "namespace"));
   }
 
-  /** Whether the command changes nothing. */
+  /** Reports whether the command is read-only. */
   static boolean isReadOnly(List<String> arguments) {
     return READ_VERBS.contains(verbOf(arguments));
   }
 
-  /** The command's first word; "rollout" has two. */
+  /** Returns the command's verb, which has two words for "rollout". */
   private static String verbOf(List<String> arguments) {
     String first = "";
     for (int i = 0; i < arguments.size(); i++) {
@@ -243,7 +255,10 @@ final class AgentJobExecutor implements JobExecutor {
     return first;
   }
 
-  /** Consumers close what they read ({@link ReaderConsumer} says so), Clouddriver's list as soon as its JSON ends: the exit is still to come. */
+  /**
+   * Ignores close. Consumers close their reader (see {@link ReaderConsumer}), and Clouddriver's list parser does so as
+   * soon as its JSON ends, before the exit frame arrives.
+   */
   private static final class NonClosingInputStream extends FilterInputStream {
     NonClosingInputStream(InputStream in) {
       super(in);
@@ -251,19 +266,19 @@ final class AgentJobExecutor implements JobExecutor {
 
     @Override
     public void close() {
-      // the command is closed by who opened it
+      // Command.run releases the command.
     }
   }
 
-  /** A running command; reading it is reading its standard output. */
+  /** A running command. The stream's content is the command's standard output. */
   private final class Command extends InputStream {
     private final long deadline = System.nanoTime() + timeout.plus(GRACE_TIMEOUT).toNanos();
     private final ByteArrayOutputStream stderr = new ByteArrayOutputStream();
     private Map<String, Object> message;
     private BridgeClient.Stream stream;
-    /** By what a bridge goes on with the command if this answer breaks off; null: none does. */
+    /** The token with which a bridge resumes the command after a broken stream; null if it cannot be resumed. */
     private String resumeToken;
-    /** When it broke off, in nanoseconds; 0: it goes on. */
+    /** When the stream broke, in nanoseconds; 0 while connected. */
     private long disconnectedAt;
     private byte[] stdout = {};
     private int position;
@@ -275,14 +290,14 @@ final class AgentJobExecutor implements JobExecutor {
     private String failure;
     private JsonNode exit = BridgeClient.JSON.createObjectNode();
 
-    /** Runs the command to its end. Returns what the consumer made of the output, or null if there was a failure before. */
+    /** Runs the command to completion. Returns the consumer's result, or null if a failure came first. */
     <T> T run(String account, boolean readOnly, Callable<Map<String, Object>> request, ReaderConsumer<T> consumer) {
       T output = null;
       try {
         message = request.call();
         stream = bridge.stream("Execute", message, readTimeout());
         output = consumer.consume(new BufferedReader(new InputStreamReader(new NonClosingInputStream(this), StandardCharsets.UTF_8)));
-        transferTo(OutputStream.nullOutputStream()); // a consumer may leave before the end; the exit comes last
+        transferTo(OutputStream.nullOutputStream()); // The consumer may stop early, and the exit frame is last.
       } catch (Exception e) {
         recordFailure(e, account, readOnly);
       } finally {
@@ -295,7 +310,7 @@ final class AgentJobExecutor implements JobExecutor {
       return exited && exitCode == 0 && failure == null;
     }
 
-    /** How long the bridge may say nothing from now on. */
+    /** Returns how long to wait for the next frame. */
     Duration readTimeout() {
       Duration remaining = Duration.ofNanos(deadline - System.nanoTime());
       return idleTimeout.compareTo(remaining) < 0 ? idleTimeout : remaining;
@@ -342,7 +357,7 @@ final class AgentJobExecutor implements JobExecutor {
         resumeToken = frame.get("resume").asText();
       }
       if (frame.has("stdout")) {
-        resumeToken = null; // what the consumer has read cannot be taken back
+        resumeToken = null; // Output that the consumer has read cannot be replayed.
         stdout = frame.get("stdout").binaryValue();
         position = 0;
       } else if (frame.has("stderr")) {
@@ -356,7 +371,7 @@ final class AgentJobExecutor implements JobExecutor {
       }
     }
 
-    /** Has the bridge, once it is back, or another one go on with the command. */
+    /** Resumes the command on the same bridge after it recovers, or on another bridge. */
     private void resume(IOException reason) throws IOException {
       log.warn("Fairlead: lost the connection to the bridge during a command for account \"{}\"; trying to resume the command: {}", message.get("account"), reason.getMessage());
       disconnectedAt = disconnectedAt == 0 ? System.nanoTime() : disconnectedAt;
@@ -381,11 +396,11 @@ final class AgentJobExecutor implements JobExecutor {
       }
     }
 
-    /** Puts a failure outside of the cluster into words. */
+    /** Records a failure that occurred outside the cluster. */
     void recordFailure(Exception e, String account, boolean readOnly) {
       if (exited) {
-        // The command has ended; it is its output that the consumer cannot read. Half of an answer is worth nothing, but of a
-        // failed command what it said on standard error is the better text.
+        // The command has exited, but the consumer cannot parse its output. Partial output is useless. If the command
+        // itself failed, its standard error is the better message.
         failure = exitCode != 0 ? null : "account \"" + account + "\": cannot read the output: " + e;
         return;
       }
@@ -401,7 +416,7 @@ final class AgentJobExecutor implements JobExecutor {
       return failure == null ? text : text + "error: " + failure + "\n";
     }
 
-    /** Not close, which is what a consumer calls when it has read enough: the exit code is still to come. */
+    /** Releases the stream. This is not close(), which a consumer calls before the exit code has arrived. */
     void release() {
       if (stream == null) {
         return;

@@ -23,9 +23,9 @@ import javax.net.ssl.SSLHandshakeException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Calls the bridge: {@code fairlead.clouddriver.v1.ClouddriverService} by the Connect protocol, in JSON. */
+/** A client for {@code fairlead.clouddriver.v1.ClouddriverService}. It uses the Connect protocol with JSON. */
 final class BridgeClient {
-  /** The bridge could not take a call: nothing was begun. */
+  /** The bridge did not accept the call, so nothing was started. */
   static class NotStartedException extends IOException {
     NotStartedException(String message, Throwable cause) {
       super(message, cause);
@@ -34,7 +34,7 @@ final class BridgeClient {
 
   /** The bridge rejected the request itself, so a retry does not help. */
   static final class RejectedException extends NotStartedException {
-    /** The bridge is at one of its limits, which a small request may pass later. */
+    /** The bridge is at one of its limits, so a small request may succeed later. */
     final boolean exhausted;
 
     RejectedException(String message, boolean exhausted) {
@@ -44,18 +44,18 @@ final class BridgeClient {
   }
 
   private static final String SERVICE = "/fairlead.clouddriver.v1.ClouddriverService/";
-  private static final int FLAG_COMPRESSED = 1, FLAG_END_STREAM = 2; // flags of an envelope
-  private static final int MAX_ENVELOPE_BYTES = 256 << 20; // a list of 100,000 accounts
+  private static final int FLAG_COMPRESSED = 1, FLAG_END_STREAM = 2; // Connect envelope flags.
+  private static final int MAX_ENVELOPE_BYTES = 256 << 20; // Fits a list of 100,000 accounts.
 
-  /** How long a stream may be silent: the bridge sends something at least every 10 s. */
+  /** How long a stream may be idle. The bridge sends a frame at least every 10 s. */
   static final Duration IDLE_TIMEOUT = Duration.ofSeconds(30);
-  /** How long the end of an answer may take once all of it is there. */
+  /** How long to wait for the end of a response after its last message. */
   private static final Duration DRAIN_TIMEOUT = Duration.ofSeconds(1);
 
-  /** How often the certificates' files are looked at, at most. */
+  /** The minimum interval between checks of the certificate files. */
   private static final Duration CERTIFICATE_CHECK_INTERVAL = Duration.ofSeconds(1);
   private static final Logger log = LoggerFactory.getLogger(BridgeClient.class);
-  // Tells the bridge which version calls, "null" outside the jar.
+  // Reports the plugin version to the bridge. The version is "null" outside the jar.
   private static final String USER_AGENT = "fairlead-plugin/" + BridgeClient.class.getPackage().getImplementationVersion();
 
   static final ObjectMapper JSON = new ObjectMapper();
@@ -63,7 +63,7 @@ final class BridgeClient {
   private final Settings settings;
   private final boolean https;
   private HttpClient http;
-  // with https: what http was made of, and when the files were looked at last
+  // For HTTPS: the file contents that the client was built from, and when the files were last checked.
   private byte[][] loadedPem;
   private long lastCheckedAt;
   private String lastProblem = "";
@@ -71,16 +71,16 @@ final class BridgeClient {
   BridgeClient(Settings settings) {
     this.settings = settings;
     this.https = settings.bridge.startsWith("https:");
-    // A proxy that the JVM has for the internet does not know this pod.
+    // Bypass the JVM's proxy, which cannot reach this pod's loopback address.
     this.http = https ? null : newClientBuilder().proxy(HttpClient.Builder.NO_PROXY).build();
   }
 
-  // HTTP/1.1: with the default, each connection would begin with an attempt to upgrade.
+  // Forces HTTP/1.1. By default, each connection would start with an upgrade attempt.
   private static HttpClient.Builder newClientBuilder() {
     return HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).connectTimeout(Duration.ofSeconds(5));
   }
 
-  /** The client, with the certificates that the files hold now. Content that makes no sense leaves the former in use. */
+  /** Returns a client with the current certificates. If the files are invalid, the previous client stays in use. */
   private synchronized HttpClient currentClient() throws NotStartedException {
     long now = System.nanoTime();
     if (!https || http != null && now - lastCheckedAt < CERTIFICATE_CHECK_INTERVAL.toNanos()) {
@@ -114,8 +114,8 @@ final class BridgeClient {
   }
 
   /**
-   * After a silence, gives up the connections that wait for their next call: they may be as dead, and each would cost a call as much time. A bridge in this
-   * pod cannot go without closing them.
+   * Discards pooled connections after a timeout. They may be dead too, and each would cost another call a full timeout.
+   * Plain HTTP does not need this: a bridge in the same pod cannot exit without closing its connections.
    */
   private synchronized void discardConnections(HttpClient timedOut) {
     if (https && timedOut == http) {
@@ -128,19 +128,19 @@ final class BridgeClient {
     return settings.bridge;
   }
 
-  /** A unary call. */
+  /** Makes a unary call. */
   JsonNode call(String method, Map<String, ?> message, Duration timeout) throws IOException {
     return call(method, Map.of(), message, timeout);
   }
 
-  /** A unary call with additional request headers. */
+  /** Makes a unary call with additional request headers. */
   JsonNode call(String method, Map<String, String> headers, Map<String, ?> message, Duration timeout) throws IOException {
     try (ResponseBody body = send(method, "application/json", headers, JSON.writeValueAsBytes(message), timeout, timeout)) {
       return JSON.readTree(body.readAllBytes());
     }
   }
 
-  /** A call that is answered by a stream. patience is how long to wait for the answer's begin, and for each of its parts. */
+  /** Makes a server-streaming call. The timeout applies to the response headers and to each later read. */
   Stream stream(String method, Map<String, ?> message, Duration readTimeout) throws IOException {
     byte[] content = JSON.writeValueAsBytes(message);
     byte[] envelope = ByteBuffer.allocate(5 + content.length).put((byte) 0).putInt(content.length).put(content).array();
@@ -187,7 +187,7 @@ final class BridgeClient {
     return response.body();
   }
 
-  /** What lies at the bottom says most. */
+  /** Returns the message of the root cause, which is the most specific one. */
   private static String rootCauseMessage(Throwable e) {
     Throwable root = e;
     while (root.getCause() != null) {
@@ -196,7 +196,7 @@ final class BridgeClient {
     return root.getMessage() == null ? root.toString() : root.getMessage();
   }
 
-  /** Read for each call, since the bridge may make a new one. */
+  /** Reads the shared secret. Each call rereads it, because the bridge may generate a new one. */
   private String readSecret() throws NotStartedException {
     try {
       return Files.readString(settings.secretFile).trim();
@@ -206,7 +206,7 @@ final class BridgeClient {
     }
   }
 
-  /** The messages of an answer. */
+  /** The messages of a streaming response. */
   static final class Stream implements AutoCloseable {
     private final ResponseBody body;
     private final DataInputStream in;
@@ -220,7 +220,10 @@ final class BridgeClient {
       body.setReadTimeout(timeout);
     }
 
-    /** The next message; null at the end. An answer that ends in an error throws {@link NotStartedException}. */
+    /**
+     * Returns the next message, or null at the end. Throws {@link NotStartedException} if the response ends with an
+     * error.
+     */
     JsonNode next() throws IOException {
       int flags;
       byte[] content;
@@ -250,13 +253,13 @@ final class BridgeClient {
       throw "unavailable".equals(code) ? new NotStartedException(text, null) : new RejectedException(text, "resource_exhausted".equals(code));
     }
 
-    /** Reads the rest of an answer whose last message was read: only then can the connection serve another call. */
+    /** Reads the rest of the response after its last message, so that the connection can be reused. */
     void drain() {
       body.setReadTimeout(DRAIN_TIMEOUT);
       try {
         body.readAllBytes();
       } catch (IOException e) {
-        // the connection is lost, the answer is not
+        // The response is already complete; only the connection is lost.
       }
     }
 

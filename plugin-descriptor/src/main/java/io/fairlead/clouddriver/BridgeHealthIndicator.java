@@ -5,8 +5,9 @@ import org.springframework.boot.actuate.health.Health;
 import org.springframework.boot.actuate.health.HealthIndicator;
 
 /**
- * Shows the bridge in /health. It is never DOWN: a Clouddriver without its bridge still serves all cached views and all other
- * accounts, and taking it out of service would make things worse. It asks nobody, so that no probe waits for a bridge.
+ * Reports the bridge's status in /health. It is never DOWN: without the bridge, Clouddriver still serves cached data
+ * and all other accounts, so taking it out of service would make things worse. It uses only cached state, so a probe
+ * never waits for the bridge.
  */
 final class BridgeHealthIndicator implements HealthIndicator {
   private final AccountWatcher accounts;

@@ -9,16 +9,16 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.StreamSupport;
 
-/** What the bridge said last of accounts that Clouddriver has by itself ({@code Capture} of the protocol). */
+/** The protocol's {@code Capture}: which of Clouddriver's own accounts the bridge takes over. */
 final class Capture {
   static final Capture EMPTY = new Capture(BridgeClient.JSON.createObjectNode());
 
   final JsonNode json;
   private final Pattern stored, configured, except;
   private final Set<String> claimed = new HashSet<>();
-  /** Stored accounts whose credentials are to be told. */
+  /** Stored accounts whose credentials must be reported. */
   final Set<String> referring = new TreeSet<>();
-  /** A report that repeats this number is wanted at once; 0: none is. */
+  /** The ID of a requested report, which must be sent immediately and echo this value; 0 if there is none. */
   final long survey;
 
   Capture(JsonNode json) {
@@ -31,14 +31,14 @@ final class Capture {
     this.survey = json.path("survey").asLong();
   }
 
-  /** One expression for all patterns, in which * stands for any characters; without patterns it matches no name. */
+  /** Compiles globs, in which * matches any characters, into one pattern. An empty list matches no name. */
   private static Pattern compileGlobs(JsonNode globs) {
     return Pattern.compile(StreamSupport.stream(globs.spliterator(), false)
         .map(p -> Arrays.stream(p.asText().split("\\*+", -1)).map(Pattern::quote).collect(Collectors.joining(".*")))
         .collect(Collectors.joining("|", "(?!$)(?:", ")")));
   }
 
-  /** Whether changes of this stored account are to be told. */
+  /** Reports whether the bridge must be notified of changes to this stored account. */
   boolean matchesStored(String name) {
     return stored.matcher(name).matches() && !except.matcher(name).matches();
   }
@@ -47,17 +47,17 @@ final class Capture {
     return configured.matcher(name).matches() && !except.matcher(name).matches();
   }
 
-  /** Whether anything is to be reported at all. */
+  /** Reports whether the bridge wants account reports. */
   boolean wantsReport() {
     return json.path("configured").size() > 0 || !referring.isEmpty();
   }
 
-  /** Whether Clouddriver loads the same accounts as with another one. */
+  /** Reports whether Clouddriver loads the same accounts with both captures. */
   boolean selectsSameAccounts(Capture other) {
     return claimed.equals(other.claimed) && json.path("stored").equals(other.json.path("stored")) && json.path("except").equals(other.json.path("except"));
   }
 
-  /** Whether agents shall serve this stored account though the bridge may not list it yet. */
+  /** Reports whether this stored account is reserved for agents, even if the bridge does not list it yet. */
   boolean isClaimed(String name) {
     return claimed.contains(name);
   }

@@ -25,13 +25,13 @@ import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
 
-/** Makes TLS of PEM files: a client certificate with its key, and the CAs that a bridge's certificate must be of. */
+/** Builds a TLS context from PEM files: a client certificate, its key, and the CAs that verify the bridge. */
 final class Certificates {
   private static final Pattern PRIVATE_KEY_PEM = Pattern.compile("-----BEGIN ((?:RSA |EC |ENCRYPTED )?PRIVATE KEY)-----([^-]*)-----END \\1-----", Pattern.DOTALL);
 
   private Certificates() {}
 
-  /** The content of the files, to notice that one has changed. */
+  /** Returns the contents of the files, which the caller compares to detect changes. */
   static byte[][] readFiles(Path... files) throws IOException {
     byte[][] contents = new byte[files.length][];
     for (int i = 0; i < files.length; i++) {
@@ -40,7 +40,7 @@ final class Certificates {
     return contents;
   }
 
-  /** TLS of a certificate chain, its key and CAs. What is wrong is said without what the files hold. */
+  /** Creates a context from a certificate chain, its key and the CAs. Errors never include file contents. */
   static SSLContext createSslContext(byte[] certificate, byte[] key, byte[] cas) throws GeneralSecurityException, IOException {
     Certificate[] chain = parseCertificates("certificateFile", certificate).toArray(new Certificate[0]);
     char[] noPassword = {};
@@ -97,23 +97,26 @@ final class Certificates {
         return key;
       }
     } catch (GeneralSecurityException | IllegalArgumentException e) {
-      // Its text may hold a part of the key.
+      // Drop the cause, because its message may contain part of the key.
       throw new GeneralSecurityException("keyFile: the private key is corrupt or does not match certificateFile");
     }
     throw new GeneralSecurityException("keyFile: the private key does not match certificateFile");
   }
 
-  /** PKCS #1 and EC keys, cert-manager's default, are PKCS #8 without a header: it holds the algorithm, which the public key names too. */
+  /**
+   * Converts a PKCS #1 or SEC 1 key, cert-manager's default, to PKCS #8. The missing header holds the algorithm, which
+   * is copied from the public key.
+   */
   private static byte[] wrapInPkcs8(byte[] inner, PublicKey publicKey) {
     ByteBuffer spki = ByteBuffer.wrap(publicKey.getEncoded());
-    readDerLength(spki); // the outer sequence
+    readDerLength(spki); // Enter the outer sequence.
     int from = spki.position();
     int size = readDerLength(spki);
     byte[] algorithm = Arrays.copyOfRange(spki.array(), from, spki.position() + size);
     return encodeDer(0x30, new byte[] {2, 1, 0}, algorithm, encodeDer(0x04, inner));
   }
 
-  /** Reads a tag and its length. */
+  /** Consumes a DER tag and length, and returns the length. */
   private static int readDerLength(ByteBuffer in) {
     in.get();
     int first = in.get() & 0xff;

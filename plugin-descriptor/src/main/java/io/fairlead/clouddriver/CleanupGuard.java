@@ -23,15 +23,18 @@ import org.slf4j.LoggerFactory;
 import org.springframework.util.ClassUtils;
 
 /**
- * Keeps Clouddriver's SqlUnknownAgentCleanupAgent away from the rows that bridges write. It deletes rows, by id alone, whose
- * caching agent no provider has. While it runs, and only to it, this provider shows one agent for each that has rows: to
- * everybody else they would be agents to schedule and lock. It runs only on a list that the bridge has just read from the database,
- * and as long as it runs no account gets rows that the list lacks: another pod may have brought one a moment ago.
+ * Protects the bridge's cache rows from Clouddriver's SqlUnknownAgentCleanupAgent, which deletes, by ID alone, rows
+ * whose caching agent belongs to no provider.
+ *
+ * <p>While the cleanup runs, this provider returns a placeholder for each caching agent that has rows. Only the
+ * cleanup's thread sees the placeholders, because other callers would schedule and lock them. The cleanup runs only
+ * with a list that the bridge has just read from the database. Until it finishes, accounts outside that list get no
+ * rows, because another pod may have just added one.
  */
 final class CleanupGuard implements Provider {
   private static final Logger log = LoggerFactory.getLogger(CleanupGuard.class);
 
-  /** How long the bridge's list may take. */
+  /** How long to wait for the bridge's account list. */
   private static final Duration LIST_TIMEOUT = Duration.ofSeconds(20);
 
   private final BridgeClient bridge;
@@ -41,7 +44,7 @@ final class CleanupGuard implements Provider {
     this.bridge = bridge;
   }
 
-  /** Not a name of its own: each provider's name gets a cache. */
+  /** Returns the Kubernetes provider's name, because Clouddriver creates a cache for each distinct name. */
   @Override
   public String getProviderName() {
     return Clouddriver.PROVIDER_NAME;
@@ -62,7 +65,7 @@ final class CleanupGuard implements Provider {
     return agents;
   }
 
-  /** Stands in for the cleanup bean. */
+  /** Returns a proxy for the cleanup bean. */
   Object wrap(Object cleanup) {
     Class<?>[] interfaces = ClassUtils.getAllInterfaces(cleanup);
     log.info("Fairlead: protecting agent accounts' cache rows from {}", cleanup.getClass().getSimpleName());
@@ -84,7 +87,10 @@ final class CleanupGuard implements Provider {
     }
   }
 
-  /** Shows the anchors of every account to this thread, and keeps new ones waiting until the stream is closed; null when the cleanup must not run. */
+  /**
+   * Exposes the placeholders of all accounts to this thread and holds new accounts until the returned stream is closed.
+   * Returns null if the cleanup must not run.
+   */
   private BridgeClient.Stream holdNewAccounts() {
     BridgeClient.Stream hold = null;
     try {

@@ -22,29 +22,33 @@ import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
 
 /**
- * Everything of Clouddriver that this plugin touches. Run in 1.26, 1.27, 1.38 (clouddriver 5.95.0, Spring Boot 2.7) and 2026.2.3
- * (Spring Boot 3.5); compiled against clouddriver 5.90.0; read in the sources from 1.26 on.
+ * Adapts and lists every Clouddriver type that the plugin uses. Compiled against clouddriver 5.90.0. Tested with
+ * Spinnaker 1.26, 1.27, 1.38 (clouddriver 5.95.0, Spring Boot 2.7) and 2026.2.3 (Spring Boot 3.5), and checked against
+ * the sources of 1.26 and later.
  *
  * <pre>
  * by type  kork         PrivilegedSpringPlugin, CredentialsDefinitionSource, CredentialsDefinition, CredentialsParser,
  *                       AbstractCredentialsLoader, CredentialsRepository, Credentials
- *          clouddriver  JobExecutor, JobRequest, JobResult, JobExecutionException, ReaderConsumer, AtomicOperation, Task, TaskRepository
- *          cats         Provider, ProviderRegistry, ProviderCache, Agent, CachingAgent, AgentDataType, AgentExecution, CacheResult
+ *          clouddriver  JobExecutor, JobRequest, JobResult, JobExecutionException, ReaderConsumer, AtomicOperation,
+ *                       Task, TaskRepository
+ *          cats         Provider, ProviderRegistry, ProviderCache, Agent, CachingAgent, AgentDataType, AgentExecution,
+ *                       CacheResult
  *          Spring       bean factory, BeanPostProcessor, Environment, HealthIndicator (Spring Boot 2 and 3)
  *          others       Jackson's ObjectMapper, slf4j with its MDC
- * by name  clouddriver  KubernetesAccountProperties (getAccounts; 1.26: KubernetesConfigurationProperties), its ManagedAccount (made by
- *                       Jackson), KubernetesNamedAccountCredentials (made with KubernetesCredentials.Factory up to 1.27),
- *                       SqlUnknownAgentCleanupAgent (run), AccountDefinitionRepository (create, save, update, delete, listByType,
- *                       getByName), AccountDefinitionSource, OperationsController (its fields orchestrationProcessor and taskRepository),
- *                       the Kubernetes operations (their field description, and its getCredentials), AccountCredentialsProvider (getAll),
- *                       KubernetesCredentials (getDeclaredNamespaces)
+ * by name  clouddriver  KubernetesAccountProperties (getAccounts; 1.26: KubernetesConfigurationProperties), its
+ *                       ManagedAccount (created by Jackson), KubernetesNamedAccountCredentials (created with
+ *                       KubernetesCredentials.Factory up to 1.27), SqlUnknownAgentCleanupAgent (run),
+ *                       AccountDefinitionRepository (create, save, update, delete, listByType, getByName),
+ *                       AccountDefinitionSource, OperationsController (its fields orchestrationProcessor and
+ *                       taskRepository), the Kubernetes operations (their field description, and its getCredentials),
+ *                       AccountCredentialsProvider (getAll), KubernetesCredentials (getDeclaredNamespaces)
  *          kork         ConfigFileService (getLocalPath)
  *          Spring       WebServerInitializedEvent, and through it the header limit of Tomcat's connector
  * </pre>
  */
 final class Clouddriver {
   private static final String KUBERNETES = "com.netflix.spinnaker.clouddriver.kubernetes.";
-  /** 1.26 has the accounts among all other settings. */
+  /** Spinnaker 1.26 keeps its accounts in the general Kubernetes settings class. */
   private static final List<String> MANAGED_ACCOUNTS =
       List.of(KUBERNETES + "config.KubernetesAccountProperties$ManagedAccount", KUBERNETES + "config.KubernetesConfigurationProperties$ManagedAccount");
   static final String ACCOUNT_CREDENTIALS = KUBERNETES + "security.KubernetesNamedAccountCredentials";
@@ -55,7 +59,7 @@ final class Clouddriver {
   static final String UNKNOWN_AGENT_CLEANUP = "com.netflix.spinnaker.cats.sql.cache.SqlUnknownAgentCleanupAgent";
   static final String OPERATIONS_CONTROLLER = "com.netflix.spinnaker.clouddriver.controllers.OperationsController";
   static final String HEALTH_INDICATOR = "org.springframework.boot.actuate.health.HealthIndicator";
-  /** Name of the stock Kubernetes provider: its agents' rows are ours. */
+  /** The name of the built-in Kubernetes provider. The bridge writes rows in the name of its caching agents. */
   static final String PROVIDER_NAME = "kubernetes";
 
   private final BeanFactory beans;
@@ -64,7 +68,8 @@ final class Clouddriver {
 
   Clouddriver(BeanFactory beans) throws ClassNotFoundException {
     this.beans = beans;
-    // A plugin's own class loader sees the application's classes, but only that of an application's class is sure to.
+    // The plugin's class loader usually sees the application's classes, but only the application's loader is guaranteed
+    // to.
     ClassLoader application = PrivilegedSpringPlugin.class.getClassLoader();
     this.managedAccount = loadFirstClass(MANAGED_ACCOUNTS, application);
     this.credentials = Class.forName(ACCOUNT_CREDENTIALS, false, application);
@@ -75,18 +80,18 @@ final class Clouddriver {
       try {
         return Class.forName(name, false, loader);
       } catch (ClassNotFoundException e) {
-        // perhaps another release's
+        // Try the name that another release uses.
       }
     }
     throw new ClassNotFoundException(names.get(0));
   }
 
-  /** The type by which Clouddriver looks for its source of Kubernetes accounts. */
+  /** Returns the type by which Clouddriver looks up its Kubernetes account source. */
   ResolvableType accountSourceType() {
     return ResolvableType.forClassWithGenerics(CredentialsDefinitionSource.class, managedAccount);
   }
 
-  /** The accounts of Clouddriver's own configuration, which our source stands in for. */
+  /** Returns the accounts in Clouddriver's configuration, whose default source {@link AccountSource} replaces. */
   List<?> configuredAccounts() {
     try {
       Object properties = beans.getBean(managedAccount.getEnclosingClass());
@@ -97,7 +102,7 @@ final class Clouddriver {
     }
   }
 
-  /** The accounts of Clouddriver's configuration and of any source but its repository and ours. */
+  /** Returns the accounts of Clouddriver's configuration and of all sources except account storage and the plugin. */
   List<CredentialsDefinition> otherAccounts() {
     List<CredentialsDefinition> all = new ArrayList<>();
     configuredAccounts().forEach(a -> all.add((CredentialsDefinition) a));
@@ -107,13 +112,13 @@ final class Clouddriver {
     return all;
   }
 
-  /** Whether a bean loads Kubernetes accounts. */
+  /** Reports whether a bean is the loader of Kubernetes accounts. */
   static boolean isLoader(Object bean) {
     return bean instanceof AbstractCredentialsLoader
         && PROVIDER_NAME.equals(((AbstractCredentialsLoader<?>) bean).getCredentialsRepository().getType());
   }
 
-  /** Whether a bean is the repository of stored accounts. */
+  /** Reports whether a bean is the repository of stored accounts. */
   static boolean isRepository(Object bean) {
     return ClassUtils.getAllInterfacesAsSet(bean).stream().anyMatch(i -> i.getName().equals(REPOSITORY));
   }
@@ -130,11 +135,11 @@ final class Clouddriver {
     return credentials instanceof Credentials ? ((Credentials) credentials).getName() : null;
   }
 
-  /** A stored account with the secrets to which it refers. */
+  /** Returns a stored account with its secret references resolved. */
   static Object storedAccount(Object repository, String name) {
     try {
       Method getByName = repository.getClass().getMethod("getByName", String.class);
-      getByName.setAccessible(true); // its class may not be public
+      getByName.setAccessible(true); // The repository class may not be public.
       Object account = getByName.invoke(repository, name);
       if (account == null) {
         throw new IllegalStateException("the account is no longer stored");
@@ -147,7 +152,7 @@ final class Clouddriver {
     }
   }
 
-  /** Where a file is that a definition names: Clouddriver fetches those of a config server. */
+  /** Returns the local path of a file in an account definition. Clouddriver downloads config server files. */
   String localPath(String file) {
     try {
       Class<?> type = Class.forName(CONFIG_FILE_SERVICE, false, managedAccount.getClassLoader());
@@ -165,7 +170,10 @@ final class Clouddriver {
     return ((Collection<?>) callGetter(provider, "getAll")).stream().map(account -> ((Credentials) account).getName()).collect(Collectors.toSet());
   }
 
-  /** Fills the cache from which /credentials reads an account's namespaces. Clouddriver refreshes that cache when it is read. */
+  /**
+   * Fills the cache from which /credentials reads an account's namespaces. Clouddriver refreshes that cache when it is
+   * read.
+   */
   static void loadNamespaces(Credentials account) {
     callGetter(callGetter(account, "getCredentials"), "getDeclaredNamespaces");
   }
@@ -185,18 +193,24 @@ final class Clouddriver {
     return ReflectionUtils.invokeMethod(ClassUtils.getMethod(target.getClass(), getter, new Class<?>[0]), target);
   }
 
-  /** Whether Clouddriver has Kubernetes credentials of this name. */
+  /** Reports whether Clouddriver has loaded Kubernetes credentials with this name. */
   boolean serves(String name) {
     AbstractCredentialsLoader<Credentials> loader = loader();
     return loader != null && loader.getCredentialsRepository().has(name);
   }
 
-  /** Loads accounts from the source into the repository; null when the Kubernetes provider is off. */
+  /**
+   * Returns the loader that copies accounts from the source to the repository, or null if the Kubernetes provider is
+   * disabled.
+   */
   AbstractCredentialsLoader<Credentials> loader() {
     return findBean(ResolvableType.forClassWithGenerics(AbstractCredentialsLoader.class, credentials));
   }
 
-  /** Makes credentials of an account. Up to 1.27 only the loader itself has one. Null when the Kubernetes provider is off. */
+  /**
+   * Returns a parser that creates credentials from an account, or null if the Kubernetes provider is disabled. Up to
+   * Spinnaker 1.27, the parser is private to the loader, so this method builds its own.
+   */
   CredentialsParser<CredentialsDefinition, Credentials> parser() {
     CredentialsParser<CredentialsDefinition, Credentials> parserBean = findBean(ResolvableType.forClassWithGenerics(CredentialsParser.class, managedAccount, credentials));
     if (parserBean != null) {

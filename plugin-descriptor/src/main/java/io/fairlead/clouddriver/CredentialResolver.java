@@ -17,13 +17,13 @@ import java.util.concurrent.Callable;
 import java.util.function.Function;
 
 /**
- * Reads the credentials to which an account's definition only refers, as Clouddriver does: a file, also one of a config server; a secret; the
- * service account of this pod. They are told to the bridge and nobody else.
+ * Resolves the credentials that an account definition references, as Clouddriver does: a local or config server file, a
+ * secret, or this pod's service account. The credentials are sent only to the bridge.
  */
 final class CredentialResolver {
-  /** How long something that was read counts. Config servers and vaults are not asked more often, and a rotation is noticed as soon. */
+  /** Limits both the request rate to config servers and vaults and the time to detect a rotation. */
   private static final Duration CACHE_TTL = Duration.ofMinutes(1);
-  /** A kubeconfig or a certificate is smaller. */
+  /** Larger than any kubeconfig or certificate. */
   private static final int MAX_FILE_BYTES = 1 << 20;
 
   private static final class CacheEntry {
@@ -34,23 +34,26 @@ final class CredentialResolver {
   private final Function<String, String> localPath;
   private final Path serviceAccount;
   private final Function<String, String> environment;
-  // below: guarded by this
+  // The fields below are guarded by this.
   private final Map<String, CacheEntry> cache = new HashMap<>();
   private final Map<String, Set<String>> requestedFiles = new HashMap<>();
 
-  /** localPath: where Clouddriver has a file, by the name that a definition has for it. serviceAccount: the directory of this pod's token. */
+  /**
+   * {@code localPath} maps a file name in a definition to Clouddriver's local copy. {@code serviceAccount} is the
+   * directory of this pod's token.
+   */
   CredentialResolver(Function<String, String> localPath, Path serviceAccount, Function<String, String> environment) {
     this.localPath = localPath;
     this.serviceAccount = serviceAccount;
     this.environment = environment;
   }
 
-  /** Whether a definition, as Clouddriver has read it, lacks its credentials. */
+  /** Reports whether a definition, as parsed by Clouddriver, references its credentials instead of containing them. */
   static boolean hasExternalCredentials(JsonNode definition) {
     return definition.path("serviceAccount").asBoolean() || !definition.path("kubeconfigFile").asText("").isEmpty();
   }
 
-  /** What the bridge is told of an account ({@code Credentials} of the protocol). */
+  /** Returns an account's credentials as the protocol's {@code Credentials}. */
   synchronized ObjectNode resolve(String name, Callable<JsonNode> definition) {
     CacheEntry entry = cache.computeIfAbsent(name, n -> new CacheEntry());
     if (entry.credentials == null || System.nanoTime() - entry.readAt >= CACHE_TTL.toNanos()) {
@@ -65,7 +68,8 @@ final class CredentialResolver {
     try {
       JsonNode account = definition.call();
       credentials.put("context", account.path("context").asText(""));
-      Path directory = null; // where the names of files begin; what is no file may name none
+      // The base for relative paths. Null for an inline kubeconfig, which must not reference files.
+      Path directory = null;
       byte[] kubeconfig;
       if (account.path("serviceAccount").asBoolean()) {
         kubeconfig = inClusterKubeconfig();
@@ -86,25 +90,25 @@ final class CredentialResolver {
       }
       credentials.put("kubeconfig", kubeconfig);
       credentials.set("files", files);
-    } catch (Exception e) { // whatever Clouddriver's own means throw
+    } catch (Exception e) { // Clouddriver's resolvers can throw any exception.
       credentials.put("problem", e.getMessage() == null ? e.toString() : e.getMessage());
     }
     return credentials;
   }
 
-  /** Makes the next report have these files, which the kubeconfig of an account names. */
+  /** Adds files that the account's kubeconfig references to the next report. */
   synchronized void requestFiles(String name, Collection<String> paths) {
     if (requestedFiles.computeIfAbsent(name, n -> new TreeSet<>()).addAll(paths)) {
       cache.remove(name);
     }
   }
 
-  /** Has an account be read anew, because it was changed. */
+  /** Drops the cached credentials of an account that has changed. */
   synchronized void invalidate(String name) {
     cache.remove(name);
   }
 
-  /** Keeps nothing of other accounts. */
+  /** Drops the state of all accounts except the given ones. */
   synchronized void retain(Set<String> names) {
     cache.keySet().retainAll(names);
     requestedFiles.keySet().retainAll(names);
@@ -120,7 +124,7 @@ final class CredentialResolver {
     }
   }
 
-  /** What kubectl does in a pod without a kubeconfig. */
+  /** Returns a kubeconfig equivalent to kubectl's in-cluster configuration. */
   private byte[] inClusterKubeconfig() throws IOException {
     String host = environment.apply("KUBERNETES_SERVICE_HOST");
     String port = environment.apply("KUBERNETES_SERVICE_PORT");

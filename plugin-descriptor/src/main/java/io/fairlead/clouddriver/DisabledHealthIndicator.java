@@ -4,7 +4,7 @@ import java.util.List;
 import org.springframework.boot.actuate.health.Health;
 import org.springframework.boot.actuate.health.HealthIndicator;
 
-/** Says in Clouddriver's health why the plugin does nothing. Clouddriver itself is well. */
+/** Reports in /health why the plugin is disabled. Clouddriver itself stays healthy. */
 final class DisabledHealthIndicator implements HealthIndicator {
   private final List<String> problems;
 

@@ -17,7 +17,7 @@ import org.springframework.core.ResolvableType;
 import org.springframework.core.env.Environment;
 import org.springframework.util.ClassUtils;
 
-/** Puts the seams into Clouddriver. It runs before any of Clouddriver's beans exists. */
+/** Installs the plugin's hooks in Clouddriver. It runs before any Clouddriver bean is created. */
 public class FairleadPlugin extends PrivilegedSpringPlugin {
   private static final Logger log = LoggerFactory.getLogger(FairleadPlugin.class);
 
@@ -45,7 +45,7 @@ public class FairleadPlugin extends PrivilegedSpringPlugin {
     Environment environment = beans.getBean(Environment.class);
     List<String> problems = Preconditions.findProblems(environment);
     if (!problems.isEmpty()) {
-      // Clouddriver goes on without agents: what it served before, it serves.
+      // Clouddriver starts without agent accounts and keeps serving its own.
       problems.forEach(problem -> log.error("Fairlead is disabled: {}", problem));
       addHealthIndicator(beans, () -> DisabledHealthIndicator.class, () -> new DisabledHealthIndicator(problems));
       return;
@@ -70,7 +70,7 @@ public class FairleadPlugin extends PrivilegedSpringPlugin {
     registerBean(beans, "fairleadAnchors", CleanupGuard.class, () -> new CleanupGuard(bridge));
     addHealthIndicator(beans, () -> BridgeHealthIndicator.class, () -> new BridgeHealthIndicator(beans.getBean(AccountWatcher.class)));
 
-    // At once, so that it sees every bean.
+    // Add the post-processor directly, not as a bean, so that it sees every bean.
     beans.addBeanPostProcessor(new BeanPostProcessor() {
       private volatile AgentJobExecutor executor;
 
@@ -103,7 +103,10 @@ public class FairleadPlugin extends PrivilegedSpringPlugin {
     });
   }
 
-  /** Spring Boot 4 moves the health types. Without them, the indicator's class cannot be loaded, and Clouddriver must still start. */
+  /**
+   * Spring Boot 4 moves the health types. Without them, the indicator's class cannot be loaded, and Clouddriver must
+   * still start.
+   */
   private static void addHealthIndicator(DefaultListableBeanFactory beans, Supplier<Class<?>> type, Supplier<?> factory) {
     if (ClassUtils.isPresent(Clouddriver.HEALTH_INDICATOR, FairleadPlugin.class.getClassLoader())) {
       registerBean(beans, "fairleadHealthIndicator", ResolvableType.forClass(type.get()), factory);

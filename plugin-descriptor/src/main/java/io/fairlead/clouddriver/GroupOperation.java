@@ -20,17 +20,17 @@ import org.slf4j.LoggerFactory;
 import org.slf4j.MDC;
 
 /**
- * Runs a Clouddriver operation on a group as one rollout. It plans the operation, hands the plans to the bridge, and returns Clouddriver's own result.
- * The bridge makes every change and every decision.
+ * Runs a Clouddriver operation on a group as one rollout. It plans the operation, sends the plans to the bridge, and
+ * returns Clouddriver's own result. The bridge makes every change and every decision.
  */
 final class GroupOperation implements AtomicOperation<Object> {
-  /** The phase of this class's lines in a task's log. It marks the task as a rollout for every replica of Clouddriver. */
+  /** The phase of this class's task log entries. It marks the task as a rollout for every Clouddriver replica. */
   static final String PHASE = "FAIRLEAD_ROLLOUT";
-  /** How long the bridge or its database may be unavailable before the rollout has started, and afterward. */
+  /** How long the bridge or its database may be unavailable before and after the rollout has started. */
   private static final Duration START_TIMEOUT = Duration.ofMinutes(2), RESUME_TIMEOUT = Duration.ofMinutes(5);
   private static final Logger log = LoggerFactory.getLogger(GroupOperation.class);
 
-  /** Opens when the task is marked. */
+  /** Released when the task has been marked as a rollout. */
   final CountDownLatch marked = new CountDownLatch(1);
 
   private final AtomicOperation<Object> delegate;
@@ -42,9 +42,12 @@ final class GroupOperation implements AtomicOperation<Object> {
   private Task task;
   private long startedAt;
   private volatile boolean recorded;
-  /** A call broke, so the rollout may have started without the plugin's knowledge. */
+  /** A stream broke, so the rollout may have started without the plugin's knowledge. */
   private boolean mayHaveStarted;
-  /** The first read that the bridge did not answer. Clouddriver ignores some failed reads, so no plan is valid after it. */
+  /**
+   * The first read without a response from the bridge. Clouddriver ignores some failed reads, so all later plans are
+   * invalid.
+   */
   private volatile CommandResult failedRead;
 
   GroupOperation(AtomicOperation<Object> delegate, String group, BridgeClient bridge, AgentJobExecutor executor, Duration retryInterval) {
@@ -132,7 +135,7 @@ final class GroupOperation implements AtomicOperation<Object> {
         ? "; some clusters may have been changed, see \"fairlead group show " + group + "\"" : "; nothing was changed"), cause);
   }
 
-  /** Calls the bridge until a call ends with a plan request or a result. Any bridge continues the rollout. */
+  /** Calls the bridge until a call ends with a plan request or a result. Any bridge can resume the rollout. */
   private JsonNode rollOut() {
     long disconnectedAt = 0;
     while (true) {
@@ -186,7 +189,7 @@ final class GroupOperation implements AtomicOperation<Object> {
     try {
       task.updateStatus(PHASE, line);
     } catch (RuntimeException e) {
-      // The task's database is unavailable, which the rollout survives. The line can quote a Secret, so it is not logged.
+      // The task database is unavailable, and the rollout continues. The line can quote a Secret, so do not log it.
       log.warn("Fairlead: failed to add rollout progress to the task log: {}", e.getClass().getName());
     }
   }

@@ -10,8 +10,8 @@ import org.springframework.context.ApplicationEvent;
 import org.springframework.context.ApplicationListener;
 
 /**
- * Reports Clouddriver's request header limit and the size of X-SPINNAKER-ACCOUNTS for "fairlead doctor". The limit comes from
- * the running web server, because the setting that applies depends on the version of Spring Boot.
+ * Reports Clouddriver's request header limit and the size of X-SPINNAKER-ACCOUNTS for "fairlead doctor". The limit
+ * comes from the running web server, because the setting that applies depends on the version of Spring Boot.
  */
 final class HeaderReport implements ApplicationListener<ApplicationEvent> {
   private static final Logger log = LoggerFactory.getLogger(HeaderReport.class);

@@ -12,8 +12,9 @@ import java.util.function.Function;
 import java.util.function.Supplier;
 
 /**
- * One run of Clouddriver's own operation on a group. It changes nothing: its writes are recorded, and answered from a list of outputs or with their
- * own input. While it runs, {@link AgentJobExecutor} passes it the group's commands from the same thread.
+ * One run of Clouddriver's own operation on a group. It changes nothing: writes are recorded, and each returns the
+ * supplied output or else its own input. During the run, {@link AgentJobExecutor} passes it the group's commands from
+ * the same thread.
  */
 final class OperationRun {
   private static final ThreadLocal<OperationRun> CURRENT = new ThreadLocal<>();

@@ -15,11 +15,11 @@ import java.util.function.Supplier;
 import org.slf4j.MDC;
 
 /**
- * What one operation would do in the members of a group. A plan is a run of Clouddriver's own code in which a member answers the reads. An operation
- * that reads nothing specific to a member has one plan for all of them.
+ * The changes that one operation would make in the members of a group. A plan is a run of Clouddriver's own code whose
+ * reads go to one member. An operation without member-specific reads has one plan for all members.
  */
 final class Plans {
-  /** The member of the plan for all members. */
+  /** The member name of the plan that applies to all members. */
   private static final String ALL_MEMBERS = "";
   private static final int MAX_THREADS = 32;
 
@@ -27,7 +27,7 @@ final class Plans {
   private final Supplier<Object> operation;
   /** Runs a planning read for a member. */
   private final BiFunction<String, List<String>, CommandResult> reader;
-  /** The answers that are the same for all members. They never change, so that every plan chooses the same versions. */
+  /** Read results that are the same for all members. They never change, so every plan chooses the same versions. */
   private final Map<List<String>, CommandResult> sharedReads = new ConcurrentHashMap<>();
   private final Map<String, OperationRun> runs = new ConcurrentHashMap<>();
   private final Map<String, Boolean> disconnected = new ConcurrentHashMap<>();
@@ -50,12 +50,12 @@ final class Plans {
     return run;
   }
 
-  /** Makes new plans for members. */
+  /** Creates new plans for the given members. */
   void plan(List<String> members) {
     if (members.isEmpty()) {
       return;
     }
-    planMember(members.get(0)); // It fills the shared answers, each of which is a read of every member.
+    planMember(members.get(0)); // The first plan fills sharedReads, and each shared read queries every member.
     Map<String, String> context = Objects.requireNonNullElse(MDC.getCopyOfContextMap(), Map.of());
     ExecutorService threads = Executors.newFixedThreadPool(MAX_THREADS);
     try {
@@ -72,7 +72,7 @@ final class Plans {
     OperationRun run = run(member);
     disconnected.put(member, run.reads.values().stream().anyMatch(result -> result.killed));
     if (!run.deploysManifests) {
-      run.reads.clear(); // They can be lists of all pods, and only a deploy is replayed.
+      run.reads.clear(); // Reads can be as large as a list of all pods, and only deploys are replayed.
     }
     runs.put(member, run);
   }
@@ -114,7 +114,7 @@ final class Plans {
     request.put("plans", plans);
   }
 
-  /** Returns the result of the operation. It replays a member's plan with the outputs that the member really gave. */
+  /** Returns the operation's result by replaying a member's plan with that member's real outputs. */
   Object replay(String member, List<CommandResult> outputs) {
     OperationRun planned = runs.getOrDefault(member, runs.get(ALL_MEMBERS));
     if (planned == null || !planned.deploysManifests && !runs.containsKey(ALL_MEMBERS)) {

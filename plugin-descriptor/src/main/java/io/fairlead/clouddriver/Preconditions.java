@@ -4,31 +4,31 @@ import java.util.ArrayList;
 import java.util.List;
 import org.springframework.core.env.Environment;
 
-/** What this Clouddriver must be like for the plugin to run in it. Each obstacle names the key to change. */
+/** Checks the Clouddriver settings that the plugin requires. Each problem identifies the setting to change. */
 final class Preconditions {
   static final String INSTALL_GUIDE_URL = "https://github.com/fairlead/fairlead/blob/main/docs/install.md";
   static final String IDENTITY_GUIDE_URL = "https://github.com/fairlead/fairlead/blob/main/docs/identity.md#the-plugins-endpoint";
 
   private Preconditions() {}
 
-  /** Why the plugin must not run; empty when it may. */
+  /** Returns the reasons why the plugin must stay disabled, or an empty list. */
   static List<String> findProblems(Environment env) {
     List<String> problems = new ArrayList<>(Settings.findProblems(env));
-    // Two plugins that both take the place of kubectl and of the account source would each undo what the other does.
+    // Two plugins that both replace kubectl and the account source would undo each other's work.
     if (isEnabled(env, "spinnaker.extensibility.plugins.Armory.Kubesvc.enabled")) {
       problems.add("the Armory.Kubesvc plugin is enabled; set spinnaker.extensibility.plugins.Armory.Kubesvc.enabled to false (" + INSTALL_GUIDE_URL + "#armory)");
     }
     if (isEnabled(env, "armory.kubesvc.enabled")) {
       problems.add("the Armory Scale Agent built into this Clouddriver is enabled; set armory.kubesvc.enabled to false (" + INSTALL_GUIDE_URL + "#armory)");
     }
-    // The bridges write the tables of Clouddriver's SQL cache.
+    // Bridges write directly to the tables of Clouddriver's SQL cache.
     if (!isEnabled(env, "sql.enabled") || "false".equals(env.getProperty("sql.cache.enabled", "false").trim())) {
       problems.add("Fairlead requires Clouddriver's SQL cache on MySQL; "
           + "set sql.enabled and sql.cache.enabled to true, and redis.cache.enabled to false (" + INSTALL_GUIDE_URL + "#mysql)");
       return problems;
     }
     String url = env.getProperty("sql.connectionPools.default.jdbcUrl", env.getProperty("sql.connection-pools.default.jdbc-url", ""));
-    // What does not begin with jdbc: is a reference to a secret, which Clouddriver reads later.
+    // A value without the jdbc: prefix is a secret reference, which Clouddriver resolves later.
     if (url.startsWith("jdbc:") && !url.startsWith("jdbc:mysql:") && !url.startsWith("jdbc:mariadb:") && !url.startsWith("jdbc:aws-wrapper:mysql:")) {
       problems.add("Clouddriver's database is not MySQL (sql.connectionPools.default.jdbcUrl begins with \"" + url.split("//", 2)[0] + "\"); "
           + "the bridge supports only MySQL and MariaDB ("

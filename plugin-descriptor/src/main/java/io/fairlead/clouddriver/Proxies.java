@@ -4,9 +4,9 @@ import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
 
-/** Implements Clouddriver's interfaces, whose methods differ between releases. */
+/** Creates dynamic proxies for Clouddriver interfaces whose methods differ between releases. */
 final class Proxies {
-  /** Handles one call. The exception of a method that it invokes reaches the caller unwrapped. */
+  /** Handles one call. An exception from a method that the handler invokes reaches the caller unwrapped. */
   interface Handler {
     Object handle(Method method, Object[] arguments) throws ReflectiveOperationException;
   }

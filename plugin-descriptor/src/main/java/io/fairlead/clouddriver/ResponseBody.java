@@ -16,12 +16,12 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 
 /**
- * A response's body as it arrives. Unlike the JDK's own stream it can be read with a limit of patience, which is how a dead
- * bridge is noticed, and closing it ends the call. It holds at most one portion that was not read yet, so that the bridge
- * is slowed down by a slow reader.
+ * A streaming response body. Unlike the JDK's stream, it has a read timeout, which detects a dead bridge, and closing
+ * it cancels the call. It buffers at most one unread chunk, so a slow reader applies backpressure to the bridge.
  */
 final class ResponseBody extends InputStream implements BodySubscriber<ResponseBody> {
-  private static final List<ByteBuffer> END_OF_BODY = new ArrayList<>(); // known by identity: portions may be empty too
+  // Compared by identity, because ordinary chunks can also be empty.
+  private static final List<ByteBuffer> END_OF_BODY = new ArrayList<>();
 
   private final BlockingQueue<List<ByteBuffer>> chunks = new LinkedBlockingQueue<>();
   private final CompletableFuture<Flow.Subscription> subscription = new CompletableFuture<>();
@@ -32,13 +32,13 @@ final class ResponseBody extends InputStream implements BodySubscriber<ResponseB
   private int bufferIndex;
   private boolean ended;
 
-  /** silent is run when patience has ended. */
+  /** {@code onTimeout} runs when a read times out. */
   ResponseBody(Duration readTimeout, Runnable onTimeout) {
     this.readTimeout = readTimeout;
     this.onTimeout = onTimeout;
   }
 
-  /** How long one read may wait from now on. */
+  /** Sets the timeout for subsequent reads. */
   void setReadTimeout(Duration timeout) {
     readTimeout = timeout;
   }

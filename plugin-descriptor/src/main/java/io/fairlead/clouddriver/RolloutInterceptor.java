@@ -24,10 +24,11 @@ import org.slf4j.MDC;
 import org.springframework.util.ReflectionUtils;
 
 /**
- * Connects Clouddriver's operations to the bridge's rollouts. It turns each operation on a group into a {@link GroupOperation}, and reports Orca's polls
- * of such tasks.
+ * Connects Clouddriver's operations to the bridge's rollouts. It turns each operation on a group into a {@link
+ * GroupOperation}, and reports Orca's polls of such tasks.
  *
- * <p>It replaces two fields of the controller instead of the beans, because Clouddriver selects its task repositories by class name.
+ * <p>It replaces two fields of the controller instead of the beans, because Clouddriver selects its task repositories
+ * by class name.
  */
 final class RolloutInterceptor {
   private static final Duration MARK_TIMEOUT = Duration.ofSeconds(2), REPORT_TIMEOUT = Duration.ofSeconds(5);
@@ -38,7 +39,10 @@ final class RolloutInterceptor {
   private final Predicate<String> isGroup;
   private final Supplier<AgentJobExecutor> executor;
   private final Set<String> polled = ConcurrentHashMap.newKeySet();
-  /** One report runs, and one waits for all polls that arrive in the meantime. The thread ends when it is idle. */
+  /**
+   * At most one report runs and one is queued, which covers all polls that arrive in the meantime. The thread exits
+   * when idle.
+   */
   private final Executor reporter =
       new ThreadPoolExecutor(0, 1, 10, TimeUnit.SECONDS, new ArrayBlockingQueue<>(1), new ThreadPoolExecutor.DiscardPolicy());
 
@@ -80,7 +84,7 @@ final class RolloutInterceptor {
     Object task = method.invoke(processor, arguments);
     if (!operations.isEmpty() && operations.get(0) instanceof GroupOperation) {
       try {
-        // Orca's first poll must find the mark. The latch stays closed for a repeated request, which runs nothing.
+        // Orca's first poll must find the mark. A duplicate request runs nothing and never releases the latch.
         ((GroupOperation) operations.get(0)).marked.await(MARK_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt();
@@ -98,7 +102,7 @@ final class RolloutInterceptor {
     return new GroupOperation((AtomicOperation<Object>) operation, account, bridge, executor.get(), RETRY_INTERVAL);
   }
 
-  /** Only Orca sends the ID of an execution. */
+  /** Records a poll of a rollout task by Orca. Only Orca sends an execution ID. */
   private void recordPoll(Task task) {
     if (MDC.get(AgentJobExecutor.EXECUTION) != null && task.getHistory().stream().anyMatch(status -> GroupOperation.PHASE.equals(status.getPhase()))) {
       polled.add(task.getId());

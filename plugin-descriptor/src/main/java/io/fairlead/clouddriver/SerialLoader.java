@@ -4,10 +4,12 @@ import com.netflix.spinnaker.credentials.Credentials;
 import com.netflix.spinnaker.credentials.definition.AbstractCredentialsLoader;
 
 /**
- * Clouddriver's loader of accounts, one load at a time. The stock one notes what it has read, and saves it later: of two loads at
- * once, the older can save last, and no later load finds a difference. An account that an agent had taken over was then served
- * by kubectl until somebody changed it. Clouddriver's poller, which stored accounts need, loads beside {@link AccountReloader}. Each load has one
- * {@link AccountSnapshot} of what agents serve.
+ * Serializes Clouddriver's account loads, and gives each load one {@link AccountSnapshot}.
+ *
+ * <p>Clouddriver's poller, which stored accounts require, runs concurrently with {@link AccountReloader}. The built-in
+ * loader records the definitions that it read and saves them later. Of two concurrent loads, the older can therefore
+ * save last, and no later load detects the difference. An account that an agent has taken over would then be served by
+ * kubectl until its next change.
  */
 final class SerialLoader<T extends Credentials> extends AbstractCredentialsLoader<T> {
   private final AbstractCredentialsLoader<T> delegate;

@@ -15,7 +15,7 @@ import org.springframework.core.env.EnumerablePropertySource;
 import org.springframework.core.env.Environment;
 import org.springframework.core.env.PropertySource;
 
-/** What an operator can set under {@code spinnaker.extensibility.plugins.Fairlead.Bridge.config}. */
+/** The plugin's settings under {@code spinnaker.extensibility.plugins.Fairlead.Bridge.config}. */
 final class Settings {
   static final String PREFIX = "spinnaker.extensibility.plugins.Fairlead.Bridge.config.";
   private static final List<String> KEYS = List.of("bridge", "secretFile", "certificateFile", "keyFile", "caFile", "stateDir", "startTimeoutSeconds");
@@ -24,15 +24,15 @@ final class Settings {
 
   /** Base URL of the bridge's plugin endpoint. */
   final String bridge;
-  /** File that the bridge makes, on a volume that only the two containers mount. Not used with https. */
+  /** The shared secret that the bridge creates, on a volume that only the two containers mount. Not used with HTTPS. */
   final Path secretFile;
-  /** For https: the client certificate with its key, and whom to trust, in PEM. Null without. */
+  /** PEM files for HTTPS: the client certificate, its key and the trusted CAs. Null if not set. */
   final Path certificateFile, keyFile, caFile;
-  /** Where the last known accounts are kept. */
+  /** The directory that stores the last known accounts. */
   final Path stateDir;
-  /** How long Clouddriver's start waits for the first complete list of accounts. */
+  /** How long Clouddriver waits at startup for the first complete account list. */
   final Duration startTimeout;
-  /** How long a command may take: Clouddriver's own limit for kubectl. */
+  /** The command timeout, which is Clouddriver's own limit for kubectl. */
   final Duration commandTimeout;
 
   Settings(String bridge, Path secretFile, Path[] tls, Path stateDir, Duration startTimeout, Duration commandTimeout) {
@@ -64,7 +64,7 @@ final class Settings {
     return value.isBlank() ? null : Path.of(value.trim());
   }
 
-  /** Why the plugin cannot call its bridge as it is set; empty when it can. Each names the key to change. */
+  /** Returns the settings problems that prevent calls to the bridge. Each identifies the setting to change. */
   static List<String> findProblems(Environment env) {
     for (String name : List.of("secretFile", "certificateFile", "keyFile", "caFile", "stateDir")) {
       try {
@@ -102,7 +102,7 @@ final class Settings {
     return host.equalsIgnoreCase("localhost") || host.matches("127(\\.\\d{1,3}){3}") || host.equals("[::1]");
   }
 
-  /** most keeps what is reckoned with the time within a long of nanoseconds. */
+  /** Reads a positive integer. {@code max} keeps durations in nanoseconds from overflowing a long. */
   private static long readPositiveLong(Environment env, String key, long defaultValue, long max) {
     String value = env.getProperty(key);
     try {
@@ -110,13 +110,13 @@ final class Settings {
       if (number > 0 && number <= max) {
         return number;
       }
-    } catch (NumberFormatException e) { // said below
+    } catch (NumberFormatException e) { // Logged below.
     }
     log.error("Fairlead: {} is \"{}\" but must be an integer from 1 to {}; using {}", key, value, max, defaultValue);
     return defaultValue;
   }
 
-  /** A misspelt key must not be taken for a default in silence. */
+  /** Warns about unknown settings, so that a typo does not silently select a default. */
   private static void warnAboutUnknownKeys(Environment env) {
     if (!(env instanceof ConfigurableEnvironment)) {
       return;

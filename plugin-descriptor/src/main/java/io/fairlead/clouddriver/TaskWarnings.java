@@ -5,27 +5,27 @@ import com.netflix.spinnaker.clouddriver.data.task.TaskRepository;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Puts the warnings of commands that succeeded into the log of the task that gave them. Clouddriver itself drops them. */
+/** Adds the warnings of successful commands to the current task's log. Clouddriver itself discards them. */
 final class TaskWarnings {
   private static final Logger log = LoggerFactory.getLogger(TaskWarnings.class);
   private static final String PREFIX = "Warning: ";
-  /** Deck shows each line whole, and a task is stored whole at each of its steps. */
+  /** Limits are needed because Deck shows each line in full, and the whole task is saved on every update. */
   private static final int MAX_WARNINGS = 10;
   private static final int MAX_WARNING_LENGTH = 1000;
 
   private TaskWarnings() {}
 
-  /** said is what a command wrote on standard error. */
+  /** Adds the warnings in a command's standard error to the log of this thread's task. */
   static void addToTaskLog(String stderr) {
     Task task = TaskRepository.threadLocalTask.get();
     if (task == null || !stderr.contains(PREFIX)) {
-      return; // nobody's task: caching, or a question of Clouddriver's own
+      return; // Caching and Clouddriver's internal requests run without a task.
     }
     try {
       addToTaskLog(task, stderr);
     } catch (RuntimeException e) {
-      // The task's store is away. The cluster was changed, and the operation must not count as failed for that.
-      // Warnings can quote a Secret, and the exception can quote the warnings, so neither is logged.
+      // The task store is unavailable. The cluster has been changed, so the operation must not fail. Warnings can quote
+      // a Secret, and the exception can quote the warnings, so log neither.
       log.warn("Fairlead: failed to add command warnings to the task log: {}", e.getClass().getName());
     }
   }

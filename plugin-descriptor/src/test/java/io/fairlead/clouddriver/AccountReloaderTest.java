@@ -26,7 +26,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** With the stock loader, whose way of giving up this is about. */
+/** Uses Clouddriver's real loader, because these tests cover how it handles failures. */
 class AccountReloaderTest {
   @TempDir Path dir;
   FakeBridge bridge;
@@ -127,7 +127,7 @@ class AccountReloaderTest {
     eventually(() -> loadedNames().equals("b c"));
   }
 
-  /** As the loader of 2026.3 does, which logs what fails. */
+  /** Simulates the loader of 2026.3, which only logs failures. */
   @Test
   void savesChangeThatLoaderFailedToSave() throws InterruptedException {
     BasicCredentialsLoader<CredentialsDefinition, Credentials> quiet = new BasicCredentialsLoader<>(source, parser, repository) {
@@ -136,7 +136,7 @@ class AccountReloaderTest {
         try {
           super.load();
         } catch (RuntimeException e) {
-          // it would be logged
+          // The real loader logs the exception.
         }
       }
     };
@@ -151,7 +151,7 @@ class AccountReloaderTest {
     assertEquals(Set.of(), failingOnce);
   }
 
-  /** Clouddriver's poller has read the accounts as they were, when the bridge's list changes. */
+  /** The bridge's list changes after Clouddriver's poller has read the old accounts. */
   @Test
   void slowLoadDoesNotOverwriteNewerLoad() throws Exception {
     List<CredentialsDefinition> definitions = new CopyOnWriteArrayList<>(List.of(new AccountSourceTest.FakeAccount("a", "kubectl")));

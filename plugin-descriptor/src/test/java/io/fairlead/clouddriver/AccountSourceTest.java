@@ -28,7 +28,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.springframework.boot.actuate.health.Status;
 
 class AccountSourceTest {
-  /** As Clouddriver's ManagedAccount, with what these tests look at. */
+  /** A fake of Clouddriver's ManagedAccount, with the fields that these tests check. */
   public static class FakeAccount implements CredentialsDefinition {
     public String name;
     public String kubectlExecutable;
@@ -153,7 +153,7 @@ class AccountSourceTest {
   @Test
   void keepsWatchingAfterError() throws InterruptedException {
     AccountWatcher accounts = startWatcher(bridge.settings(Duration.ofSeconds(10)));
-    // To compare the second with the first takes more stack than there is.
+    // Comparing the second list with the first overflows the stack.
     String deep = FakeBridge.listWithCapture("{\"x\":".repeat(100_000) + "1" + "}".repeat(100_000), "a");
     bridge.accountLists.add(deep);
     bridge.accountLists.add(deep);
@@ -200,7 +200,7 @@ class AccountSourceTest {
   }
 
   @Test
-  @Timeout(120) // A start that waits for the bridge never returns.
+  @Timeout(120) // Fails the test if startup waits for the bridge indefinitely.
   void startsAfterTimeoutWithoutBridgeOrSavedAccounts() throws Exception {
     bridge.stop();
     Files.createDirectories(dir.resolve("state"));
@@ -247,7 +247,7 @@ class AccountSourceTest {
     assertTrue(bridge.holdReleased.await(10, TimeUnit.SECONDS), "new accounts are let go");
     bridge.holdReleased = new CountDownLatch(1);
     bridge.heldList = FakeBridge.list(true, "a", "b");
-    // A list that was good a moment ago does not count: the bridge is asked.
+    // The cleanup must not reuse an earlier list, but request a new one from the bridge.
     bridge.status = 503;
     cleanup.run();
     assertEquals(List.of(), seen);

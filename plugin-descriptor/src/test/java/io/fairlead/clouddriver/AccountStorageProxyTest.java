@@ -33,7 +33,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class AccountStorageProxyTest {
-  /** As Clouddriver's, with its ways of failing. */
+  /** Mirrors Clouddriver's repository interface. FakeRepository also reproduces its failure modes. */
   public interface Repository {
     List<? extends CredentialsDefinition> listByType(String type);
 
@@ -73,7 +73,7 @@ class AccountStorageProxyTest {
   static final class FakeRepository implements Repository {
     final TreeMap<String, CredentialsDefinition> rows = new TreeMap<>();
     Runnable beforeCreate = () -> {};
-    /** Happens once the rows have been read, and before the caller has them. */
+    /** Runs after the rows have been read and before they are returned. */
     Callable<Void> afterList = () -> null;
 
     @Override
@@ -160,7 +160,9 @@ class AccountStorageProxyTest {
     return repository.listByType("kubernetes").stream().map(CredentialsDefinition::getName).collect(Collectors.joining(" "));
   }
 
-  /** What a load of Clouddriver's finds: stored accounts, then the bridge's. Something happens between the two. */
+  /**
+   * Returns the names that a load finds: stored accounts, then agent accounts. Runs an action between the two reads.
+   */
   String namesLoadedDuring(Runnable between) {
     List<CredentialsDefinition> found = new ArrayList<>();
     new SerialLoader<>(new AbstractCredentialsLoader<>(new MapBackedCredentialsRepository<>("kubernetes", null)) {
@@ -247,7 +249,7 @@ class AccountStorageProxyTest {
     sendListAndAwait(FakeBridge.listWithCapture(CAPTURE), () -> accounts.capture().matchesStored("take-x"));
     delegate.beforeCreate = () -> {
       String taken = bridge.noticeResponse;
-      bridge.noticeResponse = "{}"; // what it says where it finds nothing
+      bridge.noticeResponse = "{}"; // The bridge's response for an account that it cannot find.
       storage.reconcilePending();
       bridge.noticeResponse = taken;
     };
@@ -283,7 +285,7 @@ class AccountStorageProxyTest {
     assertEquals("", listedNames());
     bridge.accountLists.clear();
     bridge.start();
-    // Streams of before take lists too, and say them to nobody.
+    // Streams from before the restart also consume lists, so keep sending.
     AccountSourceTest.eventually(() -> bridge.accountLists.add(FakeBridge.listWithCapture(CAPTURE, "take-old")) && accounts.problem() == null);
     storage.afterSingletonsInstantiated();
     assertEquals("take-new fresh", bridge.notices.poll(15, TimeUnit.SECONDS));

@@ -125,7 +125,7 @@ class AgentJobExecutorTest {
     assertEquals(Map.of("account", "prod", "arguments", List.of("apply", "-o", "json", "-f", "-"), "stdin", "a2luZDogw4Q=", "timeoutMs", 20000),
         BridgeClient.JSON.convertValue(bridge.requests.get(0), Map.class));
     assertEquals("Bearer the secret", bridge.secrets.get(0));
-    executor.runJob(request); // as the retries of Spinnaker 1.28 and 1.29 do
+    executor.runJob(request); // Spinnaker 1.28 and 1.29 reuse the request for retries.
     assertEquals(bridge.requests.get(0), bridge.requests.get(1));
   }
 
@@ -135,7 +135,7 @@ class AgentJobExecutorTest {
       if (request.path("resume").asText().isEmpty()) {
         FakeBridge.envelope(out, 0, "{}");
         FakeBridge.envelope(out, 0, "{\"resume\":\"r1\"}");
-        return; // broken off
+        return; // Break the stream.
       }
       if (bridge.requests.size() == 2) {
         FakeBridge.envelope(out, 2, "{\"error\":{\"code\":\"unavailable\",\"message\":\"starting\"}}");
@@ -214,7 +214,7 @@ class AgentJobExecutorTest {
     assertEquals(3, taskLog.size(), taskLog.toString());
     assertEquals("DEPLOY: Warning: applied server-side", taskLog.get(1));
     assertTrue(taskLog.get(2).length() < 1100, "a warning is cut");
-    executor.runJob(request("agent://a", "apply", "-f", "-")); // outside of a task
+    executor.runJob(request("agent://a", "apply", "-f", "-")); // Without a task.
   }
 
   @Test
@@ -406,10 +406,10 @@ class AgentJobExecutorTest {
   @Test
   @Timeout(300)
   void timesOutOnlyWhenHeartbeatsStop() throws Exception {
-    // Only the silence timeout can end a command that has this timeout.
+    // With this command timeout, only the idle timeout can end a command.
     Duration commandTimeout = Duration.ofHours(1);
     retryWithLongerTimeout(idleTimeout -> {
-      // Heartbeats keep the command alive for longer than the silence timeout.
+      // Heartbeats keep the command alive for longer than the idle timeout.
       bridge.execute = (request, out) -> {
         for (int i = 0; i < 15; i++) {
           FakeBridge.envelope(out, 0, "{}");
@@ -432,7 +432,7 @@ class AgentJobExecutorTest {
     }
   }
 
-  /** Asserts that the silence timeout, which the error names, ends a command with an unknown outcome. */
+  /** Asserts that the idle timeout ends a command with an unknown outcome, and that the error includes the timeout. */
   private void assertUnknownAfterIdleTimeout(Duration commandTimeout, String reason) {
     JobResult<String> result = retryWithLongerTimeout(
         idleTimeout -> apply(commandTimeout, idleTimeout),

@@ -35,7 +35,7 @@ import org.junit.jupiter.api.io.TempDir;
 class CertificatesTest {
   @TempDir Path dir;
 
-  /** A key with a certificate that it signed itself. */
+  /** A key and its self-signed certificate. */
   static final class TestCertificate {
     final X509Certificate certificate;
     final Key key;
@@ -66,7 +66,7 @@ class CertificatesTest {
       return pem("PRIVATE KEY", key.getEncoded());
     }
 
-    /** PKCS #1 or SEC 1: what is inside of PKCS #8. */
+    /** Returns the PKCS #1 or SEC 1 key that the PKCS #8 encoding contains. */
     byte[] traditionalKeyPem() {
       ByteBuffer in = ByteBuffer.wrap(key.getEncoded());
       readDerLength(in);
@@ -134,12 +134,12 @@ class CertificatesTest {
     TestCertificate otherHost = new TestCertificate(dir, "elsewhere", "EC", "256", "127.0.0.2");
     byte[] clients = (new String(first.certificatePem(), StandardCharsets.US_ASCII) + new String(second.certificatePem(), StandardCharsets.US_ASCII)).getBytes(StandardCharsets.US_ASCII);
     try (TlsBridge bridge = new TlsBridge(Certificates.createSslContext(server.certificatePem(), server.pkcs8KeyPem(), clients)); TlsBridge other = new TlsBridge(Certificates.createSslContext(otherHost.certificatePem(), otherHost.pkcs8KeyPem(), clients))) {
-      // The state of a Secret's volume that is not there yet.
+      // The Secret's volume has not been populated yet.
       BridgeClient plugin = new BridgeClient(settings(bridge));
       assertNotStarted("cannot read the certificates for the bridge at " + bridge.address(), plugin);
       writeFiles(first.certificatePem(), first.pkcs8KeyPem(), server.certificatePem());
       assertEquals("first", callerName(plugin));
-      // Renewed while it runs; half of a change, and one that makes no sense, leave the former in use.
+      // Rotate the certificate. A partial or invalid update leaves the previous certificate in use.
       Files.write(dir.resolve("tls.crt"), second.certificatePem());
       awaitCaller("first", plugin, 3);
       Files.write(dir.resolve("tls.key"), second.traditionalKeyPem());
@@ -148,7 +148,7 @@ class CertificatesTest {
       awaitCaller("second", plugin, 3);
       Files.write(dir.resolve("tls.key"), second.traditionalKeyPem());
 
-      // The bridge is another one, or at another address than its certificate says.
+      // Reject an untrusted bridge, and a bridge whose address does not match its certificate.
       writeFiles(first.certificatePem(), first.pkcs8KeyPem(), first.certificatePem());
       assertNotStarted("TLS handshake with the bridge", new BridgeClient(settings(bridge)));
       writeFiles(first.certificatePem(), first.pkcs8KeyPem(), otherHost.certificatePem());
@@ -189,7 +189,7 @@ class CertificatesTest {
     return plugin.call("GetStatus", Map.of(), Duration.ofSeconds(20)).path("version").asText();
   }
 
-  /** Calls until the bridge has seen the name so many times in a row; files are looked at once a second. */
+  /** Calls until the bridge has seen the name the given number of times in a row. Files are checked once a second. */
   private static void awaitCaller(String want, BridgeClient plugin, int times) throws Exception {
     int seen = 0;
     for (int i = 0; i < 200 && seen < times; i++) {
@@ -206,7 +206,10 @@ class CertificatesTest {
     assertTrue(e.getMessage().contains(want), e.getMessage());
   }
 
-  /** Answers with the name of who calls, and WatchAccounts with silence; the protocol is FakeBridge's, certificates the JDK's. */
+  /**
+   * A TLS server that returns the client certificate's name and sends no messages on WatchAccounts. It uses
+   * FakeBridge's protocol and the JDK's certificate handling.
+   */
   private static final class TlsBridge implements AutoCloseable {
     private final HttpsServer server = HttpsServer.create(new InetSocketAddress("127.0.0.1", 0), 0);
     private final ExecutorService threads = Executors.newCachedThreadPool();

@@ -10,7 +10,7 @@ import com.netflix.spinnaker.credentials.definition.CredentialsDefinition;
 import org.junit.jupiter.api.Test;
 import org.springframework.beans.factory.support.DefaultListableBeanFactory;
 
-/** With fakes of the types that Clouddriver 1.26 has, which no other release has this way. */
+/** Uses fakes of the types that are specific to Clouddriver 1.26. */
 class ClouddriverTest {
   @Test
   void findsAndParsesAccountsInOldReleases() throws Exception {

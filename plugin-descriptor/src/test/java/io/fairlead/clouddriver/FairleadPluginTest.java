@@ -14,7 +14,9 @@ import org.springframework.beans.factory.support.DefaultListableBeanFactory;
 import org.springframework.core.env.StandardEnvironment;
 
 class FairleadPluginTest {
-  /** Returns the beans that the plugin registers in a Clouddriver without a SQL cache and without the hidden package. */
+  /**
+   * Returns the beans that the plugin registers in a Clouddriver without a SQL cache and without the hidden package.
+   */
   static List<String> registeredBeans(String hiddenPackage) throws Exception {
     ClassLoader application = new ClassLoader(FairleadPluginTest.class.getClassLoader()) {
       @Override

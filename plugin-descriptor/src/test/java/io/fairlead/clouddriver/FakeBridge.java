@@ -25,7 +25,7 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 
-/** What a bridge says on the wire, and no more. */
+/** A fake that implements only the bridge's wire protocol. */
 final class FakeBridge implements AutoCloseable {
   interface Responder {
     void write(JsonNode request, OutputStream out) throws Exception;
@@ -34,26 +34,26 @@ final class FakeBridge implements AutoCloseable {
   final Path dir;
   final List<JsonNode> requests = new CopyOnWriteArrayList<>();
   final List<String> secrets = new CopyOnWriteArrayList<>();
-  /** Lists of accounts to send; an empty text ends the stream. */
+  /** The account lists to send. An empty string ends the stream. */
   final BlockingQueue<String> accountLists = new LinkedBlockingQueue<>();
   volatile Responder execute = (request, out) -> {};
   /** The responses to Rollout calls, each used once. Any further call is rejected. */
   final Queue<Responder> rollouts = new ConcurrentLinkedQueue<>();
   /** The task IDs that ReportTaskPolls received. */
   final BlockingQueue<String> polls = new LinkedBlockingQueue<>();
-  /** What HoldNewAccounts sends; then it waits until the plugin goes. */
+  /** The list that HoldNewAccounts sends before it waits for the plugin to disconnect. */
   volatile String heldList = list(false);
   volatile CountDownLatch holdReleased = new CountDownLatch(1);
   volatile int status = 200;
-  /** How often GetStatus was called: once for each message of WatchAccounts that was taken. */
+  /** The number of GetStatus calls. The plugin makes one for each WatchAccounts message that it has processed. */
   final AtomicInteger statusCalls = new AtomicInteger();
-  /** From where streams were asked for. */
+  /** The remote address of each streaming call. */
   final List<InetSocketAddress> callers = new CopyOnWriteArrayList<>();
-  /** What NoticeAccount was told, and what it answers; what ReportAccounts was told. */
+  /** The NoticeAccount requests, the response to them, and the ReportAccounts requests. */
   final BlockingQueue<String> notices = new LinkedBlockingQueue<>();
   volatile String noticeResponse = "{\"taken\":true}";
   final BlockingQueue<JsonNode> reports = new LinkedBlockingQueue<>();
-  /** Answers to reports, each once. */
+  /** The responses to ReportAccounts calls, each used once. */
   final Queue<String> reportResponses = new ConcurrentLinkedQueue<>();
 
   private final ExecutorService threads = Executors.newCachedThreadPool();
@@ -103,7 +103,7 @@ final class FakeBridge implements AutoCloseable {
       envelope(out, 0, heldList);
       try {
         while (true) {
-          Thread.sleep(20); // nothing else tells this server that its client has gone
+          Thread.sleep(20); // Only a failed write shows that the client has disconnected.
           envelope(out, 0, "{}");
         }
       } catch (UncheckedIOException disconnected) {
@@ -147,7 +147,7 @@ final class FakeBridge implements AutoCloseable {
       try {
         responder.write(request, e.getResponseBody());
       } catch (IOException disconnected) {
-        // the plugin left
+        // The plugin disconnected.
       } catch (Exception other) {
         throw new IOException(other);
       }
@@ -179,7 +179,7 @@ final class FakeBridge implements AutoCloseable {
     return (request, out) -> envelope(out, 2, "{\"error\":{\"code\":\"" + code + "\",\"message\":\"no\"}}");
   }
 
-  /** A complete list with what is said of Clouddriver's own accounts. */
+  /** Returns a complete account list with the given capture. */
   static String listWithCapture(String capture, String... names) {
     return list(true, names).replaceFirst("\\{", "{\"capture\":" + capture + ",");
   }

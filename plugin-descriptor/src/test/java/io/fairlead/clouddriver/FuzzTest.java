@@ -29,17 +29,18 @@ import org.springframework.core.env.MapPropertySource;
 import org.springframework.core.env.StandardEnvironment;
 
 /**
- * Everything that the plugin reads, from random and mutated inputs: it may be refused, in the ways that its callers expect, and no other.
+ * Tests everything that the plugin parses with random and mutated inputs. An input may be rejected only in the ways
+ * that callers expect.
  *
- * <p>Each test runs a fixed number of inputs from the seed in {@code FAIRLEAD_TEST_SEED} (default 1).
- * {@code -Dfuzz.seconds=300} continues each test with more inputs for that long.
+ * <p>Each test runs a fixed number of inputs from the seed in {@code FAIRLEAD_TEST_SEED} (default 1). {@code
+ * -Dfuzz.seconds=300} continues each test with more inputs for that long.
  */
 class FuzzTest {
   private static final long SEED = seed();
   private static final Duration FUZZ_TIMEOUT = Duration.ofSeconds(Long.getLong("fuzz.seconds", 0));
   /** The number of inputs for tests that run in memory, that use sockets or files, or load keys. */
   private static final int FAST_INPUTS = 2000, SLOW_INPUTS = 200, CERTIFICATE_INPUTS = 50;
-  /** What parsers stumble over. */
+  /** Tokens that commonly break parsers. */
   private static final List<String> TOKENS = List.of("{", "}", "[", "]", "\"", ":", ",", "null", "true", "-1", "1e999", "99999999999999999999", "\\", "\\E", "\\Q", "*", "(", "\u0000", "\n", "\r",
       "ä", "\ud800", "\"accounts\"", "\"name\"", "\"definition\"", "\"exit\"", "\"stdout\"", "\"stderr\"", "\"error\"", "\"capture\"", "-----", "BEGIN ", "=", " ", "/", "%", "://");
 
@@ -108,7 +109,7 @@ class FuzzTest {
   private static final String[] FRAMES = {"{}", "{\"stdout\":\"e30=\"}", "{\"stderr\":\"YQ==\"}", "{\"exit\":{}}", "{\"exit\":{\"code\":1,\"killed\":true}}",
     "{\"error\":{\"code\":\"unavailable\",\"message\":\"m\"}}", "{\"stdout\":5}", "{\"stderr\":{}}", "[]", "5", "null", ""};
 
-  /** An answer of a bridge, or what is left of one. */
+  /** Returns a mutated, and sometimes truncated, bridge response. */
   private static byte[] randomResponse(Random random) throws IOException {
     ByteArrayOutputStream out = new ByteArrayOutputStream();
     for (int frames = random.nextInt(5); frames >= 0; frames--) {

@@ -290,7 +290,7 @@ class GroupOperationTest {
     assertEquals(Map.of("a", "apply config", "b", "error: too many", "c", "disconnected: not connected"), plans(1));
   }
 
-  /** The bridge takes a plan with an empty error for one that has nothing to do. */
+  /** The bridge treats a plan with an empty error as a plan with nothing to do. */
   @Test
   void reportsAnExceptionWithABlankMessageAsAnError() {
     bridge.rollouts.addAll(List.of(frames(PLAN_ALL_MEMBERS), frames("{'result':{'error':'failed'}}")));

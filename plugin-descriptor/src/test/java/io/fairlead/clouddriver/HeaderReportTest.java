@@ -9,7 +9,7 @@ import org.springframework.context.ApplicationEvent;
 
 /** Uses fakes of Spring Boot's and Tomcat's types. The integration tests use the real ones. */
 class HeaderReportTest {
-  /** Also stands for its application context, web server and connector. */
+  /** Also acts as its own application context, web server and connector. */
   public static class FakeWebServerInitializedEvent extends ApplicationEvent {
     private final String namespace;
 

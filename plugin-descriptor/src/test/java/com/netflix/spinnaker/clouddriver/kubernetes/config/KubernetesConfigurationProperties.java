@@ -3,7 +3,7 @@ package com.netflix.spinnaker.clouddriver.kubernetes.config;
 import com.netflix.spinnaker.credentials.definition.CredentialsDefinition;
 import java.util.List;
 
-/** A fake of where Clouddriver 1.26 has its accounts. */
+/** A fake of the class that holds the accounts in Clouddriver 1.26. */
 public class KubernetesConfigurationProperties {
   public static class ManagedAccount implements CredentialsDefinition {
     public String name = "stock";

@@ -1,6 +1,6 @@
 package com.netflix.spinnaker.clouddriver.kubernetes.security;
 
-/** A fake: only the type counts. */
+/** A fake of which only the type is used. */
 public class KubernetesCredentials {
   public static class Factory {}
 }

@@ -3,7 +3,7 @@ package com.netflix.spinnaker.clouddriver.kubernetes.security;
 import com.netflix.spinnaker.clouddriver.kubernetes.config.KubernetesConfigurationProperties.ManagedAccount;
 import com.netflix.spinnaker.credentials.Credentials;
 
-/** A fake that is made as in Clouddriver 1.26. */
+/** A fake with the constructor of Clouddriver 1.26. */
 public class KubernetesNamedAccountCredentials implements Credentials {
   private final String name;
 
