@@ -42,8 +42,10 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
   private final Map<String, Credentials> namespacesLoaded = new HashMap<>();
 
   /** Both suppliers return null if the Kubernetes provider is disabled. */
-  AccountReloader(AccountWatcher accounts, AccountSource source, Supplier<AbstractCredentialsLoader<Credentials>> loaderSupplier,
-      Supplier<CredentialsParser<CredentialsDefinition, Credentials>> parserSupplier, Consumer<Credentials> namespaceLoader) {
+  AccountReloader(AccountWatcher accounts, AccountSource source,
+      Supplier<AbstractCredentialsLoader<Credentials>> loaderSupplier,
+      Supplier<CredentialsParser<CredentialsDefinition, Credentials>> parserSupplier,
+      Consumer<Credentials> namespaceLoader) {
     this.namespaceLoader = namespaceLoader;
     this.accounts = accounts;
     this.source = source;
@@ -87,7 +89,8 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
     }
   }
 
-  private void reload(AbstractCredentialsLoader<Credentials> loader, CredentialsParser<CredentialsDefinition, Credentials> parser, boolean changed) {
+  private void reload(AbstractCredentialsLoader<Credentials> loader,
+      CredentialsParser<CredentialsDefinition, Credentials> parser, boolean changed) {
     boolean loaded = false;
     Map<String, Credentials> before = new HashMap<>();
     synced.keySet().forEach(name -> before.put(name, loader.getCredentialsRepository().getOne(name)));
@@ -107,7 +110,8 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
       boolean present = loader.getCredentialsRepository().has(name);
       boolean unchanged = account.equals(synced.get(name)) && (present || rejected.contains(name));
       // Since 2026.3, the loader only logs a failed save (BasicCredentialsLoader.parse) and keeps the old credentials.
-      boolean stale = !unchanged && before.get(name) != null && before.get(name) == loader.getCredentialsRepository().getOne(name);
+      boolean stale = !unchanged && before.get(name) != null
+          && before.get(name) == loader.getCredentialsRepository().getOne(name);
       if (unchanged || (loaded && present && !stale) || save(loader, parser, account)) {
         synced.put(name, account);
       }
@@ -139,7 +143,8 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
   }
 
   /** Saves one account, bypassing the loader. Returns false if the save must be retried. */
-  private boolean save(AbstractCredentialsLoader<Credentials> loader, CredentialsParser<CredentialsDefinition, Credentials> parser, CredentialsDefinition account) {
+  private boolean save(AbstractCredentialsLoader<Credentials> loader,
+      CredentialsParser<CredentialsDefinition, Credentials> parser, CredentialsDefinition account) {
     String name = account.getName();
     try {
       Credentials credentials = parser.parse(account);
@@ -153,7 +158,8 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
       log.info("Fairlead: saved account \"{}\" individually", name);
       return true;
     } catch (Throwable e) {
-      log.error("Fairlead: failed to add account \"{}\" to Clouddriver; retrying in {}s: {}", name, RETRY_INTERVAL.toSeconds(), e.toString());
+      log.error("Fairlead: failed to add account \"{}\" to Clouddriver; retrying in {}s: {}", name,
+          RETRY_INTERVAL.toSeconds(), e.toString());
       return false;
     }
   }

@@ -27,7 +27,8 @@ import org.slf4j.LoggerFactory;
 final class AccountSource implements CredentialsDefinitionSource<CredentialsDefinition> {
   private static final Logger log = LoggerFactory.getLogger(AccountSource.class);
   // Ignores unknown properties, because account fields differ between Clouddriver versions.
-  private static final ObjectMapper LENIENT_MAPPER = new ObjectMapper().disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES);
+  private static final ObjectMapper LENIENT_MAPPER =
+      new ObjectMapper().disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES);
 
   private static final class CachedDefinition {
     JsonNode source;

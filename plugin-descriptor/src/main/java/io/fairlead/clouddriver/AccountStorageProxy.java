@@ -69,7 +69,8 @@ final class AccountStorageProxy implements SmartInitializingSingleton, Disposabl
    * {@code isLoaded} reports whether Clouddriver has credentials with a name. {@code otherAccounts} supplies the
    * accounts of all sources except the repository and the bridge.
    */
-  AccountStorageProxy(BridgeClient bridge, AccountWatcher accounts, Class<?> managedAccount, Predicate<String> isLoaded, Supplier<List<CredentialsDefinition>> otherAccounts,
+  AccountStorageProxy(BridgeClient bridge, AccountWatcher accounts, Class<?> managedAccount, Predicate<String> isLoaded,
+      Supplier<List<CredentialsDefinition>> otherAccounts,
       CredentialResolver resolver) {
     this(bridge, accounts, managedAccount, isLoaded, otherAccounts, resolver, POLL_INTERVAL);
   }
@@ -97,7 +98,8 @@ final class AccountStorageProxy implements SmartInitializingSingleton, Disposabl
         case "save":
         case "update":
           if (count == 1 && managedAccount.isInstance(arguments[0])) {
-            return storeAccount(((CredentialsDefinition) arguments[0]).getName(), () -> invoke(repository, method, arguments));
+            return storeAccount(((CredentialsDefinition) arguments[0]).getName(),
+                () -> invoke(repository, method, arguments));
           }
           break;
         case "delete":

@@ -170,7 +170,8 @@ final class AccountWatcher implements DisposableBean, Runnable {
   /** Returns how long {@link #awaitInitialList} waits for the first complete list. */
   Duration startTimeout() {
     synchronized (lock) {
-      return accounts.isEmpty() || settings.startTimeout.compareTo(CACHED_START_TIMEOUT) < 0 ? settings.startTimeout : CACHED_START_TIMEOUT;
+      return accounts.isEmpty() || settings.startTimeout.compareTo(CACHED_START_TIMEOUT) < 0 ? settings.startTimeout
+          : CACHED_START_TIMEOUT;
     }
   }
 
@@ -183,7 +184,8 @@ final class AccountWatcher implements DisposableBean, Runnable {
       Duration timeout = startTimeout();
       long deadline = System.nanoTime() + timeout.toNanos();
       if (!complete) {
-        log.info("Fairlead: waiting up to {}s for accounts from the bridge at {}", timeout.toSeconds(), bridge.address());
+        log.info("Fairlead: waiting up to {}s for accounts from the bridge at {}", timeout.toSeconds(),
+            bridge.address());
       }
       while (!complete && !stopped && waitUntil(deadline)) {
         // The loop condition waits.
@@ -237,7 +239,8 @@ final class AccountWatcher implements DisposableBean, Runnable {
   public void run() {
     long backoffMs = 250;
     while (!stopped) {
-      try (BridgeClient.Stream s = bridge.stream("WatchAccounts", Map.of("unchanged", true), BridgeClient.IDLE_TIMEOUT)) {
+      try (BridgeClient.Stream s = bridge.stream("WatchAccounts", Map.of("unchanged", true),
+          BridgeClient.IDLE_TIMEOUT)) {
         stream = s;
         for (JsonNode list = s.next(); list != null && !stopped; list = s.next()) {
           if (!list.path("unchanged").asBoolean()) {
@@ -266,7 +269,8 @@ final class AccountWatcher implements DisposableBean, Runnable {
   private void markDisconnected(String reason) {
     synchronized (lock) {
       if (!stopped && !reason.equals(problem)) {
-        log.warn("Fairlead: bridge at {} is unavailable: {}; keeping the {} known accounts", bridge.address(), reason, accounts.size());
+        log.warn("Fairlead: bridge at {} is unavailable: {}; keeping the {} known accounts", bridge.address(), reason,
+            accounts.size());
       }
       connected = false;
       problem = reason;
@@ -292,11 +296,13 @@ final class AccountWatcher implements DisposableBean, Runnable {
         log.info("Fairlead: connected to the bridge at {}", bridge.address());
       }
       connected = true;
-      problem = listComplete ? null : "the bridge has not loaded all accounts yet (it has just started, or its database is unavailable)";
+      problem = listComplete ? null
+          : "the bridge has not loaded all accounts yet (it has just started, or its database is unavailable)";
       boolean firstComplete = listComplete && !complete;
       complete |= listComplete;
       if (!next.equals(accounts) || firstComplete || captureChanged) {
-        log.info("Fairlead: received {} accounts (revision {}, {}), previously {}", next.size(), list.path("revision").asText(), listComplete ? "complete" : "incomplete", accounts.size());
+        log.info("Fairlead: received {} accounts (revision {}, {}), previously {}", next.size(),
+            list.path("revision").asText(), listComplete ? "complete" : "incomplete", accounts.size());
         accounts = next;
         version++;
         lock.notifyAll();

@@ -47,7 +47,8 @@ final class AgentJobExecutor implements JobExecutor {
   static final String USER = "X-SPINNAKER-USER", EXECUTION = "X-SPINNAKER-EXECUTION-ID";
   private static final Logger log = LoggerFactory.getLogger(AgentJobExecutor.class);
   private static final Set<String> READ_VERBS = Set.of("get", "logs", "top", "rollout history");
-  private static final Set<String> FLAGS_WITH_VALUE = Set.of("-o", "-v", "-n", "--namespace", "--output", "--request-timeout");
+  private static final Set<String> FLAGS_WITH_VALUE =
+      Set.of("-o", "-v", "-n", "--namespace", "--output", "--request-timeout");
   /** The bridge enforces the command timeout. After this additional time, the bridge is considered dead. */
   private static final Duration GRACE_TIMEOUT = Duration.ofSeconds(30);
   private static final int MAX_STDERR_BYTES = 1 << 20;
@@ -72,12 +73,14 @@ final class AgentJobExecutor implements JobExecutor {
 
   @Override
   public JobResult<String> runJob(JobRequest request) {
-    return isAgentCommand(request) ? run(request, AgentJobExecutor::readText) : runLocally(AgentJobExecutor::readText, () -> delegate.runJob(request));
+    return isAgentCommand(request) ? run(request, AgentJobExecutor::readText)
+        : runLocally(AgentJobExecutor::readText, () -> delegate.runJob(request));
   }
 
   @Override
   public <T> JobResult<T> runJob(JobRequest request, ReaderConsumer<T> consumer) {
-    return isAgentCommand(request) ? run(request, consumer) : runLocally(consumer, () -> delegate.runJob(request, consumer));
+    return isAgentCommand(request) ? run(request, consumer)
+        : runLocally(consumer, () -> delegate.runJob(request, consumer));
   }
 
   /**
@@ -93,14 +96,16 @@ final class AgentJobExecutor implements JobExecutor {
         throw e;
       }
       log.warn("Fairlead: cannot start a command for an account of the built-in Kubernetes provider: {}", reason);
-      return JobResult.<T>builder().result(JobResult.Result.FAILURE).output(emptyOutput(consumer)).error("error: " + reason + "\n").killed(false).build();
+      return JobResult.<T>builder().result(JobResult.Result.FAILURE).output(emptyOutput(consumer))
+          .error("error: " + reason + "\n").killed(false).build();
     }
   }
 
   /** Returns ProcessBuilder's message if the program could not start, or null for any other failure. */
   private static String findStartError(Throwable e) {
     for (Throwable cause = e; cause != null; cause = cause.getCause()) {
-      if (cause instanceof IOException && cause.getMessage() != null && cause.getMessage().startsWith("Cannot run program")) {
+      if (cause instanceof IOException && cause.getMessage() != null
+          && cause.getMessage().startsWith("Cannot run program")) {
         return cause.getMessage();
       }
     }
@@ -155,11 +160,14 @@ final class AgentJobExecutor implements JobExecutor {
    * Handles a command of a group operation. The result is never killed, because Clouddriver would then retry the
    * command for each member.
    */
-  private static <T> JobResult<T> runInOperation(OperationRun run, List<String> arguments, JobRequest request, ReaderConsumer<T> consumer) {
+  private static <T> JobResult<T> runInOperation(OperationRun run, List<String> arguments, JobRequest request,
+      ReaderConsumer<T> consumer) {
     try {
       CommandResult result = run.handleCommand(arguments, readStdin(request));
-      T output = result.success ? consumer.consume(new BufferedReader(new StringReader(result.output))) : emptyOutput(consumer);
-      return JobResult.<T>builder().result(result.success ? JobResult.Result.SUCCESS : JobResult.Result.FAILURE).output(output).error(result.error)
+      T output = result.success ? consumer.consume(new BufferedReader(new StringReader(result.output)))
+          : emptyOutput(consumer);
+      return JobResult.<T>builder().result(result.success ? JobResult.Result.SUCCESS : JobResult.Result.FAILURE)
+          .output(output).error(result.error)
           .killed(false).build();
     } catch (IOException e) {
       throw new JobExecutionException("Error parsing output of job", e);
@@ -192,7 +200,8 @@ final class AgentJobExecutor implements JobExecutor {
     return stdin;
   }
 
-  private Map<String, Object> buildRequest(String account, List<String> arguments, JobRequest request) throws IOException {
+  private Map<String, Object> buildRequest(String account, List<String> arguments, JobRequest request)
+      throws IOException {
     Map<String, Object> message = buildRequest(account, arguments);
     if (request.getInputStream() != null) {
       message.put("stdin", readStdin(request)); // Jackson encodes it in base64, as the protocol requires.
@@ -296,7 +305,8 @@ final class AgentJobExecutor implements JobExecutor {
       try {
         message = request.call();
         stream = bridge.stream("Execute", message, readTimeout());
-        output = consumer.consume(new BufferedReader(new InputStreamReader(new NonClosingInputStream(this), StandardCharsets.UTF_8)));
+        output = consumer.consume(new BufferedReader(new InputStreamReader(new NonClosingInputStream(this),
+            StandardCharsets.UTF_8)));
         transferTo(OutputStream.nullOutputStream()); // The consumer may stop early, and the exit frame is last.
       } catch (Exception e) {
         recordFailure(e, account, readOnly);
@@ -408,7 +418,8 @@ final class AgentJobExecutor implements JobExecutor {
       killed = notStarted || readOnly;
       rejected = e instanceof BridgeClient.RejectedException && !((BridgeClient.RejectedException) e).exhausted;
       failure = "account \"" + account + "\": " + (e.getMessage() == null ? e : e.getMessage())
-          + (notStarted ? "; the command was not started" : readOnly ? "" : " (outcome unknown); the cluster may have been changed, so check the resource before you retry");
+          + (notStarted ? "; the command was not started" : readOnly ? ""
+          : " (outcome unknown); the cluster may have been changed, so check the resource before you retry");
     }
 
     String error() {

@@ -56,7 +56,8 @@ final class BridgeClient {
   private static final Duration CERTIFICATE_CHECK_INTERVAL = Duration.ofSeconds(1);
   private static final Logger log = LoggerFactory.getLogger(BridgeClient.class);
   // Reports the plugin version to the bridge. The version is "null" outside the jar.
-  private static final String USER_AGENT = "fairlead-plugin/" + BridgeClient.class.getPackage().getImplementationVersion();
+  private static final String USER_AGENT = "fairlead-plugin/"
+      + BridgeClient.class.getPackage().getImplementationVersion();
 
   static final ObjectMapper JSON = new ObjectMapper();
 
@@ -100,8 +101,10 @@ final class BridgeClient {
       lastProblem = "";
       return http;
     } catch (IOException | GeneralSecurityException e) {
-      String problem = "cannot read the certificates for the bridge at " + settings.bridge + ": " + (e instanceof GeneralSecurityException ? e.getMessage() : e)
-          + "; run \"fairlead plugin certificate\" to create certificateFile (" + settings.certificateFile + "), keyFile (" + settings.keyFile + ") and caFile (" + settings.caFile + ")";
+      String problem = "cannot read the certificates for the bridge at " + settings.bridge + ": "
+          + (e instanceof GeneralSecurityException ? e.getMessage() : e)
+          + "; run \"fairlead plugin certificate\" to create certificateFile (" + settings.certificateFile
+          + "), keyFile (" + settings.keyFile + ") and caFile (" + settings.caFile + ")";
       if (http == null) {
         throw new NotStartedException(problem, e);
       }
@@ -134,8 +137,10 @@ final class BridgeClient {
   }
 
   /** Makes a unary call with additional request headers. */
-  JsonNode call(String method, Map<String, String> headers, Map<String, ?> message, Duration timeout) throws IOException {
-    try (ResponseBody body = send(method, "application/json", headers, JSON.writeValueAsBytes(message), timeout, timeout)) {
+  JsonNode call(String method, Map<String, String> headers, Map<String, ?> message, Duration timeout)
+      throws IOException {
+    try (ResponseBody body = send(method, "application/json", headers, JSON.writeValueAsBytes(message),
+        timeout, timeout)) {
       return JSON.readTree(body.readAllBytes());
     }
   }
@@ -147,7 +152,8 @@ final class BridgeClient {
     return new Stream(send(method, "application/connect+json", Map.of(), envelope, readTimeout, readTimeout));
   }
 
-  private ResponseBody send(String method, String type, Map<String, String> headers, byte[] content, Duration timeout, Duration readTimeout)
+  private ResponseBody send(String method, String type, Map<String, String> headers, byte[] content, Duration timeout,
+      Duration readTimeout)
       throws IOException {
     HttpClient client = currentClient();
     HttpResponse<ResponseBody> response;
@@ -164,15 +170,20 @@ final class BridgeClient {
       }
       response = client.send(request.build(), info -> new ResponseBody(readTimeout, () -> discardConnections(client)));
     } catch (SSLHandshakeException e) {
-      throw new NotStartedException("TLS handshake with the bridge at " + settings.bridge + " failed: " + rootCauseMessage(e)
-          + " (check that the bridge certificate is signed by a CA in " + settings.caFile + " and that the host name is listed in plugin.tls.names)", e);
+      throw new NotStartedException("TLS handshake with the bridge at " + settings.bridge + " failed: "
+          + rootCauseMessage(e)
+          + " (check that the bridge certificate is signed by a CA in " + settings.caFile
+          + " and that the host name is listed in plugin.tls.names)", e);
     } catch (ConnectException | HttpConnectTimeoutException e) {
-      throw new NotStartedException("the bridge at " + settings.bridge + " is unreachable (check that its container is running)", e);
+      throw new NotStartedException("the bridge at " + settings.bridge
+          + " is unreachable (check that its container is running)", e);
     } catch (HttpTimeoutException e) {
       discardConnections(client);
-      throw new IOException("the bridge at " + settings.bridge + " did not respond within " + timeout.toSeconds() + "s", e);
+      throw new IOException("the bridge at " + settings.bridge + " did not respond within " + timeout.toSeconds() + "s",
+          e);
     } catch (IllegalArgumentException e) {
-      throw new NotStartedException("setting " + Settings.PREFIX + "bridge \"" + settings.bridge + "\" is not a valid URL: " + e.getMessage(), e);
+      throw new NotStartedException("setting " + Settings.PREFIX + "bridge \"" + settings.bridge
+          + "\" is not a valid URL: " + e.getMessage(), e);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw new IOException("interrupted", e);
@@ -180,8 +191,10 @@ final class BridgeClient {
     if (response.statusCode() != 200) {
       try (ResponseBody body = response.body()) {
         String detail = new String(body.readNBytes(4096), StandardCharsets.UTF_8).trim();
-        String message = "the bridge at " + settings.bridge + " rejected the request: " + detail + " (HTTP " + response.statusCode() + ")";
-        throw response.statusCode() < 500 ? new RejectedException(message, response.statusCode() == 429) : new NotStartedException(message, null);
+        String message = "the bridge at " + settings.bridge + " rejected the request: " + detail + " (HTTP "
+            + response.statusCode() + ")";
+        throw response.statusCode() < 500 ? new RejectedException(message, response.statusCode() == 429)
+            : new NotStartedException(message, null);
       }
     }
     return response.body();
@@ -231,7 +244,8 @@ final class BridgeClient {
         flags = in.readUnsignedByte();
         int length = in.readInt();
         if (length < 0 || length > MAX_ENVELOPE_BYTES || (flags & FLAG_COMPRESSED) != 0) {
-          throw new IOException("the response is not from a Fairlead bridge: envelope of " + length + " bytes with flags " + flags);
+          throw new IOException("the response is not from a Fairlead bridge: envelope of " + length
+              + " bytes with flags " + flags);
         }
         content = in.readNBytes(length);
         if (content.length < length) {
@@ -250,7 +264,8 @@ final class BridgeClient {
       }
       String code = error.path("code").asText();
       String text = "the bridge rejected the request: " + error.path("message").asText() + " (" + code + ")";
-      throw "unavailable".equals(code) ? new NotStartedException(text, null) : new RejectedException(text, "resource_exhausted".equals(code));
+      throw "unavailable".equals(code) ? new NotStartedException(text, null)
+          : new RejectedException(text, "resource_exhausted".equals(code));
     }
 
     /** Reads the rest of the response after its last message, so that the connection can be reused. */

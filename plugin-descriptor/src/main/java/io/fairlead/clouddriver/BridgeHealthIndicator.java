@@ -21,7 +21,8 @@ final class BridgeHealthIndicator implements HealthIndicator {
     String problem = accounts.problem();
     JsonNode status = accounts.status();
     Health.Builder health = problem == null ? Health.up() : Health.unknown();
-    health.withDetail("bridge", problem == null ? "connected" : problem).withDetail("accounts", accounts.listAccounts().size());
+    health.withDetail("bridge", problem == null ? "connected" : problem)
+        .withDetail("accounts", accounts.listAccounts().size());
     if (status != null) {
       health.withDetail("version", status.path("version").asText())
           .withDetail("agents", status.path("agents").asInt())

@@ -54,7 +54,8 @@ final class Capture {
 
   /** Reports whether Clouddriver loads the same accounts with both captures. */
   boolean selectsSameAccounts(Capture other) {
-    return claimed.equals(other.claimed) && json.path("stored").equals(other.json.path("stored")) && json.path("except").equals(other.json.path("except"));
+    return claimed.equals(other.claimed) && json.path("stored").equals(other.json.path("stored"))
+        && json.path("except").equals(other.json.path("except"));
   }
 
   /** Reports whether this stored account is reserved for agents, even if the bridge does not list it yet. */

@@ -27,7 +27,8 @@ import javax.net.ssl.TrustManagerFactory;
 
 /** Builds a TLS context from PEM files: a client certificate, its key, and the CAs that verify the bridge. */
 final class Certificates {
-  private static final Pattern PRIVATE_KEY_PEM = Pattern.compile("-----BEGIN ((?:RSA |EC |ENCRYPTED )?PRIVATE KEY)-----([^-]*)-----END \\1-----", Pattern.DOTALL);
+  private static final Pattern PRIVATE_KEY_PEM =
+      Pattern.compile("-----BEGIN ((?:RSA |EC |ENCRYPTED )?PRIVATE KEY)-----([^-]*)-----END \\1-----", Pattern.DOTALL);
 
   private Certificates() {}
 
@@ -41,7 +42,8 @@ final class Certificates {
   }
 
   /** Creates a context from a certificate chain, its key and the CAs. Errors never include file contents. */
-  static SSLContext createSslContext(byte[] certificate, byte[] key, byte[] cas) throws GeneralSecurityException, IOException {
+  static SSLContext createSslContext(byte[] certificate, byte[] key, byte[] cas)
+      throws GeneralSecurityException, IOException {
     Certificate[] chain = parseCertificates("certificateFile", certificate).toArray(new Certificate[0]);
     char[] noPassword = {};
     KeyStore keyStore = KeyStore.getInstance("PKCS12");
@@ -63,7 +65,8 @@ final class Certificates {
     return context;
   }
 
-  private static Collection<? extends Certificate> parseCertificates(String setting, byte[] pem) throws GeneralSecurityException {
+  private static Collection<? extends Certificate> parseCertificates(String setting, byte[] pem)
+      throws GeneralSecurityException {
     Collection<? extends Certificate> list;
     try {
       list = CertificateFactory.getInstance("X.509").generateCertificates(new ByteArrayInputStream(pem));
@@ -82,14 +85,17 @@ final class Certificates {
       throw new GeneralSecurityException("keyFile: no PEM private key found (-----BEGIN PRIVATE KEY-----)");
     }
     if (matcher.group(1).startsWith("ENCRYPTED") || matcher.group(2).contains("ENCRYPTED")) {
-      throw new GeneralSecurityException("keyFile: the key is encrypted; decrypt it with \"openssl pkcs8 -topk8 -nocrypt\"");
+      throw new GeneralSecurityException(
+          "keyFile: the key is encrypted; decrypt it with \"openssl pkcs8 -topk8 -nocrypt\"");
     }
     PrivateKey key;
     try {
       byte[] der = Base64.getMimeDecoder().decode(matcher.group(2));
       String algorithm = publicKey.getAlgorithm();
-      key = KeyFactory.getInstance(algorithm).generatePrivate(new PKCS8EncodedKeySpec(matcher.group(1).equals("PRIVATE KEY") ? der : wrapInPkcs8(der, publicKey)));
-      Signature signature = Signature.getInstance(algorithm.equals("RSA") || algorithm.equals("EC") ? "SHA256with" + (algorithm.equals("EC") ? "ECDSA" : "RSA") : algorithm);
+      key = KeyFactory.getInstance(algorithm).generatePrivate(
+          new PKCS8EncodedKeySpec(matcher.group(1).equals("PRIVATE KEY") ? der : wrapInPkcs8(der, publicKey)));
+      Signature signature = Signature.getInstance(algorithm.equals("RSA") || algorithm.equals("EC")
+          ? "SHA256with" + (algorithm.equals("EC") ? "ECDSA" : "RSA") : algorithm);
       signature.initSign(key);
       byte[] signed = signature.sign();
       signature.initVerify(publicKey);

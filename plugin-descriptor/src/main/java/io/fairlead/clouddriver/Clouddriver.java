@@ -50,7 +50,8 @@ final class Clouddriver {
   private static final String KUBERNETES = "com.netflix.spinnaker.clouddriver.kubernetes.";
   /** Spinnaker 1.26 keeps its accounts in the general Kubernetes settings class. */
   private static final List<String> MANAGED_ACCOUNTS =
-      List.of(KUBERNETES + "config.KubernetesAccountProperties$ManagedAccount", KUBERNETES + "config.KubernetesConfigurationProperties$ManagedAccount");
+      List.of(KUBERNETES + "config.KubernetesAccountProperties$ManagedAccount",
+          KUBERNETES + "config.KubernetesConfigurationProperties$ManagedAccount");
   static final String ACCOUNT_CREDENTIALS = KUBERNETES + "security.KubernetesNamedAccountCredentials";
   private static final String SECURITY = "com.netflix.spinnaker.clouddriver.security.";
   private static final String REPOSITORY = SECURITY + "AccountDefinitionRepository";
@@ -98,7 +99,8 @@ final class Clouddriver {
       List<?> accounts = (List<?>) managedAccount.getEnclosingClass().getMethod("getAccounts").invoke(properties);
       return accounts == null ? List.of() : accounts;
     } catch (ReflectiveOperationException e) {
-      throw new IllegalStateException("Fairlead: this Clouddriver has no " + managedAccount.getEnclosingClass().getName() + ".getAccounts()", e);
+      throw new IllegalStateException("Fairlead: this Clouddriver has no "
+          + managedAccount.getEnclosingClass().getName() + ".getAccounts()", e);
     }
   }
 
@@ -125,7 +127,8 @@ final class Clouddriver {
 
   /** Returns the account of a Kubernetes operation, or null for any other operation. */
   static String accountOf(Object operation) {
-    Field field = operation.getClass().getName().startsWith(KUBERNETES) ? ReflectionUtils.findField(operation.getClass(), "description") : null;
+    Field field = operation.getClass().getName().startsWith(KUBERNETES)
+        ? ReflectionUtils.findField(operation.getClass(), "description") : null;
     Method getter = field == null ? null : ReflectionUtils.findMethod(field.getType(), "getCredentials");
     if (getter == null) {
       return null;
@@ -166,8 +169,10 @@ final class Clouddriver {
 
   /** Returns the names of the accounts of all providers, as /credentials lists them. */
   Collection<String> accountNames() {
-    Object provider = beans.getBean(ClassUtils.resolveClassName(SECURITY + "AccountCredentialsProvider", managedAccount.getClassLoader()));
-    return ((Collection<?>) callGetter(provider, "getAll")).stream().map(account -> ((Credentials) account).getName()).collect(Collectors.toSet());
+    Object provider = beans.getBean(ClassUtils.resolveClassName(SECURITY + "AccountCredentialsProvider",
+        managedAccount.getClassLoader()));
+    return ((Collection<?>) callGetter(provider, "getAll")).stream().map(account -> ((Credentials) account).getName())
+        .collect(Collectors.toSet());
   }
 
   /**
@@ -180,13 +185,16 @@ final class Clouddriver {
 
   /** Returns the request header limit in bytes if the event announces the start of Clouddriver's main web server. */
   static OptionalInt headerLimit(Object event) {
-    if (!event.getClass().getName().endsWith("WebServerInitializedEvent") || callGetter(callGetter(event, "getApplicationContext"), "getServerNamespace") != null) {
+    if (!event.getClass().getName().endsWith("WebServerInitializedEvent")
+        || callGetter(callGetter(event, "getApplicationContext"), "getServerNamespace") != null) {
       return OptionalInt.empty();
     }
-    Object protocol = callGetter(callGetter(callGetter(callGetter(event, "getWebServer"), "getTomcat"), "getConnector"), "getProtocolHandler");
+    Object protocol = callGetter(callGetter(callGetter(callGetter(event, "getWebServer"), "getTomcat"), "getConnector"),
+        "getProtocolHandler");
     // Older versions of Tomcat have one limit for requests and responses.
     String getter = "getMaxHttpRequestHeaderSize";
-    return OptionalInt.of((Integer) callGetter(protocol, ClassUtils.hasMethod(protocol.getClass(), getter) ? getter : "getMaxHttpHeaderSize"));
+    return OptionalInt.of((Integer) callGetter(protocol,
+        ClassUtils.hasMethod(protocol.getClass(), getter) ? getter : "getMaxHttpHeaderSize"));
   }
 
   private static Object callGetter(Object target, String getter) {
@@ -212,13 +220,15 @@ final class Clouddriver {
    * Spinnaker 1.27, the parser is private to the loader, so this method builds its own.
    */
   CredentialsParser<CredentialsDefinition, Credentials> parser() {
-    CredentialsParser<CredentialsDefinition, Credentials> parserBean = findBean(ResolvableType.forClassWithGenerics(CredentialsParser.class, managedAccount, credentials));
+    CredentialsParser<CredentialsDefinition, Credentials> parserBean =
+        findBean(ResolvableType.forClassWithGenerics(CredentialsParser.class, managedAccount, credentials));
     if (parserBean != null) {
       return parserBean;
     }
     Constructor<?> constructor = Arrays.stream(credentials.getConstructors())
         .filter(c -> c.getParameterCount() == 2 && c.getParameterTypes()[0] == managedAccount).findFirst()
-        .orElseThrow(() -> new IllegalStateException("Fairlead: this Clouddriver has no supported constructor for " + credentials.getName()));
+        .orElseThrow(() -> new IllegalStateException("Fairlead: this Clouddriver has no supported constructor for "
+            + credentials.getName()));
     Object factory = beans.getBeanProvider(constructor.getParameterTypes()[1]).getIfAvailable();
     return factory == null ? null : account -> {
       try {

@@ -84,7 +84,8 @@ final class CredentialResolver {
       ObjectNode files = BridgeClient.JSON.createObjectNode();
       for (String path : requestedFiles.getOrDefault(name, Set.of())) {
         if (directory == null) {
-          throw new IOException("the kubeconfig references the file " + path + ", but a kubeconfig that comes from a secret must not reference files");
+          throw new IOException("the kubeconfig references the file " + path
+              + ", but a kubeconfig that comes from a secret must not reference files");
         }
         files.put(path, readFile(directory.resolve(path)));
       }
@@ -131,12 +132,15 @@ final class CredentialResolver {
     if (host == null || port == null) {
       throw new IOException("Clouddriver is not running in a pod (KUBERNETES_SERVICE_HOST is not set)");
     }
-    ObjectNode config = BridgeClient.JSON.createObjectNode().put("apiVersion", "v1").put("kind", "Config").put("current-context", "pod");
+    ObjectNode config = BridgeClient.JSON.createObjectNode().put("apiVersion", "v1").put("kind", "Config")
+        .put("current-context", "pod");
     config.putArray("clusters").addObject().put("name", "pod").putObject("cluster")
         .put("server", "https://" + (host.contains(":") ? "[" + host + "]" : host) + ":" + port)
         .put("certificate-authority", serviceAccount.resolve("ca.crt").toString());
-    config.putArray("users").addObject().put("name", "pod").putObject("user").put("tokenFile", serviceAccount.resolve("token").toString());
-    config.putArray("contexts").addObject().put("name", "pod").putObject("context").put("cluster", "pod").put("user", "pod");
+    config.putArray("users").addObject().put("name", "pod").putObject("user")
+        .put("tokenFile", serviceAccount.resolve("token").toString());
+    config.putArray("contexts").addObject().put("name", "pod").putObject("context").put("cluster", "pod")
+        .put("user", "pod");
     return config.toString().getBytes(StandardCharsets.UTF_8);
   }
 }

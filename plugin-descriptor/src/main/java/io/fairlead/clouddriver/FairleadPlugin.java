@@ -38,8 +38,10 @@ public class FairleadPlugin extends PrivilegedSpringPlugin {
     try {
       clouddriver = new Clouddriver(beans);
     } catch (ClassNotFoundException e) {
-      log.error("Fairlead: the plugin is disabled because this Clouddriver has no Kubernetes provider ({})", e.getMessage());
-      addHealthIndicator(beans, () -> DisabledHealthIndicator.class, () -> new DisabledHealthIndicator(List.of("this Clouddriver has no Kubernetes provider: " + e.getMessage())));
+      log.error("Fairlead: the plugin is disabled because this Clouddriver has no Kubernetes provider ({})",
+          e.getMessage());
+      addHealthIndicator(beans, () -> DisabledHealthIndicator.class,
+          () -> new DisabledHealthIndicator(List.of("this Clouddriver has no Kubernetes provider: " + e.getMessage())));
       return;
     }
     Environment environment = beans.getBean(Environment.class);
@@ -58,17 +60,22 @@ public class FairleadPlugin extends PrivilegedSpringPlugin {
 
     HeaderReport headerReport = new HeaderReport(clouddriver::accountNames);
     registerBean(beans, "fairleadHeaderReport", HeaderReport.class, () -> headerReport);
-    registerBean(beans, "fairleadAccounts", AccountWatcher.class, () -> new AccountWatcher(bridge, settings, headerReport::headers));
+    registerBean(beans, "fairleadAccounts", AccountWatcher.class,
+        () -> new AccountWatcher(bridge, settings, headerReport::headers));
     registerBean(beans, "fairleadAccountSource", clouddriver.accountSourceType(),
-        () -> new AccountSource(beans.getBean(AccountWatcher.class), clouddriver.managedAccount, clouddriver::configuredAccounts));
+        () -> new AccountSource(beans.getBean(AccountWatcher.class), clouddriver.managedAccount,
+            clouddriver::configuredAccounts));
     registerBean(beans, "fairleadReloader", AccountReloader.class,
-        () -> new AccountReloader(beans.getBean(AccountWatcher.class), (AccountSource) beans.getBean("fairleadAccountSource"), clouddriver::loader, clouddriver::parser,
+        () -> new AccountReloader(beans.getBean(AccountWatcher.class),
+            (AccountSource) beans.getBean("fairleadAccountSource"), clouddriver::loader, clouddriver::parser,
             Clouddriver::loadNamespaces));
     registerBean(beans, "fairleadStorage", AccountStorageProxy.class,
-        () -> new AccountStorageProxy(bridge, beans.getBean(AccountWatcher.class), clouddriver.managedAccount, clouddriver::serves, clouddriver::otherAccounts,
+        () -> new AccountStorageProxy(bridge, beans.getBean(AccountWatcher.class), clouddriver.managedAccount,
+            clouddriver::serves, clouddriver::otherAccounts,
             new CredentialResolver(clouddriver::localPath, SERVICE_ACCOUNT_DIR, System::getenv)));
     registerBean(beans, "fairleadAnchors", CleanupGuard.class, () -> new CleanupGuard(bridge));
-    addHealthIndicator(beans, () -> BridgeHealthIndicator.class, () -> new BridgeHealthIndicator(beans.getBean(AccountWatcher.class)));
+    addHealthIndicator(beans, () -> BridgeHealthIndicator.class,
+        () -> new BridgeHealthIndicator(beans.getBean(AccountWatcher.class)));
 
     // Add the post-processor directly, not as a bean, so that it sees every bean.
     beans.addBeanPostProcessor(new BeanPostProcessor() {
@@ -77,7 +84,8 @@ public class FairleadPlugin extends PrivilegedSpringPlugin {
       @Override
       public Object postProcessBeforeInitialization(Object bean, String name) {
         if (bean.getClass().getName().equals(Clouddriver.OPERATIONS_CONTROLLER)) {
-          new RolloutInterceptor(bridge, account -> beans.getBean(AccountWatcher.class).isGroup(account), () -> executor).install(bean);
+          new RolloutInterceptor(bridge, account -> beans.getBean(AccountWatcher.class).isGroup(account),
+              () -> executor).install(bean);
         }
         return bean;
       }
@@ -85,8 +93,10 @@ public class FairleadPlugin extends PrivilegedSpringPlugin {
       @Override
       public Object postProcessAfterInitialization(Object bean, String name) {
         if (bean instanceof JobExecutor) {
-          log.info("Fairlead: intercepting commands for agent accounts from {} ({})", name, bean.getClass().getSimpleName());
-          executor = new AgentJobExecutor((JobExecutor) bean, bridge, settings.commandTimeout, BridgeClient.IDLE_TIMEOUT);
+          log.info("Fairlead: intercepting commands for agent accounts from {} ({})", name,
+              bean.getClass().getSimpleName());
+          executor = new AgentJobExecutor((JobExecutor) bean, bridge, settings.commandTimeout,
+              BridgeClient.IDLE_TIMEOUT);
           return executor;
         }
         if (bean.getClass().getName().equals(Clouddriver.UNKNOWN_AGENT_CLEANUP)) {
@@ -107,19 +117,23 @@ public class FairleadPlugin extends PrivilegedSpringPlugin {
    * Spring Boot 4 moves the health types. Without them, the indicator's class cannot be loaded, and Clouddriver must
    * still start.
    */
-  private static void addHealthIndicator(DefaultListableBeanFactory beans, Supplier<Class<?>> type, Supplier<?> factory) {
+  private static void addHealthIndicator(DefaultListableBeanFactory beans, Supplier<Class<?>> type,
+      Supplier<?> factory) {
     if (ClassUtils.isPresent(Clouddriver.HEALTH_INDICATOR, FairleadPlugin.class.getClassLoader())) {
       registerBean(beans, "fairleadHealthIndicator", ResolvableType.forClass(type.get()), factory);
     } else {
-      log.warn("Fairlead: /health does not show the plugin because this Clouddriver has no {}", Clouddriver.HEALTH_INDICATOR);
+      log.warn("Fairlead: /health does not show the plugin because this Clouddriver has no {}",
+          Clouddriver.HEALTH_INDICATOR);
     }
   }
 
-  private static <T> void registerBean(DefaultListableBeanFactory beans, String name, Class<T> type, Supplier<T> factory) {
+  private static <T> void registerBean(DefaultListableBeanFactory beans, String name, Class<T> type,
+      Supplier<T> factory) {
     registerBean(beans, name, ResolvableType.forClass(type), factory);
   }
 
-  private static void registerBean(DefaultListableBeanFactory beans, String name, ResolvableType type, Supplier<?> factory) {
+  private static void registerBean(DefaultListableBeanFactory beans, String name, ResolvableType type,
+      Supplier<?> factory) {
     RootBeanDefinition definition = new RootBeanDefinition();
     definition.setTargetType(type);
     definition.setInstanceSupplier(factory);

@@ -50,7 +50,8 @@ final class GroupOperation implements AtomicOperation<Object> {
    */
   private volatile CommandResult failedRead;
 
-  GroupOperation(AtomicOperation<Object> delegate, String group, BridgeClient bridge, AgentJobExecutor executor, Duration retryInterval) {
+  GroupOperation(AtomicOperation<Object> delegate, String group, BridgeClient bridge, AgentJobExecutor executor,
+      Duration retryInterval) {
     this.delegate = delegate;
     this.group = group;
     this.bridge = bridge;
@@ -76,8 +77,10 @@ final class GroupOperation implements AtomicOperation<Object> {
     if (sharedPlan != null && sharedPlan.writes.isEmpty()) {
       return sharedPlan.result;
     }
-    request.putAll(Map.of("id", UUID.randomUUID().toString().replace("-", ""), "account", group, "operation", name(), "task", task.getId(),
-        "user", Objects.toString(MDC.get(AgentJobExecutor.USER), ""), "execution", Objects.toString(MDC.get(AgentJobExecutor.EXECUTION), "")));
+    request.putAll(Map.of("id", UUID.randomUUID().toString().replace("-", ""), "account", group, "operation", name(),
+        "task", task.getId(),
+        "user", Objects.toString(MDC.get(AgentJobExecutor.USER), ""), "execution",
+        Objects.toString(MDC.get(AgentJobExecutor.EXECUTION), "")));
     while (true) {
       plans.addTo(request);
       JsonNode lastFrame = rollOut();
@@ -101,7 +104,8 @@ final class GroupOperation implements AtomicOperation<Object> {
       throw new IllegalStateException(result.get("error").asText());
     }
     List<CommandResult> outputs = new ArrayList<>();
-    result.path("outputs").forEach(o -> outputs.add(new CommandResult(decodeBase64(o.path("stdout")), decodeBase64(o.path("stderr")), o.path("code").asInt() == 0)));
+    result.path("outputs").forEach(o -> outputs.add(new CommandResult(decodeBase64(o.path("stdout")),
+        decodeBase64(o.path("stderr")), o.path("code").asInt() == 0)));
     outputs.forEach(output -> TaskWarnings.addToTaskLog(output.error));
     return plans.replay(result.path("member").asText(), outputs);
   }
@@ -132,7 +136,8 @@ final class GroupOperation implements AtomicOperation<Object> {
 
   private IllegalStateException bridgeFailure(String reason, IOException cause) {
     return new IllegalStateException("group " + group + ": " + reason + (recorded || mayHaveStarted
-        ? "; some clusters may have been changed, see \"fairlead group show " + group + "\"" : "; nothing was changed"), cause);
+        ? "; some clusters may have been changed, see \"fairlead group show " + group + "\"" : "; nothing was changed"),
+            cause);
   }
 
   /** Calls the bridge until a call ends with a plan request or a result. Any bridge can resume the rollout. */

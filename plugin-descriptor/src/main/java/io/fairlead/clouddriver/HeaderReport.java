@@ -29,7 +29,8 @@ final class HeaderReport implements ApplicationListener<ApplicationEvent> {
     try {
       Clouddriver.headerLimit(event).ifPresent(limit -> limitBytes = limit);
     } catch (RuntimeException e) {
-      log.warn("Fairlead: cannot read the web server's header limit, so \"fairlead doctor\" cannot check it: {}", e.toString());
+      log.warn("Fairlead: cannot read the web server's header limit, so \"fairlead doctor\" cannot check it: {}",
+          e.toString());
     }
   }
 

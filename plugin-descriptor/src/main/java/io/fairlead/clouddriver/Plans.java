@@ -78,7 +78,8 @@ final class Plans {
   }
 
   private OperationRun run(String member) {
-    return new OperationRun(group, arguments -> read(member, arguments), List.of()).run(operation, discardUpdates(task));
+    return new OperationRun(group, arguments -> read(member, arguments), List.of())
+        .run(operation, discardUpdates(task));
   }
 
   private CommandResult read(String member, List<String> arguments) {
@@ -86,12 +87,14 @@ final class Plans {
     if (result == null) {
       result = reader.apply(member, arguments);
     }
-    return result.shared && result.success ? Objects.requireNonNullElse(sharedReads.putIfAbsent(arguments, result), result) : result;
+    return result.shared && result.success ? Objects.requireNonNullElse(sharedReads.putIfAbsent(arguments, result),
+        result) : result;
   }
 
   /** Returns a task that ignores updates: the log must not show what was only planned. */
   private static Task discardUpdates(Task task) {
-    return Proxies.wrap(Task.class, (method, arguments) -> method.getReturnType() == void.class ? null : method.invoke(task, arguments));
+    return Proxies.wrap(Task.class, (method, arguments) ->
+        method.getReturnType() == void.class ? null : method.invoke(task, arguments));
   }
 
   /** Adds the fields {@code commands} and {@code plans} to a request. */
@@ -121,7 +124,8 @@ final class Plans {
       return planned == null ? null : planned.result;
     }
     OperationRun run = new OperationRun(group,
-        arguments -> planned.reads.containsKey(arguments) ? planned.reads.get(arguments) : read(member, arguments), outputs).run(operation, task);
+        arguments -> planned.reads.containsKey(arguments) ? planned.reads.get(arguments) : read(member, arguments),
+            outputs).run(operation, task);
     if (run.failure != null) {
       throw run.failure;
     }

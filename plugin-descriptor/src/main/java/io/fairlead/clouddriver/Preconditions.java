@@ -7,7 +7,8 @@ import org.springframework.core.env.Environment;
 /** Checks the Clouddriver settings that the plugin requires. Each problem identifies the setting to change. */
 final class Preconditions {
   static final String INSTALL_GUIDE_URL = "https://github.com/fairlead/fairlead/blob/main/docs/install.md";
-  static final String IDENTITY_GUIDE_URL = "https://github.com/fairlead/fairlead/blob/main/docs/identity.md#the-plugins-endpoint";
+  static final String IDENTITY_GUIDE_URL =
+      "https://github.com/fairlead/fairlead/blob/main/docs/identity.md#the-plugins-endpoint";
 
   private Preconditions() {}
 
@@ -16,21 +17,29 @@ final class Preconditions {
     List<String> problems = new ArrayList<>(Settings.findProblems(env));
     // Two plugins that both replace kubectl and the account source would undo each other's work.
     if (isEnabled(env, "spinnaker.extensibility.plugins.Armory.Kubesvc.enabled")) {
-      problems.add("the Armory.Kubesvc plugin is enabled; set spinnaker.extensibility.plugins.Armory.Kubesvc.enabled to false (" + INSTALL_GUIDE_URL + "#armory)");
+      problems.add(
+          "the Armory.Kubesvc plugin is enabled; set spinnaker.extensibility.plugins.Armory.Kubesvc.enabled to false ("
+          + INSTALL_GUIDE_URL + "#armory)");
     }
     if (isEnabled(env, "armory.kubesvc.enabled")) {
-      problems.add("the Armory Scale Agent built into this Clouddriver is enabled; set armory.kubesvc.enabled to false (" + INSTALL_GUIDE_URL + "#armory)");
+      problems.add(
+          "the Armory Scale Agent built into this Clouddriver is enabled; set armory.kubesvc.enabled to false ("
+          + INSTALL_GUIDE_URL + "#armory)");
     }
     // Bridges write directly to the tables of Clouddriver's SQL cache.
     if (!isEnabled(env, "sql.enabled") || "false".equals(env.getProperty("sql.cache.enabled", "false").trim())) {
       problems.add("Fairlead requires Clouddriver's SQL cache on MySQL; "
-          + "set sql.enabled and sql.cache.enabled to true, and redis.cache.enabled to false (" + INSTALL_GUIDE_URL + "#mysql)");
+          + "set sql.enabled and sql.cache.enabled to true, and redis.cache.enabled to false (" + INSTALL_GUIDE_URL
+          + "#mysql)");
       return problems;
     }
-    String url = env.getProperty("sql.connectionPools.default.jdbcUrl", env.getProperty("sql.connection-pools.default.jdbc-url", ""));
+    String url = env.getProperty("sql.connectionPools.default.jdbcUrl",
+        env.getProperty("sql.connection-pools.default.jdbc-url", ""));
     // A value without the jdbc: prefix is a secret reference, which Clouddriver resolves later.
-    if (url.startsWith("jdbc:") && !url.startsWith("jdbc:mysql:") && !url.startsWith("jdbc:mariadb:") && !url.startsWith("jdbc:aws-wrapper:mysql:")) {
-      problems.add("Clouddriver's database is not MySQL (sql.connectionPools.default.jdbcUrl begins with \"" + url.split("//", 2)[0] + "\"); "
+    if (url.startsWith("jdbc:") && !url.startsWith("jdbc:mysql:") && !url.startsWith("jdbc:mariadb:")
+        && !url.startsWith("jdbc:aws-wrapper:mysql:")) {
+      problems.add("Clouddriver's database is not MySQL (sql.connectionPools.default.jdbcUrl begins with \""
+          + url.split("//", 2)[0] + "\"); "
           + "the bridge supports only MySQL and MariaDB ("
           + INSTALL_GUIDE_URL + "#mysql)");
     }

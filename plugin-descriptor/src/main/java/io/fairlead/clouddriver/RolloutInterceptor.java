@@ -44,7 +44,8 @@ final class RolloutInterceptor {
    * when idle.
    */
   private final Executor reporter =
-      new ThreadPoolExecutor(0, 1, 10, TimeUnit.SECONDS, new ArrayBlockingQueue<>(1), new ThreadPoolExecutor.DiscardPolicy());
+      new ThreadPoolExecutor(0, 1, 10, TimeUnit.SECONDS, new ArrayBlockingQueue<>(1),
+          new ThreadPoolExecutor.DiscardPolicy());
 
   RolloutInterceptor(BridgeClient bridge, Predicate<String> isGroup, Supplier<AgentJobExecutor> executor) {
     this.bridge = bridge;
@@ -63,7 +64,8 @@ final class RolloutInterceptor {
     ReflectionUtils.makeAccessible(tasks);
     Object originalProcessor = ReflectionUtils.getField(processor, controller);
     Object originalTasks = ReflectionUtils.getField(tasks, controller);
-    ReflectionUtils.setField(processor, controller, Proxies.wrap(processor.getType(), (method, arguments) -> process(originalProcessor, method, arguments)));
+    ReflectionUtils.setField(processor, controller,
+        Proxies.wrap(processor.getType(), (method, arguments) -> process(originalProcessor, method, arguments)));
     ReflectionUtils.setField(tasks, controller, Proxies.wrap(TaskRepository.class, (method, arguments) -> {
       Object result = method.invoke(originalTasks, arguments);
       if (result instanceof Task) {
@@ -104,7 +106,8 @@ final class RolloutInterceptor {
 
   /** Records a poll of a rollout task by Orca. Only Orca sends an execution ID. */
   private void recordPoll(Task task) {
-    if (MDC.get(AgentJobExecutor.EXECUTION) != null && task.getHistory().stream().anyMatch(status -> GroupOperation.PHASE.equals(status.getPhase()))) {
+    if (MDC.get(AgentJobExecutor.EXECUTION) != null
+        && task.getHistory().stream().anyMatch(status -> GroupOperation.PHASE.equals(status.getPhase()))) {
       polled.add(task.getId());
       reporter.execute(this::reportPolls);
     }

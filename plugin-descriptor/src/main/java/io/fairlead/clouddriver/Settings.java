@@ -18,7 +18,8 @@ import org.springframework.core.env.PropertySource;
 /** The plugin's settings under {@code spinnaker.extensibility.plugins.Fairlead.Bridge.config}. */
 final class Settings {
   static final String PREFIX = "spinnaker.extensibility.plugins.Fairlead.Bridge.config.";
-  private static final List<String> KEYS = List.of("bridge", "secretFile", "certificateFile", "keyFile", "caFile", "stateDir", "startTimeoutSeconds");
+  private static final List<String> KEYS = List.of("bridge", "secretFile", "certificateFile", "keyFile", "caFile",
+      "stateDir", "startTimeoutSeconds");
   private static final String DEFAULT_BRIDGE = "http://127.0.0.1:9092";
   private static final Logger log = LoggerFactory.getLogger(Settings.class);
 
@@ -70,7 +71,8 @@ final class Settings {
       try {
         Path.of(env.getProperty(PREFIX + name, "").trim());
       } catch (InvalidPathException e) {
-        return List.of(PREFIX + name + ": invalid path: " + e.getReason() + " (non-ASCII characters require a UTF-8 locale)");
+        return List.of(PREFIX + name + ": invalid path: " + e.getReason()
+            + " (non-ASCII characters require a UTF-8 locale)");
       }
     }
     String bridge = env.getProperty(PREFIX + "bridge", DEFAULT_BRIDGE).trim();
@@ -82,17 +84,20 @@ final class Settings {
     }
     boolean https = "https".equalsIgnoreCase(address.getScheme());
     if (address.getHost() == null || !https && !"http".equalsIgnoreCase(address.getScheme())) {
-      return List.of(PREFIX + "bridge: \"" + bridge + "\" is not a valid address; use " + DEFAULT_BRIDGE + " for a bridge in the same pod, or https://HOST:9092");
+      return List.of(PREFIX + "bridge: \"" + bridge + "\" is not a valid address; use " + DEFAULT_BRIDGE
+          + " for a bridge in the same pod, or https://HOST:9092");
     }
     if (!https) {
-      return isLoopback(address.getHost()) ? List.of() : List.of(PREFIX + "bridge: \"" + bridge + "\" is outside this pod and requires mutual TLS. "
+      return isLoopback(address.getHost()) ? List.of()
+          : List.of(PREFIX + "bridge: \"" + bridge + "\" is outside this pod and requires mutual TLS. "
           + "Use https://, set plugin.mutualTLS on the bridge, and set certificateFile, keyFile, and caFile on the plugin (" + Preconditions.IDENTITY_GUIDE_URL + ")");
     }
     List<String> problems = new ArrayList<>();
     for (String name : List.of("certificateFile", "keyFile", "caFile")) {
       if (optionalPath(env, name) == null) {
         problems.add(PREFIX + name + ": required when the bridge address uses https; "
-            + "run \"fairlead plugin certificate\" to create the certificate, key, and CA files (" + Preconditions.IDENTITY_GUIDE_URL + ")");
+            + "run \"fairlead plugin certificate\" to create the certificate, key, and CA files ("
+            + Preconditions.IDENTITY_GUIDE_URL + ")");
       }
     }
     return problems;

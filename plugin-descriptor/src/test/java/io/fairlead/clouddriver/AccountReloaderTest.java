@@ -83,7 +83,8 @@ class AccountReloaderTest {
       public void credentialsDeleted(Credentials c) {}
     });
     parser = d -> rejected.contains(d.getName()) ? null : credentials(d.getName());
-    BasicCredentialsLoader<CredentialsDefinition, Credentials> loader = new BasicCredentialsLoader<>(source, parser, repository);
+    BasicCredentialsLoader<CredentialsDefinition, Credentials> loader =
+        new BasicCredentialsLoader<>(source, parser, repository);
     reloader = new AccountReloader(accounts, source, () -> loader, () -> parser, this::loadNamespaces);
   }
 
@@ -103,8 +104,10 @@ class AccountReloaderTest {
 
   @Test
   void loadsNamespacesOnceForEachAgentAccount() throws InterruptedException {
-    AccountSource mixed = new AccountSource(accounts, AccountSourceTest.FakeAccount.class, () -> List.of(new AccountSourceTest.FakeAccount("built-in", "kubectl")));
-    BasicCredentialsLoader<CredentialsDefinition, Credentials> loader = new BasicCredentialsLoader<>(mixed, parser, repository);
+    AccountSource mixed = new AccountSource(accounts, AccountSourceTest.FakeAccount.class,
+        () -> List.of(new AccountSourceTest.FakeAccount("built-in", "kubectl")));
+    BasicCredentialsLoader<CredentialsDefinition, Credentials> loader =
+        new BasicCredentialsLoader<>(mixed, parser, repository);
     reloader = new AccountReloader(accounts, mixed, () -> loader, () -> parser, this::loadNamespaces);
     bridge.accountLists.add(FakeBridge.list(true, "a", "broken"));
     reloader.afterSingletonsInstantiated();
@@ -130,7 +133,8 @@ class AccountReloaderTest {
   /** Simulates the loader of 2026.3, which only logs failures. */
   @Test
   void savesChangeThatLoaderFailedToSave() throws InterruptedException {
-    BasicCredentialsLoader<CredentialsDefinition, Credentials> quiet = new BasicCredentialsLoader<>(source, parser, repository) {
+    BasicCredentialsLoader<CredentialsDefinition, Credentials> quiet =
+        new BasicCredentialsLoader<>(source, parser, repository) {
       @Override
       public void load() {
         try {
@@ -154,7 +158,8 @@ class AccountReloaderTest {
   /** The bridge's list changes after Clouddriver's poller has read the old accounts. */
   @Test
   void slowLoadDoesNotOverwriteNewerLoad() throws Exception {
-    List<CredentialsDefinition> definitions = new CopyOnWriteArrayList<>(List.of(new AccountSourceTest.FakeAccount("a", "kubectl")));
+    List<CredentialsDefinition> definitions =
+        new CopyOnWriteArrayList<>(List.of(new AccountSourceTest.FakeAccount("a", "kubectl")));
     CountDownLatch reading = new CountDownLatch(1);
     CountDownLatch changed = new CountDownLatch(1);
     Thread second = Thread.currentThread();

@@ -73,7 +73,8 @@ class AccountSourceTest {
   }
 
   static String names(AccountSource source) {
-    return source.getCredentialsDefinitions().stream().map(CredentialsDefinition::getName).collect(Collectors.joining(" "));
+    return source.getCredentialsDefinitions().stream().map(CredentialsDefinition::getName)
+        .collect(Collectors.joining(" "));
   }
 
   static void eventually(BooleanSupplier condition) throws InterruptedException {
@@ -106,7 +107,8 @@ class AccountSourceTest {
     long version = accounts.awaitNewerVersion(-1, Duration.ZERO);
     bridge.accountLists.add(FakeBridge.list(true, "a", "b"));
     bridge.accountLists.add(FakeBridge.list(true, "a", "b").replace("agent://b", "agent://b2"));
-    assertEquals(version + 1, accounts.awaitNewerVersion(version, Duration.ofSeconds(10)), "a list without a change is a change");
+    assertEquals(version + 1, accounts.awaitNewerVersion(version, Duration.ofSeconds(10)),
+        "a list without a change is a change");
     List<CredentialsDefinition> second = source.getCredentialsDefinitions();
     assertSame(first.get(0), second.get(0));
     assertNotSame(first.get(1), second.get(1));
@@ -118,7 +120,8 @@ class AccountSourceTest {
     AccountWatcher accounts = startWatcher(bridge.settings(Duration.ofSeconds(10)));
     AccountSource source = newSource(accounts);
     CredentialsDefinition good = source.getCredentialsDefinitions().get(0);
-    bridge.accountLists.add(FakeBridge.list(true, "a", "b").replace("\"agent://a\"", "{}").replace("\"agent://b\"", "[]"));
+    bridge.accountLists.add(FakeBridge.list(true, "a", "b").replace("\"agent://a\"", "{}")
+        .replace("\"agent://b\"", "[]"));
     accounts.awaitNewerVersion(accounts.awaitNewerVersion(-1, Duration.ZERO), Duration.ofSeconds(10));
     eventually(() -> accounts.listAccounts().size() == 2);
     assertEquals(List.of(good), source.getCredentialsDefinitions());

@@ -157,7 +157,8 @@ class AccountStorageProxyTest {
   }
 
   String listedNames() {
-    return repository.listByType("kubernetes").stream().map(CredentialsDefinition::getName).collect(Collectors.joining(" "));
+    return repository.listByType("kubernetes").stream().map(CredentialsDefinition::getName)
+        .collect(Collectors.joining(" "));
   }
 
   /**
@@ -170,7 +171,8 @@ class AccountStorageProxyTest {
       public void load() {
         found.addAll(repository.listByType("kubernetes"));
         between.run();
-        found.addAll(new AccountSource(accounts, AccountSourceTest.FakeAccount.class, List::of).getCredentialsDefinitions());
+        found.addAll(new AccountSource(accounts, AccountSourceTest.FakeAccount.class, List::of)
+            .getCredentialsDefinitions());
       }
     }, accounts).load();
     return found.stream().map(CredentialsDefinition::getName).collect(Collectors.joining(" "));
@@ -229,7 +231,8 @@ class AccountStorageProxyTest {
   @Test
   void keepsClaimedAccountsWhileBridgeStarts() throws InterruptedException {
     delegate.create(new FakeAccount("take-failed"));
-    sendListAndAwait(FakeBridge.listWithCapture(CAPTURE.replace("]}", "],\"names\":[\"take-failed\"]}")), () -> accounts.capture().isClaimed("take-failed"));
+    sendListAndAwait(FakeBridge.listWithCapture(CAPTURE.replace("]}", "],\"names\":[\"take-failed\"]}")),
+        () -> accounts.capture().isClaimed("take-failed"));
     sendListAndAwait(FakeBridge.list(true, "other"), () -> accounts.contains("other"));
     assertEquals("", listedNames());
     sendListAndAwait(FakeBridge.listWithCapture(CAPTURE, "other"), () -> !accounts.capture().isClaimed("take-failed"));
@@ -286,11 +289,13 @@ class AccountStorageProxyTest {
     bridge.accountLists.clear();
     bridge.start();
     // Streams from before the restart also consume lists, so keep sending.
-    AccountSourceTest.eventually(() -> bridge.accountLists.add(FakeBridge.listWithCapture(CAPTURE, "take-old")) && accounts.problem() == null);
+    AccountSourceTest.eventually(() -> bridge.accountLists.add(FakeBridge.listWithCapture(CAPTURE, "take-old"))
+        && accounts.problem() == null);
     storage.afterSingletonsInstantiated();
     assertEquals("take-new fresh", bridge.notices.poll(15, TimeUnit.SECONDS));
     assertEquals("take-other fresh", bridge.notices.poll(15, TimeUnit.SECONDS));
-    sendListAndAwait(FakeBridge.listWithCapture(CAPTURE.replace("]}", "],\"names\":[\"take-new\",\"take-other\"]}"), "take-old"), () -> accounts.pendingAccounts().isEmpty());
+    sendListAndAwait(FakeBridge.listWithCapture(CAPTURE.replace("]}", "],\"names\":[\"take-new\",\"take-other\"]}"),
+        "take-old"), () -> accounts.pendingAccounts().isEmpty());
     assertEquals("", listedNames());
     sendListAndAwait(FakeBridge.listWithCapture(CAPTURE), () -> !accounts.contains("take-old"));
     assertEquals("take-new take-old take-other", listedNames(), "given back");
@@ -324,7 +329,8 @@ class AccountStorageProxyTest {
       }
       return "other";
     });
-    sendListAndAwait(FakeBridge.listWithCapture("{\"configured\":[\"own-*\"]}"), () -> accounts.capture().wantsReport());
+    sendListAndAwait(FakeBridge.listWithCapture("{\"configured\":[\"own-*\"]}"),
+        () -> accounts.capture().wantsReport());
     storage.afterSingletonsInstantiated();
     assertEquals("{\"accounts\":[{\"name\":\"own-a\"}]}", bridge.reports.poll(15, TimeUnit.SECONDS).toString());
     otherAccounts.clear();
@@ -352,9 +358,11 @@ class AccountStorageProxyTest {
     FakeAccount pod = new FakeAccount("own-pod");
     pod.serviceAccount = true;
     otherAccounts.addAll(List.of(file, gone, pod, new FakeAccount("own-inline", "apiVersion: v1")));
-    bridge.reportResponses.add("{\"missing\":[{\"account\":\"own-file\",\"paths\":[\"ca.pem\"]},{\"account\":\"own-pod\",\"paths\":[\"token\"]}]}");
+    bridge.reportResponses.add(
+        "{\"missing\":[{\"account\":\"own-file\",\"paths\":[\"ca.pem\"]},{\"account\":\"own-pod\",\"paths\":[\"token\"]}]}");
     storage.afterSingletonsInstantiated();
-    sendListAndAwait(FakeBridge.listWithCapture("{\"configured\":[\"own-*\"],\"survey\":\"7\"}"), () -> accounts.capture().wantsReport());
+    sendListAndAwait(FakeBridge.listWithCapture("{\"configured\":[\"own-*\"],\"survey\":\"7\"}"),
+        () -> accounts.capture().wantsReport());
     assertEquals(3, awaitReport().path("credentials").size(), "the fourth one has its kubeconfig");
     JsonNode report = awaitReport();
     assertEquals(7, report.path("survey").asInt());
@@ -371,19 +379,23 @@ class AccountStorageProxyTest {
     delegate.create(new FakeAccount("take-a", "tokenFile: /etc/passwd"));
     bridge.reportResponses.add("{\"missing\":[{\"account\":\"take-a\",\"paths\":[\"/etc/passwd\"]}]}");
     storage.afterSingletonsInstantiated();
-    sendListAndAwait(FakeBridge.listWithCapture("{\"stored\":[\"*\"],\"referring\":[\"take-a\",\"take-gone\",\"take-lost\"]}"), () -> accounts.capture().wantsReport());
+    sendListAndAwait(
+        FakeBridge.listWithCapture("{\"stored\":[\"*\"],\"referring\":[\"take-a\",\"take-gone\",\"take-lost\"]}"),
+        () -> accounts.capture().wantsReport());
     JsonNode credentials = awaitReport().path("credentials");
     assertEquals("tokenFile: /etc/passwd", new String(credentials.get(0).path("kubeconfig").binaryValue()));
     assertEquals("the account is no longer stored", credentials.get(1).path("problem").asText());
     assertEquals("the vault is sealed", credentials.get(2).path("problem").asText());
     JsonNode rejected = awaitReport().path("credentials").get(0);
-    assertTrue(rejected.path("problem").asText().contains("must not reference files") && !rejected.has("kubeconfig"), rejected.toString());
+    assertTrue(rejected.path("problem").asText().contains("must not reference files") && !rejected.has("kubeconfig"),
+        rejected.toString());
   }
 
   @Test
   void globsMatchWholeNames() throws Exception {
     Capture capture = new Capture(BridgeClient.JSON.readTree("{\"stored\":[\"a*c\",\"x.y\"],\"except\":[\"abbc\"]}"));
     assertTrue(capture.matchesStored("ac") && capture.matchesStored("a\\Ec") && capture.matchesStored("x.y"));
-    assertFalse(capture.matchesStored("abbc") || capture.matchesStored("bac") || capture.matchesStored("x-y") || capture.matchesStored("") || capture.matchesConfigured("ac"));
+    assertFalse(capture.matchesStored("abbc") || capture.matchesStored("bac") || capture.matchesStored("x-y")
+        || capture.matchesStored("") || capture.matchesConfigured("ac"));
   }
 }

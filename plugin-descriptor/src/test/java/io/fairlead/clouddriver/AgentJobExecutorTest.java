@@ -45,7 +45,8 @@ class AgentJobExecutorTest {
   FakeBridge bridge;
   AgentJobExecutor executor;
 
-  static final JobResult<String> LOCAL_RESULT = JobResult.<String>builder().result(JobResult.Result.SUCCESS).output("stock").error("").build();
+  static final JobResult<String> LOCAL_RESULT = JobResult.<String>builder().result(JobResult.Result.SUCCESS)
+      .output("stock").error("").build();
 
   @BeforeEach
   void start() throws IOException {
@@ -61,7 +62,8 @@ class AgentJobExecutorTest {
         throw new IllegalStateException("stock");
       }
     };
-    executor = new AgentJobExecutor(local, new BridgeClient(bridge.settings()), Duration.ofSeconds(20), BridgeClient.IDLE_TIMEOUT);
+    executor = new AgentJobExecutor(local, new BridgeClient(bridge.settings()), Duration.ofSeconds(20),
+        BridgeClient.IDLE_TIMEOUT);
   }
 
   @AfterEach
@@ -84,7 +86,8 @@ class AgentJobExecutorTest {
 
   @Test
   void returnsFailureIfProgramCannotStart() {
-    RuntimeException[] thrown = {new JobExecutionException("Error executing job", new IOException("Cannot run program \"/nonexistent/kubectl\": error=2, No such file or directory"))};
+    RuntimeException[] thrown = {new JobExecutionException("Error executing job",
+        new IOException("Cannot run program \"/nonexistent/kubectl\": error=2, No such file or directory"))};
     JobExecutor local = new JobExecutor() {
       @Override
       public JobResult<String> runJob(JobRequest request) {
@@ -96,7 +99,8 @@ class AgentJobExecutorTest {
         throw thrown[0];
       }
     };
-    executor = new AgentJobExecutor(local, new BridgeClient(bridge.settings()), Duration.ofSeconds(20), BridgeClient.IDLE_TIMEOUT);
+    executor = new AgentJobExecutor(local, new BridgeClient(bridge.settings()), Duration.ofSeconds(20),
+        BridgeClient.IDLE_TIMEOUT);
     JobResult<String> text = executor.runJob(request("/nonexistent/kubectl", "get", "namespace"));
     assertEquals(JobResult.Result.FAILURE, text.getResult());
     assertEquals("", text.getOutput());
@@ -116,13 +120,15 @@ class AgentJobExecutorTest {
       FakeBridge.frame(out, "stdout", "\"ä\"}");
       FakeBridge.exit(out, "{}");
     };
-    JobRequest request = new JobRequest(List.of("agent://prod", "apply", "-o", "json", "-f", "-"), new ByteArrayInputStream("kind: Ä".getBytes(StandardCharsets.UTF_8)));
+    JobRequest request = new JobRequest(List.of("agent://prod", "apply", "-o", "json", "-f", "-"),
+        new ByteArrayInputStream("kind: Ä".getBytes(StandardCharsets.UTF_8)));
     JobResult<String> result = executor.runJob(request);
     assertEquals(JobResult.Result.SUCCESS, result.getResult());
     assertEquals("{\"a\":\"ä\"}", result.getOutput());
     assertEquals("Warning: careful\n", result.getError());
     assertFalse(result.isKilled());
-    assertEquals(Map.of("account", "prod", "arguments", List.of("apply", "-o", "json", "-f", "-"), "stdin", "a2luZDogw4Q=", "timeoutMs", 20000),
+    assertEquals(Map.of("account", "prod", "arguments", List.of("apply", "-o", "json", "-f", "-"), "stdin",
+        "a2luZDogw4Q=", "timeoutMs", 20000),
         BridgeClient.JSON.convertValue(bridge.requests.get(0), Map.class));
     assertEquals("Bearer the secret", bridge.secrets.get(0));
     executor.runJob(request); // Spinnaker 1.28 and 1.29 reuse the request for retries.
@@ -147,7 +153,8 @@ class AgentJobExecutorTest {
     JobResult<String> result = executor.runJob(request("agent://group", "apply"));
     assertEquals("done", result.getOutput(), result.getError());
     assertEquals(JobResult.Result.SUCCESS, result.getResult());
-    assertEquals(List.of("", "r1", "r1"), bridge.requests.stream().map(r -> r.path("resume").asText()).collect(Collectors.toList()));
+    assertEquals(List.of("", "r1", "r1"), bridge.requests.stream().map(r -> r.path("resume").asText())
+        .collect(Collectors.toList()));
     assertEquals(bridge.requests.get(0).get("arguments"), bridge.requests.get(2).get("arguments"));
     assertTrue(bridge.requests.get(2).get("timeoutMs").asLong() < 20000);
   }
@@ -198,7 +205,8 @@ class AgentJobExecutorTest {
   @Test
   void addsWarningsOfSuccessfulWriteToTaskLog() {
     bridge.execute = (request, out) -> {
-      FakeBridge.frame(out, "stderr", "Warning: applied server-side\nno warning\nWarning: " + "long ".repeat(1000) + "\n");
+      FakeBridge.frame(out, "stderr", "Warning: applied server-side\nno warning\nWarning: "
+          + "long ".repeat(1000) + "\n");
       FakeBridge.exit(out, "{}");
     };
     Task task = new InMemoryTaskRepository().create("DEPLOY", "begins");
@@ -210,7 +218,8 @@ class AgentJobExecutorTest {
     } finally {
       TaskRepository.threadLocalTask.remove();
     }
-    List<String> taskLog = task.getHistory().stream().map(status -> status.getPhase() + ": " + status.getStatus()).collect(Collectors.toList());
+    List<String> taskLog = task.getHistory().stream().map(status -> status.getPhase() + ": " + status.getStatus())
+        .collect(Collectors.toList());
     assertEquals(3, taskLog.size(), taskLog.toString());
     assertEquals("DEPLOY: Warning: applied server-side", taskLog.get(1));
     assertTrue(taskLog.get(2).length() < 1100, "a warning is cut");
@@ -243,7 +252,8 @@ class AgentJobExecutorTest {
     }
     try {
       ProxySelector.setDefault(ProxySelector.of(closed));
-      executor = new AgentJobExecutor(null, new BridgeClient(bridge.settings()), Duration.ofSeconds(20), BridgeClient.IDLE_TIMEOUT);
+      executor = new AgentJobExecutor(null, new BridgeClient(bridge.settings()), Duration.ofSeconds(20),
+          BridgeClient.IDLE_TIMEOUT);
       JobResult<String> result = executor.runJob(request("agent://a", "get", "pod"));
       assertEquals(JobResult.Result.SUCCESS, result.getResult(), result.getError());
     } finally {
@@ -324,7 +334,8 @@ class AgentJobExecutorTest {
       FakeBridge.frame(out, "stderr", "error: its agent is away; nothing was changed\n");
       FakeBridge.exit(out, "{\"code\":1,\"killed\":true}");
     };
-    JobExecutionException e = assertThrows(JobExecutionException.class, () -> executor.runJob(request("agent://a", "--namespace=x", "delete", "job/x")));
+    JobExecutionException e = assertThrows(JobExecutionException.class,
+        () -> executor.runJob(request("agent://a", "--namespace=x", "delete", "job/x")));
     assertEquals("error: its agent is away; nothing was changed", e.getMessage());
     bridge.execute = (request, out) -> FakeBridge.exit(out, "{\"code\":1}");
     assertEquals(JobResult.Result.FAILURE, runForLines("agent://a", "delete", "job/x").getResult());
@@ -362,10 +373,12 @@ class AgentJobExecutorTest {
 
   @Test
   void reportsRejectedCallAsNotStarted() {
-    bridge.execute = (request, out) -> FakeBridge.envelope(out, 2, "{\"error\":{\"code\":\"unauthenticated\",\"message\":\"wrong secret\"}}");
+    bridge.execute = (request, out) ->
+        FakeBridge.envelope(out, 2, "{\"error\":{\"code\":\"unauthenticated\",\"message\":\"wrong secret\"}}");
     JobResult<String> result = executor.runJob(request("agent://a", "apply"));
     assertTrue(result.isKilled());
-    assertEquals("error: account \"a\": the bridge rejected the request: wrong secret (unauthenticated); the command was not started\n", result.getError());
+    assertEquals(
+        "error: account \"a\": the bridge rejected the request: wrong secret (unauthenticated); the command was not started\n", result.getError());
     bridge.status = 403;
     assertTrue(executor.runJob(request("agent://a", "apply")).isKilled());
   }
@@ -377,7 +390,8 @@ class AgentJobExecutorTest {
     assertEquals(JobResult.Result.FAILURE, read.getResult());
     assertTrue(read.isKilled());
     assertEquals("", read.getOutput());
-    JobResult<String> mutation = executor.runJob(request("agent://a", "--namespace=get", "-v", "9", "delete", "pod/get"));
+    JobResult<String> mutation =
+        executor.runJob(request("agent://a", "--namespace=get", "-v", "9", "delete", "pod/get"));
     assertFalse(mutation.isKilled());
     assertTrue(mutation.getError().contains("the cluster may have been changed"), mutation.getError());
   }
@@ -481,10 +495,12 @@ class AgentJobExecutorTest {
 
   @Test
   void distinguishesReadsFromWrites() {
-    for (String line : List.of("get pod", "-o json get pod", "--namespace=n logs p -c=c", "-n n top po", "--namespace=n rollout history deployment/d", "-v 9 rollout history deployment/d")) {
+    for (String line : List.of("get pod", "-o json get pod", "--namespace=n logs p -c=c", "-n n top po",
+        "--namespace=n rollout history deployment/d", "-v 9 rollout history deployment/d")) {
       assertTrue(AgentJobExecutor.isReadOnly(List.of(line.split(" "))), line);
     }
-    for (String line : List.of("apply -f -", "rollout undo deployment/d", "rollout pause deployment/history", "scale d/x", "patch d history", "rollout", "--namespace=n", "history")) {
+    for (String line : List.of("apply -f -", "rollout undo deployment/d", "rollout pause deployment/history",
+        "scale d/x", "patch d history", "rollout", "--namespace=n", "history")) {
       assertFalse(AgentJobExecutor.isReadOnly(List.of(line.split(" "))), line);
     }
   }

@@ -46,7 +46,8 @@ class CertificatesTest {
           "-J-XX:+UseSerialGC", "-J-Dkeystore.pkcs12.keyPbeIterationCount=1",
           "-J-Dkeystore.pkcs12.certPbeIterationCount=1", "-J-Dkeystore.pkcs12.macIterationCount=1",
           "-genkeypair", "-alias", "x", "-keyalg", algorithm, "-keysize", size,
-          "-dname", "CN=" + name, "-ext", "san=ip:" + address, "-validity", "1", "-keystore", store.toString(), "-storetype", "PKCS12", "-storepass", "changeit")
+          "-dname", "CN=" + name, "-ext", "san=ip:" + address, "-validity", "1", "-keystore", store.toString(),
+          "-storetype", "PKCS12", "-storepass", "changeit")
           .redirectErrorStream(true).start();
       String output = new String(keytool.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
       assertEquals(0, keytool.waitFor(), output);
@@ -93,12 +94,15 @@ class CertificatesTest {
   }
 
   static byte[] pem(String kind, byte[] der) {
-    return ("-----BEGIN " + kind + "-----\n" + Base64.getMimeEncoder(64, new byte[] {'\n'}).encodeToString(der) + "\n-----END " + kind + "-----\n").getBytes(StandardCharsets.US_ASCII);
+    return ("-----BEGIN " + kind + "-----\n" + Base64.getMimeEncoder(64, new byte[] {'\n'}).encodeToString(der)
+        + "\n-----END " + kind + "-----\n").getBytes(StandardCharsets.US_ASCII);
   }
 
   @Test
   void parsesAllSupportedKeyFormats() throws Exception {
-    for (TestCertificate p : List.of(new TestCertificate(dir, "rsa", "RSA", "2048", "127.0.0.1"), new TestCertificate(dir, "ec", "EC", "256", "127.0.0.1"), new TestCertificate(dir, "ec384", "EC", "384", "127.0.0.1"),
+    for (TestCertificate p : List.of(new TestCertificate(dir, "rsa", "RSA", "2048", "127.0.0.1"),
+        new TestCertificate(dir, "ec", "EC", "256", "127.0.0.1"),
+        new TestCertificate(dir, "ec384", "EC", "384", "127.0.0.1"),
         new TestCertificate(dir, "rsa4096", "RSA", "4096", "127.0.0.1"))) {
       Certificates.createSslContext(p.certificatePem(), p.pkcs8KeyPem(), p.certificatePem());
       Certificates.createSslContext(p.certificatePem(), p.traditionalKeyPem(), p.certificatePem());
@@ -114,14 +118,19 @@ class CertificatesTest {
     assertRejected("certificateFile: no PEM certificate", new byte[0], one.pkcs8KeyPem(), one.certificatePem());
     assertRejected("caFile: no", one.certificatePem(), one.pkcs8KeyPem(), new byte[0]);
     assertRejected("keyFile: no PEM private key", one.certificatePem(), garbage, one.certificatePem());
-    assertRejected("keyFile: the private key does not match certificateFile", one.certificatePem(), two.pkcs8KeyPem(), one.certificatePem());
-    assertRejected("keyFile: the private key is corrupt", one.certificatePem(), pem("PRIVATE KEY", "hunter2".getBytes(StandardCharsets.US_ASCII)), one.certificatePem());
-    assertRejected("keyFile: the private key is corrupt", one.certificatePem(), pem("EC PRIVATE KEY", "hunter2".getBytes(StandardCharsets.US_ASCII)), one.certificatePem());
-    assertRejected("keyFile: the key is encrypted", one.certificatePem(), pem("ENCRYPTED PRIVATE KEY", "hunter2".getBytes(StandardCharsets.US_ASCII)), one.certificatePem());
+    assertRejected("keyFile: the private key does not match certificateFile", one.certificatePem(), two.pkcs8KeyPem(),
+        one.certificatePem());
+    assertRejected("keyFile: the private key is corrupt", one.certificatePem(),
+        pem("PRIVATE KEY", "hunter2".getBytes(StandardCharsets.US_ASCII)), one.certificatePem());
+    assertRejected("keyFile: the private key is corrupt", one.certificatePem(),
+        pem("EC PRIVATE KEY", "hunter2".getBytes(StandardCharsets.US_ASCII)), one.certificatePem());
+    assertRejected("keyFile: the key is encrypted", one.certificatePem(),
+        pem("ENCRYPTED PRIVATE KEY", "hunter2".getBytes(StandardCharsets.US_ASCII)), one.certificatePem());
   }
 
   private static void assertRejected(String want, byte[] certificate, byte[] key, byte[] cas) {
-    GeneralSecurityException e = assertThrows(GeneralSecurityException.class, () -> Certificates.createSslContext(certificate, key, cas));
+    GeneralSecurityException e = assertThrows(GeneralSecurityException.class,
+        () -> Certificates.createSslContext(certificate, key, cas));
     assertTrue(e.getMessage().contains(want), e.getMessage());
     assertFalse(e.getMessage().contains("hunter2"), e.getMessage());
   }
@@ -132,8 +141,12 @@ class CertificatesTest {
     TestCertificate first = new TestCertificate(dir, "first", "EC", "256", "127.0.0.1");
     TestCertificate second = new TestCertificate(dir, "second", "RSA", "2048", "127.0.0.1");
     TestCertificate otherHost = new TestCertificate(dir, "elsewhere", "EC", "256", "127.0.0.2");
-    byte[] clients = (new String(first.certificatePem(), StandardCharsets.US_ASCII) + new String(second.certificatePem(), StandardCharsets.US_ASCII)).getBytes(StandardCharsets.US_ASCII);
-    try (TlsBridge bridge = new TlsBridge(Certificates.createSslContext(server.certificatePem(), server.pkcs8KeyPem(), clients)); TlsBridge other = new TlsBridge(Certificates.createSslContext(otherHost.certificatePem(), otherHost.pkcs8KeyPem(), clients))) {
+    byte[] clients = (new String(first.certificatePem(), StandardCharsets.US_ASCII)
+        + new String(second.certificatePem(), StandardCharsets.US_ASCII)).getBytes(StandardCharsets.US_ASCII);
+    try (TlsBridge bridge =
+        new TlsBridge(Certificates.createSslContext(server.certificatePem(), server.pkcs8KeyPem(),
+        clients)); TlsBridge other = new TlsBridge(Certificates.createSslContext(otherHost.certificatePem(),
+        otherHost.pkcs8KeyPem(), clients))) {
       // The Secret's volume has not been populated yet.
       BridgeClient plugin = new BridgeClient(settings(bridge));
       assertNotStarted("cannot read the certificates for the bridge at " + bridge.address(), plugin);
@@ -160,7 +173,8 @@ class CertificatesTest {
   void discardsConnectionsAfterReadTimeout() throws Exception {
     TestCertificate shared = new TestCertificate(dir, "both", "EC", "256", "127.0.0.1");
     writeFiles(shared.certificatePem(), shared.pkcs8KeyPem(), shared.certificatePem());
-    try (TlsBridge bridge = new TlsBridge(Certificates.createSslContext(shared.certificatePem(), shared.pkcs8KeyPem(), shared.certificatePem()))) {
+    try (TlsBridge bridge = new TlsBridge(Certificates.createSslContext(shared.certificatePem(), shared.pkcs8KeyPem(),
+        shared.certificatePem()))) {
       BridgeClient plugin = new BridgeClient(settings(bridge));
       try (BridgeClient.Stream idle = plugin.stream("WatchAccounts", Map.of(), Duration.ofSeconds(20))) {
         callerName(plugin);
@@ -176,7 +190,8 @@ class CertificatesTest {
   }
 
   private Settings settings(TlsBridge bridge) {
-    return new Settings(bridge.address() + "/", dir.resolve("no-secret"), new Path[] {dir.resolve("tls.crt"), dir.resolve("tls.key"), dir.resolve("ca.crt")}, dir, Duration.ofSeconds(1), Duration.ofSeconds(1));
+    return new Settings(bridge.address() + "/", dir.resolve("no-secret"), new Path[] {dir.resolve("tls.crt"),
+        dir.resolve("tls.key"), dir.resolve("ca.crt")}, dir, Duration.ofSeconds(1), Duration.ofSeconds(1));
   }
 
   private void writeFiles(byte[] certificate, byte[] key, byte[] cas) throws Exception {
@@ -233,7 +248,8 @@ class CertificatesTest {
         caller = e.getRemoteAddress();
         String name = ((HttpsExchange) e).getSSLSession().getPeerPrincipal().getName().replaceAll("CN=", "");
         boolean secret = e.getRequestHeaders().containsKey("Authorization");
-        byte[] body = ("{\"version\":\"" + name + (secret ? " with a secret" : "") + "\"}").getBytes(StandardCharsets.UTF_8);
+        byte[] body = ("{\"version\":\"" + name + (secret ? " with a secret" : "") + "\"}")
+            .getBytes(StandardCharsets.UTF_8);
         e.sendResponseHeaders(200, body.length);
         e.getResponseBody().write(body);
         e.close();

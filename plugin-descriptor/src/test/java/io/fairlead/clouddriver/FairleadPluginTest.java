@@ -30,7 +30,8 @@ class FairleadPluginTest {
     URL[] classes = {FairleadPlugin.class.getProtectionDomain().getCodeSource().getLocation()};
     try (URLClassLoader loader = new URLClassLoader(classes, application)) {
       PrivilegedSpringPlugin plugin = (PrivilegedSpringPlugin) loader.loadClass(FairleadPlugin.class.getName())
-          .getConstructor(PluginWrapper.class).newInstance(new PluginWrapper(new DefaultPluginManager(), new DefaultPluginDescriptor(), null, loader));
+          .getConstructor(PluginWrapper.class)
+              .newInstance(new PluginWrapper(new DefaultPluginManager(), new DefaultPluginDescriptor(), null, loader));
       DefaultListableBeanFactory beans = new DefaultListableBeanFactory();
       beans.registerSingleton("environment", new StandardEnvironment());
       plugin.registerBeanDefinitions(beans);

@@ -73,7 +73,8 @@ final class FakeBridge implements AutoCloseable {
   }
 
   Settings settings(Duration startTimeout) {
-    return new Settings("http://127.0.0.1:" + port + "/", dir.resolve("secret"), new Path[3], dir.resolve("state"), startTimeout, Duration.ofSeconds(20));
+    return new Settings("http://127.0.0.1:" + port + "/", dir.resolve("secret"), new Path[3], dir.resolve("state"),
+        startTimeout, Duration.ofSeconds(20));
   }
 
   void stop() {
@@ -88,7 +89,8 @@ final class FakeBridge implements AutoCloseable {
   private void serve() {
     String service = "/fairlead.clouddriver.v1.ClouddriverService/";
     server.createContext(service + "Execute", e -> stream(e, execute));
-    server.createContext(service + "Rollout", e -> stream(e, rollouts.isEmpty() ? error("invalid_argument") : rollouts.remove()));
+    server.createContext(service + "Rollout", e ->
+        stream(e, rollouts.isEmpty() ? error("invalid_argument") : rollouts.remove()));
     server.createContext(service + "ReportTaskPolls", e -> unary(e, request -> {
       request.path("tasks").forEach(task -> polls.add(task.asText()));
       return "{}";
@@ -130,7 +132,8 @@ final class FakeBridge implements AutoCloseable {
   }
 
   private void unary(HttpExchange e, Function<JsonNode, String> responder) throws IOException {
-    byte[] body = responder.apply(BridgeClient.JSON.readTree(e.getRequestBody().readAllBytes())).getBytes(StandardCharsets.UTF_8);
+    byte[] body = responder.apply(BridgeClient.JSON.readTree(e.getRequestBody().readAllBytes()))
+        .getBytes(StandardCharsets.UTF_8);
     e.sendResponseHeaders(200, body.length);
     e.getResponseBody().write(body);
     e.close();
@@ -166,7 +169,8 @@ final class FakeBridge implements AutoCloseable {
   }
 
   static void frame(OutputStream out, String name, String text) {
-    envelope(out, 0, "{\"" + name + "\":\"" + Base64.getEncoder().encodeToString(text.getBytes(StandardCharsets.UTF_8)) + "\"}");
+    envelope(out, 0, "{\"" + name + "\":\"" + Base64.getEncoder()
+        .encodeToString(text.getBytes(StandardCharsets.UTF_8)) + "\"}");
   }
 
   static void exit(OutputStream out, String exit) {
@@ -187,8 +191,10 @@ final class FakeBridge implements AutoCloseable {
   static String list(boolean complete, String... names) {
     StringBuilder accounts = new StringBuilder();
     for (String name : names) {
-      accounts.append(accounts.length() == 0 ? "" : ",").append("{\"name\":\"" + name + "\",\"definition\":{\"name\":\"" + name
-          + "\",\"kubectlExecutable\":\"agent://" + name + "\",\"future\":1},\"cachingAgents\":[\"" + name + "/Core\"],\"types\":[\"pod\"]}");
+      accounts.append(accounts.length() == 0 ? "" : ",")
+          .append("{\"name\":\"" + name + "\",\"definition\":{\"name\":\"" + name
+          + "\",\"kubectlExecutable\":\"agent://" + name + "\",\"future\":1},\"cachingAgents\":[\"" + name
+          + "/Core\"],\"types\":[\"pod\"]}");
     }
     return "{\"revision\":\"r\"," + (complete ? "\"complete\":true," : "") + "\"accounts\":[" + accounts + "]}";
   }

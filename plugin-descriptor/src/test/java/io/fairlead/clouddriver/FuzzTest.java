@@ -41,8 +41,10 @@ class FuzzTest {
   /** The number of inputs for tests that run in memory, that use sockets or files, or load keys. */
   private static final int FAST_INPUTS = 2000, SLOW_INPUTS = 200, CERTIFICATE_INPUTS = 50;
   /** Tokens that commonly break parsers. */
-  private static final List<String> TOKENS = List.of("{", "}", "[", "]", "\"", ":", ",", "null", "true", "-1", "1e999", "99999999999999999999", "\\", "\\E", "\\Q", "*", "(", "\u0000", "\n", "\r",
-      "ä", "\ud800", "\"accounts\"", "\"name\"", "\"definition\"", "\"exit\"", "\"stdout\"", "\"stderr\"", "\"error\"", "\"capture\"", "-----", "BEGIN ", "=", " ", "/", "%", "://");
+  private static final List<String> TOKENS = List.of("{", "}", "[", "]", "\"", ":", ",", "null", "true", "-1", "1e999",
+      "99999999999999999999", "\\", "\\E", "\\Q", "*", "(", "\u0000", "\n", "\r",
+      "ä", "\ud800", "\"accounts\"", "\"name\"", "\"definition\"", "\"exit\"", "\"stdout\"", "\"stderr\"", "\"error\"",
+      "\"capture\"", "-----", "BEGIN ", "=", " ", "/", "%", "://");
 
   @TempDir Path dir;
 
@@ -106,8 +108,10 @@ class FuzzTest {
     return text.getBytes(StandardCharsets.UTF_8);
   }
 
-  private static final String[] FRAMES = {"{}", "{\"stdout\":\"e30=\"}", "{\"stderr\":\"YQ==\"}", "{\"exit\":{}}", "{\"exit\":{\"code\":1,\"killed\":true}}",
-    "{\"error\":{\"code\":\"unavailable\",\"message\":\"m\"}}", "{\"stdout\":5}", "{\"stderr\":{}}", "[]", "5", "null", ""};
+  private static final String[] FRAMES = {"{}", "{\"stdout\":\"e30=\"}", "{\"stderr\":\"YQ==\"}", "{\"exit\":{}}",
+      "{\"exit\":{\"code\":1,\"killed\":true}}",
+    "{\"error\":{\"code\":\"unavailable\",\"message\":\"m\"}}", "{\"stdout\":5}", "{\"stderr\":{}}", "[]", "5",
+    "null", ""};
 
   /** Returns a mutated, and sometimes truncated, bridge response. */
   private static byte[] randomResponse(Random random) throws IOException {
@@ -115,7 +119,8 @@ class FuzzTest {
     for (int frames = random.nextInt(5); frames >= 0; frames--) {
       byte[] content = bytes(mutate(random, FRAMES));
       int length = random.nextInt(30) == 0 ? random.nextInt() : content.length;
-      out.write(ByteBuffer.allocate(5 + content.length).put((byte) (random.nextInt(3) == 0 ? random.nextInt() : 0)).putInt(length).put(content).array());
+      out.write(ByteBuffer.allocate(5 + content.length).put((byte) (random.nextInt(3) == 0 ? random.nextInt() : 0))
+          .putInt(length).put(content).array());
     }
     byte[] all = out.toByteArray();
     return random.nextInt(4) == 0 ? Arrays.copyOf(all, random.nextInt(all.length)) : all;
@@ -151,13 +156,15 @@ class FuzzTest {
   @Test
   void returnsResultForAnyCommandAndResponse() throws Exception {
     try (FakeBridge bridge = new FakeBridge(dir)) {
-      AgentJobExecutor executor = new AgentJobExecutor(null, new BridgeClient(bridge.settings()), Duration.ofSeconds(20), BridgeClient.IDLE_TIMEOUT);
+      AgentJobExecutor executor = new AgentJobExecutor(null, new BridgeClient(bridge.settings()),
+          Duration.ofSeconds(20), BridgeClient.IDLE_TIMEOUT);
       fuzz(SLOW_INPUTS, (random, n) -> {
         byte[] response = randomResponse(random);
         bridge.execute = (request, out) -> out.write(response);
         List<String> command = new ArrayList<>(List.of("agent://" + mutate(random, "prod", "")));
         for (int words = random.nextInt(6); words > 0; words--) {
-          command.add(random.nextInt(20) == 0 ? null : mutate(random, "get", "delete", "-o", "--namespace", "rollout", "history", "namespace", ""));
+          command.add(random.nextInt(20) == 0 ? null
+              : mutate(random, "get", "delete", "-o", "--namespace", "rollout", "history", "namespace", ""));
         }
         try {
           JobResult<String> result = executor.runJob(new JobRequest(command));
@@ -174,8 +181,10 @@ class FuzzTest {
     }
   }
 
-  private static final String[] LISTS = {FakeBridge.list(true, "a", "b"), FakeBridge.list(false, "c"), FakeBridge.list(true), "{\"unchanged\":true}",
-    FakeBridge.listWithCapture("{\"stored\":[\"team-*\",\"x\"],\"configured\":[\"*\"],\"except\":[\"team-a*b\"],\"names\":[\"team-c\"]}", "a")};
+  private static final String[] LISTS = {FakeBridge.list(true, "a", "b"), FakeBridge.list(false, "c"),
+      FakeBridge.list(true), "{\"unchanged\":true}",
+    FakeBridge.listWithCapture(
+    "{\"stored\":[\"team-*\",\"x\"],\"configured\":[\"*\"],\"except\":[\"team-a*b\"],\"names\":[\"team-c\"]}", "a")};
 
   @Test
   void acceptsAnyAccountList() throws Exception {
@@ -208,8 +217,10 @@ class FuzzTest {
 
   @Test
   void startsWithAnyStateFile() throws Exception {
-    Settings settings = new Settings("http://127.0.0.1:1", dir.resolve("none"), new Path[3], dir, Duration.ofMillis(1), Duration.ofSeconds(1));
-    String file = "{\"accounts\":[{\"name\":\"a\",\"definition\":{\"name\":\"a\",\"kubectlExecutable\":\"agent://a\"}}],\"capture\":{\"stored\":[\"x*\"]},\"expected\":[\"e\"]}";
+    Settings settings = new Settings("http://127.0.0.1:1", dir.resolve("none"), new Path[3], dir, Duration.ofMillis(1),
+        Duration.ofSeconds(1));
+    String file =
+        "{\"accounts\":[{\"name\":\"a\",\"definition\":{\"name\":\"a\",\"kubectlExecutable\":\"agent://a\"}}],\"capture\":{\"stored\":[\"x*\"]},\"expected\":[\"e\"]}";
     fuzz(SLOW_INPUTS, (random, n) -> {
       Files.write(dir.resolve("accounts.json"), bytes(mutate(random, file, "")));
       AccountWatcher accounts = new AccountWatcher(new BridgeClient(settings), settings);
@@ -225,9 +236,11 @@ class FuzzTest {
   void parsesSettingsOrReportsInvalidKey() {
     fuzz(SLOW_INPUTS, (random, n) -> {
       Map<String, Object> values = new HashMap<>();
-      for (String key : List.of("bridge", "secretFile", "certificateFile", "keyFile", "caFile", "stateDir", "startTimeoutSeconds", "unheard")) {
+      for (String key : List.of("bridge", "secretFile", "certificateFile", "keyFile", "caFile", "stateDir",
+          "startTimeoutSeconds", "unheard")) {
         if (random.nextInt(3) == 0) {
-          values.put(Settings.PREFIX + key, mutate(random, "http://127.0.0.1:9092", "https://bridge:9092/", "/var/run/secret", "60", "9223372036854775807", ""));
+          values.put(Settings.PREFIX + key, mutate(random, "http://127.0.0.1:9092", "https://bridge:9092/",
+              "/var/run/secret", "60", "9223372036854775807", ""));
         }
       }
       values.put("jobs.local.timeout-minutes", mutate(random, "10", "9223372036854775807"));
@@ -245,7 +258,8 @@ class FuzzTest {
 
   @Test
   void parsesCertificatesOrReportsInvalidSetting() throws Exception {
-    List<CertificatesTest.TestCertificate> certificates = List.of(new CertificatesTest.TestCertificate(dir, "rsa", "RSA", "2048", "127.0.0.1"), new CertificatesTest.TestCertificate(dir, "ec", "EC", "256", "127.0.0.1"));
+    List<CertificatesTest.TestCertificate> certificates = List.of(new CertificatesTest.TestCertificate(dir, "rsa",
+        "RSA", "2048", "127.0.0.1"), new CertificatesTest.TestCertificate(dir, "ec", "EC", "256", "127.0.0.1"));
     List<byte[][]> files = new ArrayList<>();
     for (CertificatesTest.TestCertificate p : certificates) {
       files.add(new byte[][] {p.certificatePem(), p.pkcs8KeyPem(), p.certificatePem()});
@@ -258,7 +272,8 @@ class FuzzTest {
       try {
         Certificates.createSslContext(pem[0], pem[1], pem[2]);
       } catch (GeneralSecurityException rejected) {
-        assertTrue(rejected.getMessage().matches("(?s)(certificate|key|ca)File: .*"), "it names no setting: " + rejected);
+        assertTrue(rejected.getMessage().matches("(?s)(certificate|key|ca)File: .*"),
+            "it names no setting: " + rejected);
       }
     });
   }

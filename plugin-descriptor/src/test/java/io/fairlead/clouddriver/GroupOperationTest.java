@@ -315,7 +315,8 @@ class GroupOperationTest {
   @Test
   void failsWithoutRetryIfTheBridgeRejectsTheRollout() {
     bridge.rollouts.addAll(List.of(FakeBridge.error("unavailable"), FakeBridge.error("unimplemented")));
-    assertEquals("group fleet: the bridge rejected the request: no (unimplemented); nothing was changed", failureOf(this::deploy));
+    assertEquals("group fleet: the bridge rejected the request: no (unimplemented); nothing was changed",
+        failureOf(this::deploy));
     assertEquals(2, rollouts().size());
   }
 
@@ -352,7 +353,8 @@ class GroupOperationTest {
 
   @Test
   void retriesAReadWhileTheBridgeIsUnavailableOrBusy() {
-    List<FakeBridge.Responder> responders = List.of(FakeBridge.error("unavailable"), FakeBridge.error("resource_exhausted"),
+    List<FakeBridge.Responder> responders = List.of(FakeBridge.error("unavailable"),
+        FakeBridge.error("resource_exhausted"),
         frames("{}"), this::respondToRead);
     AtomicInteger calls = new AtomicInteger();
     bridge.execute = (request, out) -> responders.get(calls.getAndIncrement()).write(request, out);

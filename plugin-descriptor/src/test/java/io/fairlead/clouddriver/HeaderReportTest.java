@@ -60,7 +60,8 @@ class HeaderReportTest {
   @Test
   void reportsRequestLimitAndAccountNames() {
     report.onApplicationEvent(new FakeWebServerInitializedEvent(null, new NewProtocol()));
-    assertEquals(Map.of("Fairlead-Max-Header-Bytes", "262144", "Fairlead-Account-Count", "2", "Fairlead-Accounts-Bytes", "8"), report.headers());
+    assertEquals(Map.of("Fairlead-Max-Header-Bytes", "262144", "Fairlead-Account-Count", "2", "Fairlead-Accounts-Bytes",
+        "8"), report.headers());
   }
 
   @Test

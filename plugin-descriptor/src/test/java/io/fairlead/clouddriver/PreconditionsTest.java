@@ -34,13 +34,16 @@ class PreconditionsTest {
   void acceptsMySqlAndMariaDb() {
     assertEquals(List.of(), findProblems());
     assertEquals(List.of(), findProblems("sql.connectionPools.default.jdbcUrl", "jdbc:mariadb://m/clouddriver"));
-    assertEquals(List.of(), findProblems("sql.connectionPools.default.jdbcUrl", "encrypted:secrets-manager!r:us-west-2!s:clouddriver!k:url"));
-    assertEquals(List.of(), findProblems("spinnaker.extensibility.plugins.Armory.Kubesvc.enabled", "false", "armory.kubesvc.enabled", "false"));
+    assertEquals(List.of(), findProblems("sql.connectionPools.default.jdbcUrl",
+        "encrypted:secrets-manager!r:us-west-2!s:clouddriver!k:url"));
+    assertEquals(List.of(), findProblems("spinnaker.extensibility.plugins.Armory.Kubesvc.enabled", "false",
+        "armory.kubesvc.enabled", "false"));
   }
 
   @Test
   void rejectsArmoryScaleAgent() {
-    assertProblem("set spinnaker.extensibility.plugins.Armory.Kubesvc.enabled to false", "spinnaker.extensibility.plugins.Armory.Kubesvc.enabled", "true");
+    assertProblem("set spinnaker.extensibility.plugins.Armory.Kubesvc.enabled to false",
+        "spinnaker.extensibility.plugins.Armory.Kubesvc.enabled", "true");
     assertProblem("set armory.kubesvc.enabled to false", "armory.kubesvc.enabled", "TRUE");
   }
 
@@ -52,8 +55,10 @@ class PreconditionsTest {
 
   @Test
   void rejectsPostgresWithoutLeakingUrl() {
-    assertProblem("begins with \"jdbc:postgresql:\"", "sql.connectionPools.default.jdbcUrl", "jdbc:postgresql://user:hunter2@db/clouddriver");
-    assertTrue(!findProblems("sql.connectionPools.default.jdbcUrl", "jdbc:postgresql://user:hunter2@db/clouddriver").toString().contains("hunter2"));
+    assertProblem("begins with \"jdbc:postgresql:\"", "sql.connectionPools.default.jdbcUrl",
+        "jdbc:postgresql://user:hunter2@db/clouddriver");
+    assertTrue(!findProblems("sql.connectionPools.default.jdbcUrl", "jdbc:postgresql://user:hunter2@db/clouddriver")
+        .toString().contains("hunter2"));
   }
 
   @Test
@@ -61,11 +66,13 @@ class PreconditionsTest {
     String p = Settings.PREFIX;
     assertEquals(List.of(), findProblems(p + "bridge", "http://localhost:9092"));
     assertEquals(List.of(), findProblems(p + "bridge", "http://[::1]:9092"));
-    assertEquals(List.of(), findProblems(p + "bridge", "https://fairlead-bridge:9092/", p + "certificateFile", "/t/tls.crt", p + "keyFile", "/t/tls.key", p + "caFile", "/t/ca.crt"));
+    assertEquals(List.of(), findProblems(p + "bridge", "https://fairlead-bridge:9092/", p + "certificateFile",
+        "/t/tls.crt", p + "keyFile", "/t/tls.key", p + "caFile", "/t/ca.crt"));
     assertProblem("requires mutual TLS", p + "bridge", "http://fairlead-bridge:9092");
     assertProblem("requires mutual TLS", p + "bridge", "http://10.1.2.3:9092");
     assertProblem("requires mutual TLS", p + "bridge", "http://127.0.0.1.evil.example:9092");
-    assertProblem("keyFile: required", p + "bridge", "https://fairlead-bridge:9092", p + "certificateFile", "/t/tls.crt", p + "caFile", "/t/ca.crt");
+    assertProblem("keyFile: required", p + "bridge", "https://fairlead-bridge:9092", p + "certificateFile",
+        "/t/tls.crt", p + "caFile", "/t/ca.crt");
     assertProblem("\"127.0.0.1:9092\" is not a valid address", p + "bridge", "127.0.0.1:9092");
     assertProblem("\"ftp://x\" is not a valid address", p + "bridge", "ftp://x");
     assertProblem("is not a valid address", p + "bridge", "https:///x");
