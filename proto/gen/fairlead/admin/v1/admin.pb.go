@@ -4,8 +4,9 @@
 // 	protoc        (unknown)
 // source: fairlead/admin/v1/admin.proto
 
-// What operators and the CLI call on a bridge, port 8082. Connect, gRPC or gRPC-Web; "Authorization: Bearer TOKEN" with the
-// token of the bridge's admin.tokenFile, a token with a role (CreateToken), or one of an OIDC provider (admin.oidc).
+// The bridge's admin API for operators and the CLI, on port 8082. It supports Connect, gRPC and gRPC-Web. Authenticate
+// with "Authorization: Bearer TOKEN", using the token in the bridge's admin.tokenFile, a token with a role
+// (CreateToken), or an OIDC token (admin.oidc).
 
 package adminv1
 
@@ -66,22 +67,23 @@ type GetStatusResponse struct {
 	Version string                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
 	Bridge  string                 `protobuf:"bytes,2,opt,name=bridge,proto3" json:"bridge,omitempty"`
 	Started *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=started,proto3" json:"started,omitempty"`
-	// "sha256:…" of the CA certificate's public key; agents pin it.
+	// The pin that agents use: "sha256:…" of the CA certificate's public key.
 	CaPin    string     `protobuf:"bytes,4,opt,name=ca_pin,json=caPin,proto3" json:"ca_pin,omitempty"`
 	Sessions []*Session `protobuf:"bytes,5,rep,name=sessions,proto3" json:"sessions,omitempty"`
-	// Empty when all is well.
+	// Empty if the bridge is healthy.
 	Problems     []string `protobuf:"bytes,6,rep,name=problems,proto3" json:"problems,omitempty"`
 	RowsWritten  uint64   `protobuf:"varint,7,opt,name=rows_written,json=rowsWritten,proto3" json:"rows_written,omitempty"`
 	LinksWritten uint64   `protobuf:"varint,8,opt,name=links_written,json=linksWritten,proto3" json:"links_written,omitempty"`
 	Operations   uint64   `protobuf:"varint,9,opt,name=operations,proto3" json:"operations,omitempty"`
-	// Where agents dial, as far as the configuration tells; may be empty.
+	// The address that agents connect to, according to the configuration. May be empty.
 	AgentsAddress string `protobuf:"bytes,10,opt,name=agents_address,json=agentsAddress,proto3" json:"agents_address,omitempty"`
-	// The key that seals what is stored encrypted, and the others of the key file, by their ids.
+	// The ID of the current encryption key, and the IDs of the other keys in the key file.
 	SealingKey string   `protobuf:"bytes,11,opt,name=sealing_key,json=sealingKey,proto3" json:"sealing_key,omitempty"`
 	FormerKeys []string `protobuf:"bytes,12,rep,name=former_keys,json=formerKeys,proto3" json:"former_keys,omitempty"`
-	// All bridges that live, this one first.
+	// All running bridges, starting with this one.
 	Bridges []*Bridge `protobuf:"bytes,13,rep,name=bridges,proto3" json:"bridges,omitempty"`
-	// The DNS names and IP addresses of the certificate that agents see; empty where the bridge shows them none.
+	// The DNS names and IP addresses in the certificate that agents see. Empty if the bridge presents no certificate to
+	// agents.
 	AgentsTlsNames []string `protobuf:"bytes,14,rep,name=agents_tls_names,json=agentsTlsNames,proto3" json:"agents_tls_names,omitempty"`
 	// The registry that has the agent image and chart (agents.registry); empty if it is not set.
 	AgentsRegistry string `protobuf:"bytes,15,opt,name=agents_registry,json=agentsRegistry,proto3" json:"agents_registry,omitempty"`
@@ -247,7 +249,7 @@ type Bridge struct {
 	Name    string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Version string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
 	Started *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=started,proto3" json:"started,omitempty"`
-	// What is wrong with it, but for accounts that do not work; known of the bridge that is asked alone.
+	// The bridge's problems, excluding account problems. Set only for the bridge that handles the request.
 	Problems      []string `protobuf:"bytes,4,rep,name=problems,proto3" json:"problems,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -321,7 +323,7 @@ type Session struct {
 	Since         *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"`
 	Accounts      []string               `protobuf:"bytes,7,rep,name=accounts,proto3" json:"accounts,omitempty"`
 	Capability    uint32                 `protobuf:"varint,8,opt,name=capability,proto3" json:"capability,omitempty"`
-	// Why the agent should be upgraded; empty: it need not be.
+	// Why the agent should be upgraded. Empty if no upgrade is needed.
 	Outdated      string `protobuf:"bytes,9,opt,name=outdated,proto3" json:"outdated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -422,7 +424,7 @@ func (x *Session) GetOutdated() string {
 
 type ListAgentsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Those alone that should be upgraded.
+	// List only the agents that should be upgraded.
 	Outdated      bool `protobuf:"varint,1,opt,name=outdated,proto3" json:"outdated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -468,11 +470,11 @@ func (x *ListAgentsRequest) GetOutdated() bool {
 type ListAgentsResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Agents []*Agent               `protobuf:"bytes,1,rep,name=agents,proto3" json:"agents,omitempty"`
-	// What this bridge can do, and the oldest agents that it serves (link.Capability).
+	// This bridge's capability, and the minimum capability that it requires of agents (link.Capability).
 	Capability        uint32 `protobuf:"varint,2,opt,name=capability,proto3" json:"capability,omitempty"`
 	MinimumCapability uint32 `protobuf:"varint,3,opt,name=minimum_capability,json=minimumCapability,proto3" json:"minimum_capability,omitempty"`
 	Version           string `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
-	// Why the list may be out of date, for a person; empty: it is current.
+	// A human-readable reason why the list may be out of date. Empty if it is current.
 	Warning       string `protobuf:"bytes,5,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -554,9 +556,9 @@ type Agent struct {
 	Bridge   string                 `protobuf:"bytes,5,opt,name=bridge,proto3" json:"bridge,omitempty"`
 	Since    *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"`
 	Accounts []string               `protobuf:"bytes,7,rep,name=accounts,proto3" json:"accounts,omitempty"`
-	// Why it should be upgraded; empty: it need not be.
+	// Why the agent should be upgraded. Empty if no upgrade is needed.
 	Outdated string `protobuf:"bytes,8,opt,name=outdated,proto3" json:"outdated,omitempty"`
-	// It is not served at all: it was turned away at since.
+	// The bridge rejected the agent. The since field is the time of the rejection.
 	Refused       bool `protobuf:"varint,9,opt,name=refused,proto3" json:"refused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -657,9 +659,10 @@ func (x *Agent) GetRefused() bool {
 
 type ListAccountsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Say of each account what is not as it should be (Account.findings).
+	// Include each account's findings (Account.findings).
 	Findings bool `protobuf:"varint,1,opt,name=findings,proto3" json:"findings,omitempty"`
-	// Accounts whose kinds (Account.kinds_live, kinds_pending) are wanted also if another bridge caches them. That bridge is asked.
+	// Accounts whose kinds (Account.kinds_live and kinds_pending) are included even if another bridge caches them. The
+	// kinds are fetched from that bridge.
 	KindsOf       []string `protobuf:"bytes,2,rep,name=kinds_of,json=kindsOf,proto3" json:"kinds_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -756,28 +759,35 @@ func (x *ListAccountsResponse) GetAccounts() []*Account {
 type Account struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// "connected", "stale" (known, no agent at the moment), "paused" (an agent serves it, its cache stands still), "released" (handed back to
-	// Clouddriver's own polling), "refused" (an agent declares it and does not get it), or the state of a dynamic account that no agent has declared, in lower
-	// case ("inactive", "failed").
+	// One of:
+	//
+	//	connected  an agent serves the account
+	//	stale      the account is known, but no agent is connected
+	//	paused     an agent serves the account, but cache updates are paused
+	//	released   the account was returned to Clouddriver's own polling
+	//	refused    an agent declares the account, but was rejected
+	//
+	// A dynamic account that no agent has declared has its own state in lowercase, such as "inactive" or "failed".
 	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
 	Agent         string                 `protobuf:"bytes,3,opt,name=agent,proto3" json:"agent,omitempty"`
 	LastSeen      *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=last_seen,json=lastSeen,proto3" json:"last_seen,omitempty"`
 	ServerVersion string                 `protobuf:"bytes,5,opt,name=server_version,json=serverVersion,proto3" json:"server_version,omitempty"`
 	Problem       string                 `protobuf:"bytes,6,opt,name=problem,proto3" json:"problem,omitempty"`
 	Epoch         uint64                 `protobuf:"varint,7,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// Kinds whose rows agree with the cluster, and those that do not yet.
+	// The kinds whose rows are in sync with the cluster, and the kinds that are not in sync yet.
 	KindsLive    []string `protobuf:"bytes,8,rep,name=kinds_live,json=kindsLive,proto3" json:"kinds_live,omitempty"`
 	KindsPending []string `protobuf:"bytes,9,rep,name=kinds_pending,json=kindsPending,proto3" json:"kinds_pending,omitempty"`
 	Namespaces   uint32   `protobuf:"varint,10,opt,name=namespaces,proto3" json:"namespaces,omitempty"`
-	// Since when it is as state and problem say, as far as this bridge knows.
+	// When state and problem last changed, as far as this bridge knows.
 	Since *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=since,proto3" json:"since,omitempty"`
-	// Bridges that have a session of it.
+	// The bridges that have a session for the account.
 	Bridges []string `protobuf:"bytes,12,rep,name=bridges,proto3" json:"bridges,omitempty"`
-	// As in GetAccountResponse; ListAccounts has them if it is asked for them.
+	// As in GetAccountResponse. ListAccounts includes findings only on request.
 	Findings []*Finding `protobuf:"bytes,13,rep,name=findings,proto3" json:"findings,omitempty"`
-	// Why changes of it are refused, of several freezes the one that ends last; not set: they are not.
+	// The freeze that rejects changes to the account. If several apply, the one that expires last. Unset if the account
+	// is not frozen.
 	Freeze *Freeze `protobuf:"bytes,14,opt,name=freeze,proto3" json:"freeze,omitempty"`
-	// One of the following. If several apply, the first one.
+	// The first of these values that applies:
 	//
 	//	disconnected  no agent serves the account, and operations fail
 	//	degraded      the account has another problem, such as rejected credentials
@@ -989,9 +999,10 @@ func (x *GetAccountRequest) GetName() string {
 type GetAccountResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Account *Account               `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
-	// What is not as it should be, most important first; empty: all is well.
+	// The account's problems, most important first. Empty if there are none.
 	Findings []*Finding `protobuf:"bytes,2,rep,name=findings,proto3" json:"findings,omitempty"`
-	// What its agent declared, as Clouddriver's settings of an account in JSON; without credentials, which no bridge has.
+	// The agent's declaration, as Clouddriver account settings in JSON. It contains no credentials, because agents never
+	// declare them.
 	Declaration   string `protobuf:"bytes,3,opt,name=declaration,proto3" json:"declaration,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1048,14 +1059,14 @@ func (x *GetAccountResponse) GetDeclaration() string {
 	return ""
 }
 
-// Finding is something that is not as it should be.
+// Finding is the result of a check.
 type Finding struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Which check found it: "database-rights".
+	// The name of the check, such as "database-rights".
 	Check string `protobuf:"bytes,1,opt,name=check,proto3" json:"check,omitempty"`
-	// "ok", "warning", "fault"; "skipped": it could not be checked.
+	// "ok", "warning", "fault", or "skipped" if the check could not run.
 	Level string `protobuf:"bytes,2,opt,name=level,proto3" json:"level,omitempty"`
-	// What is wrong, why, and what to do.
+	// What is wrong and why, and how to fix it.
 	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
 	Fix           string                 `protobuf:"bytes,4,opt,name=fix,proto3" json:"fix,omitempty"`
 	Since         *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
@@ -1167,9 +1178,9 @@ func (*DiagnoseRequest) Descriptor() ([]byte, []int) {
 type DiagnoseResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Findings []*Finding             `protobuf:"bytes,1,rep,name=findings,proto3" json:"findings,omitempty"`
-	// The bridge's clock.
+	// The current time on the bridge.
 	Now *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=now,proto3" json:"now,omitempty"`
-	// Where agents dial and the pin of what they find there; empty: not known.
+	// The address that agents connect to, and the CA pin for that address. Empty if unknown.
 	AgentsAddress string `protobuf:"bytes,3,opt,name=agents_address,json=agentsAddress,proto3" json:"agents_address,omitempty"`
 	CaPin         string `protobuf:"bytes,4,opt,name=ca_pin,json=caPin,proto3" json:"ca_pin,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1368,7 +1379,7 @@ func (x *SupportFile) GetContent() []byte {
 
 type SetLogLevelRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "debug", "info", "warn", "error"; empty: only tell.
+	// "debug", "info", "warn" or "error". If empty, the level is only returned.
 	Level         string `protobuf:"bytes,1,opt,name=level,proto3" json:"level,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1802,7 +1813,7 @@ func (*ResumeAccountResponse) Descriptor() ([]byte, []int) {
 type ResyncAccountRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// "pod", "CronTab.stable.example.com"; empty: all kinds.
+	// A kind such as "pod" or "CronTab.stable.example.com". Empty for all kinds.
 	Kind          string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1854,7 +1865,7 @@ func (x *ResyncAccountRequest) GetKind() string {
 
 type ResyncAccountResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What was compared, sorted.
+	// The compared groups, sorted.
 	Groups        []*ResyncedGroup `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1897,15 +1908,15 @@ func (x *ResyncAccountResponse) GetGroups() []*ResyncedGroup {
 	return nil
 }
 
-// ResyncedGroup is how the comparison of the rows of a kind ended, or of the links from it to another.
+// ResyncedGroup is the result of comparing a kind's rows, or its links to another kind.
 type ResyncedGroup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
-	// Of links: the kind that they lead to.
+	// For links, the target kind.
 	LinkedKind string `protobuf:"bytes,2,opt,name=linked_kind,json=linkedKind,proto3" json:"linked_kind,omitempty"`
-	// It had differed, and was brought to agree.
+	// The cache differed and was repaired.
 	Differed bool `protobuf:"varint,3,opt,name=differed,proto3" json:"differed,omitempty"`
-	// It still differs: see the bridge's log.
+	// The cache still differs. See the bridge's log.
 	GaveUp        bool `protobuf:"varint,4,opt,name=gave_up,json=gaveUp,proto3" json:"gave_up,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1971,14 +1982,16 @@ func (x *ResyncedGroup) GetGaveUp() bool {
 
 type CreateTokenRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Patterns of account names; * stands for any characters.
+	// Account name patterns, in which * matches any characters.
 	Accounts []string `protobuf:"bytes,1,rep,name=accounts,proto3" json:"accounts,omitempty"`
-	// 0: does not expire.
+	// The token lifetime. 0 means that the token never expires.
 	TtlSeconds  uint64 `protobuf:"varint,2,opt,name=ttl_seconds,json=ttlSeconds,proto3" json:"ttl_seconds,omitempty"`
 	Description string `protobuf:"bytes,3,opt,name=description,proto3" json:"description,omitempty"`
-	// How many agents may enrol with it, each of which must keep its certificate; ttl_seconds is then the time in which they have to. 0: any number.
+	// The number of agents that may enroll with the token, or 0 for no limit. With a limit, each agent must persist its
+	// certificate, and ttl_seconds is the time allowed for enrollment.
 	Uses uint32 `protobuf:"varint,4,opt,name=uses,proto3" json:"uses,omitempty"`
-	// Empty: for agents. "viewer", "account-manager", "operator": for people who call this API; accounts are those of an account-manager.
+	// Empty for an agent token. "viewer", "account-manager" or "operator" for a user of this API. For an account-manager,
+	// accounts lists the managed accounts.
 	Role          string `protobuf:"bytes,5,opt,name=role,proto3" json:"role,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2199,7 +2212,7 @@ type Token struct {
 	LastUsed    *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=last_used,json=lastUsed,proto3" json:"last_used,omitempty"`
 	Revoked     bool                   `protobuf:"varint,7,opt,name=revoked,proto3" json:"revoked,omitempty"`
 	Uses        uint32                 `protobuf:"varint,8,opt,name=uses,proto3" json:"uses,omitempty"`
-	// How many agents have enrolled with it; only counted when uses is not 0.
+	// The number of agents that have enrolled with the token. Counted only if uses is not 0.
 	Used          uint32 `protobuf:"varint,9,opt,name=used,proto3" json:"used,omitempty"`
 	Role          string `protobuf:"bytes,10,opt,name=role,proto3" json:"role,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2554,13 +2567,13 @@ func (*ExecuteResponse_ExitCode) isExecuteResponse_Frame() {}
 
 type ListAuditRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// At most so many; 0: 100.
+	// The maximum number of entries. The default is 100.
 	Limit uint32 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
-	// Only entries before this id. 0: from the latest.
+	// List only entries before this ID. 0 starts at the newest entry.
 	Before uint64 `protobuf:"varint,2,opt,name=before,proto3" json:"before,omitempty"`
-	// Only changes of this account, or whatever else the target is; empty: all.
+	// List only changes to this account or other target. Empty for all targets.
 	Target string `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
-	// Only those of so many seconds; 0: all.
+	// List only entries that are at most this old. 0 means no limit.
 	SinceSeconds  uint64 `protobuf:"varint,4,opt,name=since_seconds,json=sinceSeconds,proto3" json:"since_seconds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2668,21 +2681,21 @@ func (x *ListAuditResponse) GetEntries() []*AuditEntry {
 	return nil
 }
 
-// AuditEntry is one change.
+// AuditEntry records one change.
 type AuditEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	At    *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=at,proto3" json:"at,omitempty"`
-	// Who: "token 12ab34cd56ef", "admin.tokenFile", "oidc SUBJECT".
+	// Who made the change, such as "token 12ab34cd56ef", "admin.tokenFile" or "oidc SUBJECT".
 	Actor         string `protobuf:"bytes,3,opt,name=actor,proto3" json:"actor,omitempty"`
 	Role          string `protobuf:"bytes,4,opt,name=role,proto3" json:"role,omitempty"`
 	RemoteAddress string `protobuf:"bytes,5,opt,name=remote_address,json=remoteAddress,proto3" json:"remote_address,omitempty"`
 	Bridge        string `protobuf:"bytes,6,opt,name=bridge,proto3" json:"bridge,omitempty"`
-	// What: "token.create", "account.remove", …
+	// The action, such as "token.create" or "account.remove".
 	Action string `protobuf:"bytes,7,opt,name=action,proto3" json:"action,omitempty"`
 	Target string `protobuf:"bytes,8,opt,name=target,proto3" json:"target,omitempty"`
 	Detail string `protobuf:"bytes,9,opt,name=detail,proto3" json:"detail,omitempty"`
-	// "ok", or why not.
+	// "ok", or the reason for the failure.
 	Outcome       string `protobuf:"bytes,10,opt,name=outcome,proto3" json:"outcome,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2827,7 +2840,7 @@ func (*RotateKeyRequest) Descriptor() ([]byte, []int) {
 type RotateKeyResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	KeyId string                 `protobuf:"bytes,1,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
-	// How many secrets were sealed anew.
+	// The number of secrets that were re-encrypted.
 	Sealed        uint32 `protobuf:"varint,2,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2879,8 +2892,8 @@ func (x *RotateKeyResponse) GetSealed() uint32 {
 
 type ReplaceAuthorityRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "prepare": there is another one, which everybody can be told of; "replace": bridges use it; "finish": the former one is forgotten.
-	// Empty: tell how it is.
+	// "prepare" generates the next CA, which can then be distributed. "replace" activates it on the bridges. "finish"
+	// removes the previous CA. If empty, the current state is only returned.
 	Step          string `protobuf:"bytes,1,opt,name=step,proto3" json:"step,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2925,13 +2938,13 @@ func (x *ReplaceAuthorityRequest) GetStep() string {
 
 type ReplaceAuthorityResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Of the authority in use.
+	// The pin of the active CA.
 	Pin string `protobuf:"bytes,1,opt,name=pin,proto3" json:"pin,omitempty"`
-	// Of the one to come; empty: there is none.
+	// The pin of the next CA. Empty if there is none.
 	NextPin string `protobuf:"bytes,2,opt,name=next_pin,json=nextPin,proto3" json:"next_pin,omitempty"`
-	// Its certificate in PEM, for Clouddrivers that call their bridge over a network.
+	// The next CA's certificate in PEM, for Clouddrivers that call their bridge over the network.
 	NextCertificate string `protobuf:"bytes,3,opt,name=next_certificate,json=nextCertificate,proto3" json:"next_certificate,omitempty"`
-	// Of those that are still believed.
+	// The pins of previous CAs that are still trusted.
 	FormerPins    []string `protobuf:"bytes,4,rep,name=former_pins,json=formerPins,proto3" json:"former_pins,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2997,23 +3010,23 @@ func (x *ReplaceAuthorityResponse) GetFormerPins() []string {
 
 type ListOperationsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Filters; empty: all.
+	// Filters. An empty filter matches all operations.
 	Account   string `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
 	Verb      string `protobuf:"bytes,2,opt,name=verb,proto3" json:"verb,omitempty"`
 	Outcome   string `protobuf:"bytes,3,opt,name=outcome,proto3" json:"outcome,omitempty"`
 	User      string `protobuf:"bytes,4,opt,name=user,proto3" json:"user,omitempty"`
 	Execution string `protobuf:"bytes,5,opt,name=execution,proto3" json:"execution,omitempty"`
-	// Changes only.
+	// List only mutations.
 	Mutations bool `protobuf:"varint,6,opt,name=mutations,proto3" json:"mutations,omitempty"`
-	// Those that the bridge received within so many seconds; 0: all.
+	// List only operations that the bridge received at most this long ago. 0 means no limit.
 	SinceSeconds uint64 `protobuf:"varint,7,opt,name=since_seconds,json=sinceSeconds,proto3" json:"since_seconds,omitempty"`
-	// One operation.
+	// List only the operation with this ID.
 	Id string `protobuf:"bytes,8,opt,name=id,proto3" json:"id,omitempty"`
-	// At most so many; 0: 100, at most 1,000.
+	// The maximum number of operations. The default is 100 and the maximum is 1,000.
 	Limit uint32 `protobuf:"varint,9,opt,name=limit,proto3" json:"limit,omitempty"`
-	// So many are left out at the start, at most 100,000.
+	// The number of operations to skip, at most 100,000.
 	Offset uint32 `protobuf:"varint,10,opt,name=offset,proto3" json:"offset,omitempty"`
-	// Only on objects that are called like this application, or like it and a dash: the names that Spinnaker takes for its own.
+	// List only operations on resources named APPLICATION or APPLICATION-*, following Spinnaker's naming convention.
 	Application   string `protobuf:"bytes,11,opt,name=application,proto3" json:"application,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3170,8 +3183,9 @@ func (x *ListOperationsResponse) GetOperations() []*Operation {
 	return nil
 }
 
-// Operation is one row of the history. It holds no bodies and no secrets. Times that are not known, because it did not come that far or its agent
-// did not say, are not set. The agent's are reckoned by the bridge's clock: the way there and the way back count as equally long.
+// Operation is one entry in the operation history. It contains no bodies or secrets. A timestamp is unset if the
+// operation did not reach that step or the agent did not report it. Agent timestamps are converted to the bridge's
+// clock, assuming equal latency in both directions.
 type Operation struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Id       string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -3180,29 +3194,32 @@ type Operation struct {
 	Target   string                 `protobuf:"bytes,4,opt,name=target,proto3" json:"target,omitempty"`
 	Mutation bool                   `protobuf:"varint,5,opt,name=mutation,proto3" json:"mutation,omitempty"`
 	User     string                 `protobuf:"bytes,6,opt,name=user,proto3" json:"user,omitempty"`
-	// Orca's.
+	// Orca's execution ID.
 	Execution string `protobuf:"bytes,7,opt,name=execution,proto3" json:"execution,omitempty"`
 	Bridge    string `protobuf:"bytes,8,opt,name=bridge,proto3" json:"bridge,omitempty"`
-	// The agent's process.
+	// The agent process.
 	Agent string `protobuf:"bytes,9,opt,name=agent,proto3" json:"agent,omitempty"`
-	// "running", "succeeded", "failed", "not_started", "cancelled", "result_lost", "unknown", "absent", "caller gone", "refused".
+	// One of "running", "succeeded", "failed", "not_started", "cancelled", "result_lost", "unknown", "absent", "caller
+	// gone" or "refused".
 	Outcome string `protobuf:"bytes,10,opt,name=outcome,proto3" json:"outcome,omitempty"`
 	Reason  string `protobuf:"bytes,11,opt,name=reason,proto3" json:"reason,omitempty"`
-	// By the bridge, from Clouddriver.
+	// When the bridge received the operation from Clouddriver.
 	Received *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=received,proto3" json:"received,omitempty"`
-	// To the agent.
+	// When the bridge sent the operation to the agent.
 	Sent *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=sent,proto3" json:"sent,omitempty"`
-	// At the agent.
+	// When the agent started and finished the operation.
 	Started  *timestamppb.Timestamp `protobuf:"bytes,14,opt,name=started,proto3" json:"started,omitempty"`
 	Finished *timestamppb.Timestamp `protobuf:"bytes,15,opt,name=finished,proto3" json:"finished,omitempty"`
-	// To Clouddriver.
+	// When the bridge responded to Clouddriver.
 	Answered *timestamppb.Timestamp `protobuf:"bytes,16,opt,name=answered,proto3" json:"answered,omitempty"`
-	// Inside the API server.
+	// The time spent in the API server.
 	ServerMs uint64 `protobuf:"varint,17,opt,name=server_ms,json=serverMs,proto3" json:"server_ms,omitempty"`
-	// Of a change, in hex: the SHA-256 of its manifests as they were sent. Of other commands it is that of their JSON (fairlead.link.v1.Operation without caller),
-	// with sorted keys and without spaces. Empty for Secrets: whoever guesses what one holds could find out by it.
+	// For a mutation, the hex SHA-256 of its manifests as sent. For a command without manifests, the hash covers its JSON
+	// (fairlead.link.v1.Operation without caller) with sorted keys and no whitespace. Empty for Secrets, because the hash
+	// could confirm a guess of their content.
 	Sha256 string `protobuf:"bytes,18,opt,name=sha256,proto3" json:"sha256,omitempty"`
-	// The name of the agent that received the operation, as in Agent.agent. Empty if no agent received it, or if an earlier bridge version recorded it.
+	// The name of the agent that received the operation, as in Agent.agent. Empty if no agent received it, or if an
+	// earlier bridge version recorded it.
 	AgentName     string `protobuf:"bytes,19,opt,name=agent_name,json=agentName,proto3" json:"agent_name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3409,7 +3426,7 @@ func (*ListOperationsModesRequest) Descriptor() ([]byte, []int) {
 
 type ListOperationsModesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What holds for accounts that no pattern covers: operations.mode.
+	// The mode of accounts that match no pattern (operations.mode).
 	DefaultMode   string            `protobuf:"bytes,1,opt,name=default_mode,json=defaultMode,proto3" json:"default_mode,omitempty"`
 	Modes         []*OperationsMode `protobuf:"bytes,2,rep,name=modes,proto3" json:"modes,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3460,7 +3477,7 @@ func (x *ListOperationsModesResponse) GetModes() []*OperationsMode {
 	return nil
 }
 
-// OperationsMode is the mode of the accounts that a pattern covers. Of several the longest pattern holds.
+// OperationsMode is the mode of the accounts that match a pattern. The longest matching pattern takes precedence.
 type OperationsMode struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Pattern string                 `protobuf:"bytes,1,opt,name=pattern,proto3" json:"pattern,omitempty"`
@@ -3524,7 +3541,7 @@ func (x *OperationsMode) GetSince() *timestamppb.Timestamp {
 
 type SetOperationsModeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "prod-eu", "prod-*"
+	// An account name or pattern, such as "prod-eu" or "prod-*".
 	Pattern string `protobuf:"bytes,1,opt,name=pattern,proto3" json:"pattern,omitempty"`
 	// "failover", "distributed", or "" for the default.
 	Mode          string `protobuf:"bytes,2,opt,name=mode,proto3" json:"mode,omitempty"`
@@ -3614,9 +3631,9 @@ func (*SetOperationsModeResponse) Descriptor() ([]byte, []int) {
 
 type IssuePluginCertificateRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// PKCS #10, DER; the key stays with who asks.
+	// A PKCS #10 request in DER. The private key stays with the caller.
 	Csr []byte `protobuf:"bytes,1,opt,name=csr,proto3" json:"csr,omitempty"`
-	// 0: a year.
+	// The certificate lifetime. The default is one year.
 	TtlSeconds    uint64 `protobuf:"varint,2,opt,name=ttl_seconds,json=ttlSeconds,proto3" json:"ttl_seconds,omitempty"`
 	Description   string `protobuf:"bytes,3,opt,name=description,proto3" json:"description,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3679,7 +3696,7 @@ type IssuePluginCertificateResponse struct {
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// The certificate in DER.
 	Certificate []byte `protobuf:"bytes,2,opt,name=certificate,proto3" json:"certificate,omitempty"`
-	// The CA of the certificate that the bridges show the plugin, in DER.
+	// The CA of the certificate that bridges present to the plugin, in DER.
 	Ca            []byte `protobuf:"bytes,3,opt,name=ca,proto3" json:"ca,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3738,12 +3755,12 @@ func (x *IssuePluginCertificateResponse) GetCa() []byte {
 
 type ListDynamicAccountsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Filters; empty: all. names: patterns, * for any characters.
+	// Filters. An empty filter matches all accounts. In names, * matches any characters.
 	Names  []string          `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
 	State  string            `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
 	Zone   string            `protobuf:"bytes,3,opt,name=zone,proto3" json:"zone,omitempty"`
 	Labels map[string]string `protobuf:"bytes,4,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// At most so many; 0: all. Only names after this one.
+	// Pagination: the maximum number of accounts (0 for no limit), and the name to continue after.
 	Limit         uint32 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
 	After         string `protobuf:"bytes,6,opt,name=after,proto3" json:"after,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3825,7 +3842,7 @@ func (x *ListDynamicAccountsRequest) GetAfter() string {
 type ListDynamicAccountsResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Accounts []*DynamicAccount      `protobuf:"bytes,1,rep,name=accounts,proto3" json:"accounts,omitempty"`
-	// What bridges found when they looked for accounts of Clouddriver's last, by source.
+	// The results of the latest scans for Clouddriver's accounts, by source.
 	Found         []*FoundAccounts `protobuf:"bytes,2,rep,name=found,proto3" json:"found,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3875,23 +3892,23 @@ func (x *ListDynamicAccountsResponse) GetFound() []*FoundAccounts {
 	return nil
 }
 
-// FoundAccounts is a look for accounts that Clouddriver has.
+// FoundAccounts is the result of one scan for Clouddriver's accounts.
 type FoundAccounts struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "stored" or "configured".
 	Source string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
 	Bridge string                 `protobuf:"bytes,2,opt,name=bridge,proto3" json:"bridge,omitempty"`
 	At     *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=at,proto3" json:"at,omitempty"`
-	// How many there are, how many patterns name, and how many of those wait for the next look.
+	// The number of accounts found, how many match the patterns, and how many of those wait for the next scan.
 	Seen     uint32 `protobuf:"varint,4,opt,name=seen,proto3" json:"seen,omitempty"`
 	Matching uint32 `protobuf:"varint,5,opt,name=matching,proto3" json:"matching,omitempty"`
 	Waiting  uint32 `protobuf:"varint,6,opt,name=waiting,proto3" json:"waiting,omitempty"`
-	// What this look took over and deleted.
+	// The number of accounts that this scan took over and deleted.
 	Taken   uint32 `protobuf:"varint,7,opt,name=taken,proto3" json:"taken,omitempty"`
 	Deleted uint32 `protobuf:"varint,8,opt,name=deleted,proto3" json:"deleted,omitempty"`
-	// Those that cannot be taken: names with reasons.
+	// The accounts that cannot be taken over, with the reason for each name.
 	Refused map[string]string `protobuf:"bytes,9,rep,name=refused,proto3" json:"refused,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Why nothing could be looked through; empty: it could.
+	// Why the scan failed. Empty if it succeeded.
 	Problem       string `protobuf:"bytes,10,opt,name=problem,proto3" json:"problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3997,28 +4014,30 @@ func (x *FoundAccounts) GetProblem() string {
 	return ""
 }
 
-// DynamicAccount is an account that was given to agents at run time. Its kubeconfig is never shown.
+// DynamicAccount is an account that was assigned to agents at run time. Its kubeconfig is never returned.
 type DynamicAccount struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// INACTIVE, TO_MIGRATE, ACTIVATING, ACTIVE, ORPHANED, FAILED, TO_DEACTIVATE, DEACTIVATING, DELETING, DELETE_FAILED.
+	// One of INACTIVE, TO_MIGRATE, ACTIVATING, ACTIVE, ORPHANED, FAILED, TO_DEACTIVATE, DEACTIVATING, DELETING or
+	// DELETE_FAILED.
 	State string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
-	// Why it is not as it should be; empty: it is.
+	// Why the account is not in its desired state. Empty if it is.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	// The zone whose agents may have it; empty: any.
+	// The zone whose agents may serve the account. Empty for any zone.
 	Zone string `protobuf:"bytes,4,opt,name=zone,proto3" json:"zone,omitempty"`
-	// The agents that have it, or had it last: "zone eu", "identity token 12ab34cd56ef".
+	// The agents that serve or last served the account, such as "zone eu" or "identity token 12ab34cd56ef".
 	Place  string            `protobuf:"bytes,5,opt,name=place,proto3" json:"place,omitempty"`
 	Agent  string            `protobuf:"bytes,6,opt,name=agent,proto3" json:"agent,omitempty"`
 	Labels map[string]string `protobuf:"bytes,7,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// JSON, without credentials.
+	// The definition in JSON, without credentials.
 	Definition string `protobuf:"bytes,8,opt,name=definition,proto3" json:"definition,omitempty"`
 	Revision   uint64 `protobuf:"varint,9,opt,name=revision,proto3" json:"revision,omitempty"`
 	Failures   uint32 `protobuf:"varint,10,opt,name=failures,proto3" json:"failures,omitempty"`
-	// How it came: "api", "armory", "migration"; "scan", "credentials", "adoption" and "armory-copy": it follows an account of Clouddriver's.
+	// The account's origin: "api", "armory" or "migration"; or "scan", "credentials", "adoption" or "armory-copy" for an
+	// account that tracks a Clouddriver account.
 	Source  string                 `protobuf:"bytes,11,opt,name=source,proto3" json:"source,omitempty"`
 	Created *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=created,proto3" json:"created,omitempty"`
-	// When the state was reached.
+	// When the account entered its state.
 	Since         *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=since,proto3" json:"since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4147,15 +4166,16 @@ func (x *DynamicAccount) GetSince() *timestamppb.Timestamp {
 
 type PutDynamicAccountsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Each a JSON object as Clouddriver and the Armory Scale Agent write accounts: name, kubeconfigContents, zoneId, namespaces, permissions, …; labels.
+	// One JSON object for each account, in the format of Clouddriver and the Armory Scale Agent (name,
+	// kubeconfigContents, zoneId, namespaces, permissions and so on), plus labels.
 	Definitions []string `protobuf:"bytes,1,rep,name=definitions,proto3" json:"definitions,omitempty"`
-	// Accounts that are there are left as they are.
+	// Leave existing accounts unchanged.
 	CreateOnly bool `protobuf:"varint,2,opt,name=create_only,json=createOnly,proto3" json:"create_only,omitempty"`
-	// New ones are activated.
+	// Activate new accounts.
 	Activate bool `protobuf:"varint,3,opt,name=activate,proto3" json:"activate,omitempty"`
-	// Say what would happen, and do nothing.
+	// Return the results without changing anything.
 	DryRun bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	// Answer when nothing more happens to them by itself, at most after so long; 0: at once.
+	// How long to wait for the accounts to reach a stable state. 0 returns immediately.
 	WaitMs        uint32 `protobuf:"varint,5,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4271,13 +4291,13 @@ func (x *PutDynamicAccountsResponse) GetResults() []*DynamicResult {
 	return nil
 }
 
-// DynamicResult is what became of one account.
+// DynamicResult is the result for one account.
 type DynamicResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// "created", "updated", "changed", "exists", "invalid", "denied", "unknown", "conflict".
+	// One of "created", "updated", "changed", "exists", "invalid", "denied", "unknown" or "conflict".
 	Code string `protobuf:"bytes,2,opt,name=code,proto3" json:"code,omitempty"`
-	// Why not, in words for a person.
+	// A human-readable reason for a failure.
 	Reason        string          `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	Account       *DynamicAccount `protobuf:"bytes,4,opt,name=account,proto3" json:"account,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -4346,13 +4366,14 @@ type ChangeDynamicAccountsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Names, or patterns with *.
 	Names []string `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
-	// "activate", "deactivate", "delete"; "seal" has Clouddriver's storage hold a reference instead of the kubeconfig, "unseal" puts it back.
+	// "activate", "deactivate", "delete", "seal" or "unseal". "seal" replaces the kubeconfig in Clouddriver's account
+	// storage with a reference, and "unseal" restores it.
 	Change string `protobuf:"bytes,2,opt,name=change,proto3" json:"change,omitempty"`
-	// With activate: the zone whose agents may have it from now on; empty: as it is.
+	// For "activate", the new zone whose agents may serve the account. Empty keeps the current zone.
 	Zone   string `protobuf:"bytes,3,opt,name=zone,proto3" json:"zone,omitempty"`
 	DryRun bool   `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	WaitMs uint32 `protobuf:"varint,5,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
-	// With seal: in earlier revisions, which Clouddriver keeps, as well.
+	// For "seal", also seal the earlier revisions that Clouddriver keeps.
 	History       bool `protobuf:"varint,6,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4476,7 +4497,7 @@ func (x *ChangeDynamicAccountsResponse) GetResults() []*DynamicResult {
 
 type DisconnectAgentRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name, or its instance.
+	// The agent's name or instance ID.
 	Agent         string `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4563,27 +4584,30 @@ func (x *DisconnectAgentResponse) GetSessions() uint32 {
 	return 0
 }
 
-// MigrationScope is what somebody wants to move over from the Armory Scale Agent or from Clouddriver's own kubectl, and what only they know.
+// MigrationScope selects the accounts to migrate from the Armory Scale Agent or from Clouddriver's built-in provider,
+// and supplies information that only the caller has.
 type MigrationScope struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Patterns of accounts, * for any characters.
+	// Account name patterns, in which * matches any characters.
 	Accounts []string `protobuf:"bytes,1,rep,name=accounts,proto3" json:"accounts,omitempty"`
-	// Accounts of agents' files.
+	// The accounts in agent configuration files.
 	Entries []*MigrationEntry `protobuf:"bytes,2,rep,name=entries,proto3" json:"entries,omitempty"`
 	// Names of accounts in Clouddriver's own configuration.
 	Configured []string `protobuf:"bytes,3,rep,name=configured,proto3" json:"configured,omitempty"`
-	// Zones of the Armory Scale Agent, and what they are now; "": any.
+	// Maps the Armory Scale Agent's zones to new zones. An empty value means any zone.
 	Zones map[string]string `protobuf:"bytes,4,rep,name=zones,proto3" json:"zones,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// The Armory Scale Agent's plugin is off, although its tables were written within the last ten minutes.
+	// Confirms that the Armory Scale Agent plugin is disabled, even if its tables were written in the last ten minutes.
 	OldPluginOff bool `protobuf:"varint,5,opt,name=old_plugin_off,json=oldPluginOff,proto3" json:"old_plugin_off,omitempty"`
-	// The Armory Scale Agent's plugin may be on: accounts are given to agents, and their caching waits until they are applied without this.
+	// Allows the Armory Scale Agent plugin to stay enabled. Accounts are assigned to agents, but caching starts only when
+	// the migration is applied again without this option.
 	Prepare bool `protobuf:"varint,6,opt,name=prepare,proto3" json:"prepare,omitempty"`
-	// Accounts that Clouddriver has in its own configuration and storage, and not those of the Armory Scale Agent. The plugin of the bridge that is asked tells
-	// them.
+	// Migrate the accounts in Clouddriver's own configuration and storage instead of the Armory Scale Agent's accounts.
+	// The plugin of the called bridge reports them.
 	Clouddriver bool `protobuf:"varint,7,opt,name=clouddriver,proto3" json:"clouddriver,omitempty"`
-	// At most so many are moved by one call; 0: all.
+	// The maximum number of accounts to migrate in one call. 0 means no limit.
 	Maximum uint32 `protobuf:"varint,8,opt,name=maximum,proto3" json:"maximum,omitempty"`
-	// Kubeconfigs by account. Each is taken instead of what kubesvc_accounts has; the account's other settings stay.
+	// Kubeconfigs by account name. Each overrides the kubeconfig in kubesvc_accounts, and the account's other settings
+	// are kept.
 	Kubeconfigs   map[string]string `protobuf:"bytes,9,rep,name=kubeconfigs,proto3" json:"kubeconfigs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4687,9 +4711,10 @@ type MigrationEntry struct {
 	File  string                 `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
 	Name  string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Zone  string                 `protobuf:"bytes,3,opt,name=zone,proto3" json:"zone,omitempty"`
-	// JSON with kubeconfigContents, where the account shall be given to agents; empty: its agent brings it.
+	// The definition in JSON, with kubeconfigContents, if the account should become a dynamic account. Empty if its agent
+	// declares it.
 	Definition string `protobuf:"bytes,4,opt,name=definition,proto3" json:"definition,omitempty"`
-	// Why it cannot be given to agents although that was asked for.
+	// Why the account cannot become a dynamic account as requested.
 	Problem       string `protobuf:"bytes,5,opt,name=problem,proto3" json:"problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4806,9 +4831,10 @@ func (x *PlanMigrationRequest) GetScope() *MigrationScope {
 
 type PlanMigrationResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By name.
+	// Sorted by account name.
 	Steps []*MigrationStep `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`
-	// What becomes of the settings of the Armory Scale Agent's plugin in a profile of Clouddriver. Only the command line, which reads the file, fills it.
+	// How the Armory Scale Agent plugin's settings in a Clouddriver profile are migrated. Only the CLI, which reads the
+	// profile, sets this field.
 	Settings      []*Finding `protobuf:"bytes,2,rep,name=settings,proto3" json:"settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4863,17 +4889,17 @@ type MigrationStep struct {
 	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
 	// "kubesvc_accounts", or a file.
 	Source string `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
-	// Where it is now, and what it becomes.
+	// How the account is served now, and how it will be served after the migration.
 	Now     string `protobuf:"bytes,3,opt,name=now,proto3" json:"now,omitempty"`
 	Becomes string `protobuf:"bytes,4,opt,name=becomes,proto3" json:"becomes,omitempty"`
-	// "ready", "here" (nothing to do), "blocked".
+	// "ready", "here" (nothing to do) or "blocked".
 	Verdict string `protobuf:"bytes,5,opt,name=verdict,proto3" json:"verdict,omitempty"`
-	// Why it is blocked, and what to do.
+	// Why the account is blocked, and how to fix it.
 	Problem string   `protobuf:"bytes,6,opt,name=problem,proto3" json:"problem,omitempty"`
 	Fix     string   `protobuf:"bytes,7,opt,name=fix,proto3" json:"fix,omitempty"`
 	Notes   []string `protobuf:"bytes,8,rep,name=notes,proto3" json:"notes,omitempty"`
 	Zone    string   `protobuf:"bytes,9,opt,name=zone,proto3" json:"zone,omitempty"`
-	// Where the kubeconfig is, if the account is blocked because it only names a Kubernetes Secret.
+	// The location of the kubeconfig, if the account is blocked because it only references a Kubernetes Secret.
 	Secret        *MigrationSecret `protobuf:"bytes,10,opt,name=secret,proto3" json:"secret,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4982,7 +5008,7 @@ func (x *MigrationStep) GetSecret() *MigrationSecret {
 // MigrationSecret is a key of a Kubernetes Secret.
 type MigrationSecret struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty: Clouddriver's.
+	// Empty for Clouddriver's namespace.
 	Namespace     string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Name          string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Key           string `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
@@ -5087,10 +5113,10 @@ func (x *ApplyMigrationRequest) GetScope() *MigrationScope {
 
 type ApplyMigrationResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 0: there was nothing to move.
+	// 0 if there was nothing to migrate.
 	Wave    uint64             `protobuf:"varint,1,opt,name=wave,proto3" json:"wave,omitempty"`
 	Results []*MigrationResult `protobuf:"bytes,2,rep,name=results,proto3" json:"results,omitempty"`
-	// How many could be moved as well, but for MigrationScope.maximum.
+	// The number of ready accounts that were skipped because of MigrationScope.maximum.
 	Left          uint32 `protobuf:"varint,3,opt,name=left,proto3" json:"left,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5151,7 +5177,7 @@ type MigrationResult struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
 	Done    bool                   `protobuf:"varint,2,opt,name=done,proto3" json:"done,omitempty"`
-	// Why not, or what else there is to know.
+	// The reason for a failure, or an additional note.
 	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5210,11 +5236,11 @@ func (x *MigrationResult) GetReason() string {
 
 type RollbackMigrationRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Of this wave; 0: of any.
+	// The wave to roll back. 0 for any wave.
 	Wave uint64 `protobuf:"varint,1,opt,name=wave,proto3" json:"wave,omitempty"`
-	// Those that these patterns cover; empty: all of the wave.
+	// Roll back only the accounts that match these patterns. Empty for the whole wave.
 	Accounts []string `protobuf:"bytes,2,rep,name=accounts,proto3" json:"accounts,omitempty"`
-	// Also those that were changed since.
+	// Also roll back accounts that have changed since the migration.
 	Force         bool `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5317,9 +5343,9 @@ func (x *RollbackMigrationResponse) GetResults() []*MigrationResult {
 
 type ListWavesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty: the latest ones.
+	// Empty for the newest waves.
 	Waves []uint64 `protobuf:"varint,1,rep,packed,name=waves,proto3" json:"waves,omitempty"`
-	// At most so many; 0: 20.
+	// The maximum number of waves. The default is 20.
 	Limit         uint32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5371,7 +5397,7 @@ func (x *ListWavesRequest) GetLimit() uint32 {
 
 type ListWavesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The latest first.
+	// Newest first.
 	Waves         []*Wave `protobuf:"bytes,1,rep,name=waves,proto3" json:"waves,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5493,13 +5519,13 @@ func (x *Wave) GetAccounts() []*WaveAccount {
 type WaveAccount struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
-	// "create", "store" or "activate": what the wave does, and so what taking back undoes.
+	// The wave's action, which a rollback undoes: "create", "store" or "activate".
 	Intent string `protobuf:"bytes,2,opt,name=intent,proto3" json:"intent,omitempty"`
-	// It was taken back.
+	// The account was rolled back.
 	TakenBack bool `protobuf:"varint,3,opt,name=taken_back,json=takenBack,proto3" json:"taken_back,omitempty"`
-	// Its caching waits.
+	// The account is prepared, but caching has not started.
 	Prepared bool `protobuf:"varint,4,opt,name=prepared,proto3" json:"prepared,omitempty"`
-	// State, reason and place of the dynamic account; empty: there is none.
+	// The state, reason and place of the dynamic account. Empty if there is no such account.
 	State         string                 `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`
 	Reason        string                 `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
 	Place         string                 `protobuf:"bytes,7,opt,name=place,proto3" json:"place,omitempty"`
@@ -5640,7 +5666,7 @@ func (*GetActivityRequest) Descriptor() ([]byte, []int) {
 
 type GetActivityResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The oldest first; the last one is not over.
+	// Oldest first. The last minute is still in progress.
 	Minutes       []*Minute `protobuf:"bytes,1,rep,name=minutes,proto3" json:"minutes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5686,11 +5712,11 @@ func (x *GetActivityResponse) GetMinutes() []*Minute {
 type Minute struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Begins *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=begins,proto3" json:"begins,omitempty"`
-	// Operations that bridges received in it, and how many of them did not succeed.
+	// The number of operations that bridges received in this minute, and how many of them did not succeed.
 	Operations uint64 `protobuf:"varint,2,opt,name=operations,proto3" json:"operations,omitempty"`
 	Failed     uint64 `protobuf:"varint,3,opt,name=failed,proto3" json:"failed,omitempty"`
-	// Changes in clusters whose agents have a session at this bridge, as far as agents send their metrics (metrics.agents), and the time from
-	// the event of a watch until Clouddriver's tables had it: of half of them, and of 99 of 100, at most so long.
+	// The number of cluster changes, and upper bounds for the p50 and p99 of the cache lag from watch event to
+	// Clouddriver's cache. Covers only agents that have a session on this bridge and send metrics (metrics.agents).
 	Changes       uint64 `protobuf:"varint,4,opt,name=changes,proto3" json:"changes,omitempty"`
 	MedianMs      uint64 `protobuf:"varint,5,opt,name=median_ms,json=medianMs,proto3" json:"median_ms,omitempty"`
 	P99Ms         uint64 `protobuf:"varint,6,opt,name=p99_ms,json=p99Ms,proto3" json:"p99_ms,omitempty"`
@@ -5772,11 +5798,11 @@ func (x *Minute) GetP99Ms() uint64 {
 
 type ListApplicationsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only names that contain this, whatever its case; empty: all.
+	// List only names that contain this text, ignoring case. Empty for all names.
 	Contains string `protobuf:"bytes,1,opt,name=contains,proto3" json:"contains,omitempty"`
-	// Only those of this account; empty: of all.
+	// List only the applications of this account. Empty for all accounts.
 	Account string `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`
-	// At most so many; 0: 100, at most 1,000. Only names after this one.
+	// Pagination: the maximum number of applications (default 100, at most 1,000), and the name to continue after.
 	Limit         uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	After         string `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -5844,7 +5870,7 @@ func (x *ListApplicationsRequest) GetAfter() string {
 type ListApplicationsResponse struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Applications []*Application         `protobuf:"bytes,1,rep,name=applications,proto3" json:"applications,omitempty"`
-	// There are more after the last one.
+	// More applications follow the last one.
 	More          bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5897,7 +5923,7 @@ func (x *ListApplicationsResponse) GetMore() bool {
 type Application struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Sorted. Accounts that Clouddriver polls by itself are among them.
+	// Sorted. Includes accounts that Clouddriver polls itself.
 	Accounts      []string `protobuf:"bytes,2,rep,name=accounts,proto3" json:"accounts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5950,7 +5976,7 @@ func (x *Application) GetAccounts() []string {
 type GetApplicationRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Only what this account has of it; empty: all.
+	// Return only the resources in this account. Empty for all accounts.
 	Account       string `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6002,9 +6028,9 @@ func (x *GetApplicationRequest) GetAccount() string {
 
 type GetApplicationResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By account, then kind, namespace and name; at most 2,000.
+	// At most 2,000 resources, sorted by account, kind, namespace and name.
 	Objects []*CachedObject `protobuf:"bytes,1,rep,name=objects,proto3" json:"objects,omitempty"`
-	// There are more.
+	// The list is truncated.
 	More          bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6054,28 +6080,29 @@ func (x *GetApplicationResponse) GetMore() bool {
 	return false
 }
 
-// CachedObject is an object as Clouddriver's tables have it.
+// CachedObject is a resource in Clouddriver's cache.
 type CachedObject struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
-	// As Spinnaker groups it: "serverGroups", "serverGroupManagers", "instances", "loadBalancers", "securityGroups", …
+	// Spinnaker's category, such as "serverGroups", "serverGroupManagers", "instances", "loadBalancers" or
+	// "securityGroups".
 	Group string `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
-	// "replicaSet", "pod"
+	// The kind, such as "replicaSet" or "pod".
 	Kind      string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
 	Namespace string `protobuf:"bytes,4,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Name      string `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
-	// Spinnaker's cluster that it belongs to: "deployment web"; may be empty.
+	// The Spinnaker cluster that the resource belongs to, such as "deployment web". May be empty.
 	Cluster string `protobuf:"bytes,6,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	// When it was made in its cluster, and when its row changed last.
+	// When the resource was created, and when its row last changed.
 	Created *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=created,proto3" json:"created,omitempty"`
 	Changed *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=changed,proto3" json:"changed,omitempty"`
 	// The desired and ready replicas, if counted is true. A pod counts as one replica.
 	Counted bool   `protobuf:"varint,9,opt,name=counted,proto3" json:"counted,omitempty"`
 	Wanted  uint32 `protobuf:"varint,10,opt,name=wanted,proto3" json:"wanted,omitempty"`
 	Ready   uint32 `protobuf:"varint,11,opt,name=ready,proto3" json:"ready,omitempty"`
-	// Of a pod: "Running"; of a service: its type.
+	// A pod's phase, such as "Running", or a service's type.
 	Phase string `protobuf:"bytes,12,opt,name=phase,proto3" json:"phase,omitempty"`
-	// What controls it: "replicaSet web-7d"; empty: nothing does.
+	// The resource's controller, such as "replicaSet web-7d". Empty if there is none.
 	Owner         string `protobuf:"bytes,13,opt,name=owner,proto3" json:"owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6240,7 +6267,7 @@ func (*ListFreezesRequest) Descriptor() ([]byte, []int) {
 
 type ListFreezesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By pattern.
+	// Sorted by pattern.
 	Freezes       []*Freeze `protobuf:"bytes,1,rep,name=freezes,proto3" json:"freezes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6283,17 +6310,18 @@ func (x *ListFreezesResponse) GetFreezes() []*Freeze {
 	return nil
 }
 
-// Freeze is why and until when changes of the accounts that a pattern covers are refused. Where several patterns cover an account, each of them holds.
+// Freeze rejects changes to the accounts that match a pattern until a given time. If several freezes match an account,
+// all of them apply.
 type Freeze struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "prod-eu", "prod-*"
+	// An account name or pattern, such as "prod-eu" or "prod-*".
 	Pattern string                 `protobuf:"bytes,1,opt,name=pattern,proto3" json:"pattern,omitempty"`
 	Until   *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=until,proto3" json:"until,omitempty"`
 	Reason  string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	// Who froze them, and when.
+	// Who created the freeze, and when.
 	Actor string                 `protobuf:"bytes,4,opt,name=actor,proto3" json:"actor,omitempty"`
 	Since *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
-	// How many of the accounts that are known now it covers; in ListFreezes alone.
+	// The number of currently known accounts that match. Set only by ListFreezes.
 	Accounts      uint32 `protobuf:"varint,6,opt,name=accounts,proto3" json:"accounts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6373,11 +6401,11 @@ func (x *Freeze) GetAccounts() uint32 {
 
 type FreezeAccountsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Patterns of accounts, * for any characters.
+	// Account name patterns, in which * matches any characters.
 	Patterns []string `protobuf:"bytes,1,rep,name=patterns,proto3" json:"patterns,omitempty"`
 	// At most a year from now.
 	Until *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=until,proto3" json:"until,omitempty"`
-	// For those whose changes are refused: one line of up to 500 characters.
+	// The reason shown to users whose changes are rejected: one line of up to 500 characters.
 	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6472,7 +6500,7 @@ func (*FreezeAccountsResponse) Descriptor() ([]byte, []int) {
 
 type UnfreezeAccountsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As they were frozen: "prod-*" is another pattern than "prod-eu".
+	// The exact patterns of the freezes. "prod-*" does not lift a freeze of "prod-eu".
 	Patterns      []string `protobuf:"bytes,1,rep,name=patterns,proto3" json:"patterns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6553,11 +6581,11 @@ func (*UnfreezeAccountsResponse) Descriptor() ([]byte, []int) {
 
 type ListReceiptsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only of changes that were received within this time; 0: all that the history has.
+	// List only changes that were received at most this long ago. 0 for the whole history.
 	SinceSeconds uint64 `protobuf:"varint,1,opt,name=since_seconds,json=sinceSeconds,proto3" json:"since_seconds,omitempty"`
-	// Go on after this (ListReceiptsResponse.next); since_seconds does not count then.
+	// The cursor to continue after (ListReceiptsResponse.next). If set, since_seconds is ignored.
 	After string `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
-	// At most so many, up to 1,000; 0: 1,000.
+	// The maximum number of receipts. The default and the maximum are 1,000.
 	Limit         uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6616,9 +6644,10 @@ func (x *ListReceiptsRequest) GetLimit() uint32 {
 
 type ListReceiptsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Each is one line of JSON that ends with its signature: Ed25519, in base64, of the line without the member "signature".
+	// Each receipt is one line of JSON that ends with a base64 Ed25519 signature of the line without its "signature"
+	// member.
 	Receipts []string `protobuf:"bytes,1,rep,name=receipts,proto3" json:"receipts,omitempty"`
-	// Where to go on; empty: these were the last.
+	// The cursor for the next page. Empty on the last page.
 	Next          string `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6706,7 +6735,7 @@ func (*GetReceiptKeyRequest) Descriptor() ([]byte, []int) {
 
 type GetReceiptKeyResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// PEM, "PUBLIC KEY".
+	// A PEM block of type "PUBLIC KEY".
 	PublicKey     string `protobuf:"bytes,1,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6788,7 +6817,7 @@ func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
 type ListGroupsResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Groups []*Group               `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
-	// Why no group changes anything now; empty: they do.
+	// Why the circuit breaker has stopped all groups. Empty if it has not.
 	Stopped       string `protobuf:"bytes,2,opt,name=stopped,proto3" json:"stopped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6840,7 +6869,8 @@ func (x *ListGroupsResponse) GetStopped() string {
 
 type SetGroupRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As accounts.groups has it, as a JSON object: name, accounts, except, zones, labels, waves, maximumFailures, skipAbsent, awaitAbsent, settle.
+	// A JSON object in the format of accounts.groups: name, accounts, except, zones, labels, waves, maximumFailures,
+	// skipAbsent, awaitAbsent and settle.
 	Definition    string `protobuf:"bytes,1,opt,name=definition,proto3" json:"definition,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7002,9 +7032,9 @@ func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
 type SyncGroupRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
-	// Empty: all members.
+	// The members to sync. Empty for all members.
 	Accounts []string `protobuf:"bytes,2,rep,name=accounts,proto3" json:"accounts,omitempty"`
-	// Ask the clusters whether they would take it, and change nothing.
+	// Run a server-side dry run and change nothing.
 	DryRun        bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7065,7 +7095,8 @@ type SyncGroupResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The number of objects in the group's desired state: at most 1,000, from the last 90 days.
 	Objects uint32 `protobuf:"varint,1,opt,name=objects,proto3" json:"objects,omitempty"`
-	// Those of them that have changed in another way since, such as by a patch or a rollout that stopped. They stay as they are; deploy them again.
+	// The objects that have since changed in another way, such as by a patch or a stopped rollout. The sync skips them,
+	// so deploy them again.
 	Outdated []string                     `protobuf:"bytes,2,rep,name=outdated,proto3" json:"outdated,omitempty"`
 	Accounts []*SyncGroupResponse_Account `protobuf:"bytes,3,rep,name=accounts,proto3" json:"accounts,omitempty"`
 	// Why the rollout of the sync was rejected or stopped; empty if it succeeded.
@@ -7261,10 +7292,12 @@ type Rollout struct {
 	//	stopped      the rollout failed or was stopped; some members may have the change
 	//	interrupted  its bridge or Clouddriver stopped, and nothing resumed it
 	State string `protobuf:"bytes,9,opt,name=state,proto3" json:"state,omitempty"`
-	// Why the rollout did not succeed, or what a running rollout waits for. A rollout that waits for Orca starts this with "paused".
+	// Why the rollout did not succeed, or what a running rollout waits for. A rollout that waits for Orca starts this
+	// with "paused".
 	Reason string          `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"`
 	Waves  []*Rollout_Wave `protobuf:"bytes,11,rep,name=waves,proto3" json:"waves,omitempty"`
-	// The members that are in no wave: those that were skipped, and all members of a rollout that was rejected in preflight.
+	// The members that are in no wave: those that were skipped, and all members of a rollout that was rejected in
+	// preflight.
 	WithoutWave   []*Rollout_Member `protobuf:"bytes,12,rep,name=without_wave,json=withoutWave,proto3" json:"without_wave,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7557,11 +7590,12 @@ func (*ReleaseGroupsResponse) Descriptor() ([]byte, []int) {
 type Group struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Its accounts, in waves: each wave has a change when the one before is ready.
+	// The members, by wave. A wave receives a change when the previous wave is ready.
 	Waves []*Group_Wave `protobuf:"bytes,2,rep,name=waves,proto3" json:"waves,omitempty"`
-	// Why Clouddriver does not have it; empty: it has.
+	// Why the group is not available in Clouddriver. Empty if it is available.
 	Problem string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
-	// Of a group that was made by SetGroup: what it is, who made it, and when. Empty: the bridges' configuration has it.
+	// For a group that SetGroup created: its definition, who created it, and when. Empty for a group in the bridge
+	// configuration.
 	Definition string                 `protobuf:"bytes,4,opt,name=definition,proto3" json:"definition,omitempty"`
 	Actor      string                 `protobuf:"bytes,5,opt,name=actor,proto3" json:"actor,omitempty"`
 	Since      *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"`
@@ -7653,7 +7687,7 @@ func (x *Group) GetLast() *Group_Last {
 type SyncGroupResponse_Account struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// What it lacked; empty: it had everything.
+	// The objects that were out of sync. Empty if the member was in sync.
 	Lacked        []*SyncGroupResponse_Lacking `protobuf:"bytes,2,rep,name=lacked,proto3" json:"lacked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7705,9 +7739,9 @@ func (x *SyncGroupResponse_Account) GetLacked() []*SyncGroupResponse_Lacking {
 
 type SyncGroupResponse_Lacking struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "deployment/shop/web"
+	// The object, such as "deployment/shop/web".
 	Object string `protobuf:"bytes,1,opt,name=object,proto3" json:"object,omitempty"`
-	// There was none; otherwise it was another version.
+	// The object did not exist. If false, it had a different version.
 	Missing bool `protobuf:"varint,2,opt,name=missing,proto3" json:"missing,omitempty"`
 	// Why the object was not synced or is not healthy; empty if it was synced, or would be.
 	Problem       string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
@@ -7883,14 +7917,14 @@ func (x *Rollout_Member) GetChanged() bool {
 
 type Group_Last struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "apply", "shop/Deployment storefront-web"
+	// Such as "apply" and "shop/Deployment storefront-web".
 	Verb   string                 `protobuf:"bytes,1,opt,name=verb,proto3" json:"verb,omitempty"`
 	Target string                 `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
 	User   string                 `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`
 	Began  *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=began,proto3" json:"began,omitempty"`
-	// running, complete, partial, refused, stopped or interrupted
+	// One of running, complete, partial, refused, stopped or interrupted.
 	State string `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`
-	// What the members said whose part has ended; empty: they have the change.
+	// The result of each member that has finished. An empty value means that the member has the change.
 	Accounts      map[string]string `protobuf:"bytes,6,rep,name=accounts,proto3" json:"accounts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

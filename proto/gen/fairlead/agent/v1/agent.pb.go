@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: fairlead/agent/v1/agent.proto
 
-// What an agent calls on a bridge, port 9091, gRPC over TLS. The agent dials; nothing dials an agent.
+// The API that agents call on a bridge: gRPC over TLS on port 9091. Agents only make outbound connections.
 
 package agentv1
 
@@ -24,16 +24,17 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// EnrolRequest carries the enrolment token as metadata, or none if the certificate is renewed by its key alone.
+// EnrolRequest requests a certificate. The enrollment token is sent as metadata, and is omitted when a certificate is
+// renewed with its key alone.
 type EnrolRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// PKCS #10, DER. Its signature proves the key; of its content only the public key counts.
+	// A PKCS #10 request in DER. Its signature proves possession of the key. Only its public key is used.
 	Csr []byte `protobuf:"bytes,1,opt,name=csr,proto3" json:"csr,omitempty"`
-	// The certificate to renew, DER; its key must be the request's. Not needed with a token.
+	// The certificate to renew, in DER. Its key must match the request's key. Not needed with a token.
 	Certificate []byte `protobuf:"bytes,2,opt,name=certificate,proto3" json:"certificate,omitempty"`
-	// The agent keeps key and certificate where they outlive its process. Tokens for a number of agents are given to such agents only.
+	// The agent persists its key and certificate across restarts. Tokens with a limited number of uses require this.
 	Kept bool `protobuf:"varint,3,opt,name=kept,proto3" json:"kept,omitempty"`
-	// The agent, for the audit trail.
+	// The agent's name, for the audit log.
 	Agent         string `protobuf:"bytes,4,opt,name=agent,proto3" json:"agent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -99,12 +100,12 @@ func (x *EnrolRequest) GetAgent() string {
 
 type EnrolResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// DER, the agent's first, then the authority's.
+	// The certificate chain in DER: the agent's certificate, then the CA's.
 	Certificates [][]byte `protobuf:"bytes,1,rep,name=certificates,proto3" json:"certificates,omitempty"`
 	LifetimeMs   uint64   `protobuf:"varint,2,opt,name=lifetime_ms,json=lifetimeMs,proto3" json:"lifetime_ms,omitempty"`
-	// After this time the agent should ask for the next one.
+	// The delay after which the agent should renew the certificate.
 	RenewAfterMs uint64 `protobuf:"varint,3,opt,name=renew_after_ms,json=renewAfterMs,proto3" json:"renew_after_ms,omitempty"`
-	// The bridge's clock, milliseconds since 1970, to tell a wrong clock by.
+	// The bridge's time in Unix milliseconds, for detecting clock skew.
 	NowMs         uint64 `protobuf:"varint,4,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -4,7 +4,7 @@
 // - protoc             (unknown)
 // source: fairlead/agent/v1/agent.proto
 
-// What an agent calls on a bridge, port 9091, gRPC over TLS. The agent dials; nothing dials an agent.
+// The API that agents call on a bridge: gRPC over TLS on port 9091. Agents only make outbound connections.
 
 package agentv1
 
@@ -32,27 +32,30 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// AgentService moves the frames of fairlead.link.v1. An agent holds one connection with exactly one of each stream.
+// AgentService transports the frames of fairlead.link.v1. An agent has one connection with exactly one stream of each
+// type.
 //
-// Who the agent is, is proven by the client certificate of its TLS connection (one that Enrol gave, or one that the bridge's
-// rules know), or by metadata "fairlead-token: TOKEN" (a Kubernetes service-account token or an enrolment token; the latter also
-// as "authorization: Bearer TOKEN", which is free for what stands between agent and bridge otherwise). Where something between
-// them ends TLS, Session carries "fairlead-nonce: NONCE" (32 random bytes in hex), the bridge answers with a Challenge, and the agent
-// proves its certificate in the stream (package proof).
+// An agent authenticates with its TLS client certificate, which Enrol issued or the bridge's rules accept, or with the
+// metadata "fairlead-token: TOKEN". The token is a Kubernetes service account token or an enrollment token. An
+// enrollment token is also accepted as "authorization: Bearer TOKEN"; otherwise that header is left to proxies.
 //
-// Inventory and Operations carry "fairlead-session: SECRET" from the session's Welcome and end with it. They can
-// arrive at any bridge, which relays them to the session's bridge.
+// If a proxy terminates TLS, Session carries "fairlead-nonce: NONCE" (32 random bytes in hex). The bridge responds with
+// a Challenge, and the agent proves possession of its certificate in the stream (package proof).
 //
-// Errors: UNAUTHENTICATED (no, unknown, expired or revoked identity), PERMISSION_DENIED (an identity without that right),
-// UNAVAILABLE (the bridge stops; connect elsewhere).
+// Inventory and Operations carry "fairlead-session: SECRET" from the session's Welcome, and end with the session. They
+// can arrive at any bridge, which relays them to the session's bridge.
+//
+// Errors: UNAUTHENTICATED (missing, unknown, expired or revoked identity), PERMISSION_DENIED (the identity lacks the
+// permission), UNAVAILABLE (the bridge is shutting down; connect to another one).
 type AgentServiceClient interface {
-	// Enrol exchanges an enrolment token for a client certificate, or renews one. It may be repeated: the same token and key count once.
+	// Enrol exchanges an enrollment token for a client certificate, or renews a certificate. It is idempotent: the same
+	// token and key count as one use.
 	Enrol(ctx context.Context, in *EnrolRequest, opts ...grpc.CallOption) (*EnrolResponse, error)
-	// Session opens a session; it lives as long as this stream.
+	// Session opens a session, which lasts as long as this stream.
 	Session(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[v1.SessionUp, v1.SessionDown], error)
-	// Inventory carries what is in the clusters.
+	// Inventory carries the clusters' resources.
 	Inventory(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[v1.InventoryUp, v1.InventoryDown], error)
-	// Operations carries what Clouddriver asked for. The bridge speaks first.
+	// Operations carries Clouddriver's requests and their results. The bridge sends the first frame.
 	Operations(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[v1.OperationUp, v1.OperationDown], error)
 }
 
@@ -117,27 +120,30 @@ type AgentService_OperationsClient = grpc.BidiStreamingClient[v1.OperationUp, v1
 // All implementations must embed UnimplementedAgentServiceServer
 // for forward compatibility.
 //
-// AgentService moves the frames of fairlead.link.v1. An agent holds one connection with exactly one of each stream.
+// AgentService transports the frames of fairlead.link.v1. An agent has one connection with exactly one stream of each
+// type.
 //
-// Who the agent is, is proven by the client certificate of its TLS connection (one that Enrol gave, or one that the bridge's
-// rules know), or by metadata "fairlead-token: TOKEN" (a Kubernetes service-account token or an enrolment token; the latter also
-// as "authorization: Bearer TOKEN", which is free for what stands between agent and bridge otherwise). Where something between
-// them ends TLS, Session carries "fairlead-nonce: NONCE" (32 random bytes in hex), the bridge answers with a Challenge, and the agent
-// proves its certificate in the stream (package proof).
+// An agent authenticates with its TLS client certificate, which Enrol issued or the bridge's rules accept, or with the
+// metadata "fairlead-token: TOKEN". The token is a Kubernetes service account token or an enrollment token. An
+// enrollment token is also accepted as "authorization: Bearer TOKEN"; otherwise that header is left to proxies.
 //
-// Inventory and Operations carry "fairlead-session: SECRET" from the session's Welcome and end with it. They can
-// arrive at any bridge, which relays them to the session's bridge.
+// If a proxy terminates TLS, Session carries "fairlead-nonce: NONCE" (32 random bytes in hex). The bridge responds with
+// a Challenge, and the agent proves possession of its certificate in the stream (package proof).
 //
-// Errors: UNAUTHENTICATED (no, unknown, expired or revoked identity), PERMISSION_DENIED (an identity without that right),
-// UNAVAILABLE (the bridge stops; connect elsewhere).
+// Inventory and Operations carry "fairlead-session: SECRET" from the session's Welcome, and end with the session. They
+// can arrive at any bridge, which relays them to the session's bridge.
+//
+// Errors: UNAUTHENTICATED (missing, unknown, expired or revoked identity), PERMISSION_DENIED (the identity lacks the
+// permission), UNAVAILABLE (the bridge is shutting down; connect to another one).
 type AgentServiceServer interface {
-	// Enrol exchanges an enrolment token for a client certificate, or renews one. It may be repeated: the same token and key count once.
+	// Enrol exchanges an enrollment token for a client certificate, or renews a certificate. It is idempotent: the same
+	// token and key count as one use.
 	Enrol(context.Context, *EnrolRequest) (*EnrolResponse, error)
-	// Session opens a session; it lives as long as this stream.
+	// Session opens a session, which lasts as long as this stream.
 	Session(grpc.BidiStreamingServer[v1.SessionUp, v1.SessionDown]) error
-	// Inventory carries what is in the clusters.
+	// Inventory carries the clusters' resources.
 	Inventory(grpc.BidiStreamingServer[v1.InventoryUp, v1.InventoryDown]) error
-	// Operations carries what Clouddriver asked for. The bridge speaks first.
+	// Operations carries Clouddriver's requests and their results. The bridge sends the first frame.
 	Operations(grpc.BidiStreamingServer[v1.OperationUp, v1.OperationDown]) error
 	mustEmbedUnimplementedAgentServiceServer()
 }

@@ -4,14 +4,15 @@
 // 	protoc        (unknown)
 // source: fairlead/clouddriver/v1/clouddriver.proto
 
-// What Clouddriver's plugin calls on its bridge, 127.0.0.1:9092. Connect protocol (https://connectrpc.com/docs/protocol):
-// HTTP/1.1 POST, JSON. Unary calls can be made with curl:
+// The API that the Clouddriver plugin calls on its bridge, at 127.0.0.1:9092. It uses the Connect protocol
+// (https://connectrpc.com/docs/protocol) with HTTP/1.1 POST and JSON, so unary calls work with curl:
 //
 //   curl -H "Authorization: Bearer $(cat SECRET_FILE)" -H 'Content-Type: application/json' -d '{}' \
 //     http://127.0.0.1:9092/fairlead.clouddriver.v1.ClouddriverService/GetStatus
 //
-// Loopback is not authentication: each call carries the secret of a file that only the two containers mount. The bridge checks
-// the Host header (a loopback name), the content type and the secret, and answers unauthenticated or permission_denied.
+// A loopback address does not authenticate a caller, so each call carries a secret from a file that only the two
+// containers mount. The bridge validates the Host header (a loopback name), the content type and the secret, and
+// rejects a call with unauthenticated or permission_denied.
 
 package clouddriverv1
 
@@ -37,13 +38,13 @@ type ExecuteRequest struct {
 	// Everything after argv[0] of the JobRequest, e.g. ["--namespace=demo", "-o", "json", "get", "pod", "x"].
 	Arguments []string `protobuf:"bytes,2,rep,name=arguments,proto3" json:"arguments,omitempty"`
 	Stdin     []byte   `protobuf:"bytes,3,opt,name=stdin,proto3" json:"stdin,omitempty"`
-	// How long the caller waits; Clouddriver's jobs.local.timeout-minutes.
+	// The caller's timeout, which is Clouddriver's jobs.local.timeout-minutes.
 	TimeoutMs uint64 `protobuf:"varint,4,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
-	// Spinnaker user and execution, for the operation history; may be empty.
+	// The Spinnaker user and execution ID, for the operation history. May be empty.
 	User      string `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`
 	Execution string `protobuf:"bytes,6,opt,name=execution,proto3" json:"execution,omitempty"`
-	// What ExecuteResponse.resume said, when that answer broke off: the command goes on where it was, and nothing that was done is done again. The rest of the
-	// request is as it was, but for the time that is left.
+	// The ExecuteResponse.resume token from a stream that broke. The command continues without repeating completed work.
+	// The rest of the request must be unchanged, except that timeout_ms is the remaining time.
 	Resume string `protobuf:"bytes,7,opt,name=resume,proto3" json:"resume,omitempty"`
 	// Set for a read of a group that Clouddriver makes while the plugin plans an operation.
 	Planning      *Planning `protobuf:"bytes,8,opt,name=planning,proto3" json:"planning,omitempty"`
@@ -200,7 +201,8 @@ type ExecuteResponse struct {
 	//	*ExecuteResponse_Stderr
 	//	*ExecuteResponse_Exit
 	Frame isExecuteResponse_Frame `protobuf_oneof:"frame"`
-	// From now on any bridge of the install goes on with the command if this one breaks off; empty: nothing new.
+	// A token with which any bridge of the installation can resume the command if this stream breaks. If empty, the
+	// previous token remains valid.
 	Resume        string `protobuf:"bytes,4,opt,name=resume,proto3" json:"resume,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -303,14 +305,15 @@ func (*ExecuteResponse_Exit) isExecuteResponse_Frame() {}
 
 type Exit struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As kubectl's: 0, 1.
+	// kubectl's exit code: 0 or 1.
 	Code int32 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
-	// The command was stopped before its end, and running it again is safe: JobResult.killed, which lets Clouddriver retry. Set only for
-	// reads and for mutations that provably did not start.
+	// The command did not complete and is safe to retry. Maps to JobResult.killed, which lets Clouddriver retry. Set only
+	// for reads and for mutations that provably did not start.
 	Killed bool `protobuf:"varint,2,opt,name=killed,proto3" json:"killed,omitempty"`
-	// The answer to a planning read is the same for all members. The plugin reuses it until the operation ends.
+	// The result of this planning read is the same for all members. The plugin reuses it until the operation ends.
 	Shared bool `protobuf:"varint,3,opt,name=shared,proto3" json:"shared,omitempty"`
-	// The planning read was not run, because its answer depends on the member. The operation needs one plan for each member.
+	// The planning read was not run, because its result depends on the member. The operation needs one plan for each
+	// member.
 	NeedsMember   bool `protobuf:"varint,4,opt,name=needs_member,json=needsMember,proto3" json:"needs_member,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -376,7 +379,7 @@ func (x *Exit) GetNeedsMember() bool {
 
 type RolloutRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 32 characters at most. It is the same in every call for one operation.
+	// The rollout ID, at most 32 characters. It is the same in every call for one operation.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// The name of the group.
 	Account string `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`
@@ -392,7 +395,7 @@ type RolloutRequest struct {
 	Recorded bool `protobuf:"varint,8,opt,name=recorded,proto3" json:"recorded,omitempty"`
 	// The distinct commands of all plans.
 	Commands []*RolloutRequest_Command `protobuf:"bytes,9,rep,name=commands,proto3" json:"commands,omitempty"`
-	// One plan without a member, or the latest plan of each member. Empty if the bridge must first name the members.
+	// One plan without a member, or the latest plan of each member. Empty if the bridge must first list the members.
 	Plans []*RolloutRequest_Plan `protobuf:"bytes,10,rep,name=plans,proto3" json:"plans,omitempty"`
 	// PlanRequest.wave if this call immediately follows that request, otherwise 0.
 	PlannedWave   uint32 `protobuf:"varint,11,opt,name=planned_wave,json=plannedWave,proto3" json:"planned_wave,omitempty"`
@@ -690,7 +693,7 @@ func (*ReportTaskPollsResponse) Descriptor() ([]byte, []int) {
 
 type WatchAccountsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The caller understands WatchAccountsResponse.unchanged.
+	// The caller supports WatchAccountsResponse.unchanged.
 	Unchanged     bool `protobuf:"varint,1,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -735,16 +738,17 @@ func (x *WatchAccountsRequest) GetUnchanged() bool {
 
 type WatchAccountsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Changes with each change of the list.
+	// Changes whenever the list changes.
 	Revision string `protobuf:"bytes,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	// False while the bridge does not know all accounts yet (it has just started, the database is away): names missing
-	// from the list must not be taken out.
+	// False until the bridge has loaded all accounts, for example at startup or while the database is unavailable. While
+	// it is false, accounts that are missing from the list must not be removed.
 	Complete bool `protobuf:"varint,2,opt,name=complete,proto3" json:"complete,omitempty"`
 	// Sorted by name.
 	Accounts []*Account `protobuf:"bytes,3,rep,name=accounts,proto3" json:"accounts,omitempty"`
-	// Of accounts that Clouddriver has by itself. Absent: the bridge does not know yet, and what it said before holds.
+	// Applies to Clouddriver's own accounts. If unset, the bridge does not know yet, and the previous value still
+	// applies.
 	Capture *Capture `protobuf:"bytes,4,opt,name=capture,proto3" json:"capture,omitempty"`
-	// All is as in the last message of this stream; nothing else is set.
+	// Nothing has changed since the last message on this stream. No other field is set.
 	Unchanged     bool `protobuf:"varint,5,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -815,21 +819,22 @@ func (x *WatchAccountsResponse) GetUnchanged() bool {
 	return false
 }
 
-// Capture says which of Clouddriver's own accounts agents serve or shall serve. Patterns are of names, * for any characters.
+// Capture selects which of Clouddriver's own accounts agents serve or will serve. Patterns match account names, and *
+// matches any characters.
 type Capture struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Stored accounts whose changes are to be told (NoticeAccount); empty: none.
+	// Patterns of stored accounts whose changes must be reported with NoticeAccount. Empty matches none.
 	Stored []string `protobuf:"bytes,1,rep,name=stored,proto3" json:"stored,omitempty"`
-	// Accounts of other sources that are to be told (ReportAccounts); empty: none.
+	// Patterns of accounts from other sources that must be reported with ReportAccounts. Empty matches none.
 	Configured []string `protobuf:"bytes,2,rep,name=configured,proto3" json:"configured,omitempty"`
-	// Patterns of neither.
+	// Patterns that are excluded from both stored and configured.
 	Except []string `protobuf:"bytes,3,rep,name=except,proto3" json:"except,omitempty"`
-	// Stored accounts that Clouddriver must not serve by itself, though they may not be in the list of accounts yet.
+	// Stored accounts that Clouddriver must not serve itself, even if they are not in the account list yet.
 	Names []string `protobuf:"bytes,4,rep,name=names,proto3" json:"names,omitempty"`
-	// Stored accounts whose definitions only refer to their credentials (kubeconfigFile, serviceAccount, encrypted:, secret://): what Clouddriver makes of
-	// them is to be told with each report.
+	// Stored accounts whose definitions reference their credentials (kubeconfigFile, serviceAccount, encrypted:,
+	// secret://). Each report must include their resolved credentials.
 	Referring []string `protobuf:"bytes,5,rep,name=referring,proto3" json:"referring,omitempty"`
-	// Rises when a report is wanted at once, which repeats the number.
+	// Increases when the bridge requests an immediate report. The report echoes the value.
 	Survey        uint64 `protobuf:"varint,6,opt,name=survey,proto3" json:"survey,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -910,7 +915,7 @@ func (x *Capture) GetSurvey() uint64 {
 type NoticeAccountRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Clouddriver did not serve it before.
+	// Clouddriver did not previously serve the account.
 	Fresh         bool `protobuf:"varint,2,opt,name=fresh,proto3" json:"fresh,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -962,9 +967,9 @@ func (x *NoticeAccountRequest) GetFresh() bool {
 
 type NoticeAccountResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Agents serve it, or will.
+	// Agents serve the account or will serve it.
 	Taken bool `protobuf:"varint,1,opt,name=taken,proto3" json:"taken,omitempty"`
-	// Why it is Clouddriver's own, where it might be expected not to be.
+	// Why the account stays with Clouddriver, if that may be unexpected.
 	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1016,11 +1021,12 @@ func (x *NoticeAccountResponse) GetReason() string {
 
 type ReportAccountsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Each a ManagedAccount in JSON, with its credentials.
+	// Each account is a ManagedAccount in JSON, including its credentials.
 	Accounts []*structpb.Struct `protobuf:"bytes,1,rep,name=accounts,proto3" json:"accounts,omitempty"`
-	// Of these accounts, and of those that Capture.referring names, as far as their definitions only refer to credentials.
+	// The credentials of these accounts and of the accounts in Capture.referring, if their definitions reference
+	// credentials.
 	Credentials []*Credentials `protobuf:"bytes,2,rep,name=credentials,proto3" json:"credentials,omitempty"`
-	// Capture.survey as it was before all this was gathered.
+	// The value of Capture.survey before the report was built.
 	Survey        uint64 `protobuf:"varint,3,opt,name=survey,proto3" json:"survey,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1077,16 +1083,16 @@ func (x *ReportAccountsRequest) GetSurvey() uint64 {
 	return 0
 }
 
-// Credentials are what Clouddriver itself makes of what an account's definition refers to.
+// Credentials are the credentials that an account's definition references, as resolved by Clouddriver.
 type Credentials struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
-	// The context that the definition names; empty: the current one.
+	// The kubeconfig context in the definition. Empty for the current context.
 	Context    string `protobuf:"bytes,2,opt,name=context,proto3" json:"context,omitempty"`
 	Kubeconfig []byte `protobuf:"bytes,3,opt,name=kubeconfig,proto3" json:"kubeconfig,omitempty"`
-	// Files that the kubeconfig names, by the paths that it has for them, as far as they were asked for.
+	// The requested files that the kubeconfig references, keyed by their paths in the kubeconfig.
 	Files map[string][]byte `protobuf:"bytes,4,rep,name=files,proto3" json:"files,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Why they cannot be read.
+	// Why the credentials cannot be read.
 	Problem       string `protobuf:"bytes,5,opt,name=problem,proto3" json:"problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1159,7 +1165,8 @@ func (x *Credentials) GetProblem() string {
 
 type ReportAccountsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Files that kubeconfigs name and that were not told: another report with them is wanted at once.
+	// Files that kubeconfigs reference but the report did not include. The plugin must immediately send another report
+	// with them.
 	Missing       []*MissingFiles `protobuf:"bytes,1,rep,name=missing,proto3" json:"missing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1345,10 +1352,12 @@ func (x *HoldNewAccountsResponse) GetAccounts() []*Account {
 type Account struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// A ManagedAccount in JSON, ready for ObjectMapper.convertValue(map, ManagedAccount.class): name, kubectlExecutable "agent://NAME",
-	// serviceAccount true, cacheThreads 0, checkPermissionsOnStartup false, and what the agent declared.
+	// A ManagedAccount in JSON, ready for ObjectMapper.convertValue(map, ManagedAccount.class): name, kubectlExecutable
+	// "agent://NAME", serviceAccount true, cacheThreads 0, checkPermissionsOnStartup false, and the settings that the
+	// agent declared.
 	Definition *structpb.Struct `protobuf:"bytes,2,opt,name=definition,proto3" json:"definition,omitempty"`
-	// Names of Clouddriver's caching agents whose rows this account has, e.g. "prod/KubernetesCoreCachingAgent[1/1]".
+	// The names of the Clouddriver caching agents that own this account's rows, such as
+	// "prod/KubernetesCoreCachingAgent[1/1]".
 	CachingAgents []string `protobuf:"bytes,3,rep,name=caching_agents,json=cachingAgents,proto3" json:"caching_agents,omitempty"`
 	// Table types that those agents are authoritative for.
 	Types []string `protobuf:"bytes,4,rep,name=types,proto3" json:"types,omitempty"`
@@ -1465,7 +1474,7 @@ type GetStatusResponse struct {
 	Agents            uint32                 `protobuf:"varint,2,opt,name=agents,proto3" json:"agents,omitempty"`
 	Accounts          uint32                 `protobuf:"varint,3,opt,name=accounts,proto3" json:"accounts,omitempty"`
 	AccountsConnected uint32                 `protobuf:"varint,4,opt,name=accounts_connected,json=accountsConnected,proto3" json:"accounts_connected,omitempty"`
-	// Empty when all is well.
+	// Empty if the bridge is healthy.
 	Problems      []string `protobuf:"bytes,5,rep,name=problems,proto3" json:"problems,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -4,14 +4,15 @@
 // 	protoc        (unknown)
 // source: fairlead/link/v1/link.proto
 
-// The frames that an agent and a bridge exchange. They carry no transport: fairlead.agent.v1 moves them over gRPC, package
-// proto/link decides what they mean. All durations are milliseconds, so that neither side needs the other's clock.
+// The frames that an agent and a bridge exchange. They are independent of the transport: fairlead.agent.v1 carries them
+// over gRPC, and package proto/link implements their semantics. Times are durations in milliseconds, so neither side
+// depends on the other's clock.
 //
 // A session has three streams on one connection:
 //
-//   Session     who the agent is, which accounts it serves, heartbeats, attach, drain, close
-//   Inventory   what is in the accounts' clusters; per account one ordered sequence
-//   Operations  what Clouddriver asked for, and its results
+//   Session     the agent's identity and accounts, heartbeats, attach, drain and close
+//   Inventory   the resources in the accounts' clusters, as one ordered sequence for each account
+//   Operations  Clouddriver's requests and their results
 
 package linkv1
 
@@ -34,17 +35,17 @@ type Close_Code int32
 
 const (
 	Close_CODE_UNSPECIFIED Close_Code = 0
-	// Connect again after the usual backoff.
+	// Reconnect after the usual backoff.
 	Close_CODE_RETRY Close_Code = 1
-	// Nothing will change until a person changes something: identity, capability, format.
+	// A retry fails until a user fixes the identity, capability or format.
 	Close_CODE_REFUSED Close_Code = 2
 	// A newer session of the same process took over.
 	Close_CODE_REPLACED Close_Code = 3
-	// A peer broke the protocol.
+	// A peer violated the protocol.
 	Close_CODE_PROTOCOL Close_Code = 4
-	// The other side was silent for too long.
+	// The idle timeout expired.
 	Close_CODE_SILENCE Close_Code = 5
-	// The session was drained, or the bridge stops.
+	// The session was drained, or the bridge is shutting down.
 	Close_CODE_DRAINED Close_Code = 6
 )
 
@@ -101,15 +102,15 @@ type Outcome_State int32
 
 const (
 	Outcome_STATE_UNSPECIFIED Outcome_State = 0
-	// It ran; failures tell how it went.
+	// The operation ran. The failures field has its errors, if any.
 	Outcome_STATE_DONE Outcome_State = 1
-	// It never began and never will: may be given to another agent.
+	// The operation did not start and never will, so it may be sent to another agent.
 	Outcome_STATE_NOT_STARTED Outcome_State = 2
-	// It ran and its result was dropped to make room.
+	// The operation ran, but its result was evicted.
 	Outcome_STATE_RESULT_LOST Outcome_State = 3
-	// It was stopped by its deadline or its caller; a mutation may have had its effect.
+	// The operation was stopped by its deadline or its caller. A mutation may have taken effect.
 	Outcome_STATE_CANCELLED Outcome_State = 4
-	// Nobody can say: the process that ran it is gone.
+	// The outcome is unknown, because the process that ran the operation is gone.
 	Outcome_STATE_UNKNOWN Outcome_State = 5
 )
 
@@ -164,13 +165,13 @@ type Failure_Cause int32
 
 const (
 	Failure_CAUSE_UNSPECIFIED Failure_Cause = 0
-	// The API server answered with a metav1.Status.
+	// The API server returned a metav1.Status.
 	Failure_CAUSE_SERVER Failure_Cause = 1
-	// No such kind; message is the token.
+	// The kind does not exist. The message field has the kind as the caller typed it.
 	Failure_CAUSE_UNKNOWN_KIND Failure_Cause = 2
 	// The API server could not be reached.
 	Failure_CAUSE_UNREACHABLE Failure_Cause = 3
-	// kubectl would have said "error: " and this.
+	// A client-side error, which kubectl prints with the prefix "error: ".
 	Failure_CAUSE_CLIENT Failure_Cause = 4
 )
 
@@ -219,7 +220,8 @@ func (Failure_Cause) EnumDescriptor() ([]byte, []int) {
 	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{54, 0}
 }
 
-// SessionUp is a frame of the session stream from the agent. The first frame is Hello; before it a Proof, where one is asked for.
+// SessionUp is a frame from the agent on the session stream. The first frame is Hello, preceded by a Proof if the
+// bridge sent a Challenge.
 type SessionUp struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Frame:
@@ -414,8 +416,8 @@ func (*SessionUp_Metrics) isSessionUp_Frame() {}
 
 func (*SessionUp_Assigned) isSessionUp_Frame() {}
 
-// SessionDown is a frame of the session stream from the bridge. The first frame is Welcome or Close; before it a Challenge, to an
-// agent that asked for one.
+// SessionDown is a frame from the bridge on the session stream. The first frame is Welcome or Close, preceded by a
+// Challenge if the agent requested one.
 type SessionDown struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Frame:
@@ -642,16 +644,17 @@ func (*SessionDown_Assign) isSessionDown_Frame() {}
 
 func (*SessionDown_Withdraw) isSessionDown_Frame() {}
 
-// Challenge asks an agent to prove its certificate where something in between ends TLS, and proves the bridge to it.
+// Challenge authenticates the bridge to the agent, and asks the agent to prove possession of its certificate. It is
+// used when a proxy terminates TLS.
 type Challenge struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 32 random bytes, used once.
 	Nonce []byte `protobuf:"bytes,1,opt,name=nonce,proto3" json:"nonce,omitempty"`
-	// Identifies the session: a proof is good for this one alone.
+	// Identifies the session. A proof is valid only for this session.
 	Session string `protobuf:"bytes,2,opt,name=session,proto3" json:"session,omitempty"`
-	// The bridge's certificate, DER, its own first, up to the CA that agents pin.
+	// The bridge's certificate chain in DER, from its own certificate up to the CA that agents pin.
 	Certificates [][]byte `protobuf:"bytes,3,rep,name=certificates,proto3" json:"certificates,omitempty"`
-	// By the key of the first certificate (package proof).
+	// A signature by the first certificate's key (package proof).
 	Signature     []byte `protobuf:"bytes,4,opt,name=signature,proto3" json:"signature,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -715,12 +718,12 @@ func (x *Challenge) GetSignature() []byte {
 	return nil
 }
 
-// Proof answers a Challenge.
+// Proof is the response to a Challenge.
 type Proof struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The agent's certificate, DER, its own first.
+	// The agent's certificate chain in DER, starting with its own certificate.
 	Certificates [][]byte `protobuf:"bytes,1,rep,name=certificates,proto3" json:"certificates,omitempty"`
-	// By the key of the first certificate (package proof).
+	// A signature by the first certificate's key (package proof).
 	Signature     []byte `protobuf:"bytes,2,opt,name=signature,proto3" json:"signature,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -773,19 +776,20 @@ func (x *Proof) GetSignature() []byte {
 // Hello opens a session.
 type Hello struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What this agent can do (link.Capability), and the oldest bridge it can work with.
+	// This agent's capability, and the minimum capability that it requires of the bridge (link.Capability).
 	Capability        uint32 `protobuf:"varint,1,opt,name=capability,proto3" json:"capability,omitempty"`
 	MinimumCapability uint32 `protobuf:"varint,2,opt,name=minimum_capability,json=minimumCapability,proto3" json:"minimum_capability,omitempty"`
-	// The oldest format of body bytes that this agent can render (cats.Format). Bridges of 0.1.0 take exactly their own.
+	// The oldest body format that this agent can render (cats.Format). A 0.1.0 bridge accepts only its own format.
 	CatsFormat uint32 `protobuf:"varint,3,opt,name=cats_format,json=catsFormat,proto3" json:"cats_format,omitempty"`
 	Agent      *Agent `protobuf:"bytes,4,opt,name=agent,proto3" json:"agent,omitempty"`
-	// Every account that the agent serves; replaces whatever an earlier session said.
+	// All accounts that the agent serves. Replaces the declarations of earlier sessions.
 	Accounts []*Account `protobuf:"bytes,5,rep,name=accounts,proto3" json:"accounts,omitempty"`
-	// Accounts that this very process was attached for before, and the last epoch it knew.
+	// The accounts that this process was previously attached to, with the last epoch that it knew.
 	Resumes []*Resume `protobuf:"bytes,6,rep,name=resumes,proto3" json:"resumes,omitempty"`
-	// The newest one; 0: cats_format alone.
+	// The newest body format that this agent can render. 0 means that it supports only cats_format.
 	NewestCatsFormat uint32 `protobuf:"varint,7,opt,name=newest_cats_format,json=newestCatsFormat,proto3" json:"newest_cats_format,omitempty"`
-	// The accounts are more than every bridge takes in one frame: they follow in Accounts, once Welcome says what this one takes.
+	// The accounts exceed the frame size that every bridge accepts. They follow in an Accounts frame after Welcome has
+	// announced this bridge's limit.
 	AccountsFollow bool `protobuf:"varint,8,opt,name=accounts_follow,json=accountsFollow,proto3" json:"accounts_follow,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -877,17 +881,17 @@ func (x *Hello) GetAccountsFollow() bool {
 	return false
 }
 
-// Agent names one agent process.
+// Agent identifies one agent process.
 type Agent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Random, new for each start of the process: decides whether a session continues an earlier one.
+	// A random ID that changes with every process start. It determines whether a session continues an earlier one.
 	Instance string `protobuf:"bytes,1,opt,name=instance,proto3" json:"instance,omitempty"`
-	// Stable name shown to people; replicas share the group.
+	// A stable display name. Replicas share the same group.
 	Name    string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Group   string `protobuf:"bytes,3,opt,name=group,proto3" json:"group,omitempty"`
 	Version string `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
 	Zone    string `protobuf:"bytes,5,opt,name=zone,proto3" json:"zone,omitempty"`
-	// What it can do, as its Hello says; the bridge fills it in.
+	// The capability from the agent's Hello. Set by the bridge.
 	Capability    uint32 `protobuf:"varint,6,opt,name=capability,proto3" json:"capability,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -965,12 +969,12 @@ func (x *Agent) GetCapability() uint32 {
 	return 0
 }
 
-// Resume says what a process had attached before it lost its session.
+// Resume identifies an account that a process was attached to before it lost its session.
 type Resume struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
 	Epoch   uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// The process has kept nothing of it, because it serves the account with other records since: the next attach does not continue.
+	// The process has since replaced its records for the account and kept no state, so the next attach does not continue.
 	Anew          bool `protobuf:"varint,3,opt,name=anew,proto3" json:"anew,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1028,10 +1032,10 @@ func (x *Resume) GetAnew() bool {
 }
 
 // Account is one Kubernetes account as its agent declares it. The fields mirror Clouddriver's
-// KubernetesAccountProperties.ManagedAccount; empty means Clouddriver's default.
+// KubernetesAccountProperties.ManagedAccount. An empty field selects Clouddriver's default.
 type Account struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// [A-Za-z0-9][A-Za-z0-9._-]*
+	// Starts with [A-Za-z0-9], followed by characters from [A-Za-z0-9._-].
 	Name                 string            `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Environment          string            `protobuf:"bytes,2,opt,name=environment,proto3" json:"environment,omitempty"`
 	AccountType          string            `protobuf:"bytes,3,opt,name=account_type,json=accountType,proto3" json:"account_type,omitempty"`
@@ -1044,24 +1048,27 @@ type Account struct {
 	Metrics              bool              `protobuf:"varint,10,opt,name=metrics,proto3" json:"metrics,omitempty"`
 	Debug                bool              `protobuf:"varint,11,opt,name=debug,proto3" json:"debug,omitempty"`
 	NamingStrategy       string            `protobuf:"bytes,12,opt,name=naming_strategy,json=namingStrategy,proto3" json:"naming_strategy,omitempty"`
-	// Fiat authorisation (READ, WRITE, EXECUTE) to roles.
+	// Maps a Fiat authorization (READ, WRITE or EXECUTE) to roles.
 	Permissions                      map[string]*Roles `protobuf:"bytes,13,rep,name=permissions,proto3" json:"permissions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	RequiredGroupMembership          []string          `protobuf:"bytes,14,rep,name=required_group_membership,json=requiredGroupMembership,proto3" json:"required_group_membership,omitempty"`
 	CachingPolicies                  []*CachingPolicy  `protobuf:"bytes,15,rep,name=caching_policies,json=cachingPolicies,proto3" json:"caching_policies,omitempty"`
 	CacheAllApplicationRelationships bool              `protobuf:"varint,16,opt,name=cache_all_application_relationships,json=cacheAllApplicationRelationships,proto3" json:"cache_all_application_relationships,omitempty"`
-	// What tells the account's cluster apart: "ca:" and the SHA-256 of a certificate's public key for each authority that its API server's
-	// certificate may come from, or "host:" and the API server's URL where none is given; then "uid:" and the UID of its namespace kube-system, once that
-	// is known. Two UIDs decide; without them clusters of which none is the same are two. Empty: not told.
+	// The cluster's fingerprints. There is one "ca:" entry, with the SHA-256 of the public key, for each CA that may
+	// issue the API server's certificate, or else one "host:" entry with the API server's URL. A "uid:" entry with the
+	// UID of the kube-system namespace follows once it is known. If two lists both have a UID, the UIDs determine whether
+	// the clusters are the same. Otherwise the clusters differ if no entry matches. Empty if unknown.
 	Cluster []string `protobuf:"bytes,17,rep,name=cluster,proto3" json:"cluster,omitempty"`
-	// Of a dynamic account: the revision of the Assign that it is served by. 0: it is in the agent's own configuration.
+	// For a dynamic account, the revision of the Assign that the agent serves. 0 for an account in the agent
+	// configuration.
 	Dynamic uint64 `protobuf:"varint,18,opt,name=dynamic,proto3" json:"dynamic,omitempty"`
-	// What cluster was while this process served the account before its credentials led to another one: somebody moved it. Empty: nobody did.
+	// The previous value of cluster, if the account's credentials switched to another cluster while this process served
+	// it. Empty if the account was not moved.
 	FormerCluster []string `protobuf:"bytes,19,rep,name=former_cluster,json=formerCluster,proto3" json:"former_cluster,omitempty"`
-	// What Clouddriver's endpoint for raw resources shows of the account; absent: everything that is cached.
+	// Selects what Clouddriver's raw resources endpoint shows for the account. If unset, it shows all cached resources.
 	RawResources *RawResources `protobuf:"bytes,20,opt,name=raw_resources,json=rawResources,proto3" json:"raw_resources,omitempty"`
-	// By which groups find it; chosen by whoever configures the agent.
+	// The labels that groups select by. They come from whoever configures the agent.
 	Labels map[string]string `protobuf:"bytes,21,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Of the agent that declared it; the bridge fills it in.
+	// The zone of the declaring agent. Set by the bridge.
 	Zone          string `protobuf:"bytes,22,opt,name=zone,proto3" json:"zone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1251,7 +1258,8 @@ func (x *Account) GetZone() string {
 	return ""
 }
 
-// RawResources mirrors KubernetesAccountProperties.ManagedAccount's rawResourcesEndpointConfig. The expressions are Java's; at most one list is given.
+// RawResources mirrors rawResourcesEndpointConfig in KubernetesAccountProperties.ManagedAccount. The expressions are
+// Java regular expressions. At most one list is set.
 type RawResources struct {
 	state               protoimpl.MessageState `protogen:"open.v1"`
 	KindExpressions     []string               `protobuf:"bytes,1,rep,name=kind_expressions,json=kindExpressions,proto3" json:"kind_expressions,omitempty"`
@@ -1351,7 +1359,7 @@ func (x *Roles) GetRoles() []string {
 // CustomResource mirrors KubernetesAccountProperties.ManagedAccount's customResources entries.
 type CustomResource struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "CronTab.stable.example.com"
+	// The kind, such as "CronTab.stable.example.com".
 	KubernetesKind string `protobuf:"bytes,1,opt,name=kubernetes_kind,json=kubernetesKind,proto3" json:"kubernetes_kind,omitempty"`
 	SpinnakerKind  string `protobuf:"bytes,2,opt,name=spinnaker_kind,json=spinnakerKind,proto3" json:"spinnaker_kind,omitempty"`
 	DeployPriority string `protobuf:"bytes,3,opt,name=deploy_priority,json=deployPriority,proto3" json:"deploy_priority,omitempty"`
@@ -1482,8 +1490,8 @@ func (x *CachingPolicy) GetMaxEntriesPerAgent() uint32 {
 type Accounts struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Accounts []*Account             `protobuf:"bytes,1,rep,name=accounts,proto3" json:"accounts,omitempty"`
-	// Accounts that a person took out of a live agent's configuration: they leave Clouddriver. An account that is
-	// merely absent from the list stays, stale.
+	// Accounts that a user removed from a running agent's configuration. They are removed from Clouddriver. An account
+	// that is only missing from the list remains, and becomes stale.
 	Removed       []string `protobuf:"bytes,2,rep,name=removed,proto3" json:"removed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1533,17 +1541,17 @@ func (x *Accounts) GetRemoved() []string {
 	return nil
 }
 
-// Facts is what an agent knows of one account's cluster apart from its inventory.
+// Facts describes an account's cluster, apart from its inventory.
 type Facts struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
-	// Names of all namespaces that the account may use, sorted. Answers Clouddriver's "get namespace".
+	// All namespaces that the account may use, sorted. The bridge serves Clouddriver's "get namespace" from this list.
 	Namespaces []string `protobuf:"bytes,2,rep,name=namespaces,proto3" json:"namespaces,omitempty"`
 	// One entry for each CRD of the cluster, sorted by kind.
 	CustomResources []*CustomResource `protobuf:"bytes,3,rep,name=custom_resources,json=customResources,proto3" json:"custom_resources,omitempty"`
-	// "v1.34.2"
+	// The Kubernetes version, such as "v1.34.2".
 	ServerVersion string `protobuf:"bytes,4,opt,name=server_version,json=serverVersion,proto3" json:"server_version,omitempty"`
-	// Why the account does not work at the moment, in words for a person; empty when it does.
+	// A human-readable reason why the account does not currently work. Empty if it is healthy.
 	Problem       string `protobuf:"bytes,5,opt,name=problem,proto3" json:"problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1614,13 +1622,13 @@ func (x *Facts) GetProblem() string {
 	return ""
 }
 
-// Compared tells the bridge what it cannot know of comparisons: after an Attached that continues how those ended that an earlier session made,
-// and after a Survey which groups are empty on both sides.
+// Compared reports comparison results that the bridge cannot know. After an Attached that continues, it has the results
+// from an earlier session. After a Survey, it has the groups that are empty on both sides.
 type Compared struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
 	Epoch   uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// Groups that agreed at the last word, and those that did not.
+	// The groups that matched in their latest comparison, and the groups that did not.
 	Agreed        []*Group `protobuf:"bytes,3,rep,name=agreed,proto3" json:"agreed,omitempty"`
 	Open          []*Group `protobuf:"bytes,4,rep,name=open,proto3" json:"open,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1685,7 +1693,7 @@ func (x *Compared) GetOpen() []*Group {
 	return nil
 }
 
-// Heartbeat goes up, and comes back as it is.
+// Heartbeat is sent by the agent and echoed by the bridge.
 type Heartbeat struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
@@ -1730,10 +1738,11 @@ func (x *Heartbeat) GetNumber() uint64 {
 	return 0
 }
 
-// Metrics are an agent's, for bridges that ask for them: nobody else may be able to read them.
+// Metrics carries an agent's metrics to a bridge that requests them, because the agent may not be reachable for
+// scraping.
 type Metrics struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Prometheus' text format, at most 128 KiB.
+	// The Prometheus text format, at most 128 KiB.
 	Text          []byte `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1776,7 +1785,8 @@ func (x *Metrics) GetText() []byte {
 	return nil
 }
 
-// Goodbye says that the agent leaves on purpose (SIGTERM). Its accounts become stale, they never leave by this.
+// Goodbye announces a graceful agent shutdown (SIGTERM). The agent's accounts become stale, but are never removed by
+// it.
 type Goodbye struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Reason        string                 `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
@@ -1825,31 +1835,32 @@ func (x *Goodbye) GetReason() string {
 type Welcome struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Capability uint32                 `protobuf:"varint,1,opt,name=capability,proto3" json:"capability,omitempty"`
-	// The body format that the agent is to render: the newest that both know.
+	// The body format that the agent must render, which is the newest that both sides support.
 	CatsFormat uint32 `protobuf:"varint,2,opt,name=cats_format,json=catsFormat,proto3" json:"cats_format,omitempty"`
 	// Identifies the bridge process.
 	Bridge string `protobuf:"bytes,3,opt,name=bridge,proto3" json:"bridge,omitempty"`
 	// Identifies the session in logs.
 	Session string `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"`
-	// Opens the session's other two streams ("fairlead-session" metadata); known to this agent alone.
+	// Authenticates the session's other two streams ("fairlead-session" metadata). Only this agent receives it.
 	SessionSecret       string `protobuf:"bytes,5,opt,name=session_secret,json=sessionSecret,proto3" json:"session_secret,omitempty"`
 	HeartbeatIntervalMs uint32 `protobuf:"varint,6,opt,name=heartbeat_interval_ms,json=heartbeatIntervalMs,proto3" json:"heartbeat_interval_ms,omitempty"`
-	// Silence for this long, in either direction, ends the session.
+	// The idle timeout. The session ends if either direction is idle for this long.
 	SilenceMs uint32 `protobuf:"varint,7,opt,name=silence_ms,json=silenceMs,proto3" json:"silence_ms,omitempty"`
-	// After this age the bridge drains the session, so that load spreads again. 0: never.
+	// The age at which the bridge drains the session to rebalance load. 0 means never.
 	MaximumAgeMs uint64 `protobuf:"varint,8,opt,name=maximum_age_ms,json=maximumAgeMs,proto3" json:"maximum_age_ms,omitempty"`
-	// Bytes of inventory that the agent may send before the first Credit.
+	// The number of inventory bytes that the agent may send before the first Credit.
 	InventoryCredit uint64 `protobuf:"varint,9,opt,name=inventory_credit,json=inventoryCredit,proto3" json:"inventory_credit,omitempty"`
-	// Largest body that the bridge stores.
+	// The largest body that the bridge stores.
 	MaximumBodyBytes uint32 `protobuf:"varint,10,opt,name=maximum_body_bytes,json=maximumBodyBytes,proto3" json:"maximum_body_bytes,omitempty"`
-	// How often the agent has each group that agrees compared again. 0: as it was told itself.
+	// The interval at which the agent rechecks each group that is in sync. 0 selects the agent's own setting.
 	CheckIntervalMs uint32 `protobuf:"varint,11,opt,name=check_interval_ms,json=checkIntervalMs,proto3" json:"check_interval_ms,omitempty"`
-	// How often the agent may send its metrics. 0: never.
+	// The interval at which the agent may send its metrics. 0 means never.
 	MetricsIntervalMs uint32 `protobuf:"varint,12,opt,name=metrics_interval_ms,json=metricsIntervalMs,proto3" json:"metrics_interval_ms,omitempty"`
-	// Largest frame that the bridge takes. 0: it is of 0.1.0, and takes 4 MiB more than the largest body.
+	// The largest frame that the bridge accepts. 0 indicates a 0.1.0 bridge, which accepts 4 MiB more than the largest
+	// body.
 	MaximumFrameBytes uint32 `protobuf:"varint,13,opt,name=maximum_frame_bytes,json=maximumFrameBytes,proto3" json:"maximum_frame_bytes,omitempty"`
-	// Types whose rows the bridge looks after itself: it asks for a comparison when others have changed them. The agent has them compared
-	// as often as any other type.
+	// Types whose rows the bridge monitors itself, requesting a comparison when another writer changes them. The agent
+	// compares these types no more often than other types.
 	OverseenTypes []string `protobuf:"bytes,14,rep,name=overseen_types,json=overseenTypes,proto3" json:"overseen_types,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1983,18 +1994,19 @@ func (x *Welcome) GetOverseenTypes() []string {
 	return nil
 }
 
-// AccountVerdict answers each declared account, and each removed one.
+// AccountVerdict is the response to each declared or removed account.
 type AccountVerdict struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Account  string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
 	Accepted bool                   `protobuf:"varint,2,opt,name=accepted,proto3" json:"accepted,omitempty"`
-	// Why not, in words for a person.
+	// A human-readable reason for a rejection.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	// It answers the account's removal. Without it a verdict on an earlier declaration, still on its way, would pass for that answer.
+	// The verdict responds to the account's removal. Without this field, an in-flight verdict on an earlier declaration
+	// could be mistaken for that response.
 	Removed bool `protobuf:"varint,4,opt,name=removed,proto3" json:"removed,omitempty"`
-	// What the bridge's configuration says about caching an accepted account.
+	// The cache settings for an accepted account, from the bridge configuration.
 	Cache *CachePolicy `protobuf:"bytes,5,opt,name=cache,proto3" json:"cache,omitempty"`
-	// What it says about serving it otherwise.
+	// The account's other settings, from the bridge configuration.
 	Settings      *AccountSettings `protobuf:"bytes,6,opt,name=settings,proto3" json:"settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2072,20 +2084,21 @@ func (x *AccountVerdict) GetSettings() *AccountSettings {
 	return nil
 }
 
-// AccountSettings are defaults of an account that the bridge's configuration gives. "" and 0 stand for the agent's own. They hold until the
-// next verdict, and changing them interrupts nothing.
+// AccountSettings are account defaults from the bridge configuration. An empty string or 0 selects the agent's own
+// default. They apply until the next verdict, and changing them interrupts nothing.
 type AccountSettings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// debug, info, warn or error.
 	LogLevel string `protobuf:"bytes,1,opt,name=log_level,json=logLevel,proto3" json:"log_level,omitempty"`
-	// Requests a second that operations send to the API server, and at once after a pause.
+	// The rate limit, in requests per second, and the burst for API server requests made by operations.
 	RequestRate  uint32 `protobuf:"varint,2,opt,name=request_rate,json=requestRate,proto3" json:"request_rate,omitempty"`
 	RequestBurst uint32 `protobuf:"varint,3,opt,name=request_burst,json=requestBurst,proto3" json:"request_burst,omitempty"`
-	// Requests of operations that wait for an answer of the API server at one time, over all accounts of it that the agent serves.
+	// The maximum number of concurrent requests that operations make to the API server, across all of its accounts on
+	// this agent.
 	RequestsAtOnce uint32 `protobuf:"varint,4,opt,name=requests_at_once,json=requestsAtOnce,proto3" json:"requests_at_once,omitempty"`
-	// Operations under way at one time; further ones wait their turn.
+	// The maximum number of concurrent operations. Additional operations are queued.
 	OperationsAtOnce uint32 `protobuf:"varint,5,opt,name=operations_at_once,json=operationsAtOnce,proto3" json:"operations_at_once,omitempty"`
-	// The first two, for what is cached.
+	// The rate limit and the burst for API server requests made for caching.
 	InventoryRate  uint32 `protobuf:"varint,6,opt,name=inventory_rate,json=inventoryRate,proto3" json:"inventory_rate,omitempty"`
 	InventoryBurst uint32 `protobuf:"varint,7,opt,name=inventory_burst,json=inventoryBurst,proto3" json:"inventory_burst,omitempty"`
 	unknownFields  protoimpl.UnknownFields
@@ -2171,17 +2184,17 @@ func (x *AccountSettings) GetInventoryBurst() uint32 {
 	return 0
 }
 
-// CachePolicy is what to cache of an account's cluster. The account's own kinds, omit_kinds and filters narrow it further. It holds
-// until the next verdict.
+// CachePolicy selects the resources to cache for an account. The account's own kinds, omit_kinds and filters narrow it
+// further. It applies until the next verdict.
 type CachePolicy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty: the kinds of Clouddriver's own screens.
+	// Empty selects the kinds that Spinnaker's own views show.
 	Kinds     []string `protobuf:"bytes,1,rep,name=kinds,proto3" json:"kinds,omitempty"`
 	OmitKinds []string `protobuf:"bytes,2,rep,name=omit_kinds,json=omitKinds,proto3" json:"omit_kinds,omitempty"`
-	// Every kind that the API server lets list and watch; kinds means nothing then.
+	// Cache every kind that the API server can list and watch. If set, kinds is ignored.
 	All                  bool `protobuf:"varint,3,opt,name=all,proto3" json:"all,omitempty"`
 	OnlySpinnakerManaged bool `protobuf:"varint,4,opt,name=only_spinnaker_managed,json=onlySpinnakerManaged,proto3" json:"only_spinnaker_managed,omitempty"`
-	// For kinds that the account's own caching_policies do not name.
+	// Applies to kinds that are not in the account's own caching_policies.
 	CachingPolicies []*CachingPolicy `protobuf:"bytes,5,rep,name=caching_policies,json=cachingPolicies,proto3" json:"caching_policies,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -2252,16 +2265,17 @@ func (x *CachePolicy) GetCachingPolicies() []*CachingPolicy {
 	return nil
 }
 
-// Assign gives a dynamic account to an agent of capability 2, which declares it (Account.dynamic) once its API server has answered. What
-// the agent serves by an earlier revision stays as it is until then. It is kept in memory alone, and sent again to each new process.
+// Assign assigns a dynamic account to an agent with capability 2. The agent declares the account (Account.dynamic) once
+// its API server has responded, and keeps serving any earlier revision until then. The assignment is kept only in
+// memory and is resent to each new process.
 type Assign struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
-	// Rises with each change of the definition or the kubeconfig.
+	// Increases with each change to the definition or the kubeconfig.
 	Revision uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
-	// The account's keys as in an agent's file, as a JSON object, without credentials.
+	// The account's settings as a JSON object in the format of the agent configuration, without credentials.
 	Definition []byte `protobuf:"bytes,3,opt,name=definition,proto3" json:"definition,omitempty"`
-	// Inline data only.
+	// Must contain only inline data.
 	Kubeconfig    []byte `protobuf:"bytes,4,opt,name=kubeconfig,proto3" json:"kubeconfig,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2325,12 +2339,13 @@ func (x *Assign) GetKubeconfig() []byte {
 	return nil
 }
 
-// Assigned says why an agent does not serve an assigned account at that revision. That it does it says by declaring the account.
+// Assigned reports why an agent does not serve a revision of an assigned account. The agent reports success by
+// declaring the account.
 type Assigned struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Account  string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
 	Revision uint64                 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
-	// In words for a person, without credentials.
+	// A human-readable reason that contains no credentials.
 	Problem       string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2387,7 +2402,8 @@ func (x *Assigned) GetProblem() string {
 	return ""
 }
 
-// Withdraw takes a dynamic account from an agent. It does not leave Clouddriver by this: who withdraws it decides that.
+// Withdraw unassigns a dynamic account from an agent. It does not remove the account from Clouddriver; the sender
+// decides that separately.
 type Withdraw struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Account       string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
@@ -2432,14 +2448,14 @@ func (x *Withdraw) GetAccount() string {
 	return ""
 }
 
-// Attached gives an account's caching to this session.
+// Attached makes this session responsible for caching an account.
 type Attached struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
-	// Rises with every attach; each inventory frame carries it, each write checks it.
+	// Increases with every attach. Each inventory frame carries it, and each write checks it.
 	Epoch uint64 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// True when no other process attached since this one did, and the database remembers that: what was acknowledged
-	// is there, only what was not is sent again. False: every kind is compared again.
+	// True if the database shows that no other process has attached since this one did. All acknowledged changes are then
+	// stored, and only unacknowledged changes are resent. If false, every kind is compared again.
 	Continues     bool `protobuf:"varint,3,opt,name=continues,proto3" json:"continues,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2496,13 +2512,13 @@ func (x *Attached) GetContinues() bool {
 	return false
 }
 
-// Survey follows an Attached that does not continue, when the tables were looked at.
+// Survey follows an Attached that does not continue, after the bridge has inspected the cache tables.
 type Survey struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
 	Epoch   uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// Every group that has rows in the tables. The agent compares them all, those of kinds that it does not watch too. Of other groups there is
-	// nothing to compare: what the agent lists is sent at once.
+	// Every group that has rows in the cache. The agent compares all of them, including kinds that it does not watch.
+	// Other groups need no comparison, so the agent sends their resources immediately.
 	Groups        []*Group `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2559,7 +2575,7 @@ func (x *Survey) GetGroups() []*Group {
 	return nil
 }
 
-// Detached takes an account's caching from this session.
+// Detached ends this session's responsibility for caching an account.
 type Detached struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Account       string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
@@ -2620,11 +2636,11 @@ func (x *Detached) GetReason() string {
 	return ""
 }
 
-// Drain asks the agent to finish and to connect elsewhere.
+// Drain asks the agent to finish its operations and connect to another bridge.
 type Drain struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	GraceMs uint32                 `protobuf:"varint,1,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"`
-	// host:port of other bridges, best first; empty: the configured address.
+	// The host:port of other bridges, in order of preference. If empty, the agent uses its configured address.
 	Addresses     []string `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
 	Reason        string   `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2743,13 +2759,12 @@ func (x *Close) GetRetryAfterMs() uint32 {
 	return 0
 }
 
-// InventoryUp is one step of one account's sequence. The bridge handles a step after every earlier step of the account
-// and before every later one.
+// InventoryUp is one step in an account's sequence. The bridge processes the steps of an account strictly in order.
 type InventoryUp struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
 	Epoch   uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// 1, 2, 3 … within the epoch.
+	// The sequence number within the epoch, starting at 1.
 	Seq uint64 `protobuf:"varint,3,opt,name=seq,proto3" json:"seq,omitempty"`
 	// Types that are valid to be assigned to Step:
 	//
@@ -2913,7 +2928,7 @@ func (x *Batch) GetChanges() []*Change {
 	return nil
 }
 
-// Change is one new state of a row or a link.
+// Change puts or deletes one row or link.
 type Change struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Change:
@@ -3028,12 +3043,13 @@ func (*Change_PutLink) isChange_Change() {}
 
 func (*Change_DeleteLink) isChange_Change() {}
 
-// Key names a row within an account. The bridge builds Clouddriver's id from it and the account's name.
+// Key identifies a row within an account. The bridge builds Clouddriver's ID from the key and the account name.
 type Key struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Clouddriver's table type: "applications", "clusters", "pod", "CronTab.stable.example.com".
+	// Clouddriver's table type, such as "applications", "clusters", "pod" or "CronTab.stable.example.com".
 	Type string `protobuf:"bytes,1,opt,name=type,proto3" json:"type,omitempty"`
-	// The namespace ("" for cluster-scoped objects); of a cluster its application; of an application "".
+	// The resource's namespace, or the application of a Spinnaker cluster. Empty for cluster-scoped resources and for
+	// applications.
 	Scope         string `protobuf:"bytes,2,opt,name=scope,proto3" json:"scope,omitempty"`
 	Name          string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3197,7 +3213,7 @@ func (x *Link) GetTo() *Key {
 	return nil
 }
 
-// Group names rows of one type, or, with a rel_type, links from one type to another.
+// Group selects the rows of one type or, if rel_type is set, the links from one type to another.
 type Group struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Type          string                 `protobuf:"bytes,1,opt,name=type,proto3" json:"type,omitempty"`
@@ -3250,7 +3266,7 @@ func (x *Group) GetRelType() string {
 	return ""
 }
 
-// Digest asks whether a group agrees. Sent when the agent's records of the group are a complete snapshot.
+// Digest asks whether a group is in sync. It is sent when the agent's records of the group are a complete snapshot.
 type Digest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Group *Group                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
@@ -3312,8 +3328,8 @@ func (x *Digest) GetXor() uint64 {
 	return 0
 }
 
-// Page lists a part of a group's snapshot, in key order. Begin is the first page, end the last one; what a completed
-// snapshot does not hold is swept when the end is handled.
+// Page lists part of a group's snapshot, in key order. The begin and end fields mark the first and last pages. When the
+// bridge processes the last page, it deletes the items that are not in the snapshot.
 type Page struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         *Group                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
@@ -3385,9 +3401,9 @@ func (x *Page) GetEntries() []*Entry {
 // Entry is one item of a snapshot.
 type Entry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Rows: scope "/" name. Links: the link's id (26 characters).
+	// For a row, scope "/" name. For a link, its ID (26 characters).
 	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	// Rows: the first 64 bits of the body hash. Links: 0.
+	// For a row, the first 64 bits of the body hash. For a link, 0.
 	Hash          uint64 `protobuf:"fixed64,2,opt,name=hash,proto3" json:"hash,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3437,7 +3453,7 @@ func (x *Entry) GetHash() uint64 {
 	return 0
 }
 
-// InventoryDown answers inventory.
+// InventoryDown is a frame from the bridge on the inventory stream.
 type InventoryDown struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Frame:
@@ -3568,7 +3584,7 @@ func (*InventoryDown_Want) isInventoryDown_Frame() {}
 
 func (*InventoryDown_Rejected) isInventoryDown_Frame() {}
 
-// Ack says that everything up to seq is committed.
+// Ack confirms that all steps up to seq are committed.
 type Ack struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Account       string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
@@ -3629,7 +3645,7 @@ func (x *Ack) GetSeq() uint64 {
 	return 0
 }
 
-// Credit lets the agent send more bytes, over all accounts of the session.
+// Credit allows the agent to send more bytes. All accounts of the session share it.
 type Credit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Bytes         uint64                 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
@@ -3674,17 +3690,17 @@ func (x *Credit) GetBytes() uint64 {
 	return 0
 }
 
-// Verdict answers a Digest, and acknowledges it.
+// Verdict is the response to a Digest, and also acknowledges it.
 type Verdict struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
 	Epoch   uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// The Digest's.
+	// The Digest's sequence number.
 	Seq uint64 `protobuf:"varint,3,opt,name=seq,proto3" json:"seq,omitempty"`
-	// Absent if equal: the agent knows what it asked.
+	// Unset if equal is true, because the agent knows the group from its Digest.
 	Group *Group `protobuf:"bytes,4,opt,name=group,proto3" json:"group,omitempty"`
 	Equal bool   `protobuf:"varint,5,opt,name=equal,proto3" json:"equal,omitempty"`
-	// Not equal, and compared without success too often: the agent reports and waits before it asks again.
+	// The group still differs after too many comparisons. The agent reports this and waits before it retries.
 	GiveUp        bool `protobuf:"varint,6,opt,name=give_up,json=giveUp,proto3" json:"give_up,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3762,7 +3778,7 @@ func (x *Verdict) GetGiveUp() bool {
 	return false
 }
 
-// Want names items of a snapshot that the tables lack or hold differently; the agent sends their present state.
+// Want lists the snapshot items that are missing or different in the cache. The agent sends their current state.
 type Want struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Account       string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
@@ -3911,7 +3927,7 @@ func (x *Rejected) GetReason() string {
 // OperationDown is a frame from the bridge about one operation.
 type OperationDown struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Unique for ever; the agent's ledger goes by it.
+	// An ID that is never reused. It is the key in the agent's ledger.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// Types that are valid to be assigned to Frame:
 	//
@@ -4017,12 +4033,12 @@ type OperationDown_Cancel struct {
 }
 
 type OperationDown_Received struct {
-	// The caller has the result, the agent may forget it.
+	// The caller has the result, so the agent may discard it.
 	Received *Received `protobuf:"bytes,4,opt,name=received,proto3,oneof"`
 }
 
 type OperationDown_OutputCredit struct {
-	// Bytes of output that the agent may send beyond what it was allowed before.
+	// The number of additional output bytes that the agent may send.
 	OutputCredit uint64 `protobuf:"varint,5,opt,name=output_credit,json=outputCredit,proto3,oneof"`
 }
 
@@ -4034,17 +4050,18 @@ func (*OperationDown_Received) isOperationDown_Frame() {}
 
 func (*OperationDown_OutputCredit) isOperationDown_Frame() {}
 
-// Start begins an operation, or asks again for the result of one that was begun.
+// Start starts an operation, or requests the result of an operation that has already started.
 type Start struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
-	// Time left when it was sent.
+	// The time remaining when the frame was sent.
 	DeadlineMs uint64 `protobuf:"varint,2,opt,name=deadline_ms,json=deadlineMs,proto3" json:"deadline_ms,omitempty"`
-	// It may change something: at most one effect.
+	// The operation may change the cluster, so it must take effect at most once.
 	Mutation bool `protobuf:"varint,3,opt,name=mutation,proto3" json:"mutation,omitempty"`
-	// Absent: the result is asked for by the id alone, of a process that does not serve the account any more. Nothing begins.
+	// If unset, nothing is started. The frame then requests the result by ID from a process that no longer serves the
+	// account.
 	Operation *Operation `protobuf:"bytes,4,opt,name=operation,proto3" json:"operation,omitempty"`
-	// Output bytes that the caller has already.
+	// The number of output bytes that the caller already has.
 	OutputOffset  uint64 `protobuf:"varint,5,opt,name=output_offset,json=outputOffset,proto3" json:"output_offset,omitempty"`
 	OutputCredit  uint64 `protobuf:"varint,6,opt,name=output_credit,json=outputCredit,proto3" json:"output_credit,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -4294,7 +4311,7 @@ func (*OperationUp_Output) isOperationUp_Frame() {}
 
 func (*OperationUp_Outcome) isOperationUp_Frame() {}
 
-// Output is a piece of the operation's standard output, at most 1 MiB.
+// Output is a chunk of the operation's standard output, at most 1 MiB.
 type Output struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Offset        uint64                 `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
@@ -4347,26 +4364,27 @@ func (x *Output) GetData() []byte {
 	return nil
 }
 
-// Outcome ends an operation. Output before it is complete.
+// Outcome ends an operation. All output precedes it.
 type Outcome struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	State Outcome_State          `protobuf:"varint,1,opt,name=state,proto3,enum=fairlead.link.v1.Outcome_State" json:"state,omitempty"`
-	// Why it is not DONE, in words for a person.
+	// A human-readable reason for any state other than DONE.
 	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
-	// What went wrong, in kubectl's order. Empty: success.
+	// The errors, in kubectl's order. Empty on success.
 	Failures []*Failure `protobuf:"bytes,3,rep,name=failures,proto3" json:"failures,omitempty"`
-	// Warnings of the API server, in order.
+	// The API server's warnings, in order.
 	Warnings []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	// Lines for verbs that print one line for each object ("deleted").
+	// One entry for each resource, for verbs that print a line per resource ("deleted").
 	Effects []*Effect `protobuf:"bytes,5,rep,name=effects,proto3" json:"effects,omitempty"`
-	// Time spent in the API server.
+	// The time spent in the API server.
 	DurationMs uint64 `protobuf:"varint,6,opt,name=duration_ms,json=durationMs,proto3" json:"duration_ms,omitempty"`
-	// What kubectl says on standard error beside warnings, a line each ("Found 2 pods, using pod/web-1").
+	// The lines that kubectl prints on standard error in addition to warnings, such as "Found 2 pods, using pod/web-1".
 	Notes []string `protobuf:"bytes,7,rep,name=notes,proto3" json:"notes,omitempty"`
-	// How long it waited in the agent until it began, and how long it ran there.
+	// How long the operation was queued in the agent, and how long it ran.
 	WaitedMs uint64 `protobuf:"varint,8,opt,name=waited_ms,json=waitedMs,proto3" json:"waited_ms,omitempty"`
 	RanMs    uint64 `protobuf:"varint,9,opt,name=ran_ms,json=ranMs,proto3" json:"ran_ms,omitempty"`
-	// NOT_STARTED because the process ends and takes nothing new, or does not serve the account: who asked waits for another one as long as if none were there.
+	// The state is NOT_STARTED because the process is shutting down or does not serve the account. The caller waits for
+	// another agent as long as it would if none were connected.
 	Leaving       bool `protobuf:"varint,10,opt,name=leaving,proto3" json:"leaving,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4472,14 +4490,14 @@ func (x *Outcome) GetLeaving() bool {
 	return false
 }
 
-// Effect is something done to one object.
+// Effect is an action on one resource.
 type Effect struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As kubectl prints it: "deployment.apps".
+	// The resource type as kubectl prints it, such as "deployment.apps".
 	Resource  string `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
 	Name      string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Namespace string `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// "deleted"
+	// The action, such as "deleted".
 	Verb          string `protobuf:"bytes,4,opt,name=verb,proto3" json:"verb,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4543,16 +4561,16 @@ func (x *Effect) GetVerb() string {
 	return ""
 }
 
-// Failure is one error, with what is needed to say it in kubectl's words.
+// Failure is one error, with the details needed to reproduce kubectl's message.
 type Failure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Cause Failure_Cause          `protobuf:"varint,1,opt,name=cause,proto3,enum=fairlead.link.v1.Failure_Cause" json:"cause,omitempty"`
-	// metav1.StatusReason, "NotFound".
+	// A metav1.StatusReason, such as "NotFound".
 	Reason  string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
-	// HTTP status.
+	// The HTTP status code.
 	Code uint32 `protobuf:"varint,4,opt,name=code,proto3" json:"code,omitempty"`
-	// kubectl's prefix where it has one: `error when applying patch:` …
+	// kubectl's message prefix, if any, such as `error when applying patch:`.
 	Context       string `protobuf:"bytes,5,opt,name=context,proto3" json:"context,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4623,7 +4641,8 @@ func (x *Failure) GetContext() string {
 	return ""
 }
 
-// Operation is one typed action on an account's cluster. It mirrors the argv shapes of Clouddriver's KubectlJobExecutor.
+// Operation is one typed action on an account's cluster. It mirrors the command lines of Clouddriver's
+// KubectlJobExecutor.
 type Operation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Operation:
@@ -4645,7 +4664,7 @@ type Operation struct {
 	//	*Operation_Top
 	//	*Operation_Rehearsal
 	Operation isOperation_Operation `protobuf_oneof:"operation"`
-	// For whom it is done, as far as Clouddriver said.
+	// On whose behalf the operation runs, if Clouddriver provided it.
 	Caller        *Caller `protobuf:"bytes,17,opt,name=caller,proto3" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4939,8 +4958,8 @@ func (*Operation_Top) isOperation_Operation() {}
 
 func (*Operation_Rehearsal) isOperation_Operation() {}
 
-// Rehearsal asks the API server for all that an operation would do, without its doing it: a server-side dry run. Agents below capability 4
-// answer that they do not know the operation, and do nothing.
+// Rehearsal is a server-side dry run of an operation. Agents below capability 4 reject it as an unknown operation and
+// do nothing.
 type Rehearsal struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Operation     *Operation             `protobuf:"bytes,1,opt,name=operation,proto3" json:"operation,omitempty"`
@@ -4985,12 +5004,12 @@ func (x *Rehearsal) GetOperation() *Operation {
 	return nil
 }
 
-// Caller is a person, or what acts for one.
+// Caller is a user, or a service that acts for a user.
 type Caller struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Spinnaker's user.
+	// The Spinnaker user.
 	User string `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
-	// Orca's execution.
+	// Orca's execution ID.
 	Execution     string `protobuf:"bytes,2,opt,name=execution,proto3" json:"execution,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5043,12 +5062,13 @@ func (x *Caller) GetExecution() string {
 // Get reads one object: "-o json get KIND NAME". Output: its JSON.
 type Get struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As typed; resolved like kubectl's mapper.
+	// The kind as the caller typed it. It is resolved as in kubectl's REST mapper.
 	Kind      string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Name      string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// If the object still has this resourceVersion, the agent watches it for up to wait_ms and returns it as soon as it changes.
-	// After wait_ms it returns the unchanged object. Agents of 0.2.0 and earlier ignore both fields and answer immediately.
+	// If the object still has this resourceVersion, the agent watches it for up to wait_ms and returns it as soon as it
+	// changes. After wait_ms it returns the unchanged object. Agents of 0.2.0 and earlier ignore both fields and respond
+	// immediately.
 	WaitAfterVersion string `protobuf:"bytes,4,opt,name=wait_after_version,json=waitAfterVersion,proto3" json:"wait_after_version,omitempty"`
 	WaitMs           uint32 `protobuf:"varint,5,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
 	unknownFields    protoimpl.UnknownFields
@@ -5120,17 +5140,17 @@ func (x *Get) GetWaitMs() uint32 {
 	return 0
 }
 
-// List reads objects of kinds: "-o json get K1,K2 [-l SEL] [--field-selector SEL]", or several by name: "-o json get KIND A B",
-// "-o json get KIND/A KIND/B". Output: a v1 List.
+// List reads objects by kind ("-o json get K1,K2 [-l SEL] [--field-selector SEL]") or by name ("-o json get KIND A B",
+// "-o json get KIND/A KIND/B"). Output: a v1 List.
 type List struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kinds         []string               `protobuf:"bytes,1,rep,name=kinds,proto3" json:"kinds,omitempty"`
 	Namespace     string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	LabelSelector string                 `protobuf:"bytes,3,opt,name=label_selector,json=labelSelector,proto3" json:"label_selector,omitempty"`
 	FieldSelector string                 `protobuf:"bytes,4,opt,name=field_selector,json=fieldSelector,proto3" json:"field_selector,omitempty"`
-	// In place of the rest but for the namespace: "KIND/NAME".
+	// The objects as "KIND/NAME". Used instead of the kinds and selectors.
 	Objects []string `protobuf:"bytes,5,rep,name=objects,proto3" json:"objects,omitempty"`
-	// In place of the namespace.
+	// Used instead of namespace.
 	AllNamespaces bool `protobuf:"varint,6,opt,name=all_namespaces,json=allNamespaces,proto3" json:"all_namespaces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5208,7 +5228,7 @@ func (x *List) GetAllNamespaces() bool {
 	return false
 }
 
-// Apply is "apply -o json -f -". Output: the JSON of the object, of a List of them when there are several.
+// Apply is "apply -o json -f -". Output: the object's JSON, or a List if there are several objects.
 type Apply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// YAML or JSON, one or more documents, as on standard input.
@@ -5218,7 +5238,8 @@ type Apply struct {
 	ServerSide     bool   `protobuf:"varint,4,opt,name=server_side,json=serverSide,proto3" json:"server_side,omitempty"`
 	ForceConflicts bool   `protobuf:"varint,5,opt,name=force_conflicts,json=forceConflicts,proto3" json:"force_conflicts,omitempty"`
 	FieldManager   string `protobuf:"bytes,6,opt,name=field_manager,json=fieldManager,proto3" json:"field_manager,omitempty"`
-	// With --record: the command line, for the annotation kubernetes.io/change-cause; as in all that follow.
+	// With --record, the command line for the kubernetes.io/change-cause annotation. The same applies to change_cause in
+	// the other operations.
 	ChangeCause   string `protobuf:"bytes,7,opt,name=change_cause,json=changeCause,proto3" json:"change_cause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5449,18 +5470,19 @@ func (x *Replace) GetChangeCause() string {
 	return ""
 }
 
-// Delete is "delete KIND/NAME" or "delete KIND -l SEL"; it waits until the objects are gone, as kubectl does. Effects: one for each object.
+// Delete is "delete KIND/NAME" or "delete KIND -l SEL"; it waits until the objects are gone, as kubectl does. Effects:
+// one for each object.
 type Delete struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Kind      string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// Either a name or a selector.
+	// Set either name or label_selector.
 	Name           string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	LabelSelector  string `protobuf:"bytes,4,opt,name=label_selector,json=labelSelector,proto3" json:"label_selector,omitempty"`
 	IgnoreNotFound bool   `protobuf:"varint,5,opt,name=ignore_not_found,json=ignoreNotFound,proto3" json:"ignore_not_found,omitempty"`
-	// "background" (kubectl's default), "foreground", "orphan".
+	// "background" (kubectl's default), "foreground" or "orphan".
 	Cascade string `protobuf:"bytes,6,opt,name=cascade,proto3" json:"cascade,omitempty"`
-	// Seconds; negative: the object's default.
+	// A negative value selects the object's default.
 	GracePeriodSeconds int64 `protobuf:"zigzag64,7,opt,name=grace_period_seconds,json=gracePeriodSeconds,proto3" json:"grace_period_seconds,omitempty"`
 	Wait               bool  `protobuf:"varint,8,opt,name=wait,proto3" json:"wait,omitempty"`
 	unknownFields      protoimpl.UnknownFields
@@ -5553,26 +5575,26 @@ func (x *Delete) GetWait() bool {
 	return false
 }
 
-// Logs is "logs POD [-c C]" and "logs KIND/NAME [-c C]". Output: the lines, as they come.
+// Logs is "logs POD [-c C]" or "logs KIND/NAME [-c C]". Output: the streamed log lines.
 type Logs struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty: name is a pod's.
+	// If empty, name is a pod name.
 	Kind      string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Name      string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// Empty: the pod's default container.
+	// Empty for the pod's default container.
 	Container     string `protobuf:"bytes,4,opt,name=container,proto3" json:"container,omitempty"`
 	AllContainers bool   `protobuf:"varint,5,opt,name=all_containers,json=allContainers,proto3" json:"all_containers,omitempty"`
-	// Of the instance of the container before the present one.
+	// Return the logs of the previous container instance.
 	Previous   bool `protobuf:"varint,6,opt,name=previous,proto3" json:"previous,omitempty"`
 	Timestamps bool `protobuf:"varint,7,opt,name=timestamps,proto3" json:"timestamps,omitempty"`
-	// Lines from the end. Unset: all.
+	// The number of lines from the end. If unset, all lines.
 	TailLines *int64 `protobuf:"varint,8,opt,name=tail_lines,json=tailLines,proto3,oneof" json:"tail_lines,omitempty"`
-	// Not older than this. 0: all.
+	// The maximum age of the lines. 0 means no limit.
 	SinceSeconds int64 `protobuf:"varint,9,opt,name=since_seconds,json=sinceSeconds,proto3" json:"since_seconds,omitempty"`
-	// RFC 3339. Empty: all.
+	// The earliest time, in RFC 3339. Empty means no limit.
 	SinceTime string `protobuf:"bytes,10,opt,name=since_time,json=sinceTime,proto3" json:"since_time,omitempty"`
-	// 0: all.
+	// 0 means no limit.
 	LimitBytes    int64 `protobuf:"varint,11,opt,name=limit_bytes,json=limitBytes,proto3" json:"limit_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5692,7 +5714,7 @@ type Scale struct {
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Name      string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	Replicas  int32                  `protobuf:"varint,4,opt,name=replicas,proto3" json:"replicas,omitempty"`
-	// Only if it has this many now. Unset: in any case.
+	// Scale only if the object currently has this many replicas. If unset, scale unconditionally.
 	CurrentReplicas *int32 `protobuf:"varint,5,opt,name=current_replicas,json=currentReplicas,proto3,oneof" json:"current_replicas,omitempty"`
 	ChangeCause     string `protobuf:"bytes,6,opt,name=change_cause,json=changeCause,proto3" json:"change_cause,omitempty"`
 	unknownFields   protoimpl.UnknownFields
@@ -5777,7 +5799,7 @@ type Patch struct {
 	Kind      string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Name      string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// "strategic", "merge", "json".
+	// "strategic", "merge" or "json".
 	Type string `protobuf:"bytes,4,opt,name=type,proto3" json:"type,omitempty"`
 	// JSON or YAML.
 	Patch         []byte `protobuf:"bytes,5,opt,name=patch,proto3" json:"patch,omitempty"`
@@ -5872,7 +5894,7 @@ type RolloutHistory struct {
 	Kind      string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Name      string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// 0: the table of all.
+	// 0 lists all revisions.
 	Revision      int64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5942,7 +5964,7 @@ type RolloutUndo struct {
 	Kind      string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Name      string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// 0: the one before the present one.
+	// 0 selects the previous revision.
 	ToRevision    int64 `protobuf:"varint,4,opt,name=to_revision,json=toRevision,proto3" json:"to_revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6071,7 +6093,7 @@ func (x *Rollout) GetName() string {
 type Top struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// Empty: all pods of the namespace, or those that label_selector finds.
+	// If empty, all pods in the namespace that match label_selector.
 	Pod           string `protobuf:"bytes,2,opt,name=pod,proto3" json:"pod,omitempty"`
 	Containers    bool   `protobuf:"varint,3,opt,name=containers,proto3" json:"containers,omitempty"`
 	LabelSelector string `protobuf:"bytes,4,opt,name=label_selector,json=labelSelector,proto3" json:"label_selector,omitempty"`

@@ -4,7 +4,8 @@
 // 	protoc        (unknown)
 // source: fairlead/peer/v1/peer.proto
 
-// What a bridge calls on another one, port 9093, gRPC over mutual TLS: both show certificates of the bridges' authority that name a bridge.
+// The API that bridges call on each other: gRPC over mutual TLS on port 9093. Both sides present a bridge certificate
+// issued by the bridges' CA.
 
 package peerv1
 
@@ -142,7 +143,7 @@ func (x *KindsRequest) GetAccounts() []string {
 
 type KindsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Accounts that the called bridge does not cache are not among them.
+	// Omits accounts that the called bridge does not cache.
 	Accounts      []*AccountKinds `protobuf:"bytes,1,rep,name=accounts,proto3" json:"accounts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -188,7 +189,7 @@ func (x *KindsResponse) GetAccounts() []*AccountKinds {
 type AccountKinds struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
-	// Kinds whose rows agree with the cluster, and those that do not yet.
+	// The kinds whose rows are in sync with the cluster, and the kinds that are not in sync yet.
 	Live          []string `protobuf:"bytes,2,rep,name=live,proto3" json:"live,omitempty"`
 	Pending       []string `protobuf:"bytes,3,rep,name=pending,proto3" json:"pending,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -292,7 +293,7 @@ func (x *ServingRequest) GetAccounts() []string {
 
 type ServingResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Each account with each of its sessions; accounts that no session serves are not among them.
+	// One entry for each account and session. Omits accounts without a session.
 	Sessions      []*ServingSession `protobuf:"bytes,1,rep,name=sessions,proto3" json:"sessions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -458,7 +459,7 @@ type isRelayRequest_Request interface {
 }
 
 type RelayRequest_Open struct {
-	// First, and once.
+	// Sent once, as the first request.
 	Open *OpenRelay `protobuf:"bytes,1,opt,name=open,proto3,oneof"`
 }
 
@@ -472,9 +473,9 @@ func (*RelayRequest_Frame) isRelayRequest_Request() {}
 
 type OpenRelay struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The session's id, as it stands in fairlead_session.
+	// The session ID, as stored in fairlead_session.
 	Session string `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
-	// Always true. Bridges of 0.1.0 end the relay instead of returning an operation if it is not.
+	// Always true. If it is false, a 0.1.0 bridge closes the relay instead of returning an operation.
 	TakesReturned bool `protobuf:"varint,2,opt,name=takes_returned,json=takesReturned,proto3" json:"takes_returned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -605,7 +606,7 @@ type isRelayResponse_Response interface {
 }
 
 type RelayResponse_Opened struct {
-	// First, and once.
+	// Sent once, as the first response.
 	Opened *RelayOpened `protobuf:"bytes,1,opt,name=opened,proto3,oneof"`
 }
 
@@ -614,8 +615,8 @@ type RelayResponse_Frame struct {
 }
 
 type RelayResponse_Returned struct {
-	// The id of an operation whose Start was not handed on, because the session takes nothing new any more: its agent goes elsewhere. What is under way
-	// goes on.
+	// The ID of an operation whose Start was not forwarded, because the session is draining and accepts no new
+	// operations. Operations in progress continue.
 	Returned string `protobuf:"bytes,3,opt,name=returned,proto3,oneof"`
 }
 
@@ -627,7 +628,7 @@ func (*RelayResponse_Returned) isRelayResponse_Response() {}
 
 type RelayOpened struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The agent process behind the session.
+	// The instance ID of the session's agent.
 	Instance      string `protobuf:"bytes,1,opt,name=instance,proto3" json:"instance,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -4,7 +4,8 @@
 // - protoc             (unknown)
 // source: fairlead/peer/v1/peer.proto
 
-// What a bridge calls on another one, port 9093, gRPC over mutual TLS: both show certificates of the bridges' authority that name a bridge.
+// The API that bridges call on each other: gRPC over mutual TLS on port 9093. Both sides present a bridge certificate
+// issued by the bridges' CA.
 
 package peerv1
 
@@ -31,22 +32,22 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// PeerService lends a bridge the agents of another one.
+// PeerService gives a bridge access to the agents of another bridge.
 //
-// Errors: UNAUTHENTICATED (no certificate of a bridge).
+// Errors: UNAUTHENTICATED (the caller has no bridge certificate).
 type PeerServiceClient interface {
-	// Relay carries the frames of operations between the calling bridge and one session of the bridge that is called, as
-	// agent.v1's Operations does between an agent and its bridge: ids, credit and results are the caller's, the bridge in between only moves
-	// frames, and only to a session of its own. The first request opens, the first response says that it is open. The
-	// stream lives as long as the session.
+	// Relay carries operation frames between the calling bridge and one session of the called bridge, like Operations in
+	// agent.v1. The caller owns IDs, credit and results. The called bridge only forwards frames, and only to its own
+	// sessions. The first request opens the relay, and the first response confirms it. The stream lasts as long as the
+	// session.
 	//
-	// Errors: NOT_FOUND (no such session here any more), RESOURCE_EXHAUSTED (the caller does not read what it asked for), UNAVAILABLE (the
-	// session or the bridge ends).
+	// Errors: NOT_FOUND (the session is no longer on this bridge), RESOURCE_EXHAUSTED (the caller does not read the
+	// frames that it requested), UNAVAILABLE (the session or the bridge is shutting down).
 	Relay(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[RelayRequest, RelayResponse], error)
-	// Serving tells which sessions of the called bridge serve some accounts: it is asked while the database, where that stands otherwise, cannot be
-	// read.
+	// Serving returns the called bridge's sessions that serve the given accounts. Bridges call it while the database,
+	// which normally provides this information, is unavailable.
 	Serving(ctx context.Context, in *ServingRequest, opts ...grpc.CallOption) (*ServingResponse, error)
-	// Kinds tells how far the cache of some accounts is, which only the bridge that writes it knows.
+	// Kinds returns the cache sync status of the given accounts, which only the bridge that writes their rows knows.
 	Kinds(ctx context.Context, in *KindsRequest, opts ...grpc.CallOption) (*KindsResponse, error)
 }
 
@@ -95,22 +96,22 @@ func (c *peerServiceClient) Kinds(ctx context.Context, in *KindsRequest, opts ..
 // All implementations must embed UnimplementedPeerServiceServer
 // for forward compatibility.
 //
-// PeerService lends a bridge the agents of another one.
+// PeerService gives a bridge access to the agents of another bridge.
 //
-// Errors: UNAUTHENTICATED (no certificate of a bridge).
+// Errors: UNAUTHENTICATED (the caller has no bridge certificate).
 type PeerServiceServer interface {
-	// Relay carries the frames of operations between the calling bridge and one session of the bridge that is called, as
-	// agent.v1's Operations does between an agent and its bridge: ids, credit and results are the caller's, the bridge in between only moves
-	// frames, and only to a session of its own. The first request opens, the first response says that it is open. The
-	// stream lives as long as the session.
+	// Relay carries operation frames between the calling bridge and one session of the called bridge, like Operations in
+	// agent.v1. The caller owns IDs, credit and results. The called bridge only forwards frames, and only to its own
+	// sessions. The first request opens the relay, and the first response confirms it. The stream lasts as long as the
+	// session.
 	//
-	// Errors: NOT_FOUND (no such session here any more), RESOURCE_EXHAUSTED (the caller does not read what it asked for), UNAVAILABLE (the
-	// session or the bridge ends).
+	// Errors: NOT_FOUND (the session is no longer on this bridge), RESOURCE_EXHAUSTED (the caller does not read the
+	// frames that it requested), UNAVAILABLE (the session or the bridge is shutting down).
 	Relay(grpc.BidiStreamingServer[RelayRequest, RelayResponse]) error
-	// Serving tells which sessions of the called bridge serve some accounts: it is asked while the database, where that stands otherwise, cannot be
-	// read.
+	// Serving returns the called bridge's sessions that serve the given accounts. Bridges call it while the database,
+	// which normally provides this information, is unavailable.
 	Serving(context.Context, *ServingRequest) (*ServingResponse, error)
-	// Kinds tells how far the cache of some accounts is, which only the bridge that writes it knows.
+	// Kinds returns the cache sync status of the given accounts, which only the bridge that writes their rows knows.
 	Kinds(context.Context, *KindsRequest) (*KindsResponse, error)
 	mustEmbedUnimplementedPeerServiceServer()
 }

@@ -2,8 +2,9 @@
 //
 // Source: fairlead/admin/v1/admin.proto
 
-// What operators and the CLI call on a bridge, port 8082. Connect, gRPC or gRPC-Web; "Authorization: Bearer TOKEN" with the
-// token of the bridge's admin.tokenFile, a token with a role (CreateToken), or one of an OIDC provider (admin.oidc).
+// The bridge's admin API for operators and the CLI, on port 8082. It supports Connect, gRPC and gRPC-Web. Authenticate
+// with "Authorization: Bearer TOKEN", using the token in the bridge's admin.tokenFile, a token with a role
+// (CreateToken), or an OIDC token (admin.oidc).
 package adminv1connect
 
 import (
@@ -164,108 +165,120 @@ const (
 
 // AdminServiceClient is a client for the fairlead.admin.v1.AdminService service.
 type AdminServiceClient interface {
-	// GetStatus tells how this bridge is.
+	// GetStatus returns the status of this bridge.
 	GetStatus(context.Context, *connect.Request[v1.GetStatusRequest]) (*connect.Response[v1.GetStatusResponse], error)
 	// ListAccounts lists all accounts, sorted by name.
 	ListAccounts(context.Context, *connect.Request[v1.ListAccountsRequest]) (*connect.Response[v1.ListAccountsResponse], error)
-	// GetAccount tells of one account how it is, since when, why, and what to do.
+	// GetAccount returns an account's state, when it entered that state, any problems, and how to fix them.
 	GetAccount(context.Context, *connect.Request[v1.GetAccountRequest]) (*connect.Response[v1.GetAccountResponse], error)
-	// ListAgents lists the agents of all bridges, and those that this bridge turned away because they are too old.
+	// ListAgents lists the agents of all bridges, and the agents that this bridge rejected as too old.
 	ListAgents(context.Context, *connect.Request[v1.ListAgentsRequest]) (*connect.Response[v1.ListAgentsResponse], error)
-	// RemoveAccount takes an account out: its rows, links and definition. An agent that still declares it brings it back.
+	// RemoveAccount deletes an account's rows, links and definition. An agent that still declares the account recreates
+	// it.
 	RemoveAccount(context.Context, *connect.Request[v1.RemoveAccountRequest]) (*connect.Response[v1.RemoveAccountResponse], error)
-	// ReleaseAccount hands an account back to Clouddriver's own polling: everything that is cached of it goes, then it leaves the list of
-	// accounts. Agents that declare it are refused until ResumeAccount.
+	// ReleaseAccount returns an account to Clouddriver's own polling. It deletes the account's cached data and then
+	// removes the account from the list. Agents that declare the account are rejected until ResumeAccount is called.
 	ReleaseAccount(context.Context, *connect.Request[v1.ReleaseAccountRequest]) (*connect.Response[v1.ReleaseAccountResponse], error)
-	// PauseAccount lets nobody write what is cached of an account: rows stay as they are, operations go on. It ends with ResumeAccount.
+	// PauseAccount pauses cache updates for an account until ResumeAccount is called. Rows stay unchanged, and operations
+	// continue.
 	PauseAccount(context.Context, *connect.Request[v1.PauseAccountRequest]) (*connect.Response[v1.PauseAccountResponse], error)
-	// ResumeAccount takes a released account back, or ends its pause: the agent that declares it caches it again.
+	// ResumeAccount resumes a released or paused account. The agent that declares the account starts caching it again.
 	ResumeAccount(context.Context, *connect.Request[v1.ResumeAccountRequest]) (*connect.Response[v1.ResumeAccountResponse], error)
-	// ResyncAccount compares what is cached of an account with its agent's records, the stored bodies included, and answers when all of it
-	// agrees or was given up. The agent's session must be at this bridge.
+	// ResyncAccount compares an account's cache, including the stored bodies, with its agent's records. It returns when
+	// every comparison has converged or been abandoned. The agent's session must be on this bridge.
 	ResyncAccount(context.Context, *connect.Request[v1.ResyncAccountRequest]) (*connect.Response[v1.ResyncAccountResponse], error)
-	// CreateToken makes an enrolment token; the answer is the only time that it is shown.
+	// CreateToken creates an enrollment token. The token is shown only in this response.
 	CreateToken(context.Context, *connect.Request[v1.CreateTokenRequest]) (*connect.Response[v1.CreateTokenResponse], error)
 	ListTokens(context.Context, *connect.Request[v1.ListTokensRequest]) (*connect.Response[v1.ListTokensResponse], error)
-	// RevokeToken ends the sessions that the token opened.
+	// RevokeToken revokes a token and closes the sessions that were opened with it.
 	RevokeToken(context.Context, *connect.Request[v1.RevokeTokenRequest]) (*connect.Response[v1.RevokeTokenResponse], error)
-	// Execute runs a kubectl command line on an account, as Clouddriver would. It needs an operator or the account's manager.
+	// Execute runs a kubectl command on an account, as Clouddriver would. It requires the role operator, or
+	// account-manager of the account.
 	Execute(context.Context, *connect.Request[v1.ExecuteRequest]) (*connect.ServerStreamForClient[v1.ExecuteResponse], error)
-	// ListAudit lists what was changed and by whom, latest first.
+	// ListAudit lists audit log entries, newest first.
 	ListAudit(context.Context, *connect.Request[v1.ListAuditRequest]) (*connect.Response[v1.ListAuditResponse], error)
-	// RotateKey seals everything that is stored encrypted with the newest key of the key file. It needs an operator. It may be repeated.
+	// RotateKey re-encrypts all encrypted data with the newest key in the key file. It is idempotent and requires the
+	// role operator.
 	RotateKey(context.Context, *connect.Request[v1.RotateKeyRequest]) (*connect.Response[v1.RotateKeyResponse], error)
-	// ReplaceAuthority does a step by which another certificate authority of the bridges takes the place of the one in use. It needs an
-	// operator. It may be repeated.
+	// ReplaceAuthority performs one step of rotating the bridges' CA. It is idempotent and requires the role operator.
 	ReplaceAuthority(context.Context, *connect.Request[v1.ReplaceAuthorityRequest]) (*connect.Response[v1.ReplaceAuthorityResponse], error)
-	// ListOperations lists operations of all bridges, latest first.
+	// ListOperations lists the operations of all bridges, newest first.
 	ListOperations(context.Context, *connect.Request[v1.ListOperationsRequest]) (*connect.Response[v1.ListOperationsResponse], error)
-	// ListOperationsModes lists which of an account's agents have its operations: the default, and what was said at run time.
+	// ListOperationsModes lists the modes that select which of an account's agents receive its operations: the default
+	// and the runtime overrides.
 	ListOperationsModes(context.Context, *connect.Request[v1.ListOperationsModesRequest]) (*connect.Response[v1.ListOperationsModesResponse], error)
-	// ListDynamicAccounts lists the accounts that were given to agents at run time, sorted by name.
+	// ListDynamicAccounts lists dynamic accounts, sorted by name.
 	ListDynamicAccounts(context.Context, *connect.Request[v1.ListDynamicAccountsRequest]) (*connect.Response[v1.ListDynamicAccountsResponse], error)
-	// PutDynamicAccounts stores accounts, each for itself: what is wrong with one does not keep the others. It needs an operator, or account-manager of
-	// each.
+	// PutDynamicAccounts stores accounts independently, so an invalid account does not block the others. It requires the
+	// role operator, or account-manager of each account.
 	PutDynamicAccounts(context.Context, *connect.Request[v1.PutDynamicAccountsRequest]) (*connect.Response[v1.PutDynamicAccountsResponse], error)
-	// ChangeDynamicAccounts activates, deactivates or deletes accounts, each for itself. It needs an operator, or account-manager of each.
+	// ChangeDynamicAccounts activates, deactivates or deletes accounts, each independently. It requires the role
+	// operator, or account-manager of each account.
 	ChangeDynamicAccounts(context.Context, *connect.Request[v1.ChangeDynamicAccountsRequest]) (*connect.Response[v1.ChangeDynamicAccountsResponse], error)
-	// PlanMigration says what becomes of the Armory Scale Agent's accounts. It changes nothing.
+	// PlanMigration shows how the Armory Scale Agent's accounts would be migrated. It changes nothing.
 	PlanMigration(context.Context, *connect.Request[v1.PlanMigrationRequest]) (*connect.Response[v1.PlanMigrationResponse], error)
-	// ApplyMigration moves those that are ready, as one wave: the one with these patterns that was not taken back, or a new one. It may be repeated. It needs an
-	// operator, or account-manager of all accounts that the patterns cover.
+	// ApplyMigration migrates the ready accounts as one wave. It reuses the wave with the same patterns, unless that wave
+	// was rolled back, and otherwise creates one. It is idempotent and requires the role operator, or account-manager of
+	// all accounts that match the patterns.
 	ApplyMigration(context.Context, *connect.Request[v1.ApplyMigrationRequest]) (*connect.Response[v1.ApplyMigrationResponse], error)
-	// RollbackMigration takes accounts back that waves moved, and answers when they are out of Clouddriver. It may be repeated. It needs an operator, or account-manager
-	// of each.
+	// RollbackMigration rolls back migrated accounts, and returns when they have been removed from Clouddriver. It is
+	// idempotent and requires the role operator, or account-manager of each account.
 	RollbackMigration(context.Context, *connect.Request[v1.RollbackMigrationRequest]) (*connect.Response[v1.RollbackMigrationResponse], error)
-	// ListWaves lists what was moved, and how it is now.
+	// ListWaves lists migration waves and the current state of their accounts.
 	ListWaves(context.Context, *connect.Request[v1.ListWavesRequest]) (*connect.Response[v1.ListWavesResponse], error)
-	// DisconnectAgent has an agent connect anew, whichever bridge it is at. It needs an operator.
+	// DisconnectAgent makes an agent reconnect, whichever bridge has its session. It requires the role operator.
 	DisconnectAgent(context.Context, *connect.Request[v1.DisconnectAgentRequest]) (*connect.Response[v1.DisconnectAgentResponse], error)
-	// SetOperationsMode changes that for accounts, at all bridges within seconds. It needs an operator, or account-manager of all of them.
+	// SetOperationsMode sets the operations mode of accounts. It takes effect on all bridges within seconds. It requires
+	// the role operator, or account-manager of all the accounts.
 	SetOperationsMode(context.Context, *connect.Request[v1.SetOperationsModeRequest]) (*connect.Response[v1.SetOperationsModeResponse], error)
-	// IssuePluginCertificate makes a client certificate for Clouddriver's plugin, where it calls the bridge over a network (plugin.mutualTLS). It is listed
-	// among the tokens, with the role "plugin", and RevokeToken ends it. It needs an operator.
+	// IssuePluginCertificate issues a client certificate for a Clouddriver plugin that calls the bridge over the network
+	// (plugin.mutualTLS). The certificate is listed as a token with the role "plugin", and RevokeToken revokes it. It
+	// requires the role operator.
 	IssuePluginCertificate(context.Context, *connect.Request[v1.IssuePluginCertificateRequest]) (*connect.Response[v1.IssuePluginCertificateResponse], error)
-	// Diagnose looks for known faults from where this bridge is: its configuration, its database, its certificates, the plugin, agents.
+	// Diagnose checks for known problems from this bridge: in its configuration, database and certificates, the plugin,
+	// and the agents.
 	Diagnose(context.Context, *connect.Request[v1.DiagnoseRequest]) (*connect.Response[v1.DiagnoseResponse], error)
-	// GetSupport returns what helps somebody else to understand this bridge, without secrets. It needs an operator.
+	// GetSupport returns this bridge's support bundle, which contains no secrets. It requires the role operator.
 	GetSupport(context.Context, *connect.Request[v1.GetSupportRequest]) (*connect.Response[v1.GetSupportResponse], error)
-	// SetLogLevel changes how much this bridge logs until it starts again. It needs an operator.
+	// SetLogLevel sets this bridge's log level until it restarts. It requires the role operator.
 	SetLogLevel(context.Context, *connect.Request[v1.SetLogLevelRequest]) (*connect.Response[v1.SetLogLevelResponse], error)
-	// GetActivity tells of the last hour, minute by minute, how much was done and how soon changes in clusters were seen.
+	// GetActivity returns operation counts and cache lag for each minute of the last hour.
 	GetActivity(context.Context, *connect.Request[v1.GetActivityRequest]) (*connect.Response[v1.GetActivityResponse], error)
-	// ListApplications lists the applications that Clouddriver's tables have, sorted by name.
+	// ListApplications lists the applications in Clouddriver's cache, sorted by name.
 	ListApplications(context.Context, *connect.Request[v1.ListApplicationsRequest]) (*connect.Response[v1.ListApplicationsResponse], error)
-	// GetApplication tells what Clouddriver's tables have of an application, in all accounts.
+	// GetApplication returns an application's cached resources in all accounts.
 	GetApplication(context.Context, *connect.Request[v1.GetApplicationRequest]) (*connect.Response[v1.GetApplicationResponse], error)
-	// ListFreezes lists the accounts that nobody changes through Clouddriver now, and until when.
+	// ListFreezes lists the active change freezes and when they expire.
 	ListFreezes(context.Context, *connect.Request[v1.ListFreezesRequest]) (*connect.Response[v1.ListFreezesResponse], error)
-	// FreezeAccounts refuses changes of accounts until a time, at all bridges within seconds; reads go on. A freeze with the same pattern is replaced. It needs an
-	// operator, or account-manager of all of them.
+	// FreezeAccounts rejects changes to accounts until a given time. Reads continue. The freeze takes effect on all
+	// bridges within seconds and replaces a freeze with the same pattern. It requires the role operator, or
+	// account-manager of all the accounts.
 	FreezeAccounts(context.Context, *connect.Request[v1.FreezeAccountsRequest]) (*connect.Response[v1.FreezeAccountsResponse], error)
-	// UnfreezeAccounts ends freezes before their time: all of these patterns, or none if one of them is not frozen. It needs an operator, or account-manager of
-	// all of them.
+	// UnfreezeAccounts lifts freezes early. If one of the patterns is not frozen, it lifts none. It requires the role
+	// operator, or account-manager of all the accounts.
 	UnfreezeAccounts(context.Context, *connect.Request[v1.UnfreezeAccountsRequest]) (*connect.Response[v1.UnfreezeAccountsResponse], error)
-	// ListReceipts lists signed receipts of what changed clusters, the oldest first.
+	// ListReceipts lists receipts, which are signed audit records of cluster changes, oldest first.
 	ListReceipts(context.Context, *connect.Request[v1.ListReceiptsRequest]) (*connect.Response[v1.ListReceiptsResponse], error)
-	// GetReceiptKey tells the public key that receipts are verified with. All bridges of an install have the same.
+	// GetReceiptKey returns the public key that verifies receipts. All bridges of an installation share the key.
 	GetReceiptKey(context.Context, *connect.Request[v1.GetReceiptKeyRequest]) (*connect.Response[v1.GetReceiptKeyResponse], error)
-	// ListGroups lists the accounts that stand for many (accounts.groups).
+	// ListGroups lists groups, which are accounts that deploy to many member accounts (accounts.groups).
 	ListGroups(context.Context, *connect.Request[v1.ListGroupsRequest]) (*connect.Response[v1.ListGroupsResponse], error)
-	// ReleaseGroups lets groups go on that were stopped because changes failed in too many accounts (accounts.groupBrake): what failed until now counts no
-	// more. It needs an operator.
+	// ReleaseGroups resets the circuit breaker that stops all groups when changes fail in too many accounts
+	// (accounts.groupBrake). Earlier failures no longer count. It requires the role operator.
 	ReleaseGroups(context.Context, *connect.Request[v1.ReleaseGroupsRequest]) (*connect.Response[v1.ReleaseGroupsResponse], error)
-	// SetGroup creates or updates a group at run time. It requires the role operator, or account-manager of the group's name and of all account
-	// patterns of the current and the new definition.
+	// SetGroup creates or updates a group at run time. It requires the role operator, or account-manager of the group's
+	// name and of all account patterns of the current and the new definition.
 	SetGroup(context.Context, *connect.Request[v1.SetGroupRequest]) (*connect.Response[v1.SetGroupResponse], error)
-	// DeleteGroup removes such a group from Clouddriver. Its members stay. It requires the same permissions as SetGroup.
+	// DeleteGroup removes a group that SetGroup created from Clouddriver, and keeps its members. It requires the same
+	// permissions as SetGroup.
 	DeleteGroup(context.Context, *connect.Request[v1.DeleteGroupRequest]) (*connect.Response[v1.DeleteGroupResponse], error)
-	// SyncGroup rolls the group's last deployed state out to the members that lack it. It requires the same permissions as SetGroup.
+	// SyncGroup rolls out the group's last deployed state to the members that are out of sync. It requires the same
+	// permissions as SetGroup.
 	SyncGroup(context.Context, *connect.Request[v1.SyncGroupRequest]) (*connect.Response[v1.SyncGroupResponse], error)
 	// ListRollouts lists the rollouts of a group, newest first.
 	ListRollouts(context.Context, *connect.Request[v1.ListRolloutsRequest]) (*connect.Response[v1.ListRolloutsResponse], error)
-	// AbortRollouts stops the running rollouts of a group. Members that already have the change keep it. It requires the same
-	// permissions as SetGroup.
+	// AbortRollouts stops the running rollouts of a group. Members that already have the change keep it. It requires the
+	// same permissions as SetGroup.
 	AbortRollouts(context.Context, *connect.Request[v1.AbortRolloutsRequest]) (*connect.Response[v1.AbortRolloutsResponse], error)
 }
 
@@ -841,108 +854,120 @@ func (c *adminServiceClient) AbortRollouts(ctx context.Context, req *connect.Req
 
 // AdminServiceHandler is an implementation of the fairlead.admin.v1.AdminService service.
 type AdminServiceHandler interface {
-	// GetStatus tells how this bridge is.
+	// GetStatus returns the status of this bridge.
 	GetStatus(context.Context, *connect.Request[v1.GetStatusRequest]) (*connect.Response[v1.GetStatusResponse], error)
 	// ListAccounts lists all accounts, sorted by name.
 	ListAccounts(context.Context, *connect.Request[v1.ListAccountsRequest]) (*connect.Response[v1.ListAccountsResponse], error)
-	// GetAccount tells of one account how it is, since when, why, and what to do.
+	// GetAccount returns an account's state, when it entered that state, any problems, and how to fix them.
 	GetAccount(context.Context, *connect.Request[v1.GetAccountRequest]) (*connect.Response[v1.GetAccountResponse], error)
-	// ListAgents lists the agents of all bridges, and those that this bridge turned away because they are too old.
+	// ListAgents lists the agents of all bridges, and the agents that this bridge rejected as too old.
 	ListAgents(context.Context, *connect.Request[v1.ListAgentsRequest]) (*connect.Response[v1.ListAgentsResponse], error)
-	// RemoveAccount takes an account out: its rows, links and definition. An agent that still declares it brings it back.
+	// RemoveAccount deletes an account's rows, links and definition. An agent that still declares the account recreates
+	// it.
 	RemoveAccount(context.Context, *connect.Request[v1.RemoveAccountRequest]) (*connect.Response[v1.RemoveAccountResponse], error)
-	// ReleaseAccount hands an account back to Clouddriver's own polling: everything that is cached of it goes, then it leaves the list of
-	// accounts. Agents that declare it are refused until ResumeAccount.
+	// ReleaseAccount returns an account to Clouddriver's own polling. It deletes the account's cached data and then
+	// removes the account from the list. Agents that declare the account are rejected until ResumeAccount is called.
 	ReleaseAccount(context.Context, *connect.Request[v1.ReleaseAccountRequest]) (*connect.Response[v1.ReleaseAccountResponse], error)
-	// PauseAccount lets nobody write what is cached of an account: rows stay as they are, operations go on. It ends with ResumeAccount.
+	// PauseAccount pauses cache updates for an account until ResumeAccount is called. Rows stay unchanged, and operations
+	// continue.
 	PauseAccount(context.Context, *connect.Request[v1.PauseAccountRequest]) (*connect.Response[v1.PauseAccountResponse], error)
-	// ResumeAccount takes a released account back, or ends its pause: the agent that declares it caches it again.
+	// ResumeAccount resumes a released or paused account. The agent that declares the account starts caching it again.
 	ResumeAccount(context.Context, *connect.Request[v1.ResumeAccountRequest]) (*connect.Response[v1.ResumeAccountResponse], error)
-	// ResyncAccount compares what is cached of an account with its agent's records, the stored bodies included, and answers when all of it
-	// agrees or was given up. The agent's session must be at this bridge.
+	// ResyncAccount compares an account's cache, including the stored bodies, with its agent's records. It returns when
+	// every comparison has converged or been abandoned. The agent's session must be on this bridge.
 	ResyncAccount(context.Context, *connect.Request[v1.ResyncAccountRequest]) (*connect.Response[v1.ResyncAccountResponse], error)
-	// CreateToken makes an enrolment token; the answer is the only time that it is shown.
+	// CreateToken creates an enrollment token. The token is shown only in this response.
 	CreateToken(context.Context, *connect.Request[v1.CreateTokenRequest]) (*connect.Response[v1.CreateTokenResponse], error)
 	ListTokens(context.Context, *connect.Request[v1.ListTokensRequest]) (*connect.Response[v1.ListTokensResponse], error)
-	// RevokeToken ends the sessions that the token opened.
+	// RevokeToken revokes a token and closes the sessions that were opened with it.
 	RevokeToken(context.Context, *connect.Request[v1.RevokeTokenRequest]) (*connect.Response[v1.RevokeTokenResponse], error)
-	// Execute runs a kubectl command line on an account, as Clouddriver would. It needs an operator or the account's manager.
+	// Execute runs a kubectl command on an account, as Clouddriver would. It requires the role operator, or
+	// account-manager of the account.
 	Execute(context.Context, *connect.Request[v1.ExecuteRequest], *connect.ServerStream[v1.ExecuteResponse]) error
-	// ListAudit lists what was changed and by whom, latest first.
+	// ListAudit lists audit log entries, newest first.
 	ListAudit(context.Context, *connect.Request[v1.ListAuditRequest]) (*connect.Response[v1.ListAuditResponse], error)
-	// RotateKey seals everything that is stored encrypted with the newest key of the key file. It needs an operator. It may be repeated.
+	// RotateKey re-encrypts all encrypted data with the newest key in the key file. It is idempotent and requires the
+	// role operator.
 	RotateKey(context.Context, *connect.Request[v1.RotateKeyRequest]) (*connect.Response[v1.RotateKeyResponse], error)
-	// ReplaceAuthority does a step by which another certificate authority of the bridges takes the place of the one in use. It needs an
-	// operator. It may be repeated.
+	// ReplaceAuthority performs one step of rotating the bridges' CA. It is idempotent and requires the role operator.
 	ReplaceAuthority(context.Context, *connect.Request[v1.ReplaceAuthorityRequest]) (*connect.Response[v1.ReplaceAuthorityResponse], error)
-	// ListOperations lists operations of all bridges, latest first.
+	// ListOperations lists the operations of all bridges, newest first.
 	ListOperations(context.Context, *connect.Request[v1.ListOperationsRequest]) (*connect.Response[v1.ListOperationsResponse], error)
-	// ListOperationsModes lists which of an account's agents have its operations: the default, and what was said at run time.
+	// ListOperationsModes lists the modes that select which of an account's agents receive its operations: the default
+	// and the runtime overrides.
 	ListOperationsModes(context.Context, *connect.Request[v1.ListOperationsModesRequest]) (*connect.Response[v1.ListOperationsModesResponse], error)
-	// ListDynamicAccounts lists the accounts that were given to agents at run time, sorted by name.
+	// ListDynamicAccounts lists dynamic accounts, sorted by name.
 	ListDynamicAccounts(context.Context, *connect.Request[v1.ListDynamicAccountsRequest]) (*connect.Response[v1.ListDynamicAccountsResponse], error)
-	// PutDynamicAccounts stores accounts, each for itself: what is wrong with one does not keep the others. It needs an operator, or account-manager of
-	// each.
+	// PutDynamicAccounts stores accounts independently, so an invalid account does not block the others. It requires the
+	// role operator, or account-manager of each account.
 	PutDynamicAccounts(context.Context, *connect.Request[v1.PutDynamicAccountsRequest]) (*connect.Response[v1.PutDynamicAccountsResponse], error)
-	// ChangeDynamicAccounts activates, deactivates or deletes accounts, each for itself. It needs an operator, or account-manager of each.
+	// ChangeDynamicAccounts activates, deactivates or deletes accounts, each independently. It requires the role
+	// operator, or account-manager of each account.
 	ChangeDynamicAccounts(context.Context, *connect.Request[v1.ChangeDynamicAccountsRequest]) (*connect.Response[v1.ChangeDynamicAccountsResponse], error)
-	// PlanMigration says what becomes of the Armory Scale Agent's accounts. It changes nothing.
+	// PlanMigration shows how the Armory Scale Agent's accounts would be migrated. It changes nothing.
 	PlanMigration(context.Context, *connect.Request[v1.PlanMigrationRequest]) (*connect.Response[v1.PlanMigrationResponse], error)
-	// ApplyMigration moves those that are ready, as one wave: the one with these patterns that was not taken back, or a new one. It may be repeated. It needs an
-	// operator, or account-manager of all accounts that the patterns cover.
+	// ApplyMigration migrates the ready accounts as one wave. It reuses the wave with the same patterns, unless that wave
+	// was rolled back, and otherwise creates one. It is idempotent and requires the role operator, or account-manager of
+	// all accounts that match the patterns.
 	ApplyMigration(context.Context, *connect.Request[v1.ApplyMigrationRequest]) (*connect.Response[v1.ApplyMigrationResponse], error)
-	// RollbackMigration takes accounts back that waves moved, and answers when they are out of Clouddriver. It may be repeated. It needs an operator, or account-manager
-	// of each.
+	// RollbackMigration rolls back migrated accounts, and returns when they have been removed from Clouddriver. It is
+	// idempotent and requires the role operator, or account-manager of each account.
 	RollbackMigration(context.Context, *connect.Request[v1.RollbackMigrationRequest]) (*connect.Response[v1.RollbackMigrationResponse], error)
-	// ListWaves lists what was moved, and how it is now.
+	// ListWaves lists migration waves and the current state of their accounts.
 	ListWaves(context.Context, *connect.Request[v1.ListWavesRequest]) (*connect.Response[v1.ListWavesResponse], error)
-	// DisconnectAgent has an agent connect anew, whichever bridge it is at. It needs an operator.
+	// DisconnectAgent makes an agent reconnect, whichever bridge has its session. It requires the role operator.
 	DisconnectAgent(context.Context, *connect.Request[v1.DisconnectAgentRequest]) (*connect.Response[v1.DisconnectAgentResponse], error)
-	// SetOperationsMode changes that for accounts, at all bridges within seconds. It needs an operator, or account-manager of all of them.
+	// SetOperationsMode sets the operations mode of accounts. It takes effect on all bridges within seconds. It requires
+	// the role operator, or account-manager of all the accounts.
 	SetOperationsMode(context.Context, *connect.Request[v1.SetOperationsModeRequest]) (*connect.Response[v1.SetOperationsModeResponse], error)
-	// IssuePluginCertificate makes a client certificate for Clouddriver's plugin, where it calls the bridge over a network (plugin.mutualTLS). It is listed
-	// among the tokens, with the role "plugin", and RevokeToken ends it. It needs an operator.
+	// IssuePluginCertificate issues a client certificate for a Clouddriver plugin that calls the bridge over the network
+	// (plugin.mutualTLS). The certificate is listed as a token with the role "plugin", and RevokeToken revokes it. It
+	// requires the role operator.
 	IssuePluginCertificate(context.Context, *connect.Request[v1.IssuePluginCertificateRequest]) (*connect.Response[v1.IssuePluginCertificateResponse], error)
-	// Diagnose looks for known faults from where this bridge is: its configuration, its database, its certificates, the plugin, agents.
+	// Diagnose checks for known problems from this bridge: in its configuration, database and certificates, the plugin,
+	// and the agents.
 	Diagnose(context.Context, *connect.Request[v1.DiagnoseRequest]) (*connect.Response[v1.DiagnoseResponse], error)
-	// GetSupport returns what helps somebody else to understand this bridge, without secrets. It needs an operator.
+	// GetSupport returns this bridge's support bundle, which contains no secrets. It requires the role operator.
 	GetSupport(context.Context, *connect.Request[v1.GetSupportRequest]) (*connect.Response[v1.GetSupportResponse], error)
-	// SetLogLevel changes how much this bridge logs until it starts again. It needs an operator.
+	// SetLogLevel sets this bridge's log level until it restarts. It requires the role operator.
 	SetLogLevel(context.Context, *connect.Request[v1.SetLogLevelRequest]) (*connect.Response[v1.SetLogLevelResponse], error)
-	// GetActivity tells of the last hour, minute by minute, how much was done and how soon changes in clusters were seen.
+	// GetActivity returns operation counts and cache lag for each minute of the last hour.
 	GetActivity(context.Context, *connect.Request[v1.GetActivityRequest]) (*connect.Response[v1.GetActivityResponse], error)
-	// ListApplications lists the applications that Clouddriver's tables have, sorted by name.
+	// ListApplications lists the applications in Clouddriver's cache, sorted by name.
 	ListApplications(context.Context, *connect.Request[v1.ListApplicationsRequest]) (*connect.Response[v1.ListApplicationsResponse], error)
-	// GetApplication tells what Clouddriver's tables have of an application, in all accounts.
+	// GetApplication returns an application's cached resources in all accounts.
 	GetApplication(context.Context, *connect.Request[v1.GetApplicationRequest]) (*connect.Response[v1.GetApplicationResponse], error)
-	// ListFreezes lists the accounts that nobody changes through Clouddriver now, and until when.
+	// ListFreezes lists the active change freezes and when they expire.
 	ListFreezes(context.Context, *connect.Request[v1.ListFreezesRequest]) (*connect.Response[v1.ListFreezesResponse], error)
-	// FreezeAccounts refuses changes of accounts until a time, at all bridges within seconds; reads go on. A freeze with the same pattern is replaced. It needs an
-	// operator, or account-manager of all of them.
+	// FreezeAccounts rejects changes to accounts until a given time. Reads continue. The freeze takes effect on all
+	// bridges within seconds and replaces a freeze with the same pattern. It requires the role operator, or
+	// account-manager of all the accounts.
 	FreezeAccounts(context.Context, *connect.Request[v1.FreezeAccountsRequest]) (*connect.Response[v1.FreezeAccountsResponse], error)
-	// UnfreezeAccounts ends freezes before their time: all of these patterns, or none if one of them is not frozen. It needs an operator, or account-manager of
-	// all of them.
+	// UnfreezeAccounts lifts freezes early. If one of the patterns is not frozen, it lifts none. It requires the role
+	// operator, or account-manager of all the accounts.
 	UnfreezeAccounts(context.Context, *connect.Request[v1.UnfreezeAccountsRequest]) (*connect.Response[v1.UnfreezeAccountsResponse], error)
-	// ListReceipts lists signed receipts of what changed clusters, the oldest first.
+	// ListReceipts lists receipts, which are signed audit records of cluster changes, oldest first.
 	ListReceipts(context.Context, *connect.Request[v1.ListReceiptsRequest]) (*connect.Response[v1.ListReceiptsResponse], error)
-	// GetReceiptKey tells the public key that receipts are verified with. All bridges of an install have the same.
+	// GetReceiptKey returns the public key that verifies receipts. All bridges of an installation share the key.
 	GetReceiptKey(context.Context, *connect.Request[v1.GetReceiptKeyRequest]) (*connect.Response[v1.GetReceiptKeyResponse], error)
-	// ListGroups lists the accounts that stand for many (accounts.groups).
+	// ListGroups lists groups, which are accounts that deploy to many member accounts (accounts.groups).
 	ListGroups(context.Context, *connect.Request[v1.ListGroupsRequest]) (*connect.Response[v1.ListGroupsResponse], error)
-	// ReleaseGroups lets groups go on that were stopped because changes failed in too many accounts (accounts.groupBrake): what failed until now counts no
-	// more. It needs an operator.
+	// ReleaseGroups resets the circuit breaker that stops all groups when changes fail in too many accounts
+	// (accounts.groupBrake). Earlier failures no longer count. It requires the role operator.
 	ReleaseGroups(context.Context, *connect.Request[v1.ReleaseGroupsRequest]) (*connect.Response[v1.ReleaseGroupsResponse], error)
-	// SetGroup creates or updates a group at run time. It requires the role operator, or account-manager of the group's name and of all account
-	// patterns of the current and the new definition.
+	// SetGroup creates or updates a group at run time. It requires the role operator, or account-manager of the group's
+	// name and of all account patterns of the current and the new definition.
 	SetGroup(context.Context, *connect.Request[v1.SetGroupRequest]) (*connect.Response[v1.SetGroupResponse], error)
-	// DeleteGroup removes such a group from Clouddriver. Its members stay. It requires the same permissions as SetGroup.
+	// DeleteGroup removes a group that SetGroup created from Clouddriver, and keeps its members. It requires the same
+	// permissions as SetGroup.
 	DeleteGroup(context.Context, *connect.Request[v1.DeleteGroupRequest]) (*connect.Response[v1.DeleteGroupResponse], error)
-	// SyncGroup rolls the group's last deployed state out to the members that lack it. It requires the same permissions as SetGroup.
+	// SyncGroup rolls out the group's last deployed state to the members that are out of sync. It requires the same
+	// permissions as SetGroup.
 	SyncGroup(context.Context, *connect.Request[v1.SyncGroupRequest]) (*connect.Response[v1.SyncGroupResponse], error)
 	// ListRollouts lists the rollouts of a group, newest first.
 	ListRollouts(context.Context, *connect.Request[v1.ListRolloutsRequest]) (*connect.Response[v1.ListRolloutsResponse], error)
-	// AbortRollouts stops the running rollouts of a group. Members that already have the change keep it. It requires the same
-	// permissions as SetGroup.
+	// AbortRollouts stops the running rollouts of a group. Members that already have the change keep it. It requires the
+	// same permissions as SetGroup.
 	AbortRollouts(context.Context, *connect.Request[v1.AbortRolloutsRequest]) (*connect.Response[v1.AbortRolloutsResponse], error)
 }
 

@@ -2,14 +2,15 @@
 //
 // Source: fairlead/clouddriver/v1/clouddriver.proto
 
-// What Clouddriver's plugin calls on its bridge, 127.0.0.1:9092. Connect protocol (https://connectrpc.com/docs/protocol):
-// HTTP/1.1 POST, JSON. Unary calls can be made with curl:
+// The API that the Clouddriver plugin calls on its bridge, at 127.0.0.1:9092. It uses the Connect protocol
+// (https://connectrpc.com/docs/protocol) with HTTP/1.1 POST and JSON, so unary calls work with curl:
 //
 //	curl -H "Authorization: Bearer $(cat SECRET_FILE)" -H 'Content-Type: application/json' -d '{}' \
 //	  http://127.0.0.1:9092/fairlead.clouddriver.v1.ClouddriverService/GetStatus
 //
-// Loopback is not authentication: each call carries the secret of a file that only the two containers mount. The bridge checks
-// the Host header (a loopback name), the content type and the secret, and answers unauthenticated or permission_denied.
+// A loopback address does not authenticate a caller, so each call carries a secret from a file that only the two
+// containers mount. The bridge validates the Host header (a loopback name), the content type and the secret, and
+// rejects a call with unauthenticated or permission_denied.
 package clouddriverv1connect
 
 import (
@@ -69,29 +70,33 @@ const (
 
 // ClouddriverServiceClient is a client for the fairlead.clouddriver.v1.ClouddriverService service.
 type ClouddriverServiceClient interface {
-	// Execute runs what Clouddriver meant to run as a kubectl process. Output frames first, one Exit last. An empty frame comes
-	// at once and at least every 10 s, so that the plugin notices a dead bridge. An error of the call itself in place of the first
-	// frame means that the bridge could not take the command; nothing was started.
+	// Execute runs a command that Clouddriver would have passed to kubectl. It sends output frames and then one Exit. It
+	// sends an empty frame immediately and at least every 10 s, so that the plugin can detect a dead bridge. An RPC error
+	// instead of the first frame means that the bridge did not accept the command and nothing was started.
 	Execute(context.Context, *connect.Request[v1.ExecuteRequest]) (*connect.ServerStreamForClient[v1.ExecuteResponse], error)
-	// Rollout runs one Clouddriver operation on all members of a group. The plugin first plans the operation: it runs Clouddriver's own code,
-	// sends the reads to Execute with a Planning, and records the writes. The stream sends a frame immediately and at least every 10 s, and it
-	// ends with a plan request or a result. After a plan request or a broken stream, the plugin calls again with the same id, on any bridge.
+	// Rollout runs one Clouddriver operation on all members of a group. The plugin first plans the operation: it runs
+	// Clouddriver's own code, sends the reads to Execute with a Planning, and records the writes. The stream sends a
+	// frame immediately and at least every 10 s, and it ends with a plan request or a result. After a plan request or a
+	// broken stream, the plugin calls again with the same id, on any bridge.
 	Rollout(context.Context, *connect.Request[v1.RolloutRequest]) (*connect.ServerStreamForClient[v1.RolloutResponse], error)
-	// ReportTaskPolls reports that Orca polled the Clouddriver tasks of rollouts. Orca does not announce a cancellation; it only stops polling.
+	// ReportTaskPolls reports that Orca polled the Clouddriver tasks of rollouts. Orca does not announce a cancellation;
+	// it only stops polling.
 	ReportTaskPolls(context.Context, *connect.Request[v1.ReportTaskPollsRequest]) (*connect.Response[v1.ReportTaskPollsResponse], error)
-	// WatchAccounts streams the accounts: the whole list at once and again whenever it changes, and a message at least every
-	// 10 s, so that the plugin notices a dead stream.
+	// WatchAccounts streams the full account list, immediately and after every change. It sends a message at least every
+	// 10 s, so that the plugin can detect a dead stream.
 	WatchAccounts(context.Context, *connect.Request[v1.WatchAccountsRequest]) (*connect.ServerStreamForClient[v1.WatchAccountsResponse], error)
-	// HoldNewAccounts is for the time of Clouddriver's cleanup of unknown agents' rows. It sends the list once, as the database has it
-	// now and with accounts whose rows are being deleted, and stays open: until the caller ends the call, no account gets rows that is not in
-	// the list. An error instead of the list means that the database cannot be asked.
+	// HoldNewAccounts protects Clouddriver's cleanup of unknown caching agents' rows. It sends the account list once,
+	// freshly read from the database and including accounts whose rows are being deleted. Until the caller closes the
+	// stream, accounts outside that list get no rows. An error instead of the list means that the database is
+	// unavailable.
 	HoldNewAccounts(context.Context, *connect.Request[v1.HoldNewAccountsRequest]) (*connect.ServerStreamForClient[v1.HoldNewAccountsResponse], error)
-	// NoticeAccount tells that a stored Kubernetes account of this name was created, changed or deleted. It is a hint: the bridge looks at what is stored, as it
-	// does from time to time by itself.
+	// NoticeAccount notifies the bridge that a stored Kubernetes account was created, changed or deleted. It is only a
+	// hint: the bridge reads the stored account, which it also does periodically.
 	NoticeAccount(context.Context, *connect.Request[v1.NoticeAccountRequest]) (*connect.Response[v1.NoticeAccountResponse], error)
-	// ReportAccounts tells all Kubernetes accounts of Clouddriver's other sources that Capture.configured names. A source that cannot be read is no report.
+	// ReportAccounts reports all Kubernetes accounts from Clouddriver's other sources that match Capture.configured. If a
+	// source cannot be read, the plugin sends no report.
 	ReportAccounts(context.Context, *connect.Request[v1.ReportAccountsRequest]) (*connect.Response[v1.ReportAccountsResponse], error)
-	// GetStatus is what the plugin's health contributor shows.
+	// GetStatus returns the status that the plugin's health indicator shows.
 	GetStatus(context.Context, *connect.Request[v1.GetStatusRequest]) (*connect.Response[v1.GetStatusResponse], error)
 }
 
@@ -212,29 +217,33 @@ func (c *clouddriverServiceClient) GetStatus(ctx context.Context, req *connect.R
 // ClouddriverServiceHandler is an implementation of the fairlead.clouddriver.v1.ClouddriverService
 // service.
 type ClouddriverServiceHandler interface {
-	// Execute runs what Clouddriver meant to run as a kubectl process. Output frames first, one Exit last. An empty frame comes
-	// at once and at least every 10 s, so that the plugin notices a dead bridge. An error of the call itself in place of the first
-	// frame means that the bridge could not take the command; nothing was started.
+	// Execute runs a command that Clouddriver would have passed to kubectl. It sends output frames and then one Exit. It
+	// sends an empty frame immediately and at least every 10 s, so that the plugin can detect a dead bridge. An RPC error
+	// instead of the first frame means that the bridge did not accept the command and nothing was started.
 	Execute(context.Context, *connect.Request[v1.ExecuteRequest], *connect.ServerStream[v1.ExecuteResponse]) error
-	// Rollout runs one Clouddriver operation on all members of a group. The plugin first plans the operation: it runs Clouddriver's own code,
-	// sends the reads to Execute with a Planning, and records the writes. The stream sends a frame immediately and at least every 10 s, and it
-	// ends with a plan request or a result. After a plan request or a broken stream, the plugin calls again with the same id, on any bridge.
+	// Rollout runs one Clouddriver operation on all members of a group. The plugin first plans the operation: it runs
+	// Clouddriver's own code, sends the reads to Execute with a Planning, and records the writes. The stream sends a
+	// frame immediately and at least every 10 s, and it ends with a plan request or a result. After a plan request or a
+	// broken stream, the plugin calls again with the same id, on any bridge.
 	Rollout(context.Context, *connect.Request[v1.RolloutRequest], *connect.ServerStream[v1.RolloutResponse]) error
-	// ReportTaskPolls reports that Orca polled the Clouddriver tasks of rollouts. Orca does not announce a cancellation; it only stops polling.
+	// ReportTaskPolls reports that Orca polled the Clouddriver tasks of rollouts. Orca does not announce a cancellation;
+	// it only stops polling.
 	ReportTaskPolls(context.Context, *connect.Request[v1.ReportTaskPollsRequest]) (*connect.Response[v1.ReportTaskPollsResponse], error)
-	// WatchAccounts streams the accounts: the whole list at once and again whenever it changes, and a message at least every
-	// 10 s, so that the plugin notices a dead stream.
+	// WatchAccounts streams the full account list, immediately and after every change. It sends a message at least every
+	// 10 s, so that the plugin can detect a dead stream.
 	WatchAccounts(context.Context, *connect.Request[v1.WatchAccountsRequest], *connect.ServerStream[v1.WatchAccountsResponse]) error
-	// HoldNewAccounts is for the time of Clouddriver's cleanup of unknown agents' rows. It sends the list once, as the database has it
-	// now and with accounts whose rows are being deleted, and stays open: until the caller ends the call, no account gets rows that is not in
-	// the list. An error instead of the list means that the database cannot be asked.
+	// HoldNewAccounts protects Clouddriver's cleanup of unknown caching agents' rows. It sends the account list once,
+	// freshly read from the database and including accounts whose rows are being deleted. Until the caller closes the
+	// stream, accounts outside that list get no rows. An error instead of the list means that the database is
+	// unavailable.
 	HoldNewAccounts(context.Context, *connect.Request[v1.HoldNewAccountsRequest], *connect.ServerStream[v1.HoldNewAccountsResponse]) error
-	// NoticeAccount tells that a stored Kubernetes account of this name was created, changed or deleted. It is a hint: the bridge looks at what is stored, as it
-	// does from time to time by itself.
+	// NoticeAccount notifies the bridge that a stored Kubernetes account was created, changed or deleted. It is only a
+	// hint: the bridge reads the stored account, which it also does periodically.
 	NoticeAccount(context.Context, *connect.Request[v1.NoticeAccountRequest]) (*connect.Response[v1.NoticeAccountResponse], error)
-	// ReportAccounts tells all Kubernetes accounts of Clouddriver's other sources that Capture.configured names. A source that cannot be read is no report.
+	// ReportAccounts reports all Kubernetes accounts from Clouddriver's other sources that match Capture.configured. If a
+	// source cannot be read, the plugin sends no report.
 	ReportAccounts(context.Context, *connect.Request[v1.ReportAccountsRequest]) (*connect.Response[v1.ReportAccountsResponse], error)
-	// GetStatus is what the plugin's health contributor shows.
+	// GetStatus returns the status that the plugin's health indicator shows.
 	GetStatus(context.Context, *connect.Request[v1.GetStatusRequest]) (*connect.Response[v1.GetStatusResponse], error)
 }
 
