@@ -37,9 +37,6 @@ func (r *readingPlugin) asked(what string, now func(*clouddriverv1.Capture) bool
 	}
 	defer func() { _ = stream.Close() }()
 	for stream.Receive() {
-		if stream.Msg().GetUnchanged() {
-			continue
-		}
 		if r.capture = stream.Msg().GetCapture(); now(r.capture) {
 			return
 		}

@@ -19,7 +19,7 @@ import (
 var errStops = errors.New("the bridge is shutting down")
 
 // WatchAccounts implements the service: the whole list at once and at each change, and a message every repeatEvery.
-func (s *Server) WatchAccounts(ctx context.Context, _ *connect.Request[clouddriverv1.WatchAccountsRequest],
+func (s *Server) WatchAccounts(ctx context.Context, request *connect.Request[clouddriverv1.WatchAccountsRequest],
 	stream *connect.ServerStream[clouddriverv1.WatchAccountsResponse]) error {
 	defer s.o.Scan.Listens()()
 	last := "" // the revision that was sent
@@ -29,12 +29,12 @@ func (s *Server) WatchAccounts(ctx context.Context, _ *connect.Request[clouddriv
 		changed, asked := s.o.Accounts.Changed(), s.o.Scan.Asked()
 		list := &clouddriverv1.WatchAccountsResponse{Unchanged: true}
 		// With a thousand clusters' kinds the list has megabytes: nobody makes it to find that it is as before.
-		if capture := s.capture(); !calm || !proto.Equal(capture, told) {
+		if capture := s.capture(); !calm || !request.Msg.GetUnchanged() || !proto.Equal(capture, told) {
 			all, err := s.list()
 			if err != nil {
 				return connect.NewError(connect.CodeInternal, err)
 			}
-			if now := all.GetRevision(); now != last {
+			if now := all.GetRevision(); now != last || !request.Msg.GetUnchanged() {
 				last, list = now, all
 			}
 			told = all.GetCapture()

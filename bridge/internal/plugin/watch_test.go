@@ -42,9 +42,9 @@ func TestAccountsComeAtOnceAndAtEachChange(t *testing.T) {
 	}
 }
 
-func TestWatchAccounts_DoesNotResendUnchangedList(t *testing.T) {
+func TestAListThatHasNotChangedIsNotSentAgainToWhoUnderstands(t *testing.T) {
 	for message, want := range map[string]string{`{"unchanged":true}`: "a unchanged unchanged ab unchanged",
-		`{}`: "a unchanged unchanged ab unchanged"} {
+		`{}`: "a a a ab ab"} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRegistry(account("a"))
 			ctx, cancel := context.WithTimeout(t.Context(), 4*repeatEvery)
