@@ -1,8 +1,8 @@
-# Every exclusion says why.
+# Each exclusion states its reason.
 version: "2"
 run:
   timeout: 30m
-  # What a module lacks is said, not fetched behind its back.
+  # Report missing requirements instead of adding them.
   modules-download-mode: readonly
 issues:
   max-issues-per-linter: 0
@@ -10,15 +10,15 @@ issues:
 linters:
   default: none
   enable:
-    - bodyclose      # an answer's body is closed
-    - depguard       # who may know whom (below)
+    - bodyclose      # response bodies are closed
+    - depguard       # import rules (below)
     - errcheck
-    - errorlint      # errors are compared by meaning
+    - errorlint      # errors are compared with errors.Is and errors.As
     - govet
     - ineffassign
-    - lll            # a line ends before column 120, but for texts: they are searched for as they are printed
+    - lll            # 120 columns, except for long strings, which must stay searchable
     - misspell
-    - nilerr         # an error that was found is not dropped
+    - nilerr         # a detected error is not dropped
     - nolintlint     # an exception names its linter and its reason
     - rowserrcheck
     - sqlclosecheck
@@ -32,31 +32,119 @@ linters:
         agent:
           files: ["**/agent/**"]
           deny:
-            - {pkg: database/sql, desc: "an agent never speaks to a database"}
-            - {pkg: github.com/go-sql-driver/mysql, desc: "an agent never speaks to a database"}
-            - {pkg: github.com/fairlead/fairlead/bridge, desc: "agent and bridge meet only in proto and internal"}
+            - {pkg: database/sql, desc: "agents never access a database"}
+            - {pkg: github.com/go-sql-driver/mysql, desc: "agents never access a database"}
+            - {pkg: github.com/fairlead/fairlead/bridge, desc: "agent and bridge share only proto and internal"}
         bridge:
           files: ["**/bridge/**"]
           list-mode: lax
           allow: [github.com/fairlead/fairlead/agent/deploy$] # manifests, no code
           deny:
-            - {pkg: github.com/fairlead/fairlead/agent, desc: "agent and bridge meet only in proto and internal"}
+            - {pkg: github.com/fairlead/fairlead/agent, desc: "agent and bridge share only proto and internal"}
+        cli:
+          files:
+            - "**/bridge/internal/**"
+            - "!**/bridge/internal/cli/**"
+          deny:
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/cli, desc: "only the CLI imports its packages"}
+        commands:
+          files:
+            - "**/bridge/internal/cli/*/*.go"
+            - "!$test"
+          deny:
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/cli$, desc: "a command does not import the root command"}
+        api:
+          files:
+            - "**/bridge/internal/**"
+            - "!**/bridge/internal/api/**"
+            - "!**/bridge/internal/armory/**"
+            - "!**/bridge/internal/console/**"
+            - "!**/bridge/internal/metrics/**"
+            - "!$test"
+          deny:
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/api, desc: "domain packages do not import the API layer"}
         admin:
-          files: ["**/bridge/internal/admin/*.go"]
-          list-mode: lax # what is allowed is more exact than what is denied
-          allow: [github.com/fairlead/fairlead/bridge/internal/api/respond, github.com/fairlead/fairlead/bridge/internal/identity$, github.com/fairlead/fairlead/bridge/internal/store$]
-          deny:
-            - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "admin serves what rooms give it, and knows none of them"}
-        console:
-          files: ["**/bridge/internal/console/*.go", "!$test"]
+          files:
+            - "**/bridge/internal/api/admin/**"
           list-mode: lax
-          allow: [github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth$, github.com/fairlead/fairlead/bridge/internal/api/admin$, github.com/fairlead/fairlead/bridge/internal/identity$, github.com/fairlead/fairlead/bridge/internal/identity/join$, github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec$]
+          allow:
+            - github.com/fairlead/fairlead/bridge/internal/api/respond$
+            - github.com/fairlead/fairlead/bridge/internal/identity$
+            - github.com/fairlead/fairlead/bridge/internal/store$
           deny:
-            - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "the console knows the admin API alone"}
+            - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "the admin server does not import the handlers that it serves"}
+        console:
+          files:
+            - "**/bridge/internal/console/*.go"
+            - "!$test"
+          list-mode: lax
+          allow:
+            - github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth$
+            - github.com/fairlead/fairlead/bridge/internal/api/admin$
+            - github.com/fairlead/fairlead/bridge/internal/identity$
+            - github.com/fairlead/fairlead/bridge/internal/identity/join$
+            - github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec$
+          deny:
+            - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "the console reads and changes state only through the admin API"}
+        operations:
+          files:
+            - "**/bridge/internal/operations/**"
+            - "!$test"
+          list-mode: lax
+          allow:
+            - github.com/fairlead/fairlead/bridge/internal/accounts$
+            - github.com/fairlead/fairlead/bridge/internal/operations
+            - github.com/fairlead/fairlead/bridge/internal/store$
+          deny:
+            - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "operations do not depend on their callers or on sessions"}
+        accounts:
+          files:
+            - "**/bridge/internal/accounts/**"
+            - "!$test"
+          deny:
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/config, desc: "accounts do not depend on configuration or on connections"}
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/plugin, desc: "accounts do not depend on configuration or on connections"}
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/session$, desc: "accounts do not depend on configuration or on connections"}
+        leaves:
+          files:
+            - "**/bridge/internal/store/*.go"
+            - "**/bridge/internal/operations/call/**"
+            - "**/bridge/internal/operations/group/groupspec/**"
+            - "**/bridge/internal/operations/group/rollout/**"
+            - "!$test"
+          deny:
+            - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "this package is a leaf"}
         armory:
-          files: ["**/bridge/internal/**", "!**/bridge/internal/armory/**", "!**/bridge/internal/cli/**", "!**/bridge/internal/accounts/migration/**"]
+          files:
+            - "**/bridge/internal/**"
+            - "!**/bridge/internal/armory/**"
+            - "!**/bridge/internal/cli/**"
+            - "!**/bridge/internal/accounts/migration/**"
           deny:
-            - {pkg: github.com/fairlead/fairlead/bridge/internal/armory, desc: "armory can be deleted some day: only bridge, its commands and migration know it"}
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/armory, desc: "only the wiring, the CLI and migrations depend on Armory support"}
+        migration:
+          files:
+            - "**/bridge/internal/accounts/migration/**"
+            - "!$test"
+          list-mode: lax
+          allow:
+            - github.com/fairlead/fairlead/bridge/internal/armory/definitions$
+          deny:
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/armory, desc: "migrations only read Armory's account definitions"}
+        fleet:
+          files:
+            - "**/agent/internal/**"
+            - "!**/agent/internal/fleet/**"
+            - "!$test"
+          deny:
+            - {pkg: github.com/fairlead/fairlead/agent/internal/fleet, desc: "only the agent's wiring imports fleet"}
+        cluster:
+          files:
+            - "**/agent/internal/cluster/**"
+            - "!$test"
+          deny:
+            - {pkg: github.com/fairlead/fairlead/agent/internal/session, desc: "cluster does not depend on its callers"}
+            - {pkg: github.com/fairlead/fairlead/agent/internal/execute, desc: "cluster does not depend on its callers"}
         pure:
           files: ["**/proto/cats/*.go", "**/proto/link/*.go", "**/internal/health/*.go", "!$test"]
           deny:
@@ -65,7 +153,7 @@ linters:
             - {pkg: os, desc: "pure: no I/O"}
             - {pkg: database/sql, desc: "pure: no I/O"}
     errcheck:
-      # Text for a person: when standard output is gone there is nobody to tell.
+      # A failed write to standard output cannot be reported.
       exclude-functions: [fmt.Fprint, fmt.Fprintf, fmt.Fprintln]
     lll:
       line-length: 120
@@ -78,24 +166,24 @@ linters:
     staticcheck:
       checks:
         - all
-        - -ST1000 # packages whose name says it all need no comment, and commands have theirs
-        - -ST1003 # generated names of proto fields appear in ours
-        - -ST1020 # "Name: what it is" begins a comment as well as "Name is what it is"
+        - -ST1000 # package comments are checked in review
+        - -ST1003 # generated protobuf names appear in our own names
+        - -ST1020 # one comment can describe several declarations
         - -ST1021
         - -ST1022
-        - -QF*    # matters of taste
+        - -QF*    # style suggestions
   exclusions:
     rules:
-      # A deferred Close of something that was only read has nobody to tell.
+      # The error of a deferred Close after reading does not matter.
       - linters: [errcheck]
         source: "^\\s*defer .*\\.(Close|Body\\.Close)\\(\\)"
-      # Closed by the helper that made them, with the test; the linter does not look into it.
+      # A test helper closes these bodies, which the linter cannot see.
       - path: bridge/internal/plugin/.*_test\.go
         linters: [bodyclose]
-      # Long texts.
+      # Long strings.
       - linters: [lll]
         source: '("[^"]{40,}"|`)'
-      # Configurations, SQL, objects and help over several lines, whose first alone has the quote.
+      # Multiline raw strings (configuration, SQL, manifests, help), where only the first line has the quote.
       - linters: [lll]
         path: "(\
           agent/internal/(cloud/identity|cluster/run|config/(accounts|config|docs|secrets)|execute/differential|\
@@ -104,7 +192,7 @@ linters:
           bridge/internal/(config/(accounts|docs|policies)|armory/settings/check|operations/history)_test|\
           docs/limits_test|integration/operations/kubelet_test|internal/kubeconfig/files_test|\
           testenv/(kubesvc|embedded/(definition|differential)_test))\\.go$"
-      # Kubernetes itself still makes Endpoints, and views show them.
+      # Kubernetes still creates Endpoints, and Clouddriver's views show them.
       - path: testenv/controllers/
         linters: [staticcheck]
         text: "SA1019: (k8s.io/api/core/|core)v1.Endpoint"
