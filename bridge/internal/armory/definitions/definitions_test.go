@@ -61,4 +61,3 @@ func FuzzDefinitions(f *testing.F) {
 		}
 	})
 }
-
