@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
@@ -103,24 +102,23 @@ func (a *adopting) run(o *cmdutil.Options, c *cobra.Command) error {
 	if err := a.check(c); err != nil {
 		return err
 	}
-	client, err := o.Client()
+	d, err := newDriver(o, c)
 	if err != nil {
 		return err
 	}
 	if a.rollback {
-		return a.takeBack(o, c, client)
+		return a.takeBack(d)
 	}
 	o.ProgressMessage = "listing Clouddriver's accounts"
-	response, err := client.PlanMigration(c.Context(),
-		connect.NewRequest(&adminv1.PlanMigrationRequest{Scope: a.scope(0)}))
+	plan, err := d.plan(a.scope(0))
 	o.ProgressMessage = ""
 	if err != nil {
 		return err
 	}
 	if a.apply {
-		return a.move(o, c, client, response.Msg)
+		return a.move(d, plan)
 	}
-	return a.showPlan(o, c, response.Msg)
+	return a.showPlan(o, c, plan)
 }
 
 func (a *adopting) scope(maximum uint32) *adminv1.MigrationScope {
@@ -141,38 +139,23 @@ func portion(text string, all int) (uint32, error) {
 }
 
 func (a *adopting) showPlan(o *cmdutil.Options, c *cobra.Command, plan *adminv1.PlanMigrationResponse) error {
-	err := o.Print(c.OutOrStdout(), plan, func(w io.Writer) {
-		if len(plan.GetSteps()) > 0 {
-			output.Row(w, "ACCOUNT", "PLAN", "CURRENT", "TARGET")
-		}
-		for _, s := range plan.GetSteps() {
-			output.Row(w, s.GetAccount(), verdictLabel(s.GetVerdict()), s.GetNow(), s.GetBecomes())
-		}
-	})
-	if err != nil {
+	if err := o.Print(c.OutOrStdout(), plan, func(w io.Writer) { printPlanTable(w, plan) }); err != nil {
 		return err
 	}
-	counts := map[string]int{}
-	for _, s := range plan.GetSteps() {
-		counts[s.GetVerdict()]++
-	}
-	blocked := counts["blocked"]
+	counts := countVerdicts(plan)
 	if !o.IsMachineReadable() {
 		out := c.OutOrStdout()
 		if len(plan.GetSteps()) == 0 {
 			fmt.Fprintln(out, "No matching accounts found in the built-in Kubernetes provider.")
 			return nil
 		}
-		fmt.Fprintf(out, "\n%d ready, %d already migrated, %d blocked.\n", counts["ready"], counts["here"], blocked)
+		counts.print(out)
 		obstacles(out, plan.GetSteps())
-		if counts["ready"] > 0 {
+		if counts.ready > 0 {
 			fmt.Fprintln(out, "\nTo migrate the ready accounts: "+a.command("--apply"))
 		}
 	}
-	if blocked > 0 {
-		return blockedFailure(blocked)
-	}
-	return nil
+	return counts.blockedError()
 }
 
 // withPlaceholder replaces the account with NAME where a fix uses it as an argument, so that equal fixes are grouped.
@@ -211,12 +194,4 @@ func (a *adopting) command(flags string) string {
 		return "fairlead adopt " + flags
 	}
 	return "fairlead adopt " + flags + " --accounts " + shell.Word(strings.Join(a.accounts, ","))
-}
-
-// resumable says of a command that was interrupted, or has lost its bridge, that it may be repeated.
-func resumable(o *cmdutil.Options, err error) error {
-	if o.ExitCode(err) == cmdutil.ExitUnreachable {
-		return cmdutil.NewError(cmdutil.ExitUnreachable, err.Error()+"\n"+resumeHelp)
-	}
-	return again(o, err)
 }

@@ -9,9 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"connectrpc.com/connect"
-	"github.com/spf13/cobra"
-
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
@@ -22,11 +19,9 @@ import (
 // very process. So it needs no state of its own to go on after an interruption, or beside another one.
 type advance struct {
 	*adopting
+	*driver
 
-	o      *cmdutil.Options
-	c      *cobra.Command
-	client cmdutil.API
-	began  time.Time
+	began time.Time
 	// ready are the accounts that were to be moved when it began; left are those of them that still are.
 	ready, left map[string]bool
 	// passed were found well; open were moved, and not found well yet; resting were deactivated by somebody.
@@ -36,10 +31,9 @@ type advance struct {
 	operations    int
 }
 
-func (a *adopting) move(o *cmdutil.Options, c *cobra.Command, client cmdutil.API,
-	plan *adminv1.PlanMigrationResponse) error {
-	o.RetryReads = true
-	w := &advance{adopting: a, o: o, c: c, client: client, began: time.Now(), ready: map[string]bool{},
+func (a *adopting) move(d *driver, plan *adminv1.PlanMigrationResponse) error {
+	d.o.RetryReads = true
+	w := &advance{adopting: a, driver: d, began: time.Now(), ready: map[string]bool{},
 		passed: map[string]bool{}}
 	here := 0
 	for _, s := range plan.GetSteps() {
@@ -56,14 +50,14 @@ func (a *adopting) move(o *cmdutil.Options, c *cobra.Command, client cmdutil.API
 		return err
 	}
 	trouble := w.run(size)
-	w.says("")
+	w.showProgress("")
 	if err := w.report(plan, here); err != nil {
 		return err
 	}
 	if trouble == nil && len(w.ready)+here == 0 {
 		return cmdutil.NewError(cmdutil.ExitNotFound, "no accounts were migrated")
 	}
-	return resumable(o, trouble)
+	return d.explainResumable(trouble)
 }
 
 // run moves waves of a size until none is left. Its error is the first trouble.
@@ -107,7 +101,7 @@ func (w *advance) resume(size uint32) error {
 
 // look finds the accounts that anybody has moved and that have not passed, the latest first.
 func (w *advance) look() error {
-	held, err := w.held(w.c.Context(), w.client)
+	held, err := w.held(w.driver)
 	if err != nil {
 		return err
 	}
@@ -130,14 +124,13 @@ func (w *advance) look() error {
 
 // apply gives the next accounts to agents.
 func (w *advance) apply(size uint32) error {
-	response, err := w.client.ApplyMigration(w.c.Context(),
-		connect.NewRequest(&adminv1.ApplyMigrationRequest{Scope: w.scope(size)}))
+	response, err := w.applyWave(w.scope(size))
 	if err != nil {
 		return err
 	}
-	w.id = response.Msg.GetWave()
+	w.id = response.GetWave()
 	before := len(w.left)
-	for _, r := range response.Msg.GetResults() {
+	for _, r := range response.GetResults() {
 		if w.left[r.GetAccount()] && !r.GetDone() {
 			return fmt.Errorf("account %s: %s; run the same command again to resume", output.OneLine(r.GetAccount()),
 				output.OneLine(r.GetReason()))
@@ -145,7 +138,7 @@ func (w *advance) apply(size uint32) error {
 		delete(w.left, r.GetAccount())
 	}
 	switch {
-	case response.Msg.GetLeft() == 0:
+	case response.GetLeft() == 0:
 		w.left = nil // what was not among the results is gone from Clouddriver
 	case len(w.left) == before:
 		return errors.New("no account could be migrated; run \"fairlead adopt\" to see why")

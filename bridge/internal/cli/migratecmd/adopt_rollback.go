@@ -1,13 +1,9 @@
 package migratecmd
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"time"
-
-	"connectrpc.com/connect"
-	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/migration"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
@@ -17,8 +13,8 @@ import (
 
 // takeBack takes back what "adopt" moved. It asks for as many at a time as a bridge gives back at a time: so it can
 // say how far it is, and no call lasts longer than a proxy on the way allows.
-func (a *adopting) takeBack(o *cmdutil.Options, c *cobra.Command, client cmdutil.API) error {
-	held, err := a.held(c.Context(), client)
+func (a *adopting) takeBack(d *driver) error {
+	held, err := a.held(d)
 	if err != nil {
 		return err
 	}
@@ -30,32 +26,31 @@ func (a *adopting) takeBack(o *cmdutil.Options, c *cobra.Command, client cmdutil
 	began, back := time.Now(), 0
 	all := &adminv1.RollbackMigrationResponse{}
 	for part := range slices.Chunk(names, migration.BackAtOnce) {
-		o.ProgressMessage = fmt.Sprintf("%d of %d rolled back, %d in progress", back, len(names), len(part))
-		response, err := client.RollbackMigration(c.Context(),
-			connect.NewRequest(&adminv1.RollbackMigrationRequest{Accounts: part}))
+		d.o.ProgressMessage = fmt.Sprintf("%d of %d rolled back, %d in progress", back, len(names), len(part))
+		response, err := d.rollBack(&adminv1.RollbackMigrationRequest{Accounts: part})
 		if err != nil {
-			return resumable(o, err)
+			return d.explainResumable(err)
 		}
-		for _, r := range response.Msg.GetResults() {
+		for _, r := range response.GetResults() {
 			if r.GetDone() {
 				back++
 			}
 		}
-		all.Results = append(all.Results, response.Msg.GetResults()...)
+		all.Results = append(all.Results, response.GetResults()...)
 		if len(names) > migration.BackAtOnce {
-			fmt.Fprintf(o.StatusWriter(c), "%d of %d rolled back after %s.\n", back, len(names),
+			fmt.Fprintf(d.o.StatusWriter(d.c), "%d of %d rolled back after %s.\n", back, len(names),
 				time.Since(began).Round(time.Second))
 		}
 	}
 	if len(all.GetResults()) == 0 {
 		return cmdutil.NewError(cmdutil.ExitNotFound, "nothing to roll back: no matching account is currently migrated by \"fairlead adopt\"")
 	}
-	return tookBack(o, c, all)
+	return d.reportRollback(all)
 }
 
 // held are the accounts of --accounts that "adopt" has moved and not taken back, the latest first.
-func (a *adopting) held(ctx context.Context, client cmdutil.API) ([]*adminv1.WaveAccount, error) {
-	waves, err := allWaves(ctx, client)
+func (a *adopting) held(d *driver) ([]*adminv1.WaveAccount, error) {
+	waves, err := d.listAllWaves()
 	if err != nil {
 		return nil, err
 	}
@@ -74,29 +69,4 @@ func (a *adopting) held(ctx context.Context, client cmdutil.API) ([]*adminv1.Wav
 		return b.GetChanged().AsTime().Compare(a.GetChanged().AsTime())
 	})
 	return held, nil
-}
-
-// allWaves lists every wave: who moves account by account has more than one answer holds.
-func allWaves(ctx context.Context, client cmdutil.API) ([]*adminv1.Wave, error) {
-	const page = 200
-	response, err := client.ListWaves(ctx, connect.NewRequest(&adminv1.ListWavesRequest{Limit: page}))
-	if err != nil {
-		return nil, err
-	}
-	waves := response.Msg.GetWaves()
-	if len(waves) < page {
-		return waves, nil
-	}
-	var earlier []uint64
-	for id := waves[len(waves)-1].GetWave() - 1; id > 0; id-- {
-		earlier = append(earlier, id)
-	}
-	for ids := range slices.Chunk(earlier, page) {
-		response, err := client.ListWaves(ctx, connect.NewRequest(&adminv1.ListWavesRequest{Waves: ids, Limit: page}))
-		if err != nil {
-			return nil, err
-		}
-		waves = append(waves, response.Msg.GetWaves()...)
-	}
-	return waves, nil
 }

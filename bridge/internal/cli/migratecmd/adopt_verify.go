@@ -2,8 +2,6 @@ package migratecmd
 
 import (
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -39,7 +37,7 @@ func (w *advance) prove(watched []string, began time.Time) (usable time.Duration
 		w.passed[name] = true
 	}
 	w.open = nil
-	w.says("")
+	w.showProgress("")
 	return usable, nil
 }
 
@@ -54,9 +52,9 @@ func (w *advance) usable(accounts []string, began time.Time) error {
 			return w.stopped(fmt.Sprintf("%d of %d accounts are not usable after %s", len(lacks), len(accounts), w.wait),
 				lacks)
 		}
-		w.says(fmt.Sprintf("%d of %d migrated, %d pending… %s", w.moved(), len(w.ready), len(lacks),
+		w.showProgress(fmt.Sprintf("%d of %d migrated, %d pending… %s", w.moved(), len(w.ready), len(lacks),
 			time.Since(w.began).Round(time.Second)))
-		if err := w.pause(waveInterval); err != nil {
+		if err := w.waitFor(time.After(waveInterval)); err != nil {
 			return err
 		}
 	}
@@ -140,9 +138,9 @@ func (w *advance) well(accounts []string, began time.Time) error {
 			w.operations += seen
 			return nil
 		}
-		w.says(fmt.Sprintf("%d of %d migrated, monitoring %d (operations: %d)… %s", w.moved(), len(w.ready),
+		w.showProgress(fmt.Sprintf("%d of %d migrated, monitoring %d (operations: %d)… %s", w.moved(), len(w.ready),
 			len(accounts), seen, time.Since(w.began).Round(time.Second)))
-		if err := w.pause(min(lookInterval, time.Until(until))); err != nil {
+		if err := w.waitFor(time.After(min(lookInterval, time.Until(until)))); err != nil {
 			return err
 		}
 	}
@@ -176,21 +174,5 @@ func (w *advance) failed(accounts []string, since time.Time) (seen int, err erro
 		if len(response.Msg.GetOperations()) < page {
 			return seen, nil
 		}
-	}
-}
-
-func (w *advance) pause(d time.Duration) error {
-	select {
-	case <-w.c.Context().Done():
-		return w.c.Context().Err()
-	case <-time.After(d):
-		return nil
-	}
-}
-
-// says shows on a terminal how far it is; "" takes that away.
-func (w *advance) says(text string) {
-	if w.o.IsTerminal(os.Stderr) {
-		_, _ = io.WriteString(os.Stderr, "\r\x1b[K"+text)
 	}
 }

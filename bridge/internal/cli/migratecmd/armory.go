@@ -6,13 +6,10 @@ package migratecmd
 import (
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
-	"github.com/fairlead/fairlead/bridge/internal/accounts/migration"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/configcmd"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
@@ -64,10 +61,7 @@ const migrateExample = `  # Show the plan for one team's accounts
   # Roll back wave 3
   fairlead migrate armory --rollback --wave 3 --yes`
 
-const (
-	noArmoryAccounts = "No matching accounts found in the Armory Scale Agent's tables or in --agent-config files."
-	resumeHelp       = "Changes that already started continue on the bridges. Run the same command again to resume."
-)
+const noArmoryAccounts = "No matching accounts found in the Armory Scale Agent's tables or in --agent-config files."
 
 // NewCommand returns the "migrate" command.
 func NewCommand(o *cmdutil.Options) *cobra.Command {
@@ -164,50 +158,33 @@ func (m *migrating) showPlan(o *cmdutil.Options, c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	answer, err := cmdutil.Call(o, c, cmdutil.API.PlanMigration, &adminv1.PlanMigrationRequest{Scope: &m.scope})
+	d, err := newDriver(o, c)
+	if err != nil {
+		return err
+	}
+	answer, err := d.plan(&m.scope)
 	if err != nil {
 		return err
 	}
 	answer.Settings = settings
-	counts := map[string]int{}
-	for _, s := range answer.GetSteps() {
-		counts[s.GetVerdict()]++
+	if err := o.Print(c.OutOrStdout(), answer, func(w io.Writer) { printPlan(w, answer) }); err != nil {
+		return err
 	}
-	err = o.Print(c.OutOrStdout(), answer, func(w io.Writer) { printPlan(w, answer, counts) })
-	if err == nil && counts["blocked"] > 0 {
-		err = blockedFailure(counts["blocked"])
-	}
-	return err
+	return countVerdicts(answer).blockedError()
 }
 
-// blockedFailure returns the error for a plan with n blocked accounts.
-func blockedFailure(n int) error {
-	return cmdutil.NewError(cmdutil.ExitCheckFailed, output.Pluralize(n, "account")+" blocked; --apply skips blocked accounts")
-}
-
-// verdictLabel returns a plan's verdict as it is shown in tables. JSON output keeps the released value.
-func verdictLabel(verdict string) string {
-	if verdict == "here" {
-		return "migrated"
-	}
-	return verdict
-}
-
-func printPlan(w io.Writer, plan *adminv1.PlanMigrationResponse, counts map[string]int) {
+func printPlan(w io.Writer, plan *adminv1.PlanMigrationResponse) {
 	if len(plan.GetSteps()) == 0 {
 		fmt.Fprintln(w, noArmoryAccounts)
 	} else {
-		output.Row(w, "ACCOUNT", "PLAN", "CURRENT", "TARGET")
+		printPlanTable(w, plan)
+		countVerdicts(plan).print(w)
 	}
 	notes := map[string][]string{}
 	for _, s := range plan.GetSteps() {
-		output.Row(w, s.GetAccount(), verdictLabel(s.GetVerdict()), s.GetNow(), s.GetBecomes())
 		for _, note := range s.GetNotes() {
 			notes[note] = append(notes[note], s.GetAccount())
 		}
-	}
-	if len(plan.GetSteps()) > 0 {
-		fmt.Fprintf(w, "\n%d ready, %d already migrated, %d blocked.\n", counts["ready"], counts["here"], counts["blocked"])
 	}
 	for _, s := range plan.GetSteps() {
 		if s.GetProblem() != "" {
@@ -233,109 +210,21 @@ func printPlan(w io.Writer, plan *adminv1.PlanMigrationResponse, counts map[stri
 }
 
 func (m *migrating) takeBack(o *cmdutil.Options, c *cobra.Command) error {
-	client, err := o.Client()
+	d, err := newDriver(o, c)
 	if err != nil {
 		return err
 	}
-	response, err := client.RollbackMigration(c.Context(), connect.NewRequest(&adminv1.RollbackMigrationRequest{
+	response, err := d.rollBack(&adminv1.RollbackMigrationRequest{
 		Wave:     m.wave,
 		Accounts: m.scope.GetAccounts(),
 		Force:    m.force,
-	}))
+	})
 	if err != nil {
-		return again(o, err)
+		return d.explainInterrupted(err)
 	}
-	if len(response.Msg.GetResults()) == 0 {
+	if len(response.GetResults()) == 0 {
 		return cmdutil.NewError(cmdutil.ExitNotFound,
 			"nothing to roll back: no wave contains a matching account; run \"fairlead migrate armory --list\" to see the waves")
 	}
-	return tookBack(o, c, response.Msg)
-}
-
-// tookBack says which accounts are as they were before.
-func tookBack(o *cmdutil.Options, c *cobra.Command, response *adminv1.RollbackMigrationResponse) error {
-	list := response.GetResults()
-	left := 0
-	for _, r := range list {
-		if !r.GetDone() {
-			left++
-		}
-	}
-	err := o.Print(c.OutOrStdout(), response, func(w io.Writer) {
-		output.Row(w, "ACCOUNT", "RESULT", "REASON")
-		for _, r := range list {
-			output.Row(w, r.GetAccount(), map[bool]string{true: standsBack, false: "not rolled back"}[r.GetDone()],
-				r.GetReason())
-		}
-		fmt.Fprintf(w, "\n%d of %d accounts rolled back.\n", len(list)-left, len(list))
-	})
-	if err == nil && left > 0 {
-		err = fmt.Errorf("%d of %d accounts were not rolled back", left, len(list))
-	}
-	return err
-}
-
-// again says of an interrupted command that it may be repeated.
-func again(o *cmdutil.Options, err error) error {
-	if err != nil && o.ExitCode(err) == cmdutil.ExitInterrupted {
-		return cmdutil.NewError(cmdutil.ExitInterrupted, "interrupted\n"+resumeHelp)
-	}
-	return err
-}
-
-func (m *migrating) listWaves(o *cmdutil.Options, c *cobra.Command) error {
-	client, err := o.Client()
-	if err != nil {
-		return err
-	}
-	request := &adminv1.ListWavesRequest{}
-	if m.wave != 0 {
-		request.Waves = []uint64{m.wave}
-	}
-	response, err := client.ListWaves(c.Context(), connect.NewRequest(request))
-	if err != nil {
-		return err
-	}
-	waves := response.Msg.GetWaves()
-	if m.wave != 0 && len(waves) == 0 {
-		return cmdutil.NewError(cmdutil.ExitNotFound, fmt.Sprintf("wave %d not found", m.wave))
-	}
-	return o.Print(c.OutOrStdout(), response.Msg, func(w io.Writer) {
-		if m.wave != 0 {
-			printWave(w, waves[0])
-			return
-		}
-		printWaves(w, waves, time.Now())
-	})
-}
-
-func printWaves(w io.Writer, waves []*adminv1.Wave, now time.Time) {
-	if len(waves) == 0 {
-		fmt.Fprintln(w, "No waves found. Run \"fairlead migrate armory --plan\" to see which accounts can be migrated.")
-		return
-	}
-	output.Row(w, "WAVE", "STARTED", "USER", "PATTERNS", "ACCOUNTS", "USABLE", "NOT READY", "ROLLED BACK")
-	for _, wave := range waves {
-		n := counted(wave.GetAccounts())
-		output.Row(w, fmt.Sprint(wave.GetWave()), output.Ago(wave.GetCreated(), now), wave.GetActor(),
-			wavePatterns(wave), fmt.Sprint(len(wave.GetAccounts())),
-			fmt.Sprint(n.usable+n.stored), fmt.Sprint(n.failed+n.waiting), fmt.Sprint(n.back))
-	}
-}
-
-// wavePatterns returns the account patterns of a wave, and marks the waves of "fairlead adopt".
-func wavePatterns(w *adminv1.Wave) string {
-	patterns := w.GetAccountsAsked()
-	if len(patterns) > 0 && patterns[0] == migration.OfClouddriver {
-		return strings.Join(patterns[1:], ",") + " (adopt)"
-	}
-	return strings.Join(patterns, ",")
-}
-
-func printWave(w io.Writer, wave *adminv1.Wave) {
-	output.Row(w, "ACCOUNT", "RESULT", "STATE", "LOCATION", "REASON")
-	for _, a := range wave.GetAccounts() {
-		result, reason := stands(a)
-		output.Row(w, a.GetAccount(), result, a.GetState(), a.GetPlace(), reason)
-	}
+	return d.reportRollback(response)
 }

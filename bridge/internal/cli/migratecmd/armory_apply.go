@@ -3,129 +3,63 @@ package migratecmd
 import (
 	"fmt"
 	"io"
-	"os"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
-	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
-
-// How an account of a wave stands, in words for tables.
-const (
-	standsUsable   = "usable"
-	standsPrepared = "prepared"
-	standsStored   = "stored"
-	standsFailed   = "failed"
-	standsWaiting  = "pending"
-	standsBack     = "rolled back"
-)
-
-// stands tells how an account of a wave is, and why.
-func stands(a *adminv1.WaveAccount) (result, reason string) {
-	switch {
-	case a.GetTakenBack():
-		return standsBack, a.GetNote()
-	case a.GetNote() != "":
-		return standsFailed, a.GetNote()
-	case a.GetState() == "ACTIVE" && a.GetPrepared():
-		return standsPrepared, a.GetReason()
-	case a.GetState() == "ACTIVE":
-		return standsUsable, a.GetReason()
-	case a.GetIntent() == "store" && a.GetState() == "INACTIVE":
-		return standsStored, "the account was INACTIVE before the migration and stays INACTIVE"
-	case a.GetState() == "":
-		return standsFailed, "the account was removed, or the wave stopped before reaching it; run the same command again to retry"
-	case a.GetState() == "FAILED" || a.GetState() == "ORPHANED" || a.GetState() == "INACTIVE" ||
-		a.GetState() == "DELETE_FAILED":
-		return standsFailed, a.GetReason()
-	}
-	return standsWaiting, a.GetReason()
-}
-
-// tally counts accounts of a wave.
-type tally struct{ usable, stored, failed, waiting, back int }
-
-func counted(accounts []*adminv1.WaveAccount) (n tally) {
-	for _, a := range accounts {
-		switch result, _ := stands(a); result {
-		case standsUsable, standsPrepared:
-			n.usable++
-		case standsStored:
-			n.stored++
-		case standsFailed:
-			n.failed++
-		case standsBack:
-			n.back++
-		default:
-			n.waiting++
-		}
-	}
-	return n
-}
 
 func (m *migrating) move(o *cmdutil.Options, c *cobra.Command) error {
 	if _, err := m.gather(); err != nil {
 		return err
 	}
-	client, err := o.Client()
+	d, err := newDriver(o, c)
 	if err != nil {
 		return err
 	}
-	response, err := client.ApplyMigration(c.Context(),
-		connect.NewRequest(&adminv1.ApplyMigrationRequest{Scope: &m.scope}))
+	response, err := d.applyWave(&m.scope)
 	if err != nil {
-		return again(o, err)
+		return d.explainInterrupted(err)
 	}
-	id := response.Msg.GetWave()
+	id := response.GetWave()
 	var wave *adminv1.Wave
 	if id != 0 {
-		if wave, err = m.await(o, c, client, id); err != nil {
-			return again(o, err)
+		if wave, err = m.await(d, id); err != nil {
+			return d.explainInterrupted(err)
 		}
 	}
-	return report(o, c, response.Msg, wave)
+	return report(o, c, response, wave)
 }
 
-// waveInterval is how often a wave is looked at.
-const waveInterval = time.Second
-
 // await waits until nothing of a wave is on its way, and says how far it is.
-func (m *migrating) await(o *cmdutil.Options, c *cobra.Command, client adminv1connect.AdminServiceClient,
-	id uint64) (*adminv1.Wave, error) {
-	o.RetryReads = true
+func (m *migrating) await(d *driver, id uint64) (*adminv1.Wave, error) {
+	d.o.RetryReads = true
 	began := time.Now()
 	ticker := time.NewTicker(waveInterval)
 	defer ticker.Stop()
 	for {
-		response, err := client.ListWaves(c.Context(),
-			connect.NewRequest(&adminv1.ListWavesRequest{Waves: []uint64{id}}))
+		response, err := d.listWaves(&adminv1.ListWavesRequest{Waves: []uint64{id}})
 		if err != nil {
 			return nil, err
 		}
-		if len(response.Msg.GetWaves()) == 0 {
+		if len(response.GetWaves()) == 0 {
 			return nil, fmt.Errorf("wave %d no longer exists", id)
 		}
-		wave := response.Msg.GetWaves()[0]
+		wave := response.GetWaves()[0]
 		n := counted(wave.GetAccounts())
-		if o.IsTerminal(os.Stderr) {
-			fmt.Fprintf(os.Stderr, "\r\x1b[Kwave %d: %d usable, %d failed, %d pending… %s", id, n.usable, n.failed,
-				n.waiting, time.Since(began).Round(time.Second))
-			if n.waiting == 0 {
-				fmt.Fprint(os.Stderr, "\r\x1b[K")
-			}
+		d.showProgress(fmt.Sprintf("wave %d: %d usable, %d failed, %d pending… %s", id, n.usable, n.failed,
+			n.waiting, time.Since(began).Round(time.Second)))
+		if n.waiting == 0 {
+			d.showProgress("")
 		}
 		if n.waiting == 0 || time.Since(began) >= m.wait {
 			return wave, nil
 		}
-		select {
-		case <-c.Context().Done():
-			return nil, c.Context().Err()
-		case <-ticker.C:
+		if err := d.waitFor(ticker.C); err != nil {
+			return nil, err
 		}
 	}
 }

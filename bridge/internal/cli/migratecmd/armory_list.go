@@ -1,0 +1,72 @@
+package migratecmd
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts/migration"
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+func (m *migrating) listWaves(o *cmdutil.Options, c *cobra.Command) error {
+	d, err := newDriver(o, c)
+	if err != nil {
+		return err
+	}
+	request := &adminv1.ListWavesRequest{}
+	if m.wave != 0 {
+		request.Waves = []uint64{m.wave}
+	}
+	response, err := d.listWaves(request)
+	if err != nil {
+		return err
+	}
+	waves := response.GetWaves()
+	if m.wave != 0 && len(waves) == 0 {
+		return cmdutil.NewError(cmdutil.ExitNotFound, fmt.Sprintf("wave %d not found", m.wave))
+	}
+	return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
+		if m.wave != 0 {
+			printWave(w, waves[0])
+			return
+		}
+		printWaves(w, waves, time.Now())
+	})
+}
+
+func printWaves(w io.Writer, waves []*adminv1.Wave, now time.Time) {
+	if len(waves) == 0 {
+		fmt.Fprintln(w, "No waves found. Run \"fairlead migrate armory --plan\" to see which accounts can be migrated.")
+		return
+	}
+	output.Row(w, "WAVE", "STARTED", "USER", "PATTERNS", "ACCOUNTS", "USABLE", "NOT READY", "ROLLED BACK")
+	for _, wave := range waves {
+		n := counted(wave.GetAccounts())
+		output.Row(w, fmt.Sprint(wave.GetWave()), output.Ago(wave.GetCreated(), now), wave.GetActor(),
+			wavePatterns(wave), fmt.Sprint(len(wave.GetAccounts())),
+			fmt.Sprint(n.usable+n.stored), fmt.Sprint(n.failed+n.waiting), fmt.Sprint(n.back))
+	}
+}
+
+// wavePatterns returns the account patterns of a wave, and marks the waves of "fairlead adopt".
+func wavePatterns(w *adminv1.Wave) string {
+	patterns := w.GetAccountsAsked()
+	if len(patterns) > 0 && patterns[0] == migration.OfClouddriver {
+		return strings.Join(patterns[1:], ",") + " (adopt)"
+	}
+	return strings.Join(patterns, ",")
+}
+
+func printWave(w io.Writer, wave *adminv1.Wave) {
+	output.Row(w, "ACCOUNT", "RESULT", "STATE", "LOCATION", "REASON")
+	for _, a := range wave.GetAccounts() {
+		result, reason := stands(a)
+		output.Row(w, a.GetAccount(), result, a.GetState(), a.GetPlace(), reason)
+	}
+}

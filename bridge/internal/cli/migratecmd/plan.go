@@ -1,0 +1,58 @@
+package migratecmd
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// verdictCounts is the number of accounts in a plan for each verdict.
+type verdictCounts struct{ ready, migrated, blocked int }
+
+func countVerdicts(plan *adminv1.PlanMigrationResponse) (counts verdictCounts) {
+	for _, s := range plan.GetSteps() {
+		switch s.GetVerdict() {
+		case "ready":
+			counts.ready++
+		case "here":
+			counts.migrated++
+		case "blocked":
+			counts.blocked++
+		}
+	}
+	return counts
+}
+
+func (n verdictCounts) print(w io.Writer) {
+	fmt.Fprintf(w, "\n%d ready, %d already migrated, %d blocked.\n", n.ready, n.migrated, n.blocked)
+}
+
+// blockedError returns the error for a plan with blocked accounts, or nil if no account is blocked.
+func (n verdictCounts) blockedError() error {
+	if n.blocked == 0 {
+		return nil
+	}
+	return cmdutil.NewError(cmdutil.ExitCheckFailed,
+		output.Pluralize(n.blocked, "account")+" blocked; --apply skips blocked accounts")
+}
+
+// printPlanTable writes one row for each account. It writes nothing for an empty plan.
+func printPlanTable(w io.Writer, plan *adminv1.PlanMigrationResponse) {
+	if len(plan.GetSteps()) > 0 {
+		output.Row(w, "ACCOUNT", "PLAN", "CURRENT", "TARGET")
+	}
+	for _, s := range plan.GetSteps() {
+		output.Row(w, s.GetAccount(), verdictLabel(s.GetVerdict()), s.GetNow(), s.GetBecomes())
+	}
+}
+
+// verdictLabel returns a plan's verdict as it is shown in tables. JSON output keeps the released value.
+func verdictLabel(verdict string) string {
+	if verdict == "here" {
+		return "migrated"
+	}
+	return verdict
+}
