@@ -100,7 +100,8 @@ func lines(text string) int { return strings.Count(text, "\n") }
 
 func TestCtrlCEndsACommandThatWaits(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "fairlead")
-	build := exec.Command("go", "build", "-tags", "kustomize_disable_go_plugin_support", "-o", program, ".")
+	build := exec.Command("go", "build", "-tags", "kustomize_disable_go_plugin_support", "-o", program,
+		"../../cmd/fairlead")
 	// The race detector's CGO_ENABLED=1 would have every package compiled once more.
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
