@@ -47,5 +47,5 @@ func Version() string { return versions.Of(version) }
 // Examine looks for known faults with the configuration alone, for a bridge that does not start. The findings begin
 // with what keeps it from starting.
 func Examine(ctx context.Context, cfg *config.Config, profiles []doctor.Profile) []doctor.Finding {
-	return doctor.ExamineOffline(ctx, cfg, Version(), profiles)
+	return doctor.RunOffline(ctx, cfg, Version(), profiles)
 }

@@ -401,7 +401,7 @@ type diagnosis struct {
 func (d *diagnosis) Diagnose(ctx context.Context,
 	_ *connect.Request[adminv1.DiagnoseRequest]) (*connect.Response[adminv1.DiagnoseResponse], error) {
 	answer := &adminv1.DiagnoseResponse{Now: timestamppb.Now(), AgentsAddress: d.agents}
-	for _, f := range doctor.Examine(ctx, &doctor.Patient{Plugin: &d.plugin, Accounts: d.accounts, Now: time.Now()}) {
+	for _, f := range doctor.Run(ctx, &doctor.Target{Plugin: &d.plugin, Accounts: d.accounts, Now: time.Now()}) {
 		answer.Findings = append(answer.Findings, &adminv1.Finding{Check: f.Check, Level: string(f.Level), Text: f.Text,
 			Fix: f.Fix})
 	}
@@ -414,19 +414,19 @@ func TestTheDoctorSaysThatAPluginDoesNotCallAfterAWhile(t *testing.T) {
 		seen doctor.Plugin
 		want string
 	}{
-		"never": {doctor.Plugin{Since: now.Add(-time.Hour)}, "has not connected since the bridge started 1h0m"},
-		"gone": {doctor.Plugin{Since: now.Add(-2 * time.Hour), Last: now.Add(-time.Hour)},
+		"never": {doctor.Plugin{ListeningSince: now.Add(-time.Hour)}, "has not connected since the bridge started 1h0m"},
+		"gone": {doctor.Plugin{ListeningSince: now.Add(-2 * time.Hour), LastCallAt: now.Add(-time.Hour)},
 			"has been disconnected for 1h0m"},
-		"network": {doctor.Plugin{Since: now.Add(-time.Hour), Network: true}, ""},
-		"calling": {doctor.Plugin{Since: now.Add(-time.Hour), Last: now.Add(-time.Hour), Calling: true}, ""},
-		"restart": {doctor.Plugin{Since: now.Add(-time.Hour), Last: now.Add(-time.Minute)}, ""},
+		"network": {doctor.Plugin{ListeningSince: now.Add(-time.Hour), Remote: true}, ""},
+		"calling": {doctor.Plugin{ListeningSince: now.Add(-time.Hour), LastCallAt: now.Add(-time.Hour), Connected: true}, ""},
+		"restart": {doctor.Plugin{ListeningSince: now.Add(-time.Hour), LastCallAt: now.Add(-time.Minute)}, ""},
 	} {
 		_, handler := adminv1connect.NewAdminServiceHandler(&diagnosis{plugin: c.seen})
 		server := httptest.NewServer(handler)
 		out, code := typed(t, "doctor --bridge "+server.URL+" --token-file "+write(t, "token", "fla_x"))
 		server.Close()
 		switch {
-		case c.want == "" && (code != 0 || strings.Contains(out, "plugin-loaded") != c.seen.Network):
+		case c.want == "" && (code != 0 || strings.Contains(out, "plugin-loaded") != c.seen.Remote):
 			t.Errorf("%s: %d\n%s", name, code, out)
 		case c.want != "" && (code != cmdutil.ExitCheckFailed || !strings.Contains(out, "error  plugin-loaded") ||
 			!strings.Contains(out, c.want) ||
@@ -446,7 +446,7 @@ func TestTheDoctorNamesAccountsThatDoNotWork(t *testing.T) {
 	for i := range 12 {
 		accounts[fmt.Sprintf("broken-%02d", i)] = "API server https://a does not take the account's credentials"
 	}
-	_, handler := adminv1connect.NewAdminServiceHandler(&diagnosis{plugin: doctor.Plugin{Calling: true},
+	_, handler := adminv1connect.NewAdminServiceHandler(&diagnosis{plugin: doctor.Plugin{Connected: true},
 		accounts: accounts})
 	server := httptest.NewServer(handler)
 	defer server.Close()
@@ -464,7 +464,7 @@ func TestTheDoctorNamesAccountsThatDoNotWork(t *testing.T) {
 
 func TestTheDoctorDialsFromHereOnlyWhenAsked(t *testing.T) {
 	// In every install snippet the address is one of the cluster's, and the command runs elsewhere.
-	_, handler := adminv1connect.NewAdminServiceHandler(&diagnosis{plugin: doctor.Plugin{Calling: true},
+	_, handler := adminv1connect.NewAdminServiceHandler(&diagnosis{plugin: doctor.Plugin{Connected: true},
 		agents: "127.0.0.1:1"})
 	server := httptest.NewServer(handler)
 	defer server.Close()
@@ -496,7 +496,8 @@ func TestEveryCheckIsDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	names := append(doctor.Names(), "configuration", "database-password", "database-dsn", "database-ca", "key-file")
+	names := append(doctor.CheckNames(), "configuration", "database-password", "database-dsn", "database-ca",
+		"key-file")
 	for _, name := range names {
 		if !strings.Contains(string(page), "`"+name+"`") {
 			t.Errorf("docs/troubleshooting.md does not list the check %s", name)

@@ -28,21 +28,21 @@ type accountPage struct {
 	// Dynamic is how it was given to its agent; nil: its agent brings it.
 	Dynamic *adminv1.DynamicAccount
 	// Mode tells which agents have its operations, and what says so.
-	Mode, ModeOf string
-	Operations   []*adminv1.Operation
-	Changes      []*adminv1.AuditEntry
-	Missing      map[string]string
+	Mode, ModePattern string
+	Operations        []*adminv1.Operation
+	Changes           []*adminv1.AuditEntry
+	LoadErrors        map[string]string
 }
 
 // permission is a right with the roles that have it.
-type permission struct{ Right, Roles string }
+type permission struct{ Name, Roles string }
 
-func (c *Console) account(v *visit) error {
-	name := v.PathValue("name")
-	r, err := c.api.GetAccount(v.Context(), connect.NewRequest(&adminv1.GetAccountRequest{Name: name}))
-	if connect.CodeOf(err) == connect.CodeNotFound && doneOf(v, name) != "" {
+func (c *Console) handleAccount(req *pageRequest) error {
+	name := req.PathValue("name")
+	r, err := c.api.GetAccount(req.Context(), connect.NewRequest(&adminv1.GetAccountRequest{Name: name}))
+	if connect.CodeOf(err) == connect.CodeNotFound && successNotice(req, name) != "" {
 		// The action has left it without a page: a released account that is resumed has none until its agent is back.
-		http.Redirect(v.w, v.Request, pathTo("accounts")+"?"+v.URL.Query().Encode(), http.StatusSeeOther)
+		http.Redirect(req.w, req.Request, pagePath("accounts")+"?"+req.URL.Query().Encode(), http.StatusSeeOther)
 		return nil
 	}
 	if err != nil {
@@ -50,8 +50,8 @@ func (c *Console) account(v *visit) error {
 	}
 	p := accountPage{Account: r.Msg.GetAccount(), Findings: r.Msg.GetFindings()}
 	p.Account.Findings = p.Findings
-	p.declared(r.Msg.GetDeclaration())
-	p.Missing = look(v.Context(), map[string]func(context.Context) error{
+	p.parseDeclaration(r.Msg.GetDeclaration())
+	p.LoadErrors = loadSections(req.Context(), map[string]func(context.Context) error{
 		"agents": func(ctx context.Context) error {
 			r, err := c.api.ListAgents(ctx, connect.NewRequest(&adminv1.ListAgentsRequest{}))
 			if err == nil {
@@ -72,7 +72,7 @@ func (c *Console) account(v *visit) error {
 		"mode": func(ctx context.Context) error {
 			r, err := c.api.ListOperationsModes(ctx, connect.NewRequest(&adminv1.ListOperationsModesRequest{}))
 			if err == nil {
-				p.Mode, p.ModeOf = modeOf(name, r.Msg)
+				p.Mode, p.ModePattern = operationsMode(name, r.Msg)
 			}
 			return err
 		},
@@ -92,13 +92,13 @@ func (c *Console) account(v *visit) error {
 			return err
 		},
 	})
-	p.Actions = offered(v.who, &p)
-	return c.show(v, http.StatusOK, "account",
-		page{Title: name, Nav: "accounts", Done: doneOf(v, name), Body: p})
+	p.Actions = availableActions(req.user, &p)
+	return c.render(req, http.StatusOK, "account",
+		page{Title: name, Nav: "accounts", Notice: successNotice(req, name), Body: p})
 }
 
 // declared reads what an agent declared of an account.
-func (p *accountPage) declared(declaration string) {
+func (p *accountPage) parseDeclaration(declaration string) {
 	var d struct {
 		Cluster     []string
 		Namespaces  []string
@@ -108,21 +108,21 @@ func (p *accountPage) declared(declaration string) {
 		return // none is known
 	}
 	p.Namespaces = d.Namespaces
-	for _, mark := range d.Cluster {
-		if host, is := strings.CutPrefix(mark, "host:"); is {
+	for _, identifier := range d.Cluster {
+		if host, ok := strings.CutPrefix(identifier, "host:"); ok {
 			p.Server = host
-		} else if authority, is := strings.CutPrefix(mark, "ca:"); is {
-			p.CA = authority[:min(len(authority), 12)]
+		} else if fingerprint, ok := strings.CutPrefix(identifier, "ca:"); ok {
+			p.CA = fingerprint[:min(len(fingerprint), 12)]
 		}
 	}
-	for right, given := range d.Permissions {
-		p.Permissions = append(p.Permissions, permission{right, strings.Join(given.Roles, ", ")})
+	for name, grant := range d.Permissions {
+		p.Permissions = append(p.Permissions, permission{name, strings.Join(grant.Roles, ", ")})
 	}
-	slices.SortFunc(p.Permissions, func(a, b permission) int { return strings.Compare(a.Right, b.Right) })
+	slices.SortFunc(p.Permissions, func(a, b permission) int { return strings.Compare(a.Name, b.Name) })
 }
 
 // modeOf is an account's mode, and the pattern that gives it; "": it is the default.
-func modeOf(account string, r *adminv1.ListOperationsModesResponse) (mode, pattern string) {
+func operationsMode(account string, r *adminv1.ListOperationsModesResponse) (mode, pattern string) {
 	mode = r.GetDefaultMode()
 	for _, m := range r.GetModes() {
 		if glob.Match(m.GetPattern(), account) && len(m.GetPattern()) > len(pattern) {

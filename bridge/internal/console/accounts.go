@@ -18,23 +18,23 @@ import (
 )
 
 // rowsAtFirst is how many rows a table has until somebody wants more: the first must be there at once.
-const rowsAtFirst = 100
+const defaultRowLimit = 100
 
 // table is one whose state the address has: ?q=&state=&sort=&show=.
 type table struct {
 	query url.Values
 	path  string
 	// Shown rows of those that match, of all.
-	Shown, Matching, Total int
+	Displayed, Matching, Total int
 }
 
-func (v *visit) table() table { return table{query: v.URL.Query(), path: v.URL.Path} }
+func (v *pageRequest) newTable() table { return table{query: v.URL.Query(), path: v.URL.Path} }
 
 // Get is a value of the address.
 func (t table) Get(name string) string { return t.query.Get(name) }
 
 // with is the address with another value.
-func (t table) with(name, value string) string {
+func (t table) urlWith(name, value string) string {
 	query := url.Values{}
 	for key, values := range t.query {
 		query[key] = values
@@ -60,12 +60,12 @@ type column struct {
 func (t table) Columns(specs ...string) (list []column) {
 	for _, spec := range specs {
 		parts := strings.Split(spec+"::", ":")
-		c := column{Title: parts[1], Class: parts[2], Sorted: "none", Link: t.with("sort", parts[0])}
+		c := column{Title: parts[1], Class: parts[2], Sorted: "none", Link: t.urlWith("sort", parts[0])}
 		switch t.Get("sort") {
 		case parts[0]:
-			c.Sorted, c.Link = "ascending", t.with("sort", "-"+parts[0])
+			c.Sorted, c.Link = "ascending", t.urlWith("sort", "-"+parts[0])
 		case "-" + parts[0]:
-			c.Sorted, c.Link = "descending", t.with("sort", "")
+			c.Sorted, c.Link = "descending", t.urlWith("sort", "")
 		}
 		list = append(list, c)
 	}
@@ -73,23 +73,23 @@ func (t table) Columns(specs ...string) (list []column) {
 }
 
 // cut leaves the rows that are asked for.
-func cut[T any](t *table, rows []T, total int) []T {
-	show, err := strconv.Atoi(t.Get("show"))
-	if err != nil || show < 1 {
-		show = rowsAtFirst
+func limitRows[T any](t *table, rows []T, total int) []T {
+	limit, err := strconv.Atoi(t.Get("show"))
+	if err != nil || limit < 1 {
+		limit = defaultRowLimit
 	}
 	t.Matching, t.Total = len(rows), total
-	rows = rows[:min(len(rows), show)]
-	t.Shown = len(rows)
+	rows = rows[:min(len(rows), limit)]
+	t.Displayed = len(rows)
 	return rows
 }
 
 // More is the address that has more rows; "": there are none.
-func (t table) More() string {
-	if t.Shown >= t.Matching {
+func (t table) MoreURL() string {
+	if t.Displayed >= t.Matching {
 		return ""
 	}
-	return t.with("show", strconv.Itoa(max(t.Shown*5, 500)))
+	return t.urlWith("show", strconv.Itoa(max(t.Displayed*5, 500)))
 }
 
 // accountsPage is the table of accounts.
@@ -101,32 +101,33 @@ type accountsPage struct {
 }
 
 // accountsThen are all accounts as they were.
-type accountsThen struct {
-	at   time.Time
-	list []*adminv1.Account
+type accountsSnapshot struct {
+	fetchedAt time.Time
+	accounts  []*adminv1.Account
 }
 
 // allAccounts lists all accounts. Nobody may change them: others look at the same ones. lately: what was known within
 // the last ten seconds will do, as for a page that is sorted. Every role may read all, so that it does not matter who
 // asked then.
-func (c *Console) allAccounts(ctx context.Context, lately bool) ([]*adminv1.Account, error) {
-	if then := c.latest.Load(); lately && then != nil && time.Since(then.at) < 10*time.Second {
-		return then.list, nil
+func (c *Console) listAccounts(ctx context.Context, allowCached bool) ([]*adminv1.Account, error) {
+	if snapshot := c.cachedAccounts.Load(); allowCached && snapshot != nil &&
+		time.Since(snapshot.fetchedAt) < 10*time.Second {
+		return snapshot.accounts, nil
 	}
 	r, err := c.api.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{Findings: true}))
 	if err != nil {
 		return nil, err
 	}
-	c.latest.Store(&accountsThen{time.Now(), r.Msg.GetAccounts()})
+	c.cachedAccounts.Store(&accountsSnapshot{time.Now(), r.Msg.GetAccounts()})
 	return r.Msg.GetAccounts(), nil
 }
 
-func (c *Console) accounts(v *visit) error {
-	all, err := c.allAccounts(v.Context(), v.Header.Get("Cache-Control") == "max-age=10")
+func (c *Console) handleAccounts(req *pageRequest) error {
+	all, err := c.listAccounts(req.Context(), req.Header.Get("Cache-Control") == "max-age=10")
 	if err != nil {
 		return err
 	}
-	p := accountsPage{table: v.table()}
+	p := accountsPage{table: req.newTable()}
 	for _, h := range accounthealth.All() {
 		p.States = append(p.States, string(h))
 	}
@@ -135,17 +136,17 @@ func (c *Console) accounts(v *visit) error {
 	}
 	words := strings.Fields(strings.ToLower(p.Get("q")))
 	matching := slices.DeleteFunc(slices.Clone(all), func(a *adminv1.Account) bool {
-		return !inState(a, p.Get("state")) || !holds(a, words)
+		return !matchesState(a, p.Get("state")) || !matchesSearch(a, words)
 	})
 	sortAccounts(matching, p.Get("sort"))
-	p.Rows = cut(&p.table, matching, len(all))
-	return c.show(v, http.StatusOK, "accounts",
-		page{Title: "Accounts", Nav: "accounts", Done: doneOf(v, p.Get("account")), Body: p})
+	p.Rows = limitRows(&p.table, matching, len(all))
+	return c.render(req, http.StatusOK, "accounts",
+		page{Title: "Accounts", Nav: "accounts", Notice: successNotice(req, p.Get("account")), Body: p})
 }
 
 // inState reports whether an account matches the state filter: a health value, "unwell" for accounts that need
 // attention, or a value of the API's state field. Health takes precedence, so that the counts on the Fleet page match.
-func inState(a *adminv1.Account, state string) bool {
+func matchesState(a *adminv1.Account, state string) bool {
 	health := accounthealth.Of(a)
 	switch {
 	case state == "unwell":
@@ -157,7 +158,7 @@ func inState(a *adminv1.Account, state string) bool {
 }
 
 // holds tells whether each word stands somewhere in a row.
-func holds(a *adminv1.Account, words []string) bool {
+func matchesSearch(a *adminv1.Account, words []string) bool {
 	if len(words) == 0 {
 		return true
 	}
@@ -177,8 +178,8 @@ func holds(a *adminv1.Account, words []string) bool {
 }
 
 // sortAccounts sorts by a column, "-" before it turns the order. Without one those come first that need somebody.
-func sortAccounts(list []*adminv1.Account, by string) {
-	key, turned := strings.CutPrefix(by, "-")
+func sortAccounts(list []*adminv1.Account, sortKey string) {
+	key, descending := strings.CutPrefix(sortKey, "-")
 	compare := map[string]func(a, b *adminv1.Account) int{
 		"account": func(*adminv1.Account, *adminv1.Account) int { return 0 },
 		"health":  compareHealth,
@@ -201,7 +202,7 @@ func sortAccounts(list []*adminv1.Account, by string) {
 	}
 	slices.SortFunc(list, func(a, b *adminv1.Account) int {
 		order := cmp.Or(compare(a, b), strings.Compare(a.GetName(), b.GetName()))
-		if turned {
+		if descending {
 			return -order
 		}
 		return order
@@ -221,7 +222,7 @@ func compareVersions(a, b string) int {
 }
 
 // kinds is how far what is cached of an account agrees with its cluster.
-func kinds(a *adminv1.Account) string {
+func syncedKinds(a *adminv1.Account) string {
 	if n := len(a.GetKindsLive()) + len(a.GetKindsPending()); n > 0 {
 		return fmt.Sprintf("%d of %d", len(a.GetKindsLive()), n)
 	}

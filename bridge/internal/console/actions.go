@@ -23,22 +23,22 @@ import (
 type action struct {
 	Verb, Label string
 	// Effect says what happens, before it is done; Done what has happened, with a number in it if there is one.
-	Effect, Done string
+	Effect, SuccessMessage string
 	// Danger: what goes does not come back by itself.
 	Danger bool
 	// states in which it makes sense; empty: all. dynamic: only for accounts that were given to their agents.
-	states  []string
-	dynamic bool
+	states      []string
+	dynamicOnly bool
 	// question has the account's name in it; empty: the label and the name make one.
 	question string
-	do       func(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (n int, err error)
+	run      func(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (n int, err error)
 }
 
 // resyncPatience is how long somebody waits for a comparison. It goes on without them.
-const resyncPatience = 20 * time.Second
+const resyncTimeout = 20 * time.Second
 
 // served are the states of accounts that have operations.
-var served = []string{"connected", "paused", "stale"}
+var servedStates = []string{"connected", "paused", "stale"}
 
 // actions are in the order of their buttons. Their words are those of the command line.
 var actions = []action{
@@ -46,15 +46,15 @@ var actions = []action{
 		Verb: "resync", Label: "Resync", states: []string{"connected"},
 		Effect: "Compares the account's cache, including stored manifests, with the cluster and repairs any differences. " +
 			"Bridges also check the cache automatically every few minutes.",
-		Done: "Resync complete. The cache matches the cluster.",
-		do:   resync,
+		SuccessMessage: "Resync complete. The cache matches the cluster.",
+		run:            resyncAccount,
 	},
 	{
 		Verb: "pause", Label: "Pause", states: []string{"connected"},
 		Effect: "Pauses cache updates on all bridges until the account is resumed. " +
 			"Spinnaker shows the last known state, and deploys still work.",
-		Done: "Cache updates are paused.",
-		do: func(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (int, error) {
+		SuccessMessage: "Cache updates are paused.",
+		run: func(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (int, error) {
 			_, err := api.PauseAccount(ctx, connect.NewRequest(&adminv1.PauseAccountRequest{Name: account}))
 			return 0, err
 		},
@@ -63,57 +63,57 @@ var actions = []action{
 		Verb: "resume", Label: "Resume", states: []string{"paused", "released"},
 		Effect: "Resumes caching through the agent and resyncs the cache with the cluster. " +
 			"Any cache entries written by the built-in Kubernetes provider are removed.",
-		Done: "Caching resumes as soon as the agent is connected.",
-		do: func(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (int, error) {
+		SuccessMessage: "Caching resumes as soon as the agent is connected.",
+		run: func(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (int, error) {
 			_, err := api.ResumeAccount(ctx, connect.NewRequest(&adminv1.ResumeAccountRequest{Name: account}))
 			return 0, err
 		},
 	},
 	{
-		Verb: "failover", Label: "Use a single agent", states: served,
+		Verb: "failover", Label: "Use a single agent", states: servedStates,
 		question: "Use a single agent for %s?",
 		Effect: "Sends operations to the agent that caches the account. If that agent disconnects, another agent takes over. " +
 			"Operations in progress are not affected.",
-		Done: "Operations now use a single agent.",
-		do:   setMode("failover"),
+		SuccessMessage: "Operations now use a single agent.",
+		run:            setModeAction("failover"),
 	},
 	{
-		Verb: "distributed", Label: "Enable load balancing", states: served,
-		question: "Enable load balancing for %s?",
-		Effect:   "Distributes operations round-robin across the account's agents. Operations in progress are not affected.",
-		Done:     "Operations are now load balanced across agents.",
-		do:       setMode("distributed"),
+		Verb: "distributed", Label: "Enable load balancing", states: servedStates,
+		question:       "Enable load balancing for %s?",
+		Effect:         "Distributes operations round-robin across the account's agents. Operations in progress are not affected.",
+		SuccessMessage: "Operations are now load balanced across agents.",
+		run:            setModeAction("distributed"),
 	},
 	{
-		Verb: "default", Label: "Reset routing", states: served,
+		Verb: "default", Label: "Reset routing", states: servedStates,
 		question: "Reset routing for %s?",
 		Effect: "Removes this account's routing override, so a matching pattern or the operations.mode setting applies. " +
 			"Operations in progress are not affected.",
-		Done: "Operations now use the default routing.",
-		do:   setMode(""),
+		SuccessMessage: "Operations now use the default routing.",
+		run:            setModeAction(""),
 	},
 	{
-		Verb: "activate", Label: "Activate", dynamic: true, states: []string{"inactive", "failed", "stale"},
-		Effect: "Assigns the account to an agent that is authorized to serve it and can reach its API server.",
-		Done:   "The account is being assigned to an agent.",
-		do:     change("activate"),
+		Verb: "activate", Label: "Activate", dynamicOnly: true, states: []string{"inactive", "failed", "stale"},
+		Effect:         "Assigns the account to an agent that is authorized to serve it and can reach its API server.",
+		SuccessMessage: "The account is being assigned to an agent.",
+		run:            changeDynamicAction("activate"),
 	},
 	{
-		Verb: "deactivate", Label: "Deactivate", dynamic: true,
+		Verb: "deactivate", Label: "Deactivate", dynamicOnly: true,
 		Effect: "Removes the account and its cache from Clouddriver, but keeps its definition so that you can activate it again. " +
 			"The cluster is not modified.",
-		Done: "The account is being deactivated.", Danger: true,
-		do: change("deactivate"),
+		SuccessMessage: "The account is being deactivated.", Danger: true,
+		run: changeDynamicAction("deactivate"),
 	},
 	{
 		Verb: "release", Label: "Release", states: []string{"connected", "paused", "stale"},
 		Effect: "Returns the account to Clouddriver's built-in Kubernetes provider and deletes its cache. " +
 			"If Clouddriver's configuration has an account with the same name, that account takes effect. " +
 			"Agents cannot serve the account until it is resumed. The cluster is not modified.",
-		Done: "Account released. Cache rows deleted: %d.", Danger: true,
-		do: func(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (int, error) {
+		SuccessMessage: "Account released. Cache rows deleted: %d.", Danger: true,
+		run: func(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (int, error) {
 			r, err := api.ReleaseAccount(ctx, connect.NewRequest(&adminv1.ReleaseAccountRequest{Name: account}))
-			return int(rowsOf(r)), err
+			return int(rowsDeleted(r)), err
 		},
 	},
 	{
@@ -121,23 +121,23 @@ var actions = []action{
 		Effect: "Removes the account and its cache from Clouddriver. The cluster is not modified. " +
 			"The account reappears if an agent still declares it. " +
 			"To remove the account permanently, also delete it from the agent configuration.",
-		Done: "Account removed. Cache rows deleted: %d.", Danger: true,
-		do: func(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (int, error) {
+		SuccessMessage: "Account removed. Cache rows deleted: %d.", Danger: true,
+		run: func(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (int, error) {
 			r, err := api.RemoveAccount(ctx, connect.NewRequest(&adminv1.RemoveAccountRequest{Name: account}))
-			return int(rowsOf(r)), err
+			return int(rowsDeleted(r)), err
 		},
 	},
 	{
-		Verb: "delete", Label: "Remove", dynamic: true,
+		Verb: "delete", Label: "Remove", dynamicOnly: true,
 		Effect: "Removes the account and its cache from Clouddriver, and permanently deletes its definition and kubeconfig. " +
 			"The cluster is not modified.",
-		Done: "The account is being removed.", Danger: true,
-		do: change("delete"),
+		SuccessMessage: "The account is being removed.", Danger: true,
+		run: changeDynamicAction("delete"),
 	},
 }
 
 // rowsOf is how many rows an answer says were deleted; 0 if there is none.
-func rowsOf[T any, P interface {
+func rowsDeleted[T any, P interface {
 	*T
 	GetRowsDeleted() uint64
 }](r *connect.Response[T]) uint64 {
@@ -147,8 +147,9 @@ func rowsOf[T any, P interface {
 	return P(r.Msg).GetRowsDeleted()
 }
 
-func resync(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (differed int, err error) {
-	ctx, cancel := context.WithTimeout(ctx, resyncPatience)
+func resyncAccount(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (differed int,
+	err error) {
+	ctx, cancel := context.WithTimeout(ctx, resyncTimeout)
 	defer cancel()
 	r, err := api.ResyncAccount(ctx, connect.NewRequest(&adminv1.ResyncAccountRequest{Name: account}))
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
@@ -170,7 +171,7 @@ func resync(ctx context.Context, api adminv1connect.AdminServiceClient, account 
 	return differed, nil
 }
 
-func setMode(mode string) func(context.Context, adminv1connect.AdminServiceClient, string) (int, error) {
+func setModeAction(mode string) func(context.Context, adminv1connect.AdminServiceClient, string) (int, error) {
 	return func(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (int, error) {
 		_, err := api.SetOperationsMode(ctx,
 			connect.NewRequest(&adminv1.SetOperationsModeRequest{Pattern: account, Mode: mode}))
@@ -178,10 +179,10 @@ func setMode(mode string) func(context.Context, adminv1connect.AdminServiceClien
 	}
 }
 
-func change(what string) func(context.Context, adminv1connect.AdminServiceClient, string) (int, error) {
+func changeDynamicAction(change string) func(context.Context, adminv1connect.AdminServiceClient, string) (int, error) {
 	return func(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (int, error) {
 		r, err := api.ChangeDynamicAccounts(ctx,
-			connect.NewRequest(&adminv1.ChangeDynamicAccountsRequest{Names: []string{account}, Change: what}))
+			connect.NewRequest(&adminv1.ChangeDynamicAccountsRequest{Names: []string{account}, Change: change}))
 		if err != nil {
 			return 0, err
 		}
@@ -195,15 +196,15 @@ func change(what string) func(context.Context, adminv1connect.AdminServiceClient
 }
 
 // offered are the actions that make sense for an account and that somebody may do.
-func offered(who identity.Identity, p *accountPage) (list []action) {
+func availableActions(user identity.Identity, p *accountPage) (list []action) {
 	for _, act := range actions {
 		switch {
-		case !who.May(p.GetName()), p.GetState() == "refused",
+		case !user.May(p.GetName()), p.GetState() == "refused",
 			len(act.states) > 0 && !slices.Contains(act.states, p.GetState()),
-			act.dynamic && p.Dynamic == nil,
+			act.dynamicOnly && p.Dynamic == nil,
 			act.Verb == "remove" && p.Dynamic != nil, // its bridges would bring it back: it is deleted
 			act.Verb == p.Mode,
-			act.Verb == "default" && p.ModeOf != p.GetName():
+			act.Verb == "default" && p.ModePattern != p.GetName():
 		default:
 			list = append(list, act)
 		}
@@ -212,67 +213,68 @@ func offered(who identity.Identity, p *accountPage) (list []action) {
 }
 
 // confirmation asks before something is done.
-type confirmation struct {
+type confirmPage struct {
 	action
 
 	Account, Problem string
 }
 
 // Question is what somebody is asked.
-func (c confirmation) Question() string {
+func (c confirmPage) Question() string {
 	return fmt.Sprintf(cmp.Or(c.question, c.Label+" %s?"), c.Account)
 }
 
 // find is the action of an address.
-func find(v *visit) (action, error) {
-	i := slices.IndexFunc(actions, func(a action) bool { return a.Verb == v.PathValue("action") })
+func findAction(req *pageRequest) (action, error) {
+	i := slices.IndexFunc(actions, func(a action) bool { return a.Verb == req.PathValue("action") })
 	if i < 0 {
 		return action{}, connect.NewError(connect.CodeNotFound, errors.New("this page does not exist"))
 	}
 	return actions[i], nil
 }
 
-func (c *Console) confirm(v *visit) error {
-	act, err := find(v)
+func (c *Console) handleConfirm(req *pageRequest) error {
+	act, err := findAction(req)
 	if err != nil {
 		return err
 	}
-	return c.ask(v, http.StatusOK, confirmation{action: act, Account: v.PathValue("name")})
+	return c.renderConfirm(req, http.StatusOK, confirmPage{action: act, Account: req.PathValue("name")})
 }
 
-func (c *Console) ask(v *visit, status int, question confirmation) error {
-	return c.show(v, status, "confirm",
-		page{Title: question.Label + " " + question.Account, Nav: "accounts", Still: true, Body: question})
+func (c *Console) renderConfirm(req *pageRequest, status int, prompt confirmPage) error {
+	return c.render(req, status, "confirm",
+		page{Title: prompt.Label + " " + prompt.Account, Nav: "accounts", NoRefresh: true, Body: prompt})
 }
 
-func (c *Console) act(v *visit) error {
-	act, err := find(v)
+func (c *Console) handleAction(req *pageRequest) error {
+	act, err := findAction(req)
 	if err != nil {
 		return err
 	}
-	name := v.PathValue("name")
-	n, err := act.do(v.Context(), c.api, name)
+	name := req.PathValue("name")
+	n, err := act.run(req.Context(), c.api, name)
 	if err != nil {
-		return c.ask(v, statusOf(err), confirmation{action: act, Account: name, Problem: said(err)})
+		return c.renderConfirm(req, httpStatus(err), confirmPage{action: act, Account: name,
+			Problem: errorMessage(err)})
 	}
-	to := pathTo("accounts", name)
+	location := pagePath("accounts", name)
 	if act.Verb == "remove" || act.Verb == "delete" {
-		to = pathTo("accounts") // it has no page any more
+		location = pagePath("accounts") // it has no page any more
 	}
-	http.Redirect(v.w, v.Request, to+"?"+url.Values{"done": {act.Verb}, "account": {name},
+	http.Redirect(req.w, req.Request, location+"?"+url.Values{"done": {act.Verb}, "account": {name},
 		"n": {strconv.Itoa(n)}}.Encode(), http.StatusSeeOther)
 	return nil
 }
 
 // doneOf says what the address says was done. Its words are ours: an address may come from anybody.
-func doneOf(v *visit, account string) string {
-	query := v.URL.Query()
+func successNotice(req *pageRequest, account string) string {
+	query := req.URL.Query()
 	i := slices.IndexFunc(actions, func(a action) bool { return a.Verb == query.Get("done") })
 	n, err := strconv.Atoi(query.Get("n"))
 	if i < 0 || err != nil {
 		return ""
 	}
-	done := actions[i].Done
+	done := actions[i].SuccessMessage
 	if strings.Contains(done, "%d") {
 		done = fmt.Sprintf(done, n)
 	}

@@ -18,29 +18,29 @@ import (
 
 const (
 	// patience is how long a page waits for what it can do without.
-	patience = 4 * time.Second
+	sectionTimeout = 4 * time.Second
 	// maximumCards is how many accounts the first page has in full.
-	maximumCards = 12
+	maxCards = 12
 )
 
 // fleet is the first page.
-type fleet struct {
-	Total, Unwell int
-	States        []state
+type fleetPage struct {
+	Total, Unhealthy int
+	States           []healthCount
 	// Cards are the accounts that need somebody, the worst first.
-	Cards    []*adminv1.Account
-	Charts   []chart
-	Changes  []*adminv1.AuditEntry
-	Agents   int
-	Old      []*adminv1.Agent
-	Versions []version
-	Bridges  []*adminv1.Bridge
+	Cards          []*adminv1.Account
+	Charts         []chart
+	Changes        []*adminv1.AuditEntry
+	Agents         int
+	OutdatedAgents []*adminv1.Agent
+	Versions       []versionCount
+	Bridges        []*adminv1.Bridge
 	// Missing are sections that are not known at the moment, by name, and why.
-	Missing map[string]string
+	LoadErrors map[string]string
 }
 
 // Troubled is how many bridges have a problem.
-func (f fleet) Troubled() (n int) {
+func (f fleetPage) UnhealthyBridges() (n int) {
 	for _, b := range f.Bridges {
 		if len(b.GetProblems()) > 0 {
 			n++
@@ -50,60 +50,60 @@ func (f fleet) Troubled() (n int) {
 }
 
 // state is the number of accounts with one health value.
-type state struct {
+type healthCount struct {
 	Name, Tone string
 	Count      int
 }
 
 // share is a state's part of a bar of 1,000 units.
-type share struct{ Tone, X, Width string }
+type barSegment struct{ Tone, X, Width string }
 
-func shares(states []state) (list []share) {
-	all, x := 0, 0.0
+func barSegments(states []healthCount) (list []barSegment) {
+	total, x := 0, 0.0
 	for _, s := range states {
-		all += s.Count
+		total += s.Count
 	}
 	for _, s := range states {
 		// One of 5,000 can be seen, too.
-		width := max(1000*float64(s.Count)/float64(all), 4)
-		list = append(list, share{s.Tone, unit(x), unit(width)})
+		width := max(1000*float64(s.Count)/float64(total), 4)
+		list = append(list, barSegment{s.Tone, formatCoord(x), formatCoord(width)})
 		x += width
 	}
 	return list
 }
 
 // version is how many agents are of a version.
-type version struct {
+type versionCount struct {
 	Name   string
 	Agents int
 }
 
 // look asks the API for several things at once. What fails is noted by its name.
-func look(ctx context.Context, parts map[string]func(context.Context) error) (missing map[string]string) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func loadSections(ctx context.Context, loaders map[string]func(context.Context) error) (loadErrors map[string]string) {
+	ctx, cancel := context.WithTimeout(ctx, sectionTimeout)
 	defer cancel()
-	missing = map[string]string{}
+	loadErrors = map[string]string{}
 	var group sync.WaitGroup
 	var mu sync.Mutex
-	for name, ask := range parts {
+	for name, load := range loaders {
 		group.Go(func() {
-			if err := ask(ctx); err != nil {
+			if err := load(ctx); err != nil {
 				mu.Lock()
 				defer mu.Unlock()
-				missing[name] = said(err)
+				loadErrors[name] = errorMessage(err)
 			}
 		})
 	}
 	group.Wait()
-	return missing
+	return loadErrors
 }
 
-func (c *Console) fleet(v *visit) error {
-	var f fleet
+func (c *Console) handleFleet(req *pageRequest) error {
+	var f fleetPage
 	var accounts []*adminv1.Account
-	f.Missing = look(v.Context(), map[string]func(context.Context) error{
+	f.LoadErrors = loadSections(req.Context(), map[string]func(context.Context) error{
 		"accounts": func(ctx context.Context) (err error) {
-			accounts, err = c.allAccounts(ctx, false)
+			accounts, err = c.listAccounts(ctx, false)
 			return err
 		},
 		"bridges": func(ctx context.Context) error {
@@ -116,14 +116,14 @@ func (c *Console) fleet(v *visit) error {
 		"agents": func(ctx context.Context) error {
 			r, err := c.api.ListAgents(ctx, connect.NewRequest(&adminv1.ListAgentsRequest{}))
 			if err == nil {
-				f.agents(r.Msg.GetAgents())
+				f.summarizeAgents(r.Msg.GetAgents())
 			}
 			return err
 		},
 		"activity": func(ctx context.Context) error {
 			r, err := c.api.GetActivity(ctx, connect.NewRequest(&adminv1.GetActivityRequest{}))
 			if err == nil {
-				f.Charts = []chart{freshness(r.Msg.GetMinutes()), throughput(r.Msg.GetMinutes())}
+				f.Charts = []chart{cacheLagChart(r.Msg.GetMinutes()), operationsChart(r.Msg.GetMinutes())}
 			}
 			return err
 		},
@@ -135,43 +135,43 @@ func (c *Console) fleet(v *visit) error {
 			return err
 		},
 	})
-	f.accounts(accounts)
-	return c.show(v, http.StatusOK, "fleet", page{Title: "Fleet", Nav: "fleet", Body: f})
+	f.summarizeAccounts(accounts)
+	return c.render(req, http.StatusOK, "fleet", page{Title: "Fleet", Nav: "fleet", Body: f})
 }
 
-func (f *fleet) accounts(all []*adminv1.Account) {
+func (f *fleetPage) summarizeAccounts(all []*adminv1.Account) {
 	f.Total = len(all)
 	counts := map[accounthealth.Health]int{}
 	for _, a := range all {
 		health := accounthealth.Of(a)
 		counts[health]++
 		if health.NeedsAttention() {
-			f.Unwell++
+			f.Unhealthy++
 			f.Cards = append(f.Cards, a)
 		}
 	}
-	slices.SortStableFunc(f.Cards, compareUnwell)
-	f.Cards = f.Cards[:min(len(f.Cards), maximumCards)]
+	slices.SortStableFunc(f.Cards, compareUrgency)
+	f.Cards = f.Cards[:min(len(f.Cards), maxCards)]
 	for _, health := range accounthealth.All() {
 		if n := counts[health]; n > 0 {
-			f.States = append(f.States, state{string(health), healthTone(health), n})
+			f.States = append(f.States, healthCount{string(health), healthTone(health), n})
 		}
 	}
 }
 
-func (f *fleet) agents(all []*adminv1.Agent) {
+func (f *fleetPage) summarizeAgents(all []*adminv1.Agent) {
 	f.Agents = len(all)
 	versions := map[string]int{}
 	for _, a := range all {
 		versions[cmp.Or(a.GetVersion(), "unknown")]++
 		if a.GetOutdated() != "" {
-			f.Old = append(f.Old, a)
+			f.OutdatedAgents = append(f.OutdatedAgents, a)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(versions)) {
-		f.Versions = append(f.Versions, version{name, versions[name]})
+		f.Versions = append(f.Versions, versionCount{name, versions[name]})
 	}
-	slices.SortStableFunc(f.Versions, func(a, b version) int { return b.Agents - a.Agents })
+	slices.SortStableFunc(f.Versions, func(a, b versionCount) int { return b.Agents - a.Agents })
 	f.Versions = f.Versions[:min(len(f.Versions), 8)]
 }
 
@@ -182,7 +182,7 @@ func compareHealth(a, b *adminv1.Account) int {
 }
 
 // compareUnwell orders accounts by health, then by the most recent change.
-func compareUnwell(a, b *adminv1.Account) int {
+func compareUrgency(a, b *adminv1.Account) int {
 	return cmp.Or(compareHealth(a, b), b.GetSince().AsTime().Compare(a.GetSince().AsTime()),
 		strings.Compare(a.GetName(), b.GetName()))
 }

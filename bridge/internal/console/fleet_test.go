@@ -17,7 +17,7 @@ import (
 )
 
 // fleet is a world with some hundred accounts, most of them well.
-func fleet(t *testing.T) *world {
+func fleetPage(t *testing.T) *world {
 	w := newWorld(t)
 	regions := []string{"eu-west", "eu-north", "us-east", "us-west", "ap-south", "sa-east"}
 	for i, region := range regions {
@@ -87,7 +87,7 @@ func (w *world) operations() {
 }
 
 func TestTheFirstPageSaysWhoNeedsSomebodyWhyAndWhatToDo(t *testing.T) {
-	w := fleet(t)
+	w := fleetPage(t)
 	b := w.browser(w.operator())
 	b.until(`document.querySelectorAll("#cards > li").length === 3`)
 	b.do(chromedp.WaitVisible(

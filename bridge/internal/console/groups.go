@@ -14,18 +14,18 @@ import (
 type groupsPage struct {
 	Groups []*adminv1.Group
 	// Stopped is why none changes anything.
-	Stopped string
+	StopReason string
 	// May: whoever looks may make groups.
-	May bool
+	CanCreate bool
 }
 
-func (c *Console) groups(v *visit) error {
-	r, err := c.api.ListGroups(v.Context(), connect.NewRequest(&adminv1.ListGroupsRequest{}))
+func (c *Console) handleGroups(req *pageRequest) error {
+	r, err := c.api.ListGroups(req.Context(), connect.NewRequest(&adminv1.ListGroupsRequest{}))
 	if err != nil {
 		return err
 	}
-	return c.show(v, http.StatusOK, "groups", page{Title: "Groups", Nav: "groups",
-		Body: groupsPage{r.Msg.GetGroups(), r.Msg.GetStopped(), maySetGroups(v)}})
+	return c.render(req, http.StatusOK, "groups", page{Title: "Groups", Nav: "groups",
+		Body: groupsPage{r.Msg.GetGroups(), r.Msg.GetStopped(), canEditGroups(req)}})
 }
 
 // groupPage is one group, and what its accounts lack if somebody asked.
@@ -37,9 +37,9 @@ type groupPage struct {
 	Sync   *adminv1.SyncGroupResponse
 	Synced bool
 	// Lacking accounts of Sync.
-	Lacking int
+	DriftedCount int
 	// May: whoever looks may bring accounts what they lack, and change the group if it was made at run time.
-	May bool
+	CanEdit bool
 }
 
 // groupMember is an account in its wave.
@@ -47,42 +47,42 @@ type groupMember struct {
 	Name string
 	Wave int
 	// Last is how its part of the group's last change ended.
-	Last string
+	LastStatus string
 }
 
-func (c *Console) group(v *visit) error { return c.showGroup(v, nil, false) }
+func (c *Console) handleGroup(req *pageRequest) error { return c.renderGroup(req, nil, false) }
 
 // lacking asks what a group's accounts lack, and sync brings them to it.
-func (c *Console) lacking(v *visit) error { return c.syncGroup(v, true) }
-func (c *Console) sync(v *visit) error    { return c.syncGroup(v, false) }
+func (c *Console) handleCheckDrift(req *pageRequest) error { return c.syncGroup(req, true) }
+func (c *Console) handleSync(req *pageRequest) error       { return c.syncGroup(req, false) }
 
-func (c *Console) syncGroup(v *visit, dry bool) error {
-	ctx := v.Context()
-	if !dry {
+func (c *Console) syncGroup(req *pageRequest, dryRun bool) error {
+	ctx := req.Context()
+	if !dryRun {
 		// A sync can take longer than a browser or a proxy waits, so only the end of the user's token cancels it.
-		var end func()
-		ctx, end = c.door.Enter(v.WithContext(context.WithoutCancel(ctx)), v.who)
-		defer end()
+		var cancel func()
+		ctx, cancel = c.backend.Enter(req.WithContext(context.WithoutCancel(ctx)), req.user)
+		defer cancel()
 	}
-	r, err := c.api.SyncGroup(ctx, connect.NewRequest(&adminv1.SyncGroupRequest{Group: v.PathValue("name"),
-		DryRun: dry}))
+	r, err := c.api.SyncGroup(ctx, connect.NewRequest(&adminv1.SyncGroupRequest{Group: req.PathValue("name"),
+		DryRun: dryRun}))
 	if err != nil {
 		return err
 	}
-	return c.showGroup(v, r.Msg, !dry)
+	return c.renderGroup(req, r.Msg, !dryRun)
 }
 
-func (c *Console) showGroup(v *visit, sync *adminv1.SyncGroupResponse, synced bool) error {
-	r, err := c.api.ListGroups(v.Context(), connect.NewRequest(&adminv1.ListGroupsRequest{}))
+func (c *Console) renderGroup(req *pageRequest, sync *adminv1.SyncGroupResponse, synced bool) error {
+	r, err := c.api.ListGroups(req.Context(), connect.NewRequest(&adminv1.ListGroupsRequest{}))
 	if err != nil {
 		return err
 	}
 	for _, g := range r.Msg.GetGroups() {
-		if g.GetName() != v.PathValue("name") {
+		if g.GetName() != req.PathValue("name") {
 			continue
 		}
-		p := groupPage{Group: g, Sync: sync, Synced: synced, May: maySetGroups(v)}
-		members := c.lastRolloutMembers(v.Context(), g)
+		p := groupPage{Group: g, Sync: sync, Synced: synced, CanEdit: canEditGroups(req)}
+		members := c.lastRolloutMembers(req.Context(), g)
 		for i, wave := range g.GetWaves() {
 			for _, account := range wave.GetAccounts() {
 				p.Members = append(p.Members, groupMember{account, i + 1, memberStatus(members, account)})
@@ -90,12 +90,13 @@ func (c *Console) showGroup(v *visit, sync *adminv1.SyncGroupResponse, synced bo
 		}
 		for _, a := range sync.GetAccounts() {
 			if len(a.GetLacked()) > 0 {
-				p.Lacking++
+				p.DriftedCount++
 			}
 		}
-		return c.show(v, http.StatusOK, "group", page{Title: g.GetName(), Nav: "groups", Body: p, Still: sync != nil})
+		return c.render(req, http.StatusOK, "group", page{Title: g.GetName(), Nav: "groups", Body: p,
+			NoRefresh: sync != nil})
 	}
-	return connect.NewError(connect.CodeNotFound, fmt.Errorf("group %q not found", v.PathValue("name")))
+	return connect.NewError(connect.CodeNotFound, fmt.Errorf("group %q not found", req.PathValue("name")))
 }
 
 // lastRolloutMembers returns the members of a group's newest rollout by account, or nil if the rollout is unknown.

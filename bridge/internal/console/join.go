@@ -59,7 +59,7 @@ func (joinForm) Lifetimes() []option {
 }
 
 // agent converts the form's text fields.
-func (f joinForm) agent() (a join.Agent, err error) {
+func (f joinForm) toAgent() (a join.Agent, err error) {
 	a = join.Agent{Account: f.Account, Namespace: f.Namespace, RBAC: f.RBAC, Address: f.Address, Proxied: f.Proxied,
 		Registry: f.Registry, ImagePullSecret: f.ImagePullSecret, OpenShift: f.OpenShift}
 	if !slices.ContainsFunc(f.Methods(), func(o option) bool { return o.Value == f.Method }) {
@@ -135,35 +135,35 @@ func newJoinResult(in *join.Installation, method string) joinResult {
 }
 
 // mayAdd reports whether the role allows a user to add at least some accounts.
-func mayAdd(who identity.Identity) bool {
-	return who.Role == identity.RoleOperator || who.Role == identity.RoleAccountManager
+func canAddAccounts(user identity.Identity) bool {
+	return user.Role == identity.RoleOperator || user.Role == identity.RoleAccountManager
 }
 
-var errMayNotAdd = connect.NewError(connect.CodePermissionDenied,
+var errAddForbidden = connect.NewError(connect.CodePermissionDenied,
 	errors.New("adding a cluster requires the operator or account-manager role"))
 
-func (c *Console) showJoin(v *visit) error {
-	if !mayAdd(v.who) {
-		return errMayNotAdd
+func (c *Console) handleJoinForm(req *pageRequest) error {
+	if !canAddAccounts(req.user) {
+		return errAddForbidden
 	}
-	return c.showJoinForm(v, http.StatusOK,
+	return c.renderJoinForm(req, http.StatusOK,
 		joinForm{Namespace: join.DefaultNamespace, RBAC: join.DefaultRBAC, Method: manifestMethod})
 }
 
-func (c *Console) showJoinForm(v *visit, status int, f joinForm) error {
-	r, err := c.api.GetStatus(v.Context(), connect.NewRequest(&adminv1.GetStatusRequest{}))
+func (c *Console) renderJoinForm(req *pageRequest, status int, f joinForm) error {
+	r, err := c.api.GetStatus(req.Context(), connect.NewRequest(&adminv1.GetStatusRequest{}))
 	if err != nil {
 		return err
 	}
 	f.Defaults = r.Msg
-	return c.show(v, status, "join", page{Title: "Add a cluster", Nav: "join", Still: true, Body: f})
+	return c.render(req, status, "join", page{Title: "Add a cluster", Nav: "join", NoRefresh: true, Body: f})
 }
 
-func (c *Console) join(v *visit) error {
-	if !mayAdd(v.who) {
-		return errMayNotAdd
+func (c *Console) handleJoin(req *pageRequest) error {
+	if !canAddAccounts(req.user) {
+		return errAddForbidden
 	}
-	field := func(name string) string { return strings.TrimSpace(v.PostFormValue(name)) }
+	field := func(name string) string { return strings.TrimSpace(req.PostFormValue(name)) }
 	f := joinForm{
 		Account: field("account"), Namespace: cmp.Or(field("namespace"), join.DefaultNamespace),
 		RBAC: cmp.Or(field("rights"), join.DefaultRBAC), Method: cmp.Or(field("way"), manifestMethod),
@@ -174,41 +174,41 @@ func (c *Console) join(v *visit) error {
 	reject := func(err error) error {
 		if invalid := (*join.FieldError)(nil); errors.As(err, &invalid) {
 			f.Field, f.Problem = invalid.Field, invalid.Message
-			return c.showJoinForm(v, http.StatusBadRequest, f)
+			return c.renderJoinForm(req, http.StatusBadRequest, f)
 		}
-		f.Problem = said(err)
-		return c.showJoinForm(v, statusOf(err), f)
+		f.Problem = errorMessage(err)
+		return c.renderJoinForm(req, httpStatus(err), f)
 	}
-	agent, err := f.agent()
+	agent, err := f.toAgent()
 	if err != nil {
 		return reject(err)
 	}
-	plan, err := join.Prepare(v.Context(), c.api, agent)
+	plan, err := join.Prepare(req.Context(), c.api, agent)
 	if err != nil {
 		return reject(err)
 	}
 	// The confirmation carries the name, so that it does not apply after the user has changed the name.
 	if plan.Conflict != "" && field("confirmed") != f.Account {
 		f.Field, f.Conflict = "account", plan.Conflict
-		return c.showJoinForm(v, http.StatusConflict, f)
+		return c.renderJoinForm(req, http.StatusConflict, f)
 	}
-	installation, err := plan.Enroll(v.Context(), c.api)
+	installation, err := plan.Enroll(req.Context(), c.api)
 	if err != nil {
 		return reject(err)
 	}
-	return c.show(v, http.StatusOK, "joined",
-		page{Title: "Add " + f.Account, Nav: "join", Still: true, Body: newJoinResult(installation, f.Method)})
+	return c.render(req, http.StatusOK, "joined",
+		page{Title: "Add " + f.Account, Nav: "join", NoRefresh: true, Body: newJoinResult(installation, f.Method)})
 }
 
 // arrival shows whether the agent of an account has connected.
-func (c *Console) arrival(v *visit) error {
-	name := v.URL.Query().Get("account")
-	r, err := c.api.GetAccount(v.Context(), connect.NewRequest(&adminv1.GetAccountRequest{Name: name}))
+func (c *Console) handleJoinStatus(req *pageRequest) error {
+	name := req.URL.Query().Get("account")
+	r, err := c.api.GetAccount(req.Context(), connect.NewRequest(&adminv1.GetAccountRequest{Name: name}))
 	if connect.CodeOf(err) == connect.CodeNotFound {
 		r, err = connect.NewResponse(&adminv1.GetAccountResponse{Account: &adminv1.Account{Name: name}}), nil
 	}
 	if err != nil {
 		return err
 	}
-	return c.show(v, http.StatusOK, "arrival", page{Title: name, Nav: "join", Body: r.Msg.GetAccount()})
+	return c.render(req, http.StatusOK, "arrival", page{Title: name, Nav: "join", Body: r.Msg.GetAccount()})
 }

@@ -14,57 +14,58 @@ import (
 )
 
 // givePage takes a kubeconfig, and says what it understood of it before anything is stored.
-type givePage struct {
+type kubeconfigPage struct {
 	Account, Kubeconfig, Context, Zone, Namespaces, Read, Write string
 	Problem                                                     string
 	// Understood is what would be stored; nil: nothing has been looked at yet.
-	Understood *understood
+	Summary *kubeconfigSummary
 }
 
 // understood is what a kubeconfig says, without its credentials.
-type understood struct {
-	Result                          *adminv1.DynamicResult
-	Context, Cluster, Server, Login string
-	Notes                           []string
+type kubeconfigSummary struct {
+	Result                               *adminv1.DynamicResult
+	Context, Cluster, Server, AuthMethod string
+	Notes                                []string
 	// Read and Write are the roles that can view and deploy to the account.
 	Read, Write []string
 	// NoAgentReason is why no connected agent can serve the account. It is empty if an agent can.
 	NoAgentReason string
 	// Sealed is the definition for the next step: no credential stands in a page.
-	Sealed string
+	EncryptedDefinition string
 }
 
 // sealedDefinition is the name under which definitions travel through a page.
-const sealedDefinition = "console definition"
+const definitionSecretName = "console definition"
 
-func (c *Console) showGive(v *visit) error {
-	if !mayAdd(v.who) {
-		return errMayNotAdd
+func (c *Console) handleKubeconfigForm(req *pageRequest) error {
+	if !canAddAccounts(req.user) {
+		return errAddForbidden
 	}
-	return c.giveForm(v, http.StatusOK, givePage{})
+	return c.renderKubeconfigForm(req, http.StatusOK, kubeconfigPage{})
 }
 
-func (c *Console) giveForm(v *visit, status int, p givePage) error {
-	return c.show(v, status, "give", page{Title: "Add a cluster with a kubeconfig", Nav: "join", Still: true, Body: p})
+func (c *Console) renderKubeconfigForm(req *pageRequest, status int, p kubeconfigPage) error {
+	return c.render(req, status, "give", page{Title: "Add a cluster with a kubeconfig", Nav: "join", NoRefresh: true,
+		Body: p})
 }
 
 // list are the words of a field, "a, b".
-func list(text string) []string {
+func splitList(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' || r == '\n' })
 }
 
 // check has a kubeconfig read and refused as if it were stored.
-func (c *Console) check(v *visit) error {
-	field := func(name string) string { return strings.TrimSpace(v.PostFormValue(name)) }
-	p := givePage{Account: field("account"), Kubeconfig: field("kubeconfig"), Context: field("context"),
+func (c *Console) handleValidateKubeconfig(req *pageRequest) error {
+	field := func(name string) string { return strings.TrimSpace(req.PostFormValue(name)) }
+	p := kubeconfigPage{Account: field("account"), Kubeconfig: field("kubeconfig"), Context: field("context"),
 		Zone: field("zone"), Namespaces: field("namespaces"), Read: field("read"), Write: field("write")}
-	refuse := func(err error) error {
-		p.Problem = said(err)
-		return c.giveForm(v, max(statusOf(err), http.StatusBadRequest), p)
+	reject := func(err error) error {
+		p.Problem = errorMessage(err)
+		return c.renderKubeconfigForm(req, max(httpStatus(err), http.StatusBadRequest), p)
 	}
-	u, err := read(p.Kubeconfig, p.Context)
+	summary, err := summarizeKubeconfig(p.Kubeconfig, p.Context)
 	if err != nil {
-		return refuse(connect.NewError(connect.CodeInvalidArgument, err))
+		return reject(connect.NewError(connect.CodeInvalidArgument, err))
 	}
 	definition := map[string]any{"name": p.Account, "kubeconfigContents": p.Kubeconfig}
 	for key, text := range map[string]string{"context": p.Context, "zoneId": p.Zone} {
@@ -72,40 +73,40 @@ func (c *Console) check(v *visit) error {
 			definition[key] = text
 		}
 	}
-	if names := list(p.Namespaces); len(names) > 0 {
+	if names := splitList(p.Namespaces); len(names) > 0 {
 		definition["namespaces"] = names
 	}
-	if u.Read, u.Write, err = parsePermissions(p.Read, p.Write); err != nil {
-		return refuse(connect.NewError(connect.CodeInvalidArgument, err))
+	if summary.Read, summary.Write, err = parsePermissions(p.Read, p.Write); err != nil {
+		return reject(connect.NewError(connect.CodeInvalidArgument, err))
 	}
-	rights := map[string][]string{}
-	for right, roles := range map[string][]string{"READ": u.Read, "WRITE": u.Write} {
+	permissions := map[string][]string{}
+	for name, roles := range map[string][]string{"READ": summary.Read, "WRITE": summary.Write} {
 		if len(roles) > 0 {
-			rights[right] = roles
+			permissions[name] = roles
 		}
 	}
-	if len(rights) > 0 {
-		definition["permissions"] = rights
+	if len(permissions) > 0 {
+		definition["permissions"] = permissions
 	}
 	text, err := json.Marshal(definition)
 	if err != nil {
 		return err
 	}
-	if u.Result, err = c.put(v, string(text), true); err != nil {
-		return refuse(err)
+	if summary.Result, err = c.putAccount(req, string(text), true); err != nil {
+		return reject(err)
 	}
-	u.NoAgentReason = c.o.NoAgentReason(p.Account, u.Result.GetAccount().GetZone())
-	sealed, err := c.o.Key.Seal(sealedDefinition, text)
+	summary.NoAgentReason = c.opts.NoAgentReason(p.Account, summary.Result.GetAccount().GetZone())
+	encrypted, err := c.opts.Key.Seal(definitionSecretName, text)
 	if err != nil {
 		return err
 	}
-	u.Sealed, p.Understood, p.Kubeconfig = base64.RawURLEncoding.EncodeToString(sealed), u, ""
-	return c.giveForm(v, http.StatusOK, p)
+	summary.EncryptedDefinition, p.Summary, p.Kubeconfig = base64.RawURLEncoding.EncodeToString(encrypted), summary, ""
+	return c.renderKubeconfigForm(req, http.StatusOK, p)
 }
 
 // put stores an account, or only says what would happen.
-func (c *Console) put(v *visit, definition string, dryRun bool) (*adminv1.DynamicResult, error) {
-	r, err := c.api.PutDynamicAccounts(v.Context(), connect.NewRequest(&adminv1.PutDynamicAccountsRequest{
+func (c *Console) putAccount(req *pageRequest, definition string, dryRun bool) (*adminv1.DynamicResult, error) {
+	r, err := c.api.PutDynamicAccounts(req.Context(), connect.NewRequest(&adminv1.PutDynamicAccountsRequest{
 		Definitions: []string{definition},
 		Activate:    true,
 		DryRun:      dryRun,
@@ -121,53 +122,53 @@ func (c *Console) put(v *visit, definition string, dryRun bool) (*adminv1.Dynami
 }
 
 // read summarizes a kubeconfig. It does not open referenced files, because they are on the user's machine.
-func read(text, context string) (*understood, error) {
+func summarizeKubeconfig(text, context string) (*kubeconfigSummary, error) {
 	file, err := kubeconfig.Read([]byte(text))
 	if err != nil {
 		return nil, err
 	}
-	chosen, err := file.Context(context)
+	selected, err := file.Context(context)
 	if err != nil {
 		return nil, err
 	}
-	u := &understood{
-		Context: chosen.Name,
-		Cluster: chosen.ClusterName,
-		Server:  chosen.Cluster.Server,
+	summary := &kubeconfigSummary{
+		Context: selected.Name,
+		Cluster: selected.ClusterName,
+		Server:  selected.Cluster.Server,
 		Notes:   file.Notes,
 	}
-	user := chosen.User
+	user := selected.User
 	switch {
 	case user.Exec != nil:
-		u.Login = "Exec plugin " + user.Exec.Command
+		summary.AuthMethod = "Exec plugin " + user.Exec.Command
 	case user.Provider != nil:
-		u.Login = "Auth provider " + user.Provider.Name
+		summary.AuthMethod = "Auth provider " + user.Provider.Name
 	case user.Token != "" || user.TokenFile != "":
-		u.Login = "Bearer token"
+		summary.AuthMethod = "Bearer token"
 	case len(user.Certificate) > 0 || user.CertificateFile != "":
-		u.Login = "Client certificate"
+		summary.AuthMethod = "Client certificate"
 	case user.Username != "":
-		u.Login = "Username and password"
+		summary.AuthMethod = "Username and password"
 	default:
-		u.Login = "None (requires anonymous access to the API server)"
+		summary.AuthMethod = "None (requires anonymous access to the API server)"
 	}
-	return u, nil
+	return summary, nil
 }
 
 // give stores what was looked at before.
-func (c *Console) give(v *visit) error {
-	sealed, err := base64.RawURLEncoding.DecodeString(v.PostFormValue("definition"))
+func (c *Console) handleStoreKubeconfig(req *pageRequest) error {
+	definition, err := base64.RawURLEncoding.DecodeString(req.PostFormValue("definition"))
 	if err == nil {
-		sealed, err = c.o.Key.Open(sealedDefinition, sealed)
+		definition, err = c.opts.Key.Open(definitionSecretName, definition)
 	}
 	if err != nil {
 		return connect.NewError(connect.CodeInvalidArgument,
 			errors.New("the submitted form is incomplete or no longer valid; submit the kubeconfig again"))
 	}
-	result, err := c.put(v, string(sealed), false)
+	result, err := c.putAccount(req, string(definition), false)
 	if err != nil {
-		return c.giveForm(v, statusOf(err), givePage{Problem: said(err)})
+		return c.renderKubeconfigForm(req, httpStatus(err), kubeconfigPage{Problem: errorMessage(err)})
 	}
-	http.Redirect(v.w, v.Request, pathTo("accounts", result.GetName()), http.StatusSeeOther)
+	http.Redirect(req.w, req.Request, pagePath("accounts", result.GetName()), http.StatusSeeOther)
 	return nil
 }

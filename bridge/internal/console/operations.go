@@ -13,15 +13,15 @@ import (
 )
 
 // maximumOperations is the API's.
-const maximumOperations = 1000
+const maxOperations = 1000
 
 // outcomes are those that an operation may have.
-var outcomes = []string{"running", "succeeded", "failed", "not_started", "cancelled", "result_lost", "unknown",
+var operationOutcomes = []string{"running", "succeeded", "failed", "not_started", "cancelled", "result_lost", "unknown",
 	"absent", "refused", "caller gone"}
 
 // verbs are those of the operations that people look for most.
-var verbs = []string{"apply", "create", "replace", "delete", "patch", "scale", "rollout undo", "rollout restart", "get",
-	"list", "logs"}
+var commonVerbs = []string{"apply", "create", "replace", "delete", "patch", "scale", "rollout undo", "rollout restart",
+	"get", "list", "logs"}
 
 // operationsPage is the history.
 type operationsPage struct {
@@ -31,14 +31,14 @@ type operationsPage struct {
 	Outcomes, Verbs []string
 }
 
-func (c *Console) operations(v *visit) error {
-	p := operationsPage{table: v.table(), Outcomes: outcomes, Verbs: verbs}
-	show, err := strconv.ParseUint(p.Get("show"), 10, 32)
+func (c *Console) handleOperations(req *pageRequest) error {
+	p := operationsPage{table: req.newTable(), Outcomes: operationOutcomes, Verbs: commonVerbs}
+	limit, err := strconv.ParseUint(p.Get("show"), 10, 32)
 	if err != nil {
-		show = rowsAtFirst
+		limit = defaultRowLimit
 	}
-	show = min(max(show, 1), maximumOperations-1)
-	r, err := c.api.ListOperations(v.Context(), connect.NewRequest(&adminv1.ListOperationsRequest{
+	limit = min(max(limit, 1), maxOperations-1)
+	r, err := c.api.ListOperations(req.Context(), connect.NewRequest(&adminv1.ListOperationsRequest{
 		Account:     p.Get("account"),
 		Application: p.Get("application"),
 		Verb:        p.Get("verb"),
@@ -46,18 +46,18 @@ func (c *Console) operations(v *visit) error {
 		User:        p.Get("user"),
 		Execution:   p.Get("execution"),
 		Mutations:   p.Get("changes") != "",
-		Limit:       uint32(show) + 1, // whether there are more
+		Limit:       uint32(limit) + 1, // whether there are more
 	}))
 	if err != nil {
 		return err
 	}
 	rows := r.Msg.GetOperations()
-	p.Rows = rows[:min(len(rows), int(show))]
-	p.Shown, p.Matching = len(p.Rows), len(rows)
-	if p.Shown == maximumOperations-1 {
-		p.Matching = p.Shown // no page has more
+	p.Rows = rows[:min(len(rows), int(limit))]
+	p.Displayed, p.Matching = len(p.Rows), len(rows)
+	if p.Displayed == maxOperations-1 {
+		p.Matching = p.Displayed // no page has more
 	}
-	return c.show(v, http.StatusOK, "operations", page{Title: "Operations", Nav: "operations", Body: p})
+	return c.render(req, http.StatusOK, "operations", page{Title: "Operations", Nav: "operations", Body: p})
 }
 
 // operationPage is one operation with its way.
@@ -69,16 +69,16 @@ type operationPage struct {
 
 // hop is a part of an operation's way.
 type hop struct {
-	Name, Took, After string
+	Name, Duration, Offset string
 	// In units of a picture that is 1,000 wide.
 	X, Width string
 	// Waits: nothing was done meanwhile.
-	Waits bool
+	IsWait bool
 }
 
-func (c *Console) operation(v *visit) error {
-	r, err := c.api.ListOperations(v.Context(),
-		connect.NewRequest(&adminv1.ListOperationsRequest{Id: v.PathValue("id"), Limit: 1}))
+func (c *Console) handleOperation(req *pageRequest) error {
+	r, err := c.api.ListOperations(req.Context(),
+		connect.NewRequest(&adminv1.ListOperationsRequest{Id: req.PathValue("id"), Limit: 1}))
 	if err != nil {
 		return err
 	}
@@ -86,51 +86,51 @@ func (c *Console) operation(v *visit) error {
 		return connect.NewError(connect.CodeNotFound, errors.New("operation not found in the history"))
 	}
 	o := r.Msg.GetOperations()[0]
-	return c.show(v, http.StatusOK, "operation",
+	return c.render(req, http.StatusOK, "operation",
 		page{Title: verbLabel(o.GetVerb()) + " " + o.GetTarget(), Nav: "operations",
-			Body: operationPage{o, hopsOf(o)}})
+			Body: operationPage{o, operationHops(o)}})
 }
 
 // hopsOf are the parts of an operation's way, as far as they are known.
-func hopsOf(o *adminv1.Operation) (hops []hop) {
-	began := o.GetReceived().AsTime()
-	whole := time.Duration(1)
+func operationHops(o *adminv1.Operation) (hops []hop) {
+	start := o.GetReceived().AsTime()
+	total := time.Duration(1)
 	for _, t := range []*timestamppb.Timestamp{o.GetSent(), o.GetStarted(), o.GetFinished(), o.GetAnswered()} {
 		if t != nil {
-			whole = max(whole, t.AsTime().Sub(began))
+			total = max(total, t.AsTime().Sub(start))
 		}
 	}
-	part := func(name string, from, to *timestamppb.Timestamp, waits bool) {
+	addHop := func(name string, from, to *timestamppb.Timestamp, isWait bool) {
 		if from == nil || to == nil {
 			return
 		}
-		after, lasted := from.AsTime().Sub(began), to.AsTime().Sub(from.AsTime())
+		offset, duration := from.AsTime().Sub(start), to.AsTime().Sub(from.AsTime())
 		hops = append(hops, hop{
-			Name: name, Took: short(lasted), After: short(after), Waits: waits,
-			X:     unit(1000 * float64(after) / float64(whole)),
-			Width: unit(max(1000*float64(lasted)/float64(whole), 3)),
+			Name: name, Duration: formatDuration(duration), Offset: formatDuration(offset), IsWait: isWait,
+			X:     formatCoord(1000 * float64(offset) / float64(total)),
+			Width: formatCoord(max(1000*float64(duration)/float64(total), 3)),
 		})
 	}
-	part("Waiting for an agent", o.GetReceived(), o.GetSent(), true)
-	part("Sending to the agent", o.GetSent(), o.GetStarted(), true)
-	part("Running on the agent", o.GetStarted(), o.GetFinished(), false)
-	part("Returning the result", o.GetFinished(), o.GetAnswered(), true)
+	addHop("Waiting for an agent", o.GetReceived(), o.GetSent(), true)
+	addHop("Sending to the agent", o.GetSent(), o.GetStarted(), true)
+	addHop("Running on the agent", o.GetStarted(), o.GetFinished(), false)
+	addHop("Returning the result", o.GetFinished(), o.GetAnswered(), true)
 	return hops
 }
 
 // short is a duration with as many digits as are of use.
-func short(d time.Duration) string { return milliseconds(uint64(max(d, 0).Milliseconds())) }
+func formatDuration(d time.Duration) string { return formatMillis(uint64(max(d, 0).Milliseconds())) }
 
 // took is how long an operation took, as its caller saw it.
-func took(o *adminv1.Operation) string {
+func operationDuration(o *adminv1.Operation) string {
 	if o.GetAnswered() == nil {
 		return ""
 	}
-	return short(o.GetAnswered().AsTime().Sub(o.GetReceived().AsTime()))
+	return formatDuration(o.GetAnswered().AsTime().Sub(o.GetReceived().AsTime()))
 }
 
 // outcome tells apart what succeeded with a warning.
-func outcome(o *adminv1.Operation) string {
+func displayOutcome(o *adminv1.Operation) string {
 	if o.GetOutcome() == "succeeded" && o.GetReason() != "" {
 		return "warned"
 	}

@@ -16,16 +16,16 @@ import (
 
 const (
 	// sessionTime is how long a login lasts.
-	sessionTime = 12 * time.Hour
+	sessionTTL = 12 * time.Hour
 	// sealedAs is the name under which sessions are sealed.
-	sealedAs = "console session"
+	sessionSecretName = "console session"
 	// maximumCookie is what browsers take, with some room for the name.
-	maximumCookie = 3900
+	maxCookieBytes = 3900
 )
 
 // session is what a cookie says, sealed.
 type session struct {
-	Ends time.Time `json:"ends"`
+	ExpiresAt time.Time `json:"ends"`
 	// Token is the person's own. Each request shows it again, so that it can be revoked.
 	Token string `json:"token,omitempty"`
 	// Otherwise the bridge where somebody logged in has vouched for them: the token of its file is known to no other
@@ -46,38 +46,38 @@ func cookieName(r *http.Request) string {
 var errNoSession = errors.New("not logged in")
 
 // known tells who makes a request.
-func (c *Console) known(r *http.Request) (identity.Identity, error) {
+func (c *Console) authenticate(r *http.Request) (identity.Identity, error) {
 	cookie, err := r.Cookie(cookieName(r))
 	if err != nil {
 		return identity.Identity{}, errNoSession
 	}
-	sealed, err := base64.RawURLEncoding.DecodeString(cookie.Value)
+	encrypted, err := base64.RawURLEncoding.DecodeString(cookie.Value)
 	if err != nil {
 		return identity.Identity{}, errNoSession
 	}
-	text, err := c.o.Key.Open(sealedAs, sealed)
+	text, err := c.opts.Key.Open(sessionSecretName, encrypted)
 	var s session
-	if err != nil || json.Unmarshal(text, &s) != nil || !time.Now().Before(s.Ends) {
+	if err != nil || json.Unmarshal(text, &s) != nil || !time.Now().Before(s.ExpiresAt) {
 		return identity.Identity{}, errNoSession
 	}
 	if s.Token != "" {
-		return c.door.Know(r.Context(), s.Token)
+		return c.backend.Know(r.Context(), s.Token)
 	}
 	return identity.Identity{Name: s.Name, Role: s.Role, Patterns: s.Patterns}, nil
 }
 
 // seal makes the content of a cookie.
-func (c *Console) seal(s session) (string, error) {
+func (c *Console) encryptSession(s session) (string, error) {
 	text, err := json.Marshal(s)
 	if err != nil {
 		return "", err
 	}
-	sealed, err := c.o.Key.Seal(sealedAs, text)
+	encrypted, err := c.opts.Key.Seal(sessionSecretName, text)
 	if err != nil {
 		return "", err
 	}
-	value := base64.RawURLEncoding.EncodeToString(sealed)
-	if len(value) > maximumCookie {
+	value := base64.RawURLEncoding.EncodeToString(encrypted)
+	if len(value) > maxCookieBytes {
 		return "", errors.New(
 			"cannot sign in because your list of allowed accounts is too long for a browser cookie; ask an operator to create a user token for you")
 	}
@@ -87,26 +87,26 @@ func (c *Console) seal(s session) (string, error) {
 // loginPage is what the form to log in shows.
 type loginPage struct {
 	// To is where somebody wanted to go.
-	To, Problem string
+	ReturnTo, Problem string
 }
 
-func (c *Console) askToLogIn(w http.ResponseWriter, r *http.Request) {
+func (c *Console) redirectToLogin(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodGet && r.Header.Get("Sec-Fetch-Site") == "cross-site" {
 		// A link in a chat: browsers show the cookie only when a page of ours asks again.
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		_, _ = w.Write([]byte(`<!doctype html><title>Fairlead</title><meta http-equiv="refresh" content="0">`))
 		return
 	}
-	to := Path + "login"
+	location := Path + "login"
 	if r.Method == http.MethodGet && r.URL.Path != Path {
-		to += "?to=" + url.QueryEscape(r.URL.RequestURI())
+		location += "?to=" + url.QueryEscape(r.URL.RequestURI())
 	}
-	http.Redirect(w, r, to, http.StatusSeeOther)
+	http.Redirect(w, r, location, http.StatusSeeOther)
 }
 
 // within is an address of the console; anything else is its first page.
-func within(to string) string {
-	parsed, err := url.Parse(to)
+func safeRedirectURL(target string) string {
+	parsed, err := url.Parse(target)
 	if err != nil || parsed.Host != "" || parsed.Scheme != "" || parsed.Opaque != "" ||
 		!strings.HasPrefix(path.Clean(parsed.Path)+"/", Path) || strings.HasPrefix(parsed.Path, Path+"log") {
 		return Path
@@ -114,21 +114,21 @@ func within(to string) string {
 	return (&url.URL{Path: parsed.Path, RawPath: parsed.RawPath, RawQuery: parsed.RawQuery}).String()
 }
 
-func (c *Console) showLogin(w http.ResponseWriter, r *http.Request) {
-	c.loginForm(w, r, http.StatusOK, loginPage{To: within(r.URL.Query().Get("to"))})
+func (c *Console) handleLoginForm(w http.ResponseWriter, r *http.Request) {
+	c.renderLoginForm(w, r, http.StatusOK, loginPage{ReturnTo: safeRedirectURL(r.URL.Query().Get("to"))})
 }
 
-func (c *Console) loginForm(w http.ResponseWriter, r *http.Request, status int, form loginPage) {
-	if err := c.show(&visit{r, w, identity.Identity{}}, status, "login",
-		page{Title: "Log in", Still: true, Body: form}); err != nil {
-		c.o.Log.Error("failed to render console page", "error", err)
+func (c *Console) renderLoginForm(w http.ResponseWriter, r *http.Request, status int, form loginPage) {
+	if err := c.render(&pageRequest{r, w, identity.Identity{}}, status, "login",
+		page{Title: "Log in", NoRefresh: true, Body: form}); err != nil {
+		c.opts.Log.Error("failed to render console page", "error", err)
 	}
 }
 
-func (c *Console) login(w http.ResponseWriter, r *http.Request) {
-	form := loginPage{To: within(r.FormValue("to"))}
+func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
+	form := loginPage{ReturnTo: safeRedirectURL(r.FormValue("to"))}
 	token := strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(r.PostFormValue("token")), "Bearer "))
-	who, err := c.door.Know(r.Context(), token)
+	user, err := c.backend.Know(r.Context(), token)
 	if err != nil {
 		status := http.StatusUnauthorized
 		form.Problem = "Invalid token. It may have expired or been revoked."
@@ -136,40 +136,40 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 			status = http.StatusServiceUnavailable
 			form.Problem = "The bridge cannot verify the token right now. Check the bridge log for details."
 		}
-		c.loginForm(w, r, status, form)
+		c.renderLoginForm(w, r, status, form)
 		return
 	}
-	s := session{Ends: time.Now().Add(sessionTime), Name: who.Name, Role: who.Role, Patterns: who.Patterns}
-	if who.TokenID != "" {
-		s = session{Ends: s.Ends, Token: token}
+	s := session{ExpiresAt: time.Now().Add(sessionTTL), Name: user.Name, Role: user.Role, Patterns: user.Patterns}
+	if user.TokenID != "" {
+		s = session{ExpiresAt: s.ExpiresAt, Token: token}
 	}
-	if !who.Until.IsZero() && who.Until.Before(s.Ends) {
-		s.Ends = who.Until
+	if !user.Until.IsZero() && user.Until.Before(s.ExpiresAt) {
+		s.ExpiresAt = user.Until
 	}
-	value, err := c.seal(s)
+	value, err := c.encryptSession(s)
 	if err != nil {
 		form.Problem = err.Error()
-		c.loginForm(w, r, http.StatusInternalServerError, form)
+		c.renderLoginForm(w, r, http.StatusInternalServerError, form)
 		return
 	}
-	c.o.Log.Info("login", "actor", who.Name, "role", string(who.Role), "remote", r.RemoteAddr)
-	c.setCookie(w, r, value, s.Ends)
-	http.Redirect(w, r, form.To, http.StatusSeeOther)
+	c.opts.Log.Info("login", "actor", user.Name, "role", string(user.Role), "remote", r.RemoteAddr)
+	c.setCookie(w, r, value, s.ExpiresAt)
+	http.Redirect(w, r, form.ReturnTo, http.StatusSeeOther)
 }
 
-func (c *Console) logout(w http.ResponseWriter, r *http.Request) {
+func (c *Console) handleLogout(w http.ResponseWriter, r *http.Request) {
 	c.setCookie(w, r, "", time.Unix(1, 0))
 	http.Redirect(w, r, Path+"login", http.StatusSeeOther)
 }
 
-func (c *Console) setCookie(w http.ResponseWriter, r *http.Request, value string, ends time.Time) {
+func (c *Console) setCookie(w http.ResponseWriter, r *http.Request, value string, expiresAt time.Time) {
 	http.SetCookie(w, &http.Cookie{
 		Name:     cookieName(r),
 		Value:    value,
 		Path:     Path,
-		Expires:  ends,
+		Expires:  expiresAt,
 		HttpOnly: true,
-		Secure:   c.door.Encrypted(r),
+		Secure:   c.backend.Encrypted(r),
 		SameSite: http.SameSiteStrictMode,
 	})
 }

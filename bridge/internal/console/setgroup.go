@@ -17,29 +17,29 @@ import (
 )
 
 // setGroupPage is the form that creates or edits a stored group.
-type setGroupPage struct {
+type groupFormPage struct {
 	// Form has the text of each input, by the key of its field in groupspec.Definition.
 	Form map[string]string
 	// There: the group is there already.
-	There   bool
+	Exists  bool
 	Problem string
 }
 
 // showSetGroup shows the form, with what the group of the query has.
-func (c *Console) showSetGroup(v *visit) error {
-	p := setGroupPage{Form: groupFormValues(&groupspec.Definition{Waves: []string{"1", "10%"}})}
-	if name := v.URL.Query().Get("name"); name != "" {
-		r, err := c.api.ListGroups(v.Context(), connect.NewRequest(&adminv1.ListGroupsRequest{}))
+func (c *Console) handleGroupForm(req *pageRequest) error {
+	p := groupFormPage{Form: groupFormValues(&groupspec.Definition{Waves: []string{"1", "10%"}})}
+	if name := req.URL.Query().Get("name"); name != "" {
+		r, err := c.api.ListGroups(req.Context(), connect.NewRequest(&adminv1.ListGroupsRequest{}))
 		if err != nil {
 			return err
 		}
 		for _, g := range r.Msg.GetGroups() {
 			if d, err := groupspec.DefinitionOf(g); g.GetName() == name && err == nil {
-				p = setGroupPage{Form: groupFormValues(&d), There: true}
+				p = groupFormPage{Form: groupFormValues(&d), Exists: true}
 			}
 		}
 	}
-	return c.setGroupForm(v, http.StatusOK, p)
+	return c.renderGroupForm(req, http.StatusOK, p)
 }
 
 // groupFormValues returns the text of each input for a definition.
@@ -67,9 +67,9 @@ func groupFormValues(d *groupspec.Definition) map[string]string {
 }
 
 // parseGroupForm returns the submitted definition, and the form as the user filled it in.
-func parseGroupForm(v *visit) (d groupspec.Definition, p setGroupPage) {
-	value := func(key string) string { return strings.TrimSpace(v.PostFormValue(key)) }
-	p = setGroupPage{Form: map[string]string{}, There: value("there") != ""}
+func parseGroupForm(req *pageRequest) (d groupspec.Definition, p groupFormPage) {
+	value := func(key string) string { return strings.TrimSpace(req.PostFormValue(key)) }
+	p = groupFormPage{Form: map[string]string{}, Exists: value("there") != ""}
 	for key, field := range d.Fields() {
 		text := value(key)
 		p.Form[key] = text
@@ -79,10 +79,10 @@ func parseGroupForm(v *visit) (d groupspec.Definition, p setGroupPage) {
 		case *json.Number:
 			*field = json.Number(text)
 		case *[]string:
-			*field = list(text)
+			*field = splitList(text)
 		case *map[string]string:
 			*field = map[string]string{}
-			for _, pair := range list(text) {
+			for _, pair := range splitList(text) {
 				name, pattern, _ := strings.Cut(pair, "=")
 				(*field)[name] = pattern
 			}
@@ -93,55 +93,55 @@ func parseGroupForm(v *visit) (d groupspec.Definition, p setGroupPage) {
 	return d, p
 }
 
-func (c *Console) setGroupForm(v *visit, status int, p setGroupPage) error {
+func (c *Console) renderGroupForm(req *pageRequest, status int, p groupFormPage) error {
 	title := "Create group"
-	if p.There {
+	if p.Exists {
 		title = "Edit group " + p.Form["name"]
 	}
-	return c.show(v, status, "setgroup", page{Title: title, Nav: "groups", Still: true, Body: p})
+	return c.render(req, status, "setgroup", page{Title: title, Nav: "groups", NoRefresh: true, Body: p})
 }
 
 // setGroup makes a group, or changes one.
-func (c *Console) setGroup(v *visit) error {
-	d, p := parseGroupForm(v)
-	if !p.There {
+func (c *Console) handleSetGroup(req *pageRequest) error {
+	d, p := parseGroupForm(req)
+	if !p.Exists {
 		// SetGroup would replace an existing group, and so change the targets of the pipelines that use it.
-		r, err := c.api.ListGroups(v.Context(), connect.NewRequest(&adminv1.ListGroupsRequest{}))
+		r, err := c.api.ListGroups(req.Context(), connect.NewRequest(&adminv1.ListGroupsRequest{}))
 		if err != nil {
-			p.Problem = said(err)
-			return c.setGroupForm(v, statusOf(err), p)
+			p.Problem = errorMessage(err)
+			return c.renderGroupForm(req, httpStatus(err), p)
 		}
 		if slices.ContainsFunc(r.Msg.GetGroups(), func(g *adminv1.Group) bool { return g.GetName() == d.Name }) {
 			p.Problem = fmt.Sprintf("Group %q already exists. Choose another name, or edit the existing group.", d.Name)
-			return c.setGroupForm(v, http.StatusConflict, p)
+			return c.renderGroupForm(req, http.StatusConflict, p)
 		}
 	}
 	if _, err := strconv.ParseUint(cmp.Or(d.MaximumFailures.String(), "0"), 10, 32); err != nil {
 		p.Problem = "Maximum failures must be a whole number, 0 or greater."
-		return c.setGroupForm(v, http.StatusBadRequest, p)
+		return c.renderGroupForm(req, http.StatusBadRequest, p)
 	}
 	request, err := d.SetRequest()
 	if err == nil {
 		// The audit log records the definition, where the console omits all empty inputs.
 		request.Definition = strings.Replace(request.GetDefinition(), `,"accounts":[]`, "", 1)
-		_, err = c.api.SetGroup(v.Context(), connect.NewRequest(request))
+		_, err = c.api.SetGroup(req.Context(), connect.NewRequest(request))
 	}
 	if err != nil {
-		p.Problem = said(err)
-		return c.setGroupForm(v, max(statusOf(err), http.StatusBadRequest), p)
+		p.Problem = errorMessage(err)
+		return c.renderGroupForm(req, max(httpStatus(err), http.StatusBadRequest), p)
 	}
-	http.Redirect(v.w, v.Request, pathTo("groups", d.Name), http.StatusSeeOther)
+	http.Redirect(req.w, req.Request, pagePath("groups", d.Name), http.StatusSeeOther)
 	return nil
 }
 
 // deleteGroup takes a group out of Spinnaker.
-func (c *Console) deleteGroup(v *visit) error {
-	if _, err := c.api.DeleteGroup(v.Context(), connect.NewRequest(&adminv1.DeleteGroupRequest{
-		Name: v.PathValue("name")})); err != nil {
+func (c *Console) handleDeleteGroup(req *pageRequest) error {
+	if _, err := c.api.DeleteGroup(req.Context(), connect.NewRequest(&adminv1.DeleteGroupRequest{
+		Name: req.PathValue("name")})); err != nil {
 		return err
 	}
-	http.Redirect(v.w, v.Request, Path+"groups", http.StatusSeeOther)
+	http.Redirect(req.w, req.Request, Path+"groups", http.StatusSeeOther)
 	return nil
 }
 
-func maySetGroups(v *visit) bool { return v.who.Role == identity.RoleOperator }
+func canEditGroups(req *pageRequest) bool { return req.user.Role == identity.RoleOperator }

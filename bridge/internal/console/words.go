@@ -18,23 +18,23 @@ import (
 )
 
 // functions are those of the templates.
-var functions = template.FuncMap{
-	"ago":     func(t any) template.HTML { return clock(t, "ago") },
-	"at":      func(t any) template.HTML { return clock(t, "at") },
-	"prose":   prose,
-	"tone":    tone,
+var templateFuncs = template.FuncMap{
+	"ago":     func(t any) template.HTML { return formatTime(t, "ago") },
+	"at":      func(t any) template.HTML { return formatTime(t, "at") },
+	"prose":   formatProse,
+	"tone":    outcomeTone,
 	"health":  accounthealth.Of,
-	"count":   count,
-	"number":  number,
-	"path":    pathTo,
+	"count":   pluralize,
+	"number":  formatNumber,
+	"path":    pagePath,
 	"join":    strings.Join,
 	"either":  func(a, b string) string { return cmp.Or(a, b) },
-	"some":    some,
-	"kinds":   kinds,
-	"took":    took,
-	"outcome": outcome,
-	"shares":  shares,
-	"tabs":    tabs,
+	"some":    abbreviateList,
+	"kinds":   syncedKinds,
+	"took":    operationDuration,
+	"outcome": displayOutcome,
+	"shares":  barSegments,
+	"tabs":    navTabs,
 	"slice3":  func(a, b, c string) []string { return []string{a, b, c} },
 
 	"auditAction": auditAction,
@@ -53,20 +53,20 @@ var functions = template.FuncMap{
 }
 
 // tab is a page of the navigation, below Path.
-type tab struct{ Path, Name string }
+type navTab struct{ Path, Name string }
 
 // tabs are those that somebody can use.
-func tabs(who identity.Identity) []tab {
-	list := []tab{{"accounts", "Accounts"}, {"applications", "Applications"}, {"groups", "Groups"},
+func navTabs(user identity.Identity) []navTab {
+	list := []navTab{{"accounts", "Accounts"}, {"applications", "Applications"}, {"groups", "Groups"},
 		{"operations", "Operations"}}
-	if mayAdd(who) {
-		list = append(list, tab{"join", "Add a cluster"})
+	if canAddAccounts(user) {
+		list = append(list, navTab{"join", "Add a cluster"})
 	}
 	return list
 }
 
 // clock is a time for the script, which says it in the reader's zone. Without one it is in words, or in UTC.
-func clock(value any, form string) template.HTML {
+func formatTime(value any, style string) template.HTML {
 	var t time.Time
 	switch v := value.(type) {
 	case *timestamppb.Timestamp:
@@ -81,33 +81,33 @@ func clock(value any, form string) template.HTML {
 		return ""
 	}
 	text := humantime.Ago(t, time.Now())
-	if form == "at" {
+	if style == "at" {
 		text = t.UTC().Format("15:04:05 UTC")
 	}
 	exact := t.UTC().Format(time.RFC3339Nano)
-	return template.HTML(fmt.Sprintf(`<time datetime="%s" title="%[1]s" data-form="%s">%s</time>`, exact, form, text))
+	return template.HTML(fmt.Sprintf(`<time datetime="%s" title="%[1]s" data-form="%s">%s</time>`, exact, style, text))
 }
 
 // command is one of the command line in a remedy.
-var command = regexp.MustCompile(`"(fairlead(?:-bridge|-agent)? [^"]+)"`)
+var commandPattern = regexp.MustCompile(`"(fairlead(?:-bridge|-agent)? [^"]+)"`)
 
 // prose is a text in which commands stand out. All else of it is text, whoever wrote it.
-func prose(text string) template.HTML {
+func formatProse(text string) template.HTML {
 	text = userLabelsIn(text)
 	var out strings.Builder
-	rest := 0
-	for _, m := range command.FindAllStringSubmatchIndex(text, -1) {
-		out.WriteString(template.HTMLEscapeString(text[rest:m[0]]))
+	offset := 0
+	for _, m := range commandPattern.FindAllStringSubmatchIndex(text, -1) {
+		out.WriteString(template.HTMLEscapeString(text[offset:m[0]]))
 		out.WriteString("<code>" + template.HTMLEscapeString(text[m[2]:m[3]]) + "</code>")
-		rest = m[1]
+		offset = m[1]
 	}
-	out.WriteString(template.HTMLEscapeString(text[rest:]))
+	out.WriteString(template.HTMLEscapeString(text[offset:]))
 	return template.HTML(out.String())
 }
 
 // tone returns the color of an operation's outcome.
-func tone(word string) string {
-	switch word {
+func outcomeTone(outcome string) string {
+	switch outcome {
 	case "succeeded":
 		return "good"
 	case "warned", "running", "cancelled", "caller gone":
@@ -119,16 +119,16 @@ func tone(word string) string {
 }
 
 // count is a number with its noun: "1 account", "1,204 accounts".
-func count(n any, one string) string {
-	text := number(n)
+func pluralize(n any, noun string) string {
+	text := formatNumber(n)
 	if text == "1" {
-		return "1 " + one
+		return "1 " + noun
 	}
-	return text + " " + one + "s"
+	return text + " " + noun + "s"
 }
 
 // number has commas between thousands.
-func number(n any) string {
+func formatNumber(n any) string {
 	digits := fmt.Sprint(n)
 	if _, err := strconv.ParseUint(digits, 10, 64); err != nil {
 		return digits
@@ -140,18 +140,18 @@ func number(n any) string {
 }
 
 // pathTo is an address of the console: the words below Path, whatever they hold.
-func pathTo(words ...string) string {
-	for i, w := range words {
-		words[i] = url.PathEscape(w)
+func pagePath(segments ...string) string {
+	for i, w := range segments {
+		segments[i] = url.PathEscape(w)
 	}
-	return Path + strings.Join(words, "/")
+	return Path + strings.Join(segments, "/")
 }
 
 // some shows a few items of a list.
-func some(list []string) string {
-	const shown = 3
-	if len(list) <= shown {
+func abbreviateList(list []string) string {
+	const maxItems = 3
+	if len(list) <= maxItems {
 		return strings.Join(list, ", ")
 	}
-	return fmt.Sprintf("%s and %d more", strings.Join(list[:shown], ", "), len(list)-shown)
+	return fmt.Sprintf("%s and %d more", strings.Join(list[:maxItems], ", "), len(list)-maxItems)
 }

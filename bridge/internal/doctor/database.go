@@ -13,192 +13,193 @@ import (
 )
 
 // packetRoom is what a statement with the largest row needs besides its body: other rows and its text.
-const packetRoom = 1 << 20
+const packetOverheadBytes = 1 << 20
 
 func databaseChecks() []check {
 	return []check{
-		{"database-reachable", "the database is reachable", func(v *visit) string {
-			if v.Database == nil {
-				return needsDatabase(v)
+		{"database-reachable", "the database is reachable", func(env *checkEnv) string {
+			if env.Database == nil {
+				return databaseSkipReason(env)
 			}
 			return ""
-		}, databaseReachable},
-		{"database-writable", "the database is writable", needsDatabase, func(_ context.Context, v *visit) []Finding {
-			if !v.examination.ReadOnly {
+		}, checkDatabaseReachable},
+		{"database-writable", "the database is writable", databaseSkipReason, func(_ context.Context,
+			env *checkEnv) []Finding {
+			if !env.dbInfo.ReadOnly {
 				return nil
 			}
-			return fault(fmt.Sprintf(
-				"the database %s is read-only; it is a replica or a reader endpoint", v.Address),
+			return errorFinding(fmt.Sprintf(
+				"the database %s is read-only; it is a replica or a reader endpoint", env.DatabaseAddress),
 				"set database.dsn to the writer endpoint (on Aurora, the cluster endpoint instead of cluster-ro)")
 		}},
-		{"database-keeps-up", "cache lag is within the limit", func(v *visit) string {
-			if v.Backlog == nil {
+		{"database-keeps-up", "cache lag is within the limit", func(env *checkEnv) string {
+			if env.Backlog == nil {
 				return "requires a running bridge"
 			}
-			if v.examination.ReadOnly || v.examination.Templates != nil {
+			if env.dbInfo.ReadOnly || env.dbInfo.Templates != nil {
 				return "the cache tables are not writable"
 			}
-			return needsDatabase(v)
-		}, databaseKeepsUp},
-		{"database-rights", "the database user has the required privileges", needsDatabase,
-			func(_ context.Context, v *visit) []Finding {
-				if len(v.examination.Denied) == 0 {
+			return databaseSkipReason(env)
+		}, checkCacheLag},
+		{"database-rights", "the database user has the required privileges", databaseSkipReason,
+			func(_ context.Context, env *checkEnv) []Finding {
+				if len(env.dbInfo.Denied) == 0 {
 					return nil
 				}
-				more := ""
-				if slices.Contains(v.examination.Denied, "DROP") {
-					more = "; then drop the leftover table fairlead_doctor_…, which this check could not remove"
+				extraFix := ""
+				if slices.Contains(env.dbInfo.Denied, "DROP") {
+					extraFix = "; then drop the leftover table fairlead_doctor_…, which this check could not remove"
 				}
-				return fault(fmt.Sprintf("the user in database.dsn is missing privileges on %s: %s", v.Address,
-					list(v.examination.Denied)),
-					fmt.Sprintf("as a database administrator, run GRANT %s ON <database>.* TO <user>%s", list(v.examination.Denied),
-						more))
+				return errorFinding(fmt.Sprintf("the user in database.dsn is missing privileges on %s: %s", env.DatabaseAddress,
+					joinNames(env.dbInfo.Denied)),
+					fmt.Sprintf("as a database administrator, run GRANT %s ON <database>.* TO <user>%s", joinNames(env.dbInfo.Denied),
+						extraFix))
 			}},
-		{"database-templates", "Clouddriver's cache template tables exist", needsDatabase,
-			func(_ context.Context, v *visit) []Finding {
-				if v.examination.Templates == nil {
+		{"database-templates", "Clouddriver's cache template tables exist", databaseSkipReason,
+			func(_ context.Context, env *checkEnv) []Finding {
+				if env.dbInfo.Templates == nil {
 					return nil
 				}
-				return fault(fmt.Sprintf(
-					"Clouddriver's cats_v1 template tables are missing from %s, so nothing can be cached: %v", v.Address,
-					v.examination.Templates),
+				return errorFinding(fmt.Sprintf(
+					"Clouddriver's cats_v1 template tables are missing from %s, so nothing can be cached: %v", env.DatabaseAddress,
+					env.dbInfo.Templates),
 					"start Clouddriver once with sql.enabled, sql.cache.enabled, and its migration user; if Clouddriver has already started, make sure that database.dsn and sql.connectionPools.default.jdbcUrl point to the same database")
 			}},
-		{"database-packet", "max_allowed_packet is large enough", func(v *visit) string {
-			if v.Config == nil {
+		{"database-packet", "max_allowed_packet is large enough", func(env *checkEnv) string {
+			if env.Config == nil {
 				return "the bridge configuration is not available"
 			}
-			return needsDatabase(v)
-		}, func(_ context.Context, v *visit) []Finding {
-			need := int64(v.Config.Cache.MaximumBodyBytes) + packetRoom
-			if v.examination.MaximumPacket >= need {
+			return databaseSkipReason(env)
+		}, func(_ context.Context, env *checkEnv) []Finding {
+			required := int64(env.Config.Cache.MaximumBodyBytes) + packetOverheadBytes
+			if env.dbInfo.MaximumPacket >= required {
 				return nil
 			}
-			return warning(fmt.Sprintf(
+			return warningFinding(fmt.Sprintf(
 				"the database's max_allowed_packet is %d, which is too small for cache.maximumBodyBytes (%d)",
-				v.examination.MaximumPacket, v.Config.Cache.MaximumBodyBytes),
+				env.dbInfo.MaximumPacket, env.Config.Cache.MaximumBodyBytes),
 				fmt.Sprintf("set max_allowed_packet to at least %d on the server, or lower cache.maximumBodyBytes",
-					need))
+					required))
 		}},
-		{"database-namespace", "the bridge and Clouddriver use the same cache tables", func(v *visit) string {
-			if v.Config == nil {
+		{"database-namespace", "the bridge and Clouddriver use the same cache tables", func(env *checkEnv) string {
+			if env.Config == nil {
 				return "the bridge configuration is not available"
 			}
-			return needsDatabase(v)
-		}, func(_ context.Context, v *visit) []Finding {
-			have := v.examination.Namespaces
-			if len(have) == 0 || slices.Contains(have, v.Config.Cache.TableNamespace) {
+			return databaseSkipReason(env)
+		}, func(_ context.Context, env *checkEnv) []Finding {
+			namespaces := env.dbInfo.Namespaces
+			if len(namespaces) == 0 || slices.Contains(namespaces, env.Config.Cache.TableNamespace) {
 				return nil
 			}
-			return fault(fmt.Sprintf(
+			return errorFinding(fmt.Sprintf(
 				"cache.tableNamespace is %q, but Clouddriver's tables in %s use %q, so Spinnaker does not show data from agents",
-				v.Config.Cache.TableNamespace, v.Address, list(have)),
+				env.Config.Cache.TableNamespace, env.DatabaseAddress, joinNames(namespaces)),
 				"set cache.tableNamespace to the value of Clouddriver's sql.table-namespace")
 		}},
-		{"database-newer", "the database schema is not newer than this bridge", needsDatabase,
-			func(_ context.Context, v *visit) []Finding {
-				if v.examination.Newer == 0 {
+		{"database-newer", "the database schema is not newer than this bridge", databaseSkipReason,
+			func(_ context.Context, env *checkEnv) []Finding {
+				if env.dbInfo.Newer == 0 {
 					return nil
 				}
-				return warning(fmt.Sprintf(
+				return warningFinding(fmt.Sprintf(
 					"a newer bridge migrated the fairlead_* tables to schema version %d, which this bridge does not recognize",
-					v.examination.Newer),
+					env.dbInfo.Newer),
 					"upgrade this bridge to match the others; \"fairlead status\" shows a bridge's version")
 			}},
-		{"old-plugin-tables", "the Armory Scale Agent plugin is not writing to the database", needsDatabase,
-			oldPluginTables},
-		{"clock", "clocks are synchronized", func(v *visit) string {
-			if len(v.Clocks) == 0 {
-				return needsDatabase(v)
+		{"old-plugin-tables", "the Armory Scale Agent plugin is not writing to the database", databaseSkipReason,
+			checkArmoryTables},
+		{"clock", "clocks are synchronized", func(env *checkEnv) string {
+			if len(env.Clocks) == 0 {
+				return databaseSkipReason(env)
 			}
 			return ""
-		}, clocks},
+		}, checkClocks},
 	}
 }
 
 // onceMoved is when the Armory Scale Agent's plugin may be switched off: before, its dynamic accounts would be missing.
-const onceMoved = "after the Armory accounts are prepared and Fairlead agents are running (see docs/migrate-from-armory.md), "
+const afterMigrationPrefix = "after the Armory accounts are prepared and Fairlead agents are running (see docs/migrate-from-armory.md), "
 
 // besideArmory tells whether the Armory Scale Agent's plugin serves Spinnaker and ours rests, as it does while people
 // move.
-func (v *visit) besideArmory() bool {
-	return len(v.examination.OldPlugin) > 0 && v.Plugin != nil && !v.Plugin.Calling
+func (env *checkEnv) isArmoryActive() bool {
+	return len(env.dbInfo.OldPlugin) > 0 && env.Plugin != nil && !env.Plugin.Connected
 }
 
-func oldPluginTables(_ context.Context, v *visit) []Finding {
-	if len(v.examination.OldPlugin) == 0 {
+func checkArmoryTables(_ context.Context, env *checkEnv) []Finding {
+	if len(env.dbInfo.OldPlugin) == 0 {
 		return nil
 	}
-	text := fmt.Sprintf("the Armory Scale Agent plugin is still writing to %s (%s)", v.Address,
-		list(v.examination.OldPlugin))
-	const fix = onceMoved + "disable the Armory.Kubesvc plugin (in Armory CD 2.38 and later, set armory.kubesvc.enabled " +
+	text := fmt.Sprintf("the Armory Scale Agent plugin is still writing to %s (%s)", env.DatabaseAddress,
+		joinNames(env.dbInfo.OldPlugin))
+	const fix = afterMigrationPrefix + "disable the Armory.Kubesvc plugin (in Armory CD 2.38 and later, set armory.kubesvc.enabled " +
 		"to false) and restart all Clouddriver pods; this finding clears 10 minutes after the plugin's last write"
-	if v.besideArmory() {
-		return warning(text+", so the Fairlead plugin is inactive", fix)
+	if env.isArmoryActive() {
+		return warningFinding(text+", so the Fairlead plugin is inactive", fix)
 	}
-	return fault(text+", so two plugins are caching the same accounts", fix)
+	return errorFinding(text+", so two plugins are caching the same accounts", fix)
 }
 
-func databaseReachable(_ context.Context, v *visit) []Finding {
+func checkDatabaseReachable(_ context.Context, env *checkEnv) []Finding {
 	var untrusted *tls.CertificateVerificationError
-	switch err := v.examined; {
+	switch err := env.dbErr; {
 	case err == nil:
 		return nil
 	case errors.As(err, &untrusted):
-		return fault(fmt.Sprintf("the bridge does not trust the certificate of the database %s: %v", v.Address, err),
+		return errorFinding(fmt.Sprintf("the bridge does not trust the certificate of the database %s: %v", env.DatabaseAddress, err),
 			"set database.caFile to the database's CA bundle, and use a host name from its certificate in database.dsn")
 	case store.IsDenied(err):
-		return fault(fmt.Sprintf("the database %s denied access to the bridge: %v", v.Address, err),
+		return errorFinding(fmt.Sprintf("the database %s denied access to the bridge: %v", env.DatabaseAddress, err),
 			"compare the user in database.dsn and the password in database.passwordFile with Clouddriver's, and check that the user is allowed to connect from this host")
 	default:
-		why := err.Error()
+		reason := err.Error()
 		if errors.Is(err, context.DeadlineExceeded) {
-			why = "timed out after " + databaseTime.String()
+			reason = "timed out after " + databaseTimeout.String()
 		}
-		return fault(fmt.Sprintf("the database %s is unreachable: %s", v.Address, why),
+		return errorFinding(fmt.Sprintf("the database %s is unreachable: %s", env.DatabaseAddress, reason),
 			"check that the database is running, that database.dsn is correct, and that no network policy or firewall blocks this pod; until then, operations continue but cache updates are delayed")
 	}
 }
 
 // MaximumBacklog is how long a change may wait for the database before that is a fault, as in the alert
 // FairleadCacheBehind.
-const MaximumBacklog = 30 * time.Second
+const MaxBacklog = 30 * time.Second
 
-func databaseKeepsUp(_ context.Context, v *visit) []Finding {
-	if *v.Backlog <= MaximumBacklog {
+func checkCacheLag(_ context.Context, env *checkEnv) []Finding {
+	if *env.Backlog <= MaxBacklog {
 		return nil
 	}
-	return fault(fmt.Sprintf("writes to the database %s are delayed by %s, so Spinnaker shows outdated data", v.Address,
-		v.Backlog.Round(time.Second)),
+	return errorFinding(fmt.Sprintf("writes to the database %s are delayed by %s, so Spinnaker shows outdated data", env.DatabaseAddress,
+		env.Backlog.Round(time.Second)),
 		"check for locks or long transactions (SHOW FULL PROCESSLIST), and check the database's disk; "+
 			"see docs/runbooks/FairleadCacheBehind.md")
 }
 
 // clockTolerance is how far clocks may differ: certificates begin five minutes before they are made, histories are
 // sorted by seconds.
-const clockTolerance = 5 * time.Second
+const maxClockSkew = 5 * time.Second
 
-func clocks(_ context.Context, v *visit) (found []Finding) {
-	all := slices.Clone(v.Clocks)
-	if v.Database != nil && v.examined == nil {
+func checkClocks(_ context.Context, env *checkEnv) (findings []Finding) {
+	all := slices.Clone(env.Clocks)
+	if env.Database != nil && env.dbErr == nil {
 		all = append(all, Clock{
-			What:   "the database " + v.Address,
-			Ahead:  v.examination.Ahead,
-			Within: v.examination.Within,
+			Description: "the database " + env.DatabaseAddress,
+			Offset:      env.dbInfo.Ahead,
+			Uncertainty: env.dbInfo.Within,
 		})
 	}
 	for _, c := range all {
-		if off := max(c.Ahead, -c.Ahead) - c.Within; off <= clockTolerance {
+		if skew := max(c.Offset, -c.Offset) - c.Uncertainty; skew <= maxClockSkew {
 			continue
 		}
-		way := "ahead of"
-		if c.Ahead < 0 {
-			way = "behind"
+		direction := "ahead of"
+		if c.Offset < 0 {
+			direction = "behind"
 		}
-		found = append(found,
-			fault(fmt.Sprintf("the clock of %s is %s %s this host's clock", c.What,
-				strings.TrimPrefix(c.Ahead.Round(time.Second).String(), "-"), way),
+		findings = append(findings,
+			errorFinding(fmt.Sprintf("the clock of %s is %s %s this host's clock", c.Description,
+				strings.TrimPrefix(c.Offset.Round(time.Second).String(), "-"), direction),
 				"run NTP or chrony on both hosts; clock skew causes rejected certificates and tokens, and out-of-order history")...)
 	}
-	return found
+	return findings
 }

@@ -32,31 +32,31 @@ func TestADatabaseThatAnswersButHoldsUpChangesIsAFault(t *testing.T) {
 		"a replica":      {new(time.Hour), fakeDatabase{ReadOnly: true}, Skipped, "not writable"},
 		"no bridge runs": {nil, fakeDatabase{}, Skipped, "requires a running bridge"},
 	} {
-		found := Examine(t.Context(), &Patient{Database: c.database, Address: "db:3306", Backlog: c.backlog})
-		if !slices.ContainsFunc(found, func(f Finding) bool {
+		findings := Run(t.Context(), &Target{Database: c.database, DatabaseAddress: "db:3306", Backlog: c.backlog})
+		if !slices.ContainsFunc(findings, func(f Finding) bool {
 			return f.Check == "database-keeps-up" && f.Level == c.level && strings.Contains(f.Text, c.text)
 		}) {
-			t.Errorf("%s: want %s with %q in %+v", name, c.level, c.text, found)
+			t.Errorf("%s: want %s with %q in %+v", name, c.level, c.text, findings)
 		}
 	}
 }
 
 func TestADatabaseOfAnotherAuthorityIsNotBlamedOnTheNetwork(t *testing.T) {
 	err := fmt.Errorf("examine: %w", &tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}})
-	found := databaseReachable(t.Context(), &visit{Patient: &Patient{Address: "db:3306"}, examined: err})
-	if len(found) != 1 || !strings.Contains(found[0].Fix, "database.caFile") {
-		t.Errorf("%+v", found)
+	findings := checkDatabaseReachable(t.Context(), &checkEnv{Target: &Target{DatabaseAddress: "db:3306"}, dbErr: err})
+	if len(findings) != 1 || !strings.Contains(findings[0].Fix, "database.caFile") {
+		t.Errorf("%+v", findings)
 	}
 }
 
 func TestNobodyIsToldToRemoveTheArmoryScaleAgentBeforeItsAccountsAreMoved(t *testing.T) {
 	for calling, want := range map[bool][2]Level{false: {Warning, Warning}, true: {Fault, OK}} {
-		found := map[string]Finding{}
-		for _, f := range Examine(t.Context(), &Patient{Database: fakeDatabase{OldPlugin: []string{"kubesvc_cache"}},
-			Now: time.Now(), Plugin: &Plugin{Calling: calling, Since: time.Now().Add(-time.Hour)}}) {
-			found[f.Check] = f
+		findings := map[string]Finding{}
+		for _, f := range Run(t.Context(), &Target{Database: fakeDatabase{OldPlugin: []string{"kubesvc_cache"}},
+			Now: time.Now(), Plugin: &Plugin{Connected: calling, ListeningSince: time.Now().Add(-time.Hour)}}) {
+			findings[f.Check] = f
 		}
-		tables, loaded := found["old-plugin-tables"], found["plugin-loaded"]
+		tables, loaded := findings["old-plugin-tables"], findings["plugin-loaded"]
 		if [2]Level{tables.Level, loaded.Level} != want || !strings.Contains(tables.Fix, "migrate-from-armory.md") {
 			t.Errorf("our plugin calls: %v\n%+v\n%+v", calling, tables, loaded)
 		}

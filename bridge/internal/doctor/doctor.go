@@ -40,12 +40,12 @@ type Finding struct {
 }
 
 // Patient is what is looked at. Nil parts are skipped.
-type Patient struct {
+type Target struct {
 	Config *config.Config
 	// Database is that of the configuration.
 	Database Database
 	// Address is where the database is, for people.
-	Address string
+	DatabaseAddress string
 	// Backlog is how long the oldest change has waited for the database.
 	Backlog *time.Duration
 	// Version of the bridge.
@@ -67,7 +67,7 @@ type Patient struct {
 	// AccountsHeader is nil if the accounts are unknown.
 	AccountsHeader *AccountsHeader
 	// Dial tries whether agents can reach the bridge.
-	Dial *Dial
+	Dial *Endpoint
 	// Clocks are other clocks, and how far they are before this host's.
 	Clocks []Clock
 	Now    time.Time
@@ -83,84 +83,84 @@ type Plugin struct {
 	// Version of the last caller; "" if it did not say.
 	Version string
 	// Calling: a call is under way. A plugin that lives always has one.
-	Calling bool
+	Connected bool
 	// Last is when a call ended last, Since when the bridge began to listen.
-	Last, Since time.Time
+	LastCallAt, ListeningSince time.Time
 	// Network: plugins call over a network, each one of the bridges.
-	Network bool
+	Remote bool
 }
 
 // Agent is one agent.
 type Agent struct {
 	Name, Version string
 	// Outdated is why it should be upgraded; "": it need not be.
-	Outdated string
+	OutdatedReason string
 	// Refused agents are not served.
-	Refused bool
+	Rejected bool
 }
 
 // Certificate is one that agents meet.
 type Certificate struct {
 	// What it is, with the key of the configuration: "agents.tls.certFile (/etc/…)".
-	What string
-	Leaf *x509.Certificate
+	Description string
+	Leaf        *x509.Certificate
 	// Err is why it cannot be read.
 	Err error
 }
 
 // Clock is another clock.
 type Clock struct {
-	What string
+	Description string
 	// Ahead of this host's, known to within Within.
-	Ahead, Within time.Duration
+	Offset, Uncertainty time.Duration
 }
 
 // check looks at one thing. It returns what is wrong; nothing means that all is well.
 type check struct {
 	name string
 	// about says what it makes sure of, in the words of the report when all is well.
-	about string
+	okText string
 	// needs tells why it cannot be done; "" if it can.
-	needs func(*visit) string
-	look  func(context.Context, *visit) []Finding
+	skipReason func(*checkEnv) string
+	run        func(context.Context, *checkEnv) []Finding
 }
 
 // visit is a patient with what several checks share.
-type visit struct {
-	*Patient
+type checkEnv struct {
+	*Target
 
-	examination store.Examination
-	examined    error
+	dbInfo store.Examination
+	dbErr  error
 }
 
 // Examine runs all checks and returns the findings, worst first.
-func Examine(ctx context.Context, p *Patient) []Finding {
-	v := &visit{Patient: p}
-	if p.Database != nil {
-		limit, cancel := context.WithTimeout(ctx, databaseTime)
-		v.examination, v.examined = p.Database.Examine(limit)
+func Run(ctx context.Context, target *Target) []Finding {
+	env := &checkEnv{Target: target}
+	if target.Database != nil {
+		dbCtx, cancel := context.WithTimeout(ctx, databaseTimeout)
+		env.dbInfo, env.dbErr = target.Database.Examine(dbCtx)
 		cancel()
 	}
-	var list []Finding
-	for _, c := range checks() {
-		if why := c.needs(v); why != "" {
-			list = append(list, Finding{Check: c.name, Level: Skipped, Text: why})
+	var all []Finding
+	for _, c := range allChecks() {
+		if reason := c.skipReason(env); reason != "" {
+			all = append(all, Finding{Check: c.name, Level: Skipped, Text: reason})
 			continue
 		}
-		found := c.look(ctx, v)
-		for i := range found {
-			found[i].Check = c.name
-			if found[i].Level == "" {
-				found[i].Level = Fault
+		findings := c.run(ctx, env)
+		for i := range findings {
+			findings[i].Check = c.name
+			if findings[i].Level == "" {
+				findings[i].Level = Fault
 			}
 		}
-		if len(found) == 0 {
-			found = []Finding{{Check: c.name, Level: OK, Text: c.about}}
+		if len(findings) == 0 {
+			findings = []Finding{{Check: c.name, Level: OK, Text: c.okText}}
 		}
-		list = append(list, found...)
+		all = append(all, findings...)
 	}
-	Sort(list)
-	return list
+	Sort(all)
+	return all
 }
 
 // Sort puts the worst first.
@@ -172,31 +172,33 @@ func Sort(list []Finding) {
 }
 
 // Names lists all checks.
-func Names() (names []string) {
-	for _, c := range checks() {
+func CheckNames() (names []string) {
+	for _, c := range allChecks() {
 		names = append(names, c.name)
 	}
 	return names
 }
 
-func checks() []check {
+func allChecks() []check {
 	return slices.Concat(databaseChecks(), certificateChecks(), fleetChecks(), groupChecks(), spinnakerChecks(),
-		headerChecks(), reachChecks())
+		headerChecks(), endpointChecks())
 }
 
-const databaseTime = 15 * time.Second
+const databaseTimeout = 15 * time.Second
 
-func needsDatabase(v *visit) string {
-	if v.Database == nil {
+func databaseSkipReason(env *checkEnv) string {
+	if env.Database == nil {
 		return "requires a running bridge or --config"
 	}
-	if v.examined != nil {
+	if env.dbErr != nil {
 		return "the database is unreachable"
 	}
 	return ""
 }
 
-func fault(text, fix string) []Finding   { return []Finding{{Level: Fault, Text: text, Fix: fix}} }
-func warning(text, fix string) []Finding { return []Finding{{Level: Warning, Text: text, Fix: fix}} }
+func errorFinding(text, fix string) []Finding { return []Finding{{Level: Fault, Text: text, Fix: fix}} }
+func warningFinding(text, fix string) []Finding {
+	return []Finding{{Level: Warning, Text: text, Fix: fix}}
+}
 
-func list(names []string) string { return strings.Join(names, ", ") }
+func joinNames(names []string) string { return strings.Join(names, ", ") }

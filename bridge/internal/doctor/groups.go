@@ -15,32 +15,32 @@ type Groups struct {
 // groupChecks report only warnings. A fault would fail the scripts that check an installation, although a failed
 // deploy or a group without members yet does not mean that the installation is broken.
 func groupChecks() []check {
-	needsGroups := func(v *visit) string {
-		if v.Groups == nil {
+	groupsSkipReason := func(env *checkEnv) string {
+		if env.Groups == nil {
 			return "no groups are defined, or the bridge is not running"
 		}
 		return ""
 	}
 	return []check{
-		{"groups-available", "every group is available to Clouddriver", needsGroups, hiddenGroups},
-		{"groups-rollouts", "no rollout is stopped, interrupted or paused", needsGroups, haltedRollouts},
+		{"groups-available", "every group is available to Clouddriver", groupsSkipReason, checkHiddenGroups},
+		{"groups-rollouts", "no rollout is stopped, interrupted or paused", groupsSkipReason, checkRollouts},
 	}
 }
 
-func hiddenGroups(_ context.Context, v *visit) (found []Finding) {
-	for _, problem := range v.Groups.Hidden {
-		found = append(found, warning(problem, `Spinnaker cannot use the group until its definition or its accounts `+
+func checkHiddenGroups(_ context.Context, env *checkEnv) (findings []Finding) {
+	for _, problem := range env.Groups.Hidden {
+		findings = append(findings, warningFinding(problem, `Spinnaker cannot use the group until its definition or its accounts `+
 			`are fixed; run "fairlead group list" to see its members`)...)
 	}
-	return found
+	return findings
 }
 
-func haltedRollouts(_ context.Context, v *visit) (found []Finding) {
-	for _, f := range v.Groups.Rollouts {
-		found = append(found, warning(f.Text, f.Fix)...)
+func checkRollouts(_ context.Context, env *checkEnv) (findings []Finding) {
+	for _, f := range env.Groups.Rollouts {
+		findings = append(findings, warningFinding(f.Text, f.Fix)...)
 	}
-	if err := v.Groups.RolloutsErr; err != nil {
-		found = append(found, Finding{Level: Skipped, Text: "cannot check rollouts: " + err.Error()})
+	if err := env.Groups.RolloutsErr; err != nil {
+		findings = append(findings, Finding{Level: Skipped, Text: "cannot check rollouts: " + err.Error()})
 	}
-	return found
+	return findings
 }

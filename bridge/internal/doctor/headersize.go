@@ -55,7 +55,7 @@ var providerAccountName = regexp.MustCompile(`^[a-z]+\.accounts\[\d+]\.name$`)
 
 func (h *AccountsHeader) requestBytes() int { return h.Bytes + otherHeaderBytes }
 
-func (h *AccountsHeader) approaches(limit int) bool {
+func (h *AccountsHeader) isNear(limit int) bool {
 	return float64(h.requestBytes()) > float64(limit)*headerWarningPercent/100
 }
 
@@ -67,7 +67,7 @@ func (h *AccountsHeader) usage() string {
 // fix recommends a limit that leaves room for growth.
 func (h *AccountsHeader) fix() string {
 	limit := recommendedHeaderLimit
-	for h.approaches(limit) {
+	for h.isNear(limit) {
 		limit *= 2
 	}
 	return fmt.Sprintf("set %s and %s to %dKB for all Spinnaker services and restart them; "+
@@ -80,41 +80,41 @@ func (h *AccountsHeader) compare(limit int, source string) []Finding {
 	text := fmt.Sprintf("%s, and Clouddriver's limit is %d bytes (%s)", h.usage(), limit, source)
 	switch {
 	case h.requestBytes() > limit:
-		return fault(text+"; requests of users who can deploy to all accounts fail with HTTP 400", h.fix())
-	case h.approaches(limit):
-		return warning(text+"; above the limit, requests fail with HTTP 400", h.fix())
+		return errorFinding(text+"; requests of users who can deploy to all accounts fail with HTTP 400", h.fix())
+	case h.isNear(limit):
+		return warningFinding(text+"; above the limit, requests fail with HTTP 400", h.fix())
 	}
 	return []Finding{{Level: OK, Text: text}}
 }
 
 // unknownLimit warns if the default limit would be too low, and otherwise skips the check.
-func (h *AccountsHeader) unknownLimit(reason string) []Finding {
+func (h *AccountsHeader) unknownLimitFindings(reason string) []Finding {
 	text := "Clouddriver's header limit is unknown: " + reason
-	if !h.approaches(defaultHeaderLimit) {
+	if !h.isNear(defaultHeaderLimit) {
 		return []Finding{{Level: Skipped, Text: text}}
 	}
-	return warning(fmt.Sprintf("%s; %s, and the default limit is %d bytes", text, h.usage(), defaultHeaderLimit),
+	return warningFinding(fmt.Sprintf("%s; %s, and the default limit is %d bytes", text, h.usage(), defaultHeaderLimit),
 		h.fix())
 }
 
 func headerChecks() []check {
-	return []check{{name: "clouddriver-header-size", look: checkHeaderSize, needs: func(v *visit) string {
-		if v.AccountsHeader == nil {
+	return []check{{name: "clouddriver-header-size", run: checkHeaderSize, skipReason: func(env *checkEnv) string {
+		if env.AccountsHeader == nil {
 			return "requires a running bridge, or --config and a database that a bridge has used"
 		}
 		return ""
 	}}}
 }
 
-func checkHeaderSize(_ context.Context, v *visit) []Finding {
-	header := v.AccountsHeader
+func checkHeaderSize(_ context.Context, env *checkEnv) []Finding {
+	header := env.AccountsHeader
 	switch {
 	case header.LimitBytes > 0:
 		return header.compare(header.LimitBytes, "reported by the plugin")
-	case len(v.Profiles) == 0:
-		return header.unknownLimit("no plugin has reported it (to check the profiles, pass --config and --profile)")
+	case len(env.Profiles) == 0:
+		return header.unknownLimitFindings("no plugin has reported it (to check the profiles, pass --config and --profile)")
 	}
-	profile := v.profile()
+	profile := env.mergedProfile()
 	var limits []int
 	var unset []string
 	for _, setting := range []string{headerSetting, legacyHeaderSetting} {
@@ -125,7 +125,7 @@ func checkHeaderSize(_ context.Context, v *visit) []Finding {
 		}
 		limit, ok := parseDataSize(value)
 		if !ok {
-			return header.unknownLimit(fmt.Sprintf("%s is %q in %s, not a size such as 256KB", setting, value,
+			return header.unknownLimitFindings(fmt.Sprintf("%s is %q in %s, not a size such as 256KB", setting, value,
 				profile.Name))
 		}
 		limits = append(limits, limit)
@@ -133,12 +133,12 @@ func checkHeaderSize(_ context.Context, v *visit) []Finding {
 	if len(limits) == 0 {
 		return header.compare(defaultHeaderLimit, "the default; not set in "+profile.Name)
 	}
-	found := header.compare(slices.Min(limits), "set in "+profile.Name)
-	if len(unset) > 0 && found[0].Level == OK && header.approaches(defaultHeaderLimit) {
-		return header.unknownLimit(fmt.Sprintf("%s does not set %s, and the name that applies depends on the version",
+	findings := header.compare(slices.Min(limits), "set in "+profile.Name)
+	if len(unset) > 0 && findings[0].Level == OK && header.isNear(defaultHeaderLimit) {
+		return header.unknownLimitFindings(fmt.Sprintf("%s does not set %s, and the name that applies depends on the version",
 			profile.Name, unset[0]))
 	}
-	return found
+	return findings
 }
 
 var dataSize = regexp.MustCompile(`^(\d{1,9})\s*(B|KB|MB)?$`)

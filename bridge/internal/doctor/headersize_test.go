@@ -44,7 +44,7 @@ func TestHeaderSize_ComparesAccountsWithLimit(t *testing.T) {
 		"profile, wrong unit":  {10, 0, "server.max-http-header-size: 256Ki", Skipped, "not a size such as 256KB"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			patient := &Patient{AccountsHeader: NewAccountsHeader(accountNames(c.accounts), nil)}
+			patient := &Target{AccountsHeader: NewAccountsHeader(accountNames(c.accounts), nil)}
 			patient.AccountsHeader.LimitBytes = c.reportedLimit
 			if c.profile != "" {
 				profile, err := ReadProfile("spinnaker-local.yml", []byte(c.profile))
@@ -52,7 +52,7 @@ func TestHeaderSize_ComparesAccountsWithLimit(t *testing.T) {
 				patient.Profiles = []Profile{profile}
 			}
 			var got Finding
-			for _, finding := range Examine(t.Context(), patient) {
+			for _, finding := range Run(t.Context(), patient) {
 				if finding.Check == "clouddriver-header-size" {
 					got = finding
 				}

@@ -16,38 +16,38 @@ import (
 // ExamineOffline looks for known faults with the configuration alone, for a bridge that does not start. The findings
 // begin
 // with what keeps it from starting.
-func ExamineOffline(ctx context.Context, cfg *config.Config, version string, profiles []Profile) []Finding {
-	p := &Patient{Config: cfg, Version: version, Profiles: profiles, Now: time.Now()}
+func RunOffline(ctx context.Context, cfg *config.Config, version string, profiles []Profile) []Finding {
+	target := &Target{Config: cfg, Version: version, Profiles: profiles, Now: time.Now()}
 	if _, err := cfg.Database.Password(); err != nil {
 		return append([]Finding{{
 			Check: "database-password",
 			Level: Fault,
 			Text:  err.Error(),
 			Fix:   "mount the Secret with the password at that path, and make it readable by the bridge's user",
-		}}, Examine(ctx, p)...)
+		}}, Run(ctx, target)...)
 	}
-	opened, err := store.Open(store.Options{DSN: cfg.Database.DSN, Password: cfg.Database.Password, MaxConnections: 1})
+	db, err := store.Open(store.Options{DSN: cfg.Database.DSN, Password: cfg.Database.Password, MaxConnections: 1})
 	if err != nil {
-		found := Finding{Check: "database-dsn", Level: Fault, Text: err.Error(),
+		findings := Finding{Check: "database-dsn", Level: Fault, Text: err.Error(),
 			Fix: "set database.dsn in the format user@tcp(host:3306)/database"}
 		if errors.Is(err, store.ErrAuthorities) {
-			found.Check = "database-ca"
-			found.Fix = "mount the database's CA bundle, in PEM format, at the path in database.caFile (see docs/install.md#mysql)"
+			findings.Check = "database-ca"
+			findings.Fix = "mount the database's CA bundle, in PEM format, at the path in database.caFile (see docs/install.md#mysql)"
 		}
-		return append([]Finding{found}, Examine(ctx, p)...)
+		return append([]Finding{findings}, Run(ctx, target)...)
 	}
-	defer func() { _ = opened.Close() }()
-	p.Database, p.Address = opened, opened.Address()
-	p.AccountsHeader = storedAccountsHeader(ctx, cfg, opened, profiles)
+	defer func() { _ = db.Close() }()
+	target.Database, target.DatabaseAddress = db, db.Address()
+	target.AccountsHeader = storedAccountsHeader(ctx, cfg, db, profiles)
 	if file := cfg.Agents.TLS.CertFile; file != "" {
-		p.Certificates = append(p.Certificates, givenCertificate(cfg))
+		target.Certificates = append(target.Certificates, loadAgentsCertificate(cfg))
 	}
-	return append(keyFindings(ctx, cfg, opened), Examine(ctx, p)...)
+	return append(checkKeyFile(ctx, cfg, db), Run(ctx, target)...)
 }
 
 // givenCertificate reads the certificate of agents.tls.certFile.
-func givenCertificate(cfg *config.Config) Certificate {
-	c := Certificate{What: fmt.Sprintf("agents.tls.certFile (%s)", cfg.Agents.TLS.CertFile)}
+func loadAgentsCertificate(cfg *config.Config) Certificate {
+	c := Certificate{Description: fmt.Sprintf("agents.tls.certFile (%s)", cfg.Agents.TLS.CertFile)}
 	pair, err := certfile.Open(trust.CertificateFiles(cfg.Agents.TLS))
 	if err != nil {
 		c.Err = err
@@ -58,7 +58,7 @@ func givenCertificate(cfg *config.Config) Certificate {
 }
 
 // keyFindings tells whether the key file opens what bridges keep in the database.
-func keyFindings(ctx context.Context, cfg *config.Config, s *store.Store) []Finding {
+func checkKeyFile(ctx context.Context, cfg *config.Config, s *store.Store) []Finding {
 	key, err := identity.ReadKey(cfg.KeyFile)
 	if err != nil {
 		return []Finding{{

@@ -13,60 +13,60 @@ import (
 )
 
 // Dial is where agents dial.
-type Dial struct {
+type Endpoint struct {
 	Address string
 	// Pin of the authority whose certificate they find there; "": it is not known, because a proxy ends TLS or nothing
 	// has it. Then only the port is tried.
 	Pin string
 }
 
-const dialTime = 5 * time.Second
+const dialTimeout = 5 * time.Second
 
-func reachChecks() []check {
-	return []check{{"agents-reach", "agents can reach the bridge", func(v *visit) string {
-		if v.Dial == nil {
+func endpointChecks() []check {
+	return []check{{"agents-reach", "agents can reach the bridge", func(env *checkEnv) string {
+		if env.Dial == nil {
 			return "the agent endpoint is unknown; set agents.advertise or pass --agents-address"
 		}
 		return ""
-	}, reach}}
+	}, checkEndpoint}}
 }
 
 // reach dials as an agent does, from here.
-func reach(ctx context.Context, v *visit) []Finding {
-	ctx, cancel := context.WithTimeout(ctx, dialTime)
+func checkEndpoint(ctx context.Context, env *checkEnv) []Finding {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", v.Dial.Address)
+	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", env.Dial.Address)
 	if err != nil {
-		return fault(fmt.Sprintf("the agent endpoint %s is unreachable from this host: %v", v.Dial.Address, err),
+		return errorFinding(fmt.Sprintf("the agent endpoint %s is unreachable from this host: %v", env.Dial.Address, err),
 			"check that the bridge Service or load balancer exposes this port, sets publishNotReadyAddresses, and has endpoints, and that no firewall or network policy blocks the port; set agents.advertise to the address that agents use")
 	}
 	defer func() { _ = conn.Close() }()
-	if v.Dial.Pin == "" {
+	if env.Dial.Pin == "" {
 		return nil
 	}
-	var shown []*x509.Certificate
+	var chain []*x509.Certificate
 	protocol := ""
-	secured := tls.Client(conn, &tls.Config{
+	tlsConn := tls.Client(conn, &tls.Config{
 		// The pin is what counts, as for an agent, and this connection carries nothing.
 		InsecureSkipVerify: true,
 		MinVersion:         tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"},
 		VerifyConnection: func(s tls.ConnectionState) error {
-			shown, protocol = s.PeerCertificates, s.NegotiatedProtocol
+			chain, protocol = s.PeerCertificates, s.NegotiatedProtocol
 			return nil
 		},
 	})
 	// A server that asks for a certificate may end the connection afterwards; what it has shown is what is wanted.
-	err = secured.HandshakeContext(ctx)
-	if len(shown) > 0 && protocol == "http/1.1" { // the admin API's choice, with the same certificate
-		err, shown = errors.New("the server negotiated HTTP/1.1 instead of gRPC"), nil
+	err = tlsConn.HandshakeContext(ctx)
+	if len(chain) > 0 && protocol == "http/1.1" { // the admin API's choice, with the same certificate
+		err, chain = errors.New("the server negotiated HTTP/1.1 instead of gRPC"), nil
 	}
-	if len(shown) == 0 {
-		return fault(fmt.Sprintf("the server at %s did not complete a TLS handshake as a bridge: %v", v.Dial.Address, err),
+	if len(chain) == 0 {
+		return errorFinding(fmt.Sprintf("the server at %s did not complete a TLS handshake as a bridge: %v", env.Dial.Address, err),
 			"use the port of agents.address (9091), not the admin or metrics port; a proxy must use TLS passthrough unless agents.proxied and clouddriver.tls.proxied are set")
 	}
-	if pin := v.Dial.Pin; proof.Pin(shown[len(shown)-1]) != pin {
-		return fault(fmt.Sprintf("the server at %s presented a certificate that is not signed by this bridge's CA (%s)",
-			v.Dial.Address, pin),
+	if pin := env.Dial.Pin; proof.Pin(chain[len(chain)-1]) != pin {
+		return errorFinding(fmt.Sprintf("the server at %s presented a certificate that is not signed by this bridge's CA (%s)",
+			env.Dial.Address, pin),
 			"correct the address if it points to another installation's bridge; if a proxy terminates TLS, set agents.proxied and clouddriver.tls.proxied")
 	}
 	return nil

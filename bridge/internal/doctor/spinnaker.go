@@ -23,8 +23,8 @@ type Profile struct {
 
 const (
 	// maximumDeep and maximumValues bound what aliases that hold themselves can make of a profile.
-	maximumDeep   = 20
-	maximumValues = 100_000
+	maxProfileDepth  = 20
+	maxProfileValues = 100_000
 )
 
 // ReadProfile reads a profile. Values of lists have their index as a name: "a.b[0]".
@@ -38,12 +38,12 @@ func ReadProfile(name string, content []byte) (Profile, error) {
 }
 
 func (p *Profile) add(path string, n *yaml.Node, depth int) {
-	if depth > maximumDeep || len(p.values) > maximumValues {
+	if depth > maxProfileDepth || len(p.values) > maxProfileValues {
 		return
 	}
 	switch n.Kind {
 	case yaml.MappingNode:
-		keys, _ := yamltree.Keys(n, fold)
+		keys, _ := yamltree.Keys(n, normalizeKey)
 		for _, k := range keys {
 			p.add(strings.TrimPrefix(path+"."+k.Name.Value, "."), k.Value, depth+1)
 		}
@@ -52,36 +52,36 @@ func (p *Profile) add(path string, n *yaml.Node, depth int) {
 			p.add(fmt.Sprintf("%s[%d]", path, i), yamltree.Value(item), depth+1)
 		}
 	default:
-		p.values[fold(path)] = n.Value
+		p.values[normalizeKey(path)] = n.Value
 	}
 }
 
 // fold makes spellings equal, as Spring does: table-namespace, tableNamespace.
-func fold(path string) string {
+func normalizeKey(path string) string {
 	return strings.ToLower(strings.NewReplacer("-", "", "_", "").Replace(path))
 }
 
 // profile is all profiles together.
-func (v *visit) profile() Profile {
+func (env *checkEnv) mergedProfile() Profile {
 	merged := Profile{values: map[string]string{}}
 	var names []string
-	for _, p := range v.Profiles {
+	for _, p := range env.Profiles {
 		names = append(names, p.Name)
 		for path, value := range p.values {
 			merged.values[path] = value
 		}
 	}
-	merged.Name = list(names)
+	merged.Name = joinNames(names)
 	return merged
 }
 
-func (p Profile) get(path string) string { return p.values[fold(path)] }
+func (p Profile) get(path string) string { return p.values[normalizeKey(path)] }
 
 // items are the values of a list.
 func (p Profile) items(path string) (all []string) {
 	for i := 0; ; i++ {
-		value, is := p.values[fmt.Sprintf("%s[%d]", fold(path), i)]
-		if !is {
+		value, ok := p.values[fmt.Sprintf("%s[%d]", normalizeKey(path), i)]
+		if !ok {
 			break
 		}
 		all = append(all, value)
@@ -92,47 +92,47 @@ func (p Profile) items(path string) (all []string) {
 	return all
 }
 
-func on(value string) bool { return strings.EqualFold(value, "true") }
+func isTrue(value string) bool { return strings.EqualFold(value, "true") }
 
 func spinnakerChecks() []check {
-	needs := func(v *visit) string {
-		if len(v.Profiles) == 0 {
+	profileSkipReason := func(env *checkEnv) string {
+		if len(env.Profiles) == 0 {
 			return "requires a Clouddriver profile; pass --profile clouddriver-local.yml"
 		}
 		return ""
 	}
 	return []check{
-		{"clouddriver-cache", "Clouddriver uses the SQL cache", needs, sqlCache},
-		{"clouddriver-old-plugin", "the Armory Scale Agent plugin is disabled", needs, oldPlugin},
-		{"clouddriver-plugin", "the Fairlead plugin is enabled", needs, ownPlugin},
+		{"clouddriver-cache", "Clouddriver uses the SQL cache", profileSkipReason, checkSQLCache},
+		{"clouddriver-old-plugin", "the Armory Scale Agent plugin is disabled", profileSkipReason, checkArmoryPlugin},
+		{"clouddriver-plugin", "the Fairlead plugin is enabled", profileSkipReason, checkFairleadPlugin},
 		{
 			"clouddriver-account-storage",
 			"Clouddriver's account storage is enabled if account scanning needs it",
-			needs,
-			accountStorage,
+			profileSkipReason,
+			checkAccountStorage,
 		},
-		{"clouddriver-name-lengths", "Clouddriver and the bridge use the same name length limits", needs, nameLengths},
-		{"clouddriver-retries", "Clouddriver does not retry operations whose outcome is unknown", needs, retries},
-		{"clouddriver-fiat", "the bridge notifies Fiat of new accounts", func(v *visit) string {
-			if v.Config == nil {
+		{"clouddriver-name-lengths", "Clouddriver and the bridge use the same name length limits", profileSkipReason, checkNameLengths},
+		{"clouddriver-retries", "Clouddriver does not retry operations whose outcome is unknown", profileSkipReason, checkRetries},
+		{"clouddriver-fiat", "the bridge notifies Fiat of new accounts", func(env *checkEnv) string {
+			if env.Config == nil {
 				return "the bridge configuration is not available"
 			}
-			return cmp.Or(needs(v), needsFiat(v))
-		}, untoldFiat},
-		{"clouddriver-table-namespace", "the bridge and Clouddriver use the same table namespace", func(v *visit) string {
-			if v.Config == nil {
+			return cmp.Or(profileSkipReason(env), fiatSkipReason(env))
+		}, checkFiatNotification},
+		{"clouddriver-table-namespace", "the bridge and Clouddriver use the same table namespace", func(env *checkEnv) string {
+			if env.Config == nil {
 				return "the bridge configuration is not available"
 			}
-			return needs(v)
-		}, func(_ context.Context, v *visit) []Finding {
-			p := v.profile()
-			if given := p.get("sql.tableNamespace"); given != v.Config.Cache.TableNamespace {
-				return fault(
+			return profileSkipReason(env)
+		}, func(_ context.Context, env *checkEnv) []Finding {
+			p := env.mergedProfile()
+			if value := p.get("sql.tableNamespace"); value != env.Config.Cache.TableNamespace {
+				return errorFinding(
 					fmt.Sprintf(
 						"sql.table-namespace in %s is %q, but the bridge's cache.tableNamespace is %q",
 						p.Name,
-						given,
-						v.Config.Cache.TableNamespace,
+						value,
+						env.Config.Cache.TableNamespace,
 					),
 					"set both to the same value",
 				)
@@ -143,9 +143,9 @@ func spinnakerChecks() []check {
 }
 
 // needsFiat tells why nothing can be said about a bridge without fiat.url.
-func needsFiat(v *visit) string {
-	switch enabled := v.profile().get("services.fiat.enabled"); {
-	case v.Config.Fiat.URL != "" || on(enabled):
+func fiatSkipReason(env *checkEnv) string {
+	switch enabled := env.mergedProfile().get("services.fiat.enabled"); {
+	case env.Config.Fiat.URL != "" || isTrue(enabled):
 		return ""
 	case strings.EqualFold(enabled, "false"):
 		return "Clouddriver does not use Fiat"
@@ -156,12 +156,12 @@ func needsFiat(v *visit) string {
 }
 
 // untoldFiat compares with FiatClientConfigurationProperties (services.fiat).
-func untoldFiat(_ context.Context, v *visit) []Finding {
-	p := v.profile()
-	if v.Config.Fiat.URL != "" {
+func checkFiatNotification(_ context.Context, env *checkEnv) []Finding {
+	p := env.mergedProfile()
+	if env.Config.Fiat.URL != "" {
 		return nil
 	}
-	return warning(
+	return warningFinding(
 		fmt.Sprintf("Clouddriver uses Fiat (%s: services.fiat.enabled), but the bridge does not notify "+
 			"Fiat of new accounts, so users are denied access to a new account for up to 10 minutes", p.Name),
 		"set the bridge's fiat.url (FAIRLEAD_FIAT_URL) to "+
@@ -169,12 +169,12 @@ func untoldFiat(_ context.Context, v *visit) []Finding {
 	)
 }
 
-func sqlCache(_ context.Context, v *visit) (found []Finding) {
-	p := v.profile()
-	if !on(p.get("sql.enabled")) || !on(p.get("sql.cache.enabled")) {
-		found = append(
-			found,
-			fault(
+func checkSQLCache(_ context.Context, env *checkEnv) (findings []Finding) {
+	p := env.mergedProfile()
+	if !isTrue(p.get("sql.enabled")) || !isTrue(p.get("sql.cache.enabled")) {
+		findings = append(
+			findings,
+			errorFinding(
 				fmt.Sprintf(
 					"Clouddriver does not use the SQL cache (%s: sql.enabled is %q, sql.cache.enabled is %q); bridges cannot write to a Redis or in-memory cache",
 					p.Name,
@@ -185,10 +185,11 @@ func sqlCache(_ context.Context, v *visit) (found []Finding) {
 			)...)
 	}
 	// Both are true unless something else is said.
-	if on(p.get("sql.cache.enabled")) && p.get("redis.enabled") != "false" && p.get("redis.cache.enabled") != "false" {
-		found = append(
-			found,
-			fault(
+	if isTrue(p.get("sql.cache.enabled")) && p.get("redis.enabled") != "false" &&
+		p.get("redis.cache.enabled") != "false" {
+		findings = append(
+			findings,
+			errorFinding(
 				fmt.Sprintf(
 					"both the Redis cache and the SQL cache are enabled (%s: neither redis.enabled nor redis.cache.enabled is false)",
 					p.Name,
@@ -196,30 +197,30 @@ func sqlCache(_ context.Context, v *visit) (found []Finding) {
 				"set redis.cache.enabled: false",
 			)...)
 	}
-	return found
+	return findings
 }
 
-func oldPlugin(_ context.Context, v *visit) (found []Finding) {
-	p := v.profile()
+func checkArmoryPlugin(_ context.Context, env *checkEnv) (findings []Finding) {
+	p := env.mergedProfile()
 	for _, path := range []string{"spinnaker.extensibility.plugins.Armory.Kubesvc.enabled", "armory.kubesvc.enabled"} {
-		if on(p.get(path)) {
-			found = append(
-				found,
-				fault(
+		if isTrue(p.get(path)) {
+			findings = append(
+				findings,
+				errorFinding(
 					fmt.Sprintf("the Armory Scale Agent plugin is still enabled (%s: %s)", p.Name, path),
-					onceMoved+"set this setting to false so that accounts are not cached twice; run \"fairlead config check\" to review the Armory plugin's other settings",
+					afterMigrationPrefix+"set this setting to false so that accounts are not cached twice; run \"fairlead config check\" to review the Armory plugin's other settings",
 				)...)
 		}
 	}
-	return found
+	return findings
 }
 
-func ownPlugin(_ context.Context, v *visit) []Finding {
-	p := v.profile()
-	if on(p.get("spinnaker.extensibility.plugins.Fairlead.Bridge.enabled")) {
+func checkFairleadPlugin(_ context.Context, env *checkEnv) []Finding {
+	p := env.mergedProfile()
+	if isTrue(p.get("spinnaker.extensibility.plugins.Fairlead.Bridge.enabled")) {
 		return nil
 	}
-	return fault(
+	return errorFinding(
 		fmt.Sprintf(
 			"Clouddriver does not load the plugin (%s: spinnaker.extensibility.plugins.Fairlead.Bridge.enabled is not true)",
 			p.Name,
@@ -230,36 +231,36 @@ func ownPlugin(_ context.Context, v *visit) []Finding {
 }
 
 // accountStorage compares what bridges look for with what Clouddriver stores.
-func accountStorage(_ context.Context, v *visit) []Finding {
-	p := v.profile()
-	asked := ""
+func checkAccountStorage(_ context.Context, env *checkEnv) []Finding {
+	p := env.mergedProfile()
+	scanSetting := ""
 	for _, root := range []string{"kubesvc.", "armory.kubesvc."} {
 		// The Armory Scale Agent's plugin looked for accounts once it had patterns; releases before needed "scan" too.
 		path := root + "dynamicAccounts.scan"
 		if value := p.get(path); value != "" && value != "false" && value != "NONE" {
-			asked = fmt.Sprintf("%s is %s in %s", path, value, p.Name)
+			scanSetting = fmt.Sprintf("%s is %s in %s", path, value, p.Name)
 		}
 		if path = root + "dynamicAccounts.namePatterns"; len(p.items(path)) > 0 {
-			asked = fmt.Sprintf("%s is set in %s", path, p.Name)
+			scanSetting = fmt.Sprintf("%s is set in %s", path, p.Name)
 		}
 	}
-	if v.Config != nil && len(v.Config.Accounts.Dynamic.Scan.Stored) > 0 && !v.Config.Accounts.Dynamic.Disabled {
-		asked = "the bridge sets accounts.dynamic.scan.stored"
+	if env.Config != nil && len(env.Config.Accounts.Dynamic.Scan.Stored) > 0 && !env.Config.Accounts.Dynamic.Disabled {
+		scanSetting = "the bridge sets accounts.dynamic.scan.stored"
 	}
-	if asked == "" {
+	if scanSetting == "" {
 		return nil
 	}
-	var unsaid []string
+	var unset []string
 	for _, path := range []string{"account.storage.enabled", "account.storage.kubernetes.enabled"} {
 		switch value := p.get(path); {
-		case on(value):
+		case isTrue(value):
 		case value == "":
-			unsaid = append(unsaid, path)
+			unset = append(unset, path)
 		default:
-			return fault(
+			return errorFinding(
 				fmt.Sprintf(
 					"%s, but Clouddriver's account storage is disabled (%s is %q in %s), so there are no accounts to scan",
-					asked,
+					scanSetting,
 					path,
 					value,
 					p.Name,
@@ -268,17 +269,17 @@ func accountStorage(_ context.Context, v *visit) []Finding {
 			)
 		}
 	}
-	if len(unsaid) == 0 {
+	if len(unset) == 0 {
 		return nil
 	}
 	// KubernetesAccountDefinitionSourceConfiguration: both conditions hold by default (matchIfMissing) from 2026.3
 	// on, and did not to 2026.2.
-	return warning(
+	return warningFinding(
 		fmt.Sprintf(
 			"%s, but %s does not set %s; before 2026.3, Clouddriver disables account storage by default, so there are no accounts to scan",
-			asked,
+			scanSetting,
 			p.Name,
-			list(unsaid),
+			joinNames(unset),
 		),
 		storageFix,
 	)
@@ -287,16 +288,16 @@ func accountStorage(_ context.Context, v *visit) []Finding {
 const storageFix = "set account.storage.enabled and account.storage.kubernetes.enabled to true, or leave accounts.dynamic.scan.stored empty"
 
 // nameLengths compares with what proto/cats has: SqlConstraints of MySQL (1.28 to 2026.3).
-func nameLengths(_ context.Context, v *visit) (found []Finding) {
-	p := v.profile()
+func checkNameLengths(_ context.Context, env *checkEnv) (findings []Finding) {
+	p := env.mergedProfile()
 	for _, limit := range []struct{ path, stock string }{
 		{"sql.constraints.maxTableNameLength", "64"}, {"sql.constraints.maxIdLength", "352"},
 		{"sql.constraints.maxAgentLength", "127"},
 	} {
 		if value := p.get(limit.path); value != "" && value != limit.stock {
-			found = append(
-				found,
-				fault(
+			findings = append(
+				findings,
+				errorFinding(
 					fmt.Sprintf(
 						"Clouddriver and the bridge truncate long names at different lengths, so Clouddriver cannot find those rows (%s: %s is %s)",
 						p.Name,
@@ -307,12 +308,12 @@ func nameLengths(_ context.Context, v *visit) (found []Finding) {
 				)...)
 		}
 	}
-	return found
+	return findings
 }
 
 // uncertain are pieces of texts that come with a change of which nobody knows whether it had an effect: of bridges,
 // and of networks.
-var uncertain = []string{
+var unknownOutcomeMessages = []string{
 	"outcome unknown",
 	"no result from account",
 	"the cluster may have been changed",
@@ -331,29 +332,29 @@ var uncertain = []string{
 	"the server was unable to return a response in the time allotted",
 }
 
-func retries(_ context.Context, v *visit) (found []Finding) {
-	p := v.profile()
-	if !on(p.get("kubernetes.jobExecutor.retries.enabled")) {
+func checkRetries(_ context.Context, env *checkEnv) (findings []Finding) {
+	p := env.mergedProfile()
+	if !isTrue(p.get("kubernetes.jobExecutor.retries.enabled")) {
 		return nil
 	}
 	for _, message := range p.items("kubernetes.jobExecutor.retries.retryableErrorMessages") {
-		given := strings.TrimSpace(message)
-		meant := func(text string) bool {
-			return strings.Contains(strings.ToLower(text), strings.ToLower(given)) ||
-				strings.Contains(strings.ToLower(given), strings.ToLower(text))
+		value := strings.TrimSpace(message)
+		overlaps := func(text string) bool {
+			return strings.Contains(strings.ToLower(text), strings.ToLower(value)) ||
+				strings.Contains(strings.ToLower(value), strings.ToLower(text))
 		}
-		if given == "" || slices.ContainsFunc(uncertain, meant) {
-			found = append(
-				found,
-				fault(
+		if value == "" || slices.ContainsFunc(unknownOutcomeMessages, overlaps) {
+			findings = append(
+				findings,
+				errorFinding(
 					fmt.Sprintf(
 						"Clouddriver retries commands whose error contains %q (%s: kubernetes.jobExecutor.retries.retryableErrorMessages), so a change could be applied twice",
-						given,
+						value,
 						p.Name,
 					),
 					"remove this entry from the list; Fairlead already retries operations that are known not to have started (see docs/at-most-once.md)",
 				)...)
 		}
 	}
-	return found
+	return findings
 }

@@ -18,7 +18,7 @@ func found(t *testing.T, check, profile string) Finding {
 	}
 	c := &config.Config{}
 	c.Accounts.Dynamic.Scan.Stored = []string{"*"}
-	for _, f := range Examine(t.Context(), &Patient{Config: c, Profiles: []Profile{p}}) {
+	for _, f := range Run(t.Context(), &Target{Config: c, Profiles: []Profile{p}}) {
 		if f.Check == check {
 			return f
 		}
@@ -30,7 +30,7 @@ func found(t *testing.T, check, profile string) Finding {
 func TestABridgeWithoutTheFileThatItsInstallMountsIsNoticed(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "fairlead-bridge.yml")
 	level := func(name string) Level {
-		for _, f := range Examine(t.Context(), &Patient{Config: &config.Config{File: name}}) {
+		for _, f := range Run(t.Context(), &Target{Config: &config.Config{File: name}}) {
 			if f.Check == "configuration-file" {
 				return f.Level
 			}
@@ -82,7 +82,7 @@ func TestSettingsOfClouddriverAreJudgedByWhatItsReleasesMakeOfThem(t *testing.T)
 func TestFiatHearsOfAccountsWhereTheBridgeHasItsAddress(t *testing.T) {
 	c := &config.Config{}
 	c.Fiat.URL = "http://spin-fiat:7003"
-	for _, f := range Examine(t.Context(), &Patient{Config: c, Profiles: []Profile{{Name: "clouddriver.yml"}}}) {
+	for _, f := range Run(t.Context(), &Target{Config: c, Profiles: []Profile{{Name: "clouddriver.yml"}}}) {
 		if f.Check == "clouddriver-fiat" && f.Level == OK {
 			return
 		}

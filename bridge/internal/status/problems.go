@@ -37,7 +37,7 @@ func (m *Monitor) BridgeProblems() (list []string) {
 	if problem := m.o.PluginCallers.Problem(); problem != "" {
 		list = append(list, problem)
 	}
-	if age := m.o.Cache.Oldest(); age > doctor.MaximumBacklog {
+	if age := m.o.Cache.Oldest(); age > doctor.MaxBacklog {
 		list = append(list, fmt.Sprintf("cache updates have been waiting for the database for %s", age.Round(time.Second)))
 	}
 	return list

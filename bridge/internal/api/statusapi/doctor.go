@@ -15,40 +15,40 @@ import (
 
 // diagnose looks for known faults from where this bridge is.
 func (s *Status) diagnose(ctx context.Context) []doctor.Finding {
-	p := &doctor.Patient{
-		Config:   s.Config,
-		Database: s.Store,
-		Address:  s.Store.Address(),
-		Backlog:  new(s.Cache.Oldest()),
-		Version:  s.Version,
-		Now:      time.Now(),
-		Agents:   []doctor.Agent{},
-		Groups:   s.checkGroups(ctx),
+	p := &doctor.Target{
+		Config:          s.Config,
+		Database:        s.Store,
+		DatabaseAddress: s.Store.Address(),
+		Backlog:         new(s.Cache.Oldest()),
+		Version:         s.Version,
+		Now:             time.Now(),
+		Agents:          []doctor.Agent{},
+		Groups:          s.checkGroups(ctx),
 	}
 	p.AccountsHeader = s.accountsHeader()
 	seen := s.PluginCallers.Calling()
 	p.Plugin = &doctor.Plugin{
-		Version: seen.Version,
-		Calling: seen.Now,
-		Since:   s.Started,
-		Network: s.Config.Plugin.MutualTLS,
+		Version:        seen.Version,
+		Connected:      seen.Now,
+		ListeningSince: s.Started,
+		Remote:         s.Config.Plugin.MutualTLS,
 	}
 	if seen.Ever {
-		p.Plugin.Last = seen.Since
+		p.Plugin.LastCallAt = seen.Since
 	}
 	for _, sess := range s.Sessions.Sessions() {
 		p.Agents = append(p.Agents, doctor.Agent{
-			Name:     sess.Agent.GetName(),
-			Version:  sess.Agent.GetVersion(),
-			Outdated: session.Outdated(sess.Agent, s.Version),
+			Name:           sess.Agent.GetName(),
+			Version:        sess.Agent.GetVersion(),
+			OutdatedReason: session.Outdated(sess.Agent, s.Version),
 		})
 	}
 	for _, a := range s.Sessions.TurnedAway() {
 		p.Agents = append(p.Agents, doctor.Agent{
-			Name:     a.Agent.GetName(),
-			Version:  a.Agent.GetVersion(),
-			Outdated: a.Reason,
-			Refused:  true,
+			Name:           a.Agent.GetName(),
+			Version:        a.Agent.GetVersion(),
+			OutdatedReason: a.Reason,
+			Rejected:       true,
 		})
 	}
 	p.Accounts = map[string]string{}
@@ -65,12 +65,12 @@ func (s *Status) diagnose(ctx context.Context) []doctor.Finding {
 		if s.Config.Agents.TLS.CertFile != "" {
 			what = fmt.Sprintf("agents.tls.certFile (%s)", s.Config.Agents.TLS.CertFile)
 		}
-		p.Certificates = append(p.Certificates, doctor.Certificate{What: what, Leaf: c.Leaf})
+		p.Certificates = append(p.Certificates, doctor.Certificate{Description: what, Leaf: c.Leaf})
 	}
 	if address := s.Trust.AgentsAddress(); address != "" {
-		p.Dial = &doctor.Dial{Address: address, Pin: s.Trust.PresentedPin()}
+		p.Dial = &doctor.Endpoint{Address: address, Pin: s.Trust.PresentedPin()}
 	}
-	findings := doctor.Examine(ctx, p)
+	findings := doctor.Run(ctx, p)
 	if fault := s.Trust.KeyFileFault(); fault != nil {
 		keyFile := doctor.Finding{Check: "key-file", Level: doctor.Fault, Text: fault.Text, Fix: fault.Fix}
 		findings = append([]doctor.Finding{keyFile}, findings...)

@@ -190,20 +190,20 @@ func examineBridge(ctx context.Context, o *cmdutil.Options, address string,
 	// known; to be on the safe side it counts as if the whole call had been that.
 	took := time.Since(before)
 	ahead := time.Until(response.Msg.GetNow().AsTime())
-	here := &doctor.Patient{
+	here := &doctor.Target{
 		Profiles: profiles,
 		Now:      time.Now(),
 		Clocks: []doctor.Clock{{
-			What:   o.BridgeName(),
-			Ahead:  ahead,
-			Within: took,
+			Description: o.BridgeName(),
+			Offset:      ahead,
+			Uncertainty: took,
 		}},
 	}
 	// The address that the bridge knows is often one of its cluster, which says nothing here.
 	if address != "" {
-		here.Dial = &doctor.Dial{Address: address, Pin: response.Msg.GetCaPin()}
+		here.Dial = &doctor.Endpoint{Address: address, Pin: response.Msg.GetCaPin()}
 	}
-	found := doctor.Examine(ctx, here)
+	found := doctor.Run(ctx, here)
 	for _, f := range response.Msg.GetFindings() {
 		found = append(found, doctor.Finding{
 			Check: f.GetCheck(),
