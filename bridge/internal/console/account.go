@@ -13,35 +13,35 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// accountPage is one account.
+// accountPage is the template data for an account's detail page.
 type accountPage struct {
 	*adminv1.Account
 
 	Findings []*adminv1.Finding
 	Actions  []action
-	// Agents serve it, or did last.
+	// Agents are the agents that serve the account, or that last served it.
 	Agents []*adminv1.Agent
 	// Server is the API server's host and CA is the start of its CA's fingerprint. Each is empty if not reported.
 	Server, CA  string
 	Permissions []permission
 	Namespaces  []string
-	// Dynamic is how it was given to its agent; nil: its agent brings it.
+	// Dynamic is the dynamic account record. It is nil if the agent's configuration defines the account.
 	Dynamic *adminv1.DynamicAccount
-	// Mode tells which agents have its operations, and what says so.
+	// Mode is the routing mode for operations, and ModePattern is the pattern that sets the mode.
 	Mode, ModePattern string
 	Operations        []*adminv1.Operation
 	Changes           []*adminv1.AuditEntry
 	LoadErrors        map[string]string
 }
 
-// permission is a right with the roles that have it.
+// permission is a Spinnaker permission and the roles that have it.
 type permission struct{ Name, Roles string }
 
 func (c *Console) handleAccount(req *pageRequest) error {
 	name := req.PathValue("name")
 	r, err := c.api.GetAccount(req.Context(), connect.NewRequest(&adminv1.GetAccountRequest{Name: name}))
 	if connect.CodeOf(err) == connect.CodeNotFound && successNotice(req, name) != "" {
-		// The action has left it without a page: a released account that is resumed has none until its agent is back.
+		// The action removed the page: a released account that is resumed has no page until its agent reconnects.
 		http.Redirect(req.w, req.Request, pagePath("accounts")+"?"+req.URL.Query().Encode(), http.StatusSeeOther)
 		return nil
 	}
@@ -97,7 +97,7 @@ func (c *Console) handleAccount(req *pageRequest) error {
 		page{Title: name, Nav: "accounts", Notice: successNotice(req, name), Body: p})
 }
 
-// declared reads what an agent declared of an account.
+// parseDeclaration fills in the page from the agent's JSON declaration of the account.
 func (p *accountPage) parseDeclaration(declaration string) {
 	var d struct {
 		Cluster     []string
@@ -105,7 +105,7 @@ func (p *accountPage) parseDeclaration(declaration string) {
 		Permissions map[string]struct{ Roles []string }
 	}
 	if json.Unmarshal([]byte(declaration), &d) != nil {
-		return // none is known
+		return // The account has no declaration.
 	}
 	p.Namespaces = d.Namespaces
 	for _, identifier := range d.Cluster {
@@ -121,7 +121,8 @@ func (p *accountPage) parseDeclaration(declaration string) {
 	slices.SortFunc(p.Permissions, func(a, b permission) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// modeOf is an account's mode, and the pattern that gives it; "": it is the default.
+// operationsMode returns an account's routing mode and the longest pattern that sets it. The pattern is empty if the
+// default mode applies.
 func operationsMode(account string, r *adminv1.ListOperationsModesResponse) (mode, pattern string) {
 	mode = r.GetDefaultMode()
 	for _, m := range r.GetModes() {

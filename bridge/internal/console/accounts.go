@@ -17,23 +17,23 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// rowsAtFirst is how many rows a table has until somebody wants more: the first must be there at once.
+// defaultRowLimit is the number of rows that a table shows initially. It is small so that the page loads quickly.
 const defaultRowLimit = 100
 
-// table is one whose state the address has: ?q=&state=&sort=&show=.
+// table is the filter, sort and paging state of a table, which is stored in the URL: ?q=&state=&sort=&show=.
 type table struct {
 	query url.Values
 	path  string
-	// Shown rows of those that match, of all.
+	// Displayed, Matching and Total count the rows on the page, the rows that match the filter, and all rows.
 	Displayed, Matching, Total int
 }
 
 func (v *pageRequest) newTable() table { return table{query: v.URL.Query(), path: v.URL.Path} }
 
-// Get is a value of the address.
+// Get returns a query parameter.
 func (t table) Get(name string) string { return t.query.Get(name) }
 
-// with is the address with another value.
+// urlWith returns the table's URL with one query parameter changed and the row limit reset.
 func (t table) urlWith(name, value string) string {
 	query := url.Values{}
 	for key, values := range t.query {
@@ -49,14 +49,14 @@ func (t table) urlWith(name, value string) string {
 	return t.path + "?" + query.Encode()
 }
 
-// column is a heading that sorts.
+// column is a sortable column heading.
 type column struct {
 	Title, Class, Link string
-	// Sorted is "ascending", "descending" or "none", as browsers call it.
+	// Sorted is the aria-sort value: "ascending", "descending" or "none".
 	Sorted string
 }
 
-// columns turns "key:Title:class" into headings. A click on the one that sorts turns the order.
+// Columns converts "key:Title:class" specs to headings. Each link cycles through ascending, descending and unsorted.
 func (t table) Columns(specs ...string) (list []column) {
 	for _, spec := range specs {
 		parts := strings.Split(spec+"::", ":")
@@ -72,7 +72,7 @@ func (t table) Columns(specs ...string) (list []column) {
 	return list
 }
 
-// cut leaves the rows that are asked for.
+// limitRows truncates rows to the requested limit and records the row counts in t.
 func limitRows[T any](t *table, rows []T, total int) []T {
 	limit, err := strconv.Atoi(t.Get("show"))
 	if err != nil || limit < 1 {
@@ -84,7 +84,7 @@ func limitRows[T any](t *table, rows []T, total int) []T {
 	return rows
 }
 
-// More is the address that has more rows; "": there are none.
+// MoreURL returns the URL that shows more rows, or "" if all rows are displayed.
 func (t table) MoreURL() string {
 	if t.Displayed >= t.Matching {
 		return ""
@@ -92,7 +92,7 @@ func (t table) MoreURL() string {
 	return t.urlWith("show", strconv.Itoa(max(t.Displayed*5, 500)))
 }
 
-// accountsPage is the table of accounts.
+// accountsPage is the template data for the account list.
 type accountsPage struct {
 	table
 
@@ -100,15 +100,15 @@ type accountsPage struct {
 	States []string
 }
 
-// accountsThen are all accounts as they were.
+// accountsSnapshot is a cached list of all accounts.
 type accountsSnapshot struct {
 	fetchedAt time.Time
 	accounts  []*adminv1.Account
 }
 
-// allAccounts lists all accounts. Nobody may change them: others look at the same ones. lately: what was known within
-// the last ten seconds will do, as for a page that is sorted. Every role may read all, so that it does not matter who
-// asked then.
+// listAccounts returns all accounts. The result is shared, so callers must not modify it. If allowCached is set, for
+// example to re-sort a page, the result may be up to ten seconds old. All users can share the cache because every role
+// can read all accounts.
 func (c *Console) listAccounts(ctx context.Context, allowCached bool) ([]*adminv1.Account, error) {
 	if snapshot := c.cachedAccounts.Load(); allowCached && snapshot != nil &&
 		time.Since(snapshot.fetchedAt) < 10*time.Second {
@@ -144,7 +144,7 @@ func (c *Console) handleAccounts(req *pageRequest) error {
 		page{Title: "Accounts", Nav: "accounts", Notice: successNotice(req, p.Get("account")), Body: p})
 }
 
-// inState reports whether an account matches the state filter: a health value, "unwell" for accounts that need
+// matchesState reports whether an account matches the state filter: a health value, "unwell" for accounts that need
 // attention, or a value of the API's state field. Health takes precedence, so that the counts on the Fleet page match.
 func matchesState(a *adminv1.Account, state string) bool {
 	health := accounthealth.Of(a)
@@ -157,7 +157,7 @@ func matchesState(a *adminv1.Account, state string) bool {
 	return state == "" || a.GetState() == state
 }
 
-// holds tells whether each word stands somewhere in a row.
+// matchesSearch reports whether every search word occurs in the account's row.
 func matchesSearch(a *adminv1.Account, words []string) bool {
 	if len(words) == 0 {
 		return true
@@ -177,7 +177,8 @@ func matchesSearch(a *adminv1.Account, words []string) bool {
 	})
 }
 
-// sortAccounts sorts by a column, "-" before it turns the order. Without one those come first that need somebody.
+// sortAccounts sorts by a column key; a "-" prefix reverses the order. By default, the least healthy accounts come
+// first.
 func sortAccounts(list []*adminv1.Account, sortKey string) {
 	key, descending := strings.CutPrefix(sortKey, "-")
 	compare := map[string]func(a, b *adminv1.Account) int{
@@ -209,11 +210,11 @@ func sortAccounts(list []*adminv1.Account, sortKey string) {
 	})
 }
 
-// compareVersions compares number by number: v1.9 is before v1.30.
+// compareVersions compares versions numerically, so v1.9 sorts before v1.30.
 func compareVersions(a, b string) int {
 	numbers := func(v string) (list []int) {
 		for _, part := range strings.FieldsFunc(v, func(r rune) bool { return r < '0' || r > '9' }) {
-			n, _ := strconv.Atoi(part) // all of it are digits
+			n, _ := strconv.Atoi(part) // The part contains only digits.
 			list = append(list, n)
 		}
 		return list
@@ -221,7 +222,7 @@ func compareVersions(a, b string) int {
 	return cmp.Or(slices.Compare(numbers(a), numbers(b)), strings.Compare(a, b))
 }
 
-// kinds is how far what is cached of an account agrees with its cluster.
+// syncedKinds returns how many of an account's kinds are synced, as "N of M".
 func syncedKinds(a *adminv1.Account) string {
 	if n := len(a.GetKindsLive()) + len(a.GetKindsPending()); n > 0 {
 		return fmt.Sprintf("%d of %d", len(a.GetKindsLive()), n)

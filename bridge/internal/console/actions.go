@@ -19,28 +19,30 @@ import (
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
 
-// action is something that somebody may do to an account.
+// action is a change that a user can make to an account.
 type action struct {
 	Verb, Label string
-	// Effect says what happens, before it is done; Done what has happened, with a number in it if there is one.
+	// Effect describes the action on the confirmation page. SuccessMessage is shown afterward and may contain a %d.
 	Effect, SuccessMessage string
-	// Danger: what goes does not come back by itself.
+	// Danger marks a destructive action.
 	Danger bool
-	// states in which it makes sense; empty: all. dynamic: only for accounts that were given to their agents.
+	// states are the account states in which the action applies; empty means all. dynamicOnly restricts the action to
+	// dynamic accounts.
 	states      []string
 	dynamicOnly bool
-	// question has the account's name in it; empty: the label and the name make one.
+	// question is the format of the confirmation prompt, with a %s for the account name. It defaults to the label and
+	// the name.
 	question string
 	run      func(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (n int, err error)
 }
 
-// resyncPatience is how long somebody waits for a comparison. It goes on without them.
+// resyncTimeout is how long a request waits for a resync. The resync continues after the timeout.
 const resyncTimeout = 20 * time.Second
 
-// served are the states of accounts that have operations.
+// servedStates are the states in which an account receives operations.
 var servedStates = []string{"connected", "paused", "stale"}
 
-// actions are in the order of their buttons. Their words are those of the command line.
+// actions lists the actions in button order. The verbs match the CLI.
 var actions = []action{
 	{
 		Verb: "resync", Label: "Resync", states: []string{"connected"},
@@ -136,7 +138,7 @@ var actions = []action{
 	},
 }
 
-// rowsOf is how many rows an answer says were deleted; 0 if there is none.
+// rowsDeleted returns the number of deleted rows in a response, or 0 if the response is nil.
 func rowsDeleted[T any, P interface {
 	*T
 	GetRowsDeleted() uint64
@@ -195,14 +197,14 @@ func changeDynamicAction(change string) func(context.Context, adminv1connect.Adm
 	}
 }
 
-// offered are the actions that make sense for an account and that somebody may do.
+// availableActions returns the actions that apply to an account and that the user is allowed to run.
 func availableActions(user identity.Identity, p *accountPage) (list []action) {
 	for _, act := range actions {
 		switch {
 		case !user.May(p.GetName()), p.GetState() == "refused",
 			len(act.states) > 0 && !slices.Contains(act.states, p.GetState()),
 			act.dynamicOnly && p.Dynamic == nil,
-			act.Verb == "remove" && p.Dynamic != nil, // its bridges would bring it back: it is deleted
+			act.Verb == "remove" && p.Dynamic != nil, // Bridges would restore it; use "delete".
 			act.Verb == p.Mode,
 			act.Verb == "default" && p.ModePattern != p.GetName():
 		default:
@@ -212,19 +214,19 @@ func availableActions(user identity.Identity, p *accountPage) (list []action) {
 	return list
 }
 
-// confirmation asks before something is done.
+// confirmPage is the template data for confirming an action.
 type confirmPage struct {
 	action
 
 	Account, Problem string
 }
 
-// Question is what somebody is asked.
+// Question returns the confirmation prompt.
 func (c confirmPage) Question() string {
 	return fmt.Sprintf(cmp.Or(c.question, c.Label+" %s?"), c.Account)
 }
 
-// find is the action of an address.
+// findAction returns the action named in the request path.
 func findAction(req *pageRequest) (action, error) {
 	i := slices.IndexFunc(actions, func(a action) bool { return a.Verb == req.PathValue("action") })
 	if i < 0 {
@@ -259,14 +261,15 @@ func (c *Console) handleAction(req *pageRequest) error {
 	}
 	location := pagePath("accounts", name)
 	if act.Verb == "remove" || act.Verb == "delete" {
-		location = pagePath("accounts") // it has no page any more
+		location = pagePath("accounts") // The account's page no longer exists.
 	}
 	http.Redirect(req.w, req.Request, location+"?"+url.Values{"done": {act.Verb}, "account": {name},
 		"n": {strconv.Itoa(n)}}.Encode(), http.StatusSeeOther)
 	return nil
 }
 
-// doneOf says what the address says was done. Its words are ours: an address may come from anybody.
+// successNotice returns the success message for the action in the query string. The query only selects a predefined
+// message, because anyone can craft a URL.
 func successNotice(req *pageRequest, account string) string {
 	query := req.URL.Query()
 	i := slices.IndexFunc(actions, func(a action) bool { return a.Verb == query.Get("done") })

@@ -10,12 +10,12 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// applicationsPage is what Spinnaker knows, by application.
+// applicationsPage is the template data for the list of Spinnaker applications.
 type applicationsPage struct {
 	table
 
 	Rows []*adminv1.Application
-	// After is the address of those that follow; "": there are none.
+	// NextURL is the URL of the next page. It is empty on the last page.
 	NextURL string
 }
 
@@ -35,37 +35,37 @@ func (c *Console) handleApplications(req *pageRequest) error {
 	return c.render(req, http.StatusOK, "applications", page{Title: "Applications", Nav: "applications", Body: p})
 }
 
-// applicationPage is an application as Clouddriver's tables have it.
+// applicationPage is the template data for an application, as stored in Clouddriver's cache.
 type applicationPage struct {
 	Name     string
 	Accounts []cachedAccount
-	// More: the API tells no more.
+	// Truncated is true if the API omitted some resources.
 	Truncated bool
 }
 
-// cachedAccount is what an account has of an application.
+// cachedAccount holds an application's resources in one account.
 type cachedAccount struct {
 	Name string
-	// Known is the account, if agents serve it; nil: Clouddriver polls it.
+	// AgentAccount is the account if agents serve it, or nil if Clouddriver polls it.
 	AgentAccount *adminv1.Account
 	Clusters     []cluster
-	// Others are load balancers and the like.
+	// Others are load balancers and security groups.
 	Others []*adminv1.CachedObject
 }
 
-// Away tells whether what is shown is from before: the agent has no session.
+// IsDisconnected reports whether the account's agent is disconnected, in which case the data is stale.
 func (a cachedAccount) IsDisconnected() bool { return a.AgentAccount.GetState() == "stale" }
 
-// cluster is a deployment or whatever else has instances, with its server groups.
+// cluster is a Spinnaker cluster: a Deployment or other workload with its server groups.
 type cluster struct {
 	*adminv1.CachedObject
 
 	Groups []serverGroup
-	// Former are server groups without instances.
+	// EmptyGroups is the number of server groups without instances.
 	EmptyGroups int
 }
 
-// group is a server group with its pods.
+// serverGroup is a Spinnaker server group with its pods.
 type serverGroup struct {
 	*adminv1.CachedObject
 
@@ -81,7 +81,7 @@ func (c *Console) handleApplication(req *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	// Without the accounts the tables still say what they have.
+	// The cached resources can be shown even if listing the accounts fails.
 	agentAccounts, _ := c.listAccounts(req.Context(), true)
 	p := applicationPage{Name: name, Truncated: r.Msg.GetMore()}
 	for _, o := range r.Msg.GetObjects() {
@@ -104,7 +104,7 @@ func (c *Console) handleApplication(req *pageRequest) error {
 	return c.render(req, http.StatusOK, "application", page{Title: name, Nav: "applications", Body: p})
 }
 
-// arrange puts each object below what controls it.
+// groupByOwner arranges resources into a tree by their owners.
 func (a *cachedAccount) groupByOwner(objects []*adminv1.CachedObject) {
 	keyOf := func(o *adminv1.CachedObject) string { return o.GetNamespace() + "/" + o.GetKind() + " " + o.GetName() }
 	exists, owned := map[string]bool{}, map[string][]*adminv1.CachedObject{}

@@ -9,16 +9,16 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// Charts are drawn in a space of so many units.
+// The size of a chart in SVG units.
 const chartWidth, chartHeight = 360.0, 72.0
 
-// chart is a graph of the last hour, a place for each minute.
+// chart is a graph of the last hour, with one data point per minute.
 type chart struct {
-	// ID tells the page's charts apart.
+	// ID is unique among the charts of a page.
 	ID, Title string
-	// Summary says in words what the picture shows; Top is the value of its upper edge.
+	// Summary is the text alternative for the graph. Top is the maximum of the y-axis.
 	Summary, Top string
-	// Value and Unit are the latest.
+	// Value and Unit describe the latest data point.
 	Value, Unit, Note string
 	Lines             []line
 	Bars              []bar
@@ -26,12 +26,12 @@ type chart struct {
 
 type line struct{ Name, Path string }
 
-// bar is a minute's. Bad is the part of it that failed.
+// bar is the geometry of one minute's bar. FailedY and FailedHeight mark the failed operations.
 type bar struct{ X, Width, Y, Height, FailedY, FailedHeight string }
 
 func formatCoord(v float64) string { return fmt.Sprintf("%.1f", v) }
 
-// ceiling is a round number that is not below v.
+// roundUp returns a round number that is at least v.
 func roundUp(v float64) float64 {
 	if v <= 1 {
 		return 1
@@ -45,7 +45,7 @@ func roundUp(v float64) float64 {
 	return v
 }
 
-// freshness draws how soon changes in clusters are in Clouddriver's tables.
+// cacheLagChart plots the delay between a change in a cluster and its write to Clouddriver's cache.
 func cacheLagChart(minutes []*adminv1.Minute) chart {
 	c := chart{ID: "freshness", Title: "Cache lag", Summary: "No cache updates in the last hour."}
 	top := 0.0
@@ -92,7 +92,7 @@ func cacheLagChart(minutes []*adminv1.Minute) chart {
 	return c
 }
 
-// throughput draws how many operations there are in a minute.
+// operationsChart plots the number of operations per minute.
 func operationsChart(minutes []*adminv1.Minute) chart {
 	c := chart{ID: "operations", Title: "Operations", Unit: "per minute", Value: "0"}
 	top, total, failed := uint64(0), uint64(0), uint64(0)
@@ -100,7 +100,7 @@ func operationsChart(minutes []*adminv1.Minute) chart {
 		top, total, failed = max(top, m.GetOperations()), total+m.GetOperations(), failed+m.GetFailed()
 	}
 	if n := len(minutes); n > 1 {
-		c.Value = formatNumber(minutes[n-2].GetOperations()) // the last one is not over
+		c.Value = formatNumber(minutes[n-2].GetOperations()) // The last minute is incomplete.
 	}
 	c.Note = pluralize(total, "operation") + " in the last hour, " + formatNumber(failed) + " failed"
 	c.Summary = c.Note + "."
@@ -123,7 +123,7 @@ func operationsChart(minutes []*adminv1.Minute) chart {
 	return c
 }
 
-// milliseconds is a duration as a person reads it: "35 ms", "1.2 s".
+// formatMillis formats a duration for display, such as "35 ms" or "1.2 s".
 func formatMillis(ms uint64) string {
 	if ms < 1000 {
 		return fmt.Sprintf("%d ms", ms)
@@ -134,7 +134,7 @@ func formatMillis(ms uint64) string {
 	return fmt.Sprintf("%d min", ms/uint64(time.Minute/time.Millisecond))
 }
 
-// split parts a number from its unit.
+// splitUnit splits text such as "35 ms" into the number and the unit.
 func splitUnit(text string) (value, unit string) {
 	value, unit, _ = strings.Cut(text, " ")
 	return value, unit

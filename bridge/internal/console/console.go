@@ -1,11 +1,13 @@
-// Package console is the fleet in a browser: pages that each bridge serves beside its admin API.
+// Package console implements the web console, which each bridge serves alongside its admin API.
 //
 // Invariants:
-//   - the console knows nothing by itself: all that it shows and does goes through the admin API of its bridge, as the
-//     person who is logged in, with the roles, the errors and the audit trail of that API;
-//   - nothing is kept here: a session is a sealed cookie, good at every bridge that has the key;
-//   - pages work without scripts; the script only brings them up to date, row by row;
-//   - every text of agents, clusters and people is text: no template takes markup from Go but for prose.
+//   - The console has no data of its own. It reads and changes everything through its bridge's admin API as the
+//     logged-in user, so the API's roles, errors and audit log apply.
+//   - There is no server-side session state. A session is an encrypted cookie that is valid on every bridge with the
+//     key.
+//   - Pages work without JavaScript. The script only refreshes them, row by row.
+//   - Text from agents, clusters and users is always escaped. Templates accept markup from Go only from formatProse and
+//     formatTime.
 package console
 
 import (
@@ -33,21 +35,21 @@ import (
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
 
-// Path is where the console is.
+// Path is the URL prefix of the console.
 const Path = "/console/"
 
 //go:embed templates static
 var embeddedFiles embed.FS
 
-// Sealer is the key that all bridges of an install have (identity.Key).
+// Encrypter encrypts and decrypts with the key that all bridges of an installation share (identity.Key).
 type Encrypter interface {
 	Seal(name string, secret []byte) ([]byte, error)
 	Open(name string, sealed []byte) ([]byte, error)
 }
 
-// Options is what a Console is made of.
+// Options configure a Console.
 type Options struct {
-	// Bridge and Version are those of this process.
+	// Bridge and Version are the name and version of this bridge.
 	Bridge, Version string
 	// NoAgentReason returns why no connected agent can serve a dynamic account, or "" if an agent can.
 	NoAgentReason func(account, zone string) string
@@ -55,24 +57,24 @@ type Options struct {
 	Log           *slog.Logger
 }
 
-// Console makes the pages.
+// Console renders and serves the pages.
 type Console struct {
 	opts    Options
 	backend admin.Door
 	api     adminv1connect.AdminServiceClient
 	pages   map[string]*template.Template
-	// assets is a hash of what browsers keep: another version has other addresses.
+	// assetsHash is a hash of the static files. It is part of their URLs, so browsers reload them after an upgrade.
 	assetsHash string
-	// latest is what was last known of all accounts.
+	// cachedAccounts is the most recent list of all accounts.
 	cachedAccounts atomic.Pointer[accountsSnapshot]
 }
 
-// New makes the console behind a door.
+// New returns a Console that uses backend for authentication and API calls.
 func New(opts Options, backend admin.Door) *Console {
 	c := &Console{opts: opts, backend: backend, api: backend.API(), pages: map[string]*template.Template{}}
 	sum := sha256.New()
 	for _, name := range []string{"console.css", "console.js"} {
-		content, _ := embeddedFiles.ReadFile("static/" + name) // it is embedded
+		content, _ := embeddedFiles.ReadFile("static/" + name) // Embedded files are always readable.
 		sum.Write(content)
 	}
 	c.assetsHash = hex.EncodeToString(sum.Sum(nil)[:6])
@@ -87,7 +89,7 @@ func New(opts Options, backend admin.Door) *Console {
 	return c
 }
 
-// Handler serves everything below Path.
+// Handler returns the handler for all URLs under Path.
 func (c *Console) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+Path+"static/{file}", c.handleStatic)
@@ -101,7 +103,7 @@ func (c *Console) Handler() http.Handler {
 	mux.HandleFunc(Path, c.requireLogin(func(*pageRequest) error {
 		return connect.NewError(connect.CodeNotFound, errors.New("this page does not exist"))
 	}))
-	// What changes something must come from a page of this host; the cookie does not travel otherwise either.
+	// Reject cross-origin writes. The SameSite cookie is a second line of defense.
 	csrf := http.NewCrossOriginProtection()
 	csrf.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c.opts.Log.Warn("request rejected", "path", r.URL.Path, "remote", r.RemoteAddr, "reason",
@@ -111,7 +113,7 @@ func (c *Console) Handler() http.Handler {
 	return c.withSecurityHeaders(csrf.Handler(mux))
 }
 
-// routes are the pages for people who are logged in.
+// routes returns the handlers that require a login, by pattern.
 func (c *Console) routes() map[string]func(*pageRequest) error {
 	return map[string]func(*pageRequest) error{
 		"GET {$}":                       c.handleFleet,
@@ -139,7 +141,8 @@ func (c *Console) routes() map[string]func(*pageRequest) error {
 	}
 }
 
-// shielded has browsers take nothing from elsewhere, run nothing that stands in a page, and show no page in another.
+// withSecurityHeaders sets headers that block third-party content, inline scripts and framing. It also limits the size
+// of the request body.
 func (c *Console) withSecurityHeaders(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
@@ -155,8 +158,8 @@ func (c *Console) withSecurityHeaders(next http.Handler) http.Handler {
 	})
 }
 
-// form is a body with a limit. Browsers read an answer only once they have sent everything, so what is beyond the limit
-// is read too, and thrown away.
+// drainingBody is a size-limited request body that discards the excess. Browsers read the response only after they have
+// sent the whole request.
 type drainingBody struct {
 	io.ReadCloser
 
@@ -166,7 +169,7 @@ type drainingBody struct {
 func (f *drainingBody) Read(p []byte) (int, error) {
 	n, err := f.ReadCloser.Read(p)
 	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
-		// Beyond that the browser says that the connection broke.
+		// For even larger bodies, the browser reports a broken connection.
 		_, _ = io.CopyN(io.Discard, f.unlimited, limits.RequestBytes)
 	}
 	return n, err
@@ -179,7 +182,7 @@ func (c *Console) handleStatic(w http.ResponseWriter, r *http.Request) {
 	http.ServeFileFS(w, r, embeddedFiles, "static/"+r.PathValue("file"))
 }
 
-// visit is a request of somebody who is logged in. Its context is theirs.
+// pageRequest is a request from a logged-in user. Its context carries the user's identity.
 type pageRequest struct {
 	*http.Request
 
@@ -187,7 +190,7 @@ type pageRequest struct {
 	user identity.Identity
 }
 
-// inside lets those in who are logged in, and words errors as pages.
+// requireLogin authenticates the user, calls handler, and renders any error as a page.
 func (c *Console) requireLogin(handler func(*pageRequest) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		user, err := c.authenticate(r)
@@ -221,24 +224,24 @@ func (c *Console) requireLogin(handler func(*pageRequest) error) http.HandlerFun
 	}
 }
 
-// page is what every page has.
+// page is the template data that all pages share.
 type page struct {
 	Title, Nav string
 	Console    *Console
 	User       identity.Identity
-	// Done says what has just been done.
+	// Notice is the success message of the action that just finished.
 	Notice string
-	// Still: the page does not change by itself.
+	// NoRefresh disables the automatic refresh of the page.
 	NoRefresh bool
 	Body      any
 }
 
-// Assets, Bridge and Version are for templates.
+// Assets, Bridge and Version are called by the layout template.
 func (p page) Assets() string  { return p.Console.assetsHash }
 func (p page) Bridge() string  { return p.Console.opts.Bridge }
 func (p page) Version() string { return p.Console.opts.Version }
 
-// show writes a page. It is made whole before its first byte is sent.
+// render writes a page. It buffers the output, so a template error never produces a partial response.
 func (c *Console) render(req *pageRequest, status int, name string, p page) error {
 	p.Console, p.User = c, req.user
 	var text bytes.Buffer
@@ -247,14 +250,14 @@ func (c *Console) render(req *pageRequest, status int, name string, p page) erro
 	}
 	req.w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	req.w.WriteHeader(status)
-	_, _ = req.w.Write(text.Bytes()) // the reader is gone, if it fails
+	_, _ = req.w.Write(text.Bytes()) // The browser may have disconnected.
 	return nil
 }
 
-// failure is what a page says that there is not.
+// errorPage is the template data for an error.
 type errorPage struct{ Text, Heading string }
 
-// fail shows an error of the API, in its words.
+// renderError renders an API error as a page.
 func (c *Console) renderError(req *pageRequest, err error) {
 	status := httpStatus(err)
 	heading := map[int]string{
@@ -272,7 +275,7 @@ func (c *Console) renderError(req *pageRequest, err error) {
 	}
 }
 
-// statusOf is what an error of the API is to a browser.
+// httpStatus returns the HTTP status code for an API error.
 func httpStatus(err error) int {
 	switch connect.CodeOf(err) {
 	case connect.CodeNotFound:
@@ -289,7 +292,7 @@ func httpStatus(err error) int {
 	return http.StatusInternalServerError
 }
 
-// said is the text of an error without the API's code.
+// errorMessage returns the message of an error without the API's status code.
 func errorMessage(err error) string {
 	if c := new(connect.Error); errors.As(err, &c) {
 		return plainError(c.Message())

@@ -17,17 +17,17 @@ import (
 )
 
 const (
-	// patience is how long a page waits for what it can do without.
+	// sectionTimeout is how long a page waits for its optional sections.
 	sectionTimeout = 4 * time.Second
-	// maximumCards is how many accounts the first page has in full.
+	// maxCards is the maximum number of account cards on the home page.
 	maxCards = 12
 )
 
-// fleet is the first page.
+// fleetPage is the template data for the home page.
 type fleetPage struct {
 	Total, Unhealthy int
 	States           []healthCount
-	// Cards are the accounts that need somebody, the worst first.
+	// Cards are the accounts that need attention, the most severe first.
 	Cards          []*adminv1.Account
 	Charts         []chart
 	Changes        []*adminv1.AuditEntry
@@ -35,11 +35,11 @@ type fleetPage struct {
 	OutdatedAgents []*adminv1.Agent
 	Versions       []versionCount
 	Bridges        []*adminv1.Bridge
-	// Missing are sections that are not known at the moment, by name, and why.
+	// LoadErrors maps each section that failed to load to its error message.
 	LoadErrors map[string]string
 }
 
-// Troubled is how many bridges have a problem.
+// UnhealthyBridges returns the number of bridges that report a problem.
 func (f fleetPage) UnhealthyBridges() (n int) {
 	for _, b := range f.Bridges {
 		if len(b.GetProblems()) > 0 {
@@ -49,13 +49,13 @@ func (f fleetPage) UnhealthyBridges() (n int) {
 	return n
 }
 
-// state is the number of accounts with one health value.
+// healthCount is the number of accounts with one health value.
 type healthCount struct {
 	Name, Tone string
 	Count      int
 }
 
-// share is a state's part of a bar of 1,000 units.
+// barSegment is one segment of the health bar, which is 1,000 units wide.
 type barSegment struct{ Tone, X, Width string }
 
 func barSegments(states []healthCount) (list []barSegment) {
@@ -64,7 +64,7 @@ func barSegments(states []healthCount) (list []barSegment) {
 		total += s.Count
 	}
 	for _, s := range states {
-		// One of 5,000 can be seen, too.
+		// The minimum width keeps one account in 5,000 visible.
 		width := max(1000*float64(s.Count)/float64(total), 4)
 		list = append(list, barSegment{s.Tone, formatCoord(x), formatCoord(width)})
 		x += width
@@ -72,13 +72,13 @@ func barSegments(states []healthCount) (list []barSegment) {
 	return list
 }
 
-// version is how many agents are of a version.
+// versionCount is the number of agents that run one version.
 type versionCount struct {
 	Name   string
 	Agents int
 }
 
-// look asks the API for several things at once. What fails is noted by its name.
+// loadSections runs the loaders concurrently and returns their error messages by section name.
 func loadSections(ctx context.Context, loaders map[string]func(context.Context) error) (loadErrors map[string]string) {
 	ctx, cancel := context.WithTimeout(ctx, sectionTimeout)
 	defer cancel()
@@ -181,7 +181,7 @@ func compareHealth(a, b *adminv1.Account) int {
 	return slices.Index(all, accounthealth.Of(a)) - slices.Index(all, accounthealth.Of(b))
 }
 
-// compareUnwell orders accounts by health, then by the most recent change.
+// compareUrgency orders accounts by health, then by the most recent change.
 func compareUrgency(a, b *adminv1.Account) int {
 	return cmp.Or(compareHealth(a, b), b.GetSince().AsTime().Compare(a.GetSince().AsTime()),
 		strings.Compare(a.GetName(), b.GetName()))

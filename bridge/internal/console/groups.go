@@ -10,12 +10,12 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// groupsPage is all groups.
+// groupsPage is the template data for the group list.
 type groupsPage struct {
 	Groups []*adminv1.Group
-	// Stopped is why none changes anything.
+	// StopReason is why changes to all groups are blocked.
 	StopReason string
-	// May: whoever looks may make groups.
+	// CanCreate is true if the user is allowed to create groups.
 	CanCreate bool
 }
 
@@ -28,38 +28,39 @@ func (c *Console) handleGroups(req *pageRequest) error {
 		Body: groupsPage{r.Msg.GetGroups(), r.Msg.GetStopped(), canEditGroups(req)}})
 }
 
-// groupPage is one group, and what its accounts lack if somebody asked.
+// groupPage is the template data for a group, including the result of a drift check or sync.
 type groupPage struct {
 	*adminv1.Group
 
 	Members []groupMember
-	// Sync is what accounts lacked; nil: nobody asked. Synced: they were brought to it.
+	// Sync is the drift that was found, or nil if no check ran. Synced is true for a sync and false for a dry run.
 	Sync   *adminv1.SyncGroupResponse
 	Synced bool
-	// Lacking accounts of Sync.
+	// DriftedCount is the number of accounts in Sync that had drift.
 	DriftedCount int
-	// May: whoever looks may bring accounts what they lack, and change the group if it was made at run time.
+	// CanEdit is true if the user is allowed to sync the group, and to edit it if it was created at run time.
 	CanEdit bool
 }
 
-// groupMember is an account in its wave.
+// groupMember is an account and its wave.
 type groupMember struct {
 	Name string
 	Wave int
-	// Last is how its part of the group's last change ended.
+	// LastStatus is the account's result in the group's last rollout.
 	LastStatus string
 }
 
 func (c *Console) handleGroup(req *pageRequest) error { return c.renderGroup(req, nil, false) }
 
-// lacking asks what a group's accounts lack, and sync brings them to it.
+// handleCheckDrift checks a group for drift, and handleSync corrects the drift.
 func (c *Console) handleCheckDrift(req *pageRequest) error { return c.syncGroup(req, true) }
 func (c *Console) handleSync(req *pageRequest) error       { return c.syncGroup(req, false) }
 
 func (c *Console) syncGroup(req *pageRequest, dryRun bool) error {
 	ctx := req.Context()
 	if !dryRun {
-		// A sync can take longer than a browser or a proxy waits, so only the end of the user's token cancels it.
+		// A sync can take longer than a browser or a proxy waits, so cancel it only when the user's token is no longer
+		// valid.
 		var cancel func()
 		ctx, cancel = c.backend.Enter(req.WithContext(context.WithoutCancel(ctx)), req.user)
 		defer cancel()

@@ -58,7 +58,7 @@ func (joinForm) Lifetimes() []option {
 		{"365d", "In 1 year"}}
 }
 
-// agent converts the form's text fields.
+// toAgent parses the form's text fields.
 func (f joinForm) toAgent() (a join.Agent, err error) {
 	a = join.Agent{Account: f.Account, Namespace: f.Namespace, RBAC: f.RBAC, Address: f.Address, Proxied: f.Proxied,
 		Registry: f.Registry, ImagePullSecret: f.ImagePullSecret, OpenShift: f.OpenShift}
@@ -134,7 +134,7 @@ func newJoinResult(in *join.Installation, method string) joinResult {
 	return result
 }
 
-// mayAdd reports whether the role allows a user to add at least some accounts.
+// canAddAccounts reports whether the user's role allows adding at least some accounts.
 func canAddAccounts(user identity.Identity) bool {
 	return user.Role == identity.RoleOperator || user.Role == identity.RoleAccountManager
 }
@@ -200,7 +200,7 @@ func (c *Console) handleJoin(req *pageRequest) error {
 		page{Title: "Add " + f.Account, Nav: "join", NoRefresh: true, Body: newJoinResult(installation, f.Method)})
 }
 
-// arrival shows whether the agent of an account has connected.
+// handleJoinStatus shows whether an account's agent has connected.
 func (c *Console) handleJoinStatus(req *pageRequest) error {
 	name := req.URL.Query().Get("account")
 	r, err := c.api.GetAccount(req.Context(), connect.NewRequest(&adminv1.GetAccountRequest{Name: name}))

@@ -13,15 +13,16 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// givePage takes a kubeconfig, and says what it understood of it before anything is stored.
+// kubeconfigPage is the template data for the form that adds an account from a kubeconfig. The user reviews a summary
+// before anything is stored.
 type kubeconfigPage struct {
 	Account, Kubeconfig, Context, Zone, Namespaces, Read, Write string
 	Problem                                                     string
-	// Understood is what would be stored; nil: nothing has been looked at yet.
+	// Summary describes what would be stored. It is nil until the form has been validated.
 	Summary *kubeconfigSummary
 }
 
-// understood is what a kubeconfig says, without its credentials.
+// kubeconfigSummary describes a kubeconfig without its credentials.
 type kubeconfigSummary struct {
 	Result                               *adminv1.DynamicResult
 	Context, Cluster, Server, AuthMethod string
@@ -30,11 +31,11 @@ type kubeconfigSummary struct {
 	Read, Write []string
 	// NoAgentReason is why no connected agent can serve the account. It is empty if an agent can.
 	NoAgentReason string
-	// Sealed is the definition for the next step: no credential stands in a page.
+	// EncryptedDefinition carries the account definition to the next step without exposing credentials in the page.
 	EncryptedDefinition string
 }
 
-// sealedDefinition is the name under which definitions travel through a page.
+// definitionSecretName is the name under which account definitions in a page are encrypted.
 const definitionSecretName = "console definition"
 
 func (c *Console) handleKubeconfigForm(req *pageRequest) error {
@@ -49,12 +50,12 @@ func (c *Console) renderKubeconfigForm(req *pageRequest, status int, p kubeconfi
 		Body: p})
 }
 
-// list are the words of a field, "a, b".
+// splitList splits a form value at commas, spaces and newlines.
 func splitList(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' || r == '\n' })
 }
 
-// check has a kubeconfig read and refused as if it were stored.
+// handleValidateKubeconfig validates the form with a dry run and shows the summary.
 func (c *Console) handleValidateKubeconfig(req *pageRequest) error {
 	field := func(name string) string { return strings.TrimSpace(req.PostFormValue(name)) }
 	p := kubeconfigPage{Account: field("account"), Kubeconfig: field("kubeconfig"), Context: field("context"),
@@ -104,7 +105,7 @@ func (c *Console) handleValidateKubeconfig(req *pageRequest) error {
 	return c.renderKubeconfigForm(req, http.StatusOK, p)
 }
 
-// put stores an account, or only says what would happen.
+// putAccount stores and activates a dynamic account. With dryRun, it only validates the account.
 func (c *Console) putAccount(req *pageRequest, definition string, dryRun bool) (*adminv1.DynamicResult, error) {
 	r, err := c.api.PutDynamicAccounts(req.Context(), connect.NewRequest(&adminv1.PutDynamicAccountsRequest{
 		Definitions: []string{definition},
@@ -121,7 +122,7 @@ func (c *Console) putAccount(req *pageRequest, definition string, dryRun bool) (
 	return result, nil
 }
 
-// read summarizes a kubeconfig. It does not open referenced files, because they are on the user's machine.
+// summarizeKubeconfig parses a kubeconfig. It does not open referenced files, because they are on the user's machine.
 func summarizeKubeconfig(text, context string) (*kubeconfigSummary, error) {
 	file, err := kubeconfig.Read([]byte(text))
 	if err != nil {
@@ -155,7 +156,7 @@ func summarizeKubeconfig(text, context string) (*kubeconfigSummary, error) {
 	return summary, nil
 }
 
-// give stores what was looked at before.
+// handleStoreKubeconfig stores the definition that the previous step validated.
 func (c *Console) handleStoreKubeconfig(req *pageRequest) error {
 	definition, err := base64.RawURLEncoding.DecodeString(req.PostFormValue("definition"))
 	if err == nil {

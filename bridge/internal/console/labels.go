@@ -94,7 +94,7 @@ var auditActions = map[string]string{
 	"token.revoke":         "Revoke token",
 }
 
-// auditAction returns the display text for an action in the audit trail. The entry's target follows the text.
+// auditAction returns the display text for an action in the audit log. The entry's target follows the text.
 func auditAction(action string) string { return cmp.Or(auditActions[action], action) }
 
 var sourceLabels = map[string]string{

@@ -12,18 +12,18 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// maximumOperations is the API's.
+// maxOperations is the most operations that the API returns in one call.
 const maxOperations = 1000
 
-// outcomes are those that an operation may have.
+// operationOutcomes lists all outcomes of an operation.
 var operationOutcomes = []string{"running", "succeeded", "failed", "not_started", "cancelled", "result_lost", "unknown",
 	"absent", "refused", "caller gone"}
 
-// verbs are those of the operations that people look for most.
+// commonVerbs lists the verbs that users filter by most often.
 var commonVerbs = []string{"apply", "create", "replace", "delete", "patch", "scale", "rollout undo", "rollout restart",
 	"get", "list", "logs"}
 
-// operationsPage is the history.
+// operationsPage is the template data for the operation history.
 type operationsPage struct {
 	table
 
@@ -46,7 +46,7 @@ func (c *Console) handleOperations(req *pageRequest) error {
 		User:        p.Get("user"),
 		Execution:   p.Get("execution"),
 		Mutations:   p.Get("changes") != "",
-		Limit:       uint32(limit) + 1, // whether there are more
+		Limit:       uint32(limit) + 1, // The extra row shows whether there are more.
 	}))
 	if err != nil {
 		return err
@@ -55,24 +55,24 @@ func (c *Console) handleOperations(req *pageRequest) error {
 	p.Rows = rows[:min(len(rows), int(limit))]
 	p.Displayed, p.Matching = len(p.Rows), len(rows)
 	if p.Displayed == maxOperations-1 {
-		p.Matching = p.Displayed // no page has more
+		p.Matching = p.Displayed // The API cannot return more rows.
 	}
 	return c.render(req, http.StatusOK, "operations", page{Title: "Operations", Nav: "operations", Body: p})
 }
 
-// operationPage is one operation with its way.
+// operationPage is the template data for an operation and its timeline.
 type operationPage struct {
 	*adminv1.Operation
 
 	Hops []hop
 }
 
-// hop is a part of an operation's way.
+// hop is one stage in an operation's timeline.
 type hop struct {
 	Name, Duration, Offset string
-	// In units of a picture that is 1,000 wide.
+	// X and Width position the hop in a graph that is 1,000 units wide.
 	X, Width string
-	// Waits: nothing was done meanwhile.
+	// IsWait is true if the operation was waiting or in transit instead of running.
 	IsWait bool
 }
 
@@ -91,7 +91,7 @@ func (c *Console) handleOperation(req *pageRequest) error {
 			Body: operationPage{o, operationHops(o)}})
 }
 
-// hopsOf are the parts of an operation's way, as far as they are known.
+// operationHops returns the timeline of an operation. It omits hops whose timestamps are missing.
 func operationHops(o *adminv1.Operation) (hops []hop) {
 	start := o.GetReceived().AsTime()
 	total := time.Duration(1)
@@ -118,10 +118,10 @@ func operationHops(o *adminv1.Operation) (hops []hop) {
 	return hops
 }
 
-// short is a duration with as many digits as are of use.
+// formatDuration formats a duration for display.
 func formatDuration(d time.Duration) string { return formatMillis(uint64(max(d, 0).Milliseconds())) }
 
-// took is how long an operation took, as its caller saw it.
+// operationDuration returns the duration of an operation as seen by its caller, or "" if there is no response yet.
 func operationDuration(o *adminv1.Operation) string {
 	if o.GetAnswered() == nil {
 		return ""
@@ -129,7 +129,7 @@ func operationDuration(o *adminv1.Operation) string {
 	return formatDuration(o.GetAnswered().AsTime().Sub(o.GetReceived().AsTime()))
 }
 
-// outcome tells apart what succeeded with a warning.
+// displayOutcome returns an operation's outcome, or "warned" if the operation succeeded with a warning.
 func displayOutcome(o *adminv1.Operation) string {
 	if o.GetOutcome() == "succeeded" && o.GetReason() != "" {
 		return "warned"

@@ -15,27 +15,29 @@ import (
 )
 
 const (
-	// sessionTime is how long a login lasts.
+	// sessionTTL is how long a login lasts.
 	sessionTTL = 12 * time.Hour
-	// sealedAs is the name under which sessions are sealed.
+	// sessionSecretName is the name under which sessions are encrypted.
 	sessionSecretName = "console session"
-	// maximumCookie is what browsers take, with some room for the name.
+	// maxCookieBytes is the largest cookie value that browsers accept, allowing for the cookie's name.
 	maxCookieBytes = 3900
 )
 
-// session is what a cookie says, sealed.
+// session is the content of the encrypted session cookie.
 type session struct {
 	ExpiresAt time.Time `json:"ends"`
-	// Token is the person's own. Each request shows it again, so that it can be revoked.
+	// Token is the user token. It is verified on every request, so revocation takes effect.
 	Token string `json:"token,omitempty"`
-	// Otherwise the bridge where somebody logged in has vouched for them: the token of its file is known to no other
-	// bridge, and not to the next container of its own pod; an identity provider's is too long for a cookie.
+	// Without Token, these fields hold the identity that the bridge verified at login. The admin token cannot be used
+	// instead, because other bridges and later containers of the same pod do not have it. An identity provider's token
+	// is too long for a cookie.
 	Name     string        `json:"name,omitempty"`
 	Role     identity.Role `json:"role,omitempty"`
 	Patterns []string      `json:"patterns,omitempty"`
 }
 
-// cookieName has the port, which cookies do not know: two installs may be forwarded to one host.
+// cookieName returns the name of the session cookie. The name includes the port, because browsers share cookies among
+// ports and two installations may be forwarded to the same host.
 func cookieName(r *http.Request) string {
 	if _, port, err := net.SplitHostPort(r.Host); err == nil {
 		return "fairlead_console_" + port
@@ -45,7 +47,7 @@ func cookieName(r *http.Request) string {
 
 var errNoSession = errors.New("not logged in")
 
-// known tells who makes a request.
+// authenticate returns the user who sent a request.
 func (c *Console) authenticate(r *http.Request) (identity.Identity, error) {
 	cookie, err := r.Cookie(cookieName(r))
 	if err != nil {
@@ -66,7 +68,7 @@ func (c *Console) authenticate(r *http.Request) (identity.Identity, error) {
 	return identity.Identity{Name: s.Name, Role: s.Role, Patterns: s.Patterns}, nil
 }
 
-// seal makes the content of a cookie.
+// encryptSession returns the cookie value for a session.
 func (c *Console) encryptSession(s session) (string, error) {
 	text, err := json.Marshal(s)
 	if err != nil {
@@ -84,15 +86,15 @@ func (c *Console) encryptSession(s session) (string, error) {
 	return value, nil
 }
 
-// loginPage is what the form to log in shows.
+// loginPage is the template data for the login form.
 type loginPage struct {
-	// To is where somebody wanted to go.
+	// ReturnTo is the URL to open after the login.
 	ReturnTo, Problem string
 }
 
 func (c *Console) redirectToLogin(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodGet && r.Header.Get("Sec-Fetch-Site") == "cross-site" {
-		// A link in a chat: browsers show the cookie only when a page of ours asks again.
+		// Browsers withhold the cookie when following an external link, so reload the page as a same-site request.
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		_, _ = w.Write([]byte(`<!doctype html><title>Fairlead</title><meta http-equiv="refresh" content="0">`))
 		return
@@ -104,7 +106,7 @@ func (c *Console) redirectToLogin(w http.ResponseWriter, r *http.Request) {
 	http.Redirect(w, r, location, http.StatusSeeOther)
 }
 
-// within is an address of the console; anything else is its first page.
+// safeRedirectURL returns target if it is a page of the console, and the home page otherwise.
 func safeRedirectURL(target string) string {
 	parsed, err := url.Parse(target)
 	if err != nil || parsed.Host != "" || parsed.Scheme != "" || parsed.Opaque != "" ||

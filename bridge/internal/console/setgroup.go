@@ -16,16 +16,16 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// setGroupPage is the form that creates or edits a stored group.
+// groupFormPage is the template data for the form that creates or edits a stored group.
 type groupFormPage struct {
 	// Form has the text of each input, by the key of its field in groupspec.Definition.
 	Form map[string]string
-	// There: the group is there already.
+	// Exists is true if the form edits an existing group.
 	Exists  bool
 	Problem string
 }
 
-// showSetGroup shows the form, with what the group of the query has.
+// handleGroupForm shows the form. If the query names a group, the form is filled in with its definition.
 func (c *Console) handleGroupForm(req *pageRequest) error {
 	p := groupFormPage{Form: groupFormValues(&groupspec.Definition{Waves: []string{"1", "10%"}})}
 	if name := req.URL.Query().Get("name"); name != "" {
@@ -101,7 +101,7 @@ func (c *Console) renderGroupForm(req *pageRequest, status int, p groupFormPage)
 	return c.render(req, status, "setgroup", page{Title: title, Nav: "groups", NoRefresh: true, Body: p})
 }
 
-// setGroup makes a group, or changes one.
+// handleSetGroup creates or updates a group.
 func (c *Console) handleSetGroup(req *pageRequest) error {
 	d, p := parseGroupForm(req)
 	if !p.Exists {
@@ -122,7 +122,7 @@ func (c *Console) handleSetGroup(req *pageRequest) error {
 	}
 	request, err := d.SetRequest()
 	if err == nil {
-		// The audit log records the definition, where the console omits all empty inputs.
+		// The audit log records the definition, so omit the empty account list like all other empty inputs.
 		request.Definition = strings.Replace(request.GetDefinition(), `,"accounts":[]`, "", 1)
 		_, err = c.api.SetGroup(req.Context(), connect.NewRequest(request))
 	}
@@ -134,7 +134,7 @@ func (c *Console) handleSetGroup(req *pageRequest) error {
 	return nil
 }
 
-// deleteGroup takes a group out of Spinnaker.
+// handleDeleteGroup deletes a group, which removes it from Spinnaker.
 func (c *Console) handleDeleteGroup(req *pageRequest) error {
 	if _, err := c.api.DeleteGroup(req.Context(), connect.NewRequest(&adminv1.DeleteGroupRequest{
 		Name: req.PathValue("name")})); err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/fairlead/fairlead/internal/humantime"
 )
 
-// functions are those of the templates.
+// templateFuncs are the functions that templates can call.
 var templateFuncs = template.FuncMap{
 	"ago":     func(t any) template.HTML { return formatTime(t, "ago") },
 	"at":      func(t any) template.HTML { return formatTime(t, "at") },
@@ -52,10 +52,10 @@ var templateFuncs = template.FuncMap{
 	"user":        userLabel,
 }
 
-// tab is a page of the navigation, below Path.
+// navTab is an entry in the navigation bar. Its Path is relative to the console's Path.
 type navTab struct{ Path, Name string }
 
-// tabs are those that somebody can use.
+// navTabs returns the tabs that are available to a user.
 func navTabs(user identity.Identity) []navTab {
 	list := []navTab{{"accounts", "Accounts"}, {"applications", "Applications"}, {"groups", "Groups"},
 		{"operations", "Operations"}}
@@ -65,7 +65,8 @@ func navTabs(user identity.Identity) []navTab {
 	return list
 }
 
-// clock is a time for the script, which says it in the reader's zone. Without one it is in words, or in UTC.
+// formatTime returns a time element, which the script displays in the user's time zone. Without JavaScript, the element
+// shows a relative time or UTC.
 func formatTime(value any, style string) template.HTML {
 	var t time.Time
 	switch v := value.(type) {
@@ -88,10 +89,10 @@ func formatTime(value any, style string) template.HTML {
 	return template.HTML(fmt.Sprintf(`<time datetime="%s" title="%[1]s" data-form="%s">%s</time>`, exact, style, text))
 }
 
-// command is one of the command line in a remedy.
+// commandPattern matches a quoted CLI command in a message.
 var commandPattern = regexp.MustCompile(`"(fairlead(?:-bridge|-agent)? [^"]+)"`)
 
-// prose is a text in which commands stand out. All else of it is text, whoever wrote it.
+// formatProse escapes text as HTML and wraps CLI commands in code elements.
 func formatProse(text string) template.HTML {
 	text = userLabelsIn(text)
 	var out strings.Builder
@@ -105,7 +106,7 @@ func formatProse(text string) template.HTML {
 	return template.HTML(out.String())
 }
 
-// tone returns the color of an operation's outcome.
+// outcomeTone returns the color of an operation's outcome.
 func outcomeTone(outcome string) string {
 	switch outcome {
 	case "succeeded":
@@ -118,7 +119,7 @@ func outcomeTone(outcome string) string {
 	return "bad"
 }
 
-// count is a number with its noun: "1 account", "1,204 accounts".
+// pluralize returns a number with its noun, such as "1 account" or "1,204 accounts".
 func pluralize(n any, noun string) string {
 	text := formatNumber(n)
 	if text == "1" {
@@ -127,7 +128,7 @@ func pluralize(n any, noun string) string {
 	return text + " " + noun + "s"
 }
 
-// number has commas between thousands.
+// formatNumber formats a number with thousands separators.
 func formatNumber(n any) string {
 	digits := fmt.Sprint(n)
 	if _, err := strconv.ParseUint(digits, 10, 64); err != nil {
@@ -139,7 +140,7 @@ func formatNumber(n any) string {
 	return digits
 }
 
-// pathTo is an address of the console: the words below Path, whatever they hold.
+// pagePath escapes the path segments and joins them under Path.
 func pagePath(segments ...string) string {
 	for i, w := range segments {
 		segments[i] = url.PathEscape(w)
@@ -147,7 +148,7 @@ func pagePath(segments ...string) string {
 	return Path + strings.Join(segments, "/")
 }
 
-// some shows a few items of a list.
+// abbreviateList returns the first few items of a list and the number of remaining items.
 func abbreviateList(list []string) string {
 	const maxItems = 3
 	if len(list) <= maxItems {

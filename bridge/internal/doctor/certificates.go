@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// soon is when an expiry is worth a warning; certificates of the bridges' own CA are renewed long before.
+// expiryWarningPeriod is how long before a certificate expires the check warns. Certificates from the built-in CA are
+// renewed much earlier.
 const expiryWarningPeriod = 72 * time.Hour
 
 func certificateChecks() []check {

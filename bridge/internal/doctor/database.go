@@ -12,7 +12,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// packetRoom is what a statement with the largest row needs besides its body: other rows and its text.
+// packetOverheadBytes is the space that a statement needs in addition to the largest row body, for other rows and the
+// SQL text.
 const packetOverheadBytes = 1 << 20
 
 func databaseChecks() []check {
@@ -117,11 +118,12 @@ func databaseChecks() []check {
 	}
 }
 
-// onceMoved is when the Armory Scale Agent's plugin may be switched off: before, its dynamic accounts would be missing.
+// afterMigrationPrefix begins the advice to disable the Armory Scale Agent plugin. Disabling it earlier would remove
+// its dynamic accounts.
 const afterMigrationPrefix = "after the Armory accounts are prepared and Fairlead agents are running (see docs/migrate-from-armory.md), "
 
-// besideArmory tells whether the Armory Scale Agent's plugin serves Spinnaker and ours rests, as it does while people
-// move.
+// isArmoryActive reports whether the Armory Scale Agent plugin serves Spinnaker while the Fairlead plugin is inactive,
+// which is expected during a migration.
 func (env *checkEnv) isArmoryActive() bool {
 	return len(env.dbInfo.OldPlugin) > 0 && env.Plugin != nil && !env.Plugin.Connected
 }
@@ -161,8 +163,8 @@ func checkDatabaseReachable(_ context.Context, env *checkEnv) []Finding {
 	}
 }
 
-// MaximumBacklog is how long a change may wait for the database before that is a fault, as in the alert
-// FairleadCacheBehind.
+// MaxBacklog is the longest that a change may wait for the database before the check fails. It matches the
+// FairleadCacheBehind alert.
 const MaxBacklog = 30 * time.Second
 
 func checkCacheLag(_ context.Context, env *checkEnv) []Finding {
@@ -175,8 +177,8 @@ func checkCacheLag(_ context.Context, env *checkEnv) []Finding {
 			"see docs/runbooks/FairleadCacheBehind.md")
 }
 
-// clockTolerance is how far clocks may differ: certificates begin five minutes before they are made, histories are
-// sorted by seconds.
+// maxClockSkew is the largest tolerated difference between clocks. Certificates are backdated by five minutes, and
+// histories are sorted by the second.
 const maxClockSkew = 5 * time.Second
 
 func checkClocks(_ context.Context, env *checkEnv) (findings []Finding) {

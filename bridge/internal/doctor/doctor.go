@@ -1,9 +1,9 @@
-// Package doctor looks for faults that installs really have, and says of each what is wrong, why it matters and what to
-// do.
+// Package doctor diagnoses common installation problems. Each finding states what is wrong, why it matters and how to
+// fix it.
 //
-// A check looks at one part of a Patient. What the patient does not have is skipped, so that the same checks run inside
-// a bridge, which knows its sessions, and in the command line beside one that does not start, which has its
-// configuration alone. Checks change nothing.
+// Each check inspects one part of a Target and is skipped if that part is missing. The same checks therefore run inside
+// a bridge, which has session data, and in the CLI for a bridge that does not start, where only the configuration is
+// available. Checks change nothing.
 package doctor
 
 import (
@@ -17,115 +17,115 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// Level is how bad a finding is.
+// Level is the severity of a finding.
 type Level string
 
-// The levels.
+// The severity levels.
 const (
 	OK Level = "ok"
-	// Warning: it works, and will not for ever or not for everybody.
+	// Warning means that the installation works, but may fail later or for some users.
 	Warning Level = "warning"
 	Fault   Level = "fault"
-	// Skipped: it could not be looked at.
+	// Skipped means that the check could not run.
 	Skipped Level = "skipped"
 )
 
-// Finding is what a check found.
+// Finding is one result of a check.
 type Finding struct {
-	// Check is its name, which stays: docs/troubleshooting.md lists them.
+	// Check is the name of the check. Names are stable, and docs/troubleshooting.md lists them.
 	Check string
 	Level Level
-	// Text is one sentence; Fix what to do, empty if there is nothing to do.
+	// Text describes the result in one sentence. Fix is the remedy, or empty if none is needed.
 	Text, Fix string
 }
 
-// Patient is what is looked at. Nil parts are skipped.
+// Target is the installation to check. Checks of nil fields are skipped.
 type Target struct {
 	Config *config.Config
-	// Database is that of the configuration.
+	// Database is the configured database.
 	Database Database
-	// Address is where the database is, for people.
+	// DatabaseAddress identifies the database in messages.
 	DatabaseAddress string
 	// Backlog is how long the oldest change has waited for the database.
 	Backlog *time.Duration
-	// Version of the bridge.
+	// Version is the bridge's version.
 	Version string
-	// Plugin is what the bridge has seen of Clouddriver's plugin.
+	// Plugin is the connection status of the Clouddriver plugin.
 	Plugin *Plugin
-	// Agents are those that have a session or were turned away.
+	// Agents are the connected and the rejected agents.
 	Agents []Agent
-	// Accounts that agents serve, and what is wrong with them: "" for those that work.
+	// Accounts maps each account that an agent serves to its problem, or to "" if the account is healthy.
 	Accounts map[string]string
 	// Unserved are the accounts that no agent serves.
 	Unserved []string
 	// Groups is nil if no groups are defined.
 	Groups *Groups
-	// Certificates that matter to agents.
+	// Certificates are the certificates that agents depend on.
 	Certificates []Certificate
-	// Profiles of Clouddriver.
+	// Profiles are Clouddriver's configuration files.
 	Profiles []Profile
 	// AccountsHeader is nil if the accounts are unknown.
 	AccountsHeader *AccountsHeader
-	// Dial tries whether agents can reach the bridge.
+	// Dial is the agent endpoint to test.
 	Dial *Endpoint
-	// Clocks are other clocks, and how far they are before this host's.
+	// Clocks are the clocks to compare with this host's clock.
 	Clocks []Clock
 	Now    time.Time
 }
 
-// Database is what can be examined (store.Store).
+// Database is the part of store.Store that the checks use.
 type Database interface {
 	Examine(ctx context.Context) (store.Examination, error)
 }
 
-// Plugin is what a bridge has seen of Clouddriver's plugin.
+// Plugin is the connection status of the Clouddriver plugin, as seen by one bridge.
 type Plugin struct {
-	// Version of the last caller; "" if it did not say.
+	// Version is the version of the last caller, or "" if the caller did not report one.
 	Version string
-	// Calling: a call is under way. A plugin that lives always has one.
+	// Connected is true while a call is in progress. A running plugin always has a call open.
 	Connected bool
-	// Last is when a call ended last, Since when the bridge began to listen.
+	// LastCallAt is when the last call ended. ListeningSince is when the bridge started listening.
 	LastCallAt, ListeningSince time.Time
-	// Network: plugins call over a network, each one of the bridges.
+	// Remote is true if plugins connect over the network, in which case each plugin uses only one of the bridges.
 	Remote bool
 }
 
-// Agent is one agent.
+// Agent is the version status of one agent.
 type Agent struct {
 	Name, Version string
-	// Outdated is why it should be upgraded; "": it need not be.
+	// OutdatedReason is why the agent should be upgraded. It is empty if no upgrade is needed.
 	OutdatedReason string
-	// Refused agents are not served.
+	// Rejected is true if the bridge does not serve the agent.
 	Rejected bool
 }
 
-// Certificate is one that agents meet.
+// Certificate is a certificate that is presented to agents.
 type Certificate struct {
-	// What it is, with the key of the configuration: "agents.tls.certFile (/etc/…)".
+	// Description names the certificate by its setting, such as "agents.tls.certFile (/etc/…)".
 	Description string
 	Leaf        *x509.Certificate
-	// Err is why it cannot be read.
+	// Err is the error from loading the certificate.
 	Err error
 }
 
-// Clock is another clock.
+// Clock is the clock of another host.
 type Clock struct {
 	Description string
-	// Ahead of this host's, known to within Within.
+	// Offset is how far the clock is ahead of this host's clock, plus or minus Uncertainty.
 	Offset, Uncertainty time.Duration
 }
 
-// check looks at one thing. It returns what is wrong; nothing means that all is well.
+// check is one diagnostic. It passes if run returns no findings.
 type check struct {
 	name string
-	// about says what it makes sure of, in the words of the report when all is well.
+	// okText is the text to report when the check passes.
 	okText string
-	// needs tells why it cannot be done; "" if it can.
+	// skipReason returns why the check cannot run, or "" if it can.
 	skipReason func(*checkEnv) string
 	run        func(context.Context, *checkEnv) []Finding
 }
 
-// visit is a patient with what several checks share.
+// checkEnv is a Target together with the data that several checks share.
 type checkEnv struct {
 	*Target
 
@@ -133,7 +133,7 @@ type checkEnv struct {
 	dbErr  error
 }
 
-// Examine runs all checks and returns the findings, worst first.
+// Run runs all checks and returns the findings, the most severe first.
 func Run(ctx context.Context, target *Target) []Finding {
 	env := &checkEnv{Target: target}
 	if target.Database != nil {
@@ -163,7 +163,7 @@ func Run(ctx context.Context, target *Target) []Finding {
 	return all
 }
 
-// Sort puts the worst first.
+// Sort orders findings by severity, the most severe first.
 func Sort(list []Finding) {
 	order := []Level{Fault, Warning, OK, Skipped}
 	slices.SortStableFunc(list, func(a, b Finding) int {
@@ -171,7 +171,7 @@ func Sort(list []Finding) {
 	})
 }
 
-// Names lists all checks.
+// CheckNames returns the names of all checks.
 func CheckNames() (names []string) {
 	for _, c := range allChecks() {
 		names = append(names, c.name)

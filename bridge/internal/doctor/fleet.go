@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/internal/shell"
 )
 
-// pluginPatience is how long Clouddriver may take to start, and to come back.
+// pluginConnectTimeout is how long Clouddriver may take to start or restart.
 const pluginConnectTimeout = 3 * time.Minute
 
 func fleetChecks() []check {
@@ -98,7 +98,7 @@ func fleetChecks() []check {
 	}
 }
 
-// unservedAccounts is a warning, and no fault: in a large fleet some agent always restarts.
+// checkUnservedAccounts reports only a warning, because in a large fleet some agent is always restarting.
 func checkUnservedAccounts(env *checkEnv) []Finding {
 	if len(env.Unserved) == 0 {
 		return nil
@@ -117,7 +117,7 @@ func isReleaseVersion(env string) bool {
 	return err == nil
 }
 
-// maximumNamed is how many agents are named one by one.
+// maxListed is the maximum number of agents or accounts that a check lists by name.
 const maxListed = 10
 
 func checkAgentVersions(_ context.Context, env *checkEnv) (findings []Finding) {

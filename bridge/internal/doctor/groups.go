@@ -2,9 +2,9 @@ package doctor
 
 import "context"
 
-// Groups is what a running bridge knows about its groups.
+// Groups is the status of a running bridge's groups.
 type Groups struct {
-	// Hidden explains each group that Clouddriver does not have.
+	// Hidden has an explanation for each group that is unavailable to Clouddriver.
 	Hidden []string
 	// Rollouts has the text and the fix for each rollout that needs attention.
 	Rollouts []Finding
@@ -12,8 +12,8 @@ type Groups struct {
 	RolloutsErr error
 }
 
-// groupChecks report only warnings. A fault would fail the scripts that check an installation, although a failed
-// deploy or a group without members yet does not mean that the installation is broken.
+// groupChecks returns checks that report only warnings. An error would fail the scripts that check an installation,
+// although a failed deploy or an empty group does not mean that the installation is broken.
 func groupChecks() []check {
 	groupsSkipReason := func(env *checkEnv) string {
 		if env.Groups == nil {

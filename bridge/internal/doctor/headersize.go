@@ -75,7 +75,7 @@ func (h *AccountsHeader) fix() string {
 		headerSetting, legacyHeaderSetting, limit>>10, recommendedHeaderLimit>>10)
 }
 
-// compare judges the header against a known limit. source states where the limit comes from.
+// compare checks the header against a known limit. source states where the limit comes from.
 func (h *AccountsHeader) compare(limit int, source string) []Finding {
 	text := fmt.Sprintf("%s, and Clouddriver's limit is %d bytes (%s)", h.usage(), limit, source)
 	switch {
@@ -87,7 +87,7 @@ func (h *AccountsHeader) compare(limit int, source string) []Finding {
 	return []Finding{{Level: OK, Text: text}}
 }
 
-// unknownLimit warns if the default limit would be too low, and otherwise skips the check.
+// unknownLimitFindings warns if the default limit would be too low, and otherwise skips the check.
 func (h *AccountsHeader) unknownLimitFindings(reason string) []Finding {
 	text := "Clouddriver's header limit is unknown: " + reason
 	if !h.isNear(defaultHeaderLimit) {

@@ -13,9 +13,8 @@ import (
 	"github.com/fairlead/fairlead/proto/certfile"
 )
 
-// ExamineOffline looks for known faults with the configuration alone, for a bridge that does not start. The findings
-// begin
-// with what keeps it from starting.
+// RunOffline runs the checks that need only the configuration, for a bridge that does not start. Findings that prevent
+// startup come first.
 func RunOffline(ctx context.Context, cfg *config.Config, version string, profiles []Profile) []Finding {
 	target := &Target{Config: cfg, Version: version, Profiles: profiles, Now: time.Now()}
 	if _, err := cfg.Database.Password(); err != nil {
@@ -45,7 +44,7 @@ func RunOffline(ctx context.Context, cfg *config.Config, version string, profile
 	return append(checkKeyFile(ctx, cfg, db), Run(ctx, target)...)
 }
 
-// givenCertificate reads the certificate of agents.tls.certFile.
+// loadAgentsCertificate loads the certificate in agents.tls.certFile.
 func loadAgentsCertificate(cfg *config.Config) Certificate {
 	c := Certificate{Description: fmt.Sprintf("agents.tls.certFile (%s)", cfg.Agents.TLS.CertFile)}
 	pair, err := certfile.Open(trust.CertificateFiles(cfg.Agents.TLS))
@@ -57,7 +56,7 @@ func loadAgentsCertificate(cfg *config.Config) Certificate {
 	return c
 }
 
-// keyFindings tells whether the key file opens what bridges keep in the database.
+// checkKeyFile checks that the key file decrypts the secrets in the database.
 func checkKeyFile(ctx context.Context, cfg *config.Config, s *store.Store) []Finding {
 	key, err := identity.ReadKey(cfg.KeyFile)
 	if err != nil {

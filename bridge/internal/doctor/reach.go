@@ -12,11 +12,11 @@ import (
 	"github.com/fairlead/fairlead/proto/proof"
 )
 
-// Dial is where agents dial.
+// Endpoint is the address that agents connect to.
 type Endpoint struct {
 	Address string
-	// Pin of the authority whose certificate they find there; "": it is not known, because a proxy ends TLS or nothing
-	// has it. Then only the port is tried.
+	// Pin is the fingerprint of the CA that signs the endpoint's certificate. It is empty if a proxy terminates TLS or
+	// the CA is unknown; only the TCP connection is tested then.
 	Pin string
 }
 
@@ -31,7 +31,7 @@ func endpointChecks() []check {
 	}, checkEndpoint}}
 }
 
-// reach dials as an agent does, from here.
+// checkEndpoint connects from this host in the same way as an agent.
 func checkEndpoint(ctx context.Context, env *checkEnv) []Finding {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
@@ -47,7 +47,7 @@ func checkEndpoint(ctx context.Context, env *checkEnv) []Finding {
 	var chain []*x509.Certificate
 	protocol := ""
 	tlsConn := tls.Client(conn, &tls.Config{
-		// The pin is what counts, as for an agent, and this connection carries nothing.
+		// The pin is verified instead, as an agent does, and no data is sent on this connection.
 		InsecureSkipVerify: true,
 		MinVersion:         tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"},
 		VerifyConnection: func(s tls.ConnectionState) error {
@@ -55,9 +55,9 @@ func checkEndpoint(ctx context.Context, env *checkEnv) []Finding {
 			return nil
 		},
 	})
-	// A server that asks for a certificate may end the connection afterwards; what it has shown is what is wanted.
+	// A server that requires a client certificate may fail the handshake, but only its certificate chain is needed.
 	err = tlsConn.HandshakeContext(ctx)
-	if len(chain) > 0 && protocol == "http/1.1" { // the admin API's choice, with the same certificate
+	if len(chain) > 0 && protocol == "http/1.1" { // The admin API has the same certificate but uses HTTP/1.1.
 		err, chain = errors.New("the server negotiated HTTP/1.1 instead of gRPC"), nil
 	}
 	if len(chain) == 0 {

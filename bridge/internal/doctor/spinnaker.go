@@ -13,25 +13,25 @@ import (
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
-// Profile is a file of Clouddriver's configuration, or several of one Clouddriver merged: later ones win.
+// Profile is a Clouddriver configuration file, or several files merged so that later files take precedence.
 type Profile struct {
-	// Name of the file.
+	// Name is the file name.
 	Name string
-	// values by path, folded as Spring does: "sql.cache.enabled".
+	// values maps normalized paths, such as "sql.cache.enabled", to their values.
 	values map[string]string
 }
 
 const (
-	// maximumDeep and maximumValues bound what aliases that hold themselves can make of a profile.
+	// maxProfileDepth and maxProfileValues limit the expansion of recursive YAML aliases.
 	maxProfileDepth  = 20
 	maxProfileValues = 100_000
 )
 
-// ReadProfile reads a profile. Values of lists have their index as a name: "a.b[0]".
+// ReadProfile parses a profile. The path of a list item includes its index, as in "a.b[0]".
 func ReadProfile(name string, content []byte) (Profile, error) {
 	p := Profile{Name: name, values: map[string]string{}}
 	documents, err := textfile.Documents(name, content)
-	for _, d := range documents { // Spring lays later ones over earlier ones
+	for _, d := range documents { // As in Spring, later documents override earlier ones.
 		p.add("", d, 0)
 	}
 	return p, err
@@ -56,12 +56,12 @@ func (p *Profile) add(path string, n *yaml.Node, depth int) {
 	}
 }
 
-// fold makes spellings equal, as Spring does: table-namespace, tableNamespace.
+// normalizeKey applies Spring's relaxed binding, under which table-namespace equals tableNamespace.
 func normalizeKey(path string) string {
 	return strings.ToLower(strings.NewReplacer("-", "", "_", "").Replace(path))
 }
 
-// profile is all profiles together.
+// mergedProfile returns all profiles merged into one.
 func (env *checkEnv) mergedProfile() Profile {
 	merged := Profile{values: map[string]string{}}
 	var names []string
@@ -77,7 +77,7 @@ func (env *checkEnv) mergedProfile() Profile {
 
 func (p Profile) get(path string) string { return p.values[normalizeKey(path)] }
 
-// items are the values of a list.
+// items returns the values of a list, which may be a YAML sequence or a comma-separated string.
 func (p Profile) items(path string) (all []string) {
 	for i := 0; ; i++ {
 		value, ok := p.values[fmt.Sprintf("%s[%d]", normalizeKey(path), i)]
@@ -142,7 +142,7 @@ func spinnakerChecks() []check {
 	}
 }
 
-// needsFiat tells why nothing can be said about a bridge without fiat.url.
+// fiatSkipReason returns why the Fiat check does not apply to a bridge without fiat.url, or "" if it applies.
 func fiatSkipReason(env *checkEnv) string {
 	switch enabled := env.mergedProfile().get("services.fiat.enabled"); {
 	case env.Config.Fiat.URL != "" || isTrue(enabled):
@@ -155,7 +155,8 @@ func fiatSkipReason(env *checkEnv) string {
 	}
 }
 
-// untoldFiat compares with FiatClientConfigurationProperties (services.fiat).
+// checkFiatNotification warns if Clouddriver uses Fiat but fiat.url is not set. See FiatClientConfigurationProperties
+// (services.fiat).
 func checkFiatNotification(_ context.Context, env *checkEnv) []Finding {
 	p := env.mergedProfile()
 	if env.Config.Fiat.URL != "" {
@@ -184,7 +185,7 @@ func checkSQLCache(_ context.Context, env *checkEnv) (findings []Finding) {
 				"set sql.enabled and sql.cache.enabled to true, and redis.cache.enabled to false",
 			)...)
 	}
-	// Both are true unless something else is said.
+	// Both Redis settings default to true.
 	if isTrue(p.get("sql.cache.enabled")) && p.get("redis.enabled") != "false" &&
 		p.get("redis.cache.enabled") != "false" {
 		findings = append(
@@ -230,12 +231,12 @@ func checkFairleadPlugin(_ context.Context, env *checkEnv) []Finding {
 	)
 }
 
-// accountStorage compares what bridges look for with what Clouddriver stores.
+// checkAccountStorage checks that Clouddriver's account storage is enabled if account scanning is configured.
 func checkAccountStorage(_ context.Context, env *checkEnv) []Finding {
 	p := env.mergedProfile()
 	scanSetting := ""
 	for _, root := range []string{"kubesvc.", "armory.kubesvc."} {
-		// The Armory Scale Agent's plugin looked for accounts once it had patterns; releases before needed "scan" too.
+		// The Armory Scale Agent plugin scans for accounts if namePatterns is set. Older releases also require "scan".
 		path := root + "dynamicAccounts.scan"
 		if value := p.get(path); value != "" && value != "false" && value != "NONE" {
 			scanSetting = fmt.Sprintf("%s is %s in %s", path, value, p.Name)
@@ -272,8 +273,8 @@ func checkAccountStorage(_ context.Context, env *checkEnv) []Finding {
 	if len(unset) == 0 {
 		return nil
 	}
-	// KubernetesAccountDefinitionSourceConfiguration: both conditions hold by default (matchIfMissing) from 2026.3
-	// on, and did not to 2026.2.
+	// Both conditions of KubernetesAccountDefinitionSourceConfiguration default to true (matchIfMissing) in 2026.3 and
+	// later, and to false in earlier releases.
 	return warningFinding(
 		fmt.Sprintf(
 			"%s, but %s does not set %s; before 2026.3, Clouddriver disables account storage by default, so there are no accounts to scan",
@@ -287,7 +288,8 @@ func checkAccountStorage(_ context.Context, env *checkEnv) []Finding {
 
 const storageFix = "set account.storage.enabled and account.storage.kubernetes.enabled to true, or leave accounts.dynamic.scan.stored empty"
 
-// nameLengths compares with what proto/cats has: SqlConstraints of MySQL (1.28 to 2026.3).
+// checkNameLengths checks that Clouddriver uses the limits that proto/cats assumes: the SqlConstraints for MySQL (1.28
+// to 2026.3).
 func checkNameLengths(_ context.Context, env *checkEnv) (findings []Finding) {
 	p := env.mergedProfile()
 	for _, limit := range []struct{ path, stock string }{
@@ -311,8 +313,8 @@ func checkNameLengths(_ context.Context, env *checkEnv) (findings []Finding) {
 	return findings
 }
 
-// uncertain are pieces of texts that come with a change of which nobody knows whether it had an effect: of bridges,
-// and of networks.
+// unknownOutcomeMessages are fragments of bridge and network errors after which a change may or may not have been
+// applied.
 var unknownOutcomeMessages = []string{
 	"outcome unknown",
 	"no result from account",
