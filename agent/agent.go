@@ -27,12 +27,12 @@ var ErrConnectsAnew = fleet.ErrConnectionChanged
 
 // Agent is an agent that has not started yet.
 type Agent struct {
-	session *session.Session
-	server  *server.Server
-	fleet   *fleet.Fleet
-	reload  *fleet.Reloader
-	metrics *prometheus.Registry
-	shares  bool
+	session       *session.Session
+	server        *server.Server
+	fleet         *fleet.Fleet
+	reloader      *fleet.Reloader
+	metrics       *prometheus.Registry
+	sharesProcess bool
 }
 
 // Options of an agent.
@@ -48,45 +48,45 @@ type Options struct {
 
 // New prepares an agent: it reads credentials and checks what can be checked without a network. An account whose
 // credentials cannot be read is named, and served once they can; the others are served.
-func New(cfg *config.Config, o Options) (*Agent, error) {
-	self := describe(cfg)
+func New(cfg *config.Config, opts Options) (*Agent, error) {
+	self := newAgentInfo(cfg)
 	shared := cluster.NewShared()
-	if !o.SharesProcess {
+	if !opts.SharesProcess {
 		shared.Listings = new(memory.Listings).Add
 	}
-	f := fleet.New(cfg, fleet.Options{Log: o.Log, Version: self.GetVersion(), Shared: shared})
+	f := fleet.New(cfg, fleet.Options{Log: opts.Log, Version: self.GetVersion(), Shared: shared})
 	served := f.Served()
-	kept, err := identity.NewSecretCache(cfg)
+	secretCache, err := identity.NewSecretCache(cfg)
 	if err != nil {
 		return nil, err
 	}
-	connects, err := sessionConfig(cfg, self, kept, o.Log)
+	sessionCfg, err := sessionConfig(cfg, self, secretCache, opts.Log)
 	if err != nil {
 		return nil, err
 	}
 	registry := prometheus.NewRegistry()
-	connects.Metrics = func() ([]byte, error) { return metrics.ForwardedText(registry) }
-	connects.Assignments = f
-	s, err := session.New(connects, served)
+	sessionCfg.Metrics = func() ([]byte, error) { return metrics.ForwardedText(registry) }
+	sessionCfg.Assignments = f
+	s, err := session.New(sessionCfg, served)
 	if err != nil {
 		return nil, err
 	}
 	if len(cfg.Accounts)+len(cfg.Refused) == 0 {
-		o.Log.Warn("no accounts are configured in kubernetes.accounts; the agent will connect without any")
+		opts.Log.Warn("no accounts are configured in kubernetes.accounts; the agent will connect without any")
 	}
 	r := fleet.NewReloader(cfg, f, fleet.ReloadOptions{
-		Source:    o.Source,
-		Level:     o.Level,
-		Log:       o.Log,
+		Source:    opts.Source,
+		Level:     opts.Level,
+		Log:       opts.Log,
 		Connected: func() bool { return s.State().Connected || len(s.Operations()) > 0 },
 	})
 	return &Agent{
-		session: s,
-		fleet:   f,
-		reload:  r,
-		metrics: registry,
-		server:  newServer(cfg, kept, s, f, r, registry, o.Log),
-		shares:  o.SharesProcess,
+		session:       s,
+		fleet:         f,
+		reloader:      r,
+		metrics:       registry,
+		server:        newServer(cfg, secretCache, s, f, r, registry, opts.Log),
+		sharesProcess: opts.SharesProcess,
 	}, nil
 }
 
@@ -99,8 +99,8 @@ func (a *Agent) Run(ctx context.Context) error {
 	g.Go(func() error { return a.session.Run(ctx) })
 	g.Go(func() error { return a.server.Run(ctx) })
 	g.Go(func() error { return a.fleet.Run(ctx, a.session) })
-	g.Go(func() error { return a.reload.Run(ctx) })
-	if !a.shares {
+	g.Go(func() error { return a.reloader.Run(ctx) })
+	if !a.sharesProcess {
 		g.Go(func() error { memory.Keep(ctx, slog.Default()); return nil })
 		g.Go(func() error { memory.Settle(ctx); return nil })
 	}
@@ -120,23 +120,23 @@ func Leave(ctx context.Context, cfg *config.Config, log *slog.Logger) error {
 			names = append(names, r.Name)
 		}
 	}
-	kept, err := identity.NewSecretCache(cfg)
+	secretCache, err := identity.NewSecretCache(cfg)
 	if err != nil {
 		return err
 	}
-	connects, err := sessionConfig(cfg, describe(cfg), kept, log)
+	sessionCfg, err := sessionConfig(cfg, newAgentInfo(cfg), secretCache, log)
 	if err != nil {
 		return err
 	}
-	stay, err := session.Leave(ctx, connects, names)
-	for name, reason := range stay {
+	notRemoved, err := session.Leave(ctx, sessionCfg, names)
+	for name, reason := range notRemoved {
 		log.Warn("account was not removed from Clouddriver because it does not belong to this agent", "account", name, "reason", reason)
 	}
 	if err != nil {
 		return err
 	}
 	log.Info("removed accounts from Clouddriver", "accounts", slices.DeleteFunc(names, func(name string) bool {
-		return stay[name] != ""
+		return notRemoved[name] != ""
 	}))
 	return nil
 }

@@ -19,7 +19,7 @@ import (
 // newServer shows session and accounts to probes and people.
 func newServer(
 	cfg *config.Config,
-	kept *identity.SecretCache,
+	secretCache *identity.SecretCache,
 	s *session.Session,
 	f *fleet.Fleet,
 	r *fleet.Reloader,
@@ -30,7 +30,7 @@ func newServer(
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
-	rejected := func() map[string]string { return s.State().Refused }
+	rejected := func() map[string]string { return s.State().Rejected }
 	registry.MustRegister(r.Collectors(rejected)...)
 	registry.MustRegister(s.Collectors()...)
 	registry.MustRegister(
@@ -40,34 +40,34 @@ func newServer(
 			func() float64 { return 1 },
 		),
 	)
-	var shownMetrics prometheus.Gatherer = registry
+	var gatherer prometheus.Gatherer = registry
 	if cfg.Prometheus.ReplacedNames {
-		shownMetrics = metrics.WithArmoryNames(registry)
+		gatherer = metrics.WithArmoryNames(registry)
 	}
-	o := server.Options{Host: cfg.Server.Host, Port: cfg.Server.Port, Log: log}
+	opts := server.Options{Host: cfg.Server.Host, Port: cfg.Server.Port, Log: log}
 	if ssl := cfg.Server.TLS; ssl != nil {
-		o.TLS = &server.TLS{
+		opts.TLS = &server.TLS{
 			Files: certfile.Files{
 				Certificate: ssl.CertFile,
 				Key:         ssl.KeyFile,
-				Password:    kept.Password(ssl.KeyPassword),
+				Password:    secretCache.Password(ssl.KeyPassword),
 			},
 			CAFile:     ssl.CAFile,
 			ClientAuth: ssl.ClientAuth,
 		}
 	}
 	if cfg.Prometheus.Enabled {
-		o.MetricsPort = cfg.Prometheus.Port
+		opts.MetricsPort = cfg.Prometheus.Port
 	}
 	if cfg.Pprof.Enabled {
-		o.PprofPort = cfg.Pprof.Port
+		opts.PprofPort = cfg.Pprof.Port
 	}
-	return server.New(o, server.Sources{
+	return server.New(opts, server.Sources{
 		Ready:      s.ReadinessChecks,
 		Accounts:   func() []server.Account { return f.AccountStatuses(rejected()) },
 		Operations: s.OperationStatuses,
 		Config:     r.Status,
-		Metrics:    shownMetrics,
+		Metrics:    gatherer,
 		Version:    server.Version{Version: Version(), GoVersion: runtime.Version()},
 	})
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // describe names this process.
-func describe(cfg *config.Config) *linkv1.Agent {
+func newAgentInfo(cfg *config.Config) *linkv1.Agent {
 	var instance [16]byte
 	_, _ = rand.Read(instance[:]) // never fails (crypto/rand)
 	name, err := os.Hostname()
@@ -30,10 +30,10 @@ func describe(cfg *config.Config) *linkv1.Agent {
 }
 
 // sessionConfig translates the agent configuration into the settings of its session.
-func sessionConfig(cfg *config.Config, self *linkv1.Agent, kept *identity.SecretCache,
+func sessionConfig(cfg *config.Config, self *linkv1.Agent, secretCache *identity.SecretCache,
 	log *slog.Logger) (session.Config, error) {
 	tls := &cfg.Clouddriver.TLS
-	made := session.Config{
+	sessionCfg := session.Config{
 		Address: cfg.Clouddriver.Address,
 		Trust: session.Trust{
 			Pin:        tls.Pin,
@@ -43,7 +43,7 @@ func sessionConfig(cfg *config.Config, self *linkv1.Agent, kept *identity.Secret
 		},
 		Plaintext: cfg.Clouddriver.Insecure,
 		NoProxy:   cfg.Clouddriver.NoProxy,
-		Pauses: session.Pauses{
+		Backoff: session.Backoff{
 			Reconnect:  cfg.Kubernetes.Reconnect,
 			Base:       cfg.Clouddriver.Backoff.Base,
 			Max:        cfg.Clouddriver.Backoff.Max,
@@ -53,6 +53,6 @@ func sessionConfig(cfg *config.Config, self *linkv1.Agent, kept *identity.Secret
 		Agent: self,
 		Log:   log,
 	}
-	err := made.LoadCredentials(cfg, kept)
-	return made, err
+	err := sessionCfg.LoadCredentials(cfg, secretCache)
+	return sessionCfg, err
 }

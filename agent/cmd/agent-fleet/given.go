@@ -12,48 +12,48 @@ import (
 )
 
 // given serves the accounts that bridges give to a resting agent. Their kubeconfigs are not looked at.
-type given struct {
+type fakeAssignments struct {
 	log *slog.Logger
 	// session is set before it runs.
-	session *session.Session
-	declare wake.Errand
+	session  *session.Session
+	syncTask wake.Errand
 
 	mu       sync.Mutex
 	accounts map[string]session.Account
 }
 
-func newGiven(own []session.Account, log *slog.Logger) *given {
-	g := &given{log: log, accounts: map[string]session.Account{}}
-	for _, a := range own {
-		g.accounts[a.Declared.GetName()] = a
+func newFakeAssignments(initial []session.Account, log *slog.Logger) *fakeAssignments {
+	f := &fakeAssignments{log: log, accounts: map[string]session.Account{}}
+	for _, a := range initial {
+		f.accounts[a.Declared.GetName()] = a
 	}
-	g.declare.Do = g.serve
-	return g
+	f.syncTask.Do = f.syncAccounts
+	return f
 }
 
 // Take implements session.Assignments.
-func (g *given) Take(assign *linkv1.Assign) {
-	a := restingAccount(assign.GetAccount())
+func (f *fakeAssignments) Assign(assign *linkv1.Assign) {
+	a := newIdleAccount(assign.GetAccount())
 	a.Declared.Dynamic = assign.GetRevision()
-	g.mu.Lock()
-	g.accounts[assign.GetAccount()] = a
-	g.mu.Unlock()
-	g.declare.Up()
+	f.mu.Lock()
+	f.accounts[assign.GetAccount()] = a
+	f.mu.Unlock()
+	f.syncTask.Up()
 }
 
 // Drop implements session.Assignments.
-func (g *given) Drop(account string) {
-	g.mu.Lock()
-	delete(g.accounts, account)
-	g.mu.Unlock()
-	g.declare.Up()
+func (f *fakeAssignments) Unassign(account string) {
+	f.mu.Lock()
+	delete(f.accounts, account)
+	f.mu.Unlock()
+	f.syncTask.Up()
 }
 
-func (g *given) serve() {
-	g.mu.Lock()
-	accounts := slices.Collect(maps.Values(g.accounts))
-	g.mu.Unlock()
-	if err := g.session.SetAccounts(accounts, nil); err != nil {
-		g.log.Error("cannot serve accounts", "error", err)
+func (f *fakeAssignments) syncAccounts() {
+	f.mu.Lock()
+	accounts := slices.Collect(maps.Values(f.accounts))
+	f.mu.Unlock()
+	if err := f.session.SetAccounts(accounts, nil); err != nil {
+		f.log.Error("cannot serve accounts", "error", err)
 	}
 }

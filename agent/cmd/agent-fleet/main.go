@@ -21,11 +21,11 @@ import (
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	do, arguments := run, os.Args[1:]
+	runCommand, arguments := run, os.Args[1:]
 	if len(arguments) > 0 && arguments[0] == "resting" {
-		do, arguments = rest, arguments[1:]
+		runCommand, arguments = runIdleAgents, arguments[1:]
 	}
-	err := do(ctx, arguments)
+	err := runCommand(ctx, arguments)
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "agent-fleet:", err)

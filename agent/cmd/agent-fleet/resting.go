@@ -20,7 +20,7 @@ import (
 
 // rest runs agents whose clusters are fakes in which nothing happens: what is left is their sessions, which are
 // real, so that a machine has room for thousands.
-func rest(ctx context.Context, arguments []string) error {
+func runIdleAgents(ctx context.Context, arguments []string) error {
 	flags := flag.NewFlagSet("agent-fleet resting", flag.ContinueOnError)
 	address := flags.String("address", "", "bridge address, as host:port")
 	pin := flags.String("pin", "", "CA pin of the bridges")
@@ -32,14 +32,14 @@ func rest(ctx context.Context, arguments []string) error {
 	}
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	group, ctx := errgroup.WithContext(ctx)
-	agents := make([]*given, *count)
+	agents := make([]*fakeAssignments, *count)
 	for i := range agents {
 		var served []session.Account
 		for n := i; n < *accounts; n += *count {
-			served = append(served, restingAccount(fmt.Sprintf("fleet-%04d", n)))
+			served = append(served, newIdleAccount(fmt.Sprintf("fleet-%04d", n)))
 		}
 		name := fmt.Sprintf("agent-%04d", i)
-		agents[i] = newGiven(served, log)
+		agents[i] = newFakeAssignments(served, log)
 		var err error
 		agents[i].session, err = session.New(session.Config{
 			Address: *address,
@@ -48,7 +48,7 @@ func rest(ctx context.Context, arguments []string) error {
 				text, err := os.ReadFile(*tokenFile)
 				return strings.TrimSpace(string(text)), err
 			},
-			Pauses: session.Pauses{
+			Backoff: session.Backoff{
 				Reconnect: 5 * time.Second, Base: time.Second, Max: 30 * time.Second, Multiplier: 2, Jitter: 0.2,
 			},
 			Agent: &linkv1.Agent{
@@ -63,24 +63,24 @@ func rest(ctx context.Context, arguments []string) error {
 	}
 	for _, a := range agents {
 		group.Go(func() error {
-			defer a.declare.End()
+			defer a.syncTask.End()
 			return a.session.Run(ctx)
 		})
 	}
 	return group.Wait()
 }
 
-func restingAccount(name string) session.Account {
+func newIdleAccount(name string) session.Account {
 	return session.Account{
 		Declared: &linkv1.Account{Name: name, Kinds: []string{"deployment", "pod"}},
 		Records:  cats.NewInventory(name, cats.Options{}),
-		Cluster:  restingCluster{},
-		Executor: idle{},
+		Cluster:  idleCluster{},
+		Executor: rejectingExecutor{},
 	}
 }
 
 // resting is the one object of a kind.
-func resting(kind cats.Type) map[string]any {
+func fakeObject(kind cats.Type) map[string]any {
 	o := map[string]any{
 		"apiVersion": "v1", "kind": "Pod",
 		"metadata": map[string]any{"name": "web", "namespace": "team", "resourceVersion": "1"},
@@ -92,15 +92,15 @@ func resting(kind cats.Type) map[string]any {
 }
 
 // restingCluster has a deployment and a pod, and nothing happens to them.
-type restingCluster struct{}
+type idleCluster struct{}
 
 // Run implements session.Cluster.
-func (restingCluster) Run(ctx context.Context, sink cluster.Sink) error {
+func (idleCluster) Run(ctx context.Context, sink cluster.Sink) error {
 	kinds := []cats.Type{"deployment", "pod"}
 	sink.Watches(kinds)
 	for _, kind := range kinds {
 		sink.Begin(kind)
-		if err := sink.Put(ctx, resting(kind)); err != nil {
+		if err := sink.Put(ctx, fakeObject(kind)); err != nil {
 			return nil //nolint:nilerr // ctx has ended
 		}
 		sink.Live(kind)
@@ -110,13 +110,13 @@ func (restingCluster) Run(ctx context.Context, sink cluster.Sink) error {
 }
 
 // CacheBy implements session.Cluster.
-func (restingCluster) CacheBy(*linkv1.CachePolicy) {}
+func (idleCluster) CacheBy(*linkv1.CachePolicy) {}
 
 // Fetch implements session.Cluster.
-func (restingCluster) Fetch(_ context.Context, kind cats.Type, keys []cats.Key,
+func (idleCluster) Fetch(_ context.Context, kind cats.Type, keys []cats.Key,
 	found func(cats.Key, map[string]any, error) error) error {
 	for _, key := range keys {
-		if err := found(key, resting(kind), nil); err != nil {
+		if err := found(key, fakeObject(kind), nil); err != nil {
 			return err
 		}
 	}
@@ -124,21 +124,21 @@ func (restingCluster) Fetch(_ context.Context, kind cats.Type, keys []cats.Key,
 }
 
 // Status implements session.Cluster.
-func (restingCluster) Status() cluster.Status { return cluster.Status{} }
+func (idleCluster) Status() cluster.Status { return cluster.Status{} }
 
 // Rest implements session.Cluster.
-func (restingCluster) Rest(bool) {}
+func (idleCluster) Rest(bool) {}
 
 // Listing implements session.Cluster.
-func (restingCluster) Listing() (time.Duration, bool) { return 0, false }
+func (idleCluster) Listing() (time.Duration, bool) { return 0, false }
 
 // CatchUp implements session.Cluster.
-func (restingCluster) CatchUp(context.Context, cats.Type, time.Time) error { return nil }
+func (idleCluster) CatchUp(context.Context, cats.Type, time.Time) error { return nil }
 
 // idle refuses operations.
-type idle struct{}
+type rejectingExecutor struct{}
 
 // Run implements session.Executor.
-func (idle) Run(context.Context, *linkv1.Operation, io.Writer) *linkv1.Outcome {
+func (rejectingExecutor) Run(context.Context, *linkv1.Operation, io.Writer) *linkv1.Outcome {
 	return &linkv1.Outcome{State: linkv1.Outcome_STATE_NOT_STARTED}
 }

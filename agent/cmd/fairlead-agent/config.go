@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func configCommand(file *string) *cobra.Command {
+func newConfigCommand(file *string) *cobra.Command {
 	parent := &cobra.Command{
 		Use:   "config",
 		Short: "Validate the agent configuration or print its schema",
@@ -33,7 +33,7 @@ func configCommand(file *string) *cobra.Command {
   # Check what changes when you migrate from the Armory Scale Agent
   fairlead-agent config check --config armory-agent.yml`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return check(cmd.OutOrStdout(), *file) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return runConfigCheck(cmd.OutOrStdout(), *file) },
 	})
 	parent.AddCommand(&cobra.Command{
 		Use: "schema", Short: "Print the JSON Schema of the agent configuration", Args: cobra.NoArgs,
@@ -51,7 +51,7 @@ func configCommand(file *string) *cobra.Command {
 	return parent
 }
 
-func check(out io.Writer, file string) error {
+func runConfigCheck(out io.Writer, file string) error {
 	settings, missing, err := config.Examine(config.Options{File: file})
 	if err != nil {
 		return errors.Join(err, missing)
@@ -60,17 +60,17 @@ func check(out io.Writer, file string) error {
 		fmt.Fprintln(out, "read   ", f)
 	}
 	for _, n := range settings.Notes {
-		word := "note   "
+		label := "note   "
 		if n.Warning {
-			word = "warning"
+			label = "warning"
 		}
-		fmt.Fprintln(out, word, n)
+		fmt.Fprintln(out, label, n)
 	}
-	refused := settings.Refused
+	rejected := settings.Refused
 	for _, a := range settings.Accounts {
-		notes, err := usable(a, settings)
+		notes, err := validateCredentials(a, settings)
 		if err != nil {
-			refused = append(refused, config.Refused{Name: a.Name, Err: err})
+			rejected = append(rejected, config.Refused{Name: a.Name, Err: err})
 		} else {
 			fmt.Fprintln(out, "account", a.Name)
 		}
@@ -78,36 +78,36 @@ func check(out io.Writer, file string) error {
 			fmt.Fprintf(out, "note    account %s: %s\n", a.Name, n)
 		}
 	}
-	for _, r := range refused {
+	for _, r := range rejected {
 		fmt.Fprintf(out, "rejected %s\n%v\n", cmp.Or(r.Name, "(unnamed account)"), r.Err)
 	}
-	compare(out, settings, missing, len(refused) > 0)
-	if n := len(refused); n > 0 {
+	printMigrationNotes(out, settings, missing, len(rejected) > 0)
+	if n := len(rejected); n > 0 {
 		err = fmt.Errorf("%d of %d accounts cannot be served", n, len(settings.Refused)+len(settings.Accounts))
 	}
 	return errors.Join(err, missing)
 }
 
 // compare says what is another thing than in the Armory Scale Agent, and what has to be added.
-func compare(out io.Writer, settings *config.Config, missing error, refused bool) {
+func printMigrationNotes(out io.Writer, settings *config.Config, missing error, hasRejected bool) {
 	if len(settings.Changes) > 0 {
 		fmt.Fprintln(out, "\nChanges in behavior (Armory Scale Agent → Fairlead):")
 	}
 	for _, c := range settings.Changes {
 		fmt.Fprintln(out, c)
 	}
-	add := settings.ToAdd
+	toAdd := settings.ToAdd
 	if missing != nil {
-		add = append([]string{missing.Error()}, add...)
+		toAdd = append([]string{missing.Error()}, toAdd...)
 	}
-	if len(add) == 0 {
-		if !refused { // what a refused account lacks stands above
+	if len(toAdd) == 0 {
+		if !hasRejected { // what a refused account lacks stands above
 			fmt.Fprintln(out, "\nNo settings need to be added.")
 		}
 		return
 	}
 	fmt.Fprintln(out, "\nSettings to add:")
-	for _, text := range add {
+	for _, text := range toAdd {
 		fmt.Fprintln(out, text)
 	}
 }

@@ -12,53 +12,53 @@ import (
 
 // output is where the process's log goes: standard error, a file (logging.file), or both. What a file does not take
 // goes to standard error, and one line there says why: an agent neither stops nor falls silent because of its log.
-type output struct {
+type logWriter struct {
 	stderr io.Writer
 
 	mu      sync.Mutex
-	is      config.LogFile
+	cfg     config.LogFile
 	file    *lumberjack.Logger
 	failing bool
 }
 
 // follow takes what a configuration says of the file.
-func (o *output) follow(is config.LogFile) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if is == o.is {
+func (w *logWriter) configure(cfg config.LogFile) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if cfg == w.cfg {
 		return
 	}
-	if o.file != nil {
-		_ = o.file.Close() // what it has is written
+	if w.file != nil {
+		_ = w.file.Close() // what it has is written
 	}
-	o.is, o.file, o.failing = is, nil, false
-	if is.Path != "" {
-		o.file = &lumberjack.Logger{
-			Filename:   is.Path,
-			MaxSize:    is.MaxMB,
-			MaxAge:     is.MaxDays,
-			MaxBackups: is.Backups,
-			LocalTime:  is.LocalTime,
-			Compress:   is.Compress,
+	w.cfg, w.file, w.failing = cfg, nil, false
+	if cfg.Path != "" {
+		w.file = &lumberjack.Logger{
+			Filename:   cfg.Path,
+			MaxSize:    cfg.MaxMB,
+			MaxAge:     cfg.MaxDays,
+			MaxBackups: cfg.Backups,
+			LocalTime:  cfg.LocalTime,
+			Compress:   cfg.Compress,
 		}
 	}
 }
 
 // Write implements io.Writer.
-func (o *output) Write(line []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.file == nil {
-		return o.stderr.Write(line)
+func (w *logWriter) Write(line []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.file == nil {
+		return w.stderr.Write(line)
 	}
-	_, err := o.file.Write(line)
-	if err != nil && !o.failing {
-		slog.New(slog.NewTextHandler(o.stderr, nil)).Warn("cannot write to the log file; logging to standard error instead",
+	_, err := w.file.Write(line)
+	if err != nil && !w.failing {
+		slog.New(slog.NewTextHandler(w.stderr, nil)).Warn("cannot write to the log file; logging to standard error instead",
 			"key", "logging.file", "error", err)
 	}
-	o.failing = err != nil
-	if err == nil && o.is.Alone {
+	w.failing = err != nil
+	if err == nil && w.cfg.Alone {
 		return len(line), nil
 	}
-	return o.stderr.Write(line)
+	return w.stderr.Write(line)
 }

@@ -26,8 +26,8 @@ func TestTheLogGoesWhereItIsWanted(t *testing.T) {
 			"cannot write to the log file; logging to standard error instead"},
 	} {
 		var stderr bytes.Buffer
-		out := &output{stderr: &stderr}
-		out.follow(c.is)
+		out := &logWriter{stderr: &stderr}
+		out.configure(c.is)
 		if n, err := fmt.Fprint(out, "one\n"); n != 4 || err != nil {
 			t.Error(n, err)
 		}
@@ -36,14 +36,14 @@ func TestTheLogGoesWhereItIsWanted(t *testing.T) {
 			c.stderr == "" && stderr.Len() > 0 {
 			t.Errorf("%+v: %q in the file, %q on standard error", c.is, content, stderr.String())
 		}
-		out.follow(config.LogFile{})
+		out.configure(config.LogFile{})
 	}
 }
 
 func TestALogFileThatFailsIsSaidOnceAndLosesNoLine(t *testing.T) {
 	var stderr bytes.Buffer
-	out := &output{stderr: &stderr}
-	out.follow(config.LogFile{Path: "/proc/none/agent.log", Alone: true})
+	out := &logWriter{stderr: &stderr}
+	out.configure(config.LogFile{Path: "/proc/none/agent.log", Alone: true})
 	for i := range 3 {
 		_, _ = fmt.Fprintln(out, "line", i)
 	}
@@ -54,13 +54,13 @@ func TestALogFileThatFailsIsSaidOnceAndLosesNoLine(t *testing.T) {
 
 func TestALogFileIsRotated(t *testing.T) {
 	dir := t.TempDir()
-	out := &output{stderr: &bytes.Buffer{}}
-	out.follow(config.LogFile{Path: filepath.Join(dir, "agent.log"), Alone: true, MaxMB: 1})
+	out := &logWriter{stderr: &bytes.Buffer{}}
+	out.configure(config.LogFile{Path: filepath.Join(dir, "agent.log"), Alone: true, MaxMB: 1})
 	line := strings.Repeat("x", 600<<10)
 	for range 2 {
 		_, _ = fmt.Fprintln(out, line)
 	}
-	out.follow(config.LogFile{})
+	out.configure(config.LogFile{})
 	if files, err := filepath.Glob(filepath.Join(dir, "agent*.log")); err != nil || len(files) != 2 {
 		t.Error(files, err)
 	}

@@ -25,14 +25,14 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
-	if err := command().ExecuteContext(ctx); err != nil {
+	if err := newRootCommand().ExecuteContext(ctx); err != nil {
 		fmt.Fprintln(os.Stderr, "fairlead-agent:", logs.Legible(err.Error()))
 		stop()
 		os.Exit(1)
 	}
 }
 
-func command() *cobra.Command {
+func newRootCommand() *cobra.Command {
 	var file string
 	root := &cobra.Command{
 		Use:   "fairlead-agent",
@@ -52,28 +52,28 @@ of its accounts, and runs the operations that Clouddriver requests.`,
 	}
 	root.PersistentFlags().StringVar(&file, "config", "",
 		"agent configuration `FILE` (default: fairlead-agent.yml or armory-agent.yml in /opt/fairlead/config or /opt/armory/config)")
-	root.AddCommand(configCommand(&file), leaveCommand(&file))
+	root.AddCommand(newConfigCommand(&file), newLeaveCommand(&file))
 	return root
 }
 
 func run(ctx context.Context, file string) error {
-	out := &output{stderr: os.Stderr}
+	out := &logWriter{stderr: os.Stderr}
 	for {
-		if err := serve(ctx, file, out); !errors.Is(err, agent.ErrConnectsAnew) || ctx.Err() != nil {
+		if err := runAgent(ctx, file, out); !errors.Is(err, agent.ErrConnectsAnew) || ctx.Err() != nil {
 			return err
 		}
 	}
 }
 
-func serve(ctx context.Context, file string, out *output) error {
+func runAgent(ctx context.Context, file string, out *logWriter) error {
 	source := config.Options{File: file}
 	settings, err := config.Load(source)
 	if err != nil {
 		return err
 	}
 	level := &slog.LevelVar{}
-	out.follow(settings.Logging.File)
-	log := logger(settings, level, out)
+	out.configure(settings.Logging.File)
+	log := setUpLogger(settings, level, out)
 	for _, line := range settings.Notes {
 		level := slog.LevelInfo
 		if line.Warning {
@@ -85,25 +85,25 @@ func serve(ctx context.Context, file string, out *output) error {
 	if err != nil {
 		return err
 	}
-	following, stop := context.WithCancel(context.WithoutCancel(ctx))
-	var follower sync.WaitGroup
-	follower.Go(func() { logs.FollowSignal(following, log) })
-	defer follower.Wait()
+	signalCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
+	var wg sync.WaitGroup
+	wg.Go(func() { logs.FollowSignal(signalCtx, log) })
+	defer wg.Wait()
 	defer stop()
 	return a.Run(ctx)
 }
 
 // load reads the configuration and makes the log of a command, which goes to standard error.
-func load(file string) (*config.Config, *slog.Logger, error) {
+func loadConfig(file string) (*config.Config, *slog.Logger, error) {
 	settings, err := config.Load(config.Options{File: file})
 	if err != nil {
 		return nil, nil, err
 	}
-	return settings, logger(settings, &slog.LevelVar{}, os.Stderr), nil
+	return settings, setUpLogger(settings, &slog.LevelVar{}, os.Stderr), nil
 }
 
 // logger makes the process's log, whose level may change.
-func logger(settings *config.Config, level *slog.LevelVar, out io.Writer) *slog.Logger {
+func setUpLogger(settings *config.Config, level *slog.LevelVar, out io.Writer) *slog.Logger {
 	level.Set(settings.Logging.Level)
 	log := settings.Logging.Logger(out, level)
 	slog.SetDefault(log)
@@ -112,8 +112,8 @@ func logger(settings *config.Config, level *slog.LevelVar, out io.Writer) *slog.
 	return log
 }
 
-func leaveCommand(file *string) *cobra.Command {
-	var patience time.Duration
+func newLeaveCommand(file *string) *cobra.Command {
+	var timeout time.Duration
 	leave := &cobra.Command{
 		Use:   "leave",
 		Short: "Remove this agent's accounts from Clouddriver",
@@ -125,15 +125,15 @@ func leaveCommand(file *string) *cobra.Command {
   fairlead-agent leave --config fairlead-agent.yml --timeout 5m`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			settings, log, err := load(*file)
+			settings, log, err := loadConfig(*file)
 			if err != nil {
 				return err
 			}
-			ctx, cancel := context.WithTimeout(cmd.Context(), patience)
+			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
 			return agent.Leave(ctx, settings, log)
 		},
 	}
-	leave.Flags().DurationVar(&patience, "timeout", time.Minute, "how long to keep retrying")
+	leave.Flags().DurationVar(&timeout, "timeout", time.Minute, "how long to keep retrying")
 	return leave
 }

@@ -24,7 +24,7 @@ func write(t *testing.T, content string) string {
 }
 
 func execute(arguments ...string) (string, error) {
-	c := command()
+	c := newRootCommand()
 	var out bytes.Buffer
 	c.SetOut(&out)
 	c.SetErr(&out)

@@ -15,7 +15,7 @@ import (
 
 // usable tells whether an account can be served with its credentials, as far as that shows without asking anybody,
 // and what is worth knowing about them.
-func usable(a config.Account, settings *config.Config) (notes []string, err error) {
+func validateCredentials(a config.Account, settings *config.Config) (notes []string, err error) {
 	switch {
 	case a.ServiceAccount:
 		return nil, nil // only the pod has it
@@ -28,12 +28,12 @@ func usable(a config.Account, settings *config.Config) (notes []string, err erro
 	if err != nil {
 		return nil, err
 	}
-	if over := access.Expired(time.Now()); over != "" {
-		return access.Notes, errors.New("kubeconfigFile " + a.KubeconfigFile + ": " + over + "; " + access.Remedy)
+	if expiry := access.Expired(time.Now()); expiry != "" {
+		return access.Notes, errors.New("kubeconfigFile " + a.KubeconfigFile + ": " + expiry + "; " + access.Remedy)
 	}
 	notes = access.Notes
 	if program := access.Config.ExecProvider; program != nil {
-		if _, missing := exec.LookPath(program.Command); missing != nil {
+		if _, lookErr := exec.LookPath(program.Command); lookErr != nil {
 			notes = append(notes, fmt.Sprintf("exec: %s is not installed on this machine; make sure that the agent image includes it",
 				program.Command))
 		}

@@ -20,51 +20,51 @@ import (
 
 const (
 	// maximumAssigned bounds them.
-	maximumAssigned = limits.AssignedAccounts
+	maxDynamicAccounts = limits.AssignedAccounts
 	// probeTime is how long an assigned account's API server may take to answer; the bridge waits a little longer.
-	probeTime = 12 * time.Second
+	probeTimeout = 12 * time.Second
 	// probesAtOnce bounds how many are asked at a time.
-	probesAtOnce = 32
+	maxConcurrentProbes = 32
 )
 
 // accounts are those of the configuration and those that were assigned; the configuration's come first. The lock is
 // held.
-func (f *Fleet) accounts(cfg *config.Config) []config.Account {
+func (f *Fleet) desiredAccounts(cfg *config.Config) []config.Account {
 	all := slices.Clone(cfg.Accounts)
-	for _, name := range slices.Sorted(maps.Keys(f.assigned)) {
-		if !named(cfg, name) {
-			all = append(all, f.assigned[name])
+	for _, name := range slices.Sorted(maps.Keys(f.dynamicAccounts)) {
+		if !isConfigured(cfg, name) {
+			all = append(all, f.dynamicAccounts[name])
 		}
 	}
 	return all
 }
 
 // named tells whether the configuration has an account of that name, however it is spelt.
-func named(cfg *config.Config, name string) bool {
+func isConfigured(cfg *config.Config, name string) bool {
 	return slices.ContainsFunc(cfg.Accounts, func(a config.Account) bool { return strings.EqualFold(a.Name, name) }) ||
 		slices.ContainsFunc(cfg.Refused, func(r config.Refused) bool { return strings.EqualFold(r.Name, name) })
 }
 
 // Take implements session.Assignments: the account is served once its API server has answered.
-func (f *Fleet) Take(a *linkv1.Assign) {
+func (f *Fleet) Assign(a *linkv1.Assign) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.following == nil {
+	if f.runCtx == nil {
 		return // the agent stops, or has not started: the bridge asks again
 	}
-	if f.wanted == nil {
-		f.wanted, f.assigned = map[string]uint64{}, map[string]config.Account{}
+	if f.latestRevisions == nil {
+		f.latestRevisions, f.dynamicAccounts = map[string]uint64{}, map[string]config.Account{}
 	}
-	f.wanted[a.GetAccount()] = a.GetRevision()
-	ctx, s := f.following, f.session
-	f.watchers.Go(func() {
-		err := f.take(ctx, a)
+	f.latestRevisions[a.GetAccount()] = a.GetRevision()
+	ctx, s := f.runCtx, f.session
+	f.wg.Go(func() {
+		err := f.addDynamicAccount(ctx, a)
 		if err == nil || ctx.Err() != nil {
 			return
 		}
 		f.log.Warn("cannot serve dynamic account", "account", a.GetAccount(), "revision", a.GetRevision(),
 			"error", err.Error())
-		s.RefuseAssigned(&linkv1.Assigned{
+		s.RejectAssignment(&linkv1.Assigned{
 			Account:  a.GetAccount(),
 			Revision: a.GetRevision(),
 			Problem:  strings.ToValidUTF8(err.Error(), "\uFFFD"),
@@ -73,28 +73,28 @@ func (f *Fleet) Take(a *linkv1.Assign) {
 }
 
 // take serves an assigned account, or says why not.
-func (f *Fleet) take(ctx context.Context, a *linkv1.Assign) error {
+func (f *Fleet) addDynamicAccount(ctx context.Context, a *linkv1.Assign) error {
 	f.mu.Lock()
-	cfg, settings, others := f.configured, f.settings, len(f.assigned)
-	_, known := f.assigned[a.GetAccount()]
-	m := f.members[a.GetAccount()]
-	served := known && m != nil && m.served != nil && m.account.Revision == a.GetRevision()
+	cfg, settings, count := f.cfg, f.settings, len(f.dynamicAccounts)
+	_, exists := f.dynamicAccounts[a.GetAccount()]
+	m := f.managed[a.GetAccount()]
+	served := exists && m != nil && m.served != nil && m.account.Revision == a.GetRevision()
 	f.mu.Unlock()
 	if served {
 		return nil // the bridge has not read yet that it is declared
 	}
-	if others >= maximumAssigned && !known {
-		return fmt.Errorf("cannot add the account: this agent has reached its limit of %d dynamic accounts", others)
+	if count >= maxDynamicAccounts && !exists {
+		return fmt.Errorf("cannot add the account: this agent has reached its limit of %d dynamic accounts", count)
 	}
 	account, err := config.Assigned(a)
 	if err != nil {
 		return err
 	}
-	if named(cfg, account.Name) {
+	if isConfigured(cfg, account.Name) {
 		return fmt.Errorf("name: account %q is already defined in the agent configuration", account.Name)
 	}
 	f.mu.Lock()
-	err = f.fits(account)
+	err = f.checkDeclarationSize(account)
 	f.mu.Unlock()
 	if err != nil {
 		return err
@@ -103,16 +103,16 @@ func (f *Fleet) take(ctx context.Context, a *linkv1.Assign) error {
 		return err
 	}
 	f.mu.Lock()
-	latest := f.wanted[account.Name] == account.Revision
-	if latest {
-		err = f.fits(account) // others have come meanwhile
-		latest = err == nil
+	isLatest := f.latestRevisions[account.Name] == account.Revision
+	if isLatest {
+		err = f.checkDeclarationSize(account) // others have come meanwhile
+		isLatest = err == nil
 	}
-	if latest {
-		f.assigned[account.Name] = account
+	if isLatest {
+		f.dynamicAccounts[account.Name] = account
 	}
 	f.mu.Unlock()
-	if latest {
+	if isLatest {
 		f.log.Info("dynamic account assigned", "account", account.Name, "revision", account.Revision)
 		f.reapply(ctx)
 	}
@@ -121,9 +121,9 @@ func (f *Fleet) take(ctx context.Context, a *linkv1.Assign) error {
 
 // fits tells whether the agent can declare an account beside those that it has: the session would leave one out. The
 // lock is held.
-func (f *Fleet) fits(account config.Account) error {
+func (f *Fleet) checkDeclarationSize(account config.Account) error {
 	bytes := link.DeclaredBytes(account.Link())
-	for name, m := range f.members {
+	for name, m := range f.managed {
 		switch {
 		case name == account.Name:
 		case m.served != nil:
@@ -132,9 +132,9 @@ func (f *Fleet) fits(account config.Account) error {
 			bytes += link.DeclaredBytes(m.account.Link())
 		}
 	}
-	for name, taken := range f.assigned {
-		if f.members[name] == nil && name != account.Name {
-			bytes += link.DeclaredBytes(taken.Link())
+	for name, assigned := range f.dynamicAccounts {
+		if f.managed[name] == nil && name != account.Name {
+			bytes += link.DeclaredBytes(assigned.Link())
 		}
 	}
 	if bytes > link.MaxDeclaredBytes {
@@ -144,14 +144,14 @@ func (f *Fleet) fits(account config.Account) error {
 	return nil
 }
 
-func (f *Fleet) probe(ctx context.Context, account config.Account, s settings) error {
+func (f *Fleet) probe(ctx context.Context, account config.Account, s sharedSettings) error {
 	select {
-	case f.probing <- struct{}{}:
+	case f.probeSlots <- struct{}{}:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	defer func() { <-f.probing }()
-	ctx, cancel := context.WithTimeout(ctx, probeTime)
+	defer func() { <-f.probeSlots }()
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	access, err := credentials.Load(ctx, credentials.Spec{Inline: account.Kubeconfig, Context: account.Context,
 		Insecure: account.Insecure}, credentials.Options{Log: f.log,
@@ -163,7 +163,7 @@ func (f *Fleet) probe(ctx context.Context, account config.Account, s settings) e
 		Log:            f.log,
 		Access:         access,
 		NoProxy:        s.noProxy,
-		RequestTimeout: s.timeout,
+		RequestTimeout: s.requestTimeout,
 		UserAgent:      "fairlead-agent/" + f.version,
 	})
 	if err != nil && !strings.Contains(err.Error(), access.Config.Host) { // some say which one it is
@@ -173,12 +173,12 @@ func (f *Fleet) probe(ctx context.Context, account config.Account, s settings) e
 }
 
 // Drop implements session.Assignments.
-func (f *Fleet) Drop(account string) {
+func (f *Fleet) Unassign(account string) {
 	f.mu.Lock()
-	_, served := f.assigned[account]
-	delete(f.assigned, account)
-	delete(f.wanted, account)
-	ctx := f.following
+	_, served := f.dynamicAccounts[account]
+	delete(f.dynamicAccounts, account)
+	delete(f.latestRevisions, account)
+	ctx := f.runCtx
 	f.mu.Unlock()
 	if served && ctx != nil {
 		f.log.Info("dynamic account unassigned", "account", account)

@@ -25,37 +25,37 @@ func TestAnAccountThatIsTakenBackPutsNoOldConfigurationInForce(t *testing.T) {
 	p.write("armory-agent.yml", `kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}]}`)
 	p.start()
 	p.fleet.mu.Lock()
-	p.fleet.assigned = map[string]config.Account{"given": {Name: "given"}}
+	p.fleet.dynamicAccounts = map[string]config.Account{"given": {Name: "given"}}
 	p.fleet.mu.Unlock()
 	p.eventually("the fleet runs", func() bool {
 		p.fleet.mu.Lock()
 		defer p.fleet.mu.Unlock()
-		return p.fleet.following != nil
+		return p.fleet.runCtx != nil
 	})
 
 	// A new file is being put in force while the bridge takes its account back.
-	p.fleet.applying.Lock()
+	p.fleet.applyMu.Lock()
 	dropped := make(chan struct{})
-	go func() { defer close(dropped); p.fleet.Drop("given") }()
+	go func() { defer close(dropped); p.fleet.Unassign("given") }()
 	p.eventually("the account is dropped", func() bool {
 		p.fleet.mu.Lock()
 		defer p.fleet.mu.Unlock()
-		return len(p.fleet.assigned) == 0
+		return len(p.fleet.dynamicAccounts) == 0
 	})
 	p.write("armory-agent.yml",
 		`kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}, {name: b, kubeconfigFile: DIR/b.kubeconfig}]}`)
 	newest := p.load()
-	p.fleet.arrange(t.Context(), newest)
-	p.fleet.applying.Unlock()
+	p.fleet.reconcile(t.Context(), newest)
+	p.fleet.applyMu.Unlock()
 	<-dropped
 
 	p.fleet.mu.Lock()
 	defer p.fleet.mu.Unlock()
-	if p.fleet.configured != newest || p.fleet.members["b"] == nil {
+	if p.fleet.cfg != newest || p.fleet.managed["b"] == nil {
 		t.Error("the configuration of before is in force again")
 	}
-	if len(p.fleet.removed) > 0 {
-		t.Errorf("removed: %v", p.fleet.removed)
+	if len(p.fleet.pendingRemovals) > 0 {
+		t.Errorf("removed: %v", p.fleet.pendingRemovals)
 	}
 }
 
@@ -66,12 +66,12 @@ func TestADefinitionThatIsNullIsRefused(t *testing.T) {
 }
 
 func TestTenTimesAsManyDynamicAccountsAsAnAgentTakes(t *testing.T) {
-	f := &Fleet{assigned: make(map[string]config.Account)}
+	f := &Fleet{dynamicAccounts: make(map[string]config.Account)}
 	for i := range limits.AssignedAccounts {
-		f.assigned[fmt.Sprint("given-", i)] = config.Account{}
+		f.dynamicAccounts[fmt.Sprint("given-", i)] = config.Account{}
 	}
 	for i := range 10 * limits.AssignedAccounts {
-		err := f.take(t.Context(), &linkv1.Assign{Account: fmt.Sprint("more-", i), Revision: 1})
+		err := f.addDynamicAccount(t.Context(), &linkv1.Assign{Account: fmt.Sprint("more-", i), Revision: 1})
 		if err == nil || !strings.Contains(err.Error(), "this agent has reached its limit of 5000 dynamic accounts") {
 			t.Fatalf("account %d: %v", i, err)
 		}
@@ -93,9 +93,9 @@ func given(t *testing.T, accounts map[string]config.Account) (*Fleet, []byte) {
 		t.Fatal(err)
 	}
 	return &Fleet{log: slog.New(slog.DiscardHandler), clouds: cloud.New(nil), shared: cluster.NewShared(),
-		schemas: execute.NewSchemas(), changed: make(chan struct{}, 1), members: map[string]*member{},
-		configured: &config.Config{}, assigned: accounts, wanted: map[string]uint64{},
-		probing: make(chan struct{}, probesAtOnce)}, kubeconfig
+		schemas: execute.NewSchemas(), changed: make(chan struct{}, 1), managed: map[string]*managedAccount{},
+		cfg: &config.Config{}, dynamicAccounts: accounts, latestRevisions: map[string]uint64{},
+		probeSlots: make(chan struct{}, maxConcurrentProbes)}, kubeconfig
 }
 
 func TestAnAgentWithTheMostDynamicAccountsTakesANewRevisionOfOne(t *testing.T) {
@@ -105,23 +105,23 @@ func TestAnAgentWithTheMostDynamicAccountsTakesANewRevisionOfOne(t *testing.T) {
 		accounts[name] = config.Account{Name: name, Revision: 1}
 	}
 	f, kubeconfig := given(t, accounts)
-	f.wanted["given-7"] = 2
-	err := f.take(t.Context(), &linkv1.Assign{Account: "given-7", Revision: 2, Definition: []byte("{}"),
+	f.latestRevisions["given-7"] = 2
+	err := f.addDynamicAccount(t.Context(), &linkv1.Assign{Account: "given-7", Revision: 2, Definition: []byte("{}"),
 		Kubeconfig: kubeconfig})
-	if err != nil || f.assigned["given-7"].Revision != 2 || len(f.assigned) != limits.AssignedAccounts {
-		t.Errorf("revision %d of %d accounts, %v", f.assigned["given-7"].Revision, len(f.assigned), err)
+	if err != nil || f.dynamicAccounts["given-7"].Revision != 2 || len(f.dynamicAccounts) != limits.AssignedAccounts {
+		t.Errorf("revision %d of %d accounts, %v", f.dynamicAccounts["given-7"].Revision, len(f.dynamicAccounts), err)
 	}
 }
 
 func TestAnAccountThatIsServedIsNotLookedAtAgain(t *testing.T) {
 	f, kubeconfig := given(t, map[string]config.Account{})
 	assign := &linkv1.Assign{Account: "a", Revision: 3, Definition: []byte("{}"), Kubeconfig: kubeconfig}
-	f.wanted["a"] = 3
-	if err := f.take(t.Context(), assign); err != nil || f.members["a"].served == nil {
+	f.latestRevisions["a"] = 3
+	if err := f.addDynamicAccount(t.Context(), assign); err != nil || f.managed["a"].served == nil {
 		t.Fatal("it is not served:", err)
 	}
-	f.probing = nil // to ask its API server would take for ever
-	if err := f.take(t.Context(), assign); err != nil {
+	f.probeSlots = nil // to ask its API server would take for ever
+	if err := f.addDynamicAccount(t.Context(), assign); err != nil {
 		t.Error(err)
 	}
 }
@@ -135,15 +135,15 @@ func TestADynamicAccountThatMakesTheDeclarationsTooLargeIsRefused(t *testing.T) 
 	}
 	f, kubeconfig := given(t, accounts)
 	for name, fits := range map[string]bool{"given-7": true, "one-more": false} {
-		f.wanted[name] = 2
-		err := f.take(t.Context(), &linkv1.Assign{Account: name, Revision: 2, Kubeconfig: kubeconfig,
+		f.latestRevisions[name] = 2
+		err := f.addDynamicAccount(t.Context(), &linkv1.Assign{Account: name, Revision: 2, Kubeconfig: kubeconfig,
 			Definition: fmt.Appendf(nil, `{"environment": %q}`, large)})
 		limit := fmt.Sprintf("exceed the limit of %d bytes", link.MaxDeclaredBytes)
 		if fits && err != nil || !fits && (err == nil || !strings.Contains(err.Error(), limit)) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if len(f.assigned) != 16 || f.assigned["given-7"].Revision != 2 {
-		t.Errorf("%d accounts, revision %d", len(f.assigned), f.assigned["given-7"].Revision)
+	if len(f.dynamicAccounts) != 16 || f.dynamicAccounts["given-7"].Revision != 2 {
+		t.Errorf("%d accounts, revision %d", len(f.dynamicAccounts), f.dynamicAccounts["given-7"].Revision)
 	}
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // sameSource tells whether two states of an account get their credentials in the same way.
-func sameSource(a, b config.Account) bool {
+func sameCredentialSource(a, b config.Account) bool {
 	source := func(a config.Account) config.Account {
 		return config.Account{
 			ServiceAccount:   a.ServiceAccount,
@@ -23,7 +23,7 @@ func sameSource(a, b config.Account) bool {
 }
 
 // sameWatch tells whether two states of an account watch the same, and show it in the same way.
-func sameWatch(a, b config.Account) bool {
+func sameWatchSettings(a, b config.Account) bool {
 	watch := func(a config.Account) config.Account {
 		return config.Account{
 			Namespaces:                       a.Namespaces,

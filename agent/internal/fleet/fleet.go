@@ -31,39 +31,39 @@ import (
 // take over from request to request; anything else starts its watches again. What is wrong with a change leaves the
 // account as it was.
 type Fleet struct {
-	log     *slog.Logger
-	version string
-	shared  *cluster.Shared
-	reads   *prometheus.CounterVec
-	schemas *execute.Schemas
-	clouds  *cloud.Cloud
+	log             *slog.Logger
+	version         string
+	shared          *cluster.Shared
+	credentialReads *prometheus.CounterVec
+	schemas         *execute.Schemas
+	clouds          *cloud.Cloud
 	// changed: the session is to be told.
 	changed chan struct{}
 	// watchers follow credentials, one for each account.
-	watchers sync.WaitGroup
+	wg sync.WaitGroup
 
 	mu       sync.Mutex
-	settings settings
+	settings sharedSettings
 	// reader reads secrets from where vault says; stopReader ends what keeps its tokens alive.
-	reader     *secrets.Reader
-	vault      *secrets.Vault
-	stopReader context.CancelFunc
-	members    map[string]*member
+	secretReader     *secrets.Reader
+	vault            *secrets.Vault
+	stopSecretReader context.CancelFunc
+	managed          map[string]*managedAccount
 	// refused are accounts that the configuration names and that cannot be served as it says.
-	refused map[string]string
+	rejected map[string]string
 	// configured is what the files say; assigned are the accounts that bridges gave to the agent, wanted the latest
 	// revisions of them, be they served yet or not.
-	configured *config.Config
-	assigned   map[string]config.Account
-	wanted     map[string]uint64
+	cfg             *config.Config
+	dynamicAccounts map[string]config.Account
+	latestRevisions map[string]uint64
 	// applying: one change at a time.
-	applying sync.Mutex
+	applyMu sync.Mutex
 	// probing bounds how many API servers of assigned accounts are asked at a time.
-	probing chan struct{}
+	probeSlots chan struct{}
 	// removed were taken out of the configuration, and the session was not told yet.
-	removed []string
+	pendingRemovals []string
 	// following is what credentials are followed until; nil before and after Run.
-	following context.Context
+	runCtx context.Context
 	// session is the argument of Run. It is set whenever following is.
 	session Session
 }
@@ -73,7 +73,7 @@ type Session interface {
 	// SetAccounts replaces the served accounts. The removed accounts are also deleted from Clouddriver.
 	SetAccounts(served []session.Account, removed []string) error
 	// RefuseAssigned reports why a dynamic account cannot be served.
-	RefuseAssigned(*linkv1.Assigned)
+	RejectAssignment(*linkv1.Assigned)
 }
 
 // Options configure a Fleet.
@@ -86,175 +86,179 @@ type Options struct {
 }
 
 // New returns a fleet with the accounts of cfg. It reads local credentials and makes no network requests.
-func New(cfg *config.Config, o Options) *Fleet {
+func New(cfg *config.Config, opts Options) *Fleet {
 	f := &Fleet{
-		log:      o.Log,
-		clouds:   cloud.New(nil),
-		version:  o.Version,
-		shared:   o.Shared,
-		reads:    credentials.NewReads(),
-		schemas:  execute.NewSchemas(),
-		changed:  make(chan struct{}, 1),
-		settings: settingsOf(cfg),
-		members:  map[string]*member{},
-		probing:  make(chan struct{}, probesAtOnce),
+		log:             opts.Log,
+		clouds:          cloud.New(nil),
+		version:         opts.Version,
+		shared:          opts.Shared,
+		credentialReads: credentials.NewReads(),
+		schemas:         execute.NewSchemas(),
+		changed:         make(chan struct{}, 1),
+		settings:        sharedSettingsFrom(cfg),
+		managed:         map[string]*managedAccount{},
+		probeSlots:      make(chan struct{}, maxConcurrentProbes),
 	}
 	f.apply(context.Background(), cfg)
 	return f
 }
 
 // settings are what all accounts share.
-type settings struct {
-	noProxy     bool
-	timeout     time.Duration
-	serverSide  config.ServerSideApply
-	as          config.Impersonation
-	execPlugins []string
-	refresh     time.Duration
+type sharedSettings struct {
+	noProxy         bool
+	requestTimeout  time.Duration
+	serverSide      config.ServerSideApply
+	impersonation   config.Impersonation
+	execPlugins     []string
+	refreshInterval time.Duration
 }
 
-func settingsOf(cfg *config.Config) settings {
-	return settings{noProxy: cfg.Kubernetes.NoProxy, timeout: cfg.Timeout, serverSide: cfg.Kubernetes.ServerSideApply,
-		as: cfg.Kubernetes.Impersonate, execPlugins: cfg.Kubernetes.ExecPlugins, refresh: cfg.Secrets.Refresh}
+func sharedSettingsFrom(cfg *config.Config) sharedSettings {
+	return sharedSettings{noProxy: cfg.Kubernetes.NoProxy, requestTimeout: cfg.Timeout,
+		serverSide:    cfg.Kubernetes.ServerSideApply,
+		impersonation: cfg.Kubernetes.Impersonate, execPlugins: cfg.Kubernetes.ExecPlugins,
+		refreshInterval: cfg.Secrets.Refresh}
 }
 
 // apply takes another configuration. Credentials that are at hand (files, the pod's own) are read at once.
 func (f *Fleet) apply(ctx context.Context, cfg *config.Config) {
-	f.applying.Lock()
-	defer f.applying.Unlock()
-	f.arrange(ctx, cfg)
+	f.applyMu.Lock()
+	defer f.applyMu.Unlock()
+	f.reconcile(ctx, cfg)
 }
 
 // reapply takes the configuration in force again, because the assigned accounts changed. It is read once nobody else
 // can put another one in force.
 func (f *Fleet) reapply(ctx context.Context) {
-	f.applying.Lock()
-	defer f.applying.Unlock()
+	f.applyMu.Lock()
+	defer f.applyMu.Unlock()
 	f.mu.Lock()
-	cfg := f.configured
+	cfg := f.cfg
 	f.mu.Unlock()
-	f.arrange(ctx, cfg)
+	f.reconcile(ctx, cfg)
 }
 
 // arrange makes the members those of a configuration. applying is held.
-func (f *Fleet) arrange(ctx context.Context, cfg *config.Config) {
+func (f *Fleet) reconcile(ctx context.Context, cfg *config.Config) {
 	f.mu.Lock()
-	fresh := f.update(cfg)
+	needCredentials := f.updateAccounts(cfg)
 	f.mu.Unlock()
-	for _, m := range fresh {
+	for _, m := range needCredentials {
 		if m.account.KubeconfigSecret == nil {
-			if access, other := m.keeper.Look(ctx); other {
-				f.renew(m, access)
+			if access, changed := m.refresher.Look(ctx); changed {
+				f.applyCredentials(m, access)
 			}
 		}
-		f.follow(m)
+		f.startRefresh(m)
 	}
-	f.poke()
+	f.notifyChanged()
 }
 
 // update decides what becomes of each account, and returns the members whose credentials are still to be read. The lock
 // is held.
-func (f *Fleet) update(cfg *config.Config) (fresh []*member) {
-	f.configured = cfg
-	settings := settingsOf(cfg)
-	all := !reflect.DeepEqual(f.settings, settings)
+func (f *Fleet) updateAccounts(cfg *config.Config) (needCredentials []*managedAccount) {
+	f.cfg = cfg
+	settings := sharedSettingsFrom(cfg)
+	settingsChanged := !reflect.DeepEqual(f.settings, settings)
 	f.settings = settings
-	moved := f.readFrom(cfg.Secrets.Vault)
-	next := make(map[string]*member, len(cfg.Accounts)+len(f.assigned))
-	for _, account := range f.accounts(cfg) {
-		m := f.members[account.Name]
-		if m == nil || all || !sameSource(m.account, account) || moved && account.KubeconfigSecret != nil {
-			m = f.replace(m, account)
-			fresh = append(fresh, m)
+	vaultChanged := f.updateSecretReader(cfg.Secrets.Vault)
+	next := make(map[string]*managedAccount, len(cfg.Accounts)+len(f.dynamicAccounts))
+	for _, account := range f.desiredAccounts(cfg) {
+		m := f.managed[account.Name]
+		if m == nil || settingsChanged || !sameCredentialSource(m.account, account) || vaultChanged &&
+			account.KubeconfigSecret != nil {
+			m = f.replaceAccount(m, account)
+			needCredentials = append(needCredentials, m)
 		} else {
-			f.change(m, account)
+			f.updateAccount(m, account)
 		}
 		if m.served != nil {
-			m.declare()
+			m.updateDeclaration()
 		}
 		next[account.Name] = m
 	}
-	f.refuse(cfg, next)
-	for name, m := range f.members {
+	f.recordRejected(cfg, next)
+	for name, m := range f.managed {
 		if next[name] == nil {
-			f.remove(m)
+			f.removeAccount(m)
 		}
 	}
-	f.members = next
+	f.managed = next
 	for _, m := range next {
-		f.trouble(m)
+		f.reportProblems(m)
 	}
-	return fresh
+	return needCredentials
 }
 
 // replace makes a member whose credentials are read in another way than before; was is nil for a new account. Until
 // they are read, the account is served as it was. The lock is held.
-func (f *Fleet) replace(was *member, account config.Account) *member {
-	m := f.join(account)
-	if was != nil {
-		was.stopFollowing()
-		m.served, m.cluster, m.former, m.told = was.served, was.cluster, was.former, was.told
-		m.stale = was.cluster != nil
-		m.level.set(m.told.GetLogLevel())
+func (f *Fleet) replaceAccount(previous *managedAccount, account config.Account) *managedAccount {
+	m := f.newManagedAccount(account)
+	if previous != nil {
+		previous.stopRefresh()
+		m.served, m.cluster, m.previousClusterID, m.bridgeSettings = previous.served, previous.cluster,
+			previous.previousClusterID, previous.bridgeSettings
+		m.stale = previous.cluster != nil
+		m.logLevel.set(m.bridgeSettings.GetLogLevel())
 	}
 	return m
 }
 
 // change gives a member its account as it is now. Its watches begin again only if they are others. The lock is held.
-func (f *Fleet) change(m *member, account config.Account) {
-	same := sameWatch(m.account, account)
+func (f *Fleet) updateAccount(m *managedAccount, account config.Account) {
+	same := sameWatchSettings(m.account, account)
 	m.account = account
 	if same {
 		return
 	}
-	if access, _ := m.keeper.Current(); access != nil {
-		f.rebuild(m, access)
+	if access, _ := m.refresher.Current(); access != nil {
+		f.rebuildCluster(m, access)
 	}
 }
 
 // remove ends a member. The lock is held.
-func (f *Fleet) remove(m *member) {
-	m.stopFollowing()
+func (f *Fleet) removeAccount(m *managedAccount) {
+	m.stopRefresh()
 	if m.cluster != nil {
 		m.cluster.Retire()
 	}
 	if m.account.Revision != 0 {
 		return // whether it leaves Clouddriver is the bridge's to say
 	}
-	f.removed = append(f.removed, m.account.Name)
+	f.pendingRemovals = append(f.pendingRemovals, m.account.Name)
 	f.log.Info("account removed from the configuration", "account", m.account.Name)
 }
 
-func (f *Fleet) poke() {
+func (f *Fleet) notifyChanged() {
 	wake.Up(f.changed)
 }
 
 // gather is how long changes are collected before the session is told: two thousand accounts that read their
 // credentials at one moment are declared a few times, not two thousand times.
-const gather = 100 * time.Millisecond
+const debounceDelay = 100 * time.Millisecond
 
 // Run follows credentials and tells the session what is served, until ctx ends.
 func (f *Fleet) Run(ctx context.Context, s Session) error {
-	f.applying.Lock() // a change reads the credentials of new members itself, and follows them then
+	f.applyMu.Lock() // a change reads the credentials of new members itself, and follows them then
 	f.mu.Lock()
-	f.following, f.session = ctx, s
-	f.keepReader()
-	members := slices.Collect(maps.Values(f.members))
+	f.runCtx, f.session = ctx, s
+	f.startSecretReader()
+	accounts := slices.Collect(maps.Values(f.managed))
 	f.mu.Unlock()
-	for _, m := range members {
-		f.follow(m)
+	for _, m := range accounts {
+		f.startRefresh(m)
 	}
-	f.applying.Unlock()
+	f.applyMu.Unlock()
 	defer func() {
 		f.mu.Lock()
-		f.following = nil
-		if f.stopReader != nil {
-			f.stopReader()
+		f.runCtx = nil
+		if f.stopSecretReader != nil {
+			f.stopSecretReader()
 		}
 		f.mu.Unlock()
-		f.watchers.Wait()
+		f.wg.Wait()
 	}()
-	var told []session.Account
+	var lastReported []session.Account
 	for {
 		select {
 		case <-ctx.Done():
@@ -264,16 +268,16 @@ func (f *Fleet) Run(ctx context.Context, s Session) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(gather):
+		case <-time.After(debounceDelay):
 		}
-		served, removed := f.present()
-		if len(removed) == 0 && sameServed(told, served) {
+		served, removed := f.takeUpdate()
+		if len(removed) == 0 && sameServed(lastReported, served) {
 			continue
 		}
 		if err := s.SetAccounts(served, removed); err != nil {
 			return err
 		}
-		told = served
+		lastReported = served
 	}
 }
 
@@ -286,26 +290,26 @@ func sameServed(a, b []session.Account) bool {
 }
 
 // present returns what the session is to serve, and what left since it was asked last.
-func (f *Fleet) present() ([]session.Account, []string) {
+func (f *Fleet) takeUpdate() ([]session.Account, []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	removed := f.removed
-	f.removed = nil
-	return f.serving(), removed
+	removed := f.pendingRemovals
+	f.pendingRemovals = nil
+	return f.servedLocked(), removed
 }
 
 // Served returns the accounts that can be served now, sorted by name.
 func (f *Fleet) Served() []session.Account {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.serving()
+	return f.servedLocked()
 }
 
 // serving lists what is served, in the order of names. The lock is held.
-func (f *Fleet) serving() []session.Account {
+func (f *Fleet) servedLocked() []session.Account {
 	var list []session.Account
-	for _, name := range slices.Sorted(maps.Keys(f.members)) {
-		if m := f.members[name]; m.served != nil {
+	for _, name := range slices.Sorted(maps.Keys(f.managed)) {
+		if m := f.managed[name]; m.served != nil {
 			list = append(list, *m.served)
 		}
 	}

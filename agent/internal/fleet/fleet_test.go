@@ -103,9 +103,9 @@ func (p *place) start() *Reloader {
 	cfg := p.load()
 	log := slog.New(slog.DiscardHandler)
 	p.fleet = &Fleet{log: log, clouds: cloud.New(nil), shared: cluster.NewShared(), schemas: execute.NewSchemas(),
-		changed: make(chan struct{}, 1), settings: settingsOf(cfg), members: map[string]*member{}}
+		changed: make(chan struct{}, 1), settings: sharedSettingsFrom(cfg), managed: map[string]*managedAccount{}}
 	p.fleet.apply(p.t.Context(), cfg)
-	_ = p.SetAccounts(p.fleet.present())
+	_ = p.SetAccounts(p.fleet.takeUpdate())
 	r := NewReloader(cfg, p.fleet, ReloadOptions{Source: p.source(), Level: p.level, Log: log,
 		Connected: func() bool { return true }})
 	ctx, stop := context.WithCancel(context.WithoutCancel(p.t.Context()))
@@ -130,7 +130,7 @@ func (p *place) SetAccounts(served []session.Account, removed []string) error {
 }
 
 // RefuseAssigned implements Session.
-func (*place) RefuseAssigned(*linkv1.Assigned) {}
+func (*place) RejectAssignment(*linkv1.Assigned) {}
 
 // records tells accounts apart: they are others once an account was started anew.
 func (p *place) records() map[string]*cats.Inventory {
@@ -219,7 +219,7 @@ func TestWhatIsWrongLeavesInForceWhatWas(t *testing.T) {
 		}
 	}
 	metrics := prometheus.NewRegistry()
-	metrics.MustRegister(r.metrics(p.fleet.all)...)
+	metrics.MustRegister(r.configCollectors(p.fleet.statuses)...)
 	families, err := metrics.Gather()
 	if err != nil {
 		t.Fatal(err)
@@ -251,15 +251,15 @@ func TestWhatIsWrongLeavesInForceWhatWas(t *testing.T) {
 	told := p.told
 	p.mu.Unlock()
 	r.reload(t.Context(), false)
-	p.fleet.poke()
+	p.fleet.notifyChanged()
 	p.eventually("the fleet has looked", func() bool { return len(p.fleet.changed) == 0 })
 	p.mu.Lock()
 	if p.told != told {
 		t.Errorf("the session was told %d times, before %d", p.told, told)
 	}
 	p.mu.Unlock()
-	if all := p.fleet.all(); !strings.Contains(all[0].problem, "the account's configuration was not applied") ||
-		all[0].state() != "troubled" || all[1].state() != "served" {
+	if all := p.fleet.statuses(); !strings.Contains(all[0].problem, "the account's configuration was not applied") ||
+		all[0].stateLabel() != "troubled" || all[1].stateLabel() != "served" {
 		t.Errorf("%+v", all)
 	}
 	p.write("armory-agent.yml", "kubernetes: {accounts: []}")
@@ -324,14 +324,14 @@ func TestCredentialsThatChangeStartNothingAnewUnlessTheyAreForAnotherServer(t *t
 	p.eventually("the token is another one", func() bool {
 		p.fleet.mu.Lock()
 		defer p.fleet.mu.Unlock()
-		access, _ := p.fleet.members["a"].keeper.Current()
+		access, _ := p.fleet.managed["a"].refresher.Current()
 		return access.Config.BearerToken == "rotated"
 	})
 	if p.records()["a"] != before["a"] {
 		t.Error("another token started the account anew")
 	}
 	p.write("a.kubeconfig", "nonsense")
-	p.eventually("the account is troubled", func() bool { return p.fleet.all()[0].state() == "troubled" })
+	p.eventually("the account is troubled", func() bool { return p.fleet.statuses()[0].stateLabel() == "troubled" })
 	if p.records()["a"] != before["a"] {
 		t.Error("a broken kubeconfig started the account anew")
 	}
@@ -357,8 +357,8 @@ func TestAnAccountWhoseClusterWasReplacedIsStartedAnew(t *testing.T) {
 		`kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}, {name: b, kubeconfigFile: DIR/b.kubeconfig}]}`)
 	p.start()
 	before := p.records()
-	p.fleet.replaced("a")
-	p.fleet.replaced("gone")
+	p.fleet.onClusterReplaced("a")
+	p.fleet.onClusterReplaced("gone")
 	p.eventually("the account is started anew", func() bool { return p.records()["a"] != before["a"] })
 	if p.records()["b"] != before["b"] {
 		t.Error("another account was started anew")
@@ -375,7 +375,7 @@ func TestAnAccountComesOnceItsCredentialsCanBeRead(t *testing.T) {
 	if got := names(p.records()); !cmp.Equal(got, []string{"a"}) {
 		t.Fatal(got)
 	}
-	if all := p.fleet.all(); all[1].state() != "waiting" || !strings.Contains(all[1].problem,
+	if all := p.fleet.statuses(); all[1].stateLabel() != "waiting" || !strings.Contains(all[1].problem,
 		"no contexts or clusters are defined") {
 		t.Errorf("%+v", all[1])
 	}
@@ -401,10 +401,10 @@ func TestASlipInAnAccountsNameTakesNothingOut(t *testing.T) {
 		if now := p.records(); now["a"] != before["a"] || now["b"] != before["b"] || len(removed) > 0 {
 			t.Errorf("%s: %v are served, removed %v", slip, names(now), removed)
 		}
-		if !slices.ContainsFunc(p.fleet.all(), func(s standing) bool {
-			return s.name == "a" && s.state() == "troubled" && strings.Contains(s.problem, "armory-agent.yml:1: ")
+		if !slices.ContainsFunc(p.fleet.statuses(), func(s accountStatus) bool {
+			return s.name == "a" && s.stateLabel() == "troubled" && strings.Contains(s.problem, "armory-agent.yml:1: ")
 		}) {
-			t.Errorf("%s: %+v", slip, p.fleet.all())
+			t.Errorf("%s: %+v", slip, p.fleet.statuses())
 		}
 		p.write("armory-agent.yml",
 			`kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}, {name: b, kubeconfigFile: DIR/b.kubeconfig}]}`)

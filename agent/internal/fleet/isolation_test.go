@@ -149,7 +149,7 @@ func (c *crowd) run(names ...string) {
 	c.fleet.mu.Lock()
 	defer c.fleet.mu.Unlock()
 	for _, name := range names {
-		cluster, sink := c.fleet.members[name].cluster, &seen{live: map[cats.Type]bool{}, at: map[string]time.Time{}}
+		cluster, sink := c.fleet.managed[name].cluster, &seen{live: map[cats.Type]bool{}, at: map[string]time.Time{}}
 		c.sinks[name] = sink
 		cluster.CacheBy(&linkv1.CachePolicy{})
 		ctx, stop := context.WithCancel(context.WithoutCancel(c.t.Context()))
@@ -192,7 +192,7 @@ func (c *crowd) measure(names []string) (freshness, reads []time.Duration) {
 func (c *crowd) cluster(name string) *cluster.Cluster {
 	c.fleet.mu.Lock()
 	defer c.fleet.mu.Unlock()
-	return c.fleet.members[name].cluster
+	return c.fleet.managed[name].cluster
 }
 
 // listings counts how often the agent listed kinds of accounts and began watches, but for what measure read.

@@ -12,8 +12,8 @@ import (
 func TestAnAccountsLogHasTheLevelThatTheBridgeGivesIt(t *testing.T) {
 	var out bytes.Buffer
 	process := slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelInfo}))
-	own := &ownLevel{}
-	log := own.of(process).With("account", "prod").WithGroup("g")
+	own := &accountLogLevel{}
+	log := own.wrap(process).With("account", "prod").WithGroup("g")
 	says := func(level string) string {
 		out.Reset()
 		own.set(level)
@@ -57,7 +57,7 @@ func TestSettingsOfTheBridgeStayWhenAnAccountsCredentialsAndWatchesAreOthers(t *
 	level := func() bool {
 		p.fleet.mu.Lock()
 		defer p.fleet.mu.Unlock()
-		return p.fleet.members["prod"].log.Enabled(t.Context(), slog.LevelDebug)
+		return p.fleet.managed["prod"].log.Enabled(t.Context(), slog.LevelDebug)
 	}
 	if !level() {
 		t.Error("the level is not in force")

@@ -17,46 +17,46 @@ import (
 )
 
 // member is one account.
-type member struct {
-	account config.Account
-	keeper  *credentials.Keeper
+type managedAccount struct {
+	account   config.Account
+	refresher *credentials.Keeper
 	// stop ends the following of its credentials.
-	stop context.CancelFunc
+	cancelRefresh context.CancelFunc
 	// served is nil until credentials could be read; cluster is its cluster.
 	served  *session.Account
 	cluster *cluster.Cluster
 	// former is what the cluster was before the account's credentials led to another one.
-	former []string
+	previousClusterID []string
 	// stale: the cluster is not as the account says now, because its new credentials could not be read yet.
 	stale bool
 	// problem of the present credentials that only using them showed.
 	problem string
 	// told is what the bridge's configuration says about the account; nil: nothing yet. level is what it says about its
 	// log.
-	told  *linkv1.AccountSettings
-	level *ownLevel
-	log   *slog.Logger
+	bridgeSettings *linkv1.AccountSettings
+	logLevel       *accountLogLevel
+	log            *slog.Logger
 }
 
 // join makes a member. The lock is held.
-func (f *Fleet) join(account config.Account) *member {
+func (f *Fleet) newManagedAccount(account config.Account) *managedAccount {
 	spec := credentials.Spec{InCluster: account.ServiceAccount, File: account.KubeconfigFile,
 		Secret: account.KubeconfigSecret, Inline: account.Kubeconfig, Context: account.Context,
 		Insecure: account.Insecure}
-	level := &ownLevel{}
-	log := level.of(f.log)
-	m := &member{account: account, level: level, log: log}
-	m.keeper = credentials.New(account.Name, spec, credentials.Options{
+	level := &accountLogLevel{}
+	log := level.wrap(f.log)
+	m := &managedAccount{account: account, logLevel: level, log: log}
+	m.refresher = credentials.New(account.Name, spec, credentials.Options{
 		Policy:  credentials.Policy{ExecPlugins: f.settings.execPlugins, Cloud: f.clouds},
-		Secrets: f.reader,
-		Refresh: f.settings.refresh,
-		Reads:   f.reads,
+		Secrets: f.secretReader,
+		Refresh: f.settings.refreshInterval,
+		Reads:   f.credentialReads,
 		Log:     log,
 		Troubled: func() {
 			f.mu.Lock()
 			defer f.mu.Unlock()
-			if f.members[account.Name] == m {
-				f.trouble(m)
+			if f.managed[account.Name] == m {
+				f.reportProblems(m)
 			}
 		},
 	})
@@ -64,146 +64,146 @@ func (f *Fleet) join(account config.Account) *member {
 }
 
 // configure takes what the bridge says about serving an account.
-func (f *Fleet) configure(account string, told *linkv1.AccountSettings) {
+func (f *Fleet) applyBridgeSettings(account string, settings *linkv1.AccountSettings) {
 	f.mu.Lock()
-	m := f.members[account]
-	if m == nil || proto.Equal(m.told, told) {
+	m := f.managed[account]
+	if m == nil || proto.Equal(m.bridgeSettings, settings) {
 		f.mu.Unlock()
 		return
 	}
-	news := m.told != nil || !proto.Equal(told, &linkv1.AccountSettings{})
-	m.told = told
-	m.level.set(told.GetLogLevel())
+	shouldLog := m.bridgeSettings != nil || !proto.Equal(settings, &linkv1.AccountSettings{})
+	m.bridgeSettings = settings
+	m.logLevel.set(settings.GetLogLevel())
 	if m.cluster != nil {
-		m.cluster.Limit(told)
+		m.cluster.Limit(settings)
 	}
 	f.mu.Unlock()
-	if news {
+	if shouldLog {
 		f.log.Info("applying account settings from the bridge configuration", "account", account,
-			"settings", told.String())
+			"settings", settings.String())
 	}
 }
 
-func (m *member) stopFollowing() {
-	if m.stop != nil {
-		m.stop()
+func (m *managedAccount) stopRefresh() {
+	if m.cancelRefresh != nil {
+		m.cancelRefresh()
 	}
 }
 
 // follow keeps a member's credentials up to date, once run has begun.
-func (f *Fleet) follow(m *member) {
+func (f *Fleet) startRefresh(m *managedAccount) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.following == nil || m.stop != nil || f.members[m.account.Name] != m {
+	if f.runCtx == nil || m.cancelRefresh != nil || f.managed[m.account.Name] != m {
 		return
 	}
 	var ctx context.Context
-	ctx, m.stop = context.WithCancel(f.following)
-	f.watchers.Go(func() { m.keeper.Run(ctx, func(access *credentials.Access) { f.renew(m, access) }) })
+	ctx, m.cancelRefresh = context.WithCancel(f.runCtx)
+	f.wg.Go(func() { m.refresher.Run(ctx, func(access *credentials.Access) { f.applyCredentials(m, access) }) })
 }
 
 // renew gives a member other credentials.
-func (f *Fleet) renew(m *member, access *credentials.Access) {
+func (f *Fleet) applyCredentials(m *managedAccount, access *credentials.Access) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.members[m.account.Name] != m {
+	if f.managed[m.account.Name] != m {
 		return
 	}
 	if m.cluster != nil && !m.stale {
 		err := m.cluster.Renew(access)
 		if err == nil {
 			m.problem = ""
-			f.trouble(m)
-			m.declare()
-			f.poke()
+			f.reportProblems(m)
+			m.updateDeclaration()
+			f.notifyChanged()
 			return
 		}
 		if !errors.Is(err, cluster.ErrOtherServer) {
-			f.complain(m, err)
+			f.recordCredentialsError(m, err)
 			return
 		}
 		f.log.Warn("account's credentials are for a different API server; relisting all resources",
 			"account", m.account.Name, "error", err.Error())
 	}
-	f.rebuild(m, access)
-	f.poke()
+	f.rebuildCluster(m, access)
+	f.notifyChanged()
 }
 
 // rebuild gives a member another cluster, which starts anew. The lock is held.
-func (f *Fleet) rebuild(m *member, access *credentials.Access) {
+func (f *Fleet) rebuildCluster(m *managedAccount, access *credentials.Access) {
 	a := m.account
 	c, err := cluster.New(a, cluster.Options{
 		Log:            m.log,
 		Access:         access,
-		Refused:        m.keeper.Poke,
-		Recognised:     func() { f.recognised(a.Name) },
-		Replaced:       func() { f.replaced(a.Name) },
+		Refused:        m.refresher.Poke,
+		Recognised:     func() { f.onClusterIdentified(a.Name) },
+		Replaced:       func() { f.onClusterReplaced(a.Name) },
 		Shared:         f.shared,
 		NoProxy:        f.settings.noProxy,
-		RequestTimeout: f.settings.timeout,
+		RequestTimeout: f.settings.requestTimeout,
 		UserAgent:      "fairlead-agent/" + f.version,
 	})
 	if err != nil {
-		f.complain(m, err)
+		f.recordCredentialsError(m, err)
 		return
 	}
-	if was := m.cluster; was != nil {
-		if !c.Continues(was) {
-			m.former = was.Identity()
+	if previous := m.cluster; previous != nil {
+		if !c.Continues(previous) {
+			m.previousClusterID = previous.Identity()
 		}
-		was.Retire()
+		previous.Retire()
 	}
-	c.Limit(m.told)
+	c.Limit(m.bridgeSettings)
 	m.cluster, m.stale, m.problem = c, false, ""
-	f.trouble(m)
+	f.reportProblems(m)
 	m.served = &session.Account{
 		Records: cats.NewInventory(a.Name, cats.Options{OnlySpinnakerManaged: a.OnlySpinnakerManaged,
 			AllApplicationRelationships: a.CacheAllApplicationRelationships}),
 		Cluster: c,
 		Executor: execute.New(c, execute.Options{Log: m.log, Schemas: f.schemas, ServerSide: f.settings.serverSide,
-			As: f.settings.as}),
+			As: f.settings.impersonation}),
 		Log:       m.log,
-		Configure: func(told *linkv1.AccountSettings) { f.configure(a.Name, told) },
+		Configure: func(settings *linkv1.AccountSettings) { f.applyBridgeSettings(a.Name, settings) },
 	}
-	m.declare()
+	m.updateDeclaration()
 }
 
 // declare has the session declare the account as it is now.
-func (m *member) declare() {
+func (m *managedAccount) updateDeclaration() {
 	next := *m.served
 	next.Declared = m.account.Link()
-	next.Declared.Cluster, next.Declared.FormerCluster = m.cluster.Identity(), m.former
+	next.Declared.Cluster, next.Declared.FormerCluster = m.cluster.Identity(), m.previousClusterID
 	m.served = &next
 }
 
 // recognised has an account declared anew whose cluster has said who it is.
-func (f *Fleet) recognised(account string) {
+func (f *Fleet) onClusterIdentified(account string) {
 	f.mu.Lock()
-	if m := f.members[account]; m != nil && m.served != nil {
-		m.declare()
+	if m := f.managed[account]; m != nil && m.served != nil {
+		m.updateDeclaration()
 	}
 	f.mu.Unlock()
-	f.poke()
+	f.notifyChanged()
 }
 
 // replaced starts an account anew whose API server is another cluster's by now.
-func (f *Fleet) replaced(account string) {
+func (f *Fleet) onClusterReplaced(account string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	m := f.members[account]
+	m := f.managed[account]
 	if m == nil || m.cluster == nil {
 		return
 	}
-	if access, _ := m.keeper.Current(); access != nil {
-		f.rebuild(m, access)
-		f.poke()
+	if access, _ := m.refresher.Current(); access != nil {
+		f.rebuildCluster(m, access)
+		f.notifyChanged()
 	}
 }
 
 // complain notes that credentials cannot be used. The lock is held.
-func (f *Fleet) complain(m *member, err error) {
+func (f *Fleet) recordCredentialsError(m *managedAccount, err error) {
 	m.problem = err.Error()
-	f.trouble(m)
+	f.reportProblems(m)
 	f.log.Error("cannot use the account's credentials", "account", m.account.Name, "error", m.problem,
 		"served_as_before", m.served != nil)
 }

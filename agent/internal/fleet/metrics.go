@@ -8,13 +8,13 @@ import (
 // the bridge's reason for each account that it has rejected.
 func (r *Reloader) Collectors(rejected func() map[string]string) []prometheus.Collector {
 	f := r.fleet
-	list := r.metrics(func() []standing { return judged(f.all(), rejected()) })
+	list := r.configCollectors(func() []accountStatus { return withBridgeRejections(f.statuses(), rejected()) })
 	list = append(list, f.shared.Collectors()...)
-	return append(list, newWatches(f), f.reads)
+	return append(list, newWatchCollector(f), f.credentialReads)
 }
 
 // metrics are those of configuration and accounts; all are the accounts as they stand.
-func (r *Reloader) metrics(all func() []standing) []prometheus.Collector {
+func (r *Reloader) configCollectors(statuses func() []accountStatus) []prometheus.Collector {
 	gauge := func(name, help string, labels prometheus.Labels, value func() float64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: labels}, value)
 	}
@@ -30,30 +30,30 @@ func (r *Reloader) metrics(all func() []standing) []prometheus.Collector {
 			}),
 		gauge("fairlead_agent_config_applied_timestamp_seconds", "Time when the current configuration was applied.", nil,
 			func() float64 {
-				return float64(r.Status().Applied.UnixMilli()) / 1000
+				return float64(r.Status().AppliedAt.UnixMilli()) / 1000
 			}),
 	}
 	for _, state := range []string{"served", "waiting", "troubled", "refused"} {
 		list = append(list, gauge("fairlead_agent_accounts",
 			"Configured accounts, by state: served, waiting (for credentials), troubled (served, "+
 				"but with a configuration or credentials problem), or refused (rejected by the agent or the bridge).",
-			prometheus.Labels{"state": state}, func() float64 { return float64(count(all())[state]) }))
+			prometheus.Labels{"state": state}, func() float64 { return float64(countByState(statuses())[state]) }))
 	}
 	return list
 }
 
 // watches shows the kinds of all accounts, summed: by account they would be too many.
-type watches struct {
+type watchCollector struct {
 	fleet *Fleet
 
 	states, objects, relists, resumes *prometheus.Desc
 }
 
-func newWatches(f *Fleet) *watches {
+func newWatchCollector(f *Fleet) *watchCollector {
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc("fairlead_agent_"+name, help, labels, nil)
 	}
-	return &watches{
+	return &watchCollector{
 		fleet:   f,
 		states:  desc("watches", "Watched kinds across all accounts, by watch state.", "state"),
 		objects: desc("objects", "Resources across all accounts, as of the last complete list of each kind."),
@@ -67,16 +67,16 @@ func newWatches(f *Fleet) *watches {
 var watchStates = []string{"listing", "live", "waiting", "resting", "forbidden", "gone", "unknown"}
 
 // Describe implements prometheus.Collector.
-func (w *watches) Describe(out chan<- *prometheus.Desc) {
+func (w *watchCollector) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{w.states, w.objects, w.relists, w.resumes} {
 		out <- d
 	}
 }
 
 // Collect implements prometheus.Collector.
-func (w *watches) Collect(out chan<- prometheus.Metric) {
+func (w *watchCollector) Collect(out chan<- prometheus.Metric) {
 	states, objects, relists, resumes := map[string]int{}, 0, 0, 0
-	for _, a := range w.fleet.all() {
+	for _, a := range w.fleet.statuses() {
 		if a.served == nil {
 			continue
 		}

@@ -13,20 +13,20 @@ func TestAccountsAreShownAsDynamicAndAsRefusedIfTheyAre(t *testing.T) {
 	p.write("armory-agent.yml", `kubernetes: {accounts: [{name: own, kubeconfigFile: DIR/a.kubeconfig}]}`)
 	p.start()
 	p.fleet.mu.Lock()
-	p.fleet.assigned = map[string]config.Account{"given": {Name: "given", KubeconfigFile: p.file("b.kubeconfig"),
+	p.fleet.dynamicAccounts = map[string]config.Account{"given": {Name: "given", KubeconfigFile: p.file("b.kubeconfig"),
 		Revision: 7}}
 	p.fleet.mu.Unlock()
 	p.fleet.apply(t.Context(), p.load())
 
-	all := judged(p.fleet.all(), map[string]string{"own": "its token is for others"})
-	list := shown(all)
+	all := withBridgeRejections(p.fleet.statuses(), map[string]string{"own": "its token is for others"})
+	list := toServerAccounts(all)
 	if len(list) != 2 || list[0].Config.Name != "given" || !list[0].Config.Dynamic || list[1].Config.Dynamic {
 		t.Errorf("%+v", list)
 	}
 	if !strings.Contains(list[1].State.Error, "the bridge rejected the account: its token is for others") {
 		t.Errorf("%+v", list[1].State)
 	}
-	if counts := count(all); counts["served"] != 1 || counts["refused"] != 1 {
+	if counts := countByState(all); counts["served"] != 1 || counts["refused"] != 1 {
 		t.Error(counts)
 	}
 }

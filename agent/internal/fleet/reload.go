@@ -20,13 +20,13 @@ import (
 const (
 	// lookInterval is between two looks at the configuration's files. A change counts once two looks have seen the
 	// same, so that no half of a file that is being written does.
-	lookInterval = 500 * time.Millisecond
+	pollInterval = 500 * time.Millisecond
 	// retryRefused is how often a configuration is read again while it is refused in part: what it lacks (a mounted
 	// file) may have come.
-	retryRefused = 10 * time.Second
+	rejectedRetryInterval = 10 * time.Second
 	// lonely is how long an agent is without a session before it takes another way to its bridge: reconnects are
 	// ordinary, and beginning anew lists everything again.
-	lonely = 30 * time.Second
+	bridgeSwitchDelay = 30 * time.Second
 )
 
 // ErrConnectionChanged is returned by Reloader.Run when the agent is disconnected and its bridge connection settings
@@ -41,12 +41,12 @@ type Reloader struct {
 	level  *slog.LevelVar
 	log    *slog.Logger
 	// started is the configuration that the process began with.
-	started *config.Config
+	initial *config.Config
 	// connected tells whether there is a session, or operations of a former one; moved: the files have another
 	// clouddriver section than it began with.
-	connected func() bool
-	moved     atomic.Bool
-	reloads   *prometheus.CounterVec
+	connected         func() bool
+	connectionChanged atomic.Bool
+	reloads           *prometheus.CounterVec
 
 	mu    sync.Mutex
 	state server.Config
@@ -64,12 +64,12 @@ type ReloadOptions struct {
 }
 
 // NewReloader returns a reloader for f, which was created from the configuration started.
-func NewReloader(started *config.Config, f *Fleet, o ReloadOptions) *Reloader {
+func NewReloader(initial *config.Config, f *Fleet, opts ReloadOptions) *Reloader {
 	r := &Reloader{
-		source: o.Source, fleet: f, level: o.Level, log: o.Log, started: started, connected: o.Connected,
+		source: opts.Source, fleet: f, level: opts.Level, log: opts.Log, initial: initial, connected: opts.Connected,
 		reloads: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "fairlead_agent_config_reloads_total",
 			Help: "Configuration reloads, by outcome."}, []string{"outcome"}),
-		state: server.Config{Files: started.Files, Applied: time.Now()},
+		state: server.Config{Files: initial.Files, AppliedAt: time.Now()},
 	}
 	r.reloads.WithLabelValues("applied")
 	r.reloads.WithLabelValues("refused")
@@ -78,10 +78,10 @@ func NewReloader(started *config.Config, f *Fleet, o ReloadOptions) *Reloader {
 
 // Run looks at the files until ctx ends, or it returns ErrConnectionChanged.
 func (r *Reloader) Run(ctx context.Context) error {
-	inForce, seen := r.started.Fingerprint, ""
-	ticker := time.NewTicker(lookInterval)
+	applied, lastSeen := r.initial.Fingerprint, ""
+	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
-	retry, alone := time.Now().Add(retryRefused), time.Now()
+	retryAt, lastConnectedAt := time.Now().Add(rejectedRetryInterval), time.Now()
 	for {
 		select {
 		case <-ctx.Done():
@@ -89,42 +89,42 @@ func (r *Reloader) Run(ctx context.Context) error {
 		case <-ticker.C:
 		}
 		if r.connected() {
-			alone = time.Now()
+			lastConnectedAt = time.Now()
 		}
-		if r.moved.Load() && time.Since(alone) > lonely {
+		if r.connectionChanged.Load() && time.Since(lastConnectedAt) > bridgeSwitchDelay {
 			r.log.Info("restarting the agent because it is disconnected and its bridge connection settings have changed")
 			return ErrConnectionChanged
 		}
-		now := r.look()
-		settled := now == seen
-		seen = now
-		again := time.Now().After(retry) && r.fleet.hasRefused()
-		if !settled || now == inForce && !again {
+		current := r.fingerprint()
+		stable := current == lastSeen
+		lastSeen = current
+		shouldRetry := time.Now().After(retryAt) && r.fleet.hasRejectedAccounts()
+		if !stable || current == applied && !shouldRetry {
 			continue
 		}
-		changed := now != inForce
-		inForce, retry = now, time.Now().Add(retryRefused)
+		changed := current != applied
+		applied, retryAt = current, time.Now().Add(rejectedRetryInterval)
 		r.reload(ctx, changed)
 	}
 }
 
 // look tells contents apart; what cannot be read looks like its error.
-func (r *Reloader) look() string {
-	print, err := config.Fingerprint(r.source)
+func (r *Reloader) fingerprint() string {
+	fingerprint, err := config.Fingerprint(r.source)
 	if err != nil {
 		return "error: " + err.Error()
 	}
-	return print
+	return fingerprint
 }
 
 // reload reads the configuration, and puts it in force unless something is wrong with it.
 func (r *Reloader) reload(ctx context.Context, changed bool) {
 	cfg, err := config.Load(r.source)
 	if err == nil {
-		err = r.accident(cfg)
+		err = r.checkAccidentalRemoval(cfg)
 	}
 	if err != nil {
-		r.moved.Store(false)
+		r.connectionChanged.Store(false)
 		if changed {
 			r.reloads.WithLabelValues("refused").Inc()
 			r.log.Error("configuration rejected; keeping the previous configuration", "error", err.Error())
@@ -138,10 +138,10 @@ func (r *Reloader) reload(ctx context.Context, changed bool) {
 	if r.level != nil {
 		r.level.Set(cfg.Logging.Level)
 	}
-	r.moved.Store(!reflect.DeepEqual(r.started.Clouddriver, cfg.Clouddriver))
-	waiting := untilRestart(r.started, cfg)
+	r.connectionChanged.Store(!reflect.DeepEqual(r.initial.Clouddriver, cfg.Clouddriver))
+	needRestart := sectionsRequiringRestart(r.initial, cfg)
 	r.mu.Lock()
-	r.state = server.Config{Files: cfg.Files, Applied: time.Now(), AfterRestart: waiting}
+	r.state = server.Config{Files: cfg.Files, AppliedAt: time.Now(), AfterRestart: needRestart}
 	r.mu.Unlock()
 	if !changed {
 		return
@@ -153,37 +153,37 @@ func (r *Reloader) reload(ctx context.Context, changed bool) {
 			r.log.Warn("configuration", "key", n.Key, "note", n.Text, "accounts", n.Accounts)
 		}
 	}
-	if len(waiting) > 0 {
-		r.log.Warn("some configuration changes require an agent restart", "sections", waiting)
+	if len(needRestart) > 0 {
+		r.log.Warn("some configuration changes require an agent restart", "sections", needRestart)
 	}
 }
 
 // accident tells a configuration that would take out every account, though nobody says so.
-func (r *Reloader) accident(cfg *config.Config) error {
+func (r *Reloader) checkAccidentalRemoval(cfg *config.Config) error {
 	switch {
-	case len(r.started.Files) > 0 && len(cfg.Files) == 0:
-		return fmt.Errorf("the configuration no longer exists (previously loaded from %s)", strings.Join(r.started.Files, ", "))
-	case !cfg.AccountsGiven && r.fleet.serves():
+	case len(r.initial.Files) > 0 && len(cfg.Files) == 0:
+		return fmt.Errorf("the configuration no longer exists (previously loaded from %s)", strings.Join(r.initial.Files, ", "))
+	case !cfg.AccountsGiven && r.fleet.hasConfiguredAccounts():
 		return errors.New("kubernetes.accounts is missing; set `accounts: []` to remove all accounts from Clouddriver")
 	}
 	return nil
 }
 
 // untilRestart lists sections that differ and that only a start reads.
-func untilRestart(started, cfg *config.Config) []string {
+func sectionsRequiringRestart(initial, cfg *config.Config) []string {
 	var list []string
 	for _, section := range []struct {
 		name      string
 		was, will any
 	}{
-		{"clouddriver", started.Clouddriver, cfg.Clouddriver},
-		{"kubernetes.reconnectTimeoutMs", started.Kubernetes.Reconnect, cfg.Kubernetes.Reconnect},
-		{"server", started.Server, cfg.Server},
-		{"prometheus", started.Prometheus, cfg.Prometheus},
-		{"pprof", started.Pprof, cfg.Pprof},
-		{"logging.format", started.Logging.Format, cfg.Logging.Format},
-		{"logging.file", started.Logging.File, cfg.Logging.File},
-		{"zoneId", started.Zone, cfg.Zone},
+		{"clouddriver", initial.Clouddriver, cfg.Clouddriver},
+		{"kubernetes.reconnectTimeoutMs", initial.Kubernetes.Reconnect, cfg.Kubernetes.Reconnect},
+		{"server", initial.Server, cfg.Server},
+		{"prometheus", initial.Prometheus, cfg.Prometheus},
+		{"pprof", initial.Pprof, cfg.Pprof},
+		{"logging.format", initial.Logging.Format, cfg.Logging.Format},
+		{"logging.file", initial.Logging.File, cfg.Logging.File},
+		{"zoneId", initial.Zone, cfg.Zone},
 	} {
 		if !reflect.DeepEqual(section.was, section.will) {
 			list = append(list, section.name)

@@ -111,14 +111,14 @@ func (v *vaultPlace) put(user string) {
 func (v *vaultPlace) token() string {
 	v.fleet.mu.Lock()
 	defer v.fleet.mu.Unlock()
-	access, _ := v.fleet.members["prod"].keeper.Current()
+	access, _ := v.fleet.managed["prod"].refresher.Current()
 	return access.Config.BearerToken
 }
 
 // asks reads something of the cluster as an operation would.
 func (v *vaultPlace) asks() error {
 	v.fleet.mu.Lock()
-	cluster := v.fleet.members["prod"].cluster
+	cluster := v.fleet.managed["prod"].cluster
 	v.fleet.mu.Unlock()
 	ctx, cancel := context.WithTimeout(v.t.Context(), time.Minute)
 	defer cancel()
@@ -154,11 +154,11 @@ func TestAKubeconfigInVaultIsRotatedWithoutARestartAndOutlivesVault(t *testing.T
 	v.eventually("the new credentials are in use", func() bool { return v.token() != former && v.asks() == nil })
 
 	v.away.Store(true)
-	v.eventually("the problem is told", func() bool { return v.fleet.all()[0].state() == "troubled" })
+	v.eventually("the problem is told", func() bool { return v.fleet.statuses()[0].stateLabel() == "troubled" })
 	if err := v.asks(); err != nil {
 		t.Error("while Vault is away:", err)
 	}
-	if text := v.fleet.all()[0].problem; !strings.Contains(text, "encryptedFile:vault!e:secret!p:prod!k:kubeconfig") {
+	if text := v.fleet.statuses()[0].problem; !strings.Contains(text, "encryptedFile:vault!e:secret!p:prod!k:kubeconfig") {
 		t.Error(text)
 	}
 	v.away.Store(false)
@@ -168,7 +168,7 @@ func TestAKubeconfigInVaultIsRotatedWithoutARestartAndOutlivesVault(t *testing.T
 		t.Fatal(err)
 	}
 	v.eventually("the newest credentials are in use", func() bool {
-		return v.asks() == nil && v.fleet.all()[0].state() == "served"
+		return v.asks() == nil && v.fleet.statuses()[0].stateLabel() == "served"
 	})
 	if v.records()["prod"] != before {
 		t.Error("the account was started anew")
@@ -181,8 +181,8 @@ func TestAnAccountWhoseVaultIsAwayAtTheStartComesWithVault(t *testing.T) {
 	v.away.Store(true)
 	v.start()
 	v.eventually("the problem is told", func() bool {
-		all := v.fleet.all()
-		return all[0].state() == "waiting" && strings.Contains(all[0].problem, "log in to Vault")
+		all := v.fleet.statuses()
+		return all[0].stateLabel() == "waiting" && strings.Contains(all[0].problem, "log in to Vault")
 	})
 	v.away.Store(false)
 	v.eventually("the account is served", func() bool { return len(v.records()) == 1 && v.asks() == nil })
@@ -198,7 +198,7 @@ func TestAnotherVaultIsFoundWithoutARestart(t *testing.T) {
 	v.write("armory-agent.yml", strings.Replace(string(content), "http://127.0.0.1", "http://nowhere.invalid:1/", 1))
 	r := v.start()
 	v.eventually("the problem is told", func() bool {
-		return strings.Contains(v.fleet.all()[0].problem, "log in to Vault")
+		return strings.Contains(v.fleet.statuses()[0].problem, "log in to Vault")
 	})
 	v.write("armory-agent.yml", string(content))
 	v.eventually("the account is served", func() bool { return len(v.records()) == 1 && v.asks() == nil })

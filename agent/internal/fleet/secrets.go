@@ -8,8 +8,8 @@ import (
 )
 
 // readFrom has secrets read from there; true: that is another place than before. The lock is held.
-func (f *Fleet) readFrom(vault *secrets.Vault) bool {
-	if f.reader != nil && reflect.DeepEqual(f.vault, vault) {
+func (f *Fleet) updateSecretReader(vault *secrets.Vault) bool {
+	if f.secretReader != nil && reflect.DeepEqual(f.vault, vault) {
 		return false
 	}
 	reader, err := secrets.New(secrets.Options{Vault: vault, Cloud: f.clouds})
@@ -18,21 +18,21 @@ func (f *Fleet) readFrom(vault *secrets.Vault) bool {
 		f.log.Error("cannot apply the new secrets settings; keeping the previous settings", "error", err.Error())
 		return false
 	}
-	f.reader, f.vault = reader, vault
-	f.keepReader()
+	f.secretReader, f.vault = reader, vault
+	f.startSecretReader()
 	return true
 }
 
 // keepReader keeps the tokens of the present reader alive, once run has begun. The lock is held.
-func (f *Fleet) keepReader() {
-	if f.stopReader != nil {
-		f.stopReader()
+func (f *Fleet) startSecretReader() {
+	if f.stopSecretReader != nil {
+		f.stopSecretReader()
 	}
-	if f.following == nil || f.reader == nil {
+	if f.runCtx == nil || f.secretReader == nil {
 		return
 	}
 	var ctx context.Context
-	ctx, f.stopReader = context.WithCancel(f.following)
-	reader := f.reader
-	f.watchers.Go(func() { reader.Run(ctx) })
+	ctx, f.stopSecretReader = context.WithCancel(f.runCtx)
+	reader := f.secretReader
+	f.wg.Go(func() { reader.Run(ctx) })
 }

@@ -51,13 +51,13 @@ func TestWhatIsWrongWithCredentialsShowsInEachView(t *testing.T) {
 				!strings.Contains(text, "s3cret")
 		}
 		p.eventually("GET /accounts shows: "+c.problem,
-			func() bool { return shows(shown(p.fleet.all())[0].State.Error) })
+			func() bool { return shows(toServerAccounts(p.fleet.statuses())[0].State.Error) })
 		p.eventually("the bridge is told: "+c.problem, func() bool {
 			text,
 				is := told.problem.Load().(string)
 			return is && shows(text)
 		})
-		if got := count(p.fleet.all()); got[c.state] != 1 {
+		if got := countByState(p.fleet.statuses()); got[c.state] != 1 {
 			t.Errorf("%s: counted are %v", c.problem, got)
 		}
 	}

@@ -24,29 +24,29 @@ type Command struct {
 	// Refresh is how long a token is used; 0: until a connection fails.
 	Refresh time.Duration
 
-	mu    sync.Mutex
-	token string
-	at    time.Time
+	mu        sync.Mutex
+	token     string
+	lastRunAt time.Time
 }
 
 const (
 	commandTimeout = 30 * time.Second
 	// commandPause is the least time between two runs that fail, so that a broken program does not keep the processor
 	// busy.
-	commandPause = time.Second
+	commandRetryDelay = time.Second
 	// tokenBytes bounds what a program may print; what does not fit into a header is of no use.
-	tokenBytes = limits.TokenBytes
+	maxTokenBytes = limits.TokenBytes
 )
 
 // Token returns the token; it runs the program if there is none, or the one that there is is old.
 func (c *Command) Token(ctx context.Context) (string, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.token != "" && (c.Refresh <= 0 || time.Since(c.at) < c.Refresh) {
+	if c.token != "" && (c.Refresh <= 0 || time.Since(c.lastRunAt) < c.Refresh) {
 		return c.token, nil
 	}
-	if c.token == "" && !c.at.IsZero() {
-		if wait := commandPause - time.Since(c.at); wait > 0 {
+	if c.token == "" && !c.lastRunAt.IsZero() {
+		if wait := commandRetryDelay - time.Since(c.lastRunAt); wait > 0 {
 			select {
 			case <-ctx.Done():
 				return "", ctx.Err()
@@ -55,7 +55,7 @@ func (c *Command) Token(ctx context.Context) (string, error) {
 		}
 	}
 	token, err := c.run(ctx)
-	c.token, c.at = token, time.Now()
+	c.token, c.lastRunAt = token, time.Now()
 	if err != nil {
 		return "", fmt.Errorf("clouddriver.auth.tokenCommand %s: %w", c.Path, err)
 	}
@@ -63,7 +63,7 @@ func (c *Command) Token(ctx context.Context) (string, error) {
 }
 
 // Forget has the program run again: the token was not taken.
-func (c *Command) Forget() {
+func (c *Command) Invalidate() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.token = ""
@@ -73,21 +73,21 @@ func (c *Command) run(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	command := exec.CommandContext(ctx, c.Path, c.Args...)
-	var out, complaint limited
-	command.Stdout, command.Stderr = &out, &complaint
+	var stdout, stderr limitedBuffer
+	command.Stdout, command.Stderr = &stdout, &stderr
 	command.WaitDelay = time.Second
 	if err := command.Run(); err != nil {
 		if ctx.Err() != nil {
 			return "", fmt.Errorf("the command did not finish within %s", commandTimeout)
 		}
 		// Its standard output may hold half a token; what it complains of is for people.
-		return "", fmt.Errorf("%w: %s", err, strings.TrimSpace(complaint.String()))
+		return "", fmt.Errorf("%w: %s", err, strings.TrimSpace(stderr.String()))
 	}
-	return c.read(out.String(), out.full)
+	return c.parseToken(stdout.String(), stdout.truncated)
 }
 
 // read takes the token out of what the program printed. more: that was longer than a token may be.
-func (c *Command) read(text string, more bool) (string, error) {
+func (c *Command) parseToken(text string, truncated bool) (string, error) {
 	text = strings.TrimSpace(text)
 	if c.JSON || strings.HasPrefix(text, "{") {
 		var object struct{ Token string }
@@ -99,7 +99,7 @@ func (c *Command) read(text string, more bool) (string, error) {
 	if text == "" {
 		return "", errors.New("the output contains no token")
 	}
-	if more || strings.ContainsAny(text, " \t\r\n") {
+	if truncated || strings.ContainsAny(text, " \t\r\n") {
 		return "", errors.New("the output contains other text besides the token; set format: json if the command prints an object with a \"token\" field")
 	}
 	if strings.ContainsFunc(text, func(r rune) bool { return r < '!' || r > '~' }) {
@@ -109,21 +109,21 @@ func (c *Command) read(text string, more bool) (string, error) {
 }
 
 // limited keeps the first bytes. The buffer is not embedded: its ReadFrom would take everything.
-type limited struct {
-	kept bytes.Buffer
-	full bool
+type limitedBuffer struct {
+	buf       bytes.Buffer
+	truncated bool
 }
 
-func (l *limited) String() string { return l.kept.String() }
+func (l *limitedBuffer) String() string { return l.buf.String() }
 
 // Write implements io.Writer.
-func (l *limited) Write(p []byte) (int, error) {
-	room := tokenBytes - l.kept.Len()
-	if len(p) > room {
-		l.full = true
-		l.kept.Write(p[:room])
+func (l *limitedBuffer) Write(p []byte) (int, error) {
+	remaining := maxTokenBytes - l.buf.Len()
+	if len(p) > remaining {
+		l.truncated = true
+		l.buf.Write(p[:remaining])
 	} else {
-		l.kept.Write(p)
+		l.buf.Write(p)
 	}
 	return len(p), nil
 }

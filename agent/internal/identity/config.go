@@ -14,37 +14,37 @@ import (
 )
 
 // KeyPassword returns a function that reads the password of the client key, or nil if the key has no password.
-func (t *SecretCache) KeyPassword(in *config.Identity) func() ([]byte, error) {
-	if in.ClientKeyPasswordFile == "" {
-		return t.Password(in.ClientKeyPassword)
+func (c *SecretCache) KeyPassword(auth *config.Identity) func() ([]byte, error) {
+	if auth.ClientKeyPasswordFile == "" {
+		return c.Password(auth.ClientKeyPassword)
 	}
 	return func() ([]byte, error) {
-		content, err := textfile.Secret(in.ClientKeyPasswordFile)
+		content, err := textfile.Secret(auth.ClientKeyPasswordFile)
 		return []byte(content), err
 	}
 }
 
 // NewKeep returns the configured storage for an enrolled certificate, or nil if none is configured.
-func NewKeep(in *config.Identity) (Keep, error) {
-	if in.CertificateFile != "" {
-		return FileKeep(in.CertificateFile), nil
+func NewStore(auth *config.Identity) (Store, error) {
+	if auth.CertificateFile != "" {
+		return FileStore(auth.CertificateFile), nil
 	}
-	if in.CertificateSecret == "" {
+	if auth.CertificateSecret == "" {
 		return nil, nil
 	}
-	access, err := rest.InClusterConfig()
+	restConfig, err := rest.InClusterConfig()
 	if err != nil {
 		return nil, fmt.Errorf("clouddriver.auth.certificateSecret: %w; use certificateFile when the agent runs outside a cluster", err)
 	}
-	namespace, err := ownNamespace()
+	namespace, err := podNamespace()
 	if err != nil {
 		return nil, fmt.Errorf("clouddriver.auth.certificateSecret: %w", err)
 	}
-	return NewSecretKeep(access, namespace, in.CertificateSecret)
+	return NewSecretStore(restConfig, namespace, auth.CertificateSecret)
 }
 
 // ownNamespace is that of the pod.
-func ownNamespace() (string, error) {
+func podNamespace() (string, error) {
 	if namespace := os.Getenv("POD_NAMESPACE"); namespace != "" {
 		return namespace, nil
 	}
@@ -65,4 +65,4 @@ type StaticBearer struct {
 func (b StaticBearer) Token(context.Context) (string, error) { return b.Secrets.Token(b.Source) }
 
 // Forget implements session.Bearer.
-func (StaticBearer) Forget() {}
+func (StaticBearer) Invalidate() {}

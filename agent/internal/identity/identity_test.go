@@ -54,15 +54,15 @@ func sign(t *testing.T, request []byte) [][]byte {
 func TestACertificateIsRenewedInTimeWhateverTheClockSays(t *testing.T) {
 	ctx := t.Context()
 	c := identity.NewCredential(nil, "agent")
-	if have, due := c.Certificate(time.Now()); have != nil || !due || c.Kept() {
+	if have, due := c.Certificate(time.Now()); have != nil || !due || c.IsPersistent() {
 		t.Error("there is something at the beginning")
 	}
-	request, former, err := c.Request(ctx)
+	request, former, err := c.CreateCSR(ctx)
 	if err != nil || former != nil {
 		t.Fatal(former, err)
 	}
 	now := time.Now()
-	if err := c.Accept(ctx, now, "flt_one", sign(t, request), 24*time.Hour, 16*time.Hour); err != nil {
+	if err := c.SetCertificate(ctx, now, "flt_one", sign(t, request), 24*time.Hour, 16*time.Hour); err != nil {
 		t.Fatal(err)
 	}
 	for after, want := range map[time.Duration][2]bool{time.Hour: {true, false}, 17 * time.Hour: {true, true},
@@ -72,27 +72,27 @@ func TestACertificateIsRenewedInTimeWhateverTheClockSays(t *testing.T) {
 			t.Errorf("after %s: %v, %v", after, have != nil, due)
 		}
 	}
-	if !c.Due().Equal(now.Add(16 * time.Hour)) {
-		t.Errorf("due at %s", c.Due())
+	if !c.RenewAt().Equal(now.Add(16 * time.Hour)) {
+		t.Errorf("due at %s", c.RenewAt())
 	}
 	// The next request is by the same key, and names the certificate.
-	again, former, err := c.Request(ctx)
+	again, former, err := c.CreateCSR(ctx)
 	if err != nil || former == nil {
 		t.Fatal(err)
 	}
-	if err := c.Accept(ctx, now, "flt_one", sign(t, again), time.Hour, time.Hour); err != nil {
+	if err := c.SetCertificate(ctx, now, "flt_one", sign(t, again), time.Hour, time.Hour); err != nil {
 		t.Error(err)
 	}
 	other := identity.NewCredential(nil, "other")
-	strange, _, _ := other.Request(ctx)
-	if err := c.Accept(ctx, now, "flt_one", sign(t, strange), time.Hour, time.Hour); err == nil ||
+	strange, _, _ := other.CreateCSR(ctx)
+	if err := c.SetCertificate(ctx, now, "flt_one", sign(t, strange), time.Hour, time.Hour); err == nil ||
 		!strings.Contains(err.Error(), "does not match the agent's private key") {
 		t.Errorf("another's certificate: %v", err)
 	}
-	if err := c.Accept(ctx, now, "flt_one", nil, time.Hour, time.Hour); err == nil {
+	if err := c.SetCertificate(ctx, now, "flt_one", nil, time.Hour, time.Hour); err == nil {
 		t.Error("no certificate was taken")
 	}
-	c.Drop()
+	c.DropCertificate()
 	if have, due := c.Certificate(now); have != nil || !due {
 		t.Error("it was not dropped")
 	}
@@ -107,7 +107,8 @@ func TestAKeptCertificateOutlivesItsProcess(t *testing.T) {
 	for i := range requests {
 		group.Go(func() {
 			var err error
-			if requests[i], _, err = identity.NewCredential(identity.FileKeep(file), "agent").Request(ctx); err != nil {
+			if requests[i], _, err = identity.NewCredential(identity.FileStore(file), "agent").
+				CreateCSR(ctx); err != nil {
 				t.Error(err)
 			}
 		})
@@ -125,26 +126,26 @@ func TestAKeptCertificateOutlivesItsProcess(t *testing.T) {
 			t.Fatal("they have different keys")
 		}
 	}
-	c := identity.NewCredential(identity.FileKeep(file), "agent")
-	request, _, err := c.Request(ctx)
+	c := identity.NewCredential(identity.FileStore(file), "agent")
+	request, _, err := c.CreateCSR(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Accept(ctx, time.Now(), "flt_one", sign(t, request), 24*time.Hour, 16*time.Hour); err != nil {
+	if err := c.SetCertificate(ctx, time.Now(), "flt_one", sign(t, request), 24*time.Hour, 16*time.Hour); err != nil {
 		t.Fatal(err)
 	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("mode %v, %v", info.Mode(), err)
 	}
-	next := identity.NewCredential(identity.FileKeep(file), "agent")
+	next := identity.NewCredential(identity.FileStore(file), "agent")
 	if err := next.Load(ctx); err != nil {
 		t.Fatal(err)
 	}
 	have, due := next.Certificate(time.Now())
-	if have == nil || due || !next.Kept() {
+	if have == nil || due || !next.IsPersistent() {
 		t.Errorf("after a restart: %v, due %v", have, due)
 	}
-	if !next.IsOf("flt_one") || next.IsOf("flt_two") {
+	if !next.MatchesToken("flt_one") || next.MatchesToken("flt_two") {
 		t.Error("it is not known which token it was given for")
 	}
 	if left, err := filepath.Glob(filepath.Join(filepath.Dir(file), ".fairlead-*")); err != nil || len(left) > 0 {
@@ -158,14 +159,14 @@ func TestAKeptCertificateOutlivesItsProcess(t *testing.T) {
 		},
 	} {
 		prepare()
-		if err := identity.NewCredential(identity.FileKeep(file), "agent").Load(ctx); err == nil ||
+		if err := identity.NewCredential(identity.FileStore(file), "agent").Load(ctx); err == nil ||
 			!strings.Contains(err.Error(), want) ||
 			!strings.Contains(err.Error(), "clouddriver.auth.certificateFile "+file) {
 			t.Errorf("%v, want %q", err, want)
 		}
 		_ = os.Chmod(file, 0o600)
 	}
-	if _, _, err := identity.NewCredential(identity.FileKeep("/nowhere/x.pem"), "agent").Request(ctx); err == nil {
+	if _, _, err := identity.NewCredential(identity.FileStore("/nowhere/x.pem"), "agent").CreateCSR(ctx); err == nil {
 		t.Error("a key was kept nowhere")
 	}
 }
@@ -187,7 +188,7 @@ func TestATokenCommandRunsWhenItIsNeededAndNeverTellsItsToken(t *testing.T) {
 			t.Errorf("%q, %v", token, err)
 		}
 	}
-	c.Forget()
+	c.Invalidate()
 	if token, err := c.Token(ctx); err != nil || token != "token-2" {
 		t.Errorf("after it was not taken: %q, %v", token, err)
 	}

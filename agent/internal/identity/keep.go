@@ -17,24 +17,24 @@ import (
 )
 
 // Keep is where a key and its certificate outlive the process, as PEM. Its String names the place for people.
-type Keep interface {
+type Store interface {
 	fmt.Stringer
 	// Load returns what is there, nil if nothing is.
 	Load(ctx context.Context) ([]byte, error)
 	// Offer stores a text unless there is one already, and returns the one that is there.
-	Offer(ctx context.Context, text []byte) ([]byte, error)
+	SaveIfAbsent(ctx context.Context, data []byte) ([]byte, error)
 	// Save replaces what is there.
-	Save(ctx context.Context, text []byte) error
+	Save(ctx context.Context, data []byte) error
 }
 
 // FileKeep keeps in a file that its owner alone can read.
-type FileKeep string
+type FileStore string
 
 // String implements Keep.
-func (f FileKeep) String() string { return "clouddriver.auth.certificateFile " + string(f) }
+func (f FileStore) String() string { return "clouddriver.auth.certificateFile " + string(f) }
 
 // Load implements Keep.
-func (f FileKeep) Load(context.Context) ([]byte, error) {
+func (f FileStore) Load(context.Context) ([]byte, error) {
 	info, err := os.Stat(string(f))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -49,8 +49,8 @@ func (f FileKeep) Load(context.Context) ([]byte, error) {
 }
 
 // Offer implements Keep.
-func (f FileKeep) Offer(ctx context.Context, text []byte) ([]byte, error) {
-	temporary, err := f.write(text)
+func (f FileStore) SaveIfAbsent(ctx context.Context, data []byte) ([]byte, error) {
+	temporary, err := f.writeTemp(data)
 	if err != nil {
 		return nil, err
 	}
@@ -63,20 +63,20 @@ func (f FileKeep) Offer(ctx context.Context, text []byte) ([]byte, error) {
 }
 
 // Save implements Keep.
-func (f FileKeep) Save(_ context.Context, text []byte) error {
-	temporary, err := f.write(text)
+func (f FileStore) Save(_ context.Context, data []byte) error {
+	temporary, err := f.writeTemp(data)
 	if err != nil {
 		return err
 	}
 	return os.Rename(temporary, string(f))
 }
 
-func (f FileKeep) write(text []byte) (string, error) {
+func (f FileStore) writeTemp(data []byte) (string, error) {
 	temporary, err := os.CreateTemp(filepath.Dir(string(f)), ".fairlead-certificate-*") // made with mode 0600
 	if err != nil {
 		return "", err
 	}
-	_, err = temporary.Write(text)
+	_, err = temporary.Write(data)
 	if err := errors.Join(err, temporary.Sync(), temporary.Close()); err != nil {
 		return "", errors.Join(err, os.Remove(temporary.Name()))
 	}
@@ -84,68 +84,68 @@ func (f FileKeep) write(text []byte) (string, error) {
 }
 
 // secretField holds the text in a Secret.
-const secretField = "certificate.pem"
+const secretDataKey = "certificate.pem"
 
 // SecretKeep keeps in a Secret, which the agent's service account must be allowed to get, create and update.
-type SecretKeep struct {
+type SecretStore struct {
 	secrets         typedv1.SecretInterface
 	namespace, name string
 }
 
 // NewSecretKeep returns a place in a Secret of a cluster.
-func NewSecretKeep(config *rest.Config, namespace, name string) (*SecretKeep, error) {
+func NewSecretStore(config *rest.Config, namespace, name string) (*SecretStore, error) {
 	client, err := typedv1.NewForConfig(config)
 	if err != nil {
 		return nil, err
 	}
-	return &SecretKeep{secrets: client.Secrets(namespace), namespace: namespace, name: name}, nil
+	return &SecretStore{secrets: client.Secrets(namespace), namespace: namespace, name: name}, nil
 }
 
 // String implements Keep.
-func (s *SecretKeep) String() string {
+func (s *SecretStore) String() string {
 	return "clouddriver.auth.certificateSecret " + s.namespace + "/" + s.name
 }
 
 // Load implements Keep.
-func (s *SecretKeep) Load(ctx context.Context) ([]byte, error) {
+func (s *SecretStore) Load(ctx context.Context) ([]byte, error) {
 	secret, err := s.secrets.Get(ctx, s.name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, s.explain(err)
+		return nil, s.explainError(err)
 	}
-	return secret.Data[secretField], nil
+	return secret.Data[secretDataKey], nil
 }
 
 // Offer implements Keep.
-func (s *SecretKeep) Offer(ctx context.Context, text []byte) ([]byte, error) {
-	kept := text
-	err := s.change(ctx, func(had []byte) []byte {
-		if kept = text; len(had) > 0 {
-			kept = had
+func (s *SecretStore) SaveIfAbsent(ctx context.Context, data []byte) ([]byte, error) {
+	stored := data
+	err := s.update(ctx, func(current []byte) []byte {
+		if stored = data; len(current) > 0 {
+			stored = current
 		}
-		return kept
+		return stored
 	})
-	return kept, err
+	return stored, err
 }
 
 // Save implements Keep.
-func (s *SecretKeep) Save(ctx context.Context, text []byte) error {
-	return s.change(ctx, func([]byte) []byte { return text })
+func (s *SecretStore) Save(ctx context.Context, data []byte) error {
+	return s.update(ctx, func([]byte) []byte { return data })
 }
 
 // change makes the Secret hold what next returns for what it holds; it is asked again when somebody else changed the
 // Secret meanwhile.
-func (s *SecretKeep) change(ctx context.Context, next func(had []byte) []byte) error {
-	clash := func(err error) bool {
+func (s *SecretStore) update(ctx context.Context, mutate func(current []byte) []byte) error {
+	isRetryable := func(err error) bool {
 		return apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) || apierrors.IsNotFound(err)
 	}
-	return s.explain(retry.OnError(retry.DefaultBackoff, clash, func() error {
+	return s.explainError(retry.OnError(retry.DefaultBackoff, isRetryable, func() error {
 		secret, err := s.secrets.Get(ctx, s.name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
 			secret = &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: s.name, Namespace: s.namespace},
-				Data: map[string][]byte{secretField: next(nil)}}
+				Data: map[string][]byte{secretDataKey: mutate(nil)}}
 			_, err = s.secrets.Create(ctx, secret, metav1.CreateOptions{})
 			return err
 		}
@@ -155,13 +155,13 @@ func (s *SecretKeep) change(ctx context.Context, next func(had []byte) []byte) e
 		if secret.Data == nil {
 			secret.Data = map[string][]byte{}
 		}
-		secret.Data[secretField] = next(secret.Data[secretField])
+		secret.Data[secretDataKey] = mutate(secret.Data[secretDataKey])
 		_, err = s.secrets.Update(ctx, secret, metav1.UpdateOptions{})
 		return err
 	}))
 }
 
-func (s *SecretKeep) explain(err error) error {
+func (s *SecretStore) explainError(err error) error {
 	if apierrors.IsForbidden(err) {
 		return fmt.Errorf("%w; the agent's service account needs a Role with permission to create Secrets and to get and update this Secret", err)
 	}

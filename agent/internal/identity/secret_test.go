@@ -57,14 +57,14 @@ func TestACertificateIsKeptInASecretWithTheRightsThatTheDocumentationNames(t *te
 			Subjects: []rbacv1.Subject{{Kind: "ServiceAccount", Namespace: namespace, Name: "agent"}}},
 		metav1.CreateOptions{})
 	create(err)
-	keep := func(name string) *identity.SecretKeep {
+	keep := func(name string) *identity.SecretStore {
 		t.Helper()
 		token, err := kube.CoreV1().ServiceAccounts(namespace).CreateToken(ctx, name, &authenticationv1.TokenRequest{},
 			metav1.CreateOptions{})
 		create(err)
 		access := rest.AnonymousClientConfig(admin)
 		access.BearerToken = token.Status.Token
-		k, err := identity.NewSecretKeep(access, namespace, "certificate")
+		k, err := identity.NewSecretStore(access, namespace, "certificate")
 		create(err)
 		return k
 	}
@@ -74,7 +74,7 @@ func TestACertificateIsKeptInASecretWithTheRightsThatTheDocumentationNames(t *te
 	var group sync.WaitGroup
 	for i := range offers {
 		group.Go(func() {
-			kept, err := ours.Offer(ctx, []byte{byte('a' + i)})
+			kept, err := ours.SaveIfAbsent(ctx, []byte{byte('a' + i)})
 			if err != nil {
 				t.Error(err)
 			}
@@ -89,9 +89,9 @@ func TestACertificateIsKeptInASecretWithTheRightsThatTheDocumentationNames(t *te
 	}
 	create(ours.Save(ctx, nil))
 	c := identity.NewCredential(ours, "agent")
-	request, _, err := c.Request(ctx)
+	request, _, err := c.CreateCSR(ctx)
 	create(err)
-	create(c.Accept(ctx, time.Now(), "flt_one", sign(t, request), 24*time.Hour, 16*time.Hour))
+	create(c.SetCertificate(ctx, time.Now(), "flt_one", sign(t, request), 24*time.Hour, 16*time.Hour))
 	next := identity.NewCredential(keep("agent"), "agent")
 	create(next.Load(ctx))
 	if have, due := next.Certificate(time.Now()); have == nil || due {

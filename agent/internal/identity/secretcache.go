@@ -15,17 +15,17 @@ import (
 // SecretCache resolves the tokens and passwords of the configuration, which may refer to an external secret store. A
 // secret is read again after the refresh interval, so that it can be rotated. If that fails, the last value is used.
 type SecretCache struct {
-	read    func(context.Context, secrets.Reference) ([]byte, error)
-	refresh time.Duration
+	read            func(context.Context, secrets.Reference) ([]byte, error)
+	refreshInterval time.Duration
 
-	mu   sync.Mutex
-	have map[string]heard
+	mu      sync.Mutex
+	entries map[string]cachedSecret
 }
 
 // heard is a secret as it was at a time.
-type heard struct {
-	text string
-	at   time.Time
+type cachedSecret struct {
+	value  string
+	readAt time.Time
 }
 
 // NewSecretCache reads secrets where a configuration says. It talks to nobody before it is asked.
@@ -34,30 +34,31 @@ func NewSecretCache(cfg *config.Config) (*SecretCache, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &SecretCache{read: reader.Read, refresh: cfg.Secrets.Refresh, have: map[string]heard{}}, nil
+	return &SecretCache{read: reader.Read, refreshInterval: cfg.Secrets.Refresh, entries: map[string]cachedSecret{}},
+		nil
 }
 
 // Token returns a token, wherever it is.
-func (t *SecretCache) Token(source config.TokenSource) (string, error) {
-	from, elsewhere := source.Reference()
-	if !elsewhere {
+func (c *SecretCache) Token(source config.TokenSource) (string, error) {
+	ref, isReference := source.Reference()
+	if !isReference {
 		token, err := source.Token()
 		return token.Reveal(), err
 	}
-	text, err := t.secret(from)
+	text, err := c.get(ref)
 	if err != nil {
 		return "", err
 	}
 	if text = strings.TrimSpace(text); text == "" || strings.ContainsAny(text, " \t\r\n") {
-		return "", fmt.Errorf("secret %s must contain only the token", from)
+		return "", fmt.Errorf("secret %s must contain only the token", ref)
 	}
 	return text, nil
 }
 
 // Password returns what reads a password; nil: there is none.
-func (t *SecretCache) Password(given config.Secret) func() ([]byte, error) {
-	text := given.Reveal()
-	switch from, err := secrets.Parse(text); {
+func (c *SecretCache) Password(secret config.Secret) func() ([]byte, error) {
+	text := secret.Reveal()
+	switch ref, err := secrets.Parse(text); {
 	case text == "":
 		return nil
 	case !secrets.IsReference(text):
@@ -67,29 +68,29 @@ func (t *SecretCache) Password(given config.Secret) func() ([]byte, error) {
 			if err != nil {
 				return nil, err
 			}
-			password, err := t.secret(from)
+			password, err := c.get(ref)
 			return []byte(strings.TrimRight(password, "\r\n")), err
 		}
 	}
 }
 
-func (t *SecretCache) secret(from secrets.Reference) (string, error) {
-	name := from.String()
-	t.mu.Lock()
-	last, known := t.have[name]
-	t.mu.Unlock()
-	if known && time.Since(last.at) < t.refresh {
-		return last.text, nil
+func (c *SecretCache) get(ref secrets.Reference) (string, error) {
+	name := ref.String()
+	c.mu.Lock()
+	last, cached := c.entries[name]
+	c.mu.Unlock()
+	if cached && time.Since(last.readAt) < c.refreshInterval {
+		return last.value, nil
 	}
-	content, err := t.read(context.Background(), from) // has a limit of its own
+	content, err := c.read(context.Background(), ref) // has a limit of its own
 	if err != nil {
-		if known {
-			return last.text, nil // it may be good still, and the bridge says so if it is not
+		if cached {
+			return last.value, nil // it may be good still, and the bridge says so if it is not
 		}
 		return "", err
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.have[name] = heard{text: string(content), at: time.Now()}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.entries[name] = cachedSecret{value: string(content), readAt: time.Now()}
 	return string(content), nil
 }

@@ -23,7 +23,7 @@ func TestATokenInASecretFollowsItsRotationAndOutlivesItsStore(t *testing.T) {
 		t.Fatal(err)
 	}
 	answer, away, asked := "flt_one\n", error(nil), 0
-	kept := &SecretCache{refresh: time.Hour, have: map[string]heard{},
+	kept := &SecretCache{refreshInterval: time.Hour, entries: map[string]cachedSecret{},
 		read: func(_ context.Context, from secrets.Reference) ([]byte, error) {
 			asked++
 			if from.String() != "encrypted:k8s!n:agents!k:token" {
@@ -40,18 +40,19 @@ func TestATokenInASecretFollowsItsRotationAndOutlivesItsStore(t *testing.T) {
 	expect("flt_one", 1)
 	answer = "flt_two"
 	expect("flt_one", 1)
-	kept.refresh = 0
+	kept.refreshInterval = 0
 	expect("flt_two", 2)
 	away = errors.New("sealed")
 	expect("flt_two", 3)
-	clear(kept.have)
+	clear(kept.entries)
 	if _, err := kept.Token(cfg.Clouddriver.Token); !errors.Is(err, away) {
 		t.Error(err)
 	}
 }
 
 func TestPasswordsAreTextsOrSecrets(t *testing.T) {
-	kept := &SecretCache{have: map[string]heard{}, read: func(context.Context, secrets.Reference) ([]byte, error) {
+	kept := &SecretCache{entries: map[string]cachedSecret{}, read: func(context.Context, secrets.Reference) ([]byte,
+		error) {
 		return []byte(" of a secret \n"), nil
 	}}
 	if kept.Password("") != nil {

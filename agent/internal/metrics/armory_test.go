@@ -7,7 +7,7 @@ import (
 func TestGroupOf_ReturnsAPIGroupOfKind(t *testing.T) {
 	for kind, want := range map[string]string{"pod": "", "replicaSet": "apps",
 		"CronTab.stable.example.com": "stable.example.com"} {
-		if got := groupOf(kind); got != want {
+		if got := apiGroupOf(kind); got != want {
 			t.Errorf("%s: %q", kind, got)
 		}
 	}

@@ -16,7 +16,7 @@ func ForwardedText(metrics prometheus.Gatherer) ([]byte, error) {
 	}
 	var out bytes.Buffer
 	for _, f := range families {
-		if !forwarded(f) {
+		if !isForwarded(f) {
 			continue
 		}
 		if _, err := expfmt.MetricFamilyToText(&out, f); err != nil {
@@ -27,13 +27,13 @@ func ForwardedText(metrics prometheus.Gatherer) ([]byte, error) {
 }
 
 // forwarded tells whether a bridge gets a family.
-func forwarded(f *dto.MetricFamily) bool {
+func isForwarded(f *dto.MetricFamily) bool {
 	switch name := f.GetName(); name {
 	case "process_resident_memory_bytes", "process_cpu_seconds_total", "process_start_time_seconds", "go_goroutines":
 		return true
 	default:
-		return len(name) > len(prefix) && name[:len(prefix)] == prefix
+		return len(name) > len(agentMetricPrefix) && name[:len(agentMetricPrefix)] == agentMetricPrefix
 	}
 }
 
-const prefix = "fairlead_agent_"
+const agentMetricPrefix = "fairlead_agent_"

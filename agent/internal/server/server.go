@@ -65,22 +65,22 @@ type Server struct {
 }
 
 // New makes a server; it listens when it runs.
-func New(o Options, s Sources) *Server {
-	if o.Log == nil {
-		o.Log = slog.New(slog.DiscardHandler)
+func New(opts Options, s Sources) *Server {
+	if opts.Log == nil {
+		opts.Log = slog.New(slog.DiscardHandler)
 	}
-	return &Server{options: o, sources: s}
+	return &Server{options: opts, sources: s}
 }
 
 // shutdownTime is how long requests may take to end when the agent stops.
-const shutdownTime = 2 * time.Second
+const shutdownTimeout = 2 * time.Second
 
 // maximumConnections bounds the connections of each port: probes, a scraper and a few people need a dozen.
-const maximumConnections = limits.AgentConnections
+const maxConnections = limits.AgentConnections
 
 // Run listens and serves until ctx ends. It fails at once when a port is taken, or its certificate cannot be read.
 func (s *Server) Run(ctx context.Context) error {
-	secured, err := s.options.TLS.config()
+	tlsConfig, err := s.options.TLS.config()
 	if err != nil {
 		return err
 	}
@@ -91,10 +91,10 @@ func (s *Server) Run(ctx context.Context) error {
 		tls     *tls.Config
 		handler http.Handler
 	}{
-		{"server.port", s.options.Port, true, secured, s.Handler()},
+		{"server.port", s.options.Port, true, tlsConfig, s.Handler()},
 		{"prometheus.port", s.options.MetricsPort, s.options.MetricsPort > 0 &&
 			s.sources.Metrics != nil, nil, s.MetricsHandler()},
-		{"pprof.port", s.options.PprofPort, s.options.PprofPort > 0, nil, profiles()},
+		{"pprof.port", s.options.PprofPort, s.options.PprofPort > 0, nil, pprofHandler()},
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	for _, e := range endpoints {
@@ -119,37 +119,37 @@ func (s *Server) Run(ctx context.Context) error {
 }
 
 // serve answers callers until ctx ends; it closes the listener. secured nil: plain HTTP.
-func (s *Server) serve(ctx context.Context, listener net.Listener, secured *tls.Config, handler http.Handler) error {
+func (s *Server) serve(ctx context.Context, listener net.Listener, tlsConfig *tls.Config, handler http.Handler) error {
 	server := &http.Server{
 		Handler: handler, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 64 << 10,
 		ErrorLog: slog.NewLogLogger(s.options.Log.Handler(), slog.LevelDebug),
 	}
-	if secured != nil {
-		listener = tls.NewListener(listener, secured)
+	if tlsConfig != nil {
+		listener = tls.NewListener(listener, tlsConfig)
 	}
-	return httplimits.Serve(ctx, server, listener, maximumConnections, shutdownTime, nil)
+	return httplimits.Serve(ctx, server, listener, maxConnections, shutdownTimeout, nil)
 }
 
 // Handler serves health and administration.
 func (s *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /livez", s.health(s.sources.Live))
-	mux.HandleFunc("GET /readyz", s.health(s.sources.Ready))
-	mux.HandleFunc("GET /startupz", s.health(s.sources.Live))
-	mux.HandleFunc("GET /health", s.health(s.sources.Ready))
-	mux.HandleFunc("GET /healthz", s.health(s.sources.Live, s.sources.Ready))
-	mux.HandleFunc("GET /accounts", s.accounts)
-	mux.HandleFunc("GET /accounts/{name}/version", s.accountVersion)
-	mux.HandleFunc("GET /watches", s.watches)
-	mux.HandleFunc("GET /operations", s.operations)
+	mux.HandleFunc("GET /livez", s.healthHandler(s.sources.Live))
+	mux.HandleFunc("GET /readyz", s.healthHandler(s.sources.Ready))
+	mux.HandleFunc("GET /startupz", s.healthHandler(s.sources.Live))
+	mux.HandleFunc("GET /health", s.healthHandler(s.sources.Ready))
+	mux.HandleFunc("GET /healthz", s.healthHandler(s.sources.Live, s.sources.Ready))
+	mux.HandleFunc("GET /accounts", s.handleAccounts)
+	mux.HandleFunc("GET /accounts/{name}/version", s.handleAccountVersion)
+	mux.HandleFunc("GET /watches", s.handleWatches)
+	mux.HandleFunc("GET /operations", s.handleOperations)
 	mux.HandleFunc("GET /config", func(w http.ResponseWriter, _ *http.Request) {
 		if s.sources.Config == nil {
-			write(w, Config{})
+			writeJSON(w, Config{})
 			return
 		}
-		write(w, s.sources.Config())
+		writeJSON(w, s.sources.Config())
 	})
-	mux.HandleFunc("GET /version", func(w http.ResponseWriter, _ *http.Request) { write(w, s.sources.Version) })
+	mux.HandleFunc("GET /version", func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, s.sources.Version) })
 	return mux
 }
 
@@ -166,7 +166,7 @@ func (s *Server) MetricsHandler() http.Handler {
 	return mux
 }
 
-func profiles() http.Handler {
+func pprofHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 	mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)

@@ -31,8 +31,8 @@ type Version struct {
 // Config is which configuration is in force.
 type Config struct {
 	// Files it was read from, when.
-	Files   []string  `json:"files"`
-	Applied time.Time `json:"applied"`
+	Files     []string  `json:"files"`
+	AppliedAt time.Time `json:"applied"`
 	// Problem is why what the files hold now is not in force; "": it is.
 	Problem string `json:"problem,omitempty"`
 	// AfterRestart lists sections whose changes take effect when the agent starts again.
@@ -90,15 +90,15 @@ type Operation struct {
 	ID      string `json:"id"`
 	Account string `json:"account"`
 	// Verb and Target say what: "apply", "deployment default/web".
-	Verb      string    `json:"verb"`
-	Target    string    `json:"target,omitempty"`
-	Started   time.Time `json:"started"`
-	Deadline  time.Time `json:"deadline,omitzero"`
-	Cancelled bool      `json:"cancelled,omitempty"`
+	Verb     string    `json:"verb"`
+	Target   string    `json:"target,omitempty"`
+	Started  time.Time `json:"started"`
+	Deadline time.Time `json:"deadline,omitzero"`
+	Canceled bool      `json:"cancelled,omitempty"`
 }
 
 // write answers with JSON that steers no terminal: clusters have their say in it.
-func write(w http.ResponseWriter, v any) {
+func writeJSON(w http.ResponseWriter, v any) {
 	document, err := json.MarshalIndent(v, "", "  ")
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
@@ -109,7 +109,7 @@ func write(w http.ResponseWriter, v any) {
 }
 
 // health answers with one line for each check, and 503 when one fails.
-func (s *Server) health(sources ...func() []Check) http.HandlerFunc {
+func (s *Server) healthHandler(sources ...func() []Check) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		var text strings.Builder
 		status := http.StatusOK
@@ -136,7 +136,7 @@ func (s *Server) health(sources ...func() []Check) http.HandlerFunc {
 	}
 }
 
-func (s *Server) all() []Account {
+func (s *Server) sortedAccounts() []Account {
 	if s.sources.Accounts == nil {
 		return []Account{}
 	}
@@ -145,13 +145,13 @@ func (s *Server) all() []Account {
 	return all
 }
 
-func (s *Server) accounts(w http.ResponseWriter, r *http.Request) {
-	selected, err := selectAccounts(s.all(), r.URL.Query())
+func (s *Server) handleAccounts(w http.ResponseWriter, r *http.Request) {
+	selected, err := selectAccounts(s.sortedAccounts(), r.URL.Query())
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	write(w, selected)
+	writeJSON(w, selected)
 }
 
 // selectAccounts filters and pages. "offtset" is how the Armory Scale Agent spells offset.
@@ -188,9 +188,9 @@ func selectAccounts(all []Account, query url.Values) ([]Account, error) {
 	return selected[offset:min(offset+limit, len(selected))], nil
 }
 
-func (s *Server) accountVersion(w http.ResponseWriter, r *http.Request) {
+func (s *Server) handleAccountVersion(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
-	for _, a := range s.all() {
+	for _, a := range s.sortedAccounts() {
 		if a.Config.Name != name {
 			continue
 		}
@@ -199,30 +199,30 @@ func (s *Server) accountVersion(w http.ResponseWriter, r *http.Request) {
 				a.State.Error)), http.StatusServiceUnavailable)
 			return
 		}
-		write(w, map[string]string{"account": name, "version": a.Version})
+		writeJSON(w, map[string]string{"account": name, "version": a.Version})
 		return
 	}
 	http.Error(w, fmt.Sprintf("this agent does not serve account %q", name), http.StatusNotFound)
 }
 
 // watches groups by account and state.
-func (s *Server) watches(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) handleWatches(w http.ResponseWriter, _ *http.Request) {
 	grouped := map[string]map[string][]Watch{}
-	for _, a := range s.all() {
+	for _, a := range s.sortedAccounts() {
 		states := map[string][]Watch{}
 		for _, watch := range a.Watches {
 			states[watch.State] = append(states[watch.State], watch)
 		}
 		grouped[a.Config.Name] = states
 	}
-	write(w, grouped)
+	writeJSON(w, grouped)
 }
 
-func (s *Server) operations(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) handleOperations(w http.ResponseWriter, _ *http.Request) {
 	operations := []Operation{}
 	if s.sources.Operations != nil {
 		operations = append(operations, s.sources.Operations()...)
 	}
 	slices.SortFunc(operations, func(a, b Operation) int { return a.Started.Compare(b.Started) })
-	write(w, operations)
+	writeJSON(w, operations)
 }

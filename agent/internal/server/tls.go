@@ -24,23 +24,23 @@ func (t *TLS) config() (*tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("server.ssl: %w", err)
 	}
-	made := &tls.Config{
+	cfg := &tls.Config{
 		MinVersion:     tls.VersionTLS12,
 		NextProtos:     []string{"h2", "http/1.1"},
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return pair.Get(), nil },
 		ClientAuth:     t.ClientAuth,
 	}
 	if t.ClientAuth < tls.VerifyClientCertIfGiven {
-		return made, nil
+		return cfg, nil
 	}
-	callers, err := certfile.OpenPool(t.CAFile)
+	clientCAs, err := certfile.OpenPool(t.CAFile)
 	if err != nil {
 		return nil, fmt.Errorf("server.ssl.caCertFile: %w", err)
 	}
-	made.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		present := made.Clone()
-		present.GetConfigForClient, present.ClientCAs = nil, callers.Get()
-		return present, nil
+	cfg.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		current := cfg.Clone()
+		current.GetConfigForClient, current.ClientCAs = nil, clientCAs.Get()
+		return current, nil
 	}
-	return made, nil
+	return cfg, nil
 }

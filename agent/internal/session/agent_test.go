@@ -83,9 +83,9 @@ func start(t *testing.T, address string, edit func(*Config, *scripted)) *agent {
 	cfg := Config{Address: address, Plaintext: true, NoProxy: true, Token: func() (string, error) {
 		return "flt_of_the_test", nil
 	},
-		Pauses: Pauses{Reconnect: time.Millisecond, Base: time.Millisecond, Max: 5 * time.Millisecond, Multiplier: 2},
-		Agent:  &linkv1.Agent{Instance: "instance", Name: "agent"},
-		Log:    slog.New(slog.NewTextHandler(a.log, &slog.HandlerOptions{Level: slog.LevelDebug}))}
+		Backoff: Backoff{Reconnect: time.Millisecond, Base: time.Millisecond, Max: 5 * time.Millisecond, Multiplier: 2},
+		Agent:   &linkv1.Agent{Instance: "instance", Name: "agent"},
+		Log:     slog.New(slog.NewTextHandler(a.log, &slog.HandlerOptions{Level: slog.LevelDebug}))}
 	if edit != nil {
 		edit(&cfg, a.scripted)
 	}

@@ -11,37 +11,37 @@ import (
 // LoadCredentials sets the tokens and certificates that the agent authenticates with. Agent must be set.
 func (c *Config) LoadCredentials(cfg *config.Config, secrets *identity.SecretCache) error {
 	bridge := &cfg.Clouddriver
-	in := &bridge.Identity
+	auth := &bridge.Identity
 	c.Token = func() (string, error) { return secrets.Token(bridge.Token) }
-	if in.ServiceAccountTokenFile != "" {
+	if auth.ServiceAccountTokenFile != "" {
 		c.ServiceAccountToken = func() (string, error) { return secrets.Token(bridge.ServiceAccountToken) }
 	}
-	if in.ClientCertFile != "" {
+	if auth.ClientCertFile != "" {
 		pair, err := certfile.Open(certfile.Files{
-			Certificate: in.ClientCertFile,
-			Key:         in.ClientKeyFile,
-			Password:    secrets.KeyPassword(in),
+			Certificate: auth.ClientCertFile,
+			Key:         auth.ClientKeyFile,
+			Password:    secrets.KeyPassword(auth),
 		})
 		if err != nil {
 			return fmt.Errorf("clouddriver.tls.clientCertFile: %w", err)
 		}
-		c.Given = pair
+		c.ClientCert = pair
 	}
 	switch {
-	case in.ProxyCommand != nil:
+	case auth.ProxyCommand != nil:
 		c.Bearer = &identity.Command{
-			Path:    in.ProxyCommand.Path,
-			Args:    in.ProxyCommand.Args,
-			JSON:    in.ProxyCommand.JSON,
-			Refresh: in.ProxyCommand.Refresh,
+			Path:    auth.ProxyCommand.Path,
+			Args:    auth.ProxyCommand.Args,
+			JSON:    auth.ProxyCommand.JSON,
+			Refresh: auth.ProxyCommand.Refresh,
 		}
-	case in.ProxyToken != config.TokenSource{}:
-		c.Bearer = identity.StaticBearer{Source: in.ProxyToken, Secrets: secrets}
+	case auth.ProxyToken != config.TokenSource{}:
+		c.Bearer = identity.StaticBearer{Source: auth.ProxyToken, Secrets: secrets}
 	}
-	keep, err := identity.NewKeep(in)
+	store, err := identity.NewStore(auth)
 	if err != nil {
 		return err
 	}
-	c.Credential = identity.NewCredential(keep, c.Agent.GetName())
+	c.Credential = identity.NewCredential(store, c.Agent.GetName())
 	return nil
 }

@@ -26,9 +26,9 @@ func TestAnAgentWithMoreDeclarationsThanFitServesTheOthers(t *testing.T) {
 		declared[account.GetName()] = true
 	}
 	must.Eventually(t, patience, "the others are shown", func() bool {
-		return len(a.State().Refused) == 10_000-len(declared)
+		return len(a.State().Rejected) == 10_000-len(declared)
 	})
-	for name, reason := range a.State().Refused {
+	for name, reason := range a.State().Rejected {
 		if declared[name] || !strings.Contains(reason, "move some accounts to another agent") {
 			t.Fatalf("%s: %s", name, reason)
 		}

@@ -17,7 +17,7 @@ type dialer struct {
 
 func newDialer(cfg Config) (*dialer, error) {
 	if !cfg.Plaintext {
-		if _, err := cfg.Trust.TLS(cfg.Address, nil); err != nil {
+		if _, err := cfg.Trust.TLSConfig(cfg.Address, nil); err != nil {
 			return nil, err
 		}
 	}
@@ -28,7 +28,7 @@ func newDialer(cfg Config) (*dialer, error) {
 func (d *dialer) dial(address string, certificate *tls.Certificate) (*grpc.ClientConn, error) {
 	transport := insecure.NewCredentials()
 	if !d.cfg.Plaintext {
-		cfg, err := d.cfg.Trust.TLS(address, func() *tls.Certificate { return certificate })
+		cfg, err := d.cfg.Trust.TLSConfig(address, func() *tls.Certificate { return certificate })
 		if err != nil {
 			return nil, err
 		}
@@ -42,10 +42,10 @@ func (d *dialer) dial(address string, certificate *tls.Certificate) (*grpc.Clien
 		grpc.WithUserAgent("fairlead-agent/" + d.cfg.Agent.GetVersion()),
 		// Windows that find their size by themselves ping after each small frame that comes: more bytes than the
 		// digests and verdicts of a restart.
-		grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window),
+		grpc.WithStaticStreamWindowSize(flowControlWindowBytes), grpc.WithStaticConnWindowSize(flowControlWindowBytes),
 	}
 	if d.cfg.Bearer != nil {
-		options = append(options, grpc.WithPerRPCCredentials(bearer{d.cfg.Bearer, d.cfg.Plaintext}))
+		options = append(options, grpc.WithPerRPCCredentials(bearerCredentials{d.cfg.Bearer, d.cfg.Plaintext}))
 	}
 	if d.cfg.NoProxy {
 		options = append(options, grpc.WithNoProxy())
@@ -55,4 +55,4 @@ func (d *dialer) dial(address string, certificate *tls.Certificate) (*grpc.Clien
 
 // window is how much a bridge may send before it was read: the input of an operation or a page of wanted keys, on a way
 // of 100 ms ten times a second.
-const window = 1 << 20
+const flowControlWindowBytes = 1 << 20

@@ -11,17 +11,17 @@ import (
 )
 
 // execute runs one operation and hands over its outcome.
-func (s *Session) execute(ctx context.Context, act link.StartOperation) {
+func (s *Session) execute(ctx context.Context, action link.StartOperation) {
 	outcome := &linkv1.Outcome{State: linkv1.Outcome_STATE_NOT_STARTED, Reason: "this agent does not serve the account"}
-	began := time.Now()
-	if executor := s.executor(act.Account); executor != nil {
-		outcome = executor.Run(ctx, act.Operation, &output{session: s, ctx: ctx, id: act.ID})
+	start := time.Now()
+	if executor := s.executor(action.Account); executor != nil {
+		outcome = executor.Run(ctx, action.Operation, &outputWriter{session: s, ctx: ctx, id: action.ID})
 	}
-	s.metrics.executing.Since(began)
-	s.metrics.ended(act.Operation, outcome, time.Since(began))
+	s.metrics.operationLoop.Since(start)
+	s.metrics.observeOperation(action.Operation, outcome, time.Since(start))
 	s.step(func(now time.Time) {
-		delete(s.running, act.ID)
-		s.core.Finish(now, act.ID, outcome)
+		delete(s.running, action.ID)
+		s.machine.Finish(now, action.ID, outcome)
 	})
 }
 
@@ -36,28 +36,28 @@ func (s *Session) executor(account string) Executor {
 }
 
 // output is where an operation writes; it waits for the caller's credit.
-type output struct {
+type outputWriter struct {
 	session *Session
 	ctx     context.Context
 	id      string
 }
 
 // chunk is the largest piece of output in one frame.
-const chunk = 1 << 20
+const maxOutputChunkBytes = 1 << 20
 
 // Write implements io.Writer.
-func (o *output) Write(p []byte) (int, error) {
+func (o *outputWriter) Write(p []byte) (int, error) {
 	written := 0
 	for written < len(p) {
 		o.session.mu.Lock()
-		room := min(o.session.core.OutputRoom(o.id), chunk, len(p)-written)
+		available := min(o.session.machine.OutputRoom(o.id), maxOutputChunkBytes, len(p)-written)
 		changed := o.session.changed
-		if room > 0 {
-			o.session.core.Output(o.id, append([]byte(nil), p[written:written+room]...))
+		if available > 0 {
+			o.session.machine.Output(o.id, append([]byte(nil), p[written:written+available]...))
 		}
 		o.session.mu.Unlock()
-		if room > 0 {
-			written += room
+		if available > 0 {
+			written += available
 			wake.Up(o.session.wakeOperation)
 			continue
 		}
@@ -71,44 +71,44 @@ func (o *output) Write(p []byte) (int, error) {
 }
 
 // catchUp waits until an account's records are as new as its rows may be.
-func (s *Session) catchUp(act link.CatchUp) {
+func (s *Session) catchUp(action link.CatchUp) {
 	s.mu.Lock()
-	a := s.accounts[act.Account]
-	var watched context.Context
+	a := s.accounts[action.Account]
+	var watchCtx context.Context
 	if a != nil {
-		watched = a.watched
+		watchCtx = a.watchCtx
 	}
 	s.mu.Unlock()
-	if watched != nil && a.Cluster.CatchUp(watched, cats.Type(act.Type), act.Since) == nil {
-		a.step(func(now time.Time) { s.core.CaughtUp(now, act.Account, act.Type, act.Since) })
+	if watchCtx != nil && a.Cluster.CatchUp(watchCtx, cats.Type(action.Type), action.Since) == nil {
+		a.step(func(now time.Time) { s.machine.CaughtUp(now, action.Account, action.Type, action.Since) })
 	}
 }
 
 // fetch reads objects that the bridge lacks, and puts what they are now.
-func (s *Session) fetch(ctx context.Context, act link.Fetch) {
-	a := s.served(act.Account)
+func (s *Session) fetch(ctx context.Context, action link.Fetch) {
+	a := s.lookupAccount(action.Account)
 	if a == nil {
 		return
 	}
-	defer a.step(func(now time.Time) { s.core.FetchDone(now, act.Account, act.Type) })
-	keys := make([]cats.Key, 0, len(act.Keys))
-	for _, path := range act.Keys {
-		k, err := cats.PathKey(cats.Type(act.Type), path)
+	defer a.step(func(now time.Time) { s.machine.FetchDone(now, action.Account, action.Type) })
+	keys := make([]cats.Key, 0, len(action.Keys))
+	for _, path := range action.Keys {
+		k, err := cats.PathKey(cats.Type(action.Type), path)
 		if err != nil {
-			s.cfg.Log.Warn("bridge requested a resource with an invalid key", "account", act.Account,
-				"type", act.Type, "error", err.Error())
+			s.cfg.Log.Warn("bridge requested a resource with an invalid key", "account", action.Account,
+				"type", action.Type, "error", err.Error())
 			continue
 		}
 		s.mu.Lock()
-		if written, live := a.Records.Written(cats.Type(act.Type), path); live {
+		if written, live := a.Records.Written(cats.Type(action.Type), path); live {
 			k = written // the path has colons in the place of semicolons
 		}
 		s.mu.Unlock()
 		keys = append(keys, k)
 	}
-	each := func(key cats.Key, obj map[string]any, unread error) error { return a.render(ctx, key, obj, unread) }
-	if err := a.Cluster.Fetch(ctx, cats.Type(act.Type), keys, each); err != nil && ctx.Err() == nil {
-		s.cfg.Log.Warn("cannot refetch resources", "account", act.Account, "type", act.Type, "objects", len(keys),
+	each := func(key cats.Key, obj map[string]any, readErr error) error { return a.render(ctx, key, obj, readErr) }
+	if err := a.Cluster.Fetch(ctx, cats.Type(action.Type), keys, each); err != nil && ctx.Err() == nil {
+		s.cfg.Log.Warn("cannot refetch resources", "account", action.Account, "type", action.Type, "objects", len(keys),
 			"error", err.Error())
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // explain says why a stream ended, and what to do where that is known.
-func explain(err error) string {
+func explainError(err error) string {
 	if errors.Is(err, io.EOF) {
 		return "the bridge closed the session"
 	}
@@ -19,18 +19,18 @@ func explain(err error) string {
 	if !ok {
 		return err.Error()
 	}
-	if answer, between := strings.CutPrefix(st.Message(),
-		"unexpected HTTP status code received from server: "); between {
+	if httpStatus, fromProxy := strings.CutPrefix(st.Message(),
+		"unexpected HTTP status code received from server: "); fromProxy {
 		// A bridge answers every call with a status of gRPC; these are the words of the library when somebody else
 		// does.
-		answer, _, _ = strings.Cut(answer, ";")
-		if strings.HasPrefix(answer, "413") {
+		httpStatus, _, _ = strings.Cut(httpStatus, ";")
+		if strings.HasPrefix(httpStatus, "413") {
 			// nginx counts a whole stream as one body: ngx_http_core_module, client_max_body_size (1m by default).
-			return "a proxy between the agent and the bridge limits the request size (HTTP " + answer +
+			return "a proxy between the agent and the bridge limits the request size (HTTP " + httpStatus +
 				"); allow request bodies of any size on the route for agents (in nginx, client_max_body_size 0)"
 		}
 		return fmt.Sprintf("a proxy between the agent and the bridge returned HTTP %s; "+
-			"check that the proxy accepts the token from clouddriver.auth.token or tokenCommand, forwards gRPC, and keeps idle streams open", answer)
+			"check that the proxy accepts the token from clouddriver.auth.token or tokenCommand, forwards gRPC, and keeps idle streams open", httpStatus)
 	}
 	switch st.Code() {
 	case codes.Unauthenticated:

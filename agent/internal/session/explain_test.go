@@ -14,7 +14,7 @@ func TestAnAgentSaysThatItHasTooManyAccounts(t *testing.T) {
 		"trying to send message larger than max (20000000 vs. 16777216)",
 		"grpc: received message after decompression larger than max 5242880",
 	} {
-		said := explain(status.Error(codes.ResourceExhausted, library))
+		said := explainError(status.Error(codes.ResourceExhausted, library))
 		if !strings.Contains(said, library) || !strings.Contains(said, "move some accounts to another agent") {
 			t.Error(said)
 		}
@@ -29,7 +29,7 @@ func TestAnAgentSaysWhatStandsBetweenItAndItsBridge(t *testing.T) {
 		"413 (Request Entity Too Large)": "client_max_body_size 0",
 		"502 (Bad Gateway)":              "returned HTTP 502 (Bad Gateway); check that",
 	} {
-		said := explain(status.Error(codes.Unknown, library+answer+page))
+		said := explainError(status.Error(codes.Unknown, library+answer+page))
 		if !strings.Contains(said, want) || strings.Contains(said, "content-type") {
 			t.Errorf("%s: %s", answer, said)
 		}

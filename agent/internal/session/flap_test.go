@@ -64,7 +64,7 @@ func TestAThousandBreaksOfTheLinkLoseNoRegistrationAndLeaveMemoryAsItWas(t *test
 		t.Errorf("%d bytes and %d goroutines more after %d further breaks", grown, left-goroutines, flaps*9/10)
 	}
 	a.mu.Lock()
-	_, bytes := a.core.Outbox("a")
+	_, bytes := a.machine.Outbox("a")
 	a.mu.Unlock()
 	if bytes > 32<<20 {
 		t.Errorf("%d bytes are in the outbox", bytes)

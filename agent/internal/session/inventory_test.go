@@ -112,7 +112,7 @@ func TestWatchWaitsWhileTheOutboxIsFullAndGoesOnWhenItIsNot(t *testing.T) {
 	full := func() bool {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		return !a.core.Room("a")
+		return !a.machine.Room("a")
 	}
 	must.Eventually(t, patience, "the outbox is full", full)
 	if n := put.Load(); n >= objects {
@@ -162,7 +162,7 @@ func TestWatchThatWaitsForRoomEndsWithItsContext(t *testing.T) {
 	must.Eventually(t, patience, "the outbox is full", func() bool {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		return !a.core.Room("a")
+		return !a.machine.Room("a")
 	})
 	cancel()
 	if err := must.Receive(t, patience, "the end of the waiting", done); err == nil {

@@ -12,49 +12,49 @@ import (
 // Leave tells a bridge that accounts leave Clouddriver for good, and returns when it has answered for each of them, or
 // ctx ends. It is a session that serves nothing. Accounts that stay, because they are another agent's, it returns with
 // the reason.
-func Leave(ctx context.Context, cfg Config, names []string) (stay map[string]string, err error) {
-	stay = map[string]string{}
+func Leave(ctx context.Context, cfg Config, names []string) (notRemoved map[string]string, err error) {
+	notRemoved = map[string]string{}
 	if len(names) == 0 {
-		return stay, nil
+		return notRemoved, nil
 	}
 	s, err := New(cfg, nil)
 	if err != nil {
 		return nil, err
 	}
-	open := make(map[string]bool, len(names))
+	pending := make(map[string]bool, len(names))
 	for _, name := range names {
-		open[name] = true
+		pending[name] = true
 	}
-	answered, cancel := context.WithCancel(ctx)
+	runCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var mu sync.Mutex // of open and stay
-	s.removal = func(v *linkv1.AccountVerdict) {
+	s.onRemoval = func(v *linkv1.AccountVerdict) {
 		mu.Lock()
 		defer mu.Unlock()
-		if !open[v.GetAccount()] {
+		if !pending[v.GetAccount()] {
 			return
 		}
-		delete(open, v.GetAccount())
+		delete(pending, v.GetAccount())
 		if v.GetReason() != "" {
-			stay[v.GetAccount()] = v.GetReason()
+			notRemoved[v.GetAccount()] = v.GetReason()
 		}
-		if len(open) == 0 {
+		if len(pending) == 0 {
 			cancel()
 		}
 	}
-	s.step(func(now time.Time) { s.core.SetAccounts(now, nil, names) })
-	if err := s.Run(answered); err != nil {
+	s.step(func(now time.Time) { s.machine.SetAccounts(now, nil, names) })
+	if err := s.Run(runCtx); err != nil {
 		return nil, err
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	if len(open) > 0 {
+	if len(pending) > 0 {
 		reason := s.State().Problem
 		if reason == "" {
 			reason = "the bridge did not respond"
 		}
-		return stay, fmt.Errorf("%d of %d accounts were not removed from Clouddriver: %s", len(open), len(names),
+		return notRemoved, fmt.Errorf("%d of %d accounts were not removed from Clouddriver: %s", len(pending), len(names),
 			reason)
 	}
-	return stay, nil
+	return notRemoved, nil
 }

@@ -17,8 +17,8 @@ func leaving(address string) Config {
 	return Config{Address: address, Plaintext: true, NoProxy: true, Token: func() (string, error) {
 		return "flt_of_the_test", nil
 	},
-		Pauses: Pauses{Reconnect: time.Millisecond, Base: time.Millisecond, Max: 5 * time.Millisecond, Multiplier: 2},
-		Agent:  &linkv1.Agent{Instance: "instance", Name: "agent"}, Log: slog.New(slog.DiscardHandler)}
+		Backoff: Backoff{Reconnect: time.Millisecond, Base: time.Millisecond, Max: 5 * time.Millisecond, Multiplier: 2},
+		Agent:   &linkv1.Agent{Instance: "instance", Name: "agent"}, Log: slog.New(slog.DiscardHandler)}
 }
 
 func removed(account, refusal string) *linkv1.SessionDown {

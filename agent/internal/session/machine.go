@@ -12,23 +12,23 @@ import (
 func (s *Session) step(feed func(now time.Time)) {
 	s.mu.Lock()
 	feed(time.Now())
-	s.collect()
-	s.announce()
+	s.collectActions()
+	s.broadcastChange()
 	s.mu.Unlock()
 	wake.Up(s.wakeSession)
 	wake.Up(s.wakeInventory)
 	wake.Up(s.wakeOperation)
-	wake.Up(s.wakeActor)
+	wake.Up(s.wakeActionLoop)
 }
 
 // collect takes the machine's actions. What concerns the connection is told to it at once: later there could be another
 // one. The lock is held.
-func (s *Session) collect() {
-	for action := s.core.NextAction(); action != nil; action = s.core.NextAction() {
+func (s *Session) collectActions() {
+	for action := s.machine.NextAction(); action != nil; action = s.machine.NextAction() {
 		switch act := action.(type) {
 		case link.OpenStreams:
 			if s.conn != nil {
-				s.conn.opened(act.Secret)
+				s.conn.markAccepted(act.Secret)
 			}
 		case link.Disconnect:
 			if s.conn != nil {
@@ -41,23 +41,23 @@ func (s *Session) collect() {
 }
 
 // announce lets what waits for room look again. The lock is held.
-func (s *Session) announce() {
+func (s *Session) broadcastChange() {
 	close(s.changed)
 	s.changed = make(chan struct{})
 }
 
 // pull takes a stream's next frame. Making it may ask for actions and make room.
-func pull[F any](s *Session, next func() *F) *F {
+func nextFrame[F any](s *Session, next func() *F) *F {
 	s.mu.Lock()
 	frame := next()
-	s.collect()
+	s.collectActions()
 	if frame != nil {
-		s.announce()
+		s.broadcastChange()
 	}
-	busy := len(s.actions) > 0
+	hasActions := len(s.actions) > 0
 	s.mu.Unlock()
-	if busy {
-		wake.Up(s.wakeActor)
+	if hasActions {
+		wake.Up(s.wakeActionLoop)
 	}
 	return frame
 }
@@ -76,24 +76,24 @@ func (s *Session) nextAction() link.Action {
 }
 
 // logOf is an account's log.
-func (s *Session) logOf(account string) *slog.Logger {
-	if a := s.served(account); a != nil && a.Log != nil {
+func (s *Session) accountLogger(account string) *slog.Logger {
+	if a := s.lookupAccount(account); a != nil && a.Log != nil {
 		return a.Log
 	}
 	return s.cfg.Log
 }
 
 // note keeps state and log up to date.
-func (s *Session) note(n link.Note) {
-	log := s.logOf(n.Account).With("account", n.Account)
+func (s *Session) handleNote(n link.Note) {
+	log := s.accountLogger(n.Account).With("account", n.Account)
 	switch n.What {
 	case link.NoteAccepted:
 		s.mu.Lock()
-		delete(s.state.Refused, n.Account)
+		delete(s.state.Rejected, n.Account)
 		s.mu.Unlock()
 	case link.NoteRefused:
 		s.mu.Lock()
-		s.state.Refused[n.Account] = n.Reason
+		s.state.Rejected[n.Account] = n.Reason
 		s.mu.Unlock()
 		log.Error("bridge rejected the account", "reason", n.Reason)
 	case link.NoteAttached, link.NoteContinued:
@@ -103,7 +103,7 @@ func (s *Session) note(n link.Note) {
 	case link.NoteStandby:
 		log.Info("account is on standby", "reason", n.Reason)
 	case link.NoteRejected:
-		s.metrics.rejected.Inc()
+		s.metrics.objectsRejected.Inc()
 		log.Warn("cannot store resource", "type", n.Group.GetType(), "key", n.Key, "reason", n.Reason)
 	case link.NoteGaveUp:
 		log.Error("cache is still out of sync after two resyncs", "type", n.Group.GetType(),

@@ -14,40 +14,40 @@ import (
 
 // metrics are what a session measures.
 type metrics struct {
-	commit   prometheus.Histogram
-	blocked  prometheus.Counter
-	rejected prometheus.Counter
+	commitSeconds   prometheus.Histogram
+	blockedSeconds  prometheus.Counter
+	objectsRejected prometheus.Counter
 
 	connections, disconnections prometheus.Counter
-	batch                       prometheus.Histogram
+	batchSize                   prometheus.Histogram
 	changes                     *prometheus.CounterVec
 	rows, bytes                 *prometheus.CounterVec
 	operations                  *prometheus.CounterVec
-	seconds                     *prometheus.HistogramVec
+	operationSeconds            *prometheus.HistogramVec
 	kinds                       *kindLabels
 
-	unchanged prometheus.Counter
+	objectsUnchanged prometheus.Counter
 	// sender sends batches; rendering holds the lock under which rows are made; executing runs operations.
-	sender, rendering, executing busy.Loop
+	senderLoop, renderLoop, operationLoop busy.Loop
 }
 
 // kindLabels bounds the values of the label kind.
 type kindLabels struct {
-	mu    sync.Mutex
-	known map[string]bool
+	mu   sync.Mutex
+	seen map[string]bool
 }
 
 // maximumKinds is as in package cluster.
-const maximumKinds = 64
+const maxKindLabels = 64
 
-func (k *kindLabels) of(kind string) string {
+func (k *kindLabels) label(kind string) string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if !k.known[kind] {
-		if len(k.known) >= maximumKinds {
+	if !k.seen[kind] {
+		if len(k.seen) >= maxKindLabels {
 			return "other"
 		}
-		k.known[kind] = true
+		k.seen[kind] = true
 	}
 	return kind
 }
@@ -63,7 +63,7 @@ func newMetrics() metrics {
 	m := metrics{
 		connections:    counter("connections_total", "Sessions established with a bridge."),
 		disconnections: counter("disconnections_total", "Sessions closed by either side."),
-		batch: prometheus.NewHistogram(prometheus.HistogramOpts{
+		batchSize: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "fairlead_agent_batch_changes",
 			Help:    "Number of row and link changes in each batch sent to the bridge.",
 			Buckets: prometheus.ExponentialBuckets(1, 4, 7),
@@ -75,28 +75,28 @@ func newMetrics() metrics {
 			"Uncompressed bytes of cache rows sent to the bridge, by kind. Kinds after the first 64 are counted as other.",
 			"kind"),
 		operations: vec("operations_total", "Completed operations, by verb and outcome.", "verb", "outcome"),
-		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+		operationSeconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "fairlead_agent_operation_duration_seconds",
 			Help:    "Duration of operations in the agent, by verb.",
 			Buckets: prometheus.ExponentialBuckets(0.005, 3, 10),
 		}, []string{"verb"}),
-		unchanged: counter("objects_unchanged_total",
+		objectsUnchanged: counter("objects_unchanged_total",
 			"Resources received from API servers that required no cache update."),
-		sender:    loop("inventory_sender"),
-		rendering: loop("rendering"),
-		executing: loop("operations"),
-		kinds:     &kindLabels{known: map[string]bool{}},
-		commit: prometheus.NewHistogram(prometheus.HistogramOpts{
+		senderLoop:    loop("inventory_sender"),
+		renderLoop:    loop("rendering"),
+		operationLoop: loop("operations"),
+		kinds:         &kindLabels{seen: map[string]bool{}},
+		commitSeconds: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "fairlead_agent_commit_seconds",
 			Help: "Cache lag: time from a watch event until its change is committed. Excludes events that change nothing.",
 			Buckets: []float64{0.005, 0.01, 0.025, 0.05, 0.1, 0.15, 0.2, 0.25, 0.35, 0.5, 0.75, 1, 1.5, 2.5, 5, 10, 30,
 				60, 300},
 		}),
-		blocked: prometheus.NewCounter(prometheus.CounterOpts{
+		blockedSeconds: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "fairlead_agent_outbox_blocked_seconds_total",
 			Help: "Time that watches and list requests were blocked by a full outbox.",
 		}),
-		rejected: prometheus.NewCounter(prometheus.CounterOpts{
+		objectsRejected: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "fairlead_agent_objects_rejected_total",
 			Help: "Resources that could not be sent or stored. The agent log shows their names.",
 		}),
@@ -105,33 +105,33 @@ func newMetrics() metrics {
 		m.changes.WithLabelValues(change)
 	}
 	// A series that begins at 0 is there before its first event, and its first increase is seen.
-	m.rows.WithLabelValues(m.kinds.of("pod"))
+	m.rows.WithLabelValues(m.kinds.label("pod"))
 	m.bytes.WithLabelValues("pod")
 	m.operations.WithLabelValues("apply", "succeeded")
 	m.operations.WithLabelValues("apply", "failed")
-	m.seconds.WithLabelValues("apply")
+	m.operationSeconds.WithLabelValues("apply")
 	return m
 }
 
 // counted counts the batches that are sent.
-func (m *metrics) counted(send func(*linkv1.InventoryUp) error) func(*linkv1.InventoryUp) error {
+func (m *metrics) instrumentSend(send func(*linkv1.InventoryUp) error) func(*linkv1.InventoryUp) error {
 	return func(frame *linkv1.InventoryUp) error {
 		if b := frame.GetBatch(); b != nil {
-			m.batch.Observe(float64(len(b.GetChanges())))
+			m.batchSize.Observe(float64(len(b.GetChanges())))
 			for _, change := range b.GetChanges() {
-				m.change(change)
+				m.countChange(change)
 			}
 		}
-		defer m.sender.Since(time.Now())
+		defer m.senderLoop.Since(time.Now())
 		return send(frame)
 	}
 }
 
-func (m *metrics) change(c *linkv1.Change) {
+func (m *metrics) countChange(c *linkv1.Change) {
 	switch c := c.GetChange().(type) {
 	case *linkv1.Change_PutRow:
 		m.changes.WithLabelValues("put_row").Inc()
-		kind := m.kinds.of(c.PutRow.GetKey().GetType())
+		kind := m.kinds.label(c.PutRow.GetKey().GetType())
 		m.rows.WithLabelValues(kind).Inc()
 		m.bytes.WithLabelValues(kind).Add(float64(len(c.PutRow.GetBody())))
 	case *linkv1.Change_DeleteRow:
@@ -144,51 +144,51 @@ func (m *metrics) change(c *linkv1.Change) {
 }
 
 // ended counts an operation.
-func (m *metrics) ended(op *linkv1.Operation, outcome *linkv1.Outcome, took time.Duration) {
+func (m *metrics) observeOperation(op *linkv1.Operation, outcome *linkv1.Outcome, duration time.Duration) {
 	verb := "unknown"
 	if r := op.ProtoReflect(); r.IsValid() {
 		if f := r.WhichOneof(r.Descriptor().Oneofs().ByName("operation")); f != nil {
 			verb = string(f.Name())
 		}
 	}
-	word := strings.ToLower(strings.TrimPrefix(outcome.GetState().String(), "STATE_"))
+	result := strings.ToLower(strings.TrimPrefix(outcome.GetState().String(), "STATE_"))
 	switch {
 	case outcome.GetState() == linkv1.Outcome_STATE_DONE && len(outcome.GetFailures()) > 0:
-		word = "failed"
+		result = "failed"
 	case outcome.GetState() == linkv1.Outcome_STATE_DONE:
-		word = "succeeded"
+		result = "succeeded"
 	}
-	m.operations.WithLabelValues(verb, word).Inc()
-	m.seconds.WithLabelValues(verb).Observe(took.Seconds())
+	m.operations.WithLabelValues(verb, result).Inc()
+	m.operationSeconds.WithLabelValues(verb).Observe(duration.Seconds())
 }
 
 // Collectors are the session's metrics.
 func (s *Session) Collectors() []prometheus.Collector {
-	outbox := func(of func(changes, bytes int) int) func() float64 {
+	outbox := func(value func(changes, bytes int) int) func() float64 {
 		return func() float64 {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			sum := 0
 			for name := range s.accounts {
-				sum += of(s.core.Outbox(name))
+				sum += value(s.machine.Outbox(name))
 			}
 			return float64(sum)
 		}
 	}
-	ledger := func(name, help string, of func(active, results, bytes int) int) prometheus.Collector {
+	ledger := func(name, help string, value func(active, results, bytes int) int) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "fairlead_agent_" + name, Help: help},
 			func() float64 {
 				s.mu.Lock()
 				defer s.mu.Unlock()
-				return float64(of(s.core.Ledger()))
+				return float64(value(s.machine.Ledger()))
 			})
 	}
-	unsettled := func(name, help string, of func(groups, items int) int) prometheus.Collector {
+	unsettled := func(name, help string, value func(groups, items int) int) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "fairlead_agent_" + name, Help: help},
 			func() float64 {
 				s.mu.Lock()
 				defer s.mu.Unlock()
-				return float64(of(s.core.Unsettled()))
+				return float64(value(s.machine.Unsettled()))
 			})
 	}
 	m := &s.metrics
@@ -198,9 +198,9 @@ func (s *Session) Collectors() []prometheus.Collector {
 		unsettled("rows_missing",
 			"Rows and links missing from the cache because they cannot be stored. The agent log shows their names.",
 			func(_, items int) int { return items }),
-		m.commit, m.blocked, m.rejected, m.connections, m.disconnections, m.batch, m.changes, m.rows, m.bytes,
-		m.operations, m.seconds,
-		m.unchanged, m.sender, m.rendering, m.executing,
+		m.commitSeconds, m.blockedSeconds, m.objectsRejected, m.connections, m.disconnections, m.batchSize, m.changes,
+		m.rows, m.bytes, m.operations, m.operationSeconds,
+		m.objectsUnchanged, m.senderLoop, m.renderLoop, m.operationLoop,
 		ledger("operations_active", "Operations that are queued or running.",
 			func(active, _, _ int) int { return active }),
 		ledger("ledger_results", "Operation results that the bridge has not acknowledged. The limit is 1,024.",
@@ -229,12 +229,12 @@ func (s *Session) Collectors() []prometheus.Collector {
 }
 
 // waited counts the time since a watch began to wait for room.
-func (m metrics) waited(since time.Time) { m.blocked.Add(time.Since(since).Seconds()) }
+func (m metrics) observeBlocked(since time.Time) { m.blockedSeconds.Add(time.Since(since).Seconds()) }
 
 func (s *Session) certificateExpiry() float64 {
 	certificate, _ := s.cfg.Credential.Certificate(time.Now())
-	if s.cfg.Given != nil {
-		certificate = s.cfg.Given.Get()
+	if s.cfg.ClientCert != nil {
+		certificate = s.cfg.ClientCert.Get()
 	}
 	if certificate == nil || len(certificate.Certificate) == 0 {
 		return 0

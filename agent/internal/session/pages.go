@@ -24,19 +24,19 @@ func (s *Session) OperationStatuses() []server.Operation {
 		list = append(
 			list,
 			server.Operation{
-				ID:        r.ID,
-				Account:   r.Account,
-				Verb:      verb(r.Operation),
-				Started:   r.Since,
-				Deadline:  r.Since.Add(r.Timeout),
-				Cancelled: r.Cancelled,
+				ID:       r.ID,
+				Account:  r.Account,
+				Verb:     operationVerb(r.Operation),
+				Started:  r.StartedAt,
+				Deadline: r.StartedAt.Add(r.Timeout),
+				Canceled: r.Canceled,
 			},
 		)
 	}
 	return list
 }
 
-func verb(op *linkv1.Operation) string {
+func operationVerb(op *linkv1.Operation) string {
 	if m := op.ProtoReflect(); m.IsValid() {
 		if f := m.WhichOneof(m.Descriptor().Oneofs().ByName("operation")); f != nil {
 			return string(f.Name())

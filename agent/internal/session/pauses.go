@@ -6,7 +6,7 @@ import (
 )
 
 // Pauses are the waits between connections.
-type Pauses struct {
+type Backoff struct {
 	// Reconnect is the longest pause after a session that worked; the actual one is random, so that many agents of a
 	// bridge that stopped do not come back at one moment.
 	Reconnect time.Duration
@@ -16,43 +16,43 @@ type Pauses struct {
 }
 
 // after is the pause before the next try, when tries have failed in a row.
-func (p Pauses) after(tries int, worked bool) time.Duration {
-	if worked {
-		return time.Duration(mathrand.Float64() * float64(p.Reconnect))
+func (b Backoff) delay(failures int, wasStable bool) time.Duration {
+	if wasStable {
+		return time.Duration(mathrand.Float64() * float64(b.Reconnect))
 	}
-	pause := float64(p.Base)
-	for range tries {
-		if pause *= p.Multiplier; pause > float64(p.Max) {
-			pause = float64(p.Max)
+	delay := float64(b.Base)
+	for range failures {
+		if delay *= b.Multiplier; delay > float64(b.Max) {
+			delay = float64(b.Max)
 			break
 		}
 	}
-	return time.Duration(pause * (1 + p.Jitter*(2*mathrand.Float64()-1)))
+	return time.Duration(delay * (1 + b.Jitter*(2*mathrand.Float64()-1)))
 }
 
 // next is the pause after a connection that ended, when tries before it had failed in a row, and how many have then.
-func (p Pauses) next(tries int, end ending) (time.Duration, int) {
-	worked := end.drained || end.served >= settled
-	if worked || end.served >= held {
-		tries = 0
+func (b Backoff) next(failures int, result connectionResult) (time.Duration, int) {
+	wasStable := result.drained || result.sessionDuration >= stableSessionPeriod
+	if wasStable || result.sessionDuration >= backoffResetPeriod {
+		failures = 0
 	}
-	pause := max(p.after(tries, worked), end.retryAfter)
-	if end.final {
-		pause = max(pause, p.Max)
+	delay := max(b.delay(failures, wasStable), result.retryAfter)
+	if result.final {
+		delay = max(delay, b.Max)
 	}
-	if !worked {
-		tries++
+	if !wasStable {
+		failures++
 	}
-	return pause, tries
+	return delay, failures
 }
 
 // ending is how a connection ended.
-type ending struct {
+type connectionResult struct {
 	reason string
 	// served is for how long the bridge did; 0: it never accepted the agent. drained: it sent the agent elsewhere.
-	served     time.Duration
-	drained    bool
-	final      bool
-	retryAfter time.Duration
-	addresses  []string
+	sessionDuration time.Duration
+	drained         bool
+	final           bool
+	retryAfter      time.Duration
+	addresses       []string
 }

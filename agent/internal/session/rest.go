@@ -5,66 +5,66 @@ import "time"
 const (
 	// restAfter is how long another replica serves an account before its cluster is watched no more: for the time of a
 	// rollout every replica is ready to go on.
-	restAfter = time.Minute
+	standbyDelay = time.Minute
 	// restListing is how long the API servers of all accounts that are not watched may take to list them again, one
 	// after the other. Reading and comparing what they send takes two to three times as long. With the 6 s after which
 	// a replica that crashed is given up, that is a takeover within 10 s.
-	restListing = time.Second
+	maxStandbyRelistTime = time.Second
 )
 
 // standing is what becomes of an account's watches while another replica serves it. Session.mu guards it.
-type standing struct {
+type standbyState struct {
 	// since is when the bridge said that another replica has the account; zero: none does.
 	since time.Time
 	// rests: its cluster is not watched, and was listed in that time.
-	rests   bool
-	listing time.Duration
+	watchesStopped bool
+	listDuration   time.Duration
 }
 
 // standBy notes that another replica has an account, or that none has.
-func (s *Session) standBy(account string, other bool) {
+func (s *Session) setStandby(account string, standby bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch a := s.accounts[account]; {
 	case a == nil:
-	case !other:
-		a.standing = standing{}
+	case !standby:
+		a.standby = standbyState{}
 		a.Cluster.Rest(false)
-	case a.standing.since.IsZero():
-		a.standing.since = time.Now()
+	case a.standby.since.IsZero():
+		a.standby.since = time.Now()
 	}
 }
 
 // rest ends the watches of accounts that other replicas serve, as far as they can be listed again in time.
-func (s *Session) rest(now time.Time) {
+func (s *Session) stopStandbyWatches(now time.Time) {
 	var due []*account
-	left := restListing
+	budget := maxStandbyRelistTime
 	s.mu.Lock()
 	for _, a := range s.accounts {
 		switch {
-		case a.standing.rests:
-			left -= a.standing.listing
-		case !a.standing.since.IsZero() && now.Sub(a.standing.since) >= restAfter:
+		case a.standby.watchesStopped:
+			budget -= a.standby.listDuration
+		case !a.standby.since.IsZero() && now.Sub(a.standby.since) >= standbyDelay:
 			due = append(due, a)
 		}
 	}
 	s.mu.Unlock()
 	for _, a := range due {
-		listing, known := a.Cluster.Listing()
-		if !known || listing > left {
+		listDuration, ok := a.Cluster.Listing()
+		if !ok || listDuration > budget {
 			continue
 		}
 		s.mu.Lock()
-		stands := !a.gone && !a.standing.since.IsZero()
-		if stands {
-			left -= listing
-			a.standing.rests, a.standing.listing = true, listing
+		onStandby := !a.removed && !a.standby.since.IsZero()
+		if onStandby {
+			budget -= listDuration
+			a.standby.watchesStopped, a.standby.listDuration = true, listDuration
 			a.Cluster.Rest(true)
 		}
 		s.mu.Unlock()
-		if stands {
-			s.logOf(a.name).Info("stopped watching the cluster while the account is on standby", "account", a.name,
-				"listing", listing.Round(time.Millisecond).String())
+		if onStandby {
+			s.accountLogger(a.name).Info("stopped watching the cluster while the account is on standby", "account", a.name,
+				"listing", listDuration.Round(time.Millisecond).String())
 		}
 	}
 }

@@ -15,11 +15,13 @@ func standsBy(account string) *linkv1.SessionDown {
 
 func TestAReplicaThatStandsByWatchesOnlyWhatItCannotListInTime(t *testing.T) {
 	b := newBridge(t)
-	a := start(t, b.address, func(_ *Config, s *scripted) { s.rests, s.listing = make(chan bool, 10), restListing })
+	a := start(t, b.address, func(_ *Config, s *scripted) {
+		s.rests, s.listing = make(chan bool, 10), maxStandbyRelistTime
+	})
 	second, cluster := another("b", "")
-	cluster.rests, cluster.listing = make(chan bool, 10), restListing
+	cluster.rests, cluster.listing = make(chan bool, 10), maxStandbyRelistTime
 	accounts := []Account{second}
-	for _, served := range a.all() {
+	for _, served := range a.listAccounts() {
 		accounts = append(accounts, served.Account)
 	}
 	must.NoError(t, a.SetAccounts(accounts, nil))
@@ -29,15 +31,15 @@ func TestAReplicaThatStandsByWatchesOnlyWhatItCannotListInTime(t *testing.T) {
 	stands := func(account string) bool {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		return !a.accounts[account].standing.since.IsZero()
+		return !a.accounts[account].standby.since.IsZero()
 	}
 	must.Eventually(t, patience, "both accounts stand by", func() bool { return stands("a") && stands("b") })
-	a.rest(time.Now())
+	a.stopStandbyWatches(time.Now())
 	if len(a.rests)+len(cluster.rests) > 0 {
 		t.Error("a cluster rests as soon as another replica has it")
 	}
-	a.rest(time.Now().Add(restAfter))
-	a.rest(time.Now().Add(restAfter))
+	a.stopStandbyWatches(time.Now().Add(standbyDelay))
+	a.stopStandbyWatches(time.Now().Add(standbyDelay))
 	if len(a.rests)+len(cluster.rests) != 1 {
 		t.Errorf("%d clusters rest, and one can be listed in time", len(a.rests)+len(cluster.rests))
 	}

@@ -17,39 +17,39 @@ import (
 // out: they leave Clouddriver.
 func (s *Session) SetAccounts(accounts []Account, removed []string) error {
 	s.mu.Lock()
-	next, served, err := s.successors(accounts)
+	next, served, err := s.buildAccounts(accounts)
 	if err != nil {
 		s.mu.Unlock()
 		return err
 	}
-	before := s.accounts
+	previous := s.accounts
 	s.accounts = next
-	s.core.SetAccounts(time.Now(), served, removed)
-	for name, a := range before {
+	s.machine.SetAccounts(time.Now(), served, removed)
+	for name, a := range previous {
 		if next[name] == a {
 			continue
 		}
-		a.gone = true
+		a.removed = true
 		if a.cancel != nil {
 			a.cancel()
 		}
-		delete(s.state.Refused, name)
+		delete(s.state.Rejected, name)
 	}
 	for _, a := range next {
-		s.begin(a)
+		s.startWatching(a)
 	}
-	s.collect()
-	s.announce()
+	s.collectActions()
+	s.broadcastChange()
 	s.mu.Unlock()
 	wake.Up(s.wakeSession)
 	wake.Up(s.wakeInventory)
 	wake.Up(s.wakeOperation)
-	wake.Up(s.wakeActor)
+	wake.Up(s.wakeActionLoop)
 	return nil
 }
 
 // successors makes what serves the accounts from now on. The lock is held.
-func (s *Session) successors(accounts []Account) (map[string]*account, []link.Served, error) {
+func (s *Session) buildAccounts(accounts []Account) (map[string]*account, []link.Served, error) {
 	next := make(map[string]*account, len(accounts))
 	served := make([]link.Served, 0, len(accounts))
 	for _, a := range accounts {
@@ -66,23 +66,23 @@ func (s *Session) successors(accounts []Account) (map[string]*account, []link.Se
 		}
 		served = append(served, link.Served{Account: a.Declared, Records: catslink.Records{Inventory: a.Records}})
 	}
-	for name, had := range s.accounts {
-		if a := next[name]; a != nil && a.Records == had.Records {
-			had.Declared, had.Executor = a.Declared, a.Executor
-			next[name] = had
+	for name, existing := range s.accounts {
+		if a := next[name]; a != nil && a.Records == existing.Records {
+			existing.Declared, existing.Executor = a.Declared, a.Executor
+			next[name] = existing
 		}
 	}
 	return next, served, nil
 }
 
 // begin has an account's cluster watched, once Run has begun. The lock is held.
-func (s *Session) begin(a *account) {
-	if s.watching == nil || a.cancel != nil {
+func (s *Session) startWatching(a *account) {
+	if s.watchCtx == nil || a.cancel != nil {
 		return
 	}
-	ctx, cancel := context.WithCancel(s.watching)
-	a.watched, a.cancel = ctx, cancel
-	s.clusters.Go(func() {
+	ctx, cancel := context.WithCancel(s.watchCtx)
+	a.watchCtx, a.cancel = ctx, cancel
+	s.watchWG.Go(func() {
 		if err := a.Cluster.Run(ctx, a); err != nil && ctx.Err() == nil {
 			s.cfg.Log.Error("stopped serving account", "account", a.name, "error", err.Error())
 		}
@@ -90,32 +90,32 @@ func (s *Session) begin(a *account) {
 }
 
 // watch starts the accounts that there are; those that come later start at once, until ctx ends.
-func (s *Session) watch(ctx context.Context) {
+func (s *Session) startWatches(ctx context.Context) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.watching = ctx
+	s.watchCtx = ctx
 	for _, a := range s.accounts {
-		s.begin(a)
+		s.startWatching(a)
 	}
 }
 
 // unwatch waits until no cluster is watched any more; the context given to watch has ended.
-func (s *Session) unwatch() {
+func (s *Session) waitForWatches() {
 	s.mu.Lock()
-	s.watching = nil
+	s.watchCtx = nil
 	s.mu.Unlock()
-	s.clusters.Wait()
+	s.watchWG.Wait()
 }
 
 // served returns the account, nil if it is not served.
-func (s *Session) served(name string) *account {
+func (s *Session) lookupAccount(name string) *account {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.accounts[name]
 }
 
 // all returns the accounts as they are now.
-func (s *Session) all() []*account {
+func (s *Session) listAccounts() []*account {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	list := make([]*account, 0, len(s.accounts))
@@ -126,4 +126,4 @@ func (s *Session) all() []*account {
 }
 
 // errGone ends what still goes on for an account that is not served any more.
-var errGone = errors.New("the agent no longer serves the account")
+var errAccountRemoved = errors.New("the agent no longer serves the account")

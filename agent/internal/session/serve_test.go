@@ -103,14 +103,15 @@ func TestWhatAnAccountThatLeftStillListsReachesNobody(t *testing.T) {
 		t.Fatal(err)
 	}
 	old.Begin("pod")
-	if err := old.Put(t.Context(), pod("left", "")); !errors.Is(err, errGone) {
+	if err := old.Put(t.Context(), pod("left", "")); !errors.Is(err, errAccountRemoved) {
 		t.Errorf("an object of an account that left: %v", err)
 	}
 	old.Live("pod")
-	if err := old.Delete(t.Context(), cats.Key{Type: "pod", Scope: "n", Name: "x"}); !errors.Is(err, errGone) {
+	if err := old.Delete(t.Context(), cats.Key{Type: "pod", Scope: "n", Name: "x"}); !errors.Is(err,
+		errAccountRemoved) {
 		t.Error(err)
 	}
-	if live := a.served("a").live; len(live) != 0 {
+	if live := a.lookupAccount("a").live; len(live) != 0 {
 		t.Errorf("the account that took over the name has kinds of the former: %v", live)
 	}
 }
@@ -122,7 +123,7 @@ func TestTheSameNameTwiceChangesNothing(t *testing.T) {
 	if err := a.SetAccounts([]Account{one, one}, nil); err == nil {
 		t.Error("accepted")
 	}
-	if a.served("a") == nil || a.served("b") != nil {
+	if a.lookupAccount("a") == nil || a.lookupAccount("b") != nil {
 		t.Error("the accounts have changed")
 	}
 }

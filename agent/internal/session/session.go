@@ -64,12 +64,12 @@ type Config struct {
 	Credential *identity.Credential
 	// Given is a client certificate in the place of a token, ServiceAccountToken reads a Kubernetes service-account
 	// token.
-	Given               *certfile.Pair
+	ClientCert          *certfile.Pair
 	ServiceAccountToken func() (string, error)
 	// Bearer is for what stands between agent and bridge; nil: nothing asks for one.
 	Bearer Bearer
 	// Pauses between connections.
-	Pauses Pauses
+	Backoff Backoff
 	// Metrics makes the text of the agent's metrics for a bridge that asks for them; nil: there are none.
 	Metrics func() ([]byte, error)
 	Agent   *linkv1.Agent
@@ -80,15 +80,15 @@ type Config struct {
 
 // Assignments takes accounts at run time. It does not block.
 type Assignments interface {
-	Take(*linkv1.Assign)
-	Drop(account string)
+	Assign(*linkv1.Assign)
+	Unassign(account string)
 }
 
 // Bearer gives tokens for what stands between agent and bridge (identity.Command).
 type Bearer interface {
 	Token(ctx context.Context) (string, error)
 	// Forget says that the last one was not taken.
-	Forget()
+	Invalidate()
 }
 
 // Session keeps an agent connected.
@@ -97,25 +97,25 @@ type Session struct {
 	dialer *dialer
 
 	// removal, if set before Run, is told what the bridge answers about an account that leaves.
-	removal func(*linkv1.AccountVerdict)
+	onRemoval func(*linkv1.AccountVerdict)
 
 	metrics metrics
 
-	wakeSession, wakeInventory, wakeOperation, wakeActor chan struct{}
+	wakeSession, wakeInventory, wakeOperation, wakeActionLoop chan struct{}
 	// clusters are watched by one goroutine for each account.
-	clusters sync.WaitGroup
+	watchWG sync.WaitGroup
 
 	mu       sync.Mutex
-	core     *link.Agent
+	machine  *link.Agent
 	accounts map[string]*account
 	// watching is what clusters are watched until; nil before and after Run.
-	watching context.Context
+	watchCtx context.Context
 	// changed is closed, and made anew, with each step: what waits for room looks again.
 	changed chan struct{}
 	// conn is set while the machine is connected; actions wait for the actor.
 	conn    *connection
 	actions []link.Action
-	running map[string]*running
+	running map[string]*activeOperation
 	state   State
 }
 
@@ -128,26 +128,26 @@ type State struct {
 	// Problem is why it is not connected, or which accounts were refused.
 	Problem string
 	// Refused accounts with the bridge's reason.
-	Refused map[string]string
+	Rejected map[string]string
 }
 
 // Running is an operation under way.
-type Running struct {
+type RunningOperation struct {
 	link.StartOperation
 
-	Since     time.Time
-	Cancelled bool
+	StartedAt time.Time
+	Canceled  bool
 }
 
-type running struct {
-	Running
+type activeOperation struct {
+	RunningOperation
 
 	cancel context.CancelFunc
 }
 
 // fetchKeys is how many objects one fetch reads. More than a few are read by listing their kind, so many fetches of few
 // objects would list a large kind over and over.
-const fetchKeys = 20_000
+const maxKeysPerFetch = 20_000
 
 // New checks the configuration. It opens nothing.
 func New(cfg Config, accounts []Account) (*Session, error) {
@@ -162,7 +162,7 @@ func New(cfg Config, accounts []Account) (*Session, error) {
 		Agent:        cfg.Agent,
 		Format:       cats.Format,
 		OldestFormat: cats.OldestFormat,
-		FetchKeys:    fetchKeys,
+		FetchKeys:    maxKeysPerFetch,
 		CatchesUp:    true,
 		Native:       func(typ string) bool { return cats.Type(typ).Native() },
 		Rand:         mathrand.New(mathrand.NewPCG(mathrand.Uint64(), mathrand.Uint64())),
@@ -171,22 +171,22 @@ func New(cfg Config, accounts []Account) (*Session, error) {
 		return nil, err
 	}
 	s := &Session{
-		cfg:           cfg,
-		accounts:      map[string]*account{},
-		dialer:        d,
-		metrics:       newMetrics(),
-		core:          core,
-		changed:       make(chan struct{}),
-		running:       map[string]*running{},
-		wakeSession:   make(chan struct{}, 1),
-		wakeInventory: make(chan struct{}, 1),
-		wakeOperation: make(chan struct{}, 1),
-		wakeActor:     make(chan struct{}, 1),
+		cfg:            cfg,
+		accounts:       map[string]*account{},
+		dialer:         d,
+		metrics:        newMetrics(),
+		machine:        core,
+		changed:        make(chan struct{}),
+		running:        map[string]*activeOperation{},
+		wakeSession:    make(chan struct{}, 1),
+		wakeInventory:  make(chan struct{}, 1),
+		wakeOperation:  make(chan struct{}, 1),
+		wakeActionLoop: make(chan struct{}, 1),
 		state: State{
-			Since:   time.Now(),
-			Address: cfg.Address,
-			Refused: map[string]string{},
-			Problem: "not connected yet",
+			Since:    time.Now(),
+			Address:  cfg.Address,
+			Rejected: map[string]string{},
+			Problem:  "not connected yet",
 		},
 	}
 	if err := s.SetAccounts(accounts, nil); err != nil {
@@ -200,20 +200,20 @@ func (s *Session) State() State {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	state := s.state
-	state.Refused = map[string]string{}
-	for account, reason := range s.state.Refused {
-		state.Refused[account] = reason
+	state.Rejected = map[string]string{}
+	for account, reason := range s.state.Rejected {
+		state.Rejected[account] = reason
 	}
 	return state
 }
 
 // Operations lists the operations under way.
-func (s *Session) Operations() []Running {
+func (s *Session) Operations() []RunningOperation {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	list := make([]Running, 0, len(s.running))
+	list := make([]RunningOperation, 0, len(s.running))
 	for _, r := range s.running {
-		list = append(list, r.Running)
+		list = append(list, r.RunningOperation)
 	}
 	return list
 }
@@ -221,64 +221,64 @@ func (s *Session) Operations() []Running {
 // Run keeps the agent connected, its clusters watched and its operations executed until ctx ends, then says goodbye.
 func (s *Session) Run(ctx context.Context) error {
 	// What serves the bridge outlives ctx a little: operations may finish while the agent takes its leave.
-	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
+	serveCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
-	var owned sync.WaitGroup
+	var wg sync.WaitGroup
 	// Not for as long: who takes the accounts over may not have seen yet what this agent would still write, and would
 	// sweep it.
-	s.watch(ctx)
-	owned.Go(func() { s.act(serving) })
-	owned.Go(func() { s.clock(serving) })
-	gone := make(chan struct{})
-	owned.Go(func() {
-		defer close(gone)
-		s.connect(ctx, serving)
+	s.startWatches(ctx)
+	wg.Go(func() { s.runActionLoop(serveCtx) })
+	wg.Go(func() { s.runTickLoop(serveCtx) })
+	disconnected := make(chan struct{})
+	wg.Go(func() {
+		defer close(disconnected)
+		s.runConnectLoop(ctx, serveCtx)
 	})
 	<-ctx.Done()
-	s.farewell(gone)
+	s.disconnectGracefully(disconnected)
 	stop()
-	owned.Wait()
-	s.unwatch()
+	wg.Wait()
+	s.waitForWatches()
 	return nil
 }
 
 // leave is how long a goodbye may take: what is under way may end, a deletion that waits for its object for instance.
 // Kubernetes gives a pod 30 s.
-const leave = 25 * time.Second
+const shutdownTimeout = 25 * time.Second
 
 // farewell says goodbye on an open session, and waits until the bridge has let go.
-func (s *Session) farewell(gone <-chan struct{}) {
-	s.step(func(now time.Time) { s.core.Goodbye(now, "the agent is shutting down") })
+func (s *Session) disconnectGracefully(disconnected <-chan struct{}) {
+	s.step(func(now time.Time) { s.machine.Goodbye(now, "the agent is shutting down") })
 	select {
-	case <-gone:
-	case <-time.After(leave):
-		s.cfg.Log.Warn("graceful disconnect timed out; closing the connection", "after", leave.String())
+	case <-disconnected:
+	case <-time.After(shutdownTimeout):
+		s.cfg.Log.Warn("graceful disconnect timed out; closing the connection", "after", shutdownTimeout.String())
 	}
 }
 
 // RefuseAssigned tells the bridge why an account that it gave is not served.
-func (s *Session) RefuseAssigned(why *linkv1.Assigned) {
-	s.step(func(now time.Time) { s.core.Refuse(now, why) })
+func (s *Session) RejectAssignment(rejection *linkv1.Assigned) {
+	s.step(func(now time.Time) { s.machine.Refuse(now, rejection) })
 }
 
 // clock tells the machine the time, and has objects read whose bodies the records miss. It ticks at whole seconds, so
 // the heartbeats of a fleet reach a bridge in bunches: waking up costs an idle bridge more than answering does.
-func (s *Session) clock(ctx context.Context) {
+func (s *Session) runTickLoop(ctx context.Context) {
 	t := time.NewTimer(untilWholeSecond(time.Now()))
 	defer t.Stop()
-	var mending sync.WaitGroup
-	defer mending.Wait()
+	var refetches sync.WaitGroup
+	defer refetches.Wait()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case now := <-t.C:
 			t.Reset(untilWholeSecond(time.Now()))
-			s.step(func(now time.Time) { s.core.Tick(now) })
-			s.rest(now)
-			for _, a := range s.all() {
-				if missing := a.missing(now); len(missing) > 0 {
-					mending.Go(func() { a.mend(ctx, missing) })
+			s.step(func(now time.Time) { s.machine.Tick(now) })
+			s.stopStandbyWatches(now)
+			for _, a := range s.listAccounts() {
+				if missing := a.keysToRefetch(now); len(missing) > 0 {
+					refetches.Go(func() { a.refetch(ctx, missing) })
 				}
 			}
 		}
@@ -290,33 +290,33 @@ func untilWholeSecond(now time.Time) time.Duration {
 }
 
 // connect keeps one connection after the other until ctx ends; serving is the life of what a connection carries.
-func (s *Session) connect(ctx, serving context.Context) {
-	var tries int
+func (s *Session) runConnectLoop(ctx, serveCtx context.Context) {
+	var failures int
 	addresses := []string{}
 	for ctx.Err() == nil {
 		address := s.cfg.Address
 		if len(addresses) > 0 {
 			address, addresses = addresses[0], addresses[1:]
 		}
-		end := s.once(ctx, serving, address)
+		result := s.runConnection(ctx, serveCtx, address)
 		if ctx.Err() != nil {
 			return
 		}
-		if len(end.addresses) > 0 {
-			addresses = end.addresses
+		if len(result.addresses) > 0 {
+			addresses = result.addresses
 		}
-		var pause time.Duration
-		pause, tries = s.cfg.Pauses.next(tries, end)
-		s.lost(address, end, pause)
+		var delay time.Duration
+		delay, failures = s.cfg.Backoff.next(failures, result)
+		s.recordDisconnect(address, result, delay)
 		select {
 		case <-ctx.Done():
-		case <-time.After(pause):
+		case <-time.After(delay):
 		}
 	}
 }
 
-func (s *Session) lost(address string, end ending, pause time.Duration) {
-	problem := end.reason
+func (s *Session) recordDisconnect(address string, result connectionResult, delay time.Duration) {
+	problem := result.reason
 	s.mu.Lock()
 	if s.state.Connected || s.state.Problem != problem {
 		s.state.Since = time.Now()
@@ -324,46 +324,47 @@ func (s *Session) lost(address string, end ending, pause time.Duration) {
 	s.state.Connected, s.state.Problem, s.state.Address = false, problem, address
 	s.mu.Unlock()
 	level := slog.LevelWarn
-	if end.final {
+	if result.final {
 		level = slog.LevelError
 	}
 	s.cfg.Log.Log(context.Background(), level, "not connected to a bridge", "address", address, "reason", problem,
-		"next_try", pause.Round(time.Millisecond).String())
+		"next_try", delay.Round(time.Millisecond).String())
 }
 
 // act runs the machine's actions in order until ctx ends, then cancels and awaits what they started.
-func (s *Session) act(ctx context.Context) {
-	var started sync.WaitGroup
-	defer started.Wait()
+func (s *Session) runActionLoop(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	for {
 		if action := s.nextAction(); action != nil {
-			s.do(ctx, &started, action)
+			s.handleAction(ctx, &wg, action)
 			continue
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-s.wakeActor:
+		case <-s.wakeActionLoop:
 		}
 	}
 }
 
-func (s *Session) do(ctx context.Context, started *sync.WaitGroup, action link.Action) {
+func (s *Session) handleAction(ctx context.Context, wg *sync.WaitGroup, action link.Action) {
 	switch act := action.(type) {
 	case link.StartOperation:
-		life, cancel := context.WithTimeout(ctx, act.Timeout)
+		opCtx, cancel := context.WithTimeout(ctx, act.Timeout)
 		s.mu.Lock()
-		s.running[act.ID] = &running{cancel: cancel, Running: Running{StartOperation: act, Since: time.Now()}}
+		s.running[act.ID] = &activeOperation{cancel: cancel, RunningOperation: RunningOperation{StartOperation: act,
+			StartedAt: time.Now()}}
 		s.mu.Unlock()
-		started.Go(func() {
+		wg.Go(func() {
 			defer cancel()
-			s.execute(life, act)
+			s.execute(opCtx, act)
 		})
 	case link.CancelOperation:
 		s.mu.Lock()
 		r := s.running[act.ID]
 		if r != nil {
-			r.Cancelled = true
+			r.Canceled = true
 		}
 		s.mu.Unlock()
 		if r != nil {
@@ -371,38 +372,38 @@ func (s *Session) do(ctx context.Context, started *sync.WaitGroup, action link.A
 			r.cancel()
 		}
 	case link.CacheBy:
-		if a := s.served(act.Account); a != nil {
+		if a := s.lookupAccount(act.Account); a != nil {
 			a.Cluster.CacheBy(act.Policy)
 		}
 	case link.Configure:
-		if a := s.served(act.Account); a != nil && a.Configure != nil {
+		if a := s.lookupAccount(act.Account); a != nil && a.Configure != nil {
 			a.Configure(act.Settings)
 		}
 	case link.Committed:
 		for _, wait := range act.Waits {
-			s.metrics.commit.Observe(wait.Seconds())
+			s.metrics.commitSeconds.Observe(wait.Seconds())
 		}
 	case link.TakeAccount:
 		if s.cfg.Assignments != nil {
-			s.cfg.Assignments.Take(act.Assign)
+			s.cfg.Assignments.Assign(act.Assign)
 		}
 	case link.DropAccount:
 		if s.cfg.Assignments != nil {
-			s.cfg.Assignments.Drop(act.Account)
+			s.cfg.Assignments.Unassign(act.Account)
 		}
 	case link.Fetch:
-		started.Go(func() { s.fetch(ctx, act) })
+		wg.Go(func() { s.fetch(ctx, act) })
 	case link.CatchUp:
-		started.Go(func() { s.catchUp(act) })
+		wg.Go(func() { s.catchUp(act) })
 	case link.Note:
 		switch act.What {
 		case link.NoteAttached, link.NoteContinued:
-			s.standBy(act.Account, false)
+			s.setStandby(act.Account, false)
 		case link.NoteStandby:
-			s.standBy(act.Account, true)
+			s.setStandby(act.Account, true)
 		}
-		s.note(act)
+		s.handleNote(act)
 	}
 }
 
-var errOver = errors.New("the session is closed")
+var errSessionClosed = errors.New("the session is closed")

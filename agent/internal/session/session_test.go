@@ -31,9 +31,9 @@ func TestAgentOpensItsStreamsWithTheSecretOfItsWelcome(t *testing.T) {
 	must.Eventually(t, patience, "it says that it is connected", func() bool { s := a.State(); return s.Connected && s.Problem == "" })
 	p.say(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Verdict{Verdict: &linkv1.AccountVerdict{Account: "a",
 		Reason: "not yours"}}})
-	must.Eventually(t, patience, "it says which account was refused", func() bool { return a.State().Refused["a"] == "not yours" })
+	must.Eventually(t, patience, "it says which account was refused", func() bool { return a.State().Rejected["a"] == "not yours" })
 	p.attach(1)
-	must.Eventually(t, patience, "it says that it no longer is", func() bool { return len(a.State().Refused) == 0 })
+	must.Eventually(t, patience, "it says that it no longer is", func() bool { return len(a.State().Rejected) == 0 })
 }
 
 func TestAgentThatIsNotLetInSaysWhyAndReadsItsTokenForEachTry(t *testing.T) {
@@ -66,18 +66,18 @@ func TestAgentThatIsNotLetInSaysWhyAndReadsItsTokenForEachTry(t *testing.T) {
 }
 
 func TestPausesGrowToTheirBoundAndAreRandomAfterASessionThatWorked(t *testing.T) {
-	p := Pauses{Reconnect: 8 * time.Second, Base: time.Second, Max: 10 * time.Second, Multiplier: 2, Jitter: 0.1}
+	p := Backoff{Reconnect: 8 * time.Second, Base: time.Second, Max: 10 * time.Second, Multiplier: 2, Jitter: 0.1}
 	for tries, want := range []time.Duration{time.Second, 2 * time.Second, 4 * time.Second, 8 * time.Second,
 		10 * time.Second, 10 * time.Second} {
 		for range 100 {
-			if got := p.after(tries, false); got < want*9/10 || got > want*11/10 {
+			if got := p.delay(tries, false); got < want*9/10 || got > want*11/10 {
 				t.Fatalf("after %d tries: %s, want %s ±10 %%", tries, got, want)
 			}
 		}
 	}
 	seen := map[time.Duration]bool{}
 	for range 100 {
-		got := p.after(5, true)
+		got := p.delay(5, true)
 		if got < 0 || got > 8*time.Second {
 			t.Fatalf("after a session that worked: %s", got)
 		}
@@ -89,21 +89,22 @@ func TestPausesGrowToTheirBoundAndAreRandomAfterASessionThatWorked(t *testing.T)
 }
 
 func TestALinkThatBreaksEveryFewSecondsMakesNoPauseLonger(t *testing.T) {
-	p := Pauses{Reconnect: 8 * time.Second, Base: time.Second, Max: time.Minute, Multiplier: 2}
+	p := Backoff{Reconnect: 8 * time.Second, Base: time.Second, Max: time.Minute, Multiplier: 2}
 	for _, c := range []struct {
 		what      string
-		end       ending
+		end       connectionResult
 		pause     time.Duration // at most
 		tries     int
 		afterTens bool // the same ten times in a row
 	}{
-		{"refused again and again", ending{}, time.Minute, 15, true},
-		{"accepted and dropped at once, again and again", ending{served: time.Millisecond}, time.Minute, 15, true},
-		{"served for three seconds, again and again", ending{served: 3 * time.Second}, time.Second, 1, true},
-		{"served for long", ending{served: time.Minute}, 8 * time.Second, 0, false},
-		{"sent elsewhere at once", ending{served: time.Millisecond, drained: true}, 8 * time.Second, 0, false},
-		{"told when to come again", ending{retryAfter: 2 * time.Minute}, 2 * time.Minute, 6, false},
-		{"refused for good", ending{final: true}, time.Minute, 6, false},
+		{"refused again and again", connectionResult{}, time.Minute, 15, true},
+		{"accepted and dropped at once, again and again", connectionResult{sessionDuration: time.Millisecond}, time.Minute, 15, true},
+		{"served for three seconds, again and again", connectionResult{sessionDuration: 3 * time.Second}, time.Second, 1, true},
+		{"served for long", connectionResult{sessionDuration: time.Minute}, 8 * time.Second, 0, false},
+		{"sent elsewhere at once", connectionResult{sessionDuration: time.Millisecond, drained: true}, 8 * time.Second,
+			0, false},
+		{"told when to come again", connectionResult{retryAfter: 2 * time.Minute}, 2 * time.Minute, 6, false},
+		{"refused for good", connectionResult{final: true}, time.Minute, 6, false},
 	} {
 		tries, pause := 5, time.Duration(0)
 		for range map[bool]int{true: 10, false: 1}[c.afterTens] {
@@ -129,7 +130,7 @@ func TestWhatABridgeSaysLastIsTheReasonThoughItsStreamEndsWithIt(t *testing.T) {
 
 func TestAgentThatIsRefusedTriesAsRarelyAsItMay(t *testing.T) {
 	b := newBridge(t)
-	a := start(t, b.address, func(cfg *Config, _ *scripted) { cfg.Pauses.Max = time.Hour })
+	a := start(t, b.address, func(cfg *Config, _ *scripted) { cfg.Backoff.Max = time.Hour })
 	p := b.session()
 	p.welcome(1 << 20)
 	p.close(linkv1.Close_CODE_REFUSED, "upgrade it")
@@ -142,7 +143,7 @@ func TestAgentThatIsRefusedTriesAsRarelyAsItMay(t *testing.T) {
 func TestBridgeThatAcceptsAndDropsAnAgentIsAskedMoreAndMoreRarely(t *testing.T) {
 	b := newBridge(t)
 	a := start(t, b.address, func(cfg *Config, _ *scripted) {
-		cfg.Pauses = Pauses{Base: time.Millisecond, Max: time.Hour, Multiplier: 4}
+		cfg.Backoff = Backoff{Base: time.Millisecond, Max: time.Hour, Multiplier: 4}
 	})
 	for _, pause := range []string{"1ms", "4ms", "16ms", "64ms"} {
 		p := b.session()

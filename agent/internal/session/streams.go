@@ -16,29 +16,29 @@ func (c *connection) readSession(stream agentv1.AgentService_SessionClient) {
 	for {
 		frame, err := stream.Recv()
 		if err != nil {
-			c.session.reject(err)
+			c.session.dropRejectedCredentials(err)
 			c.fail(err)
 			return
 		}
-		c.session.step(func(now time.Time) { c.session.core.ReceivedSession(now, frame) })
+		c.session.step(func(now time.Time) { c.session.machine.ReceivedSession(now, frame) })
 		if w := frame.GetWelcome(); w != nil && c.isAccepted() {
-			c.welcome(w)
+			c.handleWelcome(w)
 		}
-		if v := frame.GetVerdict(); v.GetRemoved() && c.session.removal != nil {
-			c.session.removal(v)
+		if v := frame.GetVerdict(); v.GetRemoved() && c.session.onRemoval != nil {
+			c.session.onRemoval(v)
 		}
 	}
 }
 
 // welcome shows that the session is open.
-func (c *connection) welcome(w *linkv1.Welcome) {
+func (c *connection) handleWelcome(w *linkv1.Welcome) {
 	s := c.session
 	s.mu.Lock()
 	s.state.Connected, s.state.Since, s.state.Problem = true, time.Now(), ""
 	s.mu.Unlock()
 	s.metrics.connections.Inc()
-	if every := time.Duration(w.GetMetricsIntervalMs()) * time.Millisecond; every > 0 && s.cfg.Metrics != nil {
-		c.owned.Go(func() { c.measure(max(every, leastMeasure)) })
+	if interval := time.Duration(w.GetMetricsIntervalMs()) * time.Millisecond; interval > 0 && s.cfg.Metrics != nil {
+		c.wg.Go(func() { c.sendMetrics(max(interval, minMetricsInterval)) })
 	}
 	s.cfg.Log.Info("connected to a bridge", "bridge", w.GetBridge(), "session", w.GetSession())
 }
@@ -47,23 +47,23 @@ func (c *connection) writeSession(stream agentv1.AgentService_SessionClient) {
 	s := c.session
 	for {
 		// Asked before the frame: what the machine has still to say when it leaves is there then.
-		leaving := c.isLeaving()
-		frame := pull(s, s.core.NextSession)
+		closing := c.isClosing()
+		frame := nextFrame(s, s.machine.NextSession)
 		if frame == nil {
-			if leaving {
+			if closing {
 				c.closeSend(stream)
 				return
 			}
 			select {
 			case <-s.wakeSession:
 				continue
-			case frame = <-c.measured:
+			case frame = <-c.metricsFrames:
 			case <-c.ctx.Done():
 				return
 			}
 		}
 		if err := stream.Send(frame); err != nil {
-			c.sendFailed(err)
+			c.handleSendError(err)
 			return
 		}
 	}
@@ -75,14 +75,14 @@ func (c *connection) closeSend(stream agentv1.AgentService_SessionClient) {
 	_ = stream.CloseSend() // the bridge may be gone already
 	select {
 	case <-c.ctx.Done():
-	case <-time.After(lastWords):
-		c.fail(errOver)
+	case <-time.After(closeTimeout):
+		c.fail(errSessionClosed)
 	}
 }
 
 // sendFailed ends the connection. The reader of the stream has the status that says why, so it is given a moment to
 // tell.
-func (c *connection) sendFailed(err error) {
+func (c *connection) handleSendError(err error) {
 	select {
 	case <-c.ctx.Done():
 	case <-time.After(time.Second):
@@ -91,7 +91,7 @@ func (c *connection) sendFailed(err error) {
 }
 
 // open opens the session's other streams.
-func (c *connection) open(secret string) {
+func (c *connection) openStreams(secret string) {
 	s := c.session
 	ctx := metadata.AppendToOutgoingContext(c.ctx, "fairlead-session", secret)
 	inventory, err := c.client.Inventory(ctx, grpc.UseCompressor(compress.Name))
@@ -104,18 +104,24 @@ func (c *connection) open(secret string) {
 		c.fail(err)
 		return
 	}
-	c.owned.Go(func() {
-		receive(c, inventory.Recv, func(now time.Time, f *linkv1.InventoryDown) { s.core.ReceivedInventory(now, f) })
+	c.wg.Go(func() {
+		receiveLoop(c, inventory.Recv, func(now time.Time, f *linkv1.InventoryDown) {
+			s.machine.ReceivedInventory(now, f)
+		})
 	})
-	c.owned.Go(func() {
-		receive(c, operations.Recv, func(now time.Time, f *linkv1.OperationDown) { s.core.ReceivedOperation(now, f) })
+	c.wg.Go(func() {
+		receiveLoop(c, operations.Recv, func(now time.Time, f *linkv1.OperationDown) {
+			s.machine.ReceivedOperation(now, f)
+		})
 	})
-	c.owned.Go(func() { transmit(c, s.wakeInventory, s.core.NextInventory, s.metrics.counted(inventory.Send)) })
-	c.owned.Go(func() { transmit(c, s.wakeOperation, s.core.NextOperation, operations.Send) })
+	c.wg.Go(func() {
+		sendLoop(c, s.wakeInventory, s.machine.NextInventory, s.metrics.instrumentSend(inventory.Send))
+	})
+	c.wg.Go(func() { sendLoop(c, s.wakeOperation, s.machine.NextOperation, operations.Send) })
 }
 
 // receive feeds a stream's frames until it ends.
-func receive[F any](c *connection, recv func() (*F, error), feed func(time.Time, *F)) {
+func receiveLoop[F any](c *connection, recv func() (*F, error), feed func(time.Time, *F)) {
 	for {
 		frame, err := recv()
 		if err != nil {
@@ -127,10 +133,10 @@ func receive[F any](c *connection, recv func() (*F, error), feed func(time.Time,
 }
 
 // transmit sends a stream's frames until the connection ends.
-func transmit[F any](c *connection, wakeup <-chan struct{}, next func() *F, send func(*F) error) {
+func sendLoop[F any](c *connection, wakeup <-chan struct{}, next func() *F, send func(*F) error) {
 	s := c.session
 	for {
-		frame := pull(s, next)
+		frame := nextFrame(s, next)
 		if frame == nil {
 			select {
 			case <-wakeup:
@@ -140,7 +146,7 @@ func transmit[F any](c *connection, wakeup <-chan struct{}, next func() *F, send
 			continue
 		}
 		if err := send(frame); err != nil {
-			c.sendFailed(err)
+			c.handleSendError(err)
 			return
 		}
 	}

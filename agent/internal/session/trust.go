@@ -43,7 +43,7 @@ var ErrPin = proof.ErrPin
 
 // TLS makes the client configuration for a bridge at address (host:port). certificate returns the agent's; nil: it
 // shows none.
-func (t Trust) TLS(address string, certificate func() *tls.Certificate) (*tls.Config, error) {
+func (t Trust) TLSConfig(address string, certificate func() *tls.Certificate) (*tls.Config, error) {
 	name := t.ServerName
 	if name == "" {
 		host, _, err := net.SplitHostPort(address)
@@ -65,7 +65,7 @@ func (t Trust) TLS(address string, certificate func() *tls.Certificate) (*tls.Co
 				return errors.New("the bridge presented no certificate")
 			}
 			now := t.now()
-			return namesSkew(verify(state.PeerCertificates, now), state.PeerCertificates[0], now)
+			return explainClockSkew(verify(state.PeerCertificates, now), state.PeerCertificates[0], now)
 		},
 	}
 	if certificate != nil {
@@ -82,7 +82,7 @@ func (t Trust) TLS(address string, certificate func() *tls.Certificate) (*tls.Co
 // verifier returns what decides about a chain.
 func (t Trust) verifier(name string) (func(chain []*x509.Certificate, now time.Time) error, error) {
 	if t.Pin != "" {
-		if err := checkPin(t.Pin); err != nil {
+		if err := validatePin(t.Pin); err != nil {
 			return nil, err
 		}
 		if !t.Proxied {
@@ -106,13 +106,13 @@ func (t Trust) verifier(name string) (func(chain []*x509.Certificate, now time.T
 		}
 	}
 	return func(chain []*x509.Certificate, now time.Time) error {
-		between := x509.NewCertPool()
+		intermediates := x509.NewCertPool()
 		for _, c := range chain[1:] {
-			between.AddCert(c)
+			intermediates.AddCert(c)
 		}
 		_, err := chain[0].Verify(x509.VerifyOptions{
 			Roots:         roots,
-			Intermediates: between,
+			Intermediates: intermediates,
 			DNSName:       name,
 			CurrentTime:   now,
 		})
@@ -120,7 +120,7 @@ func (t Trust) verifier(name string) (func(chain []*x509.Certificate, now time.T
 	}, nil
 }
 
-func checkPin(text string) error {
+func validatePin(text string) error {
 	pins := proof.Pins(text)
 	for _, pin := range pins {
 		digest, ok := strings.CutPrefix(pin, "sha256:")
@@ -136,7 +136,7 @@ func checkPin(text string) error {
 }
 
 // namesSkew says by how much the clocks differ at least, where a certificate's time is what is wrong.
-func namesSkew(err error, leaf *x509.Certificate, now time.Time) error {
+func explainClockSkew(err error, leaf *x509.Certificate, now time.Time) error {
 	var invalid x509.CertificateInvalidError
 	if !errors.As(err, &invalid) || invalid.Reason != x509.Expired {
 		return err

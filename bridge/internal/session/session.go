@@ -199,7 +199,7 @@ func (e *session) leave() {
 	code, reason := e.why()
 	e.service.counts.over(code, time.Since(e.since))
 	if f := e.service.cfg.Forwarded; f != nil {
-		f.Drop(e.id)
+		f.Unassign(e.id)
 	}
 	if code == linkv1.Close_CODE_PROTOCOL.String() {
 		e.service.refusals.WithLabelValues(refusedProtocol).Inc()
