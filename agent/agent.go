@@ -1,5 +1,5 @@
-// Package agent is one agent process: the accounts of its configuration, each with its cluster, behind one session with
-// a bridge. It holds only the public API and the wiring of the packages under internal.
+// Package agent runs one agent process, which serves the configured accounts over a single session with a bridge. The
+// package contains only the public API and the wiring of the internal packages.
 package agent
 
 import (
@@ -21,11 +21,11 @@ import (
 	"github.com/fairlead/fairlead/internal/container"
 )
 
-// ErrConnectsAnew ends an agent that has no session, when the configuration has another way to its bridge: the process
-// is to begin anew, with what the files say now. One that has a session goes on with it.
+// ErrConnectsAnew is returned by Agent.Run when the agent is disconnected and its bridge connection settings have
+// changed. The caller should reload the configuration and start a new Agent. A connected agent keeps its session.
 var ErrConnectsAnew = fleet.ErrConnectionChanged
 
-// Agent is an agent that has not started yet.
+// Agent watches the clusters of its accounts and runs their operations. Create an Agent with New and start it with Run.
 type Agent struct {
 	session       *session.Session
 	server        *server.Server
@@ -35,19 +35,22 @@ type Agent struct {
 	sharesProcess bool
 }
 
-// Options of an agent.
+// Options configure an Agent.
 type Options struct {
-	// Source is where the configuration was read, and is followed.
+	// Source locates the configuration files, which the agent polls for changes.
 	Source config.Options
-	// Level is that of Log, as far as the configuration may change it; nil: it may not.
+	// Level is the level of Log, which is updated when the configuration is reloaded. If Level is nil, reloads do not
+	// change the log level.
 	Level *slog.LevelVar
 	Log   *slog.Logger
-	// SharesProcess: other agents run in the same process, whose memory is nobody's to give back then.
+	// SharesProcess indicates that other agents run in the same process, so this agent must not release the process's
+	// memory.
 	SharesProcess bool
 }
 
-// New prepares an agent: it reads credentials and checks what can be checked without a network. An account whose
-// credentials cannot be read is named, and served once they can; the others are served.
+// New creates an agent. It reads local credentials and validates the configuration without using the network. An
+// account with unreadable credentials is reported, and is served once they become readable; other accounts are not
+// affected.
 func New(cfg *config.Config, opts Options) (*Agent, error) {
 	self := newAgentInfo(cfg)
 	shared := cluster.NewShared()
@@ -90,8 +93,8 @@ func New(cfg *config.Config, opts Options) (*Agent, error) {
 	}, nil
 }
 
-// Run serves until ctx ends, then takes its leave from the bridge; it may return ErrConnectsAnew before. It owns every
-// goroutine of the agent.
+// Run serves the accounts until ctx is canceled, and then disconnects gracefully from the bridge. It may return
+// ErrConnectsAnew earlier. Run owns every goroutine of the agent.
 func (a *Agent) Run(ctx context.Context) error {
 	memory.Bound()
 	container.BoundMemory()
@@ -107,14 +110,14 @@ func (a *Agent) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// Leave takes the accounts of a configuration out of Clouddriver, with what is cached of them; nothing in their
-// clusters changes. It returns when a bridge has done so.
+// Leave removes the configured accounts and their cached resources from Clouddriver, and returns once a bridge has
+// confirmed the removal. It changes nothing in the clusters.
 func Leave(ctx context.Context, cfg *config.Config, log *slog.Logger) error {
 	names := make([]string, 0, len(cfg.Accounts)+len(cfg.Refused))
 	for _, a := range cfg.Accounts {
 		names = append(names, a.Name)
 	}
-	// What makes an account unfit to be served is no reason for it to stay.
+	// Accounts with an invalid configuration are removed too.
 	for _, r := range cfg.Refused {
 		if r.Name != "" {
 			names = append(names, r.Name)

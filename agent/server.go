@@ -16,7 +16,7 @@ import (
 	"github.com/fairlead/fairlead/proto/certfile"
 )
 
-// newServer shows session and accounts to probes and people.
+// newServer creates the HTTP server for probes, status pages and metrics.
 func newServer(
 	cfg *config.Config,
 	secretCache *identity.SecretCache,

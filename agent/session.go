@@ -12,10 +12,10 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// describe names this process.
+// newAgentInfo returns the description that identifies this process to the bridge.
 func newAgentInfo(cfg *config.Config) *linkv1.Agent {
 	var instance [16]byte
-	_, _ = rand.Read(instance[:]) // never fails (crypto/rand)
+	_, _ = rand.Read(instance[:]) // crypto/rand.Read never fails.
 	name, err := os.Hostname()
 	if err != nil {
 		name = "agent"

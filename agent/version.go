@@ -5,5 +5,5 @@ import "github.com/fairlead/fairlead/internal/versions"
 // version is set by the linker: -X github.com/fairlead/fairlead/agent.version=v1.2.3.
 var version string
 
-// Version of this build.
+// Version returns the version of this build.
 func Version() string { return versions.Of(version) }

@@ -11,10 +11,10 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// given serves the accounts that bridges give to a resting agent. Their kubeconfigs are not looked at.
+// fakeAssignments serves the dynamic accounts that bridges assign to an idle agent. It ignores their kubeconfigs.
 type fakeAssignments struct {
 	log *slog.Logger
-	// session is set before it runs.
+	// session must be set before the session runs.
 	session  *session.Session
 	syncTask wake.Errand
 

@@ -1,8 +1,8 @@
-// Command agent-fleet runs many agents in one process: benches of hundreds of agents need no hundreds of processes. It
-// is not installed anywhere.
+// Command agent-fleet runs many agents in one process, so that benchmarks do not need one process per agent. It is not
+// part of a release.
 //
-//	agent-fleet FILE...          an agent for each configuration
-//	agent-fleet resting -help    thousands of agents whose clusters are fakes that rest
+//	agent-fleet FILE...         run one agent for each configuration file
+//	agent-fleet resting -help   run thousands of agents with idle fake clusters
 package main
 
 import (
@@ -34,7 +34,8 @@ func main() {
 }
 
 func run(ctx context.Context, files []string) error {
-	// All are made before the first one runs: beside hundreds that start, making one takes a second.
+	// Create all agents before starting any, because creating an agent takes a second while hundreds of others are
+	// starting.
 	agents := make([]*agent.Agent, 0, len(files))
 	for _, file := range files {
 		source := config.Options{File: file}

@@ -18,8 +18,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// rest runs agents whose clusters are fakes in which nothing happens: what is left is their sessions, which are
-// real, so that a machine has room for thousands.
+// runIdleAgents runs agents with real sessions and idle fake clusters, so that one machine can run thousands of agents.
 func runIdleAgents(ctx context.Context, arguments []string) error {
 	flags := flag.NewFlagSet("agent-fleet resting", flag.ContinueOnError)
 	address := flags.String("address", "", "bridge address, as host:port")
@@ -79,7 +78,7 @@ func newIdleAccount(name string) session.Account {
 	}
 }
 
-// resting is the one object of a kind.
+// fakeObject returns the only object of the given kind.
 func fakeObject(kind cats.Type) map[string]any {
 	o := map[string]any{
 		"apiVersion": "v1", "kind": "Pod",
@@ -91,7 +90,7 @@ func fakeObject(kind cats.Type) map[string]any {
 	return o
 }
 
-// restingCluster has a deployment and a pod, and nothing happens to them.
+// idleCluster is a fake cluster with one deployment and one pod that never change.
 type idleCluster struct{}
 
 // Run implements session.Cluster.
@@ -135,7 +134,7 @@ func (idleCluster) Listing() (time.Duration, bool) { return 0, false }
 // CatchUp implements session.Cluster.
 func (idleCluster) CatchUp(context.Context, cats.Type, time.Time) error { return nil }
 
-// idle refuses operations.
+// rejectingExecutor rejects every operation.
 type rejectingExecutor struct{}
 
 // Run implements session.Executor.

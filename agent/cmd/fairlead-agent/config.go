@@ -88,7 +88,8 @@ func runConfigCheck(out io.Writer, file string) error {
 	return errors.Join(err, missing)
 }
 
-// compare says what is another thing than in the Armory Scale Agent, and what has to be added.
+// printMigrationNotes prints the behavior that differs from the Armory Scale Agent, and the settings that must be
+// added.
 func printMigrationNotes(out io.Writer, settings *config.Config, missing error, hasRejected bool) {
 	if len(settings.Changes) > 0 {
 		fmt.Fprintln(out, "\nChanges in behavior (Armory Scale Agent → Fairlead):")
@@ -101,7 +102,7 @@ func printMigrationNotes(out io.Writer, settings *config.Config, missing error, 
 		toAdd = append([]string{missing.Error()}, toAdd...)
 	}
 	if len(toAdd) == 0 {
-		if !hasRejected { // what a refused account lacks stands above
+		if !hasRejected { // The errors of rejected accounts were already printed.
 			fmt.Fprintln(out, "\nNo settings need to be added.")
 		}
 		return

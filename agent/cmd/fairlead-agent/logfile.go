@@ -10,8 +10,8 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/config"
 )
 
-// output is where the process's log goes: standard error, a file (logging.file), or both. What a file does not take
-// goes to standard error, and one line there says why: an agent neither stops nor falls silent because of its log.
+// logWriter writes the log to standard error, a file (logging.file), or both. If a write to the file fails, the line
+// goes to standard error with a single warning, so a logging failure neither stops the agent nor loses its log.
 type logWriter struct {
 	stderr io.Writer
 
@@ -21,7 +21,7 @@ type logWriter struct {
 	failing bool
 }
 
-// follow takes what a configuration says of the file.
+// configure applies the log file settings.
 func (w *logWriter) configure(cfg config.LogFile) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -29,7 +29,7 @@ func (w *logWriter) configure(cfg config.LogFile) {
 		return
 	}
 	if w.file != nil {
-		_ = w.file.Close() // what it has is written
+		_ = w.file.Close() // Writes are unbuffered, so nothing is lost.
 	}
 	w.cfg, w.file, w.failing = cfg, nil, false
 	if cfg.Path != "" {

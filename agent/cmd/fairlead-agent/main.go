@@ -1,5 +1,5 @@
-// Command fairlead-agent runs an agent: it watches the clusters of its accounts, tells a bridge what is in them, and
-// executes what Clouddriver asks for.
+// Command fairlead-agent runs an agent, which watches the clusters of its accounts, sends their resources to a bridge,
+// and runs the operations that Clouddriver requests.
 package main
 
 import (
@@ -24,7 +24,7 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	context.AfterFunc(ctx, stop) // a second signal ends the process at once
+	context.AfterFunc(ctx, stop) // A second signal terminates the process immediately.
 	if err := newRootCommand().ExecuteContext(ctx); err != nil {
 		fmt.Fprintln(os.Stderr, "fairlead-agent:", logs.Legible(err.Error()))
 		stop()
@@ -93,7 +93,7 @@ func runAgent(ctx context.Context, file string, out *logWriter) error {
 	return a.Run(ctx)
 }
 
-// load reads the configuration and makes the log of a command, which goes to standard error.
+// loadConfig loads the configuration and creates a logger that writes to standard error.
 func loadConfig(file string) (*config.Config, *slog.Logger, error) {
 	settings, err := config.Load(config.Options{File: file})
 	if err != nil {
@@ -102,12 +102,12 @@ func loadConfig(file string) (*config.Config, *slog.Logger, error) {
 	return settings, setUpLogger(settings, &slog.LevelVar{}, os.Stderr), nil
 }
 
-// logger makes the process's log, whose level may change.
+// setUpLogger creates the process-wide logger, whose level can be changed through level.
 func setUpLogger(settings *config.Config, level *slog.LevelVar, out io.Writer) *slog.Logger {
 	level.Set(settings.Logging.Level)
 	log := settings.Logging.Logger(out, level)
 	slog.SetDefault(log)
-	// its logger is the process's, so it is set here and nowhere else
+	// klog's logger is global, so it is set only here.
 	klog.SetSlogLogger(log.With("library", "client-go"))
 	return log
 }

@@ -13,12 +13,12 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/credentials"
 )
 
-// usable tells whether an account can be served with its credentials, as far as that shows without asking anybody,
-// and what is worth knowing about them.
+// validateCredentials validates an account's credentials without using the network. It also returns notes about the
+// credentials for the user.
 func validateCredentials(a config.Account, settings *config.Config) (notes []string, err error) {
 	switch {
 	case a.ServiceAccount:
-		return nil, nil // only the pod has it
+		return nil, nil // The service account token exists only in the pod.
 	case a.KubeconfigSecret != nil:
 		return []string{"the kubeconfig is in a secret store and was not checked"}, nil
 	}

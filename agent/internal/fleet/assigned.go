@@ -16,19 +16,18 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// This file is about accounts that bridges give to the agent. They are kept in memory alone.
+// This file handles dynamic accounts, which bridges assign to the agent. They are kept only in memory.
 
 const (
-	// maximumAssigned bounds them.
+	// maxDynamicAccounts limits the number of dynamic accounts per agent.
 	maxDynamicAccounts = limits.AssignedAccounts
-	// probeTime is how long an assigned account's API server may take to answer; the bridge waits a little longer.
+	// probeTimeout is how long a dynamic account's API server has to respond. The bridge waits slightly longer.
 	probeTimeout = 12 * time.Second
-	// probesAtOnce bounds how many are asked at a time.
+	// maxConcurrentProbes limits how many API servers are probed concurrently.
 	maxConcurrentProbes = 32
 )
 
-// accounts are those of the configuration and those that were assigned; the configuration's come first. The lock is
-// held.
+// desiredAccounts returns the configured accounts followed by the dynamic accounts. The caller must hold f.mu.
 func (f *Fleet) desiredAccounts(cfg *config.Config) []config.Account {
 	all := slices.Clone(cfg.Accounts)
 	for _, name := range slices.Sorted(maps.Keys(f.dynamicAccounts)) {
@@ -39,18 +38,18 @@ func (f *Fleet) desiredAccounts(cfg *config.Config) []config.Account {
 	return all
 }
 
-// named tells whether the configuration has an account of that name, however it is spelt.
+// isConfigured reports whether cfg has an account with the given name, ignoring case.
 func isConfigured(cfg *config.Config, name string) bool {
 	return slices.ContainsFunc(cfg.Accounts, func(a config.Account) bool { return strings.EqualFold(a.Name, name) }) ||
 		slices.ContainsFunc(cfg.Refused, func(r config.Refused) bool { return strings.EqualFold(r.Name, name) })
 }
 
-// Take implements session.Assignments: the account is served once its API server has answered.
+// Assign implements session.Assignments. The account is served once its API server has responded.
 func (f *Fleet) Assign(a *linkv1.Assign) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.runCtx == nil {
-		return // the agent stops, or has not started: the bridge asks again
+		return // The agent is not running. The bridge retries the assignment.
 	}
 	if f.latestRevisions == nil {
 		f.latestRevisions, f.dynamicAccounts = map[string]uint64{}, map[string]config.Account{}
@@ -72,7 +71,7 @@ func (f *Fleet) Assign(a *linkv1.Assign) {
 	})
 }
 
-// take serves an assigned account, or says why not.
+// addDynamicAccount validates and probes an assigned account, and then starts serving it.
 func (f *Fleet) addDynamicAccount(ctx context.Context, a *linkv1.Assign) error {
 	f.mu.Lock()
 	cfg, settings, count := f.cfg, f.settings, len(f.dynamicAccounts)
@@ -81,7 +80,7 @@ func (f *Fleet) addDynamicAccount(ctx context.Context, a *linkv1.Assign) error {
 	served := exists && m != nil && m.served != nil && m.account.Revision == a.GetRevision()
 	f.mu.Unlock()
 	if served {
-		return nil // the bridge has not read yet that it is declared
+		return nil // The bridge has not processed the declaration yet.
 	}
 	if count >= maxDynamicAccounts && !exists {
 		return fmt.Errorf("cannot add the account: this agent has reached its limit of %d dynamic accounts", count)
@@ -105,7 +104,7 @@ func (f *Fleet) addDynamicAccount(ctx context.Context, a *linkv1.Assign) error {
 	f.mu.Lock()
 	isLatest := f.latestRevisions[account.Name] == account.Revision
 	if isLatest {
-		err = f.checkDeclarationSize(account) // others have come meanwhile
+		err = f.checkDeclarationSize(account) // Other accounts may have been added during the probe.
 		isLatest = err == nil
 	}
 	if isLatest {
@@ -119,8 +118,8 @@ func (f *Fleet) addDynamicAccount(ctx context.Context, a *linkv1.Assign) error {
 	return err
 }
 
-// fits tells whether the agent can declare an account beside those that it has: the session would leave one out. The
-// lock is held.
+// checkDeclarationSize returns an error if adding account would exceed the size limit for declarations, in which case
+// the session would omit an account. The caller must hold f.mu.
 func (f *Fleet) checkDeclarationSize(account config.Account) error {
 	bytes := link.DeclaredBytes(account.Link())
 	for name, m := range f.managed {
@@ -166,13 +165,13 @@ func (f *Fleet) probe(ctx context.Context, account config.Account, s sharedSetti
 		RequestTimeout: s.requestTimeout,
 		UserAgent:      "fairlead-agent/" + f.version,
 	})
-	if err != nil && !strings.Contains(err.Error(), access.Config.Host) { // some say which one it is
+	if err != nil && !strings.Contains(err.Error(), access.Config.Host) { // Some errors already include the host.
 		return fmt.Errorf("API server %s: %w", access.Config.Host, err)
 	}
 	return err
 }
 
-// Drop implements session.Assignments.
+// Unassign implements session.Assignments.
 func (f *Fleet) Unassign(account string) {
 	f.mu.Lock()
 	_, served := f.dynamicAccounts[account]

@@ -6,7 +6,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/config"
 )
 
-// sameSource tells whether two states of an account get their credentials in the same way.
+// sameCredentialSource reports whether two versions of an account get their credentials in the same way.
 func sameCredentialSource(a, b config.Account) bool {
 	source := func(a config.Account) config.Account {
 		return config.Account{
@@ -22,7 +22,7 @@ func sameCredentialSource(a, b config.Account) bool {
 	return reflect.DeepEqual(source(a), source(b))
 }
 
-// sameWatch tells whether two states of an account watch the same, and show it in the same way.
+// sameWatchSettings reports whether two versions of an account watch and cache the same resources in the same way.
 func sameWatchSettings(a, b config.Account) bool {
 	watch := func(a config.Account) config.Account {
 		return config.Account{

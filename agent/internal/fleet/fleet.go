@@ -23,13 +23,12 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Fleet is the accounts that the agent serves. It follows the configuration, and for each account its credentials, and
-// tells the session.
+// Fleet manages the accounts that the agent serves. It tracks the configuration and each account's credentials, and
+// reports changes to the session.
 //
-// An account is served from the first time that its credentials could be read. What changes in it afterwards touches it
-// alone, and no more of it than needed: what it declares is declared anew; other credentials for the same API server
-// take over from request to request; anything else starts its watches again. What is wrong with a change leaves the
-// account as it was.
+// An account is served once its credentials have been read. A later change affects only that account, and as little as
+// possible: a changed declaration is sent again, new credentials for the same API server apply from the next request,
+// and any other change restarts the account's watches. An invalid change leaves the account as it was.
 type Fleet struct {
 	log             *slog.Logger
 	version         string
@@ -37,34 +36,34 @@ type Fleet struct {
 	credentialReads *prometheus.CounterVec
 	schemas         *execute.Schemas
 	clouds          *cloud.Cloud
-	// changed: the session is to be told.
+	// changed signals that the session needs an update.
 	changed chan struct{}
-	// watchers follow credentials, one for each account.
+	// wg tracks background goroutines, such as each account's credential refresh loop.
 	wg sync.WaitGroup
 
 	mu       sync.Mutex
 	settings sharedSettings
-	// reader reads secrets from where vault says; stopReader ends what keeps its tokens alive.
+	// secretReader reads secrets with the settings in vault. stopSecretReader stops its token renewal.
 	secretReader     *secrets.Reader
 	vault            *secrets.Vault
 	stopSecretReader context.CancelFunc
 	managed          map[string]*managedAccount
-	// refused are accounts that the configuration names and that cannot be served as it says.
+	// rejected maps each configured account with invalid settings to the reason.
 	rejected map[string]string
-	// configured is what the files say; assigned are the accounts that bridges gave to the agent, wanted the latest
-	// revisions of them, be they served yet or not.
+	// cfg is the active configuration. dynamicAccounts holds the accounts that bridges have assigned, and
+	// latestRevisions holds their latest assigned revisions, which may not be served yet.
 	cfg             *config.Config
 	dynamicAccounts map[string]config.Account
 	latestRevisions map[string]uint64
-	// applying: one change at a time.
+	// applyMu serializes configuration changes.
 	applyMu sync.Mutex
-	// probing bounds how many API servers of assigned accounts are asked at a time.
+	// probeSlots is a semaphore that limits concurrent API server probes.
 	probeSlots chan struct{}
-	// removed were taken out of the configuration, and the session was not told yet.
+	// pendingRemovals lists the accounts that were removed from the configuration but not yet reported to the session.
 	pendingRemovals []string
-	// following is what credentials are followed until; nil before and after Run.
+	// runCtx is the context of Run. It is nil before and after Run.
 	runCtx context.Context
-	// session is the argument of Run. It is set whenever following is.
+	// session is the argument of Run. It is set whenever runCtx is.
 	session Session
 }
 
@@ -72,7 +71,7 @@ type Fleet struct {
 type Session interface {
 	// SetAccounts replaces the served accounts. The removed accounts are also deleted from Clouddriver.
 	SetAccounts(served []session.Account, removed []string) error
-	// RefuseAssigned reports why a dynamic account cannot be served.
+	// RejectAssignment reports why a dynamic account cannot be served.
 	RejectAssignment(*linkv1.Assigned)
 }
 
@@ -103,7 +102,7 @@ func New(cfg *config.Config, opts Options) *Fleet {
 	return f
 }
 
-// settings are what all accounts share.
+// sharedSettings are the settings that apply to all accounts.
 type sharedSettings struct {
 	noProxy         bool
 	requestTimeout  time.Duration
@@ -120,15 +119,15 @@ func sharedSettingsFrom(cfg *config.Config) sharedSettings {
 		refreshInterval: cfg.Secrets.Refresh}
 }
 
-// apply takes another configuration. Credentials that are at hand (files, the pod's own) are read at once.
+// apply applies a new configuration. Local credentials (files and the pod's service account) are read immediately.
 func (f *Fleet) apply(ctx context.Context, cfg *config.Config) {
 	f.applyMu.Lock()
 	defer f.applyMu.Unlock()
 	f.reconcile(ctx, cfg)
 }
 
-// reapply takes the configuration in force again, because the assigned accounts changed. It is read once nobody else
-// can put another one in force.
+// reapply applies the active configuration again after the dynamic accounts have changed. It reads the configuration
+// under applyMu, so that it cannot overwrite a newer one.
 func (f *Fleet) reapply(ctx context.Context) {
 	f.applyMu.Lock()
 	defer f.applyMu.Unlock()
@@ -138,7 +137,7 @@ func (f *Fleet) reapply(ctx context.Context) {
 	f.reconcile(ctx, cfg)
 }
 
-// arrange makes the members those of a configuration. applying is held.
+// reconcile updates the managed accounts to match cfg. The caller must hold f.applyMu.
 func (f *Fleet) reconcile(ctx context.Context, cfg *config.Config) {
 	f.mu.Lock()
 	needCredentials := f.updateAccounts(cfg)
@@ -154,8 +153,8 @@ func (f *Fleet) reconcile(ctx context.Context, cfg *config.Config) {
 	f.notifyChanged()
 }
 
-// update decides what becomes of each account, and returns the members whose credentials are still to be read. The lock
-// is held.
+// updateAccounts adds, updates and removes accounts, and returns those whose credentials must still be read. The caller
+// must hold f.mu.
 func (f *Fleet) updateAccounts(cfg *config.Config) (needCredentials []*managedAccount) {
 	f.cfg = cfg
 	settings := sharedSettingsFrom(cfg)
@@ -190,8 +189,8 @@ func (f *Fleet) updateAccounts(cfg *config.Config) (needCredentials []*managedAc
 	return needCredentials
 }
 
-// replace makes a member whose credentials are read in another way than before; was is nil for a new account. Until
-// they are read, the account is served as it was. The lock is held.
+// replaceAccount returns a managed account with a new credential source. previous is nil for a new account. The account
+// is served as before until the new credentials are read. The caller must hold f.mu.
 func (f *Fleet) replaceAccount(previous *managedAccount, account config.Account) *managedAccount {
 	m := f.newManagedAccount(account)
 	if previous != nil {
@@ -204,7 +203,8 @@ func (f *Fleet) replaceAccount(previous *managedAccount, account config.Account)
 	return m
 }
 
-// change gives a member its account as it is now. Its watches begin again only if they are others. The lock is held.
+// updateAccount applies an account's new settings, and restarts its watches only if the watch settings changed. The
+// caller must hold f.mu.
 func (f *Fleet) updateAccount(m *managedAccount, account config.Account) {
 	same := sameWatchSettings(m.account, account)
 	m.account = account
@@ -216,14 +216,14 @@ func (f *Fleet) updateAccount(m *managedAccount, account config.Account) {
 	}
 }
 
-// remove ends a member. The lock is held.
+// removeAccount stops serving an account. The caller must hold f.mu.
 func (f *Fleet) removeAccount(m *managedAccount) {
 	m.stopRefresh()
 	if m.cluster != nil {
 		m.cluster.Retire()
 	}
 	if m.account.Revision != 0 {
-		return // whether it leaves Clouddriver is the bridge's to say
+		return // The bridge decides whether a dynamic account is removed from Clouddriver.
 	}
 	f.pendingRemovals = append(f.pendingRemovals, m.account.Name)
 	f.log.Info("account removed from the configuration", "account", m.account.Name)
@@ -233,13 +233,13 @@ func (f *Fleet) notifyChanged() {
 	wake.Up(f.changed)
 }
 
-// gather is how long changes are collected before the session is told: two thousand accounts that read their
-// credentials at one moment are declared a few times, not two thousand times.
+// debounceDelay is how long changes are batched before the session is updated. When 2,000 accounts read their
+// credentials at the same time, they are declared a few times instead of 2,000 times.
 const debounceDelay = 100 * time.Millisecond
 
-// Run follows credentials and tells the session what is served, until ctx ends.
+// Run refreshes credentials and reports the served accounts to s until ctx is canceled.
 func (f *Fleet) Run(ctx context.Context, s Session) error {
-	f.applyMu.Lock() // a change reads the credentials of new members itself, and follows them then
+	f.applyMu.Lock() // A concurrent apply reads the credentials of new accounts and starts their refresh itself.
 	f.mu.Lock()
 	f.runCtx, f.session = ctx, s
 	f.startSecretReader()
@@ -281,15 +281,15 @@ func (f *Fleet) Run(ctx context.Context, s Session) error {
 	}
 }
 
-// sameServed tells whether the session would see no difference: a configuration is read again as long as something in
-// it is refused.
+// sameServed reports whether a and b are equivalent for the session. This is common, because a configuration with
+// rejected accounts is reloaded periodically.
 func sameServed(a, b []session.Account) bool {
 	return slices.EqualFunc(a, b, func(x, y session.Account) bool {
 		return x.Records == y.Records && x.Executor == y.Executor && proto.Equal(x.Declared, y.Declared)
 	})
 }
 
-// present returns what the session is to serve, and what left since it was asked last.
+// takeUpdate returns the served accounts, and the accounts that were removed since the last call.
 func (f *Fleet) takeUpdate() ([]session.Account, []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -305,7 +305,7 @@ func (f *Fleet) Served() []session.Account {
 	return f.servedLocked()
 }
 
-// serving lists what is served, in the order of names. The lock is held.
+// servedLocked returns the served accounts, sorted by name. The caller must hold f.mu.
 func (f *Fleet) servedLocked() []session.Account {
 	var list []session.Account
 	for _, name := range slices.Sorted(maps.Keys(f.managed)) {

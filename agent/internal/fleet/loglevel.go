@@ -6,10 +6,10 @@ import (
 	"sync/atomic"
 )
 
-// ownLevel is a log's level of one account: the bridge's word, or what everything else logs by.
+// accountLogLevel is the bridge's optional override of the log level for one account.
 type accountLogLevel struct{ override atomic.Pointer[slog.Level] }
 
-// set takes a level's name; one that is empty, or of a newer bridge, leaves the account to the process's level.
+// set sets the level by name. An empty or unknown name, for example from a newer bridge, clears the override.
 func (l *accountLogLevel) set(name string) {
 	var level slog.Level
 	if name == "" || level.UnmarshalText([]byte(name)) != nil {
@@ -19,12 +19,12 @@ func (l *accountLogLevel) set(name string) {
 	l.override.Store(&level)
 }
 
-// of returns the log with this level.
+// wrap returns a logger that uses this level.
 func (l *accountLogLevel) wrap(log *slog.Logger) *slog.Logger {
 	return slog.New(levelHandler{log.Handler(), l})
 }
 
-// levelled asks the account's level before the process's.
+// levelHandler is a slog.Handler in which the account's level takes precedence over the process's level.
 type levelHandler struct {
 	slog.Handler
 

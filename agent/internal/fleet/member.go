@@ -16,29 +16,30 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// member is one account.
+// managedAccount is the runtime state of one account.
 type managedAccount struct {
 	account   config.Account
 	refresher *credentials.Keeper
-	// stop ends the following of its credentials.
+	// cancelRefresh stops the credential refresh loop.
 	cancelRefresh context.CancelFunc
-	// served is nil until credentials could be read; cluster is its cluster.
+	// served and cluster are nil until the credentials have been read.
 	served  *session.Account
 	cluster *cluster.Cluster
-	// former is what the cluster was before the account's credentials led to another one.
+	// previousClusterID identifies the account's cluster before its credentials switched to a different one.
 	previousClusterID []string
-	// stale: the cluster is not as the account says now, because its new credentials could not be read yet.
+	// stale is set while cluster does not match the account's settings, because the new credentials have not been read
+	// yet.
 	stale bool
-	// problem of the present credentials that only using them showed.
+	// problem is the error that occurred when the current credentials were used.
 	problem string
-	// told is what the bridge's configuration says about the account; nil: nothing yet. level is what it says about its
-	// log.
+	// bridgeSettings are the account's settings from the bridge configuration, or nil until they arrive. logLevel is
+	// the log level from those settings.
 	bridgeSettings *linkv1.AccountSettings
 	logLevel       *accountLogLevel
 	log            *slog.Logger
 }
 
-// join makes a member. The lock is held.
+// newManagedAccount creates the runtime state for an account. The caller must hold f.mu.
 func (f *Fleet) newManagedAccount(account config.Account) *managedAccount {
 	spec := credentials.Spec{InCluster: account.ServiceAccount, File: account.KubeconfigFile,
 		Secret: account.KubeconfigSecret, Inline: account.Kubeconfig, Context: account.Context,
@@ -63,7 +64,7 @@ func (f *Fleet) newManagedAccount(account config.Account) *managedAccount {
 	return m
 }
 
-// configure takes what the bridge says about serving an account.
+// applyBridgeSettings applies the bridge's settings for an account.
 func (f *Fleet) applyBridgeSettings(account string, settings *linkv1.AccountSettings) {
 	f.mu.Lock()
 	m := f.managed[account]
@@ -90,7 +91,7 @@ func (m *managedAccount) stopRefresh() {
 	}
 }
 
-// follow keeps a member's credentials up to date, once run has begun.
+// startRefresh starts an account's credential refresh loop, unless Run has not started yet.
 func (f *Fleet) startRefresh(m *managedAccount) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -102,7 +103,7 @@ func (f *Fleet) startRefresh(m *managedAccount) {
 	f.wg.Go(func() { m.refresher.Run(ctx, func(access *credentials.Access) { f.applyCredentials(m, access) }) })
 }
 
-// renew gives a member other credentials.
+// applyCredentials switches an account to new credentials.
 func (f *Fleet) applyCredentials(m *managedAccount, access *credentials.Access) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -129,7 +130,7 @@ func (f *Fleet) applyCredentials(m *managedAccount, access *credentials.Access) 
 	f.notifyChanged()
 }
 
-// rebuild gives a member another cluster, which starts anew. The lock is held.
+// rebuildCluster replaces an account's cluster, which restarts its watches. The caller must hold f.mu.
 func (f *Fleet) rebuildCluster(m *managedAccount, access *credentials.Access) {
 	a := m.account
 	c, err := cluster.New(a, cluster.Options{
@@ -168,7 +169,7 @@ func (f *Fleet) rebuildCluster(m *managedAccount, access *credentials.Access) {
 	m.updateDeclaration()
 }
 
-// declare has the session declare the account as it is now.
+// updateDeclaration rebuilds the declaration that the session sends for the account.
 func (m *managedAccount) updateDeclaration() {
 	next := *m.served
 	next.Declared = m.account.Link()
@@ -176,7 +177,7 @@ func (m *managedAccount) updateDeclaration() {
 	m.served = &next
 }
 
-// recognised has an account declared anew whose cluster has said who it is.
+// onClusterIdentified declares an account again once the identity of its cluster is known.
 func (f *Fleet) onClusterIdentified(account string) {
 	f.mu.Lock()
 	if m := f.managed[account]; m != nil && m.served != nil {
@@ -186,7 +187,7 @@ func (f *Fleet) onClusterIdentified(account string) {
 	f.notifyChanged()
 }
 
-// replaced starts an account anew whose API server is another cluster's by now.
+// onClusterReplaced restarts an account whose API server address now leads to a different cluster.
 func (f *Fleet) onClusterReplaced(account string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -200,7 +201,7 @@ func (f *Fleet) onClusterReplaced(account string) {
 	}
 }
 
-// complain notes that credentials cannot be used. The lock is held.
+// recordCredentialsError records and logs that an account's credentials cannot be used. The caller must hold f.mu.
 func (f *Fleet) recordCredentialsError(m *managedAccount, err error) {
 	m.problem = err.Error()
 	f.reportProblems(m)

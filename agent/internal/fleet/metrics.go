@@ -13,7 +13,7 @@ func (r *Reloader) Collectors(rejected func() map[string]string) []prometheus.Co
 	return append(list, newWatchCollector(f), f.credentialReads)
 }
 
-// metrics are those of configuration and accounts; all are the accounts as they stand.
+// configCollectors returns the metrics of the configuration and of the accounts that statuses returns.
 func (r *Reloader) configCollectors(statuses func() []accountStatus) []prometheus.Collector {
 	gauge := func(name, help string, labels prometheus.Labels, value func() float64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: labels}, value)
@@ -42,7 +42,7 @@ func (r *Reloader) configCollectors(statuses func() []accountStatus) []prometheu
 	return list
 }
 
-// watches shows the kinds of all accounts, summed: by account they would be too many.
+// watchCollector exports watch metrics summed over all accounts, because per-account series would be too many.
 type watchCollector struct {
 	fleet *Fleet
 
@@ -63,7 +63,7 @@ func newWatchCollector(f *Fleet) *watchCollector {
 	}
 }
 
-// watchStates are those of cluster.KindStatus.
+// watchStates lists the values of cluster.KindStatus.State.
 var watchStates = []string{"listing", "live", "waiting", "resting", "forbidden", "gone", "unknown"}
 
 // Describe implements prometheus.Collector.

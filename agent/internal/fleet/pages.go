@@ -40,7 +40,7 @@ func addClusterStatus(out *server.Account, a accountStatus) {
 		out.State.Name = server.StateHealthy
 	}
 	for _, k := range st.Kinds {
-		if k.State != "unknown" { // nor is a kind that is not to be cached any more
+		if k.State != "unknown" { // A kind in this state is no longer cached.
 			out.Kinds = append(out.Kinds, string(k.Kind))
 		}
 		out.Watches = append(

@@ -6,9 +6,10 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/config"
 )
 
-// This file is about entries of the configuration that are refused: they take nothing out.
+// This file handles rejected configuration entries, which never cause an account to be removed.
 
-// refuse notes what cannot be served. What was served before stays as it is. The lock is held.
+// recordRejected records the rejected accounts of cfg. An account that was already served keeps its previous settings.
+// The caller must hold f.mu.
 func (f *Fleet) recordRejected(cfg *config.Config, next map[string]*managedAccount) {
 	previous := f.rejected
 	f.rejected = map[string]string{}
@@ -26,9 +27,8 @@ func (f *Fleet) recordRejected(cfg *config.Config, next map[string]*managedAccou
 	f.keepPossiblyMisspelled(cfg, next, previous)
 }
 
-// spare keeps accounts that the configuration does not name any more, as long as it has a refused entry of a name that
-// nobody knows: a slip in the name of one of them is no reason to take it out, with all that is cached of it. The lock
-// is held.
+// keepPossiblyMisspelled keeps the accounts that are missing from cfg for as long as cfg has a rejected entry with an
+// unknown name. A typo in an account's name must not remove the account and its cache. The caller must hold f.mu.
 func (f *Fleet) keepPossiblyMisspelled(cfg *config.Config, next map[string]*managedAccount,
 	previous map[string]string) {
 	i := slices.IndexFunc(cfg.Refused, func(r config.Refused) bool { return f.managed[r.Name] == nil })

@@ -18,14 +18,14 @@ import (
 )
 
 const (
-	// lookInterval is between two looks at the configuration's files. A change counts once two looks have seen the
-	// same, so that no half of a file that is being written does.
+	// pollInterval is how often the configuration files are read. A change is applied only after two consecutive polls
+	// see the same contents, so a partially written file is ignored.
 	pollInterval = 500 * time.Millisecond
-	// retryRefused is how often a configuration is read again while it is refused in part: what it lacks (a mounted
-	// file) may have come.
+	// rejectedRetryInterval is how often a configuration with rejected accounts is reloaded, because a missing file may
+	// have been mounted in the meantime.
 	rejectedRetryInterval = 10 * time.Second
-	// lonely is how long an agent is without a session before it takes another way to its bridge: reconnects are
-	// ordinary, and beginning anew lists everything again.
+	// bridgeSwitchDelay is how long the agent must be disconnected before it restarts with new connection settings.
+	// Reconnects are routine, and a restart relists all resources.
 	bridgeSwitchDelay = 30 * time.Second
 )
 
@@ -33,17 +33,17 @@ const (
 // have changed.
 var ErrConnectionChanged = errors.New("the bridge connection settings have changed")
 
-// Reloader keeps the fleet as the configuration says. What cannot be read, or what looks like an accident, leaves in
-// force what was.
+// Reloader applies configuration changes to a Fleet. If the files are unreadable, or a change looks accidental, the
+// previous configuration stays active.
 type Reloader struct {
 	source config.Options
 	fleet  *Fleet
 	level  *slog.LevelVar
 	log    *slog.Logger
-	// started is the configuration that the process began with.
+	// initial is the configuration that the process started with.
 	initial *config.Config
-	// connected tells whether there is a session, or operations of a former one; moved: the files have another
-	// clouddriver section than it began with.
+	// connected reports whether the agent has a session or is still running operations. connectionChanged is set while
+	// the clouddriver section differs from the initial one.
 	connected         func() bool
 	connectionChanged atomic.Bool
 	reloads           *prometheus.CounterVec
@@ -63,7 +63,7 @@ type ReloadOptions struct {
 	Connected func() bool
 }
 
-// NewReloader returns a reloader for f, which was created from the configuration started.
+// NewReloader returns a reloader for f, which was created from the initial configuration.
 func NewReloader(initial *config.Config, f *Fleet, opts ReloadOptions) *Reloader {
 	r := &Reloader{
 		source: opts.Source, fleet: f, level: opts.Level, log: opts.Log, initial: initial, connected: opts.Connected,
@@ -76,7 +76,7 @@ func NewReloader(initial *config.Config, f *Fleet, opts ReloadOptions) *Reloader
 	return r
 }
 
-// Run looks at the files until ctx ends, or it returns ErrConnectionChanged.
+// Run polls the configuration files until ctx is canceled. It may return ErrConnectionChanged earlier.
 func (r *Reloader) Run(ctx context.Context) error {
 	applied, lastSeen := r.initial.Fingerprint, ""
 	ticker := time.NewTicker(pollInterval)
@@ -108,7 +108,7 @@ func (r *Reloader) Run(ctx context.Context) error {
 	}
 }
 
-// look tells contents apart; what cannot be read looks like its error.
+// fingerprint returns the fingerprint of the configuration files, or the error text if they cannot be read.
 func (r *Reloader) fingerprint() string {
 	fingerprint, err := config.Fingerprint(r.source)
 	if err != nil {
@@ -117,7 +117,7 @@ func (r *Reloader) fingerprint() string {
 	return fingerprint
 }
 
-// reload reads the configuration, and puts it in force unless something is wrong with it.
+// reload loads the configuration and applies it if it is valid.
 func (r *Reloader) reload(ctx context.Context, changed bool) {
 	cfg, err := config.Load(r.source)
 	if err == nil {
@@ -158,7 +158,7 @@ func (r *Reloader) reload(ctx context.Context, changed bool) {
 	}
 }
 
-// accident tells a configuration that would take out every account, though nobody says so.
+// checkAccidentalRemoval returns an error if cfg would remove all accounts without explicitly requesting that.
 func (r *Reloader) checkAccidentalRemoval(cfg *config.Config) error {
 	switch {
 	case len(r.initial.Files) > 0 && len(cfg.Files) == 0:
@@ -169,7 +169,7 @@ func (r *Reloader) checkAccidentalRemoval(cfg *config.Config) error {
 	return nil
 }
 
-// untilRestart lists sections that differ and that only a start reads.
+// sectionsRequiringRestart returns the changed sections that are read only at startup.
 func sectionsRequiringRestart(initial, cfg *config.Config) []string {
 	var list []string
 	for _, section := range []struct {
@@ -192,7 +192,7 @@ func sectionsRequiringRestart(initial, cfg *config.Config) []string {
 	return list
 }
 
-// Status is the state for people.
+// Status returns the configuration status for the status pages.
 func (r *Reloader) Status() server.Config {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -7,14 +7,15 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/secrets"
 )
 
-// readFrom has secrets read from there; true: that is another place than before. The lock is held.
+// updateSecretReader replaces the secret reader if the Vault settings have changed, and reports whether it did. The
+// caller must hold f.mu.
 func (f *Fleet) updateSecretReader(vault *secrets.Vault) bool {
 	if f.secretReader != nil && reflect.DeepEqual(f.vault, vault) {
 		return false
 	}
 	reader, err := secrets.New(secrets.Options{Vault: vault, Cloud: f.clouds})
 	if err != nil {
-		// The configuration was checked in the same way: a file that it names has changed since.
+		// The configuration passed the same validation, so a file that it refers to must have changed since.
 		f.log.Error("cannot apply the new secrets settings; keeping the previous settings", "error", err.Error())
 		return false
 	}
@@ -23,7 +24,8 @@ func (f *Fleet) updateSecretReader(vault *secrets.Vault) bool {
 	return true
 }
 
-// keepReader keeps the tokens of the present reader alive, once run has begun. The lock is held.
+// startSecretReader starts token renewal for the current reader, unless Run has not started yet. The caller must hold
+// f.mu.
 func (f *Fleet) startSecretReader() {
 	if f.stopSecretReader != nil {
 		f.stopSecretReader()

@@ -8,21 +8,21 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/session"
 )
 
-// standing is how an account stands with its configuration and credentials.
+// accountStatus is the status of an account's configuration and credentials.
 type accountStatus struct {
 	name   string
 	served *session.Account
-	// dynamic: a bridge gave it to the agent.
+	// dynamic is set if a bridge assigned the account.
 	dynamic bool
-	// waiting: it is served once its credentials can be read.
+	// awaitingCredentials is set until the account's credentials have been read.
 	awaitingCredentials bool
-	// refused: the bridge does not let the agent have it.
+	// rejectedByBridge is set if the bridge does not allow this agent to serve the account.
 	rejectedByBridge bool
-	// problem of configuration or credentials, in words for a person.
+	// problem describes any error in the configuration or the credentials.
 	problem string
 }
 
-// all returns every account that the configuration names.
+// statuses returns the status of every account, sorted by name.
 func (f *Fleet) statuses() []accountStatus {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -40,7 +40,8 @@ func (f *Fleet) statuses() []accountStatus {
 	return list
 }
 
-// wrong says what keeps an account from being as its configuration and credentials say now. The lock is held.
+// describeProblems returns the reasons why an account's current configuration or credentials are not in effect. The
+// caller must hold f.mu.
 func (f *Fleet) describeProblems(m *managedAccount) string {
 	var problems []string
 	if p := f.rejected[m.account.Name]; p != "" {
@@ -55,15 +56,15 @@ func (f *Fleet) describeProblems(m *managedAccount) string {
 	return strings.Join(problems, "; ")
 }
 
-// trouble has the bridge know what is wrong with an account that is served all the same. The lock is held.
+// reportProblems reports the problems of a served account to the bridge. The caller must hold f.mu.
 func (f *Fleet) reportProblems(m *managedAccount) {
-	// they are about to be read
+	// The credentials are about to be read.
 	if _, p := m.refresher.Current(); m.cluster != nil && p != credentials.ErrNone.Error() {
 		m.cluster.Trouble(f.describeProblems(m))
 	}
 }
 
-// state words a standing for metrics.
+// stateLabel returns the value of the state label in metrics.
 func (s accountStatus) stateLabel() string {
 	switch {
 	case s.rejectedByBridge:
@@ -79,7 +80,7 @@ func (s accountStatus) stateLabel() string {
 	}
 }
 
-// judged adds what the bridge says of accounts: why it refuses some.
+// withBridgeRejections adds the bridge's rejection reasons to the statuses.
 func withBridgeRejections(all []accountStatus, rejected map[string]string) []accountStatus {
 	for i := range all {
 		if reason := rejected[all[i].name]; reason != "" {
@@ -90,7 +91,7 @@ func withBridgeRejections(all []accountStatus, rejected map[string]string) []acc
 	return all
 }
 
-// count tells how many accounts are in each state.
+// countByState returns the number of accounts in each state.
 func countByState(all []accountStatus) map[string]int {
 	counts := map[string]int{}
 	for _, s := range all {
@@ -105,12 +106,12 @@ func (f *Fleet) hasRejectedAccounts() bool {
 	return len(f.rejected) > 0
 }
 
-// serves tells whether the configuration names any account.
+// hasConfiguredAccounts reports whether the fleet has any account from the configuration files.
 func (f *Fleet) hasConfiguredAccounts() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, m := range f.managed {
-		if m.account.Revision == 0 { // others were given to the agent at run time
+		if m.account.Revision == 0 { // Dynamic accounts have a nonzero revision.
 			return true
 		}
 	}

@@ -14,14 +14,14 @@ import (
 	"github.com/fairlead/fairlead/internal/limits"
 )
 
-// Command is a program that prints a bearer token for what stands between agent and bridge
+// Command is a program that prints a bearer token for a proxy between the agent and the bridge
 // (clouddriver.auth.tokenCommand).
 type Command struct {
 	Path string
 	Args []string
-	// JSON: it prints an object with a "token". Else it may, or prints the token itself.
+	// JSON requires the output to be an object with a "token" field. Otherwise the output may also be the bare token.
 	JSON bool
-	// Refresh is how long a token is used; 0: until a connection fails.
+	// Refresh is how long a token is cached. If it is 0, the token is cached until it is rejected.
 	Refresh time.Duration
 
 	mu        sync.Mutex
@@ -31,14 +31,13 @@ type Command struct {
 
 const (
 	commandTimeout = 30 * time.Second
-	// commandPause is the least time between two runs that fail, so that a broken program does not keep the processor
-	// busy.
+	// commandRetryDelay is the minimum delay between failed runs, so that a broken program does not cause a busy loop.
 	commandRetryDelay = time.Second
-	// tokenBytes bounds what a program may print; what does not fit into a header is of no use.
+	// maxTokenBytes limits the program's output, because the token must fit into an HTTP header.
 	maxTokenBytes = limits.TokenBytes
 )
 
-// Token returns the token; it runs the program if there is none, or the one that there is is old.
+// Token returns the cached token, or runs the program if the token is missing or stale.
 func (c *Command) Token(ctx context.Context) (string, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -62,7 +61,7 @@ func (c *Command) Token(ctx context.Context) (string, error) {
 	return token, nil
 }
 
-// Forget has the program run again: the token was not taken.
+// Invalidate discards the cached token, so that the next call to Token runs the program again.
 func (c *Command) Invalidate() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -80,13 +79,13 @@ func (c *Command) run(ctx context.Context) (string, error) {
 		if ctx.Err() != nil {
 			return "", fmt.Errorf("the command did not finish within %s", commandTimeout)
 		}
-		// Its standard output may hold half a token; what it complains of is for people.
+		// Report only standard error, because standard output may contain part of a token.
 		return "", fmt.Errorf("%w: %s", err, strings.TrimSpace(stderr.String()))
 	}
 	return c.parseToken(stdout.String(), stdout.truncated)
 }
 
-// read takes the token out of what the program printed. more: that was longer than a token may be.
+// parseToken extracts the token from the program's output. truncated indicates that the output exceeded maxTokenBytes.
 func (c *Command) parseToken(text string, truncated bool) (string, error) {
 	text = strings.TrimSpace(text)
 	if c.JSON || strings.HasPrefix(text, "{") {
@@ -108,7 +107,8 @@ func (c *Command) parseToken(text string, truncated bool) (string, error) {
 	return text, nil
 }
 
-// limited keeps the first bytes. The buffer is not embedded: its ReadFrom would take everything.
+// limitedBuffer keeps the first maxTokenBytes bytes. It does not embed bytes.Buffer, whose ReadFrom would bypass the
+// limit.
 type limitedBuffer struct {
 	buf       bytes.Buffer
 	truncated bool

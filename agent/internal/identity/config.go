@@ -24,7 +24,7 @@ func (c *SecretCache) KeyPassword(auth *config.Identity) func() ([]byte, error) 
 	}
 }
 
-// NewKeep returns the configured storage for an enrolled certificate, or nil if none is configured.
+// NewStore returns the configured store for an enrolled certificate, or nil if none is configured.
 func NewStore(auth *config.Identity) (Store, error) {
 	if auth.CertificateFile != "" {
 		return FileStore(auth.CertificateFile), nil
@@ -43,7 +43,7 @@ func NewStore(auth *config.Identity) (Store, error) {
 	return NewSecretStore(restConfig, namespace, auth.CertificateSecret)
 }
 
-// ownNamespace is that of the pod.
+// podNamespace returns the namespace of the agent's pod.
 func podNamespace() (string, error) {
 	if namespace := os.Getenv("POD_NAMESPACE"); namespace != "" {
 		return namespace, nil
@@ -64,5 +64,5 @@ type StaticBearer struct {
 // Token implements session.Bearer.
 func (b StaticBearer) Token(context.Context) (string, error) { return b.Secrets.Token(b.Source) }
 
-// Forget implements session.Bearer.
+// Invalidate implements session.Bearer.
 func (StaticBearer) Invalidate() {}

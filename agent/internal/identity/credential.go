@@ -20,7 +20,7 @@ import (
 	"github.com/fairlead/fairlead/proto/certfile"
 )
 
-// Credential is an enrolled certificate with its key, or the wish for one.
+// Credential is the agent's private key and, after enrollment, its certificate.
 type Credential struct {
 	store     Store
 	agentName string
@@ -31,23 +31,23 @@ type Credential struct {
 	renewAt   time.Time
 	expiresAt time.Time
 	loaded    bool
-	// token is the hash of the enrolment token that the certificate was given for; nil: not known.
+	// tokenHash is the hash of the enrollment token that the certificate was issued for, or nil if that is unknown.
 	tokenHash []byte
 }
 
-// tokenBlock is the PEM block that keeps it.
+// tokenHashPEMType is the type of the PEM block that stores the token hash.
 const tokenHashPEMType = "ENROLMENT TOKEN SHA256"
 
-// NewCredential returns an empty credential. keep may be nil: it lives in memory. name is the agent's, for people who
-// see its request.
+// NewCredential returns an empty credential. If store is nil, the credential is kept only in memory. name is the
+// agent's name, which identifies it in certificate requests.
 func NewCredential(store Store, name string) *Credential {
 	return &Credential{store: store, agentName: name}
 }
 
-// Kept tells whether it outlives the process.
+// IsPersistent reports whether the credential survives a restart.
 func (c *Credential) IsPersistent() bool { return c.store != nil }
 
-// Certificate returns what can be shown now, nil if there is nothing, and whether it is time for the next one.
+// Certificate returns the certificate, or nil if there is no valid one, and reports whether renewal is due.
 func (c *Credential) Certificate(now time.Time) (certificate *tls.Certificate, due bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -57,8 +57,8 @@ func (c *Credential) Certificate(now time.Time) (certificate *tls.Certificate, d
 	return &tls.Certificate{Certificate: c.chain, PrivateKey: c.key}, !now.Before(c.renewAt)
 }
 
-// IsOf tells whether the certificate was given for an enrolment token, as far as is known. It is what that token is
-// allowed to be.
+// MatchesToken reports whether the certificate was issued for token, and so has that token's permissions. It returns
+// true if the original token is unknown.
 func (c *Credential) MatchesToken(token string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -70,7 +70,7 @@ func hashToken(token string) []byte {
 	return sum[:]
 }
 
-// Due is when the next certificate should be asked for; zero: at once.
+// RenewAt returns when the certificate should be renewed. It returns the zero time if there is no certificate.
 func (c *Credential) RenewAt() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -80,9 +80,8 @@ func (c *Credential) RenewAt() time.Time {
 	return c.renewAt
 }
 
-// Request makes the request for the next certificate; former is the one before, which may have expired, or nil. The key
-// is made, or found where it is kept, and kept before anybody hears of it: what is enrolled must never be lost between
-// the two.
+// CreateCSR returns a certificate signing request, and the previous certificate, which may be expired or nil. A new key
+// is stored before the request is returned, so an enrolled key can never be lost.
 func (c *Credential) CreateCSR(ctx context.Context) (request, previous []byte, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -97,7 +96,7 @@ func (c *Credential) CreateCSR(ctx context.Context) (request, previous []byte, e
 	return request, previous, err
 }
 
-// load finds or makes the key. The lock is held.
+// loadOrCreateKey loads the key from the store, or generates it. The caller must hold c.mu.
 func (c *Credential) loadOrCreateKey(ctx context.Context) error {
 	if c.loaded {
 		return nil
@@ -118,7 +117,7 @@ func (c *Credential) loadOrCreateKey(ctx context.Context) error {
 		if pemData, err = generateKeyPEM(); err != nil {
 			return err
 		}
-		// Replicas that share the place agree on the key of the first.
+		// Replicas that share the store all use the key that was stored first.
 		if pemData, err = c.store.SaveIfAbsent(ctx, pemData); err != nil {
 			return fmt.Errorf("%s: %w", c.store, err)
 		}
@@ -129,7 +128,7 @@ func (c *Credential) loadOrCreateKey(ctx context.Context) error {
 	}
 	c.loaded = true
 	if stored, err := certfile.Parse(pemData, pemData, nil); err == nil {
-		// Its times are by the bridge's clock; a clock that is wrong here only makes the next one come early.
+		// These times come from the bridge's clock. A wrong local clock only causes an early renewal.
 		lifetime := stored.Leaf.NotAfter.Sub(stored.Leaf.NotBefore)
 		c.chain, c.expiresAt, c.renewAt = stored.Certificate, stored.Leaf.NotAfter,
 			stored.Leaf.NotAfter.Add(-lifetime/3)
@@ -142,7 +141,7 @@ func (c *Credential) loadOrCreateKey(ctx context.Context) error {
 	return nil
 }
 
-// Load reads what is kept, so that it can be shown before anything is asked for.
+// Load reads the stored key and certificate, so that they can be used without enrolling.
 func (c *Credential) Load(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -152,7 +151,7 @@ func (c *Credential) Load(ctx context.Context) error {
 	return c.loadOrCreateKey(ctx)
 }
 
-// Drop forgets the certificate, not the key: bridges did not take it.
+// DropCertificate discards a certificate that the bridge has rejected. The key is kept.
 func (c *Credential) DropCertificate() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -175,8 +174,8 @@ func encodeKey(key crypto.Signer) ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
 }
 
-// Accept takes a certificate that the bridge made for the request and the token. Times are spans, so that this
-// machine's clock may be wrong.
+// SetCertificate saves the certificate that the bridge issued for token. It takes durations instead of times, so that
+// it tolerates a wrong local clock.
 func (c *Credential) SetCertificate(ctx context.Context, now time.Time, token string, chain [][]byte, lifetime,
 	renewAfter time.Duration) error {
 	if len(chain) == 0 || lifetime <= 0 {

@@ -16,24 +16,24 @@ import (
 	"k8s.io/client-go/util/retry"
 )
 
-// Keep is where a key and its certificate outlive the process, as PEM. Its String names the place for people.
+// Store persists a key and its certificate in PEM format. String describes the location for error messages.
 type Store interface {
 	fmt.Stringer
-	// Load returns what is there, nil if nothing is.
+	// Load returns the stored data, or nil if there is none.
 	Load(ctx context.Context) ([]byte, error)
-	// Offer stores a text unless there is one already, and returns the one that is there.
+	// SaveIfAbsent stores data unless the store already has a value, and returns the stored value.
 	SaveIfAbsent(ctx context.Context, data []byte) ([]byte, error)
-	// Save replaces what is there.
+	// Save replaces the stored data.
 	Save(ctx context.Context, data []byte) error
 }
 
-// FileKeep keeps in a file that its owner alone can read.
+// FileStore is a Store backed by a file that only its owner can read.
 type FileStore string
 
-// String implements Keep.
+// String implements Store.
 func (f FileStore) String() string { return "clouddriver.auth.certificateFile " + string(f) }
 
-// Load implements Keep.
+// Load implements Store.
 func (f FileStore) Load(context.Context) ([]byte, error) {
 	info, err := os.Stat(string(f))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -48,21 +48,21 @@ func (f FileStore) Load(context.Context) ([]byte, error) {
 	return os.ReadFile(string(f))
 }
 
-// Offer implements Keep.
+// SaveIfAbsent implements Store.
 func (f FileStore) SaveIfAbsent(ctx context.Context, data []byte) ([]byte, error) {
 	temporary, err := f.writeTemp(data)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = os.Remove(temporary) }()
-	// A link, so that of several processes one wins and nobody reads half of it.
+	// Linking is atomic: only one of several processes succeeds, and no process reads a partial file.
 	if err := os.Link(temporary, string(f)); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, err
 	}
 	return f.Load(ctx)
 }
 
-// Save implements Keep.
+// Save implements Store.
 func (f FileStore) Save(_ context.Context, data []byte) error {
 	temporary, err := f.writeTemp(data)
 	if err != nil {
@@ -72,7 +72,7 @@ func (f FileStore) Save(_ context.Context, data []byte) error {
 }
 
 func (f FileStore) writeTemp(data []byte) (string, error) {
-	temporary, err := os.CreateTemp(filepath.Dir(string(f)), ".fairlead-certificate-*") // made with mode 0600
+	temporary, err := os.CreateTemp(filepath.Dir(string(f)), ".fairlead-certificate-*") // The file has mode 0600.
 	if err != nil {
 		return "", err
 	}
@@ -83,16 +83,17 @@ func (f FileStore) writeTemp(data []byte) (string, error) {
 	return temporary.Name(), nil
 }
 
-// secretField holds the text in a Secret.
+// secretDataKey is the key of the PEM data in the Secret.
 const secretDataKey = "certificate.pem"
 
-// SecretKeep keeps in a Secret, which the agent's service account must be allowed to get, create and update.
+// SecretStore is a Store backed by a Secret, which the agent's service account must be allowed to get, create and
+// update.
 type SecretStore struct {
 	secrets         typedv1.SecretInterface
 	namespace, name string
 }
 
-// NewSecretKeep returns a place in a Secret of a cluster.
+// NewSecretStore returns a Store backed by the named Secret.
 func NewSecretStore(config *rest.Config, namespace, name string) (*SecretStore, error) {
 	client, err := typedv1.NewForConfig(config)
 	if err != nil {
@@ -101,12 +102,12 @@ func NewSecretStore(config *rest.Config, namespace, name string) (*SecretStore, 
 	return &SecretStore{secrets: client.Secrets(namespace), namespace: namespace, name: name}, nil
 }
 
-// String implements Keep.
+// String implements Store.
 func (s *SecretStore) String() string {
 	return "clouddriver.auth.certificateSecret " + s.namespace + "/" + s.name
 }
 
-// Load implements Keep.
+// Load implements Store.
 func (s *SecretStore) Load(ctx context.Context) ([]byte, error) {
 	secret, err := s.secrets.Get(ctx, s.name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
@@ -118,7 +119,7 @@ func (s *SecretStore) Load(ctx context.Context) ([]byte, error) {
 	return secret.Data[secretDataKey], nil
 }
 
-// Offer implements Keep.
+// SaveIfAbsent implements Store.
 func (s *SecretStore) SaveIfAbsent(ctx context.Context, data []byte) ([]byte, error) {
 	stored := data
 	err := s.update(ctx, func(current []byte) []byte {
@@ -130,13 +131,12 @@ func (s *SecretStore) SaveIfAbsent(ctx context.Context, data []byte) ([]byte, er
 	return stored, err
 }
 
-// Save implements Keep.
+// Save implements Store.
 func (s *SecretStore) Save(ctx context.Context, data []byte) error {
 	return s.update(ctx, func([]byte) []byte { return data })
 }
 
-// change makes the Secret hold what next returns for what it holds; it is asked again when somebody else changed the
-// Secret meanwhile.
+// update replaces the Secret's data with the result of mutate, and retries on conflicts.
 func (s *SecretStore) update(ctx context.Context, mutate func(current []byte) []byte) error {
 	isRetryable := func(err error) bool {
 		return apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) || apierrors.IsNotFound(err)

@@ -22,13 +22,13 @@ type SecretCache struct {
 	entries map[string]cachedSecret
 }
 
-// heard is a secret as it was at a time.
+// cachedSecret is a secret value and the time when it was read.
 type cachedSecret struct {
 	value  string
 	readAt time.Time
 }
 
-// NewSecretCache reads secrets where a configuration says. It talks to nobody before it is asked.
+// NewSecretCache returns a cache for the secret stores in cfg. It makes no network requests.
 func NewSecretCache(cfg *config.Config) (*SecretCache, error) {
 	reader, err := secrets.New(secrets.Options{Vault: cfg.Secrets.Vault, Cloud: cloud.New(nil)})
 	if err != nil {
@@ -38,7 +38,7 @@ func NewSecretCache(cfg *config.Config) (*SecretCache, error) {
 		nil
 }
 
-// Token returns a token, wherever it is.
+// Token returns the token from source, resolving a secret reference if necessary.
 func (c *SecretCache) Token(source config.TokenSource) (string, error) {
 	ref, isReference := source.Reference()
 	if !isReference {
@@ -55,7 +55,7 @@ func (c *SecretCache) Token(source config.TokenSource) (string, error) {
 	return text, nil
 }
 
-// Password returns what reads a password; nil: there is none.
+// Password returns a function that reads the password, or nil if no password is set.
 func (c *SecretCache) Password(secret config.Secret) func() ([]byte, error) {
 	text := secret.Reveal()
 	switch ref, err := secrets.Parse(text); {
@@ -82,10 +82,10 @@ func (c *SecretCache) get(ref secrets.Reference) (string, error) {
 	if cached && time.Since(last.readAt) < c.refreshInterval {
 		return last.value, nil
 	}
-	content, err := c.read(context.Background(), ref) // has a limit of its own
+	content, err := c.read(context.Background(), ref) // The reader applies its own timeout.
 	if err != nil {
 		if cached {
-			return last.value, nil // it may be good still, and the bridge says so if it is not
+			return last.value, nil // The value may still be valid; if not, the bridge rejects it.
 		}
 		return "", err
 	}

@@ -11,23 +11,22 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// armoryGatherer adds the seven metrics of the Armory Scale Agent under their names (prometheus.replacedNames), made of
-// ours, so that dashboards that people have go on. Types are as there: what counts up is a counter, but for
-// kubesvc_connection_count, which is a level.
+// armoryGatherer derives the seven Armory Scale Agent metrics from Fairlead's (prometheus.replacedNames), so that
+// existing dashboards keep working. The metric types match Armory's; note that kubesvc_connection_count is a gauge.
 type armoryGatherer struct{ base prometheus.Gatherer }
 
 // WithArmoryNames returns a gatherer that adds the Armory Scale Agent's metrics to those of g.
 func WithArmoryNames(g prometheus.Gatherer) prometheus.Gatherer { return armoryGatherer{g} }
 
-// oldName is a metric of the Armory Scale Agent.
+// armoryMetric defines how an Armory Scale Agent metric is derived from a source metric.
 type armoryMetric struct {
 	name, help string
 	source     string
 	metricType dto.MetricType
-	// labelName is the one label that it has, "" if it has none; label words it.
+	// labelName is the name of the metric's only label, or empty if it has none. labelValue computes the label's value.
 	labelName  string
 	labelValue func(*dto.Metric) string
-	// keep tells whether a series counts; nil: all do.
+	// filter reports whether to include a series. If it is nil, all series are included.
 	filter func(*dto.Metric) bool
 }
 
@@ -96,7 +95,7 @@ func armoryMetrics() []armoryMetric {
 	}
 }
 
-// groups are the API groups of kinds whose table types do not name them.
+// apiGroupByKind holds the API groups of the kinds whose cache type does not include the group.
 var apiGroupByKind = map[string]string{
 	"deployment": "apps", "replicaSet": "apps", "statefulSet": "apps", "daemonSet": "apps", "job": "batch",
 	"cronJob": "batch",
@@ -125,7 +124,7 @@ func (r armoryGatherer) Gather() ([]*dto.MetricFamily, error) {
 	return families, err
 }
 
-// rename sums series of ours into those of an old name.
+// deriveFamily builds an Armory metric by summing the series of source.
 func deriveFamily(metric armoryMetric, source *dto.MetricFamily) *dto.MetricFamily {
 	sums := map[string]float64{}
 	if metric.labelValue == nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 )
 
-// ForwardedText is what a bridge gets: all that the agent measures, without the runtime's own details.
+// ForwardedText returns the metrics that are sent to the bridge, in text format. Most runtime metrics are omitted.
 func ForwardedText(metrics prometheus.Gatherer) ([]byte, error) {
 	families, err := metrics.Gather()
 	if err != nil {
@@ -26,7 +26,7 @@ func ForwardedText(metrics prometheus.Gatherer) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// forwarded tells whether a bridge gets a family.
+// isForwarded reports whether a metric family is sent to the bridge.
 func isForwarded(f *dto.MetricFamily) bool {
 	switch name := f.GetName(); name {
 	case "process_resident_memory_bytes", "process_cpu_seconds_total", "process_start_time_seconds", "go_goroutines":

@@ -1,18 +1,19 @@
-// Package server is the agent's HTTP endpoint for probes and for people: health, accounts, watches, operations,
-// version; on a port of their own metrics, and profiles if they are enabled.
+// Package server implements the agent's HTTP endpoints for probes and status pages. Metrics and, if enabled, profiles
+// are served on separate ports.
 //
-// It shows what it is told (Sources) and changes nothing. It has no authentication, as in the Armory Scale Agent, so it
-// never shows credentials, manifests or objects.
+// The server is read-only and gets its data from Sources. As in the Armory Scale Agent it has no authentication, so it
+// never exposes credentials, manifests or objects.
 //
-//	GET /livez /readyz /healthz   one line for each check, 503 when one fails; /health is /readyz, /startupz is
-//	                              /livez: an agent that listens has started, whether a bridge is there or not
-//	GET /accounts                 accounts with their state; ?Config.Name= ?Config.Dynamic= ?State.Name= filter,
-//	                              ?limit= ?offset= page
-//	GET /accounts/NAME/version    version of the account's API server
-//	GET /watches                  watches by account and state
-//	GET /operations               operations under way
-//	GET /config                   which configuration is in force, and why a newer one is not
-//	GET /version                  the agent's build
+//	GET /livez /readyz /healthz  one line for each check, and 503 if a check fails
+//	GET /health                  same as /readyz
+//	GET /startupz                same as /livez: an agent has started once it listens, even without a bridge
+//	GET /accounts                accounts and their state; filter with ?Config.Name= ?Config.Dynamic= ?State.Name=
+//	                             and paginate with ?limit= ?offset=
+//	GET /accounts/NAME/version   version of the account's API server
+//	GET /watches                 watches by account and state
+//	GET /operations              operations in progress
+//	GET /config                  the active configuration, and why a newer one was not applied
+//	GET /version                 the agent's build information
 package server
 
 import (
@@ -34,22 +35,24 @@ import (
 	"github.com/fairlead/fairlead/internal/limits"
 )
 
-// Options say where to listen.
+// Options configure the listeners.
 type Options struct {
-	// Host "" means all addresses.
+	// Host is the address to listen on. An empty Host means all addresses.
 	Host string
-	// Port of health and administration.
+	// Port serves the probes and status pages.
 	Port int
-	// TLS of Port; nil: it speaks plain HTTP, as the other ports always do.
+	// TLS, if set, enables TLS on Port. The other ports always use plain HTTP.
 	TLS *TLS
-	// MetricsPort and PprofPort: 0 does not listen.
+	// MetricsPort and PprofPort are disabled if 0.
 	MetricsPort, PprofPort int
 	Log                    *slog.Logger
 }
 
-// Sources give what is shown. They are called for each request, from several goroutines. A nil one shows nothing.
+// Sources provide the data that the server shows. The functions are called concurrently, once for each request, and may
+// be nil.
 type Sources struct {
-	// Live are checks that only a restart cures; Ready what the agent needs to do its work.
+	// Live returns the checks that only a restart can fix. Ready returns the checks that must pass for the agent to
+	// work.
 	Live, Ready func() []Check
 	Accounts    func() []Account
 	Operations  func() []Operation
@@ -58,13 +61,13 @@ type Sources struct {
 	Version     Version
 }
 
-// Server serves until its context ends.
+// Server is the agent's HTTP server.
 type Server struct {
 	options Options
 	sources Sources
 }
 
-// New makes a server; it listens when it runs.
+// New returns a server, which does not listen until Run is called.
 func New(opts Options, s Sources) *Server {
 	if opts.Log == nil {
 		opts.Log = slog.New(slog.DiscardHandler)
@@ -72,13 +75,14 @@ func New(opts Options, s Sources) *Server {
 	return &Server{options: opts, sources: s}
 }
 
-// shutdownTime is how long requests may take to end when the agent stops.
+// shutdownTimeout is how long requests have to finish when the agent stops.
 const shutdownTimeout = 2 * time.Second
 
-// maximumConnections bounds the connections of each port: probes, a scraper and a few people need a dozen.
+// maxConnections limits the connections on each port. Probes, a scraper and a few users need about a dozen.
 const maxConnections = limits.AgentConnections
 
-// Run listens and serves until ctx ends. It fails at once when a port is taken, or its certificate cannot be read.
+// Run serves requests until ctx is canceled. It fails immediately if a port is in use or the certificate cannot be
+// read.
 func (s *Server) Run(ctx context.Context) error {
 	tlsConfig, err := s.options.TLS.config()
 	if err != nil {
@@ -118,7 +122,7 @@ func (s *Server) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// serve answers callers until ctx ends; it closes the listener. secured nil: plain HTTP.
+// serve serves requests until ctx is canceled, and closes the listener. It uses plain HTTP if tlsConfig is nil.
 func (s *Server) serve(ctx context.Context, listener net.Listener, tlsConfig *tls.Config, handler http.Handler) error {
 	server := &http.Server{
 		Handler: handler, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 64 << 10,
@@ -130,7 +134,7 @@ func (s *Server) serve(ctx context.Context, listener net.Listener, tlsConfig *tl
 	return httplimits.Serve(ctx, server, listener, maxConnections, shutdownTimeout, nil)
 }
 
-// Handler serves health and administration.
+// Handler returns the handler for the probes and status pages.
 func (s *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /livez", s.healthHandler(s.sources.Live))
@@ -153,7 +157,7 @@ func (s *Server) Handler() http.Handler {
 	return mux
 }
 
-// MetricsHandler serves metrics under the two paths of the Armory Scale Agent.
+// MetricsHandler returns a handler that serves metrics at both paths that the Armory Scale Agent uses.
 func (s *Server) MetricsHandler() http.Handler {
 	mux := http.NewServeMux()
 	if s.sources.Metrics == nil {

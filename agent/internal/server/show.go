@@ -13,64 +13,64 @@ import (
 	"github.com/fairlead/fairlead/proto/logs"
 )
 
-// Check is one thing that must be so.
+// Check is the result of one health check.
 type Check struct {
-	// Name is short and stable: "session", "account prod".
+	// Name is a short, stable identifier, such as "session" or "account prod".
 	Name string
-	// Problem in words for a person; "" when all is well.
+	// Problem describes the failure. It is empty if the check passed.
 	Problem string
 }
 
-// Version is the agent's build.
+// Version is the agent's build information.
 type Version struct {
 	Version   string `json:"version"`
 	Commit    string `json:"commit,omitempty"`
 	GoVersion string `json:"goVersion,omitempty"`
 }
 
-// Config is which configuration is in force.
+// Config describes the active configuration.
 type Config struct {
-	// Files it was read from, when.
+	// Files are the files that the configuration was loaded from.
 	Files     []string  `json:"files"`
 	AppliedAt time.Time `json:"applied"`
-	// Problem is why what the files hold now is not in force; "": it is.
+	// Problem is the reason why the current file contents were not applied. It is empty if they were.
 	Problem string `json:"problem,omitempty"`
-	// AfterRestart lists sections whose changes take effect when the agent starts again.
+	// AfterRestart lists the sections whose changes require a restart.
 	AfterRestart []string `json:"afterRestart,omitempty"`
 }
 
-// Account states are those of the Armory Scale Agent.
+// The account states match those of the Armory Scale Agent.
 const (
 	StateConfigLoaded   = "ConfigLoaded"
 	StateHealthy        = "Healthy"
 	StateDiscoveryError = "DiscoveryError"
 )
 
-// Account is one account. Its JSON has the field names that the Armory Scale Agent's filters use.
+// Account is the status of one account. Its JSON field names match the Armory Scale Agent's filters.
 type Account struct {
 	Config AccountConfig `json:"Config"`
 	State  AccountState  `json:"State"`
-	// Kinds are watched, Server and Version are the API server's.
+	// Kinds lists the watched kinds. Server and Version describe the API server.
 	Kinds   []string `json:"Kinds"`
 	Server  string   `json:"Server,omitempty"`
 	Version string   `json:"Version,omitempty"`
 	Watches []Watch  `json:"-"`
 }
 
-// AccountConfig is what a person may see of an account's configuration.
+// AccountConfig is the non-sensitive part of an account's configuration.
 type AccountConfig struct {
 	Name       string   `json:"Name"`
 	Dynamic    bool     `json:"Dynamic"`
 	Namespaces []string `json:"Namespaces,omitempty"`
 }
 
-// AccountState is how an account fares.
+// AccountState is the health of an account.
 type AccountState struct {
 	Name  string `json:"Name"`
 	Error string `json:"Error,omitempty"`
 }
 
-// Watch is one kind of an account.
+// Watch is the status of one watched kind in an account.
 type Watch struct {
 	Kind string `json:"kind"`
 	// State is listing, live, waiting, forbidden, gone or unknown.
@@ -81,15 +81,15 @@ type Watch struct {
 	Resumes int       `json:"resumes"`
 	Skipped int       `json:"skipped,omitempty"`
 	Error   string    `json:"error,omitempty"`
-	// DeniedNamespaces are left out because they are forbidden.
+	// DeniedNamespaces lists the namespaces that are skipped because access is forbidden.
 	DeniedNamespaces []string `json:"deniedNamespaces,omitempty"`
 }
 
-// Operation is one operation under way.
+// Operation describes an operation in progress.
 type Operation struct {
 	ID      string `json:"id"`
 	Account string `json:"account"`
-	// Verb and Target say what: "apply", "deployment default/web".
+	// Verb and Target describe the operation, for example "apply" and "deployment default/web".
 	Verb     string    `json:"verb"`
 	Target   string    `json:"target,omitempty"`
 	Started  time.Time `json:"started"`
@@ -97,7 +97,7 @@ type Operation struct {
 	Canceled bool      `json:"cancelled,omitempty"`
 }
 
-// write answers with JSON that steers no terminal: clusters have their say in it.
+// writeJSON writes v as JSON. It escapes terminal control characters, because v contains text from clusters.
 func writeJSON(w http.ResponseWriter, v any) {
 	document, err := json.MarshalIndent(v, "", "  ")
 	if err != nil {
@@ -105,10 +105,10 @@ func writeJSON(w http.ResponseWriter, v any) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(append(logs.JSON(document), '\n')) // the client went away, if it fails
+	_, _ = w.Write(append(logs.JSON(document), '\n')) // A write fails only if the client has disconnected.
 }
 
-// health answers with one line for each check, and 503 when one fails.
+// healthHandler returns a handler that writes one line for each check, with status 503 if any check fails.
 func (s *Server) healthHandler(sources ...func() []Check) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		var text strings.Builder
@@ -154,7 +154,8 @@ func (s *Server) handleAccounts(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, selected)
 }
 
-// selectAccounts filters and pages. "offtset" is how the Armory Scale Agent spells offset.
+// selectAccounts filters and paginates accounts. It also accepts "offtset", the Armory Scale Agent's spelling of
+// offset.
 func selectAccounts(all []Account, query url.Values) ([]Account, error) {
 	limit, offset := len(all), 0
 	selected := all
@@ -205,7 +206,7 @@ func (s *Server) handleAccountVersion(w http.ResponseWriter, r *http.Request) {
 	http.Error(w, fmt.Sprintf("this agent does not serve account %q", name), http.StatusNotFound)
 }
 
-// watches groups by account and state.
+// handleWatches serves the watches, grouped by account and state.
 func (s *Server) handleWatches(w http.ResponseWriter, _ *http.Request) {
 	grouped := map[string]map[string][]Watch{}
 	for _, a := range s.sortedAccounts() {

@@ -7,15 +7,15 @@ import (
 	"github.com/fairlead/fairlead/proto/certfile"
 )
 
-// TLS is how a port proves itself, and who may come. Files are read again when they change.
+// TLS configures the server certificate and client authentication. Files are reloaded when they change.
 type TLS struct {
 	Files certfile.Files
-	// CAFile has the CAs of callers' certificates, as far as ClientAuth has these verified.
+	// CAFile holds the CAs for client certificates. It is used only if ClientAuth verifies them.
 	CAFile     string
 	ClientAuth tls.ClientAuthType
 }
 
-// config reads the files; it is nil for a nil TLS.
+// config loads the files and returns the TLS configuration. It returns nil if t is nil.
 func (t *TLS) config() (*tls.Config, error) {
 	if t == nil {
 		return nil, nil

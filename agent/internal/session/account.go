@@ -14,35 +14,35 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// account is the sink of one account's cluster. Its fields are guarded by Session.mu.
+// account is the cluster.Sink of one account. Session.mu guards its fields.
 type account struct {
 	Account
 
 	session *Session
 	name    string
-	// cancel ends the watching of its cluster, which was started, and watched then; gone: another one serves the
-	// account now, or none.
+	// watchCtx is the context of the cluster's watches and cancel cancels it; both are nil until the watches start.
+	// removed is set once the account has been replaced or is no longer served.
 	cancel   context.CancelFunc
 	watchCtx context.Context
 	removed  bool
 	standby  standbyState
-	// told: the cluster has said which kinds are watched.
+	// kindsReported is set once the cluster has reported which kinds it watches.
 	kindsReported bool
-	// live tells for each kind that is watched whether its records are complete.
+	// live records, for each watched kind, whether its records are complete.
 	live map[cats.Type]bool
-	// dropped kinds are not watched, though the API server has them.
+	// dropped holds the kinds that the API server serves but that are not watched.
 	dropped map[cats.Type]bool
-	// mending: objects are being read whose rows have come to be written because a row of the same folded name has
-	// left. What could not be read is tried again at mendAt, more rarely each time.
+	// refetching is set while objects are being fetched whose rows must be written because a row with the same
+	// case-folded name was deleted. Failed fetches are retried at nextRefetchAt, with exponential backoff.
 	refetching    bool
 	nextRefetchAt time.Time
 	refetchDelay  time.Duration
 }
 
-// maximumMendPause bounds the pause between reading the same objects again.
+// maxRefetchDelay limits the delay between attempts to fetch the same objects.
 const maxRefetchDelay = 5 * time.Minute
 
-// lockWithRoom waits until the outbox has room. Unless it returns an error, Session.mu is held.
+// lockWhenOutboxHasSpace waits until the outbox has free space. If it returns nil, Session.mu is held.
 func (a *account) lockWhenOutboxHasSpace(ctx context.Context) error {
 	s := a.session
 	for {
@@ -78,8 +78,8 @@ func (a *account) AwaitRoom(ctx context.Context) error {
 	return nil
 }
 
-// edit changes records and machine together. It waits for room first. read is when what changes was read from the
-// cluster's watch; zero: it was not.
+// updateRecords waits for outbox space, and then updates the records and the state machine atomically. readAt is when
+// the change was read from the watch, or zero if it did not come from a watch.
 func (a *account) updateRecords(ctx context.Context, readAt time.Time, change func() ([]cats.Change, error)) error {
 	if err := a.lockWhenOutboxHasSpace(ctx); err != nil {
 		return err
@@ -98,7 +98,7 @@ func (a *account) updateRecords(ctx context.Context, readAt time.Time, change fu
 	return err
 }
 
-// step feeds the machine, unless another one has taken over the account's name.
+// step calls feed like Session.step, unless the account has been removed or replaced.
 func (a *account) step(feed func(now time.Time)) {
 	a.session.step(func(now time.Time) {
 		if !a.removed {
@@ -107,7 +107,8 @@ func (a *account) step(feed func(now time.Time)) {
 	})
 }
 
-// now changes records and machine together, without waiting: for what ends a listing or a kind.
+// updateRecordsNoWait updates the records and the state machine atomically without waiting for outbox space. It is used
+// when a list completes or a kind is dropped.
 func (a *account) updateRecordsNoWait(change func(now time.Time) []cats.Change, after func(now time.Time)) {
 	a.step(func(now time.Time) {
 		if changes := change(now); len(changes) > 0 {
@@ -142,7 +143,7 @@ func (a *account) Put(ctx context.Context, obj map[string]any) error {
 		a.session.cfg.Log.Warn("resource is cached without some of its relationships", "account", a.name,
 			"error", renderErr.Error())
 	} else if renderErr != nil {
-		// The object's earlier row stays, the rest of the kind goes on.
+		// The object keeps its previous row, and other objects of the kind are not affected.
 		a.session.cfg.Log.Warn("cannot convert resource for the cache", "account", a.name, "error", renderErr.Error())
 	}
 	return err
@@ -177,12 +178,12 @@ func (a *account) Drop(t cats.Type, reason string) {
 func (a *account) Watches(types []cats.Type) {
 	a.step(func(now time.Time) {
 		a.kindsReported = true
-		// A kind that was only said to be possible leaves without a word.
+		// Kinds that were only tentatively watched are removed silently.
 		maps.DeleteFunc(a.live, func(t cats.Type, _ bool) bool { return !slices.Contains(types, t) })
 		names := []string{string(cats.Applications), string(cats.Clusters)}
 		for _, t := range types {
 			names = append(names, string(t))
-			// One that was dropped, because it may not be listed say, is complete until its next listing begins.
+			// A dropped kind, such as one that the agent may not list, counts as complete until its next list begins.
 			if _, known := a.live[t]; !known && !a.dropped[t] {
 				a.live[t] = false
 			}
@@ -192,9 +193,9 @@ func (a *account) Watches(types []cats.Type) {
 	})
 }
 
-// logical tells whether applications and clusters are complete: they are when every kind is that makes them exist. A
-// custom one does not, and may be one that nobody can list for ever: the webhook that converts it is gone, and its
-// definition is not.
+// updateLogicalTypes reports to the state machine whether applications and clusters are complete, which they are once
+// all built-in kinds are. Custom kinds do not contribute to them and may stay unlistable forever, for example when a
+// CRD outlives its conversion webhook.
 func (a *account) updateLogicalTypes(now time.Time) {
 	complete := a.kindsReported
 	for kind, live := range a.live {
@@ -214,8 +215,8 @@ func (a *account) Facts(facts *linkv1.Facts) {
 	a.step(func(time.Time) { a.session.machine.SetFacts(facts) })
 }
 
-// render puts an object's row again, because the tables lack it. What is not there any more, or not readable, needs
-// nothing: the watch tells of a change, and the next comparison of the rest.
+// render queues an object's row again because it is missing from the cache. Deleted and unreadable objects are skipped:
+// the watch reports deletions, and the next resync covers the rest.
 func (a *account) render(ctx context.Context, _ cats.Key, obj map[string]any, readErr error) error {
 	if readErr != nil {
 		return nil //nolint:nilerr // see above
@@ -223,8 +224,8 @@ func (a *account) render(ctx context.Context, _ cats.Key, obj map[string]any, re
 	return a.updateRecords(ctx, time.Time{}, func() ([]cats.Change, error) { return a.Records.Render(obj) })
 }
 
-// missing returns the keys of rows that must be written and whose bodies are not known, unless they are being read
-// already or were a short while ago.
+// keysToRefetch returns the keys of rows that must be written but whose bodies are unknown. It returns nil while a
+// refetch is running or backing off.
 func (a *account) keysToRefetch(now time.Time) []cats.Key {
 	a.session.mu.Lock()
 	defer a.session.mu.Unlock()
@@ -242,7 +243,7 @@ func (a *account) keysToRefetch(now time.Time) []cats.Key {
 	return keys
 }
 
-// mend reads objects and puts them.
+// refetch fetches the objects with the given keys and queues their rows.
 func (a *account) refetch(ctx context.Context, keys []cats.Key) {
 	defer func() {
 		a.session.mu.Lock()

@@ -15,17 +15,17 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// connection is one connection with its three streams.
+// connection is one connection to a bridge, with its three streams.
 type connection struct {
 	session   *Session
 	client    agentv1.AgentServiceClient
 	startedAt time.Time
 	ctx       context.Context
 	cancel    context.CancelFunc
-	// owned counts the goroutines of streams; only once adds to it, so that it can wait for them.
+	// wg tracks the stream goroutines. runConnection waits for all of them before it returns.
 	wg             sync.WaitGroup
 	sessionSecrets chan string
-	// measured are metrics on their way.
+	// metricsFrames holds a metrics frame that is waiting to be sent.
 	metricsFrames chan *linkv1.SessionUp
 
 	mu         sync.Mutex
@@ -36,19 +36,19 @@ type connection struct {
 }
 
 const (
-	// settled is how long a session must have lasted for its end to say nothing about the next try: a bridge that
-	// accepts and drops an agent each time is not asked more often than one that refuses it.
+	// stableSessionPeriod is how long a session must last before the agent reconnects without backoff. A bridge that
+	// repeatedly accepts and drops an agent is therefore retried no more often than one that rejects it.
 	stableSessionPeriod = 10 * time.Second
-	// held is how long a session must have lasted to end a row of failed tries: bridge and network are there. Else the
-	// pauses of an agent whose link breaks every few seconds would grow until it misses the times in which the link is
-	// up.
+	// backoffResetPeriod is how long a session must last to reset the backoff, because it shows that the bridge and the
+	// network are up. Otherwise the delays of an agent whose connection breaks every few seconds would grow until it
+	// missed the periods in which the network works.
 	backoffResetPeriod = time.Second
-	// lastWords is how long a bridge may take to read what the agent said last.
+	// closeTimeout is how long the bridge has to read the agent's final frames.
 	closeTimeout = time.Second
 )
 
-// once connects, and returns when the connection is over. The end of asked ends the attempt; what is connected by then
-// lives as serving does.
+// runConnection connects to address and returns when the connection closes. Canceling dialCtx aborts the attempt; an
+// established connection lives until serveCtx is canceled.
 func (s *Session) runConnection(dialCtx, serveCtx context.Context, address string) connectionResult {
 	creds, err := s.credentialsForConnection(dialCtx, address)
 	if err != nil {
@@ -60,7 +60,8 @@ func (s *Session) runConnection(dialCtx, serveCtx context.Context, address strin
 	}
 	conn, err := s.dialer.dial(address, tlsCert)
 	if err != nil {
-		// An address that a bridge named is forgotten; the configured one stays wrong until somebody changes it.
+		// An invalid address from a bridge is discarded, but an invalid configured address stays invalid until the user
+		// changes it.
 		return connectionResult{reason: err.Error(), final: address == s.cfg.Address}
 	}
 	defer func() { _ = conn.Close() }()
@@ -113,7 +114,7 @@ func (s *Session) runConnection(dialCtx, serveCtx context.Context, address strin
 		s.metrics.disconnections.Inc()
 	}
 	if result.final {
-		s.cfg.Credential.DropCertificate() // the bridge may know the token by now, and no longer the certificate
+		s.cfg.Credential.DropCertificate() // The bridge may now accept the token but no longer the certificate.
 	}
 	return result
 }
@@ -145,7 +146,7 @@ func (c *connection) failureReason() string {
 	return c.reason
 }
 
-// fail ends the connection; the first reason counts.
+// fail closes the connection. Only the first error is recorded.
 func (c *connection) fail(err error) {
 	c.mu.Lock()
 	if c.reason == "" {
@@ -155,7 +156,7 @@ func (c *connection) fail(err error) {
 	c.cancel()
 }
 
-// close lets the session stream's writer send what is left, then ends the connection.
+// close closes the connection after the session stream's writer has sent the remaining frames.
 func (c *connection) close(end link.Disconnect) {
 	c.mu.Lock()
 	c.closing, c.disconnect = true, end
@@ -163,14 +164,14 @@ func (c *connection) close(end link.Disconnect) {
 	wake.Up(c.session.wakeSession)
 }
 
-// opened takes the secret of a session that the bridge has accepted.
+// markAccepted records that the bridge accepted the session, and passes on the secret for opening the other streams.
 func (c *connection) markAccepted(secret string) {
 	c.mu.Lock()
 	c.accepted = true
 	c.mu.Unlock()
 	select {
 	case c.sessionSecrets <- secret:
-	default: // the machine asks once in a session
+	default: // The state machine requests this only once per session.
 	}
 }
 

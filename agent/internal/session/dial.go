@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// dialer makes connections.
+// dialer creates gRPC connections to bridges.
 type dialer struct {
 	cfg Config
 }
@@ -24,7 +24,7 @@ func newDialer(cfg Config) (*dialer, error) {
 	return &dialer{cfg: cfg}, nil
 }
 
-// dial prepares a connection; certificate is the agent's in TLS, nil: none.
+// dial creates a client connection. certificate is the TLS client certificate, and may be nil.
 func (d *dialer) dial(address string, certificate *tls.Certificate) (*grpc.ClientConn, error) {
 	transport := insecure.NewCredentials()
 	if !d.cfg.Plaintext {
@@ -40,8 +40,8 @@ func (d *dialer) dial(address string, certificate *tls.Certificate) (*grpc.Clien
 			grpc.MaxCallSendMsgSize(link.MaxFrameBytes)),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithUserAgent("fairlead-agent/" + d.cfg.Agent.GetVersion()),
-		// Windows that find their size by themselves ping after each small frame that comes: more bytes than the
-		// digests and verdicts of a restart.
+		// Dynamic window sizing sends a ping after each small incoming frame, which costs more bytes than the digests
+		// and verdicts of a restart.
 		grpc.WithStaticStreamWindowSize(flowControlWindowBytes), grpc.WithStaticConnWindowSize(flowControlWindowBytes),
 	}
 	if d.cfg.Bearer != nil {
@@ -53,6 +53,6 @@ func (d *dialer) dial(address string, certificate *tls.Certificate) (*grpc.Clien
 	return grpc.NewClient(address, options...)
 }
 
-// window is how much a bridge may send before it was read: the input of an operation or a page of wanted keys, on a way
-// of 100 ms ten times a second.
+// flowControlWindowBytes is how much unread data a bridge may send, such as an operation's input or a page of requested
+// keys. With a 100 ms round trip, the bridge can send this much ten times per second.
 const flowControlWindowBytes = 1 << 20

@@ -1,18 +1,18 @@
-// Package session is the agent's gRPC end of a link: it keeps one connection to a bridge, moves frames between its
-// three streams and the machine that decides (link.Agent), and joins to it what the agent's other parts do: clusters
-// put objects, operations are executed.
+// Package session implements the agent's gRPC side of the link protocol. It maintains one connection to a bridge, moves
+// frames between the connection's three streams and the state machine (link.Agent), and connects the state machine to
+// the clusters and the operation executors.
 //
-// Data flows one way. A watch event becomes changes in the account's records (cats.Inventory), the changes become the
-// outbox of link.Agent, the outbox becomes frames. Records and machine change together, under one lock, so that what
-// the machine says of the records (digests, pages) always agrees with what it has sent.
+// Data flows in one direction. A watch event changes the account's records (cats.Inventory), the changes enter the
+// outbox of link.Agent, and the outbox is sent as frames. The records and the state machine change under one lock, so
+// digests and key pages always match what was sent.
 //
 // Invariants:
-//   - a cluster's Put waits while the account's outbox is full: the watch is not read, nothing is dropped;
-//   - operations run on when their stream breaks; their results wait in the machine's ledger;
-//   - one connection at a time; Lost is told exactly once for each Connected.
+//   - A cluster's Put blocks while the account's outbox is full. The watch is not read, and nothing is dropped.
+//   - Operations keep running when their stream breaks, and their results wait in the state machine's ledger.
+//   - There is at most one connection, and Lost is called exactly once for each call of Connected.
 //
-// Goroutines, all owned by Run: the actor (runs the machine's actions), the clock, one for each operation and fetch;
-// and, owned by the connection, a reader and a writer for each stream.
+// Run owns all goroutines: the action loop, the tick loop, and one goroutine for each operation and fetch. A connection
+// also has a reader and a writer for each stream.
 //
-// Lock: Session.mu guards the machine and all records. Nothing is sent, waited for or logged under it.
+// Session.mu guards the state machine and all records. No code sends, blocks or logs while holding it.
 package session

@@ -18,33 +18,34 @@ import (
 )
 
 const (
-	// proofTime bounds the challenge and its answer.
+	// proofTimeout limits the authentication challenge and its response.
 	proofTimeout = 20 * time.Second
-	// enrolTime bounds an enrolment.
+	// enrollTimeout limits an enrollment request.
 	enrollTimeout = 20 * time.Second
-	// renewPause is how long to wait after a renewal that failed; certificates are renewed hours before they expire.
+	// renewRetryDelay is the delay after a failed renewal. Certificates are renewed hours before they expire.
 	renewRetryDelay = time.Minute
-	// tokenLook is how often it is looked whether the agent was given another enrolment token.
+	// tokenPollInterval is how often the agent checks whether its enrollment token has changed.
 	tokenPollInterval = 5 * time.Second
-	// longestOperation is how long operations under way may keep a session that is of a former token.
+	// tokenChangeDrainTimeout is how long running operations may keep a session open after the enrollment token has
+	// changed.
 	tokenChangeDrainTimeout = 10 * time.Minute
-	// skewNoticed is a difference of clocks that is worth a line in the log; what certificates stand is more.
+	// maxClockSkew is the largest clock skew that is not logged. Certificates tolerate more.
 	maxClockSkew = 5 * time.Minute
 )
 
-// shown is what a connection shows of the agent.
+// connCredentials are the credentials that the agent presents on one connection.
 type connCredentials struct {
-	// certificate is shown in TLS, or proven inside the stream; nil: none.
+	// certificate is presented in the TLS handshake or proven inside the stream. It may be nil.
 	certificate *tls.Certificate
-	// token of a service account, or of an agent where certificates cannot be used; bare is one for a bridge of a
-	// version that knows it as "authorization" only.
+	// token is a service account token, or the enrollment token if certificates cannot be used. legacyToken is sent in
+	// the "authorization" header instead, which is the only header that older bridges read.
 	token, legacyToken string
-	// nonce asks for a challenge; nil: TLS proves the certificate.
+	// nonce requests a challenge from the bridge. It is nil if the TLS handshake proves the certificate.
 	nonce []byte
 }
 
-// proves tells whether certificates are proven inside the stream. Without TLS and a pin nothing tells the agent to whom
-// it speaks: it shows its token then, as somebody chose explicitly.
+// usesInStreamProof reports whether certificates are proven inside the stream. With neither TLS nor a pin, the agent
+// cannot authenticate the bridge; it then sends its token, because the user explicitly chose that mode.
 func (s *Session) usesInStreamProof() bool {
 	return s.cfg.Trust.Proxied || s.cfg.Plaintext && s.cfg.Trust.Pin != ""
 }
@@ -57,7 +58,7 @@ func (s *Session) enrollmentToken() (string, error) {
 	return token, nil
 }
 
-// show gets what the next connection shows; it enrols if that is due.
+// credentialsForConnection returns the credentials for the next connection, and enrolls first if necessary.
 func (s *Session) credentialsForConnection(ctx context.Context, address string) (connCredentials, error) {
 	var creds connCredentials
 	var err error
@@ -84,7 +85,7 @@ func (s *Session) credentialsForConnection(ctx context.Context, address string) 
 	return creds, nil
 }
 
-// metadata adds what is shown to a call.
+// appendMetadata adds the credentials to the outgoing gRPC metadata of ctx.
 func (creds connCredentials) appendMetadata(ctx context.Context) context.Context {
 	if creds.token != "" {
 		ctx = metadata.AppendToOutgoingContext(ctx, proof.TokenMetadata, creds.token)
@@ -98,8 +99,8 @@ func (creds connCredentials) appendMetadata(ctx context.Context) context.Context
 	return ctx
 }
 
-// enrolled returns the certificate that the agent has for its token. While the next one cannot be had, the present one
-// is used for as long as it is good.
+// ensureCertificate returns the certificate for the agent's enrollment token, enrolling or renewing if necessary. If
+// renewal fails, it returns the current certificate for as long as that is valid.
 func (s *Session) ensureCertificate(ctx context.Context, address string) (*tls.Certificate, error) {
 	if err := s.cfg.Credential.Load(ctx); err != nil {
 		return nil, err
@@ -126,14 +127,14 @@ func (s *Session) ensureCertificate(ctx context.Context, address string) (*tls.C
 	return current, nil
 }
 
-// hasOtherToken tells whether the enrolment token is another than the certificate was given for: it may allow other
-// accounts. One that cannot be read is none.
+// hasTokenChanged reports whether the enrollment token differs from the token that the certificate was issued for, in
+// which case it may allow different accounts. An unreadable token counts as unchanged.
 func (s *Session) hasTokenChanged() bool {
 	token, err := s.cfg.Token()
 	return err == nil && token != "" && !s.cfg.Credential.MatchesToken(token)
 }
 
-// enrol asks for the agent's certificate, or for the next one.
+// enroll requests a new certificate from the bridge.
 func (s *Session) enroll(ctx context.Context, address string) error {
 	request, previous, err := s.cfg.Credential.CreateCSR(ctx)
 	if err != nil {
@@ -159,7 +160,7 @@ func (s *Session) enroll(ctx context.Context, address string) error {
 			Agent:       s.cfg.Agent.GetName(),
 		})
 	if err != nil {
-		// a wrong token says nothing against the certificate that another one gave
+		// A rejected token does not invalidate a certificate that was issued for a different token.
 		if s.handleAuthError(err) && s.cfg.Credential.MatchesToken(token) {
 			s.cfg.Credential.DropCertificate()
 		}
@@ -176,27 +177,29 @@ func (s *Session) enroll(ctx context.Context, address string) error {
 	return nil
 }
 
-// compareClocks says when this machine's clock and the bridge's differ by much: certificates and tokens go by it.
+// warnOnClockSkew logs a warning if the local clock differs significantly from the bridge's, because certificates and
+// tokens depend on the time.
 func (s *Session) warnOnClockSkew(start time.Time, bridgeNowMs uint64) {
 	now := time.Now()
 	localTime := start.Add(now.Sub(start) / 2)
 	if skew := time.UnixMilli(int64(bridgeNowMs)).Sub(localTime); bridgeNowMs != 0 && skew.Abs() > maxClockSkew {
-		// The bridge read its clock at some time during the call, so the seconds are not known.
+		// The bridge read its clock at an unknown point during the call, so the skew is rounded to minutes.
 		s.cfg.Log.Warn("clock skew between agent and bridge; certificates are rejected if the skew exceeds a few hours, "+
 			"so synchronize the clocks with NTP",
 			"here", localTime.UTC().Format(time.RFC3339), "bridge_ahead", skew.Round(time.Minute).String())
 	}
 }
 
-// reject forgets what was shown and not taken, so that the next try shows something newer: bridges may have another CA
-// than the one that made the certificate.
+// dropRejectedCredentials discards the certificate if err is an authentication error, so that the next attempt enrolls
+// again. The bridges may have switched to a different CA.
 func (s *Session) dropRejectedCredentials(err error) {
 	if s.handleAuthError(err) {
 		s.cfg.Credential.DropCertificate()
 	}
 }
 
-// forget tells whether it was refused who the agent is. What is for others on the way is asked for anew then.
+// handleAuthError reports whether err is an authentication or authorization error. If so, it also invalidates the
+// cached proxy token.
 func (s *Session) handleAuthError(err error) bool {
 	if code := status.Code(err); code != codes.Unauthenticated && code != codes.PermissionDenied {
 		return false
@@ -207,7 +210,7 @@ func (s *Session) handleAuthError(err error) bool {
 	return true
 }
 
-// prove answers the bridge's challenge on a session's stream, and makes sure that it is a bridge that asks.
+// answerChallenge verifies that the challenge on the session stream comes from a trusted bridge, and responds to it.
 func (s *Session) answerChallenge(stream agentv1.AgentService_SessionClient, creds connCredentials) error {
 	frame, err := stream.Recv()
 	if err != nil {
@@ -221,7 +224,7 @@ func (s *Session) answerChallenge(stream agentv1.AgentService_SessionClient, cre
 	if err != nil {
 		return fmt.Errorf("authentication challenge from the bridge: %w", err)
 	}
-	// By name it could be any of several bridges: the pin decides.
+	// The name could match any of several bridges, so only the pin is verified.
 	now := s.cfg.Trust.now()
 	if err := proof.VerifyPinned(chain, s.cfg.Trust.Pin, "", now); err != nil {
 		return explainClockSkew(err, chain[0], now)
@@ -240,12 +243,12 @@ func (s *Session) answerChallenge(stream agentv1.AgentService_SessionClient, cre
 			Signature: signature}}})
 }
 
-// keepRenewed asks for the next certificate in time, as long as the connection lives. One for another token ends the
-// connection, for the session is still what the former token allowed; but only when nothing is under way, because the
-// bridge takes the agent for another process then.
+// runRenewLoop renews the certificate before it expires, until the connection closes. After enrolling with a different
+// token it closes the connection, because the session still has the previous token's permissions. It first waits for
+// running operations, because the bridge treats the reconnected agent as a different process.
 func (c *connection) runRenewLoop(address string) {
 	s := c.session
-	// when the certificate became another token's; when a try may follow one that failed
+	// switchedAt is when a certificate was issued for a changed token.
 	var switchedAt, nextAttemptAt time.Time
 	for idlePolls := 0; ; {
 		now, tokenChanged := time.Now(), s.hasTokenChanged()
@@ -261,7 +264,7 @@ func (c *connection) runRenewLoop(address string) {
 		if idlePolls++; len(s.Operations()) > 0 {
 			idlePolls = 0
 		}
-		// What has just ended may still be on its way to the bridge.
+		// Wait for one more poll, because the result of a finished operation may still be in flight.
 		if !switchedAt.IsZero() && (idlePolls > 1 || now.Sub(switchedAt) > tokenChangeDrainTimeout) {
 			c.fail(errors.New("the enrollment token has changed"))
 			return
@@ -274,7 +277,7 @@ func (c *connection) runRenewLoop(address string) {
 	}
 }
 
-// bearer shows a token to what stands between agent and bridge, with each call.
+// bearerCredentials adds a token to each call, for a proxy between the agent and the bridge.
 type bearerCredentials struct {
 	source    Bearer
 	plaintext bool

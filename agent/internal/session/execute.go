@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// execute runs one operation and hands over its outcome.
+// execute runs one operation and passes its outcome to the state machine.
 func (s *Session) execute(ctx context.Context, action link.StartOperation) {
 	outcome := &linkv1.Outcome{State: linkv1.Outcome_STATE_NOT_STARTED, Reason: "this agent does not serve the account"}
 	start := time.Now()
@@ -25,7 +25,7 @@ func (s *Session) execute(ctx context.Context, action link.StartOperation) {
 	})
 }
 
-// executor returns what runs the account's operations, nil if it is not served.
+// executor returns the account's executor, or nil if the account is not served.
 func (s *Session) executor(account string) Executor {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -35,14 +35,14 @@ func (s *Session) executor(account string) Executor {
 	return nil
 }
 
-// output is where an operation writes; it waits for the caller's credit.
+// outputWriter streams an operation's output, and blocks until the caller grants flow control credit.
 type outputWriter struct {
 	session *Session
 	ctx     context.Context
 	id      string
 }
 
-// chunk is the largest piece of output in one frame.
+// maxOutputChunkBytes is the maximum amount of output in one frame.
 const maxOutputChunkBytes = 1 << 20
 
 // Write implements io.Writer.
@@ -70,7 +70,7 @@ func (o *outputWriter) Write(p []byte) (int, error) {
 	return written, nil
 }
 
-// catchUp waits until an account's records are as new as its rows may be.
+// catchUp waits until an account's records are at least as recent as its cached rows can be.
 func (s *Session) catchUp(action link.CatchUp) {
 	s.mu.Lock()
 	a := s.accounts[action.Account]
@@ -84,7 +84,7 @@ func (s *Session) catchUp(action link.CatchUp) {
 	}
 }
 
-// fetch reads objects that the bridge lacks, and puts what they are now.
+// fetch reads the objects that the bridge requested and queues their current state.
 func (s *Session) fetch(ctx context.Context, action link.Fetch) {
 	a := s.lookupAccount(action.Account)
 	if a == nil {
@@ -101,7 +101,7 @@ func (s *Session) fetch(ctx context.Context, action link.Fetch) {
 		}
 		s.mu.Lock()
 		if written, live := a.Records.Written(cats.Type(action.Type), path); live {
-			k = written // the path has colons in the place of semicolons
+			k = written // The path has colons instead of semicolons.
 		}
 		s.mu.Unlock()
 		keys = append(keys, k)

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// explain says why a stream ended, and what to do where that is known.
+// explainError describes why a stream closed and, if known, how to fix the problem.
 func explainError(err error) string {
 	if errors.Is(err, io.EOF) {
 		return "the bridge closed the session"
@@ -21,8 +21,8 @@ func explainError(err error) string {
 	}
 	if httpStatus, fromProxy := strings.CutPrefix(st.Message(),
 		"unexpected HTTP status code received from server: "); fromProxy {
-		// A bridge answers every call with a status of gRPC; these are the words of the library when somebody else
-		// does.
+		// A bridge responds to every call with a gRPC status. The gRPC library uses this message when another server
+		// responds.
 		httpStatus, _, _ = strings.Cut(httpStatus, ";")
 		if strings.HasPrefix(httpStatus, "413") {
 			// nginx counts a whole stream as one body: ngx_http_core_module, client_max_body_size (1m by default).
@@ -38,8 +38,8 @@ func explainError(err error) string {
 	case codes.PermissionDenied:
 		return fmt.Sprintf("the bridge rejected this agent: %s", st.Message())
 	case codes.ResourceExhausted:
-		// gRPC's words for a message that is larger than one end sends or the other takes. An agent declares its
-		// accounts in one; everything else that it says is cut far smaller.
+		// gRPC uses this text for a message that exceeds either side's size limit. Only the account declarations can be
+		// that large, because all other messages are split.
 		if strings.Contains(st.Message(), "larger than max") {
 			return "this agent's account list exceeds the bridge's message size limit; move some accounts to another agent or upgrade the bridge (" + st.Message() + ")"
 		}

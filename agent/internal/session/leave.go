@@ -9,9 +9,9 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Leave tells a bridge that accounts leave Clouddriver for good, and returns when it has answered for each of them, or
-// ctx ends. It is a session that serves nothing. Accounts that stay, because they are another agent's, it returns with
-// the reason.
+// Leave asks a bridge to remove the named accounts from Clouddriver permanently, using a session that serves no
+// accounts. It returns when the bridge has responded for every account or ctx is canceled. The result maps each account
+// that was not removed, because it belongs to another agent, to the reason.
 func Leave(ctx context.Context, cfg Config, names []string) (notRemoved map[string]string, err error) {
 	notRemoved = map[string]string{}
 	if len(names) == 0 {
@@ -27,7 +27,7 @@ func Leave(ctx context.Context, cfg Config, names []string) (notRemoved map[stri
 	}
 	runCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var mu sync.Mutex // of open and stay
+	var mu sync.Mutex // mu guards pending and notRemoved.
 	s.onRemoval = func(v *linkv1.AccountVerdict) {
 		mu.Lock()
 		defer mu.Unlock()

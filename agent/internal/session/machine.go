@@ -8,7 +8,7 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// step feeds the machine and wakes whoever may have something to do now.
+// step calls feed with s.mu held, and then notifies all goroutines that may have new work.
 func (s *Session) step(feed func(now time.Time)) {
 	s.mu.Lock()
 	feed(time.Now())
@@ -21,8 +21,8 @@ func (s *Session) step(feed func(now time.Time)) {
 	wake.Up(s.wakeActionLoop)
 }
 
-// collect takes the machine's actions. What concerns the connection is told to it at once: later there could be another
-// one. The lock is held.
+// collectActions drains the state machine's actions. Actions for the connection are applied immediately, because the
+// connection could be replaced later. The caller must hold s.mu.
 func (s *Session) collectActions() {
 	for action := s.machine.NextAction(); action != nil; action = s.machine.NextAction() {
 		switch act := action.(type) {
@@ -40,13 +40,14 @@ func (s *Session) collectActions() {
 	}
 }
 
-// announce lets what waits for room look again. The lock is held.
+// broadcastChange wakes all goroutines that are waiting for outbox space or output credit. The caller must hold s.mu.
 func (s *Session) broadcastChange() {
 	close(s.changed)
 	s.changed = make(chan struct{})
 }
 
-// pull takes a stream's next frame. Making it may ask for actions and make room.
+// nextFrame returns a stream's next frame, or nil if there is none. Building a frame can produce actions and free
+// space.
 func nextFrame[F any](s *Session, next func() *F) *F {
 	s.mu.Lock()
 	frame := next()
@@ -62,7 +63,7 @@ func nextFrame[F any](s *Session, next func() *F) *F {
 	return frame
 }
 
-// nextAction is the actor's.
+// nextAction removes and returns the next queued action, or nil if the queue is empty.
 func (s *Session) nextAction() link.Action {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,7 +76,7 @@ func (s *Session) nextAction() link.Action {
 	return action
 }
 
-// logOf is an account's log.
+// accountLogger returns the account's logger, or the session's logger if the account has none.
 func (s *Session) accountLogger(account string) *slog.Logger {
 	if a := s.lookupAccount(account); a != nil && a.Log != nil {
 		return a.Log
@@ -83,7 +84,7 @@ func (s *Session) accountLogger(account string) *slog.Logger {
 	return s.cfg.Log
 }
 
-// note keeps state and log up to date.
+// handleNote updates the session state for a note from the state machine, and logs the note.
 func (s *Session) handleNote(n link.Note) {
 	log := s.accountLogger(n.Account).With("account", n.Account)
 	switch n.What {
@@ -115,6 +116,6 @@ func (s *Session) handleNote(n link.Note) {
 	case link.NoteDraining:
 		log.Info("draining", "reason", n.Reason)
 	case link.NoteWithdrawn, link.NoteSwept, link.NoteDiscarded, link.NoteChecked, link.NoteRemembered:
-		// the bridge's to tell
+		// Only the bridge logs these notes.
 	}
 }

@@ -8,13 +8,15 @@ import (
 )
 
 const (
-	// leastMeasure is the shortest interval at which an agent sends its metrics, whatever a bridge asks for.
+	// minMetricsInterval is the shortest interval at which the agent sends metrics, regardless of what the bridge
+	// requests.
 	minMetricsInterval = time.Second
-	// maximumMeasured is the largest text that bridges take.
+	// maxMetricsBytes is the size of the largest metrics text that bridges accept.
 	maxMetricsBytes = limits.MetricsBytes
 )
 
-// measure sends the agent's metrics at once and then at intervals, until the connection ends. Anything else goes first.
+// sendMetrics sends the agent's metrics immediately and then at each interval, until the connection closes. All other
+// frames take priority.
 func (c *connection) sendMetrics(interval time.Duration) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
@@ -31,7 +33,7 @@ func (c *connection) sendMetrics(interval time.Duration) {
 			select {
 			case c.metricsFrames <- &linkv1.SessionUp{
 				Frame: &linkv1.SessionUp_Metrics{Metrics: &linkv1.Metrics{Text: text}}}:
-			default: // the former ones have not been sent yet
+			default: // The previous metrics have not been sent yet.
 			}
 		}
 		select {

@@ -12,7 +12,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// metrics are what a session measures.
+// metrics holds the session's Prometheus metrics.
 type metrics struct {
 	commitSeconds   prometheus.Histogram
 	blockedSeconds  prometheus.Counter
@@ -27,17 +27,17 @@ type metrics struct {
 	kinds                       *kindLabels
 
 	objectsUnchanged prometheus.Counter
-	// sender sends batches; rendering holds the lock under which rows are made; executing runs operations.
+	// These measure the time spent sending batches, rendering rows under the lock, and running operations.
 	senderLoop, renderLoop, operationLoop busy.Loop
 }
 
-// kindLabels bounds the values of the label kind.
+// kindLabels limits the cardinality of the kind label.
 type kindLabels struct {
 	mu   sync.Mutex
 	seen map[string]bool
 }
 
-// maximumKinds is as in package cluster.
+// maxKindLabels matches the limit in package cluster.
 const maxKindLabels = 64
 
 func (k *kindLabels) label(kind string) string {
@@ -104,7 +104,7 @@ func newMetrics() metrics {
 	for _, change := range []string{"put_row", "delete_row", "put_link", "delete_link"} {
 		m.changes.WithLabelValues(change)
 	}
-	// A series that begins at 0 is there before its first event, and its first increase is seen.
+	// Initialize the series to 0, so that their first increase is visible.
 	m.rows.WithLabelValues(m.kinds.label("pod"))
 	m.bytes.WithLabelValues("pod")
 	m.operations.WithLabelValues("apply", "succeeded")
@@ -113,7 +113,7 @@ func newMetrics() metrics {
 	return m
 }
 
-// counted counts the batches that are sent.
+// instrumentSend wraps send to record metrics for each batch.
 func (m *metrics) instrumentSend(send func(*linkv1.InventoryUp) error) func(*linkv1.InventoryUp) error {
 	return func(frame *linkv1.InventoryUp) error {
 		if b := frame.GetBatch(); b != nil {
@@ -143,7 +143,7 @@ func (m *metrics) countChange(c *linkv1.Change) {
 	}
 }
 
-// ended counts an operation.
+// observeOperation records a completed operation.
 func (m *metrics) observeOperation(op *linkv1.Operation, outcome *linkv1.Outcome, duration time.Duration) {
 	verb := "unknown"
 	if r := op.ProtoReflect(); r.IsValid() {
@@ -162,7 +162,7 @@ func (m *metrics) observeOperation(op *linkv1.Operation, outcome *linkv1.Outcome
 	m.operationSeconds.WithLabelValues(verb).Observe(duration.Seconds())
 }
 
-// Collectors are the session's metrics.
+// Collectors returns the session's metrics.
 func (s *Session) Collectors() []prometheus.Collector {
 	outbox := func(value func(changes, bytes int) int) func() float64 {
 		return func() float64 {
@@ -228,7 +228,7 @@ func (s *Session) Collectors() []prometheus.Collector {
 	}
 }
 
-// waited counts the time since a watch began to wait for room.
+// observeBlocked records the time that a watch spent waiting for outbox space.
 func (m metrics) observeBlocked(since time.Time) { m.blockedSeconds.Add(time.Since(since).Seconds()) }
 
 func (s *Session) certificateExpiry() float64 {

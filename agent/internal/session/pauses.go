@@ -5,17 +5,17 @@ import (
 	"time"
 )
 
-// Pauses are the waits between connections.
+// Backoff configures the delays between connection attempts.
 type Backoff struct {
-	// Reconnect is the longest pause after a session that worked; the actual one is random, so that many agents of a
-	// bridge that stopped do not come back at one moment.
+	// Reconnect is the maximum delay after a stable session. The actual delay is random, so that the agents of a
+	// stopped bridge do not all reconnect at once.
 	Reconnect time.Duration
-	// Base, Multiplier and Max shape the pause after failed tries, ±Jitter.
+	// Base, Multiplier and Max define the exponential backoff after failed attempts, which varies by ±Jitter.
 	Base, Max          time.Duration
 	Multiplier, Jitter float64
 }
 
-// after is the pause before the next try, when tries have failed in a row.
+// delay returns the delay before the next attempt, given the number of consecutive failures.
 func (b Backoff) delay(failures int, wasStable bool) time.Duration {
 	if wasStable {
 		return time.Duration(mathrand.Float64() * float64(b.Reconnect))
@@ -30,7 +30,7 @@ func (b Backoff) delay(failures int, wasStable bool) time.Duration {
 	return time.Duration(delay * (1 + b.Jitter*(2*mathrand.Float64()-1)))
 }
 
-// next is the pause after a connection that ended, when tries before it had failed in a row, and how many have then.
+// next returns the delay after a closed connection, and the updated number of consecutive failures.
 func (b Backoff) next(failures int, result connectionResult) (time.Duration, int) {
 	wasStable := result.drained || result.sessionDuration >= stableSessionPeriod
 	if wasStable || result.sessionDuration >= backoffResetPeriod {
@@ -46,10 +46,11 @@ func (b Backoff) next(failures int, result connectionResult) (time.Duration, int
 	return delay, failures
 }
 
-// ending is how a connection ended.
+// connectionResult describes how a connection ended.
 type connectionResult struct {
 	reason string
-	// served is for how long the bridge did; 0: it never accepted the agent. drained: it sent the agent elsewhere.
+	// sessionDuration is 0 if the bridge never accepted the agent. drained is set if the bridge asked the agent to move
+	// to another bridge.
 	sessionDuration time.Duration
 	drained         bool
 	final           bool

@@ -3,25 +3,25 @@ package session
 import "time"
 
 const (
-	// restAfter is how long another replica serves an account before its cluster is watched no more: for the time of a
-	// rollout every replica is ready to go on.
+	// standbyDelay is how long another replica must serve an account before this replica stops watching its cluster.
+	// During a rolling update, every replica therefore stays ready to take over.
 	standbyDelay = time.Minute
-	// restListing is how long the API servers of all accounts that are not watched may take to list them again, one
-	// after the other. Reading and comparing what they send takes two to three times as long. With the 6 s after which
-	// a replica that crashed is given up, that is a takeover within 10 s.
+	// maxStandbyRelistTime limits the total time that API servers need to relist all unwatched accounts sequentially.
+	// Reading and comparing the lists takes two to three times as long. Together with the 6 s needed to detect a
+	// crashed replica, this keeps a failover within 10 s.
 	maxStandbyRelistTime = time.Second
 )
 
-// standing is what becomes of an account's watches while another replica serves it. Session.mu guards it.
+// standbyState is the state of an account's watches while another replica serves the account. Session.mu guards it.
 type standbyState struct {
-	// since is when the bridge said that another replica has the account; zero: none does.
+	// since is when the bridge put the account on standby, or zero if the account is not on standby.
 	since time.Time
-	// rests: its cluster is not watched, and was listed in that time.
+	// watchesStopped is set while the cluster is not watched. listDuration is how long its last lists took.
 	watchesStopped bool
 	listDuration   time.Duration
 }
 
-// standBy notes that another replica has an account, or that none has.
+// setStandby records whether another replica serves the account.
 func (s *Session) setStandby(account string, standby bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -35,7 +35,8 @@ func (s *Session) setStandby(account string, standby bool) {
 	}
 }
 
-// rest ends the watches of accounts that other replicas serve, as far as they can be listed again in time.
+// stopStandbyWatches stops the watches of standby accounts, as long as their total relist time stays within
+// maxStandbyRelistTime.
 func (s *Session) stopStandbyWatches(now time.Time) {
 	var due []*account
 	budget := maxStandbyRelistTime

@@ -12,9 +12,9 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// SetAccounts replaces the accounts that are served, before Run or during it. An account whose Records are the same
-// goes on as it is, with what it declares now; any other one ends or starts. Removed names accounts that a person took
-// out: they leave Clouddriver.
+// SetAccounts replaces the served accounts, and may be called before or during Run. An account with the same Records
+// keeps running with its new declaration; all other accounts are stopped or started. The accounts in removed were
+// deleted by the user, and are also removed from Clouddriver.
 func (s *Session) SetAccounts(accounts []Account, removed []string) error {
 	s.mu.Lock()
 	next, served, err := s.buildAccounts(accounts)
@@ -48,7 +48,7 @@ func (s *Session) SetAccounts(accounts []Account, removed []string) error {
 	return nil
 }
 
-// successors makes what serves the accounts from now on. The lock is held.
+// buildAccounts builds the new account map, reusing accounts whose Records are unchanged. The caller must hold s.mu.
 func (s *Session) buildAccounts(accounts []Account) (map[string]*account, []link.Served, error) {
 	next := make(map[string]*account, len(accounts))
 	served := make([]link.Served, 0, len(accounts))
@@ -75,7 +75,7 @@ func (s *Session) buildAccounts(accounts []Account) (map[string]*account, []link
 	return next, served, nil
 }
 
-// begin has an account's cluster watched, once Run has begun. The lock is held.
+// startWatching starts watching an account's cluster, unless Run has not started yet. The caller must hold s.mu.
 func (s *Session) startWatching(a *account) {
 	if s.watchCtx == nil || a.cancel != nil {
 		return
@@ -89,7 +89,8 @@ func (s *Session) startWatching(a *account) {
 	})
 }
 
-// watch starts the accounts that there are; those that come later start at once, until ctx ends.
+// startWatches starts watching the current accounts. Accounts that are added later start immediately, until ctx is
+// canceled.
 func (s *Session) startWatches(ctx context.Context) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -99,7 +100,7 @@ func (s *Session) startWatches(ctx context.Context) {
 	}
 }
 
-// unwatch waits until no cluster is watched any more; the context given to watch has ended.
+// waitForWatches waits until all watches have stopped. The context passed to startWatches must already be canceled.
 func (s *Session) waitForWatches() {
 	s.mu.Lock()
 	s.watchCtx = nil
@@ -107,14 +108,14 @@ func (s *Session) waitForWatches() {
 	s.watchWG.Wait()
 }
 
-// served returns the account, nil if it is not served.
+// lookupAccount returns the named account, or nil if it is not served.
 func (s *Session) lookupAccount(name string) *account {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.accounts[name]
 }
 
-// all returns the accounts as they are now.
+// listAccounts returns a snapshot of the served accounts.
 func (s *Session) listAccounts() []*account {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -125,5 +126,5 @@ func (s *Session) listAccounts() []*account {
 	return list
 }
 
-// errGone ends what still goes on for an account that is not served any more.
+// errAccountRemoved aborts pending work for an account that is no longer served.
 var errAccountRemoved = errors.New("the agent no longer serves the account")

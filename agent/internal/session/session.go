@@ -24,13 +24,13 @@ type Account struct {
 	Records  *cats.Inventory
 	Cluster  Cluster
 	Executor Executor
-	// Configure takes what the bridge says about serving the account; nil: nobody wants to know.
+	// Configure is called with the bridge's settings for the account. It may be nil.
 	Configure func(*linkv1.AccountSettings)
-	// Log is the account's own; nil: the session's.
+	// Log is the account's logger. If it is nil, the session's logger is used.
 	Log *slog.Logger
 }
 
-// Cluster is what a session needs of an account's cluster (cluster.Cluster).
+// Cluster is the part of cluster.Cluster that a session uses.
 type Cluster interface {
 	Run(ctx context.Context, sink cluster.Sink) error
 	// CacheBy says what is to be cached; until then no kind is watched.
@@ -41,97 +41,98 @@ type Cluster interface {
 	// listings.
 	Rest(rests bool)
 	Listing() (took time.Duration, known bool)
-	// CatchUp returns when the sink has everything that the cluster held of a kind at the given time.
+	// CatchUp returns once the sink has received the state of a kind as of the given time.
 	CatchUp(ctx context.Context, t cats.Type, since time.Time) error
 }
 
-// Executor runs an account's operations (execute.Executor). It returns an outcome always.
+// Executor runs an account's operations, and always returns an outcome. execute.Executor implements it.
 type Executor interface {
 	Run(ctx context.Context, op *linkv1.Operation, output io.Writer) *linkv1.Outcome
 }
 
-// Config is what a Session is made of.
+// Config configures a Session.
 type Config struct {
-	// Address is host:port of a bridge, or of what stands before several.
+	// Address is the host:port of a bridge, or of a load balancer in front of several bridges.
 	Address string
 	Trust   Trust
-	// Plaintext speaks without TLS; somebody asked for it explicitly.
+	// Plaintext disables TLS. The user must request this explicitly.
 	Plaintext bool
 	NoProxy   bool
-	// Token reads the enrolment token; it is called for each enrolment, so that a rotated one is found.
+	// Token returns the enrollment token. It is called for each enrollment, so the token can be rotated.
 	Token func() (string, error)
-	// Credential is what the token is exchanged for; nil: one in memory.
+	// Credential holds the certificate that the token is exchanged for. If it is nil, the certificate is kept in
+	// memory.
 	Credential *identity.Credential
-	// Given is a client certificate in the place of a token, ServiceAccountToken reads a Kubernetes service-account
-	// token.
+	// ClientCert and ServiceAccountToken are alternatives to the enrollment token: an externally issued client
+	// certificate, and a function that returns a Kubernetes service account token.
 	ClientCert          *certfile.Pair
 	ServiceAccountToken func() (string, error)
-	// Bearer is for what stands between agent and bridge; nil: nothing asks for one.
+	// Bearer provides tokens for a proxy between the agent and the bridge. It may be nil.
 	Bearer Bearer
-	// Pauses between connections.
+	// Backoff configures the delays between connection attempts.
 	Backoff Backoff
-	// Metrics makes the text of the agent's metrics for a bridge that asks for them; nil: there are none.
+	// Metrics returns the agent's metrics in text format, for bridges that request them. It may be nil.
 	Metrics func() ([]byte, error)
 	Agent   *linkv1.Agent
-	// Assignments takes the accounts that bridges give to the agent; nil: none is taken.
+	// Assignments handles the dynamic accounts that bridges assign. If it is nil, assignments are ignored.
 	Assignments Assignments
 	Log         *slog.Logger
 }
 
-// Assignments takes accounts at run time. It does not block.
+// Assignments handles dynamic account assignments. Its methods must not block.
 type Assignments interface {
 	Assign(*linkv1.Assign)
 	Unassign(account string)
 }
 
-// Bearer gives tokens for what stands between agent and bridge (identity.Command).
+// Bearer provides tokens for a proxy between the agent and the bridge. identity.Command implements it.
 type Bearer interface {
 	Token(ctx context.Context) (string, error)
-	// Forget says that the last one was not taken.
+	// Invalidate discards the last token because it was rejected.
 	Invalidate()
 }
 
-// Session keeps an agent connected.
+// Session keeps an agent connected to a bridge.
 type Session struct {
 	cfg    Config
 	dialer *dialer
 
-	// removal, if set before Run, is told what the bridge answers about an account that leaves.
+	// onRemoval, if set before Run, is called with the bridge's response to each account removal.
 	onRemoval func(*linkv1.AccountVerdict)
 
 	metrics metrics
 
 	wakeSession, wakeInventory, wakeOperation, wakeActionLoop chan struct{}
-	// clusters are watched by one goroutine for each account.
+	// watchWG tracks the goroutines that watch clusters, one for each account.
 	watchWG sync.WaitGroup
 
 	mu       sync.Mutex
 	machine  *link.Agent
 	accounts map[string]*account
-	// watching is what clusters are watched until; nil before and after Run.
+	// watchCtx is the context of all watches. It is nil before and after Run.
 	watchCtx context.Context
-	// changed is closed, and made anew, with each step: what waits for room looks again.
+	// changed is closed and replaced on each step, to wake goroutines that are waiting for space or credit.
 	changed chan struct{}
-	// conn is set while the machine is connected; actions wait for the actor.
+	// conn is set while the state machine is connected. actions is the queue of the action loop.
 	conn    *connection
 	actions []link.Action
 	running map[string]*activeOperation
 	state   State
 }
 
-// State is what the agent's health endpoint shows of the session.
+// State is the session status that the health endpoint reports.
 type State struct {
 	Connected bool
-	// Since is when it became so.
+	// Since is when Connected or Problem last changed.
 	Since   time.Time
 	Address string
-	// Problem is why it is not connected, or which accounts were refused.
+	// Problem is the reason why the agent is not connected.
 	Problem string
-	// Refused accounts with the bridge's reason.
+	// Rejected maps each rejected account to the bridge's reason.
 	Rejected map[string]string
 }
 
-// Running is an operation under way.
+// RunningOperation describes an operation in progress.
 type RunningOperation struct {
 	link.StartOperation
 
@@ -145,11 +146,11 @@ type activeOperation struct {
 	cancel context.CancelFunc
 }
 
-// fetchKeys is how many objects one fetch reads. More than a few are read by listing their kind, so many fetches of few
-// objects would list a large kind over and over.
+// maxKeysPerFetch is the maximum number of objects in one fetch. Fetching more than a few objects lists their whole
+// kind, so many small fetches would list a large kind repeatedly.
 const maxKeysPerFetch = 20_000
 
-// New checks the configuration. It opens nothing.
+// New validates cfg and returns a session. It does not connect.
 func New(cfg Config, accounts []Account) (*Session, error) {
 	if cfg.Credential == nil {
 		cfg.Credential = identity.NewCredential(nil, cfg.Agent.GetName())
@@ -195,7 +196,7 @@ func New(cfg Config, accounts []Account) (*Session, error) {
 	return s, nil
 }
 
-// State returns how the session is.
+// State returns a snapshot of the session status.
 func (s *Session) State() State {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -207,7 +208,7 @@ func (s *Session) State() State {
 	return state
 }
 
-// Operations lists the operations under way.
+// Operations returns the operations in progress.
 func (s *Session) Operations() []RunningOperation {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -218,14 +219,15 @@ func (s *Session) Operations() []RunningOperation {
 	return list
 }
 
-// Run keeps the agent connected, its clusters watched and its operations executed until ctx ends, then says goodbye.
+// Run keeps the agent connected, watches its clusters and runs its operations until ctx is canceled. It then
+// disconnects gracefully.
 func (s *Session) Run(ctx context.Context) error {
-	// What serves the bridge outlives ctx a little: operations may finish while the agent takes its leave.
+	// serveCtx outlives ctx briefly, so that operations can finish during a graceful shutdown.
 	serveCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	var wg sync.WaitGroup
-	// Not for as long: who takes the accounts over may not have seen yet what this agent would still write, and would
-	// sweep it.
+	// Watches stop with ctx. The replica that takes over may not yet have seen the objects that this agent would still
+	// write, and would delete their rows.
 	s.startWatches(ctx)
 	wg.Go(func() { s.runActionLoop(serveCtx) })
 	wg.Go(func() { s.runTickLoop(serveCtx) })
@@ -242,11 +244,11 @@ func (s *Session) Run(ctx context.Context) error {
 	return nil
 }
 
-// leave is how long a goodbye may take: what is under way may end, a deletion that waits for its object for instance.
-// Kubernetes gives a pod 30 s.
+// shutdownTimeout limits a graceful shutdown, during which running operations can finish, such as a deletion that waits
+// for its object. Kubernetes gives a pod 30 s by default.
 const shutdownTimeout = 25 * time.Second
 
-// farewell says goodbye on an open session, and waits until the bridge has let go.
+// disconnectGracefully sends Goodbye on an open session and waits until the bridge closes the session.
 func (s *Session) disconnectGracefully(disconnected <-chan struct{}) {
 	s.step(func(now time.Time) { s.machine.Goodbye(now, "the agent is shutting down") })
 	select {
@@ -256,13 +258,14 @@ func (s *Session) disconnectGracefully(disconnected <-chan struct{}) {
 	}
 }
 
-// RefuseAssigned tells the bridge why an account that it gave is not served.
+// RejectAssignment reports to the bridge why an assigned account cannot be served.
 func (s *Session) RejectAssignment(rejection *linkv1.Assigned) {
 	s.step(func(now time.Time) { s.machine.Refuse(now, rejection) })
 }
 
-// clock tells the machine the time, and has objects read whose bodies the records miss. It ticks at whole seconds, so
-// the heartbeats of a fleet reach a bridge in bunches: waking up costs an idle bridge more than answering does.
+// runTickLoop advances the state machine's clock and refetches objects whose bodies are missing from the records. It
+// ticks on whole seconds, so that the heartbeats of many agents reach a bridge together: wakeups cost an idle bridge
+// more than responses do.
 func (s *Session) runTickLoop(ctx context.Context) {
 	t := time.NewTimer(untilWholeSecond(time.Now()))
 	defer t.Stop()
@@ -289,7 +292,8 @@ func untilWholeSecond(now time.Time) time.Duration {
 	return time.Second - time.Duration(now.Nanosecond())
 }
 
-// connect keeps one connection after the other until ctx ends; serving is the life of what a connection carries.
+// runConnectLoop connects and reconnects until ctx is canceled. An established connection lives until serveCtx is
+// canceled.
 func (s *Session) runConnectLoop(ctx, serveCtx context.Context) {
 	var failures int
 	addresses := []string{}
@@ -331,7 +335,8 @@ func (s *Session) recordDisconnect(address string, result connectionResult, dela
 		"next_try", delay.Round(time.Millisecond).String())
 }
 
-// act runs the machine's actions in order until ctx ends, then cancels and awaits what they started.
+// runActionLoop handles the state machine's actions in order until ctx is canceled, and then waits for the goroutines
+// that they started.
 func (s *Session) runActionLoop(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()

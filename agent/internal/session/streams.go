@@ -30,7 +30,7 @@ func (c *connection) readSession(stream agentv1.AgentService_SessionClient) {
 	}
 }
 
-// welcome shows that the session is open.
+// handleWelcome marks the session as connected and starts sending metrics.
 func (c *connection) handleWelcome(w *linkv1.Welcome) {
 	s := c.session
 	s.mu.Lock()
@@ -46,7 +46,8 @@ func (c *connection) handleWelcome(w *linkv1.Welcome) {
 func (c *connection) writeSession(stream agentv1.AgentService_SessionClient) {
 	s := c.session
 	for {
-		// Asked before the frame: what the machine has still to say when it leaves is there then.
+		// Read this before pulling the frame, so that the state machine's final frames are already queued if closing is
+		// true.
 		closing := c.isClosing()
 		frame := nextFrame(s, s.machine.NextSession)
 		if frame == nil {
@@ -69,10 +70,10 @@ func (c *connection) writeSession(stream agentv1.AgentService_SessionClient) {
 	}
 }
 
-// closeSend ends the stream and waits until the bridge has ended it too: to cancel it at once could overtake what was
-// sent last.
+// closeSend half-closes the stream and waits for the bridge to close it. Canceling immediately could discard the last
+// frames.
 func (c *connection) closeSend(stream agentv1.AgentService_SessionClient) {
-	_ = stream.CloseSend() // the bridge may be gone already
+	_ = stream.CloseSend() // The bridge may already have disconnected.
 	select {
 	case <-c.ctx.Done():
 	case <-time.After(closeTimeout):
@@ -80,8 +81,8 @@ func (c *connection) closeSend(stream agentv1.AgentService_SessionClient) {
 	}
 }
 
-// sendFailed ends the connection. The reader of the stream has the status that says why, so it is given a moment to
-// tell.
+// handleSendError closes the connection. It waits briefly first, because only the stream's reader receives the status
+// that explains the failure.
 func (c *connection) handleSendError(err error) {
 	select {
 	case <-c.ctx.Done():
@@ -90,7 +91,7 @@ func (c *connection) handleSendError(err error) {
 	}
 }
 
-// open opens the session's other streams.
+// openStreams opens the session's inventory and operations streams.
 func (c *connection) openStreams(secret string) {
 	s := c.session
 	ctx := metadata.AppendToOutgoingContext(c.ctx, "fairlead-session", secret)
@@ -120,7 +121,7 @@ func (c *connection) openStreams(secret string) {
 	c.wg.Go(func() { sendLoop(c, s.wakeOperation, s.machine.NextOperation, operations.Send) })
 }
 
-// receive feeds a stream's frames until it ends.
+// receiveLoop passes a stream's frames to feed until the stream closes.
 func receiveLoop[F any](c *connection, recv func() (*F, error), feed func(time.Time, *F)) {
 	for {
 		frame, err := recv()
@@ -132,7 +133,7 @@ func receiveLoop[F any](c *connection, recv func() (*F, error), feed func(time.T
 	}
 }
 
-// transmit sends a stream's frames until the connection ends.
+// sendLoop sends a stream's frames until the connection closes.
 func sendLoop[F any](c *connection, wakeup <-chan struct{}, next func() *F, send func(*F) error) {
 	s := c.session
 	for {

@@ -15,19 +15,21 @@ import (
 	"github.com/fairlead/fairlead/proto/proof"
 )
 
-// Trust says how an agent recognises its bridge.
+// Trust configures how an agent verifies its bridge.
 type Trust struct {
-	// Pin is "sha256:" and the hex SHA-256 of the CA's SubjectPublicKeyInfo, or several of them: see proof.Pins. Given,
-	// nothing but a chain that ends in such a key is trusted, whatever the system's store holds.
+	// Pin is "sha256:" followed by the hex SHA-256 of the CA's SubjectPublicKeyInfo, or a list of such pins (see
+	// proof.Pins). If Pin is set, only chains that end in a pinned key are trusted, regardless of the system trust
+	// store.
 	Pin string
-	// CAFile holds PEM certificates to trust instead of the system's. Ignored with a Pin, unless Proxied.
+	// CAFile holds PEM certificates that replace the system trust store. It is ignored if Pin is set and Proxied is
+	// not.
 	CAFile string
-	// ServerName overrides the name that the certificate must carry; empty: the host of the address.
+	// ServerName overrides the name that the certificate must have. The default is the host of the address.
 	ServerName string
-	// Proxied: what answers is something that ends TLS with a certificate of its own, by CAFile or the system's CAs.
-	// The bridge behind it proves itself inside the stream, by the Pin.
+	// Proxied indicates that a proxy terminates TLS. The proxy's certificate is verified against CAFile or the system
+	// CAs, and the bridge is verified against Pin inside the stream.
 	Proxied bool
-	// Now is this machine's clock; nil: time.Now.
+	// Now returns the current time. The default is time.Now.
 	Now func() time.Time
 }
 
@@ -38,11 +40,11 @@ func (t Trust) now() time.Time {
 	return t.Now()
 }
 
-// ErrPin is returned when a bridge shows another CA than the pinned one.
+// ErrPin is returned when a bridge's CA does not match the pin.
 var ErrPin = proof.ErrPin
 
-// TLS makes the client configuration for a bridge at address (host:port). certificate returns the agent's; nil: it
-// shows none.
+// TLSConfig returns the TLS client configuration for the bridge at address (host:port). certificate returns the client
+// certificate, and may be nil.
 func (t Trust) TLSConfig(address string, certificate func() *tls.Certificate) (*tls.Config, error) {
 	name := t.ServerName
 	if name == "" {
@@ -57,8 +59,8 @@ func (t Trust) TLSConfig(address string, certificate func() *tls.Certificate) (*
 		return nil, err
 	}
 	cfg := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: name, NextProtos: []string{"h2"},
-		// A pinned CA is known by its hash alone, and what is wrong has to be told in words that help: the whole chain
-		// is verified here.
+		// VerifyConnection verifies the whole chain, because only the hash of a pinned CA is known, and in order to
+		// return actionable errors.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(state tls.ConnectionState) error {
 			if len(state.PeerCertificates) == 0 {
@@ -79,7 +81,7 @@ func (t Trust) TLSConfig(address string, certificate func() *tls.Certificate) (*
 	return cfg, nil
 }
 
-// verifier returns what decides about a chain.
+// verifier returns the function that verifies a certificate chain.
 func (t Trust) verifier(name string) (func(chain []*x509.Certificate, now time.Time) error, error) {
 	if t.Pin != "" {
 		if err := validatePin(t.Pin); err != nil {
@@ -94,7 +96,7 @@ func (t Trust) verifier(name string) (func(chain []*x509.Certificate, now time.T
 		return nil, errors.New(
 			"clouddriver.tls.proxied requires clouddriver.tls.pin to verify the bridge behind the proxy; use the CA pin from `fairlead status`")
 	}
-	var roots *x509.CertPool // nil: the system's
+	var roots *x509.CertPool // A nil pool selects the system CAs.
 	if t.CAFile != "" {
 		pem, err := os.ReadFile(t.CAFile)
 		if err != nil {
@@ -135,7 +137,7 @@ func validatePin(text string) error {
 	return nil
 }
 
-// namesSkew says by how much the clocks differ at least, where a certificate's time is what is wrong.
+// explainClockSkew adds the minimum clock skew to err if the certificate has expired or is not yet valid.
 func explainClockSkew(err error, leaf *x509.Certificate, now time.Time) error {
 	var invalid x509.CertificateInvalidError
 	if !errors.As(err, &invalid) || invalid.Reason != x509.Expired {
@@ -152,5 +154,5 @@ func explainClockSkew(err error, leaf *x509.Certificate, now time.Time) error {
 			"renew the certificate, or synchronize the clock with NTP if the local time is wrong",
 			leaf.NotAfter.UTC().Format(time.RFC3339), clock, now.Sub(leaf.NotAfter).Round(time.Second))
 	}
-	return err // a CA's time
+	return err // A CA certificate is outside its validity period.
 }
