@@ -139,7 +139,7 @@ func (b *Bridge) build() (err error) {
 	}
 	b.sessions = b.newSessions()
 	b.configWatcher = reload.NewWatcher(b.cfg, b.policies, func() {
-		b.sessions.Reconsider()
+		b.sessions.ReevaluateAccounts()
 		b.registry.Shown()
 	}, b.log)
 	b.buildGroups()

@@ -139,7 +139,7 @@ func (b *Bridge) serveAgents(ctx context.Context, leave func()) error {
 		b.log.Info("listening for agents", "address", listener.Addr().String(), "pin", b.trust.Pin())
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- server.Serve(b.sessions.Watch(listener)) }()
+	go func() { ended <- server.Serve(b.sessions.WrapListener(listener)) }()
 	select {
 	case err := <-ended:
 		return fmt.Errorf("agents endpoint: %w", err)

@@ -73,7 +73,7 @@ func Register(registry prometheus.Registerer, src Sources) {
 			prometheus.Labels{"served": "yes"}, func() float64 {
 				old := 0
 				for _, s := range src.Sessions.Sessions() {
-					if session.Outdated(s.Agent, src.Version) != "" {
+					if session.UpgradeReason(s.Agent, src.Version) != "" {
 						old++
 					}
 				}
@@ -82,7 +82,7 @@ func Register(registry prometheus.Registerer, src Sources) {
 		gauge("agents_outdated",
 			"Agents that should be upgraded, by whether the bridge still accepts them.",
 			prometheus.Labels{"served": "no"}, func() float64 {
-				return float64(len(src.Sessions.TurnedAway()))
+				return float64(len(src.Sessions.UnsupportedAgents()))
 			}),
 		gauge("forwarded_agents", "Agents whose metrics this bridge serves at /metrics/agents.", nil, func() float64 {
 			return float64(src.AgentMetrics.Agents())

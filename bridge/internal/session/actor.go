@@ -13,48 +13,50 @@ import (
 )
 
 // beside is how many database reads, attaches and sweeps of one session run at once.
-const beside = 4
+const maxConcurrentActions = 4
 
 // actor runs what one session's machine asks for.
 type actor struct {
 	session *session
 	// declares: the agent has declared an account.
-	declares bool
-	calls    sync.WaitGroup
-	slots    chan struct{}
+	hasDeclaredAccounts bool
+	wg                  sync.WaitGroup
+	slots               chan struct{}
 }
 
-func newActor(e *session) *actor { return &actor{session: e, slots: make(chan struct{}, beside)} }
+func newActor(sess *session) *actor {
+	return &actor{session: sess, slots: make(chan struct{}, maxConcurrentActions)}
+}
 
 // run begins the actions that there are, in order, unless the session is over.
 func (a *actor) run() {
 	for a.session.ctx.Err() == nil {
-		action := a.session.nextWork()
+		action := a.session.nextAction()
 		if action == nil {
 			return
 		}
-		began := time.Now()
-		a.do(action)
-		a.session.service.counts.loops.actor.Since(began)
+		start := time.Now()
+		a.startAction(action)
+		a.session.service.metrics.loops.actor.Since(start)
 	}
 }
 
 // do begins one action. Writes are handed over here, in order; what only asks the database runs beside.
-func (a *actor) do(action link.Action) {
+func (a *actor) startAction(action link.Action) {
 	switch act := action.(type) {
 	case link.Declare:
-		a.beside(func(ctx context.Context) { a.declare(ctx, act) })
+		a.runAsync(func(ctx context.Context) { a.declare(ctx, act) })
 	case link.StoreFacts:
-		a.beside(func(ctx context.Context) { a.saveFacts(ctx, act.Facts.GetAccount()) })
+		a.runAsync(func(ctx context.Context) { a.saveFacts(ctx, act.Facts.GetAccount()) })
 	case link.Attach:
-		a.beside(func(ctx context.Context) { a.attach(ctx, act) })
+		a.runAsync(func(ctx context.Context) { a.attach(ctx, act) })
 	case link.Write:
 		a.write(act)
 	case link.ReadDigest:
-		a.beside(func(ctx context.Context) {
-			count, xor, err := a.cache().Digest(ctx, act.Account, act.Group, a.session.look(act))
+		a.runAsync(func(ctx context.Context) {
+			count, xor, err := a.cache().Digest(ctx, act.Account, act.Group, a.session.digestDepth(act))
 			a.session.step(func(now time.Time) {
-				a.session.core.DigestDone(now, link.DigestResult{
+				a.session.machine.DigestDone(now, link.DigestResult{
 					Account: act.Account,
 					Epoch:   act.Epoch,
 					Seq:     act.Seq,
@@ -65,10 +67,10 @@ func (a *actor) do(action link.Action) {
 			})
 		})
 	case link.ReadEntries:
-		a.beside(func(ctx context.Context) {
+		a.runAsync(func(ctx context.Context) {
 			entries, err := a.cache().Entries(ctx, act.Account, act.Group)
 			a.session.step(func(now time.Time) {
-				a.session.core.EntriesDone(now, link.EntriesResult{
+				a.session.machine.EntriesDone(now, link.EntriesResult{
 					Account: act.Account,
 					Epoch:   act.Epoch,
 					Seq:     act.Seq,
@@ -78,10 +80,10 @@ func (a *actor) do(action link.Action) {
 			})
 		})
 	case link.ReadGroups:
-		a.beside(func(ctx context.Context) {
+		a.runAsync(func(ctx context.Context) {
 			groups, err := a.cache().Types(ctx, act.Account)
 			a.session.step(func(now time.Time) {
-				a.session.core.GroupsDone(now, link.GroupsResult{
+				a.session.machine.GroupsDone(now, link.GroupsResult{
 					Account: act.Account,
 					Epoch:   act.Epoch,
 					Groups:  groups,
@@ -90,38 +92,38 @@ func (a *actor) do(action link.Action) {
 			})
 		})
 	case link.Sweep:
-		a.beside(func(ctx context.Context) {
+		a.runAsync(func(ctx context.Context) {
 			deleted, err := a.cache().Sweep(ctx, store.Fence{
 				Account: act.Account,
 				Holder:  act.Instance,
 				Epoch:   act.Epoch,
 			}, act.Group, act.Keys)
 			a.session.step(func(now time.Time) {
-				a.session.core.SweepDone(now, link.SweepResult{
+				a.session.machine.SweepDone(now, link.SweepResult{
 					Account: act.Account,
 					Epoch:   act.Epoch,
 					Seq:     act.Seq,
 					Deleted: deleted,
 					Fenced:  errors.Is(err, cache.ErrFenced),
-					Err:     unlessFenced(err),
+					Err:     ignoreFenced(err),
 				})
 			})
 		})
 	case link.Note:
-		a.beside(func(ctx context.Context) { a.leftovers(ctx, act) })
+		a.runAsync(func(ctx context.Context) { a.deleteLeftovers(ctx, act) })
 	}
 }
 
 func (a *actor) cache() *cache.Writer { return a.session.service.cfg.Cache }
 
 // beside runs f in a goroutine of the actor, waiting for a free slot first.
-func (a *actor) beside(f func(ctx context.Context)) {
+func (a *actor) runAsync(f func(ctx context.Context)) {
 	select {
 	case a.slots <- struct{}{}:
 	case <-a.session.ctx.Done():
 		return
 	}
-	a.calls.Go(func() {
+	a.wg.Go(func() {
 		defer func() { <-a.slots }()
 		f(a.session.ctx)
 	})
@@ -132,13 +134,13 @@ func (a *actor) beside(f func(ctx context.Context)) {
 func (a *actor) write(act link.Write) {
 	done := func(r cache.Result) {
 		a.session.step(func(now time.Time) {
-			a.session.core.WriteDone(now, link.WriteResult{
+			a.session.machine.WriteDone(now, link.WriteResult{
 				Account:  act.Account,
 				Epoch:    act.Epoch,
 				Seq:      act.Seq,
 				Rejected: r.Rejected,
 				Fenced:   errors.Is(r.Err, cache.ErrFenced),
-				Err:      unlessFenced(r.Err),
+				Err:      ignoreFenced(r.Err),
 			})
 		})
 	}
@@ -152,7 +154,7 @@ func (a *actor) write(act link.Write) {
 	}
 }
 
-func unlessFenced(err error) error {
+func ignoreFenced(err error) error {
 	if errors.Is(err, cache.ErrFenced) {
 		return nil
 	}
@@ -160,53 +162,53 @@ func unlessFenced(err error) error {
 }
 
 func (a *actor) declare(ctx context.Context, act link.Declare) {
-	e, cfg := a.session, a.session.service.cfg
-	e.mu.Lock()
-	first := !e.greeted
-	e.greeted = true
-	e.mu.Unlock()
+	sess, cfg := a.session, a.session.service.cfg
+	sess.mu.Lock()
+	first := !sess.helloHandled
+	sess.helloHandled = true
+	sess.mu.Unlock()
 	if first {
-		e.service.counts.opened.Inc()
-		e.log.Info("session opened", "agent", act.Agent.GetName(), "instance", act.Agent.GetInstance(),
+		sess.service.metrics.sessionsOpened.Inc()
+		sess.log.Info("session opened", "agent", act.Agent.GetName(), "instance", act.Agent.GetInstance(),
 			"version", act.Agent.GetVersion(),
-			"remote", e.remote, "identity", e.identity.ID(), "accounts", len(act.Accounts))
-		older, claimed := e.service.greet(e)
+			"remote", sess.remote, "identity", sess.identity.ID(), "accounts", len(act.Accounts))
+		older, claimed := sess.service.registerProcess(sess)
 		if claimed {
-			e.refuse(refusedProcess, "",
+			sess.recordRejection(rejectedProcess, "",
 				"the agent uses the instance ID of an agent with a different identity; it will not receive that agent's operations")
 		}
 		if older != nil {
 			older.step(func(now time.Time) {
-				older.core.Close(now, linkv1.Close_CODE_REPLACED, "replaced by a newer session of the same agent process", 0)
+				older.machine.Close(now, linkv1.Close_CODE_REPLACED, "replaced by a newer session of the same agent process", 0)
 			})
 		}
 	}
-	e.tellDirectory()
-	e.tellDynamic(act.Accounts)
+	sess.registerInDirectory()
+	sess.reportDeclared(act.Accounts)
 	// Before the verdicts: what changes meanwhile is looked at again.
-	e.judge(act.Accounts, cfg.Accounts.Released())
-	verdicts, err := cfg.Accounts.Declare(ctx, act.Agent, e.identity, cfg.Dynamic, act.Accounts)
+	sess.recordDeclared(act.Accounts, cfg.Accounts.Released())
+	verdicts, err := cfg.Accounts.Declare(ctx, act.Agent, sess.identity, cfg.Dynamic, act.Accounts)
 	if err == nil {
-		e.tellRefused(verdicts)
+		sess.reportRejected(verdicts)
 	}
-	a.declares = a.declares || len(act.Accounts) > 0
+	a.hasDeclaredAccounts = a.hasDeclaredAccounts || len(act.Accounts) > 0
 	if err == nil && len(act.Removed) > 0 {
-		var gone []*linkv1.AccountVerdict
-		gone, err = a.remove(ctx, act.Removed)
-		verdicts = append(verdicts, gone...)
+		var removalVerdicts []*linkv1.AccountVerdict
+		removalVerdicts, err = a.removeAccounts(ctx, act.Removed)
+		verdicts = append(verdicts, removalVerdicts...)
 	}
 	if err != nil && ctx.Err() == nil {
-		e.log.Warn("failed to process the agent's accounts; retrying", "accounts", len(act.Accounts),
+		sess.log.Warn("failed to process the agent's accounts; retrying", "accounts", len(act.Accounts),
 			"removed", len(act.Removed), "error", err.Error())
 	}
-	e.step(func(now time.Time) { e.core.DeclareDone(now, verdicts, err) })
+	sess.step(func(now time.Time) { sess.machine.DeclareDone(now, verdicts, err) })
 }
 
 // saveFacts stores an account's facts as long as newer ones come, one after the other.
 func (a *actor) saveFacts(ctx context.Context, account string) {
 	for f := a.session.nextFacts(account); f != nil; f = a.session.nextFacts(account) {
 		if err := a.session.service.cfg.Accounts.SetFacts(ctx, f); err != nil {
-			if a.session.notSaved(f) && ctx.Err() == nil {
+			if a.session.requeueFacts(f) && ctx.Err() == nil {
 				a.session.log.Warn("failed to store cluster information; retrying", "account", account,
 					"error", err.Error())
 			}
@@ -217,10 +219,10 @@ func (a *actor) saveFacts(ctx context.Context, account string) {
 
 // leftovers deletes what polling wrote for the group before the account had an agent, now that our own rows are
 // complete.
-func (a *actor) leftovers(ctx context.Context, n link.Note) {
+func (a *actor) deleteLeftovers(ctx context.Context, n link.Note) {
 	deleted, err := a.cache().SweepLeftovers(ctx, store.Fence{
 		Account: n.Account,
-		Holder:  a.session.instance(),
+		Holder:  a.session.instanceID(),
 		Epoch:   n.Epoch,
 	}, n.Group)
 	switch {

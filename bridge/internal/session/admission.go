@@ -17,28 +17,29 @@ import (
 // agents of an install may share an identity, so that one may have most of the turns; never all, so that one that comes
 // again and again keeps nobody else away.
 const (
-	admitRate     = limits.SessionsASecond
-	admitRateEach = limits.SessionsASecondEach
-	admitWait     = limits.SessionWait
+	maxSessionRate            = limits.SessionsASecond
+	maxSessionRatePerIdentity = limits.SessionsASecondEach
+	admissionTimeout          = limits.SessionWait
 )
 
 // admission has sessions begin one after the other.
-type admission struct {
-	all *rate.Limiter
+type admissionLimiter struct {
+	global *rate.Limiter
 
-	mu   *sync.Mutex
-	each map[string]*rate.Limiter // by identity; those that are full again are not kept
+	mu         *sync.Mutex
+	byIdentity map[string]*rate.Limiter // by identity; those that are full again are not kept
 }
 
-func newAdmission() admission {
-	return admission{all: rate.NewLimiter(admitRate, admitRate), mu: &sync.Mutex{}, each: map[string]*rate.Limiter{}}
+func newAdmissionLimiter() admissionLimiter {
+	return admissionLimiter{global: rate.NewLimiter(maxSessionRate, maxSessionRate), mu: &sync.Mutex{},
+		byIdentity: map[string]*rate.Limiter{}}
 }
 
 // wait returns when it is the turn of a session of the identity.
-func (a admission) wait(ctx context.Context, subject string) error {
-	ctx, cancel := context.WithTimeout(ctx, admitWait)
+func (a admissionLimiter) wait(ctx context.Context, subject string) error {
+	ctx, cancel := context.WithTimeout(ctx, admissionTimeout)
 	defer cancel()
-	for _, l := range []*rate.Limiter{a.of(subject), a.all} {
+	for _, l := range []*rate.Limiter{a.limiterFor(subject), a.global} {
 		if err := l.Wait(ctx); err != nil {
 			return status.Error(codes.Unavailable,
 				"too many agents are connecting to this bridge; retry later")
@@ -47,14 +48,16 @@ func (a admission) wait(ctx context.Context, subject string) error {
 	return nil
 }
 
-func (a admission) of(subject string) *rate.Limiter {
+func (a admissionLimiter) limiterFor(subject string) *rate.Limiter {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	l := a.each[subject]
+	l := a.byIdentity[subject]
 	if l == nil {
-		maps.DeleteFunc(a.each, func(_ string, l *rate.Limiter) bool { return l.Tokens() >= admitRateEach })
-		l = rate.NewLimiter(admitRateEach, admitRateEach)
-		a.each[subject] = l
+		maps.DeleteFunc(a.byIdentity, func(_ string, l *rate.Limiter) bool {
+			return l.Tokens() >= maxSessionRatePerIdentity
+		})
+		l = rate.NewLimiter(maxSessionRatePerIdentity, maxSessionRatePerIdentity)
+		a.byIdentity[subject] = l
 	}
 	return l
 }

@@ -17,74 +17,74 @@ const (
 	// balanceInterval is how often sessions are counted; maximumMoved of them are sent away at once, or a quarter of
 	// the share if that is more.
 	balanceInterval = 5 * time.Second
-	maximumMoved    = 20
+	moveBatchSize   = 20
 	// maximumPause is how rarely it is tried when those that are sent away come back: then nothing balances.
-	maximumPause = 30 * time.Minute
+	maxRebalanceDelay = 30 * time.Minute
 	// comeBack is how long one that was sent away may take to show where it goes.
-	comeBack = 15 * time.Second
+	reconnectDelay = 15 * time.Second
 	// maximumForsaken is in how many rounds nobody goes to a bridge until it has no share any more. Of three that are
 	// sent away to two bridges, one in eight times none goes to the second.
-	maximumForsaken = 3
+	maxEmptyRounds = 3
 	// More than crowd new sessions in one round stop the balancing for settlingRounds: a busy database shows those of
 	// other bridges up to 10 s late.
-	crowd          = 20
-	settlingRounds = 3
+	surgeThreshold      = 20
+	surgeCooldownRounds = 3
 )
 
 // surplus is how many of its sessions a bridge sends away: what it has above its share, unless that is little.
-func surplus(mine, all, bridges int) int {
+func excessSessions(local, total, bridges int) int {
 	if bridges < 2 {
 		return 0
 	}
-	share := (all + bridges - 1) / bridges
-	if above := mine - share; above > max(2, share/20) {
-		return min(above, max(maximumMoved, share/4))
+	share := (total + bridges - 1) / bridges
+	if excess := local - share; excess > max(2, share/20) {
+		return min(excess, max(moveBatchSize, share/4))
 	}
 	return 0
 }
 
 // census follows how many sessions all bridges have.
-type census struct {
-	all int
+type surgeDetector struct {
+	total int
 	// unsettled is for how many more rounds the number is not trusted.
-	unsettled int
+	cooldownRounds int
 }
 
 // arriving notes how many there are now, and tells whether a crowd of agents is still connecting. Nobody is sent away
 // then: a bridge knows its own sessions sooner than those of others, so each would find that it has too many. While
 // agents are moving, those that come back are no newcomers.
-func (c *census) arriving(all int, moving bool) bool {
-	c.unsettled = max(0, c.unsettled-1)
-	if all-c.all > crowd {
-		c.unsettled = settlingRounds
+func (c *surgeDetector) observe(total int, moving bool) bool {
+	c.cooldownRounds = max(0, c.cooldownRounds-1)
+	if total-c.total > surgeThreshold {
+		c.cooldownRounds = surgeCooldownRounds
 	}
-	if !moving || all > c.all {
-		c.all = all
+	if !moving || total > c.total {
+		c.total = total
 	}
-	return c.unsettled > 0
+	return c.cooldownRounds > 0
 }
 
 // balancing sends sessions away. It belongs to Service.balance.
-type balancing struct {
-	s *Service
+type balancer struct {
+	service *Service
 	// sent are the processes that were sent away, and when, until it is known where they went.
-	sent  map[string]time.Time
-	at    time.Time
-	pause time.Duration
+	movedAt    map[string]time.Time
+	lastMoveAt time.Time
+	backoff    time.Duration
 	// forsaken are the bridges to which nobody goes.
-	forsaken forsaken
-	census   census
+	emptyRounds emptyRoundCounter
+	surge       surgeDetector
 }
 
 // forsaken counts, of each other bridge without a session, the rounds in which sessions were sent away and none went
 // there.
-type forsaken map[string]int
+type emptyRoundCounter map[string]int
 
 // note counts a round; loads are the sessions of each other bridge after it. It returns the bridges that have no share
 // from now on.
-func (f forsaken) note(loads map[string]int) (now []string) {
+func (f emptyRoundCounter) recordRound(loads map[string]int) (excluded []string) {
 	for name := range f {
-		if _, there := loads[name]; !there {
+		if _, ok := loads[name]; !ok {
 			delete(f, name)
 		}
 	}
@@ -93,26 +93,27 @@ func (f forsaken) note(loads map[string]int) (now []string) {
 			delete(f, name)
 			continue
 		}
-		if f[name]++; f[name] == maximumForsaken {
-			now = append(now, name)
+		if f[name]++; f[name] == maxEmptyRounds {
+			excluded = append(excluded, name)
 		}
 	}
-	return now
+	return excluded
 }
 
 // sharing is how many of the bridges have a share, this one included.
-func (f forsaken) sharing(loads map[string]int) int {
+func (f emptyRoundCounter) eligibleBridges(loads map[string]int) int {
 	n := 1
 	for name, sessions := range loads {
-		if sessions > 0 || f[name] < maximumForsaken {
+		if sessions > 0 || f[name] < maxEmptyRounds {
 			n++
 		}
 	}
 	return n
 }
 
-func (s *Service) balance(ctx context.Context) {
-	b := &balancing{s: s, sent: map[string]time.Time{}, pause: balanceInterval, forsaken: forsaken{}}
+func (s *Service) runBalancer(ctx context.Context) {
+	b := &balancer{service: s, movedAt: map[string]time.Time{}, backoff: balanceInterval,
+		emptyRounds: emptyRoundCounter{}}
 	ticker := time.NewTicker(balanceInterval)
 	defer ticker.Stop()
 	for {
@@ -120,77 +121,77 @@ func (s *Service) balance(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case now := <-ticker.C:
-			b.round(now)
+			b.rebalance(now)
 		}
 	}
 }
 
-func (b *balancing) round(now time.Time) {
-	mine := b.s.greeted()
-	if b.learn(mine, now) {
-		for _, name := range b.forsaken.note(b.s.elsewhere()) {
-			b.s.cfg.Log.Info("no agents are connecting to a bridge; excluding it from rebalancing until an agent connects",
+func (b *balancer) rebalance(now time.Time) {
+	local := b.service.activeSessions()
+	if b.checkMoves(local, now) {
+		for _, name := range b.emptyRounds.recordRound(b.service.peerSessionCounts()) {
+			b.service.cfg.Log.Info("no agents are connecting to a bridge; excluding it from rebalancing until an agent connects",
 				"bridge", name)
 		}
 	}
-	all, others := len(mine), b.s.elsewhere()
+	total, others := len(local), b.service.peerSessionCounts()
 	for _, n := range others {
-		all += n
+		total += n
 	}
-	if b.census.arriving(all, len(b.sent) > 0) || !b.at.IsZero() && now.Sub(b.at) < b.pause {
+	if b.surge.observe(total, len(b.movedAt) > 0) || !b.lastMoveAt.IsZero() && now.Sub(b.lastMoveAt) < b.backoff {
 		return
 	}
-	n := surplus(len(mine), all, b.forsaken.sharing(others))
+	n := excessSessions(len(local), total, b.emptyRounds.eligibleBridges(others))
 	if n == 0 {
 		return
 	}
 	// The oldest first: those that were moved are young, and stay.
-	slices.SortFunc(mine, func(x, y *session) int { return x.since.Compare(y.since) })
-	b.at = now
-	to := b.s.destinations()
-	for _, e := range mine[:min(n, len(mine))] {
-		b.sent[e.instance()] = now
-		e.drain(to.next(), "another bridge has fewer agents")
+	slices.SortFunc(local, func(x, y *session) int { return x.startedAt.Compare(y.startedAt) })
+	b.lastMoveAt = now
+	to := b.service.destinations()
+	for _, sess := range local[:min(n, len(local))] {
+		b.movedAt[sess.instanceID()] = now
+		sess.drain(to.next(), "another bridge has fewer agents")
 	}
-	b.s.cfg.Log.Info("moving agents to bridges that have fewer agents", "agents", n, "total", len(mine))
+	b.service.cfg.Log.Info("moving agents to bridges that have fewer agents", "agents", n, "total", len(local))
 }
 
 // learn looks where those went that were sent away a while ago, and tells whether there were any.
-func (b *balancing) learn(mine []*session, now time.Time) bool {
-	if len(b.sent) == 0 {
+func (b *balancer) checkMoves(local []*session, now time.Time) bool {
+	if len(b.movedAt) == 0 {
 		return false
 	}
-	here := map[string]bool{}
-	for _, e := range mine {
-		here[e.instance()] = true
+	isLocal := map[string]bool{}
+	for _, sess := range local {
+		isLocal[sess.instanceID()] = true
 	}
-	went, back := 0, 0
-	for instance, at := range b.sent {
-		if now.Sub(at) < comeBack {
+	moved, returned := 0, 0
+	for instance, at := range b.movedAt {
+		if now.Sub(at) < reconnectDelay {
 			continue
 		}
-		delete(b.sent, instance)
-		if here[instance] {
-			back++
+		delete(b.movedAt, instance)
+		if isLocal[instance] {
+			returned++
 		} else {
-			went++
+			moved++
 		}
 	}
 	switch {
-	case back > 0 && back >= 4*went:
-		b.pause = min(max(2*b.pause, time.Minute), maximumPause)
-		b.s.cfg.Log.Warn("agents that were moved to other bridges reconnected here; the load balancer is not distributing connections", "returned", back, "total", back+went, "next_try", b.pause.String())
-	case went > 0:
-		b.pause = balanceInterval
+	case returned > 0 && returned >= 4*moved:
+		b.backoff = min(max(2*b.backoff, time.Minute), maxRebalanceDelay)
+		b.service.cfg.Log.Warn("agents that were moved to other bridges reconnected here; the load balancer is not distributing connections", "returned", returned, "total", returned+moved, "next_try", b.backoff.String())
+	case moved > 0:
+		b.backoff = balanceInterval
 	}
-	return went+back > 0
+	return moved+returned > 0
 }
 
 // greeted are the sessions whose agents have said Hello and that are not on their way out.
-func (s *Service) greeted() []*session {
-	return slices.DeleteFunc(s.all(), func(e *session) bool {
-		e.mu.Lock()
-		defer e.mu.Unlock()
-		return e.agent == nil || e.draining
+func (s *Service) activeSessions() []*session {
+	return slices.DeleteFunc(s.allSessions(), func(sess *session) bool {
+		sess.mu.Lock()
+		defer sess.mu.Unlock()
+		return sess.agent == nil || sess.draining
 	})
 }

@@ -18,7 +18,7 @@ func TestABridgeSendsAwayWhatItHasAboveItsShare(t *testing.T) {
 		{6, 6, 2, 3},       // all here
 		{500, 500, 10, 20}, // in steps
 	} {
-		if got := surplus(c.mine, c.all, c.bridges); got != c.want {
+		if got := excessSessions(c.mine, c.all, c.bridges); got != c.want {
 			t.Errorf("%d of %d sessions, %d bridges: %d sent away, want %d", c.mine, c.all, c.bridges, got, c.want)
 		}
 	}
@@ -27,7 +27,7 @@ func TestABridgeSendsAwayWhatItHasAboveItsShare(t *testing.T) {
 	for range 12 {
 		out := 0
 		for i, load := range loads {
-			n := surplus(load, 500, len(loads))
+			n := excessSessions(load, 500, len(loads))
 			loads[i] -= n
 			out += n
 		}
@@ -42,42 +42,42 @@ func TestABridgeSendsAwayWhatItHasAboveItsShare(t *testing.T) {
 
 // A highly available Clouddriver has bridges at which agents do not arrive.
 func TestBridgesToWhichNobodyGoesHaveNoShare(t *testing.T) {
-	f := forsaken{}
+	f := emptyRoundCounter{}
 	loads := map[string]int{"rw-2": 100, "ro": 0, "caching": 0}
 	// All 200 agents are at two of four bridges, and go from one to the other.
-	for round := range maximumForsaken {
-		if n := surplus(100, 200, f.sharing(loads)); n != 20 {
+	for round := range maxEmptyRounds {
+		if n := excessSessions(100, 200, f.eligibleBridges(loads)); n != 20 {
 			t.Errorf("round %d: %d sent away, want 20", round, n)
 		}
-		now := f.note(loads)
+		now := f.recordRound(loads)
 		slices.Sort(now)
-		if last := round == maximumForsaken-1; last != slices.Equal(now, []string{"caching", "ro"}) {
+		if last := round == maxEmptyRounds-1; last != slices.Equal(now, []string{"caching", "ro"}) {
 			t.Errorf("round %d: %v have no share from now on", round, now)
 		}
 	}
-	if n := surplus(100, 200, f.sharing(loads)); n != 0 {
-		t.Errorf("after %d rounds %d are still sent away", maximumForsaken, n)
+	if n := excessSessions(100, 200, f.eligibleBridges(loads)); n != 0 {
+		t.Errorf("after %d rounds %d are still sent away", maxEmptyRounds, n)
 	}
 	// One that is added has a share, and so has one to which somebody goes after all.
 	loads["rw-3"] = 0
-	if got := f.sharing(loads); got != 3 {
+	if got := f.eligibleBridges(loads); got != 3 {
 		t.Errorf("%d bridges have a share, want 3", got)
 	}
 	loads["ro"] = 1
-	f.note(loads)
+	f.recordRound(loads)
 	loads["ro"] = 0
-	if got := f.sharing(loads); got != 4 {
+	if got := f.eligibleBridges(loads); got != 4 {
 		t.Errorf("%d bridges have a share, want 4", got)
 	}
 	// A bridge that has gone is forgotten.
-	f.note(map[string]int{})
+	f.recordRound(map[string]int{})
 	if len(f) > 0 {
 		t.Errorf("remembered: %v", f)
 	}
 }
 
 func TestNobodyIsSentAwayWhileACrowdIsStillConnecting(t *testing.T) {
-	var c census
+	var c surgeDetector
 	for _, round := range []struct {
 		what         string
 		all          int
@@ -93,7 +93,7 @@ func TestNobodyIsSentAwayWhileACrowdIsStillConnecting(t *testing.T) {
 		{"a bridge is gone", 1340, false, false},
 		{"its agents come back", 2005, false, true},
 	} {
-		if got := c.arriving(round.all, round.moving); got != round.want {
+		if got := c.observe(round.all, round.moving); got != round.want {
 			t.Errorf("%s: arriving is %t", round.what, got)
 		}
 	}

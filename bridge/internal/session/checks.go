@@ -16,34 +16,36 @@ import (
 // may leave rows behind, and people ask for comparisons.
 
 // calm is how long changes of the registry are collected.
-const calm = 100 * time.Millisecond
+const registryDebounceDelay = 100 * time.Millisecond
 
 // Run looks after the accounts of all sessions until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
 	ticker := time.NewTicker(s.cfg.CheckInterval)
 	defer ticker.Stop()
-	var sharing sync.WaitGroup
-	defer sharing.Wait()
-	sharing.Go(func() { s.share(ctx) })
-	sharing.Go(func() { s.balance(ctx) })
-	sharing.Go(func() { _ = s.cfg.Directory.Follow(ctx, s.cfg.Oversight, "applications", s.oversee) })
-	fences := time.NewTicker(min(s.cfg.CheckInterval, fencesInterval))
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { s.runAssigner(ctx) })
+	wg.Go(func() { s.runBalancer(ctx) })
+	wg.Go(func() {
+		_ = s.cfg.Directory.Follow(ctx, s.cfg.ApplicationCheckInterval, "applications", s.checkApplications)
+	})
+	fences := time.NewTicker(min(s.cfg.CheckInterval, fenceCheckInterval))
 	defer fences.Stop()
 	for {
 		changed := s.cfg.Accounts.Changed()
-		s.reconsider()
+		s.reevaluateStale()
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
 			// While thousands of agents connect there is always a change, and each has all sessions looked at.
-			if backoff.Sleep(ctx, calm) != nil {
+			if backoff.Sleep(ctx, registryDebounceDelay) != nil {
 				return nil
 			}
 		case <-ticker.C:
 			s.sweepLeftovers(ctx)
 		case <-fences.C:
-			s.compareFences(ctx)
+			s.checkFences(ctx)
 		}
 	}
 }
@@ -51,67 +53,67 @@ func (s *Service) Run(ctx context.Context) error {
 // Removed has all sessions let go of an account that is being removed. One that is released stays declared, and is
 // refused: its agent says it only once, and resuming has the session ask again. So does one that was refused because
 // its name is another cluster's: it is free soon.
-func (s *Service) Removed(account string) {
+func (s *Service) RemoveAccount(account string) {
 	_, released := s.cfg.Accounts.Released()[account]
-	known, _ := s.cfg.Accounts.Get(account)
-	for _, e := range s.all() {
-		if !released && s.cfg.Accounts.Contests(account, e.instance()) {
+	entry, _ := s.cfg.Accounts.Get(account)
+	for _, sess := range s.allSessions() {
+		if !released && s.cfg.Accounts.Contests(account, sess.instanceID()) {
 			continue
 		}
-		served := e.serves(account)
-		e.step(func(now time.Time) {
+		served := sess.serves(account)
+		sess.step(func(now time.Time) {
 			if released {
-				e.core.Reconsider(now)
+				sess.machine.Reconsider(now)
 				return
 			}
-			e.core.Removed(now, account)
+			sess.machine.Removed(now, account)
 		})
-		if served && !released && known.Declared.GetDynamic() == 0 {
-			e.missed(account)
+		if served && !released && entry.Declared.GetDynamic() == 0 {
+			sess.scheduleRedeclare(account)
 		}
 	}
 }
 
 // fencesInterval is how soon a session learns that its fence has gone although it writes nothing.
-const fencesInterval = 10 * time.Second
+const fenceCheckInterval = 10 * time.Second
 
 // compareFences finds accounts whose fence is not the session's any more: another bridge attached them, or the database
 // was restored to an older state, in which a writer of that time would be let through. They are attached again.
-func (s *Service) compareFences(ctx context.Context) {
+func (s *Service) checkFences(ctx context.Context) {
 	before := map[*session]map[string]uint64{}
-	for _, e := range s.all() {
-		before[e] = e.attachedAt()
+	for _, sess := range s.allSessions() {
+		before[sess] = sess.attachedEpochs()
 	}
 	fences, err := s.cfg.Fences.Fences(ctx)
 	if err != nil {
 		return // what writes will find out, and say it
 	}
-	for e, epochs := range before {
-		instance := e.instance()
-		e.step(func(now time.Time) {
+	for sess, epochs := range before {
+		instance := sess.instanceID()
+		sess.step(func(now time.Time) {
 			for account, epoch := range epochs {
 				// One that was attached since the fences were read has a newer one.
-				if held := fences[account]; e.epochs[account] == epoch &&
-					(held.Epoch != epoch || held.Holder != instance) {
-					e.core.Fenced(now, account, epoch)
+				if fence := fences[account]; sess.epochs[account] == epoch &&
+					(fence.Epoch != epoch || fence.Holder != instance) {
+					sess.machine.Fenced(now, account, epoch)
 				}
 			}
 		})
 	}
 }
 
-func (e *session) attachedAt() map[string]uint64 {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return maps.Clone(e.epochs)
+func (sess *session) attachedEpochs() map[string]uint64 {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return maps.Clone(sess.epochs)
 }
 
-func (s *Service) all() []*session {
+func (s *Service) allSessions() []*session {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	list := make([]*session, 0, len(s.bySecret))
-	for _, e := range s.bySecret {
-		list = append(list, e)
+	for _, sess := range s.bySecret {
+		list = append(list, sess)
 	}
 	return list
 }
@@ -119,44 +121,44 @@ func (s *Service) all() []*session {
 // reconsider has sessions ask the registry again whose accounts it sees differently by now: one was released or
 // resumed, is not known any more although its agent declares it, as after a restore of the database, or was refused
 // because its name was bound to another cluster.
-func (s *Service) reconsider() {
+func (s *Service) reevaluateStale() {
 	if !s.cfg.Accounts.Complete() {
 		return
 	}
 	released := s.cfg.Accounts.Released()
-	for _, e := range s.all() {
-		e.mu.Lock()
+	for _, sess := range s.allSessions() {
+		sess.mu.Lock()
 		stale := false
-		for account, was := range e.judged {
-			_, is := released[account]
-			if is != was || e.accounts[account] && !s.cfg.Accounts.Knows(account) ||
-				s.cfg.Accounts.Vacated(account, e.agent.GetInstance()) {
+		for account, wasReleased := range sess.declared {
+			_, isReleased := released[account]
+			if isReleased != wasReleased || sess.accounts[account] && !s.cfg.Accounts.Knows(account) ||
+				s.cfg.Accounts.Vacated(account, sess.agent.GetInstance()) {
 				stale = true
 				break
 			}
 		}
-		e.mu.Unlock()
+		sess.mu.Unlock()
 		if stale {
-			e.step(func(now time.Time) { e.core.Reconsider(now) })
+			sess.step(func(now time.Time) { sess.machine.Reconsider(now) })
 		}
 	}
 }
 
 // Reconsider has all sessions ask the registry again, and tell their agents what it says: the bridge's configuration
 // has changed.
-func (s *Service) Reconsider() {
-	for _, e := range s.all() {
-		e.step(func(now time.Time) { e.core.Reconsider(now) })
+func (s *Service) ReevaluateAccounts() {
+	for _, sess := range s.allSessions() {
+		sess.step(func(now time.Time) { sess.machine.Reconsider(now) })
 	}
 }
 
 // judge remembers what the registry's verdicts on accounts were made of.
-func (e *session) judge(accounts []*linkv1.Account, released map[string]time.Time) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.judged = make(map[string]bool, len(accounts))
+func (sess *session) recordDeclared(accounts []*linkv1.Account, released map[string]time.Time) {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	sess.declared = make(map[string]bool, len(accounts))
 	for _, a := range accounts {
-		_, e.judged[a.GetName()] = released[a.GetName()]
+		_, sess.declared[a.GetName()] = released[a.GetName()]
 	}
 }
 
@@ -166,8 +168,8 @@ func (e *session) judge(accounts []*linkv1.Account, released map[string]time.Tim
 func (s *Service) sweepLeftovers(ctx context.Context) {
 	s.mu.Lock()
 	holders := make(map[string]*session, len(s.holders))
-	for account, e := range s.holders {
-		holders[account] = e
+	for account, sess := range s.holders {
+		holders[account] = sess
 	}
 	s.mu.Unlock()
 	found, err := s.cfg.Cache.Leftovers(ctx, func(account string) bool { return holders[account] != nil })
@@ -178,14 +180,15 @@ func (s *Service) sweepLeftovers(ctx context.Context) {
 		return
 	}
 	for account, groups := range found {
-		e := holders[account]
-		e.step(func(now time.Time) {
+		sess := holders[account]
+		sess.step(func(now time.Time) {
 			for _, g := range groups {
-				epoch := e.epochs[account]
-				if e.groups[account][catslink.CatsGroup(g)] {
-					e.work = append(e.work, link.Note{What: link.NoteAgreed, Account: account, Epoch: epoch, Group: g})
+				epoch := sess.epochs[account]
+				if sess.groupsInSync[account][catslink.CatsGroup(g)] {
+					sess.actions = append(sess.actions, link.Note{What: link.NoteAgreed, Account: account, Epoch: epoch,
+						Group: g})
 				} else {
-					e.core.Ask(now, account, g)
+					sess.machine.Ask(now, account, g)
 				}
 			}
 		})

@@ -37,7 +37,7 @@ var (
 )
 
 // routeOf returns the route to a bridge. It is a hash because metadata cannot contain every character of a name.
-func routeOf(bridge string) string {
+func routeForBridge(bridge string) string {
 	sum := sha256.Sum256([]byte(bridge))
 	return hex.EncodeToString(sum[:8])
 }
@@ -55,16 +55,16 @@ type streamKind[Up, Down any] struct {
 
 func inventoryStream() streamKind[linkv1.InventoryUp, linkv1.InventoryDown] {
 	return streamKind[linkv1.InventoryUp, linkv1.InventoryDown]{
-		isOpen: func(e *session) *bool { return &e.inventoryOpen },
-		serve:  (*session).inventory,
+		isOpen: func(sess *session) *bool { return &sess.inventoryOpen },
+		serve:  (*session).serveInventory,
 		dial:   peerv1.StreamServiceClient.Inventory,
 	}
 }
 
 func operationsStream() streamKind[linkv1.OperationUp, linkv1.OperationDown] {
 	return streamKind[linkv1.OperationUp, linkv1.OperationDown]{
-		isOpen: func(e *session) *bool { return &e.operationsOpen },
-		serve:  (*session).operations,
+		isOpen: func(sess *session) *bool { return &sess.operationsOpen },
+		serve:  (*session).serveOperations,
 		dial:   peerv1.StreamServiceClient.Operations,
 	}
 }
@@ -72,42 +72,42 @@ func operationsStream() streamKind[linkv1.OperationUp, linkv1.OperationDown] {
 // serveStream serves an agent's stream, or relays it if its session is on another bridge.
 func serveStream[Up, Down any](s *Service, stream grpc.BidiStreamingServer[Up, Down], kind streamKind[Up, Down]) error {
 	ctx := stream.Context()
-	secret := one(ctx, secretMetadata)
+	secret := metadataValue(ctx, secretMetadata)
 	_, route, routed := strings.Cut(secret, routeSeparator)
 	switch {
 	case secret == "":
-		return s.refusedStream(ctx, errNoSecret)
+		return s.rejectStream(ctx, errNoSecret)
 	case !routed:
-		return s.refusedStream(ctx, errNoRoute)
+		return s.rejectStream(ctx, errNoRoute)
 	case route != s.route:
 		return relayStream(s, stream, kind, secret, route)
 	}
-	e, err := s.claim(secret, kind.isOpen)
+	sess, err := s.claimStream(secret, kind.isOpen)
 	if err != nil {
-		return s.refusedStream(ctx, err)
+		return s.rejectStream(ctx, err)
 	}
-	defer s.readers.Done()
-	s.unidentified.know(ctx) // A proxy can send each stream on a separate connection.
-	return kind.serve(e, stream)
+	defer s.streamWG.Done()
+	s.unauthenticated.markAuthenticated(ctx) // A proxy can send each stream on a separate connection.
+	return kind.serve(sess, stream)
 }
 
 // claim returns the session that has the secret, and marks one of its streams as open. On success, the caller must call
 // s.readers.Done when the stream ends.
-func (s *Service) claim(secret string, isOpen func(*session) *bool) (*session, error) {
+func (s *Service) claimStream(secret string, isOpen func(*session) *bool) (*session, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	e := s.bySecret[secret]
-	if e == nil {
+	sess := s.bySecret[secret]
+	if sess == nil {
 		return nil, errNoSession
 	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if *isOpen(e) {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	if *isOpen(sess) {
 		return nil, errStreamOpen
 	}
-	*isOpen(e) = true
+	*isOpen(sess) = true
 	// The peer server is still running when Close is called, so its handlers must be counted before that. Close cannot
 	// have been called yet, because the handler of this session has not returned.
-	s.readers.Add(1)
-	return e, nil
+	s.streamWG.Add(1)
+	return sess, nil
 }

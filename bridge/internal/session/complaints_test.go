@@ -21,16 +21,17 @@ func TestAnAgentThatIsRefusedThousandsOfAccountsDoesNotFillTheLog(t *testing.T) 
 		for range 3 {
 			e := &session{service: service, identity: identity.Identity{Name: name, Patterns: []string{"x"}},
 				log: slog.New(slog.NewTextHandler(&out, nil))}
-			told := &notes{session: e}
+			told := &notifier{session: e}
 			for n := range 1000 {
 				account := fmt.Sprint("account-", n)
-				told.tell(link.Note{What: link.NoteRefused, Account: account, Reason: "the token does not cover it"})
-				told.tell(link.Note{What: link.NoteDiscarded, Account: account})
+				told.handleNote(link.Note{What: link.NoteRefused, Account: account,
+					Reason: "the token does not cover it"})
+				told.handleNote(link.Note{What: link.NoteDiscarded, Account: account})
 			}
 		}
 	}
 	for _, name := range []string{"token a", "token b"} {
-		if n := strings.Count(out.String(), `identity="`+name+`"`); n < 10 || n > 2*maximumComplaints { // two kinds
+		if n := strings.Count(out.String(), `identity="`+name+`"`); n < 10 || n > 2*maxRejectionLogLines { // two kinds
 			t.Errorf("of %s the log has %d lines", name, n)
 		}
 	}

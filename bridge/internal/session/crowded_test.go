@@ -15,7 +15,7 @@ import (
 func TestAnIdentityWithTooManySessionsLeavesRoomForOthers(t *testing.T) {
 	t.Parallel()
 	w := newWorldWith(t, storetest.Start(t).Database(t), "b", cache.Options{}, func(cfg *session.Config) {
-		cfg.MaximumSessions, cfg.MaximumSessionsOfIdentity = 3, 2
+		cfg.MaxSessions, cfg.MaxSessionsPerIdentity = 3, 2
 	})
 	refused := func(token, key string) {
 		t.Helper()

@@ -9,7 +9,7 @@ import (
 // these by addresses of their own (agents.own in their configuration).
 
 // maximumDestinations bounds how many bridges one agent is told.
-const maximumDestinations = 3
+const maxDestinations = 3
 
 // destinations gives each agent in turn the bridges that have fewest by then.
 type destinations []destination
@@ -20,20 +20,20 @@ type destination struct {
 }
 
 // next is where the next agent goes, the best first; none: to what it is configured with.
-func (d destinations) next() (to []string) {
+func (d destinations) next() (addresses []string) {
 	slices.SortStableFunc(d, func(a, b destination) int { return cmp.Compare(a.sessions, b.sessions) })
-	for _, one := range d[:min(len(d), maximumDestinations)] {
-		to = append(to, one.address)
+	for _, dest := range d[:min(len(d), maxDestinations)] {
+		addresses = append(addresses, dest.address)
 	}
 	if len(d) > 0 {
 		d[0].sessions++
 	}
-	return to
+	return addresses
 }
 
 // destinations are the other bridges that live and have told where agents reach them.
 func (s *Service) destinations() (d destinations) {
-	sessions := s.elsewhere()
+	sessions := s.peerSessionCounts()
 	for _, b := range s.cfg.Directory.Others() {
 		if b.Agents != "" {
 			d = append(d, destination{b.Agents, sessions[b.Name]})
@@ -43,7 +43,7 @@ func (s *Service) destinations() (d destinations) {
 }
 
 // elsewhere counts the sessions of each other bridge that lives.
-func (s *Service) elsewhere() map[string]int {
+func (s *Service) peerSessionCounts() map[string]int {
 	sessions := map[string]int{}
 	for _, a := range s.cfg.Directory.Agents() {
 		sessions[a.Bridge]++

@@ -10,7 +10,7 @@ func TestAgentsAreSentWhereFewestAreByThen(t *testing.T) {
 	count := map[string]int{}
 	for range 12 {
 		to := d.next()
-		if len(to) != maximumDestinations || slices.Contains(to, "fuller:1") {
+		if len(to) != maxDestinations || slices.Contains(to, "fuller:1") {
 			t.Errorf("sent to %v", to)
 		}
 		count[to[0]]++

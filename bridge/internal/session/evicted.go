@@ -16,7 +16,7 @@ import (
 // The bridge looks itself, with a few queries, and has those compared that are not what they were.
 
 // oversee has accounts' applications compared that are not what they were when they were compared last.
-func (s *Service) oversee(ctx context.Context) error {
+func (s *Service) checkApplications(ctx context.Context) error {
 	s.mu.Lock()
 	holders := maps.Clone(s.holders)
 	s.mu.Unlock()
@@ -25,13 +25,13 @@ func (s *Service) oversee(ctx context.Context) error {
 		return err
 	}
 	group := &linkv1.Group{Type: string(cats.Applications)}
-	for account, e := range holders {
-		is := link.Rows{Count: found[account].Count, Xor: found[account].XOR}
-		e.mu.Lock()
-		settled := e.core.Settled(account, group)
-		e.mu.Unlock()
-		if settled == nil || *settled != is {
-			e.step(func(now time.Time) { e.core.Ask(now, account, group) })
+	for account, sess := range holders {
+		current := link.Rows{Count: found[account].Count, Xor: found[account].XOR}
+		sess.mu.Lock()
+		settled := sess.machine.Settled(account, group)
+		sess.mu.Unlock()
+		if settled == nil || *settled != current {
+			sess.step(func(now time.Time) { sess.machine.Ask(now, account, group) })
 		}
 	}
 	return nil

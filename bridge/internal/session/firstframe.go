@@ -18,7 +18,7 @@ import (
 )
 
 // unread is a stream below gRPC's messages. gRPC's interface does not have these methods, its streams do.
-type unread interface {
+type rawStream interface {
 	RecvCompress() string
 	ReadMessageHeader(header []byte) error
 	Read(n int) (mem.BufferSlice, error)
@@ -27,8 +27,8 @@ type unread interface {
 // firstFrame reads the first frame of a session whose agent is not known yet. gRPC itself would read, and unpack, as
 // much as a known agent may send: of nobody known no more than unidentifiedBytes are read, and no more are unpacked.
 // What comes after it is read from the stream as ever.
-func firstFrame(ctx context.Context) (*linkv1.SessionUp, error) {
-	stream, ok := grpc.ServerTransportStreamFromContext(ctx).(unread)
+func readFirstFrame(ctx context.Context) (*linkv1.SessionUp, error) {
+	stream, ok := grpc.ServerTransportStreamFromContext(ctx).(rawStream)
 	if !ok {
 		// An update of gRPC cannot open the door unnoticed.
 		return nil, status.Error(codes.Internal, "this bridge cannot read the identity proof because of an incompatible gRPC library version")
@@ -39,48 +39,48 @@ func firstFrame(ctx context.Context) (*linkv1.SessionUp, error) {
 		return nil, err
 	}
 	size := binary.BigEndian.Uint32(header[1:])
-	if size > unidentifiedBytes {
-		return nil, errTooLarge
+	if size > maxUnauthenticatedBytes {
+		return nil, errProofTooLarge
 	}
 	message, err := stream.Read(int(size))
 	if err != nil {
 		return nil, err
 	}
 	defer message.Free()
-	plain := message.Materialize()
+	data := message.Materialize()
 	if header[0] != 0 {
-		if plain, err = unpackFirst(stream.RecvCompress(), message.Reader()); err != nil {
+		if data, err = decompressFirstFrame(stream.RecvCompress(), message.Reader()); err != nil {
 			return nil, err
 		}
 	}
 	frame := &linkv1.SessionUp{}
-	if err := proto.Unmarshal(plain, frame); err != nil {
+	if err := proto.Unmarshal(data, frame); err != nil {
 		return nil, status.Error(codes.InvalidArgument, "cannot read the identity proof: "+err.Error())
 	}
 	return frame, nil
 }
 
-var errTooLarge = status.Error(codes.InvalidArgument,
-	fmt.Sprintf("the identity proof exceeds the limit of %d bytes", unidentifiedBytes))
+var errProofTooLarge = status.Error(codes.InvalidArgument,
+	fmt.Sprintf("the identity proof exceeds the limit of %d bytes", maxUnauthenticatedBytes))
 
-func unpackFirst(name string, message io.Reader) (plain []byte, err error) {
+func decompressFirstFrame(name string, message io.Reader) (data []byte, err error) {
 	compressor := encoding.GetCompressor(name)
 	if compressor == nil {
 		return nil, status.Errorf(codes.Unimplemented,
 			"the identity proof uses unsupported compression %q", name)
 	}
-	unpacked, err := compressor.Decompress(message)
+	decompressed, err := compressor.Decompress(message)
 	if err == nil {
-		plain, err = io.ReadAll(io.LimitReader(unpacked, unidentifiedBytes+1))
-		if c, ok := unpacked.(io.Closer); ok {
+		data, err = io.ReadAll(io.LimitReader(decompressed, maxUnauthenticatedBytes+1))
+		if c, ok := decompressed.(io.Closer); ok {
 			err = errors.Join(err, c.Close())
 		}
 	}
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, "cannot decompress the identity proof: "+err.Error())
 	}
-	if len(plain) > unidentifiedBytes {
-		return nil, errTooLarge
+	if len(data) > maxUnauthenticatedBytes {
+		return nil, errProofTooLarge
 	}
-	return plain, nil
+	return data, nil
 }

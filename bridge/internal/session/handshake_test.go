@@ -42,9 +42,9 @@ func TestWhoeverConnectsAndSaysNothingCountsAsAStranger(t *testing.T) {
 		ended <- err
 	}()
 	count := func() int {
-		s.unidentified.mu.Lock()
-		defer s.unidentified.mu.Unlock()
-		return len(s.unidentified.byRemote)
+		s.unauthenticated.mu.Lock()
+		defer s.unauthenticated.mu.Unlock()
+		return len(s.unauthenticated.byRemote)
 	}
 	for late := time.Now().Add(time.Minute); count() == 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(late) {

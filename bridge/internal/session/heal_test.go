@@ -56,7 +56,7 @@ func healing(t *testing.T, d *storetest.DB) {
 // evicted deletes rows of applications as Clouddriver does it. Nothing else would find it within an hour.
 func evicted(t *testing.T, d *storetest.DB) {
 	w := newWorldWith(t, d, "b", cache.Options{}, func(c *session.Config) {
-		c.CheckInterval, c.Oversight = time.Hour, 50*time.Millisecond
+		c.CheckInterval, c.ApplicationCheckInterval = time.Hour, 50*time.Millisecond
 	})
 	mirrors := []*mirror{newMirror(w, "a", everything()...), newMirror(w, "b", everything()...)}
 	for _, m := range mirrors {
@@ -326,7 +326,7 @@ func resynced(t *testing.T, d *storetest.DB) {
 	for _, c := range []struct {
 		account, kind string
 		want          error
-	}{{"a", "nothing", session.ErrNoKind}, {"b", "", session.ErrNotHere}} {
+	}{{"a", "nothing", session.ErrKindNotCached}, {"b", "", session.ErrNotAttached}} {
 		if _, err := w.service.Resync(t.Context(), c.account, c.kind); !errors.Is(err, c.want) {
 			t.Errorf("%s %s: %v", c.account, c.kind, err)
 		}

@@ -28,7 +28,7 @@ func (s *Service) SetReady() {
 // updateHealth publishes the serving status without blocking. The caller holds s.mu, which keeps updates in order.
 func (s *Service) updateHealth() {
 	serving := healthv1.HealthCheckResponse_NOT_SERVING
-	if s.ready && !s.draining && !s.full() {
+	if s.ready && !s.draining && !s.isFull() {
 		serving = healthv1.HealthCheckResponse_SERVING
 	}
 	s.health.SetServingStatus("", serving)
@@ -60,7 +60,7 @@ func (s *Service) registerHealth(server grpc.ServiceRegistrar) {
 }
 
 func (s *Service) readHealthRequest(ctx context.Context, read func(any) error) (*healthv1.HealthCheckRequest, error) {
-	if compressed(ctx) {
+	if isCompressed(ctx) {
 		return nil, status.Error(codes.Unimplemented, "compressed health check requests are not supported")
 	}
 	request := &healthv1.HealthCheckRequest{}
@@ -71,7 +71,7 @@ func (s *Service) readHealthRequest(ctx context.Context, read func(any) error) (
 		return nil, status.Errorf(codes.InvalidArgument, "service: the name exceeds the limit of %d bytes",
 			maxServiceNameBytes)
 	}
-	s.unidentified.markHealthChecker(ctx)
+	s.unauthenticated.markHealthChecker(ctx)
 	// The copy drops unknown fields, which can be as large as a frame.
 	return &healthv1.HealthCheckRequest{Service: request.GetService()}, nil
 }

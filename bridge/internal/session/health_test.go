@@ -31,14 +31,14 @@ import (
 func serveHealth(t *testing.T) (*Service, healthv1.HealthClient) {
 	log, certificate := &logbuffer.Text{}, selfSigned(t)
 	s := New(Config{Accounts: accounts.New(accounts.Options{}), Directory: directory.New(directory.Options{}),
-		MaximumSessions: 1, Log: log.Logger()})
+		MaxSessions: 1, Log: log.Logger()})
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	must.NoError(t, err)
 	server := grpc.NewServer(grpc.WaitForHandlers(true),
 		grpc.Creds(s.Credentials(identity.AgentsTLS(func() (*tls.Certificate, error) { return certificate, nil }))))
 	s.Register(server)
 	var serving sync.WaitGroup
-	serving.Go(func() { _ = server.Serve(s.Watch(listener)) }) // Serve fails if Stop is called first.
+	serving.Go(func() { _ = server.Serve(s.WrapListener(listener)) }) // Serve fails if Stop is called first.
 	conn, err := grpc.NewClient(listener.Addr().String(),
 		grpc.WithTransportCredentials(credentials.NewTLS(&tls.Config{InsecureSkipVerify: true})))
 	must.NoError(t, err)
@@ -66,8 +66,8 @@ func TestHealth_ReportsWhetherSessionsAreAccepted(t *testing.T) {
 	}{
 		{"starting", func() {}, healthv1.HealthCheckResponse_NOT_SERVING},
 		{"ready", s.SetReady, healthv1.HealthCheckResponse_SERVING},
-		{"full", func() { must.NoError(t, s.admit(e)) }, healthv1.HealthCheckResponse_NOT_SERVING},
-		{"no longer full", func() { s.remove(e) }, healthv1.HealthCheckResponse_SERVING},
+		{"full", func() { must.NoError(t, s.addSession(e)) }, healthv1.HealthCheckResponse_NOT_SERVING},
+		{"no longer full", func() { s.removeSession(e) }, healthv1.HealthCheckResponse_SERVING},
 		// The drain must return although the Watch call is open.
 		{"draining", func() { s.Drain(t.Context(), "test"); s.SetReady() }, healthv1.HealthCheckResponse_NOT_SERVING},
 	} {
@@ -82,9 +82,9 @@ func TestHealth_ReportsWhetherSessionsAreAccepted(t *testing.T) {
 			}
 		}
 	}
-	s.unidentified.mu.Lock()
-	defer s.unidentified.mu.Unlock()
-	if agents, checkers := s.unidentified.order.Len(), s.unidentified.healthCheckers.Len(); agents != 0 ||
+	s.unauthenticated.mu.Lock()
+	defer s.unauthenticated.mu.Unlock()
+	if agents, checkers := s.unauthenticated.pending.Len(), s.unauthenticated.healthCheckers.Len(); agents != 0 ||
 		checkers != 1 {
 		t.Errorf("%d unidentified agents and %d health checkers, want 0 and 1", agents, checkers)
 	}
@@ -116,10 +116,10 @@ func TestHealth_RejectsOtherRequests(t *testing.T) {
 
 func TestHealth_ConnectionsHaveSeparateLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := unidentified{byRemote: map[string]*unidentifiedConn{}}
+		s := connTracker{byRemote: map[string]*trackedConn{}}
 		connect := func(port int) (*talker, net.Conn, context.Context) {
 			raw := &talker{from: net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port}}
-			return raw, s.meet(raw), peer.NewContext(t.Context(), &peer.Peer{Addr: raw.RemoteAddr()})
+			return raw, s.track(raw), peer.NewContext(t.Context(), &peer.Peer{Addr: raw.RemoteAddr()})
 		}
 		read := func(conn net.Conn, n int) error {
 			_, err := conn.Read(make([]byte, n))
@@ -131,26 +131,27 @@ func TestHealth_ConnectionsHaveSeparateLimits(t *testing.T) {
 		must.NoError(t, read(checkerConn, 100))
 		s.markHealthChecker(checkerCtx)
 		loud, loudConn, ctx := connect(3)
-		must.NoError(t, read(loudConn, quietBytes))
+		must.NoError(t, read(loudConn, guaranteedBytes))
 		s.markHealthChecker(ctx)
-		time.Sleep(10 * unidentifiedTime)
+		time.Sleep(10 * authenticationTimeout)
 		if checker.closed.Load() || !loud.closed.Load() {
 			t.Errorf("closed after the time limit: health checker %t, other connection %t; want false and true",
 				checker.closed.Load(), loud.closed.Load())
 		}
 
-		must.NoError(t, read(checkerConn, unidentifiedBytes))
+		must.NoError(t, read(checkerConn, maxUnauthenticatedBytes))
 		s.markHealthChecker(checkerCtx) // Another check must not renew the limit.
 		start := time.Now()
-		if err := read(checkerConn, 1); !errors.Is(err, errUnidentified) || time.Since(start) != healthCloseDelay {
+		if err := read(checkerConn, 1); !errors.Is(err, errUnauthenticatedReadLimit) ||
+			time.Since(start) != healthCloseDelay {
 			t.Errorf("reading beyond the limit returned %v after %s", err, time.Since(start))
 		}
 
 		// A proxy can reuse the connection of a health check for an agent.
 		agent, agentConn, agentCtx := connect(4)
 		s.markHealthChecker(agentCtx)
-		time.AfterFunc(healthCloseDelay/2, func() { s.know(agentCtx) })
-		must.NoError(t, errors.Join(read(agentConn, unidentifiedBytes), read(agentConn, 1)))
+		time.AfterFunc(healthCloseDelay/2, func() { s.markAuthenticated(agentCtx) })
+		must.NoError(t, errors.Join(read(agentConn, maxUnauthenticatedBytes), read(agentConn, 1)))
 
 		for port := range maxHealthConnections {
 			_, _, ctx := connect(100 + port)
@@ -160,9 +161,9 @@ func TestHealth_ConnectionsHaveSeparateLimits(t *testing.T) {
 			t.Errorf("closed by a full pool: oldest health checker %t, agent %t; want true and false",
 				oldest.closed.Load(), agent.closed.Load())
 		}
-		if s.healthCheckers.Len() != maxHealthConnections || s.order.Len() != 0 || s.read != 0 {
+		if s.healthCheckers.Len() != maxHealthConnections || s.pending.Len() != 0 || s.bytesRead != 0 {
 			t.Errorf("%d health checkers, %d unidentified connections and %d bytes are counted",
-				s.healthCheckers.Len(), s.order.Len(), s.read)
+				s.healthCheckers.Len(), s.pending.Len(), s.bytesRead)
 		}
 	})
 }

@@ -22,74 +22,74 @@ import (
 )
 
 // proofTime is how long an agent may take to answer a challenge.
-const proofTime = 15 * time.Second
+const proofTimeout = 15 * time.Second
 
 // identify returns who opens a session.
 func (s *Service) identify(stream agentv1.AgentService_SessionServer) (identity.Identity, error) {
 	ctx := stream.Context()
-	shown, err := s.shown(ctx)
+	creds, err := s.callCredentials(ctx)
 	if err != nil {
 		return identity.Identity{}, err
 	}
-	nonce := one(ctx, proof.NonceMetadata)
-	if nonce == "" || shown.Token != "" {
-		return s.cfg.Agents.Identify(ctx, shown)
+	nonce := metadataValue(ctx, proof.NonceMetadata)
+	if nonce == "" || creds.Token != "" {
+		return s.cfg.Agents.Identify(ctx, creds)
 	}
 	var id identity.Identity
-	if shown.Certificates, err = s.challenge(stream, nonce); err == nil {
-		id, err = s.cfg.Agents.Identify(ctx, shown)
+	if creds.Certificates, err = s.challenge(stream, nonce); err == nil {
+		id, err = s.cfg.Agents.Identify(ctx, creds)
 	}
 	if err != nil && ctx.Err() == nil {
 		// Proxies do not pass on the status of a stream before its agent has ended it too; a frame they do.
-		_ = stream.Send(farewell(err)) // the status says the same
+		_ = stream.Send(rejectionFrame(err)) // the status says the same
 	}
 	return id, err
 }
 
 // farewell is the Close for an agent that is not let in.
-func farewell(err error) *linkv1.SessionDown {
-	code, told := linkv1.Close_CODE_RETRY, status.Convert(refusal(err))
-	if told.Code() == codes.Unauthenticated || told.Code() == codes.InvalidArgument {
+func rejectionFrame(err error) *linkv1.SessionDown {
+	code, st := linkv1.Close_CODE_RETRY, status.Convert(authErrorToStatus(err))
+	if st.Code() == codes.Unauthenticated || st.Code() == codes.InvalidArgument {
 		code = linkv1.Close_CODE_REFUSED
 	}
 	return &linkv1.SessionDown{Frame: &linkv1.SessionDown_Close{Close: &linkv1.Close{Code: code,
-		Reason: told.Message()}}}
+		Reason: st.Message()}}}
 }
 
 // shown is what a call shows by itself.
-func (s *Service) shown(ctx context.Context) (identity.Shown, error) {
-	shown := identity.Shown{Token: one(ctx, proof.TokenMetadata)}
-	if token, ok := strings.CutPrefix(one(ctx, "authorization"), "Bearer "); ok && shown.Token == "" &&
+func (s *Service) callCredentials(ctx context.Context) (identity.Shown, error) {
+	creds := identity.Shown{Token: metadataValue(ctx, proof.TokenMetadata)}
+	if token, ok := strings.CutPrefix(metadataValue(ctx, "authorization"), "Bearer "); ok && creds.Token == "" &&
 		strings.HasPrefix(token, identity.TokenPrefix) {
 		// Anything else there is for what stands in between.
-		shown.Token = token
+		creds.Token = token
 	}
 	if p, ok := peer.FromContext(ctx); ok {
 		if info, ok := p.AuthInfo.(credentials.TLSInfo); ok {
-			shown.Certificates = info.State.PeerCertificates
+			creds.Certificates = info.State.PeerCertificates
 		}
 	}
-	if shown.Token == "" && len(shown.Certificates) == 0 && one(ctx, proof.NonceMetadata) == "" {
-		return shown, status.Error(codes.Unauthenticated,
+	if creds.Token == "" && len(creds.Certificates) == 0 && metadataValue(ctx, proof.NonceMetadata) == "" {
+		return creds, status.Error(codes.Unauthenticated,
 			"the agent presented neither an enrollment token nor a client certificate; "+
 				"create a token with `fairlead token create` and set clouddriver.auth.tokenFile. "+
 				"If the agent has a certificate, a proxy is terminating TLS; set clouddriver.tls.proxied on the agent and agents.proxied on the bridge")
 	}
-	return shown, nil
+	return creds, nil
 }
 
 // one is the only value of a key in the call's metadata, "" if there is none or several.
-func one(ctx context.Context, key string) string {
+func metadataValue(ctx context.Context, key string) string {
 	md, _ := metadata.FromIncomingContext(ctx)
-	if given := md.Get(key); len(given) == 1 {
-		return given[0]
+	if values := md.Get(key); len(values) == 1 {
+		return values[0]
 	}
 	return ""
 }
 
 // challenge has an agent prove its certificate inside the stream, and proves the bridge to it.
 func (s *Service) challenge(stream agentv1.AgentService_SessionServer, agentNonce string) ([]*x509.Certificate, error) {
-	if s.cfg.Prover == nil {
+	if s.cfg.ProofCertificate == nil {
 		return nil, status.Error(codes.FailedPrecondition,
 			"this bridge authenticates agents with mutual TLS. If a proxy terminates TLS, set agents.proxied on the bridge; "+
 				"otherwise remove clouddriver.tls.proxied from the agent configuration")
@@ -99,31 +99,32 @@ func (s *Service) challenge(stream agentv1.AgentService_SessionServer, agentNonc
 		return nil, status.Errorf(codes.InvalidArgument, "metadata %s: expected %d hex-encoded bytes", proof.NonceMetadata,
 			proof.NonceBytes)
 	}
-	own, err := s.cfg.Prover()
+	bridgeCert, err := s.cfg.ProofCertificate()
 	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
 	c := &linkv1.Challenge{
 		Nonce:        proof.NewNonce(),
 		Session:      s.cfg.Bridge + "/" + newSecret()[:12],
-		Certificates: own.Certificate,
+		Certificates: bridgeCert.Certificate,
 	}
-	if c.Signature, err = proof.Sign(own.PrivateKey, proof.Challenge(nonce, c.GetNonce(), c.GetSession())); err != nil {
+	if c.Signature, err = proof.Sign(bridgeCert.PrivateKey, proof.Challenge(nonce, c.GetNonce(),
+		c.GetSession())); err != nil {
 		return nil, status.Error(codes.Internal, "sign the challenge: "+err.Error())
 	}
 	if err := stream.Send(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Challenge{Challenge: c}}); err != nil {
 		return nil, err
 	}
-	answer, err := s.answer(stream)
+	response, err := s.receiveProof(stream)
 	if err != nil {
 		return nil, err
 	}
-	chain, err := proof.ParseChain(answer.GetCertificates())
+	chain, err := proof.ParseChain(response.GetCertificates())
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, "identity proof: "+err.Error())
 	}
-	if err := proof.Verify(chain[0], proof.Answer(nonce, c.GetNonce(), c.GetSession(), pinOf(own)),
-		answer.GetSignature()); err != nil {
+	if err := proof.Verify(chain[0], proof.Answer(nonce, c.GetNonce(), c.GetSession(), rootCAPin(bridgeCert)),
+		response.GetSignature()); err != nil {
 		return nil, status.Error(codes.Unauthenticated,
 			"identity proof: "+err.Error()+
 				" (not signed with the certificate's key, or signed for another session or bridge; check clouddriver.tls.pin)")
@@ -133,14 +134,14 @@ func (s *Service) challenge(stream agentv1.AgentService_SessionServer, agentNonc
 
 // answer waits for the Proof. An agent that says nothing does not hold up the call for ever: it ends then, and the
 // reader with it.
-func (s *Service) answer(stream agentv1.AgentService_SessionServer) (*linkv1.Proof, error) {
+func (s *Service) receiveProof(stream agentv1.AgentService_SessionServer) (*linkv1.Proof, error) {
 	type result struct {
 		frame *linkv1.SessionUp
 		err   error
 	}
 	got := make(chan result, 1)
-	s.readers.Go(func() {
-		frame, err := firstFrame(stream.Context())
+	s.streamWG.Go(func() {
+		frame, err := readFirstFrame(stream.Context())
 		got <- result{frame, err}
 	})
 	select {
@@ -152,15 +153,15 @@ func (s *Service) answer(stream agentv1.AgentService_SessionServer) (*linkv1.Pro
 			return nil, status.Error(codes.InvalidArgument, "the agent requested a challenge but did not answer it")
 		}
 		return r.frame.GetProof(), nil
-	case <-time.After(proofTime):
-		return nil, status.Errorf(codes.DeadlineExceeded, "the agent did not answer the authentication challenge within %s", proofTime)
+	case <-time.After(proofTimeout):
+		return nil, status.Errorf(codes.DeadlineExceeded, "the agent did not answer the authentication challenge within %s", proofTimeout)
 	case <-stream.Context().Done():
 		return nil, stream.Context().Err()
 	}
 }
 
 // refusal turns what identify said into what the agent is told.
-func refusal(err error) error {
+func authErrorToStatus(err error) error {
 	var r *identity.Refusal
 	switch {
 	case errors.As(err, &r) && r.Invalid:
@@ -178,25 +179,25 @@ func refusal(err error) error {
 
 // Enrol implements the service.
 func (s *Service) Enrol(ctx context.Context, r *agentv1.EnrolRequest) (*agentv1.EnrolResponse, error) {
-	shown, err := s.shown(ctx)
+	creds, err := s.callCredentials(ctx)
 	if err != nil && len(r.GetCertificate()) == 0 {
-		s.refused(refusedEnrolment, remote(ctx), err)
+		s.recordRejection(rejectedEnrollment, remoteAddr(ctx), err)
 		return nil, err
 	}
 	enrolled, err := s.cfg.Agents.Enrol(ctx, identity.Enrolment{
-		Token:       shown.Token,
+		Token:       creds.Token,
 		Request:     r.GetCsr(),
 		Certificate: r.GetCertificate(),
 		Kept:        r.GetKept(),
 		Agent:       r.GetAgent(),
 	})
 	if err != nil {
-		s.refused(refusedEnrolment, remote(ctx), err)
-		return nil, refusal(err)
+		s.recordRejection(rejectedEnrollment, remoteAddr(ctx), err)
+		return nil, authErrorToStatus(err)
 	}
-	s.unidentified.know(ctx)
-	s.cfg.Log.Info("agent enrolled", "agent", r.GetAgent(), "identity", enrolled.Identity.ID(), "remote", remote(ctx),
-		"kept", r.GetKept(), "lifetime", enrolled.Lifetime.String())
+	s.unauthenticated.markAuthenticated(ctx)
+	s.cfg.Log.Info("agent enrolled", "agent", r.GetAgent(), "identity", enrolled.Identity.ID(), "remote",
+		remoteAddr(ctx), "kept", r.GetKept(), "lifetime", enrolled.Lifetime.String())
 	return &agentv1.EnrolResponse{
 		Certificates: enrolled.Certificates,
 		LifetimeMs:   uint64(enrolled.Lifetime.Milliseconds()),
@@ -206,12 +207,12 @@ func (s *Service) Enrol(ctx context.Context, r *agentv1.EnrolRequest) (*agentv1.
 }
 
 // refused counts and logs what was not let in.
-func (s *Service) refused(what, remote string, err error) {
-	s.refusals.WithLabelValues(what).Inc()
-	s.cfg.Log.Warn("agent rejected", "what", what, "remote", remote, "reason", err.Error())
+func (s *Service) recordRejection(kind, remote string, err error) {
+	s.rejections.WithLabelValues(kind).Inc()
+	s.cfg.Log.Warn("agent rejected", "what", kind, "remote", remote, "reason", err.Error())
 }
 
-func pinOf(c *tls.Certificate) string {
+func rootCAPin(c *tls.Certificate) string {
 	chain, err := proof.ParseChain(c.Certificate)
 	if err != nil {
 		return ""

@@ -14,214 +14,214 @@ import (
 // concern and never wait for the database, the rest goes to the actor.
 
 // step feeds the machine and wakes whoever may have something to do now.
-func (e *session) step(feed func(now time.Time)) {
-	e.mu.Lock()
-	feed(time.Now())
-	e.sort()
-	over := e.hangup != nil
-	session, inventory := e.core.Waiting()
-	working, telling := len(e.work) > 0, len(e.notes)+len(e.unassigned) > 0
-	e.mu.Unlock()
-	if over {
-		e.cancel()
+func (sess *session) step(update func(now time.Time)) {
+	sess.mu.Lock()
+	update(time.Now())
+	sess.dispatchActions()
+	closed := sess.hangup != nil
+	session, inventory := sess.machine.Waiting()
+	hasActions, hasNotes := len(sess.actions) > 0, len(sess.notes)+len(sess.unassigned) > 0
+	sess.mu.Unlock()
+	if closed {
+		sess.cancel()
 	}
 	if session {
-		wake.Up(e.wakeSession)
+		wake.Up(sess.wakeSession)
 	}
 	if inventory {
-		wake.Up(e.wakeInventory)
+		wake.Up(sess.wakeInventory)
 	}
-	e.begin(working, telling)
+	sess.wakeWorkers(hasActions, hasNotes)
 }
 
 // begin has the actor work, and notes told, if there are any.
-func (e *session) begin(working, telling bool) {
-	if working {
-		e.acts.Up()
+func (sess *session) wakeWorkers(hasActions, hasNotes bool) {
+	if hasActions {
+		sess.actorWorker.Up()
 	}
-	if telling {
-		e.tells.Up()
+	if hasNotes {
+		sess.notifierWorker.Up()
 	}
 }
 
 // nextInventory takes the next frame; making it may let further steps be handled.
-func (e *session) nextInventory() (frame *linkv1.InventoryDown) {
-	e.mu.Lock()
-	frame = e.core.NextInventory()
-	e.sort()
-	working, telling := len(e.work) > 0, len(e.notes)+len(e.unassigned) > 0
-	e.mu.Unlock()
-	e.begin(working, telling)
+func (sess *session) nextInventory() (frame *linkv1.InventoryDown) {
+	sess.mu.Lock()
+	frame = sess.machine.NextInventory()
+	sess.dispatchActions()
+	hasActions, hasNotes := len(sess.actions) > 0, len(sess.notes)+len(sess.unassigned) > 0
+	sess.mu.Unlock()
+	sess.wakeWorkers(hasActions, hasNotes)
 	return frame
 }
 
 // sort takes the machine's actions. The lock is held.
-func (e *session) sort() {
-	for action := e.core.NextAction(); action != nil; action = e.core.NextAction() {
+func (sess *session) dispatchActions() {
+	for action := sess.machine.NextAction(); action != nil; action = sess.machine.NextAction() {
 		switch act := action.(type) {
 		case link.Hangup:
 			// What was not begun is not needed any more.
-			e.work, e.hangup = nil, &act
+			sess.actions, sess.hangup = nil, &act
 		case link.Note:
-			e.noted(act)
+			sess.applyNote(act)
 		case link.Unassigned:
-			if len(e.unassigned) < maximumDiscarded {
-				e.unassigned = append(e.unassigned, act.Assigned)
+			if len(sess.unassigned) < maxPendingNotes {
+				sess.unassigned = append(sess.unassigned, act.Assigned)
 			}
 		case link.StoreFacts:
 			account := act.Facts.GetAccount()
-			if _, busy := e.facts[account]; !busy {
-				e.work = append(e.work, action)
+			if _, busy := sess.facts[account]; !busy {
+				sess.actions = append(sess.actions, action)
 			}
-			e.facts[account] = act.Facts
+			sess.facts[account] = act.Facts
 		default:
-			e.work = append(e.work, action)
+			sess.actions = append(sess.actions, action)
 		}
 	}
 }
 
 // maximumDiscarded bounds notes that wait and are for the log alone.
-const maximumDiscarded = 1000
+const maxPendingNotes = 1000
 
 // noted keeps what others ask the session about in step with the machine. The lock is held.
-func (e *session) noted(n link.Note) {
-	e.resyncNote(n)
-	e.service.counts.note(n)
+func (sess *session) applyNote(n link.Note) {
+	sess.updateResync(n)
+	sess.service.metrics.observeNote(n)
 	switch n.What {
 	case link.NoteAccepted:
-		e.accounts[n.Account] = true
+		sess.accounts[n.Account] = true
 	case link.NoteWithdrawn:
-		delete(e.accounts, n.Account)
-		delete(e.stands, n.Account)
-		delete(e.epochs, n.Account)
+		delete(sess.accounts, n.Account)
+		delete(sess.standby, n.Account)
+		delete(sess.epochs, n.Account)
 	case link.NoteAttached:
-		delete(e.groups, n.Account)
-		e.nowAttached(n)
+		delete(sess.groupsInSync, n.Account)
+		sess.markAttached(n)
 	case link.NoteContinued:
-		e.nowAttached(n)
+		sess.markAttached(n)
 	case link.NoteDetached:
-		delete(e.epochs, n.Account)
+		delete(sess.epochs, n.Account)
 	case link.NoteStandby:
-		e.stands[n.Account] = true
-		delete(e.grants, n.Account)
+		sess.standby[n.Account] = true
+		delete(sess.grants, n.Account)
 	case link.NoteDraining:
-		e.draining = true
+		sess.draining = true
 	case link.NoteChecked:
 		return
 	case link.NoteRemembered:
-		e.agreed(n.Account, n.Group, n.Agreed)
+		sess.setGroupInSync(n.Account, n.Group, n.Agreed)
 		return
 	case link.NoteAgreed:
-		if e.agreed(n.Account, n.Group, true) {
-			e.work = append(e.work, n) // the actor deletes leftovers
+		if sess.setGroupInSync(n.Account, n.Group, true) {
+			sess.actions = append(sess.actions, n) // the actor deletes leftovers
 		}
 		return
 	case link.NoteDiffers:
-		agreed := e.groups[n.Account][catslink.CatsGroup(n.Group)]
-		e.agreed(n.Account, n.Group, false)
-		if !agreed {
+		wasInSync := sess.groupsInSync[n.Account][catslink.CatsGroup(n.Group)]
+		sess.setGroupInSync(n.Account, n.Group, false)
+		if !wasInSync {
 			return // no news for the log: after an attach most groups differ, and a fleet has tens of thousands
 		}
 	case link.NoteDiscarded:
-		if len(e.notes) >= maximumDiscarded {
+		if len(sess.notes) >= maxPendingNotes {
 			return
 		}
 	default: // only told
 	}
-	e.notes = append(e.notes, n)
+	sess.notes = append(sess.notes, n)
 }
 
 // nowAttached notes an attach. The lock is held.
-func (e *session) nowAttached(n link.Note) {
-	e.epochs[n.Account], e.attachedOnce[n.Account] = n.Epoch, true
-	delete(e.stands, n.Account)
-	delete(e.grants, n.Account)
+func (sess *session) markAttached(n link.Note) {
+	sess.epochs[n.Account], sess.everAttached[n.Account] = n.Epoch, true
+	delete(sess.standby, n.Account)
+	delete(sess.grants, n.Account)
 }
 
 // agreed notes that a group agrees or does not, and reports whether that is news. The lock is held.
-func (e *session) agreed(account string, g *linkv1.Group, agrees bool) bool {
-	groups := e.groups[account]
+func (sess *session) setGroupInSync(account string, g *linkv1.Group, inSync bool) bool {
+	groups := sess.groupsInSync[account]
 	if groups == nil {
 		groups = map[cats.Group]bool{}
-		e.groups[account] = groups
+		sess.groupsInSync[account] = groups
 	}
 	group := catslink.CatsGroup(g)
 	before, known := groups[group]
-	groups[group] = agrees
-	return !known || before != agrees
+	groups[group] = inSync
+	return !known || before != inSync
 }
 
 // nextWork is the actor's.
-func (e *session) nextWork() link.Action {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if len(e.work) == 0 {
-		e.work = nil
+func (sess *session) nextAction() link.Action {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	if len(sess.actions) == 0 {
+		sess.actions = nil
 		return nil
 	}
-	action := e.work[0]
-	e.work[0], e.work = nil, e.work[1:]
+	action := sess.actions[0]
+	sess.actions[0], sess.actions = nil, sess.actions[1:]
 	return action
 }
 
 // nextNotes are what is to be told next.
-func (e *session) nextNotes() []link.Note {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	notes := e.notes
-	e.notes = nil
+func (sess *session) takeNotes() []link.Note {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	notes := sess.notes
+	sess.notes = nil
 	return notes
 }
 
 // nextFacts returns an account's facts that have to be stored; nil: there are none, and the next ones begin anew.
-func (e *session) nextFacts(account string) *linkv1.Facts {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	f := e.facts[account]
+func (sess *session) nextFacts(account string) *linkv1.Facts {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	f := sess.facts[account]
 	if f == nil {
-		delete(e.facts, account)
-		delete(e.unsaved, account)
+		delete(sess.facts, account)
+		delete(sess.unsavedFacts, account)
 		return nil
 	}
-	e.facts[account] = nil
+	sess.facts[account] = nil
 	return f
 }
 
 // notSaved keeps facts that the database did not take, unless newer ones came, and reports whether that is news.
-func (e *session) notSaved(f *linkv1.Facts) (first bool) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
+func (sess *session) requeueFacts(f *linkv1.Facts) (first bool) {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
 	account := f.GetAccount()
-	if e.facts[account] == nil {
-		e.facts[account] = f
+	if sess.facts[account] == nil {
+		sess.facts[account] = f
 	}
-	_, known := e.unsaved[account]
-	e.unsaved[account] = true
+	_, known := sess.unsavedFacts[account]
+	sess.unsavedFacts[account] = true
 	return !known
 }
 
 // saveAgain has facts stored that the database did not take. The lock is held.
-func (e *session) saveAgain() {
-	for account, due := range e.unsaved {
-		if due && e.hangup == nil {
-			e.unsaved[account] = false
-			e.work = append(e.work, link.StoreFacts{Facts: e.facts[account]})
+func (sess *session) retryUnsavedFacts() {
+	for account, due := range sess.unsavedFacts {
+		if due && sess.hangup == nil {
+			sess.unsavedFacts[account] = false
+			sess.actions = append(sess.actions, link.StoreFacts{Facts: sess.facts[account]})
 		}
 	}
 }
 
-func (e *session) serves(account string) bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.accounts[account]
+func (sess *session) serves(account string) bool {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return sess.accounts[account]
 }
 
 // why is how the machine ended the session.
-func (e *session) why() (code, reason string) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.hangup == nil {
+func (sess *session) closeReason() (code, reason string) {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	if sess.hangup == nil {
 		return "", ""
 	}
-	return e.hangup.Code.String(), e.hangup.Reason
+	return sess.hangup.Code.String(), sess.hangup.Reason
 }

@@ -14,36 +14,37 @@ import (
 
 // What agents are refused.
 const (
-	refusedHandshake = "handshake"
-	refusedSession   = "session"
-	refusedEnrolment = "enrolment"
-	refusedStream    = "stream"
-	refusedAccount   = "account"
-	refusedRemoval   = "removal"
-	refusedFacts     = "facts"
-	refusedInventory = "inventory"
-	refusedItem      = "item"
-	refusedEpoch     = "epoch"
-	refusedOperation = "operation"
-	refusedProcess   = "process"
+	rejectedHandshake  = "handshake"
+	rejectedSession    = "session"
+	rejectedEnrollment = "enrolment"
+	rejectedStream     = "stream"
+	rejectedAccount    = "account"
+	rejectedRemoval    = "removal"
+	rejectedFacts      = "facts"
+	rejectedInventory  = "inventory"
+	rejectedItem       = "item"
+	rejectedEpoch      = "epoch"
+	rejectedOperation  = "operation"
+	rejectedProcess    = "process"
 	// refusedLate is what came when it was over: ordinary when an account or an operation has moved.
-	refusedLate       = "late"
-	refusedProtocol   = "protocol"
-	refusedRevocation = "revoked"
+	rejectedLateFrame = "late"
+	rejectedProtocol  = "protocol"
+	rejectedRevoked   = "revoked"
 )
 
 // newRefusals counts what agents asked for and did not get.
-func newRefusals(r prometheus.Registerer) *prometheus.CounterVec {
+func newRejectionCounter(r prometheus.Registerer) *prometheus.CounterVec {
 	v := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Namespace: "fairlead",
 		Subsystem: "bridge",
 		Name:      "agents_refused_total",
 		Help:      "Agent requests that were rejected. The log has the agent and the reason.",
 	}, []string{"what"})
-	for _, what := range []string{refusedHandshake, refusedSession, refusedEnrolment, refusedStream, refusedAccount,
-		refusedRemoval, refusedFacts, refusedInventory, refusedItem, refusedEpoch, refusedOperation, refusedProcess,
-		refusedLate, refusedProtocol, refusedRevocation} {
-		v.WithLabelValues(what)
+	for _, kind := range []string{rejectedHandshake, rejectedSession, rejectedEnrollment, rejectedStream,
+		rejectedAccount,
+		rejectedRemoval, rejectedFacts, rejectedInventory, rejectedItem, rejectedEpoch, rejectedOperation,
+		rejectedProcess, rejectedLateFrame, rejectedProtocol, rejectedRevoked} {
+		v.WithLabelValues(kind)
 	}
 	if r != nil {
 		r.MustRegister(v)
@@ -52,26 +53,26 @@ func newRefusals(r prometheus.Registerer) *prometheus.CounterVec {
 }
 
 // counts are what happens to sessions and to the comparison of what is cached.
-type counts struct {
-	opened   prometheus.Counter
-	ended    *prometheus.CounterVec
-	lasted   prometheus.Histogram
-	attached *prometheus.CounterVec
-	groups   *prometheus.CounterVec
-	relayed  prometheus.Gauge
-	loops    loops
+type sessionMetrics struct {
+	sessionsOpened prometheus.Counter
+	sessionsEnded  *prometheus.CounterVec
+	sessionAge     prometheus.Histogram
+	attaches       *prometheus.CounterVec
+	comparisons    *prometheus.CounterVec
+	relayedStreams prometheus.Gauge
+	loops          loopMetrics
 }
 
 // loops are those that each session has; all sessions' are one.
-type loops struct{ actor, reader, writer, relay busy.Loop }
+type loopMetrics struct{ actor, reader, writer, relay busy.Loop }
 
-func newLoops(r prometheus.Registerer) loops {
-	of := func(loop string) busy.Loop { return busy.New("fairlead_bridge", loop) }
-	l := loops{
-		actor:  of("session_actor"),
-		reader: of("session_reader"),
-		writer: of("session_writer"),
-		relay:  of("operations_relay"),
+func newLoopMetrics(r prometheus.Registerer) loopMetrics {
+	newLoop := func(loop string) busy.Loop { return busy.New("fairlead_bridge", loop) }
+	l := loopMetrics{
+		actor:  newLoop("session_actor"),
+		reader: newLoop("session_reader"),
+		writer: newLoop("session_writer"),
+		relay:  newLoop("operations_relay"),
 	}
 	if r != nil {
 		r.MustRegister(l.actor, l.reader, l.writer, l.relay)
@@ -80,7 +81,7 @@ func newLoops(r prometheus.Registerer) loops {
 }
 
 // timed counts the time that sending a frame takes.
-func timed[F any](l busy.Loop, send func(F) error) func(F) error {
+func timedSend[F any](l busy.Loop, send func(F) error) func(F) error {
 	return func(frame F) error {
 		defer l.Since(time.Now())
 		return send(frame)
@@ -88,9 +89,9 @@ func timed[F any](l busy.Loop, send func(F) error) func(F) error {
 }
 
 // endings are the words of link's codes; a stream that breaks is "lost".
-var endings = []string{"lost", "drained", "retry", "refused", "replaced", "protocol", "silence", "other"}
+var closeCodeLabels = []string{"lost", "drained", "retry", "refused", "replaced", "protocol", "silence", "other"}
 
-func newCounts(r prometheus.Registerer) *counts {
+func newSessionMetrics(r prometheus.Registerer) *sessionMetrics {
 	vec := func(name, help, label string, values ...string) *prometheus.CounterVec {
 		v := prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "fairlead",
@@ -103,87 +104,88 @@ func newCounts(r prometheus.Registerer) *counts {
 		}
 		return v
 	}
-	c := &counts{
-		loops: newLoops(r),
-		opened: prometheus.NewCounter(prometheus.CounterOpts{
+	c := &sessionMetrics{
+		loops: newLoopMetrics(r),
+		sessionsOpened: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "fairlead",
 			Subsystem: "bridge",
 			Name:      "sessions_opened_total",
 			Help:      "Agent sessions opened on this bridge.",
 		}),
-		ended: vec("sessions_ended_total", "Sessions that ended, by reason. Drained sessions were asked to reconnect to another bridge.",
-			"code", endings...),
-		lasted: prometheus.NewHistogram(prometheus.HistogramOpts{
+		sessionsEnded: vec("sessions_ended_total", "Sessions that ended, by reason. Drained sessions were asked to reconnect to another bridge.",
+			"code", closeCodeLabels...),
+		sessionAge: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Namespace: "fairlead",
 			Subsystem: "bridge",
 			Name:      "session_age_seconds",
 			Help:      "Duration of sessions that ended.",
 			Buckets:   []float64{1, 10, 60, 300, 900, 1800, 3600, 86400},
 		}),
-		relayed: prometheus.NewGauge(prometheus.GaugeOpts{
+		relayedStreams: prometheus.NewGauge(prometheus.GaugeOpts{
 			Namespace: "fairlead",
 			Subsystem: "bridge",
 			Name:      "relayed_streams",
 			Help:      "Agent streams that this bridge relays because the load balancer sent their session to another bridge.",
 		}),
-		attached: vec("attaches_total",
+		attaches: vec("attaches_total",
 			"Times that a session took over caching an account: continued (resumed from the previous state) or compared (full resync).", "how", "continued", "compared"),
-		groups: vec("comparisons_total",
+		comparisons: vec("comparisons_total",
 			"Comparisons of a kind's cached rows with the cluster, by result. With gave_up, the rows still differ.", "result", "agreed", "differed", "gave_up"),
 	}
 	if r != nil {
-		r.MustRegister(c.opened, c.ended, c.lasted, c.attached, c.groups, c.relayed)
+		r.MustRegister(c.sessionsOpened, c.sessionsEnded, c.sessionAge, c.attaches, c.comparisons, c.relayedStreams)
 	}
 	return c
 }
 
-func (c *counts) over(code string, age time.Duration) {
-	word := strings.ToLower(strings.TrimPrefix(code, "CODE_"))
+func (c *sessionMetrics) observeSessionEnd(code string, age time.Duration) {
+	label := strings.ToLower(strings.TrimPrefix(code, "CODE_"))
 	switch {
-	case word == "" || word == "unspecified":
-		word = "lost"
-	case !slices.Contains(endings, word):
-		word = "other"
+	case label == "" || label == "unspecified":
+		label = "lost"
+	case !slices.Contains(closeCodeLabels, label):
+		label = "other"
 	}
-	c.ended.WithLabelValues(word).Inc()
-	c.lasted.Observe(age.Seconds())
+	c.sessionsEnded.WithLabelValues(label).Inc()
+	c.sessionAge.Observe(age.Seconds())
 }
 
-func (c *counts) note(n link.Note) {
+func (c *sessionMetrics) observeNote(n link.Note) {
 	switch n.What {
 	case link.NoteAttached:
-		c.attached.WithLabelValues("compared").Inc()
+		c.attaches.WithLabelValues("compared").Inc()
 	case link.NoteContinued:
-		c.attached.WithLabelValues("continued").Inc()
+		c.attaches.WithLabelValues("continued").Inc()
 	case link.NoteDiffers:
-		c.groups.WithLabelValues("differed").Inc()
+		c.comparisons.WithLabelValues("differed").Inc()
 	case link.NoteGaveUp:
-		c.groups.WithLabelValues("gave_up").Inc()
+		c.comparisons.WithLabelValues("gave_up").Inc()
 	case link.NoteChecked:
 		if n.Reason == "agreed" {
-			c.groups.WithLabelValues("agreed").Inc()
+			c.comparisons.WithLabelValues("agreed").Inc()
 		}
 	default: // not counted
 	}
 }
 
 // leastMeasured is the shortest time between two texts of metrics of one session that are read.
-const leastMeasured = 500 * time.Millisecond
+const minMetricsInterval = 500 * time.Millisecond
 
 // measured takes the agent's metrics. It is called by the session's reader alone.
-func (e *session) measured(text []byte) {
-	cfg := &e.service.cfg
+func (sess *session) storeAgentMetrics(text []byte) {
+	cfg := &sess.service.cfg
 	now := time.Now()
-	if cfg.Forwarded == nil || cfg.MetricsInterval == 0 || now.Sub(e.measuredAt) < leastMeasured || e.name() == "" {
+	if cfg.AgentMetrics == nil || cfg.MetricsInterval == 0 || now.Sub(sess.lastMetricsAt) < minMetricsInterval ||
+		sess.agentName() == "" {
 		return
 	}
-	e.measuredAt = now
-	if err := cfg.Forwarded.Put(agentmetrics.Agent{
-		Session:  e.id,
-		Name:     e.name(),
-		Identity: e.identity.ID(),
-	}, text); err != nil && !e.unmeasured {
-		e.unmeasured = true
-		e.log.Warn("dropped agent metrics", "agent", e.name(), "reason", err.Error())
+	sess.lastMetricsAt = now
+	if err := cfg.AgentMetrics.Put(agentmetrics.Agent{
+		Session:  sess.id,
+		Name:     sess.agentName(),
+		Identity: sess.identity.ID(),
+	}, text); err != nil && !sess.metricsDropLogged {
+		sess.metricsDropLogged = true
+		sess.log.Warn("dropped agent metrics", "agent", sess.agentName(), "reason", err.Error())
 	}
 }

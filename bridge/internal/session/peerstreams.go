@@ -37,27 +37,27 @@ func (p peerStreams) Operations(stream peerv1.StreamService_OperationsServer) er
 
 // Drain implements the service.
 func (p peerStreams) Drain(ctx context.Context, _ *peerv1.DrainRequest) (*peerv1.DrainResponse, error) {
-	secret := one(ctx, secretMetadata)
+	secret := metadataValue(ctx, secretMetadata)
 	p.service.mu.Lock()
-	e := p.service.bySecret[secret]
+	sess := p.service.bySecret[secret]
 	p.service.mu.Unlock()
-	if e == nil {
+	if sess == nil {
 		return nil, errNoSession
 	}
-	e.drain(nil, "a bridge that relays the agent's streams is shutting down")
+	sess.drain(nil, "a bridge that relays the agent's streams is shutting down")
 	return &peerv1.DrainResponse{}, nil
 }
 
 func serveRelayed[Up, Down any](s *Service, stream grpc.BidiStreamingServer[Up, Down],
 	kind streamKind[Up, Down]) error {
-	e, err := s.claim(one(stream.Context(), secretMetadata), kind.isOpen)
+	sess, err := s.claimStream(metadataValue(stream.Context(), secretMetadata), kind.isOpen)
 	if err != nil {
 		return err
 	}
-	defer s.readers.Done()
+	defer s.streamWG.Done()
 	if err := stream.SendHeader(metadata.Pairs(acceptedMetadata, "true")); err != nil {
-		e.cancel() // The stream cannot be opened again.
+		sess.cancel() // The stream cannot be opened again.
 		return err
 	}
-	return kind.serve(e, stream)
+	return kind.serve(sess, stream)
 }

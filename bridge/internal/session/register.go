@@ -12,7 +12,7 @@ import (
 	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
 )
 
-var errPacked = status.Error(codes.Unimplemented, "compressed enrollment requests are not supported")
+var errCompressedEnrollment = status.Error(codes.Unimplemented, "compressed enrollment requests are not supported")
 
 // Register has a server serve agents. Whoever reaches the port may call Enrol, and gRPC reads the request before
 // anybody can ask who sent it. A compressed one of some hundred bytes may unpack to megabytes, so it is refused unread;
@@ -24,9 +24,9 @@ func (s *Service) Register(server grpc.ServiceRegistrar) {
 		serve := service.Methods[i].Handler
 		service.Methods[i].Handler = func(srv any, ctx context.Context, read func(any) error,
 			interceptor grpc.UnaryServerInterceptor) (any, error) {
-			if compressed(ctx) {
-				s.refused(refusedEnrolment, remote(ctx), errPacked)
-				return nil, errPacked
+			if isCompressed(ctx) {
+				s.recordRejection(rejectedEnrollment, remoteAddr(ctx), errCompressedEnrollment)
+				return nil, errCompressedEnrollment
 			}
 			return serve(srv, ctx, read, interceptor)
 		}
@@ -37,7 +37,7 @@ func (s *Service) Register(server grpc.ServiceRegistrar) {
 
 // compressed tells whether a call's header says that its messages are. gRPC's interface does not have the method, its
 // streams do; one without it counts as compressed, so that an update of gRPC cannot open the door unnoticed.
-func compressed(ctx context.Context) bool {
+func isCompressed(ctx context.Context) bool {
 	stream, ok := grpc.ServerTransportStreamFromContext(ctx).(interface{ RecvCompress() string })
 	return !ok || stream.RecvCompress() != "" && stream.RecvCompress() != encoding.Identity
 }

@@ -106,7 +106,7 @@ func TestACompressedEnrolmentIsRefusedBeforeItIsUnpacked(t *testing.T) {
 func TestAHundredProofsThatUnpackToMegabytesAtOnceAreRefusedBeforeTheyAreUnpacked(t *testing.T) {
 	certificate := selfSigned(t)
 	registry, log := accounts.New(accounts.Options{}), slog.New(slog.DiscardHandler)
-	s := New(Config{Accounts: registry, Log: log, Prover: func() (*tls.Certificate, error) {
+	s := New(Config{Accounts: registry, Log: log, ProofCertificate: func() (*tls.Certificate, error) {
 		return certificate, nil
 	}})
 	long := &linkv1.SessionUp{Frame: &linkv1.SessionUp_Proof{Proof: &linkv1.Proof{Signature: make([]byte, 4<<20)}}}
@@ -149,11 +149,11 @@ func proves(t *testing.T, client agentv1.AgentServiceClient) error {
 func TestAProofThatIsNoneIsRefusedByWhatIsWrongWithIt(t *testing.T) {
 	certificate := selfSigned(t)
 	registry, log := accounts.New(accounts.Options{}), slog.New(slog.DiscardHandler)
-	s := New(Config{Accounts: registry, Log: log, Prover: func() (*tls.Certificate, error) {
+	s := New(Config{Accounts: registry, Log: log, ProofCertificate: func() (*tls.Certificate, error) {
 		return certificate, nil
 	}})
 	for want, says := range map[string]packed{
-		"exceeds the limit":                    make(packed, unidentifiedBytes+1),
+		"exceeds the limit":                    make(packed, maxUnauthenticatedBytes+1),
 		"cannot decompress the identity proof": packed("no zstd"),
 		"did not answer it":                    pack(t, &linkv1.SessionUp{}),
 		"cannot read the identity proof:":      squeeze(t, []byte{0xff}),

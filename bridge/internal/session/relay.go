@@ -82,17 +82,17 @@ func relayStream[Up, Down any](s *Service, agent grpc.BidiStreamingServer[Up, Do
 		return err
 	}
 	defer peer.release()
-	s.unidentified.know(ctx)
-	s.counts.relayed.Inc()
-	defer s.counts.relayed.Dec()
+	s.unauthenticated.markAuthenticated(ctx)
+	s.metrics.relayedStreams.Inc()
+	defer s.metrics.relayedStreams.Dec()
 
 	// Both goroutines can be blocked on the agent's stream, which ends only when this handler returns.
-	s.readers.Go(func() {
+	s.streamWG.Go(func() {
 		if err := copyUp(agent, peer); err != nil {
 			cancel(err)
 		}
 	})
-	s.readers.Go(func() { cancel(copyDown(agent, peer, cancel)) })
+	s.streamWG.Go(func() { cancel(copyDown(agent, peer, cancel)) })
 	select {
 	case <-ctx.Done():
 	case <-r.drain:
@@ -133,7 +133,7 @@ func openUpstream[Up, Down any](ctx context.Context, cancel context.CancelCauseF
 	var err error
 	for {
 		others := s.cfg.Directory.Others()
-		if i := slices.IndexFunc(others, func(b store.Bridge) bool { return routeOf(b.Name) == route }); i < 0 {
+		if i := slices.IndexFunc(others, func(b store.Bridge) bool { return routeForBridge(b.Name) == route }); i < 0 {
 			err = errUnknownBridge
 		} else {
 			bridge = others[i]
@@ -156,8 +156,8 @@ func openUpstream[Up, Down any](ctx context.Context, cancel context.CancelCauseF
 	case code == codes.Unimplemented:
 		reason = errPeerOutdated
 	}
-	s.refusals.WithLabelValues(refusedStream).Inc()
-	s.cfg.Log.Warn("agent rejected", "what", refusedStream, "remote", remote(ctx), "reason", reason.Error(),
+	s.rejections.WithLabelValues(rejectedStream).Inc()
+	s.cfg.Log.Warn("agent rejected", "what", rejectedStream, "remote", remoteAddr(ctx), "reason", reason.Error(),
 		"bridge", bridge.Name, "address", bridge.Address, "error", err.Error())
 	return nil, reason
 }

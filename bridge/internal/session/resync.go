@@ -14,62 +14,62 @@ import (
 )
 
 // Resynced is how the comparison of a group ended that a person asked for.
-type Resynced struct {
+type ResyncResult struct {
 	Group            cats.Group
 	Differed, GaveUp bool
 }
 
 // Errors of Resync.
 var (
-	ErrNotHere   = errors.New("no session on this bridge is caching the account")
-	ErrNoKind    = errors.New("no resources of that kind are cached")
-	ErrDetached  = errors.New("the resync was interrupted because the account was detached; a full resync starts when the account is attached again")
-	errUnderWay  = errors.New("a resync of the account is already in progress")
-	errNotInTime = errors.New("the resync timed out")
+	ErrNotAttached      = errors.New("no session on this bridge is caching the account")
+	ErrKindNotCached    = errors.New("no resources of that kind are cached")
+	ErrDetached         = errors.New("the resync was interrupted because the account was detached; a full resync starts when the account is attached again")
+	errResyncInProgress = errors.New("a resync of the account is already in progress")
+	errResyncTimeout    = errors.New("the resync timed out")
 )
 
 // resync is a comparison that somebody waits for.
-type resync struct {
-	pending map[cats.Group]*Resynced
-	result  []*Resynced
-	ended   chan struct{}
+type resyncRequest struct {
+	pending map[cats.Group]*ResyncResult
+	results []*ResyncResult
+	done    chan struct{}
 	err     error
 }
 
 // Resync compares what is cached of an account with its agent's records, of one kind or of all (""), the stored bodies
 // included, and waits until all of it agrees or was given up.
-func (s *Service) Resync(ctx context.Context, account, kind string) ([]Resynced, error) {
+func (s *Service) Resync(ctx context.Context, account, kind string) ([]ResyncResult, error) {
 	s.mu.Lock()
-	e := s.holders[account]
+	sess := s.holders[account]
 	s.mu.Unlock()
-	if e == nil {
-		return nil, ErrNotHere
+	if sess == nil {
+		return nil, ErrNotAttached
 	}
-	r, err := e.beginResync(account, kind)
+	r, err := sess.beginResync(account, kind)
 	if err != nil {
 		return nil, err
 	}
 	select {
-	case <-r.ended:
-	case <-e.ctx.Done():
-		e.endResync(account, r, ErrDetached)
+	case <-r.done:
+	case <-sess.ctx.Done():
+		sess.endResync(account, r, ErrDetached)
 	case <-ctx.Done():
-		e.endResync(account, r, errNotInTime)
+		sess.endResync(account, r, errResyncTimeout)
 	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	var list []Resynced
-	for _, g := range r.result {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	var list []ResyncResult
+	for _, g := range r.results {
 		list = append(list, *g)
 	}
-	if errors.Is(r.err, errNotInTime) {
+	if errors.Is(r.err, errResyncTimeout) {
 		return list, fmt.Errorf("%w with %d cache groups pending, including %s; check that the agent is watching them", r.err, len(r.pending),
 			firstGroup(r.pending))
 	}
 	return list, r.err
 }
 
-func firstGroup(pending map[cats.Group]*Resynced) string {
+func firstGroup(pending map[cats.Group]*ResyncResult) string {
 	names := make([]string, 0, len(pending))
 	for g := range pending {
 		names = append(names, groupName(catslink.Group(g)))
@@ -78,51 +78,51 @@ func firstGroup(pending map[cats.Group]*Resynced) string {
 	return names[0]
 }
 
-func (e *session) beginResync(account, kind string) (r *resync, err error) {
-	e.step(func(now time.Time) {
-		if e.resyncs[account] != nil {
-			err = errUnderWay
+func (sess *session) beginResync(account, kind string) (r *resyncRequest, err error) {
+	sess.step(func(now time.Time) {
+		if sess.resyncs[account] != nil {
+			err = errResyncInProgress
 			return
 		}
-		if e.epochs[account] == 0 {
-			err = ErrNotHere
+		if sess.epochs[account] == 0 {
+			err = ErrNotAttached
 			return
 		}
-		groups := e.core.Recheck(now, account, kind)
+		groups := sess.machine.Recheck(now, account, kind)
 		if len(groups) == 0 {
-			err = ErrNoKind
+			err = ErrKindNotCached
 			return
 		}
-		r = &resync{pending: map[cats.Group]*Resynced{}, ended: make(chan struct{})}
+		r = &resyncRequest{pending: map[cats.Group]*ResyncResult{}, done: make(chan struct{})}
 		for _, g := range groups {
 			key := catslink.CatsGroup(g)
-			r.pending[key] = &Resynced{Group: key}
+			r.pending[key] = &ResyncResult{Group: key}
 		}
-		e.resyncs[account] = r
+		sess.resyncs[account] = r
 	})
 	return r, err
 }
 
-func (e *session) endResync(account string, r *resync, err error) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.resyncs[account] == r {
-		e.finishResync(account, err)
+func (sess *session) endResync(account string, r *resyncRequest, err error) {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	if sess.resyncs[account] == r {
+		sess.finishResync(account, err)
 	}
 }
 
 // finishResync ends an account's resync, if there is one. The lock is held.
-func (e *session) finishResync(account string, err error) {
-	if r := e.resyncs[account]; r != nil {
-		delete(e.resyncs, account)
+func (sess *session) finishResync(account string, err error) {
+	if r := sess.resyncs[account]; r != nil {
+		delete(sess.resyncs, account)
 		r.err = err
-		close(r.ended)
+		close(r.done)
 	}
 }
 
 // resyncNote follows an account's resync. The lock is held.
-func (e *session) resyncNote(n link.Note) {
-	r := e.resyncs[n.Account]
+func (sess *session) updateResync(n link.Note) {
+	r := sess.resyncs[n.Account]
 	if r == nil {
 		return
 	}
@@ -130,15 +130,15 @@ func (e *session) resyncNote(n link.Note) {
 	g := r.pending[key]
 	switch {
 	case n.What == link.NoteDetached || n.What == link.NoteWithdrawn:
-		e.finishResync(n.Account, ErrDetached)
+		sess.finishResync(n.Account, ErrDetached)
 	case g == nil:
 	case n.What == link.NoteDiffers:
 		g.Differed = true
 	case n.What == link.NoteChecked:
 		g.GaveUp = n.Reason != "agreed"
-		r.result = append(r.result, g)
+		r.results = append(r.results, g)
 		if delete(r.pending, key); len(r.pending) == 0 {
-			e.finishResync(n.Account, nil)
+			sess.finishResync(n.Account, nil)
 		}
 	}
 }
@@ -146,10 +146,10 @@ func (e *session) resyncNote(n link.Note) {
 // look is how closely a digest has to look at what the rows hold: at all of them if somebody asked for it. The first
 // comparison of a group mostly follows rows that were written a moment ago, and a start has enough to do; checks come
 // soon.
-func (e *session) look(act link.ReadDigest) cache.Look {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	r := e.resyncs[act.Account]
+func (sess *session) digestDepth(act link.ReadDigest) cache.Look {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	r := sess.resyncs[act.Account]
 	switch {
 	case r != nil && r.pending[catslink.CatsGroup(act.Group)] != nil:
 		return cache.AtRows

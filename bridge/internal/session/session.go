@@ -28,94 +28,95 @@ import (
 
 // session is one agent's session.
 type session struct {
-	service  *Service
-	id       string
-	secret   string
-	identity identity.Identity
-	remote   string
-	since    time.Time
-	stream   agentv1.AgentService_SessionServer
-	log      *slog.Logger
+	service   *Service
+	id        string
+	secret    string
+	identity  identity.Identity
+	remote    string
+	startedAt time.Time
+	stream    agentv1.AgentService_SessionServer
+	log       *slog.Logger
 
 	ctx    context.Context
 	cancel context.CancelFunc
 	// ended is closed when run has returned.
-	ended chan struct{}
+	done chan struct{}
 
 	wakeSession, wakeInventory chan struct{}
 	// acts does what the machine asks for, tells what others are to know. Sessions are many, and most have nothing to
 	// do.
-	acts, tells *wake.Errand
-	actor       *actor
+	actorWorker, notifierWorker *wake.Errand
+	actor                       *actor
 
-	mu   sync.Mutex
-	core *link.Bridge
+	mu      sync.Mutex
+	machine *link.Bridge
 	// work is what the actor has still to do, notes what goes to others; hangup is set when the machine has ended the
 	// session.
-	work  []link.Action
-	notes []link.Note
+	actions []link.Action
+	notes   []link.Note
 	// unassigned is what the agent said about dynamic accounts, to be told.
 	unassigned []*linkv1.Assigned
 	hangup     *link.Hangup
 	// facts are the latest of each account whose facts wait to be stored or are being stored (nil: nothing newer).
 	// unsaved are those that the database did not take.
-	facts   map[string]*linkv1.Facts
-	unsaved map[string]bool
+	facts        map[string]*linkv1.Facts
+	unsavedFacts map[string]bool
 	// stands are the accounts that it stands by for, grants the epochs of holders that it may take one from,
 	// attachedOnce those that it had.
-	stands       map[string]bool
+	standby      map[string]bool
 	grants       map[string]uint64
-	attachedOnce map[string]bool
+	everAttached map[string]bool
 	// draining: its agent goes elsewhere, or ends. goodbye: it ends.
-	draining, goodbye bool
-	agent             *linkv1.Agent
-	greeted           bool
+	draining, agentStopping bool
+	agent                   *linkv1.Agent
+	helloHandled            bool
 	// judged tells for each declared account whether it was released when the registry answered.
-	judged map[string]bool
+	declared map[string]bool
 	// epochs of attached accounts, and the resyncs of theirs that somebody waits for.
 	epochs  map[string]uint64
-	resyncs map[string]*resync
+	resyncs map[string]*resyncRequest
 	// groups tells for each account which of its groups agree.
-	groups   map[string]map[cats.Group]bool
-	accounts map[string]bool
+	groupsInSync map[string]map[cats.Group]bool
+	accounts     map[string]bool
 	// measuredAt is when metrics of the agent were taken last, unmeasured that the log knows of some that were not; the
 	// reader's.
-	measuredAt     time.Time
-	unmeasured     bool
-	inventoryOpen  bool
-	operationsOpen bool
+	lastMetricsAt     time.Time
+	metricsDropLogged bool
+	inventoryOpen     bool
+	operationsOpen    bool
 }
 
 func newSession(s *Service, stream agentv1.AgentService_SessionServer, id identity.Identity) (*session, error) {
-	e := &session{
+	sess := &session{
 		service:       s,
 		id:            newSecret()[:12],
 		secret:        newSecret() + routeSeparator + s.route,
 		identity:      id,
-		remote:        remote(stream.Context()),
-		since:         time.Now(),
+		remote:        remoteAddr(stream.Context()),
+		startedAt:     time.Now(),
 		stream:        stream,
-		ended:         make(chan struct{}),
+		done:          make(chan struct{}),
 		accounts:      map[string]bool{},
-		groups:        map[string]map[cats.Group]bool{},
+		groupsInSync:  map[string]map[cats.Group]bool{},
 		facts:         map[string]*linkv1.Facts{},
-		unsaved:       map[string]bool{},
-		stands:        map[string]bool{},
+		unsavedFacts:  map[string]bool{},
+		standby:       map[string]bool{},
 		grants:        map[string]uint64{},
-		attachedOnce:  map[string]bool{},
+		everAttached:  map[string]bool{},
 		epochs:        map[string]uint64{},
-		resyncs:       map[string]*resync{},
+		resyncs:       map[string]*resyncRequest{},
 		wakeSession:   make(chan struct{}, 1),
 		wakeInventory: make(chan struct{}, 1),
 	}
-	e.actor = newActor(e)
-	e.acts, e.tells = &wake.Errand{Do: e.actor.run}, &wake.Errand{Do: (&notes{session: e}).run}
-	e.log = s.cfg.Log.With("session", e.id)
-	e.ctx, e.cancel = context.WithCancel(stream.Context())
-	core, err := link.NewBridge(e.since, link.BridgeConfig{
+	sess.actor = newActor(sess)
+	sess.actorWorker, sess.notifierWorker = &wake.Errand{Do: sess.actor.run},
+		&wake.Errand{Do: (&notifier{session: sess}).run}
+	sess.log = s.cfg.Log.With("session", sess.id)
+	sess.ctx, sess.cancel = context.WithCancel(stream.Context())
+	core, err := link.NewBridge(sess.startedAt, link.BridgeConfig{
 		Bridge:          s.cfg.Bridge,
-		Session:         e.id,
-		Secret:          e.secret,
+		Session:         sess.id,
+		Secret:          sess.secret,
 		Format:          cats.Format,
 		OldestFormat:    cats.OldestFormat,
 		Rand:            mathrand.New(mathrand.NewPCG(mathrand.Uint64(), mathrand.Uint64())),
@@ -123,13 +124,13 @@ func newSession(s *Service, stream agentv1.AgentService_SessionServer, id identi
 		CheckInterval:   s.cfg.CheckInterval,
 		Overseen:        []string{string(cats.Applications)},
 		MetricsInterval: s.cfg.MetricsInterval,
-		Heartbeat:       s.cfg.Heartbeat,
-		Age:             s.cfg.Age,
-		MaximumBody:     s.cfg.MaximumBody,
-		Share:           s.window,
+		Heartbeat:       s.cfg.HeartbeatInterval,
+		Age:             s.cfg.MaxSessionAge,
+		MaximumBody:     s.cfg.MaxBodyBytes,
+		Share:           s.windowBytes,
 	})
-	e.core = core
-	return e, err
+	sess.machine = core
+	return sess, err
 }
 
 // linkID is the key of a link within its group, as cats has it.
@@ -138,123 +139,123 @@ func linkID(account string, l *linkv1.Link) string {
 }
 
 // run owns the session until it is over.
-func (e *session) run() error {
-	defer close(e.ended)
-	defer e.cancel()
-	e.service.clock.start(e)
-	e.service.readers.Go(e.read)
-	err := e.write()
-	e.cancel()
-	e.service.clock.stop(e)
-	e.acts.End()
-	e.actor.calls.Wait()
-	e.step(func(now time.Time) { e.core.Lost(now, "the session stream was closed") })
-	e.tells.End()
-	e.leave()
+func (sess *session) run() error {
+	defer close(sess.done)
+	defer sess.cancel()
+	sess.service.clock.add(sess)
+	sess.service.streamWG.Go(sess.readLoop)
+	err := sess.writeLoop()
+	sess.cancel()
+	sess.service.clock.remove(sess)
+	sess.actorWorker.End()
+	sess.actor.wg.Wait()
+	sess.step(func(now time.Time) { sess.machine.Lost(now, "the session stream was closed") })
+	sess.notifierWorker.End()
+	sess.cleanUp()
 	return err
 }
 
 // lastWords is how long the agent may take to read what the session says last.
-const lastWords = 2 * time.Second
+const closeTimeout = 2 * time.Second
 
 // whileOpen sends frames of a session's stream as send does. When the session is over, an agent that does not read
 // holds it up no longer: the stream ends with the call that sends, and then the sending does. Each frame has a
 // goroutine for it, so that a session that says nothing has none.
-func whileOpen[F any](e *session, send func(*F) error) func(*F) error {
-	send = timed(e.service.counts.loops.writer, send)
+func withCloseTimeout[F any](sess *session, send func(*F) error) func(*F) error {
+	send = timedSend(sess.service.metrics.loops.writer, send)
 	return func(frame *F) error {
 		sent := make(chan error, 1)
-		e.service.readers.Go(func() { sent <- send(frame) })
+		sess.service.streamWG.Go(func() { sent <- send(frame) })
 		select {
 		case err := <-sent:
 			return err
-		case <-e.ctx.Done():
+		case <-sess.ctx.Done():
 		}
 		select {
 		case err := <-sent:
 			return err
-		case <-time.After(lastWords):
+		case <-time.After(closeTimeout):
 			return status.Error(codes.Unavailable, "the session has ended")
 		}
 	}
 }
 
 // leave takes the session out of routing. A newer session of the same agent has its own entries.
-func (e *session) leave() {
-	e.service.cfg.Router.Lost(e.id)
-	if d := e.service.cfg.Dynamic; d != nil {
-		d.Left(e.id)
+func (sess *session) cleanUp() {
+	sess.service.cfg.Router.Lost(sess.id)
+	if d := sess.service.cfg.Dynamic; d != nil {
+		d.Left(sess.id)
 	}
-	if r := e.service.cfg.Refused; r != nil {
-		r.Left(e.id)
+	if r := sess.service.cfg.Rejected; r != nil {
+		r.Left(sess.id)
 	}
-	e.mu.Lock()
-	accounts, goodbye := e.accounts, e.goodbye
-	e.accounts = map[string]bool{}
-	e.mu.Unlock()
-	e.service.cfg.Directory.Lost(e.id)
-	if goodbye {
-		e.service.readers.Go(func() { e.vacate(slices.Collect(maps.Keys(accounts))) })
+	sess.mu.Lock()
+	accounts, stopping := sess.accounts, sess.agentStopping
+	sess.accounts = map[string]bool{}
+	sess.mu.Unlock()
+	sess.service.cfg.Directory.Lost(sess.id)
+	if stopping {
+		sess.service.streamWG.Go(func() { sess.vacate(slices.Collect(maps.Keys(accounts))) })
 	}
-	code, reason := e.why()
-	e.service.counts.over(code, time.Since(e.since))
-	if f := e.service.cfg.Forwarded; f != nil {
-		f.Unassign(e.id)
+	code, reason := sess.closeReason()
+	sess.service.metrics.observeSessionEnd(code, time.Since(sess.startedAt))
+	if f := sess.service.cfg.AgentMetrics; f != nil {
+		f.Unassign(sess.id)
 	}
 	if code == linkv1.Close_CODE_PROTOCOL.String() {
-		e.service.refusals.WithLabelValues(refusedProtocol).Inc()
+		sess.service.rejections.WithLabelValues(rejectedProtocol).Inc()
 	}
-	e.log.Info("session ended", "agent", e.name(), "accounts", len(accounts),
-		"age", time.Since(e.since).Round(time.Second).String(), "code", code, "reason", reason)
+	sess.log.Info("session ended", "agent", sess.agentName(), "accounts", len(accounts),
+		"age", time.Since(sess.startedAt).Round(time.Second).String(), "code", code, "reason", reason)
 }
 
 // drain sends the agent to other bridges, the best first, or to what it is configured with.
-func (e *session) drain(to []string, reason string) {
-	e.step(func(now time.Time) { e.core.Drain(now, to, reason) })
+func (sess *session) drain(to []string, reason string) {
+	sess.step(func(now time.Time) { sess.machine.Drain(now, to, reason) })
 }
 
 // described is the agent as it said Hello.
-func (e *session) described() *linkv1.Agent {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.agent
+func (sess *session) agentInfo() *linkv1.Agent {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return sess.agent
 }
 
-func (e *session) instance() string {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.agent.GetInstance()
+func (sess *session) instanceID() string {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return sess.agent.GetInstance()
 }
 
 // process names the agent's process as the bridge knows it: its word for itself, and who it has proven to be. By the
 // word alone another agent could pass for it, and get its operations.
-func (e *session) process() string {
-	proven := sha256.Sum256([]byte(e.identity.Subject()))
-	word := e.instance()
-	if !plain.MatchString(word) {
-		sum := sha256.Sum256([]byte(word))
-		word = hex.EncodeToString(sum[:16])
+func (sess *session) process() string {
+	subjectHash := sha256.Sum256([]byte(sess.identity.Subject()))
+	instanceID := sess.instanceID()
+	if !safeInstanceID.MatchString(instanceID) {
+		sum := sha256.Sum256([]byte(instanceID))
+		instanceID = hex.EncodeToString(sum[:16])
 	}
-	return word + "." + hex.EncodeToString(proven[:16])
+	return instanceID + "." + hex.EncodeToString(subjectHash[:16])
 }
 
 // plain is a word that people can be shown, and that is no longer than what an agent says.
-var plain = regexp.MustCompile(`^[0-9A-Za-z-]{1,64}$`)
+var safeInstanceID = regexp.MustCompile(`^[0-9A-Za-z-]{1,64}$`)
 
-func (e *session) name() string {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.agent.GetName()
+func (sess *session) agentName() string {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return sess.agent.GetName()
 }
 
-func (e *session) kinds(account string) (live, pending []string) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
+func (sess *session) kinds(account string) (live, pending []string) {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
 	complete := map[string]bool{}
-	for group, agrees := range e.groups[account] {
+	for group, inSync := range sess.groupsInSync[account] {
 		t := string(group.Type)
 		before, known := complete[t]
-		complete[t] = agrees && (before || !known)
+		complete[t] = inSync && (before || !known)
 	}
 	for t, all := range complete {
 		if all {
@@ -268,19 +269,19 @@ func (e *session) kinds(account string) (live, pending []string) {
 	return live, pending
 }
 
-func (e *session) info() (Info, bool) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
+func (sess *session) info() (Info, bool) {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
 	// one that is too old is on its way out: TurnedAway
-	if e.agent == nil || link.Capability(e.agent.GetCapability()) < link.Oldest {
+	if sess.agent == nil || link.Capability(sess.agent.GetCapability()) < link.Oldest {
 		return Info{}, false
 	}
-	i := Info{Session: e.id, Remote: e.remote, Agent: e.agent, Since: e.since}
-	i.Accounts = slices.Sorted(maps.Keys(e.accounts))
+	i := Info{Session: sess.id, Remote: sess.remote, Agent: sess.agent, StartedAt: sess.startedAt}
+	i.Accounts = slices.Sorted(maps.Keys(sess.accounts))
 	return i, true
 }
 
-func remote(ctx context.Context) string {
+func remoteAddr(ctx context.Context) string {
 	if p, ok := peer.FromContext(ctx); ok {
 		return p.Addr.String()
 	}

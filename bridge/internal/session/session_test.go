@@ -39,7 +39,7 @@ func TestSessionsOnARealServer(t *testing.T) {
 		{"an account that is withdrawn is handed over and no longer routed", withdrawn},
 		{"a revoked token ends its sessions", revoked},
 		{"a bridge that drains sends its agents away and lets nobody in", drained},
-		{"a session that an agent leaves when it is asked to is drained, one that breaks is lost", endings},
+		{"a session that an agent leaves when it is asked to is drained, one that breaks is lost", closeCodeLabels},
 		{"sessions begin at a limited rate, and those beyond it are told to come later", rush},
 		{"facts of an account do not overtake each other, and are stored later if the database is away", facts},
 		{"an agent that does not read holds up nothing", deaf},
@@ -285,7 +285,7 @@ func drained(t *testing.T, d *storetest.DB) {
 	_ = stubborn.over()
 }
 
-func endings(t *testing.T, d *storetest.DB) {
+func closeCodeLabels(t *testing.T, d *storetest.DB) {
 	w := newWorld(t, d, "b", cache.Options{})
 	want := func(how string) {
 		t.Helper()

@@ -18,176 +18,179 @@ import (
 
 const (
 	// shareInterval is how often plans are made while sessions stand by.
-	shareInterval = 2 * time.Second
+	assignInterval = 2 * time.Second
 	// strayed is how long a vacant account waits for the replica that the plan gives it to, before any that stands by
 	// may have it.
-	strayed = 5 * time.Second
+	fallbackDelay = 5 * time.Second
 	// forgotten is after how long a process that has gone and comes again is a new one.
-	forgotten = time.Minute
+	processRetention = time.Minute
 )
 
 // sharing is what plans need to know of the past. It belongs to Service.share.
-type sharing struct {
-	s *Service
+type assigner struct {
+	service *Service
 	// vacant accounts have a holder that is not there; since when.
-	vacant map[string]time.Time
+	vacantSince map[string]time.Time
 	// serving is who serves what at that generation of the directory, as it still was at looked.
-	serving    map[string][]*store.Agent
-	generation uint64
-	looked     time.Time
+	serving     map[string][]*store.Agent
+	generation  uint64
+	refreshedAt time.Time
 	// first is when processes were seen first, gone when those were seen last that have gone.
-	first, gone map[string]time.Time
+	firstSeen, lastSeen map[string]time.Time
 }
 
 // share makes plans and does this bridge's part of them until ctx ends.
-func (s *Service) share(ctx context.Context) {
-	h := &sharing{s: s, vacant: map[string]time.Time{}, first: map[string]time.Time{}, gone: map[string]time.Time{}}
-	ticker := time.NewTicker(min(s.cfg.CheckInterval, shareInterval))
+func (s *Service) runAssigner(ctx context.Context) {
+	as := &assigner{service: s, vacantSince: map[string]time.Time{}, firstSeen: map[string]time.Time{},
+		lastSeen: map[string]time.Time{}}
+	ticker := time.NewTicker(min(s.cfg.CheckInterval, assignInterval))
 	defer ticker.Stop()
 	for {
 		var due <-chan time.Time
-		if wait := h.pass(ctx, time.Now()); wait > 0 {
+		if wait := as.reconcile(ctx, time.Now()); wait > 0 {
 			due = time.After(wait)
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-		case <-s.wakeShare:
+		case <-s.wakeAssigner:
 		case <-due:
 		}
 	}
 }
 
 // pass makes a plan and has it done. It returns when the next one is due before its turn; 0: none is.
-func (h *sharing) pass(ctx context.Context, now time.Time) (wait time.Duration) {
-	h.look(now)
-	serving := h.serving
-	for account := range h.vacant {
+func (as *assigner) reconcile(ctx context.Context, now time.Time) (wait time.Duration) {
+	as.refreshServing(now)
+	serving := as.serving
+	for account := range as.vacantSince {
 		if len(serving[account]) == 0 {
-			delete(h.vacant, account)
+			delete(as.vacantSince, account)
 		}
 	}
-	standing := h.s.standing()
-	for account := range standing {
-		if h.s.rests(account) != "" {
-			delete(standing, account)
+	standby := as.service.standbySessions()
+	for account := range standby {
+		if as.service.pauseReason(account) != "" {
+			delete(standby, account)
 		}
 	}
-	if len(standing) == 0 {
+	if len(standby) == 0 {
 		return 0
 	}
-	fences, err := h.s.cfg.Fences.Fences(ctx)
+	fences, err := as.service.cfg.Fences.Fences(ctx)
 	if err != nil {
 		return 0 // nothing moves while the database cannot be asked
 	}
-	var known []replicas.Account
+	var planInput []replicas.Account
 	for account, sessions := range serving {
-		a := replicas.Account{Name: account, Replicas: instances(sessions), Holder: fences[account].Holder}
+		a := replicas.Account{Name: account, Replicas: instanceIDs(sessions), Holder: fences[account].Holder}
 		if slices.Contains(a.Replicas, a.Holder) {
-			delete(h.vacant, account)
-		} else if left := h.vacancy(a, now); left > 0 {
-			wait = max(wait, left)
+			delete(as.vacantSince, account)
+		} else if remaining := as.remainingGrace(a, now); remaining > 0 {
+			wait = max(wait, remaining)
 			a.Reserved = true
 		}
-		known = append(known, a)
+		planInput = append(planInput, a)
 	}
-	plan := replicas.Plan(known, func(instance string) bool { return now.Sub(h.first[instance]) >= h.s.cfg.Settle })
+	plan := replicas.Plan(planInput, func(instance string) bool {
+		return now.Sub(as.firstSeen[instance]) >= as.service.cfg.SettleDelay
+	})
 	for _, m := range plan {
-		for _, e := range standing[m.Account] {
-			if e.instance() == m.To {
-				over := fences[m.Account].Epoch
+		for _, sess := range standby[m.Account] {
+			if sess.instanceID() == m.To {
+				displaceEpoch := fences[m.Account].Epoch
 				if m.From == "" {
-					over = 0 // the database knows whether that is so
+					displaceEpoch = 0 // the database knows whether that is so
 				}
-				h.give(e, fences[m.Account], m.Account, over)
-				delete(standing, m.Account)
+				as.assign(sess, fences[m.Account], m.Account, displaceEpoch)
+				delete(standby, m.Account)
 				break
 			}
 		}
 	}
-	h.rescue(standing, serving, fences, now)
+	as.assignOrphans(standby, serving, fences, now)
 	return wait
 }
 
 // look reads who serves what, if that has changed. Nothing changes for hours, and there are thousands.
-func (h *sharing) look(now time.Time) {
-	generation := h.s.cfg.Directory.Generation() // first: what changes after the list was made is seen next time
-	if h.serving == nil || generation != h.generation {
-		h.serving, h.generation = h.s.cfg.Directory.Serving(), generation
-		h.see(now)
+func (as *assigner) refreshServing(now time.Time) {
+	generation := as.service.cfg.Directory.Generation() // first: what changes after the list was made is seen next time
+	if as.serving == nil || generation != as.generation {
+		as.serving, as.generation = as.service.cfg.Directory.Serving(), generation
+		as.trackProcesses(now)
 	}
-	h.looked = now
+	as.refreshedAt = now
 }
 
 // see remembers which processes are there, and since when.
-func (h *sharing) see(now time.Time) {
-	there := map[string]bool{}
-	for _, sessions := range h.serving {
+func (as *assigner) trackProcesses(now time.Time) {
+	connected := map[string]bool{}
+	for _, sessions := range as.serving {
 		for _, s := range sessions {
-			there[s.Instance] = true
+			connected[s.Instance] = true
 		}
 	}
-	for instance := range h.first {
-		since, gone := h.gone[instance]
+	for instance := range as.firstSeen {
+		since, disconnected := as.lastSeen[instance]
 		switch {
-		case gone && now.Sub(since) > forgotten:
-			delete(h.first, instance)
-			delete(h.gone, instance)
-		case there[instance]:
-			delete(h.gone, instance)
-		case !gone:
-			h.gone[instance] = h.looked
+		case disconnected && now.Sub(since) > processRetention:
+			delete(as.firstSeen, instance)
+			delete(as.lastSeen, instance)
+		case connected[instance]:
+			delete(as.lastSeen, instance)
+		case !disconnected:
+			as.lastSeen[instance] = as.refreshedAt
 		}
 	}
-	for instance := range there {
-		if _, known := h.first[instance]; !known {
-			h.first[instance] = now
+	for instance := range connected {
+		if _, known := as.firstSeen[instance]; !known {
+			as.firstSeen[instance] = now
 		}
 	}
 }
 
 // vacancy is how long an account still waits for its holder: the same process goes on where it was, which anybody else
 // cannot.
-func (h *sharing) vacancy(a replicas.Account, now time.Time) time.Duration {
-	since, known := h.vacant[a.Name]
+func (as *assigner) remainingGrace(a replicas.Account, now time.Time) time.Duration {
+	since, known := as.vacantSince[a.Name]
 	if !known {
 		since = now
-		h.vacant[a.Name] = now
+		as.vacantSince[a.Name] = now
 	}
 	if a.Holder == "" {
 		return 0
 	}
-	return h.s.cfg.Grace - now.Sub(since)
+	return as.service.cfg.GracePeriod - now.Sub(since)
 }
 
 // rescue attaches what plans leave behind: vacant accounts whose replica did not take them, and those whose holder is
 // another session of the same process, which has gone.
-func (h *sharing) rescue(standing map[string][]*session, serving map[string][]*store.Agent,
+func (as *assigner) assignOrphans(standby map[string][]*session, serving map[string][]*store.Agent,
 	fences map[string]store.Fence, now time.Time) {
-	for account, sessions := range standing {
-		since, vacant := h.vacant[account]
-		for _, e := range sessions {
-			own := fences[account].Holder == e.instance() &&
+	for account, sessions := range standby {
+		since, vacant := as.vacantSince[account]
+		for _, sess := range sessions {
+			isHolder := fences[account].Holder == sess.instanceID() &&
 				!slices.ContainsFunc(serving[account], func(s *store.Agent) bool {
-					return s.Instance == e.instance() && s.Bridge != h.s.cfg.Bridge
+					return s.Instance == sess.instanceID() && s.Bridge != as.service.cfg.Bridge
 				})
-			if own || vacant && now.Sub(since) >= h.s.cfg.Grace+strayed {
-				h.give(e, fences[account], account, 0)
+			if isHolder || vacant && now.Sub(since) >= as.service.cfg.GracePeriod+fallbackDelay {
+				as.assign(sess, fences[account], account, 0)
 				break
 			}
 		}
 	}
 }
 
-func (h *sharing) give(e *session, fence store.Fence, account string, over uint64) {
-	e.log.Info("assigned the account's caching to an agent", "account", account, "agent", e.name(), "previous_holder",
+func (as *assigner) assign(sess *session, fence store.Fence, account string, displaceEpoch uint64) {
+	sess.log.Info("assigned the account's caching to an agent", "account", account, "agent", sess.agentName(), "previous_holder",
 		fence.Holder, "previous_epoch", fence.Epoch)
-	e.grant(account, over)
+	sess.grantAttach(account, displaceEpoch)
 }
 
 // instances are the processes of sessions.
-func instances(sessions []*store.Agent) []string {
+func instanceIDs(sessions []*store.Agent) []string {
 	list := make([]string, 0, len(sessions))
 	for _, s := range sessions {
 		list = append(list, s.Instance)
@@ -197,30 +200,30 @@ func instances(sessions []*store.Agent) []string {
 }
 
 // standing are the sessions that stand by, by account.
-func (s *Service) standing() map[string][]*session {
+func (s *Service) standbySessions() map[string][]*session {
 	list := map[string][]*session{}
-	for _, e := range s.all() {
-		e.mu.Lock()
-		if !e.draining {
-			for account := range e.stands {
-				list[account] = append(list[account], e)
+	for _, sess := range s.allSessions() {
+		sess.mu.Lock()
+		if !sess.draining {
+			for account := range sess.standby {
+				list[account] = append(list[account], sess)
 			}
 		}
-		e.mu.Unlock()
+		sess.mu.Unlock()
 	}
 	return list
 }
 
 // vacateTime is how long the database may take to be told that a process has ended. If it is not, others wait for it as
 // for any that is gone.
-const vacateTime = 3 * time.Second
+const vacateTimeout = 3 * time.Second
 
 // vacate gives back what a process held that has said goodbye: nobody has to wait for it.
-func (e *session) vacate(accounts []string) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(e.ctx), vacateTime)
+func (sess *session) vacate(accounts []string) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(sess.ctx), vacateTimeout)
 	defer cancel()
-	if err := e.service.cfg.Fences.Vacate(ctx, e.instance(), accounts); err != nil {
-		e.log.Debug("failed to release the accounts of a stopped agent", "error", err)
+	if err := sess.service.cfg.Fences.Vacate(ctx, sess.instanceID(), accounts); err != nil {
+		sess.log.Debug("failed to release the accounts of a stopped agent", "error", err)
 	}
-	wake.Up(e.service.wakeShare)
+	wake.Up(sess.service.wakeAssigner)
 }

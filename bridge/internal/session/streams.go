@@ -12,66 +12,66 @@ import (
 )
 
 // read takes the session stream's frames until it ends.
-func (e *session) read() {
+func (sess *session) readLoop() {
 	for {
-		frame, err := e.stream.Recv()
+		frame, err := sess.stream.Recv()
 		if err != nil {
-			e.cancel()
+			sess.cancel()
 			return
 		}
-		began := time.Now()
+		start := time.Now()
 		if m := frame.GetMetrics(); m != nil {
-			e.measured(m.GetText())
-			e.service.counts.loops.reader.Since(began)
+			sess.storeAgentMetrics(m.GetText())
+			sess.service.metrics.loops.reader.Since(start)
 			continue
 		}
-		if frame.GetHeartbeat() != nil && e.echoesLater(frame) {
-			e.service.counts.loops.reader.Since(began)
+		if frame.GetHeartbeat() != nil && sess.tryBatchHeartbeat(frame) {
+			sess.service.metrics.loops.reader.Since(start)
 			continue
 		}
-		e.step(func(now time.Time) {
-			if hello := frame.GetHello(); hello != nil && e.agent == nil {
-				e.agent = hello.GetAgent() // the operations stream opens before the registry has answered
-				if e.agent != nil {
-					e.agent.Capability = hello.GetCapability()
+		sess.step(func(now time.Time) {
+			if hello := frame.GetHello(); hello != nil && sess.agent == nil {
+				sess.agent = hello.GetAgent() // the operations stream opens before the registry has answered
+				if sess.agent != nil {
+					sess.agent.Capability = hello.GetCapability()
 				}
-				e.service.outdated.heard(hello, e.remote, now)
+				sess.service.unsupported.observeHello(hello, sess.remote, now)
 			}
-			if frame.GetGoodbye() != nil && !e.draining {
-				e.goodbye = true // one that is sent elsewhere says so too
+			if frame.GetGoodbye() != nil && !sess.draining {
+				sess.agentStopping = true // one that is sent elsewhere says so too
 			}
-			e.core.ReceivedSession(now, frame)
+			sess.machine.ReceivedSession(now, frame)
 		})
-		e.service.counts.loops.reader.Since(began)
+		sess.service.metrics.loops.reader.Since(start)
 	}
 }
 
 // patientHeartbeat is the shortest heartbeat whose echo may be a second late.
-const patientHeartbeat = 5 * time.Second
+const minBatchedHeartbeatInterval = 5 * time.Second
 
 // echoesLater takes a heartbeat and wakes nobody: the clock's next tick sends its echo, together with those of other
 // sessions, which costs less than waking up for each. It tells whether it took the heartbeat.
-func (e *session) echoesLater(heartbeat *linkv1.SessionUp) bool {
-	if e.service.cfg.Heartbeat < patientHeartbeat {
+func (sess *session) tryBatchHeartbeat(heartbeat *linkv1.SessionUp) bool {
+	if sess.service.cfg.HeartbeatInterval < minBatchedHeartbeatInterval {
 		return false
 	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.core.ReceivedSession(time.Now(), heartbeat)
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	sess.machine.ReceivedSession(time.Now(), heartbeat)
 	return true
 }
 
 // write sends the session stream's frames until the session is over.
-func (e *session) write() error {
-	send := whileOpen(e, e.stream.Send)
+func (sess *session) writeLoop() error {
+	send := withCloseTimeout(sess, sess.stream.Send)
 	for {
-		frame := e.nextSession()
+		frame := sess.nextSessionFrame()
 		if frame == nil {
 			select {
-			case <-e.wakeSession:
+			case <-sess.wakeSession:
 				continue
-			case <-e.ctx.Done():
-				return e.flush(send)
+			case <-sess.ctx.Done():
+				return sess.flush(send)
 			}
 		}
 		if err := send(frame); err != nil {
@@ -81,8 +81,8 @@ func (e *session) write() error {
 }
 
 // flush sends what the machine still has to say: its Close.
-func (e *session) flush(send func(*linkv1.SessionDown) error) error {
-	for frame := e.nextSession(); frame != nil; frame = e.nextSession() {
+func (sess *session) flush(send func(*linkv1.SessionDown) error) error {
+	for frame := sess.nextSessionFrame(); frame != nil; frame = sess.nextSessionFrame() {
 		if err := send(frame); err != nil {
 			return err
 		}
@@ -90,72 +90,74 @@ func (e *session) flush(send func(*linkv1.SessionDown) error) error {
 	return nil
 }
 
-func (e *session) nextSession() *linkv1.SessionDown {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.core.NextSession()
+func (sess *session) nextSessionFrame() *linkv1.SessionDown {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return sess.machine.NextSession()
 }
 
 // inventory moves the inventory stream's frames.
-func (e *session) inventory(stream agentv1.AgentService_InventoryServer) error {
-	defer e.cancel() // without its inventory a session is over
-	e.service.readers.Go(func() {
+func (sess *session) serveInventory(stream agentv1.AgentService_InventoryServer) error {
+	defer sess.cancel() // without its inventory a session is over
+	sess.service.streamWG.Go(func() {
 		for {
 			frame, err := stream.Recv()
 			if err != nil {
-				e.cancel()
+				sess.cancel()
 				return
 			}
-			began := time.Now()
-			e.step(func(now time.Time) { e.core.ReceivedInventory(now, frame) })
-			e.service.counts.loops.reader.Since(began)
+			start := time.Now()
+			sess.step(func(now time.Time) { sess.machine.ReceivedInventory(now, frame) })
+			sess.service.metrics.loops.reader.Since(start)
 		}
 	})
-	return pump(e.ctx, stream.Context(), e.wakeInventory, e.nextInventory, whileOpen(e, stream.Send))
+	return sendLoop(sess.ctx, stream.Context(), sess.wakeInventory, sess.nextInventory, withCloseTimeout(sess,
+		stream.Send))
 }
 
 // operations moves the operations stream's frames.
-func (e *session) operations(stream agentv1.AgentService_OperationsServer) error {
-	defer e.cancel()
-	s := e.service.cfg.Router.Open(e.id, e.process())
-	s.Ignored, s.AgentName = e.ignoredOperation, e.name()
-	relay := e.service.counts.loops.relay
+func (sess *session) serveOperations(stream agentv1.AgentService_OperationsServer) error {
+	defer sess.cancel()
+	s := sess.service.cfg.Router.Open(sess.id, sess.process())
+	s.Ignored, s.AgentName = sess.recordIgnoredOperation, sess.agentName()
+	relay := sess.service.metrics.loops.relay
 	// The session may have left the routing before it was opened here.
-	defer e.service.cfg.Router.Lost(e.id)
-	e.service.readers.Go(func() {
+	defer sess.service.cfg.Router.Lost(sess.id)
+	sess.service.streamWG.Go(func() {
 		for {
 			frame, err := stream.Recv()
 			if err != nil {
-				e.cancel()
+				sess.cancel()
 				return
 			}
-			began := time.Now()
+			start := time.Now()
 			err = s.Received(frame)
-			e.step(func(now time.Time) {
-				e.core.Heard(now)
+			sess.step(func(now time.Time) {
+				sess.machine.Heard(now)
 				if err != nil {
-					e.core.Close(now, linkv1.Close_CODE_PROTOCOL, err.Error(), 0)
+					sess.machine.Close(now, linkv1.Close_CODE_PROTOCOL, err.Error(), 0)
 				}
 			})
-			relay.Since(began)
+			relay.Since(start)
 		}
 	})
-	return pump(e.ctx, stream.Context(), s.Wake, s.Next, whileOpen(e, stream.Send))
+	return sendLoop(sess.ctx, stream.Context(), s.Wake, s.Next, withCloseTimeout(sess, stream.Send))
 }
 
 // ignoredOperation counts frames about operations that the agent does not have. The log hears of those that are another
 // agent's.
-func (e *session) ignoredOperation(operation string, foreign bool) {
+func (sess *session) recordIgnoredOperation(operation string, foreign bool) {
 	if !foreign {
-		e.service.refusals.WithLabelValues(refusedLate).Inc()
-		e.log.Debug("ignoring a frame for an operation that is no longer awaited", "operation", operation)
+		sess.service.rejections.WithLabelValues(rejectedLateFrame).Inc()
+		sess.log.Debug("ignoring a frame for an operation that is no longer awaited", "operation", operation)
 		return
 	}
-	e.refuse(refusedOperation, "", "the operation is assigned to another agent", "operation", operation)
+	sess.recordRejection(rejectedOperation, "", "the operation is assigned to another agent", "operation", operation)
 }
 
 // pump sends what next gives until the session or the stream is over.
-func pump[F any](session, stream context.Context, wakeup <-chan struct{}, next func() *F, send func(*F) error) error {
+func sendLoop[F any](session, stream context.Context, wakeup <-chan struct{}, next func() *F,
+	send func(*F) error) error {
 	for {
 		frame := next()
 		if frame != nil {

@@ -15,22 +15,22 @@ import (
 // in the database, in the transaction that raises the fence.
 
 // hold makes e the holder of an account's caching, unless a live session of another process is; then e stands by.
-func (s *Service) hold(e *session, account, instance string) (heldBy string) {
+func (s *Service) tryAcquire(sess *session, account, instance string) (heldBy string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if h := s.holders[account]; h != nil && h != e && h.instance() != instance {
-		return h.name()
+	if h := s.holders[account]; h != nil && h != sess && h.instanceID() != instance {
+		return h.agentName()
 	}
-	s.holders[account] = e
+	s.holders[account] = sess
 	return ""
 }
 
 // release takes from e the caching of an account ("": of all), and tells whether it had any.
-func (s *Service) release(e *session, account string) (held bool) {
+func (s *Service) release(sess *session, account string) (held bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for name, h := range s.holders {
-		if h == e && (account == "" || account == name) {
+		if h == sess && (account == "" || account == name) {
 			delete(s.holders, name)
 			held = true
 		}
@@ -39,51 +39,52 @@ func (s *Service) release(e *session, account string) (held bool) {
 }
 
 // handOver lets sessions that stand by for an account ("": for any that e holds) attach.
-func (e *session) handOver(account string) {
-	if e.service.release(e, account) {
-		wake.Up(e.service.wakeShare)
+func (sess *session) releaseToStandby(account string) {
+	if sess.service.release(sess, account) {
+		wake.Up(sess.service.wakeAssigner)
 	}
 }
 
 func (a *actor) attach(ctx context.Context, act link.Attach) {
-	e := a.session
+	sess := a.session
 	result := link.AttachResult{Account: act.Account}
-	over, before := e.takeGrant(act.Account), e.service.holder(act.Account)
-	if before != nil && before != e && before.epochOf(act.Account) != over {
-		over = 0 // it has attached again since
+	displaceEpoch, previous := sess.takeGrant(act.Account), sess.service.holder(act.Account)
+	if previous != nil && previous != sess && previous.epoch(act.Account) != displaceEpoch {
+		displaceEpoch = 0 // it has attached again since
 	}
-	if reason := e.service.rests(act.Account); reason != "" {
+	if reason := sess.service.pauseReason(act.Account); reason != "" {
 		result.StandBy = reason
-	} else if over == 0 {
-		if holder := e.service.hold(e, act.Account, act.Instance); holder != "" {
+	} else if displaceEpoch == 0 {
+		if holder := sess.service.tryAcquire(sess, act.Account, act.Instance); holder != "" {
 			result.StandBy = "agent " + holder + " is caching the account"
 		}
 	}
 	if result.StandBy == "" {
-		var done store.Attached
-		done, result.Err = e.service.cfg.Fences.AttachUnlessHeld(ctx, store.Bid{
+		var attached store.Attached
+		attached, result.Err = sess.service.cfg.Fences.AttachUnlessHeld(ctx, store.Bid{
 			Account:     act.Account,
 			Instance:    act.Instance,
 			ResumeEpoch: act.ResumeEpoch,
-			Bridge:      e.service.cfg.Bridge,
-			Over:        over,
-			Again:       e.had(act.Account),
+			Bridge:      sess.service.cfg.Bridge,
+			Over:        displaceEpoch,
+			Again:       sess.wasAttached(act.Account),
 		})
-		result.Epoch, result.Continues = done.Epoch, done.Continues
-		if done.HeldBy != "" {
-			result.StandBy = "an agent on bridge " + done.HeldBy + " is caching the account"
+		result.Epoch, result.Continues = attached.Epoch, attached.Continues
+		if attached.HeldBy != "" {
+			result.StandBy = "an agent on bridge " + attached.HeldBy + " is caching the account"
 		}
 	}
 	switch {
 	case result.Err != nil && ctx.Err() == nil:
-		e.log.Warn("failed to attach account; retrying", "account", act.Account, "error", result.Err.Error())
-	case result.Err == nil && result.StandBy == "" && over != 0:
-		e.service.displace(e, before, act.Account)
+		sess.log.Warn("failed to attach account; retrying", "account", act.Account, "error", result.Err.Error())
+	case result.Err == nil && result.StandBy == "" && displaceEpoch != 0:
+		sess.service.replaceHolder(sess, previous, act.Account)
 	}
-	e.step(func(now time.Time) { e.core.AttachDone(now, result) })
-	if !e.serves(act.Account) || result.StandBy != "" || result.Err != nil && errors.Is(result.Err, store.ErrReleased) {
+	sess.step(func(now time.Time) { sess.machine.AttachDone(now, result) })
+	if !sess.serves(act.Account) || result.StandBy != "" || result.Err != nil &&
+		errors.Is(result.Err, store.ErrReleased) {
 		// It was withdrawn meanwhile, or is another one's: nobody must wait for this session.
-		e.handOver(act.Account)
+		sess.releaseToStandby(act.Account)
 	}
 }
 
@@ -94,46 +95,46 @@ func (s *Service) holder(account string) *session {
 }
 
 // displace makes e the holder in the place of a session that is there still, and tells that one.
-func (s *Service) displace(e, before *session, account string) {
+func (s *Service) replaceHolder(sess, previous *session, account string) {
 	s.mu.Lock()
-	s.holders[account] = e
+	s.holders[account] = sess
 	s.mu.Unlock()
-	if before != nil && before != e {
-		before.step(func(now time.Time) { before.core.Fenced(now, account, before.epochs[account]) })
+	if previous != nil && previous != sess {
+		previous.step(func(now time.Time) { previous.machine.Fenced(now, account, previous.epochs[account]) })
 	}
 }
 
 // grant has a session that stands by attach: over the holder that has the account at an epoch, or, if that is 0, if
 // nobody has it.
-func (e *session) grant(account string, over uint64) {
-	e.step(func(now time.Time) {
-		if !e.stands[account] {
+func (sess *session) grantAttach(account string, displaceEpoch uint64) {
+	sess.step(func(now time.Time) {
+		if !sess.standby[account] {
 			return // it does something already
 		}
-		delete(e.stands, account)
-		e.grants[account] = over
-		e.core.AttachAgain(now, account)
+		delete(sess.standby, account)
+		sess.grants[account] = displaceEpoch
+		sess.machine.AttachAgain(now, account)
 	})
 }
 
 // takeGrant takes the permission to displace a holder; 0: there is none.
-func (e *session) takeGrant(account string) (over uint64) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	over = e.grants[account]
-	delete(e.grants, account)
-	return over
+func (sess *session) takeGrant(account string) (displaceEpoch uint64) {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	displaceEpoch = sess.grants[account]
+	delete(sess.grants, account)
+	return displaceEpoch
 }
 
-func (e *session) epochOf(account string) uint64 {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.epochs[account]
+func (sess *session) epoch(account string) uint64 {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return sess.epochs[account]
 }
 
 // had tells whether the session was attached to an account before.
-func (e *session) had(account string) bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.attachedOnce[account]
+func (sess *session) wasAttached(account string) bool {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	return sess.everAttached[account]
 }

@@ -19,11 +19,11 @@ import (
 // than maximumUnidentified the oldest are closed; an agent is one for a moment. Once allUnidentifiedBytes were read of
 // all, each that has said as much as quietBytes waits: an agent says less until it is known.
 const (
-	unidentifiedBytes    = limits.UnidentifiedBytes
-	allUnidentifiedBytes = limits.AllUnidentifiedBytes
-	quietBytes           = 16 << 10
-	unidentifiedTime     = limits.UnidentifiedTime
-	maximumUnidentified  = limits.Unidentified
+	maxUnauthenticatedBytes      = limits.UnidentifiedBytes
+	maxTotalUnauthenticatedBytes = limits.AllUnidentifiedBytes
+	guaranteedBytes              = 16 << 10
+	authenticationTimeout        = limits.UnidentifiedTime
+	maxUnauthenticatedConns      = limits.Unidentified
 )
 
 // maxHealthConnections limits the connections of health checkers. Load balancers keep these connections open and never
@@ -35,64 +35,64 @@ const maxHealthConnections = limits.HealthConnections
 // connection for an agent that is about to be authenticated. A longer delay would fail several health checks.
 const healthCloseDelay = time.Second
 
-var errUnidentified = errors.New("the connection sent too much data before authenticating")
+var errUnauthenticatedReadLimit = errors.New("the connection sent too much data before authenticating")
 
 // unidentified are the connections on which nobody is known yet, by their remote address.
-type unidentified struct {
+type connTracker struct {
 	mu       sync.Mutex
-	byRemote map[string]*unidentifiedConn
+	byRemote map[string]*trackedConn
 	// Each connection is in one of order and healthCheckers, the oldest first.
-	order, healthCheckers list.List
+	pending, healthCheckers list.List
 	// read is the number of bytes read from the connections in order.
-	read int
+	bytesRead int
 }
 
 // unidentifiedConn is a connection that is watched until somebody on it is known.
-type unidentifiedConn struct {
+type trackedConn struct {
 	net.Conn
 
-	of    *unidentified
-	place *list.Element // of order or healthCheckers; unidentified.mu guards it
+	tracker *connTracker
+	element *list.Element // of order or healthCheckers; unidentified.mu guards it
 	// healthChecker is set when the connection moves to healthCheckers; unidentified.mu guards it.
 	healthChecker bool
-	end           *time.Timer
+	closeTimer    *time.Timer
 	// read is how many bytes of it were read while it was watched; unidentified.mu guards it.
-	read  int
-	known atomic.Bool
+	bytesRead     int
+	authenticated atomic.Bool
 	// over is closed when somebody is known, or the connection is.
-	over chan struct{}
-	once sync.Once
+	untracked chan struct{}
+	once      sync.Once
 }
 
 // listener meets connections as they are accepted, so that there are never more of them than may be.
-type listener struct {
+type trackingListener struct {
 	net.Listener
 
-	unidentified *unidentified
+	tracker *connTracker
 }
 
 // Accept implements net.Listener.
-func (l listener) Accept() (net.Conn, error) {
+func (l trackingListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	return l.unidentified.meet(conn), nil
+	return l.tracker.track(conn), nil
 }
 
-func (s *unidentified) meet(conn net.Conn) net.Conn {
-	c := &unidentifiedConn{Conn: conn, of: s, over: make(chan struct{})}
+func (s *connTracker) track(conn net.Conn) net.Conn {
+	c := &trackedConn{Conn: conn, tracker: s, untracked: make(chan struct{})}
 	s.mu.Lock()
-	c.end = time.AfterFunc(unidentifiedTime, func() {
-		if !c.known.Load() {
+	c.closeTimer = time.AfterFunc(authenticationTimeout, func() {
+		if !c.authenticated.Load() {
 			_ = c.Close()
 		}
 	})
 	s.byRemote[conn.RemoteAddr().String()] = c
-	c.place = s.order.PushBack(c)
-	var oldest *unidentifiedConn
-	if s.order.Len() > maximumUnidentified {
-		oldest, _ = s.order.Front().Value.(*unidentifiedConn)
+	c.element = s.pending.PushBack(c)
+	var oldest *trackedConn
+	if s.pending.Len() > maxUnauthenticatedConns {
+		oldest, _ = s.pending.Front().Value.(*trackedConn)
 	}
 	s.mu.Unlock()
 	if oldest != nil {
@@ -102,7 +102,7 @@ func (s *unidentified) meet(conn net.Conn) net.Conn {
 }
 
 // know tells that somebody on the connection of a call is known.
-func (s *unidentified) know(ctx context.Context) {
+func (s *connTracker) markAuthenticated(ctx context.Context) {
 	p, ok := peer.FromContext(ctx)
 	if !ok || p.Addr == nil {
 		return
@@ -111,24 +111,24 @@ func (s *unidentified) know(ctx context.Context) {
 	c := s.byRemote[p.Addr.String()]
 	s.mu.Unlock()
 	if c != nil {
-		c.known.Store(true)
-		s.forget(c)
+		c.authenticated.Store(true)
+		s.untrack(c)
 	}
 }
 
 // markHealthChecker moves the connection of a call to the pool of health checkers.
-func (s *unidentified) markHealthChecker(ctx context.Context) {
+func (s *connTracker) markHealthChecker(ctx context.Context) {
 	s.mu.Lock()
-	var oldest *unidentifiedConn
+	var oldest *trackedConn
 	// From quietBytes on, Read may be paused, and only the connection's timer would end that.
-	if c := s.byRemote[remote(ctx)]; c != nil && !c.healthChecker && c.read < quietBytes {
-		c.end.Stop()
-		s.order.Remove(c.place)
-		s.read -= c.read
-		c.healthChecker, c.place = true, s.healthCheckers.PushBack(c)
+	if c := s.byRemote[remoteAddr(ctx)]; c != nil && !c.healthChecker && c.bytesRead < guaranteedBytes {
+		c.closeTimer.Stop()
+		s.pending.Remove(c.element)
+		s.bytesRead -= c.bytesRead
+		c.healthChecker, c.element = true, s.healthCheckers.PushBack(c)
 		if s.healthCheckers.Len() > maxHealthConnections {
-			oldest, _ = s.healthCheckers.Front().Value.(*unidentifiedConn)
-			s.forgetLocked(oldest)
+			oldest, _ = s.healthCheckers.Front().Value.(*trackedConn)
+			s.untrackLocked(oldest)
 		}
 	}
 	s.mu.Unlock()
@@ -137,72 +137,73 @@ func (s *unidentified) markHealthChecker(ctx context.Context) {
 	}
 }
 
-func (s *unidentified) forget(c *unidentifiedConn) {
+func (s *connTracker) untrack(c *trackedConn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.forgetLocked(c)
+	s.untrackLocked(c)
 }
 
-func (s *unidentified) forgetLocked(c *unidentifiedConn) {
+func (s *connTracker) untrackLocked(c *trackedConn) {
 	c.once.Do(func() {
-		close(c.over)
+		close(c.untracked)
 		if c.healthChecker {
-			s.healthCheckers.Remove(c.place)
+			s.healthCheckers.Remove(c.element)
 			return
 		}
-		s.read -= c.read
-		s.order.Remove(c.place)
+		s.bytesRead -= c.bytesRead
+		s.pending.Remove(c.element)
 	})
-	c.end.Stop()
+	c.closeTimer.Stop()
 	if remote := c.RemoteAddr().String(); s.byRemote[remote] == c {
 		delete(s.byRemote, remote)
 	}
 }
 
 // count adds to what was read of such a connection.
-func (s *unidentified) count(c *unidentifiedConn, n int) {
+func (s *connTracker) addBytesRead(c *trackedConn, n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	select {
-	case <-c.over:
+	case <-c.untracked:
 	default:
-		c.read += n
+		c.bytesRead += n
 		if !c.healthChecker {
-			s.read += n
+			s.bytesRead += n
 		}
 	}
 }
 
 // enough reports whether a connection has reached its read limit. A health checker's timer starts at that point.
-func (s *unidentified) enough(c *unidentifiedConn) bool {
+func (s *connTracker) isAtReadLimit(c *trackedConn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !c.healthChecker {
-		return c.read >= unidentifiedBytes || s.read >= allUnidentifiedBytes && c.read >= quietBytes
+		return c.bytesRead >= maxUnauthenticatedBytes || s.bytesRead >= maxTotalUnauthenticatedBytes &&
+			c.bytesRead >= guaranteedBytes
 	}
-	if c.read < unidentifiedBytes {
+	if c.bytesRead < maxUnauthenticatedBytes {
 		return false
 	}
-	c.end.Reset(healthCloseDelay)
+	c.closeTimer.Reset(healthCloseDelay)
 	return true
 }
 
 // Read implements net.Conn. An agent that has much to say while it is being identified waits.
-func (c *unidentifiedConn) Read(p []byte) (int, error) {
-	if !c.known.Load() && c.of.enough(c) {
-		if <-c.over; !c.known.Load() {
-			return 0, errUnidentified
+func (c *trackedConn) Read(p []byte) (int, error) {
+	if !c.authenticated.Load() && c.tracker.isAtReadLimit(c) {
+		if <-c.untracked; !c.authenticated.Load() {
+			return 0, errUnauthenticatedReadLimit
 		}
 	}
 	n, err := c.Conn.Read(p)
-	if !c.known.Load() {
-		c.of.count(c, n)
+	if !c.authenticated.Load() {
+		c.tracker.addBytesRead(c, n)
 	}
 	return n, err
 }
 
 // Close implements net.Conn.
-func (c *unidentifiedConn) Close() error {
-	c.of.forget(c)
+func (c *trackedConn) Close() error {
+	c.tracker.untrack(c)
 	return c.Conn.Close()
 }

@@ -27,7 +27,7 @@ func (c *talker) Close() error               { c.closed.Store(true); return nil 
 
 func TestStrangersCannotFillTheBridge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := unidentified{byRemote: map[string]*unidentifiedConn{}}
+		s := connTracker{byRemote: map[string]*trackedConn{}}
 		buffer := make([]byte, 16<<10)
 		read := func(c net.Conn, n int) error {
 			for range n / len(buffer) {
@@ -39,42 +39,42 @@ func TestStrangersCannotFillTheBridge(t *testing.T) {
 		}
 		raw := func(port int) *talker { return &talker{from: net.TCPAddr{IP: net.IPv4(10, 0, 0, 1), Port: port}} }
 		unknown, agent := raw(1), raw(2)
-		one, two := s.meet(unknown), s.meet(agent)
-		if err := read(two, unidentifiedBytes); err != nil {
+		one, two := s.track(unknown), s.track(agent)
+		if err := read(two, maxUnauthenticatedBytes); err != nil {
 			t.Fatal(err)
 		}
-		s.know(peer.NewContext(context.Background(), &peer.Peer{Addr: agent.RemoteAddr()}))
-		if err := read(two, 100*unidentifiedBytes); err != nil {
+		s.markAuthenticated(peer.NewContext(context.Background(), &peer.Peer{Addr: agent.RemoteAddr()}))
+		if err := read(two, 100*maxUnauthenticatedBytes); err != nil {
 			t.Errorf("an agent that is known: %v", err)
 		}
 		began := time.Now()
-		err := read(one, 2*unidentifiedBytes)
-		if !errors.Is(err, errUnidentified) || time.Since(began) < unidentifiedTime/2 {
+		err := read(one, 2*maxUnauthenticatedBytes)
+		if !errors.Is(err, errUnauthenticatedReadLimit) || time.Since(began) < authenticationTimeout/2 {
 			t.Errorf("a stranger that says too much: %v after %s", err, time.Since(began))
 		}
 		time.Sleep(time.Second)
 		slow := raw(3)
-		three := s.meet(slow)
+		three := s.track(slow)
 		go func() {
 			time.Sleep(5 * time.Second)
-			s.know(peer.NewContext(context.Background(), &peer.Peer{Addr: slow.RemoteAddr()}))
+			s.markAuthenticated(peer.NewContext(context.Background(), &peer.Peer{Addr: slow.RemoteAddr()}))
 		}()
-		if err := read(three, 10*unidentifiedBytes); err != nil {
+		if err := read(three, 10*maxUnauthenticatedBytes); err != nil {
 			t.Errorf("an agent that is known late: %v", err)
 		}
 		if !unknown.closed.Load() || agent.closed.Load() {
 			t.Errorf("after a while: stranger closed %t, agent %t", unknown.closed.Load(), agent.closed.Load())
 		}
-		many := make([]*talker, maximumUnidentified+1)
+		many := make([]*talker, maxUnauthenticatedConns+1)
 		for i := range many {
 			many[i] = raw(1000 + i)
-			s.meet(many[i])
+			s.track(many[i])
 			time.Sleep(time.Millisecond)
 		}
-		if !many[0].closed.Load() || many[1].closed.Load() || many[maximumUnidentified].closed.Load() {
+		if !many[0].closed.Load() || many[1].closed.Load() || many[maxUnauthenticatedConns].closed.Load() {
 			t.Error("of too many, the oldest is not the one that goes")
 		}
-		time.Sleep(unidentifiedTime)
+		time.Sleep(authenticationTimeout)
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if len(s.byRemote) != 0 {
@@ -85,11 +85,11 @@ func TestStrangersCannotFillTheBridge(t *testing.T) {
 
 func TestManyStrangersTogetherCannotFillTheBridgeAndDoNotKeepAgentsOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := unidentified{byRemote: map[string]*unidentifiedConn{}}
+		s := connTracker{byRemote: map[string]*trackedConn{}}
 		var read atomic.Int64
 		buffer := make([]byte, 4<<10)
-		for i := range maximumUnidentified - 1 {
-			c := s.meet(&talker{from: net.TCPAddr{IP: net.IPv4(10, 0, 0, 1), Port: 1 + i}})
+		for i := range maxUnauthenticatedConns - 1 {
+			c := s.track(&talker{from: net.TCPAddr{IP: net.IPv4(10, 0, 0, 1), Port: 1 + i}})
 			go func() {
 				for {
 					n, err := c.Read(buffer)
@@ -101,28 +101,29 @@ func TestManyStrangersTogetherCannotFillTheBridgeAndDoNotKeepAgentsOut(t *testin
 			}()
 		}
 		synctest.Wait()
-		if most := int64(allUnidentifiedBytes + maximumUnidentified*(quietBytes+len(buffer))); read.Load() > most {
+		if most := int64(maxTotalUnauthenticatedBytes + maxUnauthenticatedConns*(guaranteedBytes+
+			len(buffer))); read.Load() > most {
 			t.Errorf("%d bytes were read of them, %d are the limit", read.Load(), most)
 		}
-		agent := s.meet(&talker{from: net.TCPAddr{IP: net.IPv4(10, 0, 0, 2), Port: 1}})
+		agent := s.track(&talker{from: net.TCPAddr{IP: net.IPv4(10, 0, 0, 2), Port: 1}})
 		began := time.Now()
-		for range quietBytes / len(buffer) {
+		for range guaranteedBytes / len(buffer) {
 			if _, err := agent.Read(buffer); err != nil || time.Since(began) > 0 {
 				t.Fatalf("an agent that comes now waits %s: %v", time.Since(began), err)
 			}
 		}
 		_ = agent.Close()
-		time.Sleep(unidentifiedTime)
+		time.Sleep(authenticationTimeout)
 		synctest.Wait()
-		if s.read != 0 {
-			t.Errorf("%d bytes count for ever", s.read)
+		if s.bytesRead != 0 {
+			t.Errorf("%d bytes count for ever", s.bytesRead)
 		}
 	})
 }
 
 func TestOneIdentityCannotTakeAllTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all, refused := newAdmission(), atomic.Int64{}
+		all, refused := newAdmissionLimiter(), atomic.Int64{}
 		for range 10 {
 			for range 200 { // it comes again and again
 				go func() {
@@ -137,7 +138,7 @@ func TestOneIdentityCannotTakeAllTurns(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 		}
-		time.Sleep(admitWait)
+		time.Sleep(admissionTimeout)
 		if refused.Load() == 0 {
 			t.Error("nobody was refused")
 		}
@@ -146,7 +147,7 @@ func TestOneIdentityCannotTakeAllTurns(t *testing.T) {
 
 func TestAdmission_QueuesBurstAndRejectsExcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all, admitted := newAdmission(), atomic.Int64{}
+		all, admitted := newAdmissionLimiter(), atomic.Int64{}
 		var sessions sync.WaitGroup
 		for range 1000 {
 			sessions.Go(func() {
@@ -157,7 +158,7 @@ func TestAdmission_QueuesBurstAndRejectsExcess(t *testing.T) {
 		}
 		sessions.Wait()
 		// The last admission coincides with the deadline, so it can go either way.
-		const want = int64(admitRateEach + admitRateEach*admitWait/time.Second)
+		const want = int64(maxSessionRatePerIdentity + maxSessionRatePerIdentity*admissionTimeout/time.Second)
 		if n := admitted.Load(); n != want && n != want-1 {
 			t.Errorf("%d of 1000 sessions were admitted, want %d", n, want)
 		}

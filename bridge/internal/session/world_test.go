@@ -99,15 +99,15 @@ func newWorldWith(t *testing.T, d *storetest.DB, name string, limits cache.Optio
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg := session.Config{Bridge: name, Agents: identity.NewAgents(w.identities(log)), Prover: w.prover,
+	cfg := session.Config{Bridge: name, Agents: identity.NewAgents(w.identities(log)), ProofCertificate: w.prover,
 		Accounts: w.registry, Directory: w.directory, Fences: s, Cache: writer, Metrics: w.metrics, Router: w.router,
-		Refused: rejected.New(s, name, log), CheckInterval: checkInterval, Grace: 50 * time.Millisecond,
-		Settle: 3 * time.Second, Log: log}
+		Rejected: rejected.New(s, name, log), CheckInterval: checkInterval, GracePeriod: 50 * time.Millisecond,
+		SettleDelay: 3 * time.Second, Log: log}
 	configure(&cfg)
 	w.service = session.New(cfg)
 	w.registry.OnLeaving(func(account string) {
 		if w.tells.Load() {
-			w.service.Removed(account)
+			w.service.RemoveAccount(account)
 		}
 	})
 	w.run(writer.Run, w.service.Run, w.directory.Run, w.registry.Run, w.tokens.Run, history.Run, w.router.Loop)

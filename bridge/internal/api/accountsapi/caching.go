@@ -38,7 +38,7 @@ type Caching struct {
 	// Unseal puts a kubeconfig back into Clouddriver's storage, where a reference to the account's own stands.
 	Unseal func(ctx context.Context, who, name string) error
 	// Compare compares what is cached of an account with its agent's records (session.Service).
-	Compare func(ctx context.Context, account, kind string) ([]session.Resynced, error)
+	Compare func(ctx context.Context, account, kind string) ([]session.ResyncResult, error)
 	Log     *slog.Logger
 }
 

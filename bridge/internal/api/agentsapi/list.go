@@ -54,14 +54,14 @@ func (s *Agents) describe(agent *linkv1.Agent, bridge string, since time.Time) *
 		Capability: agent.GetCapability(),
 		Bridge:     bridge,
 		Since:      timestamppb.New(since),
-		Outdated:   session.Outdated(agent, s.Version),
+		Outdated:   session.UpgradeReason(agent, s.Version),
 	}
 }
 
 // turnedAway lists the agents that this bridge does not serve at all.
 func (s *Agents) turnedAway() (list []*adminv1.Agent) {
-	for _, a := range s.Sessions.TurnedAway() {
-		shown := s.describe(a.Agent, s.Bridge, a.Last)
+	for _, a := range s.Sessions.UnsupportedAgents() {
+		shown := s.describe(a.Agent, s.Bridge, a.LastSeen)
 		shown.Outdated, shown.Refused = a.Reason, true
 		list = append(list, shown)
 	}

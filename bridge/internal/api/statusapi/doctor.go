@@ -40,10 +40,10 @@ func (s *Status) diagnose(ctx context.Context) []doctor.Finding {
 		p.Agents = append(p.Agents, doctor.Agent{
 			Name:           sess.Agent.GetName(),
 			Version:        sess.Agent.GetVersion(),
-			OutdatedReason: session.Outdated(sess.Agent, s.Version),
+			OutdatedReason: session.UpgradeReason(sess.Agent, s.Version),
 		})
 	}
-	for _, a := range s.Sessions.TurnedAway() {
+	for _, a := range s.Sessions.UnsupportedAgents() {
 		p.Agents = append(p.Agents, doctor.Agent{
 			Name:           a.Agent.GetName(),
 			Version:        a.Agent.GetVersion(),

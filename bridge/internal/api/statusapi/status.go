@@ -114,9 +114,9 @@ func (s *Status) listSessions() []*adminv1.Session {
 			Instance:      sess.Agent.GetInstance(),
 			Version:       sess.Agent.GetVersion(),
 			Capability:    sess.Agent.GetCapability(),
-			Outdated:      session.Outdated(sess.Agent, s.Version),
+			Outdated:      session.UpgradeReason(sess.Agent, s.Version),
 			RemoteAddress: sess.Remote,
-			Since:         timestamppb.New(sess.Since),
+			Since:         timestamppb.New(sess.StartedAt),
 			Accounts:      sess.Accounts,
 		})
 	}
