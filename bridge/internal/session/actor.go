@@ -12,13 +12,13 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// beside is how many database reads, attaches and sweeps of one session run at once.
+// maxConcurrentActions limits the concurrent database reads, attaches and sweeps of one session.
 const maxConcurrentActions = 4
 
-// actor runs what one session's machine asks for.
+// actor runs the actions that a session's state machine requests.
 type actor struct {
 	session *session
-	// declares: the agent has declared an account.
+	// hasDeclaredAccounts is true once the agent has declared an account.
 	hasDeclaredAccounts bool
 	wg                  sync.WaitGroup
 	slots               chan struct{}
@@ -28,7 +28,7 @@ func newActor(sess *session) *actor {
 	return &actor{session: sess, slots: make(chan struct{}, maxConcurrentActions)}
 }
 
-// run begins the actions that there are, in order, unless the session is over.
+// run starts the queued actions in order, until the queue is empty or the session ends.
 func (a *actor) run() {
 	for a.session.ctx.Err() == nil {
 		action := a.session.nextAction()
@@ -41,7 +41,8 @@ func (a *actor) run() {
 	}
 }
 
-// do begins one action. Writes are handed over here, in order; what only asks the database runs beside.
+// startAction starts one action. Writes are submitted synchronously to keep their order. All other actions run
+// concurrently.
 func (a *actor) startAction(action link.Action) {
 	switch act := action.(type) {
 	case link.Declare:
@@ -116,7 +117,7 @@ func (a *actor) startAction(action link.Action) {
 
 func (a *actor) cache() *cache.Writer { return a.session.service.cfg.Cache }
 
-// beside runs f in a goroutine of the actor, waiting for a free slot first.
+// runAsync waits for a free slot and then runs f in a goroutine that the actor owns.
 func (a *actor) runAsync(f func(ctx context.Context)) {
 	select {
 	case a.slots <- struct{}{}:
@@ -129,8 +130,9 @@ func (a *actor) runAsync(f func(ctx context.Context)) {
 	})
 }
 
-// write hands a batch to the writer, which is bounded: waiting here is how pressure from the database reaches the
-// agent. A commit that ends after the session is told to a machine that no longer listens, which is harmless.
+// write submits a batch to the cache writer. The writer's queue is bounded, so blocking here propagates backpressure
+// from the database to the agent. If the commit completes after the session has ended, the state machine ignores the
+// result.
 func (a *actor) write(act link.Write) {
 	done := func(r cache.Result) {
 		a.session.step(func(now time.Time) {
@@ -185,7 +187,7 @@ func (a *actor) declare(ctx context.Context, act link.Declare) {
 	}
 	sess.registerInDirectory()
 	sess.reportDeclared(act.Accounts)
-	// Before the verdicts: what changes meanwhile is looked at again.
+	// Record the state before the registry responds, so that a concurrent change triggers another evaluation.
 	sess.recordDeclared(act.Accounts, cfg.Accounts.Released())
 	verdicts, err := cfg.Accounts.Declare(ctx, act.Agent, sess.identity, cfg.Dynamic, act.Accounts)
 	if err == nil {
@@ -204,7 +206,7 @@ func (a *actor) declare(ctx context.Context, act link.Declare) {
 	sess.step(func(now time.Time) { sess.machine.DeclareDone(now, verdicts, err) })
 }
 
-// saveFacts stores an account's facts as long as newer ones come, one after the other.
+// saveFacts stores an account's facts sequentially until no newer facts are pending.
 func (a *actor) saveFacts(ctx context.Context, account string) {
 	for f := a.session.nextFacts(account); f != nil; f = a.session.nextFacts(account) {
 		if err := a.session.service.cfg.Accounts.SetFacts(ctx, f); err != nil {
@@ -217,8 +219,8 @@ func (a *actor) saveFacts(ctx context.Context, account string) {
 	}
 }
 
-// leftovers deletes what polling wrote for the group before the account had an agent, now that our own rows are
-// complete.
+// deleteLeftovers deletes the group's rows that Clouddriver's polling wrote before the account had an agent. It runs
+// once the agent's own rows are complete.
 func (a *actor) deleteLeftovers(ctx context.Context, n link.Note) {
 	deleted, err := a.cache().SweepLeftovers(ctx, store.Fence{
 		Account: n.Account,

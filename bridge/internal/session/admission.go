@@ -12,22 +12,22 @@ import (
 	"github.com/fairlead/fairlead/internal/limits"
 )
 
-// Sessions begin at a limited rate: when a bridge is gone or all are restarted, all agents come at once, and each asks
-// the database for all of its accounts. One that would wait longer than admitWait comes back after its own pause. All
-// agents of an install may share an identity, so that one may have most of the turns; never all, so that one that comes
-// again and again keeps nobody else away.
+// New sessions are rate limited. When a bridge fails or all bridges restart, all agents reconnect at the same time, and
+// each queries the database for all of its accounts. An agent that would wait longer than admissionTimeout is rejected
+// and retries after its own backoff. All agents of an installation may share an identity, so one identity may use most
+// of the rate. It never gets the whole rate, so that an agent in a reconnect loop cannot starve the others.
 const (
 	maxSessionRate            = limits.SessionsASecond
 	maxSessionRatePerIdentity = limits.SessionsASecondEach
 	admissionTimeout          = limits.SessionWait
 )
 
-// admission has sessions begin one after the other.
+// admissionLimiter limits the rate of new sessions, in total and per identity.
 type admissionLimiter struct {
 	global *rate.Limiter
 
 	mu         *sync.Mutex
-	byIdentity map[string]*rate.Limiter // by identity; those that are full again are not kept
+	byIdentity map[string]*rate.Limiter // Limiters whose bucket has refilled are evicted.
 }
 
 func newAdmissionLimiter() admissionLimiter {
@@ -35,7 +35,7 @@ func newAdmissionLimiter() admissionLimiter {
 		byIdentity: map[string]*rate.Limiter{}}
 }
 
-// wait returns when it is the turn of a session of the identity.
+// wait blocks until the rate limits allow the identity to open a session.
 func (a admissionLimiter) wait(ctx context.Context, subject string) error {
 	ctx, cancel := context.WithTimeout(ctx, admissionTimeout)
 	defer cancel()

@@ -6,32 +6,34 @@ import (
 	"time"
 )
 
-// This file spreads agents over bridges. What stands between them (a Service, a balancer) does so when they connect; a
-// bridge that is added would have none until sessions are old. So each bridge counts the sessions of all, and sends
-// some of its own away if it has many more than its share: to the bridges that have fewest, where agents reach those by
-// addresses of their own (destinations.go), else where the balancer says. Bridges to which none of them goes are not
-// there for agents, and have no share: those of Clouddrivers that the Service for agents does not select (-ro,
-// -caching).
+// This file balances agents across bridges. A Service or load balancer distributes agents only when they connect, so a
+// new bridge would have none until sessions reach their maximum age. Each bridge therefore counts the sessions of all
+// bridges, and drains some of its own if it has many more than its share. Drained agents are redirected to the least
+// loaded bridges if those have their own addresses (destinations.go); otherwise the load balancer decides. Bridges that
+// never receive a drained agent are excluded from the calculation. These are typically the sidecars of Clouddrivers
+// that the agents' Service does not select (-ro, -caching).
 
 const (
-	// balanceInterval is how often sessions are counted; maximumMoved of them are sent away at once, or a quarter of
-	// the share if that is more.
+	// balanceInterval is how often sessions are counted. Each round drains up to moveBatchSize sessions, or a quarter
+	// of the bridge's share if that is more.
 	balanceInterval = 5 * time.Second
 	moveBatchSize   = 20
-	// maximumPause is how rarely it is tried when those that are sent away come back: then nothing balances.
+	// maxRebalanceDelay caps the backoff that applies when drained agents reconnect to this bridge, which means that
+	// nothing distributes connections.
 	maxRebalanceDelay = 30 * time.Minute
-	// comeBack is how long one that was sent away may take to show where it goes.
+	// reconnectDelay is how long to wait before checking where a drained agent has reconnected.
 	reconnectDelay = 15 * time.Second
-	// maximumForsaken is in how many rounds nobody goes to a bridge until it has no share any more. Of three that are
-	// sent away to two bridges, one in eight times none goes to the second.
+	// maxEmptyRounds is the number of rounds in which a bridge may receive no agent before it is excluded. One round is
+	// not enough: if three agents are drained to two bridges, the second bridge gets none in one case out of eight.
 	maxEmptyRounds = 3
-	// More than crowd new sessions in one round stop the balancing for settlingRounds: a busy database shows those of
-	// other bridges up to 10 s late.
+	// More than surgeThreshold new sessions in one round suspend balancing for surgeCooldownRounds, because with a busy
+	// database the sessions of other bridges appear up to 10 s late.
 	surgeThreshold      = 20
 	surgeCooldownRounds = 3
 )
 
-// surplus is how many of its sessions a bridge sends away: what it has above its share, unless that is little.
+// excessSessions returns how many sessions a bridge should drain in one round. It returns 0 if the bridge is only
+// slightly above its share.
 func excessSessions(local, total, bridges int) int {
 	if bridges < 2 {
 		return 0
@@ -43,16 +45,16 @@ func excessSessions(local, total, bridges int) int {
 	return 0
 }
 
-// census follows how many sessions all bridges have.
+// surgeDetector tracks the total number of sessions on all bridges to detect connection surges.
 type surgeDetector struct {
 	total int
-	// unsettled is for how many more rounds the number is not trusted.
+	// cooldownRounds is the number of remaining rounds in which the total is considered unreliable.
 	cooldownRounds int
 }
 
-// arriving notes how many there are now, and tells whether a crowd of agents is still connecting. Nobody is sent away
-// then: a bridge knows its own sessions sooner than those of others, so each would find that it has too many. While
-// agents are moving, those that come back are no newcomers.
+// observe records the current total and reports whether a surge of connections is in progress. No session may be
+// drained during a surge: each bridge sees its own sessions before those of other bridges, so each would conclude that
+// it has too many. While agents are being moved, their reconnects do not count as new sessions.
 func (c *surgeDetector) observe(total int, moving bool) bool {
 	c.cooldownRounds = max(0, c.cooldownRounds-1)
 	if total-c.total > surgeThreshold {
@@ -64,24 +66,24 @@ func (c *surgeDetector) observe(total int, moving bool) bool {
 	return c.cooldownRounds > 0
 }
 
-// balancing sends sessions away. It belongs to Service.balance.
+// balancer drains excess sessions. Only Service.runBalancer uses it.
 type balancer struct {
 	service *Service
-	// sent are the processes that were sent away, and when, until it is known where they went.
+	// movedAt holds when each agent process was drained, until checkMoves has seen where it reconnected.
 	movedAt    map[string]time.Time
 	lastMoveAt time.Time
 	backoff    time.Duration
-	// forsaken are the bridges to which nobody goes.
+	// emptyRounds tracks the bridges that receive no agents.
 	emptyRounds emptyRoundCounter
 	surge       surgeDetector
 }
 
-// forsaken counts, of each other bridge without a session, the rounds in which sessions were sent away and none went
-// there.
+// emptyRoundCounter counts, for each other bridge without sessions, the rounds in which agents were drained and none of
+// them connected to that bridge.
 type emptyRoundCounter map[string]int
 
-// note counts a round; loads are the sessions of each other bridge after it. It returns the bridges that have no share
-// from now on.
+// recordRound counts a round, given the session counts of the other bridges after that round. It returns the newly
+// excluded bridges.
 func (f emptyRoundCounter) recordRound(loads map[string]int) (excluded []string) {
 	for name := range f {
 		if _, ok := loads[name]; !ok {
@@ -100,7 +102,7 @@ func (f emptyRoundCounter) recordRound(loads map[string]int) (excluded []string)
 	return excluded
 }
 
-// sharing is how many of the bridges have a share, this one included.
+// eligibleBridges returns the number of bridges that share the load, including this bridge.
 func (f emptyRoundCounter) eligibleBridges(loads map[string]int) int {
 	n := 1
 	for name, sessions := range loads {
@@ -145,7 +147,7 @@ func (b *balancer) rebalance(now time.Time) {
 	if n == 0 {
 		return
 	}
-	// The oldest first: those that were moved are young, and stay.
+	// Drain the oldest sessions first, so that recently moved agents are not moved again.
 	slices.SortFunc(local, func(x, y *session) int { return x.startedAt.Compare(y.startedAt) })
 	b.lastMoveAt = now
 	to := b.service.destinations()
@@ -156,7 +158,8 @@ func (b *balancer) rebalance(now time.Time) {
 	b.service.cfg.Log.Info("moving agents to bridges that have fewer agents", "agents", n, "total", len(local))
 }
 
-// learn looks where those went that were sent away a while ago, and tells whether there were any.
+// checkMoves adjusts the backoff according to where the agents drained at least reconnectDelay ago have reconnected. It
+// reports whether there were any such agents.
 func (b *balancer) checkMoves(local []*session, now time.Time) bool {
 	if len(b.movedAt) == 0 {
 		return false
@@ -187,7 +190,7 @@ func (b *balancer) checkMoves(local []*session, now time.Time) bool {
 	return moved+returned > 0
 }
 
-// greeted are the sessions whose agents have said Hello and that are not on their way out.
+// activeSessions returns the sessions that have received a Hello and are not draining.
 func (s *Service) activeSessions() []*session {
 	return slices.DeleteFunc(s.allSessions(), func(sess *session) bool {
 		sess.mu.Lock()

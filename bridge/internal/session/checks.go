@@ -12,13 +12,13 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// This file looks after accounts between their attach and their end: what the registry says of them may change, polling
-// may leave rows behind, and people ask for comparisons.
+// This file maintains attached accounts. It reacts to registry changes, verifies fences, and deletes rows that
+// Clouddriver's polling left behind.
 
-// calm is how long changes of the registry are collected.
+// registryDebounceDelay is how long registry changes are batched.
 const registryDebounceDelay = 100 * time.Millisecond
 
-// Run looks after the accounts of all sessions until ctx ends.
+// Run maintains the accounts of all sessions until ctx is canceled.
 func (s *Service) Run(ctx context.Context) error {
 	ticker := time.NewTicker(s.cfg.CheckInterval)
 	defer ticker.Stop()
@@ -38,7 +38,7 @@ func (s *Service) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
-			// While thousands of agents connect there is always a change, and each has all sessions looked at.
+			// While thousands of agents connect, the registry changes constantly, and each pass visits every session.
 			if backoff.Sleep(ctx, registryDebounceDelay) != nil {
 				return nil
 			}
@@ -50,9 +50,10 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 }
 
-// Removed has all sessions let go of an account that is being removed. One that is released stays declared, and is
-// refused: its agent says it only once, and resuming has the session ask again. So does one that was refused because
-// its name is another cluster's: it is free soon.
+// RemoveAccount withdraws an account that is being removed from all sessions. A released account stays declared and is
+// rejected instead, because its agent declares it only once and resuming the account must be able to reevaluate it. An
+// account that was rejected because its name belongs to another cluster also stays declared, because the name is about
+// to become available.
 func (s *Service) RemoveAccount(account string) {
 	_, released := s.cfg.Accounts.Released()[account]
 	entry, _ := s.cfg.Accounts.Get(account)
@@ -74,11 +75,11 @@ func (s *Service) RemoveAccount(account string) {
 	}
 }
 
-// fencesInterval is how soon a session learns that its fence has gone although it writes nothing.
+// fenceCheckInterval bounds how long a session that writes nothing takes to detect that it has lost a fence.
 const fenceCheckInterval = 10 * time.Second
 
-// compareFences finds accounts whose fence is not the session's any more: another bridge attached them, or the database
-// was restored to an older state, in which a writer of that time would be let through. They are attached again.
+// checkFences reattaches accounts whose fence no longer belongs to their session. Either another bridge has attached
+// the account, or the database was restored to an older state that would admit a stale writer.
 func (s *Service) checkFences(ctx context.Context) {
 	before := map[*session]map[string]uint64{}
 	for _, sess := range s.allSessions() {
@@ -86,13 +87,13 @@ func (s *Service) checkFences(ctx context.Context) {
 	}
 	fences, err := s.cfg.Fences.Fences(ctx)
 	if err != nil {
-		return // what writes will find out, and say it
+		return // The next write detects and reports the problem.
 	}
 	for sess, epochs := range before {
 		instance := sess.instanceID()
 		sess.step(func(now time.Time) {
 			for account, epoch := range epochs {
-				// One that was attached since the fences were read has a newer one.
+				// Skip accounts that were reattached after the fences were read.
 				if fence := fences[account]; sess.epochs[account] == epoch &&
 					(fence.Epoch != epoch || fence.Holder != instance) {
 					sess.machine.Fenced(now, account, epoch)
@@ -118,9 +119,9 @@ func (s *Service) allSessions() []*session {
 	return list
 }
 
-// reconsider has sessions ask the registry again whose accounts it sees differently by now: one was released or
-// resumed, is not known any more although its agent declares it, as after a restore of the database, or was refused
-// because its name was bound to another cluster.
+// reevaluateStale reevaluates the accounts of sessions whose verdicts are out of date. A verdict is out of date if the
+// account was released or resumed, if a declared account is missing from the registry (for example after a database
+// restore), or if its name is no longer bound to another cluster.
 func (s *Service) reevaluateStale() {
 	if !s.cfg.Accounts.Complete() {
 		return
@@ -144,15 +145,15 @@ func (s *Service) reevaluateStale() {
 	}
 }
 
-// Reconsider has all sessions ask the registry again, and tell their agents what it says: the bridge's configuration
-// has changed.
+// ReevaluateAccounts checks the accounts of all sessions against the registry and sends the verdicts to the agents.
+// Call it when the bridge configuration changes.
 func (s *Service) ReevaluateAccounts() {
 	for _, sess := range s.allSessions() {
 		sess.step(func(now time.Time) { sess.machine.Reconsider(now) })
 	}
 }
 
-// judge remembers what the registry's verdicts on accounts were made of.
+// recordDeclared records the declared accounts and whether each was released when the registry evaluated it.
 func (sess *session) recordDeclared(accounts []*linkv1.Account, released map[string]time.Time) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
@@ -162,8 +163,8 @@ func (sess *session) recordDeclared(accounts []*linkv1.Account, released map[str
 	}
 }
 
-// sweepLeftovers has rows deleted that polling wrote for accounts that sessions of this bridge hold: a Clouddriver of
-// before may have gone on for a while after the account was attached. Groups that were never compared are compared
+// sweepLeftovers schedules the deletion of rows that polling wrote for accounts attached on this bridge. An old
+// Clouddriver may keep polling for a while after the attach. Groups that are not known to be in sync are compared
 // first.
 func (s *Service) sweepLeftovers(ctx context.Context) {
 	s.mu.Lock()

@@ -36,7 +36,7 @@ var (
 	errStreamOpen = status.Error(codes.AlreadyExists, "this stream is already open for the session")
 )
 
-// routeOf returns the route to a bridge. It is a hash because metadata cannot contain every character of a name.
+// routeForBridge returns the route to a bridge. It is a hash because metadata cannot contain every character of a name.
 func routeForBridge(bridge string) string {
 	sum := sha256.Sum256([]byte(bridge))
 	return hex.EncodeToString(sum[:8])
@@ -91,8 +91,8 @@ func serveStream[Up, Down any](s *Service, stream grpc.BidiStreamingServer[Up, D
 	return kind.serve(sess, stream)
 }
 
-// claim returns the session that has the secret, and marks one of its streams as open. On success, the caller must call
-// s.readers.Done when the stream ends.
+// claimStream returns the session that has the secret, and marks one of its streams as open. On success, the caller
+// must call s.streamWG.Done when the stream ends.
 func (s *Service) claimStream(secret string, isOpen func(*session) *bool) (*session, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,14 +10,14 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// saveEvery is after how many seconds facts that the database did not take are tried again.
+// factsRetryTicks is the number of one-second ticks between attempts to store facts after a failure.
 const factsRetryTicks = 10
 
-// clock tells all sessions the time, each second while there are any: one goroutine for thousands of them, which have
-// mostly nothing to do.
+// clock ticks every session once per second. One timer serves thousands of mostly idle sessions, and it runs only while
+// there are sessions.
 type clock struct {
 	mu sync.Mutex
-	// ticks are how many seconds each session has been told.
+	// ticks counts the ticks that each session has received.
 	ticks map[*session]int
 	timer *time.Timer
 }
@@ -32,7 +32,7 @@ func (c *clock) add(sess *session) {
 	c.ticks[sess] = 0
 }
 
-// stop returns when the session is told nothing more.
+// remove unregisters a session. The session receives no ticks after remove returns.
 func (c *clock) remove(sess *session) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -55,7 +55,7 @@ func (c *clock) tickAll() {
 	}
 }
 
-// tell lets others in between two sessions: who comes or goes does not wait for thousands.
+// tickSession holds the lock for one session only, so that add and remove never wait for thousands of ticks.
 func (c *clock) tickSession(sess *session) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -65,7 +65,7 @@ func (c *clock) tickSession(sess *session) {
 	}
 }
 
-// tick tells the machine the time, and ends the session with its identity.
+// tick advances the state machine's time, and closes the session if its identity is no longer valid.
 func (sess *session) tick(ticks int) {
 	if sess.ctx.Err() != nil {
 		return
@@ -73,7 +73,7 @@ func (sess *session) tick(ticks int) {
 	leaving := false
 	sess.step(func(now time.Time) {
 		if until := sess.identity.Until; !until.IsZero() && now.After(until) {
-			// Not a reason to end anything: the agent has newer ones by now, and shows them when it connects again.
+			// Drain instead of closing: the agent has renewed its credentials, and presents them when it reconnects.
 			sess.machine.Drain(now, nil, "the credentials that opened the session have expired")
 		}
 		sess.machine.Tick(now)
@@ -94,7 +94,7 @@ func (sess *session) tick(ticks int) {
 	}
 }
 
-// disowned says why the session's identity is not valid any more; nil: it is.
+// checkIdentity returns an error if the session's identity is no longer valid.
 func (sess *session) checkIdentity() error {
 	select {
 	case <-sess.identity.Ended:

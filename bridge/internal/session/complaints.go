@@ -6,16 +6,15 @@ import (
 )
 
 const (
-	// maximumComplaints bounds the lines of the log of one kind about what an identity is refused, within
-	// complaintsWindow and over all its sessions: an agent with the wrong token declares thousands of accounts, and
-	// comes again and again.
+	// maxRejectionLogLines limits the rejections that are logged per identity and rejection type within logLimitPeriod,
+	// across all sessions. An agent with the wrong token may declare thousands of accounts on every reconnect.
 	maxRejectionLogLines = 100
 	logLimitPeriod       = 10 * time.Minute
-	// maximumKnown bounds how many kinds and identities are remembered.
+	// maxLogLimiterKeys limits the number of tracked pairs of rejection type and identity.
 	maxLogLimiterKeys = 10_000
 )
 
-// complaints are what the log has heard of identities lately.
+// logLimiter rate limits log lines by key.
 type logLimiter struct {
 	mu      sync.Mutex
 	windows map[string]*logWindow
@@ -26,15 +25,15 @@ type logWindow struct {
 	lines     int
 }
 
-// another tells whether the log may have one more line about a kind and an identity, and whether it is the last for
-// now.
+// allow reports whether another line may be logged for key, and whether that line is the last one in the current
+// window.
 func (c *logLimiter) allow(key string, now time.Time) (allowed, last bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	window := c.windows[key]
 	if window == nil || now.Sub(window.startedAt) >= logLimitPeriod {
 		if len(c.windows) >= maxLogLimiterKeys {
-			clear(c.windows) // so many cannot all be loud: each may speak again
+			clear(c.windows) // This many keys cannot all be noisy, so reset every limit.
 		}
 		window = &logWindow{startedAt: now}
 		c.windows[key] = window

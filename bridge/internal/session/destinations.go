@@ -5,13 +5,13 @@ import (
 	"slices"
 )
 
-// This file says where agents go that this bridge sends away: to the bridges that have fewest, as far as agents reach
-// these by addresses of their own (agents.own in their configuration).
+// This file chooses where drained agents are redirected: to the least loaded bridges among those that have their own
+// address for agents (agents.own in the bridge configuration).
 
-// maximumDestinations bounds how many bridges one agent is told.
+// maxDestinations limits the number of bridge addresses that are sent to one agent.
 const maxDestinations = 3
 
-// destinations gives each agent in turn the bridges that have fewest by then.
+// destinations distributes drained agents over the least loaded bridges.
 type destinations []destination
 
 type destination struct {
@@ -19,7 +19,8 @@ type destination struct {
 	sessions int
 }
 
-// next is where the next agent goes, the best first; none: to what it is configured with.
+// next returns the addresses for the next agent, least loaded first, and counts the agent toward the first. If the
+// result is empty, the agent uses its configured address.
 func (d destinations) next() (addresses []string) {
 	slices.SortStableFunc(d, func(a, b destination) int { return cmp.Compare(a.sessions, b.sessions) })
 	for _, dest := range d[:min(len(d), maxDestinations)] {
@@ -31,7 +32,7 @@ func (d destinations) next() (addresses []string) {
 	return addresses
 }
 
-// destinations are the other bridges that live and have told where agents reach them.
+// destinations returns the other live bridges that advertise an address for agents.
 func (s *Service) destinations() (d destinations) {
 	sessions := s.peerSessionCounts()
 	for _, b := range s.cfg.Directory.Others() {
@@ -42,7 +43,7 @@ func (s *Service) destinations() (d destinations) {
 	return d
 }
 
-// elsewhere counts the sessions of each other bridge that lives.
+// peerSessionCounts returns the number of sessions on each other live bridge.
 func (s *Service) peerSessionCounts() map[string]int {
 	sessions := map[string]int{}
 	for _, a := range s.cfg.Directory.Agents() {

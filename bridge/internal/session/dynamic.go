@@ -7,18 +7,18 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// tellDirectory tells that the agent is connected.
+// registerInDirectory records in the directory that the agent is connected.
 func (sess *session) registerInDirectory() {
 	d := sess.service.cfg.Directory
 	d.Open(sess.id, sess.agentInfo(), sess.identity, func(reason string) {
 		sess.step(func(now time.Time) { sess.machine.Close(now, linkv1.Close_CODE_RETRY, reason, 0) })
 	})
 	if sess.ctx.Err() != nil {
-		d.Lost(sess.id) // it may have left before it was told of
+		d.Lost(sess.id) // The session may have ended before it was registered.
 	}
 }
 
-// tellDynamic tells who gives accounts at run time what the agent declares now.
+// reportDeclared passes the agent's current accounts to the dynamic account service.
 func (sess *session) reportDeclared(accounts []*linkv1.Account) {
 	d := sess.service.cfg.Dynamic
 	if d == nil {
@@ -33,11 +33,11 @@ func (sess *session) reportDeclared(accounts []*linkv1.Account) {
 		Withdraw: func(account string) { sess.step(func(now time.Time) { sess.machine.Withdraw(now, account) }) },
 	}, accounts)
 	if sess.ctx.Err() != nil {
-		d.Left(sess.id) // it may have left before it was told of
+		d.Left(sess.id) // The session may have ended before it was reported.
 	}
 }
 
-// tellUnassigned passes on why the agent does not serve dynamic accounts.
+// reportUnassigned forwards the agent's reasons for not serving dynamic accounts.
 func (sess *session) reportUnassigned() {
 	sess.mu.Lock()
 	pending := sess.unassigned
@@ -50,7 +50,7 @@ func (sess *session) reportUnassigned() {
 	}
 }
 
-// rests says why nobody is given an account's caching; "": somebody may be.
+// pauseReason returns why no session may cache the account, or "" if caching is allowed.
 func (s *Service) pauseReason(account string) (reason string) {
 	if reason := s.cfg.Accounts.Rests(account); reason != "" {
 		return reason
@@ -59,7 +59,7 @@ func (s *Service) pauseReason(account string) (reason string) {
 		return ""
 	}
 	if entry, _ := s.cfg.Accounts.Get(account); entry.Declared.GetDynamic() == 0 {
-		return "" // an agent has it in its own file
+		return "" // The account is declared in an agent's configuration file.
 	}
 	return "the account is being removed from Clouddriver"
 }

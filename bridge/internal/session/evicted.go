@@ -11,11 +11,12 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// This file finds applications that others have changed. Clouddriver deletes the rows of all accounts when one account
-// has an application no longer. Agents would have to compare them every few seconds, thousands of them all the time.
-// The bridge looks itself, with a few queries, and has those compared that are not what they were.
+// This file detects external changes to application rows. When one account no longer has an application, Clouddriver
+// deletes that application's rows for all accounts. Instead of thousands of agents comparing these rows every few
+// seconds, the bridge checks them with a few queries and requests a comparison only where they have changed.
 
-// oversee has accounts' applications compared that are not what they were when they were compared last.
+// checkApplications requests a comparison for each account whose application rows have changed since they were last
+// compared.
 func (s *Service) checkApplications(ctx context.Context) error {
 	s.mu.Lock()
 	holders := maps.Clone(s.holders)

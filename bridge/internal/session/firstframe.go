@@ -17,23 +17,24 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// unread is a stream below gRPC's messages. gRPC's interface does not have these methods, its streams do.
+// rawStream gives access to a stream before gRPC decodes its messages. gRPC's streams implement these methods, but its
+// public interface does not include them.
 type rawStream interface {
 	RecvCompress() string
 	ReadMessageHeader(header []byte) error
 	Read(n int) (mem.BufferSlice, error)
 }
 
-// firstFrame reads the first frame of a session whose agent is not known yet. gRPC itself would read, and unpack, as
-// much as a known agent may send: of nobody known no more than unidentifiedBytes are read, and no more are unpacked.
-// What comes after it is read from the stream as ever.
+// readFirstFrame reads the first frame from an unauthenticated agent. It reads and decompresses at most
+// maxUnauthenticatedBytes, whereas gRPC would apply the larger limit for authenticated agents. Later frames are read
+// from the stream as usual.
 func readFirstFrame(ctx context.Context) (*linkv1.SessionUp, error) {
 	stream, ok := grpc.ServerTransportStreamFromContext(ctx).(rawStream)
 	if !ok {
-		// An update of gRPC cannot open the door unnoticed.
+		// Fail closed, so that a gRPC upgrade cannot silently remove the limit.
 		return nil, status.Error(codes.Internal, "this bridge cannot read the identity proof because of an incompatible gRPC library version")
 	}
-	// One byte says whether the message is compressed, four how long it is.
+	// The header is a one-byte compression flag and a four-byte length.
 	var header [5]byte
 	if err := stream.ReadMessageHeader(header[:]); err != nil {
 		return nil, err

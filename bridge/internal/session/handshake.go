@@ -9,9 +9,9 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// Credentials are the TLS of agents, nil: there is none. They watch over connections on which nobody is known, and tell
-// of agents that do not get as far as to be asked who they are: at this end, too, somebody has to read why one does not
-// come.
+// Credentials returns the transport credentials for the agent server, without TLS if config is nil. The credentials
+// track unauthenticated connections and log failed handshakes, so that the bridge log also shows why an agent cannot
+// connect.
 func (s *Service) Credentials(config *tls.Config) credentials.TransportCredentials {
 	if config == nil {
 		return trackingCredentials{TransportCredentials: insecure.NewCredentials(), service: s}
@@ -19,7 +19,8 @@ func (s *Service) Credentials(config *tls.Config) credentials.TransportCredentia
 	return trackingCredentials{TransportCredentials: credentials.NewTLS(config), service: s}
 }
 
-// Watch is what to accept connections from: one that connects and says nothing is one of nobody known, too.
+// WrapListener wraps l so that connections count as unauthenticated as soon as they are accepted, even if they send
+// nothing.
 func (s *Service) WrapListener(l net.Listener) net.Listener {
 	return trackingListener{l, &s.unauthenticated}
 }
@@ -51,8 +52,8 @@ func (t trackingCredentials) Clone() credentials.TransportCredentials {
 	return trackingCredentials{TransportCredentials: t.TransportCredentials.Clone(), service: t.service}
 }
 
-// unfinished words why an agent broke off; nil: that does not tell (load balancers connect only to see that somebody
-// listens).
+// explainHandshakeError returns an actionable error for a failed TLS handshake. It returns nil if err does not indicate
+// a misconfigured agent, for example after a load balancer's TCP probe.
 func explainHandshakeError(err error) error {
 	var alert *net.OpError
 	var headerErr tls.RecordHeaderError

@@ -21,10 +21,10 @@ import (
 	"github.com/fairlead/fairlead/proto/proof"
 )
 
-// proofTime is how long an agent may take to answer a challenge.
+// proofTimeout is how long an agent may take to respond to a challenge.
 const proofTimeout = 15 * time.Second
 
-// identify returns who opens a session.
+// identify authenticates the agent that opens a session.
 func (s *Service) identify(stream agentv1.AgentService_SessionServer) (identity.Identity, error) {
 	ctx := stream.Context()
 	creds, err := s.callCredentials(ctx)
@@ -40,13 +40,14 @@ func (s *Service) identify(stream agentv1.AgentService_SessionServer) (identity.
 		id, err = s.cfg.Agents.Identify(ctx, creds)
 	}
 	if err != nil && ctx.Err() == nil {
-		// Proxies do not pass on the status of a stream before its agent has ended it too; a frame they do.
-		_ = stream.Send(rejectionFrame(err)) // the status says the same
+		// Proxies forward a stream's status only after the agent has closed the stream too, but they forward frames
+		// immediately.
+		_ = stream.Send(rejectionFrame(err)) // The status carries the same error.
 	}
 	return id, err
 }
 
-// farewell is the Close for an agent that is not let in.
+// rejectionFrame returns the Close frame for an agent that failed to authenticate.
 func rejectionFrame(err error) *linkv1.SessionDown {
 	code, st := linkv1.Close_CODE_RETRY, status.Convert(authErrorToStatus(err))
 	if st.Code() == codes.Unauthenticated || st.Code() == codes.InvalidArgument {
@@ -56,12 +57,12 @@ func rejectionFrame(err error) *linkv1.SessionDown {
 		Reason: st.Message()}}}
 }
 
-// shown is what a call shows by itself.
+// callCredentials returns the credentials in a call's metadata and TLS state.
 func (s *Service) callCredentials(ctx context.Context) (identity.Shown, error) {
 	creds := identity.Shown{Token: metadataValue(ctx, proof.TokenMetadata)}
 	if token, ok := strings.CutPrefix(metadataValue(ctx, "authorization"), "Bearer "); ok && creds.Token == "" &&
 		strings.HasPrefix(token, identity.TokenPrefix) {
-		// Anything else there is for what stands in between.
+		// Any other bearer token is meant for a proxy.
 		creds.Token = token
 	}
 	if p, ok := peer.FromContext(ctx); ok {
@@ -78,7 +79,7 @@ func (s *Service) callCredentials(ctx context.Context) (identity.Shown, error) {
 	return creds, nil
 }
 
-// one is the only value of a key in the call's metadata, "" if there is none or several.
+// metadataValue returns the value of key in the call's metadata, or "" unless there is exactly one value.
 func metadataValue(ctx context.Context, key string) string {
 	md, _ := metadata.FromIncomingContext(ctx)
 	if values := md.Get(key); len(values) == 1 {
@@ -87,7 +88,8 @@ func metadataValue(ctx context.Context, key string) string {
 	return ""
 }
 
-// challenge has an agent prove its certificate inside the stream, and proves the bridge to it.
+// challenge performs mutual authentication inside the stream, and returns the certificate chain whose key the agent
+// holds.
 func (s *Service) challenge(stream agentv1.AgentService_SessionServer, agentNonce string) ([]*x509.Certificate, error) {
 	if s.cfg.ProofCertificate == nil {
 		return nil, status.Error(codes.FailedPrecondition,
@@ -132,8 +134,8 @@ func (s *Service) challenge(stream agentv1.AgentService_SessionServer, agentNonc
 	return chain, nil
 }
 
-// answer waits for the Proof. An agent that says nothing does not hold up the call for ever: it ends then, and the
-// reader with it.
+// receiveProof waits up to proofTimeout for the agent's Proof. After a timeout the handler returns, which also ends the
+// reader goroutine.
 func (s *Service) receiveProof(stream agentv1.AgentService_SessionServer) (*linkv1.Proof, error) {
 	type result struct {
 		frame *linkv1.SessionUp
@@ -160,7 +162,7 @@ func (s *Service) receiveProof(stream agentv1.AgentService_SessionServer) (*link
 	}
 }
 
-// refusal turns what identify said into what the agent is told.
+// authErrorToStatus converts an authentication error to the gRPC status for the agent.
 func authErrorToStatus(err error) error {
 	var r *identity.Refusal
 	switch {
@@ -177,7 +179,7 @@ func authErrorToStatus(err error) error {
 	return status.Error(codes.Internal, err.Error())
 }
 
-// Enrol implements the service.
+// Enrol implements agentv1.AgentServiceServer.
 func (s *Service) Enrol(ctx context.Context, r *agentv1.EnrolRequest) (*agentv1.EnrolResponse, error) {
 	creds, err := s.callCredentials(ctx)
 	if err != nil && len(r.GetCertificate()) == 0 {
@@ -206,7 +208,7 @@ func (s *Service) Enrol(ctx context.Context, r *agentv1.EnrolRequest) (*agentv1.
 	}, nil
 }
 
-// refused counts and logs what was not let in.
+// recordRejection counts and logs a rejected request.
 func (s *Service) recordRejection(kind, remote string, err error) {
 	s.rejections.WithLabelValues(kind).Inc()
 	s.cfg.Log.Warn("agent rejected", "what", kind, "remote", remote, "reason", err.Error())

@@ -10,10 +10,10 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// This file takes the machine's actions apart: what ends the session does so at once, notes go to those whom they
-// concern and never wait for the database, the rest goes to the actor.
+// This file dispatches the state machine's actions. A hangup ends the session immediately, notes go to the notifier and
+// never wait for the database, and all other actions are queued for the actor.
 
-// step feeds the machine and wakes whoever may have something to do now.
+// step calls update under the session lock, dispatches the resulting actions, and wakes the goroutines that have work.
 func (sess *session) step(update func(now time.Time)) {
 	sess.mu.Lock()
 	update(time.Now())
@@ -34,7 +34,7 @@ func (sess *session) step(update func(now time.Time)) {
 	sess.wakeWorkers(hasActions, hasNotes)
 }
 
-// begin has the actor work, and notes told, if there are any.
+// wakeWorkers wakes the actor and the notifier if they have work.
 func (sess *session) wakeWorkers(hasActions, hasNotes bool) {
 	if hasActions {
 		sess.actorWorker.Up()
@@ -44,7 +44,8 @@ func (sess *session) wakeWorkers(hasActions, hasNotes bool) {
 	}
 }
 
-// nextInventory takes the next frame; making it may let further steps be handled.
+// nextInventory returns the next inventory frame, or nil if there is none. Producing a frame can unblock further
+// actions.
 func (sess *session) nextInventory() (frame *linkv1.InventoryDown) {
 	sess.mu.Lock()
 	frame = sess.machine.NextInventory()
@@ -55,12 +56,12 @@ func (sess *session) nextInventory() (frame *linkv1.InventoryDown) {
 	return frame
 }
 
-// sort takes the machine's actions. The lock is held.
+// dispatchActions moves the state machine's actions to their queues. The caller holds the session lock.
 func (sess *session) dispatchActions() {
 	for action := sess.machine.NextAction(); action != nil; action = sess.machine.NextAction() {
 		switch act := action.(type) {
 		case link.Hangup:
-			// What was not begun is not needed any more.
+			// Actions that have not started are no longer needed.
 			sess.actions, sess.hangup = nil, &act
 		case link.Note:
 			sess.applyNote(act)
@@ -80,10 +81,11 @@ func (sess *session) dispatchActions() {
 	}
 }
 
-// maximumDiscarded bounds notes that wait and are for the log alone.
+// maxPendingNotes limits the queues of purely informational notes.
 const maxPendingNotes = 1000
 
-// noted keeps what others ask the session about in step with the machine. The lock is held.
+// applyNote updates the session's view of its accounts to match the state machine, and queues the note for the notifier
+// if needed. The caller holds the session lock.
 func (sess *session) applyNote(n link.Note) {
 	sess.updateResync(n)
 	sess.service.metrics.observeNote(n)
@@ -113,32 +115,33 @@ func (sess *session) applyNote(n link.Note) {
 		return
 	case link.NoteAgreed:
 		if sess.setGroupInSync(n.Account, n.Group, true) {
-			sess.actions = append(sess.actions, n) // the actor deletes leftovers
+			sess.actions = append(sess.actions, n) // The actor deletes leftover rows.
 		}
 		return
 	case link.NoteDiffers:
 		wasInSync := sess.groupsInSync[n.Account][catslink.CatsGroup(n.Group)]
 		sess.setGroupInSync(n.Account, n.Group, false)
 		if !wasInSync {
-			return // no news for the log: after an attach most groups differ, and a fleet has tens of thousands
+			return // Not logged: most groups differ after an attach, and a fleet has tens of thousands of groups.
 		}
 	case link.NoteDiscarded:
 		if len(sess.notes) >= maxPendingNotes {
 			return
 		}
-	default: // only told
+	default: // Other notes are only forwarded.
 	}
 	sess.notes = append(sess.notes, n)
 }
 
-// nowAttached notes an attach. The lock is held.
+// markAttached records an attach. The caller holds the session lock.
 func (sess *session) markAttached(n link.Note) {
 	sess.epochs[n.Account], sess.everAttached[n.Account] = n.Epoch, true
 	delete(sess.standby, n.Account)
 	delete(sess.grants, n.Account)
 }
 
-// agreed notes that a group agrees or does not, and reports whether that is news. The lock is held.
+// setGroupInSync records whether a group's cached rows match the cluster, and reports whether that state changed. The
+// caller holds the session lock.
 func (sess *session) setGroupInSync(account string, g *linkv1.Group, inSync bool) bool {
 	groups := sess.groupsInSync[account]
 	if groups == nil {
@@ -151,7 +154,7 @@ func (sess *session) setGroupInSync(account string, g *linkv1.Group, inSync bool
 	return !known || before != inSync
 }
 
-// nextWork is the actor's.
+// nextAction dequeues the next action for the actor. It returns nil if the queue is empty.
 func (sess *session) nextAction() link.Action {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
@@ -164,7 +167,7 @@ func (sess *session) nextAction() link.Action {
 	return action
 }
 
-// nextNotes are what is to be told next.
+// takeNotes returns and clears the queued notes.
 func (sess *session) takeNotes() []link.Note {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
@@ -173,7 +176,8 @@ func (sess *session) takeNotes() []link.Note {
 	return notes
 }
 
-// nextFacts returns an account's facts that have to be stored; nil: there are none, and the next ones begin anew.
+// nextFacts takes an account's pending facts. If there are none, it returns nil, and the next facts will queue a new
+// action.
 func (sess *session) nextFacts(account string) *linkv1.Facts {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
@@ -187,7 +191,8 @@ func (sess *session) nextFacts(account string) *linkv1.Facts {
 	return f
 }
 
-// notSaved keeps facts that the database did not take, unless newer ones came, and reports whether that is news.
+// requeueFacts keeps facts that could not be stored, unless newer facts have arrived. It reports whether this is the
+// first consecutive failure.
 func (sess *session) requeueFacts(f *linkv1.Facts) (first bool) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
@@ -200,7 +205,7 @@ func (sess *session) requeueFacts(f *linkv1.Facts) (first bool) {
 	return !known
 }
 
-// saveAgain has facts stored that the database did not take. The lock is held.
+// retryUnsavedFacts queues another attempt for facts that could not be stored. The caller holds the session lock.
 func (sess *session) retryUnsavedFacts() {
 	for account, due := range sess.unsavedFacts {
 		if due && sess.hangup == nil {
@@ -216,7 +221,8 @@ func (sess *session) serves(account string) bool {
 	return sess.accounts[account]
 }
 
-// why is how the machine ended the session.
+// closeReason returns the code and reason with which the state machine ended the session, or empty strings if it has
+// not.
 func (sess *session) closeReason() (code, reason string) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()

@@ -12,19 +12,19 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file takes accounts out of Clouddriver that were taken out of an agent's configuration. One that another agent
-// serves stays: it was moved there, or that agent was installed in the place of this one.
+// This file removes accounts from Clouddriver after they were removed from an agent's configuration. An account is kept
+// if another agent serves it, because the account was moved there or that agent replaces this one.
 
-// missedAfter is after how many times the grace an agent that has a removed account still is asked for it again: one
-// that is being uninstalled has gone by then.
+// redeclareGracePeriods is the number of grace periods to wait before asking an agent to declare a removed account
+// again. An agent that is being uninstalled has stopped by then.
 const redeclareGracePeriods = 10
 
-// remove answers what the agent says of accounts that it has no more.
+// removeAccounts processes the accounts that the agent has removed, and returns their verdicts.
 func (a *actor) removeAccounts(ctx context.Context, names []string) ([]*linkv1.AccountVerdict, error) {
 	sess, registry := a.session, a.session.service.cfg.Accounts
 	verdicts := make([]*linkv1.AccountVerdict, 0, len(names))
 	var retained []string
-	var retryErr error // why some are asked about again
+	var retryErr error // Set if some removals must be retried.
 	for _, name := range names {
 		verdict := &linkv1.AccountVerdict{Account: name, Accepted: true, Removed: true}
 		if !sess.identity.Allows(name) {
@@ -61,8 +61,8 @@ func (a *actor) removeAccounts(ctx context.Context, names []string) ([]*linkv1.A
 	return verdicts, retryErr
 }
 
-// lookAgain takes out accounts whose last agents gave them up together, as replicas do that read the same change: each
-// of them saw the other one.
+// recheckRemovals removes accounts that have no agent after the grace period. This happens when replicas read the same
+// configuration change and remove an account concurrently, so that each still sees the other.
 func (a *actor) recheckRemovals(ctx context.Context, names []string) {
 	select {
 	case <-ctx.Done():
@@ -83,19 +83,21 @@ func (a *actor) recheckRemovals(ctx context.Context, names []string) {
 	}
 }
 
-// errUnplaced says that an agent has just connected: it is asked about again in a moment.
+// errAgentNotListed means that an agent has just connected and is not in the directory yet. The removal is retried
+// shortly.
 var errAgentNotListed = errors.New(
 	"an agent for this account has just connected to another bridge, and the agent's details are not available yet")
 
-// others are the sessions of other agents that serve an account. A session that never declared one speaks for agents
-// that are being uninstalled (`fairlead-agent leave`): these still run, and do not count.
+// otherAgents returns the sessions of other agents that serve an account. A session that has never declared an account
+// acts on behalf of agents that are being uninstalled (`fairlead-agent leave`). Those agents are still running, and are
+// excluded.
 func (a *actor) otherAgents(ctx context.Context, account string) ([]*store.Agent, error) {
 	sess, cfg := a.session, a.session.service.cfg
 	sessions, err := cfg.Directory.Servers(ctx, account)
 	if err != nil {
 		return nil, err
 	}
-	// An agent may hear that it has an account a moment before the directory does.
+	// An agent can receive an account's verdict shortly before the directory is updated.
 	for _, local := range sess.service.allSessions() {
 		listed := slices.ContainsFunc(sessions, func(s *store.Agent) bool { return s.Session == local.id })
 		if !listed && local != sess && local.serves(account) {
@@ -104,8 +106,8 @@ func (a *actor) otherAgents(ctx context.Context, account string) ([]*store.Agent
 	}
 	agent := sess.agentInfo()
 	sessions = slices.DeleteFunc(sessions, func(s *store.Agent) bool { return s.Instance == agent.GetInstance() })
-	// One with the same token may be refused the account, because the name is another cluster's: then it is that one
-	// that is being uninstalled.
+	// An agent with the same token may have been denied the account because the name belongs to another cluster. In
+	// that case the denied agent is the one being uninstalled.
 	if len(sessions) == 0 || a.hasDeclaredAccounts || cfg.Rejected != nil &&
 		cfg.Rejected.Denied(sess.identity.Subject(), account) {
 		return sessions, nil
@@ -123,8 +125,8 @@ func (a *actor) otherAgents(ctx context.Context, account string) ([]*store.Agent
 	return others, nil
 }
 
-// missed has the agent of a session connect again if it has an account still that was removed: only what it declares
-// then brings the account back.
+// scheduleRedeclare drains the session after a delay, unless the agent declares the removed account again in the
+// meantime. If the agent still has the account, only a new declaration can restore it.
 func (sess *session) scheduleRedeclare(account string) {
 	sess.mu.Lock()
 	delete(sess.declared, account)

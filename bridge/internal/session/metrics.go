@@ -12,7 +12,7 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// What agents are refused.
+// Values of the "what" label of agents_refused_total.
 const (
 	rejectedHandshake  = "handshake"
 	rejectedSession    = "session"
@@ -26,13 +26,13 @@ const (
 	rejectedEpoch      = "epoch"
 	rejectedOperation  = "operation"
 	rejectedProcess    = "process"
-	// refusedLate is what came when it was over: ordinary when an account or an operation has moved.
+	// rejectedLateFrame counts frames that arrive too late, which is normal after an account or an operation has moved.
 	rejectedLateFrame = "late"
 	rejectedProtocol  = "protocol"
 	rejectedRevoked   = "revoked"
 )
 
-// newRefusals counts what agents asked for and did not get.
+// newRejectionCounter returns the counter of rejected agent requests.
 func newRejectionCounter(r prometheus.Registerer) *prometheus.CounterVec {
 	v := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Namespace: "fairlead",
@@ -52,7 +52,7 @@ func newRejectionCounter(r prometheus.Registerer) *prometheus.CounterVec {
 	return v
 }
 
-// counts are what happens to sessions and to the comparison of what is cached.
+// sessionMetrics holds the metrics for sessions and cache comparisons.
 type sessionMetrics struct {
 	sessionsOpened prometheus.Counter
 	sessionsEnded  *prometheus.CounterVec
@@ -63,7 +63,7 @@ type sessionMetrics struct {
 	loops          loopMetrics
 }
 
-// loops are those that each session has; all sessions' are one.
+// loopMetrics measures the busy time of the per-session loops, summed over all sessions.
 type loopMetrics struct{ actor, reader, writer, relay busy.Loop }
 
 func newLoopMetrics(r prometheus.Registerer) loopMetrics {
@@ -80,7 +80,7 @@ func newLoopMetrics(r prometheus.Registerer) loopMetrics {
 	return l
 }
 
-// timed counts the time that sending a frame takes.
+// timedSend wraps send so that its duration counts as busy time of l.
 func timedSend[F any](l busy.Loop, send func(F) error) func(F) error {
 	return func(frame F) error {
 		defer l.Since(time.Now())
@@ -88,7 +88,7 @@ func timedSend[F any](l busy.Loop, send func(F) error) func(F) error {
 	}
 }
 
-// endings are the words of link's codes; a stream that breaks is "lost".
+// closeCodeLabels are the label values for close codes. A broken stream is "lost".
 var closeCodeLabels = []string{"lost", "drained", "retry", "refused", "replaced", "protocol", "silence", "other"}
 
 func newSessionMetrics(r prometheus.Registerer) *sessionMetrics {
@@ -164,14 +164,14 @@ func (c *sessionMetrics) observeNote(n link.Note) {
 		if n.Reason == "agreed" {
 			c.comparisons.WithLabelValues("agreed").Inc()
 		}
-	default: // not counted
+	default: // Other notes are not counted.
 	}
 }
 
-// leastMeasured is the shortest time between two texts of metrics of one session that are read.
+// minMetricsInterval is the minimum time between two metrics reports from one session. Earlier reports are dropped.
 const minMetricsInterval = 500 * time.Millisecond
 
-// measured takes the agent's metrics. It is called by the session's reader alone.
+// storeAgentMetrics stores a metrics report from the agent. Only the session's reader goroutine calls it.
 func (sess *session) storeAgentMetrics(text []byte) {
 	cfg := &sess.service.cfg
 	now := time.Now()

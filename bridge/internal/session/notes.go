@@ -7,12 +7,12 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// notes keeps routing, registry and log up to date. Nothing that it does waits for the database.
+// notifier applies a session's notes to the router, the directory and the log. It never waits for the database.
 type notifier struct {
 	session *session
-	// warned are foreign accounts that the log has heard of.
+	// warned holds the rejection types and accounts for which a foreign frame has been logged.
 	warned map[string]bool
-	// epochs are the latest that the agent was told.
+	// epochs holds the latest epoch that was sent to the agent for each account.
 	epochs map[string]uint64
 }
 
@@ -78,15 +78,15 @@ func (nt *notifier) handleNote(n link.Note) {
 	case link.NoteDraining:
 		cfg.Router.Drain(sess.id)
 	case link.NoteAgreed, link.NoteChecked, link.NoteRemembered:
-		// the actor's, and for those who wait for a resync
+		// The actor and pending resyncs handle these notes.
 	}
 }
 
-// maximumForeign bounds how many accounts a session is warned about.
+// maxForeignWarnings limits the warnings about foreign frames per session.
 const maxForeignWarnings = 100
 
-// foreign counts a frame about what the session does not have. It is said in the log once for each account: what an
-// agent sends over and over must not fill it.
+// rejectForeignFrame counts a frame for an account or epoch that the session does not have. It logs once per account,
+// so that repeated frames cannot flood the log.
 func (nt *notifier) rejectForeignFrame(n link.Note, kind, reason string) {
 	sess := nt.session
 	if n.Reason != "" {
@@ -103,7 +103,7 @@ func (nt *notifier) rejectForeignFrame(n link.Note, kind, reason string) {
 	sess.service.rejections.WithLabelValues(kind).Inc()
 }
 
-// tellRefused tells which of the accounts that the agent declares now it does not get.
+// reportRejected publishes which of the agent's currently declared accounts were rejected.
 func (sess *session) reportRejected(verdicts []*linkv1.AccountVerdict) {
 	reasons := map[string]string{}
 	for _, v := range verdicts {
@@ -116,7 +116,8 @@ func (sess *session) reportRejected(verdicts []*linkv1.AccountVerdict) {
 	}
 }
 
-// refuse counts and logs what an agent asked for and does not get. more are keys and values for the log.
+// recordRejection counts a rejected request and logs it, subject to the log limit. logArgs are additional key-value
+// pairs.
 func (sess *session) recordRejection(kind, account, reason string, logArgs ...any) {
 	sess.service.rejections.WithLabelValues(kind).Inc()
 	allowed, last := sess.service.logLimiter.allow(kind+" "+sess.identity.Subject(), time.Now())

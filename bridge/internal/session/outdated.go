@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	// maximumOutdated bounds how many agents that were turned away are remembered, outdatedFor how long after their
-	// last attempt.
+	// maxUnsupportedAgents limits the number of tracked unsupported agents. Each is kept for unsupportedAgentRetention
+	// after its last connection attempt.
 	maxUnsupportedAgents      = 1000
 	unsupportedAgentRetention = time.Hour
 )
 
-// TurnedAway is an agent that is not served because it is too old.
+// UnsupportedAgent is an agent that was rejected because it is too old.
 type UnsupportedAgent struct {
 	Agent    *linkv1.Agent
 	Remote   string
@@ -28,7 +28,8 @@ type UnsupportedAgent struct {
 	Reason   string
 }
 
-// outdated remembers agents that were turned away, so that people see them: they never have a session.
+// unsupportedAgents tracks the agents that were rejected as too old. They never have a session, so users could not see
+// them otherwise.
 type unsupportedAgents struct {
 	mu     sync.Mutex
 	agents map[string]UnsupportedAgent
@@ -38,7 +39,7 @@ func newUnsupportedAgents() *unsupportedAgents {
 	return &unsupportedAgents{agents: map[string]UnsupportedAgent{}}
 }
 
-// heard takes a Hello. The machine decides by itself; this only remembers what it refuses for its age.
+// observeHello records the agent if it is too old. The state machine rejects the agent independently.
 func (o *unsupportedAgents) observeHello(hello *linkv1.Hello, remote string, now time.Time) {
 	agent, name := hello.GetAgent(), hello.GetAgent().GetName()
 	if agent == nil {
@@ -50,7 +51,7 @@ func (o *unsupportedAgents) observeHello(hello *linkv1.Hello, remote string, now
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if link.Capability(hello.GetCapability()) >= link.Oldest {
-		delete(o.agents, name) // it was upgraded
+		delete(o.agents, name) // The agent was upgraded.
 		return
 	}
 	if _, known := o.agents[name]; !known && len(o.agents) >= maxUnsupportedAgents {
@@ -62,7 +63,7 @@ func (o *unsupportedAgents) observeHello(hello *linkv1.Hello, remote string, now
 	o.agents[name] = UnsupportedAgent{Agent: agent, Remote: remote, LastSeen: now, Reason: UpgradeReason(agent, "")}
 }
 
-// forget drops those that do not come any more. The lock is held.
+// prune drops agents that have stopped connecting. The caller holds o.mu.
 func (o *unsupportedAgents) prune(now time.Time) {
 	for name, a := range o.agents {
 		if now.Sub(a.LastSeen) > unsupportedAgentRetention {
@@ -71,7 +72,7 @@ func (o *unsupportedAgents) prune(now time.Time) {
 	}
 }
 
-// TurnedAway lists the agents that came within the last hour and were too old, by name.
+// UnsupportedAgents returns the agents that were rejected as too old within the last hour, sorted by name.
 func (s *Service) UnsupportedAgents() []UnsupportedAgent {
 	s.unsupported.mu.Lock()
 	defer s.unsupported.mu.Unlock()
@@ -86,8 +87,8 @@ func (s *Service) UnsupportedAgents() []UnsupportedAgent {
 	return list
 }
 
-// Outdated says why an agent should be upgraded, "" if it need not be. bridge is this bridge's version; versions that
-// are no releases are not compared.
+// UpgradeReason returns why an agent should be upgraded, or "" if it is up to date. bridge is this bridge's version.
+// Only release versions are compared.
 func UpgradeReason(agent *linkv1.Agent, bridge string) string {
 	switch capability := link.Capability(agent.GetCapability()); {
 	case capability < link.Oldest:
@@ -102,7 +103,7 @@ func UpgradeReason(agent *linkv1.Agent, bridge string) string {
 	return ""
 }
 
-// older tells whether one release came before another.
+// isOlderVersion reports whether both arguments are release versions and candidate precedes other.
 func isOlderVersion(candidate, other string) bool {
 	a, errA := version.ParseSemantic(candidate)
 	b, errB := version.ParseSemantic(other)

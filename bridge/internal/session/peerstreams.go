@@ -25,17 +25,17 @@ type peerStreams struct {
 	service *Service
 }
 
-// Inventory implements the service.
+// Inventory implements peerv1.StreamServiceServer.
 func (p peerStreams) Inventory(stream peerv1.StreamService_InventoryServer) error {
 	return serveRelayed(p.service, stream, inventoryStream())
 }
 
-// Operations implements the service.
+// Operations implements peerv1.StreamServiceServer.
 func (p peerStreams) Operations(stream peerv1.StreamService_OperationsServer) error {
 	return serveRelayed(p.service, stream, operationsStream())
 }
 
-// Drain implements the service.
+// Drain implements peerv1.StreamServiceServer.
 func (p peerStreams) Drain(ctx context.Context, _ *peerv1.DrainRequest) (*peerv1.DrainResponse, error) {
 	secret := metadataValue(ctx, secretMetadata)
 	p.service.mu.Lock()

@@ -14,9 +14,9 @@ import (
 
 var errCompressedEnrollment = status.Error(codes.Unimplemented, "compressed enrollment requests are not supported")
 
-// Register has a server serve agents. Whoever reaches the port may call Enrol, and gRPC reads the request before
-// anybody can ask who sent it. A compressed one of some hundred bytes may unpack to megabytes, so it is refused unread;
-// agents compress only what they say in a session.
+// Register registers the agent service and the health service with server. Anyone who can reach the port can call
+// Enrol, and gRPC reads the request before it is authenticated. A compressed request of a few hundred bytes can expand
+// to megabytes, so it is rejected unread. Agents use compression only within a session.
 func (s *Service) Register(server grpc.ServiceRegistrar) {
 	service := agentv1.AgentService_ServiceDesc
 	service.Methods = slices.Clone(service.Methods)
@@ -35,8 +35,9 @@ func (s *Service) Register(server grpc.ServiceRegistrar) {
 	s.registerHealth(server)
 }
 
-// compressed tells whether a call's header says that its messages are. gRPC's interface does not have the method, its
-// streams do; one without it counts as compressed, so that an update of gRPC cannot open the door unnoticed.
+// isCompressed reports whether the call's header announces compressed messages. RecvCompress is not part of gRPC's
+// public interface. A stream without the method counts as compressed, so that a gRPC upgrade cannot silently disable
+// the check.
 func isCompressed(ctx context.Context) bool {
 	stream, ok := grpc.ServerTransportStreamFromContext(ctx).(interface{ RecvCompress() string })
 	return !ok || stream.RecvCompress() != "" && stream.RecvCompress() != encoding.Identity

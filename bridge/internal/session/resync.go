@@ -13,13 +13,13 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// Resynced is how the comparison of a group ended that a person asked for.
+// ResyncResult is the outcome of a requested resync for one cache group.
 type ResyncResult struct {
 	Group            cats.Group
 	Differed, GaveUp bool
 }
 
-// Errors of Resync.
+// Errors returned by Resync.
 var (
 	ErrNotAttached      = errors.New("no session on this bridge is caching the account")
 	ErrKindNotCached    = errors.New("no resources of that kind are cached")
@@ -28,7 +28,7 @@ var (
 	errResyncTimeout    = errors.New("the resync timed out")
 )
 
-// resync is a comparison that somebody waits for.
+// resyncRequest is a resync in progress that a caller is waiting for.
 type resyncRequest struct {
 	pending map[cats.Group]*ResyncResult
 	results []*ResyncResult
@@ -36,8 +36,8 @@ type resyncRequest struct {
 	err     error
 }
 
-// Resync compares what is cached of an account with its agent's records, of one kind or of all (""), the stored bodies
-// included, and waits until all of it agrees or was given up.
+// Resync compares an account's cached rows, including their bodies, with the agent's records. An empty kind selects all
+// kinds. Resync waits until every group is in sync or has been given up on.
 func (s *Service) Resync(ctx context.Context, account, kind string) ([]ResyncResult, error) {
 	s.mu.Lock()
 	sess := s.holders[account]
@@ -111,7 +111,7 @@ func (sess *session) endResync(account string, r *resyncRequest, err error) {
 	}
 }
 
-// finishResync ends an account's resync, if there is one. The lock is held.
+// finishResync completes the account's resync, if there is one. The caller holds the session lock.
 func (sess *session) finishResync(account string, err error) {
 	if r := sess.resyncs[account]; r != nil {
 		delete(sess.resyncs, account)
@@ -120,7 +120,7 @@ func (sess *session) finishResync(account string, err error) {
 	}
 }
 
-// resyncNote follows an account's resync. The lock is held.
+// updateResync applies a note to the account's resync, if there is one. The caller holds the session lock.
 func (sess *session) updateResync(n link.Note) {
 	r := sess.resyncs[n.Account]
 	if r == nil {
@@ -143,9 +143,9 @@ func (sess *session) updateResync(n link.Note) {
 	}
 }
 
-// look is how closely a digest has to look at what the rows hold: at all of them if somebody asked for it. The first
-// comparison of a group mostly follows rows that were written a moment ago, and a start has enough to do; checks come
-// soon.
+// digestDepth returns how thoroughly a digest must verify row contents. A requested resync verifies every row. A
+// group's first comparison uses only the hashes, because the rows were usually just written, startup is busy, and
+// periodic checks follow soon.
 func (sess *session) digestDepth(act link.ReadDigest) cache.Look {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()

@@ -34,59 +34,63 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Config is what a Service is made of.
+// Config holds the dependencies and settings of a Service.
 type Config struct {
-	// Bridge is this process's name.
+	// Bridge is the name of this bridge process.
 	Bridge string
-	// Agents knows who an agent is.
+	// Agents authenticates agents.
 	Agents *identity.Agents
-	// Prover is the certificate that a bridge proves itself with inside the stream, where something in between ends
-	// TLS; nil: it never is.
+	// ProofCertificate returns the certificate with which the bridge authenticates inside the stream when a proxy
+	// terminates TLS. If it is nil, in-stream authentication is disabled.
 	ProofCertificate func() (*tls.Certificate, error)
 	Accounts         *accounts.Registry
-	// Directory knows who is connected, here and at other bridges.
+	// Directory tracks the agents that are connected to this and other bridges.
 	Directory *directory.Directory
 	// Peers connects to other bridges, to relay the streams of their sessions.
 	Peers  Peers
 	Fences FenceStore
 	Cache  *cache.Writer
 	Router *operations.Router
-	// Dynamic gives agents accounts at run time; nil: nobody does.
+	// Dynamic assigns dynamic accounts to agents. It may be nil.
 	Dynamic DynamicAccounts
-	// Refused tells of accounts that agents declare and do not get; nil: nobody does.
+	// Rejected records the declared accounts that were rejected. It may be nil.
 	Rejected *rejected.Accounts
-	// CheckInterval (5 min) is how often what is cached is compared, and leftovers of polling are looked for.
+	// CheckInterval is how often the cache is compared with the cluster and checked for rows left by polling. The
+	// default is 5 minutes.
 	CheckInterval time.Duration
-	// Oversight (10 s) is how often it is looked whether others have changed an account's applications.
+	// ApplicationCheckInterval is how often application rows are checked for external changes. The default is 10
+	// seconds.
 	ApplicationCheckInterval time.Duration
-	// Grace (6 s, more than the pause of an agent that lost its bridge) is how long an account waits for its holder's
-	// process to come back, Settle (10 s) how long a process has been there before accounts of others are moved to it.
+	// GracePeriod is how long an account stays reserved for a disconnected holder. The default of 6 seconds exceeds an
+	// agent's reconnect delay. SettleDelay is how long a process must be connected before accounts are moved to it from
+	// other processes. The default is 10 seconds.
 	GracePeriod, SettleDelay time.Duration
-	// MaximumBody (1 MiB) is the largest object that agents send.
+	// MaxBodyBytes is the size limit for a resource that an agent sends. The default is 1 MiB.
 	MaxBodyBytes int
-	// MaximumSessions may be open at once, and MaximumSessionsOfIdentity of one identity; 0: no limit.
+	// MaxSessions and MaxSessionsPerIdentity limit the open sessions. Zero means no limit.
 	MaxSessions, MaxSessionsPerIdentity int
-	// Heartbeat and Age of sessions; 0: as link.BridgeConfig has them.
+	// HeartbeatInterval and MaxSessionAge apply to every session. Zero selects the default of link.BridgeConfig.
 	HeartbeatInterval, MaxSessionAge time.Duration
-	// Forwarded holds agents' metrics, which they may send every MetricsInterval; 0: never.
+	// AgentMetrics stores the metrics that agents send every MetricsInterval. A zero interval disables agent metrics.
 	AgentMetrics    *agentmetrics.Store
 	MetricsInterval time.Duration
 	Metrics         prometheus.Registerer
 	Log             *slog.Logger
 }
 
-// Dynamic gives agents accounts at run time (dynamic.Service). Only the methods of accounts.Given may block.
+// DynamicAccounts assigns dynamic accounts to agents, and is implemented by dynamic.Service. Only the methods of the
+// embedded interface may block.
 type DynamicAccounts interface {
 	accounts.Given
 	Declared(session dynamic.Session, accounts []*linkv1.Account)
 	Unassigned(session string, said *linkv1.Assigned)
 	Rejected(session, account, reason string)
 	Left(session string)
-	// Leaves: Clouddriver has the account by itself soon, and its agents cache it no more.
+	// Leaves reports whether the account is being handed back to Clouddriver, so that agents must stop caching it.
 	Leaves(account string) bool
 }
 
-// Fences gives accounts' caching away (store.Store).
+// FenceStore records which process caches each account. It is implemented by store.Store.
 type FenceStore interface {
 	AttachUnlessHeld(ctx context.Context, b store.Bid) (store.Attached, error)
 	Vacate(ctx context.Context, instance string, accounts []string) error
@@ -103,35 +107,35 @@ type Service struct {
 	health    *health.Server
 	streamWG  sync.WaitGroup
 	admission admissionLimiter
-	// unidentified are the connections on which nobody is known yet.
+	// unauthenticated tracks the connections that have not authenticated yet.
 	unauthenticated connTracker
 	rejections      *prometheus.CounterVec
 	logLimiter      logLimiter
 	metrics         *sessionMetrics
 	unsupported     *unsupportedAgents
 	clock           clock
-	// wakeShare asks for a plan of who caches what.
+	// wakeAssigner triggers a new assignment of accounts to replicas.
 	wakeAssigner chan struct{}
 
-	// open is how many sessions there are.
+	// openSessions is the number of open sessions.
 	openSessions atomic.Int64
 
 	mu       sync.Mutex
 	bySecret map[string]*session
-	// ofIdentity is how many sessions each identity has, by its subject.
+	// sessionsPerIdentity counts the sessions of each identity, by subject.
 	sessionsPerIdentity map[string]int
-	// byInstance finds an older session of the same process.
+	// byProcess holds the newest session of each agent process, keyed by session.process.
 	byProcess map[string]*session
-	// byWord finds a session of the process that called itself so first.
+	// byInstanceID holds a session of the identity that first used each instance ID.
 	byInstanceID map[string]*session
-	// holders are the sessions that have an account's caching.
+	// holders maps each account to the session that caches it.
 	holders map[string]*session
 	// relays are the relayed streams that a drain waits for.
 	relays          map[*relay]bool
 	ready, draining bool
 }
 
-// New makes the service.
+// New returns a Service for cfg, with defaults applied.
 func New(cfg Config) *Service {
 	cfg.CheckInterval = cmp.Or(cfg.CheckInterval, 5*time.Minute)
 	cfg.ApplicationCheckInterval = cmp.Or(cfg.ApplicationCheckInterval, 10*time.Second)
@@ -159,7 +163,7 @@ func New(cfg Config) *Service {
 	return s
 }
 
-// Info describes a session for people.
+// Info describes a session for display.
 type Info struct {
 	Session, Remote string
 	Agent           *linkv1.Agent
@@ -167,7 +171,7 @@ type Info struct {
 	Accounts        []string
 }
 
-// Sessions lists the sessions whose agent has said Hello, oldest first.
+// Sessions returns the sessions that have received a Hello, oldest first.
 func (s *Service) Sessions() []Info {
 	s.mu.Lock()
 	all := make([]*session, 0, len(s.bySecret))
@@ -185,8 +189,8 @@ func (s *Service) Sessions() []Info {
 	return list
 }
 
-// Kinds tells how far the caching of an account at this bridge is: the types whose rows and links agree with the
-// cluster, and those that do not or were not compared yet.
+// Kinds returns the cache status of an account on this bridge. live holds the types whose rows and links match the
+// cluster, and pending holds the types that differ or have not been compared.
 func (s *Service) Kinds(account string) (live, pending []string) {
 	s.mu.Lock()
 	sess := s.holders[account]
@@ -195,7 +199,7 @@ func (s *Service) Kinds(account string) (live, pending []string) {
 		return nil, nil
 	}
 	live, pending = sess.kinds(account)
-	// Once cache.policies is narrower, an agent says no more of what is not to be cached.
+	// After cache.policies is narrowed, the agent stops reporting the excluded types, so filter them out.
 	return s.cfg.Cache.Cached(account, live), s.cfg.Cache.Cached(account, pending)
 }
 
@@ -236,10 +240,10 @@ func (s *Service) Drain(ctx context.Context, reason string) {
 
 var errShuttingDown = status.Error(codes.Unavailable, "this bridge is shutting down")
 
-// Close waits for the readers. The gRPC server has stopped before.
+// Close waits for the stream goroutines to exit. The gRPC server must be stopped first.
 func (s *Service) Close() { s.streamWG.Wait() }
 
-// Session implements the service.
+// Session implements agentv1.AgentServiceServer.
 func (s *Service) Session(stream agentv1.AgentService_SessionServer) error {
 	id, err := s.identify(stream)
 	if err != nil {
@@ -247,7 +251,7 @@ func (s *Service) Session(stream agentv1.AgentService_SessionServer) error {
 		return authErrorToStatus(err)
 	}
 	s.unauthenticated.markAuthenticated(stream.Context())
-	// Whoever nobody knows takes no turn.
+	// Authenticate first, so that unauthenticated callers cannot use up the rate limit.
 	if err := s.admission.wait(stream.Context(), id.Subject()); err != nil {
 		return err
 	}
@@ -265,24 +269,24 @@ func (s *Service) Session(stream agentv1.AgentService_SessionServer) error {
 	return sess.run()
 }
 
-// What agents have sent and the database has not taken yet waits in their sessions: about allWindows together, but
-// leastWindow at least for each.
+// Sessions buffer what agents have sent until the database accepts it. They share about totalWindowBytes, but each gets
+// at least minWindowBytes.
 const (
 	totalWindowBytes = 32 << 20
 	minWindowBytes   = 512 << 10
 )
 
-// window is how much a session may have on its way or unhandled (link.BridgeConfig.Share).
+// windowBytes returns how many bytes a session may have in flight or unprocessed (link.BridgeConfig.Share).
 func (s *Service) windowBytes() int {
 	return max(totalWindowBytes/int(max(s.openSessions.Load(), 1)), minWindowBytes)
 }
 
-// Inventory implements the service.
+// Inventory implements agentv1.AgentServiceServer.
 func (s *Service) Inventory(stream agentv1.AgentService_InventoryServer) error {
 	return serveStream(s, stream, inventoryStream())
 }
 
-// Operations implements the service.
+// Operations implements agentv1.AgentServiceServer.
 func (s *Service) Operations(stream agentv1.AgentService_OperationsServer) error {
 	return serveStream(s, stream, operationsStream())
 }
@@ -292,8 +296,8 @@ func (s *Service) rejectStream(ctx context.Context, err error) error {
 	return err
 }
 
-// greet remembers which process a session belongs to, and returns an older session of the same process. claimed:
-// another identity has a session whose process calls itself the same.
+// registerProcess indexes a session by its agent process, and returns an older session of that process, if any. claimed
+// reports whether a session of another identity uses the same instance ID.
 func (s *Service) registerProcess(sess *session) (older *session, claimed bool) {
 	instanceID, process := sess.instanceID(), sess.process()
 	s.mu.Lock()
@@ -311,7 +315,7 @@ func (s *Service) registerProcess(sess *session) (older *session, claimed bool) 
 	return older, true
 }
 
-// admit makes a session known, unless there are as many as there may be.
+// addSession registers a session, unless the bridge is draining or a session limit has been reached.
 func (s *Service) addSession(sess *session) error {
 	subject := sess.identity.Subject()
 	s.mu.Lock()
@@ -330,7 +334,8 @@ func (s *Service) addSession(sess *session) error {
 	return nil
 }
 
-// crowded says which limit keeps an identity from another session; "": none does. The lock is held.
+// sessionLimitReason describes the limit that prevents an identity from opening another session, or returns "" if there
+// is none. The caller holds s.mu.
 func (s *Service) sessionLimitReason(subject string) string {
 	const advice = "%s %d sessions on this bridge, the limit set by %s; stop unused agents or raise %[3]s"
 	if limit := s.cfg.MaxSessionsPerIdentity; limit > 0 && s.sessionsPerIdentity[subject] >= limit {
@@ -342,7 +347,7 @@ func (s *Service) sessionLimitReason(subject string) string {
 	return ""
 }
 
-// full reports whether the bridge has reached agents.maximumSessions. The caller holds s.mu.
+// isFull reports whether the bridge has reached agents.maximumSessions. The caller holds s.mu.
 func (s *Service) isFull() bool {
 	return s.cfg.MaxSessions > 0 && len(s.bySecret) >= s.cfg.MaxSessions
 }
@@ -368,6 +373,6 @@ func (s *Service) removeSession(sess *session) {
 
 func newSecret() string {
 	var b [32]byte
-	_, _ = rand.Read(b[:]) // never fails (crypto/rand)
+	_, _ = rand.Read(b[:]) // crypto/rand.Read never fails.
 	return hex.EncodeToString(b[:])
 }

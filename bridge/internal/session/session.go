@@ -26,7 +26,7 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// session is one agent's session.
+// session is the bridge's side of one agent connection.
 type session struct {
 	service   *Service
 	id        string
@@ -39,47 +39,48 @@ type session struct {
 
 	ctx    context.Context
 	cancel context.CancelFunc
-	// ended is closed when run has returned.
+	// done is closed when run has returned.
 	done chan struct{}
 
 	wakeSession, wakeInventory chan struct{}
-	// acts does what the machine asks for, tells what others are to know. Sessions are many, and most have nothing to
-	// do.
+	// actorWorker runs the actor and notifierWorker runs the notifier. They start goroutines only on demand, because
+	// there are many sessions and most are idle.
 	actorWorker, notifierWorker *wake.Errand
 	actor                       *actor
 
 	mu      sync.Mutex
 	machine *link.Bridge
-	// work is what the actor has still to do, notes what goes to others; hangup is set when the machine has ended the
-	// session.
+	// actions is the actor's queue and notes is the notifier's queue. hangup is set once the state machine has ended
+	// the session.
 	actions []link.Action
 	notes   []link.Note
-	// unassigned is what the agent said about dynamic accounts, to be told.
+	// unassigned queues the agent's reports about dynamic accounts for the notifier.
 	unassigned []*linkv1.Assigned
 	hangup     *link.Hangup
-	// facts are the latest of each account whose facts wait to be stored or are being stored (nil: nothing newer).
-	// unsaved are those that the database did not take.
+	// facts holds the latest facts of each account that has a write queued or in progress. A nil value means that
+	// nothing newer has arrived. unsavedFacts holds the accounts whose last write failed.
 	facts        map[string]*linkv1.Facts
 	unsavedFacts map[string]bool
-	// stands are the accounts that it stands by for, grants the epochs of holders that it may take one from,
-	// attachedOnce those that it had.
+	// standby holds the accounts for which the session is on standby. grants holds, per account, the epoch of the
+	// holder that the session may displace. everAttached holds the accounts that the session has ever attached.
 	standby      map[string]bool
 	grants       map[string]uint64
 	everAttached map[string]bool
-	// draining: its agent goes elsewhere, or ends. goodbye: it ends.
+	// draining is set when the agent is moving to another bridge or stopping. agentStopping is set only when it is
+	// stopping.
 	draining, agentStopping bool
 	agent                   *linkv1.Agent
 	helloHandled            bool
-	// judged tells for each declared account whether it was released when the registry answered.
+	// declared maps each declared account to whether it was released when the registry evaluated it.
 	declared map[string]bool
-	// epochs of attached accounts, and the resyncs of theirs that somebody waits for.
+	// epochs holds the epoch of each attached account, and resyncs holds the requested resyncs in progress.
 	epochs  map[string]uint64
 	resyncs map[string]*resyncRequest
-	// groups tells for each account which of its groups agree.
+	// groupsInSync records, per account, whether each cache group matches the cluster.
 	groupsInSync map[string]map[cats.Group]bool
 	accounts     map[string]bool
-	// measuredAt is when metrics of the agent were taken last, unmeasured that the log knows of some that were not; the
-	// reader's.
+	// lastMetricsAt is when the agent's metrics were last accepted. metricsDropLogged is set once dropped metrics have
+	// been logged. Only the reader goroutine uses these fields.
 	lastMetricsAt     time.Time
 	metricsDropLogged bool
 	inventoryOpen     bool
@@ -133,12 +134,12 @@ func newSession(s *Service, stream agentv1.AgentService_SessionServer, id identi
 	return sess, err
 }
 
-// linkID is the key of a link within its group, as cats has it.
+// linkID returns the key of a link within its group, as defined by package cats.
 func linkID(account string, l *linkv1.Link) string {
 	return catslink.CatsLink(l).ID(account)
 }
 
-// run owns the session until it is over.
+// run serves the session until it ends, and then cleans up.
 func (sess *session) run() error {
 	defer close(sess.done)
 	defer sess.cancel()
@@ -155,12 +156,12 @@ func (sess *session) run() error {
 	return err
 }
 
-// lastWords is how long the agent may take to read what the session says last.
+// closeTimeout is how long the agent may take to read the session's final frames.
 const closeTimeout = 2 * time.Second
 
-// whileOpen sends frames of a session's stream as send does. When the session is over, an agent that does not read
-// holds it up no longer: the stream ends with the call that sends, and then the sending does. Each frame has a
-// goroutine for it, so that a session that says nothing has none.
+// withCloseTimeout wraps send so that an agent that does not read cannot block an ended session for longer than
+// closeTimeout. The handler then returns, which ends the stream and unblocks the pending send. Each frame uses its own
+// goroutine, so that an idle session needs none.
 func withCloseTimeout[F any](sess *session, send func(*F) error) func(*F) error {
 	send = timedSend(sess.service.metrics.loops.writer, send)
 	return func(frame *F) error {
@@ -180,7 +181,8 @@ func withCloseTimeout[F any](sess *session, send func(*F) error) func(*F) error 
 	}
 }
 
-// leave takes the session out of routing. A newer session of the same agent has its own entries.
+// cleanUp removes the session from the router and the directory. A newer session of the same agent has its own entries
+// and is not affected.
 func (sess *session) cleanUp() {
 	sess.service.cfg.Router.Lost(sess.id)
 	if d := sess.service.cfg.Dynamic; d != nil {
@@ -209,12 +211,13 @@ func (sess *session) cleanUp() {
 		"age", time.Since(sess.startedAt).Round(time.Second).String(), "code", code, "reason", reason)
 }
 
-// drain sends the agent to other bridges, the best first, or to what it is configured with.
+// drain asks the agent to reconnect to the given addresses in order of preference, or to its configured address if
+// there are none.
 func (sess *session) drain(to []string, reason string) {
 	sess.step(func(now time.Time) { sess.machine.Drain(now, to, reason) })
 }
 
-// described is the agent as it said Hello.
+// agentInfo returns the agent's description from its Hello, or nil before the Hello.
 func (sess *session) agentInfo() *linkv1.Agent {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
@@ -227,8 +230,9 @@ func (sess *session) instanceID() string {
 	return sess.agent.GetInstance()
 }
 
-// process names the agent's process as the bridge knows it: its word for itself, and who it has proven to be. By the
-// word alone another agent could pass for it, and get its operations.
+// process returns the bridge's ID for the agent process, which combines the self-reported instance ID with the
+// authenticated identity. With the instance ID alone, another agent could impersonate the process and receive its
+// operations.
 func (sess *session) process() string {
 	subjectHash := sha256.Sum256([]byte(sess.identity.Subject()))
 	instanceID := sess.instanceID()
@@ -239,7 +243,7 @@ func (sess *session) process() string {
 	return instanceID + "." + hex.EncodeToString(subjectHash[:16])
 }
 
-// plain is a word that people can be shown, and that is no longer than what an agent says.
+// safeInstanceID matches instance IDs that are safe to display and short enough to use without hashing.
 var safeInstanceID = regexp.MustCompile(`^[0-9A-Za-z-]{1,64}$`)
 
 func (sess *session) agentName() string {
@@ -272,7 +276,7 @@ func (sess *session) kinds(account string) (live, pending []string) {
 func (sess *session) info() (Info, bool) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
-	// one that is too old is on its way out: TurnedAway
+	// An agent that is too old is about to be disconnected, and UnsupportedAgents lists it instead.
 	if sess.agent == nil || link.Capability(sess.agent.GetCapability()) < link.Oldest {
 		return Info{}, false
 	}

@@ -10,36 +10,38 @@ import (
 	"github.com/fairlead/fairlead/internal/wake"
 )
 
-// This file gives each of an account's replicas its share (package replicas). A bridge looks after the sessions of its
-// own that stand by: what the plan gives to one of them it attaches: a vacant account if the database agrees that it
-// is, another one over the epoch that the plan was made of. If the fence has moved on meanwhile, the plan of another
-// bridge came first, and the session stands by as before. So every bridge does its part alone, and what two of them see
-// differently for a moment costs an attach.
+// This file distributes accounts among their replicas (see package replicas). Each bridge acts only on its own standby
+// sessions, and attaches the accounts that the plan assigns to them. A vacant account is attached if the database
+// confirms that it is vacant. Any other account is attached only if its fence still has the epoch on which the plan was
+// based. If the fence has changed, another bridge acted first, and the session stays on standby. Bridges therefore need
+// no coordination, and a brief disagreement costs only an attach.
 
 const (
-	// shareInterval is how often plans are made while sessions stand by.
+	// assignInterval is how often a plan is computed while sessions are on standby.
 	assignInterval = 2 * time.Second
-	// strayed is how long a vacant account waits for the replica that the plan gives it to, before any that stands by
-	// may have it.
+	// fallbackDelay is how long a vacant account waits for its planned replica before any standby replica may attach
+	// it.
 	fallbackDelay = 5 * time.Second
-	// forgotten is after how long a process that has gone and comes again is a new one.
+	// processRetention is how long a disconnected process is remembered. If it reconnects later, it counts as new.
 	processRetention = time.Minute
 )
 
-// sharing is what plans need to know of the past. It belongs to Service.share.
+// assigner holds the state that is carried from one plan to the next. Only Service.runAssigner uses it.
 type assigner struct {
 	service *Service
-	// vacant accounts have a holder that is not there; since when.
+	// vacantSince records since when each account has been without a connected holder.
 	vacantSince map[string]time.Time
-	// serving is who serves what at that generation of the directory, as it still was at looked.
+	// serving holds the sessions that serve each account at the directory's generation. It was last confirmed at
+	// refreshedAt.
 	serving     map[string][]*store.Agent
 	generation  uint64
 	refreshedAt time.Time
-	// first is when processes were seen first, gone when those were seen last that have gone.
+	// firstSeen records when each process was first seen. lastSeen records when each disconnected process was last
+	// seen.
 	firstSeen, lastSeen map[string]time.Time
 }
 
-// share makes plans and does this bridge's part of them until ctx ends.
+// runAssigner computes plans and applies this bridge's part of them until ctx is canceled.
 func (s *Service) runAssigner(ctx context.Context) {
 	as := &assigner{service: s, vacantSince: map[string]time.Time{}, firstSeen: map[string]time.Time{},
 		lastSeen: map[string]time.Time{}}
@@ -60,7 +62,8 @@ func (s *Service) runAssigner(ctx context.Context) {
 	}
 }
 
-// pass makes a plan and has it done. It returns when the next one is due before its turn; 0: none is.
+// reconcile computes and applies one plan. It returns the delay until reserved accounts need another plan, or 0 if no
+// account is reserved.
 func (as *assigner) reconcile(ctx context.Context, now time.Time) (wait time.Duration) {
 	as.refreshServing(now)
 	serving := as.serving
@@ -80,7 +83,7 @@ func (as *assigner) reconcile(ctx context.Context, now time.Time) (wait time.Dur
 	}
 	fences, err := as.service.cfg.Fences.Fences(ctx)
 	if err != nil {
-		return 0 // nothing moves while the database cannot be asked
+		return 0 // Nothing is reassigned while the database is unavailable.
 	}
 	var planInput []replicas.Account
 	for account, sessions := range serving {
@@ -101,7 +104,7 @@ func (as *assigner) reconcile(ctx context.Context, now time.Time) (wait time.Dur
 			if sess.instanceID() == m.To {
 				displaceEpoch := fences[m.Account].Epoch
 				if m.From == "" {
-					displaceEpoch = 0 // the database knows whether that is so
+					displaceEpoch = 0 // The database verifies that the account is vacant.
 				}
 				as.assign(sess, fences[m.Account], m.Account, displaceEpoch)
 				delete(standby, m.Account)
@@ -113,9 +116,11 @@ func (as *assigner) reconcile(ctx context.Context, now time.Time) (wait time.Dur
 	return wait
 }
 
-// look reads who serves what, if that has changed. Nothing changes for hours, and there are thousands.
+// refreshServing reloads which sessions serve which accounts, but only if the directory has changed. There are
+// thousands of accounts, and they often stay unchanged for hours.
 func (as *assigner) refreshServing(now time.Time) {
-	generation := as.service.cfg.Directory.Generation() // first: what changes after the list was made is seen next time
+	// Read the generation first, so that the next call sees a concurrent change.
+	generation := as.service.cfg.Directory.Generation()
 	if as.serving == nil || generation != as.generation {
 		as.serving, as.generation = as.service.cfg.Directory.Serving(), generation
 		as.trackProcesses(now)
@@ -123,7 +128,7 @@ func (as *assigner) refreshServing(now time.Time) {
 	as.refreshedAt = now
 }
 
-// see remembers which processes are there, and since when.
+// trackProcesses updates firstSeen and lastSeen from the connected processes.
 func (as *assigner) trackProcesses(now time.Time) {
 	connected := map[string]bool{}
 	for _, sessions := range as.serving {
@@ -150,8 +155,8 @@ func (as *assigner) trackProcesses(now time.Time) {
 	}
 }
 
-// vacancy is how long an account still waits for its holder: the same process goes on where it was, which anybody else
-// cannot.
+// remainingGrace returns how much longer an account stays reserved for its holder. Only that process can resume without
+// a resync.
 func (as *assigner) remainingGrace(a replicas.Account, now time.Time) time.Duration {
 	since, known := as.vacantSince[a.Name]
 	if !known {
@@ -164,8 +169,8 @@ func (as *assigner) remainingGrace(a replicas.Account, now time.Time) time.Durat
 	return as.service.cfg.GracePeriod - now.Sub(since)
 }
 
-// rescue attaches what plans leave behind: vacant accounts whose replica did not take them, and those whose holder is
-// another session of the same process, which has gone.
+// assignOrphans attaches the accounts that the plan misses: vacant accounts that their planned replica did not attach,
+// and accounts held by an ended session of the same process.
 func (as *assigner) assignOrphans(standby map[string][]*session, serving map[string][]*store.Agent,
 	fences map[string]store.Fence, now time.Time) {
 	for account, sessions := range standby {
@@ -189,7 +194,7 @@ func (as *assigner) assign(sess *session, fence store.Fence, account string, dis
 	sess.grantAttach(account, displaceEpoch)
 }
 
-// instances are the processes of sessions.
+// instanceIDs returns the sorted, distinct instance IDs of sessions.
 func instanceIDs(sessions []*store.Agent) []string {
 	list := make([]string, 0, len(sessions))
 	for _, s := range sessions {
@@ -199,7 +204,7 @@ func instanceIDs(sessions []*store.Agent) []string {
 	return slices.Compact(list)
 }
 
-// standing are the sessions that stand by, by account.
+// standbySessions returns the standby sessions by account.
 func (s *Service) standbySessions() map[string][]*session {
 	list := map[string][]*session{}
 	for _, sess := range s.allSessions() {
@@ -214,11 +219,12 @@ func (s *Service) standbySessions() map[string][]*session {
 	return list
 }
 
-// vacateTime is how long the database may take to be told that a process has ended. If it is not, others wait for it as
-// for any that is gone.
+// vacateTimeout bounds the write that releases a stopped process's accounts. If the write fails, other replicas wait
+// for the grace period, as after any disconnect.
 const vacateTimeout = 3 * time.Second
 
-// vacate gives back what a process held that has said goodbye: nobody has to wait for it.
+// vacate releases the accounts of a process that has shut down cleanly, so that other replicas need not wait for the
+// grace period.
 func (sess *session) vacate(accounts []string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(sess.ctx), vacateTimeout)
 	defer cancel()

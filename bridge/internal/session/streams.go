@@ -11,7 +11,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// read takes the session stream's frames until it ends.
+// readLoop receives frames from the session stream until the stream ends.
 func (sess *session) readLoop() {
 	for {
 		frame, err := sess.stream.Recv()
@@ -31,14 +31,15 @@ func (sess *session) readLoop() {
 		}
 		sess.step(func(now time.Time) {
 			if hello := frame.GetHello(); hello != nil && sess.agent == nil {
-				sess.agent = hello.GetAgent() // the operations stream opens before the registry has answered
+				// Set this early, because the operations stream opens before the registry has responded.
+				sess.agent = hello.GetAgent()
 				if sess.agent != nil {
 					sess.agent.Capability = hello.GetCapability()
 				}
 				sess.service.unsupported.observeHello(hello, sess.remote, now)
 			}
 			if frame.GetGoodbye() != nil && !sess.draining {
-				sess.agentStopping = true // one that is sent elsewhere says so too
+				sess.agentStopping = true // A drained agent also sends Goodbye, but is not stopping.
 			}
 			sess.machine.ReceivedSession(now, frame)
 		})
@@ -46,11 +47,11 @@ func (sess *session) readLoop() {
 	}
 }
 
-// patientHeartbeat is the shortest heartbeat whose echo may be a second late.
+// minBatchedHeartbeatInterval is the shortest heartbeat interval that tolerates a reply that is one second late.
 const minBatchedHeartbeatInterval = 5 * time.Second
 
-// echoesLater takes a heartbeat and wakes nobody: the clock's next tick sends its echo, together with those of other
-// sessions, which costs less than waking up for each. It tells whether it took the heartbeat.
+// tryBatchHeartbeat processes a heartbeat without waking any goroutine, and reports whether it did so. The next clock
+// tick sends the reply together with those of other sessions, which is cheaper than one wakeup per heartbeat.
 func (sess *session) tryBatchHeartbeat(heartbeat *linkv1.SessionUp) bool {
 	if sess.service.cfg.HeartbeatInterval < minBatchedHeartbeatInterval {
 		return false
@@ -61,7 +62,7 @@ func (sess *session) tryBatchHeartbeat(heartbeat *linkv1.SessionUp) bool {
 	return true
 }
 
-// write sends the session stream's frames until the session is over.
+// writeLoop sends frames on the session stream until the session ends.
 func (sess *session) writeLoop() error {
 	send := withCloseTimeout(sess, sess.stream.Send)
 	for {
@@ -80,7 +81,7 @@ func (sess *session) writeLoop() error {
 	}
 }
 
-// flush sends what the machine still has to say: its Close.
+// flush sends the state machine's remaining frames, in particular its Close.
 func (sess *session) flush(send func(*linkv1.SessionDown) error) error {
 	for frame := sess.nextSessionFrame(); frame != nil; frame = sess.nextSessionFrame() {
 		if err := send(frame); err != nil {
@@ -96,9 +97,9 @@ func (sess *session) nextSessionFrame() *linkv1.SessionDown {
 	return sess.machine.NextSession()
 }
 
-// inventory moves the inventory stream's frames.
+// serveInventory moves frames between the inventory stream and the state machine.
 func (sess *session) serveInventory(stream agentv1.AgentService_InventoryServer) error {
-	defer sess.cancel() // without its inventory a session is over
+	defer sess.cancel() // The session ends with its inventory stream.
 	sess.service.streamWG.Go(func() {
 		for {
 			frame, err := stream.Recv()
@@ -115,13 +116,13 @@ func (sess *session) serveInventory(stream agentv1.AgentService_InventoryServer)
 		stream.Send))
 }
 
-// operations moves the operations stream's frames.
+// serveOperations moves frames between the operations stream and the router.
 func (sess *session) serveOperations(stream agentv1.AgentService_OperationsServer) error {
 	defer sess.cancel()
 	s := sess.service.cfg.Router.Open(sess.id, sess.process())
 	s.Ignored, s.AgentName = sess.recordIgnoredOperation, sess.agentName()
 	relay := sess.service.metrics.loops.relay
-	// The session may have left the routing before it was opened here.
+	// The session may have been cleaned up before it was opened in the router.
 	defer sess.service.cfg.Router.Lost(sess.id)
 	sess.service.streamWG.Go(func() {
 		for {
@@ -144,8 +145,8 @@ func (sess *session) serveOperations(stream agentv1.AgentService_OperationsServe
 	return sendLoop(sess.ctx, stream.Context(), s.Wake, s.Next, withCloseTimeout(sess, stream.Send))
 }
 
-// ignoredOperation counts frames about operations that the agent does not have. The log hears of those that are another
-// agent's.
+// recordIgnoredOperation counts a frame for an operation that the agent does not own. It logs a warning if the
+// operation belongs to another agent.
 func (sess *session) recordIgnoredOperation(operation string, foreign bool) {
 	if !foreign {
 		sess.service.rejections.WithLabelValues(rejectedLateFrame).Inc()
@@ -155,7 +156,7 @@ func (sess *session) recordIgnoredOperation(operation string, foreign bool) {
 	sess.recordRejection(rejectedOperation, "", "the operation is assigned to another agent", "operation", operation)
 }
 
-// pump sends what next gives until the session or the stream is over.
+// sendLoop sends the frames that next returns until the session or the stream ends.
 func sendLoop[F any](session, stream context.Context, wakeup <-chan struct{}, next func() *F,
 	send func(*F) error) error {
 	for {

@@ -10,11 +10,12 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// This file gives an account's caching to one of several sessions. Who has it keeps it until it goes, or until its
-// share is given to another one (share.go): sessions of this bridge are asked for it in memory, those of other bridges
-// in the database, in the transaction that raises the fence.
+// This file decides which of several sessions caches an account. The holder keeps the account until it disconnects or
+// the account is reassigned (assigner.go). Sessions on this bridge are checked in memory. Sessions on other bridges are
+// checked in the database, in the transaction that increments the fence.
 
-// hold makes e the holder of an account's caching, unless a live session of another process is; then e stands by.
+// tryAcquire makes sess the holder of an account. If a live session of another process holds the account, tryAcquire
+// returns that agent's name instead, and sess must stand by.
 func (s *Service) tryAcquire(sess *session, account, instance string) (heldBy string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -25,7 +26,8 @@ func (s *Service) tryAcquire(sess *session, account, instance string) (heldBy st
 	return ""
 }
 
-// release takes from e the caching of an account ("": of all), and tells whether it had any.
+// release removes sess as the holder of an account, or of all accounts if account is empty. It reports whether sess
+// held any of them.
 func (s *Service) release(sess *session, account string) (held bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -38,7 +40,7 @@ func (s *Service) release(sess *session, account string) (held bool) {
 	return held
 }
 
-// handOver lets sessions that stand by for an account ("": for any that e holds) attach.
+// releaseToStandby releases an account, or all accounts if account is empty, so that standby sessions can attach.
 func (sess *session) releaseToStandby(account string) {
 	if sess.service.release(sess, account) {
 		wake.Up(sess.service.wakeAssigner)
@@ -50,7 +52,7 @@ func (a *actor) attach(ctx context.Context, act link.Attach) {
 	result := link.AttachResult{Account: act.Account}
 	displaceEpoch, previous := sess.takeGrant(act.Account), sess.service.holder(act.Account)
 	if previous != nil && previous != sess && previous.epoch(act.Account) != displaceEpoch {
-		displaceEpoch = 0 // it has attached again since
+		displaceEpoch = 0 // The holder has reattached since the grant.
 	}
 	if reason := sess.service.pauseReason(act.Account); reason != "" {
 		result.StandBy = reason
@@ -83,7 +85,8 @@ func (a *actor) attach(ctx context.Context, act link.Attach) {
 	sess.step(func(now time.Time) { sess.machine.AttachDone(now, result) })
 	if !sess.serves(act.Account) || result.StandBy != "" || result.Err != nil &&
 		errors.Is(result.Err, store.ErrReleased) {
-		// It was withdrawn meanwhile, or is another one's: nobody must wait for this session.
+		// The account was withdrawn in the meantime or has another holder, so other sessions must not wait for this
+		// one.
 		sess.releaseToStandby(act.Account)
 	}
 }
@@ -94,7 +97,7 @@ func (s *Service) holder(account string) *session {
 	return s.holders[account]
 }
 
-// displace makes e the holder in the place of a session that is there still, and tells that one.
+// replaceHolder makes sess the holder of an account, and notifies the previous holder that it is fenced.
 func (s *Service) replaceHolder(sess, previous *session, account string) {
 	s.mu.Lock()
 	s.holders[account] = sess
@@ -104,12 +107,12 @@ func (s *Service) replaceHolder(sess, previous *session, account string) {
 	}
 }
 
-// grant has a session that stands by attach: over the holder that has the account at an epoch, or, if that is 0, if
-// nobody has it.
+// grantAttach makes a standby session attach the account. The attach displaces the holder that has displaceEpoch. If
+// displaceEpoch is 0, it succeeds only if the account is vacant.
 func (sess *session) grantAttach(account string, displaceEpoch uint64) {
 	sess.step(func(now time.Time) {
 		if !sess.standby[account] {
-			return // it does something already
+			return // The session has already left standby.
 		}
 		delete(sess.standby, account)
 		sess.grants[account] = displaceEpoch
@@ -117,7 +120,7 @@ func (sess *session) grantAttach(account string, displaceEpoch uint64) {
 	})
 }
 
-// takeGrant takes the permission to displace a holder; 0: there is none.
+// takeGrant consumes the permission to displace a holder and returns that holder's epoch, or 0 if there is no grant.
 func (sess *session) takeGrant(account string) (displaceEpoch uint64) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
@@ -132,7 +135,7 @@ func (sess *session) epoch(account string) uint64 {
 	return sess.epochs[account]
 }
 
-// had tells whether the session was attached to an account before.
+// wasAttached reports whether the session has ever attached the account.
 func (sess *session) wasAttached(account string) bool {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()

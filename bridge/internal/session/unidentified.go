@@ -14,10 +14,11 @@ import (
 	"github.com/fairlead/fairlead/internal/limits"
 )
 
-// Whoever reaches the agents' port may connect, and must not be able to fill the bridge's memory: until somebody on a
-// connection has said who it is, no more than unidentifiedBytes are read of it, and it lasts unidentifiedTime. Of more
-// than maximumUnidentified the oldest are closed; an agent is one for a moment. Once allUnidentifiedBytes were read of
-// all, each that has said as much as quietBytes waits: an agent says less until it is known.
+// Anyone who can reach the agent port can connect, so these limits protect the bridge's memory. Until a connection
+// authenticates, at most maxUnauthenticatedBytes are read from it, and it is closed after authenticationTimeout. Beyond
+// maxUnauthenticatedConns, the oldest connections are closed; a real agent is unauthenticated only briefly. Once
+// maxTotalUnauthenticatedBytes have been read in total, reads block on each connection that has sent guaranteedBytes.
+// An agent sends less than that to authenticate.
 const (
 	maxUnauthenticatedBytes      = limits.UnidentifiedBytes
 	maxTotalUnauthenticatedBytes = limits.AllUnidentifiedBytes
@@ -27,8 +28,8 @@ const (
 )
 
 // maxHealthConnections limits the connections of health checkers. Load balancers keep these connections open and never
-// authenticate, so they have a separate pool without a time limit. Each is closed after unidentifiedBytes, and the
-// oldest is closed when the pool is full.
+// authenticate, so they have a separate pool without a time limit. Each is closed after maxUnauthenticatedBytes, and
+// the oldest is closed when the pool is full.
 const maxHealthConnections = limits.HealthConnections
 
 // healthCloseDelay is how long a health checker's connection stays open at its read limit. A proxy may have reused the
@@ -37,34 +38,34 @@ const healthCloseDelay = time.Second
 
 var errUnauthenticatedReadLimit = errors.New("the connection sent too much data before authenticating")
 
-// unidentified are the connections on which nobody is known yet, by their remote address.
+// connTracker tracks unauthenticated connections by remote address, and enforces their limits.
 type connTracker struct {
 	mu       sync.Mutex
 	byRemote map[string]*trackedConn
-	// Each connection is in one of order and healthCheckers, the oldest first.
+	// Each connection is in either pending or healthCheckers. Both lists are ordered oldest first.
 	pending, healthCheckers list.List
-	// read is the number of bytes read from the connections in order.
+	// bytesRead is the number of bytes read from the pending connections.
 	bytesRead int
 }
 
-// unidentifiedConn is a connection that is watched until somebody on it is known.
+// trackedConn is a connection that is subject to limits until it authenticates.
 type trackedConn struct {
 	net.Conn
 
 	tracker *connTracker
-	element *list.Element // of order or healthCheckers; unidentified.mu guards it
-	// healthChecker is set when the connection moves to healthCheckers; unidentified.mu guards it.
+	element *list.Element // In pending or healthCheckers; guarded by connTracker.mu.
+	// healthChecker is set when the connection moves to healthCheckers. connTracker.mu guards it.
 	healthChecker bool
 	closeTimer    *time.Timer
-	// read is how many bytes of it were read while it was watched; unidentified.mu guards it.
+	// bytesRead is the number of bytes read before authentication. connTracker.mu guards it.
 	bytesRead     int
 	authenticated atomic.Bool
-	// over is closed when somebody is known, or the connection is.
+	// untracked is closed when the connection authenticates or is closed.
 	untracked chan struct{}
 	once      sync.Once
 }
 
-// listener meets connections as they are accepted, so that there are never more of them than may be.
+// trackingListener tracks connections as soon as they are accepted, so that their number never exceeds the limit.
 type trackingListener struct {
 	net.Listener
 
@@ -101,7 +102,7 @@ func (s *connTracker) track(conn net.Conn) net.Conn {
 	return c
 }
 
-// know tells that somebody on the connection of a call is known.
+// markAuthenticated lifts the limits from the connection of a call.
 func (s *connTracker) markAuthenticated(ctx context.Context) {
 	p, ok := peer.FromContext(ctx)
 	if !ok || p.Addr == nil {
@@ -120,7 +121,7 @@ func (s *connTracker) markAuthenticated(ctx context.Context) {
 func (s *connTracker) markHealthChecker(ctx context.Context) {
 	s.mu.Lock()
 	var oldest *trackedConn
-	// From quietBytes on, Read may be paused, and only the connection's timer would end that.
+	// From guaranteedBytes on, Read may be blocked, and only the connection's timer would unblock it.
 	if c := s.byRemote[remoteAddr(ctx)]; c != nil && !c.healthChecker && c.bytesRead < guaranteedBytes {
 		c.closeTimer.Stop()
 		s.pending.Remove(c.element)
@@ -159,7 +160,7 @@ func (s *connTracker) untrackLocked(c *trackedConn) {
 	}
 }
 
-// count adds to what was read of such a connection.
+// addBytesRead counts n bytes toward the limits, if c is still tracked.
 func (s *connTracker) addBytesRead(c *trackedConn, n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -173,7 +174,7 @@ func (s *connTracker) addBytesRead(c *trackedConn, n int) {
 	}
 }
 
-// enough reports whether a connection has reached its read limit. A health checker's timer starts at that point.
+// isAtReadLimit reports whether a connection has reached its read limit. A health checker's timer starts at that point.
 func (s *connTracker) isAtReadLimit(c *trackedConn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -188,7 +189,7 @@ func (s *connTracker) isAtReadLimit(c *trackedConn) bool {
 	return true
 }
 
-// Read implements net.Conn. An agent that has much to say while it is being identified waits.
+// Read implements net.Conn. At the read limit, it blocks until the connection authenticates or is closed.
 func (c *trackedConn) Read(p []byte) (int, error) {
 	if !c.authenticated.Load() && c.tracker.isAtReadLimit(c) {
 		if <-c.untracked; !c.authenticated.Load() {
