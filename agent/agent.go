@@ -55,7 +55,7 @@ func New(cfg *config.Config, opts Options) (*Agent, error) {
 	self := newAgentInfo(cfg)
 	shared := cluster.NewShared()
 	if !opts.SharesProcess {
-		shared.Listings = new(memory.Listings).Add
+		shared.AddActiveLists = new(memory.Listings).Add
 	}
 	f := fleet.New(cfg, fleet.Options{Log: opts.Log, Version: self.GetVersion(), Shared: shared})
 	served := f.Served()

@@ -109,7 +109,7 @@ func (idleCluster) Run(ctx context.Context, sink cluster.Sink) error {
 }
 
 // CacheBy implements session.Cluster.
-func (idleCluster) CacheBy(*linkv1.CachePolicy) {}
+func (idleCluster) SetCachePolicy(*linkv1.CachePolicy) {}
 
 // Fetch implements session.Cluster.
 func (idleCluster) Fetch(_ context.Context, kind cats.Type, keys []cats.Key,
@@ -126,10 +126,10 @@ func (idleCluster) Fetch(_ context.Context, kind cats.Type, keys []cats.Key,
 func (idleCluster) Status() cluster.Status { return cluster.Status{} }
 
 // Rest implements session.Cluster.
-func (idleCluster) Rest(bool) {}
+func (idleCluster) SetStandby(bool) {}
 
 // Listing implements session.Cluster.
-func (idleCluster) Listing() (time.Duration, bool) { return 0, false }
+func (idleCluster) ListDuration() (time.Duration, bool) { return 0, false }
 
 // CatchUp implements session.Cluster.
 func (idleCluster) CatchUp(context.Context, cats.Type, time.Time) error { return nil }

@@ -18,99 +18,99 @@ import (
 // not any more, so that it is asked: after credentials have changed, and whenever an answer is a reason to doubt.
 
 // askingKey marks requests that ask, whose answers are no reason to ask again.
-type askingKey struct{}
+type authCheckKey struct{}
 
 // doubtful tells whether an answer is a reason to ask.
-func doubtful(r *http.Request, answer *http.Response) bool {
-	return (answer.StatusCode == http.StatusUnauthorized || answer.StatusCode == http.StatusForbidden) &&
-		r.Context().Value(askingKey{}) == nil
+func needsAuthCheck(r *http.Request, response *http.Response) bool {
+	return (response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden) &&
+		r.Context().Value(authCheckKey{}) == nil
 }
 
 // doubt has the API server asked soon.
-func (r *routes) doubt() {
-	wake.Up(r.doubted)
+func (r *routeSet) requestAuthCheck() {
+	wake.Up(r.authCheckRequests)
 }
 
 // keepAsking asks whenever there is a doubt, and while the credentials are refused until they are taken again.
-func (c *Cluster) keepAsking(ctx context.Context) {
-	again := backoff.Backoff{Base: c.timing.reask, Maximum: c.timing.maximumReask}
-	refused := ""
+func (c *Cluster) runAuthChecks(ctx context.Context) {
+	retry := backoff.Backoff{Base: c.timing.authCheckDelay, Maximum: c.timing.maxAuthCheckDelay}
+	lastProblem := ""
 	for {
-		var later <-chan time.Time
-		if refused != "" {
-			later = time.After(again.Next())
+		var retryTimer <-chan time.Time
+		if lastProblem != "" {
+			retryTimer = time.After(retry.Next())
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-c.connection.routes.doubted:
-		case <-later:
+		case <-c.connection.routes.authCheckRequests:
+		case <-retryTimer:
 		}
-		asked := c.connection.routes.present.Load()
-		now, err := c.refusal(ctx)
+		checkedRoute := c.connection.routes.current.Load()
+		problem, err := c.checkCredentials(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return
 		case err != nil: // it cannot be asked, which reach tells
-		case !c.judge(asked, now): // the credentials are others by now
-		case now == "":
-			again.Reset()
-			if refused != "" {
+		case !c.setCredentialsProblem(checkedRoute, problem): // the credentials are others by now
+		case problem == "":
+			retry.Reset()
+			if lastProblem != "" {
 				c.log.Info("API server accepts the account's credentials again", "server", c.connection.server)
 			}
-			refused = ""
+			lastProblem = ""
 		default:
-			if refused != now {
-				c.log.Error("API server rejected the account's credentials", "error", now)
+			if lastProblem != problem {
+				c.log.Error("API server rejected the account's credentials", "error", problem)
 			}
-			refused = now
+			lastProblem = problem
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-asked.replaced:
-		case <-time.After(c.timing.reask): // many requests may be refused at a time
+		case <-checkedRoute.replaced:
+		case <-time.After(c.timing.authCheckDelay): // many requests may be refused at a time
 		}
 	}
 }
 
 // judge notes how the API server refuses a route's credentials; "": it takes them. It returns false, and notes nothing,
 // if the route was replaced: an answer about former credentials says nothing about the present ones.
-func (c *Cluster) judge(asked *route, refusal string) bool {
-	c.judging.Lock()
-	defer c.judging.Unlock()
-	if asked != c.connection.routes.present.Load() {
+func (c *Cluster) setCredentialsProblem(checkedRoute *route, problem string) bool {
+	c.credentialsMu.Lock()
+	defer c.credentialsMu.Unlock()
+	if checkedRoute != c.connection.routes.current.Load() {
 		return false
 	}
-	c.facts.problem(fromCredentials, refusal)
+	c.facts.setProblem(credentialsProblemKey, problem)
 	return true
 }
 
-var errUnknown = errors.New("access has not been checked for every kind yet")
+var errAccessUnknown = errors.New("access has not been checked for every kind yet")
 
 // refusal says how the API server refuses the present credentials, "" if it takes them. err: it is not known.
-func (c *Cluster) refusal(ctx context.Context) (string, error) {
-	ctx, cancel := context.WithTimeout(context.WithValue(ctx, askingKey{}, true), recogniseTime)
+func (c *Cluster) checkCredentials(ctx context.Context) (string, error) {
+	ctx, cancel := context.WithTimeout(context.WithValue(ctx, authCheckKey{}, true), checkTimeout)
 	defer cancel()
-	client, err := discovery.NewDiscoveryClientForConfig(c.connection.forInventory(ctx))
+	client, err := discovery.NewDiscoveryClientForConfig(c.connection.inventoryConfig(ctx))
 	if err != nil {
 		return "", err
 	}
 	// Unlike /version it is for authenticated users alone.
 	switch err := client.RESTClient().Get().AbsPath("/api").Do(ctx).Error(); {
 	case apierrors.IsUnauthorized(err):
-		return c.connection.routes.present.Load().unauthorized(time.Now()), nil
-	case err != nil && !forbidden(err):
+		return c.connection.routes.current.Load().unauthorizedMessage(time.Now()), nil
+	case err != nil && !isForbidden(err):
 		return "", err
 	}
-	return c.forbidsAll(ctx)
+	return c.checkAllKindsForbidden(ctx)
 }
 
 // unauthorized says that the API server does not know who asks, and what to do.
-func (r *route) unauthorized(now time.Time) string {
+func (r *route) unauthorizedMessage(now time.Time) string {
 	text := fmt.Sprintf("API server %s rejected the account's credentials (401 Unauthorized)", r.server)
-	if over := r.access.Expired(now); over != "" {
-		text += ": " + over
+	if expiry := r.access.Expired(now); expiry != "" {
+		text += ": " + expiry
 	}
 	if r.access.Remedy != "" {
 		text += "; " + r.access.Remedy
@@ -119,37 +119,37 @@ func (r *route) unauthorized(now time.Time) string {
 }
 
 // forbidsAll tells that none of the account's kinds may be listed.
-func (c *Cluster) forbidsAll(ctx context.Context) (string, error) {
-	client, err := requests(ctx, c.connection)
+func (c *Cluster) checkAllKindsForbidden(ctx context.Context) (string, error) {
+	client, err := newInventoryClient(ctx, c.connection)
 	if err != nil {
 		return "", err
 	}
-	asked, shown := 0, false
+	forbiddenKinds, anyWasLive := 0, false
 	for _, s := range c.allStates() {
-		switch err := s.ask(ctx, client); {
+		switch err := s.probeList(ctx, client); {
 		case err == nil:
 			return "", nil
 		// the API server does not have it, or it is not wanted
-		case errors.Is(err, errUnasked) && s.get().State == "unknown":
-		case !forbidden(err):
-			return "", errUnknown
+		case errors.Is(err, errNeverRequested) && s.snapshot().State == "unknown":
+		case !isForbidden(err):
+			return "", errAccessUnknown
 		default:
-			asked++
-			shown = shown || s.wasShown()
+			forbiddenKinds++
+			anyWasLive = anyWasLive || s.wasLive()
 		}
 	}
 	switch {
-	case asked == 0:
+	case forbiddenKinds == 0:
 		return "", nil
-	case shown:
-		return everythingForbidden(c.connection.server), nil
+	case anyWasLive:
+		return allForbiddenMessage(c.connection.server), nil
 	}
 	return "API server " + c.connection.server +
 		" denies the account's user access to every kind (403 Forbidden); " +
 		"grant the user RBAC permissions, for example with the Helm value rbac.level: deploy", nil
 }
 
-func everythingForbidden(server string) string {
+func allForbiddenMessage(server string) string {
 	return "API server " + server + " now denies access to every cached kind (403 Forbidden), so the cache is no longer updated; " +
 		"restore the account's RBAC permissions"
 }
@@ -157,15 +157,15 @@ func everythingForbidden(server string) string {
 // fromCredentials is where a problem comes from that the API server has with the credentials, fromAccount one that
 // the agent has with what is to replace them.
 const (
-	fromCredentials = "credentials"
-	fromAccount     = "account"
+	credentialsProblemKey = "credentials"
+	configProblemKey      = "account"
 )
 
 // Trouble tells what is wrong with the account itself although it is served: its new configuration or credentials
 // cannot be used. "": nothing is.
-func (c *Cluster) Trouble(text string) {
+func (c *Cluster) SetConfigProblem(text string) {
 	if text != "" {
 		text = "the account keeps its previous settings because the new configuration cannot be used: " + text
 	}
-	c.facts.problem(fromAccount, text)
+	c.facts.setProblem(configProblemKey, text)
 }

@@ -31,8 +31,8 @@ func faked(t *testing.T) (*bench, *fakekube.Cluster, *credentials.Access) {
 		t.Fatal(err)
 	}
 	b := prepare(t, file, nil)
-	b.cluster.CacheBy(&linkv1.CachePolicy{Kinds: []string{"cm", "pod"}})
-	access, err := load(config.Account{KubeconfigFile: file})
+	b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"cm", "pod"}})
+	access, err := loadAccess(config.Account{KubeconfigFile: file})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +50,7 @@ func (b *bench) use(access *credentials.Access, token string) {
 	other := *access
 	copied := *access.Config
 	copied.BearerToken, other.Config = token, &copied
-	if err := b.cluster.Renew(&other); err != nil {
+	if err := b.cluster.UpdateCredentials(&other); err != nil {
 		b.t.Fatal(err)
 	}
 }
@@ -76,7 +76,7 @@ func TestCredentialsThatAreRefusedAreAProblemAtOnceAndUntilTheyAreTaken(t *testi
 
 func TestARefusalEndsWithTheCredentialsThatWereRefused(t *testing.T) {
 	b, _, access := faked(t)
-	b.cluster.timing.reask, b.cluster.timing.maximumReask = time.Hour, time.Hour
+	b.cluster.timing.authCheckDelay, b.cluster.timing.maxAuthCheckDelay = time.Hour, time.Hour
 	b.run()
 	b.eventually("the kinds are live", func() bool { return b.sink.isLive("configMap", "pod") })
 	b.use(access, "revoked")
@@ -96,7 +96,7 @@ type held struct {
 }
 
 func (h held) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.Context().Value(askingKey{}) != nil {
+	if r.Context().Value(authCheckKey{}) != nil {
 		h.came <- struct{}{}
 		select {
 		case <-h.passes:
@@ -146,7 +146,7 @@ func TestAnAccountThatMayDoNothingSaysSoAfterTheFirstRefusal(t *testing.T) {
 	// One right less is no problem of the account.
 	mend := fake.Fault(fakekube.Fault{Resource: "configmaps", Status: http.StatusForbidden})
 	b.ask()
-	if _, err := b.cluster.refusal(t.Context()); err != nil || b.problem() != "" {
+	if _, err := b.cluster.checkCredentials(t.Context()); err != nil || b.problem() != "" {
 		t.Errorf("%v %s", err, b.problem())
 	}
 	mend()
@@ -175,13 +175,13 @@ func (b *bench) ask() {
 func TestWhatIsWrongWithTheAccountItselfIsToldToTheBridgeToo(t *testing.T) {
 	b, _, _ := faked(t)
 	b.run()
-	b.cluster.Trouble("kubeconfigFile /k: not a valid kubeconfig: line 8")
+	b.cluster.SetConfigProblem("kubeconfigFile /k: not a valid kubeconfig: line 8")
 	b.eventually("the bridge is told", func() bool {
 		return strings.Contains(b.problem(), "the account keeps its previous settings because the new configuration cannot be used: kubeconfigFile /k")
 	})
 	if s := b.cluster.Status(); s.Problem != "" {
 		t.Errorf("the agent, which knows it already, is told %q", s.Problem)
 	}
-	b.cluster.Trouble("")
+	b.cluster.SetConfigProblem("")
 	b.eventually("it is over", func() bool { return b.problem() == "" })
 }

@@ -33,93 +33,93 @@ type route struct {
 	namespace string
 	// access is what it was made of.
 	access        *credentials.Access
-	authenticated http.RoundTripper
+	authTransport http.RoundTripper
 	// base is underneath it.
-	base   *http.Transport
-	dialer *connrotation.Dialer
+	baseTransport *http.Transport
+	dialer        *connrotation.Dialer
 	// replaced is closed when another route is the present one.
 	replaced chan struct{}
 }
 
 // routes is the present route. Credentials that change become a new one: requests take it from then on, what is under
 // way ends on the one that it began with.
-type routes struct {
+type routeSet struct {
 	account config.Account
 	noProxy bool
-	present atomic.Pointer[route]
+	current atomic.Pointer[route]
 	// refused is called when the API server does not take the credentials; nil: nobody wants to know.
-	refused func()
+	onUnauthorized func()
 	// doubted has room for one: somebody is to ask whether the API server takes the credentials.
-	doubted chan struct{}
-	metrics *metrics
+	authCheckRequests chan struct{}
+	metrics           *metrics
 
 	mu sync.Mutex
 	// former routes may still carry a watch.
-	former []*route
+	previous []*route
 }
 
 // maximumFormer bounds how many former routes are kept open: a watch lives ten minutes at most, and credentials seldom
 // change that often.
-const maximumFormer = 8
+const maxPreviousRoutes = 8
 
 // RoundTrip implements http.RoundTripper.
-func (r *routes) RoundTrip(request *http.Request) (*http.Response, error) {
-	answer, err := r.present.Load().authenticated.RoundTrip(request)
+func (r *routeSet) RoundTrip(request *http.Request) (*http.Response, error) {
+	response, err := r.current.Load().authTransport.RoundTrip(request)
 	if r.metrics != nil {
-		r.metrics.answered(answer, err)
+		r.metrics.observeRequest(response, err)
 	}
-	if err == nil && answer.StatusCode == http.StatusUnauthorized && r.refused != nil {
-		r.refused()
+	if err == nil && response.StatusCode == http.StatusUnauthorized && r.onUnauthorized != nil {
+		r.onUnauthorized()
 	}
-	if err == nil && doubtful(request, answer) {
-		r.doubt()
+	if err == nil && needsAuthCheck(request, response) {
+		r.requestAuthCheck()
 	}
-	return answer, err
+	return response, err
 }
 
 // CloseIdleConnections implements what http.Client asks of a transport.
-func (r *routes) CloseIdleConnections() {
-	r.present.Load().base.CloseIdleConnections()
+func (r *routeSet) CloseIdleConnections() {
+	r.current.Load().baseTransport.CloseIdleConnections()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, f := range r.former {
-		f.base.CloseIdleConnections()
+	for _, f := range r.previous {
+		f.baseTransport.CloseIdleConnections()
 	}
 }
 
 // close ends all connections.
-func (r *routes) close() {
+func (r *routeSet) close() {
 	r.CloseIdleConnections()
-	r.present.Load().dialer.CloseAll()
+	r.current.Load().dialer.CloseAll()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, f := range r.former {
+	for _, f := range r.previous {
 		f.dialer.CloseAll()
 	}
 }
 
 // ErrOtherServer says that credentials are for another API server than before: that is another cluster.
-var ErrOtherServer = errors.New("the new credentials are for a different API server")
+var ErrDifferentServer = errors.New("the new credentials are for a different API server")
 
 // renew takes other credentials for the same API server.
-func (r *routes) renew(access *credentials.Access) error {
-	fresh, err := newRoute(r.account, access, r.noProxy)
+func (r *routeSet) updateCredentials(access *credentials.Access) error {
+	next, err := newRoute(r.account, access, r.noProxy)
 	if err != nil {
 		return err
 	}
-	if was := r.present.Load().server; was != fresh.server {
-		return fmt.Errorf("%w: %s, not %s", ErrOtherServer, fresh.server, was)
+	if server := r.current.Load().server; server != next.server {
+		return fmt.Errorf("%w: %s, not %s", ErrDifferentServer, next.server, server)
 	}
-	former := r.present.Swap(fresh)
-	close(former.replaced)
-	former.base.CloseIdleConnections()
-	r.doubt()
+	previous := r.current.Swap(next)
+	close(previous.replaced)
+	previous.baseTransport.CloseIdleConnections()
+	r.requestAuthCheck()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.former = append(r.former, former)
-	if len(r.former) > maximumFormer {
-		r.former[0].dialer.CloseAll()
-		r.former = append([]*route(nil), r.former[1:]...)
+	r.previous = append(r.previous, previous)
+	if len(r.previous) > maxPreviousRoutes {
+		r.previous[0].dialer.CloseAll()
+		r.previous = append([]*route(nil), r.previous[1:]...)
 	}
 	return nil
 }
@@ -143,7 +143,7 @@ func newRoute(account config.Account, access *credentials.Access, noProxy bool) 
 	// A program that renews a client certificate has the connections closed that were made with the former one, if it
 	// knows them.
 	c.Dial = dialer.DialContext
-	transported, err := c.TransportConfig()
+	transportConfig, err := c.TransportConfig()
 	if err != nil {
 		return nil, fmt.Errorf("credentials for API server %s: %w", server, err)
 	}
@@ -151,11 +151,11 @@ func newRoute(account config.Account, access *credentials.Access, noProxy bool) 
 		Proxy:               c.Proxy, // nil: SetTransportDefaults puts the environment's in
 		TLSClientConfig:     tlsConfig,
 		TLSHandshakeTimeout: 10 * time.Second,
-		DialContext:         transported.DialHolder.Dial,
+		DialContext:         transportConfig.DialHolder.Dial,
 		MaxIdleConnsPerHost: 25,
 		IdleConnTimeout:     90 * time.Second,
 		DisableCompression:  c.DisableCompression,
-		HTTP2:               &http.HTTP2Config{MaxReceiveBufferPerStream: streamWindow},
+		HTTP2:               &http.HTTP2Config{MaxReceiveBufferPerStream: streamWindowBytes},
 	})
 	if c.Proxy == nil && (account.NoProxy || noProxy) {
 		base.Proxy = nil // what a kubeconfig names itself is not the environment's
@@ -165,26 +165,27 @@ func newRoute(account config.Account, access *credentials.Access, noProxy bool) 
 		return nil, fmt.Errorf("credentials for API server %s: %w", server, err)
 	}
 	address := strings.TrimSuffix(server.String(), "/")
-	return &route{server: address, identity: identify(c, address), namespace: access.Namespace, access: access,
-		authenticated: rotated{authenticated}, base: base, dialer: dialer, replaced: make(chan struct{})}, nil
+	return &route{server: address, identity: clusterIdentity(c, address), namespace: access.Namespace, access: access,
+		authTransport: certRotationTransport{authenticated}, baseTransport: base, dialer: dialer,
+		replaced: make(chan struct{})}, nil
 }
 
 // rotated repeats a read whose connection was closed under it: client-go closes them all when a program has renewed the
 // certificate.
-type rotated struct{ next http.RoundTripper }
+type certRotationTransport struct{ next http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
-func (r rotated) RoundTrip(request *http.Request) (*http.Response, error) {
-	answer, err := r.next.RoundTrip(request)
+func (r certRotationTransport) RoundTrip(request *http.Request) (*http.Response, error) {
+	response, err := r.next.RoundTrip(request)
 	if request.Method == http.MethodGet && errors.Is(err, net.ErrClosed) && request.Context().Err() == nil {
 		return r.next.RoundTrip(request)
 	}
-	return answer, err
+	return response, err
 }
 
 // identify tells clusters apart: by the authorities that may have issued the API server's certificate, else by its
 // address.
-func identify(c *rest.Config, server string) []string {
+func clusterIdentity(c *rest.Config, server string) []string {
 	content := c.CAData
 	if len(content) == 0 && c.CAFile != "" {
 		content, _ = os.ReadFile(c.CAFile) // it was read a moment ago
@@ -205,18 +206,18 @@ func identify(c *rest.Config, server string) []string {
 
 // Renew takes other credentials, without an effect on what is under way. ErrOtherServer: they are for another cluster,
 // and nothing was changed. A refusal of the former credentials ends here, and the new ones are tried at once.
-func (c *Cluster) Renew(access *credentials.Access) error {
-	c.judging.Lock()
-	defer c.judging.Unlock()
-	if err := c.connection.routes.renew(access); err != nil {
+func (c *Cluster) UpdateCredentials(access *credentials.Access) error {
+	c.credentialsMu.Lock()
+	defer c.credentialsMu.Unlock()
+	if err := c.connection.routes.updateCredentials(access); err != nil {
 		return err
 	}
-	c.facts.problem(fromCredentials, "")
+	c.facts.setProblem(credentialsProblemKey, "")
 	return nil
 }
 
 // load reads a kubeconfig file or the pod's service account once, for a cluster whose Access nobody keeps.
-func load(account config.Account) (*credentials.Access, error) {
+func loadAccess(account config.Account) (*credentials.Access, error) {
 	return credentials.Load(context.Background(), credentials.Spec{InCluster: account.ServiceAccount,
 		File: account.KubeconfigFile, Context: account.Context,
 		Insecure: account.Insecure},

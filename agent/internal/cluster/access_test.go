@@ -74,7 +74,7 @@ func TestOtherCredentialsForTheSameServerTakeOver(t *testing.T) {
 	var revoked atomic.Value
 	server, ca := echo(t, &revoked)
 	refused := 0
-	c := made(t, config.Account{}, Options{Access: access(server.URL, ca, "one"), Refused: func() { refused++ }})
+	c := made(t, config.Account{}, Options{Access: access(server.URL, ca, "one"), OnUnauthorized: func() { refused++ }})
 	if got, err := shown(t.Context(), c); err != nil || got != "one" {
 		t.Fatal(got, err)
 	}
@@ -82,22 +82,23 @@ func TestOtherCredentialsForTheSameServerTakeOver(t *testing.T) {
 	if _, err := shown(t.Context(), c); err != nil || refused != 1 {
 		t.Errorf("%d refusals were told, %v", refused, err)
 	}
-	for range maximumFormer + 3 {
-		if err := c.Renew(access(server.URL, ca, "two")); err != nil {
+	for range maxPreviousRoutes + 3 {
+		if err := c.UpdateCredentials(access(server.URL, ca, "two")); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if got, err := shown(t.Context(), c); err != nil || got != "two" || refused != 1 {
 		t.Error(got, err, refused)
 	}
-	if n := len(c.connection.routes.former); n > maximumFormer {
+	if n := len(c.connection.routes.previous); n > maxPreviousRoutes {
 		t.Errorf("%d former routes are kept", n)
 	}
-	err := c.Renew(access("https://other.example.com", ca, "three"))
-	if !errors.Is(err, ErrOtherServer) || !strings.Contains(err.Error(), "https://other.example.com, not "+server.URL) {
+	err := c.UpdateCredentials(access("https://other.example.com", ca, "three"))
+	if !errors.Is(err, ErrDifferentServer) || !strings.Contains(err.Error(), "https://other.example.com, not "+
+		server.URL) {
 		t.Error(err)
 	}
-	if err := c.Renew(access(server.URL, []byte("no certificate"), "three")); err == nil ||
+	if err := c.UpdateCredentials(access(server.URL, []byte("no certificate"), "three")); err == nil ||
 		strings.Contains(err.Error(), "three") {
 		t.Error(err)
 	}
@@ -188,7 +189,7 @@ func TestTheEnvironmentsProxyIsUsedUnlessTheAccountSaysNo(t *testing.T) {
 		}{"account": {account: config.Account{NoProxy: ignored}}, "all": {options: Options{NoProxy: ignored}}} {
 			c.options.Access = access("https://api.example.com", nil, "token")
 			if base := made(t, c.account,
-				c.options).connection.routes.present.Load().base; (base.Proxy == nil) != ignored {
+				c.options).connection.routes.current.Load().baseTransport; (base.Proxy == nil) != ignored {
 				t.Errorf("noProxy %t of the %s: the environment is asked: %t", ignored, name, base.Proxy != nil)
 			}
 		}
@@ -201,7 +202,7 @@ func TestTheNamespaceOfOtherCredentialsCountsFromTheNextOperationOn(t *testing.T
 	before := c.Client(t.Context())
 	other := access(server.URL, ca, "token")
 	other.Namespace = "team-a"
-	if err := c.Renew(other); err != nil {
+	if err := c.UpdateCredentials(other); err != nil {
 		t.Fatal(err)
 	}
 	if was, is := before.Namespace(), c.Client(t.Context()).Namespace(); was != "default" || is != "team-a" {
@@ -250,7 +251,7 @@ func TestAClusterSaysWhoItIsHoweverItIsReached(t *testing.T) {
 			t.Fatal(err)
 		}
 		before, told := b.cluster.Identity(), make(chan struct{}, 10)
-		b.cluster.recognised = func() { told <- struct{}{} }
+		b.cluster.onIdentified = func() { told <- struct{}{} }
 		b.run()
 		<-told
 		if got := b.cluster.Identity(); !slices.Equal(got,
@@ -290,12 +291,12 @@ func TestAClusterThatIsAnotherOrAnEarlierOneIsNoticed(t *testing.T) {
 			defer server.Close()
 			noticed := 0
 			c := made(t, config.Account{Insecure: true}, Options{Access: access(server.URL, nil, "a"),
-				Replaced: func() { noticed++ }})
+				OnReplaced: func() { noticed++ }})
 			defer c.Close()
-			r, at := &running{cluster: c}, -1
+			r, at := &watchManager{cluster: c}, -1
 			for i := range test.answers {
 				answer = test.answers[i]
-				r.recognise(t.Context())
+				r.checkIdentity(t.Context())
 				if noticed > 0 && at < 0 {
 					at = i
 				}
@@ -304,7 +305,7 @@ func TestAClusterThatIsAnotherOrAnEarlierOneIsNoticed(t *testing.T) {
 				t.Errorf("noticed after answer %d, %d times, want %d", at, noticed, test.want)
 			}
 			if next := made(t, config.Account{Insecure: true},
-				Options{Access: access(server.URL, nil, "a")}); next.Continues(c) != (at < 0) {
+				Options{Access: access(server.URL, nil, "a")}); next.InheritIdentity(c) != (at < 0) {
 				t.Error("the next one takes it for the same cluster:", at < 0)
 			}
 		})

@@ -12,94 +12,94 @@ import (
 
 // ages knows when each Event of a kind is to leave: some API servers keep them for days, and nobody looks at them for
 // so long. A nil one keeps everything.
-type ages struct {
-	kept time.Duration
+type eventExpiry struct {
+	ttl time.Duration
 
 	mu sync.Mutex
 	// until by path; due has each path once, at a time that may have moved on since.
-	until map[string]time.Time
-	due   dueList
+	expiresAt map[string]time.Time
+	queue     expiryHeap
 	// sooner: the first that is due is another one.
-	sooner chan struct{}
+	headChanged chan struct{}
 }
 
-func newAges(t cats.Type, kept time.Duration) *ages {
+func newEventExpiry(t cats.Type, ttl time.Duration) *eventExpiry {
 	if t != eventType {
 		return nil
 	}
-	return &ages{kept: kept, until: map[string]time.Time{}, sooner: make(chan struct{}, 1)}
+	return &eventExpiry{ttl: ttl, expiresAt: map[string]time.Time{}, headChanged: make(chan struct{}, 1)}
 }
 
 // eventType is Events, whichever group they are read from.
 var eventType = cats.TypeOf("v1", "Event")
 
 // note keeps an Event's time; false: it is too old already.
-func (a *ages) note(path string, object map[string]any, now time.Time) bool {
+func (a *eventExpiry) track(path string, object map[string]any, now time.Time) bool {
 	if a == nil {
 		return true
 	}
-	happened := happened(object)
-	if happened.After(now) {
-		happened = now // another clock
+	lastSeen := lastSeenTime(object)
+	if lastSeen.After(now) {
+		lastSeen = now // another clock
 	}
-	until := happened.Add(a.kept)
+	expiresAt := lastSeen.Add(a.ttl)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !until.After(now) {
-		delete(a.until, path)
+	if !expiresAt.After(now) {
+		delete(a.expiresAt, path)
 		return false
 	}
-	_, known := a.until[path]
-	a.until[path] = until
-	if !known {
-		heap.Push(&a.due, dueItem{until, path})
-		if a.due[0].path == path {
-			wake.Up(a.sooner)
+	_, tracked := a.expiresAt[path]
+	a.expiresAt[path] = expiresAt
+	if !tracked {
+		heap.Push(&a.queue, expiryItem{expiresAt, path})
+		if a.queue[0].path == path {
+			wake.Up(a.headChanged)
 		}
 	}
 	return true
 }
 
 // forget is about an Event that left by itself.
-func (a *ages) forget(path string) {
+func (a *eventExpiry) untrack(path string) {
 	if a == nil {
 		return
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	delete(a.until, path)
+	delete(a.expiresAt, path)
 }
 
 // over returns the Events whose time has come, and when the next one is due.
-func (a *ages) over(now time.Time) (paths []string, next time.Time) {
+func (a *eventExpiry) popExpired(now time.Time) (paths []string, next time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for len(a.due) > 0 {
-		first := a.due[0]
-		until, known := a.until[first.path]
+	for len(a.queue) > 0 {
+		first := a.queue[0]
+		expiresAt, tracked := a.expiresAt[first.path]
 		switch {
-		case !known:
-			heap.Pop(&a.due)
-		case until.After(first.at):
-			a.due[0].at = until
-			heap.Fix(&a.due, 0)
-		case first.at.After(now):
-			return paths, first.at
+		case !tracked:
+			heap.Pop(&a.queue)
+		case expiresAt.After(first.expiresAt):
+			a.queue[0].expiresAt = expiresAt
+			heap.Fix(&a.queue, 0)
+		case first.expiresAt.After(now):
+			return paths, first.expiresAt
 		default:
-			heap.Pop(&a.due)
-			delete(a.until, first.path)
+			heap.Pop(&a.queue)
+			delete(a.expiresAt, first.path)
 			paths = append(paths, first.path)
 		}
 	}
-	return paths, now.Add(a.kept)
+	return paths, now.Add(a.ttl)
 }
 
 // expire hands on the Events that are to leave, until ctx ends.
-func (a *ages) expire(ctx context.Context, leave func(path string) error) error {
+func (a *eventExpiry) run(ctx context.Context, remove func(path string) error) error {
 	for {
-		paths, next := a.over(time.Now())
+		paths, next := a.popExpired(time.Now())
 		for _, path := range paths {
-			if err := leave(path); err != nil {
+			if err := remove(path); err != nil {
 				return err
 			}
 		}
@@ -107,7 +107,7 @@ func (a *ages) expire(ctx context.Context, leave func(path string) error) error 
 		select {
 		case <-ctx.Done():
 		case <-timer.C:
-		case <-a.sooner:
+		case <-a.headChanged:
 		}
 		timer.Stop()
 		if ctx.Err() != nil {
@@ -117,22 +117,22 @@ func (a *ages) expire(ctx context.Context, leave func(path string) error) error 
 }
 
 // happened is when an Event was last seen. Which of the times are set depends on who made it.
-func happened(object map[string]any) time.Time {
+func lastSeenTime(object map[string]any) time.Time {
 	series, _ := object["series"].(map[string]any)
 	metadata, _ := object["metadata"].(map[string]any)
-	seen := parsed(object["lastTimestamp"])
-	if t := parsed(series["lastObservedTime"]); t.After(seen) {
+	seen := parseTimestamp(object["lastTimestamp"])
+	if t := parseTimestamp(series["lastObservedTime"]); t.After(seen) {
 		seen = t
 	}
 	for _, v := range []any{object["eventTime"], object["firstTimestamp"], metadata["creationTimestamp"]} {
 		if seen.IsZero() {
-			seen = parsed(v)
+			seen = parseTimestamp(v)
 		}
 	}
 	return seen
 }
 
-func parsed(v any) time.Time {
+func parseTimestamp(v any) time.Time {
 	text, _ := v.(string)
 	t, err := time.Parse(time.RFC3339Nano, text)
 	if err != nil {
@@ -141,19 +141,19 @@ func parsed(v any) time.Time {
 	return t
 }
 
-type dueItem struct {
-	at   time.Time
-	path string
+type expiryItem struct {
+	expiresAt time.Time
+	path      string
 }
 
 // dueList is a heap, the first due first.
-type dueList []dueItem
+type expiryHeap []expiryItem
 
-func (d dueList) Len() int           { return len(d) }
-func (d dueList) Less(i, j int) bool { return d[i].at.Before(d[j].at) }
-func (d dueList) Swap(i, j int)      { d[i], d[j] = d[j], d[i] }
-func (d *dueList) Push(x any)        { *d = append(*d, x.(dueItem)) }
-func (d *dueList) Pop() any {
+func (d expiryHeap) Len() int           { return len(d) }
+func (d expiryHeap) Less(i, j int) bool { return d[i].expiresAt.Before(d[j].expiresAt) }
+func (d expiryHeap) Swap(i, j int)      { d[i], d[j] = d[j], d[i] }
+func (d *expiryHeap) Push(x any)        { *d = append(*d, x.(expiryItem)) }
+func (d *expiryHeap) Pop() any {
 	last := (*d)[len(*d)-1]
 	*d = (*d)[:len(*d)-1]
 	return last

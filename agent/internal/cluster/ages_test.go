@@ -20,17 +20,17 @@ func TestAnEventsTimeIsWhenItWasLastSeen(t *testing.T) {
 			"metadata": map[string]any{"creationTimestamp": at("09")}},
 		"0001-01-01T00:00:00Z": {},
 	} {
-		if got := happened(object).Format(time.RFC3339); got != want {
+		if got := lastSeenTime(object).Format(time.RFC3339); got != want {
 			t.Errorf("%v: %s, want %s", object, got, want)
 		}
 	}
 }
 
 func TestEventsComeDueInTheirOrderAndNotBeforeTheyWereLastSeen(t *testing.T) {
-	a := newAges("event", 2*time.Hour)
+	a := newEventExpiry("event", 2*time.Hour)
 	start := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 	note := func(path string, at time.Time) bool {
-		return a.note(path, map[string]any{"lastTimestamp": at.Format(time.RFC3339)}, start)
+		return a.track(path, map[string]any{"lastTimestamp": at.Format(time.RFC3339)}, start)
 	}
 	for path, age := range map[string]time.Duration{"n/a": 90 * time.Minute, "n/b": time.Hour, "n/c": 30 * time.Minute,
 		"n/gone": 100 * time.Minute, "n/future": -10 * time.Hour} {
@@ -41,7 +41,7 @@ func TestEventsComeDueInTheirOrderAndNotBeforeTheyWereLastSeen(t *testing.T) {
 	if note("n/old", start.Add(-2*time.Hour)) {
 		t.Error("an event of two hours ago is kept")
 	}
-	a.forget("n/gone")
+	a.untrack("n/gone")
 	note("n/a", start) // it happened again
 	for _, c := range []struct {
 		after time.Duration
@@ -52,16 +52,16 @@ func TestEventsComeDueInTheirOrderAndNotBeforeTheyWereLastSeen(t *testing.T) {
 		{95 * time.Minute, []string{"n/c"}, 2 * time.Hour},
 		{2 * time.Hour, []string{"n/a", "n/future"}, 4 * time.Hour},
 	} {
-		over, next := a.over(start.Add(c.after))
+		over, next := a.popExpired(start.Add(c.after))
 		slices.Sort(over)
 		if !slices.Equal(over, c.over) || !next.Equal(start.Add(c.next)) {
 			t.Errorf("after %s: %v, then %s", c.after, over, next.Sub(start))
 		}
 	}
-	if len(a.until) != 0 || len(a.due) != 0 {
-		t.Errorf("%d, %d are left", len(a.until), len(a.due))
+	if len(a.expiresAt) != 0 || len(a.queue) != 0 {
+		t.Errorf("%d, %d are left", len(a.expiresAt), len(a.queue))
 	}
-	if newAges("pod", time.Hour) != nil {
+	if newEventExpiry("pod", time.Hour) != nil {
 		t.Error("pods have ages")
 	}
 }
@@ -76,7 +76,7 @@ func TestAQuotaShowsTheFirstByNamespaceAndName(t *testing.T) {
 	}
 	wanting := func() bool {
 		select {
-		case <-q.wanting:
+		case <-q.refillRequests:
 			return true
 		default:
 			return false
@@ -84,7 +84,7 @@ func TestAQuotaShowsTheFirstByNamespaceAndName(t *testing.T) {
 	}
 	admit("n/b", true, "")
 	admit("n/c", true, "")
-	q.leave("n/c")
+	q.remove("n/c")
 	if wanting() {
 		t.Error("it wants a listing and nothing was left out")
 	}
@@ -93,17 +93,17 @@ func TestAQuotaShowsTheFirstByNamespaceAndName(t *testing.T) {
 	admit("n/b", true, "")
 	admit("n/a", true, "n/c")
 	admit("n/b", true, "")
-	q.leave("n/zzz")
+	q.remove("n/zzz")
 	if wanting() {
 		t.Error("something that did not show left, and it wants a listing")
 	}
-	q.leave("n/a")
+	q.remove("n/a")
 	if !wanting() {
 		t.Error("there is room, others were left out, and it wants no listing")
 	}
-	q.leave("n/b")
-	q.begin()
-	if wanting() || len(q.shown) != 0 || q.hidden {
+	q.remove("n/b")
+	q.reset()
+	if wanting() || len(q.cachedPaths) != 0 || q.overflowed {
 		t.Errorf("a listing begins with %+v", q)
 	}
 	var none *quota

@@ -11,18 +11,18 @@ import (
 )
 
 // errLate: the watch has not reached in time what the API server had.
-var errLate = errors.New("the watch has fallen behind")
+var errWatchBehind = errors.New("the watch has fallen behind")
 
 // CatchUp returns when the sink has everything that the cluster held of a kind at the given time. A watch does not say
 // how late it is. So the API server is asked for its present revision, and the watch has to reach it. If it does not,
 // the kind is listed again: the watch is very late, or nothing of the kind has changed and it has nothing to tell. A
 // kind that is not watched may be a new one that discovery did not show yet. The error is that of ctx.
 func (c *Cluster) CatchUp(ctx context.Context, t cats.Type, since time.Time) error {
-	if !c.watchesKind(t) {
-		if err := c.lookAgain(ctx, since); err != nil {
+	if !c.isWatched(t) {
+		if err := c.rediscoverKinds(ctx, since); err != nil {
 			return err
 		}
-		if !c.watchesKind(t) {
+		if !c.isWatched(t) {
 			return nil
 		}
 	}
@@ -31,19 +31,19 @@ func (c *Cluster) CatchUp(ctx context.Context, t cats.Type, since time.Time) err
 
 func (c *Cluster) catchUp(ctx context.Context, s *kindState, since time.Time) error {
 	p := &s.progress
-	retry := backoff.Backoff{Base: c.timing.retry, Maximum: c.timing.maximumRetry}
+	retry := backoff.Backoff{Base: c.timing.retryDelay, Maximum: c.timing.maxRetryDelay}
 	for {
 		if err := p.wait(ctx, p.isComplete); err != nil {
 			return err
 		}
-		if p.read(func() bool { return p.isSince(since) }) {
+		if p.check(func() bool { return p.isListedSince(since) }) {
 			return nil
 		}
-		revision, err := c.presentRevision(ctx, s)
+		revision, err := c.currentRevision(ctx, s)
 		if err == nil {
-			return c.reachRevision(ctx, s, since, revision)
+			return c.waitForRevision(ctx, s, since, revision)
 		}
-		c.log.Debug("cannot read the current resource version", "kind", s.get().Kind, "error", err)
+		c.log.Debug("cannot read the current resource version", "kind", s.snapshot().Kind, "error", err)
 		if backoff.Sleep(ctx, retry.Next()) != nil {
 			return context.Cause(ctx)
 		}
@@ -51,32 +51,32 @@ func (c *Cluster) catchUp(ctx context.Context, s *kindState, since time.Time) er
 }
 
 // reachRevision waits for the watch, and then for a new listing.
-func (c *Cluster) reachRevision(ctx context.Context, s *kindState, since time.Time, revision string) error {
+func (c *Cluster) waitForRevision(ctx context.Context, s *kindState, since time.Time, revision string) error {
 	p := &s.progress
-	patient, stop := context.WithTimeout(ctx, c.timing.late)
-	defer stop()
-	err := p.wait(patient, func() bool { return p.isSince(since) || p.isAt(revision) })
+	waitCtx, cancel := context.WithTimeout(ctx, c.timing.catchUpTimeout)
+	defer cancel()
+	err := p.wait(waitCtx, func() bool { return p.isListedSince(since) || p.hasReached(revision) })
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
-	p.want()
-	return p.wait(ctx, func() bool { return p.isSince(since) })
+	p.requestRelist()
+	return p.wait(ctx, func() bool { return p.isListedSince(since) })
 }
 
 // presentRevision asks the API server for the revision that the kind has now. A list tells it without the objects.
-func (c *Cluster) presentRevision(ctx context.Context, s *kindState) (string, error) {
-	client, err := requests(ctx, c.connection)
+func (c *Cluster) currentRevision(ctx context.Context, s *kindState) (string, error) {
+	client, err := newInventoryClient(ctx, c.connection)
 	if err != nil {
 		return "", err
 	}
 	s.mu.Lock()
-	src := s.source
+	src := s.liveSource
 	s.mu.Unlock()
 	if src == nil {
-		return "", errUnasked
+		return "", errNeverRequested
 	}
-	now := source{client: client, mapping: src.mapping, namespace: src.namespace, metadataOnly: true}
-	body, err := now.request(metadataList).Param("limit", "1").Stream(ctx)
+	metadataSource := source{client: client, mapping: src.mapping, namespace: src.namespace, metadataOnly: true}
+	body, err := metadataSource.request(acceptMetadataList).Param("limit", "1").Stream(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -85,24 +85,24 @@ func (c *Cluster) presentRevision(ctx context.Context, s *kindState) (string, er
 }
 
 // watchesKind tells whether a kind is one that the sink was told of.
-func (c *Cluster) watchesKind(t cats.Type) bool {
+func (c *Cluster) isWatched(t cats.Type) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.Contains(c.watched, t)
+	return slices.Contains(c.watchedKinds, t)
 }
 
 // lookAgain returns when the sink was told of all kinds that the API server had at the given time.
-func (c *Cluster) lookAgain(ctx context.Context, since time.Time) error {
+func (c *Cluster) rediscoverKinds(ctx context.Context, since time.Time) error {
 	c.mu.Lock()
-	named := c.definitionsKnown && c.policy.GetAll()
+	cachesCRDs := c.crdsLoaded && c.policy.GetAll()
 	c.mu.Unlock()
-	if named {
-		if err := c.catchUp(ctx, c.stateOf(definitionNames), since); err != nil {
+	if cachesCRDs {
+		if err := c.catchUp(ctx, c.stateOf(crdNamesKey), since); err != nil {
 			return err
 		}
 	}
-	asked := time.Now()
-	c.kinds.invalidate()
-	c.kindsChanged()
-	return c.looked.wait(ctx, func() bool { return c.looked.asked.After(asked) })
+	requestedAt := time.Now()
+	c.catalogs.invalidate()
+	c.requestRediscovery()
+	return c.discoveryProgress.wait(ctx, func() bool { return c.discoveryProgress.listStartedAt.After(requestedAt) })
 }

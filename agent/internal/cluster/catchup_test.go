@@ -52,7 +52,7 @@ func isOpen(done <-chan struct{}) bool {
 
 func TestALateWatchCatchesUpWhenItHasToldWhatWasThere(t *testing.T) {
 	b, _ := meddled(t)
-	b.cluster.timing.late = time.Hour
+	b.cluster.timing.catchUpTimeout = time.Hour
 	b.run()
 	b.complete()
 	hold := make(chan struct{})
@@ -69,7 +69,7 @@ func TestALateWatchCatchesUpWhenItHasToldWhatWasThere(t *testing.T) {
 
 func TestAKindWhoseWatchSaysNothingIsListedAgainToCatchUp(t *testing.T) {
 	b, m := meddled(t)
-	b.cluster.timing.late = 200 * time.Millisecond
+	b.cluster.timing.catchUpTimeout = 200 * time.Millisecond
 	silence := make(chan struct{})
 	t.Cleanup(func() { close(silence) })
 	m.mu.Lock()

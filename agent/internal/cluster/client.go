@@ -25,41 +25,41 @@ type Client struct {
 	cluster   *Cluster
 	ctx       context.Context
 	transport *transport.Transport
-	spent     atomic.Int64
+	apiTime   atomic.Int64
 	// namespace is the default one.
 	namespace string
 	// patient: no request has a time limit of its own.
-	patient bool
+	noRequestTimeout bool
 
-	mu       sync.Mutex
-	warnings []string
-	warned   map[string]bool
+	mu           sync.Mutex
+	warnings     []string
+	seenWarnings map[string]bool
 }
 
 // Client makes a client for one operation.
 func (c *Cluster) Client(ctx context.Context) *Client {
-	client := &Client{cluster: c, ctx: ctx, namespace: c.connection.routes.present.Load().namespace,
-		warned: map[string]bool{}}
+	client := &Client{cluster: c, ctx: ctx, namespace: c.connection.routes.current.Load().namespace,
+		seenWarnings: map[string]bool{}}
 	client.transport = &transport.Transport{
 		Context: ctx,
 		Next:    c.connection.routes,
-		Limiter: c.server.operations,
-		Gate:    c.server.requests,
-		Spent:   &client.spent,
+		Limiter: c.limits.operationLimiter,
+		Gate:    c.limits.operationGate,
+		Spent:   &client.apiTime,
 	}
 	return client
 }
 
 // BePatient has requests end with the operation alone, whatever the configuration allows each (timeoutSeconds): of a
 // change that is cut off nobody knows whether it took effect, and the logs of a job may take as long as they like.
-func (c *Client) BePatient() { c.patient = true }
+func (c *Client) DisableRequestTimeout() { c.noRequestTimeout = true }
 
 // Rehearse has the API server do nothing of what it is asked for from now on, but say what it would: all requests that
 // change something are dry runs.
-func (c *Client) Rehearse() { c.transport.DryRun = true }
+func (c *Client) EnableDryRun() { c.transport.DryRun = true }
 
 // SpeakFor attributes all later requests to the caller. See transport.Transport.SetCaller.
-func (c *Client) SpeakFor(caller *linkv1.Caller, as config.Impersonation) error {
+func (c *Client) SetCaller(caller *linkv1.Caller, as config.Impersonation) error {
 	return c.transport.SetCaller(caller, as)
 }
 
@@ -67,14 +67,14 @@ func (c *Client) SpeakFor(caller *linkv1.Caller, as config.Impersonation) error 
 func (c *Client) Server() string { return c.cluster.connection.server }
 
 // Spent is the time until the API server's answers began, summed.
-func (c *Client) Spent() time.Duration { return time.Duration(c.spent.Load()) }
+func (c *Client) APITime() time.Duration { return time.Duration(c.apiTime.Load()) }
 
 // Warn notes a warning, once.
 func (c *Client) Warn(text string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.warned[text] {
-		c.warned[text] = true
+	if !c.seenWarnings[text] {
+		c.seenWarnings[text] = true
 		c.warnings = append(c.warnings, text)
 	}
 }
@@ -96,9 +96,9 @@ func (c *Client) HandleWarningHeader(code int, _ string, text string) {
 
 // ToRESTConfig returns a configuration of its own, that the caller may change.
 func (c *Client) ToRESTConfig() (*rest.Config, error) {
-	config := c.cluster.connection.config(c.transport)
+	config := c.cluster.connection.restConfig(c.transport)
 	config.WarningHandler = c
-	if !c.patient {
+	if !c.noRequestTimeout {
 		config.Timeout = c.cluster.connection.requestTimeout
 	}
 	return config, nil
@@ -106,7 +106,7 @@ func (c *Client) ToRESTConfig() (*rest.Config, error) {
 
 // ToDiscoveryClient shows the account's present kinds.
 func (c *Client) ToDiscoveryClient() (discovery.CachedDiscoveryInterface, error) {
-	catalog, err := c.cluster.kinds.get(c.ctx)
+	catalog, err := c.cluster.catalogs.get(c.ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -118,23 +118,23 @@ func (c *Client) ToDiscoveryClient() (discovery.CachedDiscoveryInterface, error)
 	if err != nil {
 		return nil, err
 	}
-	return view{catalog: catalog, client: client}, nil
+	return cachedDiscovery{catalog: catalog, client: client}, nil
 }
 
 // ToRESTMapper resolves kinds; a miss reads discovery again.
 func (c *Client) ToRESTMapper() (meta.RESTMapper, error) {
-	return mapper{ctx: c.ctx, holder: c.cluster.kinds, warn: c.Warn}, nil
+	return refreshingMapper{ctx: c.ctx, catalogs: c.cluster.catalogs, warn: c.Warn}, nil
 }
 
 // Mapping resolves a kind as kubectl's command line does. The error is an *UnknownKindError if the server does not have
 // it.
 func (c *Client) Mapping(token string) (*meta.RESTMapping, error) {
-	return c.cluster.kinds.resolve(c.ctx, token, c.Warn)
+	return c.cluster.catalogs.resolve(c.ctx, token, c.Warn)
 }
 
 // Recheck resolves a kind again that the API server turned out not to serve as was says.
-func (c *Client) Recheck(token string, was *meta.RESTMapping) (*meta.RESTMapping, error) {
-	return c.cluster.kinds.recheck(c.ctx, token, was, c.Warn)
+func (c *Client) RefreshMapping(token string, previous *meta.RESTMapping) (*meta.RESTMapping, error) {
+	return c.cluster.catalogs.refreshMapping(c.ctx, token, previous, c.Warn)
 }
 
 // Namespace is the account's default namespace, as it was when the operation began.
@@ -170,11 +170,15 @@ func unstructuredClient(config *rest.Config, gv schema.GroupVersion) (*rest.REST
 }
 
 // ToRawKubeConfigLoader tells namespace and configuration only.
-func (c *Client) ToRawKubeConfigLoader() clientcmd.ClientConfig { return loader{c} }
+func (c *Client) ToRawKubeConfigLoader() clientcmd.ClientConfig { return clientConfigLoader{c} }
 
-type loader struct{ client *Client }
+type clientConfigLoader struct{ client *Client }
 
-func (l loader) RawConfig() (clientcmdapi.Config, error) { return clientcmdapi.Config{}, nil }
-func (l loader) ClientConfig() (*rest.Config, error)     { return l.client.ToRESTConfig() }
-func (l loader) Namespace() (string, bool, error)        { return l.client.Namespace(), false, nil }
-func (l loader) ConfigAccess() clientcmd.ConfigAccess    { return nil }
+func (l clientConfigLoader) RawConfig() (clientcmdapi.Config, error) {
+	return clientcmdapi.Config{}, nil
+}
+func (l clientConfigLoader) ClientConfig() (*rest.Config, error) { return l.client.ToRESTConfig() }
+func (l clientConfigLoader) Namespace() (string, bool, error) {
+	return l.client.Namespace(), false, nil
+}
+func (l clientConfigLoader) ConfigAccess() clientcmd.ConfigAccess { return nil }

@@ -21,12 +21,12 @@ type Options struct {
 	Access *credentials.Access
 	// Refused is called when the API server does not take the credentials; it must not block. nil: nobody wants to
 	// know.
-	Refused func()
+	OnUnauthorized func()
 	// Recognised is called when Identity says more than before; it must not block. nil: nobody wants to know.
-	Recognised func()
+	OnIdentified func()
 	// Replaced is called once when the API server turns out to be another cluster's, or to have an earlier state: the
 	// account needs another Cluster then. It must not block. nil: nobody wants to know.
-	Replaced func()
+	OnReplaced func()
 	// Shared among all accounts of the process; nil: this account shares with nobody.
 	Shared *Shared
 	// NoProxy ignores the environment's proxies.
@@ -38,92 +38,92 @@ type Options struct {
 
 // Cluster is one account's API server.
 type Cluster struct {
-	account    config.Account
-	log        *slog.Logger
-	shared     *Shared
-	connection *connection
-	kinds      *holder
-	server     *server
-	timing     timing
-	facts      *facts
-	reach      reach
+	account      config.Account
+	log          *slog.Logger
+	shared       *Shared
+	connection   *connection
+	catalogs     *catalogCache
+	limits       *serverLimits
+	timing       timing
+	facts        *factCollector
+	reachability reachability
 	// uid is the cluster's; nil: not known.
-	uid        atomic.Pointer[string]
-	recognised func()
+	uid          atomic.Pointer[string]
+	onIdentified func()
 	// other: replaced was called.
-	other    atomic.Bool
-	replaced func()
+	wasReplaced atomic.Bool
+	onReplaced  func()
 	// lists has room for the listings that may run at once.
-	lists chan struct{}
+	listSlots chan struct{}
 	// poked: look at the kinds again; pokes limits how often.
-	poked chan struct{}
-	pokes *rate.Limiter
+	rediscoverRequests chan struct{}
+	rediscoverLimiter  *rate.Limiter
 	// decided: the policy is another one, or rests is.
-	decided chan struct{}
+	configChanged chan struct{}
 	// rests: somebody else serves the account, and nothing is watched that can be listed in time.
-	rests atomic.Bool
+	standby atomic.Bool
 	// looked is when discovery was read that the sink was told of.
-	looked progress
+	discoveryProgress progress
 	// judging keeps the present route and the problem of its credentials together.
-	judging sync.Mutex
+	credentialsMu sync.Mutex
 
 	mu     sync.Mutex
 	states map[cats.Type]*kindState
 	// policy is what the bridge's configuration says; nil: not known yet.
 	policy *linkv1.CachePolicy
 	// watched are the kinds that the sink was told of.
-	watched []cats.Type
+	watchedKinds []cats.Type
 	// definitions are the names of the custom resource definitions, sorted, once they are known. They may not be
 	// listed: refused.
-	definitions                          []string
-	definitionsKnown, definitionsRefused bool
+	crdNames                  []string
+	crdsLoaded, crdsForbidden bool
 }
 
 const (
 	// accountLists is how many listings of an account run at once.
-	accountLists = 2
+	maxListsPerAccount = 2
 	// pokeInterval and pokeBurst limit how often events about definitions read discovery again.
-	pokeInterval = 3 * time.Second
-	pokeBurst    = 5
+	rediscoverEventInterval = 3 * time.Second
+	rediscoverEventBurst    = 5
 )
 
 // New reads the account's credentials. It does not talk to the API server.
-func New(account config.Account, o Options) (*Cluster, error) {
-	if o.Log == nil {
-		o.Log = slog.New(slog.DiscardHandler)
+func New(account config.Account, opts Options) (*Cluster, error) {
+	if opts.Log == nil {
+		opts.Log = slog.New(slog.DiscardHandler)
 	}
-	if o.Shared == nil {
-		o.Shared = NewShared()
+	if opts.Shared == nil {
+		opts.Shared = NewShared()
 	}
-	connection, err := connect(account, o)
+	connection, err := newConnection(account, opts)
 	if err != nil {
 		return nil, err
 	}
 	c := &Cluster{
-		account:    account,
-		log:        o.Log.With("account", account.Name),
-		shared:     o.Shared,
-		recognised: o.Recognised,
-		replaced:   o.Replaced,
-		connection: connection,
-		kinds:      newHolder(connection, o.Shared),
-		server:     connection.shares,
-		timing:     defaultTiming(),
-		facts:      newFacts(account.Name),
-		lists:      make(chan struct{}, accountLists),
-		states:     map[cats.Type]*kindState{},
-		poked:      make(chan struct{}, 1),
-		decided:    make(chan struct{}, 1),
-		pokes:      rate.NewLimiter(rate.Every(pokeInterval), pokeBurst),
+		account:            account,
+		log:                opts.Log.With("account", account.Name),
+		shared:             opts.Shared,
+		onIdentified:       opts.OnIdentified,
+		onReplaced:         opts.OnReplaced,
+		connection:         connection,
+		catalogs:           newCatalogCache(connection, opts.Shared),
+		limits:             connection.limits,
+		timing:             defaultTiming(),
+		facts:              newFactCollector(account.Name),
+		listSlots:          make(chan struct{}, maxListsPerAccount),
+		states:             map[cats.Type]*kindState{},
+		rediscoverRequests: make(chan struct{}, 1),
+		configChanged:      make(chan struct{}, 1),
+		rediscoverLimiter:  rate.NewLimiter(rate.Every(rediscoverEventInterval), rediscoverEventBurst),
 	}
-	c.reach.changed = func() {
-		_, problem := c.reach.get()
+	c.reachability.onChange = func() {
+		_, problem := c.reachability.get()
 		if problem != "" {
 			problem = fmt.Sprintf("API server %s is not responding: %s", connection.server, problem)
 		}
-		c.facts.problem("reach", problem)
+		c.facts.setProblem("reach", problem)
 	}
-	c.ownFacts()
+	c.initFacts()
 	return c, nil
 }
 
@@ -136,7 +136,7 @@ func (c *Cluster) Server() string { return c.connection.server }
 // Retire is for an account that is served no more, or by another cluster: what it wanted of its API server counts no
 // longer. Operations under way end by themselves.
 func (c *Cluster) Retire() {
-	c.server.limit(c, nil)
+	c.limits.setAccountLimits(c, nil)
 	c.connection.routes.CloseIdleConnections()
 }
 

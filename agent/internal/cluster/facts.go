@@ -18,72 +18,72 @@ import (
 )
 
 // facts collects what is known of a cluster apart from its inventory, and tells the sink when it changed.
-type facts struct {
+type factCollector struct {
 	account string
 	// dirty has room for one: something changed.
 	dirty chan struct{}
 
 	mu sync.Mutex
 	// missing are the things that are still being looked for.
-	missing    map[string]bool
-	version    string
-	namespaces []string
-	custom     []*linkv1.CustomResource
+	pending         map[string]bool
+	version         string
+	namespaces      []string
+	customResources []*linkv1.CustomResource
 	// problems by where they come from.
 	problems map[string]string
 }
 
-func newFacts(account string) *facts {
-	return &facts{
+func newFactCollector(account string) *factCollector {
+	return &factCollector{
 		account:  account,
 		dirty:    make(chan struct{}, 1),
 		problems: map[string]string{},
-		missing:  map[string]bool{},
+		pending:  map[string]bool{},
 	}
 }
 
 // tellable: everything was looked for, or there is a problem to tell. Until then silence is better than a list that is
 // empty because nobody has looked.
-func (f *facts) tellable() bool {
+func (f *factCollector) isReady() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return len(f.missing) == 0 || len(f.problems) > 0
+	return len(f.pending) == 0 || len(f.problems) > 0
 }
 
 // set changes something under the lock.
-func (f *facts) set(change func()) {
+func (f *factCollector) update(change func()) {
 	f.mu.Lock()
 	change()
 	f.mu.Unlock()
 	wake.Up(f.dirty)
 }
 
-func (f *facts) problem(source, text string) {
-	f.set(func() {
+func (f *factCollector) setProblem(key, text string) {
+	f.update(func() {
 		if text == "" {
-			delete(f.problems, source)
+			delete(f.problems, key)
 		} else {
 			// it may be what a gateway says, and goes into a frame
-			f.problems[source] = strings.ToValidUTF8(text, "\uFFFD")
+			f.problems[key] = strings.ToValidUTF8(text, "\uFFFD")
 		}
 	})
 }
 
-func (f *facts) get() *linkv1.Facts {
+func (f *factCollector) snapshot() *linkv1.Facts {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return &linkv1.Facts{
-		Account: f.account, Namespaces: f.namespaces, CustomResources: f.custom, ServerVersion: f.version,
-		Problem: f.joined(""),
+		Account: f.account, Namespaces: f.namespaces, CustomResources: f.customResources, ServerVersion: f.version,
+		Problem: f.joinProblemsLocked(""),
 	}
 }
 
 // joined are all problems but those of one source. The lock is held.
-func (f *facts) joined(but string) string {
+func (f *factCollector) joinProblemsLocked(excludedKey string) string {
 	var problems []string
-	for _, source := range slices.Sorted(maps.Keys(f.problems)) {
-		if source != but {
-			problems = append(problems, f.problems[source])
+	for _, key := range slices.Sorted(maps.Keys(f.problems)) {
+		if key != excludedKey {
+			problems = append(problems, f.problems[key])
 		}
 	}
 	return strings.Join(problems, "; ")
@@ -91,104 +91,104 @@ func (f *facts) joined(but string) string {
 
 // told returns the problems of the cluster, without those of the account's own configuration; refused: the credentials
 // are among them.
-func (f *facts) told() (problem string, refused bool) {
+func (f *factCollector) clusterProblem() (problem string, credentialsRejected bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.joined(fromAccount), f.problems[fromCredentials] != ""
+	return f.joinProblemsLocked(configProblemKey), f.problems[credentialsProblemKey] != ""
 }
 
 // run tells the sink what changed, settle after it did so that swarms become one.
-func (f *facts) run(ctx context.Context, sink Sink, settle time.Duration) {
-	var told *linkv1.Facts
+func (f *factCollector) run(ctx context.Context, sink Sink, debounceDelay time.Duration) {
+	var lastSent *linkv1.Facts
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-f.dirty:
 		}
-		if backoff.Sleep(ctx, settle) != nil {
+		if backoff.Sleep(ctx, debounceDelay) != nil {
 			return
 		}
-		if now := f.get(); f.tellable() && !proto.Equal(now, told) {
-			told = now
-			sink.Facts(proto.CloneOf(now))
+		if current := f.snapshot(); f.isReady() && !proto.Equal(current, lastSent) {
+			lastSent = current
+			sink.Facts(proto.CloneOf(current))
 		}
 	}
 }
 
 // names is a Sink that keeps the names of one kind's objects.
-type names struct {
-	changed func(all []string)
-	refused func(reason string)
+type nameSink struct {
+	onChange func(all []string)
+	onDrop   func(reason string)
 
 	mu      sync.Mutex
-	set     map[string]bool
-	listing map[string]bool
+	current map[string]bool
+	pending map[string]bool
 }
 
-func (n *names) Begin(cats.Type) {
+func (n *nameSink) Begin(cats.Type) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.listing = map[string]bool{}
+	n.pending = map[string]bool{}
 }
 
-func (n *names) Put(_ context.Context, object map[string]any) error {
+func (n *nameSink) Put(_ context.Context, object map[string]any) error {
 	metadata, _ := object["metadata"].(map[string]any)
 	name, _ := metadata["name"].(string)
 	n.mu.Lock()
-	if n.listing != nil {
-		n.listing[name] = true
+	if n.pending != nil {
+		n.pending[name] = true
 		n.mu.Unlock()
 		return nil
 	}
-	n.set[name] = true
+	n.current[name] = true
 	n.mu.Unlock()
-	n.tell()
+	n.notify()
 	return nil
 }
 
-func (n *names) Delete(_ context.Context, key cats.Key) error {
+func (n *nameSink) Delete(_ context.Context, key cats.Key) error {
 	n.mu.Lock()
-	delete(n.set, key.Name)
-	delete(n.listing, key.Name)
+	delete(n.current, key.Name)
+	delete(n.pending, key.Name)
 	n.mu.Unlock()
-	n.tell()
+	n.notify()
 	return nil
 }
 
-func (n *names) Live(cats.Type) {
+func (n *nameSink) Live(cats.Type) {
 	n.mu.Lock()
-	if n.listing != nil {
-		n.set, n.listing = n.listing, nil
+	if n.pending != nil {
+		n.current, n.pending = n.pending, nil
 	}
 	n.mu.Unlock()
-	n.tell()
+	n.notify()
 }
 
-func (n *names) Drop(_ cats.Type, reason string) { n.refused(reason) }
+func (n *nameSink) Drop(_ cats.Type, reason string) { n.onDrop(reason) }
 
-func (n *names) Facts(*linkv1.Facts) {}
+func (n *nameSink) Facts(*linkv1.Facts) {}
 
-func (n *names) Watches([]cats.Type) {}
+func (n *nameSink) Watches([]cats.Type) {}
 
-func (n *names) tell() {
+func (n *nameSink) notify() {
 	n.mu.Lock()
-	all, listing := slices.Sorted(maps.Keys(n.set)), n.listing != nil
+	all, listing := slices.Sorted(maps.Keys(n.current)), n.pending != nil
 	n.mu.Unlock()
 	if !listing {
-		n.changed(all)
+		n.onChange(all)
 	}
 }
 
 // definitionNames is the state of the watch that reads the names of definitions.
-const definitionNames = "customResourceDefinition" + ofNames
+const crdNamesKey = "customResourceDefinition" + namesKeySuffix
 
 // ofNames sets the state of a watch of names apart from that of the kind.
-const ofNames = " (names)"
+const namesKeySuffix = " (names)"
 
 var (
-	namespaceResource  = schema.GroupVersionResource{Version: "v1", Resource: "namespaces"}
-	definitionResource = schema.GroupVersionResource{
+	namespaceResource = schema.GroupVersionResource{Version: "v1", Resource: "namespaces"}
+	crdResource       = schema.GroupVersionResource{
 		Group:    "apiextensions.k8s.io",
 		Version:  "v1",
 		Resource: "customresourcedefinitions",
@@ -197,8 +197,8 @@ var (
 
 // customResources turns the names of definitions ("crontabs.stable.example.com") into kinds. missing: some are not
 // served yet.
-func (c *catalog) customResources(definitions []string) (custom []*linkv1.CustomResource, missing bool) {
-	for _, name := range definitions {
+func (c *catalog) customResources(crdNames []string) (custom []*linkv1.CustomResource, missing bool) {
+	for _, name := range crdNames {
 		if r := c.customResource(name); r != nil {
 			custom = append(custom, r)
 		} else {
@@ -212,11 +212,11 @@ func (c *catalog) customResources(definitions []string) (custom []*linkv1.Custom
 }
 
 // customResource is the kind of a definition; nil: it is not served. Nobody changes it.
-func (c *catalog) customResource(definition string) *linkv1.CustomResource {
-	if known, is := c.defined.Load(definition); is {
-		return known.(*linkv1.CustomResource)
+func (c *catalog) customResource(crdName string) *linkv1.CustomResource {
+	if cached, ok := c.customResourceCache.Load(crdName); ok {
+		return cached.(*linkv1.CustomResource)
 	}
-	plural, group, _ := strings.Cut(definition, ".")
+	plural, group, _ := strings.Cut(crdName, ".")
 	gvr, err := c.mapper.ResourceFor(schema.GroupVersionResource{Group: group, Resource: plural})
 	if err != nil {
 		return nil
@@ -226,13 +226,13 @@ func (c *catalog) customResource(definition string) *linkv1.CustomResource {
 		return nil
 	}
 	custom := &linkv1.CustomResource{KubernetesKind: r.Kind + "." + group, Namespaced: r.Namespaced}
-	c.defined.Store(definition, custom)
+	c.customResourceCache.Store(crdName, custom)
 	return custom
 }
 
-func (r *running) readVersion(ctx context.Context) {
+func (r *watchManager) updateServerVersion(ctx context.Context) {
 	c := r.cluster
-	client, err := discovery.NewDiscoveryClientForConfig(c.connection.forInventory(ctx))
+	client, err := discovery.NewDiscoveryClientForConfig(c.connection.inventoryConfig(ctx))
 	if err != nil {
 		return
 	}
@@ -241,73 +241,73 @@ func (r *running) readVersion(ctx context.Context) {
 		c.log.Debug("cannot get the API server version", "error", err)
 		return
 	}
-	c.facts.set(func() { c.facts.version = version.GitVersion })
+	c.facts.update(func() { c.facts.version = version.GitVersion })
 }
 
 // readDefinitions tells which custom kinds there are; true: some are defined and not served yet.
-func (r *running) readDefinitions(catalog *catalog) bool {
+func (r *watchManager) updateCustomResources(catalog *catalog) bool {
 	c := r.cluster
 	if c.account.OnlyNamespaced {
 		return false
 	}
 	c.mu.Lock()
-	definitions, known := c.definitions, c.definitionsKnown
+	crdNames, known := c.crdNames, c.crdsLoaded
 	c.mu.Unlock()
 	if !known {
 		return false
 	}
-	custom, missing := catalog.customResources(definitions)
-	c.facts.set(func() {
-		c.facts.custom = custom
-		delete(c.facts.missing, "definitions")
+	custom, missing := catalog.customResources(crdNames)
+	c.facts.update(func() {
+		c.facts.customResources = custom
+		delete(c.facts.pending, "definitions")
 	})
 	return missing
 }
 
 // ensureFacts watches namespaces and definitions, as far as the configuration does not say them.
-func (r *running) ensureFacts(ctx context.Context, catalog *catalog) {
+func (r *watchManager) ensureFactWatches(ctx context.Context, catalog *catalog) {
 	c := r.cluster
-	if r.namespaces == nil && len(c.account.Namespaces) == 0 {
-		r.namespaces = r.watchNames(ctx, catalog, namespaceResource, &names{
-			changed: func(all []string) {
+	if r.namespaceWatch == nil && len(c.account.Namespaces) == 0 {
+		r.namespaceWatch = r.watchNames(ctx, catalog, namespaceResource, &nameSink{
+			onChange: func(all []string) {
 				all = slices.DeleteFunc(all, func(n string) bool {
 					return slices.Contains(c.account.OmitNamespaces, n)
 				})
-				c.facts.set(func() { c.facts.namespaces = all; delete(c.facts.missing, "namespaces") })
-				c.facts.problem("namespaces", "")
+				c.facts.update(func() { c.facts.namespaces = all; delete(c.facts.pending, "namespaces") })
+				c.facts.setProblem("namespaces", "")
 			},
-			refused: func(reason string) {
-				c.facts.problem("namespaces", "cannot list namespaces ("+reason+
+			onDrop: func(reason string) {
+				c.facts.setProblem("namespaces", "cannot list namespaces ("+reason+
 					"); grant permission to list namespaces, or specify the namespaces in the account's namespaces setting")
 			},
 		})
 	}
-	if r.definitions == nil && !c.account.OnlyNamespaced {
-		r.definitions = r.watchNames(ctx, catalog, definitionResource, &names{
-			changed: func(all []string) {
+	if r.crdWatch == nil && !c.account.OnlyNamespaced {
+		r.crdWatch = r.watchNames(ctx, catalog, crdResource, &nameSink{
+			onChange: func(all []string) {
 				c.mu.Lock()
-				c.definitions, c.definitionsKnown, c.definitionsRefused = all, true, false
+				c.crdNames, c.crdsLoaded, c.crdsForbidden = all, true, false
 				c.mu.Unlock()
-				c.kindsChanged()
+				c.requestRediscovery()
 			},
-			refused: func(reason string) {
+			onDrop: func(reason string) {
 				c.log.Info("cannot list CustomResourceDefinitions; new ones will be discovered with a delay",
 					"reason", reason)
-				c.facts.set(func() { delete(c.facts.missing, "definitions") })
+				c.facts.update(func() { delete(c.facts.pending, "definitions") })
 				c.mu.Lock()
-				c.definitionsRefused = !c.definitionsKnown
+				c.crdsForbidden = !c.crdsLoaded
 				c.mu.Unlock()
-				c.kindsChanged()
+				c.requestRediscovery()
 			},
 		})
-		if r.definitions == nil && !catalog.failed[definitionResource.Group] {
-			c.facts.set(func() { delete(c.facts.missing, "definitions") }) // an API server without custom resources
+		if r.crdWatch == nil && !catalog.failedGroups[crdResource.Group] {
+			c.facts.update(func() { delete(c.facts.pending, "definitions") }) // an API server without custom resources
 		}
 	}
 }
 
-func (r *running) watchNames(ctx context.Context, catalog *catalog, resource schema.GroupVersionResource,
-	sink *names) *runningKind {
+func (r *watchManager) watchNames(ctx context.Context, catalog *catalog, resource schema.GroupVersionResource,
+	sink *nameSink) *watchHandle {
 	kind, err := catalog.mapper.KindFor(resource)
 	if err != nil {
 		return nil
@@ -317,27 +317,28 @@ func (r *running) watchNames(ctx context.Context, catalog *catalog, resource sch
 		return nil
 	}
 	t := typeOf(mapping)
-	return r.start(ctx, &kindWatch{
+	return r.startWatch(ctx, &kindWatch{
 		cluster: r.cluster, sink: sink, kind: t, mapping: mapping, namespaces: []string{""}, metadataOnly: true,
-		state: r.cluster.stateOf(t + ofNames), deniedFor: r.cluster.timing.deniedFor / 3, // facts wait for it
+		// facts wait for it
+		state: r.cluster.stateOf(t + namesKeySuffix), denialGracePeriod: r.cluster.timing.denialGracePeriod / 3,
 	})
 }
 
 // ownFacts are those that the configuration says.
-func (c *Cluster) ownFacts() {
-	c.facts.set(func() {
+func (c *Cluster) initFacts() {
+	c.facts.update(func() {
 		c.facts.namespaces = slices.Sorted(slices.Values(c.account.Namespaces))
 		if len(c.account.Namespaces) == 0 {
-			c.facts.missing["namespaces"] = true
+			c.facts.pending["namespaces"] = true
 		}
 		if !c.account.OnlyNamespaced {
-			c.facts.missing["definitions"] = true
+			c.facts.pending["definitions"] = true
 		} else {
 			for _, k := range c.account.CustomKinds {
-				c.facts.custom = append(c.facts.custom, &linkv1.CustomResource{KubernetesKind: k.Kind,
+				c.facts.customResources = append(c.facts.customResources, &linkv1.CustomResource{KubernetesKind: k.Kind,
 					Namespaced: k.Namespaced})
 			}
-			slices.SortFunc(c.facts.custom, func(a, b *linkv1.CustomResource) int {
+			slices.SortFunc(c.facts.customResources, func(a, b *linkv1.CustomResource) int {
 				return strings.Compare(a.KubernetesKind, b.KubernetesKind)
 			})
 		}

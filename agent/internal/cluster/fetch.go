@@ -15,50 +15,50 @@ import (
 )
 
 // few is up to how many objects are read one by one: a listing of a page costs about as much as that.
-const few = 20
+const maxIndividualGets = 20
 
 // ErrHidden says that an object is there and the account's filters hide it.
-var ErrHidden = errors.New("the resource is excluded from this account")
+var ErrExcluded = errors.New("the resource is excluded from this account")
 
 // Fetch reads objects of a kind again and calls each once for every key: with the object, or with why there is none
 // (apierrors.IsNotFound, ErrHidden, or what the API server said). A few are read one by one, many by a listing. It ends
 // with the first error of each, or when a listing fails.
 func (c *Cluster) Fetch(ctx context.Context, t cats.Type, keys []cats.Key,
-	each func(cats.Key, map[string]any, error) error) error {
-	mapping, err := c.kinds.resolve(ctx, string(t), nil)
+	onResult func(cats.Key, map[string]any, error) error) error {
+	mapping, err := c.catalogs.resolve(ctx, string(t), nil)
 	if err != nil {
 		return err
 	}
-	client, err := requests(ctx, c.connection)
+	client, err := newInventoryClient(ctx, c.connection)
 	if err != nil {
 		return err
 	}
-	f := &fetch{cluster: c, client: client, mapping: mapping, filter: c.filter(), each: each}
-	if len(keys) <= few {
-		return f.single(ctx, keys)
+	f := &fetcher{cluster: c, client: client, mapping: mapping, filter: c.filter(), onResult: onResult}
+	if len(keys) <= maxIndividualGets {
+		return f.getEach(ctx, keys)
 	}
-	return f.many(ctx, keys)
+	return f.listAndMatch(ctx, keys)
 }
 
 // errAllFound ends a listing of which the rest is not wanted.
 var errAllFound = errors.New("all resources were found")
 
-type fetch struct {
-	cluster *Cluster
-	client  *rest.RESTClient
-	mapping *meta.RESTMapping
-	filter  filter
-	each    func(cats.Key, map[string]any, error) error
+type fetcher struct {
+	cluster  *Cluster
+	client   *rest.RESTClient
+	mapping  *meta.RESTMapping
+	filter   filter
+	onResult func(cats.Key, map[string]any, error) error
 }
 
-func (f *fetch) single(ctx context.Context, keys []cats.Key) error {
+func (f *fetcher) getEach(ctx context.Context, keys []cats.Key) error {
 	for _, key := range keys {
 		src := source{client: f.client, mapping: f.mapping, namespace: key.Scope}
 		raw, err := src.request("").Name(key.Name).Do(ctx).Raw()
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if err := f.hand(key, raw, err); err != nil {
+		if err := f.handleResponse(key, raw, err); err != nil {
 			return err
 		}
 	}
@@ -66,42 +66,42 @@ func (f *fetch) single(ctx context.Context, keys []cats.Key) error {
 }
 
 // hand decodes and filters one answer.
-func (f *fetch) hand(key cats.Key, raw []byte, err error) error {
+func (f *fetcher) handleResponse(key cats.Key, raw []byte, err error) error {
 	if err != nil {
-		return f.each(key, nil, err)
+		return f.onResult(key, nil, err)
 	}
 	object, err := kubejson.DecodeForInventory(raw, f.mapping.GroupVersionKind)
 	switch {
 	case err != nil:
-		return f.each(key, nil, err)
-	case !f.filter.shows(object):
-		return f.each(key, nil, ErrHidden)
+		return f.onResult(key, nil, err)
+	case !f.filter.includes(object):
+		return f.onResult(key, nil, ErrExcluded)
 	default:
-		return f.each(key, object, nil)
+		return f.onResult(key, object, nil)
 	}
 }
 
-func (f *fetch) many(ctx context.Context, keys []cats.Key) error {
-	release, err := f.cluster.takeTurn(ctx)
+func (f *fetcher) listAndMatch(ctx context.Context, keys []cats.Key) error {
+	release, err := f.cluster.acquireListSlot(ctx)
 	if err != nil {
 		return err
 	}
 	defer release()
 	// Per namespace: an account that is bound to some may not list all.
-	wanted := map[string]map[string]cats.Key{}
+	keysByNamespace := map[string]map[string]cats.Key{}
 	for _, key := range keys {
 		namespace := key.Scope
 		if len(f.cluster.account.Namespaces) == 0 {
 			namespace = ""
 		}
-		if wanted[namespace] == nil {
-			wanted[namespace] = map[string]cats.Key{}
+		if keysByNamespace[namespace] == nil {
+			keysByNamespace[namespace] = map[string]cats.Key{}
 		}
-		wanted[namespace][key.Path()] = key
+		keysByNamespace[namespace][key.Path()] = key
 	}
-	for namespace, keys := range wanted {
+	for namespace, keys := range keysByNamespace {
 		src := source{client: f.client, mapping: f.mapping, namespace: namespace}
-		_, _, err := src.list(ctx, func() {}, func(raw []byte) error { return f.pick(keys, raw) })
+		_, _, err := src.list(ctx, func() {}, func(raw []byte) error { return f.handleListItem(keys, raw) })
 		if errors.Is(err, errAllFound) {
 			continue
 		}
@@ -109,8 +109,8 @@ func (f *fetch) many(ctx context.Context, keys []cats.Key) error {
 			return fmt.Errorf("relist %s: %w", f.mapping.Resource.Resource, err)
 		}
 		for _, key := range keys {
-			gone := apierrors.NewNotFound(f.mapping.Resource.GroupResource(), key.Name)
-			if err := f.each(key, nil, gone); err != nil {
+			notFound := apierrors.NewNotFound(f.mapping.Resource.GroupResource(), key.Name)
+			if err := f.onResult(key, nil, notFound); err != nil {
 				return err
 			}
 		}
@@ -120,17 +120,17 @@ func (f *fetch) many(ctx context.Context, keys []cats.Key) error {
 
 // pick hands one object of a listing on if it is wanted, and takes it from those that are. Most may not be: their names
 // are read, no more.
-func (f *fetch) pick(keys map[string]cats.Key, raw []byte) error {
-	var named struct {
+func (f *fetcher) handleListItem(keys map[string]cats.Key, raw []byte) error {
+	var partial struct {
 		Metadata struct {
 			Namespace string `json:"namespace"`
 			Name      string `json:"name"`
 		} `json:"metadata"`
 	}
-	if err := kjson.UnmarshalCaseSensitivePreserveInts(raw, &named); err != nil {
+	if err := kjson.UnmarshalCaseSensitivePreserveInts(raw, &partial); err != nil {
 		return nil //nolint:nilerr // not one of the keys, or reported as missing afterwards
 	}
-	path := cats.Key{Scope: named.Metadata.Namespace, Name: named.Metadata.Name}.Path()
+	path := cats.Key{Scope: partial.Metadata.Namespace, Name: partial.Metadata.Name}.Path()
 	key, ok := keys[path]
 	if !ok {
 		return nil
@@ -140,10 +140,10 @@ func (f *fetch) pick(keys map[string]cats.Key, raw []byte) error {
 		return nil //nolint:nilerr // as above
 	}
 	delete(keys, path)
-	if f.filter.shows(object) {
-		err = f.each(key, object, nil)
+	if f.filter.includes(object) {
+		err = f.onResult(key, object, nil)
 	} else {
-		err = f.each(key, nil, ErrHidden)
+		err = f.onResult(key, nil, ErrExcluded)
 	}
 	if err == nil && len(keys) == 0 {
 		return errAllFound

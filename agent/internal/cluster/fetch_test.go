@@ -44,7 +44,7 @@ func TestAFetchOfManyObjectsListsNoFurtherThanItHasTo(t *testing.T) {
 		{"not-there", 4, 29},
 	} {
 		var keys []cats.Key
-		for i := range few + 9 {
+		for i := range maxIndividualGets + 9 {
 			keys = append(keys, cats.Key{Type: "configMap", Scope: "default", Name: fmt.Sprintf("c-%05d", i)})
 		}
 		keys = append(keys, cats.Key{Type: "configMap", Scope: "default", Name: test.last})

@@ -32,10 +32,11 @@ func TestAfterCutsAndChangesThereIsOneWatchOfEachKind(t *testing.T) {
 		case 0:
 			m.cut()
 		case 1:
-			b.cluster.CacheBy(&linkv1.CachePolicy{Kinds: []string{"cm", "service"}, OnlySpinnakerManaged: round%8 == 1})
+			b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"cm", "service"},
+				OnlySpinnakerManaged: round%8 == 1})
 		case 2:
-			b.cluster.kinds.invalidate()
-			b.cluster.kindsChanged()
+			b.cluster.catalogs.invalidate()
+			b.cluster.requestRediscovery()
 		case 3:
 			m.instead(1, isWatch, always(http.StatusOK, `{"type":"ERROR","object":`+expiredStatus+`}`))
 			m.cut()
@@ -45,7 +46,7 @@ func TestAfterCutsAndChangesThereIsOneWatchOfEachKind(t *testing.T) {
 			b.eventually("the kind is live", func() bool { return b.sink.isLive("configMap") })
 		}
 	}
-	b.cluster.CacheBy(&linkv1.CachePolicy{Kinds: []string{"cm"}})
+	b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"cm"}})
 	b.eventually("the kind is live and complete", func() bool {
 		return b.sink.isLive("configMap") && len(b.sink.paths("configMap", b.namespace)) >= 5 &&
 			slices.Contains(b.watches(), "configMap") && !slices.Contains(b.watches(), "service")
@@ -62,11 +63,11 @@ func TestTwoThousandAccountsTakeTurnsAtListing(t *testing.T) {
 	var now, most, done atomic.Int64
 	var all sync.WaitGroup
 	for i := range 2_000 {
-		c := &Cluster{shared: shared, server: shared.server(fmt.Sprint("https://", i)),
-			lists: make(chan struct{}, accountLists), timing: defaultTiming()}
+		c := &Cluster{shared: shared, limits: shared.limitsFor(fmt.Sprint("https://", i)),
+			listSlots: make(chan struct{}, maxListsPerAccount), timing: defaultTiming()}
 		for range 3 {
 			all.Go(func() {
-				release, err := c.takeTurn(t.Context())
+				release, err := c.acquireListSlot(t.Context())
 				if err != nil {
 					t.Error(err)
 					return
@@ -81,15 +82,15 @@ func TestTwoThousandAccountsTakeTurnsAtListing(t *testing.T) {
 		}
 	}
 	all.Wait()
-	if done.Load() != 6_000 || most.Load() > concurrentLists {
+	if done.Load() != 6_000 || most.Load() > maxConcurrentLists {
 		t.Errorf("%d listings had their turn, %d at once", done.Load(), most.Load())
 	}
 }
 
 func TestAccountsWhoseListingsHangStopNobodyElse(t *testing.T) {
 	b := prepare(t, plane(t), func(a *config.Account, _ *api.Config) { a.Kinds = []string{"service"} })
-	for range concurrentLists {
-		b.cluster.shared.lists <- struct{}{}
+	for range maxConcurrentLists {
+		b.cluster.shared.listSlots <- struct{}{}
 	}
 	b.run()
 	b.eventually("the kind is live", func() bool { return b.sink.isLive("service") })
@@ -97,7 +98,7 @@ func TestAccountsWhoseListingsHangStopNobodyElse(t *testing.T) {
 
 func TestAnAPIServerThatDoesNotAnswerAListingIsAskedAgain(t *testing.T) {
 	b, m := meddled(t)
-	mapping, err := b.cluster.kinds.resolve(t.Context(), "cm", nil)
+	mapping, err := b.cluster.catalogs.resolve(t.Context(), "cm", nil)
 	must.NoError(t, err)
 
 	// Only the request that never gets a response has a short timeout, so no other request has to beat it.
@@ -111,10 +112,10 @@ func TestAnAPIServerThatDoesNotAnswerAListingIsAskedAgain(t *testing.T) {
 		})
 	short := *b.cluster.connection
 	short.headerTimeout = 200 * time.Millisecond
-	client, err := requests(must.Within(t, time.Minute), &short)
+	client, err := newInventoryClient(must.Within(t, time.Minute), &short)
 	must.NoError(t, err)
 	src := &source{client: client, mapping: mapping}
-	_, timeout := src.request(metadataList).Param("labelSelector", selector).Stream(t.Context())
+	_, timeout := src.request(acceptMetadataList).Param("labelSelector", selector).Stream(t.Context())
 	if !errors.Is(timeout, transport.ErrHeaderTimeout) {
 		t.Fatalf("a listing without a response returned %v, want %v", timeout, transport.ErrHeaderTimeout)
 	}
@@ -122,10 +123,10 @@ func TestAnAPIServerThatDoesNotAnswerAListingIsAskedAgain(t *testing.T) {
 	// The first two listings of the watch fail with the same error.
 	failing := &failingLists{err: timeout}
 	failing.remaining.Store(2)
-	access, err := load(b.cluster.account)
+	access, err := loadAccess(b.cluster.account)
 	must.NoError(t, err)
 	access.Config.Wrap(failing.wrap)
-	must.NoError(t, b.cluster.Renew(access))
+	must.NoError(t, b.cluster.UpdateCredentials(access))
 	b.run()
 	b.complete()
 	if n := failing.remaining.Load(); n >= 0 {

@@ -8,7 +8,7 @@ import (
 
 // managedBy is the annotation that Spinnaker puts on everything that it deploys; stock's onlySpinnakerManaged looks at
 // it.
-const managedBy = "moniker.spinnaker.io/application"
+const applicationAnnotation = "moniker.spinnaker.io/application"
 
 // filter decides which objects an account shows.
 type filter struct {
@@ -20,7 +20,7 @@ func newFilter(a config.Account, onlyManaged bool) filter {
 	return filter{omitNamespaces: a.OmitNamespaces, onlyManaged: a.OnlySpinnakerManaged || onlyManaged}
 }
 
-func (f filter) shows(object map[string]any) bool {
+func (f filter) includes(object map[string]any) bool {
 	metadata, _ := object["metadata"].(map[string]any)
 	if len(f.omitNamespaces) > 0 {
 		namespace, _ := metadata["namespace"].(string)
@@ -30,7 +30,7 @@ func (f filter) shows(object map[string]any) bool {
 	}
 	if f.onlyManaged {
 		annotations, _ := metadata["annotations"].(map[string]any)
-		application, _ := annotations[managedBy].(string)
+		application, _ := annotations[applicationAnnotation].(string)
 		return application != ""
 	}
 	return true

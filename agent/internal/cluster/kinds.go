@@ -12,7 +12,7 @@ import (
 
 // CacheBy says what the bridge's configuration wants cached. Until it was called no kind is watched: a kind too many
 // would be written, and swept a moment later. A policy that differs from the one before has every kind listed anew.
-func (c *Cluster) CacheBy(policy *linkv1.CachePolicy) {
+func (c *Cluster) SetCachePolicy(policy *linkv1.CachePolicy) {
 	c.mu.Lock()
 	same := c.policy != nil && proto.Equal(c.policy, policy)
 	if !same {
@@ -22,7 +22,7 @@ func (c *Cluster) CacheBy(policy *linkv1.CachePolicy) {
 	if same {
 		return
 	}
-	wake.Up(c.decided)
+	wake.Up(c.configChanged)
 }
 
 func (c *Cluster) cachePolicy() *linkv1.CachePolicy {
@@ -37,7 +37,7 @@ func (c *Cluster) filter() filter {
 }
 
 // maximumOf is how many objects of a kind are cached; 0: all. The account's own word holds.
-func (c *Cluster) maximumOf(t cats.Type) int {
+func (c *Cluster) maxEntries(t cats.Type) int {
 	for _, policies := range [][]*linkv1.CachingPolicy{c.account.CachingPolicies,
 		c.cachePolicy().GetCachingPolicies()} {
 		for _, p := range policies {
@@ -53,7 +53,7 @@ func (c *Cluster) maximumOf(t cats.Type) int {
 type candidate struct {
 	token string
 	// asked: somebody named it, and is told if the API server does not have it.
-	asked bool
+	explicit bool
 }
 
 // candidates are the kinds that the policy wants, before the account narrows them. ok is false while it cannot be said
@@ -64,7 +64,7 @@ func (c *Cluster) candidates(catalog *catalog) (all []candidate, ok bool) {
 	case policy == nil:
 		return nil, false
 	case policy.GetAll():
-		return c.everything(catalog)
+		return c.cacheAllCandidates(catalog)
 	case len(policy.GetKinds()) > 0:
 		for _, kind := range policy.GetKinds() {
 			all = append(all, candidate{kind, true})
@@ -78,7 +78,7 @@ func (c *Cluster) candidates(catalog *catalog) (all []candidate, ok bool) {
 }
 
 // everything is what Clouddriver's cacheAll means: the kinds that it has classes for, and custom resources.
-func (c *Cluster) everything(catalog *catalog) (all []candidate, ok bool) {
+func (c *Cluster) cacheAllCandidates(catalog *catalog) (all []candidate, ok bool) {
 	for _, t := range cats.NativeTypes() {
 		all = append(all, candidate{string(t), false})
 	}
@@ -89,33 +89,33 @@ func (c *Cluster) everything(catalog *catalog) (all []candidate, ok bool) {
 		return all, true
 	}
 	c.mu.Lock()
-	names, known, refused := c.definitions, c.definitionsKnown, c.definitionsRefused
+	names, loaded, denied := c.crdNames, c.crdsLoaded, c.crdsForbidden
 	c.mu.Unlock()
 	custom, _ := catalog.customResources(names)
 	for _, r := range custom {
 		all = append(all, candidate{r.GetKubernetesKind(), false})
 	}
-	if refused {
+	if denied {
 		for _, k := range c.account.CustomKinds {
 			all = append(all, candidate{k.Kind, true})
 		}
 	}
-	return all, known || refused || catalog.without(definitionResource)
+	return all, loaded || denied || catalog.isAbsent(crdResource)
 }
 
 // without tells that the API server has no such resource, which is another thing than that its group did not answer.
-func (c *catalog) without(resource schema.GroupVersionResource) bool {
+func (c *catalog) isAbsent(resource schema.GroupVersionResource) bool {
 	_, err := c.mapper.KindFor(resource)
-	return err != nil && !c.failed[resource.Group]
+	return err != nil && !c.failedGroups[resource.Group]
 }
 
 // narrowing is what leaves kinds out again: omitKinds of policy and account, and the account's kinds.
-type narrowing struct {
+type kindFilter struct {
 	kinds, omitted map[cats.Type]bool
 }
 
-func (r *running) narrowing(catalog *catalog) narrowing {
-	n := narrowing{kinds: map[cats.Type]bool{}, omitted: map[cats.Type]bool{}}
+func (r *watchManager) kindFilter(catalog *catalog) kindFilter {
+	n := kindFilter{kinds: map[cats.Type]bool{}, omitted: map[cats.Type]bool{}}
 	for _, token := range slices.Concat(r.cluster.account.OmitKinds, r.cluster.cachePolicy().GetOmitKinds()) {
 		n.omitted[r.typeOf(catalog, token)] = true
 	}
@@ -125,6 +125,6 @@ func (r *running) narrowing(catalog *catalog) narrowing {
 	return n
 }
 
-func (n narrowing) leavesOut(t cats.Type) bool {
+func (n kindFilter) excludes(t cats.Type) bool {
 	return n.omitted[t] || len(n.kinds) > 0 && !n.kinds[t]
 }

@@ -48,7 +48,7 @@ func TestNoKindIsWatchedUntilTheBridgeHasSaidWhich(t *testing.T) {
 	if w := b.watches(); w != nil {
 		t.Errorf("watches %v", w)
 	}
-	b.cluster.CacheBy(&linkv1.CachePolicy{Kinds: []string{"service"}})
+	b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"service"}})
 	b.eventually("what it said is watched", func() bool { return b.sink.isLive("service") })
 	if w := b.watches(); !slices.Equal(w, []cats.Type{"service"}) {
 		t.Error(w)
@@ -62,8 +62,8 @@ func TestAPolicyThatChangesBringsKindsAndTakesKinds(t *testing.T) {
 	b.make(b.namespace, oneOfEach()["service"])
 	b.run()
 	b.eventually("kinds are live", func() bool { return b.sink.isLive("configMap", "service") })
-	b.cluster.CacheBy(&linkv1.CachePolicy{Kinds: []string{"cm", "service"}}) // says nothing new
-	b.cluster.CacheBy(&linkv1.CachePolicy{Kinds: []string{"service", "secret"}, OnlySpinnakerManaged: true})
+	b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"cm", "service"}}) // says nothing new
+	b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"service", "secret"}, OnlySpinnakerManaged: true})
 	b.eventually("the new kind is live and the old one is dropped", func() bool {
 		return b.sink.isLive("service", "secret") && b.reason("configMap") != "" &&
 			len(b.sink.paths("configMap", b.namespace)) == 0
@@ -233,7 +233,7 @@ func TestKindsOfAnAPIThatDoesNotAnswerAreNeitherWatchedNorGone(t *testing.T) {
 	service := `{"apiVersion":"apiregistration.k8s.io/v1","kind":"APIService","metadata":{"name":"v1.stale.example.com"},"spec":{"group":"stale.example.com","version":"v1",
 "groupPriorityMinimum":1000,"versionPriority":10,"insecureSkipTLSVerify":true,"service":{"namespace":"default","name":"nobody"}}}`
 	b := by(t, &linkv1.CachePolicy{Kinds: []string{"service", kind}}, nil)
-	b.cluster.timing.rediscover = 100 * time.Millisecond
+	b.cluster.timing.rediscoverInterval = 100 * time.Millisecond
 	b.make("", service)
 	gone := func() {
 		_ = b.in("", "APIService").Delete(context.Background(), "v1.stale.example.com", metav1.DeleteOptions{})
@@ -241,7 +241,7 @@ func TestKindsOfAnAPIThatDoesNotAnswerAreNeitherWatchedNorGone(t *testing.T) {
 	t.Cleanup(gone)
 	b.eventually("the API server knows of the group", func() bool {
 		catalog, err := discover(t.Context(), b.cluster.connection, b.cluster.shared)
-		return err == nil && catalog.failed["stale.example.com"]
+		return err == nil && catalog.failedGroups["stale.example.com"]
 	})
 	b.run()
 	b.eventually("services are live", func() bool { return b.sink.isLive("service") })
@@ -356,26 +356,27 @@ func TestANamespaceThatMayBeListedAndNotWatchedIsLeftOutAndTheOthersShow(t *test
 func TestAccountsOfOneAPIServerShareTheRateAtWhichListingsStart(t *testing.T) {
 	shared := NewShared()
 	made := func(server string) *Cluster {
-		c := &Cluster{shared: shared, server: shared.server(server), lists: make(chan struct{}, accountLists),
+		c := &Cluster{shared: shared, limits: shared.limitsFor(server), listSlots: make(chan struct{},
+			maxListsPerAccount),
 			timing: defaultTiming()}
 		return c
 	}
 	a, b, elsewhere := made("https://one"), made("https://one"), made("https://two")
-	if a.server != b.server || a.server == elsewhere.server {
+	if a.limits != b.limits || a.limits == elsewhere.limits {
 		t.Fatal("accounts of one API server share something, others do not")
 	}
-	a.server.starts.SetLimit(0.001)
-	a.server.starts.SetBurst(1)
-	if _, err := a.takeTurn(t.Context()); err != nil {
+	a.limits.listLimiter.SetLimit(0.001)
+	a.limits.listLimiter.SetBurst(1)
+	if _, err := a.acquireListSlot(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	waiting := make(chan error, 1)
 	go func() {
-		_, err := b.takeTurn(ctx)
+		_, err := b.acquireListSlot(ctx)
 		waiting <- err
 	}()
-	if _, err := elsewhere.takeTurn(t.Context()); err != nil {
+	if _, err := elsewhere.acquireListSlot(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	select {
@@ -387,7 +388,7 @@ func TestAccountsOfOneAPIServerShareTheRateAtWhichListingsStart(t *testing.T) {
 	if err := <-waiting; err == nil {
 		t.Error("a turn that ended with its context was given")
 	}
-	if len(b.lists) != 0 {
+	if len(b.listSlots) != 0 {
 		t.Error("the account's own turn was not given back")
 	}
 }

@@ -35,9 +35,9 @@ func TestAccountsOfOneAPIServerShareItsLimitsAndTheStrictestHolds(t *testing.T) 
 	all := apart(t, "https://one", "https://one/", "https://two")
 	one, same, other := all[0], all[1], all[2]
 	limits := func(c *Cluster) [5]float64 {
-		s := c.server
-		return [5]float64{float64(s.operations.Limit()), float64(s.operations.Burst()), float64(s.inventory.Limit()),
-			float64(s.inventory.Burst()), float64(s.requests.Limit())}
+		s := c.limits
+		return [5]float64{float64(s.operationLimiter.Limit()), float64(s.operationLimiter.Burst()),
+			float64(s.inventoryLimiter.Limit()), float64(s.inventoryLimiter.Burst()), float64(s.operationGate.Limit())}
 	}
 	unlimited := [5]float64{operationRate, operationBurst, inventoryRate, inventoryBurst, transport.DefaultGateLimit}
 	for _, step := range []struct {
@@ -55,7 +55,7 @@ func TestAccountsOfOneAPIServerShareItsLimitsAndTheStrictestHolds(t *testing.T) 
 			[5]float64{4, 10, 2, 7, 3}},
 		{"nothing by one", one, &linkv1.AccountSettings{}, [5]float64{5, 10, 2, 7, 3}},
 	} {
-		step.cluster.Limit(step.wants)
+		step.cluster.SetLimits(step.wants)
 		if limits(one) != step.want || limits(same) != step.want {
 			t.Errorf("%s: %v and %v, want %v", step.what, limits(one), limits(same), step.want)
 		}
@@ -74,15 +74,15 @@ func TestWhatOneAccountAsksOfAnAPIServerCountsForAllOfIt(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { asked++ }))
 	defer server.Close()
 	all := apart(t, server.URL, server.URL)
-	all[0].Limit(&linkv1.AccountSettings{RequestRate: 1, RequestBurst: 1, InventoryRate: 1, InventoryBurst: 1})
-	all[0].server.operations.SetLimit(0.001) // nothing comes back while this runs
-	all[0].server.inventory.SetLimit(0.001)
+	all[0].SetLimits(&linkv1.AccountSettings{RequestRate: 1, RequestBurst: 1, InventoryRate: 1, InventoryBurst: 1})
+	all[0].limits.operationLimiter.SetLimit(0.001) // nothing comes back while this runs
+	all[0].limits.inventoryLimiter.SetLimit(0.001)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for n, c := range all {
 		for what, config := range map[string]func() (*rest.Config, error){
 			"operations": c.Client(ctx).ToRESTConfig,
-			"inventory":  func() (*rest.Config, error) { return c.connection.forInventory(ctx), nil },
+			"inventory":  func() (*rest.Config, error) { return c.connection.inventoryConfig(ctx), nil },
 		} {
 			access, err := config()
 			if err != nil {

@@ -18,7 +18,7 @@ type cramped struct {
 	asked atomic.Bool
 }
 
-func (c *cramped) AwaitRoom(ctx context.Context) error {
+func (c *cramped) WaitForCapacity(ctx context.Context) error {
 	c.asked.Store(true)
 	select {
 	case <-c.room:
@@ -35,7 +35,7 @@ func TestAListingWaitsForRoomBeforeItsObjectAndCountsUntilItEnds(t *testing.T) {
 	b.makeNamespace()
 	b.make(b.namespace, configMap("listed"))
 	var listings atomic.Int64
-	b.cluster.shared.Listings = func(delta int) { listings.Add(int64(delta)) }
+	b.cluster.shared.AddActiveLists = func(delta int) { listings.Add(int64(delta)) }
 	sink := &cramped{recorder: b.sink, room: make(chan struct{})}
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup

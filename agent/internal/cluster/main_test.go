@@ -240,15 +240,15 @@ func prepare(t *testing.T, kubeconfig string, change func(*config.Account, *api.
 	}
 	t.Cleanup(b.cluster.Close)
 	// A test that names kinds is about these, whether they are cached by default or not.
-	b.cluster.CacheBy(&linkv1.CachePolicy{Kinds: account.Kinds})
+	b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: account.Kinds})
 	// The short values are minimum waits, so a slow machine only makes them longer. The periodic fallbacks never fire
 	// during a test, which shows that the cluster reacts to events.
 	b.cluster.timing = timing{
-		retry: 20 * time.Millisecond, maximumRetry: 500 * time.Millisecond,
-		deniedFor: 500 * time.Millisecond, deniedRetry: 300 * time.Millisecond,
-		settle: 20 * time.Millisecond, refill: 50 * time.Millisecond, slotWait: time.Second,
-		reask: 50 * time.Millisecond, maximumReask: 200 * time.Millisecond,
-		rediscover: time.Hour, recognise: time.Hour, eventsFor: 2 * time.Hour,
+		retryDelay: 20 * time.Millisecond, maxRetryDelay: 500 * time.Millisecond,
+		denialGracePeriod: 500 * time.Millisecond, denialRetryInterval: 300 * time.Millisecond,
+		debounceDelay: 20 * time.Millisecond, refillDelay: 50 * time.Millisecond, listSlotTimeout: time.Second,
+		authCheckDelay: 50 * time.Millisecond, maxAuthCheckDelay: 200 * time.Millisecond,
+		rediscoverInterval: time.Hour, identityCheckInterval: time.Hour, eventTTL: 2 * time.Hour,
 	}
 	return b
 }

@@ -112,7 +112,7 @@ func TestErrorsOfAWatchAreResumedAFewTimesAndThenTheKindIsListed(t *testing.T) {
 	}
 	t.Run("an API server that goes on like that", func(t *testing.T) {
 		b, m := meddled(t)
-		m.instead(maximumServerErrors, isWatch,
+		m.instead(maxServerErrors, isWatch,
 			always(http.StatusOK, `{"type":"ERROR","object":{"kind":"Status","code":500,"reason":"InternalError"}}`))
 		b.run()
 		b.eventually("it is listed again", func() bool { return b.begins() == 2 })
@@ -176,7 +176,7 @@ func TestOnlyAKindThatIsForbiddenByItselfIsEmptied(t *testing.T) {
 			}
 			b.eventually("the account says what is wrong, longer than a kind is given", func() (said bool) {
 				b.sink.get(func() { said = strings.Contains(b.sink.facts.GetProblem(), c.problem) })
-				return said && time.Since(began) > 4*b.cluster.timing.deniedFor
+				return said && time.Since(began) > 4*b.cluster.timing.denialGracePeriod
 			})
 			if n := len(b.sink.paths("configMap", b.namespace)); n < 5 || b.reason("configMap") != "" {
 				t.Errorf("%d objects are left, dropped: %q", n, b.reason("configMap"))

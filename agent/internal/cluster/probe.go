@@ -12,20 +12,20 @@ import (
 )
 
 // Probe tells whether an account's API server answers and takes its credentials.
-func Probe(ctx context.Context, account config.Account, o Options) error {
-	c, err := connect(account, o)
+func Probe(ctx context.Context, account config.Account, opts Options) error {
+	c, err := newConnection(account, opts)
 	if err != nil {
 		return err
 	}
 	defer c.close()
-	client, err := discovery.NewDiscoveryClientForConfig(c.forInventory(ctx))
+	client, err := discovery.NewDiscoveryClientForConfig(c.inventoryConfig(ctx))
 	if err != nil {
 		return err
 	}
 	// Unlike /version it is for authenticated users alone.
 	err = client.RESTClient().Get().AbsPath("/api").Do(ctx).Error()
 	if apierrors.IsUnauthorized(err) {
-		return errors.New(c.routes.present.Load().unauthorized(time.Now()))
+		return errors.New(c.routes.current.Load().unauthorizedMessage(time.Now()))
 	}
 	return err
 }

@@ -12,32 +12,32 @@ import (
 // for one case: when an object leaves, the one that moves up is not known, and wanting tells to list again. A nil quota
 // lets everything pass.
 type quota struct {
-	most    int
-	wanting chan struct{}
+	maxEntries     int
+	refillRequests chan struct{}
 
 	mu sync.Mutex
 	// shown are the paths of those that are cached, sorted. hidden: others were left out.
-	shown  []string
-	hidden bool
+	cachedPaths []string
+	overflowed  bool
 }
 
-func newQuota(most int) *quota {
-	if most <= 0 {
+func newQuota(maxEntries int) *quota {
+	if maxEntries <= 0 {
 		return nil
 	}
-	return &quota{most: most, wanting: make(chan struct{}, 1)}
+	return &quota{maxEntries: maxEntries, refillRequests: make(chan struct{}, 1)}
 }
 
 // begin forgets what was shown: a listing begins.
-func (q *quota) begin() {
+func (q *quota) reset() {
 	if q == nil {
 		return
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.shown, q.hidden = nil, false
+	q.cachedPaths, q.overflowed = nil, false
 	select {
-	case <-q.wanting:
+	case <-q.refillRequests:
 	default:
 	}
 }
@@ -49,37 +49,37 @@ func (q *quota) admit(path string) (admitted bool, evicted string) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	at, known := slices.BinarySearch(q.shown, path)
+	i, found := slices.BinarySearch(q.cachedPaths, path)
 	switch {
-	case known:
+	case found:
 		return true, ""
-	case at >= q.most:
-		q.hidden = true
+	case i >= q.maxEntries:
+		q.overflowed = true
 		return false, ""
 	}
-	if len(q.shown) == q.most {
-		last := len(q.shown) - 1
-		evicted, q.hidden = q.shown[last], true
-		q.shown = q.shown[:last]
+	if len(q.cachedPaths) == q.maxEntries {
+		last := len(q.cachedPaths) - 1
+		evicted, q.overflowed = q.cachedPaths[last], true
+		q.cachedPaths = q.cachedPaths[:last]
 	}
-	q.shown = slices.Insert(q.shown, at, path)
+	q.cachedPaths = slices.Insert(q.cachedPaths, i, path)
 	return true, evicted
 }
 
 // leave takes an object out.
-func (q *quota) leave(path string) {
+func (q *quota) remove(path string) {
 	if q == nil {
 		return
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	at, known := slices.BinarySearch(q.shown, path)
-	if !known {
+	i, found := slices.BinarySearch(q.cachedPaths, path)
+	if !found {
 		return
 	}
-	q.shown = slices.Delete(q.shown, at, at+1)
-	if !q.hidden {
+	q.cachedPaths = slices.Delete(q.cachedPaths, i, i+1)
+	if !q.overflowed {
 		return
 	}
-	wake.Up(q.wanting)
+	wake.Up(q.refillRequests)
 }

@@ -69,7 +69,7 @@ func TestACertificateThatAProgramRenewsIsUsedAtOnce(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		answer, err := r.authenticated.RoundTrip(request)
+		answer, err := r.authTransport.RoundTrip(request)
 		if err != nil {
 			t.Fatal(err)
 		}

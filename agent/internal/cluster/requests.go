@@ -26,19 +26,19 @@ const (
 	pageSize = 500
 	// watchAtLeast is how long a watch runs before the API server ends it; up to twice that, so that they do not all
 	// end together.
-	watchAtLeast = 5 * time.Minute
+	minWatchTimeout = 5 * time.Minute
 	// watchGrace is how much longer a watch may run than it was asked to before the connection counts as dead.
-	watchGrace = time.Minute
+	watchGracePeriod = time.Minute
 )
 
 // The partial objects that namespaces and definitions are read as: their names are all that is wanted.
 const (
-	metadataList  = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
-	metadataWatch = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
+	acceptMetadataList  = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
+	acceptMetadataWatch = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
 )
 
 // errExpired: the API server does not have the history any more that a watch asks for.
-var errExpired = errors.New("the resource version has expired on the API server")
+var errVersionExpired = errors.New("the resource version has expired on the API server")
 
 // source is one kind in one namespace, or in all.
 type source struct {
@@ -50,8 +50,8 @@ type source struct {
 }
 
 // requests makes the client for listing and watching.
-func requests(ctx context.Context, c *connection) (*rest.RESTClient, error) {
-	config := c.forInventory(ctx)
+func newInventoryClient(ctx context.Context, c *connection) (*rest.RESTClient, error) {
+	config := c.inventoryConfig(ctx)
 	config.NegotiatedSerializer = scheme.Codecs.WithoutConversion()
 	config.GroupVersion = &schema.GroupVersion{Version: "v1"}
 	config.APIPath = "/api"
@@ -76,27 +76,27 @@ func (s *source) request(accept string) *rest.Request {
 
 // list reads a whole kind, page by page. It returns the state that a watch can go on from. began is called when the API
 // server has accepted.
-func (s *source) list(ctx context.Context, began func(), item func(raw []byte) error) (resourceVersion string,
+func (s *source) list(ctx context.Context, onStart func(), onItem func(raw []byte) error) (resourceVersion string,
 	count int, err error) {
-	next := ""
+	continueToken := ""
 	for {
-		request := s.request(metadataList).Param("limit", strconv.Itoa(pageSize))
-		if next != "" {
-			request.Param("continue", next)
+		request := s.request(acceptMetadataList).Param("limit", strconv.Itoa(pageSize))
+		if continueToken != "" {
+			request.Param("continue", continueToken)
 		}
 		body, err := request.Stream(ctx)
-		if next != "" && expired(err) {
+		if continueToken != "" && isVersionExpired(err) {
 			// It took so long that the API server has forgotten the state that the listing is of. What was read stays
 			// in the sink's records, so that the next listing is quicker.
-			return "", count, errExpired
+			return "", count, errVersionExpired
 		}
 		if err != nil {
 			return "", count, err
 		}
-		if next == "" {
-			began()
+		if continueToken == "" {
+			onStart()
 		}
-		page, err := readAndClose(body, item)
+		page, err := readAndClose(body, onItem)
 		if err != nil {
 			return "", count, err
 		}
@@ -107,17 +107,17 @@ func (s *source) list(ctx context.Context, began func(), item func(raw []byte) e
 		if page.Continue == "" {
 			return page.ResourceVersion, count, nil
 		}
-		next = page.Continue
+		continueToken = page.Continue
 	}
 }
 
-func readAndClose(body io.ReadCloser, item func(raw []byte) error) (kubejson.Page, error) {
+func readAndClose(body io.ReadCloser, onItem func(raw []byte) error) (kubejson.Page, error) {
 	defer func() { _ = body.Close() }()
-	return kubejson.ReadList(body, item)
+	return kubejson.ReadList(body, onItem)
 }
 
 // watched is an event for whoever follows a source. raw is good until the next one.
-type watched struct {
+type watchEvent struct {
 	deleted bool
 	raw     []byte
 }
@@ -125,26 +125,26 @@ type watched struct {
 // watch follows a source from a state until the watch ends, and returns the state then. nil: the API server ended it in
 // the ordinary way. started is called when the API server has accepted, moved when it has told a state, with an event
 // or without. each returns the state after its event; nothing is read while it runs.
-func (s *source) watch(ctx context.Context, resourceVersion string, started func(), moved func(revision string),
-	each func(watched) (string, error)) (string, error) {
-	timeout := watchAtLeast + rand.N(watchAtLeast)
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout+watchGrace,
+func (s *source) watch(ctx context.Context, resourceVersion string, onStart func(), onProgress func(revision string),
+	onEvent func(watchEvent) (string, error)) (string, error) {
+	timeout := minWatchTimeout + rand.N(minWatchTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout+watchGracePeriod,
 		errors.New("the watch stayed open past its time limit"))
 	defer cancel()
-	body, err := s.request(metadataWatch).
+	body, err := s.request(acceptMetadataWatch).
 		Param("watch", "true").
 		Param("allowWatchBookmarks", "true").
 		Param("resourceVersion", resourceVersion).
 		Param("timeoutSeconds", strconv.Itoa(int(timeout.Seconds()))).
 		Stream(ctx)
-	if expired(err) {
-		return resourceVersion, errExpired
+	if isVersionExpired(err) {
+		return resourceVersion, errVersionExpired
 	}
 	if err != nil {
 		return resourceVersion, err
 	}
 	defer func() { _ = body.Close() }()
-	started()
+	onStart()
 	events := kubejson.NewEventReader(body)
 	var e kubejson.Event
 	for {
@@ -159,11 +159,11 @@ func (s *source) watch(ctx context.Context, resourceVersion string, started func
 		version, err := "", error(nil)
 		switch e.Type {
 		case "ERROR":
-			err = watchError(e.Object)
+			err = decodeWatchError(e.Object)
 		case "BOOKMARK":
 			version = kubejson.ResourceVersion(e.Object)
 		case "ADDED", "MODIFIED", "DELETED":
-			version, err = each(watched{deleted: e.Type == "DELETED", raw: e.Object})
+			version, err = onEvent(watchEvent{deleted: e.Type == "DELETED", raw: e.Object})
 		default:
 			err = fmt.Errorf("watch %s: unknown event type %q", s.mapping.Resource.Resource, e.Type)
 		}
@@ -172,21 +172,23 @@ func (s *source) watch(ctx context.Context, resourceVersion string, started func
 		}
 		if version != "" {
 			resourceVersion = version
-			moved(version)
+			onProgress(version)
 		}
 	}
 }
 
-func expired(err error) bool { return apierrors.IsResourceExpired(err) || apierrors.IsGone(err) }
+func isVersionExpired(err error) bool {
+	return apierrors.IsResourceExpired(err) || apierrors.IsGone(err)
+}
 
-func watchError(raw []byte) error {
+func decodeWatchError(raw []byte) error {
 	var status metav1.Status
 	if err := kjson.UnmarshalCaseSensitivePreserveInts(raw, &status); err != nil {
 		return fmt.Errorf("cannot decode the error that ended the watch: %w", err)
 	}
 	if status.Code == http.StatusGone || status.Reason == metav1.StatusReasonExpired ||
 		status.Reason == metav1.StatusReasonGone {
-		return errExpired
+		return errVersionExpired
 	}
 	return &apierrors.StatusError{ErrStatus: status}
 }

@@ -12,7 +12,7 @@ func TestErrorsInAWatchMeanListAgainOnlyWhenTheHistoryIsGone(t *testing.T) {
 		`{"kind":"Status","code":500,"reason":"InternalError","message":"etcd"}`:                      false,
 		`[]`: false,
 	} {
-		if err := watchError([]byte(text)); err == nil || errors.Is(err, errExpired) != expired {
+		if err := decodeWatchError([]byte(text)); err == nil || errors.Is(err, errVersionExpired) != expired {
 			t.Errorf("%s: %v", text, err)
 		}
 	}

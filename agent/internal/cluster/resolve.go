@@ -25,8 +25,8 @@ func (e *UnknownKindError) Error() string {
 
 // find resolves a kind as kubectl's command line does: plural, singular or short name or kind, in any case, alone, with
 // its group ("deployments.apps") or with version and group ("deployments.v1.apps"). nil: there is none.
-func (c *catalog) find(token string, warn func(string)) (*meta.RESTMapping, error) {
-	mapper := c.expander(warn)
+func (c *catalog) findMapping(token string, warn func(string)) (*meta.RESTMapping, error) {
+	mapper := c.shortcutMapper(warn)
 	versioned, plain := schema.ParseResourceArg(token)
 	var kind schema.GroupVersionKind
 	if versioned != nil {
@@ -52,30 +52,30 @@ func (c *catalog) find(token string, warn func(string)) (*meta.RESTMapping, erro
 }
 
 // named is find for kinds that a configuration or the server itself names, not whoever types a command.
-func (c *catalog) named(token string) (*meta.RESTMapping, error) {
-	if m, known := c.known.Load(token); known {
+func (c *catalog) cachedMapping(token string) (*meta.RESTMapping, error) {
+	if m, ok := c.mappingCache.Load(token); ok {
 		return m.(*meta.RESTMapping), nil
 	}
-	m, err := c.find(token, nil)
+	m, err := c.findMapping(token, nil)
 	if err == nil {
-		c.known.Store(token, m)
+		c.mappingCache.Store(token, m)
 	}
 	return m, err
 }
 
 // resolve finds a kind; when it is not there, discovery is read again once. The error is an *UnknownKindError if the
 // server does not have it.
-func (h *holder) resolve(ctx context.Context, token string, warn func(string)) (*meta.RESTMapping, error) {
+func (h *catalogCache) resolve(ctx context.Context, token string, warn func(string)) (*meta.RESTMapping, error) {
 	c, err := h.get(ctx)
 	if err != nil {
 		return nil, err
 	}
-	m, err := c.find(token, warn)
+	m, err := c.findMapping(token, warn)
 	if m != nil || err != nil {
 		return m, err
 	}
-	if fresh, ok := h.afterMiss(ctx, c); ok {
-		m, err = fresh.find(token, warn)
+	if fresh, ok := h.refreshAfterMiss(ctx, c); ok {
+		m, err = fresh.findMapping(token, warn)
 	}
 	if m == nil && err == nil {
 		err = &UnknownKindError{Token: token}
@@ -85,19 +85,19 @@ func (h *holder) resolve(ctx context.Context, token string, warn func(string)) (
 
 // recheck resolves a kind that the server did not serve as was says: its definition may be gone by now, or have another
 // version.
-func (h *holder) recheck(ctx context.Context, token string, was *meta.RESTMapping,
+func (h *catalogCache) refreshMapping(ctx context.Context, token string, previous *meta.RESTMapping,
 	warn func(string)) (*meta.RESTMapping, error) {
 	c, err := h.get(ctx)
 	if err != nil {
 		return nil, err
 	}
-	m, err := c.find(token, warn)
-	if err == nil && m != nil && m.Resource == was.Resource {
-		fresh, ok := h.afterMiss(ctx, c)
+	m, err := c.findMapping(token, warn)
+	if err == nil && m != nil && m.Resource == previous.Resource {
+		fresh, ok := h.refreshAfterMiss(ctx, c)
 		if !ok {
-			return was, nil
+			return previous, nil
 		}
-		m, err = fresh.find(token, warn)
+		m, err = fresh.findMapping(token, warn)
 	}
 	if m == nil && err == nil {
 		err = &UnknownKindError{Token: token}
@@ -106,54 +106,62 @@ func (h *holder) recheck(ctx context.Context, token string, was *meta.RESTMappin
 }
 
 // mapper shows a holder as a RESTMapper that reads discovery again on a miss.
-type mapper struct {
-	ctx    context.Context
-	holder *holder
-	warn   func(string)
+type refreshingMapper struct {
+	ctx      context.Context
+	catalogs *catalogCache
+	warn     func(string)
 }
 
-var _ meta.RESTMapper = mapper{}
+var _ meta.RESTMapper = refreshingMapper{}
 
-func again[T any](m mapper, ask func(meta.RESTMapper) (T, error)) (T, error) {
-	c, err := m.holder.get(m.ctx)
+func lookupWithRefresh[T any](m refreshingMapper, lookup func(meta.RESTMapper) (T, error)) (T, error) {
+	c, err := m.catalogs.get(m.ctx)
 	if err != nil {
-		var none T
-		return none, err
+		var zero T
+		return zero, err
 	}
-	answer, err := ask(c.expander(m.warn))
+	result, err := lookup(c.shortcutMapper(m.warn))
 	if !meta.IsNoMatchError(err) {
-		return answer, err
+		return result, err
 	}
-	if fresh, ok := m.holder.afterMiss(m.ctx, c); ok {
-		return ask(fresh.expander(m.warn))
+	if fresh, ok := m.catalogs.refreshAfterMiss(m.ctx, c); ok {
+		return lookup(fresh.shortcutMapper(m.warn))
 	}
-	return answer, err
+	return result, err
 }
 
-func (m mapper) KindFor(r schema.GroupVersionResource) (schema.GroupVersionKind, error) {
-	return again(m, func(in meta.RESTMapper) (schema.GroupVersionKind, error) { return in.KindFor(r) })
+func (m refreshingMapper) KindFor(r schema.GroupVersionResource) (schema.GroupVersionKind, error) {
+	return lookupWithRefresh(m, func(in meta.RESTMapper) (schema.GroupVersionKind, error) { return in.KindFor(r) })
 }
 
-func (m mapper) KindsFor(r schema.GroupVersionResource) ([]schema.GroupVersionKind, error) {
-	return again(m, func(in meta.RESTMapper) ([]schema.GroupVersionKind, error) { return in.KindsFor(r) })
+func (m refreshingMapper) KindsFor(r schema.GroupVersionResource) ([]schema.GroupVersionKind, error) {
+	return lookupWithRefresh(m, func(in meta.RESTMapper) ([]schema.GroupVersionKind, error) { return in.KindsFor(r) })
 }
 
-func (m mapper) ResourceFor(r schema.GroupVersionResource) (schema.GroupVersionResource, error) {
-	return again(m, func(in meta.RESTMapper) (schema.GroupVersionResource, error) { return in.ResourceFor(r) })
+func (m refreshingMapper) ResourceFor(r schema.GroupVersionResource) (schema.GroupVersionResource, error) {
+	return lookupWithRefresh(m, func(in meta.RESTMapper) (schema.GroupVersionResource, error) {
+		return in.ResourceFor(r)
+	})
 }
 
-func (m mapper) ResourcesFor(r schema.GroupVersionResource) ([]schema.GroupVersionResource, error) {
-	return again(m, func(in meta.RESTMapper) ([]schema.GroupVersionResource, error) { return in.ResourcesFor(r) })
+func (m refreshingMapper) ResourcesFor(r schema.GroupVersionResource) ([]schema.GroupVersionResource, error) {
+	return lookupWithRefresh(m, func(in meta.RESTMapper) ([]schema.GroupVersionResource, error) {
+		return in.ResourcesFor(r)
+	})
 }
 
-func (m mapper) RESTMapping(gk schema.GroupKind, versions ...string) (*meta.RESTMapping, error) {
-	return again(m, func(r meta.RESTMapper) (*meta.RESTMapping, error) { return r.RESTMapping(gk, versions...) })
+func (m refreshingMapper) RESTMapping(gk schema.GroupKind, versions ...string) (*meta.RESTMapping, error) {
+	return lookupWithRefresh(m, func(r meta.RESTMapper) (*meta.RESTMapping, error) {
+		return r.RESTMapping(gk, versions...)
+	})
 }
 
-func (m mapper) RESTMappings(gk schema.GroupKind, versions ...string) ([]*meta.RESTMapping, error) {
-	return again(m, func(r meta.RESTMapper) ([]*meta.RESTMapping, error) { return r.RESTMappings(gk, versions...) })
+func (m refreshingMapper) RESTMappings(gk schema.GroupKind, versions ...string) ([]*meta.RESTMapping, error) {
+	return lookupWithRefresh(m, func(r meta.RESTMapper) ([]*meta.RESTMapping, error) {
+		return r.RESTMappings(gk, versions...)
+	})
 }
 
-func (m mapper) ResourceSingularizer(resource string) (string, error) {
-	return again(m, func(r meta.RESTMapper) (string, error) { return r.ResourceSingularizer(resource) })
+func (m refreshingMapper) ResourceSingularizer(resource string) (string, error) {
+	return lookupWithRefresh(m, func(r meta.RESTMapper) (string, error) { return r.ResourceSingularizer(resource) })
 }

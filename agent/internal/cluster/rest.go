@@ -12,56 +12,57 @@ import (
 
 // Rest ends the watches of all kinds, until it is called with false: then they are listed anew. The sink is told that
 // the listings have begun meanwhile. What feeds facts goes on.
-func (c *Cluster) Rest(rests bool) {
-	if c.rests.Swap(rests) != rests {
-		wake.Up(c.decided)
+func (c *Cluster) SetStandby(standby bool) {
+	if c.standby.Swap(standby) != standby {
+		wake.Up(c.configChanged)
 	}
 }
 
 // Listing is how long the API server took for the last listings of all kinds, one after the other. known: there is one
 // of each kind that can be listed.
-func (c *Cluster) Listing() (took time.Duration, known bool) {
+func (c *Cluster) ListDuration() (total time.Duration, known bool) {
 	c.mu.Lock()
-	told := c.watched != nil
+	discovered := c.watchedKinds != nil
 	c.mu.Unlock()
-	if !told { // discovery has not been read yet, say
+	if !discovered { // discovery has not been read yet, say
 		return 0, false
 	}
 	for _, s := range c.allStates() {
 		s.mu.Lock()
-		state, kind := s.status.State, s.took
+		state, duration := s.status.State, s.listDuration
 		s.mu.Unlock()
 		switch state {
 		case "live", "resting":
-			took += kind
+			total += duration
 		case "listing", "waiting":
 			return 0, false
 		}
 	}
-	return took, true
+	return total, true
 }
 
 // restKinds ends the watches of kinds, and begins none. One of which something is forbidden goes on: it would take its
 // time again to believe that.
-func (r *running) restKinds(kinds map[cats.Type]*meta.RESTMapping) {
-	var all sync.WaitGroup
+func (r *watchManager) suspendKinds(kinds map[cats.Type]*meta.RESTMapping) {
+	var wg sync.WaitGroup
 	for t, m := range kinds {
 		k, s := r.kinds[t], r.cluster.stateOf(t)
-		if now := s.get(); k != nil && (k.rests || now.State == "forbidden" || len(now.DeniedNamespaces) > 0) {
+		if status := s.snapshot(); k != nil && (k.suspended || status.State == "forbidden" ||
+			len(status.DeniedNamespaces) > 0) {
 			continue
 		}
-		ended := make(chan struct{})
-		close(ended)
-		r.kinds[t] = &runningKind{mapping: m, rests: true, cancel: func() {}, ended: ended}
-		delete(r.dropped, t)
-		all.Go(func() {
+		done := make(chan struct{})
+		close(done)
+		r.kinds[t] = &watchHandle{mapping: m, suspended: true, cancel: func() {}, done: done}
+		delete(r.dropReasons, t)
+		wg.Go(func() {
 			if k != nil {
 				k.stop()
 			}
-			s.fail("resting", nil)
-			s.progress.begin()
+			s.setState("resting", nil)
+			s.progress.beginList()
 			r.sink.Begin(t)
 		})
 	}
-	all.Wait()
+	wg.Wait()
 }

@@ -13,16 +13,16 @@ func TestAClusterThatRestsIsNotWatchedAndCompleteAgainAfterwards(t *testing.T) {
 	b.makeNamespace()
 	each := oneOfEach()
 	b.make(b.namespace, each["service"])
-	if _, known := b.cluster.Listing(); known {
+	if _, known := b.cluster.ListDuration(); known {
 		t.Error("the time of a listing is known that never was")
 	}
 	b.run()
 	kinds := cats.DefaultTypes()
 	b.eventually("all kinds are live", func() bool { return b.sink.isLive(kinds...) })
-	if took, known := b.cluster.Listing(); !known || took <= 0 {
+	if took, known := b.cluster.ListDuration(); !known || took <= 0 {
 		t.Errorf("they were listed in %s, known: %t", took, known)
 	}
-	b.cluster.Rest(true)
+	b.cluster.SetStandby(true)
 	resting := func(k KindStatus) bool { return k.State == "resting" || !slices.Contains(kinds, k.Kind) }
 	b.eventually("no kind is watched", func() bool {
 		return !slices.ContainsFunc(b.cluster.Status().Kinds, func(k KindStatus) bool { return !resting(k) })
@@ -36,7 +36,7 @@ func TestAClusterThatRestsIsNotWatchedAndCompleteAgainAfterwards(t *testing.T) {
 	if b.sink.object("service", path) == nil || b.sink.object("job", path) != nil {
 		t.Error("a change came while nothing was watched")
 	}
-	b.cluster.Rest(false)
+	b.cluster.SetStandby(false)
 	b.eventually("all kinds are live again", func() bool { return b.sink.isLive(kinds...) })
 	if b.sink.object("service", path) != nil || b.sink.object("job", path) == nil {
 		t.Error("what changed meanwhile is missing")
@@ -45,11 +45,11 @@ func TestAClusterThatRestsIsNotWatchedAndCompleteAgainAfterwards(t *testing.T) {
 	b.eventually("the job is gone", func() bool { return b.sink.object("job", path) == nil })
 
 	// What is not wanted any more leaves, whoever watches it.
-	b.cluster.Rest(true)
+	b.cluster.SetStandby(true)
 	b.eventually("it rests again", func() bool { return !b.sink.isLive("pod") })
-	b.cluster.CacheBy(&linkv1.CachePolicy{OmitKinds: []string{"job"}})
+	b.cluster.SetCachePolicy(&linkv1.CachePolicy{OmitKinds: []string{"job"}})
 	b.eventually("jobs are dropped", func() bool { return b.reason("job") != "" })
-	b.cluster.Rest(false)
+	b.cluster.SetStandby(false)
 	b.eventually("the others are live again", func() bool {
 		return b.sink.isLive(slices.DeleteFunc(slices.Clone(kinds), func(t cats.Type) bool { return t == "job" })...)
 	})

@@ -22,10 +22,11 @@ import (
 func (c *Cluster) Run(ctx context.Context, sink Sink) error {
 	defer c.connection.routes.CloseIdleConnections()
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { c.facts.run(ctx, sink, c.timing.settle); return nil })
-	g.Go(func() error { c.keepAsking(ctx); return nil })
+	g.Go(func() error { c.facts.run(ctx, sink, c.timing.debounceDelay); return nil })
+	g.Go(func() error { c.runAuthChecks(ctx); return nil })
 	g.Go(func() error {
-		r := &running{cluster: c, sink: sink, kinds: map[cats.Type]*runningKind{}, dropped: map[cats.Type]string{}}
+		r := &watchManager{cluster: c, sink: sink, kinds: map[cats.Type]*watchHandle{},
+			dropReasons: map[cats.Type]string{}}
 		r.loop(ctx)
 		return nil
 	})
@@ -33,48 +34,48 @@ func (c *Cluster) Run(ctx context.Context, sink Sink) error {
 }
 
 // running decides which kinds are watched. It belongs to one goroutine.
-type running struct {
+type watchManager struct {
 	cluster *Cluster
 	sink    Sink
-	kinds   map[cats.Type]*runningKind
+	kinds   map[cats.Type]*watchHandle
 	// dropped: why a kind is not watched, as the sink was told; told: the kinds that it was told are.
-	dropped map[cats.Type]string
-	told    []cats.Type
+	dropReasons   map[cats.Type]string
+	reportedKinds []cats.Type
 	// revision of the cluster's state when it was recognised last.
 	revision uint64
 	// policy that the kinds are watched by.
 	policy *linkv1.CachePolicy
 	// namespaces and definitions feed facts.
-	namespaces, definitions *runningKind
+	namespaceWatch, crdWatch *watchHandle
 }
 
-type runningKind struct {
+type watchHandle struct {
 	mapping *meta.RESTMapping
 	// rests: it is wanted, and not watched for now.
-	rests  bool
-	cancel context.CancelFunc
-	ended  chan struct{}
+	suspended bool
+	cancel    context.CancelFunc
+	done      chan struct{}
 }
 
-func (r *runningKind) stop() {
+func (r *watchHandle) stop() {
 	r.cancel()
-	<-r.ended
+	<-r.done
 }
 
 // loop reads discovery, starts and stops watches accordingly, and waits for a reason to do so again.
-func (r *running) loop(ctx context.Context) {
+func (r *watchManager) loop(ctx context.Context) {
 	defer r.stopAll()
 	c := r.cluster
-	retry := backoff.Backoff{Base: c.timing.retry, Maximum: c.timing.maximumRetry}
-	unserved := backoff.Backoff{Base: c.timing.retry, Maximum: time.Minute}
+	retry := backoff.Backoff{Base: c.timing.retryDelay, Maximum: c.timing.maxRetryDelay}
+	unservedRetry := backoff.Backoff{Base: c.timing.retryDelay, Maximum: time.Minute}
 	for {
-		asked, changed := time.Now(), c.kinds.change()
-		catalog, err := c.kinds.get(ctx)
+		startedAt, changed := time.Now(), c.catalogs.changeSignal()
+		catalog, err := c.catalogs.get(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		if err != nil {
-			c.reach.failed(err)
+			c.reachability.recordFailure(err)
 			wait := retry.Next()
 			c.log.Warn("API discovery failed", "server", c.connection.server, "error", err,
 				"wait", wait)
@@ -82,79 +83,79 @@ func (r *running) loop(ctx context.Context) {
 			case <-ctx.Done():
 				return
 			case <-time.After(wait):
-			case <-c.decided: // somebody may wait for the end of a rest
+			case <-c.configChanged: // somebody may wait for the end of a rest
 			}
 			continue
 		}
 		retry.Reset()
-		c.reach.succeeded()
-		r.readVersion(ctx)
-		r.recognise(ctx)
+		c.reachability.recordSuccess()
+		r.updateServerVersion(ctx)
+		r.checkIdentity(ctx)
 		r.reconcile(ctx, catalog)
-		c.looked.live(asked)
-		again := c.timing.rediscover
-		if r.readDefinitions(catalog) || len(catalog.failed) > 0 {
-			again = unserved.Next()
+		c.discoveryProgress.markLive(startedAt)
+		delay := c.timing.rediscoverInterval
+		if r.updateCustomResources(catalog) || len(catalog.failedGroups) > 0 {
+			delay = unservedRetry.Next()
 		} else {
-			unserved.Reset()
+			unservedRetry.Reset()
 		}
-		if !r.wait(ctx, changed, again) {
+		if !r.waitForChange(ctx, changed, delay) {
 			return
 		}
 	}
 }
 
 // wait returns when there is a reason to look at the kinds again; false: ctx ended.
-func (r *running) wait(ctx context.Context, changed <-chan struct{}, again time.Duration) bool {
+func (r *watchManager) waitForChange(ctx context.Context, changed <-chan struct{}, delay time.Duration) bool {
 	c := r.cluster
-	timer, look := time.NewTimer(again), time.NewTicker(c.timing.recognise)
+	timer, identityTicker := time.NewTimer(delay), time.NewTicker(c.timing.identityCheckInterval)
 	defer timer.Stop()
-	defer look.Stop()
+	defer identityTicker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return false
-		case <-look.C:
-			r.recognise(ctx)
+		case <-identityTicker.C:
+			r.checkIdentity(ctx)
 		case <-changed:
 			return true
-		case <-c.decided:
+		case <-c.configChanged:
 			return true
 		case <-timer.C:
-			c.kinds.invalidate()
+			c.catalogs.invalidate()
 			return true
-		case <-c.poked:
+		case <-c.rediscoverRequests:
 			// Definitions come in swarms, and are served a moment after they were made.
-			if backoff.Sleep(ctx, c.timing.settle) != nil || c.pokes.Wait(ctx) != nil {
+			if backoff.Sleep(ctx, c.timing.debounceDelay) != nil || c.rediscoverLimiter.Wait(ctx) != nil {
 				return false
 			}
-			c.kinds.invalidate()
+			c.catalogs.invalidate()
 			return true
 		}
 	}
 }
 
 // kindsChanged says that the API server may have other kinds than before.
-func (c *Cluster) kindsChanged() {
-	wake.Up(c.poked)
+func (c *Cluster) requestRediscovery() {
+	wake.Up(c.rediscoverRequests)
 }
 
 // reconcile starts what is wanted and there, and stops what is not there any more. The sink is told the kinds before
 // any of them begins.
-func (r *running) reconcile(ctx context.Context, catalog *catalog) {
-	r.ensureFacts(ctx, catalog)
+func (r *watchManager) reconcile(ctx context.Context, catalog *catalog) {
+	r.ensureFactWatches(ctx, catalog)
 	candidates, ok := r.cluster.candidates(catalog)
 	if !ok {
 		return
 	}
-	p := r.plan(catalog, candidates)
+	p := r.planWatches(catalog, candidates)
 	if policy := r.cluster.cachePolicy(); policy != r.policy {
 		r.stopKinds() // filters and bounds are others now
 		r.policy = policy
-		r.reportUncached(catalog, p)
+		r.logUncachedKinds(catalog, p)
 	}
-	for t, why := range p.drop {
-		r.drop(t, why)
+	for t, reason := range p.drop {
+		r.dropKind(t, reason)
 	}
 	for t, m := range p.watch {
 		if k, ok := r.kinds[t]; ok && k.mapping.Resource != m.Resource {
@@ -165,39 +166,39 @@ func (r *running) reconcile(ctx context.Context, catalog *catalog) {
 	types := slices.AppendSeq([]cats.Type{}, maps.Keys(p.watch))
 	slices.Sort(types)
 	types = append(types, p.unknown...)
-	if !slices.Equal(types, r.told) || r.told == nil {
-		r.told = types
+	if !slices.Equal(types, r.reportedKinds) || r.reportedKinds == nil {
+		r.reportedKinds = types
 		r.sink.Watches(slices.Clone(types))
 		r.cluster.mu.Lock()
-		r.cluster.watched = types
+		r.cluster.watchedKinds = types
 		r.cluster.mu.Unlock()
 	}
-	rests := r.cluster.rests.Load()
-	if rests {
-		r.restKinds(p.watch)
+	standby := r.cluster.standby.Load()
+	if standby {
+		r.suspendKinds(p.watch)
 	}
 	for t, m := range p.watch {
-		if k := r.kinds[t]; k != nil && (rests || !k.rests) {
+		if k := r.kinds[t]; k != nil && (standby || !k.suspended) {
 			continue
 		}
-		delete(r.dropped, t)
-		r.kinds[t] = r.start(ctx, &kindWatch{
-			cluster:    r.cluster,
-			sink:       r.sink,
-			kind:       t,
-			mapping:    m,
-			namespaces: r.namespacesFor(m),
-			state:      r.cluster.stateOf(t),
-			deniedFor:  r.cluster.timing.deniedFor,
-			filter:     r.cluster.filter(),
-			quota:      newQuota(r.cluster.maximumOf(t)),
-			ages:       newAges(t, r.cluster.timing.eventsFor),
+		delete(r.dropReasons, t)
+		r.kinds[t] = r.startWatch(ctx, &kindWatch{
+			cluster:           r.cluster,
+			sink:              r.sink,
+			kind:              t,
+			mapping:           m,
+			namespaces:        r.namespacesFor(m),
+			state:             r.cluster.stateOf(t),
+			denialGracePeriod: r.cluster.timing.denialGracePeriod,
+			filter:            r.cluster.filter(),
+			quota:             newQuota(r.cluster.maxEntries(t)),
+			expiry:            newEventExpiry(t, r.cluster.timing.eventTTL),
 		})
 	}
 }
 
 // reportUncached says which kinds the account names in vain.
-func (r *running) reportUncached(catalog *catalog, p plan) {
+func (r *watchManager) logUncachedKinds(catalog *catalog, p watchPlan) {
 	for _, token := range r.cluster.account.Kinds {
 		t := r.typeOf(catalog, token)
 		if p.watch[t] == nil && p.drop[t] == "" && !slices.Contains(p.unknown, t) {
@@ -208,7 +209,7 @@ func (r *running) reportUncached(catalog *catalog, p plan) {
 }
 
 // plan is what discovery makes of the kinds that are wanted.
-type plan struct {
+type watchPlan struct {
 	watch map[cats.Type]*meta.RESTMapping
 	// drop: why a kind cannot be watched.
 	drop map[cats.Type]string
@@ -216,28 +217,28 @@ type plan struct {
 	unknown []cats.Type
 }
 
-func (r *running) plan(catalog *catalog, candidates []candidate) plan {
-	p := plan{watch: map[cats.Type]*meta.RESTMapping{}, drop: map[cats.Type]string{}}
-	narrowing := r.narrowing(catalog)
+func (r *watchManager) planWatches(catalog *catalog, candidates []candidate) watchPlan {
+	p := watchPlan{watch: map[cats.Type]*meta.RESTMapping{}, drop: map[cats.Type]string{}}
+	selection := r.kindFilter(catalog)
 	for _, c := range candidates {
-		mapping, err := catalog.named(c.token)
+		mapping, err := catalog.cachedMapping(c.token)
 		if err != nil {
 			r.cluster.log.Error("cannot resolve kind", "kind", c.token, "error", err)
 			continue
 		}
 		t := r.typeOf(catalog, c.token)
 		switch {
-		case narrowing.leavesOut(t):
+		case selection.excludes(t):
 		case mapping == nil:
 			switch k := r.kinds[t]; {
-			case k == nil && catalog.mayHave(t):
+			case k == nil && catalog.isPossiblyServed(t):
 				p.unknown = append(p.unknown, t)
-			case k == nil && c.asked, k != nil && !catalog.failed[k.mapping.GroupVersionKind.Group]:
+			case k == nil && c.explicit, k != nil && !catalog.failedGroups[k.mapping.GroupVersionKind.Group]:
 				p.drop[t] = "the API server does not serve this kind; the watch will start when the kind is available"
 			}
-		case r.unwatchable(catalog, mapping) != "":
-			if c.asked || r.kinds[t] != nil {
-				p.drop[t] = r.unwatchable(catalog, mapping)
+		case r.unwatchableReason(catalog, mapping) != "":
+			if c.explicit || r.kinds[t] != nil {
+				p.drop[t] = r.unwatchableReason(catalog, mapping)
 			}
 		default:
 			p.watch[t] = mapping
@@ -246,7 +247,7 @@ func (r *running) plan(catalog *catalog, candidates []candidate) plan {
 	for t, k := range r.kinds {
 		switch {
 		case p.watch[t] != nil || p.drop[t] != "":
-		case catalog.failed[k.mapping.GroupVersionKind.Group]:
+		case catalog.failedGroups[k.mapping.GroupVersionKind.Group]:
 			p.watch[t] = k.mapping
 		case r.policy != r.cluster.cachePolicy():
 			p.drop[t] = "the kind is no longer configured for caching"
@@ -259,11 +260,11 @@ func (r *running) plan(catalog *catalog, candidates []candidate) plan {
 
 // mayHave tells that a kind which discovery does not show may be there all the same, because its group did not answer.
 // Native kinds have names without a group, so it may be any native one.
-func (c *catalog) mayHave(t cats.Type) bool {
+func (c *catalog) isPossiblyServed(t cats.Type) bool {
 	if group := groupOf(t); group != "" {
-		return c.failed[group]
+		return c.failedGroups[group]
 	}
-	for group := range c.failed {
+	for group := range c.failedGroups {
 		if groupOf(cats.TypeOf(group+"/v1", "kind")) == "" {
 			return true
 		}
@@ -276,72 +277,72 @@ func groupOf(t cats.Type) string {
 	return group
 }
 
-func (r *running) unwatchable(catalog *catalog, m *meta.RESTMapping) string {
+func (r *watchManager) unwatchableReason(catalog *catalog, m *meta.RESTMapping) string {
 	if r.cluster.account.OnlyNamespaced && m.Scope.Name() != meta.RESTScopeNameNamespace {
 		return "the kind is cluster-scoped, and the account sets onlyNamespacedResources"
 	}
-	return catalog.watchable(m)
+	return catalog.unwatchableReason(m)
 }
 
 // drop ends a kind's watch, if there is one, and says so once.
-func (r *running) drop(t cats.Type, why string) {
+func (r *watchManager) dropKind(t cats.Type, reason string) {
 	if k, ok := r.kinds[t]; ok {
 		k.stop()
 		delete(r.kinds, t)
-	} else if r.dropped[t] == why {
+	} else if r.dropReasons[t] == reason {
 		return
 	}
-	r.dropped[t] = why
-	r.cluster.stateOf(t).fail("unknown", errors.New(why))
-	defer r.cluster.stateOf(t).progress.drop()
-	r.cluster.log.Info("kind is not watched", "kind", t, "reason", why)
-	r.sink.Drop(t, why)
+	r.dropReasons[t] = reason
+	r.cluster.stateOf(t).setState("unknown", errors.New(reason))
+	defer r.cluster.stateOf(t).progress.markDropped()
+	r.cluster.log.Info("kind is not watched", "kind", t, "reason", reason)
+	r.sink.Drop(t, reason)
 }
 
 // typeOf is the type of a token, resolved if the API server has it.
-func (r *running) typeOf(catalog *catalog, token string) cats.Type {
-	if m, err := catalog.named(token); err == nil && m != nil {
+func (r *watchManager) typeOf(catalog *catalog, token string) cats.Type {
+	if m, err := catalog.cachedMapping(token); err == nil && m != nil {
 		return typeOf(m)
 	}
 	return cats.ParseType(token)
 }
 
-func (r *running) namespacesFor(mapping *meta.RESTMapping) []string {
+func (r *watchManager) namespacesFor(mapping *meta.RESTMapping) []string {
 	if len(r.cluster.account.Namespaces) == 0 || mapping.Scope.Name() != meta.RESTScopeNameNamespace {
 		return []string{""}
 	}
 	return slices.Clone(r.cluster.account.Namespaces)
 }
 
-func (r *running) start(ctx context.Context, w *kindWatch) *runningKind {
+func (r *watchManager) startWatch(ctx context.Context, w *kindWatch) *watchHandle {
 	ctx, cancel := context.WithCancel(ctx)
-	k := &runningKind{mapping: w.mapping, cancel: cancel, ended: make(chan struct{})}
+	k := &watchHandle{mapping: w.mapping, cancel: cancel, done: make(chan struct{})}
 	go func() {
-		defer close(k.ended)
+		defer close(k.done)
 		w.run(ctx)
 	}()
 	return k
 }
 
 // stopKinds ends all watches but those that feed facts.
-func (r *running) stopKinds() {
-	var all sync.WaitGroup
+func (r *watchManager) stopKinds() {
+	var wg sync.WaitGroup
 	for _, k := range r.kinds {
-		all.Go(k.stop)
+		wg.Go(k.stop)
 	}
-	all.Wait()
+	wg.Wait()
 	clear(r.kinds)
 }
 
-func (r *running) stopAll() {
+func (r *watchManager) stopAll() {
 	r.stopKinds()
-	var all sync.WaitGroup
-	for _, k := range []*runningKind{r.namespaces, r.definitions} {
+	var wg sync.WaitGroup
+	for _, k := range []*watchHandle{r.namespaceWatch, r.crdWatch} {
 		if k != nil {
-			all.Go(k.stop)
+			wg.Go(k.stop)
 		}
 	}
-	all.Wait()
+	wg.Wait()
 }
 
 // stateOf returns the status of a kind, made at first use.
@@ -359,25 +360,25 @@ func (c *Cluster) stateOf(t cats.Type) *kindState {
 // takeTurn waits for a listing's turn: two at a time for one account, so many a second for one API server, however many
 // accounts it has, and a bounded number for all. Waiting for the latter ends after a while, because accounts whose
 // servers are slow must not stop the others.
-func (c *Cluster) takeTurn(ctx context.Context) (release func(), err error) {
+func (c *Cluster) acquireListSlot(ctx context.Context) (release func(), err error) {
 	select {
-	case c.lists <- struct{}{}:
+	case c.listSlots <- struct{}{}:
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
-	patience := time.NewTimer(c.timing.slotWait)
-	defer patience.Stop()
-	if err := c.server.starts.Wait(ctx); err != nil {
-		<-c.lists
+	timeout := time.NewTimer(c.timing.listSlotTimeout)
+	defer timeout.Stop()
+	if err := c.limits.listLimiter.Wait(ctx); err != nil {
+		<-c.listSlots
 		return nil, context.Cause(ctx)
 	}
 	select {
-	case c.shared.lists <- struct{}{}:
-		return func() { <-c.shared.lists; <-c.lists }, nil
-	case <-patience.C:
-		return func() { <-c.lists }, nil
+	case c.shared.listSlots <- struct{}{}:
+		return func() { <-c.shared.listSlots; <-c.listSlots }, nil
+	case <-timeout.C:
+		return func() { <-c.listSlots }, nil
 	case <-ctx.Done():
-		<-c.lists
+		<-c.listSlots
 		return nil, context.Cause(ctx)
 	}
 }

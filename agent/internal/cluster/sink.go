@@ -34,5 +34,5 @@ type Sink interface {
 type BoundedSink interface {
 	Sink
 	// AwaitRoom blocks while there is no room. It reserves none: Put may block all the same.
-	AwaitRoom(ctx context.Context) error
+	WaitForCapacity(ctx context.Context) error
 }

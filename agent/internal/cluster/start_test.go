@@ -46,7 +46,7 @@ func (g *turnstile) Facts(*linkv1.Facts)                    {}
 // A listing holds streamWindow and an object, so all of them together hold what concurrentLists allows, however many
 // accounts start.
 func TestAccountsThatStartAtOnceListInTurnsAndAllOfThemDo(t *testing.T) {
-	const accounts = concurrentLists + 20
+	const accounts = maxConcurrentLists + 20
 	fleet, shared, sink := fakekube.Start(t), NewShared(), &turnstile{open: make(chan struct{})}
 	ctx, cancel := context.WithCancel(context.Background())
 	var all errgroup.Group
@@ -75,23 +75,23 @@ func TestAccountsThatStartAtOnceListInTurnsAndAllOfThemDo(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(c.Close)
-		c.timing.slotWait = time.Hour
-		c.CacheBy(&linkv1.CachePolicy{Kinds: []string{"cm"}})
+		c.timing.listSlotTimeout = time.Hour
+		c.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"cm"}})
 		clusters = append(clusters, c)
 		all.Go(func() error { return c.Run(ctx, sink) })
 	}
 	b := &bench{t: t}
 	b.eventually("as many list as may, and the others want to", func() bool {
 		for _, c := range clusters {
-			if len(c.lists) == 0 {
+			if len(c.listSlots) == 0 {
 				return false
 			}
 		}
-		return sink.waiting.Load() >= concurrentLists
+		return sink.waiting.Load() >= maxConcurrentLists
 	})
 	close(sink.open)
 	b.eventually("all accounts have listed", func() bool { return sink.live.Load() >= accounts })
-	if n := sink.most.Load(); n > concurrentLists {
-		t.Errorf("%d listings ran at once, want %d at most", n, concurrentLists)
+	if n := sink.most.Load(); n > maxConcurrentLists {
+		t.Errorf("%d listings ran at once, want %d at most", n, maxConcurrentLists)
 	}
 }

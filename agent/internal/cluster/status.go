@@ -47,16 +47,16 @@ type KindStatus struct {
 
 // kindState collects the status of a kind.
 type kindState struct {
-	mu     sync.Mutex
-	status KindStatus
-	once   bool
+	mu           sync.Mutex
+	status       KindStatus
+	listedBefore bool
 	// source is how the kind was followed when it was live last; refused is when it could not be listed.
-	source  *source
-	refused time.Time
+	liveSource   *source
+	listDeniedAt time.Time
 	// wanted is how it was asked for in vain.
-	wanted *source
+	deniedSource *source
 	// took is how long the API server took for the last listing.
-	took time.Duration
+	listDuration time.Duration
 	// progress has a lock of its own.
 	progress progress
 }
@@ -64,91 +64,91 @@ type kindState struct {
 func newKindState(t cats.Type) *kindState {
 	return &kindState{
 		status:   KindStatus{Kind: t, State: "listing", Since: time.Now()},
-		progress: progress{relist: make(chan struct{}, 1)},
+		progress: progress{relistRequests: make(chan struct{}, 1)},
 	}
 }
 
-func (s *kindState) change(state, problem string) {
+func (s *kindState) setStateLocked(state, problem string) {
 	if s.status.State != state {
 		s.status.State, s.status.Since = state, time.Now()
 	}
 	s.status.Error = problem
 }
 
-func (s *kindState) listing() {
+func (s *kindState) markListing() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.once {
+	if s.listedBefore {
 		s.status.Relists++
 	}
-	s.once = true
-	s.change("listing", s.status.Error)
+	s.listedBefore = true
+	s.setStateLocked("listing", s.status.Error)
 }
 
-func (s *kindState) listed(objects int, denied []string, took time.Duration) {
+func (s *kindState) recordList(objects int, denied []string, duration time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.status.Listed, s.status.DeniedNamespaces, s.took = objects, denied, took
+	s.status.Listed, s.status.DeniedNamespaces, s.listDuration = objects, denied, duration
 }
 
-func (s *kindState) live() {
+func (s *kindState) markLive() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.change("live", "")
+	s.setStateLocked("live", "")
 }
 
 // recovered tells that a watch goes on after it could not for a while: it has brought something, if only a bookmark,
 // which comes each minute.
-func (s *kindState) recovered() {
+func (s *kindState) markRecovered() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.status.State == "waiting" {
-		s.change("live", "")
+		s.setStateLocked("live", "")
 	}
 }
 
-func (s *kindState) shown(src *source) {
+func (s *kindState) setLiveSource(src *source) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.source = src
+	s.liveSource = src
 }
 
-func (s *kindState) tried(src *source) {
+func (s *kindState) setDeniedSource(src *source) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.wanted = src
+	s.deniedSource = src
 }
 
-func (s *kindState) wasShown() bool {
+func (s *kindState) wasLive() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.source != nil
+	return s.liveSource != nil
 }
 
-func (s *kindState) resumed() {
+func (s *kindState) recordResume() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.status.Resumes++
 }
 
-func (s *kindState) relist(why string) {
+func (s *kindState) markRelisting(reason string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.change("listing", why)
+	s.setStateLocked("listing", reason)
 }
 
-func (s *kindState) fail(state string, err error) {
+func (s *kindState) setState(state string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	problem := ""
 	if err != nil {
 		problem = err.Error()
 	}
-	s.change(state, problem)
+	s.setStateLocked(state, problem)
 }
 
 // skipped counts an object that was left out; true: it is the first one.
-func (s *kindState) skipped(err error) bool {
+func (s *kindState) recordSkipped(err error) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.status.Skipped++
@@ -156,57 +156,57 @@ func (s *kindState) skipped(err error) bool {
 	return s.status.Skipped == 1
 }
 
-func (s *kindState) get() KindStatus {
+func (s *kindState) snapshot() KindStatus {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.status
 }
 
 // reach knows whether the API server answers.
-type reach struct {
+type reachability struct {
 	mu sync.Mutex
 	// last answer; failures since then.
-	last     time.Time
-	failures int
-	problem  string
+	lastResponseAt time.Time
+	failures       int
+	problem        string
 	// changed is called, without the lock, when problem did.
-	changed func()
+	onChange func()
 }
 
 // problemAfter failures without an answer in between: one watch that breaks is no problem.
-const problemAfter = 2
+const unreachableThreshold = 2
 
-func (r *reach) succeeded() { r.note(nil) }
+func (r *reachability) recordSuccess() { r.record(nil) }
 
 // failed notes that there was no answer. That somebody is not let in is one.
-func (r *reach) failed(err error) {
+func (r *reachability) recordFailure(err error) {
 	if !apierrors.IsUnauthorized(err) {
-		r.note(err)
+		r.record(err)
 	}
 }
 
-func (r *reach) note(err error) {
+func (r *reachability) record(err error) {
 	r.mu.Lock()
 	before := r.problem
 	if err == nil {
-		r.last, r.failures, r.problem = time.Now(), 0, ""
+		r.lastResponseAt, r.failures, r.problem = time.Now(), 0, ""
 	} else {
 		r.failures++
-		if r.failures >= problemAfter || r.last.IsZero() {
+		if r.failures >= unreachableThreshold || r.lastResponseAt.IsZero() {
 			r.problem = err.Error()
 		}
 	}
 	changed := r.problem != before
 	r.mu.Unlock()
-	if changed && r.changed != nil {
-		r.changed()
+	if changed && r.onChange != nil {
+		r.onChange()
 	}
 }
 
-func (r *reach) get() (last time.Time, problem string) {
+func (r *reachability) get() (last time.Time, problem string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.last, r.problem
+	return r.lastResponseAt, r.problem
 }
 
 func (c *Cluster) allStates() []*kindState {
@@ -217,12 +217,12 @@ func (c *Cluster) allStates() []*kindState {
 
 // Status returns the account's present state.
 func (c *Cluster) Status() Status {
-	last, _ := c.reach.get()
-	f := c.facts.get()
+	last, _ := c.reachability.get()
+	f := c.facts.snapshot()
 	s := Status{Account: c.account.Name, Server: c.connection.server, Version: f.GetServerVersion(), Reached: last}
-	s.Problem, s.Refused = c.facts.told()
+	s.Problem, s.Refused = c.facts.clusterProblem()
 	for _, k := range c.allStates() {
-		s.Kinds = append(s.Kinds, k.get())
+		s.Kinds = append(s.Kinds, k.snapshot())
 	}
 	slices.SortFunc(s.Kinds, func(a, b KindStatus) int { return strings.Compare(string(a.Kind), string(b.Kind)) })
 	return s

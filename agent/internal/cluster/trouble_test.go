@@ -139,11 +139,11 @@ func TestAHistoryThatIsTooOldIsSaidToBe(t *testing.T) {
 	server.start() // its history begins here
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	mapping, err := b.cluster.kinds.resolve(ctx, "cm", nil)
+	mapping, err := b.cluster.catalogs.resolve(ctx, "cm", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	client, err := requests(ctx, b.cluster.connection)
+	client, err := newInventoryClient(ctx, b.cluster.connection)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -152,14 +152,14 @@ func TestAHistoryThatIsTooOldIsSaidToBe(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := src.watch(ctx, "1", func() {}, func(string) {}, func(watched) (string, error) {
+	if _, err := src.watch(ctx, "1", func() {}, func(string) {}, func(watchEvent) (string, error) {
 		return "", nil
-	}); !errors.Is(err, errExpired) {
+	}); !errors.Is(err, errVersionExpired) {
 		t.Errorf("a watch from the beginning of time: %v", err)
 	}
 	until, started := context.WithCancel(ctx)
 	defer started()
-	if _, err := src.watch(until, version, started, func(string) {}, func(watched) (string, error) {
+	if _, err := src.watch(until, version, started, func(string) {}, func(watchEvent) (string, error) {
 		return "", nil
 	}); !errors.Is(err, context.Canceled) {
 		t.Errorf("a watch from now: %v", err)
@@ -197,7 +197,7 @@ func TestFetchReadsAFewOneByOneAndManyByAListing(t *testing.T) {
 		}
 		for k, err := range got {
 			switch {
-			case k == hidden && !errors.Is(err, ErrHidden), k == absent && !apierrors.IsNotFound(err), k != hidden &&
+			case k == hidden && !errors.Is(err, ErrExcluded), k == absent && !apierrors.IsNotFound(err), k != hidden &&
 				k != absent && err != nil:
 				t.Errorf("%s: %v", k, err)
 			}
@@ -218,17 +218,17 @@ func TestFetchReadsAFewOneByOneAndManyByAListing(t *testing.T) {
 func TestUnknownKindsShareReadingDiscoveryAgainAndNoneIsTurnedAway(t *testing.T) {
 	b := prepare(t, plane(t), nil)
 	ctx := t.Context()
-	kinds := b.cluster.kinds
+	kinds := b.cluster.catalogs
 	if _, err := kinds.get(ctx); err != nil {
 		t.Fatal(err)
 	}
-	kinds.misses.SetBurst(2)
-	kinds.misses.SetLimit(rate.Every(100 * time.Millisecond))
+	kinds.missLimiter.SetBurst(2)
+	kinds.missLimiter.SetLimit(rate.Every(100 * time.Millisecond))
 	reads := make(map[time.Time]bool)
 	var all errgroup.Group
 	var started sync.WaitGroup
 	started.Add(50)
-	kinds.missing <- struct{}{} // Delay discovery until every caller has started, however late it is scheduled.
+	kinds.missLock <- struct{}{} // Delay discovery until every caller has started, however late it is scheduled.
 	for range 50 {
 		all.Go(func() error {
 			asked := time.Now()
@@ -239,15 +239,15 @@ func TestUnknownKindsShareReadingDiscoveryAgainAndNoneIsTurnedAway(t *testing.T)
 			}
 			kinds.mu.Lock()
 			defer kinds.mu.Unlock()
-			if kinds.read.Before(asked) {
+			if kinds.requestedAt.Before(asked) {
 				return errors.New("it was answered by what had been read before it asked")
 			}
-			reads[kinds.read] = true
+			reads[kinds.requestedAt] = true
 			return nil
 		})
 	}
 	started.Wait()
-	<-kinds.missing
+	<-kinds.missLock
 	if err := all.Wait(); err != nil {
 		t.Error(err)
 	}
@@ -260,12 +260,12 @@ func TestTwoAccountsOfTheSameKindsShareTheirCatalog(t *testing.T) {
 	kubeconfig := plane(t)
 	shared := NewShared()
 	a, b := prepare(t, kubeconfig, nil), prepare(t, kubeconfig, nil)
-	a.cluster.kinds.shared, b.cluster.kinds.shared = shared, shared
-	first, err := a.cluster.kinds.get(t.Context())
+	a.cluster.catalogs.shared, b.cluster.catalogs.shared = shared, shared
+	first, err := a.cluster.catalogs.get(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	second, err := b.cluster.kinds.get(t.Context())
+	second, err := b.cluster.catalogs.get(t.Context())
 	if err != nil || first != second {
 		t.Error("they do not share", err)
 	}

@@ -100,7 +100,7 @@ func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writ
 	}()
 	r := &run{Client: e.cluster.Client(ctx), ctx: ctx, output: output, schemas: e.schemas, policy: e.policy,
 		podTimeout: e.podTimeout}
-	err := r.SpeakFor(op.GetCaller(), e.as)
+	err := r.SetCaller(op.GetCaller(), e.as)
 	if e.as.Enabled && !transport.Authenticated(op.GetCaller()) && !reads(op) {
 		err = errors.New("kubernetes.impersonate is enabled, but this change has no user to impersonate; run the pipeline as a user")
 	}
@@ -109,15 +109,15 @@ func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writ
 	}
 	if rehearsed := op.GetRehearsal().GetOperation(); rehearsed != nil {
 		op, r.rehearsal = rehearsed, true
-		r.Rehearse()
+		r.EnableDryRun()
 	}
 	if !short(op) {
-		r.BePatient()
+		r.DisableRequestTimeout()
 	}
 	err = r.do(op)
 	outcome = &linkv1.Outcome{
 		State: linkv1.Outcome_STATE_DONE, Warnings: r.Warnings(), Notes: r.notes, Effects: r.effects,
-		DurationMs: uint64(r.Spent().Milliseconds()),
+		DurationMs: uint64(r.APITime().Milliseconds()),
 	}
 	if err == nil {
 		return outcome

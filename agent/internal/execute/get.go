@@ -60,7 +60,7 @@ func (r *run) stillServed(token string, mapping *meta.RESTMapping, do func(*meta
 	if !noSuchPlace(failed) {
 		return failed
 	}
-	now, err := r.Recheck(token, mapping)
+	now, err := r.RefreshMapping(token, mapping)
 	switch {
 	case err != nil:
 		return err

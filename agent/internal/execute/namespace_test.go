@@ -58,7 +58,7 @@ func TestANamespaceThatTheKubeconfigNamesAnewCountsFromTheNextOperationOn(t *tes
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := account.cluster.Renew(access); err != nil {
+		if err := account.cluster.UpdateCredentials(access); err != nil {
 			t.Fatal(err)
 		}
 		out := account.run(apply(settings("", "a")).op(""))

@@ -150,7 +150,7 @@ func TestTheRolesGiveWhatTheAgentAsksForAndNothingElse(t *testing.T) {
 			kinds = append(kinds, resource)
 		}
 	}
-	c.CacheBy(&linkv1.CachePolicy{Kinds: kinds})
+	c.SetCachePolicy(&linkv1.CachePolicy{Kinds: kinds})
 	for _, kind := range kinds {
 		a.await(t, "list "+kind, "watch "+kind)
 		// it is not found, after it was asked for

@@ -76,7 +76,7 @@ func (f *Fleet) applyBridgeSettings(account string, settings *linkv1.AccountSett
 	m.bridgeSettings = settings
 	m.logLevel.set(settings.GetLogLevel())
 	if m.cluster != nil {
-		m.cluster.Limit(settings)
+		m.cluster.SetLimits(settings)
 	}
 	f.mu.Unlock()
 	if shouldLog {
@@ -111,7 +111,7 @@ func (f *Fleet) applyCredentials(m *managedAccount, access *credentials.Access) 
 		return
 	}
 	if m.cluster != nil && !m.stale {
-		err := m.cluster.Renew(access)
+		err := m.cluster.UpdateCredentials(access)
 		if err == nil {
 			m.problem = ""
 			f.reportProblems(m)
@@ -119,7 +119,7 @@ func (f *Fleet) applyCredentials(m *managedAccount, access *credentials.Access) 
 			f.notifyChanged()
 			return
 		}
-		if !errors.Is(err, cluster.ErrOtherServer) {
+		if !errors.Is(err, cluster.ErrDifferentServer) {
 			f.recordCredentialsError(m, err)
 			return
 		}
@@ -136,9 +136,9 @@ func (f *Fleet) rebuildCluster(m *managedAccount, access *credentials.Access) {
 	c, err := cluster.New(a, cluster.Options{
 		Log:            m.log,
 		Access:         access,
-		Refused:        m.refresher.Poke,
-		Recognised:     func() { f.onClusterIdentified(a.Name) },
-		Replaced:       func() { f.onClusterReplaced(a.Name) },
+		OnUnauthorized: m.refresher.Poke,
+		OnIdentified:   func() { f.onClusterIdentified(a.Name) },
+		OnReplaced:     func() { f.onClusterReplaced(a.Name) },
 		Shared:         f.shared,
 		NoProxy:        f.settings.noProxy,
 		RequestTimeout: f.settings.requestTimeout,
@@ -149,12 +149,12 @@ func (f *Fleet) rebuildCluster(m *managedAccount, access *credentials.Access) {
 		return
 	}
 	if previous := m.cluster; previous != nil {
-		if !c.Continues(previous) {
+		if !c.InheritIdentity(previous) {
 			m.previousClusterID = previous.Identity()
 		}
 		previous.Retire()
 	}
-	c.Limit(m.bridgeSettings)
+	c.SetLimits(m.bridgeSettings)
 	m.cluster, m.stale, m.problem = c, false, ""
 	f.reportProblems(m)
 	m.served = &session.Account{

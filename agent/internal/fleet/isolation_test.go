@@ -151,7 +151,7 @@ func (c *crowd) run(names ...string) {
 	for _, name := range names {
 		cluster, sink := c.fleet.managed[name].cluster, &seen{live: map[cats.Type]bool{}, at: map[string]time.Time{}}
 		c.sinks[name] = sink
-		cluster.CacheBy(&linkv1.CachePolicy{})
+		cluster.SetCachePolicy(&linkv1.CachePolicy{})
 		ctx, stop := context.WithCancel(context.WithoutCancel(c.t.Context()))
 		ended := make(chan struct{})
 		go func() { defer close(ended); _ = cluster.Run(ctx, sink) }()

@@ -60,7 +60,7 @@ func (f *Fleet) describeProblems(m *managedAccount) string {
 func (f *Fleet) reportProblems(m *managedAccount) {
 	// The credentials are about to be read.
 	if _, p := m.refresher.Current(); m.cluster != nil && p != credentials.ErrNone.Error() {
-		m.cluster.Trouble(f.describeProblems(m))
+		m.cluster.SetConfigProblem(f.describeProblems(m))
 	}
 }
 

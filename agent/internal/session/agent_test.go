@@ -41,19 +41,19 @@ func (s scriptedCluster) Fetch(ctx context.Context, t cats.Type, keys []cats.Key
 	return s.fetch(ctx, t, keys, each)
 }
 
-func (s scriptedCluster) CacheBy(policy *linkv1.CachePolicy) {
+func (s scriptedCluster) SetCachePolicy(policy *linkv1.CachePolicy) {
 	if s.cache != nil {
 		s.cache <- policy
 	}
 }
 
-func (s scriptedCluster) Rest(rests bool) {
+func (s scriptedCluster) SetStandby(rests bool) {
 	if s.rests != nil {
 		s.rests <- rests
 	}
 }
 
-func (s scriptedCluster) Listing() (time.Duration, bool) { return s.listing, s.listing != 0 }
+func (s scriptedCluster) ListDuration() (time.Duration, bool) { return s.listing, s.listing != 0 }
 
 func (scriptedCluster) CatchUp(context.Context, cats.Type, time.Time) error { return nil }
 

@@ -120,7 +120,7 @@ func TestWatchWaitsWhileTheOutboxIsFullAndGoesOnWhenItIsNot(t *testing.T) {
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := sink.(cluster.BoundedSink).AwaitRoom(ended); err == nil {
+	if err := sink.(cluster.BoundedSink).WaitForCapacity(ended); err == nil {
 		t.Error("a full outbox has room")
 	}
 	seen := map[string]bool{}
@@ -136,7 +136,7 @@ func TestWatchWaitsWhileTheOutboxIsFullAndGoesOnWhenItIsNot(t *testing.T) {
 		t.Error(err)
 	}
 	must.Eventually(t, patience, "there is room again", func() bool {
-		return sink.(cluster.BoundedSink).AwaitRoom(ended) == nil
+		return sink.(cluster.BoundedSink).WaitForCapacity(ended) == nil
 	})
 }
 

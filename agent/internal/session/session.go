@@ -34,13 +34,13 @@ type Account struct {
 type Cluster interface {
 	Run(ctx context.Context, sink cluster.Sink) error
 	// CacheBy says what is to be cached; until then no kind is watched.
-	CacheBy(policy *linkv1.CachePolicy)
+	SetCachePolicy(policy *linkv1.CachePolicy)
 	Fetch(ctx context.Context, t cats.Type, keys []cats.Key, each func(cats.Key, map[string]any, error) error) error
 	Status() cluster.Status
 	// Rest ends the watches until it is called with false; Listing is how long the API server took for the last
 	// listings.
-	Rest(rests bool)
-	Listing() (took time.Duration, known bool)
+	SetStandby(rests bool)
+	ListDuration() (took time.Duration, known bool)
 	// CatchUp returns once the sink has received the state of a kind as of the given time.
 	CatchUp(ctx context.Context, t cats.Type, since time.Time) error
 }
@@ -378,7 +378,7 @@ func (s *Session) handleAction(ctx context.Context, wg *sync.WaitGroup, action l
 		}
 	case link.CacheBy:
 		if a := s.lookupAccount(act.Account); a != nil {
-			a.Cluster.CacheBy(act.Policy)
+			a.Cluster.SetCachePolicy(act.Policy)
 		}
 	case link.Configure:
 		if a := s.lookupAccount(act.Account); a != nil && a.Configure != nil {

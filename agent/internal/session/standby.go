@@ -29,7 +29,7 @@ func (s *Session) setStandby(account string, standby bool) {
 	case a == nil:
 	case !standby:
 		a.standby = standbyState{}
-		a.Cluster.Rest(false)
+		a.Cluster.SetStandby(false)
 	case a.standby.since.IsZero():
 		a.standby.since = time.Now()
 	}
@@ -51,7 +51,7 @@ func (s *Session) stopStandbyWatches(now time.Time) {
 	}
 	s.mu.Unlock()
 	for _, a := range due {
-		listDuration, ok := a.Cluster.Listing()
+		listDuration, ok := a.Cluster.ListDuration()
 		if !ok || listDuration > budget {
 			continue
 		}
@@ -60,7 +60,7 @@ func (s *Session) stopStandbyWatches(now time.Time) {
 		if onStandby {
 			budget -= listDuration
 			a.standby.watchesStopped, a.standby.listDuration = true, listDuration
-			a.Cluster.Rest(true)
+			a.Cluster.SetStandby(true)
 		}
 		s.mu.Unlock()
 		if onStandby {
