@@ -14,24 +14,26 @@ import (
 	"github.com/fairlead/fairlead/internal/wake"
 )
 
-// This file is about whether the API server takes the account's credentials. Watches that are open go on when it does
-// not any more, so that it is asked: after credentials have changed, and whenever an answer is a reason to doubt.
+// This file checks whether the API server accepts the account's credentials. Open watches keep running after
+// credentials are revoked, so an explicit check runs after the credentials change and after every 401 or 403 response.
 
-// askingKey marks requests that ask, whose answers are no reason to ask again.
+// authCheckKey is the context key that marks the requests of an auth check, whose responses must not trigger another
+// check.
 type authCheckKey struct{}
 
-// doubtful tells whether an answer is a reason to ask.
+// needsAuthCheck reports whether response should trigger an auth check.
 func needsAuthCheck(r *http.Request, response *http.Response) bool {
 	return (response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden) &&
 		r.Context().Value(authCheckKey{}) == nil
 }
 
-// doubt has the API server asked soon.
+// requestAuthCheck schedules an auth check without blocking.
 func (r *routeSet) requestAuthCheck() {
 	wake.Up(r.authCheckRequests)
 }
 
-// keepAsking asks whenever there is a doubt, and while the credentials are refused until they are taken again.
+// runAuthChecks checks the credentials on request until ctx is canceled. While the credentials are rejected, it retries
+// with backoff.
 func (c *Cluster) runAuthChecks(ctx context.Context) {
 	retry := backoff.Backoff{Base: c.timing.authCheckDelay, Maximum: c.timing.maxAuthCheckDelay}
 	lastProblem := ""
@@ -51,8 +53,8 @@ func (c *Cluster) runAuthChecks(ctx context.Context) {
 		switch {
 		case ctx.Err() != nil:
 			return
-		case err != nil: // it cannot be asked, which reach tells
-		case !c.setCredentialsProblem(checkedRoute, problem): // the credentials are others by now
+		case err != nil: // The check failed; reachability reports that.
+		case !c.setCredentialsProblem(checkedRoute, problem): // The credentials changed during the check.
 		case problem == "":
 			retry.Reset()
 			if lastProblem != "" {
@@ -69,13 +71,14 @@ func (c *Cluster) runAuthChecks(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-checkedRoute.replaced:
-		case <-time.After(c.timing.authCheckDelay): // many requests may be refused at a time
+		case <-time.After(c.timing.authCheckDelay): // Many requests can be rejected at once.
 		}
 	}
 }
 
-// judge notes how the API server refuses a route's credentials; "": it takes them. It returns false, and notes nothing,
-// if the route was replaced: an answer about former credentials says nothing about the present ones.
+// setCredentialsProblem records why the API server rejects the credentials of checkedRoute. An empty problem means that
+// they are accepted. It records nothing and returns false if the route was replaced, because the result does not apply
+// to the current credentials.
 func (c *Cluster) setCredentialsProblem(checkedRoute *route, problem string) bool {
 	c.credentialsMu.Lock()
 	defer c.credentialsMu.Unlock()
@@ -88,7 +91,8 @@ func (c *Cluster) setCredentialsProblem(checkedRoute *route, problem string) boo
 
 var errAccessUnknown = errors.New("access has not been checked for every kind yet")
 
-// refusal says how the API server refuses the present credentials, "" if it takes them. err: it is not known.
+// checkCredentials returns why the API server rejects the current credentials, or "" if it accepts them. It returns an
+// error if the check is inconclusive.
 func (c *Cluster) checkCredentials(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(context.WithValue(ctx, authCheckKey{}, true), checkTimeout)
 	defer cancel()
@@ -96,7 +100,7 @@ func (c *Cluster) checkCredentials(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// Unlike /version it is for authenticated users alone.
+	// Unlike /version, /api requires authentication.
 	switch err := client.RESTClient().Get().AbsPath("/api").Do(ctx).Error(); {
 	case apierrors.IsUnauthorized(err):
 		return c.connection.routes.current.Load().unauthorizedMessage(time.Now()), nil
@@ -106,7 +110,7 @@ func (c *Cluster) checkCredentials(ctx context.Context) (string, error) {
 	return c.checkAllKindsForbidden(ctx)
 }
 
-// unauthorized says that the API server does not know who asks, and what to do.
+// unauthorizedMessage describes a 401 response and how to fix it.
 func (r *route) unauthorizedMessage(now time.Time) string {
 	text := fmt.Sprintf("API server %s rejected the account's credentials (401 Unauthorized)", r.server)
 	if expiry := r.access.Expired(now); expiry != "" {
@@ -118,7 +122,7 @@ func (r *route) unauthorizedMessage(now time.Time) string {
 	return text
 }
 
-// forbidsAll tells that none of the account's kinds may be listed.
+// checkAllKindsForbidden returns a problem message if the account cannot list any of its kinds, and "" otherwise.
 func (c *Cluster) checkAllKindsForbidden(ctx context.Context) (string, error) {
 	client, err := newInventoryClient(ctx, c.connection)
 	if err != nil {
@@ -129,7 +133,7 @@ func (c *Cluster) checkAllKindsForbidden(ctx context.Context) (string, error) {
 		switch err := s.probeList(ctx, client); {
 		case err == nil:
 			return "", nil
-		// the API server does not have it, or it is not wanted
+		// The kind is not served or not configured for caching.
 		case errors.Is(err, errNeverRequested) && s.snapshot().State == "unknown":
 		case !isForbidden(err):
 			return "", errAccessUnknown
@@ -154,15 +158,15 @@ func allForbiddenMessage(server string) string {
 		"restore the account's RBAC permissions"
 }
 
-// fromCredentials is where a problem comes from that the API server has with the credentials, fromAccount one that
-// the agent has with what is to replace them.
+// Keys in factCollector.problems: credentialsProblemKey is for credentials that the API server rejects, and
+// configProblemKey is for a new configuration that the agent cannot use.
 const (
 	credentialsProblemKey = "credentials"
 	configProblemKey      = "account"
 )
 
-// Trouble tells what is wrong with the account itself although it is served: its new configuration or credentials
-// cannot be used. "": nothing is.
+// SetConfigProblem records why the account's new configuration or credentials cannot be used while the account keeps
+// running with the previous ones. An empty text clears the problem.
 func (c *Cluster) SetConfigProblem(text string) {
 	if text != "" {
 		text = "the account keeps its previous settings because the new configuration cannot be used: " + text

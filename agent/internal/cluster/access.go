@@ -24,42 +24,42 @@ import (
 	"k8s.io/client-go/util/connrotation"
 )
 
-// route is one way to an API server, with the credentials of one moment.
+// route is a transport to an API server with one set of credentials.
 type route struct {
 	server string
-	// identity tells the cluster apart.
+	// identity distinguishes this cluster from other clusters.
 	identity []string
-	// namespace is the default one, as kubectl takes it from the kubeconfig's context or from the pod.
+	// namespace is the default namespace, which comes from the kubeconfig context or the pod, as in kubectl.
 	namespace string
-	// access is what it was made of.
+	// access holds the credentials that the route was built from.
 	access        *credentials.Access
 	authTransport http.RoundTripper
-	// base is underneath it.
+	// baseTransport is the transport that authTransport wraps.
 	baseTransport *http.Transport
 	dialer        *connrotation.Dialer
-	// replaced is closed when another route is the present one.
+	// replaced is closed when another route becomes current.
 	replaced chan struct{}
 }
 
-// routes is the present route. Credentials that change become a new one: requests take it from then on, what is under
-// way ends on the one that it began with.
+// routeSet holds an account's current and previous routes. New credentials create a new route, which all later requests
+// use. Requests in flight finish on their original route.
 type routeSet struct {
 	account config.Account
 	noProxy bool
 	current atomic.Pointer[route]
-	// refused is called when the API server does not take the credentials; nil: nobody wants to know.
+	// onUnauthorized is called for every 401 response. It may be nil.
 	onUnauthorized func()
-	// doubted has room for one: somebody is to ask whether the API server takes the credentials.
+	// authCheckRequests signals that the credentials need to be checked. Its capacity is one.
 	authCheckRequests chan struct{}
 	metrics           *metrics
 
 	mu sync.Mutex
-	// former routes may still carry a watch.
+	// previous holds replaced routes, which may still carry watches.
 	previous []*route
 }
 
-// maximumFormer bounds how many former routes are kept open: a watch lives ten minutes at most, and credentials seldom
-// change that often.
+// maxPreviousRoutes limits how many replaced routes stay open. A watch lasts at most ten minutes, and credentials
+// rarely change this often in that time.
 const maxPreviousRoutes = 8
 
 // RoundTrip implements http.RoundTripper.
@@ -77,7 +77,7 @@ func (r *routeSet) RoundTrip(request *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-// CloseIdleConnections implements what http.Client asks of a transport.
+// CloseIdleConnections closes the idle connections of all routes. http.Client calls it on its transport.
 func (r *routeSet) CloseIdleConnections() {
 	r.current.Load().baseTransport.CloseIdleConnections()
 	r.mu.Lock()
@@ -87,7 +87,7 @@ func (r *routeSet) CloseIdleConnections() {
 	}
 }
 
-// close ends all connections.
+// close closes all connections.
 func (r *routeSet) close() {
 	r.CloseIdleConnections()
 	r.current.Load().dialer.CloseAll()
@@ -98,10 +98,10 @@ func (r *routeSet) close() {
 	}
 }
 
-// ErrOtherServer says that credentials are for another API server than before: that is another cluster.
+// ErrDifferentServer means that new credentials are for a different API server, and therefore for a different cluster.
 var ErrDifferentServer = errors.New("the new credentials are for a different API server")
 
-// renew takes other credentials for the same API server.
+// updateCredentials switches to a new route to the same API server.
 func (r *routeSet) updateCredentials(access *credentials.Access) error {
 	next, err := newRoute(r.account, access, r.noProxy)
 	if err != nil {
@@ -124,7 +124,7 @@ func (r *routeSet) updateCredentials(access *credentials.Access) error {
 	return nil
 }
 
-// newRoute makes a route. It does not talk to the API server.
+// newRoute builds a route without contacting the API server.
 func newRoute(account config.Account, access *credentials.Access, noProxy bool) (*route, error) {
 	c := rest.CopyConfig(access.Config)
 	if account.Insecure {
@@ -140,15 +140,15 @@ func newRoute(account config.Account, access *credentials.Access, noProxy bool) 
 		return nil, fmt.Errorf("TLS for API server %s: %w", server, err)
 	}
 	dialer := connrotation.NewDialer((&net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}).DialContext)
-	// A program that renews a client certificate has the connections closed that were made with the former one, if it
-	// knows them.
+	// When an exec plugin rotates the client certificate, client-go closes the connections that use the previous one,
+	// but only those that were opened through its dialer.
 	c.Dial = dialer.DialContext
 	transportConfig, err := c.TransportConfig()
 	if err != nil {
 		return nil, fmt.Errorf("credentials for API server %s: %w", server, err)
 	}
 	base := utilnet.SetTransportDefaults(&http.Transport{
-		Proxy:               c.Proxy, // nil: SetTransportDefaults puts the environment's in
+		Proxy:               c.Proxy, // If nil, SetTransportDefaults uses the environment's proxy.
 		TLSClientConfig:     tlsConfig,
 		TLSHandshakeTimeout: 10 * time.Second,
 		DialContext:         transportConfig.DialHolder.Dial,
@@ -158,7 +158,7 @@ func newRoute(account config.Account, access *credentials.Access, noProxy bool) 
 		HTTP2:               &http.HTTP2Config{MaxReceiveBufferPerStream: streamWindowBytes},
 	})
 	if c.Proxy == nil && (account.NoProxy || noProxy) {
-		base.Proxy = nil // what a kubeconfig names itself is not the environment's
+		base.Proxy = nil // Ignore only the environment's proxy, not a proxy set in the kubeconfig.
 	}
 	authenticated, err := rest.HTTPWrappersForConfig(c, base)
 	if err != nil {
@@ -170,8 +170,8 @@ func newRoute(account config.Account, access *credentials.Access, noProxy bool) 
 		replaced: make(chan struct{})}, nil
 }
 
-// rotated repeats a read whose connection was closed under it: client-go closes them all when a program has renewed the
-// certificate.
+// certRotationTransport retries a GET request once if its connection was closed locally. client-go closes all
+// connections when an exec plugin rotates the client certificate.
 type certRotationTransport struct{ next http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
@@ -183,12 +183,11 @@ func (r certRotationTransport) RoundTrip(request *http.Request) (*http.Response,
 	return response, err
 }
 
-// identify tells clusters apart: by the authorities that may have issued the API server's certificate, else by its
-// address.
+// clusterIdentity identifies a cluster by the public keys of its CAs, or by the server address if no CA is configured.
 func clusterIdentity(c *rest.Config, server string) []string {
 	content := c.CAData
 	if len(content) == 0 && c.CAFile != "" {
-		content, _ = os.ReadFile(c.CAFile) // it was read a moment ago
+		content, _ = os.ReadFile(c.CAFile) // The file was just read successfully.
 	}
 	var list []string
 	for block, rest := pem.Decode(content); block != nil; block, rest = pem.Decode(rest) {
@@ -204,8 +203,9 @@ func clusterIdentity(c *rest.Config, server string) []string {
 	return slices.Compact(list)
 }
 
-// Renew takes other credentials, without an effect on what is under way. ErrOtherServer: they are for another cluster,
-// and nothing was changed. A refusal of the former credentials ends here, and the new ones are tried at once.
+// UpdateCredentials switches to new credentials without affecting requests in flight. It clears the problem of the
+// previous credentials and checks the new ones immediately. If they are for another API server, it changes nothing and
+// returns ErrDifferentServer.
 func (c *Cluster) UpdateCredentials(access *credentials.Access) error {
 	c.credentialsMu.Lock()
 	defer c.credentialsMu.Unlock()
@@ -216,7 +216,7 @@ func (c *Cluster) UpdateCredentials(access *credentials.Access) error {
 	return nil
 }
 
-// load reads a kubeconfig file or the pod's service account once, for a cluster whose Access nobody keeps.
+// loadAccess reads the kubeconfig file or the pod's service account once. It is used when Options.Access is nil.
 func loadAccess(account config.Account) (*credentials.Access, error) {
 	return credentials.Load(context.Background(), credentials.Spec{InCluster: account.ServiceAccount,
 		File: account.KubeconfigFile, Context: account.Context,

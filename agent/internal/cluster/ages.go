@@ -10,16 +10,16 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// ages knows when each Event of a kind is to leave: some API servers keep them for days, and nobody looks at them for
-// so long. A nil one keeps everything.
+// eventExpiry tracks when each cached Event expires. Some API servers keep Events for days, far longer than they are
+// useful. A nil eventExpiry expires nothing.
 type eventExpiry struct {
 	ttl time.Duration
 
 	mu sync.Mutex
-	// until by path; due has each path once, at a time that may have moved on since.
+	// expiresAt maps each path to its expiry time. queue holds each path once, possibly with an earlier, outdated time.
 	expiresAt map[string]time.Time
 	queue     expiryHeap
-	// sooner: the first that is due is another one.
+	// headChanged signals that a different Event expires first.
 	headChanged chan struct{}
 }
 
@@ -30,17 +30,17 @@ func newEventExpiry(t cats.Type, ttl time.Duration) *eventExpiry {
 	return &eventExpiry{ttl: ttl, expiresAt: map[string]time.Time{}, headChanged: make(chan struct{}, 1)}
 }
 
-// eventType is Events, whichever group they are read from.
+// eventType is the type of Events in any API group.
 var eventType = cats.TypeOf("v1", "Event")
 
-// note keeps an Event's time; false: it is too old already.
+// track records an Event's expiry time. It returns false if the Event has already expired.
 func (a *eventExpiry) track(path string, object map[string]any, now time.Time) bool {
 	if a == nil {
 		return true
 	}
 	lastSeen := lastSeenTime(object)
 	if lastSeen.After(now) {
-		lastSeen = now // another clock
+		lastSeen = now // Clock skew.
 	}
 	expiresAt := lastSeen.Add(a.ttl)
 	a.mu.Lock()
@@ -60,7 +60,7 @@ func (a *eventExpiry) track(path string, object map[string]any, now time.Time) b
 	return true
 }
 
-// forget is about an Event that left by itself.
+// untrack stops tracking a removed Event.
 func (a *eventExpiry) untrack(path string) {
 	if a == nil {
 		return
@@ -70,7 +70,7 @@ func (a *eventExpiry) untrack(path string) {
 	delete(a.expiresAt, path)
 }
 
-// over returns the Events whose time has come, and when the next one is due.
+// popExpired removes the expired Events, and returns their paths and the next expiry time.
 func (a *eventExpiry) popExpired(now time.Time) (paths []string, next time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -94,7 +94,7 @@ func (a *eventExpiry) popExpired(now time.Time) (paths []string, next time.Time)
 	return paths, now.Add(a.ttl)
 }
 
-// expire hands on the Events that are to leave, until ctx ends.
+// run calls remove for each Event that expires, until ctx is canceled.
 func (a *eventExpiry) run(ctx context.Context, remove func(path string) error) error {
 	for {
 		paths, next := a.popExpired(time.Now())
@@ -116,7 +116,7 @@ func (a *eventExpiry) run(ctx context.Context, remove func(path string) error) e
 	}
 }
 
-// happened is when an Event was last seen. Which of the times are set depends on who made it.
+// lastSeenTime returns when an Event last occurred. Which timestamps are set depends on the Event's source.
 func lastSeenTime(object map[string]any) time.Time {
 	series, _ := object["series"].(map[string]any)
 	metadata, _ := object["metadata"].(map[string]any)
@@ -146,7 +146,7 @@ type expiryItem struct {
 	path      string
 }
 
-// dueList is a heap, the first due first.
+// expiryHeap is a min-heap ordered by expiry time.
 type expiryHeap []expiryItem
 
 func (d expiryHeap) Len() int           { return len(d) }

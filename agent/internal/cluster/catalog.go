@@ -28,59 +28,60 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// catalog is what discovery said: every kind that a server has. It does not change, so that accounts whose servers have
-// the same kinds share one.
+// catalog is the result of API discovery: every kind that a server has. It is immutable, so that accounts whose servers
+// have the same kinds can share it.
 type catalog struct {
 	groups    []*metav1.APIGroup
 	resources []*metav1.APIResourceList
 	index     map[schema.GroupVersionResource]*metav1.APIResource
 	mapper    meta.RESTMapper
-	// failed are groups whose own server did not answer: what they have is not known, which is not "nothing".
+	// failedGroups holds the API groups whose aggregated server did not respond. Their kinds are unknown, not absent.
 	failedGroups map[string]bool
-	// known are the kinds that were looked up, by how they are called; a nil one is not there. A look-up goes through
-	// all kinds, and every account has all of its own looked up.
+	// mappingCache caches REST mappings by kind name; a nil mapping means that the kind does not exist. A lookup scans
+	// all kinds, and every account looks up all of its kinds.
 	mappingCache sync.Map
-	// defined are the same, by the names of their definitions.
+	// customResourceCache caches custom resource kinds by CRD name.
 	customResourceCache sync.Map
 }
 
-// Shared is what accounts share. It may be used by any number of clusters.
+// Shared holds the state that all accounts share. Any number of clusters may use it.
 type Shared struct {
-	// Listings is told when a listing begins (1) and when it has ended (-1). It may be set before accounts use it.
+	// AddActiveLists is called with 1 when a list starts and with -1 when it ends. It may be set only before any
+	// account uses Shared.
 	AddActiveLists func(delta int)
 
 	mu       sync.Mutex
 	catalogs map[[sha256.Size]byte]weak.Pointer[catalog]
 
-	// servers by URL.
+	// servers is keyed by API server URL.
 	servers map[string]weak.Pointer[serverLimits]
 
 	metrics *metrics
 
-	// lists bounds how many listings run at once, over all accounts.
+	// listSlots is a semaphore that limits concurrent lists across all accounts.
 	listSlots chan struct{}
 }
 
-// server is what the accounts of one API server share, so that it is asked the same whether it has one account or a
-// hundred.
+// serverLimits holds the limiters that all accounts of one API server share, so that the server's load is the same for
+// one account or a hundred.
 type serverLimits struct {
-	// starts limits how often listings start: a hundred accounts with a namespace each are a thousand listings of one
-	// API server.
+	// listLimiter limits how often lists start. A hundred single-namespace accounts cause a thousand lists on one API
+	// server.
 	listLimiter *rate.Limiter
-	// inventory and operations limit the rates of requests.
+	// inventoryLimiter and operationLimiter limit the request rates.
 	inventoryLimiter, operationLimiter *rate.Limiter
-	// requests bounds how many of operations it is asked at one time.
+	// operationGate limits the concurrent requests of operations.
 	operationGate *transport.Gate
 
 	mu sync.Mutex
-	// wants are the accounts' own limits.
+	// accountSettings holds the limits that each account configures.
 	accountSettings map[*Cluster]*linkv1.AccountSettings
 }
 
-// startRate is how many listings a second may start at one API server, startBurst how many at once.
+// listStartRate (per second) and listStartBurst limit how often lists start on one API server.
 const listStartRate, listStartBurst = 20, 40
 
-// server returns what the accounts of an API server share, for as long as one of them keeps it.
+// limitsFor returns the limiters of the API server at url. They live as long as an account references them.
 func (s *Shared) limitsFor(url string) *serverLimits {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,10 +106,10 @@ func (s *Shared) limitsFor(url string) *serverLimits {
 	return created
 }
 
-// concurrentLists bounds memory at start: one listing holds some 200 kB, thousands of accounts start at once.
+// maxConcurrentLists bounds memory at startup, when thousands of accounts start together. One list holds about 200 kB.
 const maxConcurrentLists = 128
 
-// NewShared makes what accounts share.
+// NewShared returns the state to share between accounts.
 func NewShared() *Shared {
 	return &Shared{
 		AddActiveLists: func(int) {},
@@ -119,7 +120,7 @@ func NewShared() *Shared {
 	}
 }
 
-// intern returns the catalog with this content that some account has already, or makes it.
+// internCatalog returns the existing catalog with this content, or creates one.
 func (s *Shared) internCatalog(groups []*metav1.APIGroup, resources []*metav1.APIResourceList,
 	failed map[string]bool) (*catalog, error) {
 	content, err := json.Marshal([]any{groups, resources, slices.Sorted(maps.Keys(failed))})
@@ -152,12 +153,12 @@ func (s *Shared) internCatalog(groups []*metav1.APIGroup, resources []*metav1.AP
 	return created, nil
 }
 
-// expander resolves short names as kubectl does. warn may be nil.
+// shortcutMapper returns a mapper that resolves short names as kubectl does. warn may be nil.
 func (c *catalog) shortcutMapper(warn func(string)) meta.RESTMapper {
 	return restmapper.NewShortcutExpander(c.mapper, cachedDiscovery{catalog: c}, warn)
 }
 
-// resource returns what discovery says of a resource.
+// resource returns the discovery entry for gvr.
 func (c *catalog) resource(gvr schema.GroupVersionResource) (metav1.APIResource, bool) {
 	r, ok := c.index[gvr]
 	if !ok {
@@ -166,13 +167,13 @@ func (c *catalog) resource(gvr schema.GroupVersionResource) (metav1.APIResource,
 	return *r, true
 }
 
-// indexed finds resources by their names.
+// indexResources indexes resources by group, version and name.
 func indexResources(lists []*metav1.APIResourceList) map[schema.GroupVersionResource]*metav1.APIResource {
 	index := map[schema.GroupVersionResource]*metav1.APIResource{}
 	for _, list := range lists {
 		gv, err := schema.ParseGroupVersion(list.GroupVersion)
 		if err != nil {
-			continue // the mapper has none of it either
+			continue // The mapper skips this list too.
 		}
 		for i := range list.APIResources {
 			index[gv.WithResource(list.APIResources[i].Name)] = &list.APIResources[i]
@@ -181,10 +182,10 @@ func indexResources(lists []*metav1.APIResourceList) map[schema.GroupVersionReso
 	return index
 }
 
-// coreVersion has pods and namespaces: without it an account is of no use.
+// coreVersion serves pods and namespaces. An account is unusable without it.
 var coreVersion = schema.GroupVersion{Version: "v1"}
 
-// discover reads discovery once.
+// discover runs API discovery once.
 func discover(ctx context.Context, c *connection, s *Shared) (*catalog, error) {
 	client, err := discovery.NewDiscoveryClientForConfig(c.inventoryConfig(ctx))
 	if err != nil {
@@ -205,8 +206,8 @@ func discover(ctx context.Context, c *connection, s *Shared) (*catalog, error) {
 	return s.internCatalog(groups, sortByPriority(groups, resources), failed)
 }
 
-// byPriority orders resources as their groups and versions are, which is the API server's priority and decides what an
-// ambiguous short name means. client-go returns them in any order.
+// sortByPriority sorts resources in the order of their groups and versions. That order is the API server's priority,
+// which resolves ambiguous short names. client-go returns resources in arbitrary order.
 func sortByPriority(groups []*metav1.APIGroup, resources []*metav1.APIResourceList) []*metav1.APIResourceList {
 	rank := map[string]int{}
 	for _, g := range groups {
@@ -220,28 +221,30 @@ func sortByPriority(groups []*metav1.APIGroup, resources []*metav1.APIResourceLi
 	return resources
 }
 
-// holder keeps an account's present catalog. Reading discovery is limited, because operations with misspelt kinds would
-// otherwise each cost a download: they wait for one that they share. None is turned away, since its kind may be new.
+// catalogCache holds an account's current catalog. Refreshes are rate limited and shared, because otherwise every
+// operation with a misspelled kind would download discovery. Operations wait instead of being rejected, since the kind
+// may be new.
 type catalogCache struct {
 	connection *connection
 	shared     *Shared
-	// reading is held (one token) while discovery is read.
+	// refreshLock is a one-slot semaphore that is held during discovery.
 	refreshLock chan struct{}
-	// missing is held (one token) by the operation that reads, or waits to read, discovery for all that miss a kind.
+	// missLock is a one-slot semaphore. Its holder refreshes the catalog, or waits to do so, on behalf of all
+	// operations with an unknown kind.
 	missLock    chan struct{}
 	missLimiter *rate.Limiter
 
 	mu      sync.Mutex
 	current *catalog
-	// read is when the current catalog was asked for; stale: an event says that it is out of date.
+	// requestedAt is when the current catalog was requested. stale is set when the catalog is known to be outdated.
 	requestedAt time.Time
 	stale       bool
-	// changed is closed and replaced when current is.
+	// changed is closed and replaced whenever current changes.
 	changed chan struct{}
 }
 
 const (
-	// missInterval and missBurst limit how often unknown kinds read discovery again.
+	// missInterval and missBurst limit how often unknown kinds trigger discovery.
 	missInterval = time.Second
 	missBurst    = 10
 )
@@ -257,7 +260,7 @@ func newCatalogCache(c *connection, s *Shared) *catalogCache {
 	}
 }
 
-// get returns the present catalog, and reads it the first time.
+// get returns the current catalog. It runs discovery if the catalog is missing or stale.
 func (h *catalogCache) get(ctx context.Context) (*catalog, error) {
 	h.mu.Lock()
 	current, stale := h.current, h.stale
@@ -268,14 +271,15 @@ func (h *catalogCache) get(ctx context.Context) (*catalog, error) {
 	return h.refresh(ctx, time.Now())
 }
 
-// invalidate makes the next get read discovery again.
+// invalidate makes the next get run discovery again.
 func (h *catalogCache) invalidate() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.stale = true
 }
 
-// afterMiss reads discovery again because a kind is not in c, unless somebody else just did.
+// refreshAfterMiss refreshes the catalog because c lacks a kind, unless another caller just refreshed it. It returns
+// false if the refresh failed.
 func (h *catalogCache) refreshAfterMiss(ctx context.Context, c *catalog) (*catalog, bool) {
 	h.mu.Lock()
 	latest, stale := h.current, h.stale
@@ -303,7 +307,7 @@ func (h *catalogCache) refreshAfterMiss(ctx context.Context, c *catalog) (*catal
 	return fresh, err == nil
 }
 
-// refresh reads discovery, unless that was done after the given time.
+// refresh runs discovery, unless the current catalog was requested after since.
 func (h *catalogCache) refresh(ctx context.Context, since time.Time) (*catalog, error) {
 	select {
 	case h.refreshLock <- struct{}{}:
@@ -336,15 +340,15 @@ func (h *catalogCache) refresh(ctx context.Context, since time.Time) (*catalog, 
 	return fresh, nil
 }
 
-// change returns a channel that is closed when the catalog becomes another one.
+// changeSignal returns a channel that is closed when the catalog changes.
 func (h *catalogCache) changeSignal() <-chan struct{} {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.changed
 }
 
-// view shows a catalog as a discovery client, which is how kubectl's library wants it. client, if any, does what a
-// catalog cannot.
+// cachedDiscovery adapts a catalog to the discovery interface that kubectl's libraries require. The optional client
+// serves the calls that a catalog cannot.
 type cachedDiscovery struct {
 	catalog *catalog
 	client  *discovery.DiscoveryClient

@@ -10,13 +10,14 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// errLate: the watch has not reached in time what the API server had.
+// errWatchBehind means that a watch did not reach the API server's revision in time.
 var errWatchBehind = errors.New("the watch has fallen behind")
 
-// CatchUp returns when the sink has everything that the cluster held of a kind at the given time. A watch does not say
-// how late it is. So the API server is asked for its present revision, and the watch has to reach it. If it does not,
-// the kind is listed again: the watch is very late, or nothing of the kind has changed and it has nothing to tell. A
-// kind that is not watched may be a new one that discovery did not show yet. The error is that of ctx.
+// CatchUp blocks until the sink has every resource of kind t that the cluster held at time since. A watch does not
+// report its lag, so CatchUp reads the API server's current revision and waits for the watch to reach it. On timeout it
+// relists the kind: either the watch is far behind, or the kind has not changed and produces no events. If the kind is
+// not watched, CatchUp first reruns discovery, because the kind may be new. It returns an error only if ctx is
+// canceled.
 func (c *Cluster) CatchUp(ctx context.Context, t cats.Type, since time.Time) error {
 	if !c.isWatched(t) {
 		if err := c.rediscoverKinds(ctx, since); err != nil {
@@ -50,7 +51,7 @@ func (c *Cluster) catchUp(ctx context.Context, s *kindState, since time.Time) er
 	}
 }
 
-// reachRevision waits for the watch, and then for a new listing.
+// waitForRevision waits for the watch to reach revision. On timeout, it requests a relist and waits for that.
 func (c *Cluster) waitForRevision(ctx context.Context, s *kindState, since time.Time, revision string) error {
 	p := &s.progress
 	waitCtx, cancel := context.WithTimeout(ctx, c.timing.catchUpTimeout)
@@ -63,7 +64,7 @@ func (c *Cluster) waitForRevision(ctx context.Context, s *kindState, since time.
 	return p.wait(ctx, func() bool { return p.isListedSince(since) })
 }
 
-// presentRevision asks the API server for the revision that the kind has now. A list tells it without the objects.
+// currentRevision returns the kind's current resource version, which it reads with a minimal metadata-only list.
 func (c *Cluster) currentRevision(ctx context.Context, s *kindState) (string, error) {
 	client, err := newInventoryClient(ctx, c.connection)
 	if err != nil {
@@ -84,14 +85,14 @@ func (c *Cluster) currentRevision(ctx context.Context, s *kindState) (string, er
 	return page.ResourceVersion, err
 }
 
-// watchesKind tells whether a kind is one that the sink was told of.
+// isWatched reports whether t is one of the kinds that were reported to the sink.
 func (c *Cluster) isWatched(t cats.Type) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Contains(c.watchedKinds, t)
 }
 
-// lookAgain returns when the sink was told of all kinds that the API server had at the given time.
+// rediscoverKinds blocks until the sink has been notified of all kinds that the API server had at time since.
 func (c *Cluster) rediscoverKinds(ctx context.Context, since time.Time) error {
 	c.mu.Lock()
 	cachesCRDs := c.crdsLoaded && c.policy.GetAll()

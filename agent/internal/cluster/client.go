@@ -19,16 +19,16 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Client is what one operation needs of a cluster. Everything that it does ends with the operation's context. It is a
-// genericclioptions.RESTClientGetter, which kubectl's library is built on.
+// Client gives one operation access to a cluster. All of its requests are bound to the operation's context. It
+// implements genericclioptions.RESTClientGetter for kubectl's libraries.
 type Client struct {
 	cluster   *Cluster
 	ctx       context.Context
 	transport *transport.Transport
 	apiTime   atomic.Int64
-	// namespace is the default one.
+	// namespace is the default namespace.
 	namespace string
-	// patient: no request has a time limit of its own.
+	// noRequestTimeout disables the per-request timeout.
 	noRequestTimeout bool
 
 	mu           sync.Mutex
@@ -36,7 +36,7 @@ type Client struct {
 	seenWarnings map[string]bool
 }
 
-// Client makes a client for one operation.
+// Client returns a client for one operation.
 func (c *Cluster) Client(ctx context.Context) *Client {
 	client := &Client{cluster: c, ctx: ctx, namespace: c.connection.routes.current.Load().namespace,
 		seenWarnings: map[string]bool{}}
@@ -50,26 +50,25 @@ func (c *Cluster) Client(ctx context.Context) *Client {
 	return client
 }
 
-// BePatient has requests end with the operation alone, whatever the configuration allows each (timeoutSeconds): of a
-// change that is cut off nobody knows whether it took effect, and the logs of a job may take as long as they like.
+// DisableRequestTimeout makes requests ignore the configured timeoutSeconds and end only with the operation. An
+// interrupted change has an unknown outcome, and a job's logs can take any amount of time.
 func (c *Client) DisableRequestTimeout() { c.noRequestTimeout = true }
 
-// Rehearse has the API server do nothing of what it is asked for from now on, but say what it would: all requests that
-// change something are dry runs.
+// EnableDryRun makes all later mutating requests server-side dry runs.
 func (c *Client) EnableDryRun() { c.transport.DryRun = true }
 
-// SpeakFor attributes all later requests to the caller. See transport.Transport.SetCaller.
+// SetCaller attributes all later requests to the caller. See transport.Transport.SetCaller.
 func (c *Client) SetCaller(caller *linkv1.Caller, as config.Impersonation) error {
 	return c.transport.SetCaller(caller, as)
 }
 
-// Server is the API server's URL.
+// Server returns the API server's URL.
 func (c *Client) Server() string { return c.cluster.connection.server }
 
-// Spent is the time until the API server's answers began, summed.
+// APITime returns the total time spent waiting for response headers from the API server.
 func (c *Client) APITime() time.Duration { return time.Duration(c.apiTime.Load()) }
 
-// Warn notes a warning, once.
+// Warn records a warning and ignores duplicates.
 func (c *Client) Warn(text string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -79,22 +78,21 @@ func (c *Client) Warn(text string) {
 	}
 }
 
-// Warnings returns what the API server and kubectl's library warned of, in order.
+// Warnings returns the warnings from the API server and kubectl's libraries, in order.
 func (c *Client) Warnings() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.warnings
 }
 
-// HandleWarningHeader takes a warning of the API server (rest.WarningHandler). 299 is the code for warnings without
-// one.
+// HandleWarningHeader implements rest.WarningHandler. Code 299 is the generic warning code.
 func (c *Client) HandleWarningHeader(code int, _ string, text string) {
 	if code == 299 && text != "" {
 		c.Warn(text)
 	}
 }
 
-// ToRESTConfig returns a configuration of its own, that the caller may change.
+// ToRESTConfig returns a new configuration, which the caller may modify.
 func (c *Client) ToRESTConfig() (*rest.Config, error) {
 	config := c.cluster.connection.restConfig(c.transport)
 	config.WarningHandler = c
@@ -104,7 +102,7 @@ func (c *Client) ToRESTConfig() (*rest.Config, error) {
 	return config, nil
 }
 
-// ToDiscoveryClient shows the account's present kinds.
+// ToDiscoveryClient returns a discovery client backed by the account's current catalog.
 func (c *Client) ToDiscoveryClient() (discovery.CachedDiscoveryInterface, error) {
 	catalog, err := c.cluster.catalogs.get(c.ctx)
 	if err != nil {
@@ -121,23 +119,23 @@ func (c *Client) ToDiscoveryClient() (discovery.CachedDiscoveryInterface, error)
 	return cachedDiscovery{catalog: catalog, client: client}, nil
 }
 
-// ToRESTMapper resolves kinds; a miss reads discovery again.
+// ToRESTMapper returns a mapper that reruns discovery when a kind is not found.
 func (c *Client) ToRESTMapper() (meta.RESTMapper, error) {
 	return refreshingMapper{ctx: c.ctx, catalogs: c.cluster.catalogs, warn: c.Warn}, nil
 }
 
-// Mapping resolves a kind as kubectl's command line does. The error is an *UnknownKindError if the server does not have
-// it.
+// Mapping resolves a kind as the kubectl CLI does. It returns an *UnknownKindError if the server does not have the
+// kind.
 func (c *Client) Mapping(token string) (*meta.RESTMapping, error) {
 	return c.cluster.catalogs.resolve(c.ctx, token, c.Warn)
 }
 
-// Recheck resolves a kind again that the API server turned out not to serve as was says.
+// RefreshMapping resolves a kind again after the API server failed to serve the previous mapping.
 func (c *Client) RefreshMapping(token string, previous *meta.RESTMapping) (*meta.RESTMapping, error) {
 	return c.cluster.catalogs.refreshMapping(c.ctx, token, previous, c.Warn)
 }
 
-// Namespace is the account's default namespace, as it was when the operation began.
+// Namespace returns the account's default namespace as of the start of the operation.
 func (c *Client) Namespace() string { return c.namespace }
 
 // REST returns a client for a group and version that works on unstructured objects.
@@ -169,7 +167,7 @@ func unstructuredClient(config *rest.Config, gv schema.GroupVersion) (*rest.REST
 	return rest.RESTClientFor(config)
 }
 
-// ToRawKubeConfigLoader tells namespace and configuration only.
+// ToRawKubeConfigLoader returns a loader that provides only the namespace and the REST configuration.
 func (c *Client) ToRawKubeConfigLoader() clientcmd.ClientConfig { return clientConfigLoader{c} }
 
 type clientConfigLoader struct{ client *Client }

@@ -14,24 +14,24 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// Options of a cluster.
+// Options configures a Cluster.
 type Options struct {
 	Log *slog.Logger
-	// Access is how to reach the API server; nil: as the account says, read once.
+	// Access holds the API server's address and credentials. If it is nil, they are loaded once from the account's
+	// configuration.
 	Access *credentials.Access
-	// Refused is called when the API server does not take the credentials; it must not block. nil: nobody wants to
-	// know.
+	// OnUnauthorized is called when the API server rejects the credentials. It must not block, and may be nil.
 	OnUnauthorized func()
-	// Recognised is called when Identity says more than before; it must not block. nil: nobody wants to know.
+	// OnIdentified is called when the cluster's UID is added to Identity. It must not block, and may be nil.
 	OnIdentified func()
-	// Replaced is called once when the API server turns out to be another cluster's, or to have an earlier state: the
-	// account needs another Cluster then. It must not block. nil: nobody wants to know.
+	// OnReplaced is called once if the API server turns out to belong to a different cluster, or was restored to an
+	// earlier state. The account then needs a new Cluster. OnReplaced must not block, and may be nil.
 	OnReplaced func()
-	// Shared among all accounts of the process; nil: this account shares with nobody.
+	// Shared is the state shared by all accounts of the process. If it is nil, the account gets its own.
 	Shared *Shared
 	// NoProxy ignores the environment's proxies.
 	NoProxy bool
-	// RequestTimeout bounds each request but watches; 0: none.
+	// RequestTimeout limits each request except watches. Zero means no timeout.
 	RequestTimeout time.Duration
 	UserAgent      string
 }
@@ -47,47 +47,47 @@ type Cluster struct {
 	timing       timing
 	facts        *factCollector
 	reachability reachability
-	// uid is the cluster's; nil: not known.
+	// uid is the cluster's UID, or nil if it is unknown.
 	uid          atomic.Pointer[string]
 	onIdentified func()
-	// other: replaced was called.
+	// wasReplaced is set when onReplaced is called.
 	wasReplaced atomic.Bool
 	onReplaced  func()
-	// lists has room for the listings that may run at once.
+	// listSlots is a semaphore that limits the account's concurrent lists.
 	listSlots chan struct{}
-	// poked: look at the kinds again; pokes limits how often.
+	// rediscoverRequests signals that discovery should run again. rediscoverLimiter limits how often it does.
 	rediscoverRequests chan struct{}
 	rediscoverLimiter  *rate.Limiter
-	// decided: the policy is another one, or rests is.
+	// configChanged signals a change of policy or standby.
 	configChanged chan struct{}
-	// rests: somebody else serves the account, and nothing is watched that can be listed in time.
+	// standby is set while another replica serves the account and the kinds are not watched, because they can be listed
+	// quickly enough on failover.
 	standby atomic.Bool
-	// looked is when discovery was read that the sink was told of.
+	// discoveryProgress records the start time of the last discovery whose result reached the sink.
 	discoveryProgress progress
-	// judging keeps the present route and the problem of its credentials together.
+	// credentialsMu keeps the current route consistent with the recorded credentials problem.
 	credentialsMu sync.Mutex
 
 	mu     sync.Mutex
 	states map[cats.Type]*kindState
-	// policy is what the bridge's configuration says; nil: not known yet.
+	// policy is the bridge's cache policy, or nil until it is received.
 	policy *linkv1.CachePolicy
-	// watched are the kinds that the sink was told of.
+	// watchedKinds holds the kinds that were reported to the sink.
 	watchedKinds []cats.Type
-	// definitions are the names of the custom resource definitions, sorted, once they are known. They may not be
-	// listed: refused.
+	// crdNames holds the sorted CRD names once crdsLoaded is set. crdsForbidden is set if the account cannot list CRDs.
 	crdNames                  []string
 	crdsLoaded, crdsForbidden bool
 }
 
 const (
-	// accountLists is how many listings of an account run at once.
+	// maxListsPerAccount limits an account's concurrent lists.
 	maxListsPerAccount = 2
-	// pokeInterval and pokeBurst limit how often events about definitions read discovery again.
+	// rediscoverEventInterval and rediscoverEventBurst limit how often CRD events trigger discovery.
 	rediscoverEventInterval = 3 * time.Second
 	rediscoverEventBurst    = 5
 )
 
-// New reads the account's credentials. It does not talk to the API server.
+// New loads the account's credentials and returns a Cluster. It does not contact the API server.
 func New(account config.Account, opts Options) (*Cluster, error) {
 	if opts.Log == nil {
 		opts.Log = slog.New(slog.DiscardHandler)
@@ -127,20 +127,20 @@ func New(account config.Account, opts Options) (*Cluster, error) {
 	return c, nil
 }
 
-// Name is the account's name.
+// Name returns the account's name.
 func (c *Cluster) Name() string { return c.account.Name }
 
-// Server is the API server's URL.
+// Server returns the API server's URL.
 func (c *Cluster) Server() string { return c.connection.server }
 
-// Retire is for an account that is served no more, or by another cluster: what it wanted of its API server counts no
-// longer. Operations under way end by themselves.
+// Retire removes the account's limits from its API server and closes idle connections. Call it when the account is
+// removed or moves to another Cluster. Operations in flight run to completion.
 func (c *Cluster) Retire() {
 	c.limits.setAccountLimits(c, nil)
 	c.connection.routes.CloseIdleConnections()
 }
 
-// Close ends its connections, and with them what is still under way.
+// Close closes all connections, which aborts requests in flight.
 func (c *Cluster) Close() {
 	c.Retire()
 	c.connection.close()

@@ -13,18 +13,17 @@ import (
 )
 
 const (
-	// streamWindow bounds what a listing or a watch that is not read holds in memory: while the outboxes are full, all
-	// of them are not. It bounds what one stream can read as well: 2.5 MB a second from an API server that is 50 ms
-	// away, before compression.
+	// streamWindowBytes bounds the memory of a list or watch that is not being read, which applies to all of them while
+	// the outboxes are full. It also bounds a stream's throughput: 2.5 MB/s before compression at 50 ms of latency.
 	streamWindowBytes = 128 << 10
-	// defaultHeaderTimeout bounds how long an inventory request waits for an answer to begin. An API server ends
-	// requests by itself after 60 s.
+	// defaultHeaderTimeout limits how long an inventory request waits for response headers. The API server's own
+	// request timeout is 60s.
 	defaultHeaderTimeout = 75 * time.Second
 )
 
-// connection is how an account reaches its API server.
+// connection holds an account's transport and request settings for its API server.
 type connection struct {
-	// server is the API server's URL, shares what its accounts share.
+	// server is the API server's URL. limits is shared by all accounts of that server.
 	server string
 	limits *serverLimits
 	// routes sends requests with the account's credentials.
@@ -63,16 +62,16 @@ func newConnection(account config.Account, opts Options) (*connection, error) {
 	return c, nil
 }
 
-// close ends all connections.
+// close closes all connections.
 func (c *connection) close() { c.routes.close() }
 
 const (
-	// maximumWhole is enough for the discovery of thousands of kinds.
+	// maxResponseBytes is large enough for a discovery response with thousands of kinds.
 	maxResponseBytes = limits.AnswerBytes
 	stallTimeout     = time.Minute
 )
 
-// forInventory returns a client configuration whose requests end with ctx.
+// inventoryConfig returns a client configuration for inventory requests, which are bound to ctx.
 func (c *connection) inventoryConfig(ctx context.Context) *rest.Config {
 	return c.restConfig(&transport.Transport{
 		Context:       ctx,
@@ -87,7 +86,7 @@ func (c *connection) inventoryConfig(ctx context.Context) *rest.Config {
 func (c *connection) restConfig(next http.RoundTripper) *rest.Config {
 	return &rest.Config{
 		Host: c.server, Transport: next, UserAgent: c.userAgent,
-		QPS:            -1, // the transport limits, so that waiting ends with the context too
+		QPS:            -1, // The transport does the rate limiting, so that waits respect the context.
 		WarningHandler: rest.NoWarnings{},
 	}
 }

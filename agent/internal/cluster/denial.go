@@ -14,27 +14,27 @@ import (
 	"github.com/fairlead/fairlead/internal/backoff"
 )
 
-// forbidden tells that the API server itself refuses. What stands before it, an access proxy or a gateway, answers 403
-// without a Status: then nothing is known of what is asked for.
+// isForbidden reports whether err is a 403 from the API server itself. An access proxy or gateway returns 403 without a
+// Status body, which proves nothing about the requested resource.
 func isForbidden(err error) bool {
 	return apierrors.IsForbidden(err) && !apierrors.IsUnexpectedServerError(err)
 }
 
-// denial is how long something has been forbidden.
+// denial records how long and how often access has been forbidden.
 type denial struct {
 	since time.Time
 	count int
 	err   error
-	// watching is forbidden, listing is not.
+	// watchOnly is set if watch is forbidden but list is allowed.
 	watchOnly bool
 }
 
-// lasts tells whether it is no passing trouble.
+// isPersistent reports whether the denial has lasted too long to be transient.
 func (d *denial) isPersistent(gracePeriod time.Duration) bool {
 	return d != nil && d.count >= 3 && time.Since(d.since) >= gracePeriod
 }
 
-// unwatched says that a namespace ("": all) may be listed and not watched.
+// watchForbiddenError means that a namespace can be listed but not watched. An empty namespace means all namespaces.
 type watchForbiddenError struct {
 	namespace string
 	err       error
@@ -45,7 +45,7 @@ func (u *watchForbiddenError) Error() string {
 }
 func (u *watchForbiddenError) Unwrap() error { return u.err }
 
-// denial returns what is known of a namespace's refusals, counting one more.
+// recordDenial counts a forbidden response for namespace and returns the updated record.
 func (w *kindWatch) recordDenial(namespace string, err error, watchOnly bool) *denial {
 	d := w.denials[namespace]
 	if d == nil {
@@ -57,7 +57,8 @@ func (w *kindWatch) recordDenial(namespace string, err error, watchOnly bool) *d
 	return d
 }
 
-// refuse notes that the kind is forbidden, and drops it when that lasts. It returns the pause before the next try.
+// handleForbidden records that the kind is forbidden, and drops the kind if the denial persists. It returns the delay
+// before the next attempt.
 func (w *kindWatch) handleForbidden(ctx context.Context, err error, watchOnly bool, wait time.Duration) time.Duration {
 	d := w.recordDenial("", err, watchOnly)
 	w.state.setState("forbidden", err)
@@ -74,7 +75,7 @@ func (w *kindWatch) handleForbidden(ctx context.Context, err error, watchOnly bo
 				"error", err)
 		}
 		w.cluster.setCredentialsProblem(currentRoute, allForbiddenMessage(w.cluster.connection.server))
-		clear(w.denials) // kind and namespaces have their time again when the roles are back
+		clear(w.denials) // Restart all grace periods for when the roles are restored.
 		return wait
 	}
 	if !w.dropped {
@@ -88,9 +89,9 @@ func (w *kindWatch) handleForbidden(ctx context.Context, err error, watchOnly bo
 	return w.cluster.timing.denialRetryInterval
 }
 
-// refusedWhole tells that the API server refuses everything of the account that it has shown, this kind included: its
-// roles are being replaced, say, which empties no cluster. Watches that are open go on meanwhile, so their kinds are
-// asked for.
+// isEverythingForbidden reports whether the API server forbids every kind that was live, including this one. That
+// happens while roles are being replaced, for example, and must not empty the cache. Open watches keep running in that
+// state, so the other kinds are probed.
 func (w *kindWatch) isEverythingForbidden(ctx context.Context) bool {
 	if !w.state.wasLive() {
 		return false
@@ -112,8 +113,8 @@ func (w *kindWatch) isEverythingForbidden(ctx context.Context) bool {
 	return others > 0
 }
 
-// mayList asks whether a kind that was shown may be listed now. A refusal holds for a while, because all other kinds
-// ask as well.
+// canList reports whether a kind that was live can still be listed. A failure is cached for denialTTL, because all
+// other kinds run the same probe.
 func (s *kindState) canList(ctx context.Context, client *rest.RESTClient, denialTTL time.Duration) bool {
 	s.mu.Lock()
 	deniedAt := s.listDeniedAt
@@ -132,7 +133,7 @@ func (s *kindState) canList(ctx context.Context, client *rest.RESTClient, denial
 
 var errNeverRequested = errors.New("the kind has not been requested yet")
 
-// ask lists one object of a kind that was asked for before.
+// probeList lists one resource of a kind that was requested before.
 func (s *kindState) probeList(ctx context.Context, client *rest.RESTClient) error {
 	s.mu.Lock()
 	src := s.liveSource
@@ -151,8 +152,8 @@ func (s *kindState) probeList(ctx context.Context, client *rest.RESTClient) erro
 	return err
 }
 
-// barred returns why what may be listed and not watched is still so: listing it whole each time to find out would cost.
-// scope is the namespace, or "" where refusals concern the kind.
+// checkWatchDenial returns the recorded error if namespace persistently cannot be watched and a probe confirms it. This
+// avoids a full list on every attempt. scope is the namespace, or "" if denials are recorded for the whole kind.
 func (w *kindWatch) checkWatchDenial(ctx context.Context, client *rest.RESTClient, scope, namespace string) error {
 	d := w.denials[scope]
 	if d == nil || !d.watchOnly || !d.isPersistent(w.denialGracePeriod) || w.canListAndWatch(ctx, client, namespace) {
@@ -161,14 +162,14 @@ func (w *kindWatch) checkWatchDenial(ctx context.Context, client *rest.RESTClien
 	return d.err
 }
 
-// allowed forgets refusals, those to watch only if watching is what is allowed.
+// clearDenial removes the denial for scope. A watch-only denial is removed only if canWatch is true.
 func (w *kindWatch) clearDenial(scope string, canWatch bool) {
 	if d := w.denials[scope]; d != nil && (canWatch || !d.watchOnly) {
 		delete(w.denials, scope)
 	}
 }
 
-// permitted asks whether a namespace may be listed and watched.
+// canListAndWatch probes whether namespace can be listed and watched.
 func (w *kindWatch) canListAndWatch(ctx context.Context, client *rest.RESTClient, namespace string) bool {
 	src := w.newSource(client, namespace)
 	body, err := src.request(acceptMetadataList).Param("limit", "1").Stream(ctx)
@@ -193,7 +194,8 @@ func (w *kindWatch) deniedNamespaces() []string {
 	return slices.DeleteFunc(names, func(n string) bool { return n == "" })
 }
 
-// probe asks from time to time whether a namespace that was left out is permitted now.
+// pollDeniedNamespaces periodically probes the skipped namespaces, and returns errAccessGranted when one becomes
+// accessible.
 func (w *kindWatch) pollDeniedNamespaces(ctx context.Context, client *rest.RESTClient, listed map[string]string) error {
 	for backoff.Sleep(ctx, w.cluster.timing.denialRetryInterval) == nil {
 		for _, namespace := range w.namespaces {

@@ -17,19 +17,19 @@ import (
 	"k8s.io/client-go/discovery"
 )
 
-// facts collects what is known of a cluster apart from its inventory, and tells the sink when it changed.
+// factCollector collects cluster metadata that is not part of the inventory, and sends changes to the sink.
 type factCollector struct {
 	account string
-	// dirty has room for one: something changed.
+	// dirty signals a change. Its capacity is one.
 	dirty chan struct{}
 
 	mu sync.Mutex
-	// missing are the things that are still being looked for.
+	// pending holds the facts that have not been loaded yet.
 	pending         map[string]bool
 	version         string
 	namespaces      []string
 	customResources []*linkv1.CustomResource
-	// problems by where they come from.
+	// problems is keyed by the source of the problem.
 	problems map[string]string
 }
 
@@ -42,15 +42,15 @@ func newFactCollector(account string) *factCollector {
 	}
 }
 
-// tellable: everything was looked for, or there is a problem to tell. Until then silence is better than a list that is
-// empty because nobody has looked.
+// isReady reports whether all facts are loaded or there is a problem to report. Until then nothing is sent, because a
+// list that has not been loaded would look empty.
 func (f *factCollector) isReady() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return len(f.pending) == 0 || len(f.problems) > 0
 }
 
-// set changes something under the lock.
+// update calls change with the lock held and marks the facts as dirty.
 func (f *factCollector) update(change func()) {
 	f.mu.Lock()
 	change()
@@ -63,7 +63,7 @@ func (f *factCollector) setProblem(key, text string) {
 		if text == "" {
 			delete(f.problems, key)
 		} else {
-			// it may be what a gateway says, and goes into a frame
+			// The text may come from a gateway, and a frame requires valid UTF-8.
 			f.problems[key] = strings.ToValidUTF8(text, "\uFFFD")
 		}
 	})
@@ -78,7 +78,7 @@ func (f *factCollector) snapshot() *linkv1.Facts {
 	}
 }
 
-// joined are all problems but those of one source. The lock is held.
+// joinProblemsLocked joins all problems except the one with excludedKey. The caller must hold f.mu.
 func (f *factCollector) joinProblemsLocked(excludedKey string) string {
 	var problems []string
 	for _, key := range slices.Sorted(maps.Keys(f.problems)) {
@@ -89,15 +89,14 @@ func (f *factCollector) joinProblemsLocked(excludedKey string) string {
 	return strings.Join(problems, "; ")
 }
 
-// told returns the problems of the cluster, without those of the account's own configuration; refused: the credentials
-// are among them.
+// clusterProblem returns all problems except the configuration problem, and whether the credentials are rejected.
 func (f *factCollector) clusterProblem() (problem string, credentialsRejected bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.joinProblemsLocked(configProblemKey), f.problems[credentialsProblemKey] != ""
 }
 
-// run tells the sink what changed, settle after it did so that swarms become one.
+// run sends changed facts to the sink until ctx is canceled. It waits for debounceDelay to coalesce bursts of changes.
 func (f *factCollector) run(ctx context.Context, sink Sink, debounceDelay time.Duration) {
 	var lastSent *linkv1.Facts
 	for {
@@ -116,7 +115,7 @@ func (f *factCollector) run(ctx context.Context, sink Sink, debounceDelay time.D
 	}
 }
 
-// names is a Sink that keeps the names of one kind's objects.
+// nameSink is a Sink that keeps only the resource names of one kind.
 type nameSink struct {
 	onChange func(all []string)
 	onDrop   func(reason string)
@@ -180,10 +179,10 @@ func (n *nameSink) notify() {
 	}
 }
 
-// definitionNames is the state of the watch that reads the names of definitions.
+// crdNamesKey is the key in Cluster.states for the watch of CRD names.
 const crdNamesKey = "customResourceDefinition" + namesKeySuffix
 
-// ofNames sets the state of a watch of names apart from that of the kind.
+// namesKeySuffix distinguishes the state of a names-only watch from the state of the kind's regular watch.
 const namesKeySuffix = " (names)"
 
 var (
@@ -195,8 +194,8 @@ var (
 	}
 )
 
-// customResources turns the names of definitions ("crontabs.stable.example.com") into kinds. missing: some are not
-// served yet.
+// customResources maps CRD names ("crontabs.stable.example.com") to kinds. missing is true if some CRDs are not served
+// yet.
 func (c *catalog) customResources(crdNames []string) (custom []*linkv1.CustomResource, missing bool) {
 	for _, name := range crdNames {
 		if r := c.customResource(name); r != nil {
@@ -211,7 +210,7 @@ func (c *catalog) customResources(crdNames []string) (custom []*linkv1.CustomRes
 	return custom, missing
 }
 
-// customResource is the kind of a definition; nil: it is not served. Nobody changes it.
+// customResource returns the kind of a CRD, or nil if it is not served. The result must not be modified.
 func (c *catalog) customResource(crdName string) *linkv1.CustomResource {
 	if cached, ok := c.customResourceCache.Load(crdName); ok {
 		return cached.(*linkv1.CustomResource)
@@ -244,7 +243,7 @@ func (r *watchManager) updateServerVersion(ctx context.Context) {
 	c.facts.update(func() { c.facts.version = version.GitVersion })
 }
 
-// readDefinitions tells which custom kinds there are; true: some are defined and not served yet.
+// updateCustomResources updates the custom kinds in the facts. It returns true if some CRDs are not served yet.
 func (r *watchManager) updateCustomResources(catalog *catalog) bool {
 	c := r.cluster
 	if c.account.OnlyNamespaced {
@@ -264,7 +263,7 @@ func (r *watchManager) updateCustomResources(catalog *catalog) bool {
 	return missing
 }
 
-// ensureFacts watches namespaces and definitions, as far as the configuration does not say them.
+// ensureFactWatches starts the watches of namespaces and CRDs, unless the account's configuration provides those facts.
 func (r *watchManager) ensureFactWatches(ctx context.Context, catalog *catalog) {
 	c := r.cluster
 	if r.namespaceWatch == nil && len(c.account.Namespaces) == 0 {
@@ -301,7 +300,7 @@ func (r *watchManager) ensureFactWatches(ctx context.Context, catalog *catalog) 
 			},
 		})
 		if r.crdWatch == nil && !catalog.failedGroups[crdResource.Group] {
-			c.facts.update(func() { delete(c.facts.pending, "definitions") }) // an API server without custom resources
+			c.facts.update(func() { delete(c.facts.pending, "definitions") }) // The API server has no CRD support.
 		}
 	}
 }
@@ -319,12 +318,12 @@ func (r *watchManager) watchNames(ctx context.Context, catalog *catalog, resourc
 	t := typeOf(mapping)
 	return r.startWatch(ctx, &kindWatch{
 		cluster: r.cluster, sink: sink, kind: t, mapping: mapping, namespaces: []string{""}, metadataOnly: true,
-		// facts wait for it
+		// Facts wait for this watch.
 		state: r.cluster.stateOf(t + namesKeySuffix), denialGracePeriod: r.cluster.timing.denialGracePeriod / 3,
 	})
 }
 
-// ownFacts are those that the configuration says.
+// initFacts sets the facts that come from the account's configuration, and marks the others as pending.
 func (c *Cluster) initFacts() {
 	c.facts.update(func() {
 		c.facts.namespaces = slices.Sorted(slices.Values(c.account.Namespaces))

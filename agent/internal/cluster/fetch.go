@@ -14,15 +14,15 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// few is up to how many objects are read one by one: a listing of a page costs about as much as that.
+// maxIndividualGets is the most resources that Fetch reads with individual requests. One list page costs about as much.
 const maxIndividualGets = 20
 
-// ErrHidden says that an object is there and the account's filters hide it.
+// ErrExcluded means that a resource exists but the account's filters exclude it.
 var ErrExcluded = errors.New("the resource is excluded from this account")
 
-// Fetch reads objects of a kind again and calls each once for every key: with the object, or with why there is none
-// (apierrors.IsNotFound, ErrHidden, or what the API server said). A few are read one by one, many by a listing. It ends
-// with the first error of each, or when a listing fails.
+// Fetch rereads resources of kind t and calls onResult once per key, with the resource or an error: NotFound,
+// ErrExcluded or another API error. It uses individual requests for a few keys and a list for many. It stops at the
+// first error from onResult, or when a list fails.
 func (c *Cluster) Fetch(ctx context.Context, t cats.Type, keys []cats.Key,
 	onResult func(cats.Key, map[string]any, error) error) error {
 	mapping, err := c.catalogs.resolve(ctx, string(t), nil)
@@ -40,7 +40,7 @@ func (c *Cluster) Fetch(ctx context.Context, t cats.Type, keys []cats.Key,
 	return f.listAndMatch(ctx, keys)
 }
 
-// errAllFound ends a listing of which the rest is not wanted.
+// errAllFound stops a list early once all keys are found.
 var errAllFound = errors.New("all resources were found")
 
 type fetcher struct {
@@ -65,7 +65,7 @@ func (f *fetcher) getEach(ctx context.Context, keys []cats.Key) error {
 	return nil
 }
 
-// hand decodes and filters one answer.
+// handleResponse decodes and filters one response, and passes the result to onResult.
 func (f *fetcher) handleResponse(key cats.Key, raw []byte, err error) error {
 	if err != nil {
 		return f.onResult(key, nil, err)
@@ -87,7 +87,7 @@ func (f *fetcher) listAndMatch(ctx context.Context, keys []cats.Key) error {
 		return err
 	}
 	defer release()
-	// Per namespace: an account that is bound to some may not list all.
+	// List each namespace separately, because a namespace-scoped account may not be allowed to list across namespaces.
 	keysByNamespace := map[string]map[string]cats.Key{}
 	for _, key := range keys {
 		namespace := key.Scope
@@ -118,8 +118,8 @@ func (f *fetcher) listAndMatch(ctx context.Context, keys []cats.Key) error {
 	return nil
 }
 
-// pick hands one object of a listing on if it is wanted, and takes it from those that are. Most may not be: their names
-// are read, no more.
+// handleListItem passes a list item to onResult if it is in keys, and removes it from keys. Most items may not match,
+// so only the name is decoded first.
 func (f *fetcher) handleListItem(keys map[string]cats.Key, raw []byte) error {
 	var partial struct {
 		Metadata struct {

@@ -6,11 +6,11 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/config"
 )
 
-// managedBy is the annotation that Spinnaker puts on everything that it deploys; stock's onlySpinnakerManaged looks at
-// it.
+// applicationAnnotation is set by Spinnaker on everything that it deploys. The built-in provider's onlySpinnakerManaged
+// setting checks it.
 const applicationAnnotation = "moniker.spinnaker.io/application"
 
-// filter decides which objects an account shows.
+// filter selects the resources that an account caches.
 type filter struct {
 	omitNamespaces []string
 	onlyManaged    bool

@@ -10,8 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// CacheBy says what the bridge's configuration wants cached. Until it was called no kind is watched: a kind too many
-// would be written, and swept a moment later. A policy that differs from the one before has every kind listed anew.
+// SetCachePolicy sets the bridge's cache policy. No kind is watched before the first call, because an unwanted kind
+// would be written and then deleted again. A changed policy relists every kind.
 func (c *Cluster) SetCachePolicy(policy *linkv1.CachePolicy) {
 	c.mu.Lock()
 	same := c.policy != nil && proto.Equal(c.policy, policy)
@@ -31,12 +31,13 @@ func (c *Cluster) cachePolicy() *linkv1.CachePolicy {
 	return c.policy
 }
 
-// filter decides which objects the account shows, as account and policy are now.
+// filter returns the resource filter for the account and the current policy.
 func (c *Cluster) filter() filter {
 	return newFilter(c.account, c.cachePolicy().GetOnlySpinnakerManaged())
 }
 
-// maximumOf is how many objects of a kind are cached; 0: all. The account's own word holds.
+// maxEntries returns how many resources of kind t may be cached, or 0 for no limit. The account's setting takes
+// precedence over the bridge's.
 func (c *Cluster) maxEntries(t cats.Type) int {
 	for _, policies := range [][]*linkv1.CachingPolicy{c.account.CachingPolicies,
 		c.cachePolicy().GetCachingPolicies()} {
@@ -49,15 +50,15 @@ func (c *Cluster) maxEntries(t cats.Type) int {
 	return 0
 }
 
-// candidate is a kind that may have to be cached.
+// candidate is a kind that may need to be cached.
 type candidate struct {
 	token string
-	// asked: somebody named it, and is told if the API server does not have it.
+	// explicit is set if the kind was requested by name, so that it is reported if the API server does not serve it.
 	explicit bool
 }
 
-// candidates are the kinds that the policy wants, before the account narrows them. ok is false while it cannot be said
-// yet.
+// candidates returns the kinds that the policy selects, before the account's filters apply. ok is false if they cannot
+// be determined yet.
 func (c *Cluster) candidates(catalog *catalog) (all []candidate, ok bool) {
 	policy := c.cachePolicy()
 	switch {
@@ -77,7 +78,8 @@ func (c *Cluster) candidates(catalog *catalog) (all []candidate, ok bool) {
 	return all, true
 }
 
-// everything is what Clouddriver's cacheAll means: the kinds that it has classes for, and custom resources.
+// cacheAllCandidates returns the kinds that Clouddriver's cacheAll selects: its built-in kinds and all custom
+// resources.
 func (c *Cluster) cacheAllCandidates(catalog *catalog) (all []candidate, ok bool) {
 	for _, t := range cats.NativeTypes() {
 		all = append(all, candidate{string(t), false})
@@ -103,13 +105,14 @@ func (c *Cluster) cacheAllCandidates(catalog *catalog) (all []candidate, ok bool
 	return all, loaded || denied || catalog.isAbsent(crdResource)
 }
 
-// without tells that the API server has no such resource, which is another thing than that its group did not answer.
+// isAbsent reports whether the API server definitely does not serve resource. It returns false if discovery failed for
+// the group.
 func (c *catalog) isAbsent(resource schema.GroupVersionResource) bool {
 	_, err := c.mapper.KindFor(resource)
 	return err != nil && !c.failedGroups[resource.Group]
 }
 
-// narrowing is what leaves kinds out again: omitKinds of policy and account, and the account's kinds.
+// kindFilter excludes kinds according to omitKinds in the policy and the account, and the account's kinds setting.
 type kindFilter struct {
 	kinds, omitted map[cats.Type]bool
 }

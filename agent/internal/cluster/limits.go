@@ -10,21 +10,21 @@ import (
 )
 
 const (
-	// Requests per second, and at once after a pause, that one API server is sent for the inventory of all its
-	// accounts, unless the bridge says otherwise (Limit): each listing is followed by a watch (startRate), pages follow
-	// each other, watches cost one request every few minutes.
+	// inventoryRate (per second) and inventoryBurst are the default limits for the inventory requests of all accounts
+	// on one API server; see SetLimits. Each list (listStartRate) is followed by a watch, pages are sequential, and a
+	// watch costs one request every few minutes.
 	inventoryRate, inventoryBurst = 2 * listStartRate, 2 * listStartBurst
-	// The same for operations. kubectl allows 50 to each of its processes; busy accounts have several operations at
-	// once.
+	// operationRate and operationBurst are the default limits for operations. kubectl allows 50 requests per second per
+	// process, and busy accounts run several operations concurrently.
 	operationRate, operationBurst = 1000, 2000
 )
 
-// Limit bounds what the account asks of its API server, as the bridge's configuration says; what that leaves open is as
-// it was at the start. Nothing that is under way is interrupted.
+// SetLimits applies the bridge's request limits for the account. Unset limits revert to their defaults. Requests in
+// flight are not interrupted.
 func (c *Cluster) SetLimits(s *linkv1.AccountSettings) { c.limits.setAccountLimits(c, s) }
 
-// limit takes what one account wants of the API server; nil: nothing any more. Of the accounts that share it, the
-// strictest holds.
+// setAccountLimits sets one account's limits, or removes them if settings is nil. The strictest limit among the
+// server's accounts applies.
 func (s *serverLimits) setAccountLimits(c *Cluster, settings *linkv1.AccountSettings) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -40,7 +40,7 @@ func (s *serverLimits) setAccountLimits(c *Cluster, settings *linkv1.AccountSett
 		(*linkv1.AccountSettings).GetRequestsAtOnce)))
 }
 
-// strictest is the lowest that accounts want, otherwise if none wants anything.
+// lowestLimit returns the lowest limit that any account sets, or fallback if no account sets one.
 func lowestLimit(fallback uint32, settings map[*Cluster]*linkv1.AccountSettings,
 	getLimit func(*linkv1.AccountSettings) uint32) uint32 {
 	lowest := uint32(0)
@@ -52,8 +52,7 @@ func lowestLimit(fallback uint32, settings map[*Cluster]*linkv1.AccountSettings,
 	return cmp.Or(lowest, fallback)
 }
 
-// setRate gives a limiter the strictest rate and burst; an account that names only its rate wants a burst of the
-// requests of two seconds.
+// setRate applies the lowest rate and burst to l. If an account sets only a rate, its burst is twice that rate.
 func setRate(l *rate.Limiter, fallback uint32, settings map[*Cluster]*linkv1.AccountSettings, perSecond,
 	burst func(*linkv1.AccountSettings) uint32) {
 	l.SetLimit(rate.Limit(lowestLimit(fallback, settings, perSecond)))

@@ -12,12 +12,12 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// maximumKinds bounds the values of the label kind: a cluster may have thousands of definitions. Those that come later
-// count as "other".
+// maxKindLabels limits the cardinality of the kind label, because a cluster can have thousands of CRDs. Further kinds
+// are counted as "other".
 const maxKindLabels = 64
 
-// metrics count what all clusters of an agent do. They are never taken back when an account leaves, as counters must
-// not.
+// metrics holds the counters for all clusters of an agent. They are not reset when an account is removed, because
+// counters must not decrease.
 type metrics struct {
 	requests  *prometheus.CounterVec
 	events    *prometheus.CounterVec
@@ -28,7 +28,7 @@ type metrics struct {
 	kindLabels map[string]bool
 }
 
-// Why a kind has to be listed again.
+// Values of the reason label, which records why a kind was relisted.
 const (
 	reasonCompacted = "compacted"
 	reasonForbidden = "forbidden"
@@ -73,12 +73,12 @@ func newMetrics() *metrics {
 	return m
 }
 
-// Collectors are the metrics of all clusters that share it.
+// Collectors returns the metrics of all clusters that use s.
 func (s *Shared) Collectors() []prometheus.Collector {
 	return []prometheus.Collector{s.metrics.requests, s.metrics.events, s.metrics.watchEnds, s.metrics.skipped}
 }
 
-// of returns the counter of a kind's events.
+// eventCounter returns the watch event counter for kind t.
 func (m *metrics) eventCounter(t cats.Type) prometheus.Counter {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -93,7 +93,7 @@ func (m *metrics) eventCounter(t cats.Type) prometheus.Counter {
 	return m.events.WithLabelValues(kind)
 }
 
-// ended counts why a kind has to be listed again.
+// observeWatchEnd counts a relist by its reason.
 func (m *metrics) observeWatchEnd(live bool, err error) {
 	reason := reasonFailed
 	var watchErr *watchForbiddenError
@@ -112,7 +112,7 @@ func (m *metrics) observeWatchEnd(live bool, err error) {
 	m.watchEnds.WithLabelValues(reason).Inc()
 }
 
-// answered counts a request.
+// observeRequest counts a request by its status class.
 func (m *metrics) observeRequest(response *http.Response, err error) {
 	result := "error"
 	if err == nil {

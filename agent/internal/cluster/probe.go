@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/config"
 )
 
-// Probe tells whether an account's API server answers and takes its credentials.
+// Probe checks that the account's API server responds and accepts the credentials.
 func Probe(ctx context.Context, account config.Account, opts Options) error {
 	c, err := newConnection(account, opts)
 	if err != nil {
@@ -22,7 +22,7 @@ func Probe(ctx context.Context, account config.Account, opts Options) error {
 	if err != nil {
 		return err
 	}
-	// Unlike /version it is for authenticated users alone.
+	// Unlike /version, /api requires authentication.
 	err = client.RESTClient().Get().AbsPath("/api").Do(ctx).Error()
 	if apierrors.IsUnauthorized(err) {
 		return errors.New(c.routes.current.Load().unauthorizedMessage(time.Now()))

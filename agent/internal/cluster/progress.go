@@ -9,18 +9,19 @@ import (
 	"github.com/fairlead/fairlead/internal/wake"
 )
 
-// progress is how far the sink has been told of a kind.
+// progress tracks how up to date the sink is for one kind.
 type progress struct {
 	mu sync.Mutex
-	// asked is when the listing began that is complete; zero: none is, or another one is under way.
+	// listStartedAt is the start time of the last complete list. It is zero if there is none or a new list is in
+	// progress.
 	listStartedAt time.Time
-	// reached are the revisions of the watches that go on from it, by namespace.
+	// revisions holds the resource version that each namespace's watch has reached since that list.
 	revisions map[string]string
-	// dropped: the kind is not followed, and the sink knows.
+	// dropped is set if the kind is not watched and the sink has been notified.
 	dropped bool
-	// moved is closed with the next change; nil: nobody waits for one.
+	// changed is closed on the next update. It is nil if there are no waiters.
 	changed chan struct{}
-	// relist has a token when a new listing is wanted.
+	// relistRequests signals that a new list is needed.
 	relistRequests chan struct{}
 }
 
@@ -34,7 +35,7 @@ func (p *progress) update(change func()) {
 	}
 }
 
-// begin: a listing begins, which answers all wishes for one.
+// beginList records the start of a list, which satisfies any pending relist request.
 func (p *progress) beginList() {
 	p.update(func() { p.listStartedAt, p.revisions, p.dropped = time.Time{}, map[string]string{}, false })
 	select {
@@ -43,29 +44,29 @@ func (p *progress) beginList() {
 	}
 }
 
-// live: the listing that was asked for at that time is complete.
+// markLive records that the list that began at startedAt is complete.
 func (p *progress) markLive(startedAt time.Time) { p.update(func() { p.listStartedAt = startedAt }) }
 
-// move: the sink has everything of a namespace up to a revision.
+// setRevision records that the sink has all changes in namespace up to revision.
 func (p *progress) setRevision(namespace, revision string) {
 	p.update(func() { p.revisions[namespace] = revision })
 }
 
 func (p *progress) markDropped() { p.update(func() { p.listStartedAt, p.dropped = time.Time{}, true }) }
 
-// want asks for a new listing.
+// requestRelist requests a new list without blocking.
 func (p *progress) requestRelist() {
 	wake.Up(p.relistRequests)
 }
 
-// read looks at something under the lock.
+// check evaluates condition with the lock held.
 func (p *progress) check(condition func() bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return condition()
 }
 
-// wait returns when something holds, which is asked under the lock.
+// wait blocks until condition is true or ctx is canceled. It evaluates condition with the lock held.
 func (p *progress) wait(ctx context.Context, condition func() bool) error {
 	for {
 		p.mu.Lock()
@@ -86,19 +87,20 @@ func (p *progress) wait(ctx context.Context, condition func() bool) error {
 	}
 }
 
-// isComplete: the sink has a whole listing, or knows that there is none. The lock is held.
+// isComplete reports whether the sink has a complete list or the kind was dropped. The caller must hold p.mu.
 func (p *progress) isComplete() bool { return p.dropped || !p.listStartedAt.IsZero() }
 
-// isSince: the sink has a listing that was asked for after that time, or knows that there is none. The lock is held.
+// isListedSince reports whether the sink has a complete list that started after since, or the kind was dropped. The
+// caller must hold p.mu.
 func (p *progress) isListedSince(since time.Time) bool {
 	return p.dropped || p.listStartedAt.After(since)
 }
 
-// isAt: every watch has reached the revision. The lock is held.
+// hasReached reports whether every watch has reached revision. The caller must hold p.mu.
 func (p *progress) hasReached(revision string) bool {
 	want, err := strconv.ParseUint(revision, 10, 64)
 	if err != nil || p.listStartedAt.IsZero() {
-		return false // what is no number cannot be compared
+		return false // Non-numeric revisions cannot be compared.
 	}
 	for _, reached := range p.revisions {
 		if current, err := strconv.ParseUint(reached, 10, 64); err != nil || current < want {

@@ -7,16 +7,16 @@ import (
 	"github.com/fairlead/fairlead/internal/wake"
 )
 
-// quota bounds how many objects of a kind are cached (cachingPolicies): the first ones in the order in which an API
-// server lists them, by namespace and name, as in Clouddriver. Which ones these are is kept true by events alone, but
-// for one case: when an object leaves, the one that moves up is not known, and wanting tells to list again. A nil quota
-// lets everything pass.
+// quota limits how many resources of a kind are cached (cachingPolicies). Like Clouddriver, it keeps the first
+// resources in the API server's list order, by namespace and name. Watch events keep that set accurate, with one
+// exception: when a cached resource is removed, its successor is unknown, so refillRequests requests a relist. A nil
+// quota admits everything.
 type quota struct {
 	maxEntries     int
 	refillRequests chan struct{}
 
 	mu sync.Mutex
-	// shown are the paths of those that are cached, sorted. hidden: others were left out.
+	// cachedPaths is sorted. overflowed is set if resources were skipped because of the limit.
 	cachedPaths []string
 	overflowed  bool
 }
@@ -28,7 +28,7 @@ func newQuota(maxEntries int) *quota {
 	return &quota{maxEntries: maxEntries, refillRequests: make(chan struct{}, 1)}
 }
 
-// begin forgets what was shown: a listing begins.
+// reset clears the quota at the start of a list.
 func (q *quota) reset() {
 	if q == nil {
 		return
@@ -42,7 +42,7 @@ func (q *quota) reset() {
 	}
 }
 
-// admit tells whether an object is cached, and which one has to go for it; "": none.
+// admit reports whether the resource at path is cached, and returns the path that it evicts, if any.
 func (q *quota) admit(path string) (admitted bool, evicted string) {
 	if q == nil {
 		return true, ""
@@ -66,7 +66,7 @@ func (q *quota) admit(path string) (admitted bool, evicted string) {
 	return true, evicted
 }
 
-// leave takes an object out.
+// remove frees the slot of path, and requests a refill if resources were skipped.
 func (q *quota) remove(path string) {
 	if q == nil {
 		return

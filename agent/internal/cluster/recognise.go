@@ -11,23 +11,23 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// Addresses change and authorities are renewed, and clusters of one owner often share them. The namespace kube-system
-// is made with the cluster, and cannot be deleted: its UID tells clusters apart as long as they live.
+// identityNamespace is the namespace whose UID identifies a cluster. Addresses change, CAs are rotated, and clusters
+// often share a CA, but kube-system is created with the cluster and cannot be deleted.
 const identityNamespace = "kube-system"
 
-// recogniseTime bounds a look at who the cluster is.
+// checkTimeout limits an identity check or an auth check.
 const checkTimeout = 10 * time.Second
 
-// seen is what tells a cluster from another one, and from itself at an earlier time.
+// clusterID distinguishes a cluster from other clusters and from its own earlier states.
 type clusterID struct {
 	uid string
-	// revision is that of its whole state; 0: not known.
+	// revision is the cluster-wide resource version, or 0 if it is unknown.
 	revision uint64
 }
 
-// recognise learns who the cluster is. It is asked again and again: a cluster that was built anew behind the same
-// address, or whose etcd was set back, says nothing to watches that go on from a state that it has not reached yet. An
-// account that may not read the namespace does without.
+// checkIdentity reads the cluster's UID and revision, and detects a replaced cluster. It runs periodically: if a
+// cluster is rebuilt at the same address or its etcd is restored, watches that resume from a future revision stay
+// silent. The check is skipped if the account cannot read the namespace.
 func (r *watchManager) checkIdentity(ctx context.Context) {
 	c := r.cluster
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
@@ -62,7 +62,8 @@ func (r *watchManager) checkIdentity(ctx context.Context) {
 	}
 }
 
-// lookAt asks for the namespace by a list, whose revision is that of the whole cluster; who may not list gets it alone.
+// readClusterID reads the namespace with a list, whose resource version is cluster-wide. If list is forbidden, it falls
+// back to a get and returns only the UID.
 func readClusterID(ctx context.Context, client rest.Interface) (clusterID, error) {
 	type namespace struct{ Metadata struct{ UID string } }
 	content, err := client.Get().AbsPath("/api/v1/namespaces").Param("fieldSelector",
@@ -84,11 +85,11 @@ func readClusterID(ctx context.Context, client rest.Interface) (clusterID, error
 	if err != nil || len(list.Items) != 1 {
 		return clusterID{}, err
 	}
-	revision, _ := strconv.ParseUint(list.Metadata.ResourceVersion, 10, 64) // one that is no number cannot be compared
+	revision, _ := strconv.ParseUint(list.Metadata.ResourceVersion, 10, 64) // A non-numeric revision counts as unknown.
 	return clusterID{uid: list.Items[0].Metadata.UID, revision: revision}, nil
 }
 
-// Identity tells the account's cluster apart from others (linkv1.Account.cluster).
+// Identity returns the values that identify the account's cluster (linkv1.Account.cluster).
 func (c *Cluster) Identity() []string {
 	identity := c.connection.routes.current.Load().identity
 	if uid := c.uid.Load(); uid != nil {
@@ -97,8 +98,8 @@ func (c *Cluster) Identity() []string {
 	return identity
 }
 
-// Continues takes over what is known of the cluster of a former one; false: that has another API server, or was another
-// cluster.
+// InheritIdentity copies the cluster UID from previous. It returns false if previous has a different API server or its
+// cluster was replaced.
 func (c *Cluster) InheritIdentity(previous *Cluster) bool {
 	if c.Server() != previous.Server() || previous.wasReplaced.Load() {
 		return false

@@ -22,34 +22,35 @@ import (
 )
 
 const (
-	// pageSize is the API server's usual one; a page is read object by object.
+	// pageSize is the usual Kubernetes page size. A page is decoded one resource at a time.
 	pageSize = 500
-	// watchAtLeast is how long a watch runs before the API server ends it; up to twice that, so that they do not all
-	// end together.
+	// minWatchTimeout is the shortest watch timeout. The actual timeout is random and up to twice as long, so that
+	// watches do not all end together.
 	minWatchTimeout = 5 * time.Minute
-	// watchGrace is how much longer a watch may run than it was asked to before the connection counts as dead.
+	// watchGracePeriod is how long a watch may outlive its timeout before the connection counts as dead.
 	watchGracePeriod = time.Minute
 )
 
-// The partial objects that namespaces and definitions are read as: their names are all that is wanted.
+// Accept headers that request only metadata. Namespaces and CRDs are read this way, because only their names are
+// needed.
 const (
 	acceptMetadataList  = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
 	acceptMetadataWatch = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
 )
 
-// errExpired: the API server does not have the history any more that a watch asks for.
+// errVersionExpired means that the API server has compacted the requested resource version.
 var errVersionExpired = errors.New("the resource version has expired on the API server")
 
-// source is one kind in one namespace, or in all.
+// source lists and watches one kind in one namespace, or in all namespaces.
 type source struct {
 	client    *rest.RESTClient
 	mapping   *meta.RESTMapping
 	namespace string
-	// metadataOnly asks for names and annotations only.
+	// metadataOnly requests only the metadata of each resource.
 	metadataOnly bool
 }
 
-// requests makes the client for listing and watching.
+// newInventoryClient returns the client for lists and watches.
 func newInventoryClient(ctx context.Context, c *connection) (*rest.RESTClient, error) {
 	config := c.inventoryConfig(ctx)
 	config.NegotiatedSerializer = scheme.Codecs.WithoutConversion()
@@ -74,8 +75,8 @@ func (s *source) request(accept string) *rest.Request {
 	return request
 }
 
-// list reads a whole kind, page by page. It returns the state that a watch can go on from. began is called when the API
-// server has accepted.
+// list reads all resources page by page, and returns the resource version to watch from. It calls onStart when the API
+// server accepts the first request.
 func (s *source) list(ctx context.Context, onStart func(), onItem func(raw []byte) error) (resourceVersion string,
 	count int, err error) {
 	continueToken := ""
@@ -86,8 +87,8 @@ func (s *source) list(ctx context.Context, onStart func(), onItem func(raw []byt
 		}
 		body, err := request.Stream(ctx)
 		if continueToken != "" && isVersionExpired(err) {
-			// It took so long that the API server has forgotten the state that the listing is of. What was read stays
-			// in the sink's records, so that the next listing is quicker.
+			// The list took so long that its continue token expired. The sink keeps its records of the resources read
+			// so far, so the next list is faster.
 			return "", count, errVersionExpired
 		}
 		if err != nil {
@@ -116,15 +117,17 @@ func readAndClose(body io.ReadCloser, onItem func(raw []byte) error) (kubejson.P
 	return kubejson.ReadList(body, onItem)
 }
 
-// watched is an event for whoever follows a source. raw is good until the next one.
+// watchEvent is an event from a source. raw is valid only until the next event.
 type watchEvent struct {
 	deleted bool
 	raw     []byte
 }
 
-// watch follows a source from a state until the watch ends, and returns the state then. nil: the API server ended it in
-// the ordinary way. started is called when the API server has accepted, moved when it has told a state, with an event
-// or without. each returns the state after its event; nothing is read while it runs.
+// watch streams events from resourceVersion until the watch ends, and returns the last resource version. The error is
+// nil if the API server ended the watch normally.
+//
+// It calls onStart when the API server accepts the request, and onProgress for each new resource version, including
+// bookmarks. onEvent returns the resource version of its event. The stream is not read while onEvent runs.
 func (s *source) watch(ctx context.Context, resourceVersion string, onStart func(), onProgress func(revision string),
 	onEvent func(watchEvent) (string, error)) (string, error) {
 	timeout := minWatchTimeout + rand.N(minWatchTimeout)

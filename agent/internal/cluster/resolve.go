@@ -8,13 +8,13 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// UnknownKindError says that a server has no such kind.
+// UnknownKindError means that the API server does not have a kind.
 type UnknownKindError struct {
-	// Token as it was typed.
+	// Token is the kind as the user typed it.
 	Token string
 }
 
-// Error is kubectl's text, without "error: ".
+// Error returns kubectl's message without the "error: " prefix.
 func (e *UnknownKindError) Error() string {
 	resource := schema.ParseGroupResource(e.Token)
 	if resource.Group != "" {
@@ -23,8 +23,9 @@ func (e *UnknownKindError) Error() string {
 	return fmt.Sprintf("the server doesn't have a resource type %q", resource.Resource)
 }
 
-// find resolves a kind as kubectl's command line does: plural, singular or short name or kind, in any case, alone, with
-// its group ("deployments.apps") or with version and group ("deployments.v1.apps"). nil: there is none.
+// findMapping resolves a kind as the kubectl CLI does. token is a plural, singular or short name, or a kind, in any
+// letter case. It may include a group ("deployments.apps") or a version and group ("deployments.v1.apps"). findMapping
+// returns nil if nothing matches.
 func (c *catalog) findMapping(token string, warn func(string)) (*meta.RESTMapping, error) {
 	mapper := c.shortcutMapper(warn)
 	versioned, plain := schema.ParseResourceArg(token)
@@ -51,7 +52,8 @@ func (c *catalog) findMapping(token string, warn func(string)) (*meta.RESTMappin
 	return m, err
 }
 
-// named is find for kinds that a configuration or the server itself names, not whoever types a command.
+// cachedMapping is findMapping with a cache. It is for kinds from the configuration or the API server, not for user
+// input.
 func (c *catalog) cachedMapping(token string) (*meta.RESTMapping, error) {
 	if m, ok := c.mappingCache.Load(token); ok {
 		return m.(*meta.RESTMapping), nil
@@ -63,8 +65,8 @@ func (c *catalog) cachedMapping(token string) (*meta.RESTMapping, error) {
 	return m, err
 }
 
-// resolve finds a kind; when it is not there, discovery is read again once. The error is an *UnknownKindError if the
-// server does not have it.
+// resolve looks up a kind, and reruns discovery once if it is not found. It returns an *UnknownKindError if the server
+// does not have the kind.
 func (h *catalogCache) resolve(ctx context.Context, token string, warn func(string)) (*meta.RESTMapping, error) {
 	c, err := h.get(ctx)
 	if err != nil {
@@ -83,8 +85,8 @@ func (h *catalogCache) resolve(ctx context.Context, token string, warn func(stri
 	return m, err
 }
 
-// recheck resolves a kind that the server did not serve as was says: its definition may be gone by now, or have another
-// version.
+// refreshMapping resolves a kind again after the server failed to serve the previous mapping. The CRD may have been
+// deleted or may have a different version.
 func (h *catalogCache) refreshMapping(ctx context.Context, token string, previous *meta.RESTMapping,
 	warn func(string)) (*meta.RESTMapping, error) {
 	c, err := h.get(ctx)
@@ -105,7 +107,7 @@ func (h *catalogCache) refreshMapping(ctx context.Context, token string, previou
 	return m, err
 }
 
-// mapper shows a holder as a RESTMapper that reads discovery again on a miss.
+// refreshingMapper adapts a catalogCache to meta.RESTMapper. It reruns discovery when a kind is not found.
 type refreshingMapper struct {
 	ctx      context.Context
 	catalogs *catalogCache

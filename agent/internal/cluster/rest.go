@@ -10,21 +10,21 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// Rest ends the watches of all kinds, until it is called with false: then they are listed anew. The sink is told that
-// the listings have begun meanwhile. What feeds facts goes on.
+// SetStandby(true) stops the watches of all kinds and calls Begin on the sink for each kind. SetStandby(false) relists
+// them. The watches that provide facts keep running.
 func (c *Cluster) SetStandby(standby bool) {
 	if c.standby.Swap(standby) != standby {
 		wake.Up(c.configChanged)
 	}
 }
 
-// Listing is how long the API server took for the last listings of all kinds, one after the other. known: there is one
-// of each kind that can be listed.
+// ListDuration returns the total time that the API server took for the last list of each kind. known is false until
+// every listable kind has been listed.
 func (c *Cluster) ListDuration() (total time.Duration, known bool) {
 	c.mu.Lock()
 	discovered := c.watchedKinds != nil
 	c.mu.Unlock()
-	if !discovered { // discovery has not been read yet, say
+	if !discovered { // For example, discovery has not run yet.
 		return 0, false
 	}
 	for _, s := range c.allStates() {
@@ -41,8 +41,8 @@ func (c *Cluster) ListDuration() (total time.Duration, known bool) {
 	return total, true
 }
 
-// restKinds ends the watches of kinds, and begins none. One of which something is forbidden goes on: it would take its
-// time again to believe that.
+// suspendKinds stops the watches of kinds and starts none. A kind with a denial keeps running, because a restart would
+// also restart its grace period.
 func (r *watchManager) suspendKinds(kinds map[cats.Type]*meta.RESTMapping) {
 	var wg sync.WaitGroup
 	for t, m := range kinds {

@@ -17,8 +17,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 )
 
-// Run hands what is in the cluster to the sink until ctx ends. It returns when everything that it started has ended;
-// the error is nil then.
+// Run sends the cluster's resources to sink until ctx is canceled. It returns nil after all of its goroutines have
+// exited.
 func (c *Cluster) Run(ctx context.Context, sink Sink) error {
 	defer c.connection.routes.CloseIdleConnections()
 	g, ctx := errgroup.WithContext(ctx)
@@ -33,25 +33,26 @@ func (c *Cluster) Run(ctx context.Context, sink Sink) error {
 	return g.Wait()
 }
 
-// running decides which kinds are watched. It belongs to one goroutine.
+// watchManager decides which kinds are watched. It is owned by one goroutine.
 type watchManager struct {
 	cluster *Cluster
 	sink    Sink
 	kinds   map[cats.Type]*watchHandle
-	// dropped: why a kind is not watched, as the sink was told; told: the kinds that it was told are.
+	// dropReasons and reportedKinds hold what was last sent to the sink: why a kind is not watched, and which kinds are
+	// watched.
 	dropReasons   map[cats.Type]string
 	reportedKinds []cats.Type
-	// revision of the cluster's state when it was recognised last.
+	// revision is the cluster-wide resource version at the last identity check.
 	revision uint64
-	// policy that the kinds are watched by.
+	// policy is the cache policy that the current watches use.
 	policy *linkv1.CachePolicy
-	// namespaces and definitions feed facts.
+	// namespaceWatch and crdWatch provide facts.
 	namespaceWatch, crdWatch *watchHandle
 }
 
 type watchHandle struct {
 	mapping *meta.RESTMapping
-	// rests: it is wanted, and not watched for now.
+	// suspended is set if the kind is configured but not watched because of standby.
 	suspended bool
 	cancel    context.CancelFunc
 	done      chan struct{}
@@ -62,7 +63,7 @@ func (r *watchHandle) stop() {
 	<-r.done
 }
 
-// loop reads discovery, starts and stops watches accordingly, and waits for a reason to do so again.
+// loop runs discovery, starts and stops watches to match, and repeats whenever something changes.
 func (r *watchManager) loop(ctx context.Context) {
 	defer r.stopAll()
 	c := r.cluster
@@ -83,7 +84,7 @@ func (r *watchManager) loop(ctx context.Context) {
 			case <-ctx.Done():
 				return
 			case <-time.After(wait):
-			case <-c.configChanged: // somebody may wait for the end of a rest
+			case <-c.configChanged: // A caller may be waiting for standby to end.
 			}
 			continue
 		}
@@ -105,7 +106,7 @@ func (r *watchManager) loop(ctx context.Context) {
 	}
 }
 
-// wait returns when there is a reason to look at the kinds again; false: ctx ended.
+// waitForChange blocks until the kinds need to be reconciled again. It returns false if ctx is canceled.
 func (r *watchManager) waitForChange(ctx context.Context, changed <-chan struct{}, delay time.Duration) bool {
 	c := r.cluster
 	timer, identityTicker := time.NewTimer(delay), time.NewTicker(c.timing.identityCheckInterval)
@@ -125,7 +126,7 @@ func (r *watchManager) waitForChange(ctx context.Context, changed <-chan struct{
 			c.catalogs.invalidate()
 			return true
 		case <-c.rediscoverRequests:
-			// Definitions come in swarms, and are served a moment after they were made.
+			// CRDs arrive in bursts, and are served only shortly after they are created.
 			if backoff.Sleep(ctx, c.timing.debounceDelay) != nil || c.rediscoverLimiter.Wait(ctx) != nil {
 				return false
 			}
@@ -135,13 +136,13 @@ func (r *watchManager) waitForChange(ctx context.Context, changed <-chan struct{
 	}
 }
 
-// kindsChanged says that the API server may have other kinds than before.
+// requestRediscovery signals that the API server's kinds may have changed.
 func (c *Cluster) requestRediscovery() {
 	wake.Up(c.rediscoverRequests)
 }
 
-// reconcile starts what is wanted and there, and stops what is not there any more. The sink is told the kinds before
-// any of them begins.
+// reconcile starts watches for the configured kinds that the API server serves, and stops the others. It reports the
+// kinds to the sink before any of them begins.
 func (r *watchManager) reconcile(ctx context.Context, catalog *catalog) {
 	r.ensureFactWatches(ctx, catalog)
 	candidates, ok := r.cluster.candidates(catalog)
@@ -150,7 +151,7 @@ func (r *watchManager) reconcile(ctx context.Context, catalog *catalog) {
 	}
 	p := r.planWatches(catalog, candidates)
 	if policy := r.cluster.cachePolicy(); policy != r.policy {
-		r.stopKinds() // filters and bounds are others now
+		r.stopKinds() // Filters and quotas may have changed.
 		r.policy = policy
 		r.logUncachedKinds(catalog, p)
 	}
@@ -159,7 +160,7 @@ func (r *watchManager) reconcile(ctx context.Context, catalog *catalog) {
 	}
 	for t, m := range p.watch {
 		if k, ok := r.kinds[t]; ok && k.mapping.Resource != m.Resource {
-			k.stop() // another version is preferred now
+			k.stop() // The preferred version has changed.
 			delete(r.kinds, t)
 		}
 	}
@@ -197,7 +198,7 @@ func (r *watchManager) reconcile(ctx context.Context, catalog *catalog) {
 	}
 }
 
-// reportUncached says which kinds the account names in vain.
+// logUncachedKinds logs the kinds that the account includes but the cache policy does not.
 func (r *watchManager) logUncachedKinds(catalog *catalog, p watchPlan) {
 	for _, token := range r.cluster.account.Kinds {
 		t := r.typeOf(catalog, token)
@@ -208,12 +209,12 @@ func (r *watchManager) logUncachedKinds(catalog *catalog, p watchPlan) {
 	}
 }
 
-// plan is what discovery makes of the kinds that are wanted.
+// watchPlan classifies the configured kinds according to discovery.
 type watchPlan struct {
 	watch map[cats.Type]*meta.RESTMapping
-	// drop: why a kind cannot be watched.
+	// drop maps each kind that cannot be watched to the reason.
 	drop map[cats.Type]string
-	// unknown kinds belong to a group whose server did not answer: they may be there.
+	// unknown holds kinds that may exist, but whose API group failed discovery.
 	unknown []cats.Type
 }
 
@@ -258,8 +259,8 @@ func (r *watchManager) planWatches(catalog *catalog, candidates []candidate) wat
 	return p
 }
 
-// mayHave tells that a kind which discovery does not show may be there all the same, because its group did not answer.
-// Native kinds have names without a group, so it may be any native one.
+// isPossiblyServed reports whether a kind that is missing from the catalog may still exist, because discovery failed
+// for its group. Built-in types have no group in their name, so any failed built-in group counts.
 func (c *catalog) isPossiblyServed(t cats.Type) bool {
 	if group := groupOf(t); group != "" {
 		return c.failedGroups[group]
@@ -284,7 +285,7 @@ func (r *watchManager) unwatchableReason(catalog *catalog, m *meta.RESTMapping) 
 	return catalog.unwatchableReason(m)
 }
 
-// drop ends a kind's watch, if there is one, and says so once.
+// dropKind stops the kind's watch, if any, and notifies the sink once per reason.
 func (r *watchManager) dropKind(t cats.Type, reason string) {
 	if k, ok := r.kinds[t]; ok {
 		k.stop()
@@ -299,7 +300,7 @@ func (r *watchManager) dropKind(t cats.Type, reason string) {
 	r.sink.Drop(t, reason)
 }
 
-// typeOf is the type of a token, resolved if the API server has it.
+// typeOf returns the type of token, resolved through the catalog if the API server has the kind.
 func (r *watchManager) typeOf(catalog *catalog, token string) cats.Type {
 	if m, err := catalog.cachedMapping(token); err == nil && m != nil {
 		return typeOf(m)
@@ -324,7 +325,7 @@ func (r *watchManager) startWatch(ctx context.Context, w *kindWatch) *watchHandl
 	return k
 }
 
-// stopKinds ends all watches but those that feed facts.
+// stopKinds stops all watches except those that provide facts.
 func (r *watchManager) stopKinds() {
 	var wg sync.WaitGroup
 	for _, k := range r.kinds {
@@ -345,7 +346,7 @@ func (r *watchManager) stopAll() {
 	wg.Wait()
 }
 
-// stateOf returns the status of a kind, made at first use.
+// stateOf returns the state of kind t, and creates it on first use.
 func (c *Cluster) stateOf(t cats.Type) *kindState {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -357,9 +358,9 @@ func (c *Cluster) stateOf(t cats.Type) *kindState {
 	return s
 }
 
-// takeTurn waits for a listing's turn: two at a time for one account, so many a second for one API server, however many
-// accounts it has, and a bounded number for all. Waiting for the latter ends after a while, because accounts whose
-// servers are slow must not stop the others.
+// acquireListSlot blocks until a list may start. Three limits apply: concurrent lists per account, the start rate per
+// API server, and concurrent lists across all accounts. The wait for the last limit times out, so that slow API servers
+// cannot block other accounts.
 func (c *Cluster) acquireListSlot(ctx context.Context) (release func(), err error) {
 	select {
 	case c.listSlots <- struct{}{}:

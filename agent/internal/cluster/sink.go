@@ -7,32 +7,32 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Sink takes what is in a cluster. Several goroutines call it, about different kinds at the same time. Calls about one
-// kind are in order, except that objects of different namespaces may come at the same time when the account is bound to
-// namespaces.
+// Sink receives a cluster's resources. It is called concurrently for different kinds. Calls for one kind are ordered,
+// except that resources in different namespaces may arrive concurrently if the account is restricted to namespaces.
 type Sink interface {
-	// Watches tells the complete list of kinds that will be listed and watched, each time that discovery has changed
-	// it, and before the first Begin. Rows of other kinds leave Clouddriver's tables: it is never called with what
-	// discovery could not read.
+	// Watches receives the complete list of kinds to be listed and watched. It is called before the first Begin and
+	// whenever discovery changes the list. Rows of other kinds are deleted from Clouddriver's tables, so the list is
+	// never based on a failed discovery.
 	Watches(types []cats.Type)
-	// Begin: a listing of the kind starts. What is not Put between Begin and Live is not there any more. A Begin may
-	// follow a Begin: the listing starts anew.
+	// Begin starts a list of kind t. A resource that is not passed to Put between Begin and Live has been deleted. A
+	// second Begin restarts the list.
 	Begin(t cats.Type)
-	// Put blocks while there is no room. The object is the sink's until it returns; strings that it holds may be kept.
+	// Put adds or updates a resource, and blocks while the sink is full. The sink owns obj only until Put returns, but
+	// may retain its strings.
 	Put(ctx context.Context, obj map[string]any) error
-	// Delete blocks while there is no room. The key need not be known.
+	// Delete removes a resource, and blocks while the sink is full. The key may be unknown.
 	Delete(ctx context.Context, key cats.Key) error
-	// Live: the listing is complete and the watch runs.
+	// Live signals that the list is complete and the watch is running.
 	Live(t cats.Type)
-	// Drop: the kind is not watched any more; reason is for a person.
+	// Drop signals that the kind is no longer watched. reason is shown to users.
 	Drop(t cats.Type, reason string)
-	// Facts replaces what was known of the cluster.
+	// Facts replaces the cluster's previous facts.
 	Facts(*linkv1.Facts)
 }
 
-// BoundedSink is a Sink that can tell beforehand that Put would block.
+// BoundedSink is a Sink that lets callers wait for capacity before they call Put.
 type BoundedSink interface {
 	Sink
-	// AwaitRoom blocks while there is no room. It reserves none: Put may block all the same.
+	// WaitForCapacity blocks while the sink is full. It reserves nothing, so Put may still block.
 	WaitForCapacity(ctx context.Context) error
 }

@@ -12,17 +12,18 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// Status is what a person may know of an account.
+// Status is the user-visible state of an account.
 type Status struct {
 	Account string
 	Server  string
-	// Version of the API server, "" when it was never reached.
+	// Version is the API server's version, or "" if the server was never reached.
 	Version string
-	// Problem in words for a person, "" when the account works. What was told by Trouble is not in it.
+	// Problem is a message for users, or "" if the account is healthy. It excludes the problem passed to
+	// SetConfigProblem.
 	Problem string
-	// Refused: the API server refuses the credentials, which is a part of Problem.
+	// Refused is set if the API server rejects the credentials. Problem has the details.
 	Refused bool
-	// Reached is when the API server last answered.
+	// Reached is the time of the API server's last response.
 	Reached time.Time
 	Kinds   []KindStatus
 }
@@ -30,34 +31,37 @@ type Status struct {
 // KindStatus is the state of one kind's watch.
 type KindStatus struct {
 	Kind cats.Type
-	// State is listing, live, waiting (to try again), resting, forbidden, gone, or unknown (to the API server).
+	// State is listing, live, waiting (for a retry), resting (standby), forbidden, gone, or unknown (to the API
+	// server).
 	State string
 	Since time.Time
-	// Listed is how many objects the last complete listing had.
+	// Listed is the number of resources in the last complete list.
 	Listed int
-	// Relists counts listings after the first one, Resumes watches that went on where the one before ended.
+	// Relists counts the lists after the first. Resumes counts the watches that continued from the previous resource
+	// version.
 	Relists, Resumes int
-	// Skipped counts objects that could not be read.
+	// Skipped counts the resources that could not be decoded.
 	Skipped int
-	// Error is the last failure, "" while the kind is live.
+	// Error is the last failure, or "" while the kind is live.
 	Error string
-	// DeniedNamespaces are left out of the kind, because they are forbidden.
+	// DeniedNamespaces lists the namespaces that are skipped because access is forbidden.
 	DeniedNamespaces []string
 }
 
-// kindState collects the status of a kind.
+// kindState tracks the status of one kind.
 type kindState struct {
 	mu           sync.Mutex
 	status       KindStatus
 	listedBefore bool
-	// source is how the kind was followed when it was live last; refused is when it could not be listed.
+	// liveSource is the source that was used when the kind was last live. listDeniedAt is when a list probe last
+	// failed.
 	liveSource   *source
 	listDeniedAt time.Time
-	// wanted is how it was asked for in vain.
+	// deniedSource is the source of the last forbidden request.
 	deniedSource *source
-	// took is how long the API server took for the last listing.
+	// listDuration is how long the API server took for the last list.
 	listDuration time.Duration
-	// progress has a lock of its own.
+	// progress has its own lock.
 	progress progress
 }
 
@@ -97,8 +101,8 @@ func (s *kindState) markLive() {
 	s.setStateLocked("live", "")
 }
 
-// recovered tells that a watch goes on after it could not for a while: it has brought something, if only a bookmark,
-// which comes each minute.
+// markRecovered makes a waiting kind live again. It is called when the watch delivers an event or a bookmark; bookmarks
+// arrive every minute.
 func (s *kindState) markRecovered() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -147,7 +151,7 @@ func (s *kindState) setState(state string, err error) {
 	s.setStateLocked(state, problem)
 }
 
-// skipped counts an object that was left out; true: it is the first one.
+// recordSkipped counts a resource that could not be decoded, and reports whether it is the first.
 func (s *kindState) recordSkipped(err error) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -162,23 +166,23 @@ func (s *kindState) snapshot() KindStatus {
 	return s.status
 }
 
-// reach knows whether the API server answers.
+// reachability tracks whether the API server responds.
 type reachability struct {
 	mu sync.Mutex
-	// last answer; failures since then.
+	// lastResponseAt is the time of the last response, and failures counts the failures since then.
 	lastResponseAt time.Time
 	failures       int
 	problem        string
-	// changed is called, without the lock, when problem did.
+	// onChange is called without the lock when problem changes.
 	onChange func()
 }
 
-// problemAfter failures without an answer in between: one watch that breaks is no problem.
+// unreachableThreshold is the number of consecutive failures that counts as a problem. A single broken watch does not.
 const unreachableThreshold = 2
 
 func (r *reachability) recordSuccess() { r.record(nil) }
 
-// failed notes that there was no answer. That somebody is not let in is one.
+// recordFailure records a failed request. It ignores a 401, which shows that the server is responding.
 func (r *reachability) recordFailure(err error) {
 	if !apierrors.IsUnauthorized(err) {
 		r.record(err)
@@ -215,7 +219,7 @@ func (c *Cluster) allStates() []*kindState {
 	return slices.Collect(maps.Values(c.states))
 }
 
-// Status returns the account's present state.
+// Status returns the account's current state.
 func (c *Cluster) Status() Status {
 	last, _ := c.reachability.get()
 	f := c.facts.snapshot()

@@ -22,32 +22,31 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// timing holds the waits of watching, which tests shorten.
+// timing holds the delays and timeouts of watches. Tests shorten them.
 type timing struct {
-	// retry is the first pause after a failure, maximumRetry the longest one.
+	// retryDelay and maxRetryDelay are the initial and maximum backoff after a failure.
 	retryDelay, maxRetryDelay time.Duration
-	// deniedFor is how long a kind must stay forbidden before it is dropped: an API server that starts forbids
-	// everything for a moment, until it has read its roles.
+	// denialGracePeriod is how long a kind must stay forbidden before it is dropped. A starting API server briefly
+	// forbids everything until it has loaded its roles.
 	denialGracePeriod time.Duration
-	// deniedRetry is the pause before a dropped kind is tried again.
+	// denialRetryInterval is how often a dropped kind is retried.
 	denialRetryInterval time.Duration
-	// settle is how long to wait after an event about definitions, because they come in swarms.
+	// debounceDelay is the wait after a CRD event or a change of facts, because these arrive in bursts.
 	debounceDelay time.Duration
-	// rediscover is how often discovery is read again without a reason.
+	// rediscoverInterval is how often discovery runs when nothing triggers it.
 	rediscoverInterval time.Duration
-	// slotWait is how long a listing waits for its turn among all accounts; slow accounts must not stop others.
+	// listSlotTimeout limits the wait for a slot among all accounts, so that slow accounts cannot block others.
 	listSlotTimeout time.Duration
-	// eventsFor is how long Events are cached.
+	// eventTTL is how long Events are cached.
 	eventTTL time.Duration
-	// refill is the pause before a kind is listed again of which an object left that was cached while others were not
-	// (quota).
+	// refillDelay is the wait before a relist that fills a freed quota slot.
 	refillDelay time.Duration
-	// recognise is how often it is looked whether the cluster still is the same.
+	// identityCheckInterval is how often to check whether the cluster was replaced.
 	identityCheckInterval time.Duration
-	// reask is the pause before the API server is asked again whether it takes the credentials, maximumReask the
-	// longest one while it does not.
+	// authCheckDelay is the wait between auth checks. It backs off to maxAuthCheckDelay while the credentials are
+	// rejected.
 	authCheckDelay, maxAuthCheckDelay time.Duration
-	// late is how long a watch may take to reach the API server's revision before its kind is listed again.
+	// catchUpTimeout is how long a watch may take to reach the API server's revision before its kind is relisted.
 	catchUpTimeout time.Duration
 }
 
@@ -67,27 +66,27 @@ type kindWatch struct {
 	sink    Sink
 	kind    cats.Type
 	mapping *meta.RESTMapping
-	// namespaces to watch; one "" for all.
+	// namespaces lists the namespaces to watch. A single "" means all namespaces.
 	namespaces   []string
 	metadataOnly bool
 	state        *kindState
-	// deniedFor is timing.deniedFor, or less for what others wait for.
+	// denialGracePeriod is timing.denialGracePeriod, or less for watches that facts wait for.
 	denialGracePeriod time.Duration
 	filter            filter
 	quota             *quota
 	expiry            *eventExpiry
 	eventCounter      prometheus.Counter
 
-	// denied counts refusals by namespace ("": the whole kind).
+	// denials is keyed by namespace. The key "" stands for the whole kind.
 	denials map[string]*denial
 	dropped bool
-	// kept: the kind is forbidden as all are, which was said.
+	// loggedAllForbidden is set after logging that the kind stays cached because all kinds are forbidden.
 	loggedAllForbidden bool
-	// handing is how long the sink took for what a listing has put so far.
+	// sinkTime is the time that the current list has spent in the sink.
 	sinkTime time.Duration
 }
 
-// run lists and watches until ctx ends.
+// run lists and watches the kind until ctx is canceled.
 func (w *kindWatch) run(ctx context.Context) {
 	defer w.cluster.facts.setProblem(w.problemKey(), "")
 	w.denials, w.eventCounter = map[string]*denial{}, w.cluster.shared.metrics.eventCounter(w.kind)
@@ -128,8 +127,8 @@ func (w *kindWatch) run(ctx context.Context) {
 	}
 }
 
-// broke notes why the kind stands still. An answer that cannot be read is one: it is the account's problem by itself,
-// and stays so.
+// handleFailure records why the kind is not being updated. A response that exceeds a size or depth limit becomes an
+// account problem immediately. Other errors count against reachability.
 func (w *kindWatch) handleFailure(err error) {
 	w.state.setState("waiting", err)
 	if errors.Is(err, kubejson.ErrTooLarge) || errors.Is(err, kubejson.ErrTooDeep) ||
@@ -140,22 +139,23 @@ func (w *kindWatch) handleFailure(err error) {
 	w.cluster.reachability.recordFailure(err)
 }
 
-// of names the kind among the problems of the account.
+// problemKey returns the kind's key in the account's problems.
 func (w *kindWatch) problemKey() string { return "kind " + string(w.kind) }
 
-// gone tells that the API server does not have the kind (any more).
+// isKindNotServed reports whether err means that the API server does not serve the kind.
 func isKindNotServed(err error) bool {
 	return apierrors.IsNotFound(err) || apierrors.IsMethodNotSupported(err) || apierrors.IsNotAcceptable(err)
 }
 
 var (
-	// errPermitted: a namespace that was forbidden is not any more.
+	// errAccessGranted triggers a relist when a forbidden namespace becomes accessible.
 	errAccessGranted = errors.New("a previously denied namespace is now accessible")
-	// errRefill: an object left, and another one that was left out takes its place.
+	// errRefillNeeded triggers a relist when a skipped resource can fill a freed quota slot.
 	errRefillNeeded = errors.New("the cache is below its limit again, so skipped resources must be reloaded")
 )
 
-// generation lists the kind and watches it until a watch cannot go on. live: the listing was completed.
+// listAndWatch lists the kind and watches it until a relist is needed. live reports whether the list completed and all
+// watches started.
 func (w *kindWatch) listAndWatch(ctx context.Context) (live bool, err error) {
 	client, err := newInventoryClient(ctx, w.cluster.connection)
 	if err != nil {
@@ -221,7 +221,7 @@ func (w *kindWatch) listAndWatch(ctx context.Context) (live bool, err error) {
 	return true, err
 }
 
-// refill ends a generation when objects are to be listed that were left out.
+// waitForRefill returns errRefillNeeded after a quota slot is freed and refillDelay has passed.
 func (w *kindWatch) waitForRefill(ctx context.Context) error {
 	select {
 	case <-w.quota.refillRequests:
@@ -238,8 +238,8 @@ func (w *kindWatch) newSource(client *rest.RESTClient, namespace string) *source
 	return &source{client: client, mapping: w.mapping, namespace: namespace, metadataOnly: w.metadataOnly}
 }
 
-// listAll lists every namespace and returns the states that watches go on from. A namespace that stays forbidden is
-// left out. asked is when the first one began.
+// listAll lists every namespace, and returns the resource versions to watch from and the start time. It skips
+// namespaces that are persistently forbidden.
 func (w *kindWatch) listAll(ctx context.Context, client *rest.RESTClient) (versions map[string]string,
 	listStartedAt time.Time, err error) {
 	release, err := w.cluster.acquireListSlot(ctx)
@@ -294,10 +294,10 @@ func (w *kindWatch) listAll(ctx context.Context, client *rest.RESTClient) (versi
 	return versions, listStartedAt, nil
 }
 
-// maximumServerErrors is how often in a row the API server may fail a watch before the kind is listed again.
+// maxServerErrors is the number of consecutive server errors on a watch that triggers a relist.
 const maxServerErrors = 3
 
-// follow keeps a watch running from a state on. It returns when only a new listing helps.
+// watchLoop watches from version and resumes whenever the watch ends. It returns when a relist is needed.
 func (w *kindWatch) watchLoop(ctx context.Context, src *source, version string, onStart func()) error {
 	retry := backoff.Backoff{Base: w.cluster.timing.retryDelay, Maximum: w.cluster.timing.maxRetryDelay}
 	serverErrors := 0
@@ -346,14 +346,14 @@ func (w *kindWatch) watchLoop(ctx context.Context, src *source, version string, 
 	}
 }
 
-// sinkError says that the sink did not take something.
+// sinkError wraps an error from the sink.
 type sinkError struct{ err error }
 
 func (e *sinkError) Error() string { return fmt.Sprintf("process resource: %v", e.err) }
 func (e *sinkError) Unwrap() error { return e.err }
 
-// takeListed hands an object of a listing on. It waits for room before it decodes: else each listing that waits holds a
-// decoded object and a decoder of its own, whose strings have left the processor's cache when it goes on.
+// handleListItem passes a list item to the sink. It waits for capacity before decoding. Otherwise every blocked list
+// would hold a decoded resource and a decoder, whose strings would be out of the CPU cache when the list resumes.
 func (w *kindWatch) handleListItem(ctx context.Context, raw []byte) error {
 	defer func(start time.Time) { w.sinkTime += time.Since(start) }(time.Now())
 	if sink, ok := w.sink.(BoundedSink); ok {
@@ -365,8 +365,8 @@ func (w *kindWatch) handleListItem(ctx context.Context, raw []byte) error {
 	return err
 }
 
-// take hands one object on, and returns its state. An object that cannot be read is left out and counted: it must not
-// stop the others.
+// handleEvent passes one resource to the sink and returns its resource version. A resource that cannot be decoded is
+// counted and skipped, so that it does not block the others.
 func (w *kindWatch) handleEvent(ctx context.Context, e watchEvent) (version string, err error) {
 	kubejson.LendForInventory(e.raw, w.mapping.GroupVersionKind, func(object map[string]any, decodeErr error) {
 		if decodeErr != nil {
@@ -400,7 +400,7 @@ func (w *kindWatch) handleObject(ctx context.Context, deleted bool, object map[s
 	return version, nil
 }
 
-// put hands an object on, if there is room for it among those of its kind.
+// put passes a resource to the sink if the kind's quota admits it.
 func (w *kindWatch) put(ctx context.Context, path string, object map[string]any) error {
 	admitted, evicted := w.quota.admit(path)
 	if evicted != "" {
@@ -417,7 +417,7 @@ func (w *kindWatch) put(ctx context.Context, path string, object map[string]any)
 	return nil
 }
 
-// leaveAt is leave for what remembers only paths.
+// removePath is like remove, for callers that have only the path.
 func (w *kindWatch) removePath(ctx context.Context, path string) error {
 	key, err := cats.PathKey(w.kind, path)
 	if err != nil {
@@ -426,7 +426,7 @@ func (w *kindWatch) removePath(ctx context.Context, path string) error {
 	return w.remove(ctx, path, key)
 }
 
-// leave takes an object out, which may not have been there.
+// remove deletes a resource from the sink. The sink may not have the resource.
 func (w *kindWatch) remove(ctx context.Context, path string, key cats.Key) error {
 	w.quota.remove(path)
 	w.expiry.untrack(path)
@@ -443,13 +443,13 @@ func (w *kindWatch) recordSkipped(err error) {
 	}
 }
 
-// typeOf is the table type of a mapping.
+// typeOf returns the table type of a mapping.
 func typeOf(m *meta.RESTMapping) cats.Type {
 	apiVersion, kind := m.GroupVersionKind.ToAPIVersionAndKind()
 	return cats.TypeOf(apiVersion, kind)
 }
 
-// watchable says why a kind cannot be watched; "" if it can.
+// unwatchableReason returns why a kind cannot be watched, or "" if it can.
 func (c *catalog) unwatchableReason(m *meta.RESTMapping) string {
 	r, ok := c.resource(m.Resource)
 	if !ok {
