@@ -16,7 +16,7 @@ func (b *Bridge) newPlugin() (*plugin.Server, error) {
 		Accounts:   b.groups,
 		Runner:     b.groupRunner(),
 		Groups:     b.groups,
-		Scan:       b.scan,
+		Scanner:    b.scan,
 		Callers:    b.pluginCallers,
 		Status:     b.monitor.PluginStatus,
 		Metrics:    b.metrics,
@@ -25,11 +25,11 @@ func (b *Bridge) newPlugin() (*plugin.Server, error) {
 }
 
 // pluginRemote returns the mutual TLS settings of the plugin endpoint, or nil if the plugin connects over loopback.
-func (b *Bridge) pluginRemote() *plugin.Remote {
+func (b *Bridge) pluginRemote() *plugin.RemoteAuth {
 	if !b.cfg.Plugin.MutualTLS {
 		return nil
 	}
-	return &plugin.Remote{TLS: identity.PluginTLS(b.trust.PluginCertificate), Identify: b.trust.Plugins().Identify}
+	return &plugin.RemoteAuth{TLS: identity.PluginTLS(b.trust.PluginCertificate), Identify: b.trust.Plugins().Identify}
 }
 
 // groupRunner returns the runner that supports both groups and accounts.

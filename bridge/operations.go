@@ -11,13 +11,13 @@ func (b *Bridge) buildOperations() error {
 	b.modes = operations.NewModes(b.store, b.cfg.Operations.Mode, b.log)
 	b.freezes = operations.NewFreezes(b.store, b.log)
 	router, err := operations.New(operations.Config{
-		AbsentWait: b.cfg.Operations.AbsentWait,
-		Accounts:   b.registry,
-		History:    b.history,
-		Spread:     b.modes.Spread,
-		Refusal:    b.freezes.Refusal,
-		Metrics:    b.metrics,
-		Log:        b.log,
+		AgentWaitTimeout: b.cfg.Operations.AbsentWait,
+		Accounts:         b.registry,
+		History:          b.history,
+		IsDistributed:    b.modes.IsDistributed,
+		CheckFreeze:      b.freezes.Check,
+		Metrics:          b.metrics,
+		Log:              b.log,
 	})
 	if err != nil {
 		return err

@@ -22,7 +22,7 @@ func (b *Bridge) Outliving(ctx context.Context) context.Context {
 		b.log.Info("shutdown requested; waiting for Clouddriver to finish its tasks", "within", b.cfg.Plugin.Outlive)
 		limited, cancel := context.WithTimeout(outliving, b.cfg.Plugin.Outlive)
 		defer cancel()
-		b.plugin.AwaitQuiet(limited, clouddriverGone)
+		b.plugin.WaitForIdle(limited, clouddriverGone)
 	})
 	return outliving
 }

@@ -74,10 +74,10 @@ func verifyReceipts(t *testing.T, b *bridgetest.Bridge, install string) {
 	if currentKey.GetPublicKey() != recordedKey.GetPublicKey() {
 		t.Errorf("receipt key = %s, want %s", currentKey.GetPublicKey(), recordedKey.GetPublicKey())
 	}
-	key, err := receipt.ReadPEM(recordedKey.GetPublicKey())
+	key, err := receipt.ParsePublicKey(recordedKey.GetPublicKey())
 	must.NoError(t, err)
 	verify := func(line string) (fields map[string]any) {
-		must.NoError(t, receipt.Check(line, key))
+		must.NoError(t, receipt.Verify(line, key))
 		must.NoError(t, json.Unmarshal([]byte(line), &fields))
 		delete(fields, "signature")
 		return fields

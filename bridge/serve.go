@@ -72,7 +72,7 @@ func (b *Bridge) serve(asked, running context.Context, leave func()) error {
 	group.Go(func() error { return b.brake.Run(parts) })
 	group.Go(func() error { return b.groups.Loop(parts) })
 	group.Go(func() error { return b.directory.Follow(parts, groupsInterval, "groups", b.groupRules.Read) })
-	group.Go(func() error { return b.runner.Router.Loop(parts) })
+	group.Go(func() error { return b.runner.Router.RunTimers(parts) })
 	group.Go(func() error { return b.peers.Run(parts) })
 	if peers != nil {
 		group.Go(func() error { return b.servePeers(parts, peers) })
@@ -101,7 +101,7 @@ func (b *Bridge) prepare(ctx context.Context) (*identity.Authority, error) {
 		}
 		authority, err := identity.LoadAuthority(ctx, b.store, b.key)
 		if err == nil {
-			err = b.freezes.Read(ctx)
+			err = b.freezes.Refresh(ctx)
 		}
 		if err == nil {
 			err = b.groupRules.Read(ctx) // A complete list of accounts must include the stored groups.

@@ -45,7 +45,7 @@ func (r *Registry) poll(ctx context.Context) error {
 // known here is looked for in the database; many that ask at once cause one look after another, not one each.
 func (r *Registry) Find(ctx context.Context, name string) (Account, bool) {
 	asked := time.Now()
-	if a, known := r.Get(name); known || !r.Complete() {
+	if a, known := r.Get(name); known || !r.IsComplete() {
 		return a, known
 	}
 	ctx, cancel := context.WithTimeout(ctx, findPatience)

@@ -245,7 +245,7 @@ func (r *Registry) Knows(name string) bool {
 }
 
 // Complete tells whether the accounts have been read from the database.
-func (r *Registry) Complete() bool {
+func (r *Registry) IsComplete() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.complete

@@ -109,7 +109,7 @@ func startWith(t *testing.T, d *storetest.DB, name string, o accounts.Options) *
 			t.Error(err)
 		}
 	})
-	must.Eventually(t, time.Minute, "the registry is complete", func() bool { return r.Complete() })
+	must.Eventually(t, time.Minute, "the registry is complete", func() bool { return r.IsComplete() })
 	return r
 }
 

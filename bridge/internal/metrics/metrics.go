@@ -88,16 +88,16 @@ func Register(registry prometheus.Registerer, src Sources) {
 			return float64(src.AgentMetrics.Agents())
 		}),
 		gauge("plugin_calling",
-			"Whether a Clouddriver plugin is connected to this bridge (1) or not (0). A running plugin stays connected.", prometheus.Labels{"from": pluginFrom(src.Config)}, func() float64 { return oneIf(src.PluginCallers.Calling().Now) }),
+			"Whether a Clouddriver plugin is connected to this bridge (1) or not (0). A running plugin stays connected.", prometheus.Labels{"from": pluginFrom(src.Config)}, func() float64 { return oneIf(src.PluginCallers.Activity().Active) }),
 		gauge("plugin_certificate_expiry_timestamp_seconds",
 			"Earliest expiry time of any plugin certificate, or 0 if there is none (as with a sidecar bridge).", nil, func() float64 {
-				if end := src.PluginCallers.CertificateEnd(); !end.IsZero() {
+				if end := src.PluginCallers.CertificateExpiry(); !end.IsZero() {
 					return float64(end.Unix())
 				}
 				return 0
 			}),
 		gauge("history_waiting", "Operation history rows queued for the database (at most 4,096).", nil,
-			func() float64 { return float64(src.History.Waiting()) }),
+			func() float64 { return float64(src.History.QueueLen()) }),
 		&accountMetrics{src},
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Namespace: "fairlead",

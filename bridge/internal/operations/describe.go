@@ -11,11 +11,11 @@ import (
 
 // Describe names an operation for people: verb and target, without bodies. Manifests may be megabytes, so that they are
 // read for it once: whoever runs the operation with the context that it returns has the same words.
-func Describe(ctx context.Context, op *linkv1.Operation) (described context.Context, verb, target string) {
-	if d, ok := ctx.Value(descriptionKey{}).(*description); ok && d.of == op {
+func Describe(ctx context.Context, op *linkv1.Operation) (describedCtx context.Context, verb, target string) {
+	if d, ok := ctx.Value(descriptionKey{}).(*description); ok && d.op == op {
 		return ctx, d.verb, d.target
 	}
-	d := &description{of: op, verb: Verb(op), target: targetOf(op)}
+	d := &description{op: op, verb: Verb(op), target: targetOf(op)}
 	d.digest = sync.OnceValue(func() []byte { return digest(op) })
 	d.mayTouchSecret = sync.OnceValue(func() bool { return redact.MayTouchSecret(op) })
 	return context.WithValue(ctx, descriptionKey{}, d), d.verb, d.target
@@ -23,7 +23,7 @@ func Describe(ctx context.Context, op *linkv1.Operation) (described context.Cont
 
 // description is what Describe said of an operation.
 type description struct {
-	of           *linkv1.Operation
+	op           *linkv1.Operation
 	verb, target string
 	digest       func() []byte // of a change
 
@@ -34,10 +34,10 @@ type description struct {
 type descriptionKey struct{}
 
 // describe has the record of an operation say what it is.
-func (e *ended) describe(op *linkv1.Operation) {
-	var described context.Context
-	described, e.verb, e.target = Describe(e.ctx, op)
-	d := described.Value(descriptionKey{}).(*description)
+func (e *operationRecord) setDescription(op *linkv1.Operation) {
+	var describedCtx context.Context
+	describedCtx, e.verb, e.target = Describe(e.ctx, op)
+	d := describedCtx.Value(descriptionKey{}).(*description)
 	e.mayTouchSecret = d.mayTouchSecret
 	if e.mutation {
 		e.digest = d.digest()
@@ -57,58 +57,59 @@ func Verb(op *linkv1.Operation) string {
 func targetOf(op *linkv1.Operation) string {
 	switch o := op.GetOperation().(type) {
 	case *linkv1.Operation_Get:
-		return object(o.Get)
+		return objectTarget(o.Get)
 	case *linkv1.Operation_List:
-		return within(o.List.GetNamespace(), strings.Join(append(o.List.GetKinds(), o.List.GetObjects()...), ","))
+		return qualifyWithNamespace(o.List.GetNamespace(),
+			strings.Join(append(o.List.GetKinds(), o.List.GetObjects()...), ","))
 	case *linkv1.Operation_Apply:
-		return manifests(o.Apply.GetManifests())
+		return manifestsTarget(o.Apply.GetManifests())
 	case *linkv1.Operation_Create:
-		return manifests(o.Create.GetManifests())
+		return manifestsTarget(o.Create.GetManifests())
 	case *linkv1.Operation_Replace:
-		return manifests(o.Replace.GetManifests())
+		return manifestsTarget(o.Replace.GetManifests())
 	case *linkv1.Operation_Delete:
 		if o.Delete.GetName() == "" {
-			return within(o.Delete.GetNamespace(), o.Delete.GetKind()+" -l "+o.Delete.GetLabelSelector())
+			return qualifyWithNamespace(o.Delete.GetNamespace(), o.Delete.GetKind()+" -l "+o.Delete.GetLabelSelector())
 		}
-		return object(o.Delete)
+		return objectTarget(o.Delete)
 	case *linkv1.Operation_Logs:
 		if o.Logs.GetKind() == "" {
-			return within(o.Logs.GetNamespace(), "pod "+o.Logs.GetName())
+			return qualifyWithNamespace(o.Logs.GetNamespace(), "pod "+o.Logs.GetName())
 		}
-		return object(o.Logs)
+		return objectTarget(o.Logs)
 	case *linkv1.Operation_Scale:
-		return object(o.Scale)
+		return objectTarget(o.Scale)
 	case *linkv1.Operation_Patch:
-		return object(o.Patch)
+		return objectTarget(o.Patch)
 	case *linkv1.Operation_RolloutHistory:
-		return object(o.RolloutHistory)
+		return objectTarget(o.RolloutHistory)
 	case *linkv1.Operation_RolloutUndo:
-		return object(o.RolloutUndo)
+		return objectTarget(o.RolloutUndo)
 	case *linkv1.Operation_RolloutPause:
-		return object(o.RolloutPause)
+		return objectTarget(o.RolloutPause)
 	case *linkv1.Operation_RolloutResume:
-		return object(o.RolloutResume)
+		return objectTarget(o.RolloutResume)
 	case *linkv1.Operation_RolloutRestart:
-		return object(o.RolloutRestart)
+		return objectTarget(o.RolloutRestart)
 	case *linkv1.Operation_Rehearsal:
 		return targetOf(o.Rehearsal.GetOperation())
 	case *linkv1.Operation_Top:
-		return within(o.Top.GetNamespace(), strings.TrimSpace("pod "+o.Top.GetPod()))
+		return qualifyWithNamespace(o.Top.GetNamespace(), strings.TrimSpace("pod "+o.Top.GetPod()))
 	}
 	return ""
 }
 
-func object(named interface {
+func objectTarget(resource interface {
 	GetNamespace() string
 	GetKind() string
 	GetName() string
 }) string {
-	return within(named.GetNamespace(), named.GetKind()+" "+named.GetName())
+	return qualifyWithNamespace(resource.GetNamespace(), resource.GetKind()+" "+resource.GetName())
 }
 
-func within(namespace, what string) string {
+func qualifyWithNamespace(namespace, target string) string {
 	if namespace == "" {
-		return what
+		return target
 	}
-	return namespace + "/" + what
+	return namespace + "/" + target
 }

@@ -24,7 +24,7 @@ func digest(op *linkv1.Operation) []byte {
 	for _, manifests := range [][]byte{op.GetApply().GetManifests(), op.GetCreate().GetManifests(),
 		op.GetReplace().GetManifests()} {
 		if len(manifests) > 0 {
-			return sum(manifests)
+			return sha256Sum(manifests)
 		}
 	}
 	command := proto.CloneOf(op)
@@ -33,18 +33,18 @@ func digest(op *linkv1.Operation) []byte {
 	if err != nil {
 		return nil // a text that is no UTF-8, which no agent takes
 	}
-	var plain any
-	if json.Unmarshal(text, &plain) != nil {
+	var decoded any
+	if json.Unmarshal(text, &decoded) != nil {
 		return nil // what protojson writes can be read
 	}
 	var sorted bytes.Buffer
 	encoder := json.NewEncoder(&sorted)
 	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(plain) // so it can be written again
-	return sum(bytes.TrimSuffix(sorted.Bytes(), []byte("\n")))
+	_ = encoder.Encode(decoded) // so it can be written again
+	return sha256Sum(bytes.TrimSuffix(sorted.Bytes(), []byte("\n")))
 }
 
-func sum(text []byte) []byte {
+func sha256Sum(text []byte) []byte {
 	s := sha256.Sum256(text)
 	return s[:]
 }

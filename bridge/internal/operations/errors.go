@@ -11,17 +11,17 @@ import (
 var ErrUnknownAccount = errors.New("no agent has declared this account")
 
 // AbsentError says that an operation never began, because no agent that serves its account was connected in time.
-type AbsentError struct {
+type DisconnectedError struct {
 	Account string
 	// LastSeen is zero when no session of the account has ended yet.
 	LastSeen time.Time
 	// Elsewhere are other bridges that have an agent of the account.
-	Elsewhere []string
+	OtherBridges []string
 	// Since is how long ago LastSeen was; Waited how long the operation waited.
 	Since, Waited time.Duration
 }
 
-func (e *AbsentError) Error() string {
+func (e *DisconnectedError) Error() string {
 	seen := "never seen"
 	if !e.LastSeen.IsZero() {
 		seen = fmt.Sprintf("last seen %s ago", e.Since.Round(time.Second))
@@ -30,22 +30,22 @@ func (e *AbsentError) Error() string {
 	if e.Waited >= time.Second {
 		waited = fmt.Sprintf("; waited %s", e.Waited.Round(time.Second))
 	}
-	if len(e.Elsewhere) > 0 {
+	if len(e.OtherBridges) > 0 {
 		return fmt.Sprintf("agent for account %q is connected to bridge %s, which is unreachable from this bridge%s; "+
 			"nothing was changed. Check peers.address and peers.advertise on that bridge",
-			e.Account, strings.Join(e.Elsewhere, ", "), waited)
+			e.Account, strings.Join(e.OtherBridges, ", "), waited)
 	}
 	return fmt.Sprintf("agent for account %q is not connected (%s)%s; nothing was changed", e.Account, seen, waited)
 }
 
 // NotStarted is true: the operation may be given to somebody again.
-func (e *AbsentError) NotStarted() bool { return true }
+func (e *DisconnectedError) NotStarted() bool { return true }
 
 // busyError says that the bridge has as many operations as it may.
-type busyError struct{ err error }
+type overloadedError struct{ err error }
 
-func (e *busyError) Error() string {
+func (e *overloadedError) Error() string {
 	return "the operation was not started because this bridge is overloaded: " + e.err.Error()
 }
-func (e *busyError) Unwrap() error    { return e.err }
-func (e *busyError) NotStarted() bool { return true }
+func (e *overloadedError) Unwrap() error    { return e.err }
+func (e *overloadedError) NotStarted() bool { return true }

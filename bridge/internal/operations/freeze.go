@@ -27,15 +27,15 @@ type Freezes struct {
 	store FreezeStore
 	log   *slog.Logger
 
-	current atomic.Pointer[[]frozen] // nil: the database was never read
-	reading sync.Mutex               // so that an older reading does not replace a newer one
+	current   atomic.Pointer[[]cachedFreeze] // nil: the database was never read
+	refreshMu sync.Mutex                     // so that an older reading does not replace a newer one
 }
 
 // frozen is a freeze with its end by this bridge's clock.
-type frozen struct {
+type cachedFreeze struct {
 	store.Freeze
 
-	ends time.Time
+	expiresAt time.Time
 }
 
 // NewFreezes makes freezes. Read must have succeeded before the first operation, so that a bridge that starts lets
@@ -45,18 +45,18 @@ func NewFreezes(s FreezeStore, log *slog.Logger) *Freezes {
 }
 
 // Of is the freeze of an account; of several it is the one that ends last.
-func (f *Freezes) Of(account string) (freeze store.Freeze, is bool) {
-	for _, known := range f.now() {
-		if glob.Match(known.Pattern, account) && (!is || known.Until > freeze.Until) {
-			freeze, is = known, true
+func (f *Freezes) Lookup(account string) (freeze store.Freeze, found bool) {
+	for _, entry := range f.active() {
+		if glob.Match(entry.Pattern, account) && (!found || entry.Until > freeze.Until) {
+			freeze, found = entry, true
 		}
 	}
-	return freeze, is
+	return freeze, found
 }
 
 // Refusal says why an account may not be changed now (*FrozenError); nil: it may.
-func (f *Freezes) Refusal(account string) error {
-	if freeze, is := f.Of(account); is {
+func (f *Freezes) Check(account string) error {
+	if freeze, found := f.Lookup(account); found {
 		return &FrozenError{Account: account, Freeze: freeze}
 	}
 	return nil
@@ -64,30 +64,31 @@ func (f *Freezes) Refusal(account string) error {
 
 // Describe returns the freeze of an account as a phrase, or "" if the account is not frozen.
 func (f *Freezes) Describe(account string) string {
-	freeze, is := f.Of(account)
-	if !is {
+	freeze, found := f.Lookup(account)
+	if !found {
 		return ""
 	}
-	return fmt.Sprintf("frozen until %s by %s: %s", clock(time.UnixMilli(freeze.Until)), freeze.Actor, freeze.Reason)
+	return fmt.Sprintf("frozen until %s by %s: %s", formatTime(time.UnixMilli(freeze.Until)), freeze.Actor,
+		freeze.Reason)
 }
 
 // List is what is frozen now, by pattern. While the database is away it is what was known last.
 func (f *Freezes) List(ctx context.Context) ([]store.Freeze, error) {
-	if err := f.Read(ctx); err != nil && f.current.Load() == nil {
+	if err := f.Refresh(ctx); err != nil && f.current.Load() == nil {
 		return nil, err
 	}
-	return f.now(), nil
+	return f.active(), nil
 }
 
-func (f *Freezes) now() (list []store.Freeze) {
+func (f *Freezes) active() (list []store.Freeze) {
 	current := f.current.Load()
 	if current == nil {
 		return nil
 	}
 	now := time.Now()
-	for _, known := range *current {
-		if known.ends.After(now) {
-			list = append(list, known.Freeze)
+	for _, entry := range *current {
+		if entry.expiresAt.After(now) {
+			list = append(list, entry.Freeze)
 		}
 	}
 	return list
@@ -98,7 +99,7 @@ func (f *Freezes) Put(ctx context.Context, list []store.Freeze) error {
 	if err := f.store.PutFreezes(ctx, list); err != nil {
 		return err
 	}
-	return f.Read(ctx)
+	return f.Refresh(ctx)
 }
 
 // Delete ends the freezes with these patterns.
@@ -106,21 +107,21 @@ func (f *Freezes) Delete(ctx context.Context, patterns []string) error {
 	if err := f.store.DeleteFreezes(ctx, patterns); err != nil {
 		return err
 	}
-	return f.Read(ctx)
+	return f.Refresh(ctx)
 }
 
 // Read takes over what the database has.
-func (f *Freezes) Read(ctx context.Context) error {
-	f.reading.Lock()
-	defer f.reading.Unlock()
+func (f *Freezes) Refresh(ctx context.Context) error {
+	f.refreshMu.Lock()
+	defer f.refreshMu.Unlock()
 	list, err := f.store.Freezes(ctx)
 	if err != nil {
 		return err
 	}
 	now := time.Now()
-	current := make([]frozen, len(list))
+	current := make([]cachedFreeze, len(list))
 	for i, freeze := range list {
-		current[i] = frozen{freeze, now.Add(freeze.Left)}
+		current[i] = cachedFreeze{freeze, now.Add(freeze.Left)}
 	}
 	f.current.Store(&current)
 	return nil
@@ -128,7 +129,7 @@ func (f *Freezes) Read(ctx context.Context) error {
 
 // Run follows what other bridges set, until ctx ends. While the database is away the last known freezes hold.
 func (f *Freezes) Run(ctx context.Context) error {
-	return follow(ctx, f.Read, "account freezes", f.log)
+	return poll(ctx, f.Refresh, "account freezes", f.log)
 }
 
 // FrozenError says that an account may not be changed now. It does not say that the change may be given to somebody
@@ -140,11 +141,11 @@ type FrozenError struct {
 
 func (e *FrozenError) Error() string {
 	return fmt.Sprintf("account %q is frozen until %s by %s; nothing was changed. Reason: %s", e.Account,
-		clock(time.UnixMilli(e.Freeze.Until)), e.Freeze.Actor, e.Freeze.Reason)
+		formatTime(time.UnixMilli(e.Freeze.Until)), e.Freeze.Actor, e.Freeze.Reason)
 }
 
 // clock is a time for people. Seconds are there if there are any.
-func clock(t time.Time) string {
+func formatTime(t time.Time) string {
 	if t.Second() == 0 {
 		return t.UTC().Format("2006-01-02 15:04 UTC")
 	}

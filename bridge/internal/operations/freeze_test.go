@@ -60,14 +60,14 @@ func TestAFreezeOutlivesTheDatabaseAndEndsByItself(t *testing.T) {
 		}
 		frozen := func(account string, want bool) {
 			t.Helper()
-			if err := f.Refusal(account); err != nil != want {
+			if err := f.Check(account); err != nil != want {
 				t.Errorf("%s: %v", account, err)
 			}
 		}
 		frozen("prod-us", true)
 		frozen("prod-eu", true)
 		frozen("test", false)
-		if freeze, _ := f.Of("prod-eu"); freeze.Pattern != "prod-eu" {
+		if freeze, _ := f.Lookup("prod-eu"); freeze.Pattern != "prod-eu" {
 			t.Errorf("%+v ends before another one", freeze)
 		}
 		database.away, database.list = true, nil
@@ -114,7 +114,7 @@ func TestFreezes_ReachOtherBridgesWithinTenSeconds(t *testing.T) {
 		synctest.Wait() // The worst case: the second bridge has just polled.
 		must.NoError(t, first.Put(t.Context(), []store.Freeze{freezeFor("prod-*", time.Hour)}))
 		time.Sleep(10 * time.Second)
-		if second.Refusal("prod-eu") == nil {
+		if second.Check("prod-eu") == nil {
 			t.Error("the second bridge still allows changes")
 		}
 	})
@@ -136,7 +136,7 @@ func TestARefusalSaysWhoFrozeTheAccountUntilWhenAndWhy(t *testing.T) {
 func frozenAccount(t *testing.T, d *storetest.DB) {
 	w := newWorld(t, d, time.Hour)
 	freezes := NewFreezes(w.store, w.log.Logger())
-	w.cfg.Refusal = freezes.Refusal
+	w.cfg.CheckFreeze = freezes.Check
 	if err := freezes.Put(t.Context(), []store.Freeze{freezeFor("a", time.Hour)}); err != nil {
 		t.Fatal(err)
 	}

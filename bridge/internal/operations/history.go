@@ -17,17 +17,17 @@ import (
 const (
 	// historyQueue is how many ended operations may wait for the database. Beyond it the oldest would tell nothing new
 	// about an outage.
-	historyQueue = 4096
-	historyBatch = 200
+	maxQueuedRows = 4096
+	maxBatchRows  = 200
 	// historyPause lets operations gather, so that a busy bridge writes few statements.
-	historyPause = 500 * time.Millisecond
+	batchDelay = 500 * time.Millisecond
 	// forgetEvery and forgetLimit bound what retention deletes at once.
-	forgetEvery = 10 * time.Minute
-	forgetLimit = 5000
+	pruneInterval = 10 * time.Minute
+	maxPruneRows  = 5000
 	// maximumHistoryWait is the longest pause while the database is away, farewellWrite what a bridge that stops gives
 	// the last rows.
-	maximumHistoryWait = time.Minute
-	farewellWrite      = 2 * time.Second
+	maxWriteRetryDelay = time.Minute
+	flushTimeout       = 2 * time.Second
 )
 
 // HistoryStore keeps the rows (store.Store).
@@ -37,25 +37,25 @@ type HistoryStore interface {
 }
 
 // underWay is the outcome of a change that has not ended; where its bridge has died, it stays.
-const underWay = "running"
+const outcomeRunning = "running"
 
 // History writes a row for each operation: who, what, target, timings, outcome; no bodies and no secrets. A change has
 // its row soon after it was received, so that it is known even if its bridge dies, a read when it has ended. While the
 // database is unavailable, rows wait in a bounded queue. Dropped rows are counted and logged, and reads are dropped
 // before changes.
 type History struct {
-	store     HistoryStore
-	bridge    string
-	retention time.Duration
-	log       *slog.Logger
-	queue     *rowQueue
-	dropped   atomic.Uint64
-	said      uint64 // of dropped; Run's
+	store         HistoryStore
+	bridge        string
+	retention     time.Duration
+	log           *slog.Logger
+	queue         *rowQueue
+	dropped       atomic.Uint64
+	droppedLogged uint64 // of dropped; Run's
 }
 
-type entry struct {
-	row   store.Operation
-	began time.Time
+type queuedRow struct {
+	row        store.Operation
+	receivedAt time.Time
 }
 
 // NewHistory makes a history that keeps rows for the retention.
@@ -64,22 +64,22 @@ func NewHistory(s HistoryStore, bridge string, retention time.Duration, log *slo
 }
 
 // Waiting is how many rows wait for the database; at most 4,096.
-func (h *History) Waiting() int { return h.queue.len() }
+func (h *History) QueueLen() int { return h.queue.len() }
 
 // Dropped is how many operations found no room.
 func (h *History) Dropped() uint64 { return h.dropped.Load() }
 
 // begin queues a change that has been received.
-func (h *History) begin(e ended) {
-	row := h.row(e)
-	row.Outcome, row.Waited, row.Begun, row.Ended, row.Duration = underWay, -1, -1, -1, -1
-	h.queueRow(entry{row: row, began: e.began})
+func (h *History) recordStart(e operationRecord) {
+	row := h.newRow(e)
+	row.Outcome, row.Waited, row.Begun, row.Ended, row.Duration = outcomeRunning, -1, -1, -1, -1
+	h.enqueue(queuedRow{row: row, receivedAt: e.receivedAt})
 }
 
 // add queues an ended operation.
-func (h *History) add(e ended) {
-	row := h.row(e)
-	row.Outcome, row.Reason = conclude(e)
+func (h *History) recordEnd(e operationRecord) {
+	row := h.newRow(e)
+	row.Outcome, row.Reason = classifyOutcome(e)
 	if row.Reason != "" { // most operations have none, and their manifests are not parsed for it
 		row.SecretFree = e.mayTouchSecret != nil && !e.mayTouchSecret()
 	}
@@ -91,12 +91,12 @@ func (h *History) add(e ended) {
 		row.Reason = redact.StoredReason(row.Outcome, row.Reason)
 	}
 	row.Server = time.Duration(e.outcome.GetDurationMs()) * time.Millisecond
-	row.Waited, row.Begun, row.Ended = e.hops()
-	row.Duration = e.answered.Sub(e.began)
-	h.queueRow(entry{row: row, began: e.began})
+	row.Waited, row.Begun, row.Ended = e.timeline()
+	row.Duration = e.respondedAt.Sub(e.receivedAt)
+	h.enqueue(queuedRow{row: row, receivedAt: e.receivedAt})
 }
 
-func (h *History) row(e ended) store.Operation {
+func (h *History) newRow(e operationRecord) store.Operation {
 	caller := call.CallerOf(e.ctx)
 	return store.Operation{
 		ID:        e.id,
@@ -113,7 +113,7 @@ func (h *History) row(e ended) store.Operation {
 	}
 }
 
-func (h *History) queueRow(e entry) {
+func (h *History) enqueue(e queuedRow) {
 	if h.queue.push(e) {
 		h.dropped.Add(1)
 	}
@@ -121,51 +121,51 @@ func (h *History) queueRow(e entry) {
 
 // hops tells when, after it was received, an operation was sent, begun and ended; negative: not known. The agent says
 // how long it had it, not when: clocks differ. What is left of the time between, the way there and the way back share.
-func (e *ended) hops() (sent, begun, done time.Duration) {
-	sent, begun, done = -1, -1, -1
-	if e.sent.IsZero() {
-		return sent, begun, done
+func (e *operationRecord) timeline() (sent, started, done time.Duration) {
+	sent, started, done = -1, -1, -1
+	if e.sentAt.IsZero() {
+		return sent, started, done
 	}
-	sent = max(e.sent.Sub(e.began), 0)
+	sent = max(e.sentAt.Sub(e.receivedAt), 0)
 	waited := time.Duration(e.outcome.GetWaitedMs()) * time.Millisecond
 	ran := time.Duration(e.outcome.GetRanMs()) * time.Millisecond
-	if e.told.IsZero() || e.outcome.GetState() == linkv1.Outcome_STATE_NOT_STARTED {
-		return sent, begun, done
+	if e.resultAt.IsZero() || e.outcome.GetState() == linkv1.Outcome_STATE_NOT_STARTED {
+		return sent, started, done
 	}
-	way := max(e.told.Sub(e.sent)-waited-ran, 0) / 2
-	begun = sent + way + waited
-	return sent, begun, begun + ran
+	networkDelay := max(e.resultAt.Sub(e.sentAt)-waited-ran, 0) / 2
+	started = sent + networkDelay + waited
+	return sent, started, started + ran
 }
 
 // Run writes until ctx ends; what waits then is given a moment more.
 func (h *History) Run(ctx context.Context) error {
-	forget := time.NewTicker(forgetEvery)
-	defer forget.Stop()
+	pruneTicker := time.NewTicker(pruneInterval)
+	defer pruneTicker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
-			h.finish(ctx, nil)
+			h.flush(ctx, nil)
 			return nil
 		case <-h.queue.ready:
-			if batch := h.gather(ctx); len(batch) > 0 && !h.write(ctx, batch) {
-				h.finish(ctx, batch)
+			if batch := h.collectBatch(ctx); len(batch) > 0 && !h.writeWithRetry(ctx, batch) {
+				h.flush(ctx, batch)
 				return nil
 			}
-		case <-forget.C:
-			h.forget(ctx)
+		case <-pruneTicker.C:
+			h.prune(ctx)
 		}
 	}
 }
 
 // finish stores what waits when the bridge stops, as far as the database takes it soon.
-func (h *History) finish(ctx context.Context, batch []entry) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), farewellWrite)
+func (h *History) flush(ctx context.Context, batch []queuedRow) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushTimeout)
 	defer cancel()
 	for {
 		if batch = h.queue.fill(batch); len(batch) == 0 {
 			return
 		}
-		if !h.write(ctx, batch) {
+		if !h.writeWithRetry(ctx, batch) {
 			h.log.Warn("the most recent operations were not saved to the history before the bridge stopped",
 				"operations", len(batch)+h.queue.len())
 			return
@@ -175,28 +175,28 @@ func (h *History) finish(ctx context.Context, batch []entry) {
 }
 
 // forget deletes rows beyond the retention.
-func (h *History) forget(ctx context.Context) {
+func (h *History) prune(ctx context.Context) {
 	for {
-		n, err := h.store.ForgetOperations(ctx, h.retention, forgetLimit)
+		n, err := h.store.ForgetOperations(ctx, h.retention, maxPruneRows)
 		if err != nil && ctx.Err() == nil {
 			h.log.Warn("failed to delete old operations from the history", "error", err.Error())
 		}
-		if err != nil || n < forgetLimit {
+		if err != nil || n < maxPruneRows {
 			return
 		}
 	}
 }
 
 // gather waits a moment for more operations.
-func (h *History) gather(ctx context.Context) []entry {
-	pause := time.NewTimer(historyPause)
-	defer pause.Stop()
+func (h *History) collectBatch(ctx context.Context) []queuedRow {
+	timer := time.NewTimer(batchDelay)
+	defer timer.Stop()
 	batch := h.queue.fill(nil)
-	for len(batch) > 0 && len(batch) < historyBatch {
+	for len(batch) > 0 && len(batch) < maxBatchRows {
 		select {
 		case <-h.queue.ready:
 			batch = h.queue.fill(batch)
-		case <-pause.C:
+		case <-timer.C:
 			return batch
 		case <-ctx.Done():
 			return batch
@@ -206,13 +206,13 @@ func (h *History) gather(ctx context.Context) []entry {
 }
 
 // write stores a batch, again and again until it is stored or ctx ends.
-func (h *History) write(ctx context.Context, batch []entry) bool {
-	for wait := time.Second; ; wait = min(2*wait, maximumHistoryWait) {
-		err := h.put(ctx, batch)
+func (h *History) writeWithRetry(ctx context.Context, batch []queuedRow) bool {
+	for wait := time.Second; ; wait = min(2*wait, maxWriteRetryDelay) {
+		err := h.writeBatch(ctx, batch)
 		switch {
 		case err == nil:
-			if n := h.Dropped() - h.said; n > 0 {
-				h.said += n
+			if n := h.Dropped() - h.droppedLogged; n > 0 {
+				h.droppedLogged += n
 				h.log.Warn("operations were dropped from the history because the queue overflowed while the database was unavailable", "operations", n)
 			}
 			return true
@@ -231,16 +231,16 @@ func (h *History) write(ctx context.Context, batch []entry) bool {
 
 // put stores a batch. One that the database refuses for what it holds is stored row by row, without those that are at
 // fault.
-func (h *History) put(ctx context.Context, batch []entry) error {
+func (h *History) writeBatch(ctx context.Context, batch []queuedRow) error {
 	rows := make([]store.Operation, 0, len(batch))
-	at := make(map[string]int, len(batch))
+	indexByID := make(map[string]int, len(batch))
 	for _, e := range batch {
-		e.row.Age = time.Since(e.began)
-		if i, there := at[e.row.ID]; there {
+		e.row.Age = time.Since(e.receivedAt)
+		if i, ok := indexByID[e.row.ID]; ok {
 			rows[i] = e.row // its end came soon after its beginning
 			continue
 		}
-		at[e.row.ID] = len(rows)
+		indexByID[e.row.ID] = len(rows)
 		rows = append(rows, e.row)
 	}
 	err := h.store.PutOperations(ctx, rows)
@@ -261,50 +261,50 @@ func (h *History) put(ctx context.Context, batch []entry) error {
 }
 
 // conclude names how an operation ended.
-func conclude(e ended) (outcome, reason string) {
-	var absent *AbsentError
+func classifyOutcome(e operationRecord) (outcome, reason string) {
+	var disconnected *DisconnectedError
 	var frozen *FrozenError
 	switch {
-	case errors.As(e.err, &absent):
+	case errors.As(e.err, &disconnected):
 		return "absent", ""
 	case errors.As(e.err, &frozen):
-		return refused, frozen.Error()
+		return outcomeRejected, frozen.Error()
 	case e.err != nil:
-		return callerGone, e.err.Error()
+		return outcomeCallerGone, e.err.Error()
 	case e.outcome.GetState() != linkv1.Outcome_STATE_DONE:
-		return stateWord(e.outcome.GetState()), e.outcome.GetReason()
+		return stateName(e.outcome.GetState()), e.outcome.GetReason()
 	case len(e.outcome.GetFailures()) > 0:
 		f := e.outcome.GetFailures()[0]
-		return "failed", f.GetReason() + " " + withoutExcerpt(f.GetMessage())
+		return "failed", f.GetReason() + " " + stripManifestExcerpt(f.GetMessage())
 	default:
-		return "succeeded", warned(e.outcome)
+		return "succeeded", joinWarnings(e.outcome)
 	}
 }
 
 // warned is what an operation that succeeded warned of. Clouddriver shows warnings of those that failed only, so that
 // this is where they are found.
-func warned(o *linkv1.Outcome) string {
+func joinWarnings(o *linkv1.Outcome) string {
 	list := make([]string, 0, len(o.GetWarnings()))
 	for _, w := range o.GetWarnings() {
-		list = append(list, withoutExcerpt(w))
+		list = append(list, stripManifestExcerpt(w))
 	}
 	return strings.Join(list, "; ")
 }
 
 // refused: the account was frozen.
-const refused = "refused"
+const outcomeRejected = "refused"
 
 // callerGone: whoever asked for the operation did not wait for its end.
-const callerGone = "caller gone"
+const outcomeCallerGone = "caller gone"
 
-func stateWord(state linkv1.Outcome_State) string {
+func stateName(state linkv1.Outcome_State) string {
 	return strings.ToLower(strings.TrimPrefix(state.String(), "STATE_"))
 }
 
 // withoutExcerpt cuts an API server's message before the piece of the manifest that servers before Kubernetes 1.23
 // quote when they cannot decode it: "… error found in #10 byte of ...|…|..., bigger context ...|…|...". And kubectl's
 // message about a patch that failed, but for its end: it begins with the patch.
-func withoutExcerpt(message string) string {
+func stripManifestExcerpt(message string) string {
 	if end := strings.LastIndex(message, "\nfor: "); end >= 0 &&
 		strings.Contains(message[:end], "error when applying patch:") {
 		message = "error when applying a patch (omitted) to " + message[end+len("\nfor: "):]

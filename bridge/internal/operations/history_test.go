@@ -94,7 +94,8 @@ func refusedRow(t *testing.T, d *storetest.DB) {
 		if i == 2 {
 			id += strings.Repeat("x", 300) // longer than its column
 		}
-		h.add(ended{id: id, account: "a", verb: "get", outcome: done(), began: time.Now(), ctx: t.Context()})
+		h.recordEnd(operationRecord{id: id, account: "a", verb: "get", outcome: done(), receivedAt: time.Now(),
+			ctx: t.Context()})
 	}
 	running(t, h.Run)
 	must.Eventually(t, patience, "the others are stored", func() bool {
@@ -146,15 +147,15 @@ func TestHistoryIsBoundedWhileTheDatabaseIsAwayAndSaysWhatIsMissing(t *testing.T
 	log, database := &logbuffer.Text{}, &away{}
 	h := NewHistory(database, "bridge", time.Hour, log.Logger())
 	running(t, h.Run)
-	const all = historyQueue + historyBatch + 1000
+	const all = maxQueuedRows + maxBatchRows + 1000
 	for i := range all {
-		h.add(ended{id: fmt.Sprint(i), account: "a", verb: "get", outcome: done(), ctx: t.Context()})
+		h.recordEnd(operationRecord{id: fmt.Sprint(i), account: "a", verb: "get", outcome: done(), ctx: t.Context()})
 	}
 	must.Eventually(t, patience, "it is said that they wait", func() bool {
 		return strings.Contains(log.String(), "failed to write the operation history")
 	})
 	if h.Dropped() < 1000 {
-		t.Errorf("%d of %d found no room, at most %d may wait", h.Dropped(), all, historyQueue+historyBatch)
+		t.Errorf("%d of %d found no room, at most %d may wait", h.Dropped(), all, maxQueuedRows+maxBatchRows)
 	}
 	database.mu.Lock()
 	database.back = true
@@ -173,7 +174,7 @@ func TestHistorySaysWhatABridgeThatStopsCouldNotStore(t *testing.T) {
 	h := NewHistory(&away{}, "bridge", time.Hour, log.Logger())
 	stop := running(t, h.Run)
 	for i := range 3 {
-		h.add(ended{id: fmt.Sprint(i), account: "a", verb: "get", outcome: done(), ctx: t.Context()})
+		h.recordEnd(operationRecord{id: fmt.Sprint(i), account: "a", verb: "get", outcome: done(), ctx: t.Context()})
 	}
 	stop()
 	if text := log.String(); !strings.Contains(text, "the most recent operations were not saved to the history") ||
@@ -185,23 +186,23 @@ func TestHistorySaysWhatABridgeThatStopsCouldNotStore(t *testing.T) {
 func TestHistoryStoresWhatWaitsWhenTheBridgeStops(t *testing.T) {
 	database := &away{back: true}
 	h := NewHistory(database, "bridge", time.Hour, (&logbuffer.Text{}).Logger())
-	for i := range 2*historyBatch + 1 {
-		h.add(ended{id: fmt.Sprint(i), account: "a", verb: "get", outcome: done(), ctx: t.Context()})
+	for i := range 2*maxBatchRows + 1 {
+		h.recordEnd(operationRecord{id: fmt.Sprint(i), account: "a", verb: "get", outcome: done(), ctx: t.Context()})
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := h.Run(ctx); err != nil {
 		t.Error(err)
 	}
-	if database.count() != 2*historyBatch+1 {
+	if database.count() != 2*maxBatchRows+1 {
 		t.Errorf("%d stored", database.count())
 	}
 }
 
 func TestRetentionForgetsAllThatIsOldAndNotOnlyAPiece(t *testing.T) {
-	database := &away{old: []int{3*forgetLimit + 7}}
-	NewHistory(database, "bridge", time.Hour, (&logbuffer.Text{}).Logger()).forget(t.Context())
-	if database.forgot != 3*forgetLimit+7 {
+	database := &away{old: []int{3*maxPruneRows + 7}}
+	NewHistory(database, "bridge", time.Hour, (&logbuffer.Text{}).Logger()).prune(t.Context())
+	if database.forgot != 3*maxPruneRows+7 {
 		t.Errorf("%d forgotten", database.forgot)
 	}
 }

@@ -14,17 +14,17 @@ type rowQueue struct {
 	ready chan struct{}
 
 	mu             sync.Mutex
-	changes, reads []entry
+	changes, reads []queuedRow
 }
 
 func newRowQueue() *rowQueue { return &rowQueue{ready: wake.New()} }
 
 // push adds a row. It reports whether a row was dropped: either the new row, or the oldest read to make room for it.
-func (q *rowQueue) push(e entry) (dropped bool) {
+func (q *rowQueue) push(e queuedRow) (dropped bool) {
 	defer wake.Up(q.ready)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.changes)+len(q.reads) >= historyQueue {
+	if len(q.changes)+len(q.reads) >= maxQueuedRows {
 		if !e.row.Mutation || len(q.reads) == 0 {
 			return true
 		}
@@ -39,11 +39,11 @@ func (q *rowQueue) push(e entry) (dropped bool) {
 }
 
 // fill moves rows to batch, changes first, until batch has historyBatch rows or the queue is empty.
-func (q *rowQueue) fill(batch []entry) []entry {
+func (q *rowQueue) fill(batch []queuedRow) []queuedRow {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, rows := range []*[]entry{&q.changes, &q.reads} {
-		n := min(len(*rows), historyBatch-len(batch))
+	for _, rows := range []*[]queuedRow{&q.changes, &q.reads} {
+		n := min(len(*rows), maxBatchRows-len(batch))
 		batch = append(batch, (*rows)[:n]...)
 		*rows = dropFirst(*rows, n)
 	}
@@ -60,7 +60,7 @@ func (q *rowQueue) len() int {
 }
 
 // dropFirst removes the first n rows and releases what they reference.
-func dropFirst(rows []entry, n int) []entry {
+func dropFirst(rows []queuedRow, n int) []queuedRow {
 	clear(rows[:n])
 	return rows[n:]
 }

@@ -29,21 +29,22 @@ func TestHistory_DropsReadsBeforeChanges(t *testing.T) {
 	database := &recordingStore{rows: map[string]store.Operation{}}
 	h := NewHistory(database, "bridge", time.Hour, slog.New(slog.DiscardHandler))
 	addReads := func(prefix string) {
-		for i := range historyQueue {
-			h.add(ended{id: fmt.Sprint(prefix, i), verb: "get", outcome: done(), ctx: t.Context()})
+		for i := range maxQueuedRows {
+			h.recordEnd(operationRecord{id: fmt.Sprint(prefix, i), verb: "get", outcome: done(), ctx: t.Context()})
 		}
 	}
-	const changes = historyQueue / 2 // Each change is queued when it begins and when it ends.
+	const changes = maxQueuedRows / 2 // Each change is queued when it begins and when it ends.
 	addReads("before")
 	for i := range changes {
-		change := ended{id: fmt.Sprint("change", i), verb: "apply", mutation: true, outcome: done(), ctx: t.Context()}
-		h.begin(change)
-		h.add(change)
+		change := operationRecord{id: fmt.Sprint("change", i), verb: "apply", mutation: true, outcome: done(),
+			ctx: t.Context()}
+		h.recordStart(change)
+		h.recordEnd(change)
 	}
 	addReads("after")
-	h.add(ended{id: "excess", verb: "apply", mutation: true, outcome: done(), ctx: t.Context()})
-	if h.Waiting() != historyQueue || h.Dropped() != 2*historyQueue+1 {
-		t.Errorf("%d rows wait and %d were dropped", h.Waiting(), h.Dropped())
+	h.recordEnd(operationRecord{id: "excess", verb: "apply", mutation: true, outcome: done(), ctx: t.Context()})
+	if h.QueueLen() != maxQueuedRows || h.Dropped() != 2*maxQueuedRows+1 {
+		t.Errorf("%d rows wait and %d were dropped", h.QueueLen(), h.Dropped())
 	}
 
 	ctx, cancel := context.WithCancel(t.Context())

@@ -19,10 +19,10 @@ const (
 )
 
 // followInterval is how often modes and freezes are read: how soon one that was set at another bridge holds here.
-const followInterval = 5 * time.Second
+const pollInterval = 5 * time.Second
 
 // ValidMode tells whether there is such a mode.
-func ValidMode(mode string) bool { return mode == Failover || mode == Distributed }
+func IsValidMode(mode string) bool { return mode == Failover || mode == Distributed }
 
 // ModeStore keeps what was said at run time (store.Store).
 type ModeStore interface {
@@ -33,26 +33,26 @@ type ModeStore interface {
 // Modes knows which of an account's agents have its operations. All bridges of a database have the same ones, seconds
 // after they were set.
 type Modes struct {
-	store     ModeStore
-	otherwise string
-	log       *slog.Logger
+	store       ModeStore
+	defaultMode string
+	log         *slog.Logger
 
-	current atomic.Pointer[[]store.Mode]
-	reading sync.Mutex // so that an older reading does not replace a newer one
+	current   atomic.Pointer[[]store.Mode]
+	refreshMu sync.Mutex // so that an older reading does not replace a newer one
 }
 
 // NewModes makes modes; otherwise holds for accounts that no pattern covers.
-func NewModes(s ModeStore, otherwise string, log *slog.Logger) *Modes {
-	return &Modes{store: s, otherwise: otherwise, log: log}
+func NewModes(s ModeStore, defaultMode string, log *slog.Logger) *Modes {
+	return &Modes{store: s, defaultMode: defaultMode, log: log}
 }
 
 // Default is the mode of accounts that no pattern covers.
-func (m *Modes) Default() string { return m.otherwise }
+func (m *Modes) Default() string { return m.defaultMode }
 
 // Spread tells whether all agents of an account share its operations. Of several patterns the longest holds, of equally
 // long ones the first in order.
-func (m *Modes) Spread(account string) bool {
-	mode, longest := m.otherwise, -1
+func (m *Modes) IsDistributed(account string) bool {
+	mode, longest := m.defaultMode, -1
 	if current := m.current.Load(); current != nil {
 		for _, rule := range *current {
 			if len(rule.Pattern) > longest && glob.Match(rule.Pattern, account) {
@@ -68,13 +68,13 @@ func (m *Modes) Set(ctx context.Context, pattern, mode string) error {
 	if err := m.store.SetMode(ctx, pattern, mode); err != nil {
 		return err
 	}
-	return m.Read(ctx)
+	return m.Refresh(ctx)
 }
 
 // Read takes over what the database has.
-func (m *Modes) Read(ctx context.Context) error {
-	m.reading.Lock()
-	defer m.reading.Unlock()
+func (m *Modes) Refresh(ctx context.Context) error {
+	m.refreshMu.Lock()
+	defer m.refreshMu.Unlock()
 	list, err := m.store.Modes(ctx)
 	if err != nil {
 		return err
@@ -85,19 +85,19 @@ func (m *Modes) Read(ctx context.Context) error {
 
 // Run follows what other bridges set, until ctx ends. While the database is away the last known modes hold.
 func (m *Modes) Run(ctx context.Context) error {
-	return follow(ctx, m.Read, "operation modes", m.log)
+	return poll(ctx, m.Refresh, "operation modes", m.log)
 }
 
 // follow reads what people set at run time every followInterval, until ctx ends.
-func follow(ctx context.Context, read func(context.Context) error, what string, log *slog.Logger) error {
-	ticker := time.NewTicker(followInterval)
+func poll(ctx context.Context, refresh func(context.Context) error, subject string, log *slog.Logger) error {
+	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	for failing := false; ; {
-		attempt, cancel := context.WithTimeout(ctx, followInterval)
-		err := read(attempt)
+		attemptCtx, cancel := context.WithTimeout(ctx, pollInterval)
+		err := refresh(attemptCtx)
 		cancel()
 		if err != nil && !failing && ctx.Err() == nil {
-			log.Warn("failed to read "+what+"; using the last known values", "error", err.Error())
+			log.Warn("failed to read "+subject+"; using the last known values", "error", err.Error())
 		}
 		failing = err != nil
 		select {

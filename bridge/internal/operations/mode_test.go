@@ -34,22 +34,22 @@ func TestLongestPatternSaysWhichAgentsHaveAnAccountsOperations(t *testing.T) {
 	database := &rules{list: []store.Mode{{Pattern: "*", Mode: Failover}, {Pattern: "prod-*", Mode: Distributed},
 		{Pattern: "prod-eu", Mode: Failover}}}
 	m := NewModes(database, Distributed, (&logbuffer.Text{}).Logger())
-	if !m.Spread("test") {
+	if !m.IsDistributed("test") {
 		t.Error("before anything was read the default holds")
 	}
-	if err := m.Read(t.Context()); err != nil {
+	if err := m.Refresh(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	for account, want := range map[string]bool{"test": false, "prod-us": true, "prod-eu": false} {
-		if m.Spread(account) != want {
+		if m.IsDistributed(account) != want {
 			t.Errorf("%s: spread is %v", account, !want)
 		}
 	}
-	if err := m.Set(t.Context(), "test", Distributed); err != nil || !m.Spread("test") {
+	if err := m.Set(t.Context(), "test", Distributed); err != nil || !m.IsDistributed("test") {
 		t.Errorf("what is set holds at once: %v", err)
 	}
 	database.away, database.list = true, nil
-	if err := m.Read(t.Context()); err == nil || !m.Spread("prod-us") {
+	if err := m.Refresh(t.Context()); err == nil || !m.IsDistributed("prod-us") {
 		t.Errorf("while the database is away the last known modes hold: %v", err)
 	}
 }

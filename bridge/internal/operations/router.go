@@ -27,23 +27,23 @@ const (
 	defaultTimeout = 10 * time.Minute
 	// longAway is how long an account's agent must have been away before reads no longer wait for it: pages that poll
 	// shall not each wait for a cluster that is known to be gone.
-	longAway = time.Minute
+	readWaitPeriod = time.Minute
 	// grace is how long after its end an agent may still tell how an operation went (link.OperationsConfig); farewell
 	// is how long a caller whose context has ended waits: longer, because the tracker knows which agent had the
 	// operation, and when.
-	grace    = 5 * time.Second
-	farewell = grace + 3*time.Second
+	resultGracePeriod = 5 * time.Second
+	cancelTimeout     = resultGracePeriod + 3*time.Second
 	// seekInterval is how often an account's sessions at other bridges are looked for, while all of them share its
 	// operations.
-	seekInterval = 5 * time.Second
+	peerLookupInterval = 5 * time.Second
 	// tick is how often deadlines are looked at.
-	tick = 250 * time.Millisecond
+	tickInterval = 250 * time.Millisecond
 	// forgetInterval is how often it is looked for relayed operations that nobody can ask for any more.
-	forgetInterval = 10 * time.Second
+	relayPruneInterval = 10 * time.Second
 )
 
 // ended is what remains of an operation.
-type ended struct {
+type operationRecord struct {
 	id, account  string
 	verb, target string // Describe's
 	mutation     bool
@@ -53,8 +53,8 @@ type ended struct {
 	outcome      *linkv1.Outcome
 	err          error
 	// When it was received, given to an agent, told by it and answered; zero: never.
-	began, sent, told, answered time.Time
-	ctx                         context.Context
+	receivedAt, sentAt, resultAt, respondedAt time.Time
+	ctx                                       context.Context
 	// mayTouchSecret reports whether the cluster's messages must be redacted. If it is nil, they must.
 	mayTouchSecret func() bool
 }
@@ -62,14 +62,14 @@ type ended struct {
 // Config is what a Router is made of.
 type Config struct {
 	// AbsentWait is how long an operation waits for an agent that is not connected.
-	AbsentWait time.Duration
-	Accounts   *accounts.Registry
-	History    *History
+	AgentWaitTimeout time.Duration
+	Accounts         *accounts.Registry
+	History          *History
 	// Spread tells whether all agents of an account share its operations; otherwise the one that caches it has them.
 	// Nil: never.
-	Spread func(account string) bool
+	IsDistributed func(account string) bool
 	// Refusal says why an account may not be changed now, as *FrozenError; reads go on. Nil: every account may be.
-	Refusal func(account string) error
+	CheckFreeze func(account string) error
 	// Metrics gets what the router measures; nil: nobody does.
 	Metrics prometheus.Registerer
 	Log     *slog.Logger
@@ -77,46 +77,46 @@ type Config struct {
 
 // Router gives operations to sessions and outcomes to callers.
 type Router struct {
-	cfg     Config
-	metrics *metrics
-	missing chan struct{}
+	cfg          Config
+	metrics      *metrics
+	lookupNeeded chan struct{}
 
 	mu      sync.Mutex
 	tracker *link.Operations
 	calls   map[string]*pendingCall
 	streams map[string]*Stream
 	// sought is when an account's sessions elsewhere were last looked for; wanted are those that are to be looked for.
-	sought map[string]time.Time
-	wanted map[string]bool
+	lastLookup     map[string]time.Time
+	pendingLookups map[string]bool
 }
 
 // New makes a router. Loop must run for deadlines to count.
 func New(cfg Config) (*Router, error) {
-	tracker, err := link.NewOperations(link.OperationsConfig{Grace: grace})
+	tracker, err := link.NewOperations(link.OperationsConfig{Grace: resultGracePeriod})
 	if err != nil {
 		return nil, err
 	}
 	r := &Router{cfg: cfg, tracker: tracker, calls: map[string]*pendingCall{}, streams: map[string]*Stream{},
-		missing: wake.New(), sought: map[string]time.Time{}, wanted: map[string]bool{}}
+		lookupNeeded: wake.New(), lastLookup: map[string]time.Time{}, pendingLookups: map[string]bool{}}
 	r.metrics = newMetrics(cfg.Metrics, r)
 	return r, nil
 }
 
 // Loop watches over deadlines until ctx ends.
-func (r *Router) Loop(ctx context.Context) error {
-	t, forget := time.NewTicker(tick), time.NewTicker(forgetInterval)
+func (r *Router) RunTimers(ctx context.Context) error {
+	t, pruneTicker := time.NewTicker(tickInterval), time.NewTicker(relayPruneInterval)
 	defer t.Stop()
-	defer forget.Stop()
+	defer pruneTicker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-t.C:
-			r.step(func(now time.Time) { r.tracker.Tick(now) })
-		case <-forget.C:
-			r.step(func(now time.Time) {
+			r.updateTracker(func(now time.Time) { r.tracker.Tick(now) })
+		case <-pruneTicker.C:
+			r.updateTracker(func(now time.Time) {
 				for _, s := range r.streams {
-					s.forgetRelayed(now)
+					s.pruneRelayed(now)
 				}
 			})
 		}
@@ -124,42 +124,42 @@ func (r *Router) Loop(ctx context.Context) error {
 }
 
 // Unserved lists the accounts that have an operation which waits for a session, or that shall have more sessions.
-func (r *Router) Unserved() []string {
+func (r *Router) UnservedAccounts() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	list := r.tracker.Unserved()
-	for account := range r.wanted {
+	for account := range r.pendingLookups {
 		if !slices.Contains(list, account) {
 			list = append(list, account)
 		}
 	}
-	clear(r.wanted)
+	clear(r.pendingLookups)
 	return list
 }
 
 // seek asks for the sessions that an account has at other bridges, once in a while: all of its agents share its
 // operations.
-func (r *Router) seek(account string, now time.Time) {
+func (r *Router) requestPeerLookup(account string, now time.Time) {
 	r.mu.Lock()
-	due := now.Sub(r.sought[account]) >= seekInterval
+	due := now.Sub(r.lastLookup[account]) >= peerLookupInterval
 	if due {
-		r.sought[account], r.wanted[account] = now, true
+		r.lastLookup[account], r.pendingLookups[account] = now, true
 	}
 	r.mu.Unlock()
 	if due {
-		wake.Up(r.missing)
+		wake.Up(r.lookupNeeded)
 	}
 }
 
 // Missing tells that an operation waits for a session that this bridge does not have: other bridges may have it. One
 // reader hears it.
-func (r *Router) Missing() <-chan struct{} { return r.missing }
+func (r *Router) LookupNeeded() <-chan struct{} { return r.lookupNeeded }
 
 // step feeds the tracker and hands on what that brought about.
-func (r *Router) step(feed func(now time.Time)) {
+func (r *Router) updateTracker(update func(now time.Time)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	feed(time.Now())
+	update(time.Now())
 	for e := r.tracker.NextEvent(); e != nil; e = r.tracker.NextEvent() {
 		switch e := e.(type) {
 		case link.Output:
@@ -192,38 +192,38 @@ type pendingCall struct {
 }
 
 // maximumOperation is what fits into a frame to an agent, with room for what is around it.
-const maximumOperation = limits.OperationBytes
+const maxOperationBytes = limits.OperationBytes
 
 // Run does one operation on an account. It returns the outcome, or an error if there is none: ErrUnknownAccount,
 // *AbsentError (nothing began), Config.Refusal's, or the writer's error (the operation was cancelled).
 func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
 	output io.Writer) (*linkv1.Outcome, error) {
 	// A group of accounts rehearses a change with all of them before one has it, and is to hear of a freeze then.
-	if r.cfg.Refusal != nil && (mutation || op.GetRehearsal() != nil) {
-		if err := r.cfg.Refusal(account); err != nil {
-			r.refuse(ended{account: account, mutation: mutation, err: err, ctx: ctx}, op)
+	if r.cfg.CheckFreeze != nil && (mutation || op.GetRehearsal() != nil) {
+		if err := r.cfg.CheckFreeze(account); err != nil {
+			r.recordRejection(operationRecord{account: account, mutation: mutation, err: err, ctx: ctx}, op)
 			return nil, err
 		}
 	}
-	known, ok := r.cfg.Accounts.Get(account)
+	status, ok := r.cfg.Accounts.Get(account)
 	if !ok {
 		return nil, fmt.Errorf("account %q: %w", account, ErrUnknownAccount)
 	}
-	if size := proto.Size(op); size > maximumOperation {
+	if size := proto.Size(op); size > maxOperationBytes {
 		return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE,
 			Failures: []*linkv1.Failure{{Cause: linkv1.Failure_CAUSE_CLIENT,
 				Message: fmt.Sprintf(
 					"the command and its manifests are %d bytes, which exceeds the agent's limit of %d; "+
-						"nothing was changed. Split the manifests into smaller deployments", size, maximumOperation)}}}, nil
+						"nothing was changed. Split the manifests into smaller deployments", size, maxOperationBytes)}}}, nil
 	}
-	began := time.Now()
-	wait := r.cfg.AbsentWait
-	if !mutation && !known.Connected() && began.Sub(known.LastSeen) > longAway {
+	start := time.Now()
+	wait := r.cfg.AgentWaitTimeout
+	if !mutation && !status.Connected() && start.Sub(status.LastSeen) > readWaitPeriod {
 		wait = 0
 	}
 	deadline, ok := ctx.Deadline()
 	if !ok {
-		deadline = began.Add(defaultTimeout)
+		deadline = start.Add(defaultTimeout)
 	}
 	request := link.Request{
 		ID:         IDOf(ctx),
@@ -232,40 +232,40 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 		Mutation:   mutation,
 		Deadline:   deadline,
 		AbsentWait: wait,
-		Spread:     r.cfg.Spread != nil && r.cfg.Spread(account),
+		Spread:     r.cfg.IsDistributed != nil && r.cfg.IsDistributed(account),
 	}
-	record := ended{id: request.ID, account: account, mutation: mutation, began: began, ctx: ctx}
+	record := operationRecord{id: request.ID, account: account, mutation: mutation, receivedAt: start, ctx: ctx}
 	c := &pendingCall{wake: make(chan struct{}, 1)}
 	var err error
-	r.step(func(now time.Time) {
+	r.updateTracker(func(now time.Time) {
 		if err = r.tracker.Submit(now, request); err == nil {
 			r.calls[request.ID] = c
 		}
 	})
 	if err != nil {
-		return nil, &busyError{err}
+		return nil, &overloadedError{err}
 	}
-	record.describe(op) // its agent has it meanwhile
+	record.setDescription(op) // its agent has it meanwhile
 	if mutation {
-		r.cfg.History.begin(record)
+		r.cfg.History.recordStart(record)
 	}
 	switch {
-	case len(known.Sessions) == 0:
-		wake.Up(r.missing)
-	case request.Spread && len(known.Elsewhere) > 0:
-		r.seek(account, began)
+	case len(status.Sessions) == 0:
+		wake.Up(r.lookupNeeded)
+	case request.Spread && len(status.Elsewhere) > 0:
+		r.requestPeerLookup(account, start)
 	}
-	finished, err := r.wait(ctx, request.ID, c, output)
+	finished, err := r.waitForResult(ctx, request.ID, c, output)
 	outcome := finished.Outcome
 	if err == nil && finished.Absent {
-		outcome, err = nil, r.absent(account, began)
+		outcome, err = nil, r.disconnectedError(account, start)
 	}
 	record.instance, record.outcome, record.err = finished.Instance, outcome, err
 	if finished.Instance != "" {
 		record.agentName = r.agentName(c)
 	}
-	record.sent, record.told, record.answered = finished.Sent, finished.Told, time.Now()
-	r.cfg.History.add(record)
+	record.sentAt, record.resultAt, record.respondedAt = finished.Sent, finished.Told, time.Now()
+	r.cfg.History.recordEnd(record)
 	r.metrics.observe(record)
 	if err != nil {
 		return nil, err
@@ -274,42 +274,43 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 }
 
 // refuse notes a change that was not begun.
-func (r *Router) refuse(record ended, op *linkv1.Operation) {
-	record.id, record.began, record.answered = newID(), time.Now(), time.Now()
-	record.describe(op)
-	r.cfg.History.add(record)
+func (r *Router) recordRejection(record operationRecord, op *linkv1.Operation) {
+	record.id, record.receivedAt, record.respondedAt = newID(), time.Now(), time.Now()
+	record.setDescription(op)
+	r.cfg.History.recordEnd(record)
 	r.metrics.observe(record)
 }
 
 // absent says that nobody took an operation, by what is known of the account now.
-func (r *Router) absent(account string, began time.Time) error {
-	known, _ := r.cfg.Accounts.Get(account)
-	return &AbsentError{
-		Account:   account,
-		LastSeen:  known.LastSeen,
-		Elsewhere: known.Elsewhere,
-		Since:     time.Since(known.LastSeen),
-		Waited:    time.Since(began),
+func (r *Router) disconnectedError(account string, start time.Time) error {
+	status, _ := r.cfg.Accounts.Get(account)
+	return &DisconnectedError{
+		Account:      account,
+		LastSeen:     status.LastSeen,
+		OtherBridges: status.Elsewhere,
+		Since:        time.Since(status.LastSeen),
+		Waited:       time.Since(start),
 	}
 }
 
 // wait passes output on until the operation has ended.
-func (r *Router) wait(ctx context.Context, id string, c *pendingCall, output io.Writer) (link.Finished, error) {
-	var failed error // the writer's
-	var late <-chan time.Time
+func (r *Router) waitForResult(ctx context.Context, id string, c *pendingCall, output io.Writer) (link.Finished,
+	error) {
+	var writeErr error // the writer's
+	var cancelTimer <-chan time.Time
 	done := ctx.Done()
 	for {
-		chunks, finished := r.take(c)
+		chunks, finished := r.takeOutput(c)
 		for _, chunk := range chunks {
-			if failed == nil {
-				if _, failed = output.Write(chunk); failed != nil {
+			if writeErr == nil {
+				if _, writeErr = output.Write(chunk); writeErr != nil {
 					r.cancel(id, "the caller stopped reading the output")
 				}
 			}
-			r.step(func(time.Time) { r.tracker.Consumed(id, len(chunk)) })
+			r.updateTracker(func(time.Time) { r.tracker.Consumed(id, len(chunk)) })
 		}
 		if finished != nil && len(chunks) == 0 {
-			return *finished, failed
+			return *finished, writeErr
 		}
 		if len(chunks) > 0 {
 			continue
@@ -320,14 +321,14 @@ func (r *Router) wait(ctx context.Context, id string, c *pendingCall, output io.
 			done = nil
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 				// What nobody took ends as absent then, not as cancelled.
-				r.step(func(now time.Time) { r.tracker.Tick(now) })
+				r.updateTracker(func(now time.Time) { r.tracker.Tick(now) })
 			}
 			r.cancel(id, cancelReason(ctx))
-			late = time.After(farewell)
-		case <-late:
-			r.forget(id)
+			cancelTimer = time.After(cancelTimeout)
+		case <-cancelTimer:
+			r.removeCall(id)
 			return link.Finished{ID: id, Outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_UNKNOWN,
-				Reason: cancelReason(ctx) + " and the agent did not report a result"}}, failed
+				Reason: cancelReason(ctx) + " and the agent did not report a result"}}, writeErr
 		}
 	}
 }
@@ -339,7 +340,7 @@ func cancelReason(ctx context.Context) string {
 	return "the caller disconnected"
 }
 
-func (r *Router) take(c *pendingCall) ([][]byte, *link.Finished) {
+func (r *Router) takeOutput(c *pendingCall) ([][]byte, *link.Finished) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	chunks := c.output
@@ -354,10 +355,10 @@ func (r *Router) agentName(c *pendingCall) string {
 }
 
 func (r *Router) cancel(id, reason string) {
-	r.step(func(now time.Time) { r.tracker.Cancel(now, id, reason) })
+	r.updateTracker(func(now time.Time) { r.tracker.Cancel(now, id, reason) })
 }
 
-func (r *Router) forget(id string) {
+func (r *Router) removeCall(id string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.calls, id)
@@ -373,7 +374,7 @@ func WithID(ctx context.Context, id string) context.Context {
 
 // IDOf is the id that WithID chose, or a new one.
 func IDOf(ctx context.Context) string {
-	if id, chosen := ctx.Value(idKey{}).(string); chosen {
+	if id, ok := ctx.Value(idKey{}).(string); ok {
 		return id
 	}
 	return newID()

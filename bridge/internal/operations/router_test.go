@@ -43,7 +43,7 @@ func absentChange(t *testing.T, d *storetest.DB) {
 	const patient = 1200 * time.Millisecond
 	w := newWorld(t, d, patient)
 	r := must.Receive(t, patience, "the change", w.begin(t.Context(), "a", get("x"), true, io.Discard))
-	var absent *AbsentError
+	var absent *DisconnectedError
 	if !errors.As(r.err, &absent) || !absent.NotStarted() || absent.Waited < patient {
 		t.Fatalf("%v, %+v", r.outcome, r.err)
 	}
@@ -70,7 +70,7 @@ func longAwayRead(t *testing.T, d *storetest.DB) {
 		t.Errorf("%v %v", r.outcome, r.err)
 	}
 	// One that was there a moment ago is waited for.
-	w.Lost("s")
+	w.CloseStream("s")
 	w.directory.Lost("s")
 	read := w.begin(t.Context(), "a", get("x"), false, io.Discard)
 	a = w.connect("s2", "i", "a")
@@ -85,7 +85,7 @@ func deadlineBeforeAgent(t *testing.T, d *storetest.DB) {
 	w := newWorld(t, d, time.Hour)
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	var absent *AbsentError
+	var absent *DisconnectedError
 	if r := must.Receive(t, patience, "the end",
 		w.begin(ctx, "a", get("x"), true, io.Discard)); !errors.As(r.err, &absent) {
 		t.Errorf("%v %v", r.outcome, r.err)
@@ -133,7 +133,7 @@ func slowCaller(t *testing.T, d *storetest.DB) {
 			t.Error(r.err)
 		}
 	}
-	if err := a.Received(&linkv1.OperationUp{Id: id,
+	if err := a.HandleFrame(&linkv1.OperationUp{Id: id,
 		Frame: &linkv1.OperationUp_Output{Output: &linkv1.Output{Offset: uint64(sent),
 			Data: []byte("x")}}}); err == nil {
 		t.Error("output beyond the credit was taken")
@@ -244,7 +244,7 @@ func reconnect(t *testing.T, d *storetest.DB) {
 	ended := w.begin(t.Context(), "a", get("x"), true, &got)
 	id, _ := a.started("the operation")
 	a.output(id, 0, []byte("before "))
-	w.Lost("s")
+	w.CloseStream("s")
 	other := w.connect("other", "another process", "a")
 	same := w.connect("s2", "i", "a")
 	again, start := same.started("the same operation")
@@ -259,7 +259,7 @@ func reconnect(t *testing.T, d *storetest.DB) {
 	if r := must.Receive(t, patience, "the operation", ended); r.err != nil || got.String() != "before after" {
 		t.Errorf("%v %q", r.err, &got)
 	}
-	if w.Busy("s2") || w.Busy("s") {
+	if w.IsBusy("s2") || w.IsBusy("s") {
 		t.Error("nothing is open any more")
 	}
 }
@@ -280,10 +280,10 @@ func woken(t *testing.T, d *storetest.DB) {
 }
 
 func TestAbsentErrorsSayWhatIsKnown(t *testing.T) {
-	for want, err := range map[string]*AbsentError{
+	for want, err := range map[string]*DisconnectedError{
 		`agent for account "a" is not connected (never seen); did not wait; nothing was changed`:                                  {Account: "a"},
 		`agent for account "a" is not connected (last seen 4m12s ago); waited 15s; nothing was changed`:                           {Account: "a", LastSeen: time.Now(), Since: 252 * time.Second, Waited: 15 * time.Second},
-		`agent for account "a" is connected to bridge b1, b2, which is unreachable from this bridge; waited 15s; nothing was cha`: {Account: "a", Elsewhere: []string{"b1", "b2"}, Waited: 15 * time.Second},
+		`agent for account "a" is connected to bridge b1, b2, which is unreachable from this bridge; waited 15s; nothing was cha`: {Account: "a", OtherBridges: []string{"b1", "b2"}, Waited: 15 * time.Second},
 	} {
 		if got := err.Error(); !strings.HasPrefix(got, want) {
 			t.Errorf("%q, want %q", got, want)

@@ -19,7 +19,7 @@ type FreezeGuard struct {
 // Run implements call.Runner.
 func (g FreezeGuard) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
 	output io.Writer) (*linkv1.Outcome, error) {
-	if mutation && g.Freezes.Refusal(account) != nil {
+	if mutation && g.Freezes.Check(account) != nil {
 		return g.Router.Run(ctx, account, op, mutation, output)
 	}
 	return g.Groups.Run(ctx, account, op, mutation, output)

@@ -9,7 +9,7 @@ import (
 )
 
 // manifests names the first object of what was given on standard input. Nothing else of it is kept.
-func manifests(given []byte) string {
+func manifestsTarget(data []byte) string {
 	var first struct {
 		Kind     string `json:"kind"`
 		Metadata struct {
@@ -19,7 +19,7 @@ func manifests(given []byte) string {
 		} `json:"metadata"`
 	}
 	// Clouddriver sends JSON, of which only the first object is read. People send YAML, too, which takes far longer.
-	if json.NewDecoder(bytes.NewReader(given)).Decode(&first) != nil && yaml.Unmarshal(given, &first) != nil ||
+	if json.NewDecoder(bytes.NewReader(data)).Decode(&first) != nil && yaml.Unmarshal(data, &first) != nil ||
 		first.Kind == "" {
 		return "manifests"
 	}

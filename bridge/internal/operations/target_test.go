@@ -49,7 +49,7 @@ func FuzzManifestsHaveAName(f *testing.F) {
 	f.Add([]byte("kind: [a]\n---\nkind: b"))
 	f.Add([]byte("&a [*a]"))
 	f.Fuzz(func(t *testing.T, given []byte) {
-		if target := manifests(given); target == "" || len(target) > 3*len(given)+len("manifests") {
+		if target := manifestsTarget(given); target == "" || len(target) > 3*len(given)+len("manifests") {
 			t.Errorf("%q is named %q", given, target)
 		}
 	})

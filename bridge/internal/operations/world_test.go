@@ -51,12 +51,12 @@ func newWorld(t *testing.T, d *storetest.DB, absentWait time.Duration) *world {
 		ApplicationsTable: "cats_v1_applications", Log: w.log.Logger()})
 	history := NewHistory(w.store, "bridge", time.Hour, w.log.Logger())
 	var err error
-	if w.Router, err = New(Config{AbsentWait: absentWait, Accounts: w.registry, History: history,
+	if w.Router, err = New(Config{AgentWaitTimeout: absentWait, Accounts: w.registry, History: history,
 		Log: w.log.Logger()}); err != nil {
 		t.Fatal(err)
 	}
-	running(t, w.directory.Run, w.registry.Run, history.Run, w.Loop)
-	must.Eventually(t, patience, "the registry is complete", w.registry.Complete)
+	running(t, w.directory.Run, w.registry.Run, history.Run, w.RunTimers)
+	must.Eventually(t, patience, "the registry is complete", w.registry.IsComplete)
 	if _, err := w.registry.Declare(t.Context(), &linkv1.Agent{Name: "agent"}, everything{}, nil,
 		[]*linkv1.Account{{Name: "a"}, {Name: "b"}}); err != nil {
 		t.Fatal(err)
@@ -92,7 +92,7 @@ type agent struct {
 
 func (w *world) connect(session, instance string, names ...string) agent {
 	w.t.Helper()
-	a := agent{w.Open(session, instance), w.t}
+	a := agent{w.OpenStream(session, instance), w.t}
 	a.AgentName = "agent"
 	w.directory.Open(session, &linkv1.Agent{Name: "agent", Instance: instance}, identity.Identity{}, func(string) {})
 	for _, name := range names {
@@ -129,7 +129,7 @@ func (a agent) started(what string) (id string, start *linkv1.Start) {
 
 func (a agent) say(frame *linkv1.OperationUp) {
 	a.t.Helper()
-	if err := a.Received(frame); err != nil {
+	if err := a.HandleFrame(frame); err != nil {
 		a.t.Fatal(err)
 	}
 }

@@ -15,22 +15,22 @@ import (
 )
 
 // deployPriority is what Clouddriver's handler of unregistered custom resources has: such kinds are deployed last.
-const deployPriority = "1000"
+const defaultDeployPriority = "1000"
 
 // message is an account as the plugin gets it.
-func message(a call.Account) (*clouddriverv1.Account, error) {
-	definition, err := structpb.NewStruct(definition(a))
+func accountToProto(a call.Account) (*clouddriverv1.Account, error) {
+	definition, err := structpb.NewStruct(accountDefinition(a))
 	if err != nil {
 		return nil, fmt.Errorf("account %q: %w", a.Declared.GetName(), err)
 	}
 	m := &clouddriverv1.Account{Name: a.Declared.GetName(), Definition: definition, Group: a.Group}
-	m.Types, m.CachingAgents = rows(a)
+	m.Types, m.CachingAgents = cacheTypesAndAgents(a)
 	return m, nil
 }
 
 // rows names what keeps Clouddriver's clean-up of unknown agents away from the account's rows. Too much does no harm,
 // too little loses rows: a custom kind has both names that its rows may carry.
-func rows(a call.Account) (types, agents []string) {
+func cacheTypesAndAgents(a call.Account) (types, agents []string) {
 	all := slices.Concat(cats.DefaultTypes(), []cats.Type{cats.Applications, cats.Clusters}, a.Types)
 	for _, kind := range a.Declared.GetKinds() {
 		all = append(all, cats.ParseType(kind))
@@ -55,10 +55,10 @@ func rows(a call.Account) (types, agents []string) {
 			add(t, true)
 		}
 	}
-	return sorted(types), sorted(agents)
+	return sortedUnique(types), sortedUnique(agents)
 }
 
-func sorted(names []string) []string {
+func sortedUnique(names []string) []string {
 	slices.Sort(names)
 	return slices.Compact(names)
 }
@@ -67,7 +67,7 @@ func sorted(names []string) []string {
 // Clouddriver's own default applies. The five fixed fields make every command of the account arrive at the plugin's
 // executor (kubectlExecutable), without kubeconfig or context (serviceAccount), and keep Clouddriver from polling it
 // (cacheThreads, checkPermissionsOnStartup; metrics costs a "top" at the first look).
-func definition(a call.Account) map[string]any {
+func accountDefinition(a call.Account) map[string]any {
 	d := a.Declared
 	m := map[string]any{
 		"name":                      d.GetName(),
@@ -91,7 +91,7 @@ func definition(a call.Account) map[string]any {
 	if permissions := d.GetPermissions(); len(permissions) > 0 {
 		p := map[string]any{}
 		for authorization, roles := range permissions {
-			p[authorization] = anys(roles.GetRoles())
+			p[authorization] = toAnySlice(roles.GetRoles())
 		}
 		m["permissions"] = p
 	}
@@ -115,7 +115,7 @@ func definition(a call.Account) map[string]any {
 		setStrings(config, "omitKindExpressions", raw.GetOmitKindExpressions())
 		m["rawResourcesEndpointConfig"] = config
 	}
-	if resources := customResources(d.GetCustomResources(), a.Facts.GetCustomResources()); len(resources) > 0 {
+	if resources := mergeCustomResources(d.GetCustomResources(), a.Facts.GetCustomResources()); len(resources) > 0 {
 		m["customResources"] = resources
 	}
 	return m
@@ -124,18 +124,18 @@ func definition(a call.Account) map[string]any {
 // customResources are the declared ones and those that the cluster has; the declaration of a kind wins. Without the
 // cluster's, Clouddriver would not know such a kind on an account that it does not poll, and would delete
 // "none/NAME".
-func customResources(declared, found []*linkv1.CustomResource) []any {
+func mergeCustomResources(declared, discovered []*linkv1.CustomResource) []any {
 	// folded: to Clouddriver kinds that differ in case are one, and one that comes twice has it refuse the account
 	byKind := map[string]map[string]any{}
-	for _, r := range found {
-		byKind[strings.ToLower(r.GetKubernetesKind())] = customResource(
+	for _, r := range discovered {
+		byKind[strings.ToLower(r.GetKubernetesKind())] = customResourceDefinition(
 			r,
-			cmp.Or(r.GetDeployPriority(), deployPriority),
+			cmp.Or(r.GetDeployPriority(), defaultDeployPriority),
 		)
 	}
 	for _, r := range declared {
-		m := customResource(r, r.GetDeployPriority())
-		full := qualified(r.GetKubernetesKind(), found)
+		m := customResourceDefinition(r, r.GetDeployPriority())
+		full := qualifyKind(r.GetKubernetesKind(), discovered)
 		// The declared spelling stays: Clouddriver names objects by it in the results of stages (CanDelete.delete,
 		// 1.28 to 2026.3) and in spinnakerKindMap, and pipelines compare these texts.
 		if !strings.EqualFold(full, r.GetKubernetesKind()) {
@@ -157,12 +157,12 @@ func customResources(declared, found []*linkv1.CustomResource) []any {
 
 // qualified adds the group to a kind that was declared without one, as Clouddriver wanted kinds before 1.13, if the
 // cluster has one such definition alone. Kinds that Clouddriver knows by name need none.
-func qualified(kind string, found []*linkv1.CustomResource) string {
+func qualifyKind(kind string, discovered []*linkv1.CustomResource) string {
 	if strings.Contains(kind, ".") || cats.ParseType(kind).Native() {
 		return kind
 	}
 	full := ""
-	for _, r := range found {
+	for _, r := range discovered {
 		name, _, _ := strings.Cut(r.GetKubernetesKind(), ".")
 		switch {
 		case !strings.EqualFold(name, kind):
@@ -175,7 +175,7 @@ func qualified(kind string, found []*linkv1.CustomResource) string {
 	return cmp.Or(full, kind)
 }
 
-func customResource(r *linkv1.CustomResource, priority string) map[string]any {
+func customResourceDefinition(r *linkv1.CustomResource, priority string) map[string]any {
 	m := map[string]any{
 		"kubernetesKind": r.GetKubernetesKind(),
 		"versioned":      r.GetVersioned(),
@@ -194,7 +194,7 @@ func setString(m map[string]any, key, value string) {
 
 func setStrings(m map[string]any, key string, values []string) {
 	if len(values) > 0 {
-		m[key] = anys(values)
+		m[key] = toAnySlice(values)
 	}
 }
 
@@ -204,7 +204,7 @@ func setTrue(m map[string]any, key string, value bool) {
 	}
 }
 
-func anys(values []string) []any {
+func toAnySlice(values []string) []any {
 	list := make([]any, 0, len(values))
 	for _, v := range values {
 		list = append(list, v)

@@ -54,7 +54,7 @@ func TestFailuresAreTextAndExitCodeNotErrorsOfTheCall(t *testing.T) {
 	}{
 		"notfound": {done(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "NotFound",
 			Message: `pods "x" not found`}), nil},
-		"absent": {nil, &unstarted{
+		"absent": {nil, &notStartedError{
 			errors.New(`agent for account "a" is not connected (last seen 4m12s ago at bridge b); waited 15s`)}},
 		"broken":  {nil, errors.New("the stream broke")},
 		"overdue": {nil, fmt.Errorf("wait: %w", context.DeadlineExceeded)},
@@ -159,7 +159,7 @@ func TestNamespacesAreAnsweredWithoutTheAgent(t *testing.T) {
 }
 
 func TestOutputIsPassedOnWhileTheOperationRuns(t *testing.T) {
-	first, rest := bytes.Repeat([]byte("a"), 10), bytes.Repeat([]byte("b"), 5*frameBytes/2)
+	first, rest := bytes.Repeat([]byte("a"), 10), bytes.Repeat([]byte("b"), 5*maxFrameBytes/2)
 	goOn := make(chan struct{})
 	e := serve(t, newRegistry(account("a")),
 		runner(func(_ context.Context, _ string, _ *linkv1.Operation, _ bool, output io.Writer) (*linkv1.Outcome,
@@ -193,7 +193,7 @@ func TestABridgeSaysAtOnceAndWhileACommandRunsThatItIsThere(t *testing.T) {
 		answer := record(t.Context(), t, newRegistry(account("a")),
 			runner(func(_ context.Context, _ string, _ *linkv1.Operation, _ bool, output io.Writer) (*linkv1.Outcome,
 				error) {
-				time.Sleep(2*repeatEvery + time.Second)
+				time.Sleep(2*keepAliveInterval + time.Second)
 				_, _ = output.Write([]byte("late"))
 				return done(), nil
 			}), "Execute", get("a", "-o", "json", "get", "pod"))
@@ -257,7 +257,8 @@ func TestAPanicEndsTheCallAlone(t *testing.T) {
 func TestATimeLimitIsNeverMoreThanADay(t *testing.T) {
 	for given, want := range map[time.Duration]time.Duration{10 * limits.OperationTime: limits.OperationTime,
 		time.Minute: time.Minute, 0: defaultTimeout} {
-		if got := timeLimit(&clouddriverv1.ExecuteRequest{TimeoutMs: uint64(given.Milliseconds())}, true); got != want {
+		if got := operationTimeout(&clouddriverv1.ExecuteRequest{TimeoutMs: uint64(given.Milliseconds())},
+			true); got != want {
 			t.Errorf("of %s it has %s, want %s", given, got, want)
 		}
 	}

@@ -21,77 +21,77 @@ import (
 func (s *Server) guard(next http.Handler) http.Handler {
 	writer := connect.NewErrorWriter()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		refused := func(reason string) {
-			s.refusals.Inc()
-			s.o.Log.Warn("request rejected", "path", r.URL.Path, "remote", r.RemoteAddr, "reason", reason)
+		recordRejection := func(reason string) {
+			s.rejections.Inc()
+			s.opts.Log.Warn("request rejected", "path", r.URL.Path, "remote", r.RemoteAddr, "reason", reason)
 		}
-		refuse := func(status int, text string) {
-			refused(text)
+		reject := func(status int, text string) {
+			recordRejection(text)
 			http.Error(w, text, status)
 		}
 		switch {
-		case s.o.Remote == nil && !loopbackName(r.Host):
-			refuse(http.StatusForbidden,
+		case s.opts.Remote == nil && !isLoopbackHost(r.Host):
+			reject(http.StatusForbidden,
 				"permission_denied: Host "+r.Host+" is not a loopback name; use 127.0.0.1 or localhost")
 			return
 		case r.Method != http.MethodPost:
 			w.Header().Set("Allow", http.MethodPost)
-			refuse(http.StatusMethodNotAllowed, "only POST is accepted")
+			reject(http.StatusMethodNotAllowed, "only POST is accepted")
 			return
-		case !jsonContent(r.Header.Get("Content-Type")):
-			refuse(http.StatusUnsupportedMediaType,
+		case !isJSONContentType(r.Header.Get("Content-Type")):
+			reject(http.StatusUnsupportedMediaType,
 				"Content-Type must be application/json (unary calls) or application/connect+json (streams)")
 			return
 		}
-		who, err := s.identify(r)
+		caller, err := s.authenticate(r)
 		switch {
 		case errors.Is(err, identity.ErrUnavailable):
-			s.o.Log.Warn("temporarily unable to authenticate the caller", "path", r.URL.Path, "remote", r.RemoteAddr,
+			s.opts.Log.Warn("temporarily unable to authenticate the caller", "path", r.URL.Path, "remote", r.RemoteAddr,
 				"error", err)
 			_ = writer.Write(w, r, connect.NewError(connect.CodeUnavailable, err))
 			return
 		case err != nil:
-			refused(err.Error())
+			recordRejection(err.Error())
 			_ = writer.Write(w, r, connect.NewError(connect.CodeUnauthenticated, err))
 			return
 		}
-		ctx, end := watched(r.Context(), who,
+		ctx, stop := withIdentityCheck(r.Context(), caller,
 			r.URL.Path == clouddriverv1connect.ClouddriverServiceWatchAccountsProcedure)
-		defer end()
+		defer stop()
 		next.ServeHTTP(w, r.WithContext(ctx))
 	})
 }
 
 // identify returns who calls; by the secret everybody is the same.
-func (s *Server) identify(r *http.Request) (identity.Identity, error) {
-	if s.o.Remote != nil {
+func (s *Server) authenticate(r *http.Request) (identity.Identity, error) {
+	if s.opts.Remote != nil {
 		var chain []*x509.Certificate
 		if r.TLS != nil {
 			chain = r.TLS.PeerCertificates
 		}
-		who, err := s.o.Remote.Identify(r.Context(), chain)
+		caller, err := s.opts.Remote.Identify(r.Context(), chain)
 		if err == nil {
-			s.callers.noteExpiry(who)
+			s.callers.recordExpiry(caller)
 		}
-		return who, err
+		return caller, err
 	}
-	shown, bearer := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
-	right, err := s.secret.matches(strings.TrimSpace(shown))
+	token, bearer := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
+	valid, err := s.secret.matches(strings.TrimSpace(token))
 	if err != nil {
 		return identity.Identity{}, fmt.Errorf("%w: %w", identity.ErrUnavailable, err)
 	}
-	if !bearer || !right {
+	if !bearer || !valid {
 		return identity.Identity{}, errWrongSecret
 	}
 	return identity.Identity{}, nil
 }
 
-func jsonContent(header string) bool {
+func isJSONContentType(header string) bool {
 	content, _, err := mime.ParseMediaType(header)
 	return err == nil && (content == "application/json" || content == "application/connect+json")
 }
 
-func loopbackName(host string) bool {
+func isLoopbackHost(host string) bool {
 	name, _, err := net.SplitHostPort(host)
 	if err != nil {
 		name = strings.Trim(host, "[]")

@@ -86,7 +86,7 @@ func TestAReplacedSecretHoldsAtOnce(t *testing.T) {
 func TestAnOversizeRequestIsRefused(t *testing.T) {
 	e := serve(t, newRegistry(account("a")), nil)
 	x := e.execute(map[string]any{"account": "a", "arguments": []string{"apply"},
-		"stdin": make([]byte, maximumRequestBytes)})
+		"stdin": make([]byte, maxRequestBytes)})
 	if !strings.HasPrefix(x.callError, "resource_exhausted") || x.exit != "" {
 		t.Errorf("%+v", x)
 	}

@@ -16,7 +16,7 @@ const (
 )
 
 // headerReportTTL spans three status calls, which follow each message of the account stream.
-const headerReportTTL = 3*repeatEvery + 2*time.Second
+const headerReportTTL = 3*keepAliveInterval + 2*time.Second
 
 // HeaderReport is what a Clouddriver reports about the X-SPINNAKER-ACCOUNTS header.
 type HeaderReport struct {
@@ -66,7 +66,7 @@ func (s *Server) HeaderReport() (HeaderReport, bool) { return s.headers.current(
 
 // AccountNames returns the names of the accounts and groups that the bridge provides to Clouddriver.
 func (s *Server) AccountNames() []string {
-	accounts, _ := s.o.Accounts.List()
+	accounts, _ := s.opts.Accounts.List()
 	names := make([]string, len(accounts))
 	for i, account := range accounts {
 		names[i] = account.Declared.GetName()

@@ -23,9 +23,9 @@ func (c *listCounter) List() ([]call.Account, bool) {
 // built the whole list, they would hold the registry's lock long enough to disconnect the agents.
 func TestFind_DoesNotListAllAccounts(t *testing.T) {
 	accounts := &listCounter{Accounts: newRegistry(account("prod", "shop"))}
-	s := &Server{o: Options{Accounts: accounts}}
+	s := &Server{opts: Options{Accounts: accounts}}
 	for name, want := range map[string]bool{"prod": true, "missing": false} {
-		if _, known, complete := s.find(t.Context(), name, 0); known != want || !complete {
+		if _, known, complete := s.waitForAccount(t.Context(), name, 0); known != want || !complete {
 			t.Errorf("%s: got known %t and complete %t, want %t and true", name, known, complete, want)
 		}
 	}

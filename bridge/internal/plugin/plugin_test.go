@@ -50,7 +50,7 @@ func (r *registry) List() ([]call.Account, bool) {
 	return r.all, r.complete
 }
 
-func (r *registry) Complete() bool {
+func (r *registry) IsComplete() bool {
 	_, complete := r.List()
 	return complete
 }
@@ -124,7 +124,7 @@ type endpoint struct {
 func server(t *testing.T, file string, accounts call.Accounts, r call.Runner) *Server {
 	t.Helper()
 	s, err := New(Options{
-		Address: "127.0.0.1:0", SecretFile: file, Accounts: accounts, Runner: r, Scan: &clouddriverHas{},
+		Address: "127.0.0.1:0", SecretFile: file, Accounts: accounts, Runner: r, Scanner: &clouddriverHas{},
 		Status: func() Status {
 			return Status{Version: "v1", Agents: 2, Accounts: 3, AccountsConnected: 1,
 				Problems: []string{"database is away"}}
@@ -261,7 +261,7 @@ func next(t *testing.T, r io.Reader) frame {
 	if err := json.Unmarshal(content, &f); err != nil {
 		t.Fatalf("%s: %v", content, err)
 	}
-	if len(f.Stdout) > frameBytes || len(f.Stderr) > frameBytes {
+	if len(f.Stdout) > maxFrameBytes || len(f.Stderr) > maxFrameBytes {
 		t.Errorf("frame of %d bytes", len(content))
 	}
 	return f

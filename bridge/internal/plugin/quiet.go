@@ -11,25 +11,25 @@ import (
 
 // Callers counts the calls under way. A Clouddriver that lives has always one: its stream of accounts.
 type Callers struct {
-	mu    sync.Mutex
-	count int
+	mu       sync.Mutex
+	inFlight int
 	// none is closed while count is 0; since is when that began.
-	none  chan struct{}
-	since time.Time
+	idle      chan struct{}
+	idleSince time.Time
 	// called tells whether anybody ever has, version is what the last one said it is.
-	called  bool
-	version string
+	everCalled bool
+	version    string
 	// first is the certificate that expires first among those that remote plugins present.
-	first atomic.Pointer[expiry]
+	earliestExpiry atomic.Pointer[certificateExpiry]
 }
 
 // pluginAgent is how the plugin begins its User-Agent; its version follows.
-const pluginAgent = "fairlead-plugin/"
+const userAgentPrefix = "fairlead-plugin/"
 
 // Calling is what a Server has seen of the plugin.
-type Calling struct {
+type Activity struct {
 	// Now: a call is under way. Ever: there has been one.
-	Now, Ever bool
+	Active, EverActive bool
 	// Since is when Now became what it is, or the server began to listen.
 	Since time.Time
 	// Version of the plugin; "": it did not say.
@@ -37,74 +37,74 @@ type Calling struct {
 }
 
 // Calling tells what was seen of the plugin.
-func (c *Callers) Calling() Calling {
+func (c *Callers) Activity() Activity {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return Calling{Now: c.count > 0, Ever: c.called, Since: c.since, Version: c.version}
+	return Activity{Active: c.inFlight > 0, EverActive: c.everCalled, Since: c.idleSince, Version: c.version}
 }
 
 // NewCallers returns a record without calls. It is separate from Server because components that the server depends on
 // read it.
 func NewCallers() *Callers {
-	c := &Callers{none: make(chan struct{}), since: time.Now()}
-	close(c.none)
+	c := &Callers{idle: make(chan struct{}), idleSince: time.Now()}
+	close(c.idle)
 	return c
 }
 
-func (c *Callers) counted(next http.Handler) http.Handler {
+func (c *Callers) track(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		c.begin(r.UserAgent())
-		defer c.end()
+		c.beginCall(r.UserAgent())
+		defer c.endCall()
 		next.ServeHTTP(w, r)
 	})
 }
 
-func (c *Callers) begin(agent string) {
+func (c *Callers) beginCall(userAgent string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.called = true
-	if version, is := strings.CutPrefix(agent, pluginAgent); is {
+	c.everCalled = true
+	if version, ok := strings.CutPrefix(userAgent, userAgentPrefix); ok {
 		c.version = version
 	}
-	if c.count++; c.count == 1 {
-		c.none = make(chan struct{})
+	if c.inFlight++; c.inFlight == 1 {
+		c.idle = make(chan struct{})
 	}
 }
 
-func (c *Callers) end() {
+func (c *Callers) endCall() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.count--; c.count == 0 {
-		c.since = time.Now()
-		close(c.none)
+	if c.inFlight--; c.inFlight == 0 {
+		c.idleSince = time.Now()
+		close(c.idle)
 	}
 }
 
-func (c *Callers) now() (none <-chan struct{}, since time.Time) {
+func (c *Callers) idleState() (idle <-chan struct{}, since time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.none, c.since
+	return c.idle, c.idleSince
 }
 
 // AwaitQuiet returns when nobody has called for d, or ctx ends. Between two commands of one task Clouddriver calls
 // nobody for a moment, so that d must be a few seconds at least.
-func (s *Server) AwaitQuiet(ctx context.Context, d time.Duration) {
+func (s *Server) WaitForIdle(ctx context.Context, d time.Duration) {
 	for {
-		none, _ := s.callers.now()
+		idle, _ := s.callers.idleState()
 		select {
-		case <-none:
+		case <-idle:
 		case <-ctx.Done():
 			return
 		}
-		again, since := s.callers.now()
-		if again != none {
+		current, since := s.callers.idleState()
+		if current != idle {
 			continue // somebody has called since
 		}
-		left := d - time.Since(since)
-		if left <= 0 {
+		remaining := d - time.Since(since)
+		if remaining <= 0 {
 			return
 		}
-		timer := time.NewTimer(left)
+		timer := time.NewTimer(remaining)
 		select {
 		case <-timer.C:
 		case <-ctx.Done():
@@ -115,4 +115,4 @@ func (s *Server) AwaitQuiet(ctx context.Context, d time.Duration) {
 }
 
 // Connected reports whether a plugin has a call in progress.
-func (c *Callers) Connected() bool { return c.Calling().Now }
+func (c *Callers) Connected() bool { return c.Activity().Active }

@@ -13,7 +13,7 @@ func TestQuietIsWhenNobodyHasCalledForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &Server{callers: NewCallers()}
 		call := func(takes time.Duration) {
-			handler := s.callers.counted(http.HandlerFunc(func(http.ResponseWriter,
+			handler := s.callers.track(http.HandlerFunc(func(http.ResponseWriter,
 				*http.Request) {
 				time.Sleep(takes)
 			}))
@@ -30,7 +30,7 @@ func TestQuietIsWhenNobodyHasCalledForAWhile(t *testing.T) {
 		}()
 		synctest.Wait()
 		began := time.Now()
-		s.AwaitQuiet(t.Context(), 10*time.Second)
+		s.WaitForIdle(t.Context(), 10*time.Second)
 		if want, got := time.Hour+9*time.Second+time.Minute+9*time.Second+time.Second+10*time.Second,
 			time.Since(began); got != want {
 			t.Errorf("quiet after %s, want %s", got, want)
@@ -41,11 +41,11 @@ func TestQuietIsWhenNobodyHasCalledForAWhile(t *testing.T) {
 func TestNobodyIsWaitedForLongerThanAllowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &Server{callers: NewCallers()}
-		s.callers.begin("")
+		s.callers.beginCall("")
 		ctx, cancel := context.WithTimeout(t.Context(), 11*time.Minute)
 		defer cancel()
 		began := time.Now()
-		s.AwaitQuiet(ctx, 10*time.Second)
+		s.WaitForIdle(ctx, 10*time.Second)
 		if got := time.Since(began); got != 11*time.Minute {
 			t.Errorf("waited %s", got)
 		}

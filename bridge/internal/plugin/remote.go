@@ -11,46 +11,46 @@ import (
 
 const (
 	// recheckEvery is how often it is asked whether who calls still may.
-	recheckEvery = time.Second
+	recheckInterval = time.Second
 	// expirySoon is how long before its end a certificate is spoken of.
-	expirySoon = 30 * 24 * time.Hour
+	expiryWarningPeriod = 30 * 24 * time.Hour
 	// expiryHeard is how long a certificate counts that nobody shows any more.
-	expiryHeard = 10 * time.Minute
+	expiryRecordTTL = 10 * time.Minute
 )
 
 // expiry is the end of a certificate that a plugin has shown.
-type expiry struct {
-	name       string
-	end, heard time.Time
+type certificateExpiry struct {
+	name                string
+	expiresAt, lastSeen time.Time
 }
 
 // watched is the context of a call, which ends when the caller's identity does. A certificate that expires ends no
 // operation, only the stream of accounts, so that the plugin comes back with its present one.
-func watched(ctx context.Context, who identity.Identity, accounts bool) (context.Context, func()) {
-	if who.Ended == nil && who.Recheck == nil && (!accounts || who.Until.IsZero()) {
+func withIdentityCheck(ctx context.Context, caller identity.Identity, isAccountStream bool) (context.Context, func()) {
+	if caller.Ended == nil && caller.Recheck == nil && (!isAccountStream || caller.Until.IsZero()) {
 		return ctx, func() {}
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		tick := time.NewTicker(recheckEvery)
+		tick := time.NewTicker(recheckInterval)
 		defer tick.Stop()
 		for {
 			select {
 			case <-ctx.Done():
 				return
-			case <-who.Ended:
-				cancel(fmt.Errorf("%s was revoked", who.Name))
+			case <-caller.Ended:
+				cancel(fmt.Errorf("%s was revoked", caller.Name))
 				return
 			case now := <-tick.C:
-				if accounts && !who.Until.IsZero() && now.After(who.Until) {
-					cancel(fmt.Errorf("%s has expired", who.Name))
+				if isAccountStream && !caller.Until.IsZero() && now.After(caller.Until) {
+					cancel(fmt.Errorf("%s has expired", caller.Name))
 				}
-				if who.Recheck == nil {
+				if caller.Recheck == nil {
 					continue
 				}
-				if err := who.Recheck(); err != nil {
+				if err := caller.Recheck(); err != nil {
 					cancel(err)
 				}
 			}
@@ -63,30 +63,31 @@ func watched(ctx context.Context, who identity.Identity, accounts bool) (context
 }
 
 // noteExpiry keeps the certificate that ends first, of those that are in use.
-func (c *Callers) noteExpiry(who identity.Identity) {
-	if who.Until.IsZero() {
+func (c *Callers) recordExpiry(caller identity.Identity) {
+	if caller.Until.IsZero() {
 		return
 	}
 	now := time.Now()
-	if first := c.first.Load(); first == nil || now.Sub(first.heard) > expiryHeard || !who.Until.After(first.end) {
-		c.first.Store(&expiry{name: who.Name, end: who.Until, heard: now})
+	if first := c.earliestExpiry.Load(); first == nil || now.Sub(first.lastSeen) > expiryRecordTTL ||
+		!caller.Until.After(first.expiresAt) {
+		c.earliestExpiry.Store(&certificateExpiry{name: caller.Name, expiresAt: caller.Until, lastSeen: now})
 	}
 }
 
 // CertificateEnd is when the first of the certificates ends that remote plugins show; zero: none shows one.
-func (c *Callers) CertificateEnd() time.Time {
-	if e := c.first.Load(); e != nil && time.Since(e.heard) <= expiryHeard {
-		return e.end
+func (c *Callers) CertificateExpiry() time.Time {
+	if e := c.earliestExpiry.Load(); e != nil && time.Since(e.lastSeen) <= expiryRecordTTL {
+		return e.expiresAt
 	}
 	return time.Time{}
 }
 
 // Problem says that a remote plugin's certificate ends soon; "": none does.
-func (c *Callers) Problem() string {
-	e := c.first.Load()
-	if end := c.CertificateEnd(); end.IsZero() || time.Until(end) >= expirySoon {
+func (c *Callers) ExpiryWarning() string {
+	e := c.earliestExpiry.Load()
+	if expiresAt := c.CertificateExpiry(); expiresAt.IsZero() || time.Until(expiresAt) >= expiryWarningPeriod {
 		return ""
 	}
 	return fmt.Sprintf("the plugin's %s expires at %s; run \"fairlead plugin certificate\" to issue a new one",
-		e.name, e.end.UTC().Format(time.RFC3339))
+		e.name, e.expiresAt.UTC().Format(time.RFC3339))
 }

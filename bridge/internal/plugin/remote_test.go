@@ -46,10 +46,10 @@ func remotely(t *testing.T, accounts call.Accounts, who func(name string) (ident
 	show ...tls.Certificate) (*endpoint, *Server) {
 	t.Helper()
 	own := selfSigned(t, "bridge")
-	s, err := New(Options{Address: "0.0.0.0:0", Accounts: accounts, Scan: &clouddriverHas{}, Status: func() Status {
+	s, err := New(Options{Address: "0.0.0.0:0", Accounts: accounts, Scanner: &clouddriverHas{}, Status: func() Status {
 		return Status{Version: "v1"}
 	}, Metrics: prometheus.NewRegistry(), Log: slog.New(slog.DiscardHandler),
-		Remote: &Remote{TLS: identity.PluginTLS(func() (*tls.Certificate, error) {
+		Remote: &RemoteAuth{TLS: identity.PluginTLS(func() (*tls.Certificate, error) {
 			return &own, nil
 		}), Identify: func(_ context.Context, chain []*x509.Certificate) (identity.Identity, error) {
 			name := ""
@@ -88,7 +88,7 @@ func remotely(t *testing.T, accounts call.Accounts, who func(name string) (ident
 // counted is how many calls were refused.
 func counted(t *testing.T, s *Server) float64 {
 	t.Helper()
-	families, err := s.o.Metrics.(*prometheus.Registry).Gather()
+	families, err := s.opts.Metrics.(*prometheus.Registry).Gather()
 	if err != nil || len(families) != 1 || families[0].GetName() != "fairlead_bridge_plugin_refused_total" {
 		t.Fatal(families, err)
 	}
@@ -123,8 +123,8 @@ func TestOverANetworkTheCertificateAndNothingElseLetsIn(t *testing.T) {
 		if n := counted(t, s); (n == 0) != (c.status == 200) {
 			t.Errorf("%s: %v refusals counted", name, n)
 		}
-		if soon := strings.Contains(s.callers.Problem(), "expires at"); soon != (c.status == 200) {
-			t.Errorf("%s: problem %q", name, s.callers.Problem())
+		if soon := strings.Contains(s.callers.ExpiryWarning(), "expires at"); soon != (c.status == 200) {
+			t.Errorf("%s: problem %q", name, s.callers.ExpiryWarning())
 		}
 	}
 	// TLS is no way around: plain HTTP is not answered.

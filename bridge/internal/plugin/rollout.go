@@ -42,16 +42,16 @@ func (s *Server) Rollout(ctx context.Context, request *connect.Request[clouddriv
 			fmt.Errorf("id: must have 1 to %d characters", maxRolloutIDLength))
 	}
 	select {
-	case s.running <- struct{}{}:
-		defer func() { <-s.running }()
+	case s.operationSlots <- struct{}{}:
+		defer func() { <-s.operationSlots }()
 	default:
 		return connect.NewError(connect.CodeUnavailable,
-			fmt.Errorf("the request was rejected because %d commands are already running", maximumOperations))
+			fmt.Errorf("the request was rejected because %d commands are already running", maxOperations))
 	}
-	var sending sync.Mutex
+	var sendMu sync.Mutex
 	send := func(frame *clouddriverv1.RolloutResponse) {
-		sending.Lock()
-		defer sending.Unlock()
+		sendMu.Lock()
+		defer sendMu.Unlock()
 		_ = stream.Send(frame) // If the plugin is gone, ctx ends.
 	}
 	send(&clouddriverv1.RolloutResponse{})
@@ -60,7 +60,7 @@ func (s *Server) Rollout(ctx context.Context, request *connect.Request[clouddriv
 	defer keepAlive.Wait()
 	defer cancel()
 	keepAlive.Go(func() {
-		ticker := time.NewTicker(repeatEvery)
+		ticker := time.NewTicker(keepAliveInterval)
 		defer ticker.Stop()
 		for {
 			select {
@@ -74,7 +74,7 @@ func (s *Server) Rollout(ctx context.Context, request *connect.Request[clouddriv
 			}
 		}
 	})
-	if err := s.o.Groups.Rollout(ctx, m, send); err != nil {
+	if err := s.opts.Groups.Rollout(ctx, m, send); err != nil {
 		return connect.NewError(connect.CodeUnavailable, err)
 	}
 	return nil
@@ -82,12 +82,12 @@ func (s *Server) Rollout(ctx context.Context, request *connect.Request[clouddriv
 
 // planningRead answers an Execute request that has a Planning.
 func (s *Server) planningRead(ctx context.Context, m *clouddriverv1.ExecuteRequest, op *linkv1.Operation, mutation bool,
-	output io.Writer) result {
+	output io.Writer) commandResult {
 	if mutation {
-		return result{op: op, mutation: true, err: errors.New("cannot run a command that changes a cluster while planning a rollout")}
+		return commandResult{op: op, mutation: true, err: errors.New("cannot run a command that changes a cluster while planning a rollout")}
 	}
-	outcome, scope, err := s.o.Groups.PlanningRead(ctx, m.GetAccount(), m.GetPlanning(), op, output)
-	return result{op: op, outcome: outcome, err: err, scope: scope}
+	outcome, scope, err := s.opts.Groups.PlanningRead(ctx, m.GetAccount(), m.GetPlanning(), op, output)
+	return commandResult{op: op, outcome: outcome, err: err, scope: scope}
 }
 
 // ReportTaskPolls implements the service.
@@ -99,7 +99,7 @@ func (s *Server) ReportTaskPolls(ctx context.Context, request *connect.Request[c
 				fmt.Errorf("tasks: an ID must have 1 to %d characters", maxTaskIDLength))
 		}
 	}
-	if err := s.o.Groups.ReportTaskPolls(ctx, request.Msg.GetTasks()); err != nil {
+	if err := s.opts.Groups.ReportTaskPolls(ctx, request.Msg.GetTasks()); err != nil {
 		return nil, connect.NewError(connect.CodeUnavailable, err)
 	}
 	return connect.NewResponse(&clouddriverv1.ReportTaskPollsResponse{}), nil

@@ -51,7 +51,7 @@ func serveGroups(t *testing.T, groups Groups, request func(*endpoint) *http.Requ
 	t.Helper()
 	e := &endpoint{t: t, url: "http://127.0.0.1", file: filepath.Join(t.TempDir(), "secret")}
 	s, response := server(t, e.file, newRegistry(account("shops")), nil), httptest.NewRecorder()
-	s.o.Groups = groups
+	s.opts.Groups = groups
 	s.Handler().ServeHTTP(response, request(e))
 	return response
 }
@@ -95,7 +95,7 @@ func TestRollout_ReportsErrorAsRetryable(t *testing.T) {
 
 func TestRollout_SendsKeepAliveFrames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		groups := &fakeGroups{duration: 3*repeatEvery + repeatEvery/2}
+		groups := &fakeGroups{duration: 3*keepAliveInterval + keepAliveInterval/2}
 		if frames, code := streamGroups(t, groups, "Rollout", map[string]any{"id": "1"}); frames != 5 || code != "" {
 			t.Errorf("got %d frames and code %q, want a first frame, three keep-alives and the log line", frames, code)
 		}

@@ -15,7 +15,7 @@ import (
 )
 
 // Scan takes over accounts that Clouddriver has (scan.Scanner).
-type Scan interface {
+type AccountScanner interface {
 	// Capture is what the plugin has to know; false: it is not known yet.
 	Capture() (c scan.Capture, known bool)
 	// Listens says that a plugin is connected, until done is called.
@@ -31,7 +31,7 @@ type Scan interface {
 func (s *Server) NoticeAccount(ctx context.Context,
 	r *connect.Request[clouddriverv1.NoticeAccountRequest]) (*connect.Response[clouddriverv1.NoticeAccountResponse],
 	error) {
-	taken, reason, err := s.o.Scan.Notice(ctx, r.Msg.GetName(), r.Msg.GetFresh())
+	taken, reason, err := s.opts.Scanner.Notice(ctx, r.Msg.GetName(), r.Msg.GetFresh())
 	if err != nil {
 		return nil, connect.NewError(connect.CodeUnavailable, err)
 	}
@@ -68,7 +68,7 @@ func (s *Server) ReportAccounts(_ context.Context,
 			Problem:    c.GetProblem(),
 		}
 	}
-	missing := s.o.Scan.Report(scan.Report{
+	missing := s.opts.Scanner.Report(scan.Report{
 		Definitions: definitions,
 		Credentials: credentials,
 		Survey:      r.Msg.GetSurvey(),

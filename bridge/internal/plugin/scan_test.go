@@ -43,7 +43,7 @@ func (c *clouddriverHas) Notice(_ context.Context, name string, fresh bool) (boo
 
 func TestAReportIsTakenWhole(t *testing.T) {
 	has := &clouddriverHas{}
-	s := &Server{o: Options{Scan: has, Log: slog.New(slog.DiscardHandler)}}
+	s := &Server{opts: Options{Scanner: has, Log: slog.New(slog.DiscardHandler)}}
 	report := func(list ...map[string]any) error {
 		m := &clouddriverv1.ReportAccountsRequest{}
 		for _, d := range list {
@@ -77,7 +77,7 @@ func TestAReportIsTakenWhole(t *testing.T) {
 
 func TestANoticeSaysWhatBecameOfIt(t *testing.T) {
 	has := &clouddriverHas{}
-	s := &Server{o: Options{Scan: has, Log: slog.New(slog.DiscardHandler)}}
+	s := &Server{opts: Options{Scanner: has, Log: slog.New(slog.DiscardHandler)}}
 	notice := func(name string) (*connect.Response[clouddriverv1.NoticeAccountResponse], error) {
 		return s.NoticeAccount(t.Context(),
 			connect.NewRequest(&clouddriverv1.NoticeAccountRequest{Name: name, Fresh: true}))
@@ -96,12 +96,12 @@ func TestANoticeSaysWhatBecameOfIt(t *testing.T) {
 
 func TestWhatIsNotKnownYetIsNotSaidToBeNothing(t *testing.T) {
 	has := &clouddriverHas{capture: scan.Capture{Names: []string{"a"}}, unknown: true}
-	s := &Server{o: Options{Scan: has, Accounts: newRegistry(), Log: slog.New(slog.DiscardHandler)}}
-	if list, err := s.list(); err != nil || list.GetCapture() != nil {
+	s := &Server{opts: Options{Scanner: has, Accounts: newRegistry(), Log: slog.New(slog.DiscardHandler)}}
+	if list, err := s.buildAccountList(); err != nil || list.GetCapture() != nil {
 		t.Errorf("%v, %v", list, err)
 	}
 	has.unknown = false
-	if list, err := s.list(); err != nil || len(list.GetCapture().GetNames()) != 1 {
+	if list, err := s.buildAccountList(); err != nil || len(list.GetCapture().GetNames()) != 1 {
 		t.Errorf("%v, %v", list, err)
 	}
 }

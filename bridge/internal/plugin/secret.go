@@ -16,22 +16,22 @@ import (
 )
 
 // secretMinimum is the fewest characters that a secret may have; ours have 43.
-const secretMinimum = 16
+const minSecretLength = 16
 
 // secretMode lets Clouddriver read the file as another user. Files on a pod's volumes belong to the pod's fsGroup.
-const secretMode fs.FileMode = 0o640
+const secretFileMode fs.FileMode = 0o640
 
 // secret is what a caller must show. The file is read for each call, so that it can be replaced while the bridge runs.
-type secret struct{ file string }
+type sharedSecret struct{ file string }
 
 // newSecret creates the file if it does not exist. The plugin waits until it appears.
-func newSecret(file string) (secret, error) {
-	s := secret{file: file}
+func newSharedSecret(file string) (sharedSecret, error) {
+	s := sharedSecret{file: file}
 	_, err := s.read()
 	if !errors.Is(err, fs.ErrNotExist) {
 		return s, err
 	}
-	if err := create(file); err != nil {
+	if err := createSecretFile(file); err != nil {
 		return s, fmt.Errorf("plugin.secretFile %s: %w", file, err)
 	}
 	_, err = s.read()
@@ -40,7 +40,7 @@ func newSecret(file string) (secret, error) {
 
 // create writes a temporary file first: whoever waits for the file must never read half of it, and of two bridges that
 // start at once only one may win.
-func create(file string) error {
+func createSecretFile(file string) error {
 	random := make([]byte, 32)
 	_, _ = rand.Read(random) // never fails
 	temporary, err := os.CreateTemp(filepath.Dir(file), ".fairlead-secret-*")
@@ -49,7 +49,7 @@ func create(file string) error {
 	}
 	defer func() { _ = os.Remove(temporary.Name()) }()
 	_, err = temporary.WriteString(base64.RawURLEncoding.EncodeToString(random) + "\n")
-	if err := errors.Join(err, temporary.Chmod(secretMode), temporary.Close()); err != nil {
+	if err := errors.Join(err, temporary.Chmod(secretFileMode), temporary.Close()); err != nil {
 		return err
 	}
 	if err := os.Link(temporary.Name(), file); err != nil && !errors.Is(err, fs.ErrExist) {
@@ -59,7 +59,7 @@ func create(file string) error {
 }
 
 // shareWithGroup adds group read permission to the file. Earlier releases created it with mode 0600.
-func (s secret) shareWithGroup() error {
+func (s sharedSecret) shareWithGroup() error {
 	const groupRead = 0o040
 	info, err := os.Stat(s.file)
 	if err != nil || info.Mode().Perm()&groupRead != 0 {
@@ -68,7 +68,7 @@ func (s secret) shareWithGroup() error {
 	return os.Chmod(s.file, info.Mode().Perm()|groupRead)
 }
 
-func (s secret) read() (string, error) {
+func (s sharedSecret) read() (string, error) {
 	info, err := os.Stat(s.file)
 	if err != nil {
 		return "", fmt.Errorf("plugin.secretFile: %w", err)
@@ -82,20 +82,20 @@ func (s secret) read() (string, error) {
 		return "", fmt.Errorf("plugin.secretFile: %w", err)
 	}
 	value := strings.TrimSpace(content)
-	if len(value) < secretMinimum {
+	if len(value) < minSecretLength {
 		return "", fmt.Errorf(
 			"plugin.secretFile %s: the secret is too short (%d characters, minimum %d); "+
-				"delete the file and restart the bridge to generate a new secret", s.file, len(value), secretMinimum)
+				"delete the file and restart the bridge to generate a new secret", s.file, len(value), minSecretLength)
 	}
 	return value, nil
 }
 
 // matches compares in constant time, and digests, so that the length is no hint either.
-func (s secret) matches(shown string) (bool, error) {
+func (s sharedSecret) matches(token string) (bool, error) {
 	want, err := s.read()
 	if err != nil {
 		return false, err
 	}
-	a, b := sha256.Sum256([]byte(want)), sha256.Sum256([]byte(shown))
+	a, b := sha256.Sum256([]byte(want)), sha256.Sum256([]byte(token))
 	return subtle.ConstantTimeCompare(a[:], b[:]) == 1, nil
 }

@@ -25,18 +25,18 @@ import (
 
 const (
 	// maximumRequestBytes bounds one request. etcd takes 1.5 MiB an object; a List of several and base64 need more.
-	maximumRequestBytes = limits.RequestBytes
+	maxRequestBytes = limits.RequestBytes
 	// maximumOperations bounds operations at a time, as the router does (link.OperationsConfig.Open).
-	maximumOperations = limits.Operations
+	maxOperations = limits.Operations
 	// maximumConnections leaves room for connections that the plugin keeps: each operation has one to itself.
-	maximumConnections = limits.PluginConnections
+	maxConnections = limits.PluginConnections
 	// repeatEvery is how often a stream says something though there is nothing new: the plugin takes 30 s of silence
 	// for a dead bridge.
-	repeatEvery = 8 * time.Second
+	keepAliveInterval = 8 * time.Second
 	// calmFor is how long changes of the accounts are collected after a list was sent.
-	calmFor = 250 * time.Millisecond
+	debounceDelay = 250 * time.Millisecond
 	// drainFor is how long operations may take to end when the bridge stops.
-	drainFor = 20 * time.Second
+	drainTimeout = 20 * time.Second
 )
 
 var errWrongSecret = errors.New(
@@ -49,12 +49,12 @@ type Options struct {
 	// SecretFile holds what callers must show; made if absent. Not used with Remote.
 	SecretFile string
 	// Remote is how the plugin is known that calls over a network; nil: it calls by loopback and shows the secret.
-	Remote   *Remote
+	Remote   *RemoteAuth
 	Accounts call.Accounts
 	Runner   call.Runner
 	Groups   Groups
 	// Scan takes over accounts that Clouddriver has.
-	Scan Scan
+	Scanner AccountScanner
 	// Callers records the plugins that call the server. If it is nil, the server creates its own.
 	Callers *Callers
 	Status  func() Status
@@ -63,7 +63,7 @@ type Options struct {
 }
 
 // Remote is TLS for a plugin that is not in the same pod, and who its client certificates make it.
-type Remote struct {
+type RemoteAuth struct {
 	TLS      *tls.Config
 	Identify func(ctx context.Context, chain []*x509.Certificate) (identity.Identity, error)
 }
@@ -80,66 +80,66 @@ type Status struct {
 
 // Server answers the plugin.
 type Server struct {
-	o        Options
-	secret   secret
-	callers  *Callers
-	headers  headerReports
-	running  chan struct{} // one token for each operation
-	stopping chan struct{} // closed when Run ends: account streams end at once, operations are given drainFor
-	refusals prometheus.Counter
+	opts           Options
+	secret         sharedSecret
+	callers        *Callers
+	headers        headerReports
+	operationSlots chan struct{} // one token for each operation
+	stopping       chan struct{} // closed when Run ends: account streams end at once, operations are given drainFor
+	rejections     prometheus.Counter
 }
 
 var _ clouddriverv1connect.ClouddriverServiceHandler = (*Server)(nil)
 
 // New checks the options and makes the secret file if there is none.
-func New(o Options) (*Server, error) {
-	host, _, err := net.SplitHostPort(o.Address)
+func New(opts Options) (*Server, error) {
+	host, _, err := net.SplitHostPort(opts.Address)
 	if err != nil {
-		return nil, fmt.Errorf("plugin.address %q: %w", o.Address, err)
+		return nil, fmt.Errorf("plugin.address %q: %w", opts.Address, err)
 	}
-	if o.Callers == nil {
-		o.Callers = NewCallers()
+	if opts.Callers == nil {
+		opts.Callers = NewCallers()
 	}
-	made := &Server{
-		o:        o,
-		callers:  o.Callers,
-		running:  make(chan struct{}, maximumOperations),
-		stopping: make(chan struct{}),
-		refusals: prometheus.NewCounter(prometheus.CounterOpts{
+	s := &Server{
+		opts:           opts,
+		callers:        opts.Callers,
+		operationSlots: make(chan struct{}, maxOperations),
+		stopping:       make(chan struct{}),
+		rejections: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "fairlead",
 			Subsystem: "bridge",
 			Name:      "plugin_refused_total",
 			Help:      "Plugin requests that were rejected. The log has the caller and the reason.",
 		}),
 	}
-	if o.Metrics != nil {
-		o.Metrics.MustRegister(made.refusals)
+	if opts.Metrics != nil {
+		opts.Metrics.MustRegister(s.rejections)
 	}
 	switch {
-	case o.Remote != nil:
-		return made, nil
-	case !loopbackName(host):
+	case opts.Remote != nil:
+		return s, nil
+	case !isLoopbackHost(host):
 		return nil, fmt.Errorf(
 			"plugin.address %q is not a loopback address; "+
-				"use an address such as 127.0.0.1:9092, or set plugin.mutualTLS: true to accept network connections", o.Address)
-	case o.SecretFile == "":
+				"use an address such as 127.0.0.1:9092, or set plugin.mutualTLS: true to accept network connections", opts.Address)
+	case opts.SecretFile == "":
 		return nil, errors.New(
 			"plugin.secretFile is required and must be on a volume that the Clouddriver container also mounts")
 	}
-	if made.secret, err = newSecret(o.SecretFile); err != nil {
+	if s.secret, err = newSharedSecret(opts.SecretFile); err != nil {
 		return nil, err
 	}
-	if err := made.secret.shareWithGroup(); err != nil {
+	if err := s.secret.shareWithGroup(); err != nil {
 		// The file may be on a read-only volume, and Clouddriver may run as its owner.
-		o.Log.Warn("cannot make plugin.secretFile readable by its group; Clouddriver must run as the file's owner",
+		opts.Log.Warn("cannot make plugin.secretFile readable by its group; Clouddriver must run as the file's owner",
 			"error", err)
 	}
-	return made, nil
+	return s, nil
 }
 
 // Run listens and serves until ctx ends and the operations have.
 func (s *Server) Run(ctx context.Context) error {
-	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", s.o.Address)
+	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", s.opts.Address)
 	if err != nil {
 		return fmt.Errorf("plugin.address: %w", err)
 	}
@@ -148,7 +148,7 @@ func (s *Server) Run(ctx context.Context) error {
 
 // Serve is Run on a listener that exists already; it closes it. It can be called once.
 func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
-	operations, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	operationsCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	server := &http.Server{
 		Handler:           s.Handler(),
@@ -156,18 +156,18 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 		// longer than the plugin's JVM keeps an idle connection, so that it never writes into one that closes
 		IdleTimeout:    30 * time.Minute,
 		MaxHeaderBytes: 16 << 10,
-		BaseContext:    func(net.Listener) context.Context { return operations },
-		ErrorLog:       slog.NewLogLogger(s.o.Log.Handler(), slog.LevelDebug),
+		BaseContext:    func(net.Listener) context.Context { return operationsCtx },
+		ErrorLog:       slog.NewLogLogger(s.opts.Log.Handler(), slog.LevelDebug),
 	}
-	s.o.Log.Info("listening for the plugin", "address", listener.Addr().String(), "secretFile", s.o.SecretFile,
-		"mutualTLS", s.o.Remote != nil)
-	if s.o.Remote != nil {
-		listener = tls.NewListener(listener, s.o.Remote.TLS)
+	s.opts.Log.Info("listening for the plugin", "address", listener.Addr().String(), "secretFile", s.opts.SecretFile,
+		"mutualTLS", s.opts.Remote != nil)
+	if s.opts.Remote != nil {
+		listener = tls.NewListener(listener, s.opts.Remote.TLS)
 	}
 	stop := context.AfterFunc(ctx, func() { close(s.stopping) })
 	defer stop()
-	err := httplimits.Serve(ctx, server, listener, maximumConnections, drainFor, func() {
-		s.o.Log.Warn("canceling Clouddriver operations that did not finish before shutdown", "waited", drainFor)
+	err := httplimits.Serve(ctx, server, listener, maxConnections, drainTimeout, func() {
+		s.opts.Log.Warn("canceling Clouddriver operations that did not finish before shutdown", "waited", drainTimeout)
 		cancel()
 	})
 	if err != nil {
@@ -180,21 +180,21 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 func (s *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle(clouddriverv1connect.NewClouddriverServiceHandler(s,
-		connect.WithReadMaxBytes(maximumRequestBytes),
+		connect.WithReadMaxBytes(maxRequestBytes),
 		connect.WithRecover(func(_ context.Context, spec connect.Spec, _ http.Header, p any) error {
-			s.o.Log.Error("panic while handling a request", "procedure", spec.Procedure, "panic", p,
+			s.opts.Log.Error("panic while handling a request", "procedure", spec.Procedure, "panic", p,
 				"stack", string(debug.Stack()))
 			return connect.NewError(connect.CodeInternal, errors.New("internal error in the bridge (see the bridge log)"))
 		}),
 	))
-	return s.guard(s.callers.counted(mux))
+	return s.guard(s.callers.track(mux))
 }
 
 // GetStatus implements the service.
 func (s *Server) GetStatus(_ context.Context, request *connect.Request[clouddriverv1.GetStatusRequest]) (
 	*connect.Response[clouddriverv1.GetStatusResponse], error) {
 	s.headers.record(request.Header(), time.Now())
-	status := s.o.Status()
+	status := s.opts.Status()
 	return connect.NewResponse(&clouddriverv1.GetStatusResponse{
 		Version:           status.Version,
 		Agents:            uint32(status.Agents),

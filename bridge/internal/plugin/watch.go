@@ -16,42 +16,44 @@ import (
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
-var errStops = errors.New("the bridge is shutting down")
+var errShuttingDown = errors.New("the bridge is shutting down")
 
 // WatchAccounts implements the service: the whole list at once and at each change, and a message every repeatEvery.
 func (s *Server) WatchAccounts(ctx context.Context, request *connect.Request[clouddriverv1.WatchAccountsRequest],
 	stream *connect.ServerStream[clouddriverv1.WatchAccountsResponse]) error {
-	defer s.o.Scan.Listens()()
-	last := "" // the revision that was sent
-	var told *clouddriverv1.Capture
-	for calm := false; ; {
+	defer s.opts.Scanner.Listens()()
+	sentRevision := "" // the revision that was sent
+	var sentCapture *clouddriverv1.Capture
+	for accountsUnchanged := false; ; {
 		// Before the list is read, so that no change falls between.
-		changed, asked := s.o.Accounts.Changed(), s.o.Scan.Asked()
+		changed, captureChanged := s.opts.Accounts.Changed(), s.opts.Scanner.Asked()
 		list := &clouddriverv1.WatchAccountsResponse{Unchanged: true}
 		// With a thousand clusters' kinds the list has megabytes: nobody makes it to find that it is as before.
-		if capture := s.capture(); !calm || !request.Msg.GetUnchanged() || !proto.Equal(capture, told) {
-			all, err := s.list()
+		if capture := s.captureSettings(); !accountsUnchanged || !request.Msg.GetUnchanged() ||
+			!proto.Equal(capture, sentCapture) {
+			all, err := s.buildAccountList()
 			if err != nil {
 				return connect.NewError(connect.CodeInternal, err)
 			}
-			if now := all.GetRevision(); now != last || !request.Msg.GetUnchanged() {
-				last, list = now, all
+			if current := all.GetRevision(); current != sentRevision || !request.Msg.GetUnchanged() {
+				sentRevision, list = current, all
 			}
-			told = all.GetCapture()
+			sentCapture = all.GetCapture()
 		}
 		if err := stream.Send(list); err != nil {
 			return err
 		}
 		// Changes come in herds (a bridge starts and hundreds of agents connect): one list for many.
-		if !s.pause(ctx, calmFor, nil, nil) || !s.pause(ctx, repeatEvery, changed, asked) {
+		if !s.waitForChange(ctx, debounceDelay, nil, nil) || !s.waitForChange(ctx, keepAliveInterval, changed,
+			captureChanged) {
 			return connect.NewError(connect.CodeUnavailable, fmt.Errorf("account stream closed: %w",
-				cmp.Or(context.Cause(ctx), errStops)))
+				cmp.Or(context.Cause(ctx), errShuttingDown)))
 		}
 		select {
 		case <-changed:
-			calm = false
+			accountsUnchanged = false
 		default:
-			calm = true
+			accountsUnchanged = true
 		}
 	}
 }
@@ -67,17 +69,17 @@ func (s *Server) HoldNewAccounts(ctx context.Context, _ *connect.Request[clouddr
 		defer close(stopped)
 		select {
 		case <-s.stopping:
-			cancel(errStops)
+			cancel(errShuttingDown)
 		case <-ctx.Done():
 		}
 	}()
 	defer func() { cancel(nil); <-stopped }()
-	err := s.o.Accounts.HoldNew(ctx, func(leaving []call.Account) error {
-		list, err := s.list()
+	err := s.opts.Accounts.HoldNew(ctx, func(deleting []call.Account) error {
+		list, err := s.buildAccountList()
 		if err != nil {
 			return err
 		}
-		s.add(list, leaving)
+		s.appendAccounts(list, deleting)
 		return stream.Send(&clouddriverv1.HoldNewAccountsResponse{Complete: list.GetComplete(),
 			Accounts: list.GetAccounts()})
 	})
@@ -88,7 +90,7 @@ func (s *Server) HoldNewAccounts(ctx context.Context, _ *connect.Request[clouddr
 }
 
 // pause waits for the first of d, one of two others, and the end of the stream; false means the end.
-func (s *Server) pause(ctx context.Context, d time.Duration, wake, other <-chan struct{}) bool {
+func (s *Server) waitForChange(ctx context.Context, d time.Duration, wake, other <-chan struct{}) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
@@ -107,20 +109,20 @@ func (s *Server) pause(ctx context.Context, d time.Duration, wake, other <-chan 
 
 // list is the accounts as the plugin gets them. An account that cannot be told is left out of an incomplete list, so
 // that the plugin keeps what it knows of it.
-func (s *Server) list() (*clouddriverv1.WatchAccountsResponse, error) {
-	all, complete := s.o.Accounts.List()
+func (s *Server) buildAccountList() (*clouddriverv1.WatchAccountsResponse, error) {
+	all, complete := s.opts.Accounts.List()
 	list := &clouddriverv1.WatchAccountsResponse{Complete: complete,
 		Accounts: make([]*clouddriverv1.Account, 0, len(all))}
-	s.add(list, all)
-	list.Capture = s.capture()
+	s.appendAccounts(list, all)
+	list.Capture = s.captureSettings()
 	var err error
-	list.Revision, err = revision(list)
+	list.Revision, err = computeRevision(list)
 	return list, err
 }
 
 // capture is nil while it is not known.
-func (s *Server) capture() *clouddriverv1.Capture {
-	c, known := s.o.Scan.Capture()
+func (s *Server) captureSettings() *clouddriverv1.Capture {
+	c, known := s.opts.Scanner.Capture()
 	if !known {
 		return nil
 	}
@@ -134,11 +136,11 @@ func (s *Server) capture() *clouddriverv1.Capture {
 	}
 }
 
-func (s *Server) add(list *clouddriverv1.WatchAccountsResponse, accounts []call.Account) {
+func (s *Server) appendAccounts(list *clouddriverv1.WatchAccountsResponse, accounts []call.Account) {
 	for _, a := range accounts {
-		m, err := message(a)
+		m, err := accountToProto(a)
 		if err != nil {
-			s.o.Log.Error("failed to send an account to Clouddriver", "account", a.Declared.GetName(), "error", err)
+			s.opts.Log.Error("failed to send an account to Clouddriver", "account", a.Declared.GetName(), "error", err)
 			list.Complete = false
 			continue
 		}
@@ -147,7 +149,7 @@ func (s *Server) add(list *clouddriverv1.WatchAccountsResponse, accounts []call.
 }
 
 // revision digests what the list says, so that it also holds across restarts and bridges.
-func revision(list *clouddriverv1.WatchAccountsResponse) (string, error) {
+func computeRevision(list *clouddriverv1.WatchAccountsResponse) (string, error) {
 	content, err := proto.MarshalOptions{Deterministic: true}.Marshal(list)
 	if err != nil {
 		return "", fmt.Errorf("cannot encode the accounts: %w", err)

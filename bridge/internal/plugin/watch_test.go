@@ -47,9 +47,9 @@ func TestAListThatHasNotChangedIsNotSentAgainToWhoUnderstands(t *testing.T) {
 		`{}`: "a a a ab ab"} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRegistry(account("a"))
-			ctx, cancel := context.WithTimeout(t.Context(), 4*repeatEvery)
+			ctx, cancel := context.WithTimeout(t.Context(), 4*keepAliveInterval)
 			defer cancel()
-			time.AfterFunc(5*repeatEvery/2, func() { r.set(true, account("a"), account("b")) })
+			time.AfterFunc(5*keepAliveInterval/2, func() { r.set(true, account("a"), account("b")) })
 			answer, got := record(ctx, t, r, nil, "WatchAccounts", json.RawMessage(message)), ""
 			for f := next(t, answer); !f.end; f = next(t, answer) {
 				got += " "
@@ -70,13 +70,13 @@ func TestAListThatHasNotChangedIsNotSentAgainToWhoUnderstands(t *testing.T) {
 func TestAHerdOfChangesIsOneList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRegistry()
-		ctx, cancel := context.WithTimeout(t.Context(), repeatEvery/2)
+		ctx, cancel := context.WithTimeout(t.Context(), keepAliveInterval/2)
 		defer cancel()
 		var all []call.Account
 		for i, name := range []string{"a", "b", "c", "d", "e"} {
 			all = append(all, account(name))
 			so := slices.Clone(all)
-			time.AfterFunc(time.Duration(i+1)*calmFor/10, func() { r.set(true, so...) })
+			time.AfterFunc(time.Duration(i+1)*debounceDelay/10, func() { r.set(true, so...) })
 		}
 		answer := record(ctx, t, r, nil, "WatchAccounts", struct{}{})
 		var lengths []int
@@ -103,7 +103,7 @@ func TestAStoppingBridgeEndsTheStreamAtOnce(t *testing.T) {
 			t.Errorf("%+v", f.Error)
 		}
 		<-stopped
-		if took := time.Since(started); took > drainFor/2 {
+		if took := time.Since(started); took > drainTimeout/2 {
 			t.Errorf("took %s", took)
 		}
 	})
@@ -149,7 +149,7 @@ func TestNewAccountsAreHeldFromTheListUntilTheCallerGoes(t *testing.T) {
 }
 
 func TestRowsAreClaimedUnderEachNameThatTheyMayCarry(t *testing.T) {
-	types, agents := rows(
+	types, agents := cacheTypesAndAgents(
 		call.Account{
 			Declared: &linkv1.Account{Name: "a", Kinds: []string{"configMap"}},
 			Types:    []cats.Type{"CronTab.stable.example.com"},
@@ -197,7 +197,7 @@ func TestTheDefinitionIsAManagedAccount(t *testing.T) {
 			{KubernetesKind: "CronTab.stable.example.com", Namespaced: true}, {KubernetesKind: "Bar.example.com"},
 		}},
 	}
-	got, err := json.Marshal(definition(a))
+	got, err := json.Marshal(accountDefinition(a))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -209,7 +209,7 @@ func TestTheDefinitionIsAManagedAccount(t *testing.T) {
 	if d := cmp.Diff(want, string(got)); d != "" {
 		t.Error(d)
 	}
-	if _, err := message(a); err != nil {
+	if _, err := accountToProto(a); err != nil {
 		t.Error(err)
 	}
 }
@@ -220,7 +220,7 @@ func TestACustomResourceDeclaredWithoutItsGroupIsTheOneThatTheClusterHas(t *test
 		for _, kind := range found {
 			facts = append(facts, &linkv1.CustomResource{KubernetesKind: kind, Namespaced: true})
 		}
-		for _, r := range customResources([]*linkv1.CustomResource{{KubernetesKind: declared,
+		for _, r := range mergeCustomResources([]*linkv1.CustomResource{{KubernetesKind: declared,
 			SpinnakerKind: "loadBalancers"}}, facts) {
 			resource := r.(map[string]any)
 			list = append(list, fmt.Sprint(resource["kubernetesKind"], " ", resource["spinnakerKind"]))

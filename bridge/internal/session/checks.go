@@ -123,7 +123,7 @@ func (s *Service) allSessions() []*session {
 // account was released or resumed, if a declared account is missing from the registry (for example after a database
 // restore), or if its name is no longer bound to another cluster.
 func (s *Service) reevaluateStale() {
-	if !s.cfg.Accounts.Complete() {
+	if !s.cfg.Accounts.IsComplete() {
 		return
 	}
 	released := s.cfg.Accounts.Released()

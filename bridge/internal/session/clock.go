@@ -83,7 +83,7 @@ func (sess *session) tick(ticks int) {
 		}
 	})
 	if leaving {
-		busy := sess.service.cfg.Router.Busy(sess.id)
+		busy := sess.service.cfg.Router.IsBusy(sess.id)
 		sess.step(func(now time.Time) { sess.machine.Busy(now, busy) })
 	}
 	if err := sess.checkIdentity(); err != nil {

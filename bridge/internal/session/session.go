@@ -184,7 +184,7 @@ func withCloseTimeout[F any](sess *session, send func(*F) error) func(*F) error 
 // cleanUp removes the session from the router and the directory. A newer session of the same agent has its own entries
 // and is not affected.
 func (sess *session) cleanUp() {
-	sess.service.cfg.Router.Lost(sess.id)
+	sess.service.cfg.Router.CloseStream(sess.id)
 	if d := sess.service.cfg.Dynamic; d != nil {
 		d.Left(sess.id)
 	}

@@ -119,11 +119,11 @@ func (sess *session) serveInventory(stream agentv1.AgentService_InventoryServer)
 // serveOperations moves frames between the operations stream and the router.
 func (sess *session) serveOperations(stream agentv1.AgentService_OperationsServer) error {
 	defer sess.cancel()
-	s := sess.service.cfg.Router.Open(sess.id, sess.process())
-	s.Ignored, s.AgentName = sess.recordIgnoredOperation, sess.agentName()
+	s := sess.service.cfg.Router.OpenStream(sess.id, sess.process())
+	s.OnIgnored, s.AgentName = sess.recordIgnoredOperation, sess.agentName()
 	relay := sess.service.metrics.loops.relay
 	// The session may have been cleaned up before it was opened in the router.
-	defer sess.service.cfg.Router.Lost(sess.id)
+	defer sess.service.cfg.Router.CloseStream(sess.id)
 	sess.service.streamWG.Go(func() {
 		for {
 			frame, err := stream.Recv()
@@ -132,7 +132,7 @@ func (sess *session) serveOperations(stream agentv1.AgentService_OperationsServe
 				return
 			}
 			start := time.Now()
-			err = s.Received(frame)
+			err = s.HandleFrame(frame)
 			sess.step(func(now time.Time) {
 				sess.machine.Heard(now)
 				if err != nil {

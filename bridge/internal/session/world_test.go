@@ -94,8 +94,8 @@ func newWorldWith(t *testing.T, d *storetest.DB, name string, limits cache.Optio
 	w.tokens = identity.NewTokens(s, log)
 	history := operations.NewHistory(s, name, time.Hour, log)
 	var err error
-	w.router, err = operations.New(operations.Config{AbsentWait: time.Hour, Accounts: w.registry, History: history,
-		Log: log})
+	w.router, err = operations.New(operations.Config{AgentWaitTimeout: time.Hour, Accounts: w.registry,
+		History: history, Log: log})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,9 +110,9 @@ func newWorldWith(t *testing.T, d *storetest.DB, name string, limits cache.Optio
 			w.service.RemoveAccount(account)
 		}
 	})
-	w.run(writer.Run, w.service.Run, w.directory.Run, w.registry.Run, w.tokens.Run, history.Run, w.router.Loop)
+	w.run(writer.Run, w.service.Run, w.directory.Run, w.registry.Run, w.tokens.Run, history.Run, w.router.RunTimers)
 	w.serve()
-	w.until("the registry is complete", w.registry.Complete)
+	w.until("the registry is complete", w.registry.IsComplete)
 	w.tokenID, w.token, err = w.tokens.Create(t.Context(), []string{"*"}, 0, "test")
 	if err != nil {
 		t.Fatal(err)

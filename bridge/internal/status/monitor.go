@@ -123,7 +123,7 @@ func (m *Monitor) AwaitTemplates(ctx context.Context) error {
 func (m *Monitor) AwaitReady(ctx context.Context) error {
 	for {
 		changed := m.o.Registry.Changed()
-		if m.o.Registry.Complete() {
+		if m.o.Registry.IsComplete() {
 			m.o.Sessions.SetReady()
 			m.ready.Store(true)
 			m.o.Log.Info("bridge is ready", "took", time.Since(m.o.Started).Round(time.Millisecond))

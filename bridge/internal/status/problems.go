@@ -34,7 +34,7 @@ func (m *Monitor) BridgeProblems() (list []string) {
 		list = append(list, fault.Text+". To fix this, "+fault.Fix)
 	}
 	list = append(list, m.o.Trust.Problems()...)
-	if problem := m.o.PluginCallers.Problem(); problem != "" {
+	if problem := m.o.PluginCallers.ExpiryWarning(); problem != "" {
 		list = append(list, problem)
 	}
 	if age := m.o.Cache.Oldest(); age > doctor.MaxBacklog {

@@ -33,7 +33,7 @@ func (c Catalog) List() (all []call.Account, complete bool) {
 }
 
 // Complete implements call.Accounts.
-func (c Catalog) Complete() bool { return c.registry.Complete() }
+func (c Catalog) IsComplete() bool { return c.registry.IsComplete() }
 
 // split parts the accounts that Clouddriver has from those that leave it.
 func (c Catalog) split() (stay, leave []accounts.Account, complete bool) {

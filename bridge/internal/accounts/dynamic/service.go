@@ -34,7 +34,7 @@ const (
 // Registry is what the service needs of accounts.Registry.
 type Registry interface {
 	Get(name string) (accounts.Account, bool)
-	Complete() bool
+	IsComplete() bool
 	Changed() <-chan struct{}
 	// GroupConflict returns the reason to reject a new account if a group already has its name.
 	GroupConflict(ctx context.Context, name string) (reason string, err error)
@@ -170,7 +170,7 @@ func (s *Service) look(ctx, life context.Context) (again bool, err error) {
 	if err := s.read(ctx); err != nil {
 		return false, err
 	}
-	if !s.o.Registry.Complete() {
+	if !s.o.Registry.IsComplete() {
 		return false, nil
 	}
 	events := s.pending()

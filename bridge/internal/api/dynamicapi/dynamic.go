@@ -77,7 +77,7 @@ type Accounts interface {
 type Dynamic struct {
 	Accounts Accounts
 	// Agents are the accounts that agents have declared (accounts.Registry).
-	Agents interface{ Complete() bool }
+	Agents interface{ IsComplete() bool }
 	// Disabled: no account is added or changed. Servers are the API servers that accounts may name.
 	Disabled bool
 	Servers  []string

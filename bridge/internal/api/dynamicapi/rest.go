@@ -85,7 +85,7 @@ func (d *Dynamic) restList(w http.ResponseWriter, r *http.Request) {
 // Complete is an error while accounts that are there may be missing here.
 func (d *Dynamic) Complete() error {
 	_, dynamics := d.Accounts.List()
-	if !dynamics || !d.Agents.Complete() {
+	if !dynamics || !d.Agents.IsComplete() {
 		return connect.NewError(connect.CodeUnavailable, dynamic.ErrNotYet)
 	}
 	return nil

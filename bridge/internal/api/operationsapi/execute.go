@@ -76,7 +76,7 @@ func (o *Operations) Execute(ctx context.Context, r *connect.Request[adminv1.Exe
 // selectRunner returns the runner for an account or a group. An account takes precedence over a group of that name.
 // GroupRunner is returned only after authorization, so permission on a name alone never reaches a group's members.
 func (o *Operations) selectRunner(ctx context.Context, name string) (Runner, error) {
-	complete := o.Accounts.Complete()
+	complete := o.Accounts.IsComplete()
 	if _, known := o.Accounts.Get(name); known {
 		return o.Runner, nil
 	}

@@ -31,7 +31,7 @@ const (
 
 // Freezes refuses changes of accounts (operations.Freezes).
 type Freezes interface {
-	Of(account string) (freeze store.Freeze, is bool)
+	Lookup(account string) (freeze store.Freeze, is bool)
 	List(ctx context.Context) ([]store.Freeze, error)
 	Put(ctx context.Context, list []store.Freeze) error
 	Delete(ctx context.Context, patterns []string) error
@@ -81,7 +81,7 @@ func (f *Freezing) ListFreezes(ctx context.Context,
 
 // Freeze tells why an account may not be changed now; nil: it may.
 func (f *Freezing) Freeze(account string) *adminv1.Freeze {
-	if freeze, is := f.Freezes.Of(account); is {
+	if freeze, is := f.Freezes.Lookup(account); is {
 		return shownFreeze(freeze)
 	}
 	return nil

@@ -21,7 +21,7 @@ type freezes struct {
 	deleted []string
 }
 
-func (f *freezes) Of(string) (store.Freeze, bool)                   { return store.Freeze{}, false }
+func (f *freezes) Lookup(string) (store.Freeze, bool)               { return store.Freeze{}, false }
 func (f *freezes) List(context.Context) ([]store.Freeze, error)     { return f.list, nil }
 func (f *freezes) Put(_ context.Context, list []store.Freeze) error { f.list = list; return nil }
 func (f *freezes) Delete(_ context.Context, patterns []string) error {

@@ -45,7 +45,7 @@ type Modes interface {
 // Accounts are the accounts that are known (accounts.Registry).
 type Accounts interface {
 	Get(name string) (accounts.Account, bool)
-	Complete() bool
+	IsComplete() bool
 }
 
 // Runner runs an operation on an account's agent (operations.Router).
@@ -166,7 +166,7 @@ func (o *Operations) SetOperationsMode(ctx context.Context,
 	if err := glob.ValidateAccountPatterns([]string{pattern}); err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("pattern: %w", err))
 	}
-	if mode != "" && !operations.ValidMode(mode) {
+	if mode != "" && !operations.IsValidMode(mode) {
 		return nil, connect.NewError(connect.CodeInvalidArgument,
 			fmt.Errorf("invalid mode %q: must be failover or distributed", mode))
 	}

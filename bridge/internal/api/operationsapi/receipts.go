@@ -71,7 +71,7 @@ func (s *Receipts) GetReceiptKey(ctx context.Context,
 	if err != nil {
 		return nil, err
 	}
-	text, err := receipt.PEM(key.Public().(ed25519.PublicKey))
+	text, err := receipt.EncodePublicKey(key.Public().(ed25519.PublicKey))
 	if err != nil {
 		return nil, connect.NewError(connect.CodeInternal, err)
 	}

@@ -26,14 +26,14 @@ func (s *Status) diagnose(ctx context.Context) []doctor.Finding {
 		Groups:          s.checkGroups(ctx),
 	}
 	p.AccountsHeader = s.accountsHeader()
-	seen := s.PluginCallers.Calling()
+	seen := s.PluginCallers.Activity()
 	p.Plugin = &doctor.Plugin{
 		Version:        seen.Version,
-		Connected:      seen.Now,
+		Connected:      seen.Active,
 		ListeningSince: s.Started,
 		Remote:         s.Config.Plugin.MutualTLS,
 	}
-	if seen.Ever {
+	if seen.EverActive {
 		p.Plugin.LastCallAt = seen.Since
 	}
 	for _, sess := range s.Sessions.Sessions() {

@@ -126,7 +126,7 @@ func verifyReceipts(o *cmdutil.Options, c *cobra.Command, file, keyFile string) 
 	if err != nil {
 		return err
 	}
-	key, err := receipt.ReadPEM(pem)
+	key, err := receipt.ParsePublicKey(pem)
 	if err != nil {
 		return cmdutil.UsageErrorf("invalid public key from %s: %v", cmp.Or(keyFile, "the bridge"), err)
 	}
@@ -135,7 +135,7 @@ func verifyReceipts(o *cmdutil.Options, c *cobra.Command, file, keyFile string) 
 		if strings.TrimSpace(line) == "" {
 			continue
 		}
-		if err := receipt.Check(line, key); err != nil {
+		if err := receipt.Verify(line, key); err != nil {
 			broken = append(broken, map[string]any{"line": i + 1, "reason": err.Error()})
 			continue
 		}

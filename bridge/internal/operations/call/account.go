@@ -28,7 +28,7 @@ type Accounts interface {
 	// know yet.
 	List() (all []Account, complete bool)
 	// Complete returns the second result of List, in constant time.
-	Complete() bool
+	IsComplete() bool
 	// Find returns one account. One that another bridge has told of is known, even if this one has not read it yet.
 	Find(ctx context.Context, name string) (account Account, known bool)
 	// Changed returns a channel that is closed at the next change of what List returns.

@@ -72,7 +72,7 @@ func (g *Groups) List() ([]call.Account, bool) {
 }
 
 // Complete implements call.Accounts.
-func (g *Groups) Complete() bool { return g.Accounts.Complete() }
+func (g *Groups) IsComplete() bool { return g.Accounts.IsComplete() }
 
 // Own are the groups alone.
 func (g *Groups) Own() []call.Account {

@@ -42,7 +42,7 @@ func TestCommand_HalfFinishedDeleteFailsTheRecreate(t *testing.T) {
 			return nil, "", nil
 		}
 		outcome, err := w.groups().Run(t.Context(), "shops", recreate("Job", "a", "1")[0].op(), true, io.Discard)
-		if a := (answer{outcome: outcome, err: err}); !kubectl.Killed(true, outcome, a.disconnected()) {
+		if a := (answer{outcome: outcome, err: err}); !kubectl.IsRetryable(true, outcome, a.disconnected()) {
 			t.Errorf("got %v, %v; want a failure that the plugin turns into an exception", outcome, err)
 		}
 	})

@@ -59,7 +59,9 @@ func accepted(member string) answer {
 func (a *answer) ok() bool { return a.message(nil) == "" }
 
 // message returns the failure as kubectl would print it, or "". op is the operation if it may have had an effect.
-func (a *answer) message(op *linkv1.Operation) string { return kubectl.Problem(op, a.outcome, a.err) }
+func (a *answer) message(op *linkv1.Operation) string {
+	return kubectl.ErrorMessage(op, a.outcome, a.err)
+}
 
 // problem returns the failure for a rollout. For a Secret, the stored reason has no text from the cluster.
 func (a *answer) problem(op *linkv1.Operation, secret bool) rollout.Problem {

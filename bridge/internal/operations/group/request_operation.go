@@ -54,7 +54,7 @@ func (g *Groups) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 		onRecorded: func() { send(&clouddriverv1.RolloutResponse{Recorded: true}) },
 		onProgress: func(line string) { send(&clouddriverv1.RolloutResponse{Log: line}) },
 	}
-	if !g.Accounts.Complete() {
+	if !g.Accounts.IsComplete() {
 		// The groups are read before the accounts. Until then, a stored group would look deleted.
 		return errors.New("the bridge has not loaded all groups and accounts yet")
 	}

@@ -217,7 +217,7 @@ func TestCommand_ReportsThatItDidNotStart(t *testing.T) {
 			c.prepare(w)
 			outcome, err := w.groups().Run(t.Context(), "shops", c.command.op(), true, io.Discard)
 			a := answer{outcome: outcome, err: err}
-			if a.ok() || kubectl.Killed(true, outcome, a.disconnected()) != c.killed {
+			if a.ok() || kubectl.IsRetryable(true, outcome, a.disconnected()) != c.killed {
 				t.Errorf("got %v, %v; want a failure with killed = %t", outcome, err, c.killed)
 			}
 			w.expectWrites(t)

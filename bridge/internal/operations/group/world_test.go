@@ -170,7 +170,7 @@ func (w *world) ReleaseBrake(context.Context, string) error {
 
 func (w *world) List() ([]call.Account, bool) { return w.accounts, !w.starting }
 
-func (w *world) Complete() bool { return !w.starting }
+func (w *world) IsComplete() bool { return !w.starting }
 
 func (w *world) Find(_ context.Context, name string) (call.Account, bool) {
 	i := slices.IndexFunc(w.accounts, func(a call.Account) bool { return a.Declared.GetName() == name })

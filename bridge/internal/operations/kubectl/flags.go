@@ -23,31 +23,31 @@ var credentialFlags = []string{
 type flags struct {
 	set *pflag.FlagSet
 
-	namespace      string
-	requestTimeout string
-	output         string
-	filenames      []string
-	labelSelector  string
-	fieldSelector  string
-	fieldManager   string
-	serverSide     bool
-	forceConflicts bool
-	ignoreNotFound bool
-	cascade        string
-	gracePeriod    int64
-	wait           bool
-	record         bool
-	logs           logsFlags
-	replicas       int32
-	current        int32
-	revision       int64
-	patch          string
-	patchType      string
-	containers     bool
-	allNamespaces  bool
+	namespace       string
+	requestTimeout  string
+	output          string
+	filenames       []string
+	labelSelector   string
+	fieldSelector   string
+	fieldManager    string
+	serverSide      bool
+	forceConflicts  bool
+	ignoreNotFound  bool
+	cascade         string
+	gracePeriod     int64
+	wait            bool
+	record          bool
+	logs            logsFlags
+	replicas        int32
+	currentReplicas int32
+	revision        int64
+	patch           string
+	patchType       string
+	containers      bool
+	allNamespaces   bool
 
 	// given are the flags as kubectl repeats them in an annotation: in order, with full names.
-	given []string
+	recorded []string
 }
 
 // logsFlags are the flags that logs alone takes.
@@ -75,19 +75,21 @@ func newFlags(verb string) *flags {
 	return f
 }
 
-func (f *flags) takeOutput()         { f.set.StringVarP(&f.output, "output", "o", "", "") }
-func (f *flags) takeFilename()       { f.set.StringSliceVarP(&f.filenames, "filename", "f", nil, "") }
-func (f *flags) takeLabelSelector()  { f.set.StringVarP(&f.labelSelector, "selector", "l", "", "") }
-func (f *flags) takeFieldSelector()  { f.set.StringVar(&f.fieldSelector, "field-selector", "", "") }
-func (f *flags) takeFieldManager()   { f.set.StringVar(&f.fieldManager, "field-manager", "", "") }
-func (f *flags) takeIgnoreNotFound() { f.set.BoolVar(&f.ignoreNotFound, "ignore-not-found", false, "") }
+func (f *flags) addOutputFlag()        { f.set.StringVarP(&f.output, "output", "o", "", "") }
+func (f *flags) addFilenameFlag()      { f.set.StringSliceVarP(&f.filenames, "filename", "f", nil, "") }
+func (f *flags) addLabelSelectorFlag() { f.set.StringVarP(&f.labelSelector, "selector", "l", "", "") }
+func (f *flags) addFieldSelectorFlag() { f.set.StringVar(&f.fieldSelector, "field-selector", "", "") }
+func (f *flags) addFieldManagerFlag()  { f.set.StringVar(&f.fieldManager, "field-manager", "", "") }
+func (f *flags) addIgnoreNotFoundFlag() {
+	f.set.BoolVar(&f.ignoreNotFound, "ignore-not-found", false, "")
+}
 
-func (f *flags) takeServerSide() {
+func (f *flags) addServerSideFlags() {
 	f.set.BoolVar(&f.serverSide, "server-side", false, "")
 	f.set.BoolVar(&f.forceConflicts, "force-conflicts", false, "")
 }
 
-func (f *flags) takeDeletion() {
+func (f *flags) addDeleteFlags() {
 	f.set.StringVar(&f.cascade, "cascade", "background", "")
 	f.set.Lookup("cascade").NoOptDefVal = "background"
 	f.set.Int64Var(&f.gracePeriod, "grace-period", -1, "")
@@ -95,10 +97,10 @@ func (f *flags) takeDeletion() {
 }
 
 // takeLogs takes the shorthand of --previous, which is another flag's with other verbs.
-func (f *flags) takeLogs(previous string) {
+func (f *flags) addLogsFlags(previousShorthand string) {
 	f.set.StringVarP(&f.logs.container, "container", "c", "", "")
 	f.set.BoolVar(&f.logs.allContainers, "all-containers", false, "")
-	f.set.BoolVarP(&f.logs.previous, "previous", previous, false, "")
+	f.set.BoolVarP(&f.logs.previous, "previous", previousShorthand, false, "")
 	f.set.BoolVar(&f.logs.timestamps, "timestamps", false, "")
 	f.set.Int64Var(&f.logs.tail, "tail", -1, "")
 	f.set.DurationVar(&f.logs.since, "since", 0, "")
@@ -106,68 +108,68 @@ func (f *flags) takeLogs(previous string) {
 	f.set.Int64Var(&f.logs.limitBytes, "limit-bytes", 0, "")
 }
 
-func (f *flags) takeScale() {
+func (f *flags) addScaleFlags() {
 	f.set.Int32Var(&f.replicas, "replicas", 0, "")
-	f.set.Int32Var(&f.current, "current-replicas", -1, "")
+	f.set.Int32Var(&f.currentReplicas, "current-replicas", -1, "")
 }
 
-func (f *flags) takePatch() {
+func (f *flags) addPatchFlags() {
 	f.set.StringVarP(&f.patch, "patch", "p", "", "")
 	f.set.StringVar(&f.patchType, "type", "strategic", "")
 }
 
-func (f *flags) takeRevision()   { f.set.Int64Var(&f.revision, "revision", 0, "") }
-func (f *flags) takeToRevision() { f.set.Int64Var(&f.revision, "to-revision", 0, "") }
-func (f *flags) takeAllNamespaces() {
+func (f *flags) addRevisionFlag()   { f.set.Int64Var(&f.revision, "revision", 0, "") }
+func (f *flags) addToRevisionFlag() { f.set.Int64Var(&f.revision, "to-revision", 0, "") }
+func (f *flags) addAllNamespacesFlag() {
 	f.set.BoolVarP(&f.allNamespaces, "all-namespaces", "A", false, "")
 }
-func (f *flags) takeContainers() { f.set.BoolVar(&f.containers, "containers", false, "") }
+func (f *flags) addContainersFlag() { f.set.BoolVar(&f.containers, "containers", false, "") }
 
 // takeAny registers every flag there is, to tell a verb from the value of a flag before it.
-func (f *flags) takeAny() {
-	f.takeLogs("")
-	f.takeScale()
-	f.takePatch()
-	f.takeRevision()
-	f.takeToRevision()
-	f.takeContainers()
-	f.takeAllNamespaces()
-	f.takeOutput()
-	f.takeFilename()
-	f.takeLabelSelector()
-	f.takeFieldSelector()
-	f.takeFieldManager()
-	f.takeIgnoreNotFound()
-	f.takeServerSide()
-	f.takeDeletion()
+func (f *flags) addAllFlags() {
+	f.addLogsFlags("")
+	f.addScaleFlags()
+	f.addPatchFlags()
+	f.addRevisionFlag()
+	f.addToRevisionFlag()
+	f.addContainersFlag()
+	f.addAllNamespacesFlag()
+	f.addOutputFlag()
+	f.addFilenameFlag()
+	f.addLabelSelectorFlag()
+	f.addFieldSelectorFlag()
+	f.addFieldManagerFlag()
+	f.addIgnoreNotFoundFlag()
+	f.addServerSideFlags()
+	f.addDeleteFlags()
 }
 
 // parse reads arguments (without the verb) and returns what is not a flag.
 func (f *flags) parse(arguments []string) ([]string, error) {
-	take := func(flag *pflag.Flag, value string) error {
-		f.given = append(f.given, "--"+flag.Name+"="+value)
+	setFlag := func(flag *pflag.Flag, value string) error {
+		f.recorded = append(f.recorded, "--"+flag.Name+"="+value)
 		return f.set.Set(flag.Name, value)
 	}
-	if err := f.set.ParseAll(arguments, take); err != nil {
+	if err := f.set.ParseAll(arguments, setFlag); err != nil {
 		var unknown *pflag.NotExistError
 		if errors.As(err, &unknown) && slices.Contains(credentialFlags, unknown.GetSpecifiedName()) {
-			return nil, refuse("--%s is not allowed: the account's agent determines the cluster and the credentials", unknown.GetSpecifiedName())
+			return nil, usageErrorf("--%s is not allowed: the account's agent determines the cluster and the credentials", unknown.GetSpecifiedName())
 		}
 		if errors.As(err, &unknown) {
-			return nil, refuse("%v (%s supports %s)", err, f.set.Name(), f.names())
+			return nil, usageErrorf("%v (%s supports %s)", err, f.set.Name(), f.names())
 		}
 		if errors.Is(err, pflag.ErrHelp) {
-			return nil, refuse("help is not supported on this account")
+			return nil, usageErrorf("help is not supported on this account")
 		}
-		return nil, refuse("%v", err)
+		return nil, usageErrorf("%v", err)
 	}
-	if _, err := requestTimeout(f.requestTimeout); err != nil {
+	if _, err := parseRequestTimeout(f.requestTimeout); err != nil {
 		return nil, err
 	}
 	for _, s := range []string{f.namespace, f.labelSelector, f.fieldSelector, f.fieldManager, f.logs.container,
 		f.logs.sinceTime} {
 		if strings.ContainsAny(s, "\x00\n") {
-			return nil, refuse("%q: control characters are not allowed", s)
+			return nil, usageErrorf("%q: control characters are not allowed", s)
 		}
 	}
 	return f.set.Args(), nil
@@ -179,7 +181,7 @@ func (f *flags) changeCause(arguments []string) string {
 		return ""
 	}
 	all := append([]string{"kubectl", f.set.Name()}, arguments...)
-	return strings.Join(append(all, f.given...), " ")
+	return strings.Join(append(all, f.recorded...), " ")
 }
 
 func (f *flags) names() string {
@@ -195,36 +197,36 @@ func (f *flags) requireJSON() error {
 	case "json":
 		return nil
 	case "":
-		return refuse("%s: -o json is required; other output formats are not supported", f.set.Name())
+		return usageErrorf("%s: -o json is required; other output formats are not supported", f.set.Name())
 	default:
-		return refuse("%s: -o %s is not supported; use -o json", f.set.Name(), f.output)
+		return usageErrorf("%s: -o %s is not supported; use -o json", f.set.Name(), f.output)
 	}
 }
 
 // requireStdin holds for the verbs that read manifests. Files would be files of the bridge's container.
-func (f *flags) requireStdin(rest []string, stdin []byte) error {
+func (f *flags) requireStdin(positional []string, stdin []byte) error {
 	verb := f.set.Name()
-	if len(rest) > 0 {
-		return refuse("Unexpected args: %v", rest)
+	if len(positional) > 0 {
+		return usageErrorf("Unexpected args: %v", positional)
 	}
 	if len(f.filenames) != 1 || f.filenames[0] != "-" {
-		return refuse("%s: -f - is required (manifests are read from standard input only), got -f %q", verb,
+		return usageErrorf("%s: -f - is required (manifests are read from standard input only), got -f %q", verb,
 			strings.Join(f.filenames, ","))
 	}
 	if strings.TrimSpace(string(stdin)) == "" {
-		return refuse("no objects passed to %s", verb)
+		return usageErrorf("no objects passed to %s", verb)
 	}
 	return nil
 }
 
 // requestTimeout understands kubectl's --request-timeout: a duration, or a number of seconds. 0 is none.
-func requestTimeout(value string) (time.Duration, error) {
+func parseRequestTimeout(value string) (time.Duration, error) {
 	if seconds, err := strconv.ParseUint(value, 10, 31); err == nil {
 		return time.Duration(seconds) * time.Second, nil
 	}
 	d, err := time.ParseDuration(value)
 	if err != nil || d < 0 {
-		return 0, refuse("Invalid timeout value %q. Timeout must be a single integer in seconds, or an integer followed by a corresponding time unit (e.g. 1s | 2m | 3h)", value)
+		return 0, usageErrorf("Invalid timeout value %q. Timeout must be a single integer in seconds, or an integer followed by a corresponding time unit (e.g. 1s | 2m | 3h)", value)
 	}
 	return d, nil
 }
@@ -234,4 +236,4 @@ type UsageError struct{ Text string }
 
 func (e *UsageError) Error() string { return e.Text }
 
-func refuse(format string, a ...any) error { return &UsageError{Text: fmt.Sprintf(format, a...)} }
+func usageErrorf(format string, a ...any) error { return &UsageError{Text: fmt.Sprintf(format, a...)} }

@@ -10,15 +10,15 @@ import (
 )
 
 // verb parses one verb's command line. arguments lacks the verb itself.
-type verb func(f *flags, arguments []string, stdin []byte) (*linkv1.Operation, error)
+type verbParser func(f *flags, arguments []string, stdin []byte) (*linkv1.Operation, error)
 
-var verbs = map[string]verb{
+var verbParsers = map[string]verbParser{
 	"get": parseGet, "apply": parseApply, "create": parseCreate, "replace": parseReplace, "delete": parseDelete,
 	"logs": parseLogs, "scale": parseScale, "patch": parsePatch, "rollout": parseRollout, "top": parseTop,
 }
 
 // notBuilt are kubectl's other verbs. Clouddriver runs none of them.
-var notBuilt = []string{
+var unsupportedVerbs = []string{
 	"annotate", "api-resources", "api-versions", "attach", "auth", "autoscale", "certificate", "cluster-info",
 	"completion", "config",
 	"cordon", "cp", "debug", "describe", "diff", "drain", "edit", "events", "exec", "explain", "expose", "kustomize",
@@ -29,24 +29,24 @@ var notBuilt = []string{
 // Parse turns a command line (without argv[0]) and its standard input into the operation that it means, and tells
 // whether it may change the cluster. An error is a *UsageError; nothing was started then.
 func Parse(arguments []string, stdin []byte) (op *linkv1.Operation, mutation bool, err error) {
-	at := findVerb(arguments)
-	if at < 0 {
-		return nil, false, refuse("no command specified; supported commands: %s", supported())
+	verbIndex := findVerb(arguments)
+	if verbIndex < 0 {
+		return nil, false, usageErrorf("no command specified; supported commands: %s", supportedVerbs())
 	}
-	name := arguments[at]
-	parse, known := verbs[name]
-	if !known {
-		if slices.Contains(notBuilt, name) {
-			return nil, false, refuse("%s is not supported on this account; supported commands: %s", name, supported())
+	name := arguments[verbIndex]
+	parse, ok := verbParsers[name]
+	if !ok {
+		if slices.Contains(unsupportedVerbs, name) {
+			return nil, false, usageErrorf("%s is not supported on this account; supported commands: %s", name, supportedVerbs())
 		}
-		return nil, false, refuse("unknown command %q; supported commands: %s", name, supported())
+		return nil, false, usageErrorf("unknown command %q; supported commands: %s", name, supportedVerbs())
 	}
-	rest := slices.Concat(arguments[:at], arguments[at+1:])
-	op, err = parse(newFlags(name), rest, stdin)
+	positional := slices.Concat(arguments[:verbIndex], arguments[verbIndex+1:])
+	op, err = parse(newFlags(name), positional, stdin)
 	if err != nil {
 		return nil, false, err
 	}
-	return op, mutates(op), nil
+	return op, isMutation(op), nil
 }
 
 // RequestTimeout is the command line's --request-timeout, 0 if there is none. kubectl bounds each of its requests by
@@ -58,7 +58,7 @@ func RequestTimeout(arguments []string) time.Duration {
 			value, found = arguments[i+1], true
 		}
 		if found {
-			d, _ := requestTimeout(value)
+			d, _ := parseRequestTimeout(value)
 			return d
 		}
 	}
@@ -68,7 +68,7 @@ func RequestTimeout(arguments []string) time.Duration {
 // findVerb returns the index of the first argument that is neither a flag nor a flag's value; -1 if there is none.
 func findVerb(arguments []string) int {
 	all := newFlags("")
-	all.takeAny()
+	all.addAllFlags()
 	for i := 0; i < len(arguments); i++ {
 		a := arguments[i]
 		if !strings.HasPrefix(a, "-") || a == "-" {
@@ -94,9 +94,9 @@ func findVerb(arguments []string) int {
 	return -1
 }
 
-func supported() string {
-	names := make([]string, 0, len(verbs))
-	for name := range verbs {
+func supportedVerbs() string {
+	names := make([]string, 0, len(verbParsers))
+	for name := range verbParsers {
 		names = append(names, name)
 	}
 	slices.Sort(names)
@@ -104,21 +104,21 @@ func supported() string {
 }
 
 func parseGet(f *flags, arguments []string, _ []byte) (*linkv1.Operation, error) {
-	f.takeOutput()
-	f.takeLabelSelector()
-	f.takeFieldSelector()
-	f.takeAllNamespaces()
-	rest, err := f.parse(arguments)
+	f.addOutputFlag()
+	f.addLabelSelectorFlag()
+	f.addFieldSelectorFlag()
+	f.addAllNamespacesFlag()
+	positional, err := f.parse(arguments)
 	if err != nil {
 		return nil, err
 	}
 	if err := f.requireJSON(); err != nil {
 		return nil, err
 	}
-	if several(rest) {
-		return f.getSeveral(rest)
+	if namesMultipleResources(positional) {
+		return f.parseGetMultiple(positional)
 	}
-	kinds, name, err := target("get", rest)
+	kinds, name, err := parseTarget("get", positional)
 	if err != nil {
 		return nil, err
 	}
@@ -132,13 +132,13 @@ func parseGet(f *flags, arguments []string, _ []byte) (*linkv1.Operation, error)
 		}}}, nil
 	}
 	if f.allNamespaces {
-		return nil, refuse("a resource cannot be retrieved by name across all namespaces")
+		return nil, usageErrorf("a resource cannot be retrieved by name across all namespaces")
 	}
 	if f.labelSelector != "" || f.fieldSelector != "" {
-		return nil, refuse("name cannot be provided when a selector is specified")
+		return nil, usageErrorf("name cannot be provided when a selector is specified")
 	}
 	if len(kinds) != 1 {
-		return nil, refuse("get: a name can be combined with only one kind, got %s %s", strings.Join(kinds, ","), name)
+		return nil, usageErrorf("get: a name can be combined with only one kind, got %s %s", strings.Join(kinds, ","), name)
 	}
 	return &linkv1.Operation{Operation: &linkv1.Operation_Get{Get: &linkv1.Get{
 		Kind: kinds[0], Namespace: f.namespace, Name: name,
@@ -146,19 +146,19 @@ func parseGet(f *flags, arguments []string, _ []byte) (*linkv1.Operation, error)
 }
 
 func parseApply(f *flags, arguments []string, stdin []byte) (*linkv1.Operation, error) {
-	f.takeOutput()
-	f.takeFilename()
-	f.takeLabelSelector()
-	f.takeFieldManager()
-	f.takeServerSide()
-	rest, err := f.parse(arguments)
+	f.addOutputFlag()
+	f.addFilenameFlag()
+	f.addLabelSelectorFlag()
+	f.addFieldManagerFlag()
+	f.addServerSideFlags()
+	positional, err := f.parse(arguments)
 	if err != nil {
 		return nil, err
 	}
 	if f.forceConflicts && !f.serverSide {
-		return nil, refuse("--force-conflicts only works with --server-side")
+		return nil, usageErrorf("--force-conflicts only works with --server-side")
 	}
-	if err := f.requireManifests(rest, stdin); err != nil {
+	if err := f.requireManifests(positional, stdin); err != nil {
 		return nil, err
 	}
 	return &linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{
@@ -173,15 +173,15 @@ func parseApply(f *flags, arguments []string, stdin []byte) (*linkv1.Operation, 
 }
 
 func parseCreate(f *flags, arguments []string, stdin []byte) (*linkv1.Operation, error) {
-	f.takeOutput()
-	f.takeFilename()
-	f.takeLabelSelector()
-	f.takeFieldManager()
-	rest, err := f.parse(arguments)
+	f.addOutputFlag()
+	f.addFilenameFlag()
+	f.addLabelSelectorFlag()
+	f.addFieldManagerFlag()
+	positional, err := f.parse(arguments)
 	if err != nil {
 		return nil, err
 	}
-	if err := f.requireManifests(rest, stdin); err != nil {
+	if err := f.requireManifests(positional, stdin); err != nil {
 		return nil, err
 	}
 	return &linkv1.Operation{Operation: &linkv1.Operation_Create{Create: &linkv1.Create{
@@ -194,14 +194,14 @@ func parseCreate(f *flags, arguments []string, stdin []byte) (*linkv1.Operation,
 }
 
 func parseReplace(f *flags, arguments []string, stdin []byte) (*linkv1.Operation, error) {
-	f.takeOutput()
-	f.takeFilename()
-	f.takeFieldManager()
-	rest, err := f.parse(arguments)
+	f.addOutputFlag()
+	f.addFilenameFlag()
+	f.addFieldManagerFlag()
+	positional, err := f.parse(arguments)
 	if err != nil {
 		return nil, err
 	}
-	if err := f.requireManifests(rest, stdin); err != nil {
+	if err := f.requireManifests(positional, stdin); err != nil {
 		return nil, err
 	}
 	return &linkv1.Operation{Operation: &linkv1.Operation_Replace{Replace: &linkv1.Replace{
@@ -209,36 +209,36 @@ func parseReplace(f *flags, arguments []string, stdin []byte) (*linkv1.Operation
 	}}}, nil
 }
 
-func (f *flags) requireManifests(rest []string, stdin []byte) error {
-	if err := f.requireStdin(rest, stdin); err != nil {
+func (f *flags) requireManifests(positional []string, stdin []byte) error {
+	if err := f.requireStdin(positional, stdin); err != nil {
 		return err
 	}
 	return f.requireJSON()
 }
 
 func parseDelete(f *flags, arguments []string, _ []byte) (*linkv1.Operation, error) {
-	f.takeLabelSelector()
-	f.takeIgnoreNotFound()
-	f.takeDeletion()
-	rest, err := f.parse(arguments)
+	f.addLabelSelectorFlag()
+	f.addIgnoreNotFoundFlag()
+	f.addDeleteFlags()
+	positional, err := f.parse(arguments)
 	if err != nil {
 		return nil, err
 	}
-	cascade, err := propagation(f.cascade)
+	cascade, err := parseCascade(f.cascade)
 	if err != nil {
 		return nil, err
 	}
-	kinds, name, err := target("delete", rest)
+	kinds, name, err := parseTarget("delete", positional)
 	if err != nil {
 		return nil, err
 	}
 	switch {
 	case len(kinds) != 1:
-		return nil, refuse("delete: only one kind at a time is supported, got %s", strings.Join(kinds, ","))
+		return nil, usageErrorf("delete: only one kind at a time is supported, got %s", strings.Join(kinds, ","))
 	case name == "" && f.labelSelector == "":
-		return nil, refuse("resource(s) were provided, but no name was specified")
+		return nil, usageErrorf("resource(s) were provided, but no name was specified")
 	case name != "" && f.labelSelector != "":
-		return nil, refuse("name cannot be provided when a selector is specified")
+		return nil, usageErrorf("name cannot be provided when a selector is specified")
 	}
 	ignore := f.ignoreNotFound
 	if f.labelSelector != "" && !f.set.Changed("ignore-not-found") {
@@ -256,7 +256,7 @@ func parseDelete(f *flags, arguments []string, _ []byte) (*linkv1.Operation, err
 
 // propagation understands every spelling that kubectl 1.20 to today accept: booleans were deprecated in 1.20, and are
 // still taken.
-func propagation(cascade string) (string, error) {
+func parseCascade(cascade string) (string, error) {
 	switch cascade {
 	case "background", "foreground", "orphan":
 		return cascade, nil
@@ -264,7 +264,7 @@ func propagation(cascade string) (string, error) {
 	dependents, err := strconv.ParseBool(cascade)
 	switch {
 	case err != nil:
-		return "", refuse(`invalid cascade value (%s). Must be "background", "foreground", or "orphan"`, cascade)
+		return "", usageErrorf(`invalid cascade value (%s). Must be "background", "foreground", or "orphan"`, cascade)
 	case dependents:
 		return "background", nil
 	default:

@@ -298,7 +298,7 @@ func FuzzParse(f *testing.F) {
 			}
 			return
 		}
-		if mutation != mutates(op) {
+		if mutation != isMutation(op) {
 			t.Fatalf("mutation %v for %v", mutation, op)
 		}
 		if d := op.GetDelete(); d != nil && (d.Kind == "" || (d.Name == "") == (d.LabelSelector == "")) {
@@ -311,7 +311,7 @@ func FuzzParse(f *testing.F) {
 			t.Fatalf("list of what? %v", l)
 		}
 		// --record repeats the line, with full names of flags
-		if proto.Size(op) > 5*len(line)+len(stdin)+128+severalBytes {
+		if proto.Size(op) > 5*len(line)+len(stdin)+128+maxResourceNamesBytes {
 			t.Fatalf("operation of %d bytes out of %d", proto.Size(op), len(line)+len(stdin))
 		}
 	})

@@ -14,7 +14,7 @@ import (
 // and err is expected; err wins.
 func Render(op *linkv1.Operation, outcome *linkv1.Outcome, err error) (stdout, stderr string, exit int) {
 	out, diagnostics := &strings.Builder{}, &strings.Builder{}
-	if recorded(op) {
+	if hasRecordFlag(op) {
 		diagnostics.WriteString("Flag --record has been deprecated, --record will be removed in the future\n")
 	}
 	if err == nil && outcome == nil {
@@ -27,16 +27,16 @@ func Render(op *linkv1.Operation, outcome *linkv1.Outcome, err error) (stdout, s
 		fmt.Fprintf(diagnostics, "Warning: %s\n", w)
 	}
 	for _, n := range outcome.GetNotes() {
-		diagnostics.WriteString(line(n))
+		diagnostics.WriteString(withNewline(n))
 	}
 	for _, e := range outcome.GetEffects() {
 		writeEffect(out, e)
 	}
-	if problem := unfinished(op, outcome); problem != "" {
+	if problem := unfinishedMessage(op, outcome); problem != "" {
 		diagnostics.WriteString(errorLine(problem))
 		exit = 1
 	}
-	if text := failures(outcome.GetFailures()); text != "" {
+	if text := formatFailures(outcome.GetFailures()); text != "" {
 		diagnostics.WriteString(text)
 		exit = 1
 	}
@@ -47,18 +47,18 @@ func Render(op *linkv1.Operation, outcome *linkv1.Outcome, err error) (stdout, s
 }
 
 // Problem is what went wrong with an operation, in the same words and without the rest; "": nothing did.
-func Problem(op *linkv1.Operation, outcome *linkv1.Outcome, err error) string {
+func ErrorMessage(op *linkv1.Operation, outcome *linkv1.Outcome, err error) string {
 	if err != nil {
 		return err.Error()
 	}
-	text := unfinished(op, outcome) + failures(outcome.GetFailures())
+	text := unfinishedMessage(op, outcome) + formatFailures(outcome.GetFailures())
 	return strings.TrimPrefix(strings.TrimSpace(text), "error: ")
 }
 
 // Killed tells whether the command ended before its end in a way that makes it safe to run again: JobResult.killed.
 // notStarted says that err proves that nothing began. Reads that ran into their deadline count, mutations only if they
 // never began.
-func Killed(mutation bool, outcome *linkv1.Outcome, notStarted bool) bool {
+func IsRetryable(mutation bool, outcome *linkv1.Outcome, notStarted bool) bool {
 	if outcome == nil {
 		return notStarted
 	}
@@ -74,7 +74,7 @@ func Killed(mutation bool, outcome *linkv1.Outcome, notStarted bool) bool {
 }
 
 // mutates tells whether an operation may change a cluster. What it does not know may.
-func mutates(op *linkv1.Operation) bool {
+func isMutation(op *linkv1.Operation) bool {
 	switch op.GetOperation().(type) {
 	case *linkv1.Operation_Get, *linkv1.Operation_List, *linkv1.Operation_Logs, *linkv1.Operation_RolloutHistory,
 		*linkv1.Operation_Top, *linkv1.Operation_Rehearsal, nil:
@@ -85,7 +85,7 @@ func mutates(op *linkv1.Operation) bool {
 }
 
 // recorded tells whether the command line had --record.
-func recorded(op *linkv1.Operation) bool {
+func hasRecordFlag(op *linkv1.Operation) bool {
 	for _, cause := range []string{
 		op.GetApply().GetChangeCause(), op.GetCreate().GetChangeCause(), op.GetReplace().GetChangeCause(),
 		op.GetScale().GetChangeCause(), op.GetPatch().GetChangeCause(),
@@ -98,14 +98,14 @@ func recorded(op *linkv1.Operation) bool {
 }
 
 // unfinished is the text for operations that did not run to their end; "" if it did.
-func unfinished(op *linkv1.Operation, outcome *linkv1.Outcome) string {
+func unfinishedMessage(op *linkv1.Operation, outcome *linkv1.Outcome) string {
 	reason := outcome.GetReason()
 	if reason == "" {
 		reason = "no reason reported"
 	}
-	look := ""
-	if mutates(op) {
-		look = "; the cluster may have been changed, so check the resource before you retry"
+	advice := ""
+	if isMutation(op) {
+		advice = "; the cluster may have been changed, so check the resource before you retry"
 	}
 	switch outcome.GetState() {
 	case linkv1.Outcome_STATE_DONE:
@@ -113,17 +113,17 @@ func unfinished(op *linkv1.Operation, outcome *linkv1.Outcome) string {
 	case linkv1.Outcome_STATE_NOT_STARTED:
 		return "the operation was not started and nothing was changed: " + reason
 	case linkv1.Outcome_STATE_RESULT_LOST:
-		if mutates(op) {
-			look = "; the operation did run, so check the resource before you retry"
+		if isMutation(op) {
+			advice = "; the operation did run, so check the resource before you retry"
 		}
-		return "the operation's result was lost: " + reason + look
+		return "the operation's result was lost: " + reason + advice
 	case linkv1.Outcome_STATE_CANCELLED:
-		return "the operation was canceled before it finished: " + reason + look
+		return "the operation was canceled before it finished: " + reason + advice
 	case linkv1.Outcome_STATE_UNKNOWN:
-		return "outcome unknown: " + reason + look
+		return "outcome unknown: " + reason + advice
 	default:
 		return fmt.Sprintf("the operation ended in a state that this bridge does not recognize (%d): %s%s",
-			outcome.GetState(), reason, look)
+			outcome.GetState(), reason, advice)
 	}
 }
 
@@ -136,36 +136,36 @@ func writeEffect(out *strings.Builder, e *linkv1.Effect) {
 }
 
 // failures words one failure with kubectl's prefix, several one to a line without it, as kubectl's aggregates.
-func failures(all []*linkv1.Failure) string {
+func formatFailures(all []*linkv1.Failure) string {
 	switch len(all) {
 	case 0:
 		return ""
 	case 1:
-		text, standard := failure(all[0], true)
+		text, standard := formatFailure(all[0], true)
 		if standard {
-			return line(text)
+			return withNewline(text)
 		}
 		return errorLine(text)
 	}
 	lines := &strings.Builder{}
 	for _, f := range all {
-		text, _ := failure(f, false)
-		lines.WriteString(line(text))
+		text, _ := formatFailure(f, false)
+		lines.WriteString(withNewline(text))
 	}
 	return lines.String()
 }
 
 // failure words one failure; alone says that it is the only one. standard means that the text stands alone, without
 // "error: ".
-func failure(f *linkv1.Failure, alone bool) (text string, standard bool) {
+func formatFailure(f *linkv1.Failure, isOnly bool) (text string, complete bool) {
 	message := withContext(f.GetContext(), f.GetMessage())
 	switch f.GetCause() {
 	case linkv1.Failure_CAUSE_SERVER:
-		return serverFailure(f, message, alone), true
+		return serverFailureMessage(f, message, isOnly), true
 	case linkv1.Failure_CAUSE_UNKNOWN_KIND:
-		return unknownKind(f.GetMessage()), false
+		return unknownKindMessage(f.GetMessage()), false
 	case linkv1.Failure_CAUSE_UNREACHABLE:
-		return unreachable(f.GetMessage()), true
+		return unreachableMessage(f.GetMessage()), true
 	default:
 		if message == "" {
 			message = "unknown failure"
@@ -175,7 +175,7 @@ func failure(f *linkv1.Failure, alone bool) (text string, standard bool) {
 }
 
 // unknownKind takes a token apart as kubectl does: "CronTab.stable.example.com" is a kind in a group.
-func unknownKind(token string) string {
+func unknownKindMessage(token string) string {
 	resource, group, grouped := strings.Cut(token, ".")
 	if grouped {
 		return fmt.Sprintf("the server doesn't have a resource type %q in group %q", resource, group)
@@ -194,11 +194,11 @@ func withContext(context, message string) string {
 	}
 }
 
-func serverFailure(f *linkv1.Failure, message string, alone bool) string {
+func serverFailureMessage(f *linkv1.Failure, message string, isOnly bool) string {
 	switch {
 	case f.GetReason() == "Unauthorized":
 		return fmt.Sprintf("error: You must be logged in to the server (%s)", message)
-	case f.GetReason() == "Invalid" && alone:
+	case f.GetReason() == "Invalid" && isOnly:
 		return f.GetMessage() // kubectl words the details of a lone one, which only the agent has: it did so
 	case f.GetReason() != "":
 		return fmt.Sprintf("Error from server (%s): %s", f.GetReason(), message)
@@ -207,11 +207,11 @@ func serverFailure(f *linkv1.Failure, message string, alone bool) string {
 	}
 }
 
-var dialed = regexp.MustCompile(`dial tcp (\S+): `)
+var dialAddressPattern = regexp.MustCompile(`dial tcp (\S+): `)
 
-func unreachable(message string) string {
+func unreachableMessage(message string) string {
 	if strings.Contains(message, "connection refused") {
-		if m := dialed.FindStringSubmatch(message); m != nil {
+		if m := dialAddressPattern.FindStringSubmatch(message); m != nil {
 			return fmt.Sprintf("The connection to the server %s was refused - did you specify the right host or port?",
 				m[1])
 		}
@@ -224,10 +224,10 @@ func errorLine(text string) string {
 	if !strings.HasPrefix(text, "error: ") {
 		text = "error: " + text
 	}
-	return line(text)
+	return withNewline(text)
 }
 
-func line(text string) string {
+func withNewline(text string) string {
 	if strings.HasSuffix(text, "\n") {
 		return text
 	}

@@ -150,7 +150,7 @@ func TestOnlyWhatProvablyHadNoEffectMayRunAgain(t *testing.T) {
 		{"lost mutation", true, outcome(linkv1.Outcome_STATE_RESULT_LOST), false, false},
 		{"unknown mutation", true, outcome(linkv1.Outcome_STATE_UNKNOWN), false, false},
 	} {
-		if got := Killed(test.mutation, test.outcome, test.notStarted); got != test.want {
+		if got := IsRetryable(test.mutation, test.outcome, test.notStarted); got != test.want {
 			t.Errorf("%s: %v", test.name, got)
 		}
 	}

@@ -8,85 +8,86 @@ import (
 )
 
 // target reads "K1,K2", "KIND NAME" and "KIND/NAME".
-func target(verb string, rest []string) (kinds []string, name string, err error) {
+func parseTarget(verb string, positional []string) (kinds []string, name string, err error) {
 	switch {
-	case len(rest) == 0 && verb == "get":
-		return nil, "", refuse("You must specify the type of resource to get.")
-	case len(rest) == 0:
-		return nil, "", refuse("You must provide one or more resources by argument or filename.")
-	case len(rest) > 2:
-		return nil, "", refuse("%s: only one name at a time is supported, got %s", verb, strings.Join(rest[1:], " "))
+	case len(positional) == 0 && verb == "get":
+		return nil, "", usageErrorf("You must specify the type of resource to get.")
+	case len(positional) == 0:
+		return nil, "", usageErrorf("You must provide one or more resources by argument or filename.")
+	case len(positional) > 2:
+		return nil, "", usageErrorf("%s: only one name at a time is supported, got %s", verb, strings.Join(positional[1:], " "))
 	}
-	for _, a := range rest {
+	for _, a := range positional {
 		if a == "" || strings.ContainsAny(a, " \t\r\n\x00") {
-			return nil, "", refuse("%s: %q is not a valid kind or name", verb, a)
+			return nil, "", usageErrorf("%s: %q is not a valid kind or name", verb, a)
 		}
 	}
-	if strings.Contains(rest[0], "/") {
-		kind, name, _ := strings.Cut(rest[0], "/")
+	if strings.Contains(positional[0], "/") {
+		kind, name, _ := strings.Cut(positional[0], "/")
 		if strings.Contains(name, "/") {
-			return nil, "", refuse("arguments in resource/name form may not have more than one slash")
+			return nil, "", usageErrorf("arguments in resource/name form may not have more than one slash")
 		}
-		if len(rest) > 1 || kind == "" || name == "" || strings.Contains(kind, ",") {
-			return nil, "", refuse("arguments in resource/name form must have a single resource and name, got %s",
-				strings.Join(rest, " "))
+		if len(positional) > 1 || kind == "" || name == "" || strings.Contains(kind, ",") {
+			return nil, "", usageErrorf("arguments in resource/name form must have a single resource and name, got %s",
+				strings.Join(positional, " "))
 		}
 		return []string{kind}, name, nil
 	}
-	for _, kind := range strings.Split(rest[0], ",") {
+	for _, kind := range strings.Split(positional[0], ",") {
 		if kind == "" {
-			return nil, "", refuse("%s: empty kind in %q", verb, rest[0])
+			return nil, "", usageErrorf("%s: empty kind in %q", verb, positional[0])
 		}
 		if !slices.Contains(kinds, kind) {
 			kinds = append(kinds, kind)
 		}
 	}
-	if len(rest) == 2 {
-		if strings.Contains(rest[1], "/") {
-			return nil, "", refuse(
-				"there is no need to specify a resource type as a separate argument when passing arguments in resource/name form, got %s", strings.Join(rest, " "))
+	if len(positional) == 2 {
+		if strings.Contains(positional[1], "/") {
+			return nil, "", usageErrorf(
+				"there is no need to specify a resource type as a separate argument when passing arguments in resource/name form, got %s", strings.Join(positional, " "))
 		}
-		name = rest[1]
+		name = positional[1]
 	}
 	return kinds, name, nil
 }
 
 // several tells whether a command line names more than one object: "KIND A B", "KIND/A KIND/B".
-func several(rest []string) bool {
-	return len(rest) > 2 || len(rest) == 2 && strings.Contains(rest[0], "/") && strings.Contains(rest[1], "/")
+func namesMultipleResources(positional []string) bool {
+	return len(positional) > 2 || len(positional) == 2 && strings.Contains(positional[0], "/") &&
+		strings.Contains(positional[1], "/")
 }
 
 // severalBytes bounds what several objects may be named with: the kind is repeated for each.
-const severalBytes = 64 << 10
+const maxResourceNamesBytes = 64 << 10
 
 // getSeveral reads "get KIND A B" and "get KIND/A KIND/B".
-func (f *flags) getSeveral(rest []string) (*linkv1.Operation, error) {
+func (f *flags) parseGetMultiple(positional []string) (*linkv1.Operation, error) {
 	if f.allNamespaces {
-		return nil, refuse("a resource cannot be retrieved by name across all namespaces")
+		return nil, usageErrorf("a resource cannot be retrieved by name across all namespaces")
 	}
 	if f.labelSelector != "" || f.fieldSelector != "" {
-		return nil, refuse("name cannot be provided when a selector is specified")
+		return nil, usageErrorf("name cannot be provided when a selector is specified")
 	}
-	pairs := rest
-	if len(rest)*len(rest[0]) > severalBytes {
-		return nil, refuse("get: too many resources in one command (%d)", len(rest))
+	pairs := positional
+	if len(positional)*len(positional[0]) > maxResourceNamesBytes {
+		return nil, usageErrorf("get: too many resources in one command (%d)", len(positional))
 	}
-	if !strings.Contains(rest[0], "/") {
-		pairs = make([]string, 0, len(rest)-1)
-		for _, name := range rest[1:] {
+	if !strings.Contains(positional[0], "/") {
+		pairs = make([]string, 0, len(positional)-1)
+		for _, name := range positional[1:] {
 			if strings.Contains(name, "/") {
-				return nil, refuse("there is no need to specify a resource type as a separate argument when passing arguments in resource/name form, got %s", strings.Join(rest, " "))
+				return nil, usageErrorf("there is no need to specify a resource type as a separate argument when passing arguments in resource/name form, got %s", strings.Join(positional, " "))
 			}
-			pairs = append(pairs, rest[0]+"/"+name)
+			pairs = append(pairs, positional[0]+"/"+name)
 		}
 	}
 	for _, p := range pairs {
-		if _, _, err := one("get", []string{p}); err != nil {
+		if _, _, err := parseSingleTarget("get", []string{p}); err != nil {
 			return nil, err
 		}
 		if !strings.Contains(p, "/") {
-			return nil, refuse("when using resource/name form, all arguments must be in that form, got %s",
-				strings.Join(rest, " "))
+			return nil, usageErrorf("when using resource/name form, all arguments must be in that form, got %s",
+				strings.Join(positional, " "))
 		}
 	}
 	return &linkv1.Operation{Operation: &linkv1.Operation_List{List: &linkv1.List{Objects: pairs,

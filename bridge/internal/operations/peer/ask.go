@@ -13,34 +13,34 @@ import (
 
 // ask asks every other bridge which of its sessions serve some accounts. Of one that does not answer, what was known
 // last is taken.
-func (c *Client) ask(ctx context.Context, accounts []string) (found []store.Agent) {
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+func (c *Client) queryPeers(ctx context.Context, accounts []string) (found []store.Agent) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	var mu sync.Mutex
-	var all sync.WaitGroup
-	answered := map[string]bool{}
-	for _, b := range c.o.Directory.Others() {
+	var wg sync.WaitGroup
+	responded := map[string]bool{}
+	for _, b := range c.opts.Directory.Others() {
 		if b.Address == "" {
 			continue
 		}
-		all.Go(func() {
-			sessions, err := c.askOne(ctx, endpoint{b.Name, b.Address}, accounts)
+		wg.Go(func() {
+			sessions, err := c.queryPeer(ctx, endpoint{b.Name, b.Address}, accounts)
 			if err != nil {
-				c.o.Log.Debug("failed to list the agents of a peer bridge", "bridge", b.Name, "address", b.Address,
+				c.opts.Log.Debug("failed to list the agents of a peer bridge", "bridge", b.Name, "address", b.Address,
 					"error", err)
 				return
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			answered[b.Name] = true
+			responded[b.Name] = true
 			found = append(found, sessions...)
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	for _, account := range accounts {
-		for _, known := range c.o.Directory.Elsewhere(account) {
-			if !answered[known.Bridge] {
-				s := *known
+		for _, cached := range c.opts.Directory.Elsewhere(account) {
+			if !responded[cached.Bridge] {
+				s := *cached
 				s.Accounts = []string{account}
 				found = append(found, s)
 			}
@@ -49,18 +49,18 @@ func (c *Client) ask(ctx context.Context, accounts []string) (found []store.Agen
 	return found
 }
 
-func (c *Client) askOne(ctx context.Context, p endpoint, accounts []string) ([]store.Agent, error) {
+func (c *Client) queryPeer(ctx context.Context, p endpoint, accounts []string) ([]store.Agent, error) {
 	connection, release, err := c.connect(p)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	answer, err := peerv1.NewPeerServiceClient(connection).Serving(ctx, &peerv1.ServingRequest{Accounts: accounts})
+	resp, err := peerv1.NewPeerServiceClient(connection).Serving(ctx, &peerv1.ServingRequest{Accounts: accounts})
 	if err != nil {
 		return nil, err
 	}
-	list := make([]store.Agent, 0, len(answer.GetSessions()))
-	for _, s := range answer.GetSessions() {
+	list := make([]store.Agent, 0, len(resp.GetSessions()))
+	for _, s := range resp.GetSessions() {
 		list = append(list, store.Agent{
 			Session:  s.GetSession(),
 			Bridge:   p.bridge,

@@ -20,14 +20,14 @@ import (
 
 const (
 	// lookInterval is how often sessions are looked for while operations wait for one.
-	lookInterval = time.Second
-	lookTimeout  = 3 * time.Second
+	lookupInterval = time.Second
+	lookupTimeout  = 3 * time.Second
 	// openTimeout bounds how long a bridge may take to say that a relay is open.
 	openTimeout = 5 * time.Second
 	// idleTime is how long a relay stays without operations.
-	idleTime = time.Minute
+	idleTimeout = time.Minute
 	// maximumRelays bounds the relays of one bridge.
-	maximumRelays = 10_000
+	maxRelays = 10_000
 )
 
 // Directory knows the other bridges and the sessions at them (directory.Directory).
@@ -50,53 +50,53 @@ type Options struct {
 
 // Client opens relays to other bridges for operations that wait.
 type Client struct {
-	o Options
+	opts Options
 
 	mu     sync.Mutex
 	relays map[string]*relay // by session, while they open and live
-	conns  map[endpoint]*conn
+	conns  map[endpoint]*sharedConn
 }
 
 // NewClient makes a client; Run makes it work.
-func NewClient(o Options) *Client {
-	return &Client{o: o, relays: map[string]*relay{}, conns: map[endpoint]*conn{}}
+func NewClient(opts Options) *Client {
+	return &Client{opts: opts, relays: map[string]*relay{}, conns: map[endpoint]*sharedConn{}}
 }
 
 // Run opens relays until ctx ends, and ends them all then.
 func (c *Client) Run(ctx context.Context) error {
 	var relays sync.WaitGroup
 	defer relays.Wait()
-	ticker := time.NewTicker(lookInterval)
+	ticker := time.NewTicker(lookupInterval)
 	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-c.o.Router.Missing():
+		case <-c.opts.Router.LookupNeeded():
 		case <-ticker.C:
 		}
-		accounts := c.o.Router.Unserved()
-		found := c.find(ctx, accounts)
-		c.withdraw(accounts, found)
+		accounts := c.opts.Router.UnservedAccounts()
+		found := c.findSessions(ctx, accounts)
+		c.withdrawStale(accounts, found)
 		for _, s := range found {
-			if y := c.serve(s); y != nil {
-				relays.Go(func() { c.run(ctx, y) })
+			if rl := c.trackSession(s); rl != nil {
+				relays.Go(func() { c.runRelay(ctx, rl) })
 			}
 		}
 	}
 }
 
 // find returns the sessions of accounts at other bridges.
-func (c *Client) find(ctx context.Context, accounts []string) []store.Agent {
+func (c *Client) findSessions(ctx context.Context, accounts []string) []store.Agent {
 	if len(accounts) == 0 {
 		return nil
 	}
-	look, cancel := context.WithTimeout(ctx, lookTimeout)
+	lookupCtx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	found, err := c.o.Directory.AtOthers(look, accounts)
+	found, err := c.opts.Directory.AtOthers(lookupCtx, accounts)
 	if err != nil {
-		c.o.Log.Debug("cannot read sessions from the database; querying peer bridges instead", "error", err)
-		found = c.ask(ctx, accounts)
+		c.opts.Log.Debug("cannot read sessions from the database; querying peer bridges instead", "error", err)
+		found = c.queryPeers(ctx, accounts)
 	}
 	return slices.DeleteFunc(found, func(a store.Agent) bool { return a.Address == "" })
 }
@@ -113,98 +113,98 @@ type relay struct {
 }
 
 // key is the session's name in the router.
-func (y *relay) key() string { return y.endpoint.bridge + "/" + y.session }
+func (rl *relay) key() string { return rl.endpoint.bridge + "/" + rl.session }
 
 // serve notes which accounts a session serves, and returns its relay if that has to be opened.
-func (c *Client) serve(s store.Agent) *relay {
+func (c *Client) trackSession(s store.Agent) *relay {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	y, there := c.relays[s.Session]
-	if !there {
-		if len(c.relays) >= maximumRelays {
+	rl, exists := c.relays[s.Session]
+	if !exists {
+		if len(c.relays) >= maxRelays {
 			return nil
 		}
-		y = &relay{session: s.Session, agentName: s.Agent, endpoint: endpoint{s.Bridge, s.Address},
+		rl = &relay{session: s.Session, agentName: s.Agent, endpoint: endpoint{s.Bridge, s.Address},
 			accounts: map[string]bool{}}
-		c.relays[s.Session] = y
+		c.relays[s.Session] = rl
 	}
 	for _, account := range s.Accounts {
-		if !y.accounts[account] && y.open {
-			c.o.Router.Serve(y.key(), account, false)
+		if !rl.accounts[account] && rl.open {
+			c.opts.Router.Serve(rl.key(), account, false)
 		}
-		y.accounts[account] = true
+		rl.accounts[account] = true
 	}
-	if there {
+	if exists {
 		return nil
 	}
-	return y
+	return rl
 }
 
 // withdraw takes accounts from the relays of sessions that no longer serve them. found are all sessions of the
 // accounts.
-func (c *Client) withdraw(accounts []string, found []store.Agent) {
+func (c *Client) withdrawStale(accounts []string, found []store.Agent) {
 	type entry struct{ account, session string }
-	listed, sought := map[entry]bool{}, map[string]bool{}
+	listed, queried := map[entry]bool{}, map[string]bool{}
 	for _, s := range found {
 		for _, account := range s.Accounts {
 			listed[entry{account, s.Session}] = true
 		}
 	}
 	for _, account := range accounts {
-		sought[account] = true
+		queried[account] = true
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, y := range c.relays {
-		for account := range y.accounts {
-			if !sought[account] || listed[entry{account, y.session}] {
+	for _, rl := range c.relays {
+		for account := range rl.accounts {
+			if !queried[account] || listed[entry{account, rl.session}] {
 				continue
 			}
-			delete(y.accounts, account)
-			if y.open {
-				c.o.Router.Withdraw(y.key(), account)
+			delete(rl.accounts, account)
+			if rl.open {
+				c.opts.Router.Withdraw(rl.key(), account)
 			}
 		}
 	}
 }
 
 // run opens a relay and moves frames until it ends.
-func (c *Client) run(ctx context.Context, y *relay) {
+func (c *Client) runRelay(ctx context.Context, rl *relay) {
 	defer func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		delete(c.relays, y.session)
+		delete(c.relays, rl.session)
 	}()
-	began := time.Now()
-	err := c.move(ctx, y)
+	start := time.Now()
+	err := c.forwardFrames(ctx, rl)
 	if err != nil && ctx.Err() == nil {
-		c.o.Log.Info("relay to peer bridge closed", "bridge", y.endpoint.bridge, "address", y.endpoint.address,
-			"session", y.session,
-			"age", time.Since(began).Round(time.Millisecond).String(), "reason", err.Error())
-		if time.Since(began) < lookInterval {
+		c.opts.Log.Info("relay to peer bridge closed", "bridge", rl.endpoint.bridge, "address", rl.endpoint.address,
+			"session", rl.session,
+			"age", time.Since(start).Round(time.Millisecond).String(), "reason", err.Error())
+		if time.Since(start) < lookupInterval {
 			// An endpoint that fails at once is not asked again at once.
 			select {
 			case <-ctx.Done():
-			case <-time.After(lookInterval):
+			case <-time.After(lookupInterval):
 			}
 		}
 	}
 }
 
-func (c *Client) move(ctx context.Context, y *relay) error {
+func (c *Client) forwardFrames(ctx context.Context, rl *relay) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	connection, release, err := c.connect(y.endpoint)
+	connection, release, err := c.connect(rl.endpoint)
 	if err != nil {
 		return err
 	}
 	defer release()
-	stream, err := c.open(ctx, cancel, peerv1.NewPeerServiceClient(connection), y)
+	stream, err := c.openRelay(ctx, cancel, peerv1.NewPeerServiceClient(connection), rl)
 	if err != nil {
 		return err
 	}
-	frames := c.enter(y)
-	defer c.leave(y)
+	frames := c.register(rl)
+	defer c.unregister(rl)
 	var reader sync.WaitGroup
 	defer reader.Wait()
 	defer cancel(nil)
@@ -213,9 +213,9 @@ func (c *Client) move(ctx context.Context, y *relay) error {
 			response, err := stream.Recv()
 			switch r := response.GetResponse().(type) {
 			case *peerv1.RelayResponse_Frame:
-				err = frames.Received(r.Frame)
+				err = frames.HandleFrame(r.Frame)
 			case *peerv1.RelayResponse_Returned:
-				frames.Returned(r.Returned)
+				frames.HandleReturned(r.Returned)
 			}
 			if err != nil {
 				cancel(err)
@@ -223,19 +223,19 @@ func (c *Client) move(ctx context.Context, y *relay) error {
 			}
 		}
 	})
-	return c.send(ctx, y, stream, frames)
+	return c.sendFrames(ctx, rl, stream, frames)
 }
 
 // open asks for the relay and waits until it is open.
-func (c *Client) open(ctx context.Context, cancel context.CancelCauseFunc, client peerv1.PeerServiceClient,
-	y *relay) (grpc.BidiStreamingClient[peerv1.RelayRequest, peerv1.RelayResponse], error) {
+func (c *Client) openRelay(ctx context.Context, cancel context.CancelCauseFunc, client peerv1.PeerServiceClient,
+	rl *relay) (grpc.BidiStreamingClient[peerv1.RelayRequest, peerv1.RelayResponse], error) {
 	defer time.AfterFunc(openTimeout, func() { cancel(context.DeadlineExceeded) }).Stop()
 	stream, err := client.Relay(ctx)
 	if err != nil {
 		return nil, err
 	}
 	// A bridge of 0.1.0 ends the relay instead of returning an operation, unless it is told that this one takes it.
-	open := &peerv1.OpenRelay{Session: y.session, TakesReturned: true}
+	open := &peerv1.OpenRelay{Session: rl.session, TakesReturned: true}
 	if err := stream.Send(&peerv1.RelayRequest{Request: &peerv1.RelayRequest_Open{Open: open}}); err != nil {
 		return nil, err
 	}
@@ -243,39 +243,39 @@ func (c *Client) open(ctx context.Context, cancel context.CancelCauseFunc, clien
 	if err != nil {
 		return nil, err
 	}
-	y.instance = opened.GetOpened().GetInstance()
+	rl.instance = opened.GetOpened().GetInstance()
 	return stream, nil
 }
 
 // enter gives the relay to the router as a session.
-func (c *Client) enter(y *relay) *operations.Stream {
+func (c *Client) register(rl *relay) *operations.Stream {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	frames := c.o.Router.Open(y.key(), y.instance)
-	frames.AgentName = y.agentName
-	y.open = true
-	for account := range y.accounts {
-		c.o.Router.Serve(y.key(), account, false)
+	frames := c.opts.Router.OpenStream(rl.key(), rl.instance)
+	frames.AgentName = rl.agentName
+	rl.open = true
+	for account := range rl.accounts {
+		c.opts.Router.Serve(rl.key(), account, false)
 	}
 	return frames
 }
 
-func (c *Client) leave(y *relay) {
+func (c *Client) unregister(rl *relay) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	y.open = false
-	c.o.Router.Lost(y.key())
+	rl.open = false
+	c.opts.Router.CloseStream(rl.key())
 }
 
 // send moves the router's frames until the relay ends or nobody has needed it for a while.
-func (c *Client) send(ctx context.Context, y *relay, stream grpc.BidiStreamingClient[peerv1.RelayRequest,
+func (c *Client) sendFrames(ctx context.Context, rl *relay, stream grpc.BidiStreamingClient[peerv1.RelayRequest,
 	peerv1.RelayResponse], frames *operations.Stream) error {
-	idle := time.NewTicker(idleTime / 4)
+	idle := time.NewTicker(idleTimeout / 4)
 	defer idle.Stop()
-	used := time.Now()
+	lastUsed := time.Now()
 	for {
 		if frame := frames.Next(); frame != nil {
-			used = time.Now()
+			lastUsed = time.Now()
 			if err := stream.Send(&peerv1.RelayRequest{Request: &peerv1.RelayRequest_Frame{Frame: frame}}); err != nil {
 				return err
 			}
@@ -286,10 +286,10 @@ func (c *Client) send(ctx context.Context, y *relay, stream grpc.BidiStreamingCl
 			return context.Cause(ctx)
 		case <-frames.Wake:
 		case now := <-idle.C:
-			if c.o.Router.Busy(y.key()) {
-				used = now
+			if c.opts.Router.IsBusy(rl.key()) {
+				lastUsed = now
 			}
-			if now.Sub(used) > idleTime {
+			if now.Sub(lastUsed) > idleTimeout {
 				return nil
 			}
 		}
@@ -300,9 +300,9 @@ func (c *Client) send(ctx context.Context, y *relay, stream grpc.BidiStreamingCl
 type endpoint struct{ bridge, address string }
 
 // conn is a connection that relays share.
-type conn struct {
+type sharedConn struct {
 	*grpc.ClientConn
-	users int
+	refCount int
 }
 
 // Connect returns the shared connection to another bridge. The caller must call release once.
@@ -316,21 +316,21 @@ func (c *Client) connect(p endpoint) (connection *grpc.ClientConn, release func(
 	defer c.mu.Unlock()
 	shared := c.conns[p]
 	if shared == nil {
-		made, err := grpc.NewClient("passthrough:///"+p.address,
-			grpc.WithTransportCredentials(credentials.NewTLS(c.o.TLS(p.bridge))),
+		conn, err := grpc.NewClient("passthrough:///"+p.address,
+			grpc.WithTransportCredentials(credentials.NewTLS(c.opts.TLS(p.bridge))),
 			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(link.MaxFrameBytes)),
 			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 10 * time.Second}))
 		if err != nil {
 			return nil, nil, err
 		}
-		shared = &conn{ClientConn: made}
+		shared = &sharedConn{ClientConn: conn}
 		c.conns[p] = shared
 	}
-	shared.users++
+	shared.refCount++
 	return shared.ClientConn, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if shared.users--; shared.users == 0 {
+		if shared.refCount--; shared.refCount == 0 {
 			delete(c.conns, p)
 			_ = shared.Close() // nothing uses it any more
 		}

@@ -140,7 +140,7 @@ func agentMoves(t *testing.T, here, there *node) {
 	ended := here.begin(t.Context(), true, &output)
 	id, _ := a.started("the change")
 	a.output(id, 0, "begun, ")
-	must.Eventually(t, patience, "output arrived", func() bool { return here.router.Busy("there/s") })
+	must.Eventually(t, patience, "output arrived", func() bool { return here.router.IsBusy("there/s") })
 	a.disconnect()
 	b := here.connect("s2", "i")
 	again, start := b.started("the change, again")
@@ -204,7 +204,7 @@ func relayBreaks(t *testing.T, here, there *node) {
 	ended := here.begin(t.Context(), true, io.Discard)
 	id, _ := a.started("the change")
 	there.hangUp()
-	must.Eventually(t, patience, "the relay is lost", func() bool { return !here.router.Busy("there/s") })
+	must.Eventually(t, patience, "the relay is lost", func() bool { return !here.router.IsBusy("there/s") })
 	there.listen(there.address)
 	again, _ := a.started("the change, again")
 	if again != id {
@@ -221,7 +221,7 @@ func endedWhileCut(t *testing.T, here, there *node) {
 	ended := here.begin(t.Context(), true, io.Discard)
 	id, _ := a.started("the change")
 	there.hangUp()
-	must.Eventually(t, patience, "the relay is lost", func() bool { return !here.router.Busy("there/s") })
+	must.Eventually(t, patience, "the relay is lost", func() bool { return !here.router.IsBusy("there/s") })
 	a.say(&linkv1.OperationUp{Id: id,
 		Frame: &linkv1.OperationUp_Outcome{Outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}})
 	if f := a.Next(); f != nil {
@@ -349,14 +349,14 @@ func goodbye(t *testing.T, here, there *node) {
 	there.router.Drain("s")
 	second, third := here.begin(t.Context(), true, io.Discard), here.begin(t.Context(), false, io.Discard)
 	must.Eventually(t, patience, "what came after is given back", func() bool {
-		return len(here.router.Unserved()) > 0
+		return len(here.router.UnservedAccounts()) > 0
 	})
-	if !there.router.Busy("s") {
+	if !there.router.IsBusy("s") {
 		t.Error("nobody waits for the first change any more, and its agent ends")
 	}
 	a.done(id)
 	succeeded(t, "the change before", first)
-	if there.router.Busy("s") {
+	if there.router.IsBusy("s") {
 		t.Error("the session goes on for something that it never had")
 	}
 	a.disconnect()
@@ -376,10 +376,10 @@ func goodbye(t *testing.T, here, there *node) {
 func stale(t *testing.T, here, there *node) {
 	there.connect("s", "i")
 	must.Eventually(t, patience, "the account is known here", func() bool { _, known := here.registry.Get("a"); return known })
-	there.router.Lost("s") // the directory still has it
+	there.router.CloseStream("s") // the directory still has it
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 	defer cancel()
-	var absent *operations.AbsentError
+	var absent *operations.DisconnectedError
 	if r := must.Receive(t, patience, "the refusal", here.begin(ctx, true, io.Discard)); !errors.As(r.err, &absent) ||
 		!absent.NotStarted() {
 		t.Errorf("%v, %v", r.outcome, r.err)
@@ -390,12 +390,12 @@ func foreignID(t *testing.T, _, there *node) {
 	a := there.connect("s", "i")
 	ended := there.begin(t.Context(), true, io.Discard)
 	id, _ := a.started("its own change")
-	relay, err := there.router.Relay("s")
+	relay, err := there.router.OpenRelay("s")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer relay.Close()
-	if err := relay.Received(&linkv1.OperationDown{Id: id,
+	if err := relay.HandleFrame(&linkv1.OperationDown{Id: id,
 		Frame: &linkv1.OperationDown_Cancel{Cancel: &linkv1.Cancel{}}}); err == nil {
 		t.Error("another bridge cancelled an operation of this one")
 	}

@@ -18,20 +18,20 @@ import (
 type Server struct {
 	peerv1.UnimplementedPeerServiceServer
 
-	router  *operations.Router
-	here    Here
-	kinds   Kinds
-	readers sync.WaitGroup
+	router   *operations.Router
+	sessions LocalSessions
+	kinds    KindsFunc
+	readers  sync.WaitGroup
 }
 
 // Here tells which sessions of this bridge serve an account (directory.Directory).
-type Here interface {
+type LocalSessions interface {
 	Here(account string) []*store.Agent
 }
 
 // NewServer makes a server; who may call it is the listener's TLS.
-func NewServer(router *operations.Router, here Here, kinds Kinds) *Server {
-	return &Server{router: router, here: here, kinds: kinds}
+func NewServer(router *operations.Router, sessions LocalSessions, kinds KindsFunc) *Server {
+	return &Server{router: router, sessions: sessions, kinds: kinds}
 }
 
 // Close waits for what the calls began; the gRPC server must have stopped.
@@ -41,9 +41,9 @@ func (s *Server) Close() { s.readers.Wait() }
 func (s *Server) Serving(_ context.Context, request *peerv1.ServingRequest) (*peerv1.ServingResponse, error) {
 	response := &peerv1.ServingResponse{}
 	for _, account := range request.GetAccounts() {
-		for _, found := range s.here.Here(account) {
+		for _, session := range s.sessions.Here(account) {
 			response.Sessions = append(response.Sessions, &peerv1.ServingSession{Account: account,
-				Session: found.Session})
+				Session: session.Session})
 		}
 	}
 	return response, nil
@@ -58,9 +58,9 @@ func (s *Server) Relay(stream grpc.BidiStreamingServer[peerv1.RelayRequest, peer
 	if first.GetOpen() == nil {
 		return status.Error(codes.InvalidArgument, "the first request must open the relay")
 	}
-	relay, err := s.router.Relay(first.GetOpen().GetSession())
+	relay, err := s.router.OpenRelay(first.GetOpen().GetSession())
 	if err != nil {
-		return asStatus(err)
+		return toStatusError(err)
 	}
 	defer relay.Close()
 	if err := stream.Send(&peerv1.RelayResponse{
@@ -69,14 +69,14 @@ func (s *Server) Relay(stream grpc.BidiStreamingServer[peerv1.RelayRequest, peer
 	}
 	ctx, cancel := context.WithCancelCause(stream.Context())
 	defer cancel(nil)
-	s.readers.Go(func() { cancel(read(stream, relay)) })
+	s.readers.Go(func() { cancel(receiveFrames(stream, relay)) })
 	for {
 		next, err := relay.Next()
 		switch {
 		case err != nil:
-			return asStatus(err)
+			return toStatusError(err)
 		case next != nil:
-			if err := stream.Send(response(next)); err != nil {
+			if err := stream.Send(toRelayResponse(next)); err != nil {
 				return err
 			}
 			continue
@@ -84,38 +84,39 @@ func (s *Server) Relay(stream grpc.BidiStreamingServer[peerv1.RelayRequest, peer
 		select {
 		case <-relay.Wake:
 		case <-ctx.Done():
-			return asStatus(context.Cause(ctx))
+			return toStatusError(context.Cause(ctx))
 		}
 	}
 }
 
-func response(up *operations.RelayUp) *peerv1.RelayResponse {
+func toRelayResponse(up *operations.RelayUp) *peerv1.RelayResponse {
 	if up.Frame != nil {
 		return &peerv1.RelayResponse{Response: &peerv1.RelayResponse_Frame{Frame: up.Frame}}
 	}
-	return &peerv1.RelayResponse{Response: &peerv1.RelayResponse_Returned{Returned: up.Returned}}
+	return &peerv1.RelayResponse{Response: &peerv1.RelayResponse_Returned{Returned: up.ReturnedID}}
 }
 
 // read takes the other bridge's frames until it has no more.
-func read(stream grpc.BidiStreamingServer[peerv1.RelayRequest, peerv1.RelayResponse], relay *operations.Relay) error {
+func receiveFrames(stream grpc.BidiStreamingServer[peerv1.RelayRequest, peerv1.RelayResponse],
+	relay *operations.Relay) error {
 	for {
 		request, err := stream.Recv()
 		if err != nil {
 			return err
 		}
 		if frame := request.GetFrame(); frame != nil {
-			if err := relay.Received(frame); err != nil {
+			if err := relay.HandleFrame(frame); err != nil {
 				return err
 			}
 		}
 	}
 }
 
-func asStatus(err error) error {
+func toStatusError(err error) error {
 	switch {
 	case errors.Is(err, operations.ErrNoSession):
 		return status.Error(codes.NotFound, err.Error())
-	case errors.Is(err, operations.ErrSlow):
+	case errors.Is(err, operations.ErrSlowPeer):
 		return status.Error(codes.ResourceExhausted, err.Error())
 	}
 	return err

@@ -84,8 +84,8 @@ func newNode(t *testing.T, d *storetest.DB, k *identity.Key, name string, absent
 	n.registry = accounts.New(accounts.Options{Store: n.store, Directory: n.directory,
 		ApplicationsTable: "cats_v1_applications", Log: log})
 	history := operations.NewHistory(n.store, name, time.Hour, log)
-	if n.router, err = operations.New(operations.Config{AbsentWait: absentWait, Accounts: n.registry, History: history,
-		Spread: func(string) bool {
+	if n.router, err = operations.New(operations.Config{AgentWaitTimeout: absentWait, Accounts: n.registry,
+		History: history, IsDistributed: func(string) bool {
 			return n.spread.Load()
 		}, Log: log}); err != nil {
 		t.Fatal(err)
@@ -94,8 +94,8 @@ func newNode(t *testing.T, d *storetest.DB, k *identity.Key, name string, absent
 		TLS: func(other string) *tls.Config { return n.authority.PeerClientConfig(name, other) }, Log: log})
 	n.listen("127.0.0.1:0")
 	n.directory.Announce(n.address)
-	running(t, n.directory.Run, n.registry.Run, history.Run, n.router.Loop, n.client.Run)
-	must.Eventually(t, patience, "the registry is complete", n.registry.Complete)
+	running(t, n.directory.Run, n.registry.Run, history.Run, n.router.RunTimers, n.client.Run)
+	must.Eventually(t, patience, "the registry is complete", n.registry.IsComplete)
 	return n
 }
 
@@ -173,7 +173,7 @@ func (n *node) connect(session, instance string, accounts ...string) agent {
 // open is such a session, whether or not it comes into the directory.
 func (n *node) open(session, instance string, accounts ...string) agent {
 	n.t.Helper()
-	a := agent{n.router.Open(session, instance), n, session, &linkv1.Agent{Name: "agent", Instance: instance},
+	a := agent{n.router.OpenStream(session, instance), n, session, &linkv1.Agent{Name: "agent", Instance: instance},
 		map[string]bool{}}
 	n.directory.Open(session, a.who, identity.Identity{}, func(string) {})
 	if len(accounts) == 0 {
@@ -200,7 +200,7 @@ func (a agent) serve(account string) {
 
 // disconnect ends the session.
 func (a agent) disconnect() {
-	a.node.router.Lost(a.session)
+	a.node.router.CloseStream(a.session)
 	a.node.directory.Lost(a.session)
 }
 
@@ -237,7 +237,7 @@ func (a agent) output(id string, offset uint64, text string) {
 
 func (a agent) say(f *linkv1.OperationUp) {
 	a.node.t.Helper()
-	if err := a.Received(f); err != nil {
+	if err := a.HandleFrame(f); err != nil {
 		a.node.t.Fatal(err)
 	}
 }

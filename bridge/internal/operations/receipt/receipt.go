@@ -41,13 +41,13 @@ type receipt struct {
 }
 
 // signature begins what the signature does not cover.
-const signature = `,"signature":"`
+const signaturePrefix = `,"signature":"`
 
 // Sign makes the receipt of a change.
 func Sign(o *store.Operation, key ed25519.PrivateKey) (line string, err error) {
-	began := time.UnixMilli(o.Started).UTC()
+	receivedAt := time.UnixMilli(o.Started).UTC()
 	r := receipt{
-		Received:  began.Format(time.RFC3339Nano),
+		Received:  receivedAt.Format(time.RFC3339Nano),
 		Account:   o.Account,
 		User:      o.User,
 		Execution: o.Execution,
@@ -60,27 +60,27 @@ func Sign(o *store.Operation, key ed25519.PrivateKey) (line string, err error) {
 		Key:       KeyID(key.Public().(ed25519.PublicKey)),
 	}
 	if o.Duration >= 0 {
-		r.Answered = began.Add(o.Duration).Format(time.RFC3339Nano)
+		r.Answered = receivedAt.Add(o.Duration).Format(time.RFC3339Nano)
 	}
 	text, err := json.Marshal(r)
 	if err != nil {
 		return "", fmt.Errorf("cannot encode the receipt for operation %s: %w", o.ID, err)
 	}
 	text = logs.JSON(text) // it is shown on terminals, and people wrote some of it
-	sum := base64.StdEncoding.EncodeToString(ed25519.Sign(key, text))
-	return strings.TrimSuffix(string(text), "}") + signature + sum + `"}`, nil
+	encodedSig := base64.StdEncoding.EncodeToString(ed25519.Sign(key, text))
+	return strings.TrimSuffix(string(text), "}") + signaturePrefix + encodedSig + `"}`, nil
 }
 
 // Check tells why a line is not as a bridge signed it; nil: it is.
-func Check(line string, key ed25519.PublicKey) error {
-	at := strings.LastIndex(line, signature)
-	if at < 0 {
+func Verify(line string, key ed25519.PublicKey) error {
+	index := strings.LastIndex(line, signaturePrefix)
+	if index < 0 {
 		return errors.New("not a receipt: the signature is missing")
 	}
-	text := line[:at] + "}"
-	sum, whole := strings.CutSuffix(line[at+len(signature):], `"}`)
-	signed, err := base64.StdEncoding.DecodeString(sum)
-	if whole && err == nil && ed25519.Verify(key, []byte(text), signed) {
+	text := line[:index] + "}"
+	encodedSig, terminated := strings.CutSuffix(line[index+len(signaturePrefix):], `"}`)
+	sig, err := base64.StdEncoding.DecodeString(encodedSig)
+	if terminated && err == nil && ed25519.Verify(key, []byte(text), sig) {
 		return nil
 	}
 	var r receipt
@@ -97,13 +97,13 @@ func KeyID(key ed25519.PublicKey) string {
 }
 
 // PEM is a public key as files have it.
-func PEM(key ed25519.PublicKey) (string, error) {
+func EncodePublicKey(key ed25519.PublicKey) (string, error) {
 	der, err := x509.MarshalPKIXPublicKey(key)
 	return string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})), err
 }
 
 // ReadPEM reads what PEM wrote.
-func ReadPEM(text string) (ed25519.PublicKey, error) {
+func ParsePublicKey(text string) (ed25519.PublicKey, error) {
 	block, _ := pem.Decode([]byte(text))
 	if block == nil || block.Type != "PUBLIC KEY" {
 		return nil, errors.New("no PEM-encoded public key found; run \"fairlead receipt key\" to get the key")
@@ -112,8 +112,8 @@ func ReadPEM(text string) (ed25519.PublicKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	public, is := key.(ed25519.PublicKey)
-	if !is {
+	public, ok := key.(ed25519.PublicKey)
+	if !ok {
 		return nil, errors.New("not an Ed25519 key; run \"fairlead receipt key\" to get the correct key")
 	}
 	return public, nil

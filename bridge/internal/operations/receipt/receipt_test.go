@@ -46,28 +46,28 @@ func TestAReceiptIsWholeAsItWasSignedAndInNoOtherWay(t *testing.T) {
 		`{"account":"prod"}`:                                "the signature is missing",
 		"":                                                  "the signature is missing",
 	} {
-		err := Check(changed, public)
+		err := Verify(changed, public)
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%v, want %q of\n%s", err, want, changed)
 		}
 	}
-	if err := Check(line, other); err == nil || !strings.Contains(err.Error(), KeyID(other)) {
+	if err := Verify(line, other); err == nil || !strings.Contains(err.Error(), KeyID(other)) {
 		t.Errorf("with another key: %v", err)
 	}
 }
 
 func TestAPublicKeyIsReadAsItWasWritten(t *testing.T) {
 	public, _ := newKey(t)
-	text, err := PEM(public)
+	text, err := EncodePublicKey(public)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if read, err := ReadPEM(text); err != nil || !read.Equal(public) {
+	if read, err := ParsePublicKey(text); err != nil || !read.Equal(public) {
 		t.Error(err)
 	}
 	for _, text := range []string{"", "x", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
 		"-----BEGIN PUBLIC KEY-----\nAAAA\n-----END PUBLIC KEY-----\n"} {
-		if _, err := ReadPEM(text); err == nil {
+		if _, err := ParsePublicKey(text); err == nil {
 			t.Errorf("%q is taken for a key", text)
 		}
 	}
