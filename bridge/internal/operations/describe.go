@@ -9,8 +9,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Describe names an operation for people: verb and target, without bodies. Manifests may be megabytes, so that they are
-// read for it once: whoever runs the operation with the context that it returns has the same words.
+// Describe returns the verb and target of an operation for display, without any payload. Manifests can be megabytes, so
+// the description is cached in the returned context, and code that runs the operation with that context reuses it.
 func Describe(ctx context.Context, op *linkv1.Operation) (describedCtx context.Context, verb, target string) {
 	if d, ok := ctx.Value(descriptionKey{}).(*description); ok && d.op == op {
 		return ctx, d.verb, d.target
@@ -21,19 +21,19 @@ func Describe(ctx context.Context, op *linkv1.Operation) (describedCtx context.C
 	return context.WithValue(ctx, descriptionKey{}, d), d.verb, d.target
 }
 
-// description is what Describe said of an operation.
+// description is the cached result of Describe.
 type description struct {
 	op           *linkv1.Operation
 	verb, target string
-	digest       func() []byte // of a change
+	digest       func() []byte // called for mutations only
 
 	mayTouchSecret func() bool
 }
 
-// descriptionKey finds a description in a context.
+// descriptionKey is the context key of a description.
 type descriptionKey struct{}
 
-// describe has the record of an operation say what it is.
+// setDescription fills in the fields of the record that describe op.
 func (e *operationRecord) setDescription(op *linkv1.Operation) {
 	var describedCtx context.Context
 	describedCtx, e.verb, e.target = Describe(e.ctx, op)
@@ -44,7 +44,7 @@ func (e *operationRecord) setDescription(op *linkv1.Operation) {
 	}
 }
 
-// Verb is the contract's name of an operation, as kubectl writes it: "rollout undo".
+// Verb returns the protocol's name for an operation, spelled as in kubectl: "rollout undo".
 func Verb(op *linkv1.Operation) string {
 	message := op.ProtoReflect()
 	field := message.WhichOneof(message.Descriptor().Oneofs().ByName("operation"))

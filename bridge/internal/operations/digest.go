@@ -12,10 +12,11 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// digest is what receipts know a change by: the SHA-256 of its manifests as they were sent. Of other commands it is
-// that of their JSON, which is written in one way alone: with sorted keys and without spaces, as "jq -cS" does it.
+// digest returns the hash that identifies a mutation in receipts: the SHA-256 of its manifests as they were sent. For
+// other commands it hashes their canonical JSON, with sorted keys and no spaces, as "jq -cS" prints it.
 //
-// Secrets have none. Everybody who may read the history could try out passwords with it.
+// It returns nil for payloads that may contain a Secret, because anyone who can read the history could use the hash to
+// guess passwords.
 func digest(op *linkv1.Operation) []byte {
 	hasPayload := op.GetApply() != nil || op.GetCreate() != nil || op.GetReplace() != nil || op.GetPatch() != nil
 	if hasPayload && redact.MayTouchSecret(op) {
@@ -28,19 +29,19 @@ func digest(op *linkv1.Operation) []byte {
 		}
 	}
 	command := proto.CloneOf(op)
-	command.Caller = nil // who asked is another fact
+	command.Caller = nil // The caller is recorded separately.
 	text, err := protojson.Marshal(command)
 	if err != nil {
-		return nil // a text that is no UTF-8, which no agent takes
+		return nil // Invalid UTF-8, which no agent accepts.
 	}
 	var decoded any
 	if json.Unmarshal(text, &decoded) != nil {
-		return nil // what protojson writes can be read
+		return nil // Unreachable: protojson writes valid JSON.
 	}
 	var sorted bytes.Buffer
 	encoder := json.NewEncoder(&sorted)
 	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(decoded) // so it can be written again
+	_ = encoder.Encode(decoded) // Decoded JSON can always be encoded.
 	return sha256Sum(bytes.TrimSuffix(sorted.Bytes(), []byte("\n")))
 }
 

@@ -1,14 +1,15 @@
-// Package operations takes what a caller wants done on an account to an agent that serves it, and brings back output
-// and outcome.
+// Package operations routes an operation to an agent that serves its account, and returns the output and the outcome to
+// the caller.
 //
-// It is the shell of link.Operations, which decides who gets an operation, what is asked again after a broken stream,
-// and what cannot be known. The package adds goroutines: callers wait in Run, sessions pull frames from their Stream.
+// It wraps the link.Operations state machine, which decides which agent gets an operation, what is retried after a
+// broken stream, and when an outcome is unknown. This package adds the concurrency: callers block in Run, and sessions
+// pull frames from their Stream.
 //
 // Invariants:
-//   - an operation's output waits for its caller in at most one window (link.OperationsConfig.Window); a slow caller
-//     slows its own operation and no other;
-//   - Run returns when the outcome is known, or a little after its context has ended;
-//   - every ended operation is handed to History once, bodies and secrets left out.
+//   - at most one window (link.OperationsConfig.Window) of output is buffered for each operation, so a slow caller
+//     slows only its own operation;
+//   - Run returns when the outcome is known, or shortly after its context is done;
+//   - every finished operation is passed to History once, without payloads or secrets.
 //
-// Lock order: Router.mu is taken alone; nobody sends, writes or logs under it.
+// Locking: Router.mu is never held together with another lock, or while sending, writing or logging.
 package operations

@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-// ErrUnknownAccount says that no agent ever declared the account.
+// ErrUnknownAccount means that no agent has ever declared the account.
 var ErrUnknownAccount = errors.New("no agent has declared this account")
 
-// AbsentError says that an operation never began, because no agent that serves its account was connected in time.
+// DisconnectedError means that an operation did not start because no agent for its account connected in time.
 type DisconnectedError struct {
 	Account string
-	// LastSeen is zero when no session of the account has ended yet.
+	// LastSeen is zero if no session of the account has ended yet.
 	LastSeen time.Time
-	// Elsewhere are other bridges that have an agent of the account.
+	// OtherBridges lists the other bridges to which an agent of the account is connected.
 	OtherBridges []string
-	// Since is how long ago LastSeen was; Waited how long the operation waited.
+	// Since is the time elapsed since LastSeen, and Waited is how long the operation waited.
 	Since, Waited time.Duration
 }
 
@@ -38,10 +38,10 @@ func (e *DisconnectedError) Error() string {
 	return fmt.Sprintf("agent for account %q is not connected (%s)%s; nothing was changed", e.Account, seen, waited)
 }
 
-// NotStarted is true: the operation may be given to somebody again.
+// NotStarted returns true, because the operation is safe to retry.
 func (e *DisconnectedError) NotStarted() bool { return true }
 
-// busyError says that the bridge has as many operations as it may.
+// overloadedError means that the bridge has reached its limit of concurrent operations.
 type overloadedError struct{ err error }
 
 func (e *overloadedError) Error() string {

@@ -12,39 +12,39 @@ import (
 	"github.com/fairlead/fairlead/internal/glob"
 )
 
-// FreezeStore keeps what people froze (store.Store).
+// FreezeStore persists freezes. It is implemented by store.Store.
 type FreezeStore interface {
 	Freezes(ctx context.Context) ([]store.Freeze, error)
 	PutFreezes(ctx context.Context, list []store.Freeze) error
 	DeleteFreezes(ctx context.Context, patterns []string) error
 }
 
-// Freezes knows which accounts nobody changes for now, and why. All bridges of a database have the same ones, seconds
-// after they were set.
+// Freezes tracks which accounts are frozen against changes, and why. A freeze reaches all bridges that share a database
+// within seconds.
 //
-// A freeze ends when its time is over by the database's clock, whether the database can be reached then or not.
+// A freeze expires according to the database's clock, even if the database is unavailable at that time.
 type Freezes struct {
 	store FreezeStore
 	log   *slog.Logger
 
-	current   atomic.Pointer[[]cachedFreeze] // nil: the database was never read
-	refreshMu sync.Mutex                     // so that an older reading does not replace a newer one
+	current   atomic.Pointer[[]cachedFreeze] // nil until the first successful Refresh
+	refreshMu sync.Mutex                     // keeps an older result from replacing a newer one
 }
 
-// frozen is a freeze with its end by this bridge's clock.
+// cachedFreeze is a freeze with its expiry converted to this bridge's clock.
 type cachedFreeze struct {
 	store.Freeze
 
 	expiresAt time.Time
 }
 
-// NewFreezes makes freezes. Read must have succeeded before the first operation, so that a bridge that starts lets
-// through no change that the others refuse.
+// NewFreezes returns an empty Freezes. Refresh must succeed before the first operation, so that a starting bridge does
+// not allow a change that the other bridges reject.
 func NewFreezes(s FreezeStore, log *slog.Logger) *Freezes {
 	return &Freezes{store: s, log: log}
 }
 
-// Of is the freeze of an account; of several it is the one that ends last.
+// Lookup returns the freeze that applies to an account. If several match, it returns the freeze that expires last.
 func (f *Freezes) Lookup(account string) (freeze store.Freeze, found bool) {
 	for _, entry := range f.active() {
 		if glob.Match(entry.Pattern, account) && (!found || entry.Until > freeze.Until) {
@@ -54,7 +54,7 @@ func (f *Freezes) Lookup(account string) (freeze store.Freeze, found bool) {
 	return freeze, found
 }
 
-// Refusal says why an account may not be changed now (*FrozenError); nil: it may.
+// Check returns a *FrozenError if the account is frozen, and nil otherwise.
 func (f *Freezes) Check(account string) error {
 	if freeze, found := f.Lookup(account); found {
 		return &FrozenError{Account: account, Freeze: freeze}
@@ -72,7 +72,8 @@ func (f *Freezes) Describe(account string) string {
 		freeze.Reason)
 }
 
-// List is what is frozen now, by pattern. While the database is away it is what was known last.
+// List returns the active freezes, sorted by pattern. While the database is unavailable, it returns the last known
+// freezes.
 func (f *Freezes) List(ctx context.Context) ([]store.Freeze, error) {
 	if err := f.Refresh(ctx); err != nil && f.current.Load() == nil {
 		return nil, err
@@ -94,7 +95,7 @@ func (f *Freezes) active() (list []store.Freeze) {
 	return list
 }
 
-// Put freezes accounts. Here it holds at once.
+// Put stores freezes. They take effect on this bridge immediately.
 func (f *Freezes) Put(ctx context.Context, list []store.Freeze) error {
 	if err := f.store.PutFreezes(ctx, list); err != nil {
 		return err
@@ -102,7 +103,7 @@ func (f *Freezes) Put(ctx context.Context, list []store.Freeze) error {
 	return f.Refresh(ctx)
 }
 
-// Delete ends the freezes with these patterns.
+// Delete lifts the freezes with the given patterns.
 func (f *Freezes) Delete(ctx context.Context, patterns []string) error {
 	if err := f.store.DeleteFreezes(ctx, patterns); err != nil {
 		return err
@@ -110,7 +111,7 @@ func (f *Freezes) Delete(ctx context.Context, patterns []string) error {
 	return f.Refresh(ctx)
 }
 
-// Read takes over what the database has.
+// Refresh reloads the freezes from the database.
 func (f *Freezes) Refresh(ctx context.Context) error {
 	f.refreshMu.Lock()
 	defer f.refreshMu.Unlock()
@@ -127,13 +128,14 @@ func (f *Freezes) Refresh(ctx context.Context) error {
 	return nil
 }
 
-// Run follows what other bridges set, until ctx ends. While the database is away the last known freezes hold.
+// Run polls for freezes set on other bridges until ctx is done. While the database is unavailable, the last known
+// freezes stay in effect.
 func (f *Freezes) Run(ctx context.Context) error {
 	return poll(ctx, f.Refresh, "account freezes", f.log)
 }
 
-// FrozenError says that an account may not be changed now. It does not say that the change may be given to somebody
-// again: Clouddriver would only try until the freeze ends.
+// FrozenError means that an account is frozen. It deliberately has no NotStarted method, because Clouddriver would then
+// keep retrying until the freeze expires.
 type FrozenError struct {
 	Account string
 	Freeze  store.Freeze
@@ -144,7 +146,7 @@ func (e *FrozenError) Error() string {
 		formatTime(time.UnixMilli(e.Freeze.Until)), e.Freeze.Actor, e.Freeze.Reason)
 }
 
-// clock is a time for people. Seconds are there if there are any.
+// formatTime formats t for display. It omits the seconds if they are zero.
 func formatTime(t time.Time) string {
 	if t.Second() == 0 {
 		return t.UTC().Format("2006-01-02 15:04 UTC")

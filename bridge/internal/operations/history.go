@@ -15,34 +15,34 @@ import (
 )
 
 const (
-	// historyQueue is how many ended operations may wait for the database. Beyond it the oldest would tell nothing new
-	// about an outage.
+	// maxQueuedRows is the number of rows that can wait for the database. More rows would add no information about an
+	// outage.
 	maxQueuedRows = 4096
 	maxBatchRows  = 200
-	// historyPause lets operations gather, so that a busy bridge writes few statements.
+	// batchDelay lets rows accumulate, so that a busy bridge sends few statements.
 	batchDelay = 500 * time.Millisecond
-	// forgetEvery and forgetLimit bound what retention deletes at once.
+	// pruneInterval is how often expired rows are deleted, and maxPruneRows limits each delete statement.
 	pruneInterval = 10 * time.Minute
 	maxPruneRows  = 5000
-	// maximumHistoryWait is the longest pause while the database is away, farewellWrite what a bridge that stops gives
-	// the last rows.
+	// maxWriteRetryDelay caps the backoff while the database is unavailable. flushTimeout limits the final write at
+	// shutdown.
 	maxWriteRetryDelay = time.Minute
 	flushTimeout       = 2 * time.Second
 )
 
-// HistoryStore keeps the rows (store.Store).
+// HistoryStore persists history rows. It is implemented by store.Store.
 type HistoryStore interface {
 	PutOperations(ctx context.Context, list []store.Operation) error
 	ForgetOperations(ctx context.Context, age time.Duration, limit int) (int, error)
 }
 
-// underWay is the outcome of a change that has not ended; where its bridge has died, it stays.
+// outcomeRunning is the outcome of an unfinished mutation. It remains in the history if the bridge dies.
 const outcomeRunning = "running"
 
-// History writes a row for each operation: who, what, target, timings, outcome; no bodies and no secrets. A change has
-// its row soon after it was received, so that it is known even if its bridge dies, a read when it has ended. While the
-// database is unavailable, rows wait in a bounded queue. Dropped rows are counted and logged, and reads are dropped
-// before changes.
+// History writes a row for each operation with its user, verb, target, timings and outcome, but no payloads or secrets.
+// A mutation is written soon after it is received, so that it is on record even if its bridge dies. A read is written
+// when it finishes. While the database is unavailable, rows wait in a bounded queue. Dropped rows are counted and
+// logged, and reads are dropped before mutations.
 type History struct {
 	store         HistoryStore
 	bridge        string
@@ -50,7 +50,7 @@ type History struct {
 	log           *slog.Logger
 	queue         *rowQueue
 	dropped       atomic.Uint64
-	droppedLogged uint64 // of dropped; Run's
+	droppedLogged uint64 // how many dropped rows were logged; used only by Run
 }
 
 type queuedRow struct {
@@ -58,29 +58,29 @@ type queuedRow struct {
 	receivedAt time.Time
 }
 
-// NewHistory makes a history that keeps rows for the retention.
+// NewHistory returns a History that keeps rows for the given retention period.
 func NewHistory(s HistoryStore, bridge string, retention time.Duration, log *slog.Logger) *History {
 	return &History{store: s, bridge: bridge, retention: retention, log: log, queue: newRowQueue()}
 }
 
-// Waiting is how many rows wait for the database; at most 4,096.
+// QueueLen returns the number of rows waiting to be written, which is at most 4,096.
 func (h *History) QueueLen() int { return h.queue.len() }
 
-// Dropped is how many operations found no room.
+// Dropped returns the number of rows dropped because the queue was full.
 func (h *History) Dropped() uint64 { return h.dropped.Load() }
 
-// begin queues a change that has been received.
+// recordStart queues the row of a mutation that was just received.
 func (h *History) recordStart(e operationRecord) {
 	row := h.newRow(e)
 	row.Outcome, row.Waited, row.Begun, row.Ended, row.Duration = outcomeRunning, -1, -1, -1, -1
 	h.enqueue(queuedRow{row: row, receivedAt: e.receivedAt})
 }
 
-// add queues an ended operation.
+// recordEnd queues the row of a finished operation.
 func (h *History) recordEnd(e operationRecord) {
 	row := h.newRow(e)
 	row.Outcome, row.Reason = classifyOutcome(e)
-	if row.Reason != "" { // most operations have none, and their manifests are not parsed for it
+	if row.Reason != "" { // Without a reason there is nothing to redact, so skip parsing.
 		row.SecretFree = e.mayTouchSecret != nil && !e.mayTouchSecret()
 	}
 	switch {
@@ -119,8 +119,9 @@ func (h *History) enqueue(e queuedRow) {
 	}
 }
 
-// hops tells when, after it was received, an operation was sent, begun and ended; negative: not known. The agent says
-// how long it had it, not when: clocks differ. What is left of the time between, the way there and the way back share.
+// timeline returns when the operation was sent, started and finished, relative to when it was received. A negative
+// value means unknown. Clocks differ, so the agent reports durations rather than timestamps. The rest of the round trip
+// is split evenly between the two directions.
 func (e *operationRecord) timeline() (sent, started, done time.Duration) {
 	sent, started, done = -1, -1, -1
 	if e.sentAt.IsZero() {
@@ -137,7 +138,7 @@ func (e *operationRecord) timeline() (sent, started, done time.Duration) {
 	return sent, started, started + ran
 }
 
-// Run writes until ctx ends; what waits then is given a moment more.
+// Run writes queued rows until ctx is done, and then flushes the queue.
 func (h *History) Run(ctx context.Context) error {
 	pruneTicker := time.NewTicker(pruneInterval)
 	defer pruneTicker.Stop()
@@ -157,7 +158,7 @@ func (h *History) Run(ctx context.Context) error {
 	}
 }
 
-// finish stores what waits when the bridge stops, as far as the database takes it soon.
+// flush writes the remaining rows at shutdown, for at most flushTimeout.
 func (h *History) flush(ctx context.Context, batch []queuedRow) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushTimeout)
 	defer cancel()
@@ -174,7 +175,7 @@ func (h *History) flush(ctx context.Context, batch []queuedRow) {
 	}
 }
 
-// forget deletes rows beyond the retention.
+// prune deletes rows that are older than the retention period.
 func (h *History) prune(ctx context.Context) {
 	for {
 		n, err := h.store.ForgetOperations(ctx, h.retention, maxPruneRows)
@@ -187,7 +188,7 @@ func (h *History) prune(ctx context.Context) {
 	}
 }
 
-// gather waits a moment for more operations.
+// collectBatch returns the next batch, waiting up to batchDelay for it to fill.
 func (h *History) collectBatch(ctx context.Context) []queuedRow {
 	timer := time.NewTimer(batchDelay)
 	defer timer.Stop()
@@ -205,7 +206,7 @@ func (h *History) collectBatch(ctx context.Context) []queuedRow {
 	return batch
 }
 
-// write stores a batch, again and again until it is stored or ctx ends.
+// writeWithRetry retries until the batch is stored or ctx is done. It reports whether the batch was stored.
 func (h *History) writeWithRetry(ctx context.Context, batch []queuedRow) bool {
 	for wait := time.Second; ; wait = min(2*wait, maxWriteRetryDelay) {
 		err := h.writeBatch(ctx, batch)
@@ -229,15 +230,15 @@ func (h *History) writeWithRetry(ctx context.Context, batch []queuedRow) bool {
 	}
 }
 
-// put stores a batch. One that the database refuses for what it holds is stored row by row, without those that are at
-// fault.
+// writeBatch stores a batch. If the database rejects the data, it stores the rows one by one and skips the invalid
+// rows.
 func (h *History) writeBatch(ctx context.Context, batch []queuedRow) error {
 	rows := make([]store.Operation, 0, len(batch))
 	indexByID := make(map[string]int, len(batch))
 	for _, e := range batch {
 		e.row.Age = time.Since(e.receivedAt)
 		if i, ok := indexByID[e.row.ID]; ok {
-			rows[i] = e.row // its end came soon after its beginning
+			rows[i] = e.row // The operation started and finished within this batch.
 			continue
 		}
 		indexByID[e.row.ID] = len(rows)
@@ -260,7 +261,7 @@ func (h *History) writeBatch(ctx context.Context, batch []queuedRow) error {
 	return nil
 }
 
-// conclude names how an operation ended.
+// classifyOutcome returns the outcome and the reason to record for a finished operation.
 func classifyOutcome(e operationRecord) (outcome, reason string) {
 	var disconnected *DisconnectedError
 	var frozen *FrozenError
@@ -281,8 +282,8 @@ func classifyOutcome(e operationRecord) (outcome, reason string) {
 	}
 }
 
-// warned is what an operation that succeeded warned of. Clouddriver shows warnings of those that failed only, so that
-// this is where they are found.
+// joinWarnings returns the warnings of a successful operation. Clouddriver shows warnings only for failed operations,
+// so the history is the only place to find these.
 func joinWarnings(o *linkv1.Outcome) string {
 	list := make([]string, 0, len(o.GetWarnings()))
 	for _, w := range o.GetWarnings() {
@@ -291,19 +292,19 @@ func joinWarnings(o *linkv1.Outcome) string {
 	return strings.Join(list, "; ")
 }
 
-// refused: the account was frozen.
+// outcomeRejected means that the account was frozen.
 const outcomeRejected = "refused"
 
-// callerGone: whoever asked for the operation did not wait for its end.
+// outcomeCallerGone means that the caller did not wait for the operation to finish.
 const outcomeCallerGone = "caller gone"
 
 func stateName(state linkv1.Outcome_State) string {
 	return strings.ToLower(strings.TrimPrefix(state.String(), "STATE_"))
 }
 
-// withoutExcerpt cuts an API server's message before the piece of the manifest that servers before Kubernetes 1.23
-// quote when they cannot decode it: "… error found in #10 byte of ...|…|..., bigger context ...|…|...". And kubectl's
-// message about a patch that failed, but for its end: it begins with the patch.
+// stripManifestExcerpt removes quoted payloads from an error message. API servers before Kubernetes 1.23 quote part of
+// a manifest that they cannot decode: "… error found in #10 byte of ...|…|..., bigger context ...|…|...". kubectl's
+// message for a failed patch starts with the patch, so only its end is kept.
 func stripManifestExcerpt(message string) string {
 	if end := strings.LastIndex(message, "\nfor: "); end >= 0 &&
 		strings.Contains(message[:end], "error when applying patch:") {

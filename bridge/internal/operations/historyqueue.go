@@ -6,7 +6,7 @@ import (
 	"github.com/fairlead/fairlead/internal/wake"
 )
 
-// rowQueue holds up to historyQueue rows that wait for the database. Changes take precedence over reads: a change is
+// rowQueue holds up to maxQueuedRows rows that wait for the database. Changes take precedence over reads: a change is
 // dropped only if the queue is full of changes. Changes keep their order, so that the row of a finished change always
 // replaces the row of its start.
 type rowQueue struct {
@@ -38,7 +38,7 @@ func (q *rowQueue) push(e queuedRow) (dropped bool) {
 	return dropped
 }
 
-// fill moves rows to batch, changes first, until batch has historyBatch rows or the queue is empty.
+// fill moves rows to batch, changes first, until batch has maxBatchRows rows or the queue is empty.
 func (q *rowQueue) fill(batch []queuedRow) []queuedRow {
 	q.mu.Lock()
 	defer q.mu.Unlock()

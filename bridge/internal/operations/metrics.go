@@ -9,7 +9,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// metrics are what the router tells Prometheus. Verbs and outcomes are closed sets.
+// metrics holds the router's Prometheus metrics. The verb and outcome labels have a fixed set of values.
 type metrics struct {
 	duration    *prometheus.HistogramVec
 	hopDuration *prometheus.HistogramVec
@@ -48,7 +48,7 @@ func newMetrics(registry prometheus.Registerer, r *Router) *metrics {
 	for _, hop := range []string{"wait", "way", "agent", "server"} {
 		m.hopDuration.WithLabelValues(hop)
 	}
-	// A series that begins at 0 is there before its first event, and its first increase is seen.
+	// Initialize these series to 0, so that their first increase is visible.
 	m.duration.WithLabelValues("apply", "succeeded")
 	m.duration.WithLabelValues("apply", "failed")
 	if registry == nil {
@@ -76,13 +76,13 @@ func newMetrics(registry prometheus.Registerer, r *Router) *metrics {
 	return m
 }
 
-// outcomes are all that conclude tells, as labels: a series of each is there from the start, so that the first
-// operations that go wrong are seen.
+// outcomeLabels returns the label of every outcome that classifyOutcome can return. Each series is initialized at
+// startup, so that the first failures are visible.
 func outcomeLabels() []string {
 	list := []string{"succeeded", "failed", "absent", outcomeRejected, outcomeLabel(outcomeCallerGone)}
 	for state := range linkv1.Outcome_State_name {
 		switch state := linkv1.Outcome_State(state); state {
-		case linkv1.Outcome_STATE_UNSPECIFIED, linkv1.Outcome_STATE_DONE: // the latter succeeded or failed
+		case linkv1.Outcome_STATE_UNSPECIFIED, linkv1.Outcome_STATE_DONE: // DONE is "succeeded" or "failed".
 		default:
 			list = append(list, outcomeLabel(stateName(state)))
 		}
@@ -92,7 +92,7 @@ func outcomeLabels() []string {
 
 func outcomeLabel(outcome string) string { return strings.ReplaceAll(outcome, " ", "_") }
 
-// observe counts an operation that has ended.
+// observe records a finished operation.
 func (m *metrics) observe(e operationRecord) {
 	outcome, _ := classifyOutcome(e)
 	outcome = outcomeLabel(outcome)

@@ -11,46 +11,46 @@ import (
 	"github.com/fairlead/fairlead/internal/glob"
 )
 
-// Failover gives an account's operations to the agent that also caches it, Distributed to all agents of the account in
-// turns.
+// The operation modes. Failover sends an account's operations to the agent that also caches the account. Distributed
+// sends them to all of the account's agents in rotation.
 const (
 	Failover    = "failover"
 	Distributed = "distributed"
 )
 
-// followInterval is how often modes and freezes are read: how soon one that was set at another bridge holds here.
+// pollInterval is how often modes and freezes are reloaded, and so how soon a change made on another bridge takes
+// effect on this bridge.
 const pollInterval = 5 * time.Second
 
-// ValidMode tells whether there is such a mode.
+// IsValidMode reports whether mode is Failover or Distributed.
 func IsValidMode(mode string) bool { return mode == Failover || mode == Distributed }
 
-// ModeStore keeps what was said at run time (store.Store).
+// ModeStore persists the modes set at run time. It is implemented by store.Store.
 type ModeStore interface {
 	Modes(ctx context.Context) ([]store.Mode, error)
 	SetMode(ctx context.Context, pattern, mode string) error
 }
 
-// Modes knows which of an account's agents have its operations. All bridges of a database have the same ones, seconds
-// after they were set.
+// Modes tracks the operation mode of each account. A change reaches all bridges that share a database within seconds.
 type Modes struct {
 	store       ModeStore
 	defaultMode string
 	log         *slog.Logger
 
 	current   atomic.Pointer[[]store.Mode]
-	refreshMu sync.Mutex // so that an older reading does not replace a newer one
+	refreshMu sync.Mutex // keeps an older result from replacing a newer one
 }
 
-// NewModes makes modes; otherwise holds for accounts that no pattern covers.
+// NewModes returns a Modes that uses defaultMode for accounts that match no pattern.
 func NewModes(s ModeStore, defaultMode string, log *slog.Logger) *Modes {
 	return &Modes{store: s, defaultMode: defaultMode, log: log}
 }
 
-// Default is the mode of accounts that no pattern covers.
+// Default returns the mode of accounts that match no pattern.
 func (m *Modes) Default() string { return m.defaultMode }
 
-// Spread tells whether all agents of an account share its operations. Of several patterns the longest holds, of equally
-// long ones the first in order.
+// IsDistributed reports whether an account's operations are distributed over all of its agents. The longest matching
+// pattern wins, and the first pattern wins a tie.
 func (m *Modes) IsDistributed(account string) bool {
 	mode, longest := m.defaultMode, -1
 	if current := m.current.Load(); current != nil {
@@ -63,7 +63,8 @@ func (m *Modes) IsDistributed(account string) bool {
 	return mode == Distributed
 }
 
-// Set changes the mode of a pattern; "" takes it away. Here it holds at once.
+// Set sets the mode for a pattern, or removes the pattern if mode is empty. The change takes effect on this bridge
+// immediately.
 func (m *Modes) Set(ctx context.Context, pattern, mode string) error {
 	if err := m.store.SetMode(ctx, pattern, mode); err != nil {
 		return err
@@ -71,7 +72,7 @@ func (m *Modes) Set(ctx context.Context, pattern, mode string) error {
 	return m.Refresh(ctx)
 }
 
-// Read takes over what the database has.
+// Refresh reloads the modes from the database.
 func (m *Modes) Refresh(ctx context.Context) error {
 	m.refreshMu.Lock()
 	defer m.refreshMu.Unlock()
@@ -83,12 +84,13 @@ func (m *Modes) Refresh(ctx context.Context) error {
 	return nil
 }
 
-// Run follows what other bridges set, until ctx ends. While the database is away the last known modes hold.
+// Run polls for modes set on other bridges until ctx is done. While the database is unavailable, the last known modes
+// stay in effect.
 func (m *Modes) Run(ctx context.Context) error {
 	return poll(ctx, m.Refresh, "operation modes", m.log)
 }
 
-// follow reads what people set at run time every followInterval, until ctx ends.
+// poll calls refresh every pollInterval until ctx is done.
 func poll(ctx context.Context, refresh func(context.Context) error, subject string, log *slog.Logger) error {
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()

@@ -11,51 +11,52 @@ import (
 )
 
 const (
-	// relayUpBytes is the output that may wait for another bridge. It reads as fast as it gave credit, unless it is
-	// stuck.
+	// maxRelayOutputBytes limits the output buffered for a peer bridge. Unless the peer is stuck, it reads as fast as
+	// it grants flow control credit.
 	maxRelayOutputBytes = 64 << 20
-	// relayFrames is how many frames of other bridges may wait for one agent.
+	// maxRelayFrames limits the frames from peer bridges that are queued for one agent.
 	maxRelayFrames = 4096
-	// relayRetain is how long after its deadline an operation may still be asked for (link.LedgerConfig.Retain).
+	// relayRetention is how long after its deadline an operation can still be retried. See link.LedgerConfig.Retain.
 	relayRetention = 10 * time.Minute
 )
 
 var (
-	// ErrNoSession says that a session is not, or no longer, at this bridge.
+	// ErrNoSession means that a session is not connected to this bridge.
 	ErrNoSession = errors.New("the session is not connected to this bridge")
-	// ErrSlow says that another bridge does not read what it asked for.
+	// ErrSlowPeer means that a peer bridge is not reading the output that it requested.
 	ErrSlowPeer = errors.New("the peer bridge is not reading the command output fast enough")
 )
 
-// Relay is another bridge's way to the agent of a session of this bridge. Frames pass through; ids, credit and results
-// are the other bridge's. When the relay breaks, what it asked for is kept by the agent until it is asked for again by
-// the same id.
+// Relay connects a peer bridge to the agent of one of this bridge's sessions. It only forwards frames; the peer owns
+// the IDs, the flow control credit and the results. If the relay breaks, the agent keeps the results until the peer
+// retries with the same IDs.
 type Relay struct {
-	// Wake gets a value when Next may have a frame, or the relay has ended.
+	// Wake is signaled when Next may have a frame or the relay has closed.
 	Wake chan struct{}
-	// Instance is the agent's process.
+	// Instance identifies the agent's process.
 	Instance string
 
 	stream *Stream
-	// Guarded by Router.mu.
+	// These fields are guarded by Router.mu.
 	upQueue      []RelayUp
 	upQueueBytes int
 	closeErr     error
 }
 
-// RelayUp is what a relay gives back: a frame of the agent, or the id of an operation whose Start was not handed on.
+// RelayUp is a message for the peer bridge: either a frame from the agent, or the ID of an operation whose Start was
+// not forwarded.
 type RelayUp struct {
 	Frame      *linkv1.OperationUp
 	ReturnedID string
 }
 
-// relayed is an operation of another bridge. relay is nil while that bridge is cut off.
+// relayedOperation is an operation of a peer bridge. Its relay is nil while the peer is disconnected.
 type relayedOperation struct {
 	relay     *Relay
 	expiresAt time.Time
 }
 
-// Relay opens a way to the agent of a session. Errors: ErrNoSession.
+// OpenRelay opens a relay to the agent of a session. It returns ErrNoSession if the session is unknown or draining.
 func (r *Router) OpenRelay(session string) (*Relay, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -68,7 +69,7 @@ func (r *Router) OpenRelay(session string) (*Relay, error) {
 	return relay, nil
 }
 
-// Received takes a frame for the agent. An error ends the relay.
+// HandleFrame queues a frame for the agent. After an error, the relay must be closed.
 func (rl *Relay) HandleFrame(frame *linkv1.OperationDown) error {
 	s, r := rl.stream, rl.stream.router
 	r.mu.Lock()
@@ -82,20 +83,20 @@ func (rl *Relay) HandleFrame(frame *linkv1.OperationDown) error {
 	case len(s.downQueue) >= maxRelayFrames:
 		return ErrSlowPeer
 	case start != nil && s.draining:
-		// Its own bridge asks again by the same id where the agent goes. What the agent does for that bridge goes on.
+		// The peer retries with the same ID wherever the agent reconnects. The peer's running operations continue.
 		rl.pushLocked(RelayUp{ReturnedID: id})
 		return nil
 	case start != nil:
 		if !r.tracker.Serves(s.session, start.GetAccount()) {
-			// The account has left the agent, or is still to come. Whether the agent began the operation before is for
-			// its ledger to say, which needs the id alone.
+			// The agent no longer serves the account, or does not serve it yet. Only its ledger can determine whether
+			// the operation already started, and the ledger needs only the ID.
 			start.Operation = nil
 		}
 		s.relayed[id] = &relayedOperation{relay: rl,
 			expiresAt: time.Now().Add(time.Duration(start.GetDeadlineMs())*time.Millisecond + relayRetention)}
 	case frame.GetReceived() != nil:
 		if s.relayed[id] == nil {
-			return nil // of what was refused here, the agent knows nothing
+			return nil // The operation was rejected here and never reached the agent.
 		}
 		delete(s.relayed, id)
 	}
@@ -104,7 +105,8 @@ func (rl *Relay) HandleFrame(frame *linkv1.OperationDown) error {
 	return nil
 }
 
-// Next returns what comes next for the other bridge, nil when there is nothing; an error when the relay has ended.
+// Next returns the next message for the peer bridge, or nil if there is none. It returns an error once the relay has
+// closed.
 func (rl *Relay) Next() (*RelayUp, error) {
 	r := rl.stream.router
 	r.mu.Lock()
@@ -118,14 +120,14 @@ func (rl *Relay) Next() (*RelayUp, error) {
 	return &next, nil
 }
 
-// Close ends the relay. What it asked for may be asked for again.
+// Close closes the relay. The peer can retry its operations on a new relay.
 func (rl *Relay) Close() {
 	rl.stream.router.mu.Lock()
 	defer rl.stream.router.mu.Unlock()
 	rl.closeLocked(ErrNoSession)
 }
 
-// end is Close with a reason. The lock is held.
+// closeLocked closes the relay with a reason. Router.mu must be held.
 func (rl *Relay) closeLocked(reason error) {
 	if rl.closeErr == nil {
 		rl.closeErr = reason
@@ -139,7 +141,7 @@ func (rl *Relay) closeLocked(reason error) {
 	wake.Up(rl.Wake)
 }
 
-// push hands something to the other bridge. The lock is held.
+// pushLocked queues a message for the peer bridge. Router.mu must be held.
 func (rl *Relay) pushLocked(next RelayUp) {
 	rl.upQueue = append(rl.upQueue, next)
 	if rl.upQueueBytes += len(next.Frame.GetOutput().GetData()); rl.upQueueBytes > maxRelayOutputBytes {
@@ -149,8 +151,8 @@ func (rl *Relay) pushLocked(next RelayUp) {
 	wake.Up(rl.Wake)
 }
 
-// passUp hands a frame of the agent to the bridge that asked, and tells whether it was another one. While that is cut
-// off the frame is dropped: it is asked for again. The lock is held.
+// forwardToRelay reports whether an agent's frame belongs to a peer bridge's operation, and if so forwards the frame.
+// While the peer is disconnected, the frame is dropped, because the peer will retry. Router.mu must be held.
 func (s *Stream) forwardToRelay(frame *linkv1.OperationUp) bool {
 	op := s.relayed[frame.GetId()]
 	if op == nil {
@@ -162,7 +164,7 @@ func (s *Stream) forwardToRelay(frame *linkv1.OperationUp) bool {
 	return true
 }
 
-// nextRelayed returns the next frame of other bridges. The lock is held.
+// nextRelayedFrame returns the next frame from a peer bridge, or nil if there is none. Router.mu must be held.
 func (s *Stream) nextRelayedFrame() *linkv1.OperationDown {
 	if len(s.downQueue) == 0 {
 		return nil
@@ -172,7 +174,7 @@ func (s *Stream) nextRelayedFrame() *linkv1.OperationDown {
 	return frame
 }
 
-// relaying tells whether other bridges wait for operations. The lock is held.
+// isRelaying reports whether a connected peer bridge has operations in progress. Router.mu must be held.
 func (s *Stream) isRelaying() bool {
 	for _, op := range s.relayed {
 		if op.relay != nil {
@@ -182,7 +184,7 @@ func (s *Stream) isRelaying() bool {
 	return false
 }
 
-// forgetRelayed drops what nobody can ask for any more. The lock is held.
+// pruneRelayed deletes relayed operations that can no longer be retried. Router.mu must be held.
 func (s *Stream) pruneRelayed(now time.Time) {
 	for id, op := range s.relayed {
 		if op.relay == nil && now.After(op.expiresAt) {

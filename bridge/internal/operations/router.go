@@ -23,59 +23,59 @@ import (
 )
 
 const (
-	// defaultTimeout is Clouddriver's default of jobs.local.timeout-minutes, for callers without a deadline.
+	// defaultTimeout applies to callers without a deadline. It is Clouddriver's default for jobs.local.timeout-minutes.
 	defaultTimeout = 10 * time.Minute
-	// longAway is how long an account's agent must have been away before reads no longer wait for it: pages that poll
-	// shall not each wait for a cluster that is known to be gone.
+	// readWaitPeriod is how long after an agent disconnects reads still wait for it. After that they fail immediately,
+	// so that polling pages do not each wait for a cluster that is known to be offline.
 	readWaitPeriod = time.Minute
-	// grace is how long after its end an agent may still tell how an operation went (link.OperationsConfig); farewell
-	// is how long a caller whose context has ended waits: longer, because the tracker knows which agent had the
-	// operation, and when.
+	// resultGracePeriod is how long an agent can still report the result of a canceled or expired operation
+	// (link.OperationsConfig). cancelTimeout is how long a caller waits after its context is done. It is longer, so
+	// that the result comes from the tracker, which records which agent had the operation and when.
 	resultGracePeriod = 5 * time.Second
 	cancelTimeout     = resultGracePeriod + 3*time.Second
-	// seekInterval is how often an account's sessions at other bridges are looked for, while all of them share its
-	// operations.
+	// peerLookupInterval is how often the sessions of an account in Distributed mode are looked up on other bridges.
 	peerLookupInterval = 5 * time.Second
-	// tick is how often deadlines are looked at.
+	// tickInterval is how often deadlines are checked.
 	tickInterval = 250 * time.Millisecond
-	// forgetInterval is how often it is looked for relayed operations that nobody can ask for any more.
+	// relayPruneInterval is how often expired relayed operations are deleted.
 	relayPruneInterval = 10 * time.Second
 )
 
-// ended is what remains of an operation.
+// operationRecord describes an operation for the history and the metrics.
 type operationRecord struct {
 	id, account  string
-	verb, target string // Describe's
+	verb, target string // from Describe
 	mutation     bool
-	digest       []byte // a change's
+	digest       []byte // set for mutations only
 	instance     string
 	agentName    string
 	outcome      *linkv1.Outcome
 	err          error
-	// When it was received, given to an agent, told by it and answered; zero: never.
+	// These are the times at which the operation was received and sent to an agent, its result arrived, and the caller
+	// got the response. A zero time means that the step did not happen.
 	receivedAt, sentAt, resultAt, respondedAt time.Time
 	ctx                                       context.Context
 	// mayTouchSecret reports whether the cluster's messages must be redacted. If it is nil, they must.
 	mayTouchSecret func() bool
 }
 
-// Config is what a Router is made of.
+// Config configures a Router.
 type Config struct {
-	// AbsentWait is how long an operation waits for an agent that is not connected.
+	// AgentWaitTimeout is how long an operation waits for a disconnected agent.
 	AgentWaitTimeout time.Duration
 	Accounts         *accounts.Registry
 	History          *History
-	// Spread tells whether all agents of an account share its operations; otherwise the one that caches it has them.
-	// Nil: never.
+	// IsDistributed reports whether an account's operations are distributed over all of its agents. If it returns false
+	// or is nil, they go to the agent that caches the account.
 	IsDistributed func(account string) bool
-	// Refusal says why an account may not be changed now, as *FrozenError; reads go on. Nil: every account may be.
+	// CheckFreeze returns a *FrozenError if an account must not be changed. Reads are not affected. It may be nil.
 	CheckFreeze func(account string) error
-	// Metrics gets what the router measures; nil: nobody does.
+	// Metrics registers the router's metrics. It may be nil.
 	Metrics prometheus.Registerer
 	Log     *slog.Logger
 }
 
-// Router gives operations to sessions and outcomes to callers.
+// Router sends operations to sessions and returns their outcomes to callers.
 type Router struct {
 	cfg          Config
 	metrics      *metrics
@@ -85,12 +85,13 @@ type Router struct {
 	tracker *link.Operations
 	calls   map[string]*pendingCall
 	streams map[string]*Stream
-	// sought is when an account's sessions elsewhere were last looked for; wanted are those that are to be looked for.
+	// lastLookup records when each account's sessions on other bridges were last looked up. pendingLookups holds the
+	// accounts that are due for a lookup.
 	lastLookup     map[string]time.Time
 	pendingLookups map[string]bool
 }
 
-// New makes a router. Loop must run for deadlines to count.
+// New returns a Router. Deadlines are enforced only while RunTimers is running.
 func New(cfg Config) (*Router, error) {
 	tracker, err := link.NewOperations(link.OperationsConfig{Grace: resultGracePeriod})
 	if err != nil {
@@ -102,7 +103,7 @@ func New(cfg Config) (*Router, error) {
 	return r, nil
 }
 
-// Loop watches over deadlines until ctx ends.
+// RunTimers enforces deadlines and prunes relayed operations until ctx is done.
 func (r *Router) RunTimers(ctx context.Context) error {
 	t, pruneTicker := time.NewTicker(tickInterval), time.NewTicker(relayPruneInterval)
 	defer t.Stop()
@@ -123,7 +124,8 @@ func (r *Router) RunTimers(ctx context.Context) error {
 	}
 }
 
-// Unserved lists the accounts that have an operation which waits for a session, or that shall have more sessions.
+// UnservedAccounts returns the accounts that have an operation waiting for a session, or that are due for a lookup on
+// other bridges.
 func (r *Router) UnservedAccounts() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -137,8 +139,8 @@ func (r *Router) UnservedAccounts() []string {
 	return list
 }
 
-// seek asks for the sessions that an account has at other bridges, once in a while: all of its agents share its
-// operations.
+// requestPeerLookup schedules a lookup of an account's sessions on other bridges, at most once per peerLookupInterval.
+// It is used for accounts in Distributed mode.
 func (r *Router) requestPeerLookup(account string, now time.Time) {
 	r.mu.Lock()
 	due := now.Sub(r.lastLookup[account]) >= peerLookupInterval
@@ -151,11 +153,11 @@ func (r *Router) requestPeerLookup(account string, now time.Time) {
 	}
 }
 
-// Missing tells that an operation waits for a session that this bridge does not have: other bridges may have it. One
-// reader hears it.
+// LookupNeeded returns a channel that is signaled when an operation needs a session that this bridge does not have but
+// another bridge may. Each signal reaches only one receiver.
 func (r *Router) LookupNeeded() <-chan struct{} { return r.lookupNeeded }
 
-// step feeds the tracker and hands on what that brought about.
+// updateTracker calls update with the lock held, and then dispatches the tracker's resulting events.
 func (r *Router) updateTracker(update func(now time.Time)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -182,7 +184,7 @@ func (r *Router) updateTracker(update func(now time.Time)) {
 	}
 }
 
-// call is a caller that waits. Its fields are guarded by Router.mu.
+// pendingCall is the state of a caller that is blocked in Run. Its fields are guarded by Router.mu.
 type pendingCall struct {
 	wake     chan struct{}
 	output   [][]byte
@@ -191,14 +193,15 @@ type pendingCall struct {
 	agentName string
 }
 
-// maximumOperation is what fits into a frame to an agent, with room for what is around it.
+// maxOperationBytes is the size of the largest operation that fits in a frame together with its envelope.
 const maxOperationBytes = limits.OperationBytes
 
-// Run does one operation on an account. It returns the outcome, or an error if there is none: ErrUnknownAccount,
-// *AbsentError (nothing began), Config.Refusal's, or the writer's error (the operation was cancelled).
+// Run runs one operation on an account and returns its outcome. If there is no outcome, it returns ErrUnknownAccount, a
+// *DisconnectedError (the operation did not start), the error from Config.CheckFreeze, or the error from output (the
+// operation was canceled).
 func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
 	output io.Writer) (*linkv1.Outcome, error) {
-	// A group of accounts rehearses a change with all of them before one has it, and is to hear of a freeze then.
+	// A group dry-runs a change on all members before applying it, and must detect a freeze at that point.
 	if r.cfg.CheckFreeze != nil && (mutation || op.GetRehearsal() != nil) {
 		if err := r.cfg.CheckFreeze(account); err != nil {
 			r.recordRejection(operationRecord{account: account, mutation: mutation, err: err, ctx: ctx}, op)
@@ -245,7 +248,7 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 	if err != nil {
 		return nil, &overloadedError{err}
 	}
-	record.setDescription(op) // its agent has it meanwhile
+	record.setDescription(op) // This overlaps with the agent running the operation.
 	if mutation {
 		r.cfg.History.recordStart(record)
 	}
@@ -273,7 +276,7 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 	return outcome, nil
 }
 
-// refuse notes a change that was not begun.
+// recordRejection records an operation that was rejected before it started.
 func (r *Router) recordRejection(record operationRecord, op *linkv1.Operation) {
 	record.id, record.receivedAt, record.respondedAt = newID(), time.Now(), time.Now()
 	record.setDescription(op)
@@ -281,7 +284,7 @@ func (r *Router) recordRejection(record operationRecord, op *linkv1.Operation) {
 	r.metrics.observe(record)
 }
 
-// absent says that nobody took an operation, by what is known of the account now.
+// disconnectedError returns the error for an operation that no agent picked up, using the account's current status.
 func (r *Router) disconnectedError(account string, start time.Time) error {
 	status, _ := r.cfg.Accounts.Get(account)
 	return &DisconnectedError{
@@ -293,10 +296,10 @@ func (r *Router) disconnectedError(account string, start time.Time) error {
 	}
 }
 
-// wait passes output on until the operation has ended.
+// waitForResult copies the operation's output to output until the operation finishes.
 func (r *Router) waitForResult(ctx context.Context, id string, c *pendingCall, output io.Writer) (link.Finished,
 	error) {
-	var writeErr error // the writer's
+	var writeErr error
 	var cancelTimer <-chan time.Time
 	done := ctx.Done()
 	for {
@@ -320,7 +323,7 @@ func (r *Router) waitForResult(ctx context.Context, id string, c *pendingCall, o
 		case <-done:
 			done = nil
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				// What nobody took ends as absent then, not as cancelled.
+				// Tick first, so that an operation that no agent picked up is reported as disconnected, not canceled.
 				r.updateTracker(func(now time.Time) { r.tracker.Tick(now) })
 			}
 			r.cancel(id, cancelReason(ctx))
@@ -366,13 +369,13 @@ func (r *Router) removeCall(id string) {
 
 type idKey struct{}
 
-// WithID chooses the id of the one operation that is run with ctx. It is unique for ever: an agent's process that had
-// a change by this id answers with what became of it, and does not begin it again.
+// WithID sets the ID of the single operation that is run with the returned context. An ID must never be reused: an
+// agent process that has already seen a mutation with this ID returns its result instead of running it again.
 func WithID(ctx context.Context, id string) context.Context {
 	return context.WithValue(ctx, idKey{}, id)
 }
 
-// IDOf is the id that WithID chose, or a new one.
+// IDOf returns the ID set by WithID, or a new ID if none was set.
 func IDOf(ctx context.Context) string {
 	if id, ok := ctx.Value(idKey{}).(string); ok {
 		return id
@@ -382,6 +385,6 @@ func IDOf(ctx context.Context) string {
 
 func newID() string {
 	var b [16]byte
-	_, _ = rand.Read(b[:]) // never fails (crypto/rand)
+	_, _ = rand.Read(b[:]) // crypto/rand.Read never fails.
 	return hex.EncodeToString(b[:])
 }

@@ -6,12 +6,13 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Stream is the operations stream of one session, as the session's shell sees it.
+// Stream is the router's end of one session's operations stream. The session handler sends and receives its frames.
 type Stream struct {
-	// Wake gets a value when Next may have a frame.
+	// Wake is signaled when Next may have a frame.
 	Wake chan struct{}
-	// Ignored is told of frames about operations that the agent does not have: late, nobody waits for it any more;
-	// foreign, it is another agent's. May be nil; set it before the first Received.
+	// OnIgnored is called for a frame about an operation that is not assigned to this agent. If foreign is true, the
+	// operation belongs to another agent; otherwise the frame is late and no caller is waiting. OnIgnored may be nil,
+	// and must be set before the first call to HandleFrame.
 	OnIgnored func(operation string, foreign bool)
 	// AgentName is recorded in the history of the operations that the stream sends. Set it before the first Next.
 	AgentName string
@@ -19,7 +20,7 @@ type Stream struct {
 	router            *Router
 	session, instance string
 
-	// Guarded by Router.mu: what other bridges send through this session (relay.go).
+	// These fields hold the state of relays through this session (see relay.go). They are guarded by Router.mu.
 	draining      bool
 	relays        map[*Relay]bool
 	relayed       map[string]*relayedOperation
@@ -27,7 +28,7 @@ type Stream struct {
 	preferRelayed bool
 }
 
-// Open tells that a session's operations stream is up; instance names its agent's process.
+// OpenStream registers the operations stream of a session. instance identifies the agent's process.
 func (r *Router) OpenStream(session, instance string) *Stream {
 	s := &Stream{
 		Wake:     make(chan struct{}, 1),
@@ -44,11 +45,11 @@ func (r *Router) OpenStream(session, instance string) *Stream {
 	return s
 }
 
-// Next returns the next frame to send, nil when there is none.
+// Next returns the next frame to send, or nil if there is none.
 func (s *Stream) Next() *linkv1.OperationDown {
 	s.router.mu.Lock()
 	defer s.router.mu.Unlock()
-	// This bridge's operations and those of others take turns.
+	// Alternate between local and relayed operations.
 	if s.preferRelayed = !s.preferRelayed; s.preferRelayed {
 		if frame := s.nextRelayedFrame(); frame != nil {
 			return frame
@@ -64,7 +65,8 @@ func (s *Stream) Next() *linkv1.OperationDown {
 	return s.nextRelayedFrame()
 }
 
-// Received takes a frame from the agent. An error means that it broke the protocol: close the session.
+// HandleFrame processes a frame from the agent. An error means a protocol violation, and the caller must close the
+// session.
 func (s *Stream) HandleFrame(frame *linkv1.OperationUp) error {
 	var err error
 	var late, foreign bool
@@ -80,17 +82,17 @@ func (s *Stream) HandleFrame(frame *linkv1.OperationUp) error {
 	return err
 }
 
-// Serve tells that a session takes operations for an account; preferred, when it caches it too.
+// Serve routes an account's operations to a session. preferred is true if the session also caches the account.
 func (r *Router) Serve(session, account string, preferred bool) {
 	r.updateTracker(func(now time.Time) { r.tracker.Serve(now, session, account, preferred) })
 }
 
-// Withdraw tells that a session no longer takes operations for an account.
+// Withdraw stops routing an account's operations to a session.
 func (r *Router) Withdraw(session, account string) {
 	r.updateTracker(func(now time.Time) { r.tracker.Withdraw(now, session, account) })
 }
 
-// Drain tells that nothing new shall go to a session.
+// Drain stops sending new operations to a session.
 func (r *Router) Drain(session string) {
 	r.updateTracker(func(now time.Time) {
 		if s := r.streams[session]; s != nil {
@@ -100,7 +102,7 @@ func (r *Router) Drain(session string) {
 	})
 }
 
-// Lost tells that a session is over. Operations that it had wait for the same agent process to come back.
+// CloseStream removes a session that has ended. Its operations wait for the same agent process to reconnect.
 func (r *Router) CloseStream(session string) {
 	r.updateTracker(func(now time.Time) {
 		if s := r.streams[session]; s != nil {
@@ -113,12 +115,13 @@ func (r *Router) CloseStream(session string) {
 	})
 }
 
-// Returned tells that a session of another bridge did not hand an operation's Start on, and takes nothing new.
+// HandleReturned records that a peer bridge did not forward an operation's Start, and that its session accepts no new
+// operations.
 func (s *Stream) HandleReturned(id string) {
 	s.router.updateTracker(func(now time.Time) { s.router.tracker.Returned(now, s.session, id) })
 }
 
-// Busy reports whether operations of a session are open.
+// IsBusy reports whether a session has operations in progress.
 func (r *Router) IsBusy(session string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// manifests names the first object of what was given on standard input. Nothing else of it is kept.
+// manifestsTarget returns the namespace, kind and name of the first resource in data. It includes no other content.
 func manifestsTarget(data []byte) string {
 	var first struct {
 		Kind     string `json:"kind"`
@@ -18,7 +18,8 @@ func manifestsTarget(data []byte) string {
 			Namespace    string `json:"namespace"`
 		} `json:"metadata"`
 	}
-	// Clouddriver sends JSON, of which only the first object is read. People send YAML, too, which takes far longer.
+	// Clouddriver sends JSON, of which only the first value is decoded. Users may also send YAML, which is much slower
+	// to parse.
 	if json.NewDecoder(bytes.NewReader(data)).Decode(&first) != nil && yaml.Unmarshal(data, &first) != nil ||
 		first.Kind == "" {
 		return "manifests"

@@ -14,10 +14,11 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// deployPriority is what Clouddriver's handler of unregistered custom resources has: such kinds are deployed last.
+// defaultDeployPriority is the priority of Clouddriver's handler for unregistered custom resources, which deploys these
+// kinds last.
 const defaultDeployPriority = "1000"
 
-// message is an account as the plugin gets it.
+// accountToProto converts an account to the message that the plugin receives.
 func accountToProto(a call.Account) (*clouddriverv1.Account, error) {
 	definition, err := structpb.NewStruct(accountDefinition(a))
 	if err != nil {
@@ -28,8 +29,9 @@ func accountToProto(a call.Account) (*clouddriverv1.Account, error) {
 	return m, nil
 }
 
-// rows names what keeps Clouddriver's clean-up of unknown agents away from the account's rows. Too much does no harm,
-// too little loses rows: a custom kind has both names that its rows may carry.
+// cacheTypesAndAgents returns the table types and caching agent names that protect the account's rows from
+// Clouddriver's cleanup of unknown agents. Extra names are harmless but a missing name loses rows, so a custom kind
+// gets both names that its rows may have.
 func cacheTypesAndAgents(a call.Account) (types, agents []string) {
 	all := slices.Concat(cats.DefaultTypes(), []cats.Type{cats.Applications, cats.Clusters}, a.Types)
 	for _, kind := range a.Declared.GetKinds() {
@@ -38,12 +40,12 @@ func cacheTypesAndAgents(a call.Account) (types, agents []string) {
 	for _, r := range a.Declared.GetCustomResources() {
 		all = append(all, cats.ParseType(r.GetKubernetesKind()))
 	}
-	// The first kind of the cluster's own that is cached may come at any time.
+	// The first custom kind may be cached at any time.
 	agents = append(agents, cats.AgentName(a.Declared.GetName(), "Any.example.com", false))
 	add := func(t cats.Type, custom bool) {
 		agents = append(agents, cats.AgentName(a.Declared.GetName(), t, custom))
-		// Of links the clean-up looks at what follows the type, which is another name where both together were too
-		// long.
+		// For links, the cleanup compares the part after the type. That part differs from the agent name if the
+		// combination was too long.
 		if _, agent, found := strings.Cut(cats.RelAgentName(a.Declared.GetName(), t, custom), ":"); found {
 			agents = append(agents, agent)
 		}
@@ -63,10 +65,10 @@ func sortedUnique(names []string) []string {
 	return slices.Compact(names)
 }
 
-// definition mirrors KubernetesAccountProperties.ManagedAccount. What the agent left empty is left out, so that
-// Clouddriver's own default applies. The five fixed fields make every command of the account arrive at the plugin's
-// executor (kubectlExecutable), without kubeconfig or context (serviceAccount), and keep Clouddriver from polling it
-// (cacheThreads, checkPermissionsOnStartup; metrics costs a "top" at the first look).
+// accountDefinition returns the account as a KubernetesAccountProperties.ManagedAccount. Fields that the agent left
+// empty are omitted, so that Clouddriver's defaults apply. Five fields are always set. They route every command to the
+// plugin's executor (kubectlExecutable) without a kubeconfig or context (serviceAccount), and keep Clouddriver from
+// polling the cluster (cacheThreads, checkPermissionsOnStartup, and metrics, which costs a "top" command on first use).
 func accountDefinition(a call.Account) map[string]any {
 	d := a.Declared
 	m := map[string]any{
@@ -109,7 +111,7 @@ func accountDefinition(a call.Account) map[string]any {
 		m["cachingPolicies"] = list
 	}
 	if raw := d.GetRawResources(); raw != nil {
-		// KubernetesRawResourceProvider (1.28 to 2026.3) filters by these expressions what it has found in the cache.
+		// KubernetesRawResourceProvider (1.28 to 2026.3) filters cached resources with these expressions.
 		config := map[string]any{}
 		setStrings(config, "kindExpressions", raw.GetKindExpressions())
 		setStrings(config, "omitKindExpressions", raw.GetOmitKindExpressions())
@@ -121,11 +123,11 @@ func accountDefinition(a call.Account) map[string]any {
 	return m
 }
 
-// customResources are the declared ones and those that the cluster has; the declaration of a kind wins. Without the
-// cluster's, Clouddriver would not know such a kind on an account that it does not poll, and would delete
-// "none/NAME".
+// mergeCustomResources combines the declared custom resources with those discovered in the cluster. A declaration takes
+// precedence. Clouddriver does not poll these accounts, so without the discovered kinds it would not recognize them and
+// would delete "none/NAME".
 func mergeCustomResources(declared, discovered []*linkv1.CustomResource) []any {
-	// folded: to Clouddriver kinds that differ in case are one, and one that comes twice has it refuse the account
+	// Keys are lowercase, because Clouddriver compares kinds case-insensitively and rejects an account with duplicates.
 	byKind := map[string]map[string]any{}
 	for _, r := range discovered {
 		byKind[strings.ToLower(r.GetKubernetesKind())] = customResourceDefinition(
@@ -136,8 +138,8 @@ func mergeCustomResources(declared, discovered []*linkv1.CustomResource) []any {
 	for _, r := range declared {
 		m := customResourceDefinition(r, r.GetDeployPriority())
 		full := qualifyKind(r.GetKubernetesKind(), discovered)
-		// The declared spelling stays: Clouddriver names objects by it in the results of stages (CanDelete.delete,
-		// 1.28 to 2026.3) and in spinnakerKindMap, and pipelines compare these texts.
+		// Keep the declared spelling. Clouddriver uses it in stage results (CanDelete.delete, 1.28 to 2026.3) and in
+		// spinnakerKindMap, and pipelines compare these strings.
 		if !strings.EqualFold(full, r.GetKubernetesKind()) {
 			m["kubernetesKind"] = full
 		}
@@ -155,8 +157,8 @@ func mergeCustomResources(declared, discovered []*linkv1.CustomResource) []any {
 	return list
 }
 
-// qualified adds the group to a kind that was declared without one, as Clouddriver wanted kinds before 1.13, if the
-// cluster has one such definition alone. Kinds that Clouddriver knows by name need none.
+// qualifyKind adds the API group to a kind that was declared without a group, as Clouddriver required before 1.13, if
+// the cluster has exactly one matching definition. Kinds that are built into Clouddriver need no group.
 func qualifyKind(kind string, discovered []*linkv1.CustomResource) string {
 	if strings.Contains(kind, ".") || cats.ParseType(kind).Native() {
 		return kind

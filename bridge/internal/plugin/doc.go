@@ -1,13 +1,13 @@
-// Package plugin is the endpoint that Clouddriver's plugin calls on its bridge: fairlead.clouddriver.v1 over Connect,
-// on loopback.
+// Package plugin implements the endpoint that Clouddriver's plugin calls on its bridge: fairlead.clouddriver.v1 over
+// Connect, on loopback.
 //
 // Invariants:
-//   - nothing is read of a request before its Host is a loopback name, its method POST, its content type JSON and its
-//     secret right;
-//   - Execute ends with an Exit once an operation was given to the Runner; an error of the call in place of the first
-//     frame means that nothing began;
-//   - output is passed on as it comes, at most 64 KiB a frame: the plugin's reading speed is the operation's;
-//   - a caller that is gone, or reads nothing for a minute, cancels its operation;
-//   - "get namespace" without a selector never leaves this process, so that absent agents cannot slow Clouddriver's
-//     start.
+//   - a request body is read only if the Host is a loopback name, the method is POST, the content type is JSON and the
+//     secret is correct;
+//   - once an operation has been passed to the Runner, Execute ends with an Exit frame; an RPC error instead of the
+//     first frame means that nothing started;
+//   - output is streamed in frames of at most 64 KiB, so a slow plugin slows the operation;
+//   - an operation is canceled if its caller disconnects or reads nothing for a minute;
+//   - "get namespace" without a selector is served by the bridge itself, so that disconnected agents cannot slow
+//     Clouddriver's startup.
 package plugin

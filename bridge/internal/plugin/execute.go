@@ -20,12 +20,12 @@ import (
 )
 
 const (
-	// frameBytes is the largest frame of output, as the contract says.
+	// maxFrameBytes is the protocol's limit for one frame of output.
 	maxFrameBytes = 64 << 10
-	// defaultTimeout is Clouddriver's default of jobs.local.timeout-minutes.
+	// defaultTimeout is Clouddriver's default for jobs.local.timeout-minutes.
 	defaultTimeout = 10 * time.Minute
 	maxTimeout     = limits.OperationTime
-	// startPatience is how long a command waits for a bridge that has just started to know its account.
+	// accountLoadTimeout is how long a command waits for a newly started bridge to load its account.
 	accountLoadTimeout = 5 * time.Second
 )
 
@@ -47,7 +47,7 @@ func (s *Server) Execute(ctx context.Context, request *connect.Request[clouddriv
 	return s.sendResult(m, out, started, s.runCommand(ctx, m, out))
 }
 
-// answer runs the command; out is the caller's alone again when it returns.
+// runCommand parses and runs a command. It does not use out after it returns.
 func (s *Server) runCommand(ctx context.Context, m *clouddriverv1.ExecuteRequest, out *frameWriter) commandResult {
 	defer out.startKeepAlive()()
 	op, mutation, err := kubectl.Parse(m.GetArguments(), m.GetStdin())
@@ -57,9 +57,9 @@ func (s *Server) runCommand(ctx context.Context, m *clouddriverv1.ExecuteRequest
 	timeout, loadTimeout := operationTimeout(m, mutation), accountLoadTimeout
 	switch {
 	case isNamespaceList(op):
-		loadTimeout = 0 // Clouddriver asks for them one account after the other when it starts
+		loadTimeout = 0 // At startup, Clouddriver lists namespaces one account at a time.
 	case m.GetResume() != "":
-		loadTimeout = timeout // a new process of the bridge that broke off
+		loadTimeout = timeout // The bridge may have just restarted after interrupting this command.
 	}
 	account, found, complete := s.waitForAccount(ctx, m.GetAccount(), min(timeout, loadTimeout))
 	if !found {
@@ -85,15 +85,15 @@ func (s *Server) runCommand(ctx context.Context, m *clouddriverv1.ExecuteRequest
 	return commandResult{op: op, mutation: mutation, outcome: outcome, err: err}
 }
 
-// find looks for an account, and waits while the bridge may not have read it yet. complete: the bridge knew all
-// accounts when it looked.
+// waitForAccount looks up an account, and waits up to timeout while the bridge is still loading accounts. complete
+// reports whether all accounts were loaded at the time of the lookup.
 func (s *Server) waitForAccount(
 	ctx context.Context, name string, timeout time.Duration,
 ) (account call.Account, found, complete bool) {
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	for {
-		// Both come before the account is looked for, so that no change falls between.
+		// Read both before the lookup, so that no change is missed.
 		changed := s.opts.Accounts.Changed()
 		complete = s.opts.Accounts.IsComplete()
 		account, found = s.opts.Accounts.Find(ctx, name)
@@ -110,7 +110,8 @@ func (s *Server) waitForAccount(
 	}
 }
 
-// run is the Runner without its panics: an error of the call would say that nothing began.
+// runWithRecover calls the Runner and converts a panic to an unknown outcome, because an RPC error would imply that
+// nothing started.
 func (s *Server) runWithRecover(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
 	out *frameWriter) (outcome *linkv1.Outcome, err error) {
 	defer func() {
@@ -124,8 +125,8 @@ func (s *Server) runWithRecover(ctx context.Context, account string, op *linkv1.
 	return s.opts.Runner.Run(ctx, account, op, mutation, out)
 }
 
-// timeLimit is how long the operation may take. kubectl's --request-timeout bounds each of its requests; for a read
-// that is the whole of it, a mutation may need several and must not be cut in between.
+// operationTimeout returns how long the operation may take. kubectl's --request-timeout applies to each request, so it
+// limits a whole read. A mutation may need several requests and must not be interrupted between them.
 func operationTimeout(m *clouddriverv1.ExecuteRequest, mutation bool) time.Duration {
 	timeout := maxTimeout
 	if ms := m.GetTimeoutMs(); ms < uint64(maxTimeout.Milliseconds()) {
@@ -138,7 +139,7 @@ func operationTimeout(m *clouddriverv1.ExecuteRequest, mutation bool) time.Durat
 	return timeout
 }
 
-// result is how a command went.
+// commandResult is the outcome of a command.
 type commandResult struct {
 	op       *linkv1.Operation
 	mutation bool
@@ -148,11 +149,11 @@ type commandResult struct {
 	scope call.ReadScope
 }
 
-// end sends what kubectl would have printed, and the exit.
+// sendResult sends the output that kubectl would have printed, followed by the Exit frame.
 func (s *Server) sendResult(m *clouddriverv1.ExecuteRequest, out *frameWriter, started time.Time,
 	r commandResult) error {
 	stdout, stderr, code := kubectl.Render(r.op, r.outcome, r.err)
-	// What goes on after a break has begun, whatever became of it now.
+	// A resumed command has already started, so it is never reported as killed.
 	exit := &clouddriverv1.Exit{Code: int32(code), Killed: code != 0 && !isNamespaceList(r.op) && m.GetResume() == "" &&
 		kubectl.IsRetryable(r.mutation, r.outcome, isNotStarted(r.err))}
 	exit.Shared, exit.NeedsMember = r.scope == call.SharedRead, r.scope == call.NeedsMember
@@ -165,8 +166,8 @@ func (s *Server) sendResult(m *clouddriverv1.ExecuteRequest, out *frameWriter, s
 	return out.sendFrame(&clouddriverv1.ExecuteResponse{Frame: &clouddriverv1.ExecuteResponse_Exit{Exit: exit}})
 }
 
-// unknown words that no agent serves an account. While the bridge does not know all accounts, that proves nothing, and
-// Clouddriver may try again.
+// unknownAccountError returns the error for an account that was not found. While accounts are still loading, the
+// account may yet exist, so the error lets Clouddriver retry.
 func unknownAccountError(account string, complete bool) error {
 	if !complete {
 		return &notStartedError{fmt.Errorf("account %q is not known yet because the bridge has just started or cannot reach its database; nothing was changed", account)}
@@ -175,7 +176,7 @@ func unknownAccountError(account string, complete bool) error {
 		account)
 }
 
-// unstarted is an error that proves that nothing began.
+// notStartedError is an error that guarantees that the command did not start.
 type notStartedError struct{ error }
 
 func (*notStartedError) NotStarted() bool { return true }
@@ -185,7 +186,7 @@ func isNotStarted(err error) bool {
 	return errors.As(err, &n) && n.NotStarted()
 }
 
-// overdue is a command without a result when its time was over.
+// timeoutError means that a command had no result by its deadline.
 type timeoutError struct {
 	account  string
 	timeout  time.Duration
@@ -203,20 +204,21 @@ func (o *timeoutError) Error() string {
 
 func (o *timeoutError) Unwrap() error { return o.err }
 
-// NotStarted is true for reads: they may be repeated whether they began or not.
+// NotStarted is always true for reads, which are safe to retry whether or not they started.
 func (o *timeoutError) NotStarted() bool { return !o.mutation || isNotStarted(o.err) }
 
-// namespaces tells whether op is the question that Clouddriver asks for each account at load and in its health check.
-// It asks again after 30 s by itself: retries, with their pauses for one account after the other, would hold its start
-// up.
+// isNamespaceList reports whether op is the namespace list that Clouddriver requests for each account at load time and
+// in its health check. Clouddriver repeats this request after 30s anyway, so it is not marked as retryable: backing off
+// for one account after another would delay Clouddriver's startup.
 func isNamespaceList(op *linkv1.Operation) bool {
 	l := op.GetList()
 	return l != nil && len(l.GetKinds()) == 1 && l.GetLabelSelector() == "" && l.GetFieldSelector() == "" &&
 		(l.GetKinds()[0] == "namespace" || l.GetKinds()[0] == "namespaces" || l.GetKinds()[0] == "ns")
 }
 
-// answerNamespaces answers from what an agent last reported, however long ago. An account of which nothing was ever
-// seen fails at once: an empty list would make Clouddriver believe that it has no namespaces.
+// serveNamespaces responds with the namespaces that an agent last reported, regardless of their age. If none were ever
+// reported, it fails immediately, because Clouddriver would take an empty list to mean that the account has no
+// namespaces.
 func serveNamespaces(a call.Account, op *linkv1.Operation, out *frameWriter) commandResult {
 	r := commandResult{op: op, outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}
 	if len(a.Facts.GetNamespaces()) == 0 {
@@ -256,16 +258,16 @@ func operationName(op *linkv1.Operation) string {
 	return ""
 }
 
-// frames writes output as frames.
+// frameWriter writes a command's output to the response stream.
 type frameWriter struct {
 	stream *connect.ServerStream[clouddriverv1.ExecuteResponse]
 
-	sendMu sync.Mutex // a stream takes one frame at a time
-	err    error      // the first failure to send: the caller is gone
+	sendMu sync.Mutex // serializes sends on stream
+	err    error      // the first send error, which means that the caller disconnected
 }
 
-// alive sends an empty frame at once and every repeatEvery until stop: a caller that hears nothing knows that its
-// bridge is gone.
+// startKeepAlive sends an empty frame immediately and then every keepAliveInterval until stop is called, so that the
+// caller can detect a dead bridge.
 func (f *frameWriter) startKeepAlive() (stop func()) {
 	_ = f.sendFrame(&clouddriverv1.ExecuteResponse{})
 	done, stopped := make(chan struct{}), make(chan struct{})
@@ -285,7 +287,7 @@ func (f *frameWriter) startKeepAlive() (stop func()) {
 	return func() { close(done); <-stopped }
 }
 
-// put sends one frame, or nothing once the caller is gone.
+// sendFrame sends one frame. After the first failure, it only returns that error.
 func (f *frameWriter) sendFrame(frame *clouddriverv1.ExecuteResponse) error {
 	f.sendMu.Lock()
 	defer f.sendMu.Unlock()

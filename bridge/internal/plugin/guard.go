@@ -15,9 +15,9 @@ import (
 	"github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1/clouddriverv1connect"
 )
 
-// guard lets only the plugin through. A browser or another program on the host that can reach the port lacks the
-// secret, or the certificate; one that was tricked into a request (a web page, a name that resolves to loopback) fails
-// at the host, method or content type.
+// guard rejects every request that is not from the plugin. A browser or another program on the host lacks the secret or
+// the certificate. A client that was tricked into a request, by a web page or by DNS rebinding, fails the host, method
+// or content type check.
 func (s *Server) guard(next http.Handler) http.Handler {
 	writer := connect.NewErrorWriter()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -62,7 +62,7 @@ func (s *Server) guard(next http.Handler) http.Handler {
 	})
 }
 
-// identify returns who calls; by the secret everybody is the same.
+// authenticate returns the identity of the caller. All callers that use the shared secret have the zero identity.
 func (s *Server) authenticate(r *http.Request) (identity.Identity, error) {
 	if s.opts.Remote != nil {
 		var chain []*x509.Certificate

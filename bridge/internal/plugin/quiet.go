@@ -9,34 +9,34 @@ import (
 	"time"
 )
 
-// Callers counts the calls under way. A Clouddriver that lives has always one: its stream of accounts.
+// Callers tracks the plugin calls in progress. A running Clouddriver always has at least one, its account stream.
 type Callers struct {
 	mu       sync.Mutex
 	inFlight int
-	// none is closed while count is 0; since is when that began.
+	// idle is closed while inFlight is 0, and idleSince is when inFlight last became 0.
 	idle      chan struct{}
 	idleSince time.Time
-	// called tells whether anybody ever has, version is what the last one said it is.
+	// everCalled is true after the first call, and version is the plugin version that was last reported.
 	everCalled bool
 	version    string
-	// first is the certificate that expires first among those that remote plugins present.
+	// earliestExpiry describes the certificate that expires first among those that remote plugins present.
 	earliestExpiry atomic.Pointer[certificateExpiry]
 }
 
-// pluginAgent is how the plugin begins its User-Agent; its version follows.
+// userAgentPrefix precedes the version in the plugin's User-Agent header.
 const userAgentPrefix = "fairlead-plugin/"
 
-// Calling is what a Server has seen of the plugin.
+// Activity summarizes the plugin's calls to a Server.
 type Activity struct {
-	// Now: a call is under way. Ever: there has been one.
+	// Active is true while a call is in progress, and EverActive is true after the first call.
 	Active, EverActive bool
-	// Since is when Now became what it is, or the server began to listen.
+	// Since is when the server last became idle, or when it was created.
 	Since time.Time
-	// Version of the plugin; "": it did not say.
+	// Version is the plugin's version, or "" if the plugin did not report it.
 	Version string
 }
 
-// Calling tells what was seen of the plugin.
+// Activity returns a summary of the plugin's calls.
 func (c *Callers) Activity() Activity {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -86,8 +86,8 @@ func (c *Callers) idleState() (idle <-chan struct{}, since time.Time) {
 	return c.idle, c.idleSince
 }
 
-// AwaitQuiet returns when nobody has called for d, or ctx ends. Between two commands of one task Clouddriver calls
-// nobody for a moment, so that d must be a few seconds at least.
+// WaitForIdle blocks until no call has been in progress for d, or until ctx is done. Clouddriver pauses briefly between
+// the commands of a task, so d must be at least a few seconds.
 func (s *Server) WaitForIdle(ctx context.Context, d time.Duration) {
 	for {
 		idle, _ := s.callers.idleState()
@@ -98,7 +98,7 @@ func (s *Server) WaitForIdle(ctx context.Context, d time.Duration) {
 		}
 		current, since := s.callers.idleState()
 		if current != idle {
-			continue // somebody has called since
+			continue // A new call started in the meantime.
 		}
 		remaining := d - time.Since(since)
 		if remaining <= 0 {

@@ -10,22 +10,23 @@ import (
 )
 
 const (
-	// recheckEvery is how often it is asked whether who calls still may.
+	// recheckInterval is how often the identity of a caller is revalidated.
 	recheckInterval = time.Second
-	// expirySoon is how long before its end a certificate is spoken of.
+	// expiryWarningPeriod is how long before a certificate expires the warning starts.
 	expiryWarningPeriod = 30 * 24 * time.Hour
-	// expiryHeard is how long a certificate counts that nobody shows any more.
+	// expiryRecordTTL is how long a certificate is tracked after it was last presented.
 	expiryRecordTTL = 10 * time.Minute
 )
 
-// expiry is the end of a certificate that a plugin has shown.
+// certificateExpiry records when a certificate that a plugin has presented expires.
 type certificateExpiry struct {
 	name                string
 	expiresAt, lastSeen time.Time
 }
 
-// watched is the context of a call, which ends when the caller's identity does. A certificate that expires ends no
-// operation, only the stream of accounts, so that the plugin comes back with its present one.
+// withIdentityCheck returns a context that is canceled when the caller's identity becomes invalid. An expired
+// certificate cancels only the account stream, never an operation, so that the plugin reconnects with its current
+// certificate.
 func withIdentityCheck(ctx context.Context, caller identity.Identity, isAccountStream bool) (context.Context, func()) {
 	if caller.Ended == nil && caller.Recheck == nil && (!isAccountStream || caller.Until.IsZero()) {
 		return ctx, func() {}
@@ -62,7 +63,7 @@ func withIdentityCheck(ctx context.Context, caller identity.Identity, isAccountS
 	}
 }
 
-// noteExpiry keeps the certificate that ends first, of those that are in use.
+// recordExpiry tracks the earliest expiry among the certificates in use.
 func (c *Callers) recordExpiry(caller identity.Identity) {
 	if caller.Until.IsZero() {
 		return
@@ -74,7 +75,8 @@ func (c *Callers) recordExpiry(caller identity.Identity) {
 	}
 }
 
-// CertificateEnd is when the first of the certificates ends that remote plugins show; zero: none shows one.
+// CertificateExpiry returns the earliest expiry among the certificates that remote plugins present, or the zero time if
+// there are none.
 func (c *Callers) CertificateExpiry() time.Time {
 	if e := c.earliestExpiry.Load(); e != nil && time.Since(e.lastSeen) <= expiryRecordTTL {
 		return e.expiresAt
@@ -82,7 +84,7 @@ func (c *Callers) CertificateExpiry() time.Time {
 	return time.Time{}
 }
 
-// Problem says that a remote plugin's certificate ends soon; "": none does.
+// ExpiryWarning returns a warning if a remote plugin's certificate expires soon, and "" otherwise.
 func (c *Callers) ExpiryWarning() string {
 	e := c.earliestExpiry.Load()
 	if expiresAt := c.CertificateExpiry(); expiresAt.IsZero() || time.Until(expiresAt) >= expiryWarningPeriod {

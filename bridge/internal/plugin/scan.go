@@ -14,16 +14,16 @@ import (
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
-// Scan takes over accounts that Clouddriver has (scan.Scanner).
+// AccountScanner takes over accounts that are defined in Clouddriver. It is implemented by scan.Scanner.
 type AccountScanner interface {
-	// Capture is what the plugin has to know; false: it is not known yet.
+	// This method returns which accounts the plugin must capture. The boolean is false until that is known.
 	Capture() (c scan.Capture, known bool)
-	// Listens says that a plugin is connected, until done is called.
+	// This method registers a connected plugin until done is called.
 	Listens() (done func())
-	// Asked is closed when Capture has something else that is wanted at once.
+	// This method returns a channel that is closed when the capture settings change and must be sent immediately.
 	Asked() <-chan struct{}
 	Notice(ctx context.Context, name string, fresh bool) (taken bool, reason string, err error)
-	// Report returns files that are missing in it, by account.
+	// This method processes a report and returns the files that are missing from it, by account.
 	Report(report scan.Report) (missing map[string][]string)
 }
 
@@ -38,7 +38,7 @@ func (s *Server) NoticeAccount(ctx context.Context,
 	return connect.NewResponse(&clouddriverv1.NoticeAccountResponse{Taken: taken, Reason: reason}), nil
 }
 
-// ReportAccounts implements the service. Of two accounts of one name the first counts, as for Clouddriver.
+// ReportAccounts implements the service. If two accounts have the same name, the first wins, as in Clouddriver.
 func (s *Server) ReportAccounts(_ context.Context,
 	r *connect.Request[clouddriverv1.ReportAccountsRequest]) (*connect.Response[clouddriverv1.ReportAccountsResponse],
 	error) {
@@ -48,10 +48,10 @@ func (s *Server) ReportAccounts(_ context.Context,
 		if name == "" {
 			return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("account %d has no name", i))
 		}
-		// Sorted by keys, so that equal ones have equal texts.
+		// json.Marshal sorts the keys, so equal definitions have equal encodings.
 		content, err := json.Marshal(account.AsMap())
 		if err != nil {
-			// the error may quote it
+			// Omit err, because it may quote the definition.
 			return nil, connect.NewError(connect.CodeInvalidArgument,
 				errors.New("an account definition is not valid JSON"))
 		}

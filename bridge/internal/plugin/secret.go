@@ -15,16 +15,17 @@ import (
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 
-// secretMinimum is the fewest characters that a secret may have; ours have 43.
+// minSecretLength is the minimum length of a secret. Generated secrets have 43 characters.
 const minSecretLength = 16
 
-// secretMode lets Clouddriver read the file as another user. Files on a pod's volumes belong to the pod's fsGroup.
+// secretFileMode lets Clouddriver read the file as another user. Files on a pod's volumes belong to the pod's fsGroup.
 const secretFileMode fs.FileMode = 0o640
 
-// secret is what a caller must show. The file is read for each call, so that it can be replaced while the bridge runs.
+// sharedSecret is the secret that callers must present. The file is read for each call, so that it can be replaced
+// while the bridge is running.
 type sharedSecret struct{ file string }
 
-// newSecret creates the file if it does not exist. The plugin waits until it appears.
+// newSharedSecret creates the secret file if it does not exist. The plugin waits for the file to appear.
 func newSharedSecret(file string) (sharedSecret, error) {
 	s := sharedSecret{file: file}
 	_, err := s.read()
@@ -38,11 +39,11 @@ func newSharedSecret(file string) (sharedSecret, error) {
 	return s, err
 }
 
-// create writes a temporary file first: whoever waits for the file must never read half of it, and of two bridges that
-// start at once only one may win.
+// createSecretFile writes a temporary file and links it into place, so that a reader never sees a partial secret and
+// only one of two concurrently starting bridges wins.
 func createSecretFile(file string) error {
 	random := make([]byte, 32)
-	_, _ = rand.Read(random) // never fails
+	_, _ = rand.Read(random) // crypto/rand.Read never fails.
 	temporary, err := os.CreateTemp(filepath.Dir(file), ".fairlead-secret-*")
 	if err != nil {
 		return err
@@ -90,7 +91,8 @@ func (s sharedSecret) read() (string, error) {
 	return value, nil
 }
 
-// matches compares in constant time, and digests, so that the length is no hint either.
+// matches reports whether token equals the secret. It compares hashes in constant time, so that timing does not reveal
+// even the length.
 func (s sharedSecret) matches(token string) (bool, error) {
 	want, err := s.read()
 	if err != nil {

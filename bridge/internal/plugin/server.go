@@ -24,36 +24,38 @@ import (
 )
 
 const (
-	// maximumRequestBytes bounds one request. etcd takes 1.5 MiB an object; a List of several and base64 need more.
+	// maxRequestBytes limits one request. etcd accepts 1.5 MiB for each resource; lists and base64 encoding need more.
 	maxRequestBytes = limits.RequestBytes
-	// maximumOperations bounds operations at a time, as the router does (link.OperationsConfig.Open).
+	// maxOperations limits concurrent operations, and matches the router's limit (link.OperationsConfig.Open).
 	maxOperations = limits.Operations
-	// maximumConnections leaves room for connections that the plugin keeps: each operation has one to itself.
+	// maxConnections allows one connection for each operation, plus the connections that the plugin keeps open.
 	maxConnections = limits.PluginConnections
-	// repeatEvery is how often a stream says something though there is nothing new: the plugin takes 30 s of silence
-	// for a dead bridge.
+	// keepAliveInterval is how often an idle stream sends a message. The plugin considers the bridge dead after 30s of
+	// silence.
 	keepAliveInterval = 8 * time.Second
-	// calmFor is how long changes of the accounts are collected after a list was sent.
+	// debounceDelay is how long account changes are batched after a list was sent.
 	debounceDelay = 250 * time.Millisecond
-	// drainFor is how long operations may take to end when the bridge stops.
+	// drainTimeout is how long operations have to finish at shutdown.
 	drainTimeout = 20 * time.Second
 )
 
 var errWrongSecret = errors.New(
 	"the shared secret is missing or incorrect; the bridge (plugin.secretFile) and the plugin (secretFile) must read the same file")
 
-// Options are what a Server needs.
+// Options configures a Server.
 type Options struct {
-	// Address to listen at, "127.0.0.1:9092"; loopback only, unless Remote is set.
+	// Address is the listen address, such as "127.0.0.1:9092". It must be a loopback address unless Remote is set.
 	Address string
-	// SecretFile holds what callers must show; made if absent. Not used with Remote.
+	// SecretFile contains the secret that callers must present, and is created if it does not exist. It is not used if
+	// Remote is set.
 	SecretFile string
-	// Remote is how the plugin is known that calls over a network; nil: it calls by loopback and shows the secret.
+	// Remote authenticates plugins that connect over the network. If it is nil, the plugin connects over loopback and
+	// presents the secret.
 	Remote   *RemoteAuth
 	Accounts call.Accounts
 	Runner   call.Runner
 	Groups   Groups
-	// Scan takes over accounts that Clouddriver has.
+	// Scanner takes over accounts that are defined in Clouddriver.
 	Scanner AccountScanner
 	// Callers records the plugins that call the server. If it is nil, the server creates its own.
 	Callers *Callers
@@ -62,36 +64,36 @@ type Options struct {
 	Log     *slog.Logger
 }
 
-// Remote is TLS for a plugin that is not in the same pod, and who its client certificates make it.
+// RemoteAuth holds the TLS configuration for plugins outside the pod, and maps their client certificates to identities.
 type RemoteAuth struct {
 	TLS      *tls.Config
 	Identify func(ctx context.Context, chain []*x509.Certificate) (identity.Identity, error)
 }
 
-// Status is what Clouddriver shows of its bridge in /health.
+// Status is the bridge status that Clouddriver shows in /health.
 type Status struct {
 	Version           string
 	Agents            int
 	Accounts          int
 	AccountsConnected int
-	// Problems are sentences for a person; empty when all is well.
+	// Problems are human-readable sentences. The list is empty if the bridge is healthy.
 	Problems []string
 }
 
-// Server answers the plugin.
+// Server serves the plugin's requests.
 type Server struct {
 	opts           Options
 	secret         sharedSecret
 	callers        *Callers
 	headers        headerReports
-	operationSlots chan struct{} // one token for each operation
-	stopping       chan struct{} // closed when Run ends: account streams end at once, operations are given drainFor
+	operationSlots chan struct{} // semaphore with one slot for each operation
+	stopping       chan struct{} // closed at shutdown; account streams end immediately, operations get drainTimeout
 	rejections     prometheus.Counter
 }
 
 var _ clouddriverv1connect.ClouddriverServiceHandler = (*Server)(nil)
 
-// New checks the options and makes the secret file if there is none.
+// New validates the options and creates the secret file if it does not exist.
 func New(opts Options) (*Server, error) {
 	host, _, err := net.SplitHostPort(opts.Address)
 	if err != nil {
@@ -137,7 +139,7 @@ func New(opts Options) (*Server, error) {
 	return s, nil
 }
 
-// Run listens and serves until ctx ends and the operations have.
+// Run listens and serves until ctx is done and all operations have finished.
 func (s *Server) Run(ctx context.Context) error {
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", s.opts.Address)
 	if err != nil {
@@ -146,14 +148,14 @@ func (s *Server) Run(ctx context.Context) error {
 	return s.Serve(ctx, listener)
 }
 
-// Serve is Run on a listener that exists already; it closes it. It can be called once.
+// Serve is like Run but uses an existing listener, which it closes. It must be called only once.
 func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 	operationsCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	server := &http.Server{
 		Handler:           s.Handler(),
 		ReadHeaderTimeout: 10 * time.Second,
-		// longer than the plugin's JVM keeps an idle connection, so that it never writes into one that closes
+		// This exceeds the idle timeout of the plugin's JVM, so that the plugin never writes to a closing connection.
 		IdleTimeout:    30 * time.Minute,
 		MaxHeaderBytes: 16 << 10,
 		BaseContext:    func(net.Listener) context.Context { return operationsCtx },
@@ -176,7 +178,7 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 	return nil
 }
 
-// Handler is the endpoint without a listener.
+// Handler returns the HTTP handler of the endpoint.
 func (s *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle(clouddriverv1connect.NewClouddriverServiceHandler(s,

@@ -18,17 +18,18 @@ import (
 
 var errShuttingDown = errors.New("the bridge is shutting down")
 
-// WatchAccounts implements the service: the whole list at once and at each change, and a message every repeatEvery.
+// WatchAccounts implements the service. It sends the full list immediately and after each change, and a message at
+// least every keepAliveInterval.
 func (s *Server) WatchAccounts(ctx context.Context, request *connect.Request[clouddriverv1.WatchAccountsRequest],
 	stream *connect.ServerStream[clouddriverv1.WatchAccountsResponse]) error {
 	defer s.opts.Scanner.Listens()()
-	sentRevision := "" // the revision that was sent
+	sentRevision := ""
 	var sentCapture *clouddriverv1.Capture
 	for accountsUnchanged := false; ; {
-		// Before the list is read, so that no change falls between.
+		// Get the channels before reading the list, so that no change is missed.
 		changed, captureChanged := s.opts.Accounts.Changed(), s.opts.Scanner.Asked()
 		list := &clouddriverv1.WatchAccountsResponse{Unchanged: true}
-		// With a thousand clusters' kinds the list has megabytes: nobody makes it to find that it is as before.
+		// With a thousand clusters the list takes megabytes, so do not build it only to find that it is unchanged.
 		if capture := s.captureSettings(); !accountsUnchanged || !request.Msg.GetUnchanged() ||
 			!proto.Equal(capture, sentCapture) {
 			all, err := s.buildAccountList()
@@ -43,7 +44,7 @@ func (s *Server) WatchAccounts(ctx context.Context, request *connect.Request[clo
 		if err := stream.Send(list); err != nil {
 			return err
 		}
-		// Changes come in herds (a bridge starts and hundreds of agents connect): one list for many.
+		// Changes come in bursts, such as when hundreds of agents connect to a new bridge, so batch them.
 		if !s.waitForChange(ctx, debounceDelay, nil, nil) || !s.waitForChange(ctx, keepAliveInterval, changed,
 			captureChanged) {
 			return connect.NewError(connect.CodeUnavailable, fmt.Errorf("account stream closed: %w",
@@ -58,8 +59,8 @@ func (s *Server) WatchAccounts(ctx context.Context, request *connect.Request[clo
 	}
 }
 
-// HoldNewAccounts implements the service: the whole list once, as the database has it, with accounts that still have
-// rows though they were taken out, and no new accounts until the caller goes.
+// HoldNewAccounts implements the service. It sends the full list from the database once, including removed accounts
+// that still have rows, and blocks new accounts until the caller disconnects.
 func (s *Server) HoldNewAccounts(ctx context.Context, _ *connect.Request[clouddriverv1.HoldNewAccountsRequest],
 	stream *connect.ServerStream[clouddriverv1.HoldNewAccountsResponse]) error {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -89,7 +90,7 @@ func (s *Server) HoldNewAccounts(ctx context.Context, _ *connect.Request[clouddr
 	return nil
 }
 
-// pause waits for the first of d, one of two others, and the end of the stream; false means the end.
+// waitForChange waits until d has elapsed or either channel is ready. It returns false if the stream must end.
 func (s *Server) waitForChange(ctx context.Context, d time.Duration, wake, other <-chan struct{}) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -107,8 +108,8 @@ func (s *Server) waitForChange(ctx context.Context, d time.Duration, wake, other
 	}
 }
 
-// list is the accounts as the plugin gets them. An account that cannot be told is left out of an incomplete list, so
-// that the plugin keeps what it knows of it.
+// buildAccountList returns the account list for the plugin. If an account cannot be encoded, it is omitted and the list
+// is marked incomplete, so that the plugin keeps its previous definition.
 func (s *Server) buildAccountList() (*clouddriverv1.WatchAccountsResponse, error) {
 	all, complete := s.opts.Accounts.List()
 	list := &clouddriverv1.WatchAccountsResponse{Complete: complete,
@@ -120,7 +121,7 @@ func (s *Server) buildAccountList() (*clouddriverv1.WatchAccountsResponse, error
 	return list, err
 }
 
-// capture is nil while it is not known.
+// captureSettings returns which accounts the plugin must capture, or nil if that is not known yet.
 func (s *Server) captureSettings() *clouddriverv1.Capture {
 	c, known := s.opts.Scanner.Capture()
 	if !known {
@@ -148,7 +149,7 @@ func (s *Server) appendAccounts(list *clouddriverv1.WatchAccountsResponse, accou
 	}
 }
 
-// revision digests what the list says, so that it also holds across restarts and bridges.
+// computeRevision hashes the content of the list, so that a revision is stable across restarts and bridges.
 func computeRevision(list *clouddriverv1.WatchAccountsResponse) (string, error) {
 	content, err := proto.MarshalOptions{Deterministic: true}.Marshal(list)
 	if err != nil {

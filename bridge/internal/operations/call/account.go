@@ -7,16 +7,17 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Account is what Clouddriver gets of an account: the declaration with what the bridge alone knows, the cached types
-// and the labels of dynamic accounts. A group of accounts is one, too, although no agent declares it.
+// Account is an account as Clouddriver sees it: the agent's declaration, plus the cached types and the labels of
+// dynamic accounts, which only the bridge has. A group is also an Account, although no agent declares it.
 type Account struct {
-	// Declared is what the agent said; Declared.Name is the account's name.
+	// Declared is the agent's declaration. Declared.Name is the name of the account.
 	Declared *linkv1.Account
-	// Facts is the last that an agent reported of the cluster; nil if none ever did.
+	// Facts is the latest cluster information reported by an agent, or nil if none has been reported.
 	Facts *linkv1.Facts
-	// Types are table types in which the account has rows beyond the default ones and the declared kinds; may be empty.
+	// Types lists the table types in which the account has rows, other than the default types and the declared kinds.
+	// It may be empty.
 	Types []cats.Type
-	// Labels are what groups find the account by.
+	// Labels are matched by the selectors of groups.
 	Labels map[string]string
 	// Group reports that the account is a group.
 	Group bool
@@ -24,17 +25,19 @@ type Account struct {
 
 // Accounts is the registry of accounts.
 type Accounts interface {
-	// List returns all accounts sorted by name. complete is false while accounts may exist that the bridge does not
-	// know yet.
+	// List returns all accounts sorted by name. complete is false while the bridge may not have loaded all accounts
+	// yet.
 	List() (all []Account, complete bool)
-	// Complete returns the second result of List, in constant time.
+	// IsComplete returns the second result of List, in constant time.
 	IsComplete() bool
-	// Find returns one account. One that another bridge has told of is known, even if this one has not read it yet.
+	// Find returns one account. It also finds an account that another bridge has stored but this bridge has not loaded
+	// yet.
 	Find(ctx context.Context, name string) (account Account, known bool)
-	// Changed returns a channel that is closed at the next change of what List returns.
+	// Changed returns a channel that is closed when the result of List next changes.
 	Changed() <-chan struct{}
-	// HoldNew reads the accounts from the database and calls held with those whose rows are being deleted, which List
-	// lacks; from before that until ctx ends no account gets rows that neither has then. If ctx ends with a cause of
-	// its own, the caller has not gone and may need it longer.
+	// HoldNew blocks new accounts until ctx is done. It reloads the accounts from the database and calls held with the
+	// accounts whose rows are being deleted, which List omits. From before that call until ctx is done, rows are
+	// written only for accounts that are in one of the two lists. If ctx is canceled with a custom cause, the caller is
+	// still connected and may need the hold for longer.
 	HoldNew(ctx context.Context, held func(leaving []Account) error) error
 }

@@ -1,13 +1,13 @@
-// Package kubectl is the border between Clouddriver, which believes that it runs kubectl, and typed operations. Parse
-// reads the closed set of command lines that Clouddriver's KubectlJobExecutor makes (1.28 to 2026.x), Render says how
-// an operation went in kubectl's words and exit codes (those of kubectl 1.37), which Clouddriver's provider matches on.
+// Package kubectl translates between the kubectl command lines that Clouddriver runs and typed operations. Parse
+// accepts the fixed set of command lines that Clouddriver's KubectlJobExecutor builds (1.28 to 2026.x). Render formats
+// an outcome with the messages and exit codes of kubectl 1.37, which Clouddriver's provider matches on.
 //
 // Invariants:
-//   - what is not understood completely is refused, naming the verb, flag or argument: nothing is guessed or ignored
-//     that could change what happens to a cluster;
-//   - text that Clouddriver matches on is never changed: "(NotFound)", "forbidden", "No resources found",
-//     "error: no objects passed to apply", the quotes around a deleted object's name;
-//   - Render never returns exit code 0 together with a failure.
+//   - a command line that is not fully understood is rejected with an error that names the verb, flag or argument;
+//     nothing that could affect a cluster is guessed or ignored;
+//   - text that Clouddriver matches on is never changed: "(NotFound)", "forbidden", "No resources found", "error: no
+//     objects passed to apply", and the quotes around a deleted resource's name;
+//   - Render never returns exit code 0 for a failure.
 //
-// The package is pure: no clock, no I/O, no state.
+// The package is pure: it has no clock, I/O or state.
 package kubectl

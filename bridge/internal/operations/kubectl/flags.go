@@ -12,14 +12,15 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// credentialFlags say where a cluster is or who asks. The account's agent alone decides that.
+// credentialFlags select a cluster or an identity. They are rejected, because only the account's agent determines
+// these.
 var credentialFlags = []string{
 	"as", "as-group", "as-uid", "as-user-extra", "certificate-authority", "client-certificate", "client-key", "cluster",
 	"context",
 	"insecure-skip-tls-verify", "kubeconfig", "password", "server", "tls-server-name", "token", "user", "username",
 }
 
-// flags are all flags of all built verbs; each verb registers those that it takes.
+// flags holds the flags of all supported verbs. Each verb registers the flags that it accepts.
 type flags struct {
 	set *pflag.FlagSet
 
@@ -46,11 +47,11 @@ type flags struct {
 	containers      bool
 	allNamespaces   bool
 
-	// given are the flags as kubectl repeats them in an annotation: in order, with full names.
+	// recorded lists the parsed flags as kubectl's --record writes them: in order, with their long names.
 	recorded []string
 }
 
-// logsFlags are the flags that logs alone takes.
+// logsFlags holds the flags that only "logs" accepts.
 type logsFlags struct {
 	container     string
 	allContainers bool
@@ -62,15 +63,15 @@ type logsFlags struct {
 	limitBytes    int64
 }
 
-// newFlags has what kubectl takes with every verb. "--record" is deprecated in kubectl, and some verbs never had it; it
-// is no reason to refuse.
+// newFlags returns the flags that are common to all verbs. --record is accepted for every verb, although kubectl has
+// deprecated it and some verbs never had it.
 func newFlags(verb string) *flags {
 	f := &flags{set: pflag.NewFlagSet(verb, pflag.ContinueOnError)}
 	f.set.SetOutput(io.Discard)
 	f.set.Usage = func() {}
 	f.set.StringVarP(&f.namespace, "namespace", "n", "", "")
 	f.set.StringVar(&f.requestTimeout, "request-timeout", "0", "")
-	f.set.Int32P("v", "v", 0, "") // verbosity of kubectl's own log, which does not exist here
+	f.set.Int32P("v", "v", 0, "") // kubectl's log verbosity, which is ignored
 	f.set.BoolVar(&f.record, "record", false, "")
 	return f
 }
@@ -96,7 +97,8 @@ func (f *flags) addDeleteFlags() {
 	f.set.BoolVar(&f.wait, "wait", true, "")
 }
 
-// takeLogs takes the shorthand of --previous, which is another flag's with other verbs.
+// addLogsFlags registers the flags of "logs". The shorthand of --previous is a parameter, because other verbs use -p
+// for another flag.
 func (f *flags) addLogsFlags(previousShorthand string) {
 	f.set.StringVarP(&f.logs.container, "container", "c", "", "")
 	f.set.BoolVar(&f.logs.allContainers, "all-containers", false, "")
@@ -125,7 +127,7 @@ func (f *flags) addAllNamespacesFlag() {
 }
 func (f *flags) addContainersFlag() { f.set.BoolVar(&f.containers, "containers", false, "") }
 
-// takeAny registers every flag there is, to tell a verb from the value of a flag before it.
+// addAllFlags registers every known flag, so that the verb can be distinguished from the value of a preceding flag.
 func (f *flags) addAllFlags() {
 	f.addLogsFlags("")
 	f.addScaleFlags()
@@ -144,7 +146,7 @@ func (f *flags) addAllFlags() {
 	f.addDeleteFlags()
 }
 
-// parse reads arguments (without the verb) and returns what is not a flag.
+// parse parses the arguments, which exclude the verb, and returns the positional arguments.
 func (f *flags) parse(arguments []string) ([]string, error) {
 	setFlag := func(flag *pflag.Flag, value string) error {
 		f.recorded = append(f.recorded, "--"+flag.Name+"="+value)
@@ -175,7 +177,8 @@ func (f *flags) parse(arguments []string) ([]string, error) {
 	return f.set.Args(), nil
 }
 
-// changeCause is what --record writes into the annotation kubernetes.io/change-cause: the command line.
+// changeCause returns the command line that --record writes to the kubernetes.io/change-cause annotation, or "" without
+// --record.
 func (f *flags) changeCause(arguments []string) string {
 	if !f.record {
 		return ""
@@ -190,8 +193,8 @@ func (f *flags) names() string {
 	return strings.Join(names, " ")
 }
 
-// requireJSON holds for all verbs that print objects: Clouddriver always asks for JSON, and it is the only format an
-// agent sends.
+// requireJSON validates the output format of verbs that print resources. Clouddriver always requests JSON, which is the
+// only format that an agent sends.
 func (f *flags) requireJSON() error {
 	switch f.output {
 	case "json":
@@ -203,7 +206,7 @@ func (f *flags) requireJSON() error {
 	}
 }
 
-// requireStdin holds for the verbs that read manifests. Files would be files of the bridge's container.
+// requireStdin validates that manifests come from standard input. A file name would refer to the bridge's container.
 func (f *flags) requireStdin(positional []string, stdin []byte) error {
 	verb := f.set.Name()
 	if len(positional) > 0 {
@@ -219,7 +222,8 @@ func (f *flags) requireStdin(positional []string, stdin []byte) error {
 	return nil
 }
 
-// requestTimeout understands kubectl's --request-timeout: a duration, or a number of seconds. 0 is none.
+// parseRequestTimeout parses kubectl's --request-timeout, which is a duration or a number of seconds. Zero means no
+// timeout.
 func parseRequestTimeout(value string) (time.Duration, error) {
 	if seconds, err := strconv.ParseUint(value, 10, 31); err == nil {
 		return time.Duration(seconds) * time.Second, nil
@@ -231,7 +235,7 @@ func parseRequestTimeout(value string) (time.Duration, error) {
 	return d, nil
 }
 
-// A UsageError is a command line that is not run. Its text goes to standard error after "error: ".
+// UsageError describes a rejected command line. Its text is printed to standard error after "error: ".
 type UsageError struct{ Text string }
 
 func (e *UsageError) Error() string { return e.Text }

@@ -9,7 +9,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// verb parses one verb's command line. arguments lacks the verb itself.
+// verbParser parses the command line of one verb. arguments excludes the verb.
 type verbParser func(f *flags, arguments []string, stdin []byte) (*linkv1.Operation, error)
 
 var verbParsers = map[string]verbParser{
@@ -17,7 +17,7 @@ var verbParsers = map[string]verbParser{
 	"logs": parseLogs, "scale": parseScale, "patch": parsePatch, "rollout": parseRollout, "top": parseTop,
 }
 
-// notBuilt are kubectl's other verbs. Clouddriver runs none of them.
+// unsupportedVerbs lists kubectl's other verbs, none of which Clouddriver uses.
 var unsupportedVerbs = []string{
 	"annotate", "api-resources", "api-versions", "attach", "auth", "autoscale", "certificate", "cluster-info",
 	"completion", "config",
@@ -26,8 +26,8 @@ var unsupportedVerbs = []string{
 	"plugin", "port-forward", "proxy", "run", "set", "taint", "uncordon", "version", "wait",
 }
 
-// Parse turns a command line (without argv[0]) and its standard input into the operation that it means, and tells
-// whether it may change the cluster. An error is a *UsageError; nothing was started then.
+// Parse converts a command line (without argv[0]) and its standard input to an operation, and reports whether the
+// operation may change the cluster. Any error is a *UsageError.
 func Parse(arguments []string, stdin []byte) (op *linkv1.Operation, mutation bool, err error) {
 	verbIndex := findVerb(arguments)
 	if verbIndex < 0 {
@@ -49,8 +49,8 @@ func Parse(arguments []string, stdin []byte) (op *linkv1.Operation, mutation boo
 	return op, isMutation(op), nil
 }
 
-// RequestTimeout is the command line's --request-timeout, 0 if there is none. kubectl bounds each of its requests by
-// it.
+// RequestTimeout returns the value of --request-timeout, or 0 if the flag is not set. kubectl applies this timeout to
+// each request.
 func RequestTimeout(arguments []string) time.Duration {
 	for i, a := range arguments {
 		value, found := strings.CutPrefix(a, "--request-timeout=")
@@ -65,7 +65,7 @@ func RequestTimeout(arguments []string) time.Duration {
 	return 0
 }
 
-// findVerb returns the index of the first argument that is neither a flag nor a flag's value; -1 if there is none.
+// findVerb returns the index of the first argument that is neither a flag nor a flag's value, or -1 if there is none.
 func findVerb(arguments []string) int {
 	all := newFlags("")
 	all.addAllFlags()
@@ -242,11 +242,11 @@ func parseDelete(f *flags, arguments []string, _ []byte) (*linkv1.Operation, err
 	}
 	ignore := f.ignoreNotFound
 	if f.labelSelector != "" && !f.set.Changed("ignore-not-found") {
-		ignore = true // an object that went between list and delete is no failure
+		ignore = true // A resource may disappear between the list and the delete.
 	}
 	grace := f.gracePeriod
 	if grace == 0 {
-		grace = 1 // kubectl's guard: 0 would mean to force, which it only does with --force
+		grace = 1 // As in kubectl: 0 would force the deletion, which requires --force.
 	}
 	return &linkv1.Operation{Operation: &linkv1.Operation_Delete{Delete: &linkv1.Delete{
 		Kind: kinds[0], Namespace: f.namespace, Name: name, LabelSelector: f.labelSelector,
@@ -254,8 +254,8 @@ func parseDelete(f *flags, arguments []string, _ []byte) (*linkv1.Operation, err
 	}}}, nil
 }
 
-// propagation understands every spelling that kubectl 1.20 to today accept: booleans were deprecated in 1.20, and are
-// still taken.
+// parseCascade returns the propagation policy for a --cascade value. Like kubectl, it still accepts the booleans that
+// were deprecated in 1.20.
 func parseCascade(cascade string) (string, error) {
 	switch cascade {
 	case "background", "foreground", "orphan":

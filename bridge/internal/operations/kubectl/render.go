@@ -9,9 +9,9 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Render says how an operation went as kubectl would have. stdout holds the lines of verbs that print lines; objects
-// were streamed to standard output before. op may be nil when Parse refused the command line. Exactly one of outcome
-// and err is expected; err wins.
+// Render formats the result of an operation as kubectl would. stdout contains only status lines, because resources have
+// already been streamed to standard output. op may be nil if Parse rejected the command line. Exactly one of outcome
+// and err should be set; err takes precedence.
 func Render(op *linkv1.Operation, outcome *linkv1.Outcome, err error) (stdout, stderr string, exit int) {
 	out, diagnostics := &strings.Builder{}, &strings.Builder{}
 	if hasRecordFlag(op) {
@@ -46,7 +46,7 @@ func Render(op *linkv1.Operation, outcome *linkv1.Outcome, err error) (stdout, s
 	return out.String(), diagnostics.String(), exit
 }
 
-// Problem is what went wrong with an operation, in the same words and without the rest; "": nothing did.
+// ErrorMessage returns only the error text that Render would print, or "" if the operation succeeded.
 func ErrorMessage(op *linkv1.Operation, outcome *linkv1.Outcome, err error) string {
 	if err != nil {
 		return err.Error()
@@ -55,9 +55,9 @@ func ErrorMessage(op *linkv1.Operation, outcome *linkv1.Outcome, err error) stri
 	return strings.TrimPrefix(strings.TrimSpace(text), "error: ")
 }
 
-// Killed tells whether the command ended before its end in a way that makes it safe to run again: JobResult.killed.
-// notStarted says that err proves that nothing began. Reads that ran into their deadline count, mutations only if they
-// never began.
+// IsRetryable reports whether a command was interrupted in a way that makes it safe to run again, which Clouddriver
+// calls JobResult.killed. notStarted means that the error guarantees that the command did not start. A read that timed
+// out is retryable; a mutation is retryable only if it did not start.
 func IsRetryable(mutation bool, outcome *linkv1.Outcome, notStarted bool) bool {
 	if outcome == nil {
 		return notStarted
@@ -73,7 +73,7 @@ func IsRetryable(mutation bool, outcome *linkv1.Outcome, notStarted bool) bool {
 	}
 }
 
-// mutates tells whether an operation may change a cluster. What it does not know may.
+// isMutation reports whether an operation may change a cluster. Unknown operations count as mutations.
 func isMutation(op *linkv1.Operation) bool {
 	switch op.GetOperation().(type) {
 	case *linkv1.Operation_Get, *linkv1.Operation_List, *linkv1.Operation_Logs, *linkv1.Operation_RolloutHistory,
@@ -84,7 +84,7 @@ func isMutation(op *linkv1.Operation) bool {
 	}
 }
 
-// recorded tells whether the command line had --record.
+// hasRecordFlag reports whether the command line included --record.
 func hasRecordFlag(op *linkv1.Operation) bool {
 	for _, cause := range []string{
 		op.GetApply().GetChangeCause(), op.GetCreate().GetChangeCause(), op.GetReplace().GetChangeCause(),
@@ -97,7 +97,7 @@ func hasRecordFlag(op *linkv1.Operation) bool {
 	return false
 }
 
-// unfinished is the text for operations that did not run to their end; "" if it did.
+// unfinishedMessage returns the error text for an operation that did not run to completion, or "" if it did.
 func unfinishedMessage(op *linkv1.Operation, outcome *linkv1.Outcome) string {
 	reason := outcome.GetReason()
 	if reason == "" {
@@ -135,7 +135,8 @@ func writeEffect(out *strings.Builder, e *linkv1.Effect) {
 	out.WriteString("\n")
 }
 
-// failures words one failure with kubectl's prefix, several one to a line without it, as kubectl's aggregates.
+// formatFailures formats a single failure with kubectl's "error: " prefix. Several failures are printed one per line
+// without the prefix, like kubectl's aggregate errors.
 func formatFailures(all []*linkv1.Failure) string {
 	switch len(all) {
 	case 0:
@@ -155,8 +156,8 @@ func formatFailures(all []*linkv1.Failure) string {
 	return lines.String()
 }
 
-// failure words one failure; alone says that it is the only one. standard means that the text stands alone, without
-// "error: ".
+// formatFailure formats one failure. isOnly is true if there are no other failures. complete is true if the text needs
+// no "error: " prefix.
 func formatFailure(f *linkv1.Failure, isOnly bool) (text string, complete bool) {
 	message := withContext(f.GetContext(), f.GetMessage())
 	switch f.GetCause() {
@@ -174,7 +175,7 @@ func formatFailure(f *linkv1.Failure, isOnly bool) (text string, complete bool) 
 	}
 }
 
-// unknownKind takes a token apart as kubectl does: "CronTab.stable.example.com" is a kind in a group.
+// unknownKindMessage splits token as kubectl does: "CronTab.stable.example.com" is a kind followed by its API group.
 func unknownKindMessage(token string) string {
 	resource, group, grouped := strings.Cut(token, ".")
 	if grouped {
@@ -199,7 +200,7 @@ func serverFailureMessage(f *linkv1.Failure, message string, isOnly bool) string
 	case f.GetReason() == "Unauthorized":
 		return fmt.Sprintf("error: You must be logged in to the server (%s)", message)
 	case f.GetReason() == "Invalid" && isOnly:
-		return f.GetMessage() // kubectl words the details of a lone one, which only the agent has: it did so
+		return f.GetMessage() // The agent has already formatted the details as kubectl does.
 	case f.GetReason() != "":
 		return fmt.Sprintf("Error from server (%s): %s", f.GetReason(), message)
 	default:
@@ -219,7 +220,7 @@ func unreachableMessage(message string) string {
 	return "Unable to connect to the server: " + message
 }
 
-// errorLine puts kubectl's "error: " before a text, once.
+// errorLine adds kubectl's "error: " prefix to text, unless text already has it.
 func errorLine(text string) string {
 	if !strings.HasPrefix(text, "error: ") {
 		text = "error: " + text

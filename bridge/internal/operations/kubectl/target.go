@@ -7,7 +7,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// target reads "K1,K2", "KIND NAME" and "KIND/NAME".
+// parseTarget parses "KIND1,KIND2", "KIND NAME" or "KIND/NAME".
 func parseTarget(verb string, positional []string) (kinds []string, name string, err error) {
 	switch {
 	case len(positional) == 0 && verb == "get":
@@ -51,16 +51,17 @@ func parseTarget(verb string, positional []string) (kinds []string, name string,
 	return kinds, name, nil
 }
 
-// several tells whether a command line names more than one object: "KIND A B", "KIND/A KIND/B".
+// namesMultipleResources reports whether the arguments name more than one resource, as in "KIND A B" or "KIND/A
+// KIND/B".
 func namesMultipleResources(positional []string) bool {
 	return len(positional) > 2 || len(positional) == 2 && strings.Contains(positional[0], "/") &&
 		strings.Contains(positional[1], "/")
 }
 
-// severalBytes bounds what several objects may be named with: the kind is repeated for each.
+// maxResourceNamesBytes limits the size of a multi-resource get after the kind has been repeated for each name.
 const maxResourceNamesBytes = 64 << 10
 
-// getSeveral reads "get KIND A B" and "get KIND/A KIND/B".
+// parseGetMultiple parses "get KIND A B" and "get KIND/A KIND/B".
 func (f *flags) parseGetMultiple(positional []string) (*linkv1.Operation, error) {
 	if f.allNamespaces {
 		return nil, usageErrorf("a resource cannot be retrieved by name across all namespaces")

@@ -12,7 +12,7 @@ const logsUsage = `expected 'logs [-f] [-p] (POD | TYPE/NAME) [-c CONTAINER]'.
 POD or TYPE/NAME is a required argument for the logs command
 See 'kubectl logs -h' for help and examples`
 
-// parseLogs reads "logs POD [CONTAINER]" and "logs KIND/NAME [CONTAINER]".
+// parseLogs parses "logs POD [CONTAINER]" and "logs KIND/NAME [CONTAINER]".
 func parseLogs(f *flags, arguments []string, _ []byte) (*linkv1.Operation, error) {
 	f.addLogsFlags("p")
 	positional, err := f.parse(arguments)
@@ -136,7 +136,7 @@ func parsePatch(f *flags, arguments []string, _ []byte) (*linkv1.Operation, erro
 	}}}, nil
 }
 
-// parseRollout reads "rollout history|undo|pause|resume|restart KIND/NAME".
+// parseRollout parses "rollout history|undo|pause|resume|restart KIND/NAME".
 func parseRollout(f *flags, arguments []string, _ []byte) (*linkv1.Operation, error) {
 	f.addRevisionFlag()
 	f.addToRevisionFlag()
@@ -182,7 +182,7 @@ func parseRollout(f *flags, arguments []string, _ []byte) (*linkv1.Operation, er
 	}
 }
 
-// parseTop reads "top pod [POD]". Other kinds than pods have no use here.
+// parseTop parses "top pod [POD]". Other kinds are not needed.
 func parseTop(f *flags, arguments []string, _ []byte) (*linkv1.Operation, error) {
 	f.addContainersFlag()
 	f.addLabelSelectorFlag()
@@ -208,7 +208,7 @@ func parseTop(f *flags, arguments []string, _ []byte) (*linkv1.Operation, error)
 	return &linkv1.Operation{Operation: &linkv1.Operation_Top{Top: top}}, nil
 }
 
-// one reads a single "KIND/NAME" or "KIND NAME".
+// parseSingleTarget parses exactly one "KIND/NAME" or "KIND NAME".
 func parseSingleTarget(verb string, positional []string) (kind, name string, err error) {
 	kinds, name, err := parseTarget(verb, positional)
 	if err != nil {

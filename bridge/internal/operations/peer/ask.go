@@ -8,11 +8,11 @@ import (
 	peerv1 "github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1"
 )
 
-// This file finds sessions without the directory: agents move while the database is away, and only the bridges that
-// have them know.
+// This file finds sessions without the directory. If agents move while the database is unavailable, only the bridges
+// that they connect to have that information.
 
-// ask asks every other bridge which of its sessions serve some accounts. Of one that does not answer, what was known
-// last is taken.
+// queryPeers queries every other bridge for its sessions that serve the accounts. For a bridge that does not respond,
+// it uses the last known sessions.
 func (c *Client) queryPeers(ctx context.Context, accounts []string) (found []store.Agent) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()

@@ -19,50 +19,51 @@ import (
 )
 
 const (
-	// lookInterval is how often sessions are looked for while operations wait for one.
+	// lookupInterval is how often sessions are looked up while operations are waiting for a session.
 	lookupInterval = time.Second
 	lookupTimeout  = 3 * time.Second
-	// openTimeout bounds how long a bridge may take to say that a relay is open.
+	// openTimeout limits how long a peer may take to confirm that a relay is open.
 	openTimeout = 5 * time.Second
-	// idleTime is how long a relay stays without operations.
+	// idleTimeout is how long a relay stays open without operations.
 	idleTimeout = time.Minute
-	// maximumRelays bounds the relays of one bridge.
+	// maxRelays limits the relays that this bridge opens.
 	maxRelays = 10_000
 )
 
-// Directory knows the other bridges and the sessions at them (directory.Directory).
+// Directory lists the other bridges and their sessions. It is implemented by directory.Directory.
 type Directory interface {
-	// AtOthers asks the database who serves some accounts.
+	// This method queries the database for the sessions on other bridges that serve the accounts.
 	AtOthers(ctx context.Context, accounts []string) ([]store.Agent, error)
-	// Others and Elsewhere are what is known without it: the bridges, and who served an account at them.
+	// These methods return cached data, without the database: the other bridges, and their sessions that last served an
+	// account.
 	Others() []store.Bridge
 	Elsewhere(account string) []*store.Agent
 }
 
-// Options is what a Client is made of.
+// Options configures a Client.
 type Options struct {
 	Router    *operations.Router
 	Directory Directory
-	// TLS is the configuration for the bridge of a name.
+	// TLS returns the configuration for connecting to the named bridge.
 	TLS func(bridge string) *tls.Config
 	Log *slog.Logger
 }
 
-// Client opens relays to other bridges for operations that wait.
+// Client opens relays to other bridges for operations that are waiting for a session.
 type Client struct {
 	opts Options
 
 	mu     sync.Mutex
-	relays map[string]*relay // by session, while they open and live
+	relays map[string]*relay // opening and open relays, by session
 	conns  map[endpoint]*sharedConn
 }
 
-// NewClient makes a client; Run makes it work.
+// NewClient returns a Client. It opens no relays until Run is called.
 func NewClient(opts Options) *Client {
 	return &Client{opts: opts, relays: map[string]*relay{}, conns: map[endpoint]*sharedConn{}}
 }
 
-// Run opens relays until ctx ends, and ends them all then.
+// Run opens relays until ctx is done, and then closes them all.
 func (c *Client) Run(ctx context.Context) error {
 	var relays sync.WaitGroup
 	defer relays.Wait()
@@ -86,7 +87,7 @@ func (c *Client) Run(ctx context.Context) error {
 	}
 }
 
-// find returns the sessions of accounts at other bridges.
+// findSessions returns the sessions on other bridges that serve the accounts.
 func (c *Client) findSessions(ctx context.Context, accounts []string) []store.Agent {
 	if len(accounts) == 0 {
 		return nil
@@ -101,21 +102,22 @@ func (c *Client) findSessions(ctx context.Context, accounts []string) []store.Ag
 	return slices.DeleteFunc(found, func(a store.Agent) bool { return a.Address == "" })
 }
 
-// relay is one session of another bridge.
+// relay is a connection to one session on another bridge.
 type relay struct {
 	session, instance string
 	endpoint          endpoint
 	// agentName is empty if the session was found by asking the other bridge, while the database was unavailable.
 	agentName string
-	// Guarded by Client.mu. open: the router has it.
+	// These fields are guarded by Client.mu. open is true while the relay is registered with the router.
 	accounts map[string]bool
 	open     bool
 }
 
-// key is the session's name in the router.
+// key returns the name of the session in the router.
 func (rl *relay) key() string { return rl.endpoint.bridge + "/" + rl.session }
 
-// serve notes which accounts a session serves, and returns its relay if that has to be opened.
+// trackSession records which accounts a session serves. It returns the session's relay if the relay is new and must be
+// opened, and nil otherwise.
 func (c *Client) trackSession(s store.Agent) *relay {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -140,8 +142,8 @@ func (c *Client) trackSession(s store.Agent) *relay {
 	return rl
 }
 
-// withdraw takes accounts from the relays of sessions that no longer serve them. found are all sessions of the
-// accounts.
+// withdrawStale removes accounts from the relays of sessions that no longer serve them. found must contain all sessions
+// of the accounts.
 func (c *Client) withdrawStale(accounts []string, found []store.Agent) {
 	type entry struct{ account, session string }
 	listed, queried := map[entry]bool{}, map[string]bool{}
@@ -168,7 +170,7 @@ func (c *Client) withdrawStale(accounts []string, found []store.Agent) {
 	}
 }
 
-// run opens a relay and moves frames until it ends.
+// runRelay opens a relay and forwards frames until the relay closes.
 func (c *Client) runRelay(ctx context.Context, rl *relay) {
 	defer func() {
 		c.mu.Lock()
@@ -182,7 +184,7 @@ func (c *Client) runRelay(ctx context.Context, rl *relay) {
 			"session", rl.session,
 			"age", time.Since(start).Round(time.Millisecond).String(), "reason", err.Error())
 		if time.Since(start) < lookupInterval {
-			// An endpoint that fails at once is not asked again at once.
+			// Back off before retrying an endpoint that failed immediately.
 			select {
 			case <-ctx.Done():
 			case <-time.After(lookupInterval):
@@ -226,7 +228,7 @@ func (c *Client) forwardFrames(ctx context.Context, rl *relay) error {
 	return c.sendFrames(ctx, rl, stream, frames)
 }
 
-// open asks for the relay and waits until it is open.
+// openRelay requests a relay and waits for the peer to confirm it.
 func (c *Client) openRelay(ctx context.Context, cancel context.CancelCauseFunc, client peerv1.PeerServiceClient,
 	rl *relay) (grpc.BidiStreamingClient[peerv1.RelayRequest, peerv1.RelayResponse], error) {
 	defer time.AfterFunc(openTimeout, func() { cancel(context.DeadlineExceeded) }).Stop()
@@ -234,7 +236,7 @@ func (c *Client) openRelay(ctx context.Context, cancel context.CancelCauseFunc, 
 	if err != nil {
 		return nil, err
 	}
-	// A bridge of 0.1.0 ends the relay instead of returning an operation, unless it is told that this one takes it.
+	// Without TakesReturned, a 0.1.0 bridge closes the relay instead of returning an operation.
 	open := &peerv1.OpenRelay{Session: rl.session, TakesReturned: true}
 	if err := stream.Send(&peerv1.RelayRequest{Request: &peerv1.RelayRequest_Open{Open: open}}); err != nil {
 		return nil, err
@@ -247,7 +249,7 @@ func (c *Client) openRelay(ctx context.Context, cancel context.CancelCauseFunc, 
 	return stream, nil
 }
 
-// enter gives the relay to the router as a session.
+// register adds the relay to the router as a session.
 func (c *Client) register(rl *relay) *operations.Stream {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -267,7 +269,7 @@ func (c *Client) unregister(rl *relay) {
 	c.opts.Router.CloseStream(rl.key())
 }
 
-// send moves the router's frames until the relay ends or nobody has needed it for a while.
+// sendFrames sends the router's frames until the relay closes or has been idle for idleTimeout.
 func (c *Client) sendFrames(ctx context.Context, rl *relay, stream grpc.BidiStreamingClient[peerv1.RelayRequest,
 	peerv1.RelayResponse], frames *operations.Stream) error {
 	idle := time.NewTicker(idleTimeout / 4)
@@ -296,10 +298,10 @@ func (c *Client) sendFrames(ctx context.Context, rl *relay, stream grpc.BidiStre
 	}
 }
 
-// endpoint is where a bridge is.
+// endpoint is the name and address of a bridge.
 type endpoint struct{ bridge, address string }
 
-// conn is a connection that relays share.
+// sharedConn is a reference-counted connection that relays share.
 type sharedConn struct {
 	*grpc.ClientConn
 	refCount int
@@ -310,7 +312,7 @@ func (c *Client) Connect(bridge store.Bridge) (connection *grpc.ClientConn, rele
 	return c.connect(endpoint{bridge.Name, bridge.Address})
 }
 
-// connect returns the connection to a bridge; release must be called once.
+// connect returns the shared connection to a bridge. The caller must call release once.
 func (c *Client) connect(p endpoint) (connection *grpc.ClientConn, release func(), err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -332,7 +334,7 @@ func (c *Client) connect(p endpoint) (connection *grpc.ClientConn, release func(
 		defer c.mu.Unlock()
 		if shared.refCount--; shared.refCount == 0 {
 			delete(c.conns, p)
-			_ = shared.Close() // nothing uses it any more
+			_ = shared.Close() // The connection has no users left.
 		}
 	}, nil
 }

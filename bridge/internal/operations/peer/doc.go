@@ -1,11 +1,11 @@
-// Package peer lends this bridge the agents of other bridges, and them its own.
+// Package peer relays operations between bridges, so that each bridge can use the agents connected to the others.
 //
-// An operation of an account that has no session here waits in operations.Router. Client looks into the directory
-// (fairlead_session, fairlead_bridge) for sessions at other bridges, or asks these themselves while it cannot be read,
-// opens a relay to each, and gives it to the router as one more session of the same agent process. So everything that
-// holds for an agent's own session holds across bridges: at most one effect, credit, cancellation, and the result that
-// is asked for again by the same id when bridge or relay was lost.
+// An operation for an account without a local session waits in operations.Router. Client looks up sessions on other
+// bridges in the directory (fairlead_session, fairlead_bridge), or queries the bridges directly while the database is
+// unavailable. It opens a relay to each session and registers it with the router as another session of the same agent
+// process. All guarantees of a direct session therefore hold across bridges: at-most-once execution, flow control,
+// cancellation, and retrieving a result by its ID after a bridge or relay was lost.
 //
-// Server answers with sessions of its own bridge only: frames make one hop, never two. It also tells how far
-// the cache of its accounts is, which is in no table.
+// Server exposes only the sessions of its own bridge, so a frame is relayed at most once. It also reports the cache
+// status of its accounts, which is not stored in the database.
 package peer

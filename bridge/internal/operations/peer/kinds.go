@@ -8,10 +8,11 @@ import (
 	peerv1 "github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1"
 )
 
-// kindsAtOnce is how many accounts one call asks for: with hundreds of kinds each, the answer fits a frame.
+// maxAccountsPerKindsRequest keeps the response within one frame, even with hundreds of kinds for each account.
 const maxAccountsPerKindsRequest = 100
 
-// Kinds tells which kinds of an account agree with its cluster at this bridge, and which do not yet.
+// KindsFunc returns the kinds of an account that this bridge has synced with the cluster, and the kinds that are still
+// pending.
 type KindsFunc func(account string) (live, pending []string)
 
 // Kinds implements the service.
@@ -26,8 +27,8 @@ func (s *Server) Kinds(_ context.Context, request *peerv1.KindsRequest) (*peerv1
 	return response, nil
 }
 
-// Kinds asks every other bridge how far the cache of some accounts is, and calls found for each account that one of
-// them caches, one call at a time. The accounts of a bridge that does not answer are left out.
+// Kinds queries every other bridge for the cache status of the accounts. It calls yield sequentially for each account
+// that another bridge caches. Accounts on a bridge that does not respond are omitted.
 func (c *Client) Kinds(ctx context.Context, accounts []string, yield func(account string, live, pending []string)) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()

@@ -14,7 +14,7 @@ import (
 	peerv1 "github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1"
 )
 
-// Server lends this bridge's sessions to other bridges.
+// Server makes this bridge's sessions available to other bridges.
 type Server struct {
 	peerv1.UnimplementedPeerServiceServer
 
@@ -24,17 +24,17 @@ type Server struct {
 	readers  sync.WaitGroup
 }
 
-// Here tells which sessions of this bridge serve an account (directory.Directory).
+// LocalSessions lists the sessions on this bridge that serve an account. It is implemented by directory.Directory.
 type LocalSessions interface {
 	Here(account string) []*store.Agent
 }
 
-// NewServer makes a server; who may call it is the listener's TLS.
+// NewServer returns a Server. It does not authenticate callers; the listener's TLS configuration must.
 func NewServer(router *operations.Router, sessions LocalSessions, kinds KindsFunc) *Server {
 	return &Server{router: router, sessions: sessions, kinds: kinds}
 }
 
-// Close waits for what the calls began; the gRPC server must have stopped.
+// Close waits for the goroutines that calls have started. The gRPC server must be stopped first.
 func (s *Server) Close() { s.readers.Wait() }
 
 // Serving implements the service.
@@ -96,7 +96,7 @@ func toRelayResponse(up *operations.RelayUp) *peerv1.RelayResponse {
 	return &peerv1.RelayResponse{Response: &peerv1.RelayResponse_Returned{Returned: up.ReturnedID}}
 }
 
-// read takes the other bridge's frames until it has no more.
+// receiveFrames passes the peer's frames to the relay until the stream ends.
 func receiveFrames(stream grpc.BidiStreamingServer[peerv1.RelayRequest, peerv1.RelayResponse],
 	relay *operations.Relay) error {
 	for {

@@ -1,8 +1,8 @@
-// Package receipt makes receipts of what changed clusters: each is one line of JSON, signed with a key that all bridges
-// of an install share.
+// Package receipt creates and verifies receipts, which are signed records of changes to clusters. A receipt is one line
+// of JSON, signed with a key that all bridges of an installation share.
 //
-// The signature covers the bytes of the line without its last member, so that a text editor and openssl are enough to
-// check it. Whoever writes the same JSON in another way breaks it.
+// The signature covers the exact bytes of the line without its last field, so a text editor and openssl are enough to
+// verify it. Reformatting the JSON invalidates the signature.
 package receipt
 
 import (
@@ -22,7 +22,7 @@ import (
 	"github.com/fairlead/fairlead/proto/logs"
 )
 
-// receipt is a line without its signature.
+// receipt holds the signed fields of a receipt.
 type receipt struct {
 	Received  string `json:"received"`
 	Account   string `json:"account"`
@@ -30,20 +30,20 @@ type receipt struct {
 	Execution string `json:"execution"`
 	Verb      string `json:"verb"`
 	Target    string `json:"target"`
-	// SHA256 is empty for what a bridge of an earlier version did.
+	// SHA256 is empty for operations recorded by older bridge versions.
 	SHA256  string `json:"sha256"`
 	Outcome string `json:"outcome"`
 	Reason  string `json:"reason,omitempty"`
-	// Answered is when Clouddriver had the result; empty: it never had one.
+	// Answered is when Clouddriver received the result. It is empty if Clouddriver never did.
 	Answered string `json:"answered,omitempty"`
 	ID       string `json:"id"`
 	Key      string `json:"key"`
 }
 
-// signature begins what the signature does not cover.
+// signaturePrefix starts the part of the line that the signature does not cover.
 const signaturePrefix = `,"signature":"`
 
-// Sign makes the receipt of a change.
+// Sign returns the signed receipt for a mutation.
 func Sign(o *store.Operation, key ed25519.PrivateKey) (line string, err error) {
 	receivedAt := time.UnixMilli(o.Started).UTC()
 	r := receipt{
@@ -66,12 +66,12 @@ func Sign(o *store.Operation, key ed25519.PrivateKey) (line string, err error) {
 	if err != nil {
 		return "", fmt.Errorf("cannot encode the receipt for operation %s: %w", o.ID, err)
 	}
-	text = logs.JSON(text) // it is shown on terminals, and people wrote some of it
+	text = logs.JSON(text) // Receipts contain user input and are shown on terminals.
 	encodedSig := base64.StdEncoding.EncodeToString(ed25519.Sign(key, text))
 	return strings.TrimSuffix(string(text), "}") + signaturePrefix + encodedSig + `"}`, nil
 }
 
-// Check tells why a line is not as a bridge signed it; nil: it is.
+// Verify returns an error unless line is an unmodified receipt that was signed with the given key.
 func Verify(line string, key ed25519.PublicKey) error {
 	index := strings.LastIndex(line, signaturePrefix)
 	if index < 0 {
@@ -90,19 +90,19 @@ func Verify(line string, key ed25519.PublicKey) error {
 	return errors.New("invalid signature: the receipt was modified after it was signed")
 }
 
-// KeyID is a short name of a key, to tell keys apart.
+// KeyID returns a short fingerprint of a key.
 func KeyID(key ed25519.PublicKey) string {
 	sum := sha256.Sum256(key)
 	return hex.EncodeToString(sum[:4])
 }
 
-// PEM is a public key as files have it.
+// EncodePublicKey returns the PEM encoding of a public key.
 func EncodePublicKey(key ed25519.PublicKey) (string, error) {
 	der, err := x509.MarshalPKIXPublicKey(key)
 	return string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})), err
 }
 
-// ReadPEM reads what PEM wrote.
+// ParsePublicKey parses the output of EncodePublicKey.
 func ParsePublicKey(text string) (ed25519.PublicKey, error) {
 	block, _ := pem.Decode([]byte(text))
 	if block == nil || block.Type != "PUBLIC KEY" {
