@@ -33,12 +33,12 @@ func (b *Bridge) newRegistry() *accounts.Registry {
 		Log:         b.log,
 		RemoveAfter: b.cfg.Accounts.RemoveAfter,
 		Limits: accounts.Limits{
-			Accounts: b.cfg.Accounts.Maximum, AccountsOfIdentity: b.cfg.Accounts.MaximumOfIdentity,
-			Bytes: b.cfg.Accounts.MaximumBytes, BytesOfIdentity: b.cfg.Accounts.MaximumBytesOfIdentity,
+			MaxAccounts: b.cfg.Accounts.Maximum, MaxAccountsPerIdentity: b.cfg.Accounts.MaximumOfIdentity,
+			MaxBytes: b.cfg.Accounts.MaximumBytes, MaxBytesPerIdentity: b.cfg.Accounts.MaximumBytesOfIdentity,
 		},
 		ApplicationsTable: cats.TableName(b.cfg.Cache.TableNamespace, cats.Applications, false),
-		Called:            b.pluginCallers.Connected,
-		GroupNamed:        group.Names{Store: b.store, Configured: b.policies.Groups}.Named,
+		IsPluginActive:    b.pluginCallers.Connected,
+		FindGroup:         group.Names{Store: b.store, Configured: b.policies.Groups}.Named,
 		Policy:            b.policies.Account,
 		Metrics:           b.metrics,
 	})

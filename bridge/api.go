@@ -155,7 +155,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 				Bridge:  b.cfg.Name,
 				Version: b.version,
 				NoAgentReason: func(account, zone string) string {
-					return dynamic.NoPlace(account, zone, b.dynamic.Agents())
+					return dynamic.CheckPlacement(account, zone, b.dynamic.Agents())
 				},
 				Key: b.key,
 				Log: b.log,

@@ -65,7 +65,7 @@ type Bridge struct {
 	// directory knows who is connected.
 	directory *directory.Directory
 	dynamic   *dynamic.Service
-	refused   *rejected.Accounts
+	refused   *rejected.Tracker
 	scan      *scan.Scanner
 	trust     *trust.Manager
 	history   *operations.History
@@ -140,7 +140,7 @@ func (b *Bridge) build() (err error) {
 	b.sessions = b.newSessions()
 	b.configWatcher = reload.NewWatcher(b.cfg, b.policies, func() {
 		b.sessions.ReevaluateAccounts()
-		b.registry.Shown()
+		b.registry.NotifyChanged()
 	}, b.log)
 	b.buildGroups()
 	b.buildMonitoring()

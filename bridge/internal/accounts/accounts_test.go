@@ -239,9 +239,9 @@ func twoBridges(t *testing.T, d *storetest.DB) {
 	serves(one, "s1", "a")
 	must.Eventually(t, time.Minute, "the other bridge knows the session", func() bool {
 		a, _ := two.Get("a")
-		return a.Connected() && slices.Equal(a.Elsewhere, []string{"one"}) && len(a.Sessions) == 0
+		return a.Connected() && slices.Equal(a.OtherBridges, []string{"one"}) && len(a.Sessions) == 0
 	})
-	if a, _ := one.Get("a"); !slices.Equal(a.Sessions, []string{"s1"}) || len(a.Elsewhere) != 0 {
+	if a, _ := one.Get("a"); !slices.Equal(a.Sessions, []string{"s1"}) || len(a.OtherBridges) != 0 {
 		t.Errorf("at its own bridge: %+v", a)
 	}
 	one.Directory().Lost("s1")

@@ -18,54 +18,55 @@ import (
 // restarts.
 
 // contestant is an agent that wants an account.
-type contestant struct{ account, instance string }
+type conflictKey struct{ account, instance string }
 
 // maximumContested bounds what is remembered of refusals. Beyond, all is forgotten: those agents are refused until they
 // declare again.
-const maximumContested = 10_000
+const maxConflicts = 10_000
 
 // contest says why an agent may not declare the account: its name is bound to another cluster.
-func (r *Registry) contest(agent *linkv1.Agent, d *linkv1.Account) string {
+func (r *Registry) checkClusterBinding(agent *linkv1.Agent, d *linkv1.Account) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	me := contestant{d.GetName(), agent.GetInstance()}
-	known := r.accounts[me.account]
-	if known == nil || fits(known.Declared, d) {
-		delete(r.contested, me)
+	key := conflictKey{d.GetName(), agent.GetInstance()}
+	existing := r.accounts[key.account]
+	if existing == nil || matchesBinding(existing.Declared, d) {
+		delete(r.conflicts, key)
 		return ""
 	}
-	if len(r.contested) >= maximumContested {
-		clear(r.contested)
+	if len(r.conflicts) >= maxConflicts {
+		clear(r.conflicts)
 	}
-	r.contested[me] = d
+	r.conflicts[key] = d
 	return fmt.Sprintf("name: account %q already belongs to a different cluster, declared by agent %s (existing cluster %s, this cluster %s); choose another name. "+
 		`To reassign the name to this cluster, stop the agents that use it for the other cluster and run "fairlead account remove %s --yes"`,
-		me.account, known.Agent, brief(known.Declared.GetCluster()), brief(d.GetCluster()), shell.Word(me.account))
+		key.account, existing.Agent, formatCluster(existing.Declared.GetCluster()), formatCluster(d.GetCluster()),
+		shell.Word(key.account))
 }
 
 // Contests tells whether an account was refused to an agent because its name is bound to another cluster.
-func (r *Registry) Contests(name, instance string) bool {
+func (r *Registry) HasClusterConflict(name, instance string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.contested[contestant{name, instance}] != nil
+	return r.conflicts[conflictKey{name, instance}] != nil
 }
 
 // Vacated tells that an account was refused to an agent because its name was bound to another cluster, and that it is
 // so no more.
-func (r *Registry) Vacated(name, instance string) bool {
+func (r *Registry) IsConflictResolved(name, instance string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	d := r.contested[contestant{name, instance}]
+	d := r.conflicts[conflictKey{name, instance}]
 	if d == nil || r.removing[name] {
 		return false
 	}
 	a := r.accounts[name]
-	return a == nil || fits(a.Declared, d)
+	return a == nil || matchesBinding(a.Declared, d)
 }
 
 // fits tells whether a declaration is for the cluster that its name is bound to, or for one that somebody moved the
 // account to: by other credentials for an agent that was serving it, or by another definition of a dynamic account.
-func fits(bound, d *linkv1.Account) bool {
+func matchesBinding(bound, d *linkv1.Account) bool {
 	return sameCluster(bound.GetCluster(), d.GetCluster()) ||
 		len(d.GetFormerCluster()) > 0 && sameCluster(bound.GetCluster(), d.GetFormerCluster()) ||
 		bound.GetDynamic() != 0 && d.GetDynamic() != 0
@@ -73,18 +74,18 @@ func fits(bound, d *linkv1.Account) bool {
 
 // bind returns a declaration as it is stored: an agent that does not know its cluster's UID yet, or tells nothing, does
 // not loosen what is known.
-func (r *Registry) bind(d *linkv1.Account) *linkv1.Account {
+func (r *Registry) bindCluster(d *linkv1.Account) *linkv1.Account {
 	r.mu.Lock()
-	var known []string
+	var bound []string
 	if a := r.accounts[d.GetName()]; a != nil {
-		known = a.Declared.GetCluster()
+		bound = a.Declared.GetCluster()
 	}
 	r.mu.Unlock()
 	cluster := d.GetCluster()
-	switch id := uid(known); {
+	switch id := clusterUID(bound); {
 	case len(cluster) == 0:
-		cluster = known
-	case id != "" && uid(cluster) == "" && sameCluster(known, cluster):
+		cluster = bound
+	case id != "" && clusterUID(cluster) == "" && sameCluster(bound, cluster):
 		cluster = append(slices.Clone(cluster), id)
 	}
 	if len(cluster) == len(d.GetCluster()) && len(d.GetFormerCluster()) == 0 {
@@ -97,7 +98,8 @@ func (r *Registry) bind(d *linkv1.Account) *linkv1.Account {
 
 // learn reads accounts that this bridge has not heard of: what another one has accepted a moment ago binds its name as
 // well. It returns those that the database could not be asked about.
-func (r *Registry) learn(ctx context.Context, declared []*linkv1.Account) (undecided map[string]bool, err error) {
+func (r *Registry) loadUnknown(ctx context.Context, declared []*linkv1.Account) (unverified map[string]bool,
+	err error) {
 	var unknown []string
 	r.mu.Lock()
 	for _, d := range declared {
@@ -106,13 +108,13 @@ func (r *Registry) learn(ctx context.Context, declared []*linkv1.Account) (undec
 		}
 	}
 	r.mu.Unlock()
-	rows, err := r.o.Store.Accounts(ctx, unknown)
+	rows, err := r.opts.Store.Accounts(ctx, unknown)
 	if err != nil {
-		undecided = make(map[string]bool, len(unknown))
+		unverified = make(map[string]bool, len(unknown))
 		for _, name := range unknown {
-			undecided[name] = true
+			unverified[name] = true
 		}
-		return undecided, err
+		return unverified, err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -120,15 +122,15 @@ func (r *Registry) learn(ctx context.Context, declared []*linkv1.Account) (undec
 		if row.Removing || r.accounts[row.Name] != nil || r.removing[row.Name] {
 			continue
 		}
-		a, err := fromRow(row)
+		a, err := decodeRow(row)
 		if err != nil {
 			continue // poll says so
 		}
-		r.stored++ // a look that is under way may not have seen it
-		a.stored = r.stored
+		r.localWrites++ // a look that is under way may not have seen it
+		a.lastWrite = r.localWrites
 		r.put(row.Name, a)
 	}
-	return undecided, nil
+	return unverified, nil
 }
 
 // sameCluster compares what two agents say of their cluster. Its UID decides where both know it: addresses and
@@ -138,14 +140,14 @@ func sameCluster(a, b []string) bool {
 	if len(a) == 0 || len(b) == 0 {
 		return true // an agent that does not tell
 	}
-	if one, other := uid(a), uid(b); one != "" && other != "" {
-		return one == other
+	if uidA, uidB := clusterUID(a), clusterUID(b); uidA != "" && uidB != "" {
+		return uidA == uidB
 	}
 	return slices.ContainsFunc(a, func(s string) bool { return slices.Contains(b, s) })
 }
 
 // uid is the entry that holds the cluster's UID; "": there is none.
-func uid(cluster []string) string {
+func clusterUID(cluster []string) string {
 	if i := slices.IndexFunc(cluster, func(s string) bool { return strings.HasPrefix(s, "uid:") }); i >= 0 {
 		return cluster[i]
 	}
@@ -153,9 +155,9 @@ func uid(cluster []string) string {
 }
 
 // brief names a cluster for people.
-func brief(cluster []string) string {
-	first, id := cluster[0], uid(cluster)
-	if authority, is := strings.CutPrefix(first, "ca:"); is && len(authority) > 12 {
+func formatCluster(cluster []string) string {
+	first, id := cluster[0], clusterUID(cluster)
+	if authority, ok := strings.CutPrefix(first, "ca:"); ok && len(authority) > 12 {
 		first = "ca:" + authority[:12] + "…"
 	}
 	if id != "" && id != first {

@@ -39,7 +39,7 @@ func TestANameIsBoundToItsClusterWhetherItsAgentIsThereOrNot(t *testing.T) {
 	}
 	// The right agent's node is drained.
 	r.Directory().Lost("s1")
-	if r.Vacated("prod", "staging") {
+	if r.IsConflictResolved("prod", "staging") {
 		t.Error("the name is free because its agent is away")
 	}
 	// The bridge restarts, and the wrong agent comes first: before the accounts were read, too.
@@ -57,10 +57,10 @@ func TestANameIsBoundToItsClusterWhetherItsAgentIsThereOrNot(t *testing.T) {
 	if _, _, err := r.Remove(t.Context(), "prod"); err != nil {
 		t.Fatal(err)
 	}
-	if !r.Vacated("prod", "staging") {
+	if !r.IsConflictResolved("prod", "staging") {
 		t.Error("the name is bound although the account was removed")
 	}
-	if reason := asks(t, r, "staging", staging()); reason != "" || r.Vacated("prod", "staging") {
+	if reason := asks(t, r, "staging", staging()); reason != "" || r.IsConflictResolved("prod", "staging") {
 		t.Error("after the account was removed:", reason)
 	}
 }

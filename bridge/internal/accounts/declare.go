@@ -18,9 +18,9 @@ import (
 
 // maximumName is the longest name of an account: with it every name that Clouddriver's tables make of an account still
 // fits.
-const maximumName = limits.AccountNameBytes
+const maxNameLength = limits.AccountNameBytes
 
-var nameForm = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
+var namePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 
 // Scope is which accounts an agent may serve (identity.Identity): why it may not serve one, and what to do; "": it may.
 type Scope interface {
@@ -34,40 +34,40 @@ type Scope interface {
 // registry knows to be the same already is accepted without the database.
 //
 // given decides which dynamic accounts the agent may serve. If it is nil, the agent may serve all of them.
-func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope, given Given,
+func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope, dynamicAccounts DynamicAccounts,
 	declared []*linkv1.Account) ([]*linkv1.AccountVerdict, error) {
-	undecided, away := r.learn(ctx, declared)
+	unverified, dbErr := r.loadUnknown(ctx, declared)
 	verdicts := make([]*linkv1.AccountVerdict, 0, len(declared))
 	seen := map[string]string{}
 	for _, d := range declared {
-		reason := refuse(d.GetName(), scope)
+		reason := checkNameAndScope(d.GetName(), scope)
 		policy := r.policy(d.GetName())
-		if other, twice := seen[store.Folded(d.GetName())]; twice && reason == "" {
+		if other, duplicate := seen[store.Folded(d.GetName())]; duplicate && reason == "" {
 			reason = fmt.Sprintf("name: the agent declares both %q and %q; account names must differ by more than case", other,
 				d.GetName())
 		}
 		if reason == "" {
-			reason = r.refuseReleased(d.GetName())
+			reason = r.checkNotReleased(d.GetName())
 		}
-		if reason == "" && d.GetDynamic() != 0 && given != nil {
+		if reason == "" && d.GetDynamic() != 0 && dynamicAccounts != nil {
 			var err error
-			if reason, err = given.Forbids(ctx, d.GetName()); err != nil {
-				away = err
+			if reason, err = dynamicAccounts.CheckServable(ctx, d.GetName()); err != nil {
+				dbErr = err
 				continue
 			}
 		}
-		if reason == "" && undecided[d.GetName()] {
+		if reason == "" && unverified[d.GetName()] {
 			continue
 		}
 		if reason == "" {
-			reason = r.contest(agent, d)
+			reason = r.checkClusterBinding(agent, d)
 		}
 		if reason == "" {
 			seen[store.Folded(d.GetName())] = d.GetName()
 			var err error
-			complete := policy.completes(placed(agent, r.bind(d)))
-			if reason, err = r.declare(ctx, agent, scope.Subject(), given, complete); err != nil {
-				away = err
+			merged := policy.applyTo(withAgentZone(agent, r.bindCluster(d)))
+			if reason, err = r.storeDeclaration(ctx, agent, scope.Subject(), dynamicAccounts, merged); err != nil {
+				dbErr = err
 				continue
 			}
 		}
@@ -77,11 +77,11 @@ func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope
 		}
 		verdicts = append(verdicts, verdict)
 	}
-	return verdicts, away
+	return verdicts, dbErr
 }
 
 // placed adds the zone of the agent, by which groups find accounts whose agent is away, too.
-func placed(agent *linkv1.Agent, d *linkv1.Account) *linkv1.Account {
+func withAgentZone(agent *linkv1.Agent, d *linkv1.Account) *linkv1.Account {
 	if d.GetZone() == agent.GetZone() {
 		return d
 	}
@@ -93,17 +93,17 @@ func placed(agent *linkv1.Agent, d *linkv1.Account) *linkv1.Account {
 // CheckName says why no account may have such a name; "" if one may.
 func CheckName(name string) string {
 	switch {
-	case !nameForm.MatchString(name):
+	case !namePattern.MatchString(name):
 		return fmt.Sprintf("name: invalid value %q: must start with a letter or digit and contain only letters, digits, '.', '_' and '-'",
 			name)
-	case len(name) > maximumName:
-		return fmt.Sprintf("name: too long (%d characters, maximum %d)", len(name), maximumName)
+	case len(name) > maxNameLength:
+		return fmt.Sprintf("name: too long (%d characters, maximum %d)", len(name), maxNameLength)
 	}
 	return ""
 }
 
 // refuse says why nobody may declare such an account with that identity; "" if one may.
-func refuse(name string, scope Scope) string {
+func checkNameAndScope(name string, scope Scope) string {
 	if problem := CheckName(name); problem != "" {
 		return problem
 	}
@@ -111,60 +111,60 @@ func refuse(name string, scope Scope) string {
 }
 
 // declare stores a declaration; the reason is "" when it did.
-func (r *Registry) declare(ctx context.Context, agent *linkv1.Agent, identity string, given Given,
-	d *linkv1.Account) (reason string, err error) {
-	name, who := d.GetName(), describe(agent)
+func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, identity string,
+	dynamicAccounts DynamicAccounts, d *linkv1.Account) (reason string, err error) {
+	name, declaredBy := d.GetName(), agentName(agent)
 	r.mu.Lock()
-	known, removing := r.accounts[name], r.removing[name]
+	existing, removing := r.accounts[name], r.removing[name]
 	r.mu.Unlock()
-	if known != nil && !removing && known.Agent == who && proto.Equal(known.Declared, d) {
+	if existing != nil && !removing && existing.Agent == declaredBy && proto.Equal(existing.Declared, d) {
 		return "", nil
 	}
-	next := &account{
-		Account:   Account{Declared: proto.CloneOf(d), Agent: who},
-		broughtBy: identity,
-		bytes:     proto.Size(d),
+	next := &accountEntry{
+		Account: Account{Declared: proto.CloneOf(d), Agent: declaredBy},
+		owner:   identity,
+		bytes:   proto.Size(d),
 	}
-	before := 0
-	if known != nil {
-		before, next.broughtBy = known.bytes, cmp.Or(known.broughtBy, identity) // neither ever changes
+	previousBytes := 0
+	if existing != nil {
+		previousBytes, next.owner = existing.bytes, cmp.Or(existing.owner, identity) // neither ever changes
 	}
-	if reason := r.exceeds(next.broughtBy, known == nil, next.bytes-before); reason != "" {
+	if reason := r.checkLimits(next.owner, existing == nil, next.bytes-previousBytes); reason != "" {
 		return reason, nil
 	}
-	if known == nil {
+	if existing == nil {
 		if reason, err := r.GroupConflict(ctx, name); reason != "" || err != nil {
 			return reason, err
 		}
-		others, err := r.o.Store.StockNames(ctx, r.o.ApplicationsTable, name)
+		others, err := r.opts.Store.StockNames(ctx, r.opts.ApplicationsTable, name)
 		if err != nil {
 			return "", err
 		}
 		if len(others) > 0 {
-			return differsInCase(name, others[0]), nil
+			return caseConflictReason(name, others[0]), nil
 		}
 	}
-	if known == nil {
-		if err := r.wait(ctx, d); err != nil {
+	if existing == nil {
+		if err := r.pauseIfServedByArmory(ctx, d); err != nil {
 			return "", err
 		}
 	}
 	// Multi-line or unsorted JSON would make equal declarations look different to people only; the registry compares
 	// messages.
-	text, err := encode(d, next.broughtBy)
+	text, err := encodeDeclaration(d, next.owner)
 	if err != nil {
 		return fmt.Sprintf("cannot store the declaration of account %q: %v", name, err), nil
 	}
 	var admission store.Admission
-	if d.GetDynamic() != 0 && given != nil {
-		admission = given.Admission()
+	if d.GetDynamic() != 0 && dynamicAccounts != nil {
+		admission = dynamicAccounts.Admission()
 	}
-	revision, err := r.o.Store.PutAccount(ctx, name, text, who, admission)
-	if refused := (store.NotAdmitted{}); errors.As(err, &refused) {
-		return refused.Reason, nil
+	revision, err := r.opts.Store.PutAccount(ctx, name, text, declaredBy, admission)
+	if notAdmitted := (store.NotAdmitted{}); errors.As(err, &notAdmitted) {
+		return notAdmitted.Reason, nil
 	}
 	if errors.Is(err, store.ErrTaken) {
-		return differsInCase(name, r.holder(name)), nil
+		return caseConflictReason(name, r.findNameIgnoringCase(name)), nil
 	}
 	if store.IsData(err) {
 		return fmt.Sprintf("cannot store the declaration of account %q: %v", name, err), nil
@@ -174,10 +174,10 @@ func (r *Registry) declare(ctx context.Context, agent *linkv1.Agent, identity st
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.stored++
-	next.revision, next.stored = revision, r.stored
-	if known != nil {
-		next.Facts, next.LastSeen = known.Facts, known.LastSeen
+	r.localWrites++
+	next.revision, next.lastWrite = revision, r.localWrites
+	if existing != nil {
+		next.Facts, next.LastSeen = existing.Facts, existing.LastSeen
 	}
 	r.put(name, next)
 	return "", nil
@@ -186,22 +186,22 @@ func (r *Registry) declare(ctx context.Context, agent *linkv1.Agent, identity st
 // GroupConflict returns the reason to reject a new account if a group already has its name, and "" otherwise. Such an
 // account would hide the group and receive its deployments.
 func (r *Registry) GroupConflict(ctx context.Context, name string) (reason string, err error) {
-	if r.o.GroupNamed == nil {
+	if r.opts.FindGroup == nil {
 		return "", nil
 	}
-	group, err := r.o.GroupNamed(ctx, name)
+	group, err := r.opts.FindGroup(ctx, name)
 	if err != nil || group == "" {
 		return "", err
 	}
 	return fmt.Sprintf("name: %q is already used by group %q; choose another name", name, group), nil
 }
 
-func differsInCase(name, other string) string {
+func caseConflictReason(name, other string) string {
 	return fmt.Sprintf("name: %q differs from account %q only by case, and Clouddriver's tables are case-insensitive; choose another name", name, other)
 }
 
 // holder is the known account whose name is the same but for case.
-func (r *Registry) holder(name string) string {
+func (r *Registry) findNameIgnoringCase(name string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for other := range r.accounts {
@@ -212,7 +212,7 @@ func (r *Registry) holder(name string) string {
 	return store.Folded(name)
 }
 
-func describe(agent *linkv1.Agent) string {
+func agentName(agent *linkv1.Agent) string {
 	if agent.GetName() != "" {
 		return agent.GetName()
 	}
@@ -223,28 +223,28 @@ func describe(agent *linkv1.Agent) string {
 func (r *Registry) SetFacts(ctx context.Context, facts *linkv1.Facts) error {
 	name := facts.GetAccount()
 	r.mu.Lock()
-	known := r.accounts[name]
+	existing := r.accounts[name]
 	r.mu.Unlock()
-	if known == nil {
+	if existing == nil {
 		return nil
 	}
 	if facts.GetProblem() != "" && len(facts.GetNamespaces()) == 0 {
 		// The agent could not look yet, and every cluster has namespaces: what was known before still is.
 		merged := proto.CloneOf(facts)
-		merged.Namespaces, merged.CustomResources = known.Facts.GetNamespaces(), known.Facts.GetCustomResources()
+		merged.Namespaces, merged.CustomResources = existing.Facts.GetNamespaces(), existing.Facts.GetCustomResources()
 		if merged.GetServerVersion() == "" {
-			merged.ServerVersion = known.Facts.GetServerVersion()
+			merged.ServerVersion = existing.Facts.GetServerVersion()
 		}
 		facts = merged
 	}
-	if proto.Equal(known.Facts, facts) {
+	if proto.Equal(existing.Facts, facts) {
 		return nil
 	}
 	text, err := protojson.Marshal(facts)
 	if err != nil {
 		return fmt.Errorf("cluster information of account %q: %w", name, err)
 	}
-	revision, err := r.o.Store.PutFacts(ctx, name, string(text))
+	revision, err := r.opts.Store.PutFacts(ctx, name, string(text))
 	if err != nil {
 		return err
 	}
@@ -253,8 +253,8 @@ func (r *Registry) SetFacts(ctx context.Context, facts *linkv1.Facts) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if now := r.accounts[name]; now != nil {
-		next := *now
+	if current := r.accounts[name]; current != nil {
+		next := *current
 		next.Facts, next.revision = proto.CloneOf(facts), revision
 		r.put(name, &next)
 	}
@@ -265,10 +265,10 @@ func (r *Registry) SetFacts(ctx context.Context, facts *linkv1.Facts) error {
 // that still declares it brings it back at its next session. It returns how many rows were deleted, and whether the
 // account was there.
 func (r *Registry) Remove(ctx context.Context, name string) (deleted int, found bool, err error) {
-	if found, err = r.o.Store.MarkRemoving(ctx, name); err != nil || !found {
+	if found, err = r.opts.Store.MarkRemoving(ctx, name); err != nil || !found {
 		return 0, found, err
 	}
-	r.leave(name)
+	r.notifyLeaving(name)
 	r.mu.Lock()
 	r.drop(name)
 	r.removing[name] = true
@@ -278,39 +278,39 @@ func (r *Registry) Remove(ctx context.Context, name string) (deleted int, found 
 		delete(r.removing, name)
 		r.mu.Unlock()
 	}()
-	if deleted, err = r.o.Cache.Remove(ctx, name); err != nil {
+	if deleted, err = r.opts.Cache.Remove(ctx, name); err != nil {
 		return deleted, true, err
 	}
-	r.o.Log.Info("account removed", "account", name, "rows", deleted)
+	r.opts.Log.Info("account removed", "account", name, "rows", deleted)
 	r.mu.Lock()
-	alone := len(r.o.Directory.Others()) == 0
-	if !alone {
-		r.forgotten[name] = time.Now()
+	onlyBridge := len(r.opts.Directory.Others()) == 0
+	if !onlyBridge {
+		r.tombstones[name] = time.Now()
 	}
 	r.mu.Unlock()
-	if !alone {
+	if !onlyBridge {
 		return deleted, true, nil
 	}
-	return deleted, true, r.o.Store.DeleteAccount(ctx, name)
+	return deleted, true, r.opts.Store.DeleteAccount(ctx, name)
 }
 
 // forget takes out the rows of removed accounts once every bridge has seen that they were removed: to one that finds no
 // row at all, the database was set back, and it would have its agents declare the account again.
-func (r *Registry) forget(ctx context.Context) error {
+func (r *Registry) purgeTombstones(ctx context.Context) error {
 	var due []string
 	r.mu.Lock()
-	for name, since := range r.forgotten {
-		if time.Since(since) > forgetAfter {
+	for name, since := range r.tombstones {
+		if time.Since(since) > tombstoneTTL {
 			due = append(due, name)
 		}
 	}
 	r.mu.Unlock()
 	for _, name := range due {
-		if err := r.o.Store.DeleteAccount(ctx, name); err != nil {
+		if err := r.opts.Store.DeleteAccount(ctx, name); err != nil {
 			return err
 		}
 		r.mu.Lock()
-		delete(r.forgotten, name)
+		delete(r.tombstones, name)
 		r.mu.Unlock()
 	}
 	return nil

@@ -9,16 +9,16 @@ import (
 
 // each does something about each of several rows. One that somebody holds locked keeps the others from nothing; when
 // the database is away, they would fare alike.
-func each[T any](ctx context.Context, list []T, do func(context.Context, T) error) error {
-	var failed []error
+func forEach[T any](ctx context.Context, list []T, fn func(context.Context, T) error) error {
+	var errs []error
 	for _, item := range list {
-		err := do(ctx, item)
+		err := fn(ctx, item)
 		if err != nil {
-			failed = append(failed, err)
+			errs = append(errs, err)
 		}
 		if ctx.Err() != nil || store.IsUnavailable(err) {
 			break
 		}
 	}
-	return errors.Join(failed...)
+	return errors.Join(errs...)
 }

@@ -16,7 +16,7 @@ func TestARowThatIsLockedHoldsUpNoOther(t *testing.T) {
 		want []string
 	}{{locked, []string{"a", "b", "c"}}, {away, []string{"a", "b"}}} {
 		var done []string
-		err := each(t.Context(), []string{"a", "b", "c"}, func(_ context.Context, name string) error {
+		err := forEach(t.Context(), []string{"a", "b", "c"}, func(_ context.Context, name string) error {
 			done = append(done, name)
 			if name == "b" {
 				return c.err

@@ -12,7 +12,7 @@ func (r *Registry) Pass(ctx context.Context) error { return r.resumeRemovals(ctx
 
 // Directory is what the registry asks who is connected.
 func (r *Registry) Directory() *directory.Directory {
-	d, _ := r.o.Directory.(*directory.Directory)
+	d, _ := r.opts.Directory.(*directory.Directory)
 	return d
 }
 

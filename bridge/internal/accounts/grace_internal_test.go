@@ -41,7 +41,7 @@ func TestOnlyAConfiguredGraceTakesOutWhatNobodyServes(t *testing.T) {
 		r.complete = true
 		for name, absent := range map[string]time.Duration{"long-gone": 30 * time.Hour, "gone": 2 * time.Hour,
 			"never-seen": 0, "served": 30 * time.Hour, "elsewhere": 30 * time.Hour, "released": 30 * time.Hour} {
-			a := &account{Account: Account{Declared: &linkv1.Account{Name: name}}}
+			a := &accountEntry{Account: Account{Declared: &linkv1.Account{Name: name}}}
 			if absent > 0 {
 				a.LastSeen = now.Add(-absent)
 			}
@@ -53,24 +53,24 @@ func TestOnlyAConfiguredGraceTakesOutWhatNobodyServes(t *testing.T) {
 	for grace, want := range map[time.Duration][]string{0: nil, 24 * time.Hour: {"long-gone"},
 		time.Hour: {"gone", "long-gone"}} {
 		r, _ := with(grace)
-		if diff := cmp.Diff(want, r.expired(now)); diff != "" {
+		if diff := cmp.Diff(want, r.expiredAccounts(now)); diff != "" {
 			t.Errorf("%s\n%s", grace, diff)
 		}
 	}
 	young, followed := with(24 * time.Hour)
 	followed.uninterrupted = now.Add(-59 * time.Minute)
-	if names := young.expired(now); names != nil {
+	if names := young.expiredAccounts(now); names != nil {
 		t.Errorf("a bridge that has just started takes out %v", names)
 	}
 	followed.uninterrupted = now.Add(-2 * time.Hour)
 	young.complete = false
-	if names := young.expired(now); names != nil {
+	if names := young.expiredAccounts(now); names != nil {
 		t.Errorf("a bridge that does not know all accounts takes out %v", names)
 	}
 	// One that was served at another bridge until that died is as old as the last look that found it there.
 	served, died := with(24 * time.Hour)
 	died.elsewhere, died.seen = "", map[string]time.Time{"elsewhere": now, "long-gone": now}
-	if names := served.expired(now.Add(time.Hour)); names != nil {
+	if names := served.expiredAccounts(now.Add(time.Hour)); names != nil {
 		t.Errorf("accounts that were served a moment ago are taken out: %v", names)
 	}
 }

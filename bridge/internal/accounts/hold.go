@@ -10,8 +10,8 @@ import (
 
 const (
 	// holdFor is how long a hold outlives its bridge, and renewHold how often it is renewed.
-	holdFor   = time.Minute
-	renewHold = 20 * time.Second
+	holdTTL           = time.Minute
+	holdRenewInterval = 20 * time.Second
 )
 
 // HoldNew keeps accounts that never were attached from being attached, at any bridge, until ctx ends. It calls held
@@ -20,9 +20,9 @@ const (
 //
 // A ctx that ends with a cause of its own (this bridge stops) was not ended by who needs the hold: what is held is left
 // to expire.
-func (r *Registry) HoldNew(ctx context.Context, held func(leaving []Account) error) error {
+func (r *Registry) HoldNew(ctx context.Context, onHeld func(leaving []Account) error) error {
 	holder := rand.Text() // a row for each: several Clouddrivers may clean up beside one bridge
-	if err := r.o.Store.Hold(ctx, holder, holdFor); err != nil {
+	if err := r.opts.Store.Hold(ctx, holder, holdTTL); err != nil {
 		return err
 	}
 	defer func() {
@@ -31,27 +31,27 @@ func (r *Registry) HoldNew(ctx context.Context, held func(leaving []Account) err
 		}
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
 		defer cancel()
-		if err := r.o.Store.EndHold(ctx, holder); err != nil {
-			r.o.Log.Warn("failed to release the cleanup lock; new accounts may be delayed by up to a minute", "error", err)
+		if err := r.opts.Store.EndHold(ctx, holder); err != nil {
+			r.opts.Log.Warn("failed to release the cleanup lock; new accounts may be delayed by up to a minute", "error", err)
 		}
 	}()
 	if err := r.poll(ctx); err != nil {
 		return err
 	}
-	if account, err := r.o.Store.HandedOver(ctx, handOver); err != nil {
+	if account, err := r.opts.Store.HandedOver(ctx, handoverPeriod); err != nil {
 		return err
 	} else if account != "" {
 		return fmt.Errorf("account %q was released to Clouddriver less than %s ago, and Clouddriver may not have loaded it yet",
-			account, handOver)
+			account, handoverPeriod)
 	}
-	leaving, err := r.leaving(ctx)
+	leaving, err := r.removingAccounts(ctx)
 	if err != nil {
 		return err
 	}
-	if err := held(leaving); err != nil {
+	if err := onHeld(leaving); err != nil {
 		return err
 	}
-	ticker := time.NewTicker(renewHold)
+	ticker := time.NewTicker(holdRenewInterval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -59,15 +59,15 @@ func (r *Registry) HoldNew(ctx context.Context, held func(leaving []Account) err
 			return nil
 		case <-ticker.C:
 		}
-		if err := r.o.Store.Hold(ctx, holder, holdFor); err != nil {
-			r.o.Log.Warn("failed to renew the cleanup lock; new accounts may be attached during Clouddriver's cleanup", "error", err)
+		if err := r.opts.Store.Hold(ctx, holder, holdTTL); err != nil {
+			r.opts.Log.Warn("failed to renew the cleanup lock; new accounts may be attached during Clouddriver's cleanup", "error", err)
 		}
 	}
 }
 
 // leaving reads the accounts whose rows are being deleted, wherever that is. List lacks them already.
-func (r *Registry) leaving(ctx context.Context) ([]Account, error) {
-	revisions, err := r.o.Store.AccountRevisions(ctx)
+func (r *Registry) removingAccounts(ctx context.Context) ([]Account, error) {
+	revisions, err := r.opts.Store.AccountRevisions(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -77,13 +77,13 @@ func (r *Registry) leaving(ctx context.Context) ([]Account, error) {
 			names = append(names, name)
 		}
 	}
-	rows, err := r.o.Store.Accounts(ctx, names)
+	rows, err := r.opts.Store.Accounts(ctx, names)
 	if err != nil {
 		return nil, err
 	}
 	list := make([]Account, 0, len(rows))
 	for _, row := range rows {
-		a, err := fromRow(row)
+		a, err := decodeRow(row)
 		if err != nil {
 			return nil, err
 		}

@@ -17,63 +17,63 @@ import (
 
 // Limits are how many accounts there may be, and how many bytes their declarations may have together. 0: no limit.
 type Limits struct {
-	Accounts, Bytes int
+	MaxAccounts, MaxBytes int
 	// AccountsOfIdentity and BytesOfIdentity are for what one identity brought.
-	AccountsOfIdentity, BytesOfIdentity int
+	MaxAccountsPerIdentity, MaxBytesPerIdentity int
 }
 
 // usage is what some accounts take of the limits.
 type usage struct{ accounts, bytes int }
 
-func (u usage) add(a *account, sign int) usage {
+func (u usage) add(a *accountEntry, sign int) usage {
 	return usage{u.accounts + sign, u.bytes + sign*a.bytes}
 }
 
 // use counts an account in (1) or out (-1). The lock is held.
-func (r *Registry) use(a *account, sign int) {
-	r.used = r.used.add(a, sign)
-	if u := r.usedBy[a.broughtBy].add(a, sign); u.accounts > 0 {
-		r.usedBy[a.broughtBy] = u
+func (r *Registry) updateUsage(a *accountEntry, sign int) {
+	r.totalUsage = r.totalUsage.add(a, sign)
+	if u := r.usageByOwner[a.owner].add(a, sign); u.accounts > 0 {
+		r.usageByOwner[a.owner] = u
 	} else {
-		delete(r.usedBy, a.broughtBy)
+		delete(r.usageByOwner, a.owner)
 	}
 }
 
 // exceeds says which limit keeps an identity from adding an account, or from a declaration of one that has so many more
 // bytes; "": none does.
-func (r *Registry) exceeds(identity string, isNew bool, more int) (reason string) {
-	if more <= 0 && !isNew {
+func (r *Registry) checkLimits(identity string, isNew bool, addedBytes int) (reason string) {
+	if addedBytes <= 0 && !isNew {
 		return ""
 	}
 	r.mu.Lock()
-	all, own := r.used, r.usedBy[identity]
+	total, owned := r.totalUsage, r.usageByOwner[identity]
 	r.mu.Unlock()
-	l := r.o.Limits
+	l := r.opts.Limits
 	for _, limit := range []struct {
-		key             string
-		most, then      int
-		whose, ofWhat   string
-		existingAreFree bool
+		key                string
+		maxValue, newValue int
+		subject, unit      string
+		newAccountsOnly    bool
 	}{
-		{"accounts.maximumOfIdentity", l.AccountsOfIdentity, own.accounts + 1, identity, "accounts", true},
-		{"accounts.maximum", l.Accounts, all.accounts + 1, "this installation", "accounts", true},
-		{"accounts.maximumBytesOfIdentity", l.BytesOfIdentity, own.bytes + more, identity,
+		{"accounts.maximumOfIdentity", l.MaxAccountsPerIdentity, owned.accounts + 1, identity, "accounts", true},
+		{"accounts.maximum", l.MaxAccounts, total.accounts + 1, "this installation", "accounts", true},
+		{"accounts.maximumBytesOfIdentity", l.MaxBytesPerIdentity, owned.bytes + addedBytes, identity,
 			"bytes of account declarations", false},
-		{"accounts.maximumBytes", l.Bytes, all.bytes + more, "this installation", "bytes of account declarations",
+		{"accounts.maximumBytes", l.MaxBytes, total.bytes + addedBytes, "this installation", "bytes of account declarations",
 			false},
 	} {
-		if limit.most == 0 || limit.then <= limit.most || limit.existingAreFree && !isNew {
+		if limit.maxValue == 0 || limit.newValue <= limit.maxValue || limit.newAccountsOnly && !isNew {
 			continue
 		}
-		r.limited.WithLabelValues(limit.key).Inc()
+		r.overLimit.WithLabelValues(limit.key).Inc()
 		return fmt.Sprintf("limit exceeded: %s would have %d %s, but %s is %d; "+
 			`remove unused accounts with "fairlead account remove", or raise %[4]s on every bridge`,
-			limit.whose, limit.then, limit.ofWhat, limit.key, limit.most)
+			limit.subject, limit.newValue, limit.unit, limit.key, limit.maxValue)
 	}
 	return ""
 }
 
-func newLimited(r prometheus.Registerer) *prometheus.CounterVec {
+func newOverLimitCounter(r prometheus.Registerer) *prometheus.CounterVec {
 	v := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Namespace: "fairlead",
 		Subsystem: "bridge",
@@ -92,27 +92,27 @@ func newLimited(r prometheus.Registerer) *prometheus.CounterVec {
 
 // bringer is the member beside those of the declaration in its row that says which identity brought the account.
 // Bridges that do not know it pass over it.
-const bringer = "@broughtBy"
+const ownerKey = "@broughtBy"
 
 // encode is a declaration as its row has it.
-func encode(d *linkv1.Account, broughtBy string) (string, error) {
+func encodeDeclaration(d *linkv1.Account, owner string) (string, error) {
 	text, err := protojson.Marshal(d)
-	if err != nil || broughtBy == "" {
+	if err != nil || owner == "" {
 		return string(text), err
 	}
-	value, err := json.Marshal(broughtBy)
+	value, err := json.Marshal(owner)
 	if err != nil {
 		return "", err
 	}
 	// a declaration has a name at least
-	return strings.TrimSuffix(string(text), "}") + `,"` + bringer + `":` + string(value) + "}", nil
+	return strings.TrimSuffix(string(text), "}") + `,"` + ownerKey + `":` + string(value) + "}", nil
 }
 
 // broughtBy reads who brought an account; "": it is not known.
-func broughtBy(declaration string) string {
+func decodeOwner(declaration string) string {
 	var row map[string]json.RawMessage
 	var identity string
-	if json.Unmarshal([]byte(declaration), &row) != nil || json.Unmarshal(row[bringer], &identity) != nil {
+	if json.Unmarshal([]byte(declaration), &row) != nil || json.Unmarshal(row[ownerKey], &identity) != nil {
 		return ""
 	}
 	return identity

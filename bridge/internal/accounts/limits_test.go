@@ -26,7 +26,7 @@ func TestTheNameOfAnAccountHasLimits(t *testing.T) {
 func TestAnIdentityThatBringsTooManyAccountsKeepsWhatItHasAndHindersNobody(t *testing.T) {
 	d := storetest.Start(t).Database(t)
 	metrics := prometheus.NewRegistry()
-	limits := accounts.Limits{Accounts: 5, AccountsOfIdentity: 3}
+	limits := accounts.Limits{MaxAccounts: 5, MaxAccountsPerIdentity: 3}
 	r := startWith(t, d, "one", accounts.Options{Limits: limits, Metrics: metrics})
 	a, b := scope{"a"}, scope{"b"}
 	refused := func(reason, key string) {
@@ -49,7 +49,7 @@ func TestAnIdentityThatBringsTooManyAccountsKeepsWhatItHasAndHindersNobody(t *te
 	taken(declare(t, r, a, "a1", "a2", "a3"))
 
 	// Another bridge, or this one after a restart, knows who brought what.
-	other := startWith(t, d, "two", accounts.Options{Limits: accounts.Limits{AccountsOfIdentity: 3}})
+	other := startWith(t, d, "two", accounts.Options{Limits: accounts.Limits{MaxAccountsPerIdentity: 3}})
 	refused(declare(t, other, a, "a4")[0], "accounts.maximumOfIdentity")
 	taken(declare(t, other, b, "b3"))
 	if _, _, err := other.Remove(t.Context(), "a1"); err != nil {
@@ -77,7 +77,7 @@ func TestAnIdentityThatBringsTooManyAccountsKeepsWhatItHasAndHindersNobody(t *te
 
 func TestDeclarationsHaveALimitInBytesAndThoseWithinItGoOn(t *testing.T) {
 	r := startWith(t, storetest.Start(t).Database(t),
-		"one", accounts.Options{Limits: accounts.Limits{Bytes: 5000, BytesOfIdentity: 3000}})
+		"one", accounts.Options{Limits: accounts.Limits{MaxBytes: 5000, MaxBytesPerIdentity: 3000}})
 	says := func(s scope, name string, kinds int) string {
 		t.Helper()
 		d := &linkv1.Account{Name: name}

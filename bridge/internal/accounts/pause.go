@@ -9,11 +9,11 @@ import (
 // Pause has an account's caching stand still: nobody attaches it any more, what is cached stays as it is, operations go
 // on. It tells whether the account was there.
 func (r *Registry) Pause(ctx context.Context, name string) (found bool, err error) {
-	known, err := r.o.Store.Accounts(ctx, []string{name})
+	known, err := r.opts.Store.Accounts(ctx, []string{name})
 	if err != nil || len(known) == 0 {
 		return false, err
 	}
-	if err := r.o.Store.Pause(ctx, name); err != nil {
+	if err := r.opts.Store.Pause(ctx, name); err != nil {
 		return true, err
 	}
 	r.mu.Lock()
@@ -21,23 +21,23 @@ func (r *Registry) Pause(ctx context.Context, name string) (found bool, err erro
 		r.paused[name] = time.Now()
 	}
 	delete(r.waiting, name)
-	r.stored++
+	r.localWrites++
 	r.mu.Unlock()
-	r.o.Log.Info("account caching paused", "account", name)
+	r.opts.Log.Info("account caching paused", "account", name)
 	return true, nil
 }
 
 // unpause ends a pause. It tells whether there was one.
 func (r *Registry) unpause(ctx context.Context, name string) (found bool, err error) {
-	if found, err = r.o.Store.Unpause(ctx, name); err != nil || !found {
+	if found, err = r.opts.Store.Unpause(ctx, name); err != nil || !found {
 		return found, err
 	}
 	r.mu.Lock()
 	delete(r.paused, name)
 	delete(r.waiting, name)
-	r.stored++
+	r.localWrites++
 	r.mu.Unlock()
-	r.o.Log.Info("account caching resumed", "account", name)
+	r.opts.Log.Info("account caching resumed", "account", name)
 	return true, nil
 }
 
@@ -49,10 +49,10 @@ func (r *Registry) Paused() map[string]time.Time {
 }
 
 // Rests says why an account's caching stands still; "": it does not.
-func (r *Registry) Rests(name string) string {
+func (r *Registry) PauseReason(name string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if _, waits := r.waiting[name]; waits {
+	if _, isWaiting := r.waiting[name]; isWaiting {
 		return "the Armory Scale Agent still serves the account"
 	}
 	if _, paused := r.paused[name]; paused {
@@ -61,10 +61,10 @@ func (r *Registry) Rests(name string) string {
 	return ""
 }
 
-func times(ms map[string]int64) map[string]time.Time {
-	list := make(map[string]time.Time, len(ms))
+func toTimes(ms map[string]int64) map[string]time.Time {
+	result := make(map[string]time.Time, len(ms))
 	for name, since := range ms {
-		list[name] = time.UnixMilli(since)
+		result[name] = time.UnixMilli(since)
 	}
-	return list
+	return result
 }

@@ -20,30 +20,30 @@ type Policy struct {
 }
 
 func (r *Registry) policy(account string) Policy {
-	if r.o.Policy == nil {
+	if r.opts.Policy == nil {
 		return Policy{}
 	}
-	return r.o.Policy(account)
+	return r.opts.Policy(account)
 }
 
 // completes adds to a declaration what the bridge's configuration says of the account, so that Clouddriver and all that
 // reads the registry see one account. What the agent says itself holds.
-func (p Policy) completes(d *linkv1.Account) *linkv1.Account {
+func (p Policy) applyTo(d *linkv1.Account) *linkv1.Account {
 	if len(p.CustomResources) == 0 && !p.Cache.GetOnlySpinnakerManaged() && len(p.Cache.GetCachingPolicies()) == 0 {
 		return d
 	}
 	d = proto.CloneOf(d)
 	d.OnlySpinnakerManaged = d.GetOnlySpinnakerManaged() || p.Cache.GetOnlySpinnakerManaged()
 	for _, c := range p.CustomResources {
-		if !slices.ContainsFunc(d.GetCustomResources(), func(own *linkv1.CustomResource) bool {
-			return strings.EqualFold(own.GetKubernetesKind(), c.GetKubernetesKind())
+		if !slices.ContainsFunc(d.GetCustomResources(), func(declared *linkv1.CustomResource) bool {
+			return strings.EqualFold(declared.GetKubernetesKind(), c.GetKubernetesKind())
 		}) {
 			d.CustomResources = append(d.CustomResources, c)
 		}
 	}
 	for _, c := range p.Cache.GetCachingPolicies() {
-		if !slices.ContainsFunc(d.GetCachingPolicies(), func(own *linkv1.CachingPolicy) bool {
-			return strings.EqualFold(own.GetKubernetesKind(), c.GetKubernetesKind())
+		if !slices.ContainsFunc(d.GetCachingPolicies(), func(declared *linkv1.CachingPolicy) bool {
+			return strings.EqualFold(declared.GetKubernetesKind(), c.GetKubernetesKind())
 		}) {
 			d.CachingPolicies = append(d.CachingPolicies, c)
 		}

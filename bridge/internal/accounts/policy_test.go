@@ -29,7 +29,7 @@ func TestAnAcceptedAccountIsToldItsPolicyAndARefusedOneIsNot(t *testing.T) {
 	}})
 	agent := &linkv1.Agent{Name: "agent"}
 	for _, name := range []string{"prod", "test"} {
-		r.accounts[name] = &account{Account: Account{Declared: &linkv1.Account{Name: name}, Agent: "agent"}}
+		r.accounts[name] = &accountEntry{Account: Account{Declared: &linkv1.Account{Name: name}, Agent: "agent"}}
 	}
 	verdicts, err := r.Declare(context.Background(), agent, everything{}, nil,
 		[]*linkv1.Account{{Name: "prod"}, {Name: "test"}, {Name: "-"}})
@@ -58,7 +58,7 @@ func TestAPolicyCompletesADeclarationAndContradictsNothingInIt(t *testing.T) {
 				{KubernetesKind: "job", MaxEntriesPerAgent: 3}}},
 		CustomResources: []*linkv1.CustomResource{{KubernetesKind: "A.example.com", DeployPriority: "2"},
 			{KubernetesKind: "B.example.com", SpinnakerKind: "serverGroups"}},
-	}.completes(declared)
+	}.applyTo(declared)
 	want := &linkv1.Account{Name: "a", OnlySpinnakerManaged: true,
 		CustomResources: []*linkv1.CustomResource{{KubernetesKind: "A.example.com", DeployPriority: "1"},
 			{KubernetesKind: "B.example.com", SpinnakerKind: "serverGroups"}},
@@ -70,7 +70,7 @@ func TestAPolicyCompletesADeclarationAndContradictsNothingInIt(t *testing.T) {
 	if !proto.Equal(declared, before) {
 		t.Error("the agent's declaration was changed")
 	}
-	if (Policy{Cache: &linkv1.CachePolicy{All: true}}).completes(declared) != declared {
+	if (Policy{Cache: &linkv1.CachePolicy{All: true}}).applyTo(declared) != declared {
 		t.Error("a policy that completes nothing makes a copy")
 	}
 }

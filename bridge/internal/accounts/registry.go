@@ -33,11 +33,11 @@ type Account struct {
 	// Sessions of this bridge that serve it, sorted.
 	Sessions []string
 	// Elsewhere are other bridges that have sessions of it, sorted.
-	Elsewhere []string
+	OtherBridges []string
 }
 
 // Connected tells whether an agent serves the account, here or at another bridge.
-func (a Account) Connected() bool { return len(a.Sessions) > 0 || len(a.Elsewhere) > 0 }
+func (a Account) Connected() bool { return len(a.Sessions) > 0 || len(a.OtherBridges) > 0 }
 
 // Cache is what Clouddriver's tables hold of accounts (cache.Writer).
 type Cache interface {
@@ -48,9 +48,9 @@ type Cache interface {
 }
 
 // Given are the accounts that are given to agents at run time (dynamic.Service).
-type Given interface {
+type DynamicAccounts interface {
 	// Forbids says why no agent may serve one of them; "" if one may.
-	Forbids(ctx context.Context, account string) (reason string, err error)
+	CheckServable(ctx context.Context, account string) (reason string, err error)
 	// Admission says why one may not come into the list.
 	Admission() store.Admission
 }
@@ -86,9 +86,9 @@ type Options struct {
 	ApplicationsTable string
 	// Called tells whether a Clouddriver's plugin calls this bridge, as it does only where the Armory Scale Agent's is
 	// off; nil: none ever does.
-	Called func() bool
+	IsPluginActive func() bool
 	// GroupNamed returns the group that has a name, ignoring case, or "" if there is none. It may be nil.
-	GroupNamed func(ctx context.Context, name string) (string, error)
+	FindGroup func(ctx context.Context, name string) (string, error)
 	// Policy is what the bridge's configuration says about an account; nil: nothing about any.
 	Policy func(account string) Policy
 	// Metrics gets what the registry counts; nil: nobody does.
@@ -98,30 +98,30 @@ type Options struct {
 
 // Registry knows the accounts. Its methods may be called from any goroutine.
 type Registry struct {
-	o Options
+	opts Options
 	// limited counts what Limits refused.
-	limited *prometheus.CounterVec
+	overLimit *prometheus.CounterVec
 	// polling: one look into the database at a time, because the older of two could undo what the newer one found.
-	polling sync.Mutex
+	pollMu sync.Mutex
 	// revisions are those of the last look, and digest is theirs. polling guards them, and merged.
 	revisions map[string]uint64
 	digest    string
-	merged    merged
+	lastMerge mergeState
 	// looked is when the last look began that came to its end. polling guards it.
-	looked time.Time
+	lastPollStart time.Time
 
 	mu sync.Mutex
 	// tells is the listener that OnLeaving registered, or nil.
-	tells    func(account string)
-	accounts map[string]*account
+	onLeaving func(account string)
+	accounts  map[string]*accountEntry
 	// used is what the accounts take of the limits, usedBy what those do that an identity brought.
-	used     usage
-	usedBy   map[string]usage
-	complete bool
-	revision uint64
-	changed  chan struct{}
+	totalUsage   usage
+	usageByOwner map[string]usage
+	complete     bool
+	revision     uint64
+	changed      chan struct{}
 	// Rises with each change that this bridge made itself.
-	stored uint64
+	localWrites uint64
 	// edits rises whenever an account is replaced or forgotten here.
 	edits uint64
 	// Accounts that Clouddriver polls itself, and since when.
@@ -131,39 +131,39 @@ type Registry struct {
 	// Those of them that wait for the end of the Armory Scale Agent.
 	waiting map[string]time.Time
 	// contested accounts were refused to an agent because their name is another cluster's; as what they were declared.
-	contested map[contestant]*linkv1.Account
+	conflicts map[conflictKey]*linkv1.Account
 	// Removals under way here, by account.
 	removing map[string]bool
 	// unfinished are the removals and releases of other bridges that had not ended at the last pass (resumeRemovals).
 	unfinished map[string]bool
 	// forgotten accounts were removed here, at that time, and have a row still (forget).
-	forgotten map[string]time.Time
+	tombstones map[string]time.Time
 }
 
 // account is an Account with what only the registry needs. Sessions and Elsewhere are empty: the directory has them.
 // Declared and Facts are never changed, only replaced.
-type account struct {
+type accountEntry struct {
 	Account
-	broughtBy string // the identity of the agent that declared it first; "": not known
+	owner     string // the identity of the agent that declared it first; "": not known
 	bytes     int    // of the declaration
 	revision  uint64 // of the database's row
-	stored    uint64 // Registry.stored when this bridge changed it last
+	lastWrite uint64 // Registry.stored when this bridge changed it last
 }
 
 // New returns a registry that knows nothing yet; Run makes it read.
-func New(o Options) *Registry {
+func New(opts Options) *Registry {
 	return &Registry{
-		o:         o,
-		limited:   newLimited(o.Metrics),
-		usedBy:    map[string]usage{},
-		accounts:  map[string]*account{},
-		changed:   make(chan struct{}),
-		removing:  map[string]bool{},
-		forgotten: map[string]time.Time{},
-		released:  map[string]time.Time{},
-		paused:    map[string]time.Time{},
-		waiting:   map[string]time.Time{},
-		contested: map[contestant]*linkv1.Account{},
+		opts:         opts,
+		overLimit:    newOverLimitCounter(opts.Metrics),
+		usageByOwner: map[string]usage{},
+		accounts:     map[string]*accountEntry{},
+		changed:      make(chan struct{}),
+		removing:     map[string]bool{},
+		tombstones:   map[string]time.Time{},
+		released:     map[string]time.Time{},
+		paused:       map[string]time.Time{},
+		waiting:      map[string]time.Time{},
+		conflicts:    map[conflictKey]*linkv1.Account{},
 	}
 }
 
@@ -171,28 +171,28 @@ func New(o Options) *Registry {
 func (r *Registry) OnLeaving(f func(account string)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.tells = f
+	r.onLeaving = f
 }
 
 // leave tells that an account is about to be removed.
-func (r *Registry) leave(account string) {
+func (r *Registry) notifyLeaving(account string) {
 	r.mu.Lock()
-	told := r.tells
+	listener := r.onLeaving
 	r.mu.Unlock()
-	if told != nil {
-		told(account)
+	if listener != nil {
+		listener(account)
 	}
 }
 
 // view is an account as callers see it. The lock is held.
-func (r *Registry) view(a *account) Account {
+func (r *Registry) withSessions(a *accountEntry) Account {
 	name := a.Declared.GetName()
 	var sessions, bridges []string
 	var starts []int64
-	for _, s := range r.o.Directory.Here(name) {
+	for _, s := range r.opts.Directory.Here(name) {
 		sessions, starts = append(sessions, s.Session), append(starts, s.Since)
 	}
-	for _, s := range r.o.Directory.Elsewhere(name) {
+	for _, s := range r.opts.Directory.Elsewhere(name) {
 		bridges, starts = append(bridges, s.Bridge), append(starts, s.Since)
 	}
 	slices.Sort(bridges)
@@ -200,14 +200,14 @@ func (r *Registry) view(a *account) Account {
 	if len(starts) > 0 {
 		view.ConnectedSince = time.UnixMilli(slices.Min(starts))
 	}
-	view.LastSeen, view.Sessions, view.Elsewhere = r.lastSeen(a), sessions, slices.Compact(bridges)
+	view.LastSeen, view.Sessions, view.OtherBridges = r.lastSeen(a), sessions, slices.Compact(bridges)
 	return view
 }
 
 // lastSeen is when an account was served last: its row has it once the session has ended, which a bridge that dies does
 // not write.
-func (r *Registry) lastSeen(a *account) time.Time {
-	if seen := r.o.Directory.Seen(a.Declared.GetName()); seen.After(a.LastSeen) {
+func (r *Registry) lastSeen(a *accountEntry) time.Time {
+	if seen := r.opts.Directory.Seen(a.Declared.GetName()); seen.After(a.LastSeen) {
 		return seen
 	}
 	return a.LastSeen
@@ -220,7 +220,7 @@ func (r *Registry) List() (all []Account, revision string, complete bool) {
 	defer r.mu.Unlock()
 	all = make([]Account, 0, len(r.accounts))
 	for _, a := range r.accounts {
-		all = append(all, r.view(a))
+		all = append(all, r.withSessions(a))
 	}
 	slices.SortFunc(all, func(a, b Account) int { return cmp.Compare(a.Declared.GetName(), b.Declared.GetName()) })
 	return all, strconv.FormatUint(r.revision, 10), r.complete
@@ -234,11 +234,11 @@ func (r *Registry) Get(name string) (Account, bool) {
 	if a == nil {
 		return Account{}, false
 	}
-	return r.view(a), true
+	return r.withSessions(a), true
 }
 
 // Knows tells whether there is an account of that name.
-func (r *Registry) Knows(name string) bool {
+func (r *Registry) Has(name string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.accounts[name] != nil
@@ -259,14 +259,14 @@ func (r *Registry) Changed() <-chan struct{} {
 }
 
 // Shown tells of a change that is not in the registry: who shows its accounts leaves out others now.
-func (r *Registry) Shown() {
+func (r *Registry) NotifyChanged() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.announce()
+	r.notifyChangedLocked()
 }
 
 // announce tells of a change. The lock is held.
-func (r *Registry) announce() {
+func (r *Registry) notifyChangedLocked() {
 	r.revision++
 	close(r.changed)
 	r.changed = make(chan struct{})
@@ -274,7 +274,7 @@ func (r *Registry) announce() {
 
 // differs tells whether Clouddriver would see a difference. Of the facts it gets the custom resources; namespaces are
 // answered from the registry when it asks.
-func differs(a, b *account) bool {
+func hasVisibleChange(a, b *accountEntry) bool {
 	if a == nil || b == nil {
 		return a != b
 	}
@@ -284,12 +284,12 @@ func differs(a, b *account) bool {
 }
 
 // put replaces what is known of an account. The lock is held.
-func (r *Registry) put(name string, next *account) {
-	before := r.accounts[name]
-	if before != nil {
-		next.ProblemSince = before.ProblemSince
-		if before.LastSeen.After(next.LastSeen) {
-			next.LastSeen = before.LastSeen
+func (r *Registry) put(name string, next *accountEntry) {
+	previous := r.accounts[name]
+	if previous != nil {
+		next.ProblemSince = previous.ProblemSince
+		if previous.LastSeen.After(next.LastSeen) {
+			next.LastSeen = previous.LastSeen
 		}
 	}
 	if next.Facts.GetProblem() == "" {
@@ -297,47 +297,47 @@ func (r *Registry) put(name string, next *account) {
 	} else if next.ProblemSince.IsZero() {
 		next.ProblemSince = time.Now()
 	}
-	if before != nil {
-		r.use(before, -1)
+	if previous != nil {
+		r.updateUsage(previous, -1)
 	}
-	r.use(next, 1)
+	r.updateUsage(next, 1)
 	r.edits++
 	r.accounts[name] = next
-	r.tellCache(name, next.Declared)
-	if differs(before, next) {
-		r.announce()
+	r.notifyCache(name, next.Declared)
+	if hasVisibleChange(previous, next) {
+		r.notifyChangedLocked()
 	}
 }
 
 // drop forgets an account. The lock is held.
 func (r *Registry) drop(name string) {
 	if a := r.accounts[name]; a != nil {
-		r.use(a, -1)
+		r.updateUsage(a, -1)
 		r.edits++
 		delete(r.accounts, name)
-		r.tellCache(name, nil)
-		r.announce()
+		r.notifyCache(name, nil)
+		r.notifyChangedLocked()
 	}
 }
 
 // tellCache tells what an account's declaration says of its rows. The lock is held.
-func (r *Registry) tellCache(name string, declared *linkv1.Account) {
-	if r.o.Cache == nil {
+func (r *Registry) notifyCache(name string, declared *linkv1.Account) {
+	if r.opts.Cache == nil {
 		return
 	}
 	var kinds []string
 	for _, c := range declared.GetCustomResources() {
 		kinds = append(kinds, c.GetKubernetesKind())
 	}
-	r.o.Cache.Declared(name, kinds)
+	r.opts.Cache.Declared(name, kinds)
 }
 
 // fromRow reads a row of the database.
-func fromRow(row store.Account) (*account, error) {
-	a := &account{
-		Account:   Account{Declared: &linkv1.Account{}, Agent: row.Agent},
-		revision:  row.Revision,
-		broughtBy: broughtBy(row.Declaration),
+func decodeRow(row store.Account) (*accountEntry, error) {
+	a := &accountEntry{
+		Account:  Account{Declared: &linkv1.Account{}, Agent: row.Agent},
+		revision: row.Revision,
+		owner:    decodeOwner(row.Declaration),
 	}
 	// A newer bridge may have stored fields that this one does not know.
 	lenient := protojson.UnmarshalOptions{DiscardUnknown: true}

@@ -144,7 +144,8 @@ func (a *API) getServed(w http.ResponseWriter, r *http.Request) {
 		respond.JSON(w, struct{}{})
 		return
 	}
-	shown := map[string]any{"name": name, "dynamic": given, "connections": len(known.Sessions) + len(known.Elsewhere),
+	shown := map[string]any{"name": name, "dynamic": given, "connections": len(known.Sessions) +
+		len(known.OtherBridges),
 		"kubeVersion": known.Facts.GetServerVersion(), "permissions": permissions(known.Declared),
 		"certFingerprint": "", "kubeHost": ""}
 	for _, c := range known.Declared.GetCluster() {

@@ -38,7 +38,7 @@ func (a *API) agents() []shownAgent {
 		}
 		for _, a := range known {
 			if a.Agent == g.Agent &&
-				(slices.Contains(a.Sessions, g.Session) || slices.Contains(a.Elsewhere, g.Bridge)) {
+				(slices.Contains(a.Sessions, g.Session) || slices.Contains(a.OtherBridges, g.Bridge)) {
 				shown.Accounts = append(shown.Accounts, a.Declared.GetName())
 			}
 		}

@@ -116,7 +116,7 @@ func (a *API) copyAccount(ctx context.Context, wish entry) *adminv1.DynamicResul
 	if original.Refers {
 		source, origin = scan.SourceCopy, original.Origin
 	}
-	result = a.Dynamic.Put(ctx, dynamic.InZone(original.Definition, wish.ZoneID), dynamicapi.Putting{
+	result = a.Dynamic.Put(ctx, dynamic.WithZone(original.Definition, wish.ZoneID), dynamicapi.Putting{
 		Source:     source,
 		CreateOnly: true,
 		Origins:    map[string]string{wish.Name: origin},

@@ -255,7 +255,7 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 	switch {
 	case len(status.Sessions) == 0:
 		wake.Up(r.lookupNeeded)
-	case request.Spread && len(status.Elsewhere) > 0:
+	case request.Spread && len(status.OtherBridges) > 0:
 		r.requestPeerLookup(account, start)
 	}
 	finished, err := r.waitForResult(ctx, request.ID, c, output)
@@ -290,7 +290,7 @@ func (r *Router) disconnectedError(account string, start time.Time) error {
 	return &DisconnectedError{
 		Account:      account,
 		LastSeen:     status.LastSeen,
-		OtherBridges: status.Elsewhere,
+		OtherBridges: status.OtherBridges,
 		Since:        time.Since(status.LastSeen),
 		Waited:       time.Since(start),
 	}

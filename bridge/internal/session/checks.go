@@ -58,7 +58,7 @@ func (s *Service) RemoveAccount(account string) {
 	_, released := s.cfg.Accounts.Released()[account]
 	entry, _ := s.cfg.Accounts.Get(account)
 	for _, sess := range s.allSessions() {
-		if !released && s.cfg.Accounts.Contests(account, sess.instanceID()) {
+		if !released && s.cfg.Accounts.HasClusterConflict(account, sess.instanceID()) {
 			continue
 		}
 		served := sess.serves(account)
@@ -132,8 +132,8 @@ func (s *Service) reevaluateStale() {
 		stale := false
 		for account, wasReleased := range sess.declared {
 			_, isReleased := released[account]
-			if isReleased != wasReleased || sess.accounts[account] && !s.cfg.Accounts.Knows(account) ||
-				s.cfg.Accounts.Vacated(account, sess.agent.GetInstance()) {
+			if isReleased != wasReleased || sess.accounts[account] && !s.cfg.Accounts.Has(account) ||
+				s.cfg.Accounts.IsConflictResolved(account, sess.agent.GetInstance()) {
 				stale = true
 				break
 			}

@@ -52,10 +52,10 @@ func (sess *session) reportUnassigned() {
 
 // pauseReason returns why no session may cache the account, or "" if caching is allowed.
 func (s *Service) pauseReason(account string) (reason string) {
-	if reason := s.cfg.Accounts.Rests(account); reason != "" {
+	if reason := s.cfg.Accounts.PauseReason(account); reason != "" {
 		return reason
 	}
-	if s.cfg.Dynamic == nil || !s.cfg.Dynamic.Leaves(account) {
+	if s.cfg.Dynamic == nil || !s.cfg.Dynamic.IsLeaving(account) {
 		return ""
 	}
 	if entry, _ := s.cfg.Accounts.Get(account); entry.Declared.GetDynamic() == 0 {

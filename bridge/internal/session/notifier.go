@@ -112,7 +112,7 @@ func (sess *session) reportRejected(verdicts []*linkv1.AccountVerdict) {
 		}
 	}
 	if r := sess.service.cfg.Rejected; r != nil && sess.ctx.Err() == nil {
-		r.Judged(sess.id, sess.identity.Subject(), sess.agentName(), reasons)
+		r.SetRejections(sess.id, sess.identity.Subject(), sess.agentName(), reasons)
 	}
 }
 

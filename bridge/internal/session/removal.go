@@ -109,7 +109,7 @@ func (a *actor) otherAgents(ctx context.Context, account string) ([]*store.Agent
 	// An agent with the same token may have been denied the account because the name belongs to another cluster. In
 	// that case the denied agent is the one being uninstalled.
 	if len(sessions) == 0 || a.hasDeclaredAccounts || cfg.Rejected != nil &&
-		cfg.Rejected.Denied(sess.identity.Subject(), account) {
+		cfg.Rejected.IsRejected(sess.identity.Subject(), account) {
 		return sessions, nil
 	}
 	placement := directory.Place(agent, sess.identity)

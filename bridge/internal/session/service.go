@@ -54,7 +54,7 @@ type Config struct {
 	// Dynamic assigns dynamic accounts to agents. It may be nil.
 	Dynamic DynamicAccounts
 	// Rejected records the declared accounts that were rejected. It may be nil.
-	Rejected *rejected.Accounts
+	Rejected *rejected.Tracker
 	// CheckInterval is how often the cache is compared with the cluster and checked for rows left by polling. The
 	// default is 5 minutes.
 	CheckInterval time.Duration
@@ -81,13 +81,13 @@ type Config struct {
 // DynamicAccounts assigns dynamic accounts to agents, and is implemented by dynamic.Service. Only the methods of the
 // embedded interface may block.
 type DynamicAccounts interface {
-	accounts.Given
+	accounts.DynamicAccounts
 	Declared(session dynamic.Session, accounts []*linkv1.Account)
 	Unassigned(session string, said *linkv1.Assigned)
 	Rejected(session, account, reason string)
 	Left(session string)
 	// Leaves reports whether the account is being handed back to Clouddriver, so that agents must stop caching it.
-	Leaves(account string) bool
+	IsLeaving(account string) bool
 }
 
 // FenceStore records which process caches each account. It is implemented by store.Store.

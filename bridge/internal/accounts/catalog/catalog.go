@@ -16,56 +16,56 @@ type Catalog struct {
 	registry *accounts.Registry
 	policy   func(account string) accounts.Policy
 	// leaves tells of dynamic accounts that Clouddriver has to give up, before their agents do.
-	leaves func(account string) bool
+	isLeaving func(account string) bool
 	// labels are those of dynamic accounts, which their agents do not know.
 	labels func(account string) map[string]string
 }
 
 // New returns the catalog of the accounts in registry.
 func New(registry *accounts.Registry, policy func(account string) accounts.Policy, dynamics *dynamic.Service) Catalog {
-	return Catalog{registry: registry, policy: policy, leaves: dynamics.Leaves, labels: dynamics.Labels}
+	return Catalog{registry: registry, policy: policy, isLeaving: dynamics.IsLeaving, labels: dynamics.Labels}
 }
 
 // List implements call.Accounts.
 func (c Catalog) List() (all []call.Account, complete bool) {
-	stay, _, complete := c.split()
-	return c.views(stay), complete
+	current, _, complete := c.partition()
+	return c.toCallAccounts(current), complete
 }
 
 // Complete implements call.Accounts.
 func (c Catalog) IsComplete() bool { return c.registry.IsComplete() }
 
 // split parts the accounts that Clouddriver has from those that leave it.
-func (c Catalog) split() (stay, leave []accounts.Account, complete bool) {
+func (c Catalog) partition() (current, departing []accounts.Account, complete bool) {
 	all, _, complete := c.registry.List()
 	for _, a := range all {
-		if a.Declared.GetDynamic() != 0 && c.leaves(a.Declared.GetName()) {
-			leave = append(leave, a)
+		if a.Declared.GetDynamic() != 0 && c.isLeaving(a.Declared.GetName()) {
+			departing = append(departing, a)
 		} else {
-			stay = append(stay, a)
+			current = append(current, a)
 		}
 	}
-	return stay, leave, complete
+	return current, departing, complete
 }
 
-func (c Catalog) views(list []accounts.Account) []call.Account {
+func (c Catalog) toCallAccounts(list []accounts.Account) []call.Account {
 	views := make([]call.Account, len(list))
 	for i, a := range list {
-		views[i] = c.view(a)
+		views[i] = c.toCallAccount(a)
 	}
 	return views
 }
 
 // Find implements call.Accounts.
 func (c Catalog) Find(ctx context.Context, name string) (call.Account, bool) {
-	a, known := c.registry.Find(ctx, name)
-	if !known {
+	a, found := c.registry.Find(ctx, name)
+	if !found {
 		return call.Account{}, false
 	}
-	return c.view(a), true
+	return c.toCallAccount(a), true
 }
 
-func (c Catalog) view(a accounts.Account) call.Account {
+func (c Catalog) toCallAccount(a accounts.Account) call.Account {
 	view := call.Account{Declared: a.Declared, Facts: a.Facts, Labels: a.Declared.GetLabels()}
 	if a.Declared.GetDynamic() != 0 {
 		view.Labels = c.labels(a.Declared.GetName())
@@ -79,7 +79,7 @@ func (c Catalog) view(a accounts.Account) call.Account {
 	}
 	// A kind of configuration may lack its group; the cluster's own name has it.
 	for _, r := range a.Facts.GetCustomResources() {
-		if policy.GetAll() || names(policy.GetKinds(), r.GetKubernetesKind()) {
+		if policy.GetAll() || matchesKind(policy.GetKinds(), r.GetKubernetesKind()) {
 			view.Types = append(view.Types, cats.ParseType(r.GetKubernetesKind()))
 		}
 	}
@@ -87,7 +87,7 @@ func (c Catalog) view(a accounts.Account) call.Account {
 }
 
 // names tells whether one of the kinds may mean a qualified one.
-func names(kinds []string, qualified string) bool {
+func matchesKind(kinds []string, qualified string) bool {
 	kind, _, _ := strings.Cut(qualified, ".")
 	for _, k := range kinds {
 		if strings.EqualFold(k, qualified) || strings.EqualFold(k, kind) {
@@ -98,10 +98,10 @@ func names(kinds []string, qualified string) bool {
 }
 
 // HoldNew implements call.Accounts.
-func (c Catalog) HoldNew(ctx context.Context, held func(leaving []call.Account) error) error {
+func (c Catalog) HoldNew(ctx context.Context, onHeld func(leaving []call.Account) error) error {
 	return c.registry.HoldNew(ctx, func(leaving []accounts.Account) error {
-		_, leave, _ := c.split() // they have rows still
-		return held(c.views(append(leaving, leave...)))
+		_, departing, _ := c.partition() // they have rows still
+		return onHeld(c.toCallAccounts(append(leaving, departing...)))
 	})
 }
 

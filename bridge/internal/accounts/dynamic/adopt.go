@@ -10,39 +10,39 @@ import (
 
 // Adopt stores an account that Clouddriver has, new or as it is now. A new one is activated; one that is there keeps
 // its state. One that somebody added otherwise is left as it is: ErrExists.
-func (s *Service) Adopt(ctx context.Context, w Wish, d Definition) (store.Dynamic, error) {
-	row, err := s.Add(ctx, w, d, true)
+func (s *Service) Adopt(ctx context.Context, req ChangeRequest, d Definition) (store.Dynamic, error) {
+	row, err := s.Add(ctx, req, d, true)
 	if !errors.Is(err, ErrExists) {
 		return row, err
 	}
-	if row, err = s.fresh(ctx, d.Name); err != nil {
+	if row, err = s.reloadRow(ctx, d.Name); err != nil {
 		return row, err
 	}
-	if row.Origin == w.Origin {
-		return row, s.resource(ctx, row, w)
+	if row.Origin == req.Origin {
+		return row, s.updateSource(ctx, row, req)
 	}
-	return s.change(ctx, w, d.Name, s.replace(), func(row *store.Dynamic) ([]byte, error) {
+	return s.updateWithRetry(ctx, req, d.Name, s.replaceEvent(), func(row *store.Dynamic) ([]byte, error) {
 		if row.Origin == "" {
 			return nil, fmt.Errorf(
 				"account %q was added through the API (%s) and cannot be overwritten by an import from Clouddriver: %w", d.Name,
 				row.Source, ErrExists)
 		}
-		return s.renew(row, w, d)
+		return s.applyDefinition(row, req, d)
 	})
 }
 
 // resource notes that an account, which is as it was, came otherwise than was known.
-func (s *Service) resource(ctx context.Context, row store.Dynamic, w Wish) (err error) {
-	for range tries {
-		if !w.Fresh || row.Source == w.Source {
+func (s *Service) updateSource(ctx context.Context, row store.Dynamic, req ChangeRequest) (err error) {
+	for range maxWriteAttempts {
+		if !req.UpdateSource || row.Source == req.Source {
 			return nil
 		}
 		next := row
-		next.Source = w.Source
-		if done, err := s.write(ctx, row, next, nil, Result{Due: s.remaining(row)}); done || err != nil {
+		next.Source = req.Source
+		if done, err := s.writeRow(ctx, row, next, nil, Result{DueAfter: s.timeUntilDue(row)}); done || err != nil {
 			return err
 		}
-		if row, err = s.fresh(ctx, row.Name); err != nil {
+		if row, err = s.reloadRow(ctx, row.Name); err != nil {
 			return err
 		}
 	}
@@ -51,31 +51,31 @@ func (s *Service) resource(ctx context.Context, row store.Dynamic, w Wish) (err 
 
 // Kubeconfig opens the kubeconfig of an account.
 func (s *Service) Kubeconfig(ctx context.Context, name string) (string, error) {
-	sealed, _, err := s.o.Store.Kubeconfigs(ctx, []string{name})
+	encrypted, _, err := s.opts.Store.Kubeconfigs(ctx, []string{name})
 	if err != nil {
 		return "", err
 	}
-	plain, err := s.o.Key.Open(store.SecretPrefix+name, sealed[name])
+	plaintext, err := s.opts.Key.Open(store.SecretPrefix+name, encrypted[name])
 	if err != nil {
 		return "", fmt.Errorf("kubeconfig of account %q: %w", name, err)
 	}
-	return string(plain), nil
+	return string(plaintext), nil
 }
 
 // renew gives a row another definition.
-func (s *Service) renew(row *store.Dynamic, w Wish, d Definition) ([]byte, error) {
+func (s *Service) applyDefinition(row *store.Dynamic, req ChangeRequest, d Definition) ([]byte, error) {
 	if d.Labels != nil {
 		row.Labels = d.Labels
 	}
 	row.Definition = d.JSON
-	if w.Origin != "" {
-		row.Origin = w.Origin
+	if req.Origin != "" {
+		row.Origin = req.Origin
 	}
 	if d.Zone != "" {
 		row.Zone = d.Zone
 	}
-	if d.Kept {
+	if d.KeepKubeconfig {
 		return nil, nil
 	}
-	return s.o.Key.Seal(store.SecretPrefix+d.Name, d.Kubeconfig)
+	return s.opts.Key.Seal(store.SecretPrefix+d.Name, d.Kubeconfig)
 }

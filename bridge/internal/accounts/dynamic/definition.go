@@ -25,13 +25,13 @@ type Definition struct {
 	// Kubeconfig is what its context needs, and nothing else.
 	Kubeconfig []byte
 	// Ignored says what is wrong with keys that a stored definition has and that are not known; "": nothing.
-	Ignored string
+	Warning string
 	// Kept: the kubeconfig is a reference to the one that is there already (Reference).
-	Kept bool
+	KeepKubeconfig bool
 }
 
 // used are the keys that an agent knows and that mean something for a dynamic account; the agent checks their values.
-var used = []string{
+var agentKeys = []string{
 	"context",
 	"insecure",
 	"noProxy",
@@ -56,7 +56,7 @@ var used = []string{
 }
 
 // own are the keys that Parse reads itself.
-var own = []string{
+var parsedKeys = []string{
 	"name",
 	"zoneId",
 	"labels",
@@ -69,7 +69,7 @@ var own = []string{
 }
 
 // dropped are keys of Clouddriver, Halyard and of the Armory Scale Agent that mean nothing here: people paste them.
-var dropped = []string{
+var ignoredKeys = []string{
 	"type",
 	"kubectlRequestTimeoutSeconds",
 	"serviceAccountName",
@@ -98,51 +98,51 @@ var dropped = []string{
 }
 
 // maximumDefinition is how large a definition without its kubeconfig may be, in bytes.
-const maximumDefinition = limits.DefinitionBytes
+const maxDefinitionBytes = limits.DefinitionBytes
 
 // Parse reads an account definition as a person wrote it, or a program for one. servers is as for Narrow.
 func Parse(content []byte, servers []string) (Definition, error) {
-	return parse(content, servers, strange)
+	return parse(content, servers, rejectUnknownKeys)
 }
 
 // ParseStored reads a definition that Clouddriver or the Armory Scale Agent stored. A key that is not known here is one
 // that a release of theirs has more, with its default or not: no slip of anybody's, and no reason to stop following
 // the account. Clouddriver ignores it too, so that Ignored only tells of it.
 func ParseStored(content []byte, servers []string) (Definition, error) {
-	ignored := ""
+	warning := ""
 	d, err := parse(content, servers, func(unknown map[string]json.RawMessage) error {
-		if problem := strange(unknown); problem != nil {
-			ignored = problem.Error()
+		if problem := rejectUnknownKeys(unknown); problem != nil {
+			warning = problem.Error()
 		}
 		return nil
 	})
-	d.Ignored = ignored
+	d.Warning = warning
 	return d, err
 }
 
 // parse hands keys that are not known to strange.
-func parse(content []byte, servers []string, strange func(map[string]json.RawMessage) error) (Definition, error) {
+func parse(content []byte, servers []string, onUnknown func(map[string]json.RawMessage) error) (Definition, error) {
 	var raw map[string]json.RawMessage
 	if err := json.Unmarshal(content, &raw); err != nil {
 		// The error may quote a credential.
 		return Definition{}, errors.New("an account must be a JSON object")
 	}
 	d := Definition{}
-	raw, unknown, err := spelt(raw)
+	raw, unknown, err := normalizeKeys(raw)
 	if err != nil {
 		return d, err
 	}
-	var kubeconfig, agents, file, kind, context string
-	var own bool
-	texts := []struct {
-		key string
-		to  any
+	var kubeconfig, agentKubeconfig, file, kind, context string
+	var serviceAccount bool
+	fields := []struct {
+		key    string
+		target any
 	}{{"name", &d.Name}, {"zoneId", &d.Zone}, {"labels", &d.Labels}, {"kubeconfigContents", &kubeconfig},
-		{"kubeconfigAgent", &agents}, {"kubeconfigFile", &file}, {"type", &kind},
-		{"context", &context}, {"serviceAccount", &own}}
-	for _, t := range texts {
-		if value, given := raw[t.key]; given {
-			if json.Unmarshal(value, t.to) != nil {
+		{"kubeconfigAgent", &agentKubeconfig}, {"kubeconfigFile", &file}, {"type", &kind},
+		{"context", &context}, {"serviceAccount", &serviceAccount}}
+	for _, t := range fields {
+		if value, ok := raw[t.key]; ok {
+			if json.Unmarshal(value, t.target) != nil {
 				return d, fmt.Errorf("%s: invalid type", t.key)
 			}
 			if t.key != "context" {
@@ -156,7 +156,7 @@ func parse(content []byte, servers []string, strange func(map[string]json.RawMes
 	switch {
 	case kind != "" && kind != "kubernetes":
 		return d, fmt.Errorf("type: invalid value %q: must be kubernetes", kind)
-	case own:
+	case serviceAccount:
 		return d, errors.New(
 			"serviceAccount: true is allowed only in the agent configuration; a dynamic account requires a kubeconfig",
 		)
@@ -164,17 +164,18 @@ func parse(content []byte, servers []string, strange func(map[string]json.RawMes
 		return d, errors.New(
 			"kubeconfigFile: not supported for dynamic accounts; put the file's contents in kubeconfigContents",
 		)
-	case kubeconfig == "" && agents == "":
+	case kubeconfig == "" && agentKubeconfig == "":
 		return d, errors.New("kubeconfigContents: required field is missing")
-	case agents != "":
-		kubeconfig = agents // another one for the agent than for Clouddriver, which has no use for its own here
+	case agentKubeconfig != "":
+		// another one for the agent than for Clouddriver, which has no use for its own here
+		kubeconfig = agentKubeconfig
 	}
-	if err := strange(unknown); err != nil {
+	if err := onUnknown(unknown); err != nil {
 		return d, err
 	}
 	if kubeconfig == store.SealedReference(d.Name) {
-		d.Kept = true
-		return d, errors.Join(d.keys(raw), labels.Check(d.Labels))
+		d.KeepKubeconfig = true
+		return d, errors.Join(d.setAgentKeys(raw), labels.Check(d.Labels))
 	}
 	if IsReference(kubeconfig) {
 		return d, errors.New(
@@ -182,10 +183,10 @@ func parse(content []byte, servers []string, strange func(map[string]json.RawMes
 				"provide the kubeconfig inline (it is stored encrypted), or define the account in the agent configuration, which supports references",
 		)
 	}
-	if err := d.keys(raw); err != nil {
+	if err := d.setAgentKeys(raw); err != nil {
 		return d, err
 	}
-	if d.Kubeconfig, err = Narrow([]byte(kubeconfig), context, servers); err != nil {
+	if d.Kubeconfig, err = MinifyKubeconfig([]byte(kubeconfig), context, servers); err != nil {
 		return d, fmt.Errorf("kubeconfigContents: %w", err)
 	}
 	return d, labels.Check(d.Labels)
@@ -202,39 +203,40 @@ func IsReference(value string) bool {
 }
 
 // spelt sorts keys into those that are known, in the spelling used here, and the others. What is null is not given.
-func spelt(raw map[string]json.RawMessage) (known, unknown map[string]json.RawMessage, err error) {
+func normalizeKeys(raw map[string]json.RawMessage) (known, unknown map[string]json.RawMessage, err error) {
 	known, unknown = map[string]json.RawMessage{}, map[string]json.RawMessage{}
-	names := slices.Concat(used, own, dropped)
+	names := slices.Concat(agentKeys, parsedKeys, ignoredKeys)
 	for _, key := range slices.Sorted(maps.Keys(raw)) {
 		value := raw[key]
 		if bytes.Equal(bytes.TrimSpace(value), []byte("null")) {
 			continue
 		}
-		at := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, key) })
-		if at < 0 {
+		index := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, key) })
+		if index < 0 {
 			unknown[key] = value
 			continue
 		}
-		if before, twice := known[names[at]]; twice && !bytes.Equal(before, value) &&
-			!slices.Contains(dropped, names[at]) {
+		if previous, duplicate := known[names[index]]; duplicate && !bytes.Equal(previous, value) &&
+			!slices.Contains(ignoredKeys, names[index]) {
 			return nil, nil, fmt.Errorf(
 				"%s: also set as %s with a different value; remove one of them",
-				names[at],
+				names[index],
 				key,
 			)
 		}
-		known[names[at]] = value
+		known[names[index]] = value
 	}
 	return known, unknown, nil
 }
 
 // strange refuses unknown keys that are slips, and those that ask for something.
-func strange(unknown map[string]json.RawMessage) error {
+func rejectUnknownKeys(unknown map[string]json.RawMessage) error {
 	var problems []string
 	for _, key := range slices.Sorted(maps.Keys(unknown)) {
-		if meant := spelling.Nearest(key, slices.Concat(used, own), min(len(key)/4, 3)+1); meant != "" {
-			problems = append(problems, fmt.Sprintf("%s: unknown account field; did you mean %s?", key, meant))
-		} else if asks(unknown[key]) {
+		if suggestion := spelling.Nearest(key, slices.Concat(agentKeys, parsedKeys), min(len(key)/4, 3)+
+			1); suggestion != "" {
+			problems = append(problems, fmt.Sprintf("%s: unknown account field; did you mean %s?", key, suggestion))
+		} else if isSet(unknown[key]) {
 			problems = append(problems, key+": unknown account field")
 		}
 	}
@@ -245,10 +247,10 @@ func strange(unknown map[string]json.RawMessage) error {
 }
 
 // asks tells whether a value is more than a program's way to say that nothing is wanted.
-func asks(value json.RawMessage) bool {
+func isSet(value json.RawMessage) bool {
 	var members map[string]json.RawMessage
 	if json.Unmarshal(value, &members) == nil {
-		return slices.ContainsFunc(slices.Collect(maps.Values(members)), asks)
+		return slices.ContainsFunc(slices.Collect(maps.Values(members)), isSet)
 	}
 	switch text := string(bytes.TrimSpace(value)); text {
 	case "null", "false", "0", `""`, "[]":
@@ -258,41 +260,41 @@ func asks(value json.RawMessage) bool {
 }
 
 // keys keeps what an agent takes.
-func (d *Definition) keys(raw map[string]json.RawMessage) error {
-	kept := map[string]json.RawMessage{}
+func (d *Definition) setAgentKeys(raw map[string]json.RawMessage) error {
+	fields := map[string]json.RawMessage{}
 	for key, value := range raw {
-		if slices.Contains(used, key) && key != "context" {
-			kept[key] = value
+		if slices.Contains(agentKeys, key) && key != "context" {
+			fields[key] = value
 		}
 	}
-	if !asks(kept["rawResourcesEndpointConfig"]) { // Clouddriver's API shows it for every account
-		delete(kept, "rawResourcesEndpointConfig")
+	if !isSet(fields["rawResourcesEndpointConfig"]) { // Clouddriver's API shows it for every account
+		delete(fields, "rawResourcesEndpointConfig")
 	}
 	for _, pair := range [][2]string{{"namespaces", "omitNamespaces"}, {"kinds", "omitKinds"}} {
-		if some(kept[pair[0]]) && some(kept[pair[1]]) {
+		if isNonEmptyCollection(fields[pair[0]]) && isNonEmptyCollection(fields[pair[1]]) {
 			return fmt.Errorf("%s and %s are mutually exclusive", pair[0], pair[1])
 		}
 	}
-	if !some(kept["permissions"]) {
+	if !isNonEmptyCollection(fields["permissions"]) {
 		// Clouddriver writes {} for an account that is open to everybody.
 		if value := bytes.TrimSpace(
-			kept["permissions"],
+			fields["permissions"],
 		); len(value) > 0 && !bytes.Equal(value, []byte("{}")) &&
 			!bytes.Equal(value, []byte("[]")) {
 			return errors.New("permissions: expected READ, WRITE or EXECUTE, each with a list of roles")
 		}
-		delete(kept, "permissions")
+		delete(fields, "permissions")
 	}
-	text, err := json.Marshal(kept)
-	if err == nil && len(text) > maximumDefinition {
-		err = fmt.Errorf("the definition is too large (%d bytes without the kubeconfig, maximum %d)", len(text), maximumDefinition)
+	text, err := json.Marshal(fields)
+	if err == nil && len(text) > maxDefinitionBytes {
+		err = fmt.Errorf("the definition is too large (%d bytes without the kubeconfig, maximum %d)", len(text), maxDefinitionBytes)
 	}
 	d.JSON = string(text)
 	return err
 }
 
 // some tells whether a value is a list or an object that is not empty.
-func some(value json.RawMessage) bool {
+func isNonEmptyCollection(value json.RawMessage) bool {
 	var list []any
 	var object map[string]any
 	return json.Unmarshal(value, &list) == nil && len(list) > 0 ||
@@ -300,7 +302,7 @@ func some(value json.RawMessage) bool {
 }
 
 // InZone is a definition with another zone; "": as it is.
-func InZone(content []byte, zone string) json.RawMessage {
+func WithZone(content []byte, zone string) json.RawMessage {
 	var raw map[string]json.RawMessage
 	if zone == "" || json.Unmarshal(content, &raw) != nil {
 		return content // what is wrong with it, Parse says

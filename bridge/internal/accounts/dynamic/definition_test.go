@@ -23,7 +23,7 @@ contexts:
 
 func TestOfAKubeconfigOnlyTheChosenContextIsKept(t *testing.T) {
 	for _, content := range []string{plain, base64.StdEncoding.EncodeToString([]byte(plain))} {
-		narrow, err := Narrow([]byte(content), "", nil)
+		narrow, err := MinifyKubeconfig([]byte(content), "", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -33,7 +33,7 @@ func TestOfAKubeconfigOnlyTheChosenContextIsKept(t *testing.T) {
 			!strings.Contains(text, "namespace: shop") {
 			t.Errorf("%s", text)
 		}
-		if again, err := Narrow(narrow, "", nil); err != nil || string(again) != string(narrow) {
+		if again, err := MinifyKubeconfig(narrow, "", nil); err != nil || string(again) != string(narrow) {
 			t.Errorf("narrowed again: %v\n%s", err, again)
 		}
 	}
@@ -83,11 +83,11 @@ func TestKubeconfigsThatAreNotInlineAreRefusedByFieldAndWithoutQuotingThem(t *te
 			"accounts.dynamic.servers"},
 		{with(`"server":"https://evil.com#.example.com"`, token), "", []string{"https://*.example.com"},
 			"accounts.dynamic.servers"},
-		{strings.Repeat("s3cret", MaximumKubeconfig), "", nil, "too large"},
+		{strings.Repeat("s3cret", MaxKubeconfigBytes), "", nil, "too large"},
 		{"&a [*a]", "", nil, "not a valid kubeconfig"},
 		{"\x00\xff", "", nil, "not a valid kubeconfig"},
 	} {
-		_, err := Narrow([]byte(c.content), c.context, c.servers)
+		_, err := MinifyKubeconfig([]byte(c.content), c.context, c.servers)
 		switch {
 		case c.want == "" && err != nil:
 			t.Errorf("%.80s: %v", c.content, err)
@@ -182,9 +182,9 @@ func TestAKeyThatAnotherReleaseHasMoreKeepsNoAccountOut(t *testing.T) {
 		account(`"somethingNew": {"enabled": true, "threads": 4}, "kind": "x"`),
 		nil,
 	); err != nil ||
-		d.JSON != `{"kinds":["pod"]}` || !strings.Contains(d.Ignored, "somethingNew: unknown account field") ||
-		!strings.Contains(d.Ignored, "did you mean kinds?") {
-		t.Errorf("of Clouddriver's own: %s, %q, %v", d.JSON, d.Ignored, err)
+		d.JSON != `{"kinds":["pod"]}` || !strings.Contains(d.Warning, "somethingNew: unknown account field") ||
+		!strings.Contains(d.Warning, "did you mean kinds?") {
+		t.Errorf("of Clouddriver's own: %s, %q, %v", d.JSON, d.Warning, err)
 	}
 	if d, err := Parse(
 		account(`"rawResourcesEndpointConfig": {"kindExpressions": ["pod"]}`),
@@ -199,11 +199,11 @@ func FuzzNarrowedKubeconfigsHoldInlineDataAlone(f *testing.F) {
 	f.Add([]byte(plain), "a")
 	f.Add([]byte(plain), "b")
 	f.Fuzz(func(t *testing.T, content []byte, context string) {
-		narrow, err := Narrow(content, context, nil)
+		narrow, err := MinifyKubeconfig(content, context, nil)
 		if err != nil {
 			return
 		}
-		again, err := Narrow(narrow, "", nil)
+		again, err := MinifyKubeconfig(narrow, "", nil)
 		if err != nil || string(again) != string(narrow) {
 			t.Errorf("%v\n%s\n%s", err, narrow, again)
 		}

@@ -44,28 +44,28 @@ func fleet(agents int) *Service {
 }
 
 func TestThousandsOfNewAccountsArePlacedSomeAtATimeAndEvenly(t *testing.T) {
-	const agents, added = 100, 5 * maximumEvents
+	const agents, added = 100, 5 * maxEventsPerReconcile
 	s := fleet(agents)
 	for i := range added {
 		name := fmt.Sprint("new-", i)
 		s.rows[name] = store.Dynamic{Name: name, State: string(ToMigrate), Revision: 2}
 	}
 	placed := map[string]int{}
-	for look := range added / maximumEvents {
-		events := s.pending()
-		if len(events) != maximumEvents {
+	for look := range added / maxEventsPerReconcile {
+		events := s.pendingEvents()
+		if len(events) != maxEventsPerReconcile {
 			t.Fatalf("look %d has %d events", look, len(events))
 		}
 		for _, p := range events {
-			r, err := Step(account(p.row), p.event)
+			r, err := Step(accountFromRow(p.row), p.event)
 			if err != nil {
 				t.Fatal(err)
 			}
-			s.rows[p.row.Name] = merged(p.row, r.Account)
-			placed[r.Account.Place]++
+			s.rows[p.row.Name] = withAccountState(p.row, r.Account)
+			placed[r.Account.Placement]++
 		}
 	}
-	if events := s.pending(); len(events) > 0 || len(placed) != agents {
+	if events := s.pendingEvents(); len(events) > 0 || len(placed) != agents {
 		t.Errorf("%d events are left, %d places have accounts", len(events), len(placed))
 	}
 	for place, n := range placed {
@@ -81,10 +81,10 @@ func BenchmarkLookWhileNothingHappens(b *testing.B) {
 		b.Run(fmt.Sprint(agents, " agents"), func(b *testing.B) {
 			s := fleet(agents)
 			for b.Loop() {
-				if events := s.pending(); len(events) > 0 {
+				if events := s.pendingEvents(); len(events) > 0 {
 					b.Fatalf("something happens: %+v", events[0])
 				}
-				if err := s.provide(b.Context()); err != nil {
+				if err := s.syncAssignments(b.Context()); err != nil {
 					b.Fatal(err)
 				}
 			}
@@ -95,9 +95,9 @@ func BenchmarkLookWhileNothingHappens(b *testing.B) {
 func BenchmarkChooseAPlaceForAnAccountWithoutAZone(b *testing.B) {
 	for _, agents := range []int{200, 2000} {
 		b.Run(fmt.Sprint(agents, " agents"), func(b *testing.B) {
-			w := World{Agents: fleet(agents).agents}
+			w := Observation{Agents: fleet(agents).agents}
 			for b.Loop() {
-				if e, _ := Next(Account{Name: "new", State: ToMigrate}, w); e.Kind != Chosen {
+				if e, _ := Next(Account{Name: "new", State: ToMigrate}, w); e.Kind != PlacementChosen {
 					b.Fatalf("no place is chosen: %+v", e)
 				}
 			}

@@ -15,33 +15,33 @@ import (
 )
 
 // MaximumKubeconfig is how large a kubeconfig may be, in bytes.
-const MaximumKubeconfig = limits.KubeconfigBytes
+const MaxKubeconfigBytes = limits.KubeconfigBytes
 
 // Narrow checks a kubeconfig, in every form in which an agent takes one from a file, and returns what its context
 // needs and nothing else. context "" is its current one. servers are the addresses that are allowed, with * for any
 // characters; none: every https one. Errors never quote it, but for names of fields, contexts, clusters and users.
-func Narrow(content []byte, context string, servers []string) ([]byte, error) {
-	if len(content) > MaximumKubeconfig {
-		return nil, fmt.Errorf("too large (%d bytes, maximum %d)", len(content), MaximumKubeconfig)
+func MinifyKubeconfig(content []byte, context string, servers []string) ([]byte, error) {
+	if len(content) > MaxKubeconfigBytes {
+		return nil, fmt.Errorf("too large (%d bytes, maximum %d)", len(content), MaxKubeconfigBytes)
 	}
 	file, err := kubeconfig.Read(content)
 	if err != nil {
 		return nil, err
 	}
-	chosen, err := file.Context(context)
+	selected, err := file.Context(context)
 	if err != nil {
 		return nil, err
 	}
-	if err := check(chosen, servers); err != nil {
+	if err := validateContext(selected, servers); err != nil {
 		return nil, err
 	}
-	return chosen.Marshal()
+	return selected.Marshal()
 }
 
 // check refuses what is not inline, and servers that are not allowed.
-func check(chosen *kubeconfig.Context, servers []string) error {
-	c, u := &chosen.Cluster, &chosen.User
-	if files := chosen.References(); len(files) > 0 {
+func validateContext(selected *kubeconfig.Context, servers []string) error {
+	c, u := &selected.Cluster, &selected.User
+	if files := selected.References(); len(files) > 0 {
 		return fmt.Errorf("%s: the kubeconfig of a dynamic account cannot reference files; put the file's contents in %s",
 			files[0].Field, files[0].Inline)
 	}
@@ -49,7 +49,7 @@ func check(chosen *kubeconfig.Context, servers []string) error {
 	case c.ProxyURL != "":
 		return errors.New("proxy-url: not supported for dynamic accounts; set HTTPS_PROXY on the agent instead")
 	case u.Exec != nil:
-		if _, err := cloudexec.Dynamic(chosen); err != nil {
+		if _, err := cloudexec.Dynamic(selected); err != nil {
 			return err
 		}
 	case u.Token == "" && len(u.Certificate) == 0 && u.Username == "" && u.Provider == nil:
@@ -59,15 +59,15 @@ func check(chosen *kubeconfig.Context, servers []string) error {
 		if err := u.Provider.Check(); err != nil {
 			return err
 		}
-		if err := checkServer(kubeconfig.Issuer, u.Provider.Config[kubeconfig.Issuer], servers); err != nil {
+		if err := validateServer(kubeconfig.Issuer, u.Provider.Config[kubeconfig.Issuer], servers); err != nil {
 			return err
 		}
 	}
-	return checkServer("server", c.Server, servers)
+	return validateServer("server", c.Server, servers)
 }
 
 // beyond says why an agent of an older release does not get an account with this kubeconfig; "": it does.
-func beyond(agent *linkv1.Agent, content []byte) string {
+func unsupportedReason(agent *linkv1.Agent, content []byte) string {
 	if link.Capability(agent.GetCapability()) >= link.CloudTokens {
 		return ""
 	}
@@ -75,7 +75,7 @@ func beyond(agent *linkv1.Agent, content []byte) string {
 	if err != nil {
 		return ""
 	}
-	if chosen, err := file.Context(""); err != nil || chosen.User.Exec == nil {
+	if selected, err := file.Context(""); err != nil || selected.User.Exec == nil {
 		return ""
 	}
 	return fmt.Sprintf("exec: agent version %s cannot generate tokens for dynamic accounts; upgrade the agent, or %s",
@@ -83,7 +83,7 @@ func beyond(agent *linkv1.Agent, content []byte) string {
 }
 
 // checkServer refuses an address that agents may not be sent to; field is where it stands.
-func checkServer(field, server string, allowed []string) error {
+func validateServer(field, server string, allowed []string) error {
 	address, err := url.Parse(server)
 	if err != nil || address.Host == "" || address.User != nil || address.Scheme != "https" &&
 		address.Scheme != "http" {

@@ -19,7 +19,7 @@ import (
 
 // What an agent takes from a file is no worse when it is given at run time.
 func TestAKubeconfigIsTakenInTheFormsInWhichPeopleSaveIt(t *testing.T) {
-	want, err := Narrow([]byte(plain), "", nil)
+	want, err := MinifyKubeconfig([]byte(plain), "", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +34,7 @@ func TestAKubeconfigIsTakenInTheFormsInWhichPeopleSaveIt(t *testing.T) {
 		"with a line break in the token": strings.Replace(plain, "s3cret-a", `"s3cret-a\n"`, 1),
 		"with a key that nobody knows":   plain + "colour: blue\n",
 	} {
-		if got, err := Narrow([]byte(content), "", nil); err != nil || string(got) != string(want) {
+		if got, err := MinifyKubeconfig([]byte(content), "", nil); err != nil || string(got) != string(want) {
 			t.Errorf("%s: %v\n%s", name, err, got)
 		}
 	}
@@ -63,7 +63,7 @@ users:
 `
 
 func TestTheKubeconfigsOfCloudsAreTaken(t *testing.T) {
-	narrow, err := Narrow([]byte(ofEKS), "", nil)
+	narrow, err := MinifyKubeconfig([]byte(ofEKS), "", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,21 +72,21 @@ func TestTheKubeconfigsOfCloudsAreTaken(t *testing.T) {
 			t.Errorf("%s is missing in\n%s", kept, narrow)
 		}
 	}
-	if again, err := Narrow(narrow, "", nil); err != nil || string(again) != string(narrow) {
+	if again, err := MinifyKubeconfig(narrow, "", nil); err != nil || string(again) != string(narrow) {
 		t.Errorf("narrowed again: %v\n%s", err, again)
 	}
 	// accounts.dynamic.servers counts for them, too, and no identity is sent where nobody knows who answers.
-	if _, err := Narrow([]byte(ofEKS), "", []string{"https://*.example.com"}); err == nil ||
+	if _, err := MinifyKubeconfig([]byte(ofEKS), "", []string{"https://*.example.com"}); err == nil ||
 		!strings.Contains(err.Error(), "accounts.dynamic.servers") {
 		t.Error(err)
 	}
 	moved := strings.Replace(ofEKS, ".gr7.eu-west-1.eks.amazonaws.com", ".example.com", 1)
-	if _, err := Narrow([]byte(moved), "", nil); err == nil || !strings.Contains(err.Error(), "the agent's cloud identity") {
+	if _, err := MinifyKubeconfig([]byte(moved), "", nil); err == nil || !strings.Contains(err.Error(), "the agent's cloud identity") {
 		t.Error(err)
 	}
 	own := strings.Replace(moved, `{name: AWS_ROLE_ARN,`,
 		`{name: AWS_ACCESS_KEY_ID, value: k}, {name: AWS_SECRET_ACCESS_KEY, value: s}, {name: AWS_ROLE_ARN,`, 1)
-	if _, err := Narrow([]byte(own), "", nil); err != nil {
+	if _, err := MinifyKubeconfig([]byte(own), "", nil); err != nil {
 		t.Error(err)
 	}
 }
@@ -97,20 +97,20 @@ func TestAnAgentThatMakesNoTokensIsNotGivenTheKubeconfigOfACloud(t *testing.T) {
 	s := New(Options{Registry: registry, Log: log})
 	given := map[string]bool{}
 	for name, can := range map[string]link.Capability{"of-0.1.0": link.Dynamic, "new": link.CloudTokens} {
-		s.sessions[name] = &session{place: "zone a", sent: map[string]sending{}, Session: Session{ID: name,
+		s.sessions[name] = &sessionState{placement: "zone a", sent: map[string]assignment{}, Session: Session{ID: name,
 			Agent:    &linkv1.Agent{Name: name, Version: "v0.1.0", Capability: uint32(can)},
 			Identity: identity.Identity{Patterns: []string{"*"}},
 			Assign:   func(a *linkv1.Assign) { given[a.GetAccount()+" to "+name] = true }}}
 	}
 	for account, content := range map[string]string{"cloud": ofEKS, "plain": plain} {
-		s.put(store.Dynamic{Name: account, State: string(Activating), Place: "zone a", Revision: 1,
+		s.putIfNewer(store.Dynamic{Name: account, State: string(Activating), Place: "zone a", Revision: 1,
 			Changed: time.Now().UnixMilli()})
-		s.give(account, 1, []byte(content), nil, []*session{s.sessions["of-0.1.0"], s.sessions["new"]})
+		s.sendAssignment(account, 1, []byte(content), nil, []*sessionState{s.sessions["of-0.1.0"], s.sessions["new"]})
 	}
 	if len(given) != 3 || given["cloud to of-0.1.0"] {
 		t.Errorf("given: %v", given)
 	}
-	if said := s.answers["cloud"]["of-0.1.0"].Problem; !strings.Contains(said, "agent version v0.1.0") ||
+	if said := s.results["cloud"]["of-0.1.0"].Problem; !strings.Contains(said, "agent version v0.1.0") ||
 		!strings.Contains(said, "upgrade the agent") || !strings.Contains(said, cloudexec.WaysOut) {
 		t.Errorf("it is said: %q", said)
 	}

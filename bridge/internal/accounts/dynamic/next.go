@@ -16,10 +16,10 @@ import (
 
 // UnservedTime is how long nobody may serve an active account before it counts as orphaned: agents restart and change
 // bridges.
-const UnservedTime = 15 * time.Second
+const UnservedTimeout = 15 * time.Second
 
 // World is what an account's next event depends on.
-type World struct {
+type Observation struct {
 	// Agents are all that are connected, at any bridge.
 	Agents []store.Agent
 	// Connected: an agent serves the account. Revision and Agent are those of what was declared last.
@@ -28,11 +28,11 @@ type World struct {
 	Agent     string
 	// Refused is what the agents of the account's place said of its present attempt, once all of them said why they do
 	// not serve it.
-	Refused string
+	Rejection string
 	// Released: it was handed back to Clouddriver's own polling.
 	Released bool
 	// Unserved is how long nobody has.
-	Unserved time.Duration
+	UnservedFor time.Duration
 	// Due: the account's time is over.
 	Due bool
 	// Load tells how many accounts each place has; nil: none has any.
@@ -40,153 +40,156 @@ type World struct {
 }
 
 // Next returns what happens to an account, if anything does.
-func Next(a Account, w World) (Event, bool) {
-	if a.State.wanted() && a.Zone != "" && a.Place != directory.ZonePlace(a.Zone) {
-		if e, _ := choose(a, w); e.Kind == Chosen { // its zone is another now
+func Next(a Account, obs Observation) (Event, bool) {
+	if a.State.isAssigned() && a.Zone != "" && a.Placement != directory.ZonePlace(a.Zone) {
+		if e, _ := choosePlacement(a, obs); e.Kind == PlacementChosen { // its zone is another now
 			return e, true
 		}
 	}
-	if !w.Connected && (a.State == Active || a.State == Orphaned) {
-		if place := renamed(a, w); place != "" {
-			return Event{Kind: Chosen, Place: place}, true
+	if !obs.Connected && (a.State == Active || a.State == Orphaned) {
+		if placement := movedPlacement(a, obs); placement != "" {
+			return Event{Kind: PlacementChosen, Placement: placement}, true
 		}
 	}
-	if a.State == Activating && w.Connected && heldElsewhere(a, w) {
-		w.Connected = false // who had it before has not let go yet
+	if a.State == Activating && obs.Connected && isServedByOtherPlacement(a, obs) {
+		obs.Connected = false // who had it before has not let go yet
 	}
-	if w.Connected && w.Revision == a.Revision && a.State != Active || a.State == Active && w.Connected &&
-		w.Revision == a.Revision && (a.Reason != "" || a.Former != 0 || a.Agent != w.Agent) {
-		if m := table[a.State][Served]; m.to != "" {
-			return Event{Kind: Served, Agent: w.Agent, Revision: w.Revision}, true
+	if obs.Connected && obs.Revision == a.Revision && a.State != Active || a.State == Active && obs.Connected &&
+		obs.Revision == a.Revision && (a.Reason != "" || a.PreviousRevision != 0 || a.Agent != obs.Agent) {
+		if t := transitions[a.State][Served]; t.to != "" {
+			return Event{Kind: Served, Agent: obs.Agent, Revision: obs.Revision}, true
 		}
 	}
 	switch a.State {
 	case ToMigrate:
-		return choose(a, w)
+		return choosePlacement(a, obs)
 	case Activating:
-		if w.Refused != "" {
-			return Event{Kind: Refused, Reason: w.Refused, Revision: a.Revision}, true
+		if obs.Rejection != "" {
+			return Event{Kind: Rejected, Reason: obs.Rejection, Revision: a.Revision}, true
 		}
 	case Orphaned:
-		if w.Connected && a.Former != 0 && w.Revision == a.Former {
-			return Event{Kind: Served, Agent: w.Agent, Revision: w.Revision}, true
+		if obs.Connected && a.PreviousRevision != 0 && obs.Revision == a.PreviousRevision {
+			return Event{Kind: Served, Agent: obs.Agent, Revision: obs.Revision}, true
 		}
 		// After a change nobody has said yet why it is not served.
-		silent := a.Former != 0 && a.Reason == "" && !slices.ContainsFunc(w.Agents, func(g store.Agent) bool {
-			return g.Place == a.Place
-		})
-		handed := w.Released != strings.HasPrefix(a.Reason, released)
-		if reason := unserved(a, w); (w.Refused != "" || silent || handed) && a.Reason != reason {
-			return Event{Kind: Refused, Reason: reason, Revision: a.Revision}, true
+		needsReason := a.PreviousRevision != 0 && a.Reason == "" &&
+			!slices.ContainsFunc(obs.Agents, func(agent store.Agent) bool {
+				return agent.Place == a.Placement
+			})
+		releaseChanged := obs.Released != strings.HasPrefix(a.Reason, releasedPrefix)
+		if reason := unservedReason(a, obs); (obs.Rejection != "" || needsReason || releaseChanged) &&
+			a.Reason != reason {
+			return Event{Kind: Rejected, Reason: reason, Revision: a.Revision}, true
 		}
-		if !w.Due {
+		if !obs.Due {
 			return Event{}, false
 		}
-		a.Tried = []string{a.Place}
-		e, _ := choose(a, w)
+		a.FailedPlacements = []string{a.Placement}
+		e, _ := choosePlacement(a, obs)
 		if e.Kind == NoAgent {
 			e.Reason = cmp.Or(a.Reason, e.Reason)
 		}
 		return e, true
 	case Active:
 		switch {
-		case w.Connected && w.Refused != "" && w.Revision != a.Revision:
-			return Event{Kind: Refused, Reason: w.Refused, Revision: a.Revision}, true
-		case w.Connected || w.Unserved < UnservedTime:
+		case obs.Connected && obs.Rejection != "" && obs.Revision != a.Revision:
+			return Event{Kind: Rejected, Reason: obs.Rejection, Revision: a.Revision}, true
+		case obs.Connected || obs.UnservedFor < UnservedTimeout:
 			return Event{}, false
 		}
-		return Event{Kind: Unserved, Reason: unserved(a, w)}, true
+		return Event{Kind: Unserved, Reason: unservedReason(a, obs)}, true
 	}
-	return Event{Kind: Due}, w.Due && table[a.State][Due].to != ""
+	return Event{Kind: Due}, obs.Due && transitions[a.State][Due].to != ""
 }
 
 // renamed is the place of the agent that served an account last, if nobody is at the account's own any more: agents
 // that tell no zone are of a place by their identity, which is another with another token.
-func renamed(a Account, w World) string {
-	if slices.ContainsFunc(w.Agents, func(g store.Agent) bool { return g.Place == a.Place }) {
+func movedPlacement(a Account, obs Observation) string {
+	if slices.ContainsFunc(obs.Agents, func(agent store.Agent) bool { return agent.Place == a.Placement }) {
 		return ""
 	}
-	i := slices.IndexFunc(w.Agents, func(g store.Agent) bool {
-		return g.Agent == a.Agent && mayHave(a, g)
+	i := slices.IndexFunc(obs.Agents, func(agent store.Agent) bool {
+		return agent.Agent == a.Agent && isEligible(a, agent)
 	})
 	if i < 0 {
 		return ""
 	}
-	return w.Agents[i].Place
+	return obs.Agents[i].Place
 }
 
 // heldElsewhere tells whether the agent that declared an account last is of another place than the account.
-func heldElsewhere(a Account, w World) bool {
-	there := func(g store.Agent) bool { return g.Agent == w.Agent && g.Place == a.Place }
-	return !slices.ContainsFunc(w.Agents, there) && slices.ContainsFunc(w.Agents, func(g store.Agent) bool {
-		return g.Agent == w.Agent
-	})
+func isServedByOtherPlacement(a Account, obs Observation) bool {
+	inPlacement := func(agent store.Agent) bool { return agent.Agent == obs.Agent && agent.Place == a.Placement }
+	return !slices.ContainsFunc(obs.Agents, inPlacement) &&
+		slices.ContainsFunc(obs.Agents, func(agent store.Agent) bool {
+			return agent.Agent == obs.Agent
+		})
 }
 
 // released begins the reason of an account that was handed back.
-const released = "it was released to Clouddriver's own polling"
+const releasedPrefix = "it was released to Clouddriver's own polling"
 
 // unserved says why nobody serves an account that is in Clouddriver.
-func unserved(a Account, w World) string {
-	if w.Released {
-		return fmt.Sprintf(`%s; run "fairlead account resume %s" to return it to its agent`, released, shell.Word(a.Name))
+func unservedReason(a Account, obs Observation) string {
+	if obs.Released {
+		return fmt.Sprintf(`%s; run "fairlead account resume %s" to return it to its agent`, releasedPrefix, shell.Word(a.Name))
 	}
-	if w.Refused != "" {
-		return "no agent serves the account, so operations fail (cached resources are kept): " + w.Refused
+	if obs.Rejection != "" {
+		return "no agent serves the account, so operations fail (cached resources are kept): " + obs.Rejection
 	}
 	return fmt.Sprintf("no agent is connected for %s; cached resources are kept, but operations fail until an agent reconnects",
-		a.Place)
+		a.Placement)
 }
 
-func (w World) load(place string) int {
-	if w.Load == nil {
+func (obs Observation) load(placement string) int {
+	if obs.Load == nil {
 		return 0
 	}
-	return w.Load()[place]
+	return obs.Load()[placement]
 }
 
 // choose looks for a place that has not failed yet: the one that had the account last, else the one whose agents have
 // the fewest accounts each, of equals the first by name.
-func choose(a Account, w World) (Event, bool) {
+func choosePlacement(a Account, obs Observation) (Event, bool) {
 	var best string
-	least, agents := math.Inf(1), agentsByPlace(w.Agents)
-	for _, place := range places(a, w.Agents) {
-		if a.tried(place) {
+	minLoad, agents := math.Inf(1), countAgentsByPlacement(obs.Agents)
+	for _, placement := range eligiblePlacements(a, obs.Agents) {
+		if a.hasFailedAt(placement) {
 			continue
 		}
-		if place == a.Place {
-			best = place
+		if placement == a.Placement {
+			best = placement
 			break
 		}
-		if load := float64(w.load(place)) / float64(agents[place]); load < least {
-			best, least = place, load
+		if load := float64(obs.load(placement)) / float64(agents[placement]); load < minLoad {
+			best, minLoad = placement, load
 		}
 	}
 	if best != "" {
-		return Event{Kind: Chosen, Place: best}, true
+		return Event{Kind: PlacementChosen, Placement: best}, true
 	}
 	e := Event{Kind: NoAgent}
-	if len(a.Tried) == 0 {
-		e.Reason = whyNone(a, w.Agents)
+	if len(a.FailedPlacements) == 0 {
+		e.Reason = noAgentReason(a, obs.Agents)
 	}
 	return e, true
 }
 
 // agentsByPlace counts the agents of each place.
-func agentsByPlace(agents []store.Agent) map[string]int {
+func countAgentsByPlacement(agents []store.Agent) map[string]int {
 	count := make(map[string]int, len(agents))
-	for _, g := range agents {
-		count[g.Place]++
+	for _, agent := range agents {
+		count[agent.Place]++
 	}
 	return count
 }
 
 // places are those whose agents may have an account, sorted.
-func places(a Account, agents []store.Agent) []string {
+func eligiblePlacements(a Account, agents []store.Agent) []string {
 	var list []string
-	for _, g := range agents {
-		if mayHave(a, g) {
-			list = append(list, g.Place)
+	for _, agent := range agents {
+		if isEligible(a, agent) {
+			list = append(list, agent.Place)
 		}
 	}
 	slices.Sort(list)
@@ -194,16 +197,16 @@ func places(a Account, agents []store.Agent) []string {
 }
 
 // mayHave tells whether an agent's identity and zone allow it an account.
-func mayHave(a Account, g store.Agent) bool {
-	return (a.Zone == "" || g.Zone == a.Zone) && glob.MatchAny(g.Patterns, a.Name)
+func isEligible(a Account, agent store.Agent) bool {
+	return (a.Zone == "" || agent.Zone == a.Zone) && glob.MatchAny(agent.Patterns, a.Name)
 }
 
 // whyNone says why no agent may have the account, and what to do.
-func whyNone(a Account, agents []store.Agent) string {
+func noAgentReason(a Account, agents []store.Agent) string {
 	var zones []string
-	for _, g := range agents {
-		if glob.MatchAny(g.Patterns, a.Name) {
-			zones = append(zones, fmt.Sprintf("%q", g.Zone))
+	for _, agent := range agents {
+		if glob.MatchAny(agent.Patterns, a.Name) {
+			zones = append(zones, fmt.Sprintf("%q", agent.Zone))
 		}
 	}
 	slices.Sort(zones)

@@ -23,45 +23,47 @@ type Session struct {
 }
 
 // session is one with what is known of its dynamic accounts.
-type session struct {
+type sessionState struct {
 	Session
 
-	place string
+	placement string
 	// declared are the dynamic accounts that the agent has declared, by revision; sent is what it was given last.
 	declared map[string]uint64
-	sent     map[string]sending
+	sent     map[string]assignment
 }
 
-type sending struct {
+type assignment struct {
 	revision uint64
 	attempt  int
 	// refusals in a row; again is when it is given anew, in states in which nobody else is to be tried before.
-	refusals int
-	again    time.Time
+	rejections int
+	resendAt   time.Time
 	// former: it was given what was in force before the last change since.
-	former bool
+	previousSent bool
 }
 
 // Declared tells what an agent declares, each time that it does; the first time it is new.
-func (s *Service) Declared(e Session, declared []*linkv1.Account) {
+func (s *Service) Declared(info Session, declared []*linkv1.Account) {
 	s.mu.Lock()
-	m := s.sessions[e.ID]
-	if m == nil {
-		m = &session{Session: e, place: directory.Place(e.Agent, e.Identity), sent: map[string]sending{}}
-		s.sessions[e.ID] = m
+	sess := s.sessions[info.ID]
+	if sess == nil {
+		sess = &sessionState{Session: info, placement: directory.Place(info.Agent, info.Identity),
+			sent: map[string]assignment{}}
+		s.sessions[info.ID] = sess
 	}
-	m.declared = map[string]uint64{}
+	sess.declared = map[string]uint64{}
 	for _, d := range declared {
 		if d.GetDynamic() == 0 {
 			continue
 		}
-		m.declared[d.GetName()] = d.GetDynamic()
-		if said, any := s.answers[d.GetName()][e.ID]; any && said.Problem != "" && said.Revision == d.GetDynamic() {
-			s.note(m, s.rows[d.GetName()], "") // it serves it after all
+		sess.declared[d.GetName()] = d.GetDynamic()
+		if result, ok := s.results[d.GetName()][info.ID]; ok && result.Problem != "" &&
+			result.Revision == d.GetDynamic() {
+			s.recordResult(sess, s.rows[d.GetName()], "") // it serves it after all
 		}
 	}
 	s.mu.Unlock()
-	s.poke()
+	s.triggerReconcile()
 }
 
 // Left tells that a session is over.
@@ -69,135 +71,135 @@ func (s *Service) Left(session string) {
 	s.mu.Lock()
 	delete(s.sessions, session)
 	s.mu.Unlock()
-	s.poke()
+	s.triggerReconcile()
 }
 
 // Unassigned takes what an agent says about an account that it does not serve.
-func (s *Service) Unassigned(session string, said *linkv1.Assigned) {
-	s.refused(session, said.GetAccount(), said.GetRevision(), said.GetProblem())
+func (s *Service) Unassigned(session string, result *linkv1.Assigned) {
+	s.recordRejection(session, result.GetAccount(), result.GetRevision(), result.GetProblem())
 }
 
 // Rejected takes why the registry did not let an agent have an account.
 func (s *Service) Rejected(session, account, reason string) {
 	s.mu.Lock()
-	m := s.sessions[session]
+	sess := s.sessions[session]
 	var revision uint64
-	if m != nil {
-		revision = m.declared[account]
+	if sess != nil {
+		revision = sess.declared[account]
 	}
 	s.mu.Unlock()
 	if revision != 0 {
-		s.refused(session, account, revision, reason)
+		s.recordRejection(session, account, revision, reason)
 	}
 }
 
 const (
 	// longestProblem of an agent is kept, in characters.
-	longestProblem = 500
+	maxProblemLength = 500
 	// longestPause is how long an account waits at most until agents that refused it are given it again.
-	longestPause = time.Minute
+	maxResendDelay = time.Minute
 )
 
-func (s *Service) refused(session, name string, revision uint64, problem string) {
+func (s *Service) recordRejection(session, name string, revision uint64, problem string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	m, row := s.sessions[session], s.rows[name]
-	if m == nil || row.Name == "" || row.Revision != revision || row.Place != m.place {
+	sess, row := s.sessions[session], s.rows[name]
+	if sess == nil || row.Name == "" || row.Revision != revision || row.Place != sess.placement {
 		return
 	}
-	if sent := m.sent[name]; sent.revision == revision {
-		sent.refusals++
-		sent.again = time.Now().Add(min(retry(sent.refusals), longestPause))
-		m.sent[name] = sent
+	if sent := sess.sent[name]; sent.revision == revision {
+		sent.rejections++
+		sent.resendAt = time.Now().Add(min(retryDelay(sent.rejections), maxResendDelay))
+		sess.sent[name] = sent
 	}
-	s.note(m, row, truncate.Text(problem, longestProblem))
-	s.poke()
+	s.recordResult(sess, row, truncate.Text(problem, maxProblemLength))
+	s.triggerReconcile()
 }
 
 // note keeps what an agent said of the present attempt, for all bridges; "": it serves the account after all. The lock
 // is held.
-func (s *Service) note(m *session, row store.Dynamic, problem string) {
-	before := s.answers[row.Name][m.ID]
-	said := store.Answer{
+func (s *Service) recordResult(sess *sessionState, row store.Dynamic, problem string) {
+	previous := s.results[row.Name][sess.ID]
+	result := store.Answer{
 		Account:  row.Name,
-		Session:  m.ID,
+		Session:  sess.ID,
 		Revision: row.Revision,
 		Attempt:  row.Attempt,
 		Problem:  problem,
 	}
-	if said == before {
+	if result == previous {
 		return
 	}
 	if problem != "" {
-		s.o.Log.Warn("agent cannot serve dynamic account", "account", row.Name, "revision", row.Revision,
-			"agent", m.Agent.GetName(), "reason", problem)
+		s.opts.Log.Warn("agent cannot serve dynamic account", "account", row.Name, "revision", row.Revision,
+			"agent", sess.Agent.GetName(), "reason", problem)
 	}
-	s.hear(said)
-	s.unsaid = append(slices.DeleteFunc(s.unsaid, func(a store.Answer) bool {
-		return a.Account == said.Account && a.Session == said.Session
-	}), said)
+	s.cacheResult(result)
+	s.unsavedResults = append(slices.DeleteFunc(s.unsavedResults, func(a store.Answer) bool {
+		return a.Account == result.Account && a.Session == result.Session
+	}), result)
 }
 
 // hear takes an answer. The lock is held.
-func (s *Service) hear(said store.Answer) {
-	if s.answers[said.Account] == nil {
-		s.answers[said.Account] = map[string]store.Answer{}
+func (s *Service) cacheResult(result store.Answer) {
+	if s.results[result.Account] == nil {
+		s.results[result.Account] = map[string]store.Answer{}
 	}
-	s.answers[said.Account][said.Session] = said
+	s.results[result.Account][result.Session] = result
 }
 
 // storeAnswers tells the other bridges what agents of this one said.
-func (s *Service) storeAnswers(ctx context.Context) error {
+func (s *Service) flushResults(ctx context.Context) error {
 	s.mu.Lock()
-	unsaid := s.unsaid
-	s.unsaid = nil
+	unsaved := s.unsavedResults
+	s.unsavedResults = nil
 	s.mu.Unlock()
-	err := s.o.Store.PutAnswers(ctx, unsaid)
+	err := s.opts.Store.PutAnswers(ctx, unsaved)
 	if err != nil {
 		s.mu.Lock()
-		for _, said := range s.unsaid { // what came meanwhile counts
-			unsaid = slices.DeleteFunc(unsaid, func(a store.Answer) bool {
-				return a.Account == said.Account && a.Session == said.Session
+		for _, result := range s.unsavedResults { // what came meanwhile counts
+			unsaved = slices.DeleteFunc(unsaved, func(a store.Answer) bool {
+				return a.Account == result.Account && a.Session == result.Session
 			})
 		}
-		s.unsaid = append(unsaid, s.unsaid...)
+		s.unsavedResults = append(unsaved, s.unsavedResults...)
 		s.mu.Unlock()
 	}
 	return err
 }
 
 // provide gives each agent of this bridge the accounts that are its own, and takes back what is not.
-func (s *Service) provide(ctx context.Context) error {
+func (s *Service) syncAssignments(ctx context.Context) error {
 	now := time.Now()
 	s.mu.Lock()
-	due, former := map[string][]*session{}, map[string][]*session{}
-	given := s.byPlace()
-	for _, m := range s.sessions {
-		for _, name := range given[m.place] {
+	due, duePrevious := map[string][]*sessionState{}, map[string][]*sessionState{}
+	byPlacement := s.accountsByPlacement()
+	for _, sess := range s.sessions {
+		for _, name := range byPlacement[sess.placement] {
 			row := s.rows[name]
-			switch m.due(row, now) {
+			switch sess.revisionToSend(row, now) {
 			case 0:
 			case row.Revision:
-				due[name] = append(due[name], m)
+				due[name] = append(due[name], sess)
 			default:
-				former[name] = append(former[name], m)
+				duePrevious[name] = append(duePrevious[name], sess)
 			}
 		}
-		for name := range m.declared {
-			if row := s.rows[name]; !m.owns(row) && !s.lingers(row, now) {
-				m.Withdraw(name)
+		for name := range sess.declared {
+			if row := s.rows[name]; !sess.isAssigned(row) && !s.isDraining(row, now) {
+				sess.Withdraw(name)
 			}
 		}
-		for name := range m.sent {
-			if row := s.rows[name]; !m.owns(row) && !s.lingers(row, now) {
-				delete(m.sent, name)
-				m.Withdraw(name)
+		for name := range sess.sent {
+			if row := s.rows[name]; !sess.isAssigned(row) && !s.isDraining(row, now) {
+				delete(sess.sent, name)
+				sess.Withdraw(name)
 			}
 		}
 	}
 	s.mu.Unlock()
-	if len(former) > 0 {
-		if err := s.giveFormer(ctx, former); err != nil {
+	if len(duePrevious) > 0 {
+		if err := s.assignPrevious(ctx, duePrevious); err != nil {
 			return err
 		}
 	}
@@ -208,23 +210,23 @@ func (s *Service) provide(ctx context.Context) error {
 	for name := range due {
 		names = append(names, name)
 	}
-	sealed, revisions, err := s.o.Store.Kubeconfigs(ctx, names)
+	encrypted, revisions, err := s.opts.Store.Kubeconfigs(ctx, names)
 	if err != nil {
 		return err
 	}
 	for name, sessions := range due {
-		plain, err := s.o.Key.Open(store.SecretPrefix+name, sealed[name])
-		if err != nil && len(sealed[name]) > 0 {
-			s.o.Log.Error("failed to decrypt kubeconfig", "account", name, "error", err)
+		plaintext, err := s.opts.Key.Open(store.SecretPrefix+name, encrypted[name])
+		if err != nil && len(encrypted[name]) > 0 {
+			s.opts.Log.Error("failed to decrypt kubeconfig", "account", name, "error", err)
 		}
-		s.give(name, revisions[name], plain, err, sessions)
+		s.sendAssignment(name, revisions[name], plaintext, err, sessions)
 	}
 	return nil
 }
 
 // byPlace lists the accounts of each place, so that thousands of sessions do not each look at thousands of accounts.
 // The lock is held.
-func (s *Service) byPlace() map[string][]string {
+func (s *Service) accountsByPlacement() map[string][]string {
 	names := map[string][]string{}
 	for name, row := range s.rows {
 		names[row.Place] = append(names[row.Place], name)
@@ -233,66 +235,68 @@ func (s *Service) byPlace() map[string][]string {
 }
 
 // lingers tells whether agents that have an account keep it for a moment. The lock is held.
-func (s *Service) lingers(row store.Dynamic, now time.Time) bool {
-	return State(row.State).Leaving() && now.UnixMilli()+s.offset-row.Changed < LingerTime.Milliseconds()
+func (s *Service) isDraining(row store.Dynamic, now time.Time) bool {
+	return State(row.State).IsLeaving() && now.UnixMilli()+s.clockOffset-row.Changed < DrainPeriod.Milliseconds()
 }
 
 // owns tells whether an account is given to the agent.
-func (m *session) owns(row store.Dynamic) bool {
-	return State(row.State).wanted() && row.Place == m.place &&
-		(row.Zone == "" || row.Zone == m.Agent.GetZone()) && m.Identity.Allows(row.Name)
+func (sess *sessionState) isAssigned(row store.Dynamic) bool {
+	return State(row.State).isAssigned() && row.Place == sess.placement &&
+		(row.Zone == "" || row.Zone == sess.Agent.GetZone()) && sess.Identity.Allows(row.Name)
 }
 
 // due is the revision of an account that is to be sent now; 0: none is. Who serves the account, or did, is given it
 // again and again: nobody else may come. In other states whoever refuses it has had its turn. Who has nothing of it
 // gets what was in force before a change that is refused.
-func (m *session) due(row store.Dynamic, now time.Time) (revision uint64) {
-	if !m.owns(row) || m.declared[row.Name] == row.Revision {
+func (sess *sessionState) revisionToSend(row store.Dynamic, now time.Time) (revision uint64) {
+	if !sess.isAssigned(row) || sess.declared[row.Name] == row.Revision {
 		return 0
 	}
-	sent := m.sent[row.Name]
-	fresh := sent.revision != row.Revision || sent.attempt != row.Attempt
-	refused := !fresh && sent.refusals > 0 && !sent.former || fresh && State(row.State) == Active && row.Reason != ""
+	sent := sess.sent[row.Name]
+	isNewAttempt := sent.revision != row.Revision || sent.attempt != row.Attempt
+	rejected := !isNewAttempt && sent.rejections > 0 && !sent.previousSent || isNewAttempt &&
+		State(row.State) == Active && row.Reason != ""
 	switch {
-	case State(row.State) != Activating && row.Former != 0 && m.declared[row.Name] == 0 && refused:
+	case State(row.State) != Activating && row.Former != 0 && sess.declared[row.Name] == 0 && rejected:
 		return row.Former
-	case fresh, State(row.State) != Activating && !now.Before(sent.again):
+	case isNewAttempt, State(row.State) != Activating && !now.Before(sent.resendAt):
 		return row.Revision
 	}
 	return 0
 }
 
 // give sends an account to agents, unless it has changed meanwhile.
-func (s *Service) give(name string, revision uint64, kubeconfig []byte, problem error, sessions []*session) {
+func (s *Service) sendAssignment(name string, revision uint64, kubeconfig []byte, decryptErr error,
+	sessions []*sessionState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	row, now := s.rows[name], time.Now()
-	for _, m := range sessions {
-		if row.Revision != revision || s.sessions[m.ID] != m || m.due(row, now) != revision {
+	for _, sess := range sessions {
+		if row.Revision != revision || s.sessions[sess.ID] != sess || sess.revisionToSend(row, now) != revision {
 			continue
 		}
-		next := sending{
+		next := assignment{
 			revision: row.Revision,
 			attempt:  row.Attempt,
-			again:    now.Add(lastRetry),
+			resendAt: now.Add(maxRetryDelay),
 		} // an agent may lose it without a word
-		if before := m.sent[name]; before.revision == next.revision && before.attempt == next.attempt {
-			next.refusals = before.refusals
+		if previous := sess.sent[name]; previous.revision == next.revision && previous.attempt == next.attempt {
+			next.rejections = previous.rejections
 		}
-		m.sent[name] = next
-		reason := beyond(m.Agent, kubeconfig)
+		sess.sent[name] = next
+		reason := unsupportedReason(sess.Agent, kubeconfig)
 		switch {
-		case errors.Is(problem, identity.ErrWrongKey):
+		case errors.Is(decryptErr, identity.ErrWrongKey):
 			reason = "the kubeconfig was encrypted with a key that is not in the bridge's keyFile"
-		case problem != nil:
+		case decryptErr != nil:
 			reason = "cannot decrypt the kubeconfig"
 		}
 		if reason != "" {
-			s.note(m, row, reason)
-			s.poke()
+			s.recordResult(sess, row, reason)
+			s.triggerReconcile()
 			continue
 		}
-		m.Assign(&linkv1.Assign{
+		sess.Assign(&linkv1.Assign{
 			Account:    name,
 			Revision:   revision,
 			Definition: []byte(row.Definition),

@@ -13,32 +13,33 @@ import (
 func TestARestEndsWithEveryChangeAndByItself(t *testing.T) {
 	d := storetest.Start(t).Database(t)
 	s := idle(t, d)
-	if _, err := s.Add(t.Context(), Wish{}, Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inline)},
+	if _, err := s.Add(t.Context(), ChangeRequest{}, Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inline)},
 		false); err != nil {
 		t.Fatal(err)
 	}
-	var r resting
+	var r idleState
 	now := time.Now()
 	for what, change := range map[string]func(){
 		"another bridge changes a row": func() { d.Exec(t, `UPDATE fairlead_dynamic SET version = version + 1`) },
 		"an agent of another bridge answers": func() {
-			if err := s.o.Store.PutAnswers(t.Context(), []store.Answer{{Account: "prod", Session: "s"}}); err != nil {
+			if err := s.opts.Store.PutAnswers(t.Context(),
+				[]store.Answer{{Account: "prod", Session: "s"}}); err != nil {
 				t.Fatal(err)
 			}
 		},
-		"an agent comes": func() { s.o.Directory.Open("s", &linkv1.Agent{}, identity.Identity{}, func(string) {}) },
-		"time passes":    func() { now = now.Add(longestRest) },
+		"an agent comes": func() { s.opts.Directory.Open("s", &linkv1.Agent{}, identity.Identity{}, func(string) {}) },
+		"time passes":    func() { now = now.Add(maxIdlePeriod) },
 	} {
-		s.rests(t.Context(), &r, now)
-		r.stir(now)
-		if s.tire(&r, now); s.rests(t.Context(), &r, now) {
+		s.isIdle(t.Context(), &r, now)
+		r.markChanged(now)
+		if s.enterIdle(&r, now); s.isIdle(t.Context(), &r, now) {
 			t.Fatalf("before %s: it rests right after a change", what)
 		}
-		now = now.Add(calm)
-		if s.tire(&r, now); !s.rests(t.Context(), &r, now) {
+		now = now.Add(idleDelay)
+		if s.enterIdle(&r, now); !s.isIdle(t.Context(), &r, now) {
 			t.Fatalf("before %s: it does not rest", what)
 		}
-		if change(); s.rests(t.Context(), &r, now) {
+		if change(); s.isIdle(t.Context(), &r, now) {
 			t.Errorf("%s, and it rests", what)
 		}
 	}
@@ -64,18 +65,18 @@ func TestNoRestBeginsWhileSomethingIsAboutToHappenByItself(t *testing.T) {
 		"all are served":           {func(*Service) {}, true},
 		"one is tried again later": {failed(time.Minute), true},
 		"one is tried again soon":  {failed(time.Second), false},
-		"one has lost its agent":   {func(s *Service) { s.unserved[name] = now }, false},
+		"one has lost its agent":   {func(s *Service) { s.unservedSince[name] = now }, false},
 		"one leaves": {func(s *Service) {
 			edit(s, func(r *store.Dynamic) { r.State = string(Deleting) })
 		}, false},
 		"a change is not yet served": {func(s *Service) { edit(s, func(r *store.Dynamic) { r.Former = 1 }) }, false},
 		"one is given again soon": {func(s *Service) {
-			s.sessions["zone-0"].sent[name] = sending{revision: 2, again: now.Add(time.Second)}
+			s.sessions["zone-0"].sent[name] = assignment{revision: 2, resendAt: now.Add(time.Second)}
 		}, false},
 	} {
 		s := fleet(3)
 		c.prepare(s)
-		if got := s.nothingDueBefore(now.Add(longestRest)); got != c.rests {
+		if got := s.isNothingDueBefore(now.Add(maxIdlePeriod)); got != c.rests {
 			t.Errorf("%s: rests: %t", what, got)
 		}
 	}

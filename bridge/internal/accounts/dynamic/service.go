@@ -18,17 +18,17 @@ import (
 
 const (
 	// interval is how soon a bridge learns what another one changed.
-	interval = time.Second
+	pollInterval = time.Second
 	// attempt bounds one look.
-	attempt = 30 * time.Second
+	reconcileTimeout = 30 * time.Second
 	// overlap is how long an answer may take from its time to its commit, in milliseconds: so far back they are read
 	// again.
-	overlap = 10_000
+	resultOverlapMillis = 10_000
 	// maximumEvents is how many events one look lets happen. Agents get their accounts at the end of a look, so one
 	// that placed thousands would use up the ActivateTime of the first.
-	maximumEvents = 200
+	maxEventsPerReconcile = 200
 	// actor is who the audit trail names for what happens by itself.
-	actor = "fairlead"
+	systemActor = "fairlead"
 )
 
 // Registry is what the service needs of accounts.Registry.
@@ -41,7 +41,7 @@ type Registry interface {
 	// IsReleased tells whether an account was handed back to Clouddriver's own polling.
 	IsReleased(name string) bool
 	// Shown says that Clouddriver shall see other accounts than before.
-	Shown()
+	NotifyChanged()
 	// Clear deletes what is cached of an account, Remove takes it out.
 	Clear(ctx context.Context, name string) (deleted int, err error)
 	Remove(ctx context.Context, name string) (deleted int, found bool, err error)
@@ -63,72 +63,72 @@ type Options struct {
 
 // Service keeps dynamic accounts. Its methods may be called from any goroutine.
 type Service struct {
-	o    Options
-	wake chan struct{}
+	opts   Options
+	wakeup chan struct{}
 	// leaves counts removals under way; only Run adds to it.
-	leaves sync.WaitGroup
+	removals sync.WaitGroup
 
 	mu   sync.Mutex
 	rows map[string]store.Dynamic
 	// writes counts what this bridge wrote itself; local is that of each account's last one, which a list that was read
 	// before does not know.
-	writes uint64
-	local  map[string]uint64
+	writes         uint64
+	lastLocalWrite map[string]uint64
 	// complete: the rows have been read once.
-	complete bool
+	loaded bool
 	// agents are those that were connected at the directory's generation met.
-	agents []store.Agent
-	met    uint64
+	agents           []store.Agent
+	agentsGeneration uint64
 	// offset is the database's clock less ours, in milliseconds.
-	offset   int64
-	changed  chan struct{}
-	sessions map[string]*session
+	clockOffset int64
+	changed     chan struct{}
+	sessions    map[string]*sessionState
 	// unserved is since when nobody serves an active account.
-	unserved map[string]time.Time
+	unservedSince map[string]time.Time
 	// answers are what agents said of attempts, at whichever bridge, by account and session; unsaid are those that
 	// other bridges have not been told; heard is the database's clock when they were read last.
-	answers map[string]map[string]store.Answer
-	unsaid  []store.Answer
-	heard   int64
+	results        map[string]map[string]store.Answer
+	unsavedResults []store.Answer
+	resultsReadAt  int64
 	// arrived: agents came, so that what failed for want of one is tried again.
-	arrived bool
+	hasNewAgents bool
 	// claims are accounts on their way out that this bridge has taken on, at their version; working are those that it
 	// works on.
-	claims  map[string]uint64
-	working map[string]bool
+	claims   map[string]uint64
+	removing map[string]bool
 }
 
 // New makes a service that knows nothing yet; Run makes it read.
-func New(o Options) *Service {
+func New(opts Options) *Service {
 	return &Service{
-		o:        o,
-		wake:     make(chan struct{}, 1),
-		rows:     map[string]store.Dynamic{},
-		local:    map[string]uint64{},
-		changed:  make(chan struct{}),
-		sessions: map[string]*session{},
-		unserved: map[string]time.Time{},
-		answers:  map[string]map[string]store.Answer{},
-		claims:   map[string]uint64{},
-		working:  map[string]bool{},
+		opts:           opts,
+		wakeup:         make(chan struct{}, 1),
+		rows:           map[string]store.Dynamic{},
+		lastLocalWrite: map[string]uint64{},
+		changed:        make(chan struct{}),
+		sessions:       map[string]*sessionState{},
+		unservedSince:  map[string]time.Time{},
+		results:        map[string]map[string]store.Answer{},
+		claims:         map[string]uint64{},
+		removing:       map[string]bool{},
 	}
 }
 
 // Run keeps accounts moving until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
-	defer s.leaves.Wait()
-	ticker := time.NewTicker(interval)
+	defer s.removals.Wait()
+	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
-	var r resting
+	var idle idleState
 	failing, ticked := false, false
 	for {
-		registry := s.o.Registry.Changed()
-		again, err := s.turn(ctx, &r, ticked)
+		registryChanged := s.opts.Registry.Changed()
+		requeue, err := s.reconcileUnlessIdle(ctx, &idle, ticked)
 		if err != nil && ctx.Err() == nil && !failing {
-			s.o.Log.Warn("cannot reconcile dynamic accounts: database query failed", "error", err)
+			s.opts.Log.Warn("cannot reconcile dynamic accounts: database query failed", "error", err)
 		}
 		failing, ticked = err != nil, false
-		if again && err == nil {
+		if requeue && err == nil {
 			continue
 		}
 		select {
@@ -136,141 +136,141 @@ func (s *Service) Run(ctx context.Context) error {
 			return nil
 		case <-ticker.C:
 			ticked = true
-		case <-s.wake:
-		case <-registry:
+		case <-s.wakeup:
+		case <-registryChanged:
 		}
 	}
 }
 
 // turn looks, unless only time has passed and the service rests.
-func (s *Service) turn(life context.Context, r *resting, ticked bool) (again bool, err error) {
-	ctx, cancel := context.WithTimeout(life, attempt)
+func (s *Service) reconcileUnlessIdle(runCtx context.Context, idle *idleState, ticked bool) (requeue bool, err error) {
+	ctx, cancel := context.WithTimeout(runCtx, reconcileTimeout)
 	defer cancel()
 	if !ticked {
-		r.stir(time.Now())
-	} else if s.rests(ctx, r, time.Now()) {
+		idle.markChanged(time.Now())
+	} else if s.isIdle(ctx, idle, time.Now()) {
 		return false, nil
 	}
-	if again, err = s.look(ctx, life); !again && err == nil {
-		s.tire(r, time.Now())
+	if requeue, err = s.reconcile(ctx, runCtx); !requeue && err == nil {
+		s.enterIdle(idle, time.Now())
 	}
-	return again, err
+	return requeue, err
 }
 
-func (s *Service) poke() {
-	wake.Up(s.wake)
+func (s *Service) triggerReconcile() {
+	wake.Up(s.wakeup)
 }
 
 // look reads what has changed, lets happen what is to happen, and provides the agents. again: there may be more to do
 // at once. life is how long what it starts may live.
-func (s *Service) look(ctx, life context.Context) (again bool, err error) {
-	if err := s.storeAnswers(ctx); err != nil {
+func (s *Service) reconcile(ctx, runCtx context.Context) (requeue bool, err error) {
+	if err := s.flushResults(ctx); err != nil {
 		return false, err
 	}
-	if err := s.read(ctx); err != nil {
+	if err := s.refresh(ctx); err != nil {
 		return false, err
 	}
-	if !s.o.Registry.IsComplete() {
+	if !s.opts.Registry.IsComplete() {
 		return false, nil
 	}
-	events := s.pending()
-	again = len(events) == maximumEvents
+	events := s.pendingEvents()
+	requeue = len(events) == maxEventsPerReconcile
 	for _, pending := range events {
-		changed, err := s.apply(ctx, pending.row, pending.event, actor)
+		changed, err := s.applyEvent(ctx, pending.row, pending.event, systemActor)
 		if err != nil {
 			return false, err
 		}
-		again = again || changed
+		requeue = requeue || changed
 	}
-	for _, row := range s.claimed() {
-		s.leave(life, row)
+	for _, row := range s.takeClaims() {
+		s.startRemoval(runCtx, row)
 	}
-	return again, s.provide(ctx)
+	return requeue, s.syncAssignments(ctx)
 }
 
 // read brings rows and agents up to date.
-func (s *Service) read(ctx context.Context) error {
+func (s *Service) refresh(ctx context.Context) error {
 	s.mu.Lock()
-	before := s.writes
+	writesBefore := s.writes
 	s.mu.Unlock()
-	versions, clock, err := s.o.Store.DynamicVersions(ctx)
+	versions, clock, err := s.opts.Store.DynamicVersions(ctx)
 	if err != nil {
 		return err
 	}
-	var news []string
+	var updated []string
 	s.mu.Lock()
 	for name, version := range versions {
-		if row, known := s.rows[name]; !known || row.Version != version {
-			news = append(news, name)
+		if row, ok := s.rows[name]; !ok || row.Version != version {
+			updated = append(updated, name)
 		}
 	}
 	s.mu.Unlock()
-	rows, err := s.o.Store.Dynamics(ctx, news)
+	rows, err := s.opts.Store.Dynamics(ctx, updated)
 	if err != nil {
 		return err
 	}
-	answers, err := s.o.Store.Answers(ctx, s.heard-overlap)
+	results, err := s.opts.Store.Answers(ctx, s.resultsReadAt-resultOverlapMillis)
 	if err != nil {
 		return err
 	}
-	if s.moves(rows) {
+	if s.hasUnsettled(rows) {
 		// What becomes of them depends on every agent, also on one that has just come to another bridge.
-		if err := s.o.Directory.Look(ctx); err != nil {
+		if err := s.opts.Directory.Look(ctx); err != nil {
 			return err
 		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.offset = clock - time.Now().UnixMilli()
-	changed := !s.complete || len(rows) > 0
+	s.clockOffset = clock - time.Now().UnixMilli()
+	changed := !s.loaded || len(rows) > 0
 	for name := range s.rows {
-		if _, there := versions[name]; !there && s.local[name] <= before {
+		if _, exists := versions[name]; !exists && s.lastLocalWrite[name] <= writesBefore {
 			delete(s.rows, name)
-			delete(s.local, name)
-			delete(s.answers, name)
+			delete(s.lastLocalWrite, name)
+			delete(s.results, name)
 			changed = true
 		}
 	}
 	for _, row := range rows {
-		if s.local[row.Name] <= before {
-			s.take(row) // of whatever version: the database may have been set back
+		if s.lastLocalWrite[row.Name] <= writesBefore {
+			s.setRow(row) // of whatever version: the database may have been set back
 		}
 	}
-	for _, said := range answers {
-		if s.sessions[said.Session] == nil && s.rows[said.Account].Name != "" {
-			s.hear(said)
+	for _, result := range results {
+		if s.sessions[result.Session] == nil && s.rows[result.Account].Name != "" {
+			s.cacheResult(result)
 		}
 	}
-	s.heard = clock
-	s.complete = true
-	s.meet()
+	s.resultsReadAt = clock
+	s.loaded = true
+	s.refreshAgents()
 	if changed {
-		s.announce()
+		s.notifyChanged()
 	}
 	return nil
 }
 
 // meet learns who is connected, if that has changed. The lock is held.
-func (s *Service) meet() {
-	now := s.o.Directory.Generation() // first: what changes after the list was made is met next time
-	if now == s.met {
+func (s *Service) refreshAgents() {
+	generation := s.opts.Directory.Generation() // first: what changes after the list was made is met next time
+	if generation == s.agentsGeneration {
 		return
 	}
-	s.met = now
-	former := make(map[string]bool, len(s.agents)) // by session: there are thousands
-	for _, g := range s.agents {
-		former[g.Session] = true
+	s.agentsGeneration = generation
+	previous := make(map[string]bool, len(s.agents)) // by session: there are thousands
+	for _, agent := range s.agents {
+		previous[agent.Session] = true
 	}
-	s.agents = s.o.Directory.Agents()
+	s.agents = s.opts.Directory.Agents()
 	for i := range s.agents {
-		s.arrived = s.arrived || !former[s.agents[i].Session]
+		s.hasNewAgents = s.hasNewAgents || !previous[s.agents[i].Session]
 	}
 }
 
 // moves tells whether something is about to happen to an account by itself, among them to those that were just read.
-func (s *Service) moves(news []store.Dynamic) bool {
-	unsettled := func(row store.Dynamic) bool { return !settled(row) }
-	if slices.ContainsFunc(news, unsettled) {
+func (s *Service) hasUnsettled(updated []store.Dynamic) bool {
+	unsettled := func(row store.Dynamic) bool { return !isSettled(row) }
+	if slices.ContainsFunc(updated, unsettled) {
 		return true
 	}
 	s.mu.Lock()
@@ -284,32 +284,32 @@ func (s *Service) moves(news []store.Dynamic) bool {
 }
 
 // put takes a row, unless it was read before something else was written. The lock is held.
-func (s *Service) put(row store.Dynamic) {
+func (s *Service) putIfNewer(row store.Dynamic) {
 	if s.rows[row.Name].Version <= row.Version {
-		s.take(row)
+		s.setRow(row)
 	}
 }
 
 // take replaces a row. The lock is held.
-func (s *Service) take(row store.Dynamic) {
-	before, known := s.rows[row.Name]
-	if known && (before.Attempt != row.Attempt || before.Revision != row.Revision) {
-		maps.DeleteFunc(s.answers[row.Name], func(_ string, said store.Answer) bool {
-			return said.Revision < row.Revision || said.Attempt < row.Attempt
+func (s *Service) setRow(row store.Dynamic) {
+	previous, existed := s.rows[row.Name]
+	if existed && (previous.Attempt != row.Attempt || previous.Revision != row.Revision) {
+		maps.DeleteFunc(s.results[row.Name], func(_ string, result store.Answer) bool {
+			return result.Revision < row.Revision || result.Attempt < row.Attempt
 		})
 	}
 	s.rows[row.Name] = row
-	if !known || State(before.State).Leaving() != State(row.State).Leaving() {
-		s.o.Registry.Shown() // also a new one: Clouddrivers are not to take it for their own
+	if !existed || State(previous.State).IsLeaving() != State(row.State).IsLeaving() {
+		s.opts.Registry.NotifyChanged() // also a new one: Clouddrivers are not to take it for their own
 	}
 }
 
 // Leaves tells whether a dynamic account is on its way out of Clouddriver: its agents still do what was begun, and no
 // list has it.
-func (s *Service) Leaves(name string) bool {
+func (s *Service) IsLeaving(name string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return State(s.rows[name].State).Leaving()
+	return State(s.rows[name].State).IsLeaving()
 }
 
 // Labels are those that a dynamic account was given; nil: it has none, or is not dynamic.
@@ -320,47 +320,47 @@ func (s *Service) Labels(name string) map[string]string {
 }
 
 // announce tells who waits for a change. The lock is held.
-func (s *Service) announce() {
+func (s *Service) notifyChanged() {
 	close(s.changed)
 	s.changed = make(chan struct{})
 }
 
-type pending struct {
+type pendingEvent struct {
 	row   store.Dynamic
 	event Event
 }
 
 // pending lists what is to happen now, by name: maximumEvents at most.
-func (s *Service) pending() []pending {
+func (s *Service) pendingEvents() []pendingEvent {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	arrived := s.arrived
-	s.arrived = false
+	hasNewAgents := s.hasNewAgents
+	s.hasNewAgents = false
 	now := time.Now()
-	var list []pending
-	load := sync.OnceValue(s.load) // thousands of accounts are counted when one needs a place
+	var list []pendingEvent
+	load := sync.OnceValue(s.placementLoad) // thousands of accounts are counted when one needs a place
 	for _, name := range slices.Sorted(maps.Keys(s.rows)) {
 		row := s.rows[name]
-		w := s.world(row, now)
-		w.Load = load
+		obs := s.observe(row, now)
+		obs.Load = load
 		// What failed is tried again when agents come, if there is a place that has not just failed.
-		if a := account(row); arrived && a.State == Failed &&
-			slices.ContainsFunc(places(a, s.agents), func(p string) bool { return !a.tried(p) }) {
-			w.Due = true
+		if a := accountFromRow(row); hasNewAgents && a.State == Failed &&
+			slices.ContainsFunc(eligiblePlacements(a, s.agents), func(p string) bool { return !a.hasFailedAt(p) }) {
+			obs.Due = true
 		}
-		e, any := Next(account(row), w)
-		if !any {
+		e, ok := Next(accountFromRow(row), obs)
+		if !ok {
 			continue
 		}
-		if r, err := Step(account(row), e); err == nil && !r.Changed {
+		if r, err := Step(accountFromRow(row), e); err == nil && !r.Changed {
 			continue // it would take the room of one that changes something, at every look
 		}
-		if e.Kind == Chosen {
+		if e.Kind == PlacementChosen {
 			load()[row.Place]--
-			load()[e.Place]++
+			load()[e.Placement]++
 		}
-		if list = append(list, pending{row, e}); len(list) == maximumEvents {
-			s.arrived = arrived // the others have not heard of it
+		if list = append(list, pendingEvent{row, e}); len(list) == maxEventsPerReconcile {
+			s.hasNewAgents = hasNewAgents // the others have not heard of it
 			break
 		}
 	}
@@ -369,67 +369,69 @@ func (s *Service) pending() []pending {
 
 // load counts the accounts of each place: those that were given to it, and those that its agents have of their own. The
 // lock is held.
-func (s *Service) load() map[string]int {
+func (s *Service) placementLoad() map[string]int {
 	count := map[string]int{}
 	for _, row := range s.rows {
-		if !State(row.State).Leaving() {
+		if !State(row.State).IsLeaving() {
 			count[row.Place]++
 		}
 	}
-	own := map[string]string{}
-	for _, g := range s.agents {
-		for _, account := range g.Accounts {
-			if _, given := s.rows[account]; !given {
-				own[account] = g.Place // once, however many replicas serve it
+	static := map[string]string{}
+	for _, agent := range s.agents {
+		for _, account := range agent.Accounts {
+			if _, isDynamic := s.rows[account]; !isDynamic {
+				static[account] = agent.Place // once, however many replicas serve it
 			}
 		}
 	}
-	for _, place := range own {
-		count[place]++
+	for _, placement := range static {
+		count[placement]++
 	}
 	return count
 }
 
 // world is what is known around an account. The lock is held.
-func (s *Service) world(row store.Dynamic, now time.Time) World {
-	w := World{Agents: s.agents, Refused: s.refusal(row), Due: row.Due > 0 && now.UnixMilli()+s.offset >= row.Due}
-	if known, there := s.o.Registry.Get(row.Name); there {
-		w.Connected, w.Revision, w.Agent = known.Connected(), known.Declared.GetDynamic(), known.Agent
+func (s *Service) observe(row store.Dynamic, now time.Time) Observation {
+	obs := Observation{Agents: s.agents, Rejection: s.rejectionReason(row), Due: row.Due > 0 &&
+		now.UnixMilli()+s.clockOffset >= row.Due}
+	if registered, exists := s.opts.Registry.Get(row.Name); exists {
+		obs.Connected, obs.Revision, obs.Agent = registered.Connected(), registered.Declared.GetDynamic(),
+			registered.Agent
 	}
-	w.Released = s.o.Registry.IsReleased(row.Name)
-	if w.Connected || State(row.State) != Active {
-		delete(s.unserved, row.Name)
-		return w
+	obs.Released = s.opts.Registry.IsReleased(row.Name)
+	if obs.Connected || State(row.State) != Active {
+		delete(s.unservedSince, row.Name)
+		return obs
 	}
-	if s.unserved[row.Name].IsZero() {
-		s.unserved[row.Name] = now
+	if s.unservedSince[row.Name].IsZero() {
+		s.unservedSince[row.Name] = now
 	}
-	w.Unserved = now.Sub(s.unserved[row.Name])
-	return w
+	obs.UnservedFor = now.Sub(s.unservedSince[row.Name])
+	return obs
 }
 
 // refusal is what the agents of an account's place said, once all of them have answered. The lock is held.
-func (s *Service) refusal(row store.Dynamic) string {
-	if len(s.answers[row.Name]) == 0 {
+func (s *Service) rejectionReason(row store.Dynamic) string {
+	if len(s.results[row.Name]) == 0 {
 		return ""
 	}
 	var reason string
-	for _, g := range s.agents {
-		if g.Place != row.Place || !mayHave(account(row), g) {
+	for _, agent := range s.agents {
+		if agent.Place != row.Place || !isEligible(accountFromRow(row), agent) {
 			continue
 		}
-		said := s.answers[row.Name][g.Session]
-		if said.Problem == "" || said.Revision != row.Revision || said.Attempt != row.Attempt {
+		result := s.results[row.Name][agent.Session]
+		if result.Problem == "" || result.Revision != row.Revision || result.Attempt != row.Attempt {
 			return ""
 		}
-		reason = joined(reason, g.Agent+": "+said.Problem)
+		reason = appendReason(reason, agent.Agent+": "+result.Problem)
 	}
-	return truncate.Text(reason, longestRefusal)
+	return truncate.Text(reason, maxRejectionLength)
 }
 
 const (
 	// maximumReason is what the column holds, in characters; longestRefusal leaves room for what is said with it, since
 	// a reason that is cut is new each time.
-	maximumReason  = 2048
-	longestRefusal = 1500
+	maxReasonLength    = 2048
+	maxRejectionLength = 1500
 )

@@ -35,7 +35,7 @@ func idle(t *testing.T, d *storetest.DB) *Service {
 	who := directory.New(directory.Options{Store: db, Bridge: "b", Log: log})
 	s := New(Options{Store: db, Registry: accounts.New(accounts.Options{Store: db, Directory: who, Log: log}),
 		Directory: who, Key: key, Bridge: "b", Log: log})
-	if err := s.read(t.Context()); err != nil {
+	if err := s.refresh(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -44,16 +44,17 @@ func idle(t *testing.T, d *storetest.DB) *Service {
 func TestAChangeOfWhatIsSaidOfAnAccountKeepsTheTimeOfItsState(t *testing.T) {
 	d := storetest.Start(t).Database(t)
 	s := idle(t, d)
-	if _, err := s.Add(t.Context(), Wish{Who: "somebody", Source: "scan", Origin: "stored:1"},
+	if _, err := s.Add(t.Context(), ChangeRequest{Actor: "somebody", Source: "scan", Origin: "stored:1"},
 		Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inline)}, true); err != nil {
 		t.Fatal(err)
 	}
 	d.Exec(t, `UPDATE fairlead_dynamic SET state = 'ACTIVATING', due = due + 600000, version = version + 1`)
 	due := d.Strings(t, `SELECT CAST(due AS CHAR) FROM fairlead_dynamic`)[0]
-	if _, err := s.Wish(t.Context(), Wish{Who: "somebody"}, "prod", Activate, "eu"); err != nil {
+	if _, err := s.Transition(t.Context(), ChangeRequest{Actor: "somebody"}, "prod", Activate, "eu"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.Adopt(t.Context(), Wish{Who: "somebody", Source: "credentials", Fresh: true, Origin: "stored:1"},
+	if _, err := s.Adopt(t.Context(), ChangeRequest{Actor: "somebody", Source: "credentials", UpdateSource: true,
+		Origin: "stored:1"},
 		Definition{Name: "prod", JSON: "{}"}); err != nil {
 		t.Fatal(err)
 	}
@@ -67,34 +68,36 @@ func TestAChangeOfWhatIsSaidOfAnAccountKeepsTheTimeOfItsState(t *testing.T) {
 func TestWhatAgentsServedBeforeAChangeIsSealedAndSealedAnewWithTheRest(t *testing.T) {
 	d := storetest.Start(t).Database(t)
 	s := idle(t, d)
-	if _, err := s.Add(t.Context(), Wish{}, Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inline)},
+	if _, err := s.Add(t.Context(), ChangeRequest{}, Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inline)},
 		true); err != nil {
 		t.Fatal(err)
 	}
 	d.Exec(t, `UPDATE fairlead_dynamic SET state = 'ACTIVE', version = version + 1`)
 	for _, next := range []string{"bad", "worse"} {
-		if _, _, err := s.Put(t.Context(), Wish{}, Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(next)},
+		if _, _, err := s.Put(t.Context(), ChangeRequest{}, Definition{Name: "prod", JSON: "{}",
+			Kubeconfig: []byte(next)},
 			false); err != nil {
 			t.Fatal(err)
 		}
 	}
 	const name = store.FormerPrefix + "prod"
-	secrets, err := s.o.Store.Secrets(t.Context())
+	secrets, err := s.opts.Store.Secrets(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	plain, err := s.o.Key.Open(name, secrets[name])
+	plain, err := s.opts.Key.Open(name, secrets[name])
 	if err != nil || !strings.Contains(string(plain), base64.StdEncoding.EncodeToString([]byte(inline))) ||
 		strings.Contains(string(secrets[name]), "s3cret") {
 		t.Fatalf("%s, %v", plain, err)
 	}
-	if done, err := s.o.Store.ReplaceSecret(t.Context(), name, secrets[name], []byte("anew")); !done || err != nil ||
+	if done, err := s.opts.Store.ReplaceSecret(t.Context(), name, secrets[name], []byte("anew")); !done || err != nil ||
 		d.Count(t, "fairlead_dynamic", "former_sealed = 'anew'") != 1 {
 		t.Errorf("%t, %v", done, err)
 	}
 	row, _ := s.Get("prod")
-	if done, err := s.apply(t.Context(), row, Event{Kind: Served, Agent: "one", Revision: row.Revision},
-		actor); !done || err != nil || d.Count(t, "fairlead_dynamic", "former = 0 AND former_sealed IS NULL") != 1 {
+	if done, err := s.applyEvent(t.Context(), row, Event{Kind: Served, Agent: "one", Revision: row.Revision},
+		systemActor); !done || err != nil ||
+		d.Count(t, "fairlead_dynamic", "former = 0 AND former_sealed IS NULL") != 1 {
 		t.Errorf("it is kept though agents serve the change: %t, %v", done, err)
 	}
 }
@@ -103,19 +106,19 @@ func TestAnAccountThatFailedIsTriedWhenAPlaceComesThatHasNot(t *testing.T) {
 	d := storetest.Start(t).Database(t)
 	s := idle(t, d)
 	for _, bridge := range []string{"b", "other"} {
-		if err := s.o.Store.StartBridge(t.Context(), store.Bridge{Name: bridge}); err != nil {
+		if err := s.opts.Store.StartBridge(t.Context(), store.Bridge{Name: bridge}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	// It has failed at zone b just now, and is due in an hour.
-	if _, err := s.Add(t.Context(), Wish{}, Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inline)},
+	if _, err := s.Add(t.Context(), ChangeRequest{}, Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inline)},
 		true); err != nil {
 		t.Fatal(err)
 	}
 	row, _ := s.Get("prod")
 	failed := row
 	failed.State, failed.Place, failed.Tried = string(Failed), "zone b", []string{"zone b"}
-	if done, err := s.write(t.Context(), row, failed, nil, Result{Due: time.Hour}); !done || err != nil {
+	if done, err := s.writeRow(t.Context(), row, failed, nil, Result{DueAfter: time.Hour}); !done || err != nil {
 		t.Fatal(done, err)
 	}
 	arrives := func(zone string, here bool) {
@@ -123,17 +126,17 @@ func TestAnAccountThatFailedIsTriedWhenAPlaceComesThatHasNot(t *testing.T) {
 		if here {
 			who, all := &linkv1.Agent{Capability: 2, Name: "agent-" + zone, Zone: zone},
 				identity.Identity{Patterns: []string{"*"}}
-			s.o.Directory.Open("agent-"+zone, who, all, func(string) {})
+			s.opts.Directory.Open("agent-"+zone, who, all, func(string) {})
 			s.Declared(Session{ID: "agent-" + zone, Agent: who, Identity: all}, nil)
-		} else if a := agent("agent-"+zone, zone, "*"); s.o.Store.PutAgents(t.Context(),
+		} else if a := agent("agent-"+zone, zone, "*"); s.opts.Store.PutAgents(t.Context(),
 			[]store.Agent{{Capability: 2, Session: a.Session, Bridge: "other", Agent: a.Agent, Zone: zone,
 				Place:    a.Place,
 				Patterns: a.Patterns}}) != nil {
 			t.Fatal("the agent cannot be stored")
 		}
 		// The service looks whenever something changes: also before the agent is known to all.
-		s.pending()
-		if err := errors.Join(s.o.Directory.Look(t.Context()), s.read(t.Context())); err != nil {
+		s.pendingEvents()
+		if err := errors.Join(s.opts.Directory.Look(t.Context()), s.refresh(t.Context())); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -142,10 +145,10 @@ func TestAnAccountThatFailedIsTriedWhenAPlaceComesThatHasNot(t *testing.T) {
 		here, want bool
 	}{{"b", true, false}, {"a", true, true}, {"c", false, true}} {
 		arrives(c.zone, c.here)
-		if got := s.pending(); (len(got) == 1) != c.want {
+		if got := s.pendingEvents(); (len(got) == 1) != c.want {
 			t.Errorf("agents of zone %s come, at this bridge: %t: %v", c.zone, c.here, got)
 		}
-		if got := s.pending(); len(got) != 0 {
+		if got := s.pendingEvents(); len(got) != 0 {
 			t.Errorf("nobody came since zone %s: %v", c.zone, got)
 		}
 	}
@@ -156,24 +159,24 @@ func TestAnAccountThatLeavesIsGivenUpByClouddriverBeforeItsAgents(t *testing.T) 
 	registry := accounts.New(accounts.Options{Directory: directory.New(directory.Options{Log: log}), Log: log})
 	s := New(Options{Registry: registry, Log: log})
 	var withdrawn []string
-	s.sessions["session"] = &session{place: "zone a", declared: map[string]uint64{"prod": 1},
-		sent: map[string]sending{},
+	s.sessions["session"] = &sessionState{placement: "zone a", declared: map[string]uint64{"prod": 1},
+		sent: map[string]assignment{},
 		Session: Session{ID: "session", Withdraw: func(name string) {
 			withdrawn = append(withdrawn, name)
 		}}}
 	told := registry.Changed()
-	s.put(store.Dynamic{Name: "prod", State: string(Deactivating), Place: "zone a", Revision: 1,
+	s.putIfNewer(store.Dynamic{Name: "prod", State: string(Deactivating), Place: "zone a", Revision: 1,
 		Changed: time.Now().UnixMilli()})
 	select {
 	case <-told:
 	default:
 		t.Error("who shows the accounts is not told")
 	}
-	if !s.Leaves("prod") || s.Leaves("other") {
+	if !s.IsLeaving("prod") || s.IsLeaving("other") {
 		t.Error("it is not known to leave")
 	}
 	provide := func() []string {
-		if err := s.provide(t.Context()); err != nil {
+		if err := s.syncAssignments(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		return withdrawn
@@ -181,8 +184,8 @@ func TestAnAccountThatLeavesIsGivenUpByClouddriverBeforeItsAgents(t *testing.T) 
 	if got := provide(); len(got) > 0 {
 		t.Errorf("what Clouddriver had begun meets no agent: %v is withdrawn at once", got)
 	}
-	s.put(store.Dynamic{Name: "prod", State: string(Deactivating), Place: "zone a", Revision: 1, Version: 1,
-		Changed: time.Now().Add(-LingerTime).UnixMilli()})
+	s.putIfNewer(store.Dynamic{Name: "prod", State: string(Deactivating), Place: "zone a", Revision: 1, Version: 1,
+		Changed: time.Now().Add(-DrainPeriod).UnixMilli()})
 	if got := provide(); len(got) != 1 {
 		t.Errorf("withdrawn after a while: %v", got)
 	}
@@ -191,11 +194,11 @@ func TestAnAccountThatLeavesIsGivenUpByClouddriverBeforeItsAgents(t *testing.T) 
 func TestWhatAnotherBridgeDecidedAMomentAgoHoldsForAgentsThatComeNow(t *testing.T) {
 	d := storetest.Start(t).Database(t)
 	s := idle(t, d)
-	registry := accounts.New(accounts.Options{Store: s.o.Store, Directory: s.o.Directory,
+	registry := accounts.New(accounts.Options{Store: s.opts.Store, Directory: s.opts.Directory,
 		ApplicationsTable: "cats_v1_applications", Log: slog.New(slog.DiscardHandler)})
 	for name, activate := range map[string]bool{"deleted": true, "deactivated": true, "leaving": true,
 		"activated": false} {
-		if _, err := s.Add(t.Context(), Wish{}, Definition{Name: name, JSON: "{}", Kubeconfig: []byte(inline)},
+		if _, err := s.Add(t.Context(), ChangeRequest{}, Definition{Name: name, JSON: "{}", Kubeconfig: []byte(inline)},
 			activate); err != nil {
 			t.Fatal(err)
 		}
@@ -224,26 +227,27 @@ func TestWhatAnotherBridgeDecidedAMomentAgoHoldsForAgentsThatComeNow(t *testing.
 func TestADatabaseThatWasSetBackIsBelieved(t *testing.T) {
 	d := storetest.Start(t).Database(t)
 	s := idle(t, d)
-	if _, err := s.Add(t.Context(), Wish{}, Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inline)},
+	if _, err := s.Add(t.Context(), ChangeRequest{}, Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inline)},
 		false); err != nil {
 		t.Fatal(err)
 	}
 	before, _ := s.Get("prod")
-	renewed, _, err := s.Put(t.Context(), Wish{},
+	renewed, _, err := s.Put(t.Context(), ChangeRequest{},
 		Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(strings.Replace(inline, "s3cret", "other", 1))}, false)
 	if err != nil {
 		t.Fatal(err)
 	}
 	d.Exec(t, `UPDATE fairlead_dynamic SET version = ?, revision = ?, state = 'DELETING'`, before.Version-5,
 		before.Revision)
-	if err := s.read(t.Context()); err != nil {
+	if err := s.refresh(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if row, _ := s.Get("prod"); row.State != string(Deleting) || row.Revision != before.Revision {
 		t.Errorf("the bridge goes on with %+v", row)
 	}
 	d.Exec(t, `UPDATE fairlead_dynamic SET state = 'INACTIVE', version = version + 1`)
-	again, _, err := s.Put(t.Context(), Wish{}, Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inline)}, false)
+	again, _, err := s.Put(t.Context(), ChangeRequest{}, Definition{Name: "prod", JSON: "{}",
+		Kubeconfig: []byte(inline)}, false)
 	if err != nil || again.Revision <= renewed.Revision {
 		t.Errorf("revision %d stood for something else before the database was set back, now %d, %v", renewed.Revision,
 			again.Revision, err)

@@ -31,7 +31,7 @@ const (
 	// Orphaned was served by agents that are all gone. It stays in Clouddriver.
 	Orphaned State = "ORPHANED"
 	// gone is no state: the row is deleted.
-	gone State = "(gone)"
+	deleted State = "(gone)"
 )
 
 // States lists the states in the order in which they are documented.
@@ -41,53 +41,53 @@ func States() []State {
 }
 
 // Settled tells whether nothing more happens to an account by itself soon.
-func (s State) Settled() bool {
+func (s State) IsSettled() bool {
 	return s == Inactive || s == Active || s == Failed || s == Orphaned || s == DeleteFailed
 }
 
 // Leaving tells whether an account is on its way out of Clouddriver, which has it by itself again, if at all.
-func (s State) Leaving() bool {
+func (s State) IsLeaving() bool {
 	return s == ToDeactivate || s == Deactivating || s == Deleting || s == DeleteFailed
 }
 
 // wanted tells whether agents of its place have such an account.
-func (s State) wanted() bool { return s == Activating || s == Active || s == Orphaned }
+func (s State) isAssigned() bool { return s == Activating || s == Active || s == Orphaned }
 
 // Kind is what happened.
-type Kind string
+type EventKind string
 
 // The events. The first four are people's.
 const (
-	Activate   Kind = "activate"
-	Deactivate Kind = "deactivate"
-	Replace    Kind = "replace"
-	Delete     Kind = "delete"
+	Activate   EventKind = "activate"
+	Deactivate EventKind = "deactivate"
+	Replace    EventKind = "replace"
+	Delete     EventKind = "delete"
 	// Chosen: agents were found that may have it. NoAgent: there are none.
-	Chosen  Kind = "chosen"
-	NoAgent Kind = "no agent"
+	PlacementChosen EventKind = "chosen"
+	NoAgent         EventKind = "no agent"
 	// Served: an agent has declared it at the present revision. Refused: one said why it does not. Unserved: nobody
 	// serves it any more.
-	Served   Kind = "served"
-	Refused  Kind = "refused"
-	Unserved Kind = "unserved"
+	Served   EventKind = "served"
+	Rejected EventKind = "refused"
+	Unserved EventKind = "unserved"
 	// Due: the time that the state was given is over.
-	Due Kind = "due"
+	Due EventKind = "due"
 	// Left: it is out of Clouddriver. LeaveFailed: that did not work.
-	Left        Kind = "left"
-	LeaveFailed Kind = "leave failed"
+	Removed       EventKind = "left"
+	RemovalFailed EventKind = "leave failed"
 )
 
 // Kinds lists the events in the order in which they are documented.
-func Kinds() []Kind {
-	return []Kind{Activate, Deactivate, Replace, Delete, Chosen, NoAgent, Served, Refused, Unserved, Due, Left,
-		LeaveFailed}
+func EventKinds() []EventKind {
+	return []EventKind{Activate, Deactivate, Replace, Delete, PlacementChosen, NoAgent, Served, Rejected, Unserved, Due,
+		Removed, RemovalFailed}
 }
 
 // Event is something that happened to an account.
 type Event struct {
-	Kind Kind
+	Kind EventKind
 	// Place of Chosen.
-	Place string
+	Placement string
 	// Agent of Served.
 	Agent string
 	// Reason of NoAgent, Refused and LeaveFailed, for people.
@@ -104,15 +104,15 @@ type Account struct {
 	// Zone is the only one whose agents may have it; "": any.
 	Zone string
 	// Place is who has it, or had it last; Agent declared it last.
-	Place, Agent string
-	Revision     uint64
+	Placement, Agent string
+	Revision         uint64
 	// Former is the revision that agents served before the last change, until one serves the present one; 0: there is
 	// none.
-	Former uint64
+	PreviousRevision uint64
 	// Attempt rises each time that it is given to agents; Failures counts those in a row that failed.
 	Attempt, Failures int
 	// Tried are the places that failed in this round.
-	Tried []string
+	FailedPlacements []string
 	// Reason says why the account is not as it should be; "": it is.
 	Reason string
 }
@@ -120,23 +120,23 @@ type Account struct {
 // Times of the machine. Constants: nobody needs others, and a test of the shell sets them aside by events.
 const (
 	// never: nothing is due until something happens.
-	never = time.Duration(-1)
+	noTimer = time.Duration(-1)
 	// ActivateTime is how long the agents of a place have to declare an account.
-	ActivateTime = 20 * time.Second
+	ActivationTimeout = 20 * time.Second
 	// LeaveTime is how long a bridge may work on an account's leaving; then another one takes over.
-	LeaveTime = 30 * time.Second
+	RemovalTimeout = 30 * time.Second
 	// OrphanTime is how long an account waits for its own agents before others are looked for.
-	OrphanTime = time.Minute
+	OrphanTimeout = time.Minute
 	// LingerTime is how long agents keep an account that leaves, for what Clouddriver had begun before it heard of
 	// that. A busy one takes many seconds to load its accounts, and as many from a task's begin to its first command.
-	LingerTime = 15 * time.Second
+	DrainPeriod = 15 * time.Second
 	// firstRetry doubles with each failure up to lastRetry.
-	firstRetry = 5 * time.Second
-	lastRetry  = 5 * time.Minute
+	minRetryDelay = 5 * time.Second
+	maxRetryDelay = 5 * time.Minute
 )
 
 // ErrNotNow says that a person's wish does not go with the account's state.
-var ErrNotNow = errors.New("operation not allowed")
+var ErrInvalidState = errors.New("operation not allowed")
 
 // Result is what an event brought about.
 type Result struct {
@@ -144,50 +144,50 @@ type Result struct {
 	// Changed: the account is not as it was, or its time begins anew.
 	Changed bool
 	// Due is when it is looked at next; negative: when something happens.
-	Due time.Duration
+	DueAfter time.Duration
 	// Gone: the row is to be deleted.
-	Gone bool
+	Deleted bool
 }
 
 // Step applies an event. It fails with ErrNotNow for wishes of people only; what else does not fit changes nothing.
 func Step(a Account, e Event) (Result, error) {
-	m, known := table[a.State][e.Kind]
+	t, ok := transitions[a.State][e.Kind]
 	switch {
-	case !known:
+	case !ok:
 		return Result{}, fmt.Errorf("account %q: no transition for event %q in state %q", a.Name, e.Kind, a.State)
-	case m.refuse != "":
-		return Result{}, fmt.Errorf("%w: account %q is %s; %s", ErrNotNow, a.Name, a.State, m.refuse)
-	case m.to == "":
+	case t.rejection != "":
+		return Result{}, fmt.Errorf("%w: account %q is %s; %s", ErrInvalidState, a.Name, a.State, t.rejection)
+	case t.to == "":
 		return Result{Account: a}, nil
-	case (e.Kind == Served || e.Kind == Refused) && e.Revision != a.Revision &&
-		(e.Kind == Refused || a.Former == 0 || e.Revision != a.Former):
+	case (e.Kind == Served || e.Kind == Rejected) && e.Revision != a.Revision &&
+		(e.Kind == Rejected || a.PreviousRevision == 0 || e.Revision != a.PreviousRevision):
 		return Result{Account: a}, nil
 	}
 	before := a
-	a.Tried = slices.Clone(a.Tried)
-	r := Result{Due: never}
-	if m.do != nil {
-		r.Due = m.do(&a, e)
+	a.FailedPlacements = slices.Clone(a.FailedPlacements)
+	r := Result{DueAfter: noTimer}
+	if t.action != nil {
+		r.DueAfter = t.action(&a, e)
 	}
-	a.State = m.to
-	r.Account, r.Gone = a, m.to == gone
-	r.Changed = !same(before, a) || r.Due != never
+	a.State = t.to
+	r.Account, r.Deleted = a, t.to == deleted
+	r.Changed = !equalAccounts(before, a) || r.DueAfter != noTimer
 	return r, nil
 }
 
-func same(a, b Account) bool {
-	return a.State == b.State && a.Place == b.Place && a.Agent == b.Agent && a.Revision == b.Revision &&
-		a.Former == b.Former && a.Attempt == b.Attempt && a.Failures == b.Failures &&
-		a.Reason == b.Reason && slices.Equal(a.Tried, b.Tried)
+func equalAccounts(a, b Account) bool {
+	return a.State == b.State && a.Placement == b.Placement && a.Agent == b.Agent && a.Revision == b.Revision &&
+		a.PreviousRevision == b.PreviousRevision && a.Attempt == b.Attempt && a.Failures == b.Failures &&
+		a.Reason == b.Reason && slices.Equal(a.FailedPlacements, b.FailedPlacements)
 }
 
 // retry is the pause after so many failures in a row.
-func retry(failures int) time.Duration {
-	pause := firstRetry
+func retryDelay(failures int) time.Duration {
+	delay := minRetryDelay
 	for range failures - 1 {
-		if pause *= 2; pause >= lastRetry {
-			return lastRetry
+		if delay *= 2; delay >= maxRetryDelay {
+			return maxRetryDelay
 		}
 	}
-	return pause
+	return delay
 }

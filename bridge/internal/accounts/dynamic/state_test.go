@@ -14,14 +14,14 @@ import (
 // TestEveryStateHasARuleForEveryEvent finds gaps in the table.
 func TestEveryStateHasARuleForEveryEvent(t *testing.T) {
 	for _, state := range States() {
-		for _, kind := range Kinds() {
-			if _, there := table[state][kind]; !there {
+		for _, kind := range EventKinds() {
+			if _, there := transitions[state][kind]; !there {
 				t.Errorf("%s × %s: no rule", state, kind)
 			}
 		}
 	}
-	if len(table) != len(States()) {
-		t.Errorf("the table has %d states, %d are listed", len(table), len(States()))
+	if len(transitions) != len(States()) {
+		t.Errorf("the table has %d states, %d are listed", len(transitions), len(States()))
 	}
 }
 
@@ -29,15 +29,15 @@ func TestEveryStateHasARuleForEveryEvent(t *testing.T) {
 func TestTheTableIsDocumentedAsItIs(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("| |")
-	for _, kind := range Kinds() {
+	for _, kind := range EventKinds() {
 		fmt.Fprintf(&b, " %s |", kind)
 	}
-	b.WriteString("\n|---|" + strings.Repeat("---|", len(Kinds())) + "\n")
+	b.WriteString("\n|---|" + strings.Repeat("---|", len(EventKinds())) + "\n")
 	for _, state := range States() {
 		fmt.Fprintf(&b, "| **%s** |", state)
-		for _, kind := range Kinds() {
-			switch m := table[state][kind]; {
-			case m.refuse != "":
+		for _, kind := range EventKinds() {
+			switch m := transitions[state][kind]; {
+			case m.rejection != "":
 				b.WriteString(" rejected |")
 			case m.to == "":
 				b.WriteString(" |")
@@ -63,14 +63,14 @@ func TestEveryAccountCanBeDeletedFromEveryState(t *testing.T) {
 	for _, state := range States() {
 		a := Account{Name: "a", State: state, Revision: 1}
 		var r Result
-		for _, kind := range []Kind{Delete, Due, LeaveFailed, Due, Due, Left} {
+		for _, kind := range []EventKind{Delete, Due, RemovalFailed, Due, Due, Removed} {
 			var err error
 			if r, err = Step(a, Event{Kind: kind, Reason: "the database is away"}); err != nil {
 				t.Fatalf("%s, %s: %v", state, kind, err)
 			}
 			a = r.Account
 		}
-		if !r.Gone {
+		if !r.Deleted {
 			t.Errorf("%s: is %s in the end", state, a.State)
 		}
 	}
@@ -108,7 +108,7 @@ func runScript(t *testing.T, file string) {
 		r, err := Step(a, e)
 		got := ""
 		switch {
-		case errors.Is(err, ErrNotNow):
+		case errors.Is(err, ErrInvalidState):
 			got = "refused"
 		case err != nil:
 			t.Fatal(err)
@@ -125,7 +125,7 @@ func runScript(t *testing.T, file string) {
 // event reads "chosen zone a", "served agent-1", "refused by one: why", "refused former: why", "due".
 func event(t *testing.T, text string, a Account) Event {
 	t.Helper()
-	for _, kind := range Kinds() {
+	for _, kind := range EventKinds() {
 		rest, is := strings.CutPrefix(text, string(kind))
 		if !is || rest != "" && rest[0] != ' ' {
 			continue
@@ -136,8 +136,8 @@ func event(t *testing.T, text string, a Account) Event {
 			e.Revision, rest = a.Revision-1, former
 		}
 		switch kind {
-		case Chosen:
-			e.Place = rest
+		case PlacementChosen:
+			e.Placement = rest
 		case Served:
 			e.Agent = rest
 		default:
@@ -153,21 +153,21 @@ func outcome(r Result) string {
 	if !r.Changed {
 		return "nothing"
 	}
-	if r.Gone {
+	if r.Deleted {
 		return "gone"
 	}
 	text := string(r.Account.State)
 	if r.Account.Revision > 1 {
 		text += fmt.Sprintf(" revision %d", r.Account.Revision)
 	}
-	if r.Account.Place != "" {
-		text += " at " + r.Account.Place
+	if r.Account.Placement != "" {
+		text += " at " + r.Account.Placement
 	}
 	switch {
-	case r.Due == 0:
+	case r.DueAfter == 0:
 		text += ", at once"
-	case r.Due > 0:
-		text += ", " + r.Due.Round(time.Second).String()
+	case r.DueAfter > 0:
+		text += ", " + r.DueAfter.Round(time.Second).String()
 	}
 	if r.Account.Reason != "" {
 		text += " (" + r.Account.Reason + ")"

@@ -22,9 +22,9 @@ func (s *survivor) goesOn(t *testing.T, within time.Duration) State {
 	agents := []store.Agent{{Session: "s", Agent: "agent", Zone: "eu", Place: "zone eu",
 		Patterns: []string{"*"}}}
 	for range 100 {
-		w := World{Agents: agents, Due: s.due == 0}
+		w := Observation{Agents: agents, Due: s.due == 0}
 		if s.served = s.served || s.account.State == Activating || s.account.State == Orphaned; s.served &&
-			s.account.State.wanted() {
+			s.account.State.isAssigned() {
 			// Every bridge gives the agents of an account's place what is theirs: these answer.
 			w.Connected, w.Revision, w.Agent = true, s.account.Revision, "agent"
 		}
@@ -32,7 +32,7 @@ func (s *survivor) goesOn(t *testing.T, within time.Duration) State {
 		switch {
 		case any:
 		case s.left:
-			e = Event{Kind: Left}
+			e = Event{Kind: Removed}
 		case s.due > 0 && s.due <= within:
 			within -= s.due
 			s.due = 0
@@ -44,14 +44,14 @@ func (s *survivor) goesOn(t *testing.T, within time.Duration) State {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r.Gone {
-			return gone
+		if r.Deleted {
+			return deleted
 		}
 		if !r.Changed {
 			return s.account.State
 		}
-		s.left = e.Kind == Due && r.Due == LeaveTime
-		s.account, s.due = r.Account, r.Due
+		s.left = e.Kind == Due && r.DueAfter == RemovalTimeout
+		s.account, s.due = r.Account, r.DueAfter
 	}
 	t.Fatal("it never comes to rest")
 	return ""
@@ -62,21 +62,21 @@ func TestWhateverABridgeWasDoingWhenItDiedAnotherOneBringsItToItsEnd(t *testing.
 		due  time.Duration // as the dead bridge left it
 		want State
 	}{
-		Inactive:     {never, Inactive},
+		Inactive:     {noTimer, Inactive},
 		ToMigrate:    {0, Active},
-		Activating:   {ActivateTime, Active},
-		Active:       {never, Active},
-		Orphaned:     {OrphanTime, Active},
-		Failed:       {lastRetry, Active},
+		Activating:   {ActivationTimeout, Active},
+		Active:       {noTimer, Active},
+		Orphaned:     {OrphanTimeout, Active},
+		Failed:       {maxRetryDelay, Active},
 		ToDeactivate: {0, Inactive},
-		Deactivating: {LeaveTime, Inactive},
-		Deleting:     {LeaveTime, gone},
-		DeleteFailed: {lastRetry, gone},
+		Deactivating: {RemovalTimeout, Inactive},
+		Deleting:     {RemovalTimeout, deleted},
+		DeleteFailed: {maxRetryDelay, deleted},
 	} {
 		t.Run(string(state), func(t *testing.T) {
 			a := Account{Name: "prod", State: state, Zone: "eu", Revision: 3, Attempt: 2}
 			if state != Inactive && state != ToMigrate {
-				a.Place, a.Agent = "zone eu", "agent"
+				a.Placement, a.Agent = "zone eu", "agent"
 			}
 			s := &survivor{account: a, due: c.due, served: state == Active}
 			if got := s.goesOn(t, 10*time.Minute); got != c.want {

@@ -40,108 +40,109 @@ type Options struct {
 	Log      *slog.Logger
 	// Settle is how long a change waits: for others, and for Clouddriver to have it. Interval is the least time between
 	// two calls. Retry is the pause after a failure. 0: the usual ones.
-	Settle, Interval, Retry time.Duration
+	DebounceDelay, MinInterval, RetryDelay time.Duration
 }
 
 // Syncer keeps Fiat up to date.
 type Syncer struct {
-	o    Options
-	http *http.Client
+	opts   Options
+	client *http.Client
 }
 
 // New returns a syncer.
-func New(o Options) *Syncer {
+func New(opts Options) *Syncer {
 	for _, d := range []struct {
-		value *time.Duration
-		usual time.Duration
-	}{{&o.Settle, 5 * time.Second}, {&o.Interval, 30 * time.Second}, {&o.Retry, 15 * time.Second}} {
+		value    *time.Duration
+		fallback time.Duration
+	}{{&opts.DebounceDelay, 5 * time.Second}, {&opts.MinInterval, 30 * time.Second},
+		{&opts.RetryDelay, 15 * time.Second}} {
 		if *d.value == 0 {
-			*d.value = d.usual
+			*d.value = d.fallback
 		}
 	}
-	o.URL = strings.TrimSuffix(o.URL, "/")
+	opts.URL = strings.TrimSuffix(opts.URL, "/")
 	// A sync of thousands of users takes Fiat a while.
-	return &Syncer{o: o, http: &http.Client{Timeout: time.Minute}}
+	return &Syncer{opts: opts, client: &http.Client{Timeout: time.Minute}}
 }
 
 // Run calls Fiat when accounts have changed, until ctx ends. What there is at the start is nothing new to it.
 func (s *Syncer) Run(ctx context.Context) error {
-	known, have := "", false
+	baseline, hasBaseline := "", false
 	// left is what another bridge was left to tell. It may have died before it did: that is looked at once more.
-	left := ""
-	failing, absent := false, 0
+	delegated := ""
+	failing, failedLookups := false, 0
 	for {
-		changed := s.o.Accounts.Changed()
-		now, complete := s.seen()
+		changed := s.opts.Accounts.Changed()
+		current, complete := s.permissionsSnapshot()
 		switch {
-		case !complete || have && now == known:
-			if !wait(ctx, changed, 0) {
+		case !complete || hasBaseline && current == baseline:
+			if !waitOrTimeout(ctx, changed, 0) {
 				return nil
 			}
 			continue
-		case !have:
-			known, have = now, true
+		case !hasBaseline:
+			baseline, hasBaseline = current, true
 			continue
 		}
-		if !wait(ctx, nil, s.o.Settle) {
+		if !waitOrTimeout(ctx, nil, s.opts.DebounceDelay) {
 			return nil
 		}
-		if now, complete = s.seen(); !complete {
+		if current, complete = s.permissionsSnapshot(); !complete {
 			continue
 		}
-		told, err := s.sync(ctx)
+		synced, err := s.syncIfLeader(ctx)
 		if ctx.Err() != nil {
 			return nil //nolint:nilerr // what fails at the end is nobody's concern
 		}
-		if nobody(err) {
+		if isHostNotFound(err) {
 			// Installs name Fiat whether there is one or not. What it has not heard of it reads when it comes.
-			if absent++; absent < attempts {
-				if !wait(ctx, nil, s.o.Retry) {
+			if failedLookups++; failedLookups < maxLookupAttempts {
+				if !waitOrTimeout(ctx, nil, s.opts.RetryDelay) {
 					return nil
 				}
 				continue
 			}
-			if absent == attempts {
-				s.o.Log.Info("Fiat not found; skipping role sync", "fiat", s.o.URL)
+			if failedLookups == maxLookupAttempts {
+				s.opts.Log.Info("Fiat not found; skipping role sync", "fiat", s.opts.URL)
 			}
-			known, left = now, ""
+			baseline, delegated = current, ""
 			continue
 		}
-		absent = 0
+		failedLookups = 0
 		if err != nil {
 			if !failing {
-				s.o.Log.Warn("failed to sync Fiat roles; will retry", "fiat", s.o.URL,
+				s.opts.Log.Warn("failed to sync Fiat roles; will retry", "fiat", s.opts.URL,
 					"error", err.Error())
 			}
 			failing = true
-			if !wait(ctx, nil, s.o.Retry) {
+			if !waitOrTimeout(ctx, nil, s.opts.RetryDelay) {
 				return nil
 			}
 			continue
 		}
-		if told || left == now {
-			known, left = now, ""
+		if synced || delegated == current {
+			baseline, delegated = current, ""
 		} else {
-			left = now
+			delegated = current
 		}
 		failing = false
-		if !wait(ctx, nil, s.o.Interval) {
+		if !waitOrTimeout(ctx, nil, s.opts.MinInterval) {
 			return nil
 		}
 	}
 }
 
 // attempts are how often a host that nobody knows is looked for before there is no Fiat.
-const attempts = 3
+const maxLookupAttempts = 3
 
 // nobody tells whether a call failed because there is no host of that name.
-func nobody(err error) bool {
-	var unknown *net.DNSError
-	return errors.As(err, &unknown) && unknown.IsNotFound
+func isHostNotFound(err error) bool {
+	var dnsErr *net.DNSError
+	return errors.As(err, &dnsErr) && dnsErr.IsNotFound
 }
 
 // wait waits for c, or for d if that is not 0; false: ctx ended.
-func wait(ctx context.Context, c <-chan struct{}, d time.Duration) bool {
+func waitOrTimeout(ctx context.Context, c <-chan struct{}, d time.Duration) bool {
 	var timer <-chan time.Time
 	if d > 0 {
 		timer = time.After(d)
@@ -156,8 +157,8 @@ func wait(ctx context.Context, c <-chan struct{}, d time.Duration) bool {
 }
 
 // seen is what Fiat sees of the accounts.
-func (s *Syncer) seen() (text string, complete bool) {
-	all, _, complete := s.o.Accounts.List()
+func (s *Syncer) permissionsSnapshot() (text string, complete bool) {
+	all, _, complete := s.opts.Accounts.List()
 	var b strings.Builder
 	for _, a := range all {
 		_, _ = fmt.Fprintf(&b, "%q", a.Declared.GetName())
@@ -172,8 +173,8 @@ func (s *Syncer) seen() (text string, complete bool) {
 
 // sync has Fiat read everything anew, if this is the bridge to do so: of those that live, the one that started first,
 // which has seen all changes.
-func (s *Syncer) sync(ctx context.Context) (told bool, err error) {
-	bridges, err := s.o.Bridges(ctx)
+func (s *Syncer) syncIfLeader(ctx context.Context) (synced bool, err error) {
+	bridges, err := s.opts.Bridges(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -181,27 +182,27 @@ func (s *Syncer) sync(ctx context.Context) (told bool, err error) {
 		return cmp.Or(cmp.Compare(a.Started, b.Started), cmp.Compare(a.Name, b.Name))
 	})
 	for _, b := range bridges {
-		if b.Name == s.o.Bridge {
+		if b.Name == s.opts.Bridge {
 			break
 		}
 		if b.Alive() {
 			return false, nil
 		}
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.o.URL+"/roles/sync", http.NoBody)
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.opts.URL+"/roles/sync", http.NoBody)
 	if err != nil {
 		return false, err
 	}
-	answer, err := s.http.Do(request)
+	response, err := s.client.Do(request)
 	if err != nil {
 		return false, err
 	}
-	defer func() { _ = answer.Body.Close() }()
-	body, _ := io.ReadAll(io.LimitReader(answer.Body, 1<<10))
-	if answer.StatusCode/100 != 2 {
-		return false, fmt.Errorf("POST %s/roles/sync: %s: %s", s.o.URL, answer.Status,
+	defer func() { _ = response.Body.Close() }()
+	body, _ := io.ReadAll(io.LimitReader(response.Body, 1<<10))
+	if response.StatusCode/100 != 2 {
+		return false, fmt.Errorf("POST %s/roles/sync: %s: %s", s.opts.URL, response.Status,
 			strings.Join(strings.Fields(string(body)), " "))
 	}
-	s.o.Log.Info("synced Fiat roles after account changes", "fiat", s.o.URL)
+	s.opts.Log.Info("synced Fiat roles after account changes", "fiat", s.opts.URL)
 	return true, nil
 }

@@ -93,9 +93,9 @@ func start(t *testing.T, bridges ...store.Bridge) *place {
 		}
 		return slices.Clone(bridges), nil
 	}, Accounts: p.registry,
-		Log: slog.New(slog.NewTextHandler(p.log, nil)), Settle: time.Millisecond, Interval: time.Millisecond,
-		Retry: time.Millisecond})
-	s.http.Transport = &http.Transport{DialContext: func(ctx context.Context, network, address string) (net.Conn,
+		Log: slog.New(slog.NewTextHandler(p.log, nil)), DebounceDelay: time.Millisecond, MinInterval: time.Millisecond,
+		RetryDelay: time.Millisecond})
+	s.client.Transport = &http.Transport{DialContext: func(ctx context.Context, network, address string) (net.Conn,
 		error) {
 		if p.absent.Load() {
 			p.tried <- struct{}{}
@@ -111,7 +111,7 @@ func start(t *testing.T, bridges ...store.Bridge) *place {
 		if err := <-ended; err != nil {
 			t.Error(err)
 		}
-		s.http.CloseIdleConnections()
+		s.client.CloseIdleConnections()
 		fiat.Close()
 	})
 	return p
@@ -197,7 +197,7 @@ func TestWhereThereIsNoFiatABridgeSaysSoOnceAndStopsCalling(t *testing.T) {
 		p.begun()
 		for i, name := range []string{"one", "two"} {
 			p.set(true, account(name))
-			for range []int{attempts, 1}[i] {
+			for range []int{maxLookupAttempts, 1}[i] {
 				<-p.tried
 			}
 		}

@@ -22,7 +22,7 @@ const leaveTime = 90 * time.Second
 // was changed since is left, unless force. It may be repeated.
 func (s *Service) Back(ctx context.Context, who Person, id uint64, patterns []string, force bool) ([]Result, error) {
 	if _, complete := s.o.Dynamic.List(); !complete {
-		return nil, dynamic.ErrNotYet // what is not known would look as if it had gone
+		return nil, dynamic.ErrNotLoaded // what is not known would look as if it had gone
 	}
 	list, err := s.o.Store.HeldInWaves(ctx)
 	if err != nil {
@@ -47,7 +47,7 @@ func (s *Service) Back(ctx context.Context, who Person, id uint64, patterns []st
 // BackAtOnce is how many of its own accounts Clouddriver gets back at a time. It makes credentials for each, one after
 // the other, and until it has them its deploys go to the agents, which keep an account for dynamic.LingerTime. That
 // leaves a second for each.
-const BackAtOnce = int(dynamic.LingerTime / time.Second)
+const BackAtOnce = int(dynamic.DrainPeriod / time.Second)
 
 // parts are places in a list of accounts that are taken back together, part after part.
 func parts(list []store.WaveAccount, rows map[string]store.Dynamic) [][]int {
@@ -89,7 +89,7 @@ func (s *Service) backPart(ctx context.Context, who Person, list []store.WaveAcc
 		}
 	}
 	waiting, cancel := context.WithTimeout(ctx, leaveTime)
-	s.o.Dynamic.Settle(waiting, going)
+	s.o.Dynamic.WaitUntilSettled(waiting, going)
 	cancel()
 	var left []store.WaveAccount
 	for _, i := range part {
@@ -149,10 +149,10 @@ func (s *Service) undo(ctx context.Context, who Person, a store.WaveAccount, row
 	if a.Intent == intentActivate {
 		kind = dynamic.Deactivate
 	}
-	switch _, err = s.o.Dynamic.Wish(ctx, dynamic.Wish{Who: who.Name}, a.Account, kind, ""); {
-	case errors.Is(err, dynamic.ErrUnknown):
+	switch _, err = s.o.Dynamic.Transition(ctx, dynamic.ChangeRequest{Actor: who.Name}, a.Account, kind, ""); {
+	case errors.Is(err, dynamic.ErrNotFound):
 		return "", nil
-	case errors.Is(err, dynamic.ErrNotNow):
+	case errors.Is(err, dynamic.ErrInvalidState):
 		return err.Error(), nil
 	}
 	return "", err

@@ -29,7 +29,7 @@ func (f Facts) drift(held store.WaveAccount, old store.ArmoryAccount, inTable bo
 	switch {
 	case err != nil || d.JSON != here.Row.Definition:
 		return "the account's settings have changed in kubesvc_accounts"
-	case !d.Kept && !bytes.Equal(d.Kubeconfig, here.Kubeconfig):
+	case !d.KeepKubeconfig && !bytes.Equal(d.Kubeconfig, here.Kubeconfig):
 		return "the account's kubeconfig has changed in kubesvc_accounts or --kubeconfigs"
 	}
 	return ""

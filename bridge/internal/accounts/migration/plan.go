@@ -295,9 +295,9 @@ func (f Facts) give(s Step, old store.ArmoryAccount, e Entry) Step {
 	if s.intent == intentStore {
 		return s
 	}
-	if none := dynamic.NoPlace(s.Name, s.Zone, f.Agents); none != "" {
+	if none := dynamic.CheckPlacement(s.Name, s.Zone, f.Agents); none != "" {
 		fix := "connect an agent, then try again"
-		if s.Zone != "" && dynamic.NoPlace(s.Name, "", f.Agents) == "" {
+		if s.Zone != "" && dynamic.CheckPlacement(s.Name, "", f.Agents) == "" {
 			fix = fmt.Sprintf("set zoneId: %s in the agent configuration, or rename the zone with --zone %[1]s=NEW (--zone %[1]s= allows any zone)", s.Zone)
 		}
 		return s.blocked(none, fix)
@@ -395,7 +395,7 @@ func (f Facts) exists(s Step) Step {
 		s.intent, s.Becomes = intentActivate, "existing dynamic account, activated"
 		return s
 	}
-	if !dynamic.State(here.Row.State).Settled() && here.Row.State != string(dynamic.Activating) &&
+	if !dynamic.State(here.Row.State).IsSettled() && here.Row.State != string(dynamic.Activating) &&
 		here.Row.State != string(dynamic.ToMigrate) || here.Row.State == string(dynamic.DeleteFailed) {
 		return s.blocked("a dynamic account with this name is being deactivated or removed ("+here.Row.State+")",
 			"wait for that to finish, then try again")

@@ -110,7 +110,7 @@ func (s *Service) facts(ctx context.Context, scope Scope) (f Facts, err error) {
 	rows, complete := s.o.Dynamic.List()
 	known, _, read := s.o.Registry.List()
 	if !complete || !read {
-		return f, dynamic.ErrNotYet
+		return f, dynamic.ErrNotLoaded
 	}
 	if f.Old, err = s.o.Store.ArmoryAccounts(ctx); err != nil {
 		return f, err
@@ -278,9 +278,9 @@ func (s *Service) move(ctx context.Context, who Person, id uint64, step Step, pr
 }
 
 func (s *Service) do(ctx context.Context, who Person, intent string, step Step) (store.Dynamic, error) {
-	w := dynamic.Wish{Who: who.Name, Source: sourceMigration, Origin: step.origin}
+	w := dynamic.ChangeRequest{Actor: who.Name, Source: sourceMigration, Origin: step.origin}
 	if intent == intentActivate {
-		return s.o.Dynamic.Wish(ctx, w, step.Name, dynamic.Activate, "")
+		return s.o.Dynamic.Transition(ctx, w, step.Name, dynamic.Activate, "")
 	}
 	if step.origin != "" {
 		w.Source = scan.SourceAdoption

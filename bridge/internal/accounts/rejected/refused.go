@@ -23,13 +23,13 @@ import (
 
 const (
 	// interval is between two looks into the database.
-	interval = 5 * time.Second
+	pollInterval = 5 * time.Second
 	// maximumNamed accounts of one agent are told of: with a token for the wrong ones all of them may be refused.
-	maximumNamed = 100
+	maxAccountsPerSession = 100
 	// remember is how long a refusal may be over and still be the same when it comes again.
-	remember = 10 * time.Minute
+	rejectionRetention = 10 * time.Minute
 	// longestName and longestReason fit the table, in characters.
-	longestName, longestReason = 190, 1000
+	maxNameLength, maxReasonLength = 190, 1000
 )
 
 // Account is an account that an agent declares and does not get.
@@ -50,101 +50,101 @@ type Store interface {
 }
 
 // Accounts are those that are refused. Its methods may be called from any goroutine.
-type Accounts struct {
+type Tracker struct {
 	store  Store
 	bridge string
 	log    *slog.Logger
-	wake   chan struct{}
+	wakeup chan struct{}
 
 	mu sync.Mutex
 	// own are this bridge's refusals by session, all those of all bridges as last read.
-	own map[string][]store.Refused
-	all []store.Refused
+	bySession map[string][]store.Refused
+	all       []store.Refused
 	// begun is since when there are refusals, those that ended a moment ago included.
-	begun map[key]memory
+	history map[rejectionKey]historyEntry
 }
 
 // key outlives an agent's process.
-type key struct{ identity, account string }
+type rejectionKey struct{ identity, account string }
 
-type memory struct {
-	since int64
-	seen  time.Time
+type historyEntry struct {
+	since    int64
+	lastSeen time.Time
 }
 
 // New returns one that knows nothing yet; Run makes it read.
-func New(s Store, bridge string, log *slog.Logger) *Accounts {
-	return &Accounts{
-		store:  s,
-		bridge: bridge,
-		log:    log,
-		wake:   make(chan struct{}, 1),
-		own:    map[string][]store.Refused{},
-		begun:  map[key]memory{},
+func New(s Store, bridge string, log *slog.Logger) *Tracker {
+	return &Tracker{
+		store:     s,
+		bridge:    bridge,
+		log:       log,
+		wakeup:    make(chan struct{}, 1),
+		bySession: map[string][]store.Refused{},
+		history:   map[rejectionKey]historyEntry{},
 	}
 }
 
 // Judged takes why an agent does not get accounts that it declares now; it gets those that are not among them.
-func (a *Accounts) Judged(session, identity, agent string, reasons map[string]string) {
+func (a *Tracker) SetRejections(session, identity, agent string, reasons map[string]string) {
 	now := time.Now()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var list []store.Refused
 	for _, name := range slices.Sorted(maps.Keys(reasons)) {
-		if len(list) < maximumNamed {
+		if len(list) < maxAccountsPerSession {
 			r := store.Refused{
 				Bridge:   a.bridge,
-				Identity: truncate.Text(identity, longestName),
-				Account:  truncate.Text(name, longestName),
-				Agent:    truncate.Text(agent, longestName),
-				Reason:   truncate.Text(reasons[name], longestReason),
+				Identity: truncate.Text(identity, maxNameLength),
+				Account:  truncate.Text(name, maxNameLength),
+				Agent:    truncate.Text(agent, maxNameLength),
+				Reason:   truncate.Text(reasons[name], maxReasonLength),
 			}
-			r.Since = a.begin(r, now.UnixMilli(), now)
+			r.Since = a.recordStart(r, now.UnixMilli(), now)
 			list = append(list, r)
 		}
 	}
-	for _, before := range a.own[session] {
-		if !slices.ContainsFunc(list, func(r store.Refused) bool { return r.Account == before.Account }) {
-			delete(a.begun, key{before.Identity, before.Account})
+	for _, previous := range a.bySession[session] {
+		if !slices.ContainsFunc(list, func(r store.Refused) bool { return r.Account == previous.Account }) {
+			delete(a.history, rejectionKey{previous.Identity, previous.Account})
 		}
 	}
-	if !slices.Equal(a.own[session], list) {
-		a.own[session] = list
-		a.poke()
+	if !slices.Equal(a.bySession[session], list) {
+		a.bySession[session] = list
+		a.notify()
 	}
 }
 
 // Left tells that a session is over.
-func (a *Accounts) Left(session string) {
+func (a *Tracker) Left(session string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if len(a.own[session]) > 0 {
-		a.poke()
+	if len(a.bySession[session]) > 0 {
+		a.notify()
 	}
-	delete(a.own, session)
+	delete(a.bySession, session)
 }
 
-func (a *Accounts) poke() {
-	wake.Up(a.wake)
+func (a *Tracker) notify() {
+	wake.Up(a.wakeup)
 }
 
 // begin remembers a refusal and returns when it began. The lock is held.
-func (a *Accounts) begin(r store.Refused, since int64, now time.Time) int64 {
-	k := key{r.Identity, r.Account}
-	if m, known := a.begun[k]; known {
+func (a *Tracker) recordStart(r store.Refused, since int64, now time.Time) int64 {
+	k := rejectionKey{r.Identity, r.Account}
+	if m, ok := a.history[k]; ok {
 		since = min(since, m.since)
 	}
-	a.begun[k] = memory{since, now}
+	a.history[k] = historyEntry{since, now}
 	return since
 }
 
 // Run keeps the table and what is known of it up to date until ctx ends.
-func (a *Accounts) Run(ctx context.Context) error {
-	ticker := time.NewTicker(interval)
+func (a *Tracker) Run(ctx context.Context) error {
+	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	failing := false
 	for {
-		err := a.look(ctx)
+		err := a.reconcile(ctx)
 		if err != nil && ctx.Err() == nil && !failing {
 			a.log.Warn("cannot read rejected accounts from the database; using the last known list", "error", err)
 		}
@@ -153,15 +153,15 @@ func (a *Accounts) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-ticker.C:
-		case <-a.wake:
+		case <-a.wakeup:
 		}
 	}
 }
 
 // look reads all refusals, and makes those of this bridge what they are: whatever an earlier process of its name left
 // goes.
-func (a *Accounts) look(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, interval)
+func (a *Tracker) reconcile(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, pollInterval)
 	defer cancel()
 	rows, err := a.store.Refused(ctx)
 	if err != nil {
@@ -170,10 +170,12 @@ func (a *Accounts) look(ctx context.Context) error {
 	now := time.Now()
 	a.mu.Lock()
 	for _, r := range rows {
-		a.begin(r, r.Since, now)
+		a.recordStart(r, r.Since, now)
 	}
-	maps.DeleteFunc(a.begun, func(_ key, m memory) bool { return now.Sub(m.seen) > remember })
-	all, put, drop := a.differences(rows)
+	maps.DeleteFunc(a.history, func(_ rejectionKey, m historyEntry) bool {
+		return now.Sub(m.lastSeen) > rejectionRetention
+	})
+	all, put, drop := a.diff(rows)
 	a.all = all
 	a.mu.Unlock()
 	if err := a.store.PutRefused(ctx, put); err != nil {
@@ -183,53 +185,54 @@ func (a *Accounts) look(ctx context.Context) error {
 }
 
 // differences compares the table with this bridge's sessions. The lock is held.
-func (a *Accounts) differences(rows []store.Refused) (all, put, drop []store.Refused) {
+func (a *Tracker) diff(rows []store.Refused) (all, put, drop []store.Refused) {
 	// Several agents of one identity are one row.
-	wanted := map[key]store.Refused{}
-	for _, session := range slices.Sorted(maps.Keys(a.own)) {
-		for _, r := range a.own[session] {
-			wanted[key{r.Identity, r.Account}] = r
+	desired := map[rejectionKey]store.Refused{}
+	for _, session := range slices.Sorted(maps.Keys(a.bySession)) {
+		for _, r := range a.bySession[session] {
+			desired[rejectionKey{r.Identity, r.Account}] = r
 		}
 	}
 	for _, r := range rows {
-		k := key{r.Identity, r.Account}
-		is, ours := wanted[k]
-		switch ours = ours && r.Bridge == a.bridge; {
+		k := rejectionKey{r.Identity, r.Account}
+		desiredRow, isLocal := desired[k]
+		switch isLocal = isLocal && r.Bridge == a.bridge; {
 		case r.Bridge != a.bridge && !r.Gone:
 			all = append(all, r)
-		case !ours:
+		case !isLocal:
 			drop = append(drop, r)
-		case is == r:
-			delete(wanted, k)
+		case desiredRow == r:
+			delete(desired, k)
 			all = append(all, r)
 		}
 	}
-	put = slices.Collect(maps.Values(wanted))
+	put = slices.Collect(maps.Values(desired))
 	return append(all, put...), put, drop
 }
 
 // Denied tells whether agents of an identity are refused an account, at any bridge.
-func (a *Accounts) Denied(identity, account string) bool {
+func (a *Tracker) IsRejected(identity, account string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	is := func(r store.Refused) bool {
-		return r.Identity == truncate.Text(identity, longestName) && r.Account == truncate.Text(account, longestName)
+	matches := func(r store.Refused) bool {
+		return r.Identity == truncate.Text(identity, maxNameLength) &&
+			r.Account == truncate.Text(account, maxNameLength)
 	}
-	for _, own := range a.own {
-		if slices.ContainsFunc(own, is) {
+	for _, rejections := range a.bySession {
+		if slices.ContainsFunc(rejections, matches) {
 			return true
 		}
 	}
-	return slices.ContainsFunc(a.all, is)
+	return slices.ContainsFunc(a.all, matches)
 }
 
 // List names each account that an agent of any bridge does not get, once.
-func (a *Accounts) List() []Account {
+func (a *Tracker) List() []Account {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	first := map[string]store.Refused{}
 	for _, r := range a.all {
-		if other, known := first[r.Account]; !known || r.Since < other.Since {
+		if other, ok := first[r.Account]; !ok || r.Since < other.Since {
 			first[r.Account] = r
 		}
 	}

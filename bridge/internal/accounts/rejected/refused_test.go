@@ -18,7 +18,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // run keeps a bridge's refusals until the test ends or stop is called.
-func run(t *testing.T, s *store.Store, bridge string) (a *rejected.Accounts, stop func()) {
+func run(t *testing.T, s *store.Store, bridge string) (a *rejected.Tracker, stop func()) {
 	t.Helper()
 	if err := s.StartBridge(t.Context(), store.Bridge{Name: bridge}); err != nil {
 		t.Fatal(err)
@@ -37,7 +37,7 @@ func TestWhatABridgeRefusedThatIsGoneIsForgottenAndBeganWhenItDid(t *testing.T) 
 	s := d.Open(t)
 	one, kill := run(t, s, "one")
 	two, _ := run(t, s, "two")
-	one.Judged("s1", "token a", "agent-1", map[string]string{"prod": "why"})
+	one.SetRejections("s1", "token a", "agent-1", map[string]string{"prod": "why"})
 	must.Eventually(t, time.Minute, "the other bridge knows", func() bool { return len(two.List()) == 1 })
 	began := two.List()[0].Since
 
@@ -46,7 +46,7 @@ func TestWhatABridgeRefusedThatIsGoneIsForgottenAndBeganWhenItDid(t *testing.T) 
 	must.Eventually(t, time.Minute, "the dead bridge's word does not count", func() bool {
 		return len(two.List()) == 0 && d.Count(t, "fairlead_refused", "TRUE") == 0
 	})
-	two.Judged("s2", "token a", "agent-1", map[string]string{"prod": "why"})
+	two.SetRejections("s2", "token a", "agent-1", map[string]string{"prod": "why"})
 	must.Eventually(t, time.Minute, "the agent's new bridge tells", func() bool { return len(two.List()) == 1 })
 	if again := two.List()[0]; !again.Since.Equal(began) || again.Bridge != "two" {
 		t.Errorf("%+v, and before since %s", again, began)

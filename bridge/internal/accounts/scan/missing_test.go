@@ -51,8 +51,8 @@ func following(t *testing.T, d *storetest.DB) *Scanner {
 		}
 	}
 	gone := dynamic.Definition{Name: "gone", JSON: "{}", Kubeconfig: []byte("{}")}
-	if _, err := service.Add(t.Context(), dynamic.Wish{Who: "x", Source: sourceScan, Origin: "stored:1"}, gone,
-		true); err != nil {
+	if _, err := service.Add(t.Context(), dynamic.ChangeRequest{Actor: "x", Source: sourceScan, Origin: "stored:1"},
+		gone, true); err != nil {
 		t.Fatal(err)
 	}
 	d.Exec(t, `CREATE TABLE accounts (id varchar(255) PRIMARY KEY, type varchar(50), body json, last_modified_at bigint)`)
@@ -124,7 +124,8 @@ func TestAnAccountIsDeletedOnlyAfterOneBridgeHasMissedItAllTheTime(t *testing.T)
 	t.Run("a bridge that no plugin tells of credentials leaves its turn to one that it does", func(t *testing.T) {
 		d := server.Database(t)
 		s := following(t, d)
-		_, err := s.o.Dynamic.Add(t.Context(), dynamic.Wish{Who: "x", Source: SourceAdoption, Origin: "stored:1+00"},
+		_, err := s.o.Dynamic.Add(t.Context(), dynamic.ChangeRequest{Actor: "x", Source: SourceAdoption,
+			Origin: "stored:1+00"},
 			dynamic.Definition{Name: "filed", JSON: "{}", Kubeconfig: []byte("{}")}, true)
 		must.NoError(t, err)
 		d.Exec(t, `INSERT INTO accounts VALUES ('filed', 'kubernetes', '{"kubeconfigFile": "/k"}', 1)`)

@@ -64,7 +64,7 @@ func (s *Scanner) Follows(ctx context.Context, name string) (origin string, err 
 // INACTIVE was given back.
 func captured(row store.Dynamic) bool {
 	return row.Source == sourceCredentials && Stored.From(row.Origin) && dynamic.State(row.State) != dynamic.Inactive &&
-		!dynamic.State(row.State).Leaving()
+		!dynamic.State(row.State).IsLeaving()
 }
 
 // Notice looks at one stored account at once: somebody has just changed it. fresh: Clouddriver did not have it before.
@@ -105,8 +105,8 @@ func (s *Scanner) forget(ctx context.Context, name string) error {
 	if err != nil || !deleted {
 		return err
 	}
-	if _, err = s.o.Dynamic.Wish(ctx, dynamic.Wish{Who: actor}, name, dynamic.Delete, ""); errors.Is(err,
-		dynamic.ErrUnknown) {
+	if _, err = s.o.Dynamic.Transition(ctx, dynamic.ChangeRequest{Actor: actor}, name, dynamic.Delete,
+		""); errors.Is(err, dynamic.ErrNotFound) {
 		return nil
 	}
 	return err

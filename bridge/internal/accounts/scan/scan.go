@@ -239,7 +239,7 @@ func (s *Scanner) follow(ctx context.Context, source Source, listing []Seen) err
 	for _, seen := range work.Take {
 		refused, err := s.take(ctx, source, seen.Name, sourceScan)
 		switch {
-		case errors.Is(err, dynamic.ErrNotNow):
+		case errors.Is(err, dynamic.ErrInvalidState):
 			result.Waiting++ // it is still being deleted
 		case err != nil:
 			return err

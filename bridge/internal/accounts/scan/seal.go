@@ -69,7 +69,7 @@ func (s *Scanner) replace(ctx context.Context, who, name string, scrubbed *strin
 	row, known := s.o.Dynamic.Get(name)
 	switch {
 	case !known:
-		return fmt.Errorf("account %q: %w", name, dynamic.ErrUnknown)
+		return fmt.Errorf("account %q: %w", name, dynamic.ErrNotFound)
 	case !Stored.From(row.Origin) || leaving(row):
 		return fmt.Errorf("account %q was not imported from Clouddriver's account storage (accounts.dynamic.scan.stored): %w", name, ErrSeal)
 	}

@@ -26,24 +26,24 @@ func (s *Scanner) take(ctx context.Context, source Source, name, by string) (ref
 		err = fmt.Errorf("name: %q in the account definition does not match the account name", d.Name)
 	}
 	if err == nil {
-		_, err = s.o.Dynamic.Adopt(ctx, dynamic.Wish{
-			Who:    actor,
-			Source: by,
-			Fresh:  by == sourceCredentials,
-			Origin: a.Origin,
+		_, err = s.o.Dynamic.Adopt(ctx, dynamic.ChangeRequest{
+			Actor:        actor,
+			Source:       by,
+			UpdateSource: by == sourceCredentials,
+			Origin:       a.Origin,
 		}, d)
 		switch {
-		case errors.Is(err, dynamic.ErrNotNow), errors.Is(err, dynamic.ErrNotYet):
+		case errors.Is(err, dynamic.ErrInvalidState), errors.Is(err, dynamic.ErrNotLoaded):
 			return "", err
-		case err != nil && !errors.Is(err, dynamic.ErrExists) && !errors.Is(err, dynamic.ErrTaken) &&
-			!errors.Is(err, dynamic.ErrOwn) && !errors.Is(err, dynamic.ErrPlace) &&
-			!errors.Is(err, dynamic.ErrReference):
+		case err != nil && !errors.Is(err, dynamic.ErrExists) && !errors.Is(err, dynamic.ErrNameInUse) &&
+			!errors.Is(err, dynamic.ErrStaticAccount) && !errors.Is(err, dynamic.ErrNoEligibleAgent) &&
+			!errors.Is(err, dynamic.ErrDanglingReference):
 			return "", err // the database's
 		}
 	}
-	if err == nil && d.Ignored != "" {
+	if err == nil && d.Warning != "" {
 		s.o.Log.Warn("ignoring account settings that Clouddriver also ignores", "account", name, "source", string(source),
-			"keys", d.Ignored)
+			"keys", d.Warning)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -52,8 +52,9 @@ func (s *Scanner) take(ctx context.Context, source Source, name, by string) (ref
 		return "", nil
 	}
 	origin := a.Origin
-	if errors.Is(err, dynamic.ErrExists) || errors.Is(err, dynamic.ErrTaken) || errors.Is(err, dynamic.ErrOwn) ||
-		errors.Is(err, dynamic.ErrPlace) || errors.Is(err, errUntold) {
+	if errors.Is(err, dynamic.ErrExists) || errors.Is(err, dynamic.ErrNameInUse) ||
+		errors.Is(err, dynamic.ErrStaticAccount) ||
+		errors.Is(err, dynamic.ErrNoEligibleAgent) || errors.Is(err, errUntold) {
 		origin = ""
 	}
 	if before := s.refused[source][name]; before.reason != err.Error() {
@@ -107,8 +108,9 @@ func (s *Scanner) leave(ctx context.Context, source Source, missing []string, li
 		if !Vanished(proven, listed, now.Sub(since[name])) {
 			continue
 		}
-		if _, err := s.o.Dynamic.Wish(ctx, dynamic.Wish{Who: actor}, name, dynamic.Delete, ""); err != nil &&
-			!errors.Is(err, dynamic.ErrUnknown) {
+		if _, err := s.o.Dynamic.Transition(ctx, dynamic.ChangeRequest{Actor: actor}, name, dynamic.Delete,
+			""); err != nil &&
+			!errors.Is(err, dynamic.ErrNotFound) {
 			return deleted, err
 		}
 		deleted++

@@ -30,7 +30,7 @@ type Registry interface {
 	Get(name string) (accounts.Account, bool)
 	Paused() map[string]time.Time
 	// Waiting are those of the paused ones that wait for the end of the Armory Scale Agent.
-	Waiting() map[string]time.Time
+	WaitingForArmory() map[string]time.Time
 	Released() map[string]time.Time
 	Remove(ctx context.Context, name string) (deleted int, found bool, err error)
 }
@@ -188,9 +188,9 @@ func (l *Accounts) account(a accounts.Account) *adminv1.Account {
 	case !a.ProblemSince.IsZero():
 		m.Since = timestamppb.New(a.ProblemSince)
 	}
-	m.Bridges = a.Elsewhere
+	m.Bridges = a.OtherBridges
 	if len(a.Sessions) > 0 {
-		m.Bridges = append(slices.Clone(a.Elsewhere), l.Bridge)
+		m.Bridges = append(slices.Clone(a.OtherBridges), l.Bridge)
 	}
 	m.KindsLive, m.KindsPending = l.Kinds(m.Name)
 	return m
@@ -220,7 +220,7 @@ const besideArmory = "the Armory Scale Agent still serves this account, so cachi
 
 // pauses says of accounts that they are paused.
 func (l *Accounts) pauses(list []*adminv1.Account) {
-	paused, waiting := l.Registry.Paused(), l.Registry.Waiting()
+	paused, waiting := l.Registry.Paused(), l.Registry.WaitingForArmory()
 	for _, a := range list {
 		since, is := paused[a.GetName()]
 		if !is || a.GetState() != "connected" {

@@ -152,10 +152,10 @@ func (c *Caching) maySync(name, kind string) error {
 		return unknownAccount(name)
 	case len(account.Sessions) > 0:
 		return nil
-	case len(account.Elsewhere) > 0:
+	case len(account.OtherBridges) > 0:
 		return connect.NewError(connect.CodeFailedPrecondition,
 			fmt.Errorf("account %q is served by another bridge (%v); select that bridge with --bridge", name,
-				account.Elsewhere[0]))
+				account.OtherBridges[0]))
 	}
 	return connect.NewError(connect.CodeFailedPrecondition,
 		fmt.Errorf("account %q is disconnected and cannot be resynced now; a resync starts automatically when its agent reconnects", name))

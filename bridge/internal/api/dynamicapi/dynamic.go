@@ -66,11 +66,12 @@ type Putting struct {
 type Accounts interface {
 	Get(name string) (store.Dynamic, bool)
 	List() (rows []store.Dynamic, complete bool)
-	Add(ctx context.Context, w dynamic.Wish, d dynamic.Definition, activate bool) (store.Dynamic, error)
-	Put(ctx context.Context, w dynamic.Wish, d dynamic.Definition, activate bool) (row store.Dynamic, created bool,
-		err error)
-	Wish(ctx context.Context, w dynamic.Wish, name string, kind dynamic.Kind, zone string) (store.Dynamic, error)
-	Settle(ctx context.Context, names []string)
+	Add(ctx context.Context, w dynamic.ChangeRequest, d dynamic.Definition, activate bool) (store.Dynamic, error)
+	Put(ctx context.Context, w dynamic.ChangeRequest, d dynamic.Definition, activate bool) (row store.Dynamic,
+		created bool, err error)
+	Transition(ctx context.Context, w dynamic.ChangeRequest, name string, kind dynamic.EventKind,
+		zone string) (store.Dynamic, error)
+	WaitUntilSettled(ctx context.Context, names []string)
 }
 
 // Dynamic implements its part of the AdminService.
@@ -128,8 +129,8 @@ func (d *Dynamic) Put(ctx context.Context, content []byte, p Putting) *adminv1.D
 		result.Code, result.Reason = CodeInvalid, err.Error()
 		return result
 	}
-	w := dynamic.Wish{Who: admin.CallerOf(ctx).Name, Source: p.Source, Origin: p.Origins[definition.Name],
-		Try: p.DryRun}
+	w := dynamic.ChangeRequest{Actor: admin.CallerOf(ctx).Name, Source: p.Source, Origin: p.Origins[definition.Name],
+		DryRun: p.DryRun}
 	var row store.Dynamic
 	created := true
 	if p.CreateOnly {
@@ -162,14 +163,14 @@ func (d *Dynamic) Denied(ctx context.Context, action, name string) *adminv1.Dyna
 func Failed(r *adminv1.DynamicResult, err error) *adminv1.DynamicResult {
 	r.Reason = err.Error()
 	switch {
-	case errors.Is(err, dynamic.ErrExists), errors.Is(err, dynamic.ErrTaken):
+	case errors.Is(err, dynamic.ErrExists), errors.Is(err, dynamic.ErrNameInUse):
 		r.Code = CodeExists
-	case errors.Is(err, dynamic.ErrUnknown):
+	case errors.Is(err, dynamic.ErrNotFound):
 		r.Code = CodeUnknown
-	case errors.Is(err, dynamic.ErrReference):
+	case errors.Is(err, dynamic.ErrDanglingReference):
 		r.Code = CodeInvalid
-	case errors.Is(err, dynamic.ErrNotNow), errors.Is(err, dynamic.ErrOwn), errors.Is(err, dynamic.ErrPlace),
-		errors.Is(err, scan.ErrSeal):
+	case errors.Is(err, dynamic.ErrInvalidState), errors.Is(err, dynamic.ErrStaticAccount),
+		errors.Is(err, dynamic.ErrNoEligibleAgent), errors.Is(err, scan.ErrSeal):
 		r.Code = CodeConflict
 	default:
 		r.Code = CodeFailed
@@ -178,7 +179,7 @@ func Failed(r *adminv1.DynamicResult, err error) *adminv1.DynamicResult {
 }
 
 // Change lets something happen to accounts, each for itself. names may be patterns.
-func (d *Dynamic) Change(ctx context.Context, names []string, kind dynamic.Kind, zone string, dryRun bool,
+func (d *Dynamic) Change(ctx context.Context, names []string, kind dynamic.EventKind, zone string, dryRun bool,
 	wait time.Duration) ([]*adminv1.DynamicResult, error) {
 	if err := d.MayChange(len(names)); err != nil {
 		return nil, err
@@ -198,7 +199,8 @@ func (d *Dynamic) Change(ctx context.Context, names []string, kind dynamic.Kind,
 				continue
 			}
 		}
-		row, err := d.Accounts.Wish(ctx, dynamic.Wish{Who: admin.CallerOf(ctx).Name, Try: dryRun}, name, kind, zone)
+		row, err := d.Accounts.Transition(ctx, dynamic.ChangeRequest{Actor: admin.CallerOf(ctx).Name, DryRun: dryRun},
+			name, kind, zone)
 		result := &adminv1.DynamicResult{Name: name}
 		if err != nil {
 			results = append(results, Failed(result, err))
@@ -214,7 +216,7 @@ func (d *Dynamic) Change(ctx context.Context, names []string, kind dynamic.Kind,
 func (d *Dynamic) matching(names []string) (list []string, unknown []*adminv1.DynamicResult, err error) {
 	rows, complete := d.Accounts.List()
 	if !complete {
-		return nil, nil, connect.NewError(connect.CodeUnavailable, dynamic.ErrNotYet)
+		return nil, nil, connect.NewError(connect.CodeUnavailable, dynamic.ErrNotLoaded)
 	}
 	for _, name := range names {
 		if !strings.Contains(name, "*") {
@@ -264,7 +266,7 @@ func (d *Dynamic) Settle(ctx context.Context, results []*adminv1.DynamicResult, 
 	}
 	waiting, cancel := context.WithTimeout(ctx, min(wait, maximumWait))
 	defer cancel()
-	d.Accounts.Settle(waiting, names)
+	d.Accounts.WaitUntilSettled(waiting, names)
 	for _, r := range results {
 		if Undone(r.GetCode()) {
 			continue
@@ -343,7 +345,7 @@ func (d *Dynamic) found(ctx context.Context) ([]*adminv1.FoundAccounts, error) {
 func (d *Dynamic) listDynamic(m *adminv1.ListDynamicAccountsRequest) ([]*adminv1.DynamicAccount, error) {
 	rows, complete := d.Accounts.List()
 	if !complete {
-		return nil, connect.NewError(connect.CodeUnavailable, dynamic.ErrNotYet)
+		return nil, connect.NewError(connect.CodeUnavailable, dynamic.ErrNotLoaded)
 	}
 	if state := dynamic.State(strings.ToUpper(m.GetState())); state != "" && !slices.Contains(dynamic.States(), state) {
 		return nil, connect.NewError(connect.CodeInvalidArgument,
@@ -417,7 +419,7 @@ func (d *Dynamic) ChangeDynamicAccounts(ctx context.Context,
 		}
 		return connect.NewResponse(&adminv1.ChangeDynamicAccountsResponse{Results: results}), nil
 	}
-	kind := dynamic.Kind(m.GetChange())
+	kind := dynamic.EventKind(m.GetChange())
 	if kind != dynamic.Activate && kind != dynamic.Deactivate && kind != dynamic.Delete {
 		return nil, connect.NewError(connect.CodeInvalidArgument,
 			fmt.Errorf("change: invalid value %q: must be one of activate, deactivate, delete, seal, unseal", m.GetChange()))

@@ -86,7 +86,7 @@ func (d *Dynamic) restList(w http.ResponseWriter, r *http.Request) {
 func (d *Dynamic) Complete() error {
 	_, dynamics := d.Accounts.List()
 	if !dynamics || !d.Agents.IsComplete() {
-		return connect.NewError(connect.CodeUnavailable, dynamic.ErrNotYet)
+		return connect.NewError(connect.CodeUnavailable, dynamic.ErrNotLoaded)
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ func (d *Dynamic) restGet(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if !known {
-		respond.Reason(w, http.StatusNotFound, fmt.Sprintf("account %q: %v", r.PathValue("name"), dynamic.ErrUnknown))
+		respond.Reason(w, http.StatusNotFound, fmt.Sprintf("account %q: %v", r.PathValue("name"), dynamic.ErrNotFound))
 		return
 	}
 	respond.Proto(w, http.StatusOK, shownDynamic(row))
@@ -157,7 +157,7 @@ func (d *Dynamic) restStore(w http.ResponseWriter, r *http.Request, definitions 
 	d.answer(w, results, err, p)
 }
 
-func (d *Dynamic) restWish(kind dynamic.Kind) func(http.ResponseWriter, *http.Request) {
+func (d *Dynamic) restWish(kind dynamic.EventKind) func(http.ResponseWriter, *http.Request) {
 	return func(w http.ResponseWriter, r *http.Request) {
 		p, err := options(r)
 		if err != nil {
@@ -182,7 +182,7 @@ func (d *Dynamic) answer(w http.ResponseWriter, results []*adminv1.DynamicResult
 		switch {
 		case Undone(r.GetCode()):
 			bad++
-		case !p.DryRun && !p.Done && r.GetAccount() != nil && !dynamic.State(r.GetAccount().GetState()).Settled():
+		case !p.DryRun && !p.Done && r.GetAccount() != nil && !dynamic.State(r.GetAccount().GetState()).IsSettled():
 			status = http.StatusAccepted
 		}
 	}

@@ -68,7 +68,7 @@ func scopeOf(m *adminv1.MigrationScope) (migration.Scope, error) {
 
 // unmoved words an error of the service.
 func unmoved(err error) error {
-	if errors.Is(err, dynamic.ErrNotYet) || errors.Is(err, scan.ErrNoPlugin) {
+	if errors.Is(err, dynamic.ErrNotLoaded) || errors.Is(err, scan.ErrNoPlugin) {
 		return connect.NewError(connect.CodeUnavailable, err)
 	}
 	return respond.Unavailable(err)

@@ -65,8 +65,8 @@ func Parse(old store.ArmoryAccount, given string, servers []string) (d dynamic.D
 	}
 	// Its releases differ in what else they write.
 	d, err = dynamic.ParseStored(content, servers)
-	if d.Ignored != "" {
-		notes = append(notes, "unsupported settings in the account definition are ignored: "+d.Ignored)
+	if d.Warning != "" {
+		notes = append(notes, "unsupported settings in the account definition are ignored: "+d.Warning)
 	}
 	return d, notes, err
 }

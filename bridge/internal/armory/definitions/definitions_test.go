@@ -55,7 +55,7 @@ func FuzzDefinitions(f *testing.F) {
 			t.Errorf("%+v", d)
 		}
 		if err == nil {
-			if _, err := dynamic.Narrow(d.Kubeconfig, "", nil); err != nil {
+			if _, err := dynamic.MinifyKubeconfig(d.Kubeconfig, "", nil); err != nil {
 				t.Error(err)
 			}
 		}

@@ -113,7 +113,7 @@ func (w *advance) look() error {
 			w.open = nil
 			return fmt.Errorf("account %s is being rolled back or removed; wait for that to finish, then run the same command again",
 				output.OneLine(a.GetAccount()))
-		case state == dynamic.Inactive || state.Leaving():
+		case state == dynamic.Inactive || state.IsLeaving():
 			w.resting = append(w.resting, a.GetAccount())
 		default:
 			w.open = append(w.open, a.GetAccount())

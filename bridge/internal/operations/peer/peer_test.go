@@ -95,7 +95,7 @@ func shared(t *testing.T, here, there *node) {
 	near, far := here.connect("near", "i"), there.connect("far", "j")
 	must.Eventually(t, patience, "the other bridge's session is known here", func() bool {
 		a, _ := here.registry.Get("a")
-		return len(a.Elsewhere) == 1
+		return len(a.OtherBridges) == 1
 	})
 	for range 3 {
 		ended := here.begin(t.Context(), true, io.Discard)
