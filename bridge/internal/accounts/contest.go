@@ -12,19 +12,20 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file binds an account's name to its cluster. The binding is part of the declaration that the database keeps, and
-// ends with the account: when a person removes it, or after accounts.removeAfter. That no agent is there frees no name:
-// an agent that was given a wrong one would get the account, its pipelines and its rows whenever the right one
-// restarts.
+// This file binds an account name to its cluster. The binding is stored with the declaration and lasts until the
+// account is removed, by a user or after accounts.removeAfter. A disconnected agent does not free the name. Otherwise
+// an agent that was misconfigured with the name would take over the account, its pipelines and its rows whenever the
+// correct agent restarts.
 
-// contestant is an agent that wants an account.
+// conflictKey identifies an agent instance and the account that it declared.
 type conflictKey struct{ account, instance string }
 
-// maximumContested bounds what is remembered of refusals. Beyond, all is forgotten: those agents are refused until they
-// declare again.
+// maxConflicts limits the number of recorded conflicts. At the limit, all records are cleared, and the affected agents
+// stay rejected until they declare their accounts again.
 const maxConflicts = 10_000
 
-// contest says why an agent may not declare the account: its name is bound to another cluster.
+// checkClusterBinding returns the reason to reject a declaration whose name is bound to another cluster, and records
+// the conflict. It returns "" if there is no conflict.
 func (r *Registry) checkClusterBinding(agent *linkv1.Agent, d *linkv1.Account) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -44,15 +45,14 @@ func (r *Registry) checkClusterBinding(agent *linkv1.Agent, d *linkv1.Account) s
 		shell.Word(key.account))
 }
 
-// Contests tells whether an account was refused to an agent because its name is bound to another cluster.
+// HasClusterConflict reports whether an agent's declaration was rejected because the name is bound to another cluster.
 func (r *Registry) HasClusterConflict(name, instance string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.conflicts[conflictKey{name, instance}] != nil
 }
 
-// Vacated tells that an account was refused to an agent because its name was bound to another cluster, and that it is
-// so no more.
+// IsConflictResolved reports whether an agent's declaration was rejected for a cluster conflict that no longer exists.
 func (r *Registry) IsConflictResolved(name, instance string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -64,16 +64,17 @@ func (r *Registry) IsConflictResolved(name, instance string) bool {
 	return a == nil || matchesBinding(a.Declared, d)
 }
 
-// fits tells whether a declaration is for the cluster that its name is bound to, or for one that somebody moved the
-// account to: by other credentials for an agent that was serving it, or by another definition of a dynamic account.
+// matchesBinding reports whether d is for the cluster that its name is bound to, or for a cluster that a user moved the
+// account to. A user moves an account by changing the credentials of the agent that serves it, or by redefining a
+// dynamic account.
 func matchesBinding(bound, d *linkv1.Account) bool {
 	return sameCluster(bound.GetCluster(), d.GetCluster()) ||
 		len(d.GetFormerCluster()) > 0 && sameCluster(bound.GetCluster(), d.GetFormerCluster()) ||
 		bound.GetDynamic() != 0 && d.GetDynamic() != 0
 }
 
-// bind returns a declaration as it is stored: an agent that does not know its cluster's UID yet, or tells nothing, does
-// not loosen what is known.
+// bindCluster returns the declaration to store. It preserves the existing binding if the agent reports no cluster, or
+// has not read the cluster's UID yet.
 func (r *Registry) bindCluster(d *linkv1.Account) *linkv1.Account {
 	r.mu.Lock()
 	var bound []string
@@ -96,8 +97,8 @@ func (r *Registry) bindCluster(d *linkv1.Account) *linkv1.Account {
 	return d
 }
 
-// learn reads accounts that this bridge has not heard of: what another one has accepted a moment ago binds its name as
-// well. It returns those that the database could not be asked about.
+// loadUnknown reads declared accounts that are not in memory from the database, because a declaration that another
+// bridge just accepted also binds the name. If the query fails, it returns the names that it could not verify.
 func (r *Registry) loadUnknown(ctx context.Context, declared []*linkv1.Account) (unverified map[string]bool,
 	err error) {
 	var unknown []string
@@ -124,21 +125,21 @@ func (r *Registry) loadUnknown(ctx context.Context, declared []*linkv1.Account) 
 		}
 		a, err := decodeRow(row)
 		if err != nil {
-			continue // poll says so
+			continue // poll logs the error.
 		}
-		r.localWrites++ // a look that is under way may not have seen it
+		r.localWrites++ // A concurrent poll may have missed this row.
 		a.lastWrite = r.localWrites
 		r.put(row.Name, a)
 	}
 	return unverified, nil
 }
 
-// sameCluster compares what two agents say of their cluster. Its UID decides where both know it: addresses and
-// authorities change, and many clusters may share one authority. Without it one authority or address in common is
-// enough, because authorities are replaced one by one.
+// sameCluster reports whether two lists of cluster identifiers refer to the same cluster. The UID decides if both lists
+// have one, because addresses and CAs change, and many clusters can share a CA. Otherwise one common CA or address is
+// enough, because CAs are rotated one at a time.
 func sameCluster(a, b []string) bool {
 	if len(a) == 0 || len(b) == 0 {
-		return true // an agent that does not tell
+		return true // The agent does not report its cluster.
 	}
 	if uidA, uidB := clusterUID(a), clusterUID(b); uidA != "" && uidB != "" {
 		return uidA == uidB
@@ -146,7 +147,7 @@ func sameCluster(a, b []string) bool {
 	return slices.ContainsFunc(a, func(s string) bool { return slices.Contains(b, s) })
 }
 
-// uid is the entry that holds the cluster's UID; "": there is none.
+// clusterUID returns the identifier that holds the cluster's UID, or "" if there is none.
 func clusterUID(cluster []string) string {
 	if i := slices.IndexFunc(cluster, func(s string) bool { return strings.HasPrefix(s, "uid:") }); i >= 0 {
 		return cluster[i]
@@ -154,7 +155,7 @@ func clusterUID(cluster []string) string {
 	return ""
 }
 
-// brief names a cluster for people.
+// formatCluster returns a short description of a cluster for error messages.
 func formatCluster(cluster []string) string {
 	first, id := cluster[0], clusterUID(cluster)
 	if authority, ok := strings.CutPrefix(first, "ca:"); ok && len(authority) > 12 {

@@ -16,24 +16,25 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// maximumName is the longest name of an account: with it every name that Clouddriver's tables make of an account still
-// fits.
+// maxNameLength is the maximum length of an account name. It ensures that every key derived from the name fits into
+// Clouddriver's tables.
 const maxNameLength = limits.AccountNameBytes
 
 var namePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 
-// Scope is which accounts an agent may serve (identity.Identity): why it may not serve one, and what to do; "": it may.
+// Scope defines which accounts an agent's identity may serve. For any other account, it returns the reason for the
+// rejection and how to fix it.
 type Scope interface {
 	Refuses(account string) string
-	// Subject tells one identity from another.
+	// Subject returns a unique name for the identity.
 	Subject() string
 }
 
-// Declare takes what an agent says about its accounts and returns a verdict for each, in the same order. An error means
-// that the database could not be asked about those that have none, and that all have to be declared again. What the
-// registry knows to be the same already is accepted without the database.
+// Declare validates and stores an agent's account declarations, and returns their verdicts in the same order. After a
+// database error, the affected accounts have no verdict, and the agent must declare all accounts again. Unchanged
+// declarations are accepted without a database query.
 //
-// given decides which dynamic accounts the agent may serve. If it is nil, the agent may serve all of them.
+// dynamicAccounts decides which dynamic accounts the agent may serve. If it is nil, the agent may serve all of them.
 func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope, dynamicAccounts DynamicAccounts,
 	declared []*linkv1.Account) ([]*linkv1.AccountVerdict, error) {
 	unverified, dbErr := r.loadUnknown(ctx, declared)
@@ -80,7 +81,8 @@ func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope
 	return verdicts, dbErr
 }
 
-// placed adds the zone of the agent, by which groups find accounts whose agent is away, too.
+// withAgentZone returns d with the agent's zone, so that groups can select the account by zone while its agent is
+// disconnected.
 func withAgentZone(agent *linkv1.Agent, d *linkv1.Account) *linkv1.Account {
 	if d.GetZone() == agent.GetZone() {
 		return d
@@ -90,7 +92,7 @@ func withAgentZone(agent *linkv1.Agent, d *linkv1.Account) *linkv1.Account {
 	return d
 }
 
-// CheckName says why no account may have such a name; "" if one may.
+// CheckName returns the reason why name is not a valid account name, or "" if it is valid.
 func CheckName(name string) string {
 	switch {
 	case !namePattern.MatchString(name):
@@ -102,7 +104,7 @@ func CheckName(name string) string {
 	return ""
 }
 
-// refuse says why nobody may declare such an account with that identity; "" if one may.
+// checkNameAndScope returns the reason to reject an account name that is invalid or outside scope, and "" otherwise.
 func checkNameAndScope(name string, scope Scope) string {
 	if problem := CheckName(name); problem != "" {
 		return problem
@@ -110,7 +112,7 @@ func checkNameAndScope(name string, scope Scope) string {
 	return scope.Refuses(name)
 }
 
-// declare stores a declaration; the reason is "" when it did.
+// storeDeclaration stores a declaration. It returns the reason if the declaration is rejected, and "" otherwise.
 func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, identity string,
 	dynamicAccounts DynamicAccounts, d *linkv1.Account) (reason string, err error) {
 	name, declaredBy := d.GetName(), agentName(agent)
@@ -127,7 +129,7 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, id
 	}
 	previousBytes := 0
 	if existing != nil {
-		previousBytes, next.owner = existing.bytes, cmp.Or(existing.owner, identity) // neither ever changes
+		previousBytes, next.owner = existing.bytes, cmp.Or(existing.owner, identity) // The first owner is permanent.
 	}
 	if reason := r.checkLimits(next.owner, existing == nil, next.bytes-previousBytes); reason != "" {
 		return reason, nil
@@ -149,8 +151,7 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, id
 			return "", err
 		}
 	}
-	// Multi-line or unsorted JSON would make equal declarations look different to people only; the registry compares
-	// messages.
+	// The JSON encoding does not have to be canonical, because the registry compares decoded messages.
 	text, err := encodeDeclaration(d, next.owner)
 	if err != nil {
 		return fmt.Sprintf("cannot store the declaration of account %q: %v", name, err), nil
@@ -200,7 +201,8 @@ func caseConflictReason(name, other string) string {
 	return fmt.Sprintf("name: %q differs from account %q only by case, and Clouddriver's tables are case-insensitive; choose another name", name, other)
 }
 
-// holder is the known account whose name is the same but for case.
+// findNameIgnoringCase returns the name of the account that matches name case-insensitively, or the folded name if
+// there is none.
 func (r *Registry) findNameIgnoringCase(name string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -219,7 +221,7 @@ func agentName(agent *linkv1.Agent) string {
 	return agent.GetInstance()
 }
 
-// SetFacts stores what an agent knows of an accepted account. Facts of accounts that are not there are dropped.
+// SetFacts stores the cluster information that an agent reports for an accepted account. It ignores unknown accounts.
 func (r *Registry) SetFacts(ctx context.Context, facts *linkv1.Facts) error {
 	name := facts.GetAccount()
 	r.mu.Lock()
@@ -229,7 +231,7 @@ func (r *Registry) SetFacts(ctx context.Context, facts *linkv1.Facts) error {
 		return nil
 	}
 	if facts.GetProblem() != "" && len(facts.GetNamespaces()) == 0 {
-		// The agent could not look yet, and every cluster has namespaces: what was known before still is.
+		// Every cluster has namespaces, so the agent has not read the cluster yet. Keep the previous values.
 		merged := proto.CloneOf(facts)
 		merged.Namespaces, merged.CustomResources = existing.Facts.GetNamespaces(), existing.Facts.GetCustomResources()
 		if merged.GetServerVersion() == "" {
@@ -261,9 +263,9 @@ func (r *Registry) SetFacts(ctx context.Context, facts *linkv1.Facts) error {
 	return nil
 }
 
-// Remove takes an account out: from the list at once, then everything that Clouddriver's tables hold of it. An agent
-// that still declares it brings it back at its next session. It returns how many rows were deleted, and whether the
-// account was there.
+// Remove drops an account from the list immediately, and then deletes its rows from Clouddriver's tables. An agent that
+// still declares the account adds it again in its next session. Remove returns the number of deleted rows and whether
+// the account existed.
 func (r *Registry) Remove(ctx context.Context, name string) (deleted int, found bool, err error) {
 	if found, err = r.opts.Store.MarkRemoving(ctx, name); err != nil || !found {
 		return 0, found, err
@@ -294,8 +296,8 @@ func (r *Registry) Remove(ctx context.Context, name string) (deleted int, found 
 	return deleted, true, r.opts.Store.DeleteAccount(ctx, name)
 }
 
-// forget takes out the rows of removed accounts once every bridge has seen that they were removed: to one that finds no
-// row at all, the database was set back, and it would have its agents declare the account again.
+// purgeTombstones deletes the rows of removed accounts after every bridge has had time to see the removal. A bridge
+// that finds no row at all assumes that the database was restored, and makes its agents declare the account again.
 func (r *Registry) purgeTombstones(ctx context.Context) error {
 	var due []string
 	r.mu.Lock()

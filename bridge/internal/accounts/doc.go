@@ -1,12 +1,13 @@
-// Package accounts is the registry of the accounts that agents serve: what was declared, what is known of the clusters,
-// and which sessions of this bridge serve them.
+// Package accounts is the registry of the accounts that agents serve. It tracks their declarations, their cluster
+// information and the sessions that serve them.
 //
-// Every bridge knows every account: declarations and facts are in the database, and each bridge looks every few seconds
-// for what the others changed. Between looks, and while the database is away, it goes by what it knows.
+// Every bridge holds every account. Declarations and cluster information are stored in the database, which each bridge
+// polls every few seconds for changes by other bridges. Between polls, and while the database is unavailable, a bridge
+// uses its in-memory copy.
 //
 // Invariants:
-//   - an account stays until somebody removes it; that nobody serves it makes it stale, nothing more;
-//   - names are exact, and two names never differ only in case;
-//   - the list is complete only after it has been read from the database once;
-//   - Changed fires and the revision differs exactly when something that Clouddriver sees has changed.
+//   - An account exists until it is removed. If no agent serves it, it only becomes stale.
+//   - Names are case-sensitive, and two names never differ only in case.
+//   - The list is complete only after the first successful read from the database.
+//   - Changed fires, and the revision changes, exactly when something that is visible to Clouddriver changes.
 package accounts

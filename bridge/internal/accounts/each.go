@@ -7,8 +7,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// each does something about each of several rows. One that somebody holds locked keeps the others from nothing; when
-// the database is away, they would fare alike.
+// forEach calls fn for each item and joins the errors. It continues after an error, so that one locked row does not
+// block the others. It stops if ctx is done or the database is unavailable, because the remaining calls would fail too.
 func forEach[T any](ctx context.Context, list []T, fn func(context.Context, T) error) error {
 	var errs []error
 	for _, item := range list {

@@ -12,17 +12,18 @@ import (
 )
 
 const (
-	// pollInterval is how soon a bridge learns what another one changed.
+	// pollInterval is how often a bridge polls the database for changes by other bridges.
 	pollInterval = 2 * time.Second
-	// removalInterval is how often removals that a dead bridge left unfinished are looked for.
+	// removalInterval is how often a bridge checks for removals that a dead bridge left unfinished.
 	removalInterval = time.Minute
-	// forgetAfter is how long a removed account keeps its row, so that every bridge sees that it was removed.
+	// tombstoneTTL is how long the row of a removed account is kept, so that every bridge sees the removal.
 	tombstoneTTL = 2*pollInterval + time.Second
-	// findPatience is how long a command waits for the database to say that its account is not known.
+	// findTimeout limits the database lookup of an unknown account.
 	findTimeout = 3 * time.Second
 )
 
-// Run follows the accounts in the database until ctx ends. The tables must be there, and the directory must run.
+// Run keeps the registry in sync with the database until ctx is done. The tables must exist, and the directory must be
+// running.
 func (r *Registry) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	follow := r.opts.Directory.Follow
@@ -34,15 +35,15 @@ func (r *Registry) Run(ctx context.Context) error {
 	return group.Wait()
 }
 
-// poll reads what has changed since the last time.
+// poll reads the changes since the previous poll.
 func (r *Registry) poll(ctx context.Context) error {
 	r.pollMu.Lock()
 	defer r.pollMu.Unlock()
 	return r.pollLocked(ctx)
 }
 
-// Find is Get for who may know more than this bridge: another one may have told of the account already. One that is not
-// known here is looked for in the database; many that ask at once cause one look after another, not one each.
+// Find is like Get, but polls the database if the account is not in memory, because the caller may already have
+// received the account from another bridge. Concurrent callers share polls.
 func (r *Registry) Find(ctx context.Context, name string) (Account, bool) {
 	requestedAt := time.Now()
 	if a, found := r.Get(name); found || !r.IsComplete() {
@@ -60,13 +61,13 @@ func (r *Registry) Find(ctx context.Context, name string) (Account, bool) {
 	return r.Get(name)
 }
 
-// look is poll with the lock held.
+// pollLocked implements poll. The caller must hold r.pollMu.
 func (r *Registry) pollLocked(ctx context.Context) error {
 	startedAt := time.Now()
 	r.mu.Lock()
 	writesBefore, edits, needsDirectory := r.localWrites, r.edits, !r.complete
 	r.mu.Unlock()
-	// Before the accounts: one that has gone because it was released is known as released then.
+	// Read releases before accounts, so that an account that disappeared because of a release is seen as released.
 	releases, err := r.opts.Store.Released(ctx)
 	if err != nil {
 		return err
@@ -79,7 +80,7 @@ func (r *Registry) pollLocked(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// Nothing changes for hours, and there are thousands.
+	// Skip the merge if possible: there can be thousands of accounts, and they rarely change.
 	unchanged := !needsDirectory && r.lastMerge.digest == r.digest && r.lastMerge.localWrites == writesBefore &&
 		r.lastMerge.edits == edits && maps.Equal(r.lastMerge.releases, releases)
 	if !unchanged {
@@ -98,15 +99,15 @@ func (r *Registry) pollLocked(ctx context.Context) error {
 	return nil
 }
 
-// merged is what the registry was brought up to date with last.
+// mergeState records the inputs of the last merge.
 type mergeState struct {
 	digest string
-	// As the registry's were then.
+	// localWrites and edits are the values of the registry's counters at that merge.
 	localWrites, edits uint64
 	releases           map[string]int64
 }
 
-// merge brings the registry up to date with what the database has, and returns its edits after that. The lock is held.
+// merge updates the registry from the database and returns the new value of r.edits. The caller must hold r.pollMu.
 func (r *Registry) merge(ctx context.Context, writesBefore uint64, needsDirectory bool, revisions map[string]uint64,
 	releases map[string]int64) (edits uint64, err error) {
 	var changedNames []string
@@ -121,7 +122,7 @@ func (r *Registry) merge(ctx context.Context, writesBefore uint64, needsDirector
 	if err != nil {
 		return 0, err
 	}
-	if needsDirectory { // a new account without its agents would look as if these had been away for long
+	if needsDirectory { // Without its sessions, a new account would look long disconnected.
 		if err := r.opts.Directory.Look(ctx); err != nil {
 			return 0, err
 		}
@@ -130,7 +131,8 @@ func (r *Registry) merge(ctx context.Context, writesBefore uint64, needsDirector
 	return r.applyRows(writesBefore, revisions, rows), nil
 }
 
-// readRevisions asks for the revisions of all accounts, unless they are those of the last time. The lock is held.
+// readRevisions returns the revisions of all accounts. It reuses the previous result if the digest is unchanged. The
+// caller must hold r.pollMu.
 func (r *Registry) readRevisions(ctx context.Context) (map[string]uint64, error) {
 	digest, err := r.opts.Store.AccountsDigest(ctx)
 	if err != nil || digest == r.digest {
@@ -143,8 +145,8 @@ func (r *Registry) readRevisions(ctx context.Context) (map[string]uint64, error)
 	return revisions, err
 }
 
-// letGo tells sessions of accounts that another bridge removes, before they are forgotten here. Those that are released
-// stay declared.
+// notifyRemovals notifies sessions of the accounts that another bridge is removing, before the accounts are dropped
+// here. It skips released accounts, which stay declared.
 func (r *Registry) notifyRemovals(writesBefore uint64, revisions map[string]uint64, releases map[string]int64) {
 	var leaving []string
 	r.mu.Lock()
@@ -160,8 +162,8 @@ func (r *Registry) notifyRemovals(writesBefore uint64, revisions map[string]uint
 	}
 }
 
-// take merges what poll read when Registry.stored was before. What this bridge stored in the meantime is newer and
-// stays.
+// applyRows merges the rows that a poll read when r.localWrites was writesBefore. Later writes by this bridge are
+// newer, and are preserved.
 func (r *Registry) applyRows(writesBefore uint64, revisions map[string]uint64, rows []store.Account) (edits uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -188,10 +190,10 @@ func (r *Registry) applyRows(writesBefore uint64, revisions map[string]uint64, r
 	return r.edits
 }
 
-// resumeRemovals ends removals and releases whose bridge did not. While other bridges live, one of them may be at it
-// still: then only what was not ended a pass ago either.
+// resumeRemovals completes removals and releases that their bridge left unfinished. If other bridges are alive, one of
+// them may still be working, so only those that were also unfinished in the previous pass are completed.
 func (r *Registry) resumeRemovals(ctx context.Context) error {
-	if err := errors.Join(r.opts.Directory.Look(ctx), r.poll(ctx)); err != nil { // who lives, and what is released
+	if err := errors.Join(r.opts.Directory.Look(ctx), r.poll(ctx)); err != nil { // Refresh bridges and releases.
 		return err
 	}
 	revisions, err := r.opts.Store.AccountRevisions(ctx)
@@ -216,7 +218,7 @@ func (r *Registry) resumeRemovals(ctx context.Context) error {
 	return forEach(ctx, due, r.finishRemoval)
 }
 
-// finish ends a removal or a release, unless the account was declared or resumed again meanwhile.
+// finishRemoval completes a removal or a release, unless the account has since been declared again or resumed.
 func (r *Registry) finishRemoval(ctx context.Context, name string) error {
 	released, err := r.opts.Store.Released(ctx)
 	if err != nil {

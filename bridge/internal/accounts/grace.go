@@ -8,24 +8,25 @@ import (
 )
 
 const (
-	// graceInterval is how often accounts are looked for whose grace is over.
+	// expiryInterval is how often a bridge checks for expired accounts.
 	expiryInterval = time.Minute
-	// settle is how long a bridge must have followed the database before it takes out anything: agents and bridges that
-	// could reach nobody come back first.
+	// expiryWarmupPeriod is how long a bridge must have polled the database without interruption before it removes
+	// expired accounts. It gives agents and other bridges time to reconnect after an outage.
 	expiryWarmupPeriod = time.Hour
 )
 
-// expire takes out accounts that no agent has served for longer than somebody configured. Without that, absence takes
-// out nothing.
+// removeExpired removes accounts that have been disconnected for longer than Options.RemoveAfter. Without that option,
+// disconnected accounts are never removed.
 func (r *Registry) removeExpired(ctx context.Context) error {
 	if r.opts.RemoveAfter <= 0 {
 		return nil
 	}
-	// What is known may be of before this process or its database stood still.
+	// The in-memory state may be stale if this process or the database was suspended.
 	if err := errors.Join(r.opts.Directory.Look(ctx), r.poll(ctx)); err != nil {
 		return err
 	}
-	// Times are of either clock: what is over by the one that is behind is over.
+	// Timestamps come from both the local clock and the database clock. Use the earlier one, so that nothing expires
+	// early.
 	clock, err := r.opts.Store.Clock(ctx)
 	if err != nil {
 		return err
@@ -42,7 +43,8 @@ func (r *Registry) removeExpired(ctx context.Context) error {
 	})
 }
 
-// expired lists the accounts whose grace is over.
+// expiredAccounts returns the sorted names of the accounts that have been disconnected for longer than
+// Options.RemoveAfter.
 func (r *Registry) expiredAccounts(now time.Time) []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()

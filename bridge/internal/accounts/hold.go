@@ -9,19 +9,19 @@ import (
 )
 
 const (
-	// holdFor is how long a hold outlives its bridge, and renewHold how often it is renewed.
+	// holdTTL is how long a hold lasts without renewal, and holdRenewInterval is how often it is renewed.
 	holdTTL           = time.Minute
 	holdRenewInterval = 20 * time.Second
 )
 
-// HoldNew keeps accounts that never were attached from being attached, at any bridge, until ctx ends. It calls held
-// once the registry knows every account that may have rows by then, but for those that are on their way out: held gets
-// these. An error comes from the database, or from held, or says that Clouddriver gets an account at this moment.
+// HoldNew blocks the first attach of new accounts on all bridges until ctx is done. It calls onHeld once the registry
+// lists every account that can have cached rows, except for accounts that are being removed, which it passes to onHeld.
+// It returns an error if the database or onHeld fails, or if an account is being handed over to Clouddriver.
 //
-// A ctx that ends with a cause of its own (this bridge stops) was not ended by who needs the hold: what is held is left
-// to expire.
+// If ctx is canceled with a specific cause, such as the shutdown of this bridge, the caller still needs the hold. The
+// hold is then left to expire.
 func (r *Registry) HoldNew(ctx context.Context, onHeld func(leaving []Account) error) error {
-	holder := rand.Text() // a row for each: several Clouddrivers may clean up beside one bridge
+	holder := rand.Text() // One row per hold: several Clouddrivers can share a bridge.
 	if err := r.opts.Store.Hold(ctx, holder, holdTTL); err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func (r *Registry) HoldNew(ctx context.Context, onHeld func(leaving []Account) e
 	}
 }
 
-// leaving reads the accounts whose rows are being deleted, wherever that is. List lacks them already.
+// removingAccounts reads the accounts whose rows any bridge is deleting. List no longer returns these accounts.
 func (r *Registry) removingAccounts(ctx context.Context) ([]Account, error) {
 	revisions, err := r.opts.Store.AccountRevisions(ctx)
 	if err != nil {

@@ -11,25 +11,25 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file limits what agents bring into the list of accounts. Every bridge and Clouddriver hold all of it in memory,
-// and it stays when the agents have gone. An account that is there stays; only a larger declaration of it may be
-// refused.
+// This file limits the accounts that agents can declare. Every bridge and every Clouddriver holds all declarations in
+// memory, even after the agents disconnect. A limit never removes an existing account, but can reject a larger
+// declaration of it.
 
-// Limits are how many accounts there may be, and how many bytes their declarations may have together. 0: no limit.
+// Limits bounds the number of accounts and the total size of their declarations. Zero means no limit.
 type Limits struct {
 	MaxAccounts, MaxBytes int
-	// AccountsOfIdentity and BytesOfIdentity are for what one identity brought.
+	// MaxAccountsPerIdentity and MaxBytesPerIdentity apply to the accounts that one identity declared first.
 	MaxAccountsPerIdentity, MaxBytesPerIdentity int
 }
 
-// usage is what some accounts take of the limits.
+// usage is the amount that a set of accounts counts toward the limits.
 type usage struct{ accounts, bytes int }
 
 func (u usage) add(a *accountEntry, sign int) usage {
 	return usage{u.accounts + sign, u.bytes + sign*a.bytes}
 }
 
-// use counts an account in (1) or out (-1). The lock is held.
+// updateUsage adds an account to the usage if sign is 1, and subtracts it if sign is -1. The caller must hold r.mu.
 func (r *Registry) updateUsage(a *accountEntry, sign int) {
 	r.totalUsage = r.totalUsage.add(a, sign)
 	if u := r.usageByOwner[a.owner].add(a, sign); u.accounts > 0 {
@@ -39,8 +39,8 @@ func (r *Registry) updateUsage(a *accountEntry, sign int) {
 	}
 }
 
-// exceeds says which limit keeps an identity from adding an account, or from a declaration of one that has so many more
-// bytes; "": none does.
+// checkLimits returns the reason to reject a new account, or a declaration that grows by addedBytes. It returns "" if
+// no limit is exceeded.
 func (r *Registry) checkLimits(identity string, isNew bool, addedBytes int) (reason string) {
 	if addedBytes <= 0 && !isNew {
 		return ""
@@ -90,11 +90,11 @@ func newOverLimitCounter(r prometheus.Registerer) *prometheus.CounterVec {
 	return v
 }
 
-// bringer is the member beside those of the declaration in its row that says which identity brought the account.
-// Bridges that do not know it pass over it.
+// ownerKey is an extra JSON key in a stored declaration. It holds the identity that first declared the account. Older
+// bridges ignore it.
 const ownerKey = "@broughtBy"
 
-// encode is a declaration as its row has it.
+// encodeDeclaration returns the JSON to store for a declaration and its owner.
 func encodeDeclaration(d *linkv1.Account, owner string) (string, error) {
 	text, err := protojson.Marshal(d)
 	if err != nil || owner == "" {
@@ -104,11 +104,11 @@ func encodeDeclaration(d *linkv1.Account, owner string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// a declaration has a name at least
+	// The object is never empty, because a declaration always has a name.
 	return strings.TrimSuffix(string(text), "}") + `,"` + ownerKey + `":` + string(value) + "}", nil
 }
 
-// broughtBy reads who brought an account; "": it is not known.
+// decodeOwner returns the identity that first declared the account, or "" if it was not recorded.
 func decodeOwner(declaration string) string {
 	var row map[string]json.RawMessage
 	var identity string

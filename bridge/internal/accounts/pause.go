@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Pause has an account's caching stand still: nobody attaches it any more, what is cached stays as it is, operations go
-// on. It tells whether the account was there.
+// Pause pauses caching for an account. The account is no longer attached, its cached rows are kept, and operations
+// continue. Pause reports whether the account exists.
 func (r *Registry) Pause(ctx context.Context, name string) (found bool, err error) {
 	known, err := r.opts.Store.Accounts(ctx, []string{name})
 	if err != nil || len(known) == 0 {
@@ -27,7 +27,7 @@ func (r *Registry) Pause(ctx context.Context, name string) (found bool, err erro
 	return true, nil
 }
 
-// unpause ends a pause. It tells whether there was one.
+// unpause resumes caching for an account. It reports whether the account was paused.
 func (r *Registry) unpause(ctx context.Context, name string) (found bool, err error) {
 	if found, err = r.opts.Store.Unpause(ctx, name); err != nil || !found {
 		return found, err
@@ -41,14 +41,14 @@ func (r *Registry) unpause(ctx context.Context, name string) (found bool, err er
 	return true, nil
 }
 
-// Paused returns the accounts that are paused, and since when.
+// Paused returns the paused accounts and the time at which each was paused.
 func (r *Registry) Paused() map[string]time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return maps.Clone(r.paused)
 }
 
-// Rests says why an account's caching stands still; "": it does not.
+// PauseReason returns the reason why caching is paused for an account, or "" if it is not paused.
 func (r *Registry) PauseReason(name string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()

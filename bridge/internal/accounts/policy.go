@@ -9,13 +9,13 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Policy is what a bridge's configuration says about an account.
+// Policy is the part of the bridge configuration that applies to one account.
 type Policy struct {
-	// Settings are what its agent is told of serving it.
+	// Settings are sent to the agent and control how it serves the account.
 	Settings *linkv1.AccountSettings
-	// Cache is what it is told of caching.
+	// Cache is sent to the agent and controls what it caches.
 	Cache *linkv1.CachePolicy
-	// CustomResources are added to those that the agent declares; for a kind that both name the agent's holds.
+	// CustomResources are added to those that the agent declares. The agent's entry takes precedence for the same kind.
 	CustomResources []*linkv1.CustomResource
 }
 
@@ -26,8 +26,8 @@ func (r *Registry) policy(account string) Policy {
 	return r.opts.Policy(account)
 }
 
-// completes adds to a declaration what the bridge's configuration says of the account, so that Clouddriver and all that
-// reads the registry see one account. What the agent says itself holds.
+// applyTo returns d merged with the policy, so that Clouddriver and all other readers of the registry see the same
+// account. The agent's own settings take precedence.
 func (p Policy) applyTo(d *linkv1.Account) *linkv1.Account {
 	if len(p.CustomResources) == 0 && !p.Cache.GetOnlySpinnakerManaged() && len(p.Cache.GetCachingPolicies()) == 0 {
 		return d

@@ -17,140 +17,142 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Account is what the registry knows of one account: what its agent declared, as it travels, and who serves it.
+// Account describes one account: the declaration that its agent sent, and the sessions that serve it.
 type Account struct {
 	Declared *linkv1.Account
-	// Facts is the last that an agent reported of the cluster; nil if none ever did.
+	// Facts is the latest cluster information from an agent, or nil if none was reported.
 	Facts *linkv1.Facts
-	// Agent declared the account last.
+	// Agent is the agent that last declared the account.
 	Agent string
-	// ProblemSince is when this bridge first heard that the account does not work; zero: it does, or it is not known.
+	// ProblemSince is when this bridge first saw a problem with the account. It is zero if no problem is reported.
 	ProblemSince time.Time
-	// LastSeen is when its last session ended, by the database's clock; zero: there was none.
+	// LastSeen is when the account's last session ended, by the database clock. It is zero if there was no session.
 	LastSeen time.Time
 	// ConnectedSince is when the oldest open session that serves the account started, or zero if there is none.
 	ConnectedSince time.Time
-	// Sessions of this bridge that serve it, sorted.
+	// Sessions holds the sorted IDs of the sessions on this bridge that serve the account.
 	Sessions []string
-	// Elsewhere are other bridges that have sessions of it, sorted.
+	// OtherBridges holds the sorted names of the other bridges with a session that serves the account.
 	OtherBridges []string
 }
 
-// Connected tells whether an agent serves the account, here or at another bridge.
+// Connected reports whether an agent serves the account on any bridge.
 func (a Account) Connected() bool { return len(a.Sessions) > 0 || len(a.OtherBridges) > 0 }
 
-// Cache is what Clouddriver's tables hold of accounts (cache.Writer).
+// Cache manages the rows of accounts in Clouddriver's tables.
 type Cache interface {
-	// Declared tells which custom resources an account's declaration names. It blocks for nothing.
+	// Declared records the custom resources in an account's declaration. It does not block.
 	Declared(account string, customResources []string)
-	// Remove deletes everything that the tables hold of an account.
+	// Remove deletes all cached rows of an account.
 	Remove(ctx context.Context, account string) (deleted int, err error)
 }
 
-// Given are the accounts that are given to agents at run time (dynamic.Service).
+// DynamicAccounts decides which dynamic accounts agents may declare.
 type DynamicAccounts interface {
-	// Forbids says why no agent may serve one of them; "" if one may.
+	// CheckServable returns the reason why agents must not serve a dynamic account, or "" if they may.
 	CheckServable(ctx context.Context, account string) (reason string, err error)
-	// Admission says why one may not come into the list.
+	// Admission returns the check that a dynamic account must pass to be stored in the registry.
 	Admission() store.Admission
 }
 
-// Directory knows who is connected (directory.Directory).
+// Directory tracks the connected agents and the live bridges.
 type Directory interface {
-	// Here and Elsewhere are the sessions that serve an account, at this bridge and at others.
+	// These two methods return the sessions that serve an account, on this bridge and on other bridges.
 	Here(account string) []*store.Agent
 	Elsewhere(account string) []*store.Agent
-	// Seen is when it was served last, as far as this bridge saw it.
+	// Seen returns the last time that this bridge saw the account being served.
 	Seen(account string) time.Time
-	// Others are the other bridges that live.
+	// Others returns the other live bridges.
 	Others() []store.Bridge
-	// Uninterrupted is since when the directory has been followed without a longer pause.
+	// Uninterrupted returns the time since which the directory has been polled without a long gap.
 	Uninterrupted() time.Time
-	// Look brings all this up to date.
+	// Look refreshes the directory from the database.
 	Look(ctx context.Context) error
-	// Follow repeats what follows the same database.
+	// Follow calls f at every interval. It is meant for tasks that poll the same database.
 	Follow(ctx context.Context, interval time.Duration, what string, f func(context.Context) error) error
 }
 
-// Options is what a Registry is made of.
+// Options configures a Registry.
 type Options struct {
 	Store *store.Store
-	// Directory knows which agents serve the accounts.
+	// Directory tracks which agents serve the accounts.
 	Directory Directory
 	Cache     Cache
-	// RemoveAfter takes out accounts that no agent has served for so long; 0: never.
+	// RemoveAfter is how long an account can be disconnected before it is removed. Zero means never.
 	RemoveAfter time.Duration
-	// Limits bound what agents bring.
+	// Limits bounds the accounts that agents can declare.
 	Limits Limits
-	// ApplicationsTable is Clouddriver's table of applications, where its own accounts show.
+	// ApplicationsTable is Clouddriver's application table, which is used to find the names of Clouddriver's own
+	// accounts.
 	ApplicationsTable string
-	// Called tells whether a Clouddriver's plugin calls this bridge, as it does only where the Armory Scale Agent's is
-	// off; nil: none ever does.
+	// IsPluginActive reports whether the Clouddriver plugin calls this bridge, which it does only if the Armory Scale
+	// Agent plugin is disabled. A nil function means false.
 	IsPluginActive func() bool
-	// GroupNamed returns the group that has a name, ignoring case, or "" if there is none. It may be nil.
+	// FindGroup returns the group that has a name, ignoring case, or "" if there is none. It may be nil.
 	FindGroup func(ctx context.Context, name string) (string, error)
-	// Policy is what the bridge's configuration says about an account; nil: nothing about any.
+	// Policy returns the configured policy for an account. It may be nil.
 	Policy func(account string) Policy
-	// Metrics gets what the registry counts; nil: nobody does.
+	// Metrics registers the registry's metrics. It may be nil.
 	Metrics prometheus.Registerer
 	Log     *slog.Logger
 }
 
-// Registry knows the accounts. Its methods may be called from any goroutine.
+// Registry holds all accounts. It is safe for concurrent use.
 type Registry struct {
 	opts Options
-	// limited counts what Limits refused.
+	// overLimit counts the declarations that were rejected because of Limits.
 	overLimit *prometheus.CounterVec
-	// polling: one look into the database at a time, because the older of two could undo what the newer one found.
+	// pollMu serializes polls, because an older result could otherwise overwrite a newer one.
 	pollMu sync.Mutex
-	// revisions are those of the last look, and digest is theirs. polling guards them, and merged.
+	// revisions and their digest are from the last poll. pollMu guards them and lastMerge.
 	revisions map[string]uint64
 	digest    string
 	lastMerge mergeState
-	// looked is when the last look began that came to its end. polling guards it.
+	// lastPollStart is when the last successful poll started. pollMu guards it.
 	lastPollStart time.Time
 
 	mu sync.Mutex
-	// tells is the listener that OnLeaving registered, or nil.
+	// onLeaving is the listener that OnLeaving registered, or nil.
 	onLeaving func(account string)
 	accounts  map[string]*accountEntry
-	// used is what the accounts take of the limits, usedBy what those do that an identity brought.
+	// totalUsage is the usage of all accounts, and usageByOwner is the usage of each identity.
 	totalUsage   usage
 	usageByOwner map[string]usage
 	complete     bool
 	revision     uint64
 	changed      chan struct{}
-	// Rises with each change that this bridge made itself.
+	// localWrites counts the changes that this bridge made.
 	localWrites uint64
-	// edits rises whenever an account is replaced or forgotten here.
+	// edits counts how often an in-memory account was replaced or dropped.
 	edits uint64
-	// Accounts that Clouddriver polls itself, and since when.
+	// released maps the accounts that Clouddriver polls itself to the time of their release.
 	released map[string]time.Time
-	// Accounts whose caching somebody paused, and since when.
+	// paused maps the accounts whose caching is paused to the start of the pause.
 	paused map[string]time.Time
-	// Those of them that wait for the end of the Armory Scale Agent.
+	// waiting holds the paused accounts that the Armory Scale Agent still serves.
 	waiting map[string]time.Time
-	// contested accounts were refused to an agent because their name is another cluster's; as what they were declared.
+	// conflicts holds the declarations that were rejected because their name is bound to another cluster.
 	conflicts map[conflictKey]*linkv1.Account
-	// Removals under way here, by account.
+	// removing holds the accounts that this bridge is removing.
 	removing map[string]bool
-	// unfinished are the removals and releases of other bridges that had not ended at the last pass (resumeRemovals).
+	// unfinished holds the removals and releases by other bridges that were incomplete in the last pass of
+	// resumeRemovals.
 	unfinished map[string]bool
-	// forgotten accounts were removed here, at that time, and have a row still (forget).
+	// tombstones maps removed accounts that still have a row to the time of their removal. See purgeTombstones.
 	tombstones map[string]time.Time
 }
 
-// account is an Account with what only the registry needs. Sessions and Elsewhere are empty: the directory has them.
-// Declared and Facts are never changed, only replaced.
+// accountEntry is an Account with the registry's bookkeeping. Sessions and OtherBridges are empty, because the
+// directory tracks them. Declared and Facts are replaced, never modified.
 type accountEntry struct {
 	Account
-	owner     string // the identity of the agent that declared it first; "": not known
-	bytes     int    // of the declaration
-	revision  uint64 // of the database's row
-	lastWrite uint64 // Registry.stored when this bridge changed it last
+	owner     string // identity that first declared the account, or ""
+	bytes     int    // size of the declaration
+	revision  uint64 // revision of the database row
+	lastWrite uint64 // Registry.localWrites at this bridge's last change
 }
 
-// New returns a registry that knows nothing yet; Run makes it read.
+// New returns an empty registry. Run loads the accounts.
 func New(opts Options) *Registry {
 	return &Registry{
 		opts:         opts,
@@ -167,14 +169,14 @@ func New(opts Options) *Registry {
 	}
 }
 
-// OnLeaving has f told before an account is removed, so that no session declares it again.
+// OnLeaving registers f to be called before an account is removed, so that no session declares the account again.
 func (r *Registry) OnLeaving(f func(account string)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.onLeaving = f
 }
 
-// leave tells that an account is about to be removed.
+// notifyLeaving calls the OnLeaving listener for an account that is about to be removed.
 func (r *Registry) notifyLeaving(account string) {
 	r.mu.Lock()
 	listener := r.onLeaving
@@ -184,7 +186,7 @@ func (r *Registry) notifyLeaving(account string) {
 	}
 }
 
-// view is an account as callers see it. The lock is held.
+// withSessions returns the Account of an entry with its session fields filled in. The caller must hold r.mu.
 func (r *Registry) withSessions(a *accountEntry) Account {
 	name := a.Declared.GetName()
 	var sessions, bridges []string
@@ -204,8 +206,8 @@ func (r *Registry) withSessions(a *accountEntry) Account {
 	return view
 }
 
-// lastSeen is when an account was served last: its row has it once the session has ended, which a bridge that dies does
-// not write.
+// lastSeen returns when an account was last served. It also consults the directory, because the row is updated only
+// when a session ends, and not if the bridge dies.
 func (r *Registry) lastSeen(a *accountEntry) time.Time {
 	if seen := r.opts.Directory.Seen(a.Declared.GetName()); seen.After(a.LastSeen) {
 		return seen
@@ -213,8 +215,8 @@ func (r *Registry) lastSeen(a *accountEntry) time.Time {
 	return a.LastSeen
 }
 
-// List returns all accounts sorted by name. The revision changes with each change that Clouddriver sees. complete is
-// false while accounts may exist that the bridge does not know yet.
+// List returns all accounts sorted by name. The revision changes with every change that is visible to Clouddriver.
+// complete is false until the accounts have been loaded from the database.
 func (r *Registry) List() (all []Account, revision string, complete bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -226,7 +228,7 @@ func (r *Registry) List() (all []Account, revision string, complete bool) {
 	return all, strconv.FormatUint(r.revision, 10), r.complete
 }
 
-// Get returns one account.
+// Get returns the account with the given name.
 func (r *Registry) Get(name string) (Account, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -237,43 +239,43 @@ func (r *Registry) Get(name string) (Account, bool) {
 	return r.withSessions(a), true
 }
 
-// Knows tells whether there is an account of that name.
+// Has reports whether an account with the given name exists.
 func (r *Registry) Has(name string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.accounts[name] != nil
 }
 
-// Complete tells whether the accounts have been read from the database.
+// Complete reports whether the accounts have been loaded from the database.
 func (r *Registry) IsComplete() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.complete
 }
 
-// Changed returns a channel that is closed at the next change of what Clouddriver sees.
+// Changed returns a channel that is closed at the next change that is visible to Clouddriver.
 func (r *Registry) Changed() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.changed
 }
 
-// Shown tells of a change that is not in the registry: who shows its accounts leaves out others now.
+// NotifyChanged wakes watchers after a change outside the registry that affects which accounts are visible.
 func (r *Registry) NotifyChanged() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.notifyChangedLocked()
 }
 
-// announce tells of a change. The lock is held.
+// notifyChangedLocked increments the revision and wakes watchers. The caller must hold r.mu.
 func (r *Registry) notifyChangedLocked() {
 	r.revision++
 	close(r.changed)
 	r.changed = make(chan struct{})
 }
 
-// differs tells whether Clouddriver would see a difference. Of the facts it gets the custom resources; namespaces are
-// answered from the registry when it asks.
+// hasVisibleChange reports whether a and b differ for Clouddriver. Of the facts, only the custom resources are pushed
+// to Clouddriver. It requests the namespaces on demand.
 func hasVisibleChange(a, b *accountEntry) bool {
 	if a == nil || b == nil {
 		return a != b
@@ -283,7 +285,7 @@ func hasVisibleChange(a, b *accountEntry) bool {
 			&linkv1.Facts{CustomResources: b.Facts.GetCustomResources()})
 }
 
-// put replaces what is known of an account. The lock is held.
+// put adds or replaces an account in memory. The caller must hold r.mu.
 func (r *Registry) put(name string, next *accountEntry) {
 	previous := r.accounts[name]
 	if previous != nil {
@@ -309,7 +311,7 @@ func (r *Registry) put(name string, next *accountEntry) {
 	}
 }
 
-// drop forgets an account. The lock is held.
+// drop removes an account from memory. The caller must hold r.mu.
 func (r *Registry) drop(name string) {
 	if a := r.accounts[name]; a != nil {
 		r.updateUsage(a, -1)
@@ -320,7 +322,7 @@ func (r *Registry) drop(name string) {
 	}
 }
 
-// tellCache tells what an account's declaration says of its rows. The lock is held.
+// notifyCache passes the custom resources in an account's declaration to the cache. The caller must hold r.mu.
 func (r *Registry) notifyCache(name string, declared *linkv1.Account) {
 	if r.opts.Cache == nil {
 		return
@@ -332,14 +334,14 @@ func (r *Registry) notifyCache(name string, declared *linkv1.Account) {
 	r.opts.Cache.Declared(name, kinds)
 }
 
-// fromRow reads a row of the database.
+// decodeRow converts a database row to an accountEntry.
 func decodeRow(row store.Account) (*accountEntry, error) {
 	a := &accountEntry{
 		Account:  Account{Declared: &linkv1.Account{}, Agent: row.Agent},
 		revision: row.Revision,
 		owner:    decodeOwner(row.Declaration),
 	}
-	// A newer bridge may have stored fields that this one does not know.
+	// A newer bridge may have stored unknown fields.
 	lenient := protojson.UnmarshalOptions{DiscardUnknown: true}
 	if err := lenient.Unmarshal([]byte(row.Declaration), a.Declared); err != nil {
 		return nil, err

@@ -11,20 +11,21 @@ import (
 )
 
 const (
-	// cleanupPatience is how long a release waits for a cleanup, which takes seconds, and cleanupPause how often it
-	// looks.
+	// cleanupTimeout is how long a release waits for Clouddriver's cleanup, which normally takes seconds.
+	// cleanupPollInterval is how often it checks.
 	cleanupTimeout      = time.Minute
 	cleanupPollInterval = 200 * time.Millisecond
-	// handOver is how long Clouddrivers may take to know that an account is theirs.
+	// handoverPeriod is how long Clouddriver can take to load a released account.
 	handoverPeriod = 30 * time.Second
 )
 
-// Release hands an account back to Clouddriver's own polling: nobody attaches it any more, then everything that is
-// cached of it goes, and only then does it leave the list, so that the first poll finds nothing of ours. Agents that
-// declare it are refused until Resume. It returns how many rows were deleted, and whether the account was there.
+// Release returns an account to Clouddriver's own polling. It stops attaches, deletes the cached rows, and only then
+// removes the account from the list, so that Clouddriver's first poll finds no rows from Fairlead. Agents that declare
+// the account are rejected until Resume is called. Release returns the number of deleted rows and whether the account
+// existed.
 func (r *Registry) Release(ctx context.Context, name string) (deleted int, found bool, err error) {
 	known, err := r.opts.Store.Accounts(ctx, []string{name})
-	if err != nil || len(known) == 0 { // it was released already: what there is now is of Clouddriver's polling
+	if err != nil || len(known) == 0 { // If already released, the remaining rows are Clouddriver's.
 		return 0, r.IsReleased(name), err
 	}
 	if err := r.opts.Store.Release(ctx, name); err != nil {
@@ -56,8 +57,9 @@ func (r *Registry) Release(ctx context.Context, name string) (deleted int, found
 	return deleted + more, true, err
 }
 
-// awaitCleanup lets a cleanup of Clouddriver's end (HoldNew): it knows the caching agents that there were when it
-// began, and would delete the rows of those that poll the account from now on. The next one waits until they are known.
+// awaitCleanup waits for a running Clouddriver cleanup to finish (see HoldNew). That cleanup uses the caching agents
+// that existed when it started, so it would delete the rows of the new caching agents for this account. The next
+// cleanup waits until those are loaded.
 func (r *Registry) awaitCleanup(ctx context.Context, name string) error {
 	for start := time.Now(); ; {
 		held, err := r.opts.Store.HandOver(ctx, name)
@@ -75,11 +77,11 @@ func (r *Registry) awaitCleanup(ctx context.Context, name string) error {
 	}
 }
 
-// Clear deletes what is cached of an account that is handed back, before Clouddriver polls it. Its agents go on with
-// operations.
+// Clear deletes the cached rows of an account before Clouddriver starts to poll it. The account's agents continue to
+// run operations.
 func (r *Registry) Clear(ctx context.Context, name string) (int, error) {
 	r.mu.Lock()
-	r.removing[name] = true // the minute's pass leaves it to us
+	r.removing[name] = true // Makes resumeRemovals skip the account.
 	r.mu.Unlock()
 	defer func() {
 		r.mu.Lock()
@@ -89,8 +91,8 @@ func (r *Registry) Clear(ctx context.Context, name string) (int, error) {
 	return r.opts.Cache.Remove(ctx, name)
 }
 
-// Resume takes a released account back, or ends its pause: the agent that declares it may attach again. It tells
-// whether it was either.
+// Resume undoes a release or a pause, so that the agent that declares the account can attach it again. It reports
+// whether the account was released or paused.
 func (r *Registry) Resume(ctx context.Context, name string) (found bool, err error) {
 	paused, err := r.unpause(ctx, name)
 	if err != nil {
@@ -108,14 +110,14 @@ func (r *Registry) Resume(ctx context.Context, name string) (found bool, err err
 	return true, nil
 }
 
-// Released returns the accounts that are released, and since when.
+// Released returns the released accounts and the time at which each was released.
 func (r *Registry) Released() map[string]time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return maps.Clone(r.released)
 }
 
-// IsReleased tells whether an account is released.
+// IsReleased reports whether an account is released.
 func (r *Registry) IsReleased(name string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -123,7 +125,7 @@ func (r *Registry) IsReleased(name string) bool {
 	return released
 }
 
-// refuseReleased says why an account is not taken; "" if it is.
+// checkNotReleased returns the reason to reject a released account, and "" for any other account.
 func (r *Registry) checkNotReleased(name string) string {
 	if !r.IsReleased(name) {
 		return ""
@@ -131,7 +133,7 @@ func (r *Registry) checkNotReleased(name string) string {
 	return fmt.Sprintf(`account %q was released to Clouddriver's built-in Kubernetes provider; run "fairlead account resume %s" to return it to its agent`, name, shell.Word(name))
 }
 
-// takeReleases replaces what is known of releases. The lock is held.
+// setReleases replaces the set of released accounts. The caller must hold r.mu.
 func (r *Registry) setReleases(releases map[string]int64) {
 	next := toTimes(releases)
 	same := maps.EqualFunc(r.released, next, func(_, _ time.Time) bool { return true })

@@ -9,19 +9,20 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file has accounts that no wave has moved wait while the Armory Scale Agent serves them, because Spinnaker would
-// show everything twice. They are paused from before their first attach on, as those are that a wave prepares (package
-// wave). The wait ends for all of them once a Clouddriver calls a bridge: our plugin does nothing beside the Armory
-// Scale Agent's. It ends for one account when the Armory Scale Agent gives it up, or when a person resumes it.
+// This file pauses accounts that were not migrated while the Armory Scale Agent serves them, because Spinnaker would
+// show every resource twice. Like the accounts of a migration wave, they are paused before their first attach. The wait
+// ends for all accounts once Clouddriver calls a bridge, because the Fairlead plugin is inactive while the Armory
+// plugin is enabled. It ends for one account when the Armory Scale Agent stops serving the account, or when a user
+// resumes it.
 
-// waitInterval is how often it is looked whether accounts have to wait still.
+// armoryPollInterval is how often a bridge checks whether accounts must keep waiting.
 const armoryPollInterval = 5 * time.Second
 
-// wait pauses an account that is new here, if it has to wait.
+// pauseIfServedByArmory pauses a new account if the Armory Scale Agent still serves it.
 func (r *Registry) pauseIfServedByArmory(ctx context.Context, d *linkv1.Account) error {
 	name := d.GetName()
 	if r.isPluginActive() {
-		return nil // the Armory Scale Agent is off
+		return nil // The Armory Scale Agent is disabled.
 	}
 	served, err := r.opts.Store.ServedByArmory(ctx, []string{name})
 	if err != nil || !served[name] {
@@ -40,7 +41,7 @@ func (r *Registry) pauseIfServedByArmory(ctx context.Context, d *linkv1.Account)
 	return nil
 }
 
-// endWaits lets accounts go that have to wait no longer.
+// endArmoryWaits resumes the accounts that the Armory Scale Agent no longer serves.
 func (r *Registry) endArmoryWaits(ctx context.Context) error {
 	names := slices.Sorted(maps.Keys(r.WaitingForArmory()))
 	if len(names) == 0 {
@@ -58,7 +59,7 @@ func (r *Registry) endArmoryWaits(ctx context.Context) error {
 	}
 	r.mu.Lock()
 	for _, name := range names {
-		if _, isWaiting := r.waiting[name]; isWaiting { // and nobody has paused it since
+		if _, isWaiting := r.waiting[name]; isWaiting { // False if a user has paused the account since.
 			delete(r.waiting, name)
 			delete(r.paused, name)
 		}
@@ -74,7 +75,8 @@ func (r *Registry) isPluginActive() bool {
 	return r.opts.IsPluginActive != nil && r.opts.IsPluginActive()
 }
 
-// Waiting returns those of the paused accounts that wait for the end of the Armory Scale Agent, and since when.
+// WaitingForArmory returns the accounts that are paused because the Armory Scale Agent serves them, and the start of
+// each pause.
 func (r *Registry) WaitingForArmory() map[string]time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -11,13 +11,14 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// Catalog is the registry as the plugin's endpoint sees it.
+// Catalog adapts the registry for the plugin's endpoint.
 type Catalog struct {
 	registry *accounts.Registry
 	policy   func(account string) accounts.Policy
-	// leaves tells of dynamic accounts that Clouddriver has to give up, before their agents do.
+	// isLeaving reports whether a dynamic account is being removed. Clouddriver must drop the account before its agents
+	// do.
 	isLeaving func(account string) bool
-	// labels are those of dynamic accounts, which their agents do not know.
+	// labels returns the labels of a dynamic account, which are not sent to its agents.
 	labels func(account string) map[string]string
 }
 
@@ -35,7 +36,7 @@ func (c Catalog) List() (all []call.Account, complete bool) {
 // Complete implements call.Accounts.
 func (c Catalog) IsComplete() bool { return c.registry.IsComplete() }
 
-// split parts the accounts that Clouddriver has from those that leave it.
+// partition separates the accounts that Clouddriver should list from the dynamic accounts that are being removed.
 func (c Catalog) partition() (current, departing []accounts.Account, complete bool) {
 	all, _, complete := c.registry.List()
 	for _, a := range all {
@@ -77,7 +78,7 @@ func (c Catalog) toCallAccount(a accounts.Account) call.Account {
 	if policy.GetAll() {
 		view.Types = append(view.Types, cats.NativeTypes()...)
 	}
-	// A kind of configuration may lack its group; the cluster's own name has it.
+	// A configured kind may omit its API group. The name that the cluster reports includes the group.
 	for _, r := range a.Facts.GetCustomResources() {
 		if policy.GetAll() || matchesKind(policy.GetKinds(), r.GetKubernetesKind()) {
 			view.Types = append(view.Types, cats.ParseType(r.GetKubernetesKind()))
@@ -86,7 +87,7 @@ func (c Catalog) toCallAccount(a accounts.Account) call.Account {
 	return view
 }
 
-// names tells whether one of the kinds may mean a qualified one.
+// matchesKind reports whether kinds contains the qualified kind, with or without its API group.
 func matchesKind(kinds []string, qualified string) bool {
 	kind, _, _ := strings.Cut(qualified, ".")
 	for _, k := range kinds {
@@ -100,7 +101,7 @@ func matchesKind(kinds []string, qualified string) bool {
 // HoldNew implements call.Accounts.
 func (c Catalog) HoldNew(ctx context.Context, onHeld func(leaving []call.Account) error) error {
 	return c.registry.HoldNew(ctx, func(leaving []accounts.Account) error {
-		_, departing, _ := c.partition() // they have rows still
+		_, departing, _ := c.partition() // These accounts still have cached rows.
 		return onHeld(c.toCallAccounts(append(leaving, departing...)))
 	})
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
 )
 
-// WithGroups is what Spinnaker has of this bridge's accounts, groups included.
+// WithGroups lists accounts as Spinnaker sees them: the registry's accounts plus the groups.
 type WithGroups struct {
 	*accounts.Registry
 

@@ -8,8 +8,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// Forbids says why no agent may serve a dynamic account; "" if one may. What this bridge does not know, or knows to be
-// otherwise, it reads anew: another one may have given the account away a moment ago.
+// CheckServable returns the reason why agents must not serve a dynamic account, or "" if they may. It reloads the
+// account before rejecting it, because another bridge may have just assigned the account.
 func (s *Service) CheckServable(ctx context.Context, name string) (reason string, err error) {
 	if reason = s.checkServableCached(name); reason == "" {
 		return "", nil
@@ -30,16 +30,17 @@ func (s *Service) checkServableCached(name string) string {
 	return CheckAdmission(row.State, false)
 }
 
-// Admission implements accounts.Given.
+// Admission implements accounts.DynamicAccounts.
 func (*Service) Admission() store.Admission { return CheckAdmission }
 
-// Admits says why a dynamic account in a state ("": it is not there) may not come into the list of accounts; "" if it
-// may. One that leaves stays in the list, if it is there, until it is taken out (store.Admission).
+// CheckAdmission returns the reason why a dynamic account in the given state must not be stored in the registry, or ""
+// if it may be. An empty state means that the account does not exist. An account that is being removed is admitted only
+// if it is still listed.
 func CheckAdmission(state string, listed bool) string {
 	switch s := State(state); {
 	case s == "":
 		return "the dynamic account no longer exists"
-	// those that are to be tried again may come back to the agents that had them
+	// Accounts that will be retried may return to their previous agents.
 	case s.isAssigned(), s == ToMigrate, s == Failed, s.IsLeaving() && listed:
 		return ""
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// Adopt stores an account that Clouddriver has, new or as it is now. A new one is activated; one that is there keeps
-// its state. One that somebody added otherwise is left as it is: ErrExists.
+// Adopt creates or updates an account that is imported from Clouddriver. A new account is activated, and an existing
+// account keeps its state. Adopt returns ErrExists if the existing account was not imported.
 func (s *Service) Adopt(ctx context.Context, req ChangeRequest, d Definition) (store.Dynamic, error) {
 	row, err := s.Add(ctx, req, d, true)
 	if !errors.Is(err, ErrExists) {
@@ -31,7 +31,7 @@ func (s *Service) Adopt(ctx context.Context, req ChangeRequest, d Definition) (s
 	})
 }
 
-// resource notes that an account, which is as it was, came otherwise than was known.
+// updateSource updates the source of an otherwise unchanged account, if req asks for that.
 func (s *Service) updateSource(ctx context.Context, row store.Dynamic, req ChangeRequest) (err error) {
 	for range maxWriteAttempts {
 		if !req.UpdateSource || row.Source == req.Source {
@@ -49,7 +49,7 @@ func (s *Service) updateSource(ctx context.Context, row store.Dynamic, req Chang
 	return fmt.Errorf("account %q is being modified concurrently; try again", row.Name)
 }
 
-// Kubeconfig opens the kubeconfig of an account.
+// Kubeconfig returns the decrypted kubeconfig of an account.
 func (s *Service) Kubeconfig(ctx context.Context, name string) (string, error) {
 	encrypted, _, err := s.opts.Store.Kubeconfigs(ctx, []string{name})
 	if err != nil {
@@ -62,7 +62,8 @@ func (s *Service) Kubeconfig(ctx context.Context, name string) (string, error) {
 	return string(plaintext), nil
 }
 
-// renew gives a row another definition.
+// applyDefinition copies d into row and returns the encrypted kubeconfig. It returns nil if d keeps the stored
+// kubeconfig.
 func (s *Service) applyDefinition(row *store.Dynamic, req ChangeRequest, d Definition) ([]byte, error) {
 	if d.Labels != nil {
 		row.Labels = d.Labels

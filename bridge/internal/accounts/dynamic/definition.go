@@ -16,21 +16,22 @@ import (
 	"github.com/fairlead/fairlead/internal/spelling"
 )
 
-// Definition is an account as somebody wants it.
+// Definition is the desired configuration of a dynamic account.
 type Definition struct {
 	Name, Zone string
 	Labels     map[string]string
-	// JSON is an object of the keys of an account in an agent's file, without name and credentials, sorted.
+	// JSON is the account's entry in the format of the agent configuration, without the name and credentials, with
+	// sorted keys.
 	JSON string
-	// Kubeconfig is what its context needs, and nothing else.
+	// Kubeconfig contains only the selected context with its cluster and user.
 	Kubeconfig []byte
-	// Ignored says what is wrong with keys that a stored definition has and that are not known; "": nothing.
+	// Warning describes the unknown keys in a stored definition. It is "" if there are none to report.
 	Warning string
-	// Kept: the kubeconfig is a reference to the one that is there already (Reference).
+	// KeepKubeconfig is true if the definition refers to the kubeconfig that is already stored.
 	KeepKubeconfig bool
 }
 
-// used are the keys that an agent knows and that mean something for a dynamic account; the agent checks their values.
+// agentKeys are the keys of the agent configuration that apply to dynamic accounts. The agent validates their values.
 var agentKeys = []string{
 	"context",
 	"insecure",
@@ -55,7 +56,7 @@ var agentKeys = []string{
 	"rawResourcesEndpointConfig",
 }
 
-// own are the keys that Parse reads itself.
+// parsedKeys are the keys that Parse handles itself.
 var parsedKeys = []string{
 	"name",
 	"zoneId",
@@ -68,7 +69,8 @@ var parsedKeys = []string{
 	"serviceAccount",
 }
 
-// dropped are keys of Clouddriver, Halyard and of the Armory Scale Agent that mean nothing here: people paste them.
+// ignoredKeys are keys of Clouddriver, Halyard and the Armory Scale Agent that have no effect. They are accepted
+// because users paste existing definitions.
 var ignoredKeys = []string{
 	"type",
 	"kubectlRequestTimeoutSeconds",
@@ -97,17 +99,17 @@ var ignoredKeys = []string{
 	"streamingCaching",
 }
 
-// maximumDefinition is how large a definition without its kubeconfig may be, in bytes.
+// maxDefinitionBytes is the maximum size of a definition without its kubeconfig.
 const maxDefinitionBytes = limits.DefinitionBytes
 
-// Parse reads an account definition as a person wrote it, or a program for one. servers is as for Narrow.
+// Parse parses an account definition that a user or an API client submitted. See MinifyKubeconfig for servers.
 func Parse(content []byte, servers []string) (Definition, error) {
 	return parse(content, servers, rejectUnknownKeys)
 }
 
-// ParseStored reads a definition that Clouddriver or the Armory Scale Agent stored. A key that is not known here is one
-// that a release of theirs has more, with its default or not: no slip of anybody's, and no reason to stop following
-// the account. Clouddriver ignores it too, so that Ignored only tells of it.
+// ParseStored parses a definition that Clouddriver or the Armory Scale Agent stored. An unknown key comes from another
+// release of those programs, so it is not a typo and must not stop the account from syncing. Clouddriver also ignores
+// such keys, so they are only reported in Warning.
 func ParseStored(content []byte, servers []string) (Definition, error) {
 	warning := ""
 	d, err := parse(content, servers, func(unknown map[string]json.RawMessage) error {
@@ -120,7 +122,7 @@ func ParseStored(content []byte, servers []string) (Definition, error) {
 	return d, err
 }
 
-// parse hands keys that are not known to strange.
+// parse parses a definition and passes its unknown keys to onUnknown.
 func parse(content []byte, servers []string, onUnknown func(map[string]json.RawMessage) error) (Definition, error) {
 	var raw map[string]json.RawMessage
 	if err := json.Unmarshal(content, &raw); err != nil {
@@ -167,7 +169,7 @@ func parse(content []byte, servers []string, onUnknown func(map[string]json.RawM
 	case kubeconfig == "" && agentKubeconfig == "":
 		return d, errors.New("kubeconfigContents: required field is missing")
 	case agentKubeconfig != "":
-		// another one for the agent than for Clouddriver, which has no use for its own here
+		// The kubeconfig for Clouddriver is not needed.
 		kubeconfig = agentKubeconfig
 	}
 	if err := onUnknown(unknown); err != nil {
@@ -192,7 +194,7 @@ func parse(content []byte, servers []string, onUnknown func(map[string]json.RawM
 	return d, labels.Check(d.Labels)
 }
 
-// IsReference tells whether a value is one of Spinnaker's references to a secret.
+// IsReference reports whether value is a Spinnaker secret reference.
 func IsReference(value string) bool {
 	for _, prefix := range []string{"encrypted:", "encryptedFile:", "secret://"} {
 		if strings.HasPrefix(value, prefix) {
@@ -202,7 +204,7 @@ func IsReference(value string) bool {
 	return false
 }
 
-// spelt sorts keys into those that are known, in the spelling used here, and the others. What is null is not given.
+// normalizeKeys splits raw into known keys, in their canonical case, and unknown keys. It drops null values.
 func normalizeKeys(raw map[string]json.RawMessage) (known, unknown map[string]json.RawMessage, err error) {
 	known, unknown = map[string]json.RawMessage{}, map[string]json.RawMessage{}
 	names := slices.Concat(agentKeys, parsedKeys, ignoredKeys)
@@ -229,7 +231,7 @@ func normalizeKeys(raw map[string]json.RawMessage) (known, unknown map[string]js
 	return known, unknown, nil
 }
 
-// strange refuses unknown keys that are slips, and those that ask for something.
+// rejectUnknownKeys returns an error for unknown keys that look like typos or have a non-zero value.
 func rejectUnknownKeys(unknown map[string]json.RawMessage) error {
 	var problems []string
 	for _, key := range slices.Sorted(maps.Keys(unknown)) {
@@ -246,7 +248,7 @@ func rejectUnknownKeys(unknown map[string]json.RawMessage) error {
 	return nil
 }
 
-// asks tells whether a value is more than a program's way to say that nothing is wanted.
+// isSet reports whether value holds anything but JSON zero values.
 func isSet(value json.RawMessage) bool {
 	var members map[string]json.RawMessage
 	if json.Unmarshal(value, &members) == nil {
@@ -259,7 +261,7 @@ func isSet(value json.RawMessage) bool {
 	return true
 }
 
-// keys keeps what an agent takes.
+// setAgentKeys validates the keys that are sent to the agent and stores them in d.JSON.
 func (d *Definition) setAgentKeys(raw map[string]json.RawMessage) error {
 	fields := map[string]json.RawMessage{}
 	for key, value := range raw {
@@ -267,7 +269,7 @@ func (d *Definition) setAgentKeys(raw map[string]json.RawMessage) error {
 			fields[key] = value
 		}
 	}
-	if !isSet(fields["rawResourcesEndpointConfig"]) { // Clouddriver's API shows it for every account
+	if !isSet(fields["rawResourcesEndpointConfig"]) { // Clouddriver's API returns it for every account.
 		delete(fields, "rawResourcesEndpointConfig")
 	}
 	for _, pair := range [][2]string{{"namespaces", "omitNamespaces"}, {"kinds", "omitKinds"}} {
@@ -276,7 +278,7 @@ func (d *Definition) setAgentKeys(raw map[string]json.RawMessage) error {
 		}
 	}
 	if !isNonEmptyCollection(fields["permissions"]) {
-		// Clouddriver writes {} for an account that is open to everybody.
+		// Clouddriver writes {} for an unrestricted account.
 		if value := bytes.TrimSpace(
 			fields["permissions"],
 		); len(value) > 0 && !bytes.Equal(value, []byte("{}")) &&
@@ -293,7 +295,7 @@ func (d *Definition) setAgentKeys(raw map[string]json.RawMessage) error {
 	return err
 }
 
-// some tells whether a value is a list or an object that is not empty.
+// isNonEmptyCollection reports whether value is a non-empty JSON array or object.
 func isNonEmptyCollection(value json.RawMessage) bool {
 	var list []any
 	var object map[string]any
@@ -301,11 +303,11 @@ func isNonEmptyCollection(value json.RawMessage) bool {
 		json.Unmarshal(value, &object) == nil && len(object) > 0
 }
 
-// InZone is a definition with another zone; "": as it is.
+// WithZone returns the definition with its zone replaced. It returns content unchanged if zone is empty.
 func WithZone(content []byte, zone string) json.RawMessage {
 	var raw map[string]json.RawMessage
 	if zone == "" || json.Unmarshal(content, &raw) != nil {
-		return content // what is wrong with it, Parse says
+		return content // Parse reports invalid JSON.
 	}
 	text, err := json.Marshal(zone)
 	if err != nil {

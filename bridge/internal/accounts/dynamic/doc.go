@@ -1,16 +1,18 @@
-// Package dynamic is accounts that are given to agents at run time: by the API or the command line, one of whose
-// calls copies what Clouddriver has stored.
+// Package dynamic manages accounts that are assigned to agents at run time. They are created through the API or the
+// CLI, or imported from Clouddriver.
 //
-// An account is a row of fairlead_dynamic. What may happen to it is one table (table.go), which Step applies: pure,
-// without clock or database. Next says what is to happen to an account, given what is known of agents and of the
-// registry: pure as well. Service is the shell: it reads rows and agents, applies events one row at a time under the
-// row's version, and keeps each agent of this bridge provided with exactly the accounts that are its own.
+// Each account is a row in fairlead_dynamic. Its state machine is the table in transitions.go, which Step applies. Next
+// chooses an account's next event from the state of the agents and the registry. Both functions are pure. Service does
+// the I/O: it reads rows and agents, applies events to one row at a time with optimistic locking, and keeps each agent
+// on this bridge supplied with exactly its assigned accounts.
+//
+// A placement is the set of agents that an account is assigned to: the agents in one zone or, without a zone, the
+// agents with one identity.
 //
 // Invariants:
-//   - a kubeconfig goes only to agents whose identity allows the account's name, of one place at a time: those of a
-//     zone, or, without a zone, those with one identity;
-//   - whoever acts on a row does so by its version, so that of several bridges one wins, and a bridge that dies leaves
-//     a row that another one takes up when its time is over;
-//   - an account leaves Clouddriver by Deactivate or Delete alone, never because nobody serves it;
-//   - a deletion needs no agent.
+//   - A kubeconfig is sent only to agents whose identity allows the account name, and to one placement at a time.
+//   - Every write checks the row's version, so that only one bridge wins. If that bridge dies, another bridge takes
+//     over when the row's timer expires.
+//   - Only Deactivate and Delete remove an account from Clouddriver. Losing its agents does not.
+//   - Deletion does not require an agent.
 package dynamic

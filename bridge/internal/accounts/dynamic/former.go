@@ -10,15 +10,16 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file is about changes that no agent takes: what was in force before is kept for agents that start anew.
+// This file handles changes that no agent accepts. The previous revision is kept, so that agents that restart can still
+// serve the account.
 
-// inForce is what an agent serves of an account.
+// revisionContent is the definition and kubeconfig of one revision of an account.
 type revisionContent struct {
 	Definition string
 	Kubeconfig []byte
 }
 
-// former seals what agents serve of an account that is about to change.
+// encryptCurrentRevision returns the encrypted content of an account that is about to change.
 func (s *Service) encryptCurrentRevision(ctx context.Context, row store.Dynamic) ([]byte, error) {
 	encrypted, _, err := s.opts.Store.Kubeconfigs(ctx, []string{row.Name})
 	if err != nil {
@@ -35,7 +36,7 @@ func (s *Service) encryptCurrentRevision(ctx context.Context, row store.Dynamic)
 	return s.opts.Key.Seal(store.FormerPrefix+row.Name, content)
 }
 
-// giveFormer gives accounts to agents as they were before a change that is refused.
+// assignPrevious sends agents the previous revision of accounts whose last change was rejected.
 func (s *Service) assignPrevious(ctx context.Context, due map[string][]*sessionState) error {
 	names := make([]string, 0, len(due))
 	for name := range due {
@@ -74,7 +75,7 @@ func (s *Service) sendPrevious(name string, previous revisionContent, decrypted 
 		}
 		sent.previousSent = true
 		if earliestRetry := now.Add(ActivationTimeout); sent.resendAt.Before(earliestRetry) {
-			sent.resendAt = earliestRetry // an agent takes one at a time
+			sent.resendAt = earliestRetry // An agent handles one revision at a time.
 		}
 		sess.sent[name] = sent
 		if decrypted {

@@ -14,12 +14,12 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// MaximumKubeconfig is how large a kubeconfig may be, in bytes.
+// MaxKubeconfigBytes is the maximum size of a kubeconfig.
 const MaxKubeconfigBytes = limits.KubeconfigBytes
 
-// Narrow checks a kubeconfig, in every form in which an agent takes one from a file, and returns what its context
-// needs and nothing else. context "" is its current one. servers are the addresses that are allowed, with * for any
-// characters; none: every https one. Errors never quote it, but for names of fields, contexts, clusters and users.
+// MinifyKubeconfig validates a kubeconfig, in any format that an agent accepts from a file, and reduces it to one
+// context. An empty context selects the current context. servers lists the allowed addresses, with * as a wildcard. If
+// it is empty, every HTTPS address is allowed. Errors quote only the names of fields, contexts, clusters and users.
 func MinifyKubeconfig(content []byte, context string, servers []string) ([]byte, error) {
 	if len(content) > MaxKubeconfigBytes {
 		return nil, fmt.Errorf("too large (%d bytes, maximum %d)", len(content), MaxKubeconfigBytes)
@@ -38,7 +38,7 @@ func MinifyKubeconfig(content []byte, context string, servers []string) ([]byte,
 	return selected.Marshal()
 }
 
-// check refuses what is not inline, and servers that are not allowed.
+// validateContext rejects credentials that are not inline, and servers that are not allowed.
 func validateContext(selected *kubeconfig.Context, servers []string) error {
 	c, u := &selected.Cluster, &selected.User
 	if files := selected.References(); len(files) > 0 {
@@ -66,7 +66,7 @@ func validateContext(selected *kubeconfig.Context, servers []string) error {
 	return validateServer("server", c.Server, servers)
 }
 
-// beyond says why an agent of an older release does not get an account with this kubeconfig; "": it does.
+// unsupportedReason returns the reason why an older agent cannot use the kubeconfig, or "" if it can.
 func unsupportedReason(agent *linkv1.Agent, content []byte) string {
 	if link.Capability(agent.GetCapability()) >= link.CloudTokens {
 		return ""
@@ -82,7 +82,8 @@ func unsupportedReason(agent *linkv1.Agent, content []byte) string {
 		agent.GetVersion(), cloudexec.WaysOut)
 }
 
-// checkServer refuses an address that agents may not be sent to; field is where it stands.
+// validateServer rejects an address that agents must not connect to. field is the kubeconfig field for the error
+// message.
 func validateServer(field, server string, allowed []string) error {
 	address, err := url.Parse(server)
 	if err != nil || address.Host == "" || address.User != nil || address.Scheme != "https" &&

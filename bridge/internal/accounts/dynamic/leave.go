@@ -7,11 +7,11 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// letGo is how long agents have to let go of an account before it is taken out in any case.
+// withdrawTimeout is how long agents have to stop serving an account before it is removed anyway.
 const withdrawTimeout = DrainPeriod + 5*time.Second
 
-// claimed lists the accounts on their way out that this bridge shall work on: it moved their due time by Due, or a
-// person has just begun them. Of several bridges that saw one due, one could.
+// takeClaims returns the accounts whose removal this bridge has claimed, and marks them as in progress. A bridge claims
+// a removal by applying the Due event, which only one bridge can do.
 func (s *Service) takeClaims() []store.Dynamic {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -26,7 +26,7 @@ func (s *Service) takeClaims() []store.Dynamic {
 	return list
 }
 
-// leave takes an account out of Clouddriver, beside Run.
+// startRemoval removes an account from Clouddriver in a new goroutine.
 func (s *Service) startRemoval(ctx context.Context, row store.Dynamic) {
 	s.removals.Go(func() {
 		ctx, cancel := context.WithTimeout(ctx, RemovalTimeout-2*time.Second)
@@ -40,7 +40,7 @@ func (s *Service) startRemoval(ctx context.Context, row store.Dynamic) {
 			if err := s.applyWithRetry(ctx, row.Name, e); err != nil {
 				s.opts.Log.Warn("failed to remove dynamic account from Clouddriver; will retry", "account", row.Name, "error", err)
 			}
-		} // else a bridge goes on when the time is over
+		} // Otherwise a bridge retries when the timer expires.
 		s.mu.Lock()
 		delete(s.removing, row.Name)
 		s.mu.Unlock()
@@ -48,7 +48,7 @@ func (s *Service) startRemoval(ctx context.Context, row store.Dynamic) {
 	})
 }
 
-// insist lets an event happen to a row as it is now, whoever changes it at the same time.
+// applyWithRetry applies an event to the latest version of a row, and retries on conflicts.
 func (s *Service) applyWithRetry(ctx context.Context, name string, e Event) error {
 	for range maxWriteAttempts {
 		row, err := s.reloadRow(ctx, name)
@@ -66,9 +66,9 @@ func (s *Service) applyWithRetry(ctx context.Context, name string, e Event) erro
 	return nil
 }
 
-// takeOut deletes what is cached of the account before Clouddriver polls it by itself, waits until no agent serves it,
-// for a while, and takes it out. Rows, links and the list of accounts need no agent. One that an agent has in its own
-// file by now is that agent's, and stays.
+// removeFromRegistry deletes an account's cached rows before Clouddriver starts to poll the account, waits up to
+// withdrawTimeout for its agents to stop serving it, and removes it. None of this requires an agent. An account that
+// has since been added to an agent configuration is not removed.
 func (s *Service) removeFromRegistry(ctx context.Context, name string) error {
 	if registered, exists := s.opts.Registry.Get(name); exists && registered.Declared.GetDynamic() != 0 {
 		if _, err := s.opts.Registry.Clear(ctx, name); err != nil {
@@ -78,7 +78,7 @@ func (s *Service) removeFromRegistry(ctx context.Context, name string) error {
 	timeout := time.NewTimer(withdrawTimeout)
 	defer timeout.Stop()
 	for waiting := true; waiting; {
-		poll := time.After(100 * time.Millisecond) // sessions that end are no change of the registry's
+		poll := time.After(100 * time.Millisecond) // The registry does not signal closed sessions.
 		registered, exists := s.opts.Registry.Get(name)
 		if exists && registered.Declared.GetDynamic() == 0 {
 			return nil

@@ -14,35 +14,35 @@ import (
 	"github.com/fairlead/fairlead/internal/shell"
 )
 
-// UnservedTime is how long nobody may serve an active account before it counts as orphaned: agents restart and change
-// bridges.
+// UnservedTimeout is how long an active account can be without an agent before it is orphaned. It allows for agents
+// that restart or switch bridges.
 const UnservedTimeout = 15 * time.Second
 
-// World is what an account's next event depends on.
+// Observation is the external state that determines an account's next event.
 type Observation struct {
-	// Agents are all that are connected, at any bridge.
+	// Agents holds the agents that are connected to any bridge.
 	Agents []store.Agent
-	// Connected: an agent serves the account. Revision and Agent are those of what was declared last.
+	// Connected is true if an agent serves the account. Revision and Agent are from the latest declaration.
 	Connected bool
 	Revision  uint64
 	Agent     string
-	// Refused is what the agents of the account's place said of its present attempt, once all of them said why they do
-	// not serve it.
+	// Rejection holds the reasons why the agents of the account's placement rejected the current attempt. It is ""
+	// until all of them have rejected it.
 	Rejection string
-	// Released: it was handed back to Clouddriver's own polling.
+	// Released is true if the account was returned to Clouddriver's own polling.
 	Released bool
-	// Unserved is how long nobody has.
+	// UnservedFor is how long no agent has served the account.
 	UnservedFor time.Duration
-	// Due: the account's time is over.
+	// Due is true if the account's timer has expired.
 	Due bool
-	// Load tells how many accounts each place has; nil: none has any.
+	// Load returns the number of accounts in each placement. A nil function means that all placements are empty.
 	Load func() map[string]int
 }
 
-// Next returns what happens to an account, if anything does.
+// Next returns the next event for an account, and reports whether there is one.
 func Next(a Account, obs Observation) (Event, bool) {
 	if a.State.isAssigned() && a.Zone != "" && a.Placement != directory.ZonePlace(a.Zone) {
-		if e, _ := choosePlacement(a, obs); e.Kind == PlacementChosen { // its zone is another now
+		if e, _ := choosePlacement(a, obs); e.Kind == PlacementChosen { // The account's zone has changed.
 			return e, true
 		}
 	}
@@ -52,7 +52,7 @@ func Next(a Account, obs Observation) (Event, bool) {
 		}
 	}
 	if a.State == Activating && obs.Connected && isServedByOtherPlacement(a, obs) {
-		obs.Connected = false // who had it before has not let go yet
+		obs.Connected = false // The previous agent still serves the account.
 	}
 	if obs.Connected && obs.Revision == a.Revision && a.State != Active || a.State == Active && obs.Connected &&
 		obs.Revision == a.Revision && (a.Reason != "" || a.PreviousRevision != 0 || a.Agent != obs.Agent) {
@@ -71,7 +71,7 @@ func Next(a Account, obs Observation) (Event, bool) {
 		if obs.Connected && a.PreviousRevision != 0 && obs.Revision == a.PreviousRevision {
 			return Event{Kind: Served, Agent: obs.Agent, Revision: obs.Revision}, true
 		}
-		// After a change nobody has said yet why it is not served.
+		// The account was changed, and no agent is connected that could report why it is not served.
 		needsReason := a.PreviousRevision != 0 && a.Reason == "" &&
 			!slices.ContainsFunc(obs.Agents, func(agent store.Agent) bool {
 				return agent.Place == a.Placement
@@ -102,8 +102,8 @@ func Next(a Account, obs Observation) (Event, bool) {
 	return Event{Kind: Due}, obs.Due && transitions[a.State][Due].to != ""
 }
 
-// renamed is the place of the agent that served an account last, if nobody is at the account's own any more: agents
-// that tell no zone are of a place by their identity, which is another with another token.
+// movedPlacement returns the new placement of the agent that last served an account, if the account's own placement has
+// no agents. Otherwise it returns "". An agent without a zone is placed by its identity, which changes with its token.
 func movedPlacement(a Account, obs Observation) string {
 	if slices.ContainsFunc(obs.Agents, func(agent store.Agent) bool { return agent.Place == a.Placement }) {
 		return ""
@@ -117,7 +117,7 @@ func movedPlacement(a Account, obs Observation) string {
 	return obs.Agents[i].Place
 }
 
-// heldElsewhere tells whether the agent that declared an account last is of another place than the account.
+// isServedByOtherPlacement reports whether the agent that last declared an account is outside the account's placement.
 func isServedByOtherPlacement(a Account, obs Observation) bool {
 	inPlacement := func(agent store.Agent) bool { return agent.Agent == obs.Agent && agent.Place == a.Placement }
 	return !slices.ContainsFunc(obs.Agents, inPlacement) &&
@@ -126,10 +126,10 @@ func isServedByOtherPlacement(a Account, obs Observation) bool {
 		})
 }
 
-// released begins the reason of an account that was handed back.
+// releasedPrefix is the start of the reason of a released account.
 const releasedPrefix = "it was released to Clouddriver's own polling"
 
-// unserved says why nobody serves an account that is in Clouddriver.
+// unservedReason returns the reason why no agent serves an account that Clouddriver lists.
 func unservedReason(a Account, obs Observation) string {
 	if obs.Released {
 		return fmt.Sprintf(`%s; run "fairlead account resume %s" to return it to its agent`, releasedPrefix, shell.Word(a.Name))
@@ -148,8 +148,8 @@ func (obs Observation) load(placement string) int {
 	return obs.Load()[placement]
 }
 
-// choose looks for a place that has not failed yet: the one that had the account last, else the one whose agents have
-// the fewest accounts each, of equals the first by name.
+// choosePlacement selects a placement that has not failed in this round. It prefers the account's last placement, and
+// then the one with the fewest accounts per agent. Ties are broken by name.
 func choosePlacement(a Account, obs Observation) (Event, bool) {
 	var best string
 	minLoad, agents := math.Inf(1), countAgentsByPlacement(obs.Agents)
@@ -175,7 +175,7 @@ func choosePlacement(a Account, obs Observation) (Event, bool) {
 	return e, true
 }
 
-// agentsByPlace counts the agents of each place.
+// countAgentsByPlacement returns the number of agents in each placement.
 func countAgentsByPlacement(agents []store.Agent) map[string]int {
 	count := make(map[string]int, len(agents))
 	for _, agent := range agents {
@@ -184,7 +184,7 @@ func countAgentsByPlacement(agents []store.Agent) map[string]int {
 	return count
 }
 
-// places are those whose agents may have an account, sorted.
+// eligiblePlacements returns the sorted placements that have an agent eligible for the account.
 func eligiblePlacements(a Account, agents []store.Agent) []string {
 	var list []string
 	for _, agent := range agents {
@@ -196,12 +196,12 @@ func eligiblePlacements(a Account, agents []store.Agent) []string {
 	return slices.Compact(list)
 }
 
-// mayHave tells whether an agent's identity and zone allow it an account.
+// isEligible reports whether an agent's identity and zone allow it to serve the account.
 func isEligible(a Account, agent store.Agent) bool {
 	return (a.Zone == "" || agent.Zone == a.Zone) && glob.MatchAny(agent.Patterns, a.Name)
 }
 
-// whyNone says why no agent may have the account, and what to do.
+// noAgentReason explains why no agent is eligible for the account, and how to fix that.
 func noAgentReason(a Account, agents []store.Agent) string {
 	var zones []string
 	for _, agent := range agents {

@@ -2,7 +2,8 @@ package dynamic
 
 import "github.com/fairlead/fairlead/bridge/internal/store"
 
-// NoPlace says why none of the agents may have an account of that name and zone, and what to do; "": one may.
+// CheckPlacement returns the reason why none of the agents is eligible for an account with the given name and zone, and
+// how to fix that. It returns "" if an agent is eligible.
 func CheckPlacement(name, zone string, agents []store.Agent) string {
 	a := Account{Name: name, Zone: zone}
 	if len(eligiblePlacements(a, agents)) > 0 {

@@ -13,7 +13,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Session is an agent's session at this bridge, as package session knows it. Its functions must not block.
+// Session is an agent's session on this bridge. Its functions must not block.
 type Session struct {
 	ID       string
 	Agent    *linkv1.Agent
@@ -22,12 +22,13 @@ type Session struct {
 	Withdraw func(account string)
 }
 
-// session is one with what is known of its dynamic accounts.
+// sessionState is a Session with the state of its dynamic accounts.
 type sessionState struct {
 	Session
 
 	placement string
-	// declared are the dynamic accounts that the agent has declared, by revision; sent is what it was given last.
+	// declared maps the dynamic accounts that the agent declared to their revisions. sent holds the last assignment of
+	// each account.
 	declared map[string]uint64
 	sent     map[string]assignment
 }
@@ -35,14 +36,15 @@ type sessionState struct {
 type assignment struct {
 	revision uint64
 	attempt  int
-	// refusals in a row; again is when it is given anew, in states in which nobody else is to be tried before.
+	// rejections counts consecutive rejections. resendAt is when the assignment is sent again, in states that do not
+	// try other agents first.
 	rejections int
 	resendAt   time.Time
-	// former: it was given what was in force before the last change since.
+	// previousSent is true if the previous revision was sent after this assignment.
 	previousSent bool
 }
 
-// Declared tells what an agent declares, each time that it does; the first time it is new.
+// Declared records the accounts that an agent declares. The first call for a session registers the session.
 func (s *Service) Declared(info Session, declared []*linkv1.Account) {
 	s.mu.Lock()
 	sess := s.sessions[info.ID]
@@ -59,14 +61,14 @@ func (s *Service) Declared(info Session, declared []*linkv1.Account) {
 		sess.declared[d.GetName()] = d.GetDynamic()
 		if result, ok := s.results[d.GetName()][info.ID]; ok && result.Problem != "" &&
 			result.Revision == d.GetDynamic() {
-			s.recordResult(sess, s.rows[d.GetName()], "") // it serves it after all
+			s.recordResult(sess, s.rows[d.GetName()], "") // The agent serves the account after all.
 		}
 	}
 	s.mu.Unlock()
 	s.triggerReconcile()
 }
 
-// Left tells that a session is over.
+// Left removes a session that has ended.
 func (s *Service) Left(session string) {
 	s.mu.Lock()
 	delete(s.sessions, session)
@@ -74,12 +76,12 @@ func (s *Service) Left(session string) {
 	s.triggerReconcile()
 }
 
-// Unassigned takes what an agent says about an account that it does not serve.
+// Unassigned records an agent's report that it cannot serve an assigned account.
 func (s *Service) Unassigned(session string, result *linkv1.Assigned) {
 	s.recordRejection(session, result.GetAccount(), result.GetRevision(), result.GetProblem())
 }
 
-// Rejected takes why the registry did not let an agent have an account.
+// Rejected records that the registry rejected an agent's declaration of an account.
 func (s *Service) Rejected(session, account, reason string) {
 	s.mu.Lock()
 	sess := s.sessions[session]
@@ -94,9 +96,9 @@ func (s *Service) Rejected(session, account, reason string) {
 }
 
 const (
-	// longestProblem of an agent is kept, in characters.
+	// maxProblemLength is the number of characters that are kept of an agent's error message.
 	maxProblemLength = 500
-	// longestPause is how long an account waits at most until agents that refused it are given it again.
+	// maxResendDelay is the maximum delay before an account is sent again to an agent that rejected it.
 	maxResendDelay = time.Minute
 )
 
@@ -116,8 +118,8 @@ func (s *Service) recordRejection(session, name string, revision uint64, problem
 	s.triggerReconcile()
 }
 
-// note keeps what an agent said of the present attempt, for all bridges; "": it serves the account after all. The lock
-// is held.
+// recordResult records an agent's result for the current attempt, and queues it for the other bridges. An empty problem
+// means that the agent serves the account after all. The caller must hold s.mu.
 func (s *Service) recordResult(sess *sessionState, row store.Dynamic, problem string) {
 	previous := s.results[row.Name][sess.ID]
 	result := store.Answer{
@@ -140,7 +142,7 @@ func (s *Service) recordResult(sess *sessionState, row store.Dynamic, problem st
 	}), result)
 }
 
-// hear takes an answer. The lock is held.
+// cacheResult stores an assignment result in memory. The caller must hold s.mu.
 func (s *Service) cacheResult(result store.Answer) {
 	if s.results[result.Account] == nil {
 		s.results[result.Account] = map[string]store.Answer{}
@@ -148,7 +150,7 @@ func (s *Service) cacheResult(result store.Answer) {
 	s.results[result.Account][result.Session] = result
 }
 
-// storeAnswers tells the other bridges what agents of this one said.
+// flushResults writes the assignment results of this bridge's agents to the database, for the other bridges.
 func (s *Service) flushResults(ctx context.Context) error {
 	s.mu.Lock()
 	unsaved := s.unsavedResults
@@ -157,7 +159,7 @@ func (s *Service) flushResults(ctx context.Context) error {
 	err := s.opts.Store.PutAnswers(ctx, unsaved)
 	if err != nil {
 		s.mu.Lock()
-		for _, result := range s.unsavedResults { // what came meanwhile counts
+		for _, result := range s.unsavedResults { // Newer results take precedence.
 			unsaved = slices.DeleteFunc(unsaved, func(a store.Answer) bool {
 				return a.Account == result.Account && a.Session == result.Session
 			})
@@ -168,7 +170,7 @@ func (s *Service) flushResults(ctx context.Context) error {
 	return err
 }
 
-// provide gives each agent of this bridge the accounts that are its own, and takes back what is not.
+// syncAssignments sends each agent on this bridge its assigned accounts, and withdraws all others.
 func (s *Service) syncAssignments(ctx context.Context) error {
 	now := time.Now()
 	s.mu.Lock()
@@ -224,8 +226,8 @@ func (s *Service) syncAssignments(ctx context.Context) error {
 	return nil
 }
 
-// byPlace lists the accounts of each place, so that thousands of sessions do not each look at thousands of accounts.
-// The lock is held.
+// accountsByPlacement indexes the account names by placement, so that thousands of sessions do not each scan thousands
+// of accounts. The caller must hold s.mu.
 func (s *Service) accountsByPlacement() map[string][]string {
 	names := map[string][]string{}
 	for name, row := range s.rows {
@@ -234,20 +236,21 @@ func (s *Service) accountsByPlacement() map[string][]string {
 	return names
 }
 
-// lingers tells whether agents that have an account keep it for a moment. The lock is held.
+// isDraining reports whether an account is being removed and is still within its DrainPeriod. The caller must hold
+// s.mu.
 func (s *Service) isDraining(row store.Dynamic, now time.Time) bool {
 	return State(row.State).IsLeaving() && now.UnixMilli()+s.clockOffset-row.Changed < DrainPeriod.Milliseconds()
 }
 
-// owns tells whether an account is given to the agent.
+// isAssigned reports whether an account is assigned to the session's agent.
 func (sess *sessionState) isAssigned(row store.Dynamic) bool {
 	return State(row.State).isAssigned() && row.Place == sess.placement &&
 		(row.Zone == "" || row.Zone == sess.Agent.GetZone()) && sess.Identity.Allows(row.Name)
 }
 
-// due is the revision of an account that is to be sent now; 0: none is. Who serves the account, or did, is given it
-// again and again: nobody else may come. In other states whoever refuses it has had its turn. Who has nothing of it
-// gets what was in force before a change that is refused.
+// revisionToSend returns the revision of an account to send now, or 0 if there is none. An active or orphaned account
+// is resent repeatedly, because no other agent may be available. An activating account is sent only once per attempt.
+// If the last change was rejected, an agent that serves no revision gets the previous one.
 func (sess *sessionState) revisionToSend(row store.Dynamic, now time.Time) (revision uint64) {
 	if !sess.isAssigned(row) || sess.declared[row.Name] == row.Revision {
 		return 0
@@ -265,7 +268,7 @@ func (sess *sessionState) revisionToSend(row store.Dynamic, now time.Time) (revi
 	return 0
 }
 
-// give sends an account to agents, unless it has changed meanwhile.
+// sendAssignment sends an account to sessions, unless the account has changed since revision was read.
 func (s *Service) sendAssignment(name string, revision uint64, kubeconfig []byte, decryptErr error,
 	sessions []*sessionState) {
 	s.mu.Lock()
@@ -279,7 +282,7 @@ func (s *Service) sendAssignment(name string, revision uint64, kubeconfig []byte
 			revision: row.Revision,
 			attempt:  row.Attempt,
 			resendAt: now.Add(maxRetryDelay),
-		} // an agent may lose it without a word
+		} // An agent can lose an assignment without reporting it.
 		if previous := sess.sent[name]; previous.revision == next.revision && previous.attempt == next.attempt {
 			next.rejections = previous.rejections
 		}

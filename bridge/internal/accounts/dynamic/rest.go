@@ -5,27 +5,28 @@ import (
 	"time"
 )
 
-// A look goes through all accounts, and for hours nothing happens to any of them. So the service rests: it only asks
-// each second whether anything has changed.
+// A reconcile scans all accounts, which usually do not change for hours. The service therefore goes idle, and then only
+// checks for changes once per second.
 const (
-	// calm is how long nothing must have changed before it rests. What follows from a change may arrive a little later,
-	// and without a word: the registry learns of a declaration after the service does.
+	// idleDelay is how long nothing must change before the service goes idle. The effects of a change can arrive later
+	// and without a notification: the registry sees a declaration after the service does.
 	idleDelay = 3 * time.Second
-	// longestRest is when it looks at everything in any case.
+	// maxIdlePeriod is the maximum time between two full reconciles.
 	maxIdlePeriod = 10 * time.Second
 )
 
-// resting is what Run knows of the last change. Only Run uses it.
+// idleState tracks the last observed change. Only Run's goroutine uses it.
 type idleState struct {
 	digest     string
 	generation uint64
-	// stirred is when something changed last; until is when the present rest is over.
+	// changedAt is the time of the last change. idleUntil is the end of the current idle period.
 	changedAt, idleUntil time.Time
 }
 
 func (idle *idleState) markChanged(now time.Time) { idle.changedAt, idle.idleUntil = now, time.Time{} }
 
-// rests tells whether a look can be left out. When the database does not answer, it cannot: the look tells of that.
+// isIdle reports whether a reconcile can be skipped. It returns false after a database error, so that the reconcile
+// reports the error.
 func (s *Service) isIdle(ctx context.Context, idle *idleState, now time.Time) bool {
 	generation := s.opts.Directory.Generation()
 	digest, err := s.opts.Store.DynamicDigest(ctx)
@@ -36,7 +37,8 @@ func (s *Service) isIdle(ctx context.Context, idle *idleState, now time.Time) bo
 	return now.Before(idle.idleUntil)
 }
 
-// tire begins a rest after a look that left nothing to do, if nothing happens by itself before its end.
+// enterIdle starts an idle period after a reconcile that left nothing to do, unless something is due within that
+// period.
 func (s *Service) enterIdle(idle *idleState, now time.Time) {
 	if until := now.Add(maxIdlePeriod); now.Sub(idle.changedAt) >= idleDelay && s.isNothingDueBefore(until) {
 		idle.idleUntil = until

@@ -17,88 +17,88 @@ import (
 )
 
 const (
-	// interval is how soon a bridge learns what another one changed.
+	// pollInterval is how often a bridge polls for changes by other bridges.
 	pollInterval = time.Second
-	// attempt bounds one look.
+	// reconcileTimeout limits one reconcile.
 	reconcileTimeout = 30 * time.Second
-	// overlap is how long an answer may take from its time to its commit, in milliseconds: so far back they are read
-	// again.
+	// resultOverlapMillis is the maximum time between the timestamp of an assignment result and its commit. Each poll
+	// rereads the results of that period.
 	resultOverlapMillis = 10_000
-	// maximumEvents is how many events one look lets happen. Agents get their accounts at the end of a look, so one
-	// that placed thousands would use up the ActivateTime of the first.
+	// maxEventsPerReconcile limits the events that one reconcile applies. Assignments are sent at the end of a
+	// reconcile, so placing thousands of accounts would use up the ActivationTimeout of the first ones.
 	maxEventsPerReconcile = 200
-	// actor is who the audit trail names for what happens by itself.
+	// systemActor is the actor in the audit log for automatic transitions.
 	systemActor = "fairlead"
 )
 
-// Registry is what the service needs of accounts.Registry.
+// Registry is the part of accounts.Registry that a Service uses.
 type Registry interface {
 	Get(name string) (accounts.Account, bool)
 	IsComplete() bool
 	Changed() <-chan struct{}
 	// GroupConflict returns the reason to reject a new account if a group already has its name.
 	GroupConflict(ctx context.Context, name string) (reason string, err error)
-	// IsReleased tells whether an account was handed back to Clouddriver's own polling.
+	// IsReleased reports whether an account was returned to Clouddriver's own polling.
 	IsReleased(name string) bool
-	// Shown says that Clouddriver shall see other accounts than before.
+	// NotifyChanged signals that the set of accounts visible to Clouddriver has changed.
 	NotifyChanged()
-	// Clear deletes what is cached of an account, Remove takes it out.
+	// Clear deletes the cached rows of an account. Remove also removes the account.
 	Clear(ctx context.Context, name string) (deleted int, err error)
 	Remove(ctx context.Context, name string) (deleted int, found bool, err error)
 }
 
-// Options is what a Service is made of.
+// Options configures a Service.
 type Options struct {
 	Store    *store.Store
 	Registry Registry
-	// Directory knows the agents.
+	// Directory tracks the connected agents.
 	Directory *directory.Directory
 	Key       *identity.Key
 	// Bridge is this bridge's name.
 	Bridge string
-	// Servers are the API servers that kubeconfigs may name, as for Narrow.
+	// Servers lists the API servers that kubeconfigs may use. See MinifyKubeconfig.
 	Servers []string
 	Log     *slog.Logger
 }
 
-// Service keeps dynamic accounts. Its methods may be called from any goroutine.
+// Service manages dynamic accounts. It is safe for concurrent use.
 type Service struct {
 	opts   Options
 	wakeup chan struct{}
-	// leaves counts removals under way; only Run adds to it.
+	// removals tracks the running removals. Only Run adds to it.
 	removals sync.WaitGroup
 
 	mu   sync.Mutex
 	rows map[string]store.Dynamic
-	// writes counts what this bridge wrote itself; local is that of each account's last one, which a list that was read
-	// before does not know.
+	// writes counts this bridge's writes. lastLocalWrite holds its value at each account's last write, so that an older
+	// query result does not overwrite the account.
 	writes         uint64
 	lastLocalWrite map[string]uint64
-	// complete: the rows have been read once.
+	// loaded is true after the rows have been read once.
 	loaded bool
-	// agents are those that were connected at the directory's generation met.
+	// agents holds the agents that were connected at the directory generation agentsGeneration.
 	agents           []store.Agent
 	agentsGeneration uint64
-	// offset is the database's clock less ours, in milliseconds.
+	// clockOffset is the database clock minus the local clock, in milliseconds.
 	clockOffset int64
 	changed     chan struct{}
 	sessions    map[string]*sessionState
-	// unserved is since when nobody serves an active account.
+	// unservedSince records when each active account lost its last agent.
 	unservedSince map[string]time.Time
-	// answers are what agents said of attempts, at whichever bridge, by account and session; unsaid are those that
-	// other bridges have not been told; heard is the database's clock when they were read last.
+	// results holds the assignment results from all bridges, by account and session. unsavedResults holds those that
+	// are not in the database yet. resultsReadAt is the database time of the last read.
 	results        map[string]map[string]store.Answer
 	unsavedResults []store.Answer
 	resultsReadAt  int64
-	// arrived: agents came, so that what failed for want of one is tried again.
+	// hasNewAgents is set when agents connect, so that accounts that failed for lack of an agent are retried.
 	hasNewAgents bool
-	// claims are accounts on their way out that this bridge has taken on, at their version; working are those that it
-	// works on.
+	// claims maps the accounts whose removal this bridge has claimed to their row version. removing holds the removals
+	// in progress.
 	claims   map[string]uint64
 	removing map[string]bool
 }
 
-// New makes a service that knows nothing yet; Run makes it read.
+// New returns an empty Service. Run loads the accounts.
 func New(opts Options) *Service {
 	return &Service{
 		opts:           opts,
@@ -114,7 +114,7 @@ func New(opts Options) *Service {
 	}
 }
 
-// Run keeps accounts moving until ctx ends.
+// Run reconciles the accounts until ctx is done.
 func (s *Service) Run(ctx context.Context) error {
 	defer s.removals.Wait()
 	ticker := time.NewTicker(pollInterval)
@@ -142,7 +142,7 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 }
 
-// turn looks, unless only time has passed and the service rests.
+// reconcileUnlessIdle runs a reconcile, unless it was triggered by the ticker and the service is idle.
 func (s *Service) reconcileUnlessIdle(runCtx context.Context, idle *idleState, ticked bool) (requeue bool, err error) {
 	ctx, cancel := context.WithTimeout(runCtx, reconcileTimeout)
 	defer cancel()
@@ -161,8 +161,8 @@ func (s *Service) triggerReconcile() {
 	wake.Up(s.wakeup)
 }
 
-// look reads what has changed, lets happen what is to happen, and provides the agents. again: there may be more to do
-// at once. life is how long what it starts may live.
+// reconcile reads changes, applies pending events and sends assignments to agents. requeue is true if more work may be
+// ready immediately. runCtx bounds the goroutines that reconcile starts.
 func (s *Service) reconcile(ctx, runCtx context.Context) (requeue bool, err error) {
 	if err := s.flushResults(ctx); err != nil {
 		return false, err
@@ -188,7 +188,7 @@ func (s *Service) reconcile(ctx, runCtx context.Context) (requeue bool, err erro
 	return requeue, s.syncAssignments(ctx)
 }
 
-// read brings rows and agents up to date.
+// refresh updates the in-memory rows, assignment results and agents.
 func (s *Service) refresh(ctx context.Context) error {
 	s.mu.Lock()
 	writesBefore := s.writes
@@ -214,7 +214,7 @@ func (s *Service) refresh(ctx context.Context) error {
 		return err
 	}
 	if s.hasUnsettled(rows) {
-		// What becomes of them depends on every agent, also on one that has just come to another bridge.
+		// Placement depends on all agents, including any that just connected to another bridge.
 		if err := s.opts.Directory.Look(ctx); err != nil {
 			return err
 		}
@@ -233,7 +233,7 @@ func (s *Service) refresh(ctx context.Context) error {
 	}
 	for _, row := range rows {
 		if s.lastLocalWrite[row.Name] <= writesBefore {
-			s.setRow(row) // of whatever version: the database may have been set back
+			s.setRow(row) // Accept any version: the database may have been restored.
 		}
 	}
 	for _, result := range results {
@@ -250,14 +250,14 @@ func (s *Service) refresh(ctx context.Context) error {
 	return nil
 }
 
-// meet learns who is connected, if that has changed. The lock is held.
+// refreshAgents updates the list of connected agents if the directory has changed. The caller must hold s.mu.
 func (s *Service) refreshAgents() {
-	generation := s.opts.Directory.Generation() // first: what changes after the list was made is met next time
+	generation := s.opts.Directory.Generation() // Read first, so that no later change is missed.
 	if generation == s.agentsGeneration {
 		return
 	}
 	s.agentsGeneration = generation
-	previous := make(map[string]bool, len(s.agents)) // by session: there are thousands
+	previous := make(map[string]bool, len(s.agents)) // Indexed by session: there can be thousands.
 	for _, agent := range s.agents {
 		previous[agent.Session] = true
 	}
@@ -267,7 +267,7 @@ func (s *Service) refreshAgents() {
 	}
 }
 
-// moves tells whether something is about to happen to an account by itself, among them to those that were just read.
+// hasUnsettled reports whether any account, in updated or in memory, is about to change state automatically.
 func (s *Service) hasUnsettled(updated []store.Dynamic) bool {
 	unsettled := func(row store.Dynamic) bool { return !isSettled(row) }
 	if slices.ContainsFunc(updated, unsettled) {
@@ -283,14 +283,14 @@ func (s *Service) hasUnsettled(updated []store.Dynamic) bool {
 	return false
 }
 
-// put takes a row, unless it was read before something else was written. The lock is held.
+// putIfNewer stores a row in memory, unless a newer version is already there. The caller must hold s.mu.
 func (s *Service) putIfNewer(row store.Dynamic) {
 	if s.rows[row.Name].Version <= row.Version {
 		s.setRow(row)
 	}
 }
 
-// take replaces a row. The lock is held.
+// setRow replaces a row in memory and discards its outdated assignment results. The caller must hold s.mu.
 func (s *Service) setRow(row store.Dynamic) {
 	previous, existed := s.rows[row.Name]
 	if existed && (previous.Attempt != row.Attempt || previous.Revision != row.Revision) {
@@ -300,26 +300,26 @@ func (s *Service) setRow(row store.Dynamic) {
 	}
 	s.rows[row.Name] = row
 	if !existed || State(previous.State).IsLeaving() != State(row.State).IsLeaving() {
-		s.opts.Registry.NotifyChanged() // also a new one: Clouddrivers are not to take it for their own
+		s.opts.Registry.NotifyChanged() // Also for new rows, so that Clouddriver does not claim them.
 	}
 }
 
-// Leaves tells whether a dynamic account is on its way out of Clouddriver: its agents still do what was begun, and no
-// list has it.
+// IsLeaving reports whether a dynamic account is being removed from Clouddriver. Such an account is no longer listed,
+// but its agents still finish the operations that were started.
 func (s *Service) IsLeaving(name string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return State(s.rows[name].State).IsLeaving()
 }
 
-// Labels are those that a dynamic account was given; nil: it has none, or is not dynamic.
+// Labels returns the labels of a dynamic account. It returns nil if the account has no labels or is not dynamic.
 func (s *Service) Labels(name string) map[string]string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.rows[name].Labels
 }
 
-// announce tells who waits for a change. The lock is held.
+// notifyChanged wakes the goroutines that wait for a change. The caller must hold s.mu.
 func (s *Service) notifyChanged() {
 	close(s.changed)
 	s.changed = make(chan struct{})
@@ -330,7 +330,7 @@ type pendingEvent struct {
 	event Event
 }
 
-// pending lists what is to happen now, by name: maximumEvents at most.
+// pendingEvents returns up to maxEventsPerReconcile events to apply now, sorted by account name.
 func (s *Service) pendingEvents() []pendingEvent {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -338,12 +338,12 @@ func (s *Service) pendingEvents() []pendingEvent {
 	s.hasNewAgents = false
 	now := time.Now()
 	var list []pendingEvent
-	load := sync.OnceValue(s.placementLoad) // thousands of accounts are counted when one needs a place
+	load := sync.OnceValue(s.placementLoad) // Count lazily: there can be thousands of accounts.
 	for _, name := range slices.Sorted(maps.Keys(s.rows)) {
 		row := s.rows[name]
 		obs := s.observe(row, now)
 		obs.Load = load
-		// What failed is tried again when agents come, if there is a place that has not just failed.
+		// Retry a failed account when agents connect, if there is a placement that has not just failed.
 		if a := accountFromRow(row); hasNewAgents && a.State == Failed &&
 			slices.ContainsFunc(eligiblePlacements(a, s.agents), func(p string) bool { return !a.hasFailedAt(p) }) {
 			obs.Due = true
@@ -353,22 +353,22 @@ func (s *Service) pendingEvents() []pendingEvent {
 			continue
 		}
 		if r, err := Step(accountFromRow(row), e); err == nil && !r.Changed {
-			continue // it would take the room of one that changes something, at every look
+			continue // A no-op would use up the event limit in every reconcile.
 		}
 		if e.Kind == PlacementChosen {
 			load()[row.Place]--
 			load()[e.Placement]++
 		}
 		if list = append(list, pendingEvent{row, e}); len(list) == maxEventsPerReconcile {
-			s.hasNewAgents = hasNewAgents // the others have not heard of it
+			s.hasNewAgents = hasNewAgents // Keep the flag for the remaining accounts.
 			break
 		}
 	}
 	return list
 }
 
-// load counts the accounts of each place: those that were given to it, and those that its agents have of their own. The
-// lock is held.
+// placementLoad counts the accounts in each placement, both dynamic accounts and those in the agents' own
+// configurations. The caller must hold s.mu.
 func (s *Service) placementLoad() map[string]int {
 	count := map[string]int{}
 	for _, row := range s.rows {
@@ -380,7 +380,7 @@ func (s *Service) placementLoad() map[string]int {
 	for _, agent := range s.agents {
 		for _, account := range agent.Accounts {
 			if _, isDynamic := s.rows[account]; !isDynamic {
-				static[account] = agent.Place // once, however many replicas serve it
+				static[account] = agent.Place // Count once, regardless of replicas.
 			}
 		}
 	}
@@ -390,7 +390,7 @@ func (s *Service) placementLoad() map[string]int {
 	return count
 }
 
-// world is what is known around an account. The lock is held.
+// observe returns the Observation for an account. The caller must hold s.mu.
 func (s *Service) observe(row store.Dynamic, now time.Time) Observation {
 	obs := Observation{Agents: s.agents, Rejection: s.rejectionReason(row), Due: row.Due > 0 &&
 		now.UnixMilli()+s.clockOffset >= row.Due}
@@ -410,7 +410,8 @@ func (s *Service) observe(row store.Dynamic, now time.Time) Observation {
 	return obs
 }
 
-// refusal is what the agents of an account's place said, once all of them have answered. The lock is held.
+// rejectionReason joins the errors from the agents of an account's placement. It returns "" until all of them have
+// rejected the current attempt. The caller must hold s.mu.
 func (s *Service) rejectionReason(row store.Dynamic) string {
 	if len(s.results[row.Name]) == 0 {
 		return ""
@@ -430,8 +431,8 @@ func (s *Service) rejectionReason(row store.Dynamic) string {
 }
 
 const (
-	// maximumReason is what the column holds, in characters; longestRefusal leaves room for what is said with it, since
-	// a reason that is cut is new each time.
+	// maxReasonLength is the column size, in characters. maxRejectionLength leaves space for the surrounding text,
+	// because a truncated reason would look changed in every reconcile.
 	maxReasonLength    = 2048
 	maxRejectionLength = 1500
 )

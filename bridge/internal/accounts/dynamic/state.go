@@ -7,30 +7,31 @@ import (
 	"time"
 )
 
-// State is where an account is in its life. The names are those of the Armory Scale Agent.
+// State is the lifecycle state of a dynamic account. The names match those of the Armory Scale Agent.
 type State string
 
-// The states.
+// These are the states of a dynamic account.
 const (
-	// Inactive is known and given to nobody.
+	// Inactive means that the account is stored but not assigned to any agent.
 	Inactive State = "INACTIVE"
-	// ToMigrate waits until agents are chosen for it.
+	// ToMigrate means that the account is waiting for a placement.
 	ToMigrate State = "TO_MIGRATE"
-	// Activating was given to agents, none of which has declared it yet.
+	// Activating means that the account was assigned, but no agent has declared it yet.
 	Activating State = "ACTIVATING"
-	// Active is served.
+	// Active means that an agent serves the account.
 	Active State = "ACTIVE"
-	// ToDeactivate and Deactivating are on the way out of Clouddriver; the definition stays.
+	// ToDeactivate and Deactivating mean that the account is being removed from Clouddriver. Its definition is kept.
 	ToDeactivate State = "TO_DEACTIVATE"
 	Deactivating State = "DEACTIVATING"
-	// Failed could not be activated, and is tried again.
+	// Failed means that activation failed and will be retried.
 	Failed State = "FAILED"
-	// Deleting is on the way out of Clouddriver with its definition; DeleteFailed is tried again.
+	// Deleting means that the account and its definition are being removed. DeleteFailed means that the removal will be
+	// retried.
 	Deleting     State = "DELETING"
 	DeleteFailed State = "DELETE_FAILED"
-	// Orphaned was served by agents that are all gone. It stays in Clouddriver.
+	// Orphaned means that all of the account's agents have disconnected. The account stays in Clouddriver.
 	Orphaned State = "ORPHANED"
-	// gone is no state: the row is deleted.
+	// deleted is a pseudo-state that means that the row is deleted.
 	deleted State = "(gone)"
 )
 
@@ -40,116 +41,120 @@ func States() []State {
 		DeleteFailed}
 }
 
-// Settled tells whether nothing more happens to an account by itself soon.
+// IsSettled reports whether no automatic transition from the state is imminent.
 func (s State) IsSettled() bool {
 	return s == Inactive || s == Active || s == Failed || s == Orphaned || s == DeleteFailed
 }
 
-// Leaving tells whether an account is on its way out of Clouddriver, which has it by itself again, if at all.
+// IsLeaving reports whether an account in this state is being removed. If Clouddriver has its own definition of the
+// account, that definition applies again.
 func (s State) IsLeaving() bool {
 	return s == ToDeactivate || s == Deactivating || s == Deleting || s == DeleteFailed
 }
 
-// wanted tells whether agents of its place have such an account.
+// isAssigned reports whether an account in this state is assigned to the agents of its placement.
 func (s State) isAssigned() bool { return s == Activating || s == Active || s == Orphaned }
 
-// Kind is what happened.
+// EventKind is the type of an Event.
 type EventKind string
 
-// The events. The first four are people's.
+// These are the event kinds. Users trigger the first four.
 const (
 	Activate   EventKind = "activate"
 	Deactivate EventKind = "deactivate"
 	Replace    EventKind = "replace"
 	Delete     EventKind = "delete"
-	// Chosen: agents were found that may have it. NoAgent: there are none.
+	// PlacementChosen means that eligible agents were found. NoAgent means that there are none.
 	PlacementChosen EventKind = "chosen"
 	NoAgent         EventKind = "no agent"
-	// Served: an agent has declared it at the present revision. Refused: one said why it does not. Unserved: nobody
-	// serves it any more.
+	// Served means that an agent declared the current revision. Rejected means that the agents reported why they cannot
+	// serve the account. Unserved means that no agent serves the account anymore.
 	Served   EventKind = "served"
 	Rejected EventKind = "refused"
 	Unserved EventKind = "unserved"
-	// Due: the time that the state was given is over.
+	// Due means that the state's timer has expired.
 	Due EventKind = "due"
-	// Left: it is out of Clouddriver. LeaveFailed: that did not work.
+	// Removed means that the account was removed from Clouddriver. RemovalFailed means that the removal failed.
 	Removed       EventKind = "left"
 	RemovalFailed EventKind = "leave failed"
 )
 
-// Kinds lists the events in the order in which they are documented.
+// EventKinds lists the event kinds in the order in which they are documented.
 func EventKinds() []EventKind {
 	return []EventKind{Activate, Deactivate, Replace, Delete, PlacementChosen, NoAgent, Served, Rejected, Unserved, Due,
 		Removed, RemovalFailed}
 }
 
-// Event is something that happened to an account.
+// Event is an input to the state machine.
 type Event struct {
 	Kind EventKind
-	// Place of Chosen.
+	// Placement is set for PlacementChosen.
 	Placement string
-	// Agent of Served.
+	// Agent is set for Served.
 	Agent string
-	// Reason of NoAgent, Refused and LeaveFailed, for people.
+	// Reason is a human-readable explanation for NoAgent, Rejected and RemovalFailed.
 	Reason string
-	// Revision of Served and Refused: one about another revision than the present one means nothing. That of Replace is
-	// the least that the next may have: the database's clock, so that a restored database gives none twice.
+	// Revision is the revision that Served or Rejected refers to. Events for outdated revisions are ignored. For
+	// Replace, it is the minimum new revision, taken from the database clock so that no revision is reused after a
+	// restore.
 	Revision uint64
 }
 
-// Account is what the machine knows of an account.
+// Account is the state machine's view of an account.
 type Account struct {
 	Name  string
 	State State
-	// Zone is the only one whose agents may have it; "": any.
+	// Zone restricts the account to the agents in one zone. An empty zone allows any agent.
 	Zone string
-	// Place is who has it, or had it last; Agent declared it last.
+	// Placement is the current or last placement. Agent is the agent that last declared the account.
 	Placement, Agent string
 	Revision         uint64
-	// Former is the revision that agents served before the last change, until one serves the present one; 0: there is
-	// none.
+	// PreviousRevision is the revision that agents served before the last change. It is reset to 0 once an agent serves
+	// the current revision.
 	PreviousRevision uint64
-	// Attempt rises each time that it is given to agents; Failures counts those in a row that failed.
+	// Attempt increases with every assignment to a placement. Failures counts consecutive failures.
 	Attempt, Failures int
-	// Tried are the places that failed in this round.
+	// FailedPlacements holds the placements that failed in this round.
 	FailedPlacements []string
-	// Reason says why the account is not as it should be; "": it is.
+	// Reason explains why the account is not in its desired state. It is "" if there is no problem.
 	Reason string
 }
 
-// Times of the machine. Constants: nobody needs others, and a test of the shell sets them aside by events.
+// These are the state machine's timers. They do not need to be configurable, because tests skip them with events.
 const (
-	// never: nothing is due until something happens.
+	// noTimer means that the account waits for the next event without a timer.
 	noTimer = time.Duration(-1)
-	// ActivateTime is how long the agents of a place have to declare an account.
+	// ActivationTimeout is how long the agents of a placement have to declare an account.
 	ActivationTimeout = 20 * time.Second
-	// LeaveTime is how long a bridge may work on an account's leaving; then another one takes over.
+	// RemovalTimeout is how long a bridge has to remove an account before another bridge takes over.
 	RemovalTimeout = 30 * time.Second
-	// OrphanTime is how long an account waits for its own agents before others are looked for.
+	// OrphanTimeout is how long an orphaned account waits for its agents before another placement is tried.
 	OrphanTimeout = time.Minute
-	// LingerTime is how long agents keep an account that leaves, for what Clouddriver had begun before it heard of
-	// that. A busy one takes many seconds to load its accounts, and as many from a task's begin to its first command.
+	// DrainPeriod is how long agents keep an account that is being removed, for tasks that Clouddriver started before
+	// it saw the removal. A busy Clouddriver takes many seconds to reload its accounts, and as long again from the
+	// start of a task to its first command.
 	DrainPeriod = 15 * time.Second
-	// firstRetry doubles with each failure up to lastRetry.
+	// The retry delay starts at minRetryDelay and doubles with each failure, up to maxRetryDelay.
 	minRetryDelay = 5 * time.Second
 	maxRetryDelay = 5 * time.Minute
 )
 
-// ErrNotNow says that a person's wish does not go with the account's state.
+// ErrInvalidState is returned for a user request that is not allowed in the account's current state.
 var ErrInvalidState = errors.New("operation not allowed")
 
-// Result is what an event brought about.
+// Result is the outcome of applying an event.
 type Result struct {
 	Account Account
-	// Changed: the account is not as it was, or its time begins anew.
+	// Changed is true if the account was modified or its timer was restarted.
 	Changed bool
-	// Due is when it is looked at next; negative: when something happens.
+	// DueAfter is the time until the next Due event. A negative value means that there is no timer.
 	DueAfter time.Duration
-	// Gone: the row is to be deleted.
+	// Deleted is true if the row must be deleted.
 	Deleted bool
 }
 
-// Step applies an event. It fails with ErrNotNow for wishes of people only; what else does not fit changes nothing.
+// Step applies an event to an account. It returns ErrInvalidState for a user request that the state does not allow.
+// Other events that do not apply are ignored.
 func Step(a Account, e Event) (Result, error) {
 	t, ok := transitions[a.State][e.Kind]
 	switch {
@@ -181,7 +186,7 @@ func equalAccounts(a, b Account) bool {
 		a.Reason == b.Reason && slices.Equal(a.FailedPlacements, b.FailedPlacements)
 }
 
-// retry is the pause after so many failures in a row.
+// retryDelay returns the backoff delay after the given number of consecutive failures.
 func retryDelay(failures int) time.Duration {
 	delay := minRetryDelay
 	for range failures - 1 {

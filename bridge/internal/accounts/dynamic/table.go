@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// move is what an event does in a state. Neither to nor refuse: it means nothing there.
+// transition is the effect of an event in one state. The zero value ignores the event.
 type transition struct {
 	to State
-	// do changes what else the account has, and says when it is due next.
+	// action updates the account's other fields and returns the time until the next Due event.
 	action func(*Account, Event) time.Duration
-	// refuse says why a person's wish is not granted.
+	// rejection is the message for a user request that is not allowed in the state.
 	rejection string
 }
 
@@ -20,8 +20,8 @@ const (
 	hintDeleting     = "wait until the deletion completes, then add the account again"
 )
 
-// table is the whole life of an account: README.md shows it, and a test compares the two. A missing
-// event is a mistake, which a test finds: what means nothing in a state says so.
+// transitions is the complete state machine. A test compares it with the table in README.md, and checks that every
+// state lists every event, including those that it ignores.
 var transitions = map[State]map[EventKind]transition{
 	Inactive: {
 		Activate:        {to: ToMigrate, action: startActivation},
@@ -165,23 +165,23 @@ var transitions = map[State]map[EventKind]transition{
 	},
 }
 
-// now: it is due at once.
+// scheduleNow resets the failure count and makes the account due immediately.
 func scheduleNow(a *Account, _ Event) time.Duration {
 	a.Failures = 0
 	return 0
 }
 
-// onward is now, with failures that go on to count: pauses grow.
+// retryDeletion makes the account due immediately. It keeps the failure count, so that the backoff grows.
 func retryDeletion(*Account, Event) time.Duration { return 0 }
 
-// begin starts anew, with all places to try.
+// startActivation clears earlier failures, so that all placements are tried.
 func startActivation(a *Account, _ Event) time.Duration {
 	a.Failures, a.FailedPlacements, a.Reason = 0, nil, ""
 	return 0
 }
 
-// renew has another definition or kubeconfig, which is due after so long. Next revision: whoever has the former one is
-// told.
+// bumpRevision returns the action for a new definition or kubeconfig. The action increases the revision, so that agents
+// are updated, and sets the timer to due.
 func bumpRevision(due time.Duration) func(*Account, Event) time.Duration {
 	return func(a *Account, e Event) time.Duration {
 		a.Revision = max(a.Revision+1, e.Revision)
@@ -190,7 +190,8 @@ func bumpRevision(due time.Duration) func(*Account, Event) time.Duration {
 	}
 }
 
-// change is renew of an account that agents serve, or did: what they have is kept until one has the next.
+// replaceActive increases the revision of an account that agents serve or have served. It keeps the previous revision
+// until an agent serves the new one.
 func replaceActive(a *Account, e Event) time.Duration {
 	if a.PreviousRevision == 0 {
 		a.PreviousRevision = a.Revision
@@ -198,7 +199,7 @@ func replaceActive(a *Account, e Event) time.Duration {
 	return bumpRevision(noTimer)(a, e)
 }
 
-// changeOrphan is change of one that no agent serves: others are looked for as before.
+// replaceOrphaned is like replaceActive, but keeps a timer so that the search for another placement continues.
 func replaceOrphaned(a *Account, e Event) time.Duration {
 	replaceActive(a, e)
 	return OrphanTimeout
@@ -218,7 +219,7 @@ func markServed(a *Account, e Event) time.Duration {
 	return noTimer
 }
 
-// elsewhere looks for other agents: those of this place do not serve it.
+// failPlacement marks the current placement as failed, so that another one is tried immediately.
 func failPlacement(a *Account, e Event) time.Duration {
 	a.FailedPlacements = append(a.FailedPlacements, a.Placement)
 	a.Reason = appendReason(a.Reason, e.Reason)
@@ -229,7 +230,7 @@ func timeOutPlacement(a *Account, _ Event) time.Duration {
 	return failPlacement(a, Event{Reason: fmt.Sprintf("%s: no agent accepted the account within %s", a.Placement, ActivationTimeout)})
 }
 
-// again tries all places anew.
+// retryActivation starts a new round in which all placements are tried.
 func retryActivation(a *Account, _ Event) time.Duration {
 	a.FailedPlacements = nil
 	a.Reason = ""
@@ -245,7 +246,7 @@ func recordFailure(a *Account, e Event) time.Duration {
 	return retryDelay(a.Failures)
 }
 
-// keepFormer: the new revision is not taken, the former one goes on.
+// keepPrevious records that the new revision was rejected and the previous one remains active.
 func keepPrevious(a *Account, e Event) time.Duration {
 	a.Reason = "the last change was not applied, and the previous revision is still active: " + e.Reason
 	return noTimer
@@ -256,7 +257,7 @@ func markOrphaned(a *Account, e Event) time.Duration {
 	return OrphanTimeout
 }
 
-// work lets one bridge work on it for a while.
+// claimRemoval gives one bridge RemovalTimeout to remove the account.
 func claimRemoval(*Account, Event) time.Duration { return RemovalTimeout }
 
 func markInactive(a *Account, _ Event) time.Duration {
@@ -264,7 +265,7 @@ func markInactive(a *Account, _ Event) time.Duration {
 	return noTimer
 }
 
-// joined adds a reason to those that are there.
+// appendReason appends reason to reasons, unless it is empty or identical.
 func appendReason(reasons, reason string) string {
 	switch {
 	case reasons == "":
@@ -275,7 +276,7 @@ func appendReason(reasons, reason string) string {
 	return reasons + "; " + reason
 }
 
-// tried tells whether a place has failed in this round.
+// hasFailedAt reports whether a placement has failed in this round.
 func (a Account) hasFailedAt(placement string) bool {
 	return slices.Contains(a.FailedPlacements, placement)
 }

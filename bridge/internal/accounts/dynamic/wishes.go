@@ -13,36 +13,37 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// Errors of wishes. Their texts are for people.
+// These errors are returned for change requests. Their messages are shown to users.
 var (
 	ErrNotFound = errors.New("dynamic account not found")
 	ErrExists   = errors.New("the account already exists")
-	// ErrTaken: a group has the name, or an account whose name differs only in case.
+	// ErrNameInUse means that a group has the name, or that another account's name differs only in case.
 	ErrNameInUse = errors.New("the name is already in use")
-	// ErrOwn: an agent's own file has an account of that name.
+	// ErrStaticAccount means that an agent configuration already defines an account with the name.
 	ErrStaticAccount = errors.New("the account is already defined in an agent configuration")
-	// ErrPlace: no agent could serve it in the zone that is wanted.
+	// ErrNoEligibleAgent means that no agent in the requested zone can serve the account.
 	ErrNoEligibleAgent = errors.New("the account was not moved")
-	// ErrReference: a new account's kubeconfig refers to one that is not there.
+	// ErrDanglingReference means that a new account refers to a stored kubeconfig that does not exist.
 	ErrDanglingReference = errors.New(
 		"kubeconfigContents: the referenced account does not exist; provide a kubeconfig instead of a reference")
-	// ErrNotYet: the bridge has just started or cannot reach its database.
+	// ErrNotLoaded means that the bridge has just started or cannot reach its database.
 	ErrNotLoaded = errors.New("dynamic accounts have not been loaded yet")
 )
 
-// Wish is what somebody wants with one account.
+// ChangeRequest holds the options of a request to change one account.
 type ChangeRequest struct {
-	// Who asks, for the audit trail; Source is kept with an account that is new.
+	// Actor is the requester, for the audit log. Source is stored with a new account.
 	Actor, Source string
-	// Origin is what the account follows from now on (store.Dynamic); "": as it was.
+	// Origin identifies the Clouddriver definition that the account is synced from. An empty value keeps the current
+	// origin.
 	Origin string
-	// Fresh: Source is kept with an account that is there and unchanged as well; Adopt alone.
+	// UpdateSource makes Adopt also store Source for an existing, unchanged account.
 	UpdateSource bool
-	// Try: say what would happen, and do nothing.
+	// DryRun returns the result without applying the change.
 	DryRun bool
 }
 
-// Add stores an account that is new, as INACTIVE, or to be activated.
+// Add stores a new account. The account starts as TO_MIGRATE if activate is true, and as INACTIVE otherwise.
 func (s *Service) Add(ctx context.Context, req ChangeRequest, d Definition, activate bool) (store.Dynamic, error) {
 	if err := s.checkNameAvailable(d.Name); err != nil {
 		return store.Dynamic{}, err
@@ -50,7 +51,7 @@ func (s *Service) Add(ctx context.Context, req ChangeRequest, d Definition, acti
 	if reason, err := s.opts.Registry.GroupConflict(ctx, d.Name); err != nil {
 		return store.Dynamic{}, err
 	} else if reason != "" {
-		return store.Dynamic{}, fmt.Errorf("%s%.0w", reason, ErrNameInUse) // Wrap ErrTaken without repeating it.
+		return store.Dynamic{}, fmt.Errorf("%s%.0w", reason, ErrNameInUse) // Wrap the error without repeating it.
 	}
 	if d.KeepKubeconfig {
 		return store.Dynamic{}, fmt.Errorf("account %q: %w", d.Name, ErrDanglingReference)
@@ -93,7 +94,7 @@ func (s *Service) Add(ctx context.Context, req ChangeRequest, d Definition, acti
 	return row, err
 }
 
-// free tells whether a new account may have a name.
+// checkNameAvailable returns an error if a new account cannot use name.
 func (s *Service) checkNameAvailable(name string) error {
 	s.mu.Lock()
 	loaded := s.loaded
@@ -111,8 +112,8 @@ func (s *Service) checkNameAvailable(name string) error {
 	return nil
 }
 
-// Put stores an account, new or with another definition. A new one is activated if that is asked for; one that is there
-// keeps its state.
+// Put creates an account or replaces its definition. A new account is activated if activate is true. An existing
+// account keeps its state.
 func (s *Service) Put(ctx context.Context, req ChangeRequest, d Definition, activate bool) (row store.Dynamic,
 	created bool, err error) {
 	if _, ok := s.Get(d.Name); !ok {
@@ -127,8 +128,8 @@ func (s *Service) Put(ctx context.Context, req ChangeRequest, d Definition, acti
 	return row, false, err
 }
 
-// Wish lets a person's event happen: Activate, Deactivate or Delete. zone, if it is given, is the account's from then
-// on.
+// Transition applies a user's Activate, Deactivate or Delete event to an account. A non-empty zone replaces the
+// account's zone.
 func (s *Service) Transition(ctx context.Context, req ChangeRequest, name string, kind EventKind,
 	zone string) (store.Dynamic, error) {
 	return s.updateWithRetry(ctx, req, name, Event{Kind: kind}, func(row *store.Dynamic) ([]byte, error) {
@@ -139,10 +140,10 @@ func (s *Service) Transition(ctx context.Context, req ChangeRequest, name string
 	})
 }
 
-// tries is how often a wish is tried on a row that others change at the same time.
+// maxWriteAttempts limits the attempts to update a row that is being modified concurrently.
 const maxWriteAttempts = 10
 
-// replace is the event of another definition or kubeconfig.
+// replaceEvent returns the event for a new definition or kubeconfig.
 func (s *Service) replaceEvent() Event {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -177,7 +178,7 @@ func (s *Service) updateWithRetry(ctx context.Context, req ChangeRequest, name s
 			}
 		}
 		if !r.Changed {
-			r.DueAfter = s.timeUntilDue(row) // only what is said of it differs: the time of its state goes on
+			r.DueAfter = s.timeUntilDue(row) // Only metadata changed, so keep the timer running.
 		}
 		done, err := s.writeRow(ctx, row, next, encrypted, r)
 		if err != nil {
@@ -192,8 +193,8 @@ func (s *Service) updateWithRetry(ctx context.Context, req ChangeRequest, name s
 	return store.Dynamic{}, fmt.Errorf("account %q is being modified concurrently; try again", name)
 }
 
-// movable says why an account that is served must not get another zone: nobody would serve it. While no agent at all is
-// connected, nobody can tell.
+// checkZoneChange returns an error if an active account would move to a zone without an eligible agent. It skips the
+// check if no agent is connected at all.
 func (s *Service) checkZoneChange(row, next store.Dynamic) error {
 	agents := s.Agents()
 	if next.Zone == row.Zone || State(row.State) != Active || len(agents) == 0 {
@@ -205,7 +206,7 @@ func (s *Service) checkZoneChange(row, next store.Dynamic) error {
 	return nil
 }
 
-// remaining is how long it takes until a row is due, as Result.Due says it.
+// timeUntilDue returns the time left on a row's timer, in the format of Result.DueAfter.
 func (s *Service) timeUntilDue(row store.Dynamic) time.Duration {
 	if row.Due == 0 {
 		return noTimer
@@ -215,7 +216,7 @@ func (s *Service) timeUntilDue(row store.Dynamic) time.Duration {
 	return max(0, time.Duration(row.Due-time.Now().UnixMilli()-s.clockOffset)*time.Millisecond)
 }
 
-// fresh reads a row from the database.
+// reloadRow reads a row from the database and updates the in-memory copy.
 func (s *Service) reloadRow(ctx context.Context, name string) (store.Dynamic, error) {
 	rows, err := s.opts.Store.Dynamics(ctx, []string{name})
 	if err != nil {
@@ -233,7 +234,7 @@ func (s *Service) reloadRow(ctx context.Context, name string) (store.Dynamic, er
 	return rows[0], nil
 }
 
-// Get returns an account.
+// Get returns the dynamic account with the given name.
 func (s *Service) Get(name string) (store.Dynamic, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -241,7 +242,7 @@ func (s *Service) Get(name string) (store.Dynamic, bool) {
 	return row, ok
 }
 
-// List returns all accounts in the order of names; false: they have not been read yet.
+// List returns all accounts sorted by name, and reports whether they have been loaded.
 func (s *Service) List() ([]store.Dynamic, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -250,14 +251,14 @@ func (s *Service) List() ([]store.Dynamic, bool) {
 	return list, s.loaded
 }
 
-// Agents returns the agents that are connected, at any bridge.
+// Agents returns the agents that are connected to any bridge.
 func (s *Service) Agents() []store.Agent {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.agents)
 }
 
-// Settle waits until nothing more happens by itself to accounts, or ctx ends.
+// WaitUntilSettled waits until the named accounts are settled or ctx is done.
 func (s *Service) WaitUntilSettled(ctx context.Context, names []string) {
 	for {
 		s.mu.Lock()
@@ -279,12 +280,12 @@ func (s *Service) WaitUntilSettled(ctx context.Context, names []string) {
 	}
 }
 
-// settled tells whether nothing more happens to an account by itself soon. One that is served is settled once its last
-// change is in force or refused, and it is where it is wanted.
+// isSettled reports whether no automatic transition of an account is imminent. An active account is settled once its
+// last change is applied or rejected, and it is placed in its zone.
 func isSettled(row store.Dynamic) bool {
 	switch State(row.State) {
 	case Active:
-	case Orphaned: // its agent may take a change that it has not looked at yet
+	case Orphaned: // Its agent may still accept a pending change.
 		return row.Former == 0 || row.Reason != ""
 	default:
 		return State(row.State).IsSettled()

@@ -9,7 +9,7 @@ import (
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
-// account is a row as the machine sees it.
+// accountFromRow converts a row to the state machine's Account.
 func accountFromRow(row store.Dynamic) Account {
 	return Account{
 		Name:             row.Name,
@@ -26,7 +26,7 @@ func accountFromRow(row store.Dynamic) Account {
 	}
 }
 
-// merged is a row as the machine left it.
+// withAccountState returns row with the state machine's fields copied from a.
 func withAccountState(row store.Dynamic, a Account) store.Dynamic {
 	row.State, row.Place, row.Agent, row.Revision, row.Former = string(a.State), a.Placement, a.Agent, a.Revision,
 		a.PreviousRevision
@@ -37,7 +37,8 @@ func withAccountState(row store.Dynamic, a Account) store.Dynamic {
 	return row
 }
 
-// apply lets an event happen to a row as it was read. It tells whether it did: another bridge may have been first.
+// applyEvent applies an event to the given version of a row. It reports whether the row was written, which fails if
+// another bridge wrote it first.
 func (s *Service) applyEvent(ctx context.Context, row store.Dynamic, e Event, actorName string) (bool, error) {
 	r, err := Step(accountFromRow(row), e)
 	if err != nil || !r.Changed {
@@ -58,7 +59,7 @@ func (s *Service) applyEvent(ctx context.Context, row store.Dynamic, e Event, ac
 	return true, nil
 }
 
-// write stores what an event made of a row, if it still is of that version.
+// writeRow stores the result of an event if the row's version is unchanged. It reports whether the row was written.
 func (s *Service) writeRow(ctx context.Context, row, next store.Dynamic, encrypted []byte, r Result) (bool, error) {
 	var done bool
 	var err error
@@ -93,7 +94,7 @@ func (s *Service) writeRow(ctx context.Context, row, next store.Dynamic, encrypt
 	return true, nil
 }
 
-// clock is the database's, about. The lock is held.
+// databaseTime returns an estimate of the database clock, in milliseconds. The caller must hold s.mu.
 func (s *Service) databaseTime() int64 { return time.Now().UnixMilli() + s.clockOffset }
 
 func timerMillis(d time.Duration) int64 {
@@ -103,10 +104,10 @@ func timerMillis(d time.Duration) int64 {
 	return d.Milliseconds()
 }
 
-// trail notes a transition in the log and in the audit trail.
+// auditTransition records a transition in the log and in the audit log.
 func (s *Service) auditTransition(ctx context.Context, actorName string, kind EventKind, before, after store.Dynamic) {
 	if before.State == after.State && before.Reason == after.Reason && kind == Due {
-		return // a bridge goes on with what it does
+		return // The bridge only renewed its timer.
 	}
 	s.opts.Log.Info("dynamic account updated", "account", before.Name, "event", string(kind), "from", before.State,
 		"to", after.State, "place", after.Place, "revision", after.Revision, "reason", after.Reason, "actor", actorName)

@@ -1,8 +1,9 @@
-// Package fiat tells Spinnaker's Fiat that accounts came, left or got other permissions. Fiat asks Clouddriver for its
-// accounts every ten minutes by itself; until then it denies everybody a new one.
+// Package fiat triggers a role sync in Spinnaker's Fiat when accounts are added or removed, or their permissions
+// change. Otherwise Fiat reads the accounts from Clouddriver only every ten minutes, and denies access to a new account
+// until then.
 //
-// Fiat reads everything anew at each call. So it is called for what it would see only, by one of the bridges, after
-// changes have settled, and not more often than once in half a minute.
+// Each sync makes Fiat reload everything. Therefore only one bridge triggers it, only for changes that are visible to
+// Fiat, after a debounce delay, and at most every 30 seconds.
 package fiat
 
 import (
@@ -23,23 +24,23 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// Accounts is where accounts are known (accounts.Registry).
+// Accounts is the part of accounts.Registry that a Syncer uses.
 type Accounts interface {
 	List() (all []accounts.Account, revision string, complete bool)
 	Changed() <-chan struct{}
 }
 
-// Options is what a Syncer is made of.
+// Options configures a Syncer.
 type Options struct {
-	// URL is Fiat's: "http://spin-fiat:7003".
+	// URL is Fiat's base URL, such as "http://spin-fiat:7003".
 	URL string
-	// Bridge is this one's name; Bridges are those that there are.
+	// Bridge is the name of this bridge. Bridges lists all bridges.
 	Bridge   string
 	Bridges  func(context.Context) ([]store.Bridge, error)
 	Accounts Accounts
 	Log      *slog.Logger
-	// Settle is how long a change waits: for others, and for Clouddriver to have it. Interval is the least time between
-	// two calls. Retry is the pause after a failure. 0: the usual ones.
+	// DebounceDelay is the time to wait for further changes, and for Clouddriver to load the change. MinInterval is the
+	// minimum time between two syncs. RetryDelay is the time to wait after a failure. Zero selects the default.
 	DebounceDelay, MinInterval, RetryDelay time.Duration
 }
 
@@ -49,7 +50,7 @@ type Syncer struct {
 	client *http.Client
 }
 
-// New returns a syncer.
+// New returns a Syncer.
 func New(opts Options) *Syncer {
 	for _, d := range []struct {
 		value    *time.Duration
@@ -61,14 +62,15 @@ func New(opts Options) *Syncer {
 		}
 	}
 	opts.URL = strings.TrimSuffix(opts.URL, "/")
-	// A sync of thousands of users takes Fiat a while.
+	// A sync is slow if Fiat has thousands of users.
 	return &Syncer{opts: opts, client: &http.Client{Timeout: time.Minute}}
 }
 
-// Run calls Fiat when accounts have changed, until ctx ends. What there is at the start is nothing new to it.
+// Run triggers a sync whenever accounts change, until ctx is done. The initial list of accounts triggers no sync.
 func (s *Syncer) Run(ctx context.Context) error {
 	baseline, hasBaseline := "", false
-	// left is what another bridge was left to tell. It may have died before it did: that is looked at once more.
+	// delegated is the snapshot that another bridge was expected to sync. It is checked once more, in case that bridge
+	// died first.
 	delegated := ""
 	failing, failedLookups := false, 0
 	for {
@@ -95,7 +97,8 @@ func (s *Syncer) Run(ctx context.Context) error {
 			return nil //nolint:nilerr // what fails at the end is nobody's concern
 		}
 		if isHostNotFound(err) {
-			// Installs name Fiat whether there is one or not. What it has not heard of it reads when it comes.
+			// Installations configure a Fiat URL even if Fiat is not deployed. A Fiat that starts later reads all
+			// accounts.
 			if failedLookups++; failedLookups < maxLookupAttempts {
 				if !waitOrTimeout(ctx, nil, s.opts.RetryDelay) {
 					return nil
@@ -132,16 +135,16 @@ func (s *Syncer) Run(ctx context.Context) error {
 	}
 }
 
-// attempts are how often a host that nobody knows is looked for before there is no Fiat.
+// maxLookupAttempts is the number of failed DNS lookups after which Fiat is considered not deployed.
 const maxLookupAttempts = 3
 
-// nobody tells whether a call failed because there is no host of that name.
+// isHostNotFound reports whether err is a DNS error for a host that does not exist.
 func isHostNotFound(err error) bool {
 	var dnsErr *net.DNSError
 	return errors.As(err, &dnsErr) && dnsErr.IsNotFound
 }
 
-// wait waits for c, or for d if that is not 0; false: ctx ended.
+// waitOrTimeout waits for c, or for d if d is positive. It returns false if ctx is done first.
 func waitOrTimeout(ctx context.Context, c <-chan struct{}, d time.Duration) bool {
 	var timer <-chan time.Time
 	if d > 0 {
@@ -156,7 +159,7 @@ func waitOrTimeout(ctx context.Context, c <-chan struct{}, d time.Duration) bool
 	return true
 }
 
-// seen is what Fiat sees of the accounts.
+// permissionsSnapshot returns a comparable string of what Fiat reads: account names, permissions and required groups.
 func (s *Syncer) permissionsSnapshot() (text string, complete bool) {
 	all, _, complete := s.opts.Accounts.List()
 	var b strings.Builder
@@ -171,8 +174,8 @@ func (s *Syncer) permissionsSnapshot() (text string, complete bool) {
 	return b.String(), complete
 }
 
-// sync has Fiat read everything anew, if this is the bridge to do so: of those that live, the one that started first,
-// which has seen all changes.
+// syncIfLeader triggers a sync if this is the oldest live bridge, which has seen all changes. It reports whether it
+// triggered a sync.
 func (s *Syncer) syncIfLeader(ctx context.Context) (synced bool, err error) {
 	bridges, err := s.opts.Bridges(ctx)
 	if err != nil {

@@ -1,9 +1,9 @@
-// Package rejected knows the accounts that agents declare and do not get, at any bridge: they have no row among the
-// accounts, so that nobody else can tell of them.
+// Package rejected tracks the accounts that agents declared and a bridge rejected. These accounts are not in the
+// registry, so they would otherwise be invisible.
 //
-// Each bridge stores what agents of its own sessions are refused, and reads what all have stored. A refusal is
-// remembered for a while after its session: sessions are renewed, also at another bridge, and it goes on with the next
-// one.
+// Each bridge stores the rejections of its own sessions, and reads those of all bridges. A rejection keeps its start
+// time for a while after its session ends, because the agent reconnects, possibly to another bridge, and is rejected
+// again.
 package rejected
 
 import (
@@ -22,17 +22,18 @@ import (
 )
 
 const (
-	// interval is between two looks into the database.
+	// pollInterval is how often the database is polled.
 	pollInterval = 5 * time.Second
-	// maximumNamed accounts of one agent are told of: with a token for the wrong ones all of them may be refused.
+	// maxAccountsPerSession limits the rejections that are recorded for one agent. With the wrong token, all of its
+	// accounts can be rejected.
 	maxAccountsPerSession = 100
-	// remember is how long a refusal may be over and still be the same when it comes again.
+	// rejectionRetention is how long the start time of a rejection is kept after the rejection was last seen.
 	rejectionRetention = 10 * time.Minute
-	// longestName and longestReason fit the table, in characters.
+	// maxNameLength and maxReasonLength are the column sizes, in characters.
 	maxNameLength, maxReasonLength = 190, 1000
 )
 
-// Account is an account that an agent declares and does not get.
+// Account is an account that an agent declared and a bridge rejected.
 type Account struct {
 	Name, Agent, Bridge, Reason string
 	Since                       time.Time
@@ -42,14 +43,14 @@ func (a Account) String() string {
 	return fmt.Sprintf("declared by agent %s but rejected: %s", a.Agent, a.Reason)
 }
 
-// Store keeps refusals (store.Store).
+// Store persists rejections.
 type Store interface {
 	Refused(ctx context.Context) ([]store.Refused, error)
 	PutRefused(ctx context.Context, list []store.Refused) error
 	DropRefused(ctx context.Context, list []store.Refused) error
 }
 
-// Accounts are those that are refused. Its methods may be called from any goroutine.
+// Tracker tracks rejected accounts. It is safe for concurrent use.
 type Tracker struct {
 	store  Store
 	bridge string
@@ -57,14 +58,14 @@ type Tracker struct {
 	wakeup chan struct{}
 
 	mu sync.Mutex
-	// own are this bridge's refusals by session, all those of all bridges as last read.
+	// bySession holds this bridge's rejections. all holds the rejections of all bridges as of the last poll.
 	bySession map[string][]store.Refused
 	all       []store.Refused
-	// begun is since when there are refusals, those that ended a moment ago included.
+	// history holds the start times of current and recent rejections.
 	history map[rejectionKey]historyEntry
 }
 
-// key outlives an agent's process.
+// rejectionKey identifies a rejection across agent restarts.
 type rejectionKey struct{ identity, account string }
 
 type historyEntry struct {
@@ -72,7 +73,7 @@ type historyEntry struct {
 	lastSeen time.Time
 }
 
-// New returns one that knows nothing yet; Run makes it read.
+// New returns an empty Tracker. Run loads the rejections.
 func New(s Store, bridge string, log *slog.Logger) *Tracker {
 	return &Tracker{
 		store:     s,
@@ -84,7 +85,7 @@ func New(s Store, bridge string, log *slog.Logger) *Tracker {
 	}
 }
 
-// Judged takes why an agent does not get accounts that it declares now; it gets those that are not among them.
+// SetRejections replaces the rejections of a session. reasons maps each rejected account to the reason.
 func (a *Tracker) SetRejections(session, identity, agent string, reasons map[string]string) {
 	now := time.Now()
 	a.mu.Lock()
@@ -114,7 +115,7 @@ func (a *Tracker) SetRejections(session, identity, agent string, reasons map[str
 	}
 }
 
-// Left tells that a session is over.
+// Left discards the rejections of a session that has ended.
 func (a *Tracker) Left(session string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -128,7 +129,7 @@ func (a *Tracker) notify() {
 	wake.Up(a.wakeup)
 }
 
-// begin remembers a refusal and returns when it began. The lock is held.
+// recordStart records a rejection in the history and returns its earliest start time. The caller must hold a.mu.
 func (a *Tracker) recordStart(r store.Refused, since int64, now time.Time) int64 {
 	k := rejectionKey{r.Identity, r.Account}
 	if m, ok := a.history[k]; ok {
@@ -138,7 +139,7 @@ func (a *Tracker) recordStart(r store.Refused, since int64, now time.Time) int64
 	return since
 }
 
-// Run keeps the table and what is known of it up to date until ctx ends.
+// Run keeps the database table and the in-memory copy up to date until ctx is done.
 func (a *Tracker) Run(ctx context.Context) error {
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
@@ -158,8 +159,8 @@ func (a *Tracker) Run(ctx context.Context) error {
 	}
 }
 
-// look reads all refusals, and makes those of this bridge what they are: whatever an earlier process of its name left
-// goes.
+// reconcile reads all rejections and updates this bridge's rows to match its sessions. It also deletes rows that an
+// earlier process with the same name left behind.
 func (a *Tracker) reconcile(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, pollInterval)
 	defer cancel()
@@ -184,9 +185,10 @@ func (a *Tracker) reconcile(ctx context.Context) error {
 	return a.store.DropRefused(ctx, drop)
 }
 
-// differences compares the table with this bridge's sessions. The lock is held.
+// diff compares rows with this bridge's sessions. It returns all current rejections, the rows to write and the rows to
+// delete. The caller must hold a.mu.
 func (a *Tracker) diff(rows []store.Refused) (all, put, drop []store.Refused) {
-	// Several agents of one identity are one row.
+	// Agents with the same identity share one row.
 	desired := map[rejectionKey]store.Refused{}
 	for _, session := range slices.Sorted(maps.Keys(a.bySession)) {
 		for _, r := range a.bySession[session] {
@@ -210,7 +212,7 @@ func (a *Tracker) diff(rows []store.Refused) (all, put, drop []store.Refused) {
 	return append(all, put...), put, drop
 }
 
-// Denied tells whether agents of an identity are refused an account, at any bridge.
+// IsRejected reports whether any bridge rejects the account for agents with the given identity.
 func (a *Tracker) IsRejected(identity, account string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -226,7 +228,7 @@ func (a *Tracker) IsRejected(identity, account string) bool {
 	return slices.ContainsFunc(a.all, matches)
 }
 
-// List names each account that an agent of any bridge does not get, once.
+// List returns each account that any bridge rejects, with its oldest rejection, sorted by name.
 func (a *Tracker) List() []Account {
 	a.mu.Lock()
 	defer a.mu.Unlock()
