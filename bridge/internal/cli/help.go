@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 )
 
-const exits = `Exit codes:
+const exitCodesHelp = `Exit codes:
   0    Success
   1    The command failed. "fairlead kubectl" returns the exit code of the kubectl command.
   2    Invalid flags or arguments
@@ -72,7 +72,7 @@ func configureHelp(root *cobra.Command) {
 			c.Short, c.Example = "Show help for a command or topic", "  fairlead help account list\n  fairlead help exit-codes"
 		}
 	}
-	root.AddCommand(&cobra.Command{Use: "exit-codes", Short: "Show the exit codes of the CLI", Long: exits})
+	root.AddCommand(&cobra.Command{Use: "exit-codes", Short: "Show the exit codes of the CLI", Long: exitCodesHelp})
 	root.AddCommand(&cobra.Command{Use: "connecting", Short: "Show how the CLI finds a bridge", Long: connectingHelp})
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages ",
 		fmt.Sprintf(".FlagUsagesWrapped %d ", output.MaxWidth)))

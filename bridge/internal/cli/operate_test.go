@@ -196,7 +196,7 @@ func TestExitCodesAreThoseThatAreDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	out, _ := typed(t, "help exit-codes")
-	for _, line := range regexp.MustCompile(`(?m)^  (\d+) +(.*)$`).FindAllStringSubmatch(exits, -1) {
+	for _, line := range regexp.MustCompile(`(?m)^  (\d+) +(.*)$`).FindAllStringSubmatch(exitCodesHelp, -1) {
 		if !strings.Contains(out, line[0]) || !bytes.Contains(page, []byte("| "+line[1]+" | "+line[2]+" |")) {
 			t.Errorf("exit code %s (%s) is not in the help, or not in docs/operate.md", line[1], line[2])
 		}

@@ -63,7 +63,7 @@ and --namespace to select an installation. Run "fairlead help connecting" for th
 		}
 		// Cobra looks at these only afterwards.
 		if err := c.ValidateFlagGroups(); err != nil {
-			return wrongFlags(c, err)
+			return explainFlagError(c, err)
 		}
 		o.Validated = true
 		return nil
@@ -95,11 +95,11 @@ and --namespace to select an installation. Run "fairlead help connecting" for th
 		installcmd.NewCommand(o),
 		consolecmd.NewCommand(o),
 	)
-	strict(root)
+	rejectUnknownSubcommands(root)
 	configureHelp(root)
 	walkCommands(root, cmdutil.AcceptDays)
 	walkCommands(root, completers{o}.registerCompletions)
-	root.SetFlagErrorFunc(wrongFlags)
+	root.SetFlagErrorFunc(explainFlagError)
 	return root
 }
 
@@ -111,7 +111,7 @@ func walkCommands(c *cobra.Command, visit func(*cobra.Command)) {
 	}
 }
 
-func wrongFlags(c *cobra.Command, err error) error {
+func explainFlagError(c *cobra.Command, err error) error {
 	if number := (*strconv.NumError)(nil); errors.As(err, &number) && number.Func == "ParseUint" &&
 		errors.Is(err, strconv.ErrSyntax) {
 		err = errors.New(strings.Replace(err.Error(), number.Error(), "must be a non-negative integer", 1))
@@ -126,9 +126,9 @@ func wrongFlags(c *cobra.Command, err error) error {
 
 // strict has commands that only hold others refuse words that name none of them; cobra prints their help and reports
 // success.
-func strict(c *cobra.Command) {
+func rejectUnknownSubcommands(c *cobra.Command) {
 	for _, child := range c.Commands() {
-		strict(child)
+		rejectUnknownSubcommands(child)
 	}
 	if !c.HasParent() || c.Runnable() || !c.HasSubCommands() {
 		return
@@ -139,8 +139,8 @@ func strict(c *cobra.Command) {
 			return nil
 		}
 		text := fmt.Sprintf("unknown command %q for %q", args[0], c.CommandPath())
-		if near := c.SuggestionsFor(args[0]); len(near) > 0 {
-			text += "; did you mean " + strings.Join(near, " or ") + "?"
+		if suggestions := c.SuggestionsFor(args[0]); len(suggestions) > 0 {
+			text += "; did you mean " + strings.Join(suggestions, " or ") + "?"
 		}
 		return errors.New(text)
 	}

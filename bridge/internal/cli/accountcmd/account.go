@@ -46,12 +46,12 @@ func showCommand(o *cmdutil.Options) *cobra.Command {
   fairlead account show prod-eu -o wide`,
 		Args: cmdutil.RangeArgs(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
-			answer, err := cmdutil.Call(o, c, cmdutil.API.GetAccount, &adminv1.GetAccountRequest{Name: args[0]})
+			response, err := cmdutil.Call(o, c, cmdutil.API.GetAccount, &adminv1.GetAccountRequest{Name: args[0]})
 			if err != nil {
 				return o.ExplainGroupName(c.Context(), args[0], err)
 			}
-			return o.Print(c.OutOrStdout(), answer,
-				func(w io.Writer) { printAccount(o, w, answer, time.Now()) })
+			return o.Print(c.OutOrStdout(), response,
+				func(w io.Writer) { printAccount(o, w, response, time.Now()) })
 		},
 	}
 }

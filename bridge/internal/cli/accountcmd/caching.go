@@ -37,13 +37,14 @@ To undo the release, run "fairlead account resume".`,
 					"add --yes to confirm",
 					args[0])
 			}
-			answer, err := cmdutil.Call(o, c, cmdutil.API.ReleaseAccount, &adminv1.ReleaseAccountRequest{Name: args[0]})
+			response, err := cmdutil.Call(o, c, cmdutil.API.ReleaseAccount,
+				&adminv1.ReleaseAccountRequest{Name: args[0]})
 			if err != nil {
 				return err
 			}
-			return o.Print(c.OutOrStdout(), answer, func(w io.Writer) {
+			return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
 				fmt.Fprintf(w, "Released account %s and deleted %s. To undo, run \"fairlead account resume %s\".\n",
-					args[0], output.Pluralize(int(answer.GetRowsDeleted()), "cache row"), shell.Word(args[0]))
+					args[0], output.Pluralize(int(response.GetRowsDeleted()), "cache row"), shell.Word(args[0]))
 			})
 		},
 	}
@@ -68,7 +69,7 @@ ACCOUNT is a name or a pattern, in which * matches any characters.`,
 			if err != nil {
 				return err
 			}
-			return forEach(c.Context(), client, args, []string{"paused", "released"}, func(name string) error {
+			return forEachAccount(c.Context(), client, args, []string{"paused", "released"}, func(name string) error {
 				response, err := client.ResumeAccount(c.Context(),
 					connect.NewRequest(&adminv1.ResumeAccountRequest{Name: name}))
 				if err != nil {
@@ -84,8 +85,8 @@ ACCOUNT is a name or a pattern, in which * matches any characters.`,
 
 // forEach does something with each account that arguments name, until something fails. A pattern covers accounts in
 // some states.
-func forEach(ctx context.Context, client adminv1connect.AdminServiceClient, args, states []string,
-	do func(name string) error) error {
+func forEachAccount(ctx context.Context, client adminv1connect.AdminServiceClient, args, states []string,
+	fn func(name string) error) error {
 	names := slices.Clone(args)
 	if slices.ContainsFunc(args, isPattern) {
 		response, err := client.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
@@ -94,10 +95,10 @@ func forEach(ctx context.Context, client adminv1connect.AdminServiceClient, args
 		}
 		names = slices.DeleteFunc(names, isPattern)
 		for _, a := range response.Msg.GetAccounts() {
-			covered := slices.ContainsFunc(args, func(p string) bool {
+			matched := slices.ContainsFunc(args, func(p string) bool {
 				return isPattern(p) && glob.Match(p, a.GetName())
 			})
-			if covered && slices.Contains(states, a.GetState()) && !slices.Contains(names, a.GetName()) {
+			if matched && slices.Contains(states, a.GetState()) && !slices.Contains(names, a.GetName()) {
 				names = append(names, a.GetName())
 			}
 		}
@@ -107,7 +108,7 @@ func forEach(ctx context.Context, client adminv1connect.AdminServiceClient, args
 		}
 	}
 	for _, name := range names {
-		if err := do(name); err != nil {
+		if err := fn(name); err != nil {
 			return err
 		}
 	}
@@ -129,11 +130,11 @@ cached state of the account, and you can still deploy to it. To block deployment
 		Example: `  fairlead account pause prod-eu`,
 		Args:    cmdutil.RangeArgs(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
-			answer, err := cmdutil.Call(o, c, cmdutil.API.PauseAccount, &adminv1.PauseAccountRequest{Name: args[0]})
+			response, err := cmdutil.Call(o, c, cmdutil.API.PauseAccount, &adminv1.PauseAccountRequest{Name: args[0]})
 			if err != nil {
 				return err
 			}
-			return o.Print(c.OutOrStdout(), answer, func(w io.Writer) {
+			return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
 				fmt.Fprintf(w, "Paused cache updates for account %s. To resume, run \"fairlead account resume %s\".\n",
 					args[0], shell.Word(args[0]))
 			})
@@ -155,19 +156,19 @@ Bridges also run this comparison automatically every few minutes (cache.checkInt
   fairlead account resync prod-eu --kind pod`,
 		Args: cmdutil.RangeArgs(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
-			answer, err := cmdutil.Call(o, c, cmdutil.API.ResyncAccount, &adminv1.ResyncAccountRequest{Name: args[0],
+			response, err := cmdutil.Call(o, c, cmdutil.API.ResyncAccount, &adminv1.ResyncAccountRequest{Name: args[0],
 				Kind: kind})
 			if err != nil {
 				return err
 			}
-			groups := answer.GetGroups()
-			if err := o.Print(c.OutOrStdout(), answer, func(w io.Writer) { printResync(w, groups) }); err != nil {
+			groups := response.GetGroups()
+			if err := o.Print(c.OutOrStdout(), response, func(w io.Writer) { printResync(w, groups) }); err != nil {
 				return err
 			}
 			for _, g := range groups {
 				if g.GetGaveUp() {
 					return fmt.Errorf("account %q: the cache for %s is still out of sync after two attempts; "+
-						"see the bridge's log for the resources that cannot be stored", args[0], groupName(g))
+						"see the bridge's log for the resources that cannot be stored", args[0], resyncGroupName(g))
 				}
 			}
 			return nil
@@ -178,7 +179,7 @@ Bridges also run this comparison automatically every few minutes (cache.checkInt
 	return resync
 }
 
-func groupName(g *adminv1.ResyncedGroup) string {
+func resyncGroupName(g *adminv1.ResyncedGroup) string {
 	if g.GetLinkedKind() == "" {
 		return g.GetKind()
 	}

@@ -25,9 +25,9 @@ func readDefinitions(file string) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--file: %w", err)
 	}
-	values, ok := jsonValues(content)
+	values, ok := decodeJSONValues(content)
 	if !ok {
-		if values, err = yamlValues(name, content); err != nil {
+		if values, err = decodeYAMLValues(name, content); err != nil {
 			return nil, fmt.Errorf("--file: %w", err)
 		}
 	}
@@ -51,7 +51,7 @@ func readDefinitions(file string) ([]string, error) {
 }
 
 // jsonValues are the values that follow one another; false: it is not all JSON.
-func jsonValues(content []byte) (values []json.RawMessage, ok bool) {
+func decodeJSONValues(content []byte) (values []json.RawMessage, ok bool) {
 	decoder := json.NewDecoder(bytes.NewReader(content))
 	for {
 		var value json.RawMessage
@@ -65,7 +65,7 @@ func jsonValues(content []byte) (values []json.RawMessage, ok bool) {
 	}
 }
 
-func yamlValues(name string, content []byte) ([]json.RawMessage, error) {
+func decodeYAMLValues(name string, content []byte) ([]json.RawMessage, error) {
 	documents, err := textfile.Documents(name, content)
 	if err != nil {
 		return nil, err

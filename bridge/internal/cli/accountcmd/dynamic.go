@@ -23,7 +23,7 @@ import (
 func dynamicCommands(o *cmdutil.Options) []*cobra.Command {
 	return []*cobra.Command{
 		addAccountCommand(o), dynamicListCommand(o),
-		wishCommand(o, "activate", &cobra.Command{
+		changeCommand(o, "activate", &cobra.Command{
 			Short: "Assign inactive dynamic accounts to agents",
 			Long: `Assign dynamic accounts to agents, which makes the accounts available in Spinnaker.
 
@@ -31,7 +31,7 @@ ACCOUNT is a name or a pattern, in which * matches any characters.`,
 			Example: `  fairlead account activate prod-eu
   fairlead account activate 'shop-*' --zone eu`,
 		}),
-		wishCommand(o, "deactivate", &cobra.Command{
+		changeCommand(o, "deactivate", &cobra.Command{
 			Short: "Take dynamic accounts out of service but keep their definitions",
 			Long: `Unassign dynamic accounts from their agents and remove them from Clouddriver.
 
@@ -42,7 +42,7 @@ ACCOUNT is a name or a pattern, in which * matches any characters.`,
 			Example: `  fairlead account deactivate prod-eu
   fairlead account deactivate 'shop-*' --dry-run`,
 		}),
-		wishCommand(o, "seal", &cobra.Command{
+		changeCommand(o, "seal", &cobra.Command{
 			Short: "Replace a kubeconfig in Clouddriver's storage with a reference",
 			Long: `Replace the kubeconfig in Clouddriver's account storage with a reference to the encrypted copy
 that the bridge stores. Run "fairlead account unseal" to restore the kubeconfig.
@@ -51,14 +51,14 @@ ACCOUNT is a name or a pattern, in which * matches any characters.`,
 			Example: `  fairlead account seal prod-eu
   fairlead account seal 'prod-*' --history`,
 		}),
-		wishCommand(o, "unseal", &cobra.Command{
+		changeCommand(o, "unseal", &cobra.Command{
 			Short: "Restore a kubeconfig in Clouddriver's storage",
 			Long: `Restore the kubeconfig in Clouddriver's account storage. This undoes "fairlead account seal".
 
 ACCOUNT is a name or a pattern, in which * matches any characters.`,
 			Example: `  fairlead account unseal prod-eu`,
 		}),
-		wishCommand(o, "delete", &cobra.Command{
+		changeCommand(o, "delete", &cobra.Command{
 			Hidden: true,
 			Short:  "Delete dynamic accounts",
 			Long: `Delete dynamic accounts, including their definitions and cached resources.
@@ -69,7 +69,7 @@ Prefer "fairlead account remove", which works for every account.`,
 }
 
 // adding are the flags of "account add".
-type adding struct {
+type addFlags struct {
 	kubeconfig, file, zone  string
 	labels                  map[string]string
 	namespaces, read, write []string
@@ -78,7 +78,7 @@ type adding struct {
 }
 
 func addAccountCommand(o *cmdutil.Options) *cobra.Command {
-	var f adding
+	var f addFlags
 	add := &cobra.Command{
 		Use:   "add ACCOUNT --kubeconfig FILE | add --file FILE",
 		Short: "Add or update dynamic accounts",
@@ -97,14 +97,14 @@ kubeconfigContents field.`,
   fairlead account add --file accounts.yaml --dry-run`,
 		Args: cmdutil.RangeArgs(0, 1),
 		RunE: func(c *cobra.Command, args []string) error {
-			if err := f.check(args); err != nil {
+			if err := f.validate(args); err != nil {
 				return err
 			}
 			client, err := o.Client()
 			if err != nil {
 				return err
 			}
-			definitions, err := f.definitions(c.Context(), client, args)
+			definitions, err := f.buildDefinitions(c.Context(), client, args)
 			if err != nil {
 				return err
 			}
@@ -118,7 +118,7 @@ kubeconfigContents field.`,
 			if err != nil {
 				return err
 			}
-			return results(o, c, response.Msg.GetResults(), f.wait, f.dryRun)
+			return reportResults(o, c, response.Msg.GetResults(), f.wait, f.dryRun)
 		},
 	}
 	flags := add.Flags()
@@ -136,67 +136,68 @@ kubeconfigContents field.`,
 	return add
 }
 
-func (f *adding) check(args []string) error {
+func (f *addFlags) validate(args []string) error {
 	switch {
 	case f.file != "" && (len(args) > 0 || f.kubeconfig != ""):
 		return cmdutil.UsageErrorf("--file cannot be combined with ACCOUNT or --kubeconfig")
 	case f.file == "" && (len(args) == 0 || f.kubeconfig == ""):
 		return cmdutil.UsageErrorf("specify either ACCOUNT and --kubeconfig, or --file")
 	}
-	return checkWait(f.wait)
+	return validateWait(f.wait)
 }
 
-func (f *adding) definitions(ctx context.Context, client adminv1connect.AdminServiceClient, args []string) ([]string,
-	error) {
+func (f *addFlags) buildDefinitions(ctx context.Context, client adminv1connect.AdminServiceClient,
+	args []string) ([]string, error) {
 	if f.file != "" {
 		return readDefinitions(f.file)
 	}
 	// A definition replaces the one that is there: what is not said here stays as it is.
-	d := map[string]any{}
-	known, err := client.ListDynamicAccounts(ctx, connect.NewRequest(&adminv1.ListDynamicAccountsRequest{Names: args}))
+	definition := map[string]any{}
+	existing, err := client.ListDynamicAccounts(ctx,
+		connect.NewRequest(&adminv1.ListDynamicAccountsRequest{Names: args}))
 	if err != nil {
 		return nil, err
 	}
-	for _, a := range known.Msg.GetAccounts() {
-		if err := json.Unmarshal([]byte(a.GetDefinition()), &d); err != nil {
+	for _, a := range existing.Msg.GetAccounts() {
+		if err := json.Unmarshal([]byte(a.GetDefinition()), &definition); err != nil {
 			return nil, fmt.Errorf("account %q: cannot parse the current definition: %w", args[0], err)
 		}
 	}
-	context, _ := d["context"].(string)
+	context, _ := definition["context"].(string)
 	content, err := inlineKubeconfig(f.kubeconfig, context)
 	if err != nil {
 		return nil, fmt.Errorf("--kubeconfig: %w", err)
 	}
-	d["name"], d["kubeconfigContents"] = args[0], content
+	definition["name"], definition["kubeconfigContents"] = args[0], content
 	if f.zone != "" {
-		d["zoneId"] = f.zone
+		definition["zoneId"] = f.zone
 	}
 	if len(f.labels) > 0 {
-		d["labels"] = f.labels
+		definition["labels"] = f.labels
 	}
 	if len(f.namespaces) > 0 {
-		d["namespaces"] = f.namespaces
+		definition["namespaces"] = f.namespaces
 	}
-	for right, roles := range map[string][]string{"READ": f.read, "WRITE": f.write} {
+	for permission, roles := range map[string][]string{"READ": f.read, "WRITE": f.write} {
 		if len(roles) > 0 {
-			rights, is := d["permissions"].(map[string]any)
-			if !is {
-				rights = map[string]any{}
-				d["permissions"] = rights
+			permissions, ok := definition["permissions"].(map[string]any)
+			if !ok {
+				permissions = map[string]any{}
+				definition["permissions"] = permissions
 			}
-			rights[right] = roles
+			permissions[permission] = roles
 		}
 	}
-	text, err := json.Marshal(d)
+	text, err := json.Marshal(definition)
 	return []string{string(text)}, err
 }
 
 // longestWait is a bridge's.
-const longestWait = 2 * time.Minute
+const maxWait = 2 * time.Minute
 
-func checkWait(d time.Duration) error {
-	if d < 0 || d > longestWait {
-		return cmdutil.UsageErrorf("--wait must be between 0 and %s, got %s", longestWait, d)
+func validateWait(d time.Duration) error {
+	if d < 0 || d > maxWait {
+		return cmdutil.UsageErrorf("--wait must be between 0 and %s, got %s", maxWait, d)
 	}
 	return nil
 }
@@ -204,7 +205,7 @@ func checkWait(d time.Duration) error {
 func waitMs(d time.Duration) uint32 { return uint32(d.Milliseconds()) }
 
 func dynamicListCommand(o *cmdutil.Options) *cobra.Command {
-	var m adminv1.ListDynamicAccountsRequest
+	var request adminv1.ListDynamicAccountsRequest
 	list := &cobra.Command{
 		Use:   "dynamic [PATTERN...]",
 		Short: "List dynamic accounts and their assignment to agents",
@@ -213,21 +214,21 @@ instead of being declared in an agent configuration.`,
 		Example: `  fairlead account dynamic
   fairlead account dynamic 'shop-*' --state FAILED`,
 		RunE: func(c *cobra.Command, args []string) error {
-			m.Names = args
-			answer, err := cmdutil.Call(o, c, cmdutil.API.ListDynamicAccounts, &m)
+			request.Names = args
+			response, err := cmdutil.Call(o, c, cmdutil.API.ListDynamicAccounts, &request)
 			if err != nil {
 				return err
 			}
-			names := output.Names(answer.GetAccounts(), (*adminv1.DynamicAccount).GetName)
-			return o.PrintList(c.OutOrStdout(), answer, names, func(w io.Writer) {
-				printDynamic(w, answer.GetAccounts(), time.Now())
-				printFound(w, answer.GetFound(), answer.GetAccounts(), time.Now())
+			names := output.Names(response.GetAccounts(), (*adminv1.DynamicAccount).GetName)
+			return o.PrintList(c.OutOrStdout(), response, names, func(w io.Writer) {
+				printDynamic(w, response.GetAccounts(), time.Now())
+				printScans(w, response.GetFound(), response.GetAccounts(), time.Now())
 			})
 		},
 	}
-	list.Flags().StringVar(&m.State, "state", "", "list only accounts in this state, such as FAILED")
-	list.Flags().StringVar(&m.Zone, "zone", "", "list only accounts in this zone")
-	list.Flags().StringToStringVar(&m.Labels, "labels", nil, "list only accounts with these labels, such as env=prod")
+	list.Flags().StringVar(&request.State, "state", "", "list only accounts in this state, such as FAILED")
+	list.Flags().StringVar(&request.Zone, "zone", "", "list only accounts in this zone")
+	list.Flags().StringToStringVar(&request.Labels, "labels", nil, "list only accounts with these labels, such as env=prod")
 	return cmdutil.WithNameOutput(list)
 }
 
@@ -244,8 +245,8 @@ func printDynamic(w io.Writer, accounts []*adminv1.DynamicAccount, now time.Time
 }
 
 // printFound shows what bridges found when they looked for accounts of Clouddriver's.
-func printFound(w io.Writer, looks []*adminv1.FoundAccounts, accounts []*adminv1.DynamicAccount, now time.Time) {
-	for _, f := range looks {
+func printScans(w io.Writer, scans []*adminv1.FoundAccounts, accounts []*adminv1.DynamicAccount, now time.Time) {
+	for _, f := range scans {
 		if f.GetProblem() != "" {
 			fmt.Fprintf(w, "\nThe scan of Clouddriver's %s accounts failed (%s, bridge %s): %s\n",
 				f.GetSource(), output.Ago(f.GetAt(), now), f.GetBridge(), f.GetProblem())
@@ -254,51 +255,51 @@ func printFound(w io.Writer, looks []*adminv1.FoundAccounts, accounts []*adminv1
 		fmt.Fprintf(w, "\nScan of Clouddriver's %s accounts: %d found, %d matching, %d waiting for the next scan (%s, bridge %s).\n",
 			f.GetSource(), f.GetSeen(), f.GetMatching(), f.GetWaiting(), output.Ago(f.GetAt(), now), f.GetBridge())
 		for _, name := range slices.Sorted(maps.Keys(f.GetRefused())) {
-			what := "not adopted"
+			label := "not adopted"
 			if slices.ContainsFunc(accounts, func(a *adminv1.DynamicAccount) bool { return a.GetName() == name }) {
-				what = "update rejected"
+				label = "update rejected"
 			}
-			output.Row(w, what, name, f.GetRefused()[name])
+			output.Row(w, label, name, f.GetRefused()[name])
 		}
 	}
 }
 
 // wishCommand completes c, which has the help text, as the command that requests a change to dynamic accounts.
-func wishCommand(o *cmdutil.Options, change string, c *cobra.Command) *cobra.Command {
-	m := adminv1.ChangeDynamicAccountsRequest{Change: change}
+func changeCommand(o *cmdutil.Options, change string, c *cobra.Command) *cobra.Command {
+	request := adminv1.ChangeDynamicAccountsRequest{Change: change}
 	var yes bool
 	var wait time.Duration
 	c.Use, c.Args = change+" ACCOUNT...", cmdutil.RangeArgs(1, cmdutil.MaxArgs)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if change == "delete" && !yes && !m.DryRun {
+		if change == "delete" && !yes && !request.DryRun {
 			return fmt.Errorf("deleting %s also deletes the stored definition and cached resources; add --yes to confirm",
 				strings.Join(args, ", "))
 		}
-		if err := checkWait(wait); err != nil {
+		if err := validateWait(wait); err != nil {
 			return err
 		}
-		m.Names, m.WaitMs = args, waitMs(wait)
-		answer, err := cmdutil.Call(o, c, cmdutil.API.ChangeDynamicAccounts, &m)
+		request.Names, request.WaitMs = args, waitMs(wait)
+		response, err := cmdutil.Call(o, c, cmdutil.API.ChangeDynamicAccounts, &request)
 		if err != nil {
 			return err
 		}
-		err = results(o, c, answer.GetResults(), wait, m.DryRun)
-		if err != nil && change == "delete" && slices.ContainsFunc(answer.GetResults(), isUnknownAccount) {
+		err = reportResults(o, c, response.GetResults(), wait, request.DryRun)
+		if err != nil && change == "delete" && slices.ContainsFunc(response.GetResults(), isUnknownAccount) {
 			return cmdutil.NewError(o.ExitCode(err), err.Error()+
 				`; to remove an account that is not dynamic, run "fairlead account remove ACCOUNT --yes"`)
 		}
 		return err
 	}
 	if change != "seal" && change != "unseal" { // they are done when the call returns
-		c.Flags().BoolVar(&m.DryRun, "dry-run", false, "show what would happen without changing anything")
+		c.Flags().BoolVar(&request.DryRun, "dry-run", false, "show what would happen without changing anything")
 		c.Flags().DurationVar(&wait, "wait", 30*time.Second, "how long to wait for the change to complete")
 	}
 	if change == "seal" {
-		c.Flags().BoolVar(&m.History, "history", false,
+		c.Flags().BoolVar(&request.History, "history", false,
 			"also replace the kubeconfig in Clouddriver's earlier revisions of the account; this cannot be undone")
 	}
 	if change == "activate" {
-		c.Flags().StringVar(&m.Zone, "zone", "", "change the accounts' zone, so that they are assigned only to agents in this zone")
+		c.Flags().StringVar(&request.Zone, "zone", "", "change the accounts' zone, so that they are assigned only to agents in this zone")
 	}
 	if change == "delete" {
 		c.Flags().BoolVar(&yes, "yes", false, "confirm the deletion")
@@ -309,12 +310,12 @@ func wishCommand(o *cmdutil.Options, change string, c *cobra.Command) *cobra.Com
 func isUnknownAccount(r *adminv1.DynamicResult) bool { return r.GetCode() == "unknown" }
 
 // onTheWay are states in which nothing that was asked for is in force.
-var onTheWay = []string{"ORPHANED", "TO_MIGRATE", "ACTIVATING", "TO_DEACTIVATE", "DEACTIVATING", "DELETING"}
+var pendingStates = []string{"ORPHANED", "TO_MIGRATE", "ACTIVATING", "TO_DEACTIVATE", "DEACTIVATING", "DELETING"}
 
 // results shows what became of accounts; it fails if something was not done. waited: it should be by now.
-func results(o *cmdutil.Options, c *cobra.Command, list []*adminv1.DynamicResult, wait time.Duration,
+func reportResults(o *cmdutil.Options, c *cobra.Command, list []*adminv1.DynamicResult, wait time.Duration,
 	dryRun bool) error {
-	waited, bad := wait > 0 && !dryRun, 0
+	waited, failed := wait > 0 && !dryRun, 0
 	err := o.Print(c.OutOrStdout(), &adminv1.PutDynamicAccountsResponse{Results: list}, func(w io.Writer) {
 		output.Row(w, "ACCOUNT", "RESULT", "STATE", "ASSIGNMENT", "REASON")
 		for _, r := range list {
@@ -336,8 +337,8 @@ func results(o *cmdutil.Options, c *cobra.Command, list []*adminv1.DynamicResult
 		state := r.GetAccount().GetState()
 		// One that is ACTIVE with a reason goes on with what it had before a change.
 		if r.GetReason() != "" || state == "FAILED" || state == "DELETE_FAILED" || waited &&
-			slices.Contains(onTheWay, state) || state == "ACTIVE" && r.GetAccount().GetReason() != "" {
-			bad++
+			slices.Contains(pendingStates, state) || state == "ACTIVE" && r.GetAccount().GetReason() != "" {
+			failed++
 		}
 		if isUnknownAccount(r) {
 			unknown++
@@ -346,8 +347,8 @@ func results(o *cmdutil.Options, c *cobra.Command, list []*adminv1.DynamicResult
 	if err == nil && unknown > 0 && unknown == len(list) {
 		return cmdutil.NewError(cmdutil.ExitNotFound, "no such dynamic account")
 	}
-	if err == nil && bad > 0 {
-		err = fmt.Errorf("%d of %s did not reach the requested state", bad, output.Pluralize(len(list), "account"))
+	if err == nil && failed > 0 {
+		err = fmt.Errorf("%d of %s did not reach the requested state", failed, output.Pluralize(len(list), "account"))
 	}
 	return err
 }

@@ -48,7 +48,7 @@ func States() []string {
 }
 
 func DynamicStates() []string {
-	return append([]string{"ACTIVE", "INACTIVE", "FAILED", "DELETE_FAILED"}, onTheWay...)
+	return append([]string{"ACTIVE", "INACTIVE", "FAILED", "DELETE_FAILED"}, pendingStates...)
 }
 
 func (f *accountFilter) isEmpty() bool {

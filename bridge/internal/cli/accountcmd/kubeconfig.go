@@ -15,18 +15,18 @@ func inlineKubeconfig(file, context string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	read, err := kubeconfig.Read(content)
+	parsed, err := kubeconfig.Read(content)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", file, err)
 	}
-	chosen, err := read.Context(context)
+	selected, err := parsed.Context(context)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", file, err)
 	}
-	chosen.Below(filepath.Dir(file))
-	if err := chosen.Inline(); err != nil {
+	selected.Below(filepath.Dir(file))
+	if err := selected.Inline(); err != nil {
 		return "", fmt.Errorf("%s: %w", file, err)
 	}
-	text, err := chosen.Marshal()
+	text, err := selected.Marshal()
 	return string(text), err
 }

@@ -80,12 +80,12 @@ func listAccounts(o *cmdutil.Options, c *cobra.Command, filter *accountFilter, w
 
 func printAccounts(o *cmdutil.Options, w io.Writer, accounts []*adminv1.Account, now time.Time) {
 	output.Row(w, accountColumns(o.IsWide())...)
-	for _, a := range problemsFirst(accounts) {
+	for _, a := range sortByUrgency(accounts) {
 		output.Row(w, accountCells(a, o.IsWide(), now)...)
 	}
 }
 
-func problemsFirst(accounts []*adminv1.Account) []*adminv1.Account {
+func sortByUrgency(accounts []*adminv1.Account) []*adminv1.Account {
 	rank := func(a *adminv1.Account) int {
 		switch {
 		case a.GetProblem() != "":
@@ -110,18 +110,18 @@ func accountColumns(wide bool) []string {
 }
 
 func accountCells(a *adminv1.Account, wide bool, now time.Time) []string {
-	seen := output.Ago(a.GetLastSeen(), now)
+	lastSeen := output.Ago(a.GetLastSeen(), now)
 	switch {
 	case a.GetState() == "released":
-		seen = "" // The built-in provider may be serving it.
+		lastSeen = "" // The built-in provider may be serving it.
 	case accounthealth.Connection(a) == "Connected":
-		seen = "now"
+		lastSeen = "now"
 	}
 	kinds := ""
 	if n := len(a.GetKindsLive()) + len(a.GetKindsPending()); n > 0 {
 		kinds = fmt.Sprintf("%d of %d live", len(a.GetKindsLive()), n)
 	}
-	cells := []string{a.GetName(), accounthealth.Of(a).String(), accounthealth.Connection(a), a.GetAgent(), seen,
+	cells := []string{a.GetName(), accounthealth.Of(a).String(), accounthealth.Connection(a), a.GetAgent(), lastSeen,
 		a.GetServerVersion(), fmt.Sprint(a.GetNamespaces()), kinds}
 	if wide {
 		cells = append(cells, output.Ago(a.GetSince(), now), fmt.Sprint(a.GetEpoch()),

@@ -57,7 +57,7 @@ func removeAccounts(o *cmdutil.Options, c *cobra.Command, args []string, f remov
 		return cmdutil.UsageErrorf("removing %s deletes cached resources and, for a dynamic account, the stored kubeconfig; "+
 			"add --yes to confirm or --dry-run to preview", strings.Join(args, ", "))
 	}
-	if err := checkWait(f.wait); err != nil {
+	if err := validateWait(f.wait); err != nil {
 		return err
 	}
 	declared, dynamic, err := resolveRemoval(o, c, args, f)
@@ -89,7 +89,7 @@ func removeAccounts(o *cmdutil.Options, c *cobra.Command, args []string, f remov
 	}
 	fmt.Fprintf(o.StatusWriter(c), "%s %s, including stored definitions and kubeconfigs:\n", action,
 		output.Pluralize(len(dynamic), "dynamic account"))
-	return results(o, c, response.GetResults(), f.wait, f.dryRun)
+	return reportResults(o, c, response.GetResults(), f.wait, f.dryRun)
 }
 
 // resolveRemoval expands patterns and separates the accounts that agents declare from dynamic accounts.
@@ -182,7 +182,7 @@ Prefer "fairlead account remove", which works for every account.`,
 			if err != nil {
 				return err
 			}
-			return forEach(c.Context(), client, args, []string{"stale"},
+			return forEachAccount(c.Context(), client, args, []string{"stale"},
 				func(name string) error { return evictAccount(o, c, name) })
 		},
 	}

@@ -135,7 +135,7 @@ func (w *accountWatch) printRows(accounts []*adminv1.Account) error {
 		w.widths = make([]int, len(rows[0]))
 		w.widths[1], w.widths[2] = len("Disconnected"), len("Disconnected") // HEALTH and CONNECTION change most.
 	}
-	for _, a := range problemsFirst(accounts) {
+	for _, a := range sortByUrgency(accounts) {
 		cells := accountCells(a, w.options.IsWide(), time.Now())
 		if a.GetState() == removedState {
 			clear(cells[1:])

@@ -29,19 +29,19 @@ protocol version (capability) is lower than the minimum that the bridge supports
   fairlead agent list --outdated -o name`,
 		Args: cmdutil.RangeArgs(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
-			answer, err := cmdutil.Call(o, c, cmdutil.API.ListAgents, request)
+			response, err := cmdutil.Call(o, c, cmdutil.API.ListAgents, request)
 			if err != nil {
 				return err
 			}
-			if warning := answer.GetWarning(); warning != "" {
+			if warning := response.GetWarning(); warning != "" {
 				cmdutil.Warnf(c, "%s", warning)
 			}
-			slices.SortStableFunc(answer.GetAgents(), func(a, b *adminv1.Agent) int {
+			slices.SortStableFunc(response.GetAgents(), func(a, b *adminv1.Agent) int {
 				return cmp.Or(cmp.Compare(a.GetAgent(), b.GetAgent()), cmp.Compare(a.GetInstance(), b.GetInstance()))
 			})
-			names := slices.Compact(output.Names(answer.GetAgents(), (*adminv1.Agent).GetAgent))
-			return o.PrintList(c.OutOrStdout(), answer, names,
-				func(w io.Writer) { printAgents(o, w, answer, request.GetOutdated(), time.Now()) })
+			names := slices.Compact(output.Names(response.GetAgents(), (*adminv1.Agent).GetAgent))
+			return o.PrintList(c.OutOrStdout(), response, names,
+				func(w io.Writer) { printAgents(o, w, response, request.GetOutdated(), time.Now()) })
 		},
 	}
 	list.Flags().BoolVar(&request.Outdated, "outdated", false, "list only agents that should be upgraded")

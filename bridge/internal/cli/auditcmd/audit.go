@@ -27,14 +27,14 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
   fairlead audit list --before 1200 --limit 100`,
 		Args: cmdutil.RangeArgs(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
-			answer, err := cmdutil.Call(o, c, cmdutil.API.ListAudit, &adminv1.ListAuditRequest{Limit: limit,
+			response, err := cmdutil.Call(o, c, cmdutil.API.ListAudit, &adminv1.ListAuditRequest{Limit: limit,
 				Before: before})
 			if err != nil {
 				return err
 			}
-			return o.Print(c.OutOrStdout(), answer, func(w io.Writer) {
+			return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
 				output.Row(w, "ID", "TIME", "USER", "ROLE", "ADDRESS", "ACTION", "TARGET", "DETAIL", "OUTCOME")
-				for _, e := range answer.GetEntries() {
+				for _, e := range response.GetEntries() {
 					output.Row(w, fmt.Sprint(e.GetId()), e.GetAt().AsTime().Format(time.RFC3339), e.GetActor(),
 						e.GetRole(), e.GetRemoteAddress(), e.GetAction(), e.GetTarget(), e.GetDetail(), e.GetOutcome())
 				}

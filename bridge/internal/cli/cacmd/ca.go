@@ -28,18 +28,18 @@ If agents.tls.certFile is set, you manage the CA yourself. See docs/identity.md.
 		step, name, short, example string
 		show                       func(io.Writer, *adminv1.ReplaceAuthorityResponse)
 	}{
-		{"", "show", "Show the active, next, and previous CAs", "Show the pins of all trusted CAs", showAuthorities},
-		{"prepare", "generate", "Generate the next CA", "Start a rotation and print the pins for agents", showPrepared},
-		{"replace", "activate", "Activate the next CA", "Switch CAs after every agent has both pins", showReplaced},
-		{"finish", "retire", "Stop trusting previous CAs", "Finish the rotation a day after activation", showFinished},
+		{"", "show", "Show the active, next, and previous CAs", "Show the pins of all trusted CAs", printCAs},
+		{"prepare", "generate", "Generate the next CA", "Start a rotation and print the pins for agents", printGenerated},
+		{"replace", "activate", "Activate the next CA", "Switch CAs after every agent has both pins", printActivated},
+		{"finish", "retire", "Stop trusting previous CAs", "Finish the rotation a day after activation", printRetired},
 	} {
 		run := func(c *cobra.Command, _ []string) error {
-			answer, err := cmdutil.Call(o, c, cmdutil.API.ReplaceAuthority,
+			response, err := cmdutil.Call(o, c, cmdutil.API.ReplaceAuthority,
 				&adminv1.ReplaceAuthorityRequest{Step: step.step})
 			if err != nil {
 				return err
 			}
-			return o.Print(c.OutOrStdout(), answer, func(w io.Writer) { step.show(w, answer) })
+			return o.Print(c.OutOrStdout(), response, func(w io.Writer) { step.show(w, response) })
 		}
 		example := fmt.Sprintf("  # %s\n  fairlead ca %s", step.example, step.name)
 		var long string
@@ -59,17 +59,17 @@ If agents.tls.certFile is set, you manage the CA yourself. See docs/identity.md.
 	return c
 }
 
-func showAuthorities(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
+func printCAs(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
 	output.Row(w, "Active CA", m.GetPin())
 	if m.GetNextPin() != "" {
 		output.Row(w, "Next CA", m.GetNextPin())
 	}
-	if former := m.GetFormerPins(); len(former) > 0 {
-		output.Row(w, "Previous CA (still trusted)", strings.Join(former, " "))
+	if previous := m.GetFormerPins(); len(previous) > 0 {
+		output.Row(w, "Previous CA (still trusted)", strings.Join(previous, " "))
 	}
 }
 
-func showPrepared(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
+func printGenerated(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
 	fmt.Fprintf(w, "Configure both pins on every agent (clouddriver.tls.pin, or bridge.caPin in the Helm chart):\n  %s\n"+
 		"If Clouddriver connects to standalone bridges, add this certificate to the plugin's caFile:\n%s"+
 		"Then run: fairlead ca activate\n", pinsForAgents(m), m.GetNextCertificate())
@@ -80,12 +80,12 @@ const activateHelp = `Activate the next CA on all bridges.
 First, configure every agent with the pins of both CAs. The bridges cannot check this, and an agent
 without the new pin is locked out when it reconnects.`
 
-func showReplaced(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
+func printActivated(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
 	fmt.Fprintf(w, "The bridges now use CA %s. Wait one day, then run: fairlead ca retire\n", m.GetPin())
 	fmt.Fprintln(w, "An agent that does not have this pin cannot reconnect until you add it.")
 }
 
-func showFinished(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
+func printRetired(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
 	fmt.Fprintf(w, "Previous CAs are no longer trusted. Agents now need only: %s\n", pinsForAgents(m))
 }
 

@@ -11,18 +11,18 @@ import (
 const MaxArgs = 10_000
 
 // RangeArgs takes from least to most of them; otherwise it says what to write.
-func RangeArgs(least, most int) cobra.PositionalArgs {
+func RangeArgs(minArgs, maxArgs int) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		line := strings.TrimSuffix(c.UseLine(), " [flags]")
 		switch {
-		case len(args) < least:
+		case len(args) < minArgs:
 			name := "argument"
 			if words := strings.Fields(c.Use); len(args)+1 < len(words) {
 				name += " " + strings.TrimSuffix(words[len(args)+1], "...")
 			}
 			return fmt.Errorf("missing %s; usage: %s", name, line)
-		case len(args) > most:
-			return fmt.Errorf("unexpected argument %q; usage: %s", args[most], line)
+		case len(args) > maxArgs:
+			return fmt.Errorf("unexpected argument %q; usage: %s", args[maxArgs], line)
 		}
 		return nil
 	}

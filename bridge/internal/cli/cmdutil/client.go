@@ -23,13 +23,13 @@ type API = adminv1connect.AdminServiceClient
 // Call calls a procedure at the bridge and returns its answer.
 func Call[Q, A any](
 	o *Options, c *cobra.Command,
-	procedure func(API, context.Context, *connect.Request[Q]) (*connect.Response[A], error), question *Q,
+	procedure func(API, context.Context, *connect.Request[Q]) (*connect.Response[A], error), request *Q,
 ) (*A, error) {
 	client, err := o.Client()
 	if err != nil {
 		return nil, err
 	}
-	response, err := procedure(client, c.Context(), connect.NewRequest(question))
+	response, err := procedure(client, c.Context(), connect.NewRequest(request))
 	if err != nil {
 		return nil, err
 	}
@@ -66,24 +66,24 @@ func (o *Options) Client() (API, error) {
 	if err != nil {
 		return nil, err
 	}
-	calls, transport := &caller{options: o}, r.Transport
+	intercept, transport := &interceptor{options: o}, r.Transport
 	if o.TokenFile == "" {
 		transport = r.Pod.AdminTransport()
-	} else if calls.token, err = o.ReadTokenFile(); err != nil {
+	} else if intercept.token, err = o.ReadTokenFile(); err != nil {
 		return nil, err
 	}
 	return adminv1connect.NewAdminServiceClient(&http.Client{Transport: transport}, r.URL,
-		connect.WithInterceptors(calls)), nil
+		connect.WithInterceptors(intercept)), nil
 }
 
 // caller authenticates requests, shows progress, and explains failures.
-type caller struct {
+type interceptor struct {
 	// token is empty if the transport adds the pod's admin token.
 	token   string
 	options *Options
 }
 
-func (c *caller) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
+func (c *interceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
 		o, procedure := c.options, r.Spec().Procedure
 		c.authenticate(r.Header())
@@ -112,7 +112,7 @@ func (c *caller) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	}
 }
 
-func (c *caller) authenticate(header http.Header) {
+func (c *interceptor) authenticate(header http.Header) {
 	if c.token != "" {
 		header.Set("Authorization", "Bearer "+c.token)
 	}
@@ -132,7 +132,7 @@ func isRolloutProcedure(procedure string) bool {
 		procedure == adminv1connect.AdminServiceAbortRolloutsProcedure
 }
 
-func (c *caller) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
+func (c *interceptor) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
 	return func(ctx context.Context, spec connect.Spec) connect.StreamingClientConn {
 		conn := next(ctx, spec)
 		c.authenticate(conn.RequestHeader())
@@ -140,6 +140,6 @@ func (c *caller) WrapStreamingClient(next connect.StreamingClientFunc) connect.S
 	}
 }
 
-func (c *caller) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
+func (c *interceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return next
 }

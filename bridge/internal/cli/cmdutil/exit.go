@@ -46,14 +46,14 @@ func (e SilentExit) Error() string { return fmt.Sprintf("exit code %d", int(e)) 
 // ExitCode is the exit code of what a command returned.
 func (o *Options) ExitCode(err error) int {
 	var exit SilentExit
-	var known *ExitError
+	var exitErr *ExitError
 	switch {
 	case err == nil:
 		return 0
 	case errors.As(err, &exit):
 		return int(exit)
-	case errors.As(err, &known):
-		return known.Code
+	case errors.As(err, &exitErr):
+		return exitErr.Code
 	case errors.Is(err, context.Canceled):
 		return ExitInterrupted
 	case !o.Validated:
@@ -65,8 +65,8 @@ func (o *Options) ExitCode(err error) int {
 // ErrorMessage is what a person reads of an error. What a command was doing when it was interrupted is no fault of
 // that.
 func ErrorMessage(err error) string {
-	var known *ExitError
-	if errors.Is(err, context.Canceled) && !errors.As(err, &known) {
+	var exitErr *ExitError
+	if errors.Is(err, context.Canceled) && !errors.As(err, &exitErr) {
 		return "interrupted"
 	}
 	return err.Error()
@@ -74,17 +74,17 @@ func ErrorMessage(err error) string {
 
 // ExplainError turns a failed call into what a person can act on.
 func (o *Options) ExplainError(err error) error {
-	if reason := o.distrust(err); reason != "" {
+	if reason := o.explainTLSError(err); reason != "" {
 		return NewError(ExitUnreachable, reason)
 	}
 	if unreachable := (*discovery.Error)(nil); errors.As(err, &unreachable) {
 		return explainDiscovery(unreachable)
 	}
-	var refused *connect.Error
-	if !errors.As(err, &refused) {
+	var rpcErr *connect.Error
+	if !errors.As(err, &rpcErr) {
 		return err
 	}
-	switch code := refused.Code(); {
+	switch code := rpcErr.Code(); {
 	case code == connect.CodeUnauthenticated && o.TokenFile == "":
 		return NewError(ExitDenied, o.BridgeName()+" rejected the token in its admin.tokenFile, which may have "+
 			"changed since the bridge started; restart the pod, or pass a user token with --token-file")
@@ -93,28 +93,28 @@ func (o *Options) ExplainError(err error) error {
 			fmt.Sprintf("%s rejected the token in %s; use the bridge's admin token (admin.tokenFile) "+
 				`or a valid user token from "fairlead token create --role ROLE"`, o.BridgeName(), o.TokenFile))
 	case code == connect.CodePermissionDenied:
-		return NewError(ExitDenied, refused.Message())
+		return NewError(ExitDenied, rpcErr.Message())
 	case code == connect.CodeUnimplemented && o.podClient() != nil:
 		return NewError(ExitUnreachable, fmt.Sprintf("%s does not support this command (%s); upgrade the bridge to "+
-			"the version of this CLI", o.BridgeName(), refused.Message()))
+			"the version of this CLI", o.BridgeName(), rpcErr.Message()))
 	case code == connect.CodeUnimplemented || code == connect.CodeUnknown &&
-		strings.Contains(refused.Message(), "content-type"):
+		strings.Contains(rpcErr.Message(), "content-type"):
 		return NewError(ExitUnreachable,
 			fmt.Sprintf("the server at %s is not a bridge's admin API, or the bridge is too old for this command (%s); "+
-				"set --bridge to the bridge's admin.address (port 8082 by default)", o.bridgeAddress(), refused.Message()))
+				"set --bridge to the bridge's admin.address (port 8082 by default)", o.bridgeAddress(), rpcErr.Message()))
 	case !connect.IsWireError(err) && code == connect.CodeUnavailable:
 		return NewError(ExitUnreachable,
 			fmt.Sprintf("cannot connect to %s (%s); check that the bridge is running and that --bridge is its "+
 				"admin.address. To find the bridge in Kubernetes, pass --bridge-context or --bridge-namespace instead",
-				o.BridgeName(), refused.Message()))
+				o.BridgeName(), rpcErr.Message()))
 	case code == connect.CodeCanceled:
 		return NewError(ExitInterrupted, "interrupted")
 	case code == connect.CodeUnavailable:
-		return NewError(ExitUnreachable, refused.Message())
+		return NewError(ExitUnreachable, rpcErr.Message())
 	case code == connect.CodeNotFound:
-		return NewError(ExitNotFound, refused.Message())
+		return NewError(ExitNotFound, rpcErr.Message())
 	case code == connect.CodeInvalidArgument:
-		return NewError(ExitUsage, refused.Message())
+		return NewError(ExitUsage, rpcErr.Message())
 	}
-	return errors.New(refused.Message())
+	return errors.New(rpcErr.Message())
 }

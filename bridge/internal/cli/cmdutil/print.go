@@ -110,9 +110,9 @@ func (o *Options) StatusWriter(c *cobra.Command) io.Writer {
 func (o *Options) IsWide() bool { return o.Output == "wide" }
 
 // AppendWide adds the cells of a wide table.
-func (o *Options) AppendWide(cells []string, more ...string) []string {
+func (o *Options) AppendWide(cells []string, wideCells ...string) []string {
 	if o.IsWide() {
-		return append(cells, more...)
+		return append(cells, wideCells...)
 	}
 	return cells
 }

@@ -32,7 +32,7 @@ type Route struct {
 
 // discoveryState is what one run of the CLI keeps between requests.
 type discoveryState struct {
-	create    sync.Mutex
+	createMu  sync.Mutex
 	client    atomic.Pointer[discovery.Client]
 	announced atomic.Bool
 }
@@ -78,8 +78,8 @@ func (o *Options) isGlobalFlagSet(name string) bool {
 }
 
 func (o *Options) podRoute(config *tls.Config) (Route, error) {
-	o.discovered.create.Lock()
-	defer o.discovered.create.Unlock()
+	o.discovered.createMu.Lock()
+	defer o.discovered.createMu.Unlock()
 	client := o.podClient()
 	if client == nil {
 		cluster, err := o.Cluster()

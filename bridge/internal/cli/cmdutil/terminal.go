@@ -17,27 +17,27 @@ func IsTerminal(w any) bool {
 }
 
 // StartProgress says on a terminal that something takes long, second by second, until the returned function is called.
-func (o *Options) StartProgress(w io.Writer, what string) (done func()) {
+func (o *Options) StartProgress(w io.Writer, message string) (done func()) {
 	if !o.IsTerminal(w) {
 		return func() {}
 	}
 	stop, stopped := make(chan struct{}), make(chan struct{})
-	began := time.Now()
+	start := time.Now()
 	go func() {
 		defer close(stopped)
-		said := false
+		printed := false
 		timer := time.NewTimer(o.ProgressDelay)
 		defer timer.Stop()
 		for {
 			select {
 			case <-stop:
-				if said {
+				if printed {
 					fmt.Fprint(w, "\r\x1b[K")
 				}
 				return
 			case <-timer.C:
-				said = true
-				fmt.Fprintf(w, "\r\x1b[K%s… %s", what, time.Since(began).Round(time.Second))
+				printed = true
+				fmt.Fprintf(w, "\r\x1b[K%s… %s", message, time.Since(start).Round(time.Second))
 				timer.Reset(time.Second)
 			}
 		}
@@ -49,11 +49,11 @@ func (o *Options) StartProgress(w io.Writer, what string) (done func()) {
 }
 
 const (
-	red, yellow, green, plain = "\x1b[31m", "\x1b[33m", "\x1b[32m", "\x1b[0m"
+	red, yellow, green, resetColor = "\x1b[31m", "\x1b[33m", "\x1b[32m", "\x1b[0m"
 )
 
 // colours are those of whole cells.
-var colours = map[string]string{
+var cellColors = map[string]string{
 	"connected": green, "ok": green, "succeeded": green, "live": green, "none": green,
 	"failed": red, "PROBLEM": red, "unknown": red, "refused": red, "out of sync": red,
 	"result_lost": red,
@@ -78,9 +78,9 @@ func (o *Options) Colorize(out io.Writer, table string) string {
 		// Cells are two spaces apart at least.
 		cells := strings.Split(line, "  ")
 		for j, cell := range cells {
-			if colour := colours[strings.TrimSpace(cell)]; colour != "" {
+			if color := cellColors[strings.TrimSpace(cell)]; color != "" {
 				word := strings.TrimSpace(cell)
-				cells[j] = strings.Replace(cell, word, colour+word+plain, 1)
+				cells[j] = strings.Replace(cell, word, color+word+resetColor, 1)
 			}
 		}
 		lines[i] = strings.Join(cells, "  ")

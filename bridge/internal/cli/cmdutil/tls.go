@@ -51,7 +51,7 @@ func (o *Options) tlsConfig() (*tls.Config, error) {
 }
 
 // distrust words why a bridge's certificate was not taken; "": that was not it.
-func (o *Options) distrust(err error) string {
+func (o *Options) explainTLSError(err error) string {
 	var unknown x509.UnknownAuthorityError
 	var name x509.HostnameError
 	switch {

@@ -51,30 +51,30 @@ To validate an agent configuration, run "fairlead-agent config check".`,
 
 func checkConfig(o *cmdutil.Options, c *cobra.Command, bridgeFile string, files []string) error {
 	response := &adminv1.DiagnoseResponse{}
-	open, quiet := 0, []string{}
-	add := func(where, fate, text string) {
-		response.Findings = append(response.Findings, &adminv1.Finding{Check: where, Level: fate, Text: text})
+	problems, cleanFiles := 0, []string{}
+	add := func(location, level, text string) {
+		response.Findings = append(response.Findings, &adminv1.Finding{Check: location, Level: level, Text: text})
 	}
 	if bridgeFile != "" {
-		verdict := config.Check(bridgeFile, os.LookupEnv)
-		open += len(verdict.Problems)
-		for _, problem := range verdict.Problems {
+		result := config.Check(bridgeFile, os.LookupEnv)
+		problems += len(result.Problems)
+		for _, problem := range result.Problems {
 			add(bridgeFile, "wrong", problem.Error())
 		}
-		for _, doubt := range verdict.Doubts {
-			add(bridgeFile, "doubtful", doubt)
+		for _, warning := range result.Doubts {
+			add(bridgeFile, "doubtful", warning)
 		}
-		if len(verdict.Problems)+len(verdict.Doubts) == 0 {
-			quiet = append(quiet, bridgeFile+"\tok")
+		if len(result.Problems)+len(result.Doubts) == 0 {
+			cleanFiles = append(cleanFiles, bridgeFile+"\tok")
 		}
-		if len(verdict.Unset) > 0 {
-			add(bridgeFile, "note", "the bridge container must set "+strings.Join(verdict.Unset, ", ")+
+		if len(result.Unset) > 0 {
+			add(bridgeFile, "note", "the bridge container must set "+strings.Join(result.Unset, ", ")+
 				" (the provided manifests already do)")
 		}
 	}
 	for _, file := range files {
-		if other := NonProfileHint(file); other != "" {
-			return cmdutil.NewError(cmdutil.ExitUsage, file+other)
+		if hint := NonProfileHint(file); hint != "" {
+			return cmdutil.NewError(cmdutil.ExitUsage, file+hint)
 		}
 		content, err := textfile.Read(file)
 		if err != nil {
@@ -85,17 +85,17 @@ func checkConfig(o *cmdutil.Options, c *cobra.Command, bridgeFile string, files 
 			return err
 		}
 		if len(found) == 0 {
-			quiet = append(quiet, file+"\tno Armory Scale Agent plugin settings found")
+			cleanFiles = append(cleanFiles, file+"\tno Armory Scale Agent plugin settings found")
 		}
 		for _, s := range found {
 			if s.Fate == settings.Refused || s.Fate == settings.Unknown {
-				open++
+				problems++
 			}
 			add(fmt.Sprintf("%s:%d %s", file, s.Line, s.Path), string(s.Fate), s.Text)
 		}
 	}
 	err := o.Print(c.OutOrStdout(), response, func(w io.Writer) {
-		for _, line := range quiet {
+		for _, line := range cleanFiles {
 			fmt.Fprintln(w, line)
 		}
 		for _, f := range response.GetFindings() {
@@ -103,12 +103,12 @@ func checkConfig(o *cmdutil.Options, c *cobra.Command, bridgeFile string, files 
 		}
 	})
 	switch {
-	case err != nil || open == 0:
+	case err != nil || problems == 0:
 		return err
-	case open == 1:
+	case problems == 1:
 		return cmdutil.NewError(cmdutil.ExitCheckFailed, "1 setting is unsupported, unknown, or invalid")
 	}
-	return cmdutil.NewError(cmdutil.ExitCheckFailed, fmt.Sprintf("%d settings are unsupported, unknown, or invalid", open))
+	return cmdutil.NewError(cmdutil.ExitCheckFailed, fmt.Sprintf("%d settings are unsupported, unknown, or invalid", problems))
 }
 
 // SettingLabel returns the level of a configuration finding as it is shown in tables. JSON output keeps the released

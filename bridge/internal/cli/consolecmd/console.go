@@ -67,7 +67,7 @@ func serveConsole(o *cmdutil.Options, c *cobra.Command, port uint16, openBrowser
 		OnLogout: func(link string) { fmt.Fprintf(c.OutOrStdout(), "Logged out. To log in again, open %s\n", link) },
 	})
 	if err != nil {
-		return explainConsole(c.Context(), o, err)
+		return explainConsoleError(c.Context(), o, err)
 	}
 	link := proxy.LoginURL()
 	fmt.Fprintf(c.OutOrStdout(), "The console is at %s\nThe link works once. Press Ctrl+C to stop.\n", link)
@@ -86,7 +86,7 @@ func serveConsole(o *cmdutil.Options, c *cobra.Command, port uint16, openBrowser
 	return cmdutil.SilentExit(cmdutil.ExitInterrupted) // This is how the command normally ends, so there is no message.
 }
 
-func explainConsole(ctx context.Context, o *cmdutil.Options, err error) error {
+func explainConsoleError(ctx context.Context, o *cmdutil.Options, err error) error {
 	var network *net.OpError
 	switch {
 	case ctx.Err() != nil:

@@ -19,16 +19,16 @@ import (
 )
 
 // asked is what a person gives a doctor.
-type asked struct {
-	config   string
-	profiles []string
-	agents   string
-	all      bool
+type doctorFlags struct {
+	configFile    string
+	profiles      []string
+	agentsAddress string
+	all           bool
 }
 
 // NewCommand returns the "doctor" command.
 func NewCommand(o *cmdutil.Options) *cobra.Command {
-	var a asked
+	var flags doctorFlags
 	c := &cobra.Command{
 		Use:   "doctor",
 		Short: "Check the installation for known problems",
@@ -50,36 +50,36 @@ scratch table. This test runs at most once a minute.`,
 
   # Diagnose a bridge that does not start
   fairlead doctor --config fairlead-bridge.yml`,
-		RunE: func(c *cobra.Command, _ []string) error { return runDoctor(o, c, a) },
+		RunE: func(c *cobra.Command, _ []string) error { return runDoctor(o, c, flags) },
 	}
-	c.Flags().StringVar(&a.config, "config", "", "run the checks locally with this bridge configuration file")
-	c.Flags().StringSliceVar(&a.profiles, "profile", nil,
+	c.Flags().StringVar(&flags.configFile, "config", "", "run the checks locally with this bridge configuration file")
+	c.Flags().StringSliceVar(&flags.profiles, "profile", nil,
 		"Clouddriver profiles to check, in the order that Clouddriver loads them")
-	c.Flags().StringVar(&a.agents, "agents-address", "",
+	c.Flags().StringVar(&flags.agentsAddress, "agents-address", "",
 		"also test the agent endpoint at HOST:PORT from this machine")
-	c.Flags().BoolVar(&a.all, "all", false, "also show passed and skipped checks")
+	c.Flags().BoolVar(&flags.all, "all", false, "also show passed and skipped checks")
 	return c
 }
 
-func runDoctor(o *cmdutil.Options, c *cobra.Command, a asked) error {
-	profiles, err := readProfiles(a.profiles)
+func runDoctor(o *cmdutil.Options, c *cobra.Command, flags doctorFlags) error {
+	profiles, err := readProfiles(flags.profiles)
 	if err != nil {
 		return err
 	}
-	var found []doctor.Finding
-	if a.config != "" {
-		found = examineConfig(c.Context(), a.config, profiles)
-	} else if found, err = examineBridge(c.Context(), o, a.agents, profiles); err != nil {
+	var findings []doctor.Finding
+	if flags.configFile != "" {
+		findings = checkOffline(c.Context(), flags.configFile, profiles)
+	} else if findings, err = checkBridge(c.Context(), o, flags.agentsAddress, profiles); err != nil {
 		return err
 	}
-	found = merge(found)
-	faults := 0
+	findings = mergeFindings(findings)
+	errorCount := 0
 	response := &adminv1.DiagnoseResponse{}
-	for _, f := range found {
+	for _, f := range findings {
 		if f.Level == doctor.Fault {
-			faults++
+			errorCount++
 		}
-		if a.all || f.Level == doctor.Fault || f.Level == doctor.Warning {
+		if flags.all || f.Level == doctor.Fault || f.Level == doctor.Warning {
 			response.Findings = append(response.Findings, &adminv1.Finding{
 				Check: f.Check,
 				Level: string(f.Level),
@@ -89,27 +89,27 @@ func runDoctor(o *cmdutil.Options, c *cobra.Command, a asked) error {
 		}
 	}
 	if err := o.Print(c.OutOrStdout(), response,
-		func(w io.Writer) { printFindings(w, response.GetFindings(), found) }); err != nil {
+		func(w io.Writer) { printFindings(w, response.GetFindings(), findings) }); err != nil {
 		return err
 	}
-	if faults == 0 {
+	if errorCount == 0 {
 		return nil
 	}
-	return cmdutil.NewError(cmdutil.ExitCheckFailed, output.Pluralize(faults, "error"))
+	return cmdutil.NewError(cmdutil.ExitCheckFailed, output.Pluralize(errorCount, "error"))
 }
 
-func printFindings(w io.Writer, shown []*adminv1.Finding, all []doctor.Finding) {
+func printFindings(w io.Writer, visible []*adminv1.Finding, all []doctor.Finding) {
 	count := map[doctor.Level]int{}
 	for _, f := range all {
 		count[f.Level]++
 	}
-	for i, f := range shown {
+	for i, f := range visible {
 		if i > 0 {
 			fmt.Fprintln(w)
 		}
 		output.PrintFinding(w, f, time.Now())
 	}
-	if len(shown) > 0 {
+	if len(visible) > 0 {
 		fmt.Fprintln(w)
 	}
 	fmt.Fprintf(w, "%s, %s, %d ok, %d skipped (use --all to show every check).\n",
@@ -118,19 +118,19 @@ func printFindings(w io.Writer, shown []*adminv1.Finding, all []doctor.Finding) 
 }
 
 // merge leaves one finding of a check that two have looked at: the one that looked.
-func merge(found []doctor.Finding) (merged []doctor.Finding) {
-	looked := map[string]bool{}
-	for _, f := range found {
+func mergeFindings(findings []doctor.Finding) (merged []doctor.Finding) {
+	ran := map[string]bool{}
+	for _, f := range findings {
 		if f.Level != doctor.Skipped {
-			looked[f.Check] = true
+			ran[f.Check] = true
 		}
 	}
-	said := map[doctor.Finding]bool{}
-	for _, f := range found {
-		if f.Level == doctor.Skipped && looked[f.Check] || said[f] {
+	seen := map[doctor.Finding]bool{}
+	for _, f := range findings {
+		if f.Level == doctor.Skipped && ran[f.Check] || seen[f] {
 			continue
 		}
-		said[f] = true
+		seen[f] = true
 		merged = append(merged, f)
 	}
 	doctor.Sort(merged)
@@ -153,7 +153,7 @@ func readProfiles(files []string) (profiles []doctor.Profile, err error) {
 }
 
 // examineConfig looks at a bridge that does not start.
-func examineConfig(ctx context.Context, file string, profiles []doctor.Profile) []doctor.Finding {
+func checkOffline(ctx context.Context, file string, profiles []doctor.Profile) []doctor.Finding {
 	cfg, err := bridge.LoadConfig(file)
 	if err != nil {
 		return []doctor.Finding{{
@@ -171,7 +171,7 @@ func examineConfig(ctx context.Context, file string, profiles []doctor.Profile) 
 }
 
 // examineBridge asks a bridge that runs, and looks at what only this host sees.
-func examineBridge(ctx context.Context, o *cmdutil.Options, address string,
+func checkBridge(ctx context.Context, o *cmdutil.Options, address string,
 	profiles []doctor.Profile) ([]doctor.Finding, error) {
 	client, err := o.Client()
 	if err != nil {
@@ -181,36 +181,36 @@ func examineBridge(ctx context.Context, o *cmdutil.Options, address string,
 	if err := o.FindBridge(ctx); err != nil {
 		return nil, err
 	}
-	before := time.Now()
+	start := time.Now()
 	response, err := client.Diagnose(ctx, connect.NewRequest(&adminv1.DiagnoseRequest{}))
 	if err != nil {
 		return nil, err
 	}
 	// The bridge reads its clock when it has done all else, so what the answer took on its way is all that is not
 	// known; to be on the safe side it counts as if the whole call had been that.
-	took := time.Since(before)
-	ahead := time.Until(response.Msg.GetNow().AsTime())
-	here := &doctor.Target{
+	elapsed := time.Since(start)
+	offset := time.Until(response.Msg.GetNow().AsTime())
+	local := &doctor.Target{
 		Profiles: profiles,
 		Now:      time.Now(),
 		Clocks: []doctor.Clock{{
 			Description: o.BridgeName(),
-			Offset:      ahead,
-			Uncertainty: took,
+			Offset:      offset,
+			Uncertainty: elapsed,
 		}},
 	}
 	// The address that the bridge knows is often one of its cluster, which says nothing here.
 	if address != "" {
-		here.Dial = &doctor.Endpoint{Address: address, Pin: response.Msg.GetCaPin()}
+		local.Dial = &doctor.Endpoint{Address: address, Pin: response.Msg.GetCaPin()}
 	}
-	found := doctor.Run(ctx, here)
+	findings := doctor.Run(ctx, local)
 	for _, f := range response.Msg.GetFindings() {
-		found = append(found, doctor.Finding{
+		findings = append(findings, doctor.Finding{
 			Check: f.GetCheck(),
 			Level: doctor.Level(f.GetLevel()),
 			Text:  f.GetText(),
 			Fix:   f.GetFix(),
 		})
 	}
-	return found, nil
+	return findings, nil
 }

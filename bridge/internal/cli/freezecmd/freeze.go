@@ -23,7 +23,7 @@ import (
 // NewCommand returns the "freeze" command.
 func NewCommand(o *cmdutil.Options) *cobra.Command {
 	request := &adminv1.FreezeAccountsRequest{}
-	var end, span string
+	var end, duration string
 	freeze := &cobra.Command{
 		Use:   "freeze ACCOUNT...",
 		Short: "Block changes to accounts for a period of time",
@@ -43,11 +43,11 @@ pattern again, the new end time and reason replace the old ones.`,
 			if strings.TrimSpace(request.GetReason()) == "" {
 				return cmdutil.UsageErrorf("--reason is required; the reason is shown to users whose changes are blocked")
 			}
-			ends, err := freezeEnd(end, span, time.Now())
+			endTime, err := parseEndTime(end, duration, time.Now())
 			if err != nil {
 				return err
 			}
-			request.Patterns, request.Until = args, timestamppb.New(ends)
+			request.Patterns, request.Until = args, timestamppb.New(endTime)
 			if _, err := cmdutil.Call(o, c, cmdutil.API.FreezeAccounts, request); err != nil {
 				return err
 			}
@@ -59,7 +59,7 @@ pattern again, the new end time and reason replace the old ones.`,
 	flags := freeze.Flags()
 	flags.StringVar(&end, "until", "",
 		"end time in the local time zone, such as 18:00 (the next occurrence), \"YYYY-MM-DD 18:00\", or an RFC 3339 timestamp")
-	flags.StringVar(&span, "for", "", "duration of the freeze, such as 90m, 2h, or 3d")
+	flags.StringVar(&duration, "for", "", "duration of the freeze, such as 90m, 2h, or 3d")
 	flags.StringVar(&request.Reason, "reason", "", "reason shown to users whose changes are blocked (required)")
 	freeze.MarkFlagsMutuallyExclusive("until", "for")
 	freeze.AddCommand(cmdutil.WithNameOutput(&cobra.Command{
@@ -128,12 +128,12 @@ unfreezing prod-eu does not lift a freeze on 'prod-*'.`,
 
 // listFreezes prints and returns the active freezes.
 func listFreezes(o *cmdutil.Options, c *cobra.Command) ([]*adminv1.Freeze, error) {
-	answer, err := cmdutil.Call(o, c, cmdutil.API.ListFreezes, &adminv1.ListFreezesRequest{})
+	response, err := cmdutil.Call(o, c, cmdutil.API.ListFreezes, &adminv1.ListFreezesRequest{})
 	if err != nil {
 		return nil, err
 	}
-	freezes := answer.GetFreezes()
-	return freezes, o.PrintList(c.OutOrStdout(), answer, output.Names(freezes, (*adminv1.Freeze).GetPattern),
+	freezes := response.GetFreezes()
+	return freezes, o.PrintList(c.OutOrStdout(), response, output.Names(freezes, (*adminv1.Freeze).GetPattern),
 		func(w io.Writer) { printFreezes(w, freezes, time.Now()) })
 }
 
@@ -150,11 +150,11 @@ func printFreezes(w io.Writer, list []*adminv1.Freeze, now time.Time) {
 }
 
 // freezeEnd reads when a freeze ends: --until or --for.
-func freezeEnd(end, span string, now time.Time) (time.Time, error) {
-	if span != "" {
-		d, err := humantime.Parse(span)
+func parseEndTime(end, duration string, now time.Time) (time.Time, error) {
+	if duration != "" {
+		d, err := humantime.Parse(duration)
 		if err != nil || d <= 0 {
-			return time.Time{}, cmdutil.UsageErrorf("--for: invalid duration %q; use a positive value such as 90m, 2h or 3d", span)
+			return time.Time{}, cmdutil.UsageErrorf("--for: invalid duration %q; use a positive value such as 90m, 2h or 3d", duration)
 		}
 		return now.Add(d), nil
 	}

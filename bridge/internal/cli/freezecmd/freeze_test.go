@@ -25,7 +25,7 @@ func TestWhenAFreezeEndsIsReadAsPeopleWriteIt(t *testing.T) {
 		{"", "3w", `--for: invalid duration "3w"; use a positive value such as 90m, 2h or 3d`},
 		{"", "-1h", `--for: invalid duration "-1h"`},
 	} {
-		got, err := freezeEnd(c.end, c.span, now)
+		got, err := parseEndTime(c.end, c.span, now)
 		said := got.Format(time.RFC3339)
 		if err != nil {
 			said = err.Error()

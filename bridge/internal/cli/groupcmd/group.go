@@ -43,15 +43,15 @@ func groupListCommand(o *cmdutil.Options) *cobra.Command {
   fairlead group list -o name`,
 		Args: cmdutil.RangeArgs(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
-			answer, err := cmdutil.Call(o, c, cmdutil.API.ListGroups, &adminv1.ListGroupsRequest{})
+			response, err := cmdutil.Call(o, c, cmdutil.API.ListGroups, &adminv1.ListGroupsRequest{})
 			if err != nil {
 				return err
 			}
-			names := output.Names(answer.GetGroups(), (*adminv1.Group).GetName)
-			return o.PrintList(c.OutOrStdout(), answer, names, func(w io.Writer) {
-				printGroups(w, answer.GetGroups())
-				if why := answer.GetStopped(); why != "" {
-					fmt.Fprintln(w, "\nWarning: "+why+".")
+			names := output.Names(response.GetGroups(), (*adminv1.Group).GetName)
+			return o.PrintList(c.OutOrStdout(), response, names, func(w io.Writer) {
+				printGroups(w, response.GetGroups())
+				if reason := response.GetStopped(); reason != "" {
+					fmt.Fprintln(w, "\nWarning: "+reason+".")
 				}
 			})
 		},

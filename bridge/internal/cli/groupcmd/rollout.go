@@ -25,7 +25,7 @@ const (
 	// MaxRollouts is the most that a bridge returns. A running rollout can be older than many finished ones.
 	MaxRollouts = 100
 	// maxNamedMembers is how many members a row names.
-	maxNamedMembers = 5
+	maxListedMembers = 5
 )
 
 // listRollouts returns the rollouts of a group, newest first, or only the one with an ID.
@@ -44,13 +44,13 @@ func listRollouts(ctx context.Context, o *cmdutil.Options, group, id string) ([]
 
 // explainNotFound adds the command that lists what exists to the error for an unknown group or rollout.
 func explainNotFound(err error, group, id string) error {
-	var known *cmdutil.ExitError
+	var exitErr *cmdutil.ExitError
 	switch {
-	case !errors.As(err, &known) || known.Code != cmdutil.ExitNotFound:
+	case !errors.As(err, &exitErr) || exitErr.Code != cmdutil.ExitNotFound:
 		return err
-	case id != "" && strings.Contains(known.Message, "has no rollout"):
+	case id != "" && strings.Contains(exitErr.Message, "has no rollout"):
 		return cmdutil.NewError(cmdutil.ExitNotFound,
-			fmt.Sprintf(`%s; run "fairlead group show %s" to list its rollouts`, known.Message, shell.Word(group)))
+			fmt.Sprintf(`%s; run "fairlead group show %s" to list its rollouts`, exitErr.Message, shell.Word(group)))
 	}
 	return groupNotFound(group)
 }
@@ -93,7 +93,7 @@ type memberSet struct {
 }
 
 // foldMembers groups members by state and reason, in the order of their first appearance.
-func foldMembers(members []*adminv1.Rollout_Member) (sets []memberSet) {
+func groupByStatus(members []*adminv1.Rollout_Member) (sets []memberSet) {
 	for _, m := range members {
 		i := slices.IndexFunc(sets, func(s memberSet) bool {
 			return s.state == m.GetState() && s.reason == m.GetReason() && s.changed == m.GetChanged()
@@ -114,7 +114,7 @@ func (s memberSet) needsAttention() bool {
 
 // label names the members, or only counts them if they are many and need no attention.
 func (s memberSet) label() string {
-	if len(s.names) > maxNamedMembers && !s.needsAttention() {
+	if len(s.names) > maxListedMembers && !s.needsAttention() {
 		return output.Pluralize(len(s.names), "cluster")
 	}
 	return output.TruncateList(s.names)
@@ -160,9 +160,9 @@ func printWave(o *cmdutil.Options, w io.Writer, wave string, members []*adminv1.
 		}
 		return false
 	}
-	for _, s := range foldMembers(members) {
+	for _, s := range groupByStatus(members) {
 		output.Row(w, wave, s.label(), s.state, yesNo[s.changed], s.reason)
-		truncated = truncated || s.needsAttention() && len(s.names) > maxNamedMembers
+		truncated = truncated || s.needsAttention() && len(s.names) > maxListedMembers
 	}
 	return truncated
 }

@@ -105,7 +105,7 @@ func toStruct(m proto.Message) (*structpb.Struct, error) {
 	return s, protojson.Unmarshal(text, s)
 }
 
-func printGroup(o *cmdutil.Options, w io.Writer, g *adminv1.Group, brake string) {
+func printGroup(o *cmdutil.Options, w io.Writer, g *adminv1.Group, breakerReason string) {
 	var members, sizes []string
 	for _, wave := range g.GetWaves() {
 		members = append(members, wave.GetAccounts()...)
@@ -121,8 +121,8 @@ func printGroup(o *cmdutil.Options, w io.Writer, g *adminv1.Group, brake string)
 	if g.GetProblem() != "" {
 		output.Row(w, "PROBLEM", g.GetProblem())
 	}
-	if brake != "" {
-		output.Row(w, "PROBLEM", brake)
+	if breakerReason != "" {
+		output.Row(w, "PROBLEM", breakerReason)
 	}
 }
 

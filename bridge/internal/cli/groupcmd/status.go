@@ -158,14 +158,14 @@ func progressLines(r *adminv1.Rollout) (lines []string) {
 		line := fmt.Sprintf("%s%s %s: %s", prefix, s.label(), s.state, s.reason)
 		lines = append(lines, strings.TrimSuffix(line, ": "))
 	}
-	for _, s := range foldMembers(r.GetWithoutWave()) {
+	for _, s := range groupByStatus(r.GetWithoutWave()) {
 		if s.needsAttention() {
 			describe("preflight: ", s)
 		}
 	}
 	for i, wave := range r.GetWaves() {
 		prefix, started, done := fmt.Sprintf("wave %d of %d: ", i+1, len(r.GetWaves())), false, 0
-		for _, s := range foldMembers(wave.GetMembers()) {
+		for _, s := range groupByStatus(wave.GetMembers()) {
 			switch {
 			case s.state == string(rollout.Pending):
 				continue

@@ -133,12 +133,12 @@ Methods:
 
 // installError gives an error of package install its exit code.
 func installError(err error) error {
-	var known *install.Error
-	if !errors.As(err, &known) {
+	var installErr *install.Error
+	if !errors.As(err, &installErr) {
 		return err
 	}
 	return &cmdutil.ExitError{Message: err.Error(), Code: map[install.Reason]int{
 		install.InvalidOption: cmdutil.ExitUsage, install.Unreachable: cmdutil.ExitUnreachable,
 		install.Denied: cmdutil.ExitDenied, install.NotFound: cmdutil.ExitNotFound,
-	}[known.Reason]}
+	}[installErr.Reason]}
 }

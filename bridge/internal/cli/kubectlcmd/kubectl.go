@@ -23,7 +23,7 @@ import (
 )
 
 // maximumInput is what the bridge takes on standard input.
-const maximumInput = 16 << 20
+const maxStdinBytes = 16 << 20
 
 // NewCommand returns the "kubectl" command.
 func NewCommand(o *cmdutil.Options) *cobra.Command {
@@ -54,7 +54,7 @@ This command returns the exit code of the kubectl command.`,
 			if err != nil {
 				return err
 			}
-			stdin, err := input(args[1:])
+			stdin, err := readStdin(args[1:])
 			if err != nil {
 				return err
 			}
@@ -97,7 +97,7 @@ func withJSONOutput(arguments []string, stdin []byte) []string {
 
 // input reads standard input when the command line asks for it ("-f -") and it is not a terminal: a pipe that nobody
 // closes must not hold up a command that does not read it.
-func input(arguments []string) ([]byte, error) {
+func readStdin(arguments []string) ([]byte, error) {
 	if !slices.ContainsFunc(arguments, func(a string) bool {
 		return a == "-" || strings.HasSuffix(a, "=-") || a == "-f-"
 	}) {
@@ -110,9 +110,9 @@ func input(arguments []string) ([]byte, error) {
 	if info.Mode()&os.ModeCharDevice != 0 {
 		return nil, errors.New("cannot read standard input from a terminal; redirect a file or use a pipe")
 	}
-	content, err := io.ReadAll(io.LimitReader(os.Stdin, maximumInput+1))
-	if err == nil && len(content) > maximumInput {
-		err = fmt.Errorf("standard input exceeds the limit of %d bytes", maximumInput)
+	content, err := io.ReadAll(io.LimitReader(os.Stdin, maxStdinBytes+1))
+	if err == nil && len(content) > maxStdinBytes {
+		err = fmt.Errorf("standard input exceeds the limit of %d bytes", maxStdinBytes)
 	}
 	if err != nil {
 		return nil, err

@@ -27,13 +27,13 @@ switches the log level between debug and the configured level.`,
 		Args:      cmdutil.RangeArgs(0, 1),
 		ValidArgs: []string{"debug", "info", "warn", "error"},
 		RunE: func(c *cobra.Command, args []string) error {
-			answer, err := cmdutil.Call(o, c, cmdutil.API.SetLogLevel,
+			response, err := cmdutil.Call(o, c, cmdutil.API.SetLogLevel,
 				&adminv1.SetLogLevelRequest{Level: strings.Join(args, "")})
 			if err != nil {
 				return err
 			}
-			return o.Print(c.OutOrStdout(), answer,
-				func(w io.Writer) { fmt.Fprintln(w, answer.GetLevel()) })
+			return o.Print(c.OutOrStdout(), response,
+				func(w io.Writer) { fmt.Fprintln(w, response.GetLevel()) })
 		},
 	}
 }

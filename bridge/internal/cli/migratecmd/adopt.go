@@ -41,16 +41,16 @@ const adoptExample = `  # Show which accounts can be migrated
   fairlead adopt --rollback --yes`
 
 // adopting are the flags of "adopt".
-type adopting struct {
-	apply, rollback, yes bool
-	accounts             []string
-	wave                 string
-	wait, watch          time.Duration
+type adoptFlags struct {
+	apply, rollback, yes     bool
+	accounts                 []string
+	waveSize                 string
+	waitTimeout, watchPeriod time.Duration
 }
 
 // NewAdoptCommand returns the "adopt" command.
 func NewAdoptCommand(o *cmdutil.Options) *cobra.Command {
-	var a adopting
+	var a adoptFlags
 	adopt := &cobra.Command{
 		Use:     "adopt [--apply | --rollback]",
 		Short:   "Migrate accounts from the built-in Kubernetes provider to agents",
@@ -70,15 +70,15 @@ func NewAdoptCommand(o *cmdutil.Options) *cobra.Command {
 	flags.BoolVar(&a.rollback, "rollback", false, "return migrated accounts to the built-in provider")
 	flags.BoolVar(&a.yes, "yes", false, "confirm --rollback")
 	flags.StringSliceVar(&a.accounts, "accounts", []string{"*"}, "account name patterns (* is a wildcard)")
-	flags.StringVar(&a.wave, "wave", "10%", "number or percentage of accounts that --apply migrates in each wave")
-	flags.DurationVar(&a.wait, "wait", 2*time.Minute, "how long --apply waits for a wave to become usable")
-	flags.DurationVar(&a.watch, "watch", 30*time.Second, "how long --apply monitors a wave before starting the next")
+	flags.StringVar(&a.waveSize, "wave", "10%", "number or percentage of accounts that --apply migrates in each wave")
+	flags.DurationVar(&a.waitTimeout, "wait", 2*time.Minute, "how long --apply waits for a wave to become usable")
+	flags.DurationVar(&a.watchPeriod, "watch", 30*time.Second, "how long --apply monitors a wave before starting the next")
 	adopt.MarkFlagsMutuallyExclusive("apply", "rollback")
 	return adopt
 }
 
 // check refuses flags that would not be followed: "--rollback --wave 1" must not take back all waves.
-func (a *adopting) check(c *cobra.Command) error {
+func (a *adoptFlags) validate(c *cobra.Command) error {
 	for _, flag := range []string{"wave", "wait", "watch"} {
 		if c.Flags().Changed(flag) && !a.apply {
 			return cmdutil.UsageErrorf("--%s can be used only with --apply; use --accounts to select accounts", flag)
@@ -87,19 +87,19 @@ func (a *adopting) check(c *cobra.Command) error {
 	switch err := glob.ValidateAccountPatterns(a.accounts); {
 	case err != nil:
 		return cmdutil.UsageErrorf("--%v", err)
-	case a.wait < 0:
-		return cmdutil.UsageErrorf("--wait must not be negative, got %s", a.wait)
-	case a.watch < 0:
-		return cmdutil.UsageErrorf("--watch must not be negative, got %s", a.watch)
+	case a.waitTimeout < 0:
+		return cmdutil.UsageErrorf("--wait must not be negative, got %s", a.waitTimeout)
+	case a.watchPeriod < 0:
+		return cmdutil.UsageErrorf("--watch must not be negative, got %s", a.watchPeriod)
 	case a.rollback && !a.yes:
 		return cmdutil.UsageErrorf("--rollback requires confirmation; check that Clouddriver can access these clusters directly, then pass --yes to confirm")
 	}
-	_, err := portion(a.wave, 1)
+	_, err := parseWaveSize(a.waveSize, 1)
 	return err
 }
 
-func (a *adopting) run(o *cmdutil.Options, c *cobra.Command) error {
-	if err := a.check(c); err != nil {
+func (a *adoptFlags) run(o *cmdutil.Options, c *cobra.Command) error {
+	if err := a.validate(c); err != nil {
 		return err
 	}
 	d, err := newDriver(o, c)
@@ -107,7 +107,7 @@ func (a *adopting) run(o *cmdutil.Options, c *cobra.Command) error {
 		return err
 	}
 	if a.rollback {
-		return a.takeBack(d)
+		return a.runRollback(d)
 	}
 	o.ProgressMessage = "listing Clouddriver's accounts"
 	plan, err := d.plan(a.scope(0))
@@ -116,29 +116,29 @@ func (a *adopting) run(o *cmdutil.Options, c *cobra.Command) error {
 		return err
 	}
 	if a.apply {
-		return a.move(d, plan)
+		return a.runApply(d, plan)
 	}
 	return a.showPlan(o, c, plan)
 }
 
-func (a *adopting) scope(maximum uint32) *adminv1.MigrationScope {
-	return &adminv1.MigrationScope{Accounts: a.accounts, Clouddriver: true, Maximum: maximum}
+func (a *adoptFlags) scope(maxAccounts uint32) *adminv1.MigrationScope {
+	return &adminv1.MigrationScope{Accounts: a.accounts, Clouddriver: true, Maximum: maxAccounts}
 }
 
 // portion reads --wave: how many of all accounts are moved at a time.
-func portion(text string, all int) (uint32, error) {
-	number, share := strings.CutSuffix(strings.TrimSpace(text), "%")
+func parseWaveSize(text string, total int) (uint32, error) {
+	number, isPercent := strings.CutSuffix(strings.TrimSpace(text), "%")
 	n, err := strconv.ParseUint(strings.TrimSpace(number), 10, 31)
-	if err != nil || n == 0 || share && n > 100 {
+	if err != nil || n == 0 || isPercent && n > 100 {
 		return 0, cmdutil.UsageErrorf("invalid --wave %q: expected a number of accounts (25) or a percentage (10%%)", text)
 	}
-	if share {
-		n = (uint64(all)*n + 99) / 100
+	if isPercent {
+		n = (uint64(total)*n + 99) / 100
 	}
 	return uint32(max(n, 1)), nil
 }
 
-func (a *adopting) showPlan(o *cmdutil.Options, c *cobra.Command, plan *adminv1.PlanMigrationResponse) error {
+func (a *adoptFlags) showPlan(o *cmdutil.Options, c *cobra.Command, plan *adminv1.PlanMigrationResponse) error {
 	if err := o.Print(c.OutOrStdout(), plan, func(w io.Writer) { printPlanTable(w, plan) }); err != nil {
 		return err
 	}
@@ -150,9 +150,9 @@ func (a *adopting) showPlan(o *cmdutil.Options, c *cobra.Command, plan *adminv1.
 			return nil
 		}
 		counts.print(out)
-		obstacles(out, plan.GetSteps())
+		printBlockers(out, plan.GetSteps())
 		if counts.ready > 0 {
-			fmt.Fprintln(out, "\nTo migrate the ready accounts: "+a.command("--apply"))
+			fmt.Fprintln(out, "\nTo migrate the ready accounts: "+a.commandLine("--apply"))
 		}
 	}
 	return counts.blockedError()
@@ -160,36 +160,36 @@ func (a *adopting) showPlan(o *cmdutil.Options, c *cobra.Command, plan *adminv1.
 
 // withPlaceholder replaces the account with NAME where a fix uses it as an argument, so that equal fixes are grouped.
 func withPlaceholder(fix, account string) string {
-	for _, before := range []string{"--accounts ", "account resume ", "account add ", "DIR/"} {
-		fix = strings.ReplaceAll(fix, before+account, before+"NAME")
+	for _, prefix := range []string{"--accounts ", "account resume ", "account add ", "DIR/"} {
+		fix = strings.ReplaceAll(fix, prefix+account, prefix+"NAME")
 	}
 	return fix
 }
 
 // obstacles says what blocks accounts, each thing once: of hundreds of accounts many have the same problem.
-func obstacles(w io.Writer, steps []*adminv1.MigrationStep) {
-	type obstacle struct{ problem, fix string }
-	names := map[obstacle][]string{}
-	var order []obstacle
+func printBlockers(w io.Writer, steps []*adminv1.MigrationStep) {
+	type blocker struct{ problem, fix string }
+	names := map[blocker][]string{}
+	var order []blocker
 	for _, s := range steps {
 		if s.GetProblem() == "" {
 			continue
 		}
-		what := obstacle{output.OneLine(s.GetProblem()), output.OneLine(withPlaceholder(s.GetFix(), s.GetAccount()))}
-		if names[what] == nil {
-			order = append(order, what)
+		key := blocker{output.OneLine(s.GetProblem()), output.OneLine(withPlaceholder(s.GetFix(), s.GetAccount()))}
+		if names[key] == nil {
+			order = append(order, key)
 		}
-		names[what] = append(names[what], output.OneLine(s.GetAccount()))
+		names[key] = append(names[key], output.OneLine(s.GetAccount()))
 	}
-	slices.SortStableFunc(order, func(a, b obstacle) int { return len(names[b]) - len(names[a]) })
-	for _, what := range order {
-		fmt.Fprintf(w, "\n%d blocked (%s): %s.\n", len(names[what]), output.TruncateList(names[what]), what.problem)
-		fmt.Fprintf(w, "  Fix: %s.\n", what.fix)
+	slices.SortStableFunc(order, func(a, b blocker) int { return len(names[b]) - len(names[a]) })
+	for _, key := range order {
+		fmt.Fprintf(w, "\n%d blocked (%s): %s.\n", len(names[key]), output.TruncateList(names[key]), key.problem)
+		fmt.Fprintf(w, "  Fix: %s.\n", key.fix)
 	}
 }
 
 // command is "fairlead adopt" with some flags, for the same accounts.
-func (a *adopting) command(flags string) string {
+func (a *adoptFlags) commandLine(flags string) string {
 	if slices.Equal(a.accounts, []string{"*"}) {
 		return "fairlead adopt " + flags
 	}

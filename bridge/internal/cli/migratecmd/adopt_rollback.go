@@ -13,33 +13,33 @@ import (
 
 // takeBack takes back what "adopt" moved. It asks for as many at a time as a bridge gives back at a time: so it can
 // say how far it is, and no call lasts longer than a proxy on the way allows.
-func (a *adopting) takeBack(d *driver) error {
-	held, err := a.held(d)
+func (a *adoptFlags) runRollback(d *driver) error {
+	accounts, err := a.listAdopted(d)
 	if err != nil {
 		return err
 	}
 	var names []string
-	for _, account := range held {
+	for _, account := range accounts {
 		names = append(names, account.GetAccount())
 	}
 	slices.Sort(names)
-	began, back := time.Now(), 0
+	start, rolledBack := time.Now(), 0
 	all := &adminv1.RollbackMigrationResponse{}
-	for part := range slices.Chunk(names, migration.BackAtOnce) {
-		d.o.ProgressMessage = fmt.Sprintf("%d of %d rolled back, %d in progress", back, len(names), len(part))
-		response, err := d.rollBack(&adminv1.RollbackMigrationRequest{Accounts: part})
+	for batch := range slices.Chunk(names, migration.BackAtOnce) {
+		d.opts.ProgressMessage = fmt.Sprintf("%d of %d rolled back, %d in progress", rolledBack, len(names), len(batch))
+		response, err := d.rollBack(&adminv1.RollbackMigrationRequest{Accounts: batch})
 		if err != nil {
 			return d.explainResumable(err)
 		}
 		for _, r := range response.GetResults() {
 			if r.GetDone() {
-				back++
+				rolledBack++
 			}
 		}
 		all.Results = append(all.Results, response.GetResults()...)
 		if len(names) > migration.BackAtOnce {
-			fmt.Fprintf(d.o.StatusWriter(d.c), "%d of %d rolled back after %s.\n", back, len(names),
-				time.Since(began).Round(time.Second))
+			fmt.Fprintf(d.opts.StatusWriter(d.cmd), "%d of %d rolled back after %s.\n", rolledBack, len(names),
+				time.Since(start).Round(time.Second))
 		}
 	}
 	if len(all.GetResults()) == 0 {
@@ -49,24 +49,24 @@ func (a *adopting) takeBack(d *driver) error {
 }
 
 // held are the accounts of --accounts that "adopt" has moved and not taken back, the latest first.
-func (a *adopting) held(d *driver) ([]*adminv1.WaveAccount, error) {
+func (a *adoptFlags) listAdopted(d *driver) ([]*adminv1.WaveAccount, error) {
 	waves, err := d.listAllWaves()
 	if err != nil {
 		return nil, err
 	}
-	var held []*adminv1.WaveAccount
+	var adopted []*adminv1.WaveAccount
 	for _, w := range waves {
-		if asked := w.GetAccountsAsked(); len(asked) == 0 || asked[0] != migration.OfClouddriver {
+		if patterns := w.GetAccountsAsked(); len(patterns) == 0 || patterns[0] != migration.OfClouddriver {
 			continue
 		}
 		for _, account := range w.GetAccounts() {
 			if !account.GetTakenBack() && glob.MatchAny(a.accounts, account.GetAccount()) {
-				held = append(held, account)
+				adopted = append(adopted, account)
 			}
 		}
 	}
-	slices.SortStableFunc(held, func(a, b *adminv1.WaveAccount) int {
+	slices.SortStableFunc(adopted, func(a, b *adminv1.WaveAccount) int {
 		return b.GetChanged().AsTime().Compare(a.GetChanged().AsTime())
 	})
-	return held, nil
+	return adopted, nil
 }

@@ -18,12 +18,12 @@ func TestHowManyAccountsAWaveHas(t *testing.T) {
 		all  int
 		want uint32
 	}{{"10%", 300, 30}, {"10%", 5, 1}, {" 25 ", 300, 25}, {"100%", 7, 7}, {"1 %", 1001, 11}, {"10%", 0, 1}} {
-		if got, err := portion(c.text, c.all); err != nil || got != c.want {
+		if got, err := parseWaveSize(c.text, c.all); err != nil || got != c.want {
 			t.Errorf("%q of %d: %d, %v; want %d", c.text, c.all, got, err, c.want)
 		}
 	}
 	for _, wrong := range []string{"", "0", "0%", "101%", "-1", "ten", "%", "1.5%"} {
-		if got, err := portion(wrong, 100); err == nil || !strings.Contains(err.Error(), "--wave") {
+		if got, err := parseWaveSize(wrong, 100); err == nil || !strings.Contains(err.Error(), "--wave") {
 			t.Errorf("%q: %d, %v", wrong, got, err)
 		}
 	}

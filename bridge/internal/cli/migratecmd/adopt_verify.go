@@ -14,46 +14,46 @@ import (
 )
 
 // lookInterval is how often a wave is looked at while it is watched.
-const lookInterval = 2 * time.Second
+const monitorInterval = 2 * time.Second
 
 // troubles are outcomes of operations at which a person has to look before more accounts are moved.
-var troubles = map[string]bool{"failed": true, "not_started": true, "result_lost": true, "unknown": true,
+var failureOutcomes = map[string]bool{"failed": true, "not_started": true, "result_lost": true, "unknown": true,
 	"absent": true}
 
 // lack is why an account is not as it shall be.
-type lack struct{ account, reason string }
+type accountProblem struct{ account, reason string }
 
 // prove waits until the open accounts are usable, and watches some of them; then all have passed. usable is how long
 // the wait took since began.
-func (w *advance) prove(watched []string, began time.Time) (usable time.Duration, err error) {
-	if err := w.usable(w.open, began); err != nil {
+func (w *adoption) verifyWave(watched []string, start time.Time) (usableAfter time.Duration, err error) {
+	if err := w.waitUntilUsable(w.unverified, start); err != nil {
 		return 0, err
 	}
-	usable = time.Since(began)
-	if err := w.well(watched, began); err != nil {
+	usableAfter = time.Since(start)
+	if err := w.monitorWave(watched, start); err != nil {
 		return 0, err
 	}
-	for _, name := range w.open {
-		w.passed[name] = true
+	for _, name := range w.unverified {
+		w.verified[name] = true
 	}
-	w.open = nil
+	w.unverified = nil
 	w.showProgress("")
-	return usable, nil
+	return usableAfter, nil
 }
 
 // usable waits until accounts can be used and their views are live.
-func (w *advance) usable(accounts []string, began time.Time) error {
+func (w *adoption) waitUntilUsable(accounts []string, start time.Time) error {
 	for {
-		lacks, err := w.lacks(accounts)
-		if err != nil || len(lacks) == 0 {
+		problems, err := w.findProblems(accounts)
+		if err != nil || len(problems) == 0 {
 			return err
 		}
-		if time.Since(began) >= w.wait {
-			return w.stopped(fmt.Sprintf("%d of %d accounts are not usable after %s", len(lacks), len(accounts), w.wait),
-				lacks)
+		if time.Since(start) >= w.waitTimeout {
+			return w.stopError(fmt.Sprintf("%d of %d accounts are not usable after %s", len(problems), len(accounts), w.waitTimeout),
+				problems)
 		}
-		w.showProgress(fmt.Sprintf("%d of %d migrated, %d pending… %s", w.moved(), len(w.ready), len(lacks),
-			time.Since(w.began).Round(time.Second)))
+		w.showProgress(fmt.Sprintf("%d of %d migrated, %d pending… %s", w.migratedCount(), len(w.ready), len(problems),
+			time.Since(w.startedAt).Round(time.Second)))
 		if err := w.waitFor(time.After(waveInterval)); err != nil {
 			return err
 		}
@@ -61,24 +61,24 @@ func (w *advance) usable(accounts []string, began time.Time) error {
 }
 
 // stopped says what accounts lack, and the ways to go on.
-func (w *advance) stopped(what string, lacks []lack) error {
-	const most = 5
+func (w *adoption) stopError(summary string, problems []accountProblem) error {
+	const maxListed = 5
 	var text strings.Builder
-	text.WriteString(what + ":\n")
-	for _, l := range lacks[:min(len(lacks), most)] {
+	text.WriteString(summary + ":\n")
+	for _, l := range problems[:min(len(problems), maxListed)] {
 		fmt.Fprintf(&text, "  %s %s\n", output.OneLine(l.account), l.reason)
 	}
-	if len(lacks) > most {
-		fmt.Fprintf(&text, "  and %d more (see \"fairlead account list\")\n", len(lacks)-most)
+	if len(problems) > maxListed {
+		fmt.Fprintf(&text, "  and %d more (see \"fairlead account list\")\n", len(problems)-maxListed)
 	}
 	return fmt.Errorf("%sFix the problem, or return the account to Clouddriver with \"fairlead account deactivate %s\".\n"+
-		"Then run the same command again to resume.\nTo roll back all accounts: %s", &text, shell.Word(lacks[0].account),
-		w.command("--rollback --yes"))
+		"Then run the same command again to resume.\nTo roll back all accounts: %s", &text, shell.Word(problems[0].account),
+		w.commandLine("--rollback --yes"))
 }
 
 // lacks are those of some accounts that are not as they shall be, by name.
-func (w *advance) lacks(accounts []string) (lacks []lack, err error) {
-	response, err := w.client.ListAccounts(w.c.Context(),
+func (w *adoption) findProblems(accounts []string) (problems []accountProblem, err error) {
+	response, err := w.client.ListAccounts(w.cmd.Context(),
 		connect.NewRequest(&adminv1.ListAccountsRequest{KindsOf: accounts}))
 	if err != nil {
 		return nil, err
@@ -88,15 +88,15 @@ func (w *advance) lacks(accounts []string) (lacks []lack, err error) {
 		listed[a.GetName()] = a
 	}
 	for _, name := range slices.Sorted(slices.Values(accounts)) {
-		if reason := lackOf(listed[name]); reason != "" {
-			lacks = append(lacks, lack{name, reason})
+		if reason := notReadyReason(listed[name]); reason != "" {
+			problems = append(problems, accountProblem{name, reason})
 		}
 	}
-	return lacks, nil
+	return problems, nil
 }
 
 // lackOf continues a sentence that begins with the account's name; "": it is usable and live.
-func lackOf(a *adminv1.Account) string {
+func notReadyReason(a *adminv1.Account) string {
 	switch {
 	case a == nil:
 		return "no longer exists: it was rolled back or removed"
@@ -121,39 +121,39 @@ func connectionLabel(a *adminv1.Account) string {
 }
 
 // well watches a wave: its accounts stay as they are, and what is done on them succeeds.
-func (w *advance) well(accounts []string, began time.Time) error {
-	for until := time.Now().Add(w.watch); ; {
-		lacks, err := w.lacks(accounts)
+func (w *adoption) monitorWave(accounts []string, start time.Time) error {
+	for deadline := time.Now().Add(w.watchPeriod); ; {
+		problems, err := w.findProblems(accounts)
 		switch {
 		case err != nil:
 			return err
-		case len(lacks) > 0:
-			return w.stopped("accounts became unhealthy after the migration", lacks)
+		case len(problems) > 0:
+			return w.stopError("accounts became unhealthy after the migration", problems)
 		}
-		seen, err := w.failed(accounts, began)
+		count, err := w.checkOperations(accounts, start)
 		if err != nil {
 			return err
 		}
-		if !time.Now().Before(until) {
-			w.operations += seen
+		if !time.Now().Before(deadline) {
+			w.operationCount += count
 			return nil
 		}
-		w.showProgress(fmt.Sprintf("%d of %d migrated, monitoring %d (operations: %d)… %s", w.moved(), len(w.ready),
-			len(accounts), seen, time.Since(w.began).Round(time.Second)))
-		if err := w.waitFor(time.After(min(lookInterval, time.Until(until)))); err != nil {
+		w.showProgress(fmt.Sprintf("%d of %d migrated, monitoring %d (operations: %d)… %s", w.migratedCount(), len(w.ready),
+			len(accounts), count, time.Since(w.startedAt).Round(time.Second)))
+		if err := w.waitFor(time.After(min(monitorInterval, time.Until(deadline)))); err != nil {
 			return err
 		}
 	}
 }
 
 // failed is an error if a change of one of the accounts has failed since; otherwise it counts what was done.
-func (w *advance) failed(accounts []string, since time.Time) (seen int, err error) {
-	const page = 1000
-	for offset := uint32(0); ; offset += page {
-		response, err := w.client.ListOperations(w.c.Context(), connect.NewRequest(&adminv1.ListOperationsRequest{
+func (w *adoption) checkOperations(accounts []string, since time.Time) (count int, err error) {
+	const pageSize = 1000
+	for offset := uint32(0); ; offset += pageSize {
+		response, err := w.client.ListOperations(w.cmd.Context(), connect.NewRequest(&adminv1.ListOperationsRequest{
 			Mutations:    true,
 			SinceSeconds: uint64(time.Since(since)/time.Second) + 1,
-			Limit:        page,
+			Limit:        pageSize,
 			Offset:       offset,
 		}))
 		if err != nil {
@@ -163,16 +163,16 @@ func (w *advance) failed(accounts []string, since time.Time) (seen int, err erro
 			if !slices.Contains(accounts, p.GetAccount()) || p.GetReceived().AsTime().Before(since) {
 				continue
 			}
-			seen++
-			if troubles[p.GetOutcome()] {
+			count++
+			if failureOutcomes[p.GetOutcome()] {
 				return 0, fmt.Errorf("account %s: %s of %s did not succeed (%s): %s\n"+
 					"If the failure is unrelated to the migration, run the same command again to resume.\nTo roll back all accounts: %s",
 					output.OneLine(p.GetAccount()), output.OneLine(p.GetVerb()), output.OneLine(p.GetTarget()),
-					p.GetOutcome(), output.OneLine(p.GetReason()), w.command("--rollback --yes"))
+					p.GetOutcome(), output.OneLine(p.GetReason()), w.commandLine("--rollback --yes"))
 			}
 		}
-		if len(response.Msg.GetOperations()) < page {
-			return seen, nil
+		if len(response.Msg.GetOperations()) < pageSize {
+			return count, nil
 		}
 	}
 }

@@ -17,15 +17,15 @@ import (
 )
 
 // migrating are the flags of "migrate armory".
-type migrating struct {
+type armoryFlags struct {
 	plan, apply, rollback, list bool
 
 	scope                adminv1.MigrationScope
 	agentFiles, profiles []string
-	kubeconfigs          string
+	kubeconfigDir        string
 	inline, force, yes   bool
 	wave                 uint64
-	wait                 time.Duration
+	waitTimeout          time.Duration
 }
 
 const migrateLong = `Migrate accounts from the Armory Scale Agent in waves, or roll a wave back. Armory's kubesvc_*
@@ -66,7 +66,7 @@ const noArmoryAccounts = "No matching accounts found in the Armory Scale Agent's
 // NewCommand returns the "migrate" command.
 func NewCommand(o *cmdutil.Options) *cobra.Command {
 	parent := &cobra.Command{Use: "migrate", Short: "Migrate from the Armory Scale Agent"}
-	var m migrating
+	var m armoryFlags
 	armory := &cobra.Command{
 		Use:     "armory --plan | --apply | --rollback | --list",
 		Short:   "Migrate accounts from the Armory Scale Agent in waves",
@@ -87,7 +87,7 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 		"armory-agent.yml files with accounts that are not in the database")
 	flags.BoolVar(&m.inline, "inline", false,
 		"convert the accounts defined in --agent-config to dynamic accounts; reads their kubeconfigs from local files")
-	flags.StringVar(&m.kubeconfigs, "kubeconfigs", "",
+	flags.StringVar(&m.kubeconfigDir, "kubeconfigs", "",
 		"directory of kubeconfig files to use instead of those in Armory's kubesvc_accounts table; name each file after its account")
 	flags.StringSliceVar(&m.profiles, "profile", nil, "Clouddriver profiles or a SpinnakerService manifest")
 	flags.StringToStringVar(&m.scope.Zones, "zone", nil,
@@ -96,7 +96,7 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 		"assign accounts to agents, but do not cache them until the Armory plugin is disabled; use with --plan or --apply")
 	flags.BoolVar(&m.scope.OldPluginOff, "old-plugin-off", false,
 		"assume that the Armory plugin is disabled, even if it wrote to its tables in the last 10 minutes")
-	flags.DurationVar(&m.wait, "wait", 2*time.Minute, "how long --apply waits for accounts to become usable")
+	flags.DurationVar(&m.waitTimeout, "wait", 2*time.Minute, "how long --apply waits for accounts to become usable")
 	flags.BoolVar(&m.force, "force", false, "also roll back accounts that changed after the migration")
 	flags.BoolVar(&m.yes, "yes", false, "confirm --rollback")
 	armory.MarkFlagsMutuallyExclusive("plan", "apply", "rollback", "list")
@@ -105,7 +105,7 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 	return parent
 }
 
-func (m *migrating) run(o *cmdutil.Options, c *cobra.Command) error {
+func (m *armoryFlags) run(o *cmdutil.Options, c *cobra.Command) error {
 	switch {
 	case m.apply && len(m.scope.Accounts) == 0:
 		return cmdutil.UsageErrorf("--apply requires --accounts; use '*' for all accounts")
@@ -120,23 +120,23 @@ func (m *migrating) run(o *cmdutil.Options, c *cobra.Command) error {
 	case m.plan:
 		return m.showPlan(o, c)
 	case m.apply:
-		return m.move(o, c)
+		return m.runApply(o, c)
 	case m.rollback:
-		return m.takeBack(o, c)
+		return m.runRollback(o, c)
 	}
 	return m.listWaves(o, c)
 }
 
 // gather reads the files that were named.
-func (m *migrating) gather() (settings []*adminv1.Finding, err error) {
+func (m *armoryFlags) loadFiles() (settings []*adminv1.Finding, err error) {
 	if len(m.scope.Accounts) == 0 {
 		m.scope.Accounts = []string{"*"}
 	}
-	if m.scope.Kubeconfigs, err = kubeconfigsIn(m.kubeconfigs, m.scope.GetAccounts()); err != nil {
+	if m.scope.Kubeconfigs, err = readKubeconfigDir(m.kubeconfigDir, m.scope.GetAccounts()); err != nil {
 		return nil, err
 	}
 	for _, file := range m.agentFiles {
-		entries, err := agentEntries(file, m.inline)
+		entries, err := readAgentAccounts(file, m.inline)
 		if err != nil {
 			return nil, err
 		}
@@ -153,8 +153,8 @@ func (m *migrating) gather() (settings []*adminv1.Finding, err error) {
 	return settings, nil
 }
 
-func (m *migrating) showPlan(o *cmdutil.Options, c *cobra.Command) error {
-	settings, err := m.gather()
+func (m *armoryFlags) showPlan(o *cmdutil.Options, c *cobra.Command) error {
+	settings, err := m.loadFiles()
 	if err != nil {
 		return err
 	}
@@ -162,15 +162,15 @@ func (m *migrating) showPlan(o *cmdutil.Options, c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	answer, err := d.plan(&m.scope)
+	plan, err := d.plan(&m.scope)
 	if err != nil {
 		return err
 	}
-	answer.Settings = settings
-	if err := o.Print(c.OutOrStdout(), answer, func(w io.Writer) { printPlan(w, answer) }); err != nil {
+	plan.Settings = settings
+	if err := o.Print(c.OutOrStdout(), plan, func(w io.Writer) { printPlan(w, plan) }); err != nil {
 		return err
 	}
-	return countVerdicts(answer).blockedError()
+	return countVerdicts(plan).blockedError()
 }
 
 func printPlan(w io.Writer, plan *adminv1.PlanMigrationResponse) {
@@ -209,7 +209,7 @@ func printPlan(w io.Writer, plan *adminv1.PlanMigrationResponse) {
 	}
 }
 
-func (m *migrating) takeBack(o *cmdutil.Options, c *cobra.Command) error {
+func (m *armoryFlags) runRollback(o *cmdutil.Options, c *cobra.Command) error {
 	d, err := newDriver(o, c)
 	if err != nil {
 		return err

@@ -12,8 +12,8 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-func (m *migrating) move(o *cmdutil.Options, c *cobra.Command) error {
-	if _, err := m.gather(); err != nil {
+func (m *armoryFlags) runApply(o *cmdutil.Options, c *cobra.Command) error {
+	if _, err := m.loadFiles(); err != nil {
 		return err
 	}
 	d, err := newDriver(o, c)
@@ -27,17 +27,17 @@ func (m *migrating) move(o *cmdutil.Options, c *cobra.Command) error {
 	id := response.GetWave()
 	var wave *adminv1.Wave
 	if id != 0 {
-		if wave, err = m.await(d, id); err != nil {
+		if wave, err = m.waitForWave(d, id); err != nil {
 			return d.explainInterrupted(err)
 		}
 	}
-	return report(o, c, response, wave)
+	return reportApply(o, c, response, wave)
 }
 
 // await waits until nothing of a wave is on its way, and says how far it is.
-func (m *migrating) await(d *driver, id uint64) (*adminv1.Wave, error) {
-	d.o.RetryReads = true
-	began := time.Now()
+func (m *armoryFlags) waitForWave(d *driver, id uint64) (*adminv1.Wave, error) {
+	d.opts.RetryReads = true
+	start := time.Now()
 	ticker := time.NewTicker(waveInterval)
 	defer ticker.Stop()
 	for {
@@ -49,13 +49,13 @@ func (m *migrating) await(d *driver, id uint64) (*adminv1.Wave, error) {
 			return nil, fmt.Errorf("wave %d no longer exists", id)
 		}
 		wave := response.GetWaves()[0]
-		n := counted(wave.GetAccounts())
+		n := countStatuses(wave.GetAccounts())
 		d.showProgress(fmt.Sprintf("wave %d: %d usable, %d failed, %d pending… %s", id, n.usable, n.failed,
-			n.waiting, time.Since(began).Round(time.Second)))
-		if n.waiting == 0 {
+			n.pending, time.Since(start).Round(time.Second)))
+		if n.pending == 0 {
 			d.showProgress("")
 		}
-		if n.waiting == 0 || time.Since(began) >= m.wait {
+		if n.pending == 0 || time.Since(start) >= m.waitTimeout {
 			return wave, nil
 		}
 		if err := d.waitFor(ticker.C); err != nil {
@@ -65,33 +65,34 @@ func (m *migrating) await(d *driver, id uint64) (*adminv1.Wave, error) {
 }
 
 // report says what became of each account of a call, as it is now.
-func report(o *cmdutil.Options, c *cobra.Command, applied *adminv1.ApplyMigrationResponse, wave *adminv1.Wave) error {
-	now := map[string]*adminv1.WaveAccount{}
+func reportApply(o *cmdutil.Options, c *cobra.Command, applied *adminv1.ApplyMigrationResponse,
+	wave *adminv1.Wave) error {
+	current := map[string]*adminv1.WaveAccount{}
 	for _, a := range wave.GetAccounts() {
-		now[a.GetAccount()] = a
+		current[a.GetAccount()] = a
 	}
-	words, bad := map[string]string{}, 0
+	labels, failed := map[string]string{}, 0
 	for _, r := range applied.GetResults() {
-		a := now[r.GetAccount()]
+		a := current[r.GetAccount()]
 		// This wave had it once. The bridge has said what it is now: another wave's, or blocked.
 		if a.GetTakenBack() && r.GetReason() != "" {
 			a = nil
 		}
 		switch {
 		case a != nil:
-			result, reason := stands(a)
+			result, reason := accountStatus(a)
 			if r.GetDone() || a.GetNote() != "" { // else the bridge has said what keeps it
 				r.Reason = reason
 			}
-			words[r.GetAccount()] = result
-			r.Done = r.GetDone() && (result == standsUsable || result == standsPrepared || result == standsStored)
+			labels[r.GetAccount()] = result
+			r.Done = r.GetDone() && (result == statusUsable || result == statusPrepared || result == statusStored)
 		case r.GetDone():
-			words[r.GetAccount()] = verdictLabel("here")
+			labels[r.GetAccount()] = verdictLabel("here")
 		default:
-			words[r.GetAccount()] = "blocked"
+			labels[r.GetAccount()] = "blocked"
 		}
 		if !r.GetDone() {
-			bad++
+			failed++
 		}
 	}
 	total := len(applied.GetResults())
@@ -102,19 +103,19 @@ func report(o *cmdutil.Options, c *cobra.Command, applied *adminv1.ApplyMigratio
 		}
 		output.Row(w, "ACCOUNT", "RESULT", "LOCATION", "REASON")
 		for _, r := range applied.GetResults() {
-			output.Row(w, r.GetAccount(), words[r.GetAccount()], now[r.GetAccount()].GetPlace(), r.GetReason())
+			output.Row(w, r.GetAccount(), labels[r.GetAccount()], current[r.GetAccount()].GetPlace(), r.GetReason())
 		}
 		if wave != nil {
-			n := counted(wave.GetAccounts())
+			n := countStatuses(wave.GetAccounts())
 			fmt.Fprintf(w, "\nWave %d: %d usable, %d stored, %d failed, %d pending.\nTo roll back: fairlead migrate armory --rollback --wave %[1]d --yes\n",
-				wave.GetWave(), n.usable, n.stored, n.failed, n.waiting)
+				wave.GetWave(), n.usable, n.stored, n.failed, n.pending)
 		}
 	})
 	if err == nil && total == 0 {
 		return cmdutil.NewError(cmdutil.ExitNotFound, "no accounts were migrated")
 	}
-	if err == nil && bad > 0 {
-		err = fmt.Errorf("%d of %d accounts are not migrated or not usable yet; run the same command again to resume", bad, total)
+	if err == nil && failed > 0 {
+		err = fmt.Errorf("%d of %d accounts are not migrated or not usable yet; run the same command again to resume", failed, total)
 	}
 	return err
 }

@@ -18,7 +18,7 @@ import (
 
 // agentEntries reads the accounts of an agent's file. inline: those with a kubeconfigFile become definitions, with that
 // file's content.
-func agentEntries(file string, inline bool) ([]*adminv1.MigrationEntry, error) {
+func readAgentAccounts(file string, inline bool) ([]*adminv1.MigrationEntry, error) {
 	content, err := textfile.Read(file)
 	if err != nil {
 		return nil, cmdutil.NewError(cmdutil.ExitUsage, "--agent-config: "+err.Error())
@@ -41,7 +41,7 @@ func agentEntries(file string, inline bool) ([]*adminv1.MigrationEntry, error) {
 		}
 		e := &adminv1.MigrationEntry{File: file, Name: name, Zone: parsed.ZoneID}
 		if inline {
-			e.Definition, e.Problem = inlined(account)
+			e.Definition, e.Problem = inlineAccount(account)
 		}
 		entries = append(entries, e)
 	}
@@ -49,8 +49,8 @@ func agentEntries(file string, inline bool) ([]*adminv1.MigrationEntry, error) {
 }
 
 // inlined is an account of an agent's file as a definition, or why it cannot be one. What is in it the bridge checks.
-func inlined(account map[string]any) (definition, problem string) {
-	if own, _ := account["serviceAccount"].(bool); own {
+func inlineAccount(account map[string]any) (definition, problem string) {
+	if inCluster, _ := account["serviceAccount"].(bool); inCluster {
 		return "", "" // it is that agent's cluster: its agent brings it
 	}
 	file, _ := account["kubeconfigFile"].(string)
@@ -76,7 +76,7 @@ func inlined(account map[string]any) (definition, problem string) {
 }
 
 // kubeconfigsIn reads the files of a directory whose names patterns cover. What is in them the bridge checks.
-func kubeconfigsIn(dir string, patterns []string) (map[string]string, error) {
+func readKubeconfigDir(dir string, patterns []string) (map[string]string, error) {
 	found := map[string]string{}
 	if dir == "" {
 		return found, nil
@@ -106,8 +106,8 @@ func kubeconfigsIn(dir string, patterns []string) (map[string]string, error) {
 // ReadProfile reads the names of the accounts that a profile of Clouddriver has, and what becomes of the settings of
 // the Armory Scale Agent's plugin in it.
 func ReadProfile(file string) (names []string, findings []*adminv1.Finding, err error) {
-	if other := configcmd.NonProfileHint(file); other != "" {
-		return nil, nil, cmdutil.NewError(cmdutil.ExitUsage, "--profile: "+file+other)
+	if hint := configcmd.NonProfileHint(file); hint != "" {
+		return nil, nil, cmdutil.NewError(cmdutil.ExitUsage, "--profile: "+file+hint)
 	}
 	content, err := textfile.Read(file)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-func (m *migrating) listWaves(o *cmdutil.Options, c *cobra.Command) error {
+func (m *armoryFlags) listWaves(o *cmdutil.Options, c *cobra.Command) error {
 	d, err := newDriver(o, c)
 	if err != nil {
 		return err
@@ -47,10 +47,10 @@ func printWaves(w io.Writer, waves []*adminv1.Wave, now time.Time) {
 	}
 	output.Row(w, "WAVE", "STARTED", "USER", "PATTERNS", "ACCOUNTS", "USABLE", "NOT READY", "ROLLED BACK")
 	for _, wave := range waves {
-		n := counted(wave.GetAccounts())
+		n := countStatuses(wave.GetAccounts())
 		output.Row(w, fmt.Sprint(wave.GetWave()), output.Ago(wave.GetCreated(), now), wave.GetActor(),
 			wavePatterns(wave), fmt.Sprint(len(wave.GetAccounts())),
-			fmt.Sprint(n.usable+n.stored), fmt.Sprint(n.failed+n.waiting), fmt.Sprint(n.back))
+			fmt.Sprint(n.usable+n.stored), fmt.Sprint(n.failed+n.pending), fmt.Sprint(n.rolledBack))
 	}
 }
 
@@ -66,7 +66,7 @@ func wavePatterns(w *adminv1.Wave) string {
 func printWave(w io.Writer, wave *adminv1.Wave) {
 	output.Row(w, "ACCOUNT", "RESULT", "STATE", "LOCATION", "REASON")
 	for _, a := range wave.GetAccounts() {
-		result, reason := stands(a)
+		result, reason := accountStatus(a)
 		output.Row(w, a.GetAccount(), result, a.GetState(), a.GetPlace(), reason)
 	}
 }

@@ -23,8 +23,8 @@ const resumeHelp = "Changes that already started continue on the bridges. Run th
 // driver calls the migration API for one run of "adopt" or "migrate armory". The commands differ only in the accounts
 // that they select, in how they verify a wave, and in their reports.
 type driver struct {
-	o      *cmdutil.Options
-	c      *cobra.Command
+	opts   *cmdutil.Options
+	cmd    *cobra.Command
 	client cmdutil.API
 }
 
@@ -33,31 +33,31 @@ func newDriver(o *cmdutil.Options, c *cobra.Command) (*driver, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &driver{o: o, c: c, client: client}, nil
+	return &driver{opts: o, cmd: c, client: client}, nil
 }
 
 // plan returns what would happen to each account in scope. It changes nothing.
 func (d *driver) plan(scope *adminv1.MigrationScope) (*adminv1.PlanMigrationResponse, error) {
-	return message(d.client.PlanMigration(d.c.Context(),
+	return unwrapResponse(d.client.PlanMigration(d.cmd.Context(),
 		connect.NewRequest(&adminv1.PlanMigrationRequest{Scope: scope})))
 }
 
 // applyWave starts to migrate the accounts in scope that are ready. It does not wait until they are usable.
 func (d *driver) applyWave(scope *adminv1.MigrationScope) (*adminv1.ApplyMigrationResponse, error) {
-	return message(d.client.ApplyMigration(d.c.Context(),
+	return unwrapResponse(d.client.ApplyMigration(d.cmd.Context(),
 		connect.NewRequest(&adminv1.ApplyMigrationRequest{Scope: scope})))
 }
 
 func (d *driver) rollBack(request *adminv1.RollbackMigrationRequest) (*adminv1.RollbackMigrationResponse, error) {
-	return message(d.client.RollbackMigration(d.c.Context(), connect.NewRequest(request)))
+	return unwrapResponse(d.client.RollbackMigration(d.cmd.Context(), connect.NewRequest(request)))
 }
 
 func (d *driver) listWaves(request *adminv1.ListWavesRequest) (*adminv1.ListWavesResponse, error) {
-	return message(d.client.ListWaves(d.c.Context(), connect.NewRequest(request)))
+	return unwrapResponse(d.client.ListWaves(d.cmd.Context(), connect.NewRequest(request)))
 }
 
 // message returns the message of a successful response.
-func message[T any](response *connect.Response[T], err error) (*T, error) {
+func unwrapResponse[T any](response *connect.Response[T], err error) (*T, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -66,21 +66,21 @@ func message[T any](response *connect.Response[T], err error) (*T, error) {
 
 // listAllWaves returns every wave. A migration with small waves has more of them than fit in one response.
 func (d *driver) listAllWaves() ([]*adminv1.Wave, error) {
-	const page = 200
-	response, err := d.listWaves(&adminv1.ListWavesRequest{Limit: page})
+	const pageSize = 200
+	response, err := d.listWaves(&adminv1.ListWavesRequest{Limit: pageSize})
 	if err != nil {
 		return nil, err
 	}
 	waves := response.GetWaves()
-	if len(waves) < page {
+	if len(waves) < pageSize {
 		return waves, nil
 	}
 	var earlier []uint64
 	for id := waves[len(waves)-1].GetWave() - 1; id > 0; id-- {
 		earlier = append(earlier, id)
 	}
-	for ids := range slices.Chunk(earlier, page) {
-		response, err := d.listWaves(&adminv1.ListWavesRequest{Waves: ids, Limit: page})
+	for ids := range slices.Chunk(earlier, pageSize) {
+		response, err := d.listWaves(&adminv1.ListWavesRequest{Waves: ids, Limit: pageSize})
 		if err != nil {
 			return nil, err
 		}
@@ -92,22 +92,23 @@ func (d *driver) listAllWaves() ([]*adminv1.Wave, error) {
 // reportRollback prints the result for each account. It returns an error unless all accounts were rolled back.
 func (d *driver) reportRollback(response *adminv1.RollbackMigrationResponse) error {
 	list := response.GetResults()
-	left := 0
+	failed := 0
 	for _, r := range list {
 		if !r.GetDone() {
-			left++
+			failed++
 		}
 	}
-	err := d.o.Print(d.c.OutOrStdout(), response, func(w io.Writer) {
+	err := d.opts.Print(d.cmd.OutOrStdout(), response, func(w io.Writer) {
 		output.Row(w, "ACCOUNT", "RESULT", "REASON")
 		for _, r := range list {
-			output.Row(w, r.GetAccount(), map[bool]string{true: standsBack, false: "not rolled back"}[r.GetDone()],
+			output.Row(w, r.GetAccount(), map[bool]string{true: statusRolledBack,
+				false: "not rolled back"}[r.GetDone()],
 				r.GetReason())
 		}
-		fmt.Fprintf(w, "\n%d of %d accounts rolled back.\n", len(list)-left, len(list))
+		fmt.Fprintf(w, "\n%d of %d accounts rolled back.\n", len(list)-failed, len(list))
 	})
-	if err == nil && left > 0 {
-		err = fmt.Errorf("%d of %d accounts were not rolled back", left, len(list))
+	if err == nil && failed > 0 {
+		err = fmt.Errorf("%d of %d accounts were not rolled back", failed, len(list))
 	}
 	return err
 }
@@ -115,8 +116,8 @@ func (d *driver) reportRollback(response *adminv1.RollbackMigrationResponse) err
 // waitFor blocks until timer fires or the command is interrupted.
 func (d *driver) waitFor(timer <-chan time.Time) error {
 	select {
-	case <-d.c.Context().Done():
-		return d.c.Context().Err()
+	case <-d.cmd.Context().Done():
+		return d.cmd.Context().Err()
 	case <-timer:
 		return nil
 	}
@@ -124,14 +125,14 @@ func (d *driver) waitFor(timer <-chan time.Time) error {
 
 // showProgress replaces the progress line on a terminal. An empty text clears the line.
 func (d *driver) showProgress(text string) {
-	if d.o.IsTerminal(os.Stderr) {
+	if d.opts.IsTerminal(os.Stderr) {
 		_, _ = io.WriteString(os.Stderr, "\r\x1b[K"+text)
 	}
 }
 
 // explainInterrupted adds how to resume to the error of an interrupted command.
 func (d *driver) explainInterrupted(err error) error {
-	if err != nil && d.o.ExitCode(err) == cmdutil.ExitInterrupted {
+	if err != nil && d.opts.ExitCode(err) == cmdutil.ExitInterrupted {
 		return cmdutil.NewError(cmdutil.ExitInterrupted, "interrupted\n"+resumeHelp)
 	}
 	return err
@@ -139,7 +140,7 @@ func (d *driver) explainInterrupted(err error) error {
 
 // explainResumable is like explainInterrupted, but also covers an unreachable bridge.
 func (d *driver) explainResumable(err error) error {
-	if d.o.ExitCode(err) == cmdutil.ExitUnreachable {
+	if d.opts.ExitCode(err) == cmdutil.ExitUnreachable {
 		return cmdutil.NewError(cmdutil.ExitUnreachable, err.Error()+"\n"+resumeHelp)
 	}
 	return d.explainInterrupted(err)

@@ -33,14 +33,14 @@ func migrateValuesCommand() *cobra.Command {
 			if err != nil {
 				return cmdutil.NewError(cmdutil.ExitUsage, err.Error())
 			}
-			made, open, err := helmvalues.Convert(files[0], content)
+			converted, problems, err := helmvalues.Convert(files[0], content)
 			if err != nil {
 				return cmdutil.NewError(cmdutil.ExitUsage, err.Error())
 			}
-			for _, problem := range open {
+			for _, problem := range problems {
 				fmt.Fprintln(c.ErrOrStderr(), problem)
 			}
-			_, err = c.OutOrStdout().Write(made)
+			_, err = c.OutOrStdout().Write(converted)
 			return err
 		},
 	}
@@ -51,9 +51,9 @@ func readValues(stdin io.Reader, file string) ([]byte, error) {
 	if file != "-" {
 		return textfile.Read(file)
 	}
-	const most = 16 << 20 // more than Helm stores of a release
-	content, err := io.ReadAll(io.LimitReader(stdin, most+1))
-	if len(content) > most {
+	const maxBytes = 16 << 20 // more than Helm stores of a release
+	content, err := io.ReadAll(io.LimitReader(stdin, maxBytes+1))
+	if len(content) > maxBytes {
 		return nil, errors.New("standard input exceeds the 16 MiB limit for Helm values")
 	}
 	return content, err

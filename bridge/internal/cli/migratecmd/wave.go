@@ -6,52 +6,52 @@ import (
 
 // How an account of a wave stands, in words for tables.
 const (
-	standsUsable   = "usable"
-	standsPrepared = "prepared"
-	standsStored   = "stored"
-	standsFailed   = "failed"
-	standsWaiting  = "pending"
-	standsBack     = "rolled back"
+	statusUsable     = "usable"
+	statusPrepared   = "prepared"
+	statusStored     = "stored"
+	statusFailed     = "failed"
+	statusPending    = "pending"
+	statusRolledBack = "rolled back"
 )
 
 // stands tells how an account of a wave is, and why.
-func stands(a *adminv1.WaveAccount) (result, reason string) {
+func accountStatus(a *adminv1.WaveAccount) (result, reason string) {
 	switch {
 	case a.GetTakenBack():
-		return standsBack, a.GetNote()
+		return statusRolledBack, a.GetNote()
 	case a.GetNote() != "":
-		return standsFailed, a.GetNote()
+		return statusFailed, a.GetNote()
 	case a.GetState() == "ACTIVE" && a.GetPrepared():
-		return standsPrepared, a.GetReason()
+		return statusPrepared, a.GetReason()
 	case a.GetState() == "ACTIVE":
-		return standsUsable, a.GetReason()
+		return statusUsable, a.GetReason()
 	case a.GetIntent() == "store" && a.GetState() == "INACTIVE":
-		return standsStored, "the account was INACTIVE before the migration and stays INACTIVE"
+		return statusStored, "the account was INACTIVE before the migration and stays INACTIVE"
 	case a.GetState() == "":
-		return standsFailed, "the account was removed, or the wave stopped before reaching it; run the same command again to retry"
+		return statusFailed, "the account was removed, or the wave stopped before reaching it; run the same command again to retry"
 	case a.GetState() == "FAILED" || a.GetState() == "ORPHANED" || a.GetState() == "INACTIVE" ||
 		a.GetState() == "DELETE_FAILED":
-		return standsFailed, a.GetReason()
+		return statusFailed, a.GetReason()
 	}
-	return standsWaiting, a.GetReason()
+	return statusPending, a.GetReason()
 }
 
 // tally counts accounts of a wave.
-type tally struct{ usable, stored, failed, waiting, back int }
+type statusCounts struct{ usable, stored, failed, pending, rolledBack int }
 
-func counted(accounts []*adminv1.WaveAccount) (n tally) {
+func countStatuses(accounts []*adminv1.WaveAccount) (n statusCounts) {
 	for _, a := range accounts {
-		switch result, _ := stands(a); result {
-		case standsUsable, standsPrepared:
+		switch result, _ := accountStatus(a); result {
+		case statusUsable, statusPrepared:
 			n.usable++
-		case standsStored:
+		case statusStored:
 			n.stored++
-		case standsFailed:
+		case statusFailed:
 			n.failed++
-		case standsBack:
-			n.back++
+		case statusRolledBack:
+			n.rolledBack++
 		default:
-			n.waiting++
+			n.pending++
 		}
 	}
 	return n

@@ -33,7 +33,7 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 		}
 		return listOperations(o, c, request)
 	}
-	all := &cobra.Command{
+	parent := &cobra.Command{
 		Use:     "operations",
 		Aliases: []string{"operation", "ops"},
 		Short:   "List and inspect the operations that ran on clusters",
@@ -52,7 +52,7 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 		Args: cmdutil.RangeArgs(0, 0),
 		RunE: run,
 	}
-	for _, c := range []*cobra.Command{all, list} {
+	for _, c := range []*cobra.Command{parent, list} {
 		flags := cmdutil.WithNameOutput(c).Flags()
 		flags.StringVar(&request.Account, "account", "", "filter by account")
 		flags.StringVar(&request.Application, "application", "", "filter by Spinnaker application, based on resource names")
@@ -83,8 +83,8 @@ For the 1,000 most recent operations, a unique prefix of the ID is enough.`,
 			})
 		},
 	}
-	all.AddCommand(list, show, modeCommand(o))
-	return all
+	parent.AddCommand(list, show, modeCommand(o))
+	return parent
 }
 
 func Outcomes() []string {
@@ -111,8 +111,8 @@ func findOperation(o *cmdutil.Options, c *cobra.Command, id string) (*adminv1.Op
 	if err != nil {
 		return nil, err
 	}
-	matches := slices.DeleteFunc(recent.GetOperations(), func(p *adminv1.Operation) bool {
-		return !strings.HasPrefix(p.GetId(), id)
+	matches := slices.DeleteFunc(recent.GetOperations(), func(op *adminv1.Operation) bool {
+		return !strings.HasPrefix(op.GetId(), id)
 	})
 	switch len(matches) {
 	case 0:
@@ -140,14 +140,14 @@ func lookUpAgentNames(ctx context.Context, o *cmdutil.Options) agentNames {
 
 // of returns the name of the agent that ran an operation. Bridges up to 0.2.0 recorded only "INSTANCE.IDENTITY". If
 // that instance is gone, of returns its ID, which the bridge logs with the name.
-func (n agentNames) of(p *adminv1.Operation) string {
-	instance := p.GetAgent()
+func (n agentNames) forOperation(op *adminv1.Operation) string {
+	instance := op.GetAgent()
 	if i := strings.LastIndex(instance, "."); i >= 0 {
 		instance = instance[:i]
 	}
 	switch {
-	case p.GetAgentName() != "" || instance == "":
-		return p.GetAgentName()
+	case op.GetAgentName() != "" || instance == "":
+		return op.GetAgentName()
 	case n[instance] != "":
 		return n[instance]
 	case n == nil:
@@ -157,28 +157,28 @@ func (n agentNames) of(p *adminv1.Operation) string {
 }
 
 func listOperations(o *cmdutil.Options, c *cobra.Command, request *adminv1.ListOperationsRequest) error {
-	answer, err := cmdutil.Call(o, c, cmdutil.API.ListOperations, request)
+	response, err := cmdutil.Call(o, c, cmdutil.API.ListOperations, request)
 	if err != nil {
 		return err
 	}
 	// This check follows the request, because a newer bridge may know more outcomes.
-	if outcome := request.GetOutcome(); len(answer.GetOperations()) == 0 && outcome != "" &&
+	if outcome := request.GetOutcome(); len(response.GetOperations()) == 0 && outcome != "" &&
 		!slices.Contains(Outcomes(), outcome) {
 		return cmdutil.UsageErrorf("--outcome: unknown outcome %q; valid outcomes are %s", outcome, strings.Join(Outcomes(), ", "))
 	}
-	ids := output.Names(answer.GetOperations(), (*adminv1.Operation).GetId)
-	return o.PrintList(c.OutOrStdout(), answer, ids, func(w io.Writer) {
+	ids := output.Names(response.GetOperations(), (*adminv1.Operation).GetId)
+	return o.PrintList(c.OutOrStdout(), response, ids, func(w io.Writer) {
 		var agents agentNames
 		if o.IsWide() {
 			agents = lookUpAgentNames(c.Context(), o)
 		}
 		output.Row(w, o.AppendWide([]string{"RECEIVED", "ACCOUNT", "VERB", "TARGET", "OUTCOME", "DURATION",
 			"AGENT TIME", "USER", "EXECUTION", "ID"}, "BRIDGE", "AGENT", "REASON")...)
-		for _, p := range answer.GetOperations() {
-			output.Row(w, o.AppendWide([]string{p.GetReceived().AsTime().Format(time.RFC3339), p.GetAccount(),
-				verbOf(p), p.GetTarget(), outcomeOf(p), between(p.GetReceived(), p.GetAnswered()),
-				between(p.GetStarted(), p.GetFinished()), p.GetUser(), p.GetExecution(), p.GetId()}, p.GetBridge(),
-				agents.of(p), p.GetReason())...)
+		for _, op := range response.GetOperations() {
+			output.Row(w, o.AppendWide([]string{op.GetReceived().AsTime().Format(time.RFC3339), op.GetAccount(),
+				displayVerb(op), op.GetTarget(), displayOutcome(op), formatElapsed(op.GetReceived(), op.GetAnswered()),
+				formatElapsed(op.GetStarted(), op.GetFinished()), op.GetUser(), op.GetExecution(), op.GetId()},
+				op.GetBridge(), agents.forOperation(op), op.GetReason())...)
 		}
 	})
 }
@@ -187,51 +187,51 @@ func listOperations(o *cmdutil.Options, c *cobra.Command, request *adminv1.ListO
 const dryRunVerb, dryRunLabel = "rehearsal", "dry run"
 
 // verbOf returns the verb to display for an operation.
-func verbOf(p *adminv1.Operation) string {
-	if p.GetVerb() == dryRunVerb {
+func displayVerb(op *adminv1.Operation) string {
+	if op.GetVerb() == dryRunVerb {
 		return dryRunLabel
 	}
-	return p.GetVerb()
+	return op.GetVerb()
 }
 
 // outcomeOf tells apart what succeeded with a warning. Its reason is the warning, which "operations show" and
 // "-o wide" have in full.
-func outcomeOf(p *adminv1.Operation) string {
-	if p.GetOutcome() == "succeeded" && p.GetReason() != "" {
-		return p.GetOutcome() + " (with warning)"
+func displayOutcome(op *adminv1.Operation) string {
+	if op.GetOutcome() == "succeeded" && op.GetReason() != "" {
+		return op.GetOutcome() + " (with warning)"
 	}
-	return p.GetOutcome()
+	return op.GetOutcome()
 }
 
-func between(from, to *timestamppb.Timestamp) string {
+func formatElapsed(from, to *timestamppb.Timestamp) string {
 	if from == nil || to == nil {
 		return ""
 	}
 	return to.AsTime().Sub(from.AsTime()).String()
 }
 
-func printOperation(w io.Writer, p *adminv1.Operation, agents agentNames) {
+func printOperation(w io.Writer, op *adminv1.Operation, agents agentNames) {
 	for _, line := range [][2]string{
-		{"ID", p.GetId()}, {"ACCOUNT", p.GetAccount()}, {"VERB", verbOf(p)}, {"TARGET", p.GetTarget()},
-		{"OUTCOME", outcomeOf(p)}, {"REASON", p.GetReason()}, {"SHA-256", p.GetSha256()},
-		{"USER", p.GetUser()}, {"EXECUTION", p.GetExecution()}, {"BRIDGE", p.GetBridge()},
-		{"AGENT", agents.of(p)},
-		{"RECEIVED", p.GetReceived().AsTime().Format(time.RFC3339Nano)},
+		{"ID", op.GetId()}, {"ACCOUNT", op.GetAccount()}, {"VERB", displayVerb(op)}, {"TARGET", op.GetTarget()},
+		{"OUTCOME", displayOutcome(op)}, {"REASON", op.GetReason()}, {"SHA-256", op.GetSha256()},
+		{"USER", op.GetUser()}, {"EXECUTION", op.GetExecution()}, {"BRIDGE", op.GetBridge()},
+		{"AGENT", agents.forOperation(op)},
+		{"RECEIVED", op.GetReceived().AsTime().Format(time.RFC3339Nano)},
 	} {
 		output.Row(w, line[0], line[1])
 	}
 	for _, hop := range []struct {
 		name string
 		at   *timestamppb.Timestamp
-	}{{"SENT", p.GetSent()}, {"STARTED", p.GetStarted()}, {"FINISHED", p.GetFinished()},
-		{"ANSWERED", p.GetAnswered()}} {
+	}{{"SENT", op.GetSent()}, {"STARTED", op.GetStarted()}, {"FINISHED", op.GetFinished()},
+		{"ANSWERED", op.GetAnswered()}} {
 		after := ""
 		if hop.at != nil {
-			after = "+" + between(p.GetReceived(), hop.at)
+			after = "+" + formatElapsed(op.GetReceived(), hop.at)
 		}
 		output.Row(w, hop.name, after)
 	}
-	output.Row(w, "API SERVER TIME", fmt.Sprintf("%dms", p.GetServerMs()))
+	output.Row(w, "API SERVER TIME", fmt.Sprintf("%dms", op.GetServerMs()))
 }
 
 func modeCommand(o *cmdutil.Options) *cobra.Command {

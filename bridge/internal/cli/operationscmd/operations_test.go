@@ -25,7 +25,7 @@ func TestOperationsThatWarnedAreToldFromThoseThatDidNot(t *testing.T) {
 
 func TestVerbOf_NamesDryRuns(t *testing.T) {
 	for verb, want := range map[string]string{"rehearsal": "dry run", "apply": "apply"} {
-		if got := verbOf(&adminv1.Operation{Verb: verb}); got != want {
+		if got := displayVerb(&adminv1.Operation{Verb: verb}); got != want {
 			t.Errorf("%s: got %q, want %q", verb, got, want)
 		}
 	}

@@ -16,11 +16,11 @@ import (
 	"github.com/fairlead/fairlead/internal/humantime"
 )
 
-func Pluralize(n int, what string) string {
+func Pluralize(n int, noun string) string {
 	if n != 1 {
-		what += "s"
+		noun += "s"
 	}
-	return fmt.Sprintf("%d %s", n, what)
+	return fmt.Sprintf("%d %s", n, noun)
 }
 
 // TimeLayout is a time by the clock of whoever reads it.
@@ -78,9 +78,9 @@ func Until(t *timestamppb.Timestamp, now time.Time) string {
 
 // TruncateList shows a few items of a list.
 func TruncateList(list []string) string {
-	const shown = 5
-	if len(list) <= shown {
+	const maxItems = 5
+	if len(list) <= maxItems {
 		return strings.Join(list, ", ")
 	}
-	return fmt.Sprintf("%s and %d more", strings.Join(list[:shown], ", "), len(list)-shown)
+	return fmt.Sprintf("%s and %d more", strings.Join(list[:maxItems], ", "), len(list)-maxItems)
 }

@@ -32,7 +32,7 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 	return p
 }
 
-var secretForm = regexp.MustCompile(`^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$`)
+var secretNamePattern = regexp.MustCompile(`^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$`)
 
 // pluginFiles are a certificate, its key and whom to trust, by the names that Kubernetes' TLS Secrets have.
 type pluginFiles []struct {
@@ -66,22 +66,22 @@ certificate's ID, run "fairlead token list". To revoke the certificate, run
 			switch {
 			case (dir == "") == (secret == ""):
 				return cmdutil.UsageErrorf("specify exactly one of --dir (write files) and --secret (print a Kubernetes Secret)")
-			case secret != "" && !secretForm.MatchString(secret):
+			case secret != "" && !secretNamePattern.MatchString(secret):
 				return cmdutil.UsageErrorf("invalid --secret %q: a Secret name may contain only lowercase letters, digits, '-' and '.'", secret)
 			case ttl < time.Hour:
 				return cmdutil.UsageErrorf("--ttl must be at least 1h, got %s", ttl)
 			}
 			if dir != "" {
-				if err := writable(dir); err != nil {
+				if err := checkWritable(dir); err != nil {
 					return err
 				}
 			}
-			files, id, err := certifyPlugin(c, o, ttl, description)
+			files, id, err := issueCertificate(c, o, ttl, description)
 			if err != nil {
 				return err
 			}
 			if secret != "" {
-				return files.secret(c.OutOrStdout(), secret, id)
+				return files.printSecret(c.OutOrStdout(), secret, id)
 			}
 			if err := files.write(dir); err != nil {
 				return fmt.Errorf("--dir: %w; the certificate was issued but not saved, so revoke it with \"fairlead token revoke %s\"", err, id)
@@ -99,7 +99,7 @@ certificate's ID, run "fairlead token list". To revoke the certificate, run
 }
 
 // writable tells early that a directory cannot be used, before a certificate is made for nothing.
-func writable(dir string) error {
+func checkWritable(dir string) error {
 	probe, err := os.CreateTemp(dir, ".fairlead-*")
 	if err != nil {
 		return fmt.Errorf("--dir: %w", err)
@@ -107,7 +107,7 @@ func writable(dir string) error {
 	return errors.Join(probe.Close(), os.Remove(probe.Name()))
 }
 
-func certifyPlugin(c *cobra.Command, o *cmdutil.Options, ttl time.Duration, description string) (files pluginFiles,
+func issueCertificate(c *cobra.Command, o *cmdutil.Options, ttl time.Duration, description string) (files pluginFiles,
 	id string, err error) {
 	client, err := o.Client()
 	if err != nil {
@@ -126,17 +126,18 @@ func certifyPlugin(c *cobra.Command, o *cmdutil.Options, ttl time.Duration, desc
 	if err != nil {
 		return nil, "", err
 	}
-	made, err := client.IssuePluginCertificate(c.Context(), connect.NewRequest(&adminv1.IssuePluginCertificateRequest{
-		Csr: csr, TtlSeconds: uint64(ttl / time.Second), Description: description,
-	}))
+	response, err := client.IssuePluginCertificate(c.Context(),
+		connect.NewRequest(&adminv1.IssuePluginCertificateRequest{
+			Csr: csr, TtlSeconds: uint64(ttl / time.Second), Description: description,
+		}))
 	if err != nil {
 		return nil, "", err
 	}
-	in := func(kind string, der []byte) []byte { return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}) }
+	encodePEM := func(kind string, der []byte) []byte { return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}) }
 	return pluginFiles{
-		{"ca.crt", in("CERTIFICATE", made.Msg.GetCa())}, {"tls.key", in("PRIVATE KEY", private)},
-		{"tls.crt", in("CERTIFICATE", made.Msg.GetCertificate())},
-	}, made.Msg.GetId(), nil
+		{"ca.crt", encodePEM("CERTIFICATE", response.Msg.GetCa())}, {"tls.key", encodePEM("PRIVATE KEY", private)},
+		{"tls.crt", encodePEM("CERTIFICATE", response.Msg.GetCertificate())},
+	}, response.Msg.GetId(), nil
 }
 
 // write replaces each file at once: the plugin, which reads them while it runs, never sees half of one. Between the key
@@ -158,7 +159,7 @@ func (files pluginFiles) write(dir string) error {
 	return nil
 }
 
-func (files pluginFiles) secret(out io.Writer, name, id string) error {
+func (files pluginFiles) printSecret(out io.Writer, name, id string) error {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "# Certificate %s. To revoke it, run \"fairlead token revoke %s\".\napiVersion: v1\nkind: Secret\nmetadata: {name: %s}\ntype: kubernetes.io/tls\ndata:\n", id, id, name)
 	for _, f := range files {

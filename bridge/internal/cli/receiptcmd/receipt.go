@@ -60,7 +60,7 @@ Verification detects modified receipts, but not receipts that were removed from 
   fairlead receipt key >receipts.pem`,
 		Args: cmdutil.RangeArgs(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
-			text, err := receiptKey(o, c, "")
+			text, err := loadPublicKey(o, c, "")
 			if err == nil {
 				_, err = io.WriteString(c.OutOrStdout(), text)
 			}
@@ -98,7 +98,7 @@ func exportReceipts(o *cmdutil.Options, c *cobra.Command, request *adminv1.ListR
 }
 
 // receiptKey is the public key in PEM, of a file or, without one, of the bridge.
-func receiptKey(o *cmdutil.Options, c *cobra.Command, file string) (string, error) {
+func loadPublicKey(o *cmdutil.Options, c *cobra.Command, file string) (string, error) {
 	if file != "" {
 		text, err := textfile.Read(file)
 		if err != nil {
@@ -118,11 +118,11 @@ func receiptKey(o *cmdutil.Options, c *cobra.Command, file string) (string, erro
 }
 
 func verifyReceipts(o *cmdutil.Options, c *cobra.Command, file, keyFile string) error {
-	text, err := receiptsIn(c, file)
+	text, err := readReceipts(c, file)
 	if err != nil {
 		return err
 	}
-	pem, err := receiptKey(o, c, keyFile)
+	pem, err := loadPublicKey(o, c, keyFile)
 	if err != nil {
 		return err
 	}
@@ -130,21 +130,21 @@ func verifyReceipts(o *cmdutil.Options, c *cobra.Command, file, keyFile string) 
 	if err != nil {
 		return cmdutil.UsageErrorf("invalid public key from %s: %v", cmp.Or(keyFile, "the bridge"), err)
 	}
-	whole, broken := 0, []any{}
+	valid, invalid := 0, []any{}
 	for i, line := range strings.Split(text, "\n") {
 		if strings.TrimSpace(line) == "" {
 			continue
 		}
 		if err := receipt.Verify(line, key); err != nil {
-			broken = append(broken, map[string]any{"line": i + 1, "reason": err.Error()})
+			invalid = append(invalid, map[string]any{"line": i + 1, "reason": err.Error()})
 			continue
 		}
-		whole++
+		valid++
 	}
-	if whole+len(broken) == 0 {
+	if valid+len(invalid) == 0 {
 		return fmt.Errorf("%s contains no receipts", file)
 	}
-	result, err := structpb.NewStruct(map[string]any{"whole": whole, "broken": broken})
+	result, err := structpb.NewStruct(map[string]any{"whole": valid, "broken": invalid})
 	if err != nil {
 		return err
 	}
@@ -153,18 +153,18 @@ func verifyReceipts(o *cmdutil.Options, c *cobra.Command, file, keyFile string) 
 			f := b.GetStructValue().GetFields()
 			fmt.Fprintf(w, "line %.0f: %s\n", f["line"].GetNumberValue(), f["reason"].GetStringValue())
 		}
-		fmt.Fprintf(w, "%d of %d signatures are valid (key %s).\n", whole, whole+len(broken), receipt.KeyID(key))
+		fmt.Fprintf(w, "%d of %d signatures are valid (key %s).\n", valid, valid+len(invalid), receipt.KeyID(key))
 	}); err != nil {
 		return err
 	}
-	if len(broken) > 0 {
+	if len(invalid) > 0 {
 		return cmdutil.SilentExit(cmdutil.ExitFailed)
 	}
 	return nil
 }
 
 // receiptsIn reads a file as people save it; -: standard input.
-func receiptsIn(c *cobra.Command, file string) (string, error) {
+func readReceipts(c *cobra.Command, file string) (string, error) {
 	var content []byte
 	var err error
 	if file == "-" {

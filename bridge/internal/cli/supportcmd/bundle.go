@@ -24,7 +24,7 @@ import (
 )
 
 // standardOutput is a file's name for it, as other programs have it.
-const standardOutput = "-"
+const stdoutFileName = "-"
 
 // NewCommand returns the "support-bundle" command.
 func NewCommand(o *cmdutil.Options) *cobra.Command {
@@ -48,26 +48,26 @@ resources, and users are not redacted.`,
 			if file == "" {
 				file = "fairlead-support-" + time.Now().UTC().Format("20060102-150405") + ".tar.gz"
 			}
-			out, said, name := c.OutOrStdout(), c.OutOrStdout(), file
-			if file == standardOutput {
+			out, statusOut, name := c.OutOrStdout(), c.OutOrStdout(), file
+			if file == stdoutFileName {
 				if o.IsTerminal(out) {
 					return cmdutil.UsageErrorf("cannot write the archive to a terminal; redirect it: fairlead support-bundle -f - >bundle.tgz")
 				}
-				said, name = c.ErrOrStderr(), "The bundle"
+				statusOut, name = c.ErrOrStderr(), "The bundle"
 			}
-			files, err := gather(o, c)
+			files, err := collectFiles(o, c)
 			if err != nil {
 				return err
 			}
-			if file == standardOutput {
-				err = pack(out, files)
+			if file == stdoutFileName {
+				err = writeArchive(out, files)
 			} else {
 				err = writeBundle(file, files)
 			}
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(said, "%s contains %d files. Review the contents before you share it.\n", name,
+			_, err = fmt.Fprintf(statusOut, "%s contains %d files. Review the contents before you share it.\n", name,
 				len(files))
 			return err
 		},
@@ -78,16 +78,16 @@ resources, and users are not redacted.`,
 }
 
 // gather asks for everything. What cannot be had is told in its file, but for what the bridge itself makes.
-func gather(o *cmdutil.Options, c *cobra.Command) ([]*adminv1.SupportFile, error) {
+func collectFiles(o *cmdutil.Options, c *cobra.Command) ([]*adminv1.SupportFile, error) {
 	client, err := o.Client()
 	if err != nil {
 		return nil, err
 	}
-	made, err := client.GetSupport(c.Context(), connect.NewRequest(&adminv1.GetSupportRequest{}))
+	response, err := client.GetSupport(c.Context(), connect.NewRequest(&adminv1.GetSupportRequest{}))
 	if err != nil {
 		return nil, err
 	}
-	files := made.Msg.GetFiles()
+	files := response.Msg.GetFiles()
 	redactor := support.NewRedactor()
 	add := func(name string, m proto.Message, err error) {
 		content := []byte{}
@@ -101,21 +101,21 @@ func gather(o *cmdutil.Options, c *cobra.Command) ([]*adminv1.SupportFile, error
 		files = append(files, &adminv1.SupportFile{Name: name, Content: redactor.Redact(content)})
 	}
 	status, err := client.GetStatus(c.Context(), connect.NewRequest(&adminv1.GetStatusRequest{}))
-	add("status.json", message(status), err)
+	add("status.json", responseMessage(status), err)
 	accounts, err := client.ListAccounts(c.Context(), connect.NewRequest(&adminv1.ListAccountsRequest{}))
-	add("accounts.json", message(accounts), err)
+	add("accounts.json", responseMessage(accounts), err)
 	agents, err := client.ListAgents(c.Context(), connect.NewRequest(&adminv1.ListAgentsRequest{}))
-	add("agents.json", message(agents), err)
+	add("agents.json", responseMessage(agents), err)
 	modes, err := client.ListOperationsModes(c.Context(), connect.NewRequest(&adminv1.ListOperationsModesRequest{}))
-	add("operation-modes.json", message(modes), err)
+	add("operation-modes.json", responseMessage(modes), err)
 	findings, err := client.Diagnose(c.Context(), connect.NewRequest(&adminv1.DiagnoseRequest{}))
-	add("doctor.json", message(findings), err)
+	add("doctor.json", responseMessage(findings), err)
 	return append(files,
 		&adminv1.SupportFile{Name: "command.txt", Content: fmt.Appendf(nil, "fairlead %s\n", bridge.Version())}), nil
 }
 
 // message is what a response holds; nil if there is none.
-func message[M any, P interface {
+func responseMessage[M any, P interface {
 	*M
 	proto.Message
 }](r *connect.Response[M]) proto.Message {
@@ -132,13 +132,13 @@ func writeBundle(name string, files []*adminv1.SupportFile) (err error) {
 		return cmdutil.UsageErrorf("--file: %v; use \"-f - >FILE\" to write through your shell instead", err)
 	}
 	defer func() { err = errors.Join(err, out.Close()) }()
-	return pack(out, files)
+	return writeArchive(out, files)
 }
 
 // pack writes a .tar.gz.
-func pack(out io.Writer, files []*adminv1.SupportFile) error {
-	packed := gzip.NewWriter(out)
-	archive := tar.NewWriter(packed)
+func writeArchive(out io.Writer, files []*adminv1.SupportFile) error {
+	compressed := gzip.NewWriter(out)
+	archive := tar.NewWriter(compressed)
 	now := time.Now()
 	for _, f := range files {
 		header := &tar.Header{
@@ -154,5 +154,5 @@ func pack(out io.Writer, files []*adminv1.SupportFile) error {
 			return err
 		}
 	}
-	return errors.Join(archive.Close(), packed.Close())
+	return errors.Join(archive.Close(), compressed.Close())
 }

@@ -63,7 +63,7 @@ the accounts that match --accounts.`,
 			if role == "" && len(accounts) == 0 {
 				return cmdutil.UsageErrorf("specify --accounts for an enrollment token (* is a wildcard), or --role for a user token")
 			}
-			answer, err := cmdutil.Call(o, c, cmdutil.API.CreateToken, &adminv1.CreateTokenRequest{
+			response, err := cmdutil.Call(o, c, cmdutil.API.CreateToken, &adminv1.CreateTokenRequest{
 				Accounts:    accounts,
 				TtlSeconds:  uint64(ttl / time.Second),
 				Description: description,
@@ -73,14 +73,14 @@ the accounts that match --accounts.`,
 			if err != nil {
 				return err
 			}
-			return o.Print(c.OutOrStdout(), answer, func(w io.Writer) {
-				output.Row(w, "TOKEN", answer.GetToken())
-				output.Row(w, "ID", answer.GetId())
+			return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
+				output.Row(w, "TOKEN", response.GetToken())
+				output.Row(w, "ID", response.GetId())
 				if role != "" {
-					fmt.Fprintf(w, "\nThis token grants the role %s. It will not be shown again.\nSave it in a file that only the user can read, and pass that file with --token-file.\n", roleOf(role, accounts))
+					fmt.Fprintf(w, "\nThis token grants the role %s. It will not be shown again.\nSave it in a file that only the user can read, and pass that file with --token-file.\n", describeRole(role, accounts))
 					return
 				}
-				output.Row(w, "CA PIN", answer.GetCaPin())
+				output.Row(w, "CA PIN", response.GetCaPin())
 				fmt.Fprintf(w, "\nAn agent with this token can serve these accounts: %s\nThe token will not be shown again. Configure the agent with the token (clouddriver.auth.tokenFile) and the CA pin (clouddriver.tls.pin).\n", strings.Join(accounts, ", "))
 			})
 		},
@@ -95,7 +95,7 @@ the accounts that match --accounts.`,
 }
 
 // roleOf words what a person's token allows.
-func roleOf(role string, accounts []string) string {
+func describeRole(role string, accounts []string) string {
 	if len(accounts) == 0 {
 		return role
 	}
@@ -110,12 +110,12 @@ func listTokensCommand(o *cmdutil.Options) *cobra.Command {
   fairlead token list`,
 		Args: cmdutil.RangeArgs(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
-			answer, err := cmdutil.Call(o, c, cmdutil.API.ListTokens, &adminv1.ListTokensRequest{})
+			response, err := cmdutil.Call(o, c, cmdutil.API.ListTokens, &adminv1.ListTokensRequest{})
 			if err != nil {
 				return err
 			}
-			return o.PrintList(c.OutOrStdout(), answer, output.Names(answer.GetTokens(), (*adminv1.Token).GetId),
-				func(w io.Writer) { printTokens(w, answer.GetTokens(), time.Now()) })
+			return o.PrintList(c.OutOrStdout(), response, output.Names(response.GetTokens(), (*adminv1.Token).GetId),
+				func(w io.Writer) { printTokens(w, response.GetTokens(), time.Now()) })
 		},
 	})
 }
@@ -134,11 +134,11 @@ func printTokens(w io.Writer, tokens []*adminv1.Token, now time.Time) {
 		if t.GetLastUsed() != nil {
 			used = output.Ago(t.GetLastUsed(), now)
 		}
-		uses, whose := "unlimited", cmp.Or(t.GetRole(), "agent")
+		uses, role := "unlimited", cmp.Or(t.GetRole(), "agent")
 		if t.GetUses() > 0 {
 			uses = fmt.Sprintf("%d of %d", t.GetUsed(), t.GetUses())
 		}
-		output.Row(w, t.GetId(), whose, output.TruncateList(t.GetAccounts()), uses, output.Ago(t.GetCreated(), now),
+		output.Row(w, t.GetId(), role, output.TruncateList(t.GetAccounts()), uses, output.Ago(t.GetCreated(), now),
 			expires, used, t.GetDescription())
 	}
 }
@@ -151,11 +151,11 @@ func revokeTokenCommand(o *cmdutil.Options) *cobra.Command {
   fairlead token revoke ID`,
 		Args: cmdutil.RangeArgs(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
-			answer, err := cmdutil.Call(o, c, cmdutil.API.RevokeToken, &adminv1.RevokeTokenRequest{Id: args[0]})
+			response, err := cmdutil.Call(o, c, cmdutil.API.RevokeToken, &adminv1.RevokeTokenRequest{Id: args[0]})
 			if err != nil {
 				return err
 			}
-			return o.Print(c.OutOrStdout(), answer,
+			return o.Print(c.OutOrStdout(), response,
 				func(w io.Writer) { fmt.Fprintf(w, "Revoked token %s.\n", args[0]) })
 		},
 	}

@@ -62,7 +62,7 @@ those, pass --config, or set both FAIRLEAD_DATABASE_DSN and FAIRLEAD_DATABASE_PA
 				return cmdutil.UsageErrorf("uninstall requires confirmation, so nothing was changed; pass --yes to confirm")
 			}
 			if accounts {
-				return handBack(c.Context(), o, c.OutOrStdout())
+				return releaseAllAccounts(c.Context(), o, c.OutOrStdout())
 			}
 			database, err := uninstall.Open(file, slog.New(slog.DiscardHandler))
 			if err != nil {
@@ -73,7 +73,7 @@ those, pass --config, or set both FAIRLEAD_DATABASE_DSN and FAIRLEAD_DATABASE_PA
 				err = database.Remove(c.Context(), func(step string) { fmt.Fprintln(c.OutOrStdout(), step) })
 			}
 			if err == nil {
-				err = printRemains(c, database, args)
+				err = printRemainingData(c, database, args)
 			}
 			return errors.Join(err, database.Close())
 		},
@@ -91,7 +91,7 @@ those, pass --config, or set both FAIRLEAD_DATABASE_DSN and FAIRLEAD_DATABASE_PA
 }
 
 // handBack releases every account.
-func handBack(ctx context.Context, o *cmdutil.Options, out io.Writer) error {
+func releaseAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) error {
 	client, err := o.Client()
 	if err != nil {
 		return err
@@ -100,14 +100,14 @@ func handBack(ctx context.Context, o *cmdutil.Options, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	n := 0
+	released := 0
 	var failed []error
-	var resting []string
+	var inactive []string
 	for _, a := range list.Msg.GetAccounts() {
 		// Clouddriver has nothing of others
 		if !slices.Contains([]string{"connected", "stale", "paused"}, a.GetState()) {
 			if a.GetState() != "refused" && a.GetState() != "released" {
-				resting = append(resting, a.GetName())
+				inactive = append(inactive, a.GetName())
 			}
 			continue
 		}
@@ -117,17 +117,17 @@ func handBack(ctx context.Context, o *cmdutil.Options, out io.Writer) error {
 			failed = append(failed, fmt.Errorf("account %q: %w", a.GetName(), err))
 			continue
 		}
-		n++
+		released++
 		fmt.Fprintf(out, "Released account %s (%d cache rows deleted).\n", a.GetName(), response.Msg.GetRowsDeleted())
 	}
 	// What rests here may be stored by Clouddriver with a reference to our kubeconfig. Of those that are not nothing is
 	// said.
-	for part := range slices.Chunk(resting, 1000) {
-		answer, err := client.ChangeDynamicAccounts(ctx,
-			connect.NewRequest(&adminv1.ChangeDynamicAccountsRequest{Names: part, Change: "unseal"}))
+	for batch := range slices.Chunk(inactive, 1000) {
+		response, err := client.ChangeDynamicAccounts(ctx,
+			connect.NewRequest(&adminv1.ChangeDynamicAccountsRequest{Names: batch, Change: "unseal"}))
 		switch {
 		case err == nil:
-			for _, r := range answer.Msg.GetResults() {
+			for _, r := range response.Msg.GetResults() {
 				if r.GetCode() == "failed" {
 					failed = append(failed, errors.New(r.GetReason()))
 				}
@@ -138,42 +138,42 @@ func handBack(ctx context.Context, o *cmdutil.Options, out io.Writer) error {
 		}
 	}
 	if len(failed) > 0 {
-		fmt.Fprintf(out, "Released %s; %d failed. Run the same command again to retry.\n", output.Pluralize(n, "account"),
+		fmt.Fprintf(out, "Released %s; %d failed. Run the same command again to retry.\n", output.Pluralize(released, "account"),
 			len(failed))
 		return errors.Join(failed...)
 	}
 	fmt.Fprintf(out, "Released %s. Next, remove the plugin and the bridges from the Clouddriver pods, then run:\n"+
-		"  fairlead uninstall --tables --yes\n", output.Pluralize(n, "account"))
+		"  fairlead uninstall --tables --yes\n", output.Pluralize(released, "account"))
 	return nil
 }
 
 // printRemains tells what is left, and fails if that is something.
-func printRemains(c *cobra.Command, database *uninstall.Database, accounts []string) error {
-	left, err := database.Find(c.Context(), accounts...)
+func printRemainingData(c *cobra.Command, database *uninstall.Database, accounts []string) error {
+	remaining, err := database.Find(c.Context(), accounts...)
 	if err != nil {
 		return fmt.Errorf("database %s: %w", database.Address(), err)
 	}
 	var out strings.Builder
 	defer func() { fmt.Fprint(c.OutOrStdout(), output.Sanitize(out.String())) }()
-	if left.None() {
+	if remaining.None() {
 		fmt.Fprintf(&out, "No Fairlead data remains in %s.\n", database.Address())
 		return nil
 	}
 	fmt.Fprintf(&out, "Remaining in %s:\n", database.Address())
-	for _, b := range left.Bridges {
+	for _, b := range remaining.Bridges {
 		fmt.Fprintf(&out, "  bridge %s is still running\n", b)
 	}
-	for _, a := range slices.Sorted(maps.Keys(left.Accounts)) {
-		held := "nothing in Clouddriver's cache"
-		if types := left.Accounts[a]; len(types) > 0 {
-			held = "in Clouddriver's cache: " + strings.Join(types, ", ")
+	for _, a := range slices.Sorted(maps.Keys(remaining.Accounts)) {
+		cached := "nothing in Clouddriver's cache"
+		if types := remaining.Accounts[a]; len(types) > 0 {
+			cached = "in Clouddriver's cache: " + strings.Join(types, ", ")
 		}
-		fmt.Fprintf(&out, "  account %s, %s\n", a, held)
+		fmt.Fprintf(&out, "  account %s, %s\n", a, cached)
 	}
-	for _, a := range left.References {
+	for _, a := range remaining.References {
 		fmt.Fprintf(&out, "  account %s references a kubeconfig stored in Fairlead's tables\n", a)
 	}
-	for _, t := range left.Tables {
+	for _, t := range remaining.Tables {
 		fmt.Fprintf(&out, "  table %s\n", t)
 	}
 	return ExitDataRemains

@@ -41,12 +41,12 @@ both FAIRLEAD_DATABASE_DSN and FAIRLEAD_DATABASE_PASSWORD_FILE.`,
 }
 
 func checkUpgrade(o *cmdutil.Options, c *cobra.Command, file string) error {
-	found, err := upgrade.Look(c.Context(), file)
+	findings, err := upgrade.Look(c.Context(), file)
 	if err != nil {
 		return err
 	}
-	faults, response := 0, &adminv1.DiagnoseResponse{}
-	for _, f := range found {
+	errorCount, response := 0, &adminv1.DiagnoseResponse{}
+	for _, f := range findings {
 		response.Findings = append(response.Findings, &adminv1.Finding{
 			Check: f.Check,
 			Level: string(f.Level),
@@ -54,7 +54,7 @@ func checkUpgrade(o *cmdutil.Options, c *cobra.Command, file string) error {
 			Fix:   f.Fix,
 		})
 		if f.Level == doctor.Fault {
-			faults++
+			errorCount++
 		}
 	}
 	err = o.Print(c.OutOrStdout(), response, func(w io.Writer) {
@@ -65,8 +65,8 @@ func checkUpgrade(o *cmdutil.Options, c *cobra.Command, file string) error {
 			output.PrintFinding(w, f, time.Now())
 		}
 	})
-	if err != nil || faults == 0 {
+	if err != nil || errorCount == 0 {
 		return err
 	}
-	return cmdutil.NewError(cmdutil.ExitCheckFailed, output.Pluralize(faults, "error"))
+	return cmdutil.NewError(cmdutil.ExitCheckFailed, output.Pluralize(errorCount, "error"))
 }
