@@ -61,7 +61,7 @@ and --namespace to select an installation. Run "fairlead help connecting" for th
 		if err := o.Kube.ValidateShadowed(c); err != nil {
 			return err
 		}
-		// Cobra looks at these only afterwards.
+		// Cobra validates flag groups only after this hook.
 		if err := c.ValidateFlagGroups(); err != nil {
 			return explainFlagError(c, err)
 		}
@@ -124,8 +124,8 @@ func explainFlagError(c *cobra.Command, err error) error {
 	return fmt.Errorf("%w; run \"%s --help\" for usage", err, c.CommandPath())
 }
 
-// strict has commands that only hold others refuse words that name none of them; cobra prints their help and reports
-// success.
+// rejectUnknownSubcommands makes parent commands fail on an unknown subcommand. By default, cobra prints their help and
+// succeeds.
 func rejectUnknownSubcommands(c *cobra.Command) {
 	for _, child := range c.Commands() {
 		rejectUnknownSubcommands(child)

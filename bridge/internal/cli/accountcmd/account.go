@@ -89,7 +89,7 @@ func printAccount(o *cmdutil.Options, w io.Writer, r *adminv1.GetAccountResponse
 	if o.IsWide() {
 		var declared map[string]any
 		if json.Unmarshal([]byte(r.GetDeclaration()), &declared) == nil {
-			compact, _ := json.Marshal(declared) // what was read can be written
+			compact, _ := json.Marshal(declared) // A decoded JSON value always encodes.
 			output.Row(w, "SETTINGS", string(compact))
 		}
 	}

@@ -83,8 +83,8 @@ ACCOUNT is a name or a pattern, in which * matches any characters.`,
 	}
 }
 
-// forEach does something with each account that arguments name, until something fails. A pattern covers accounts in
-// some states.
+// forEachAccount calls fn for each account in args and stops at the first error. Patterns match only accounts in one of
+// the states.
 func forEachAccount(ctx context.Context, client adminv1connect.AdminServiceClient, args, states []string,
 	fn func(name string) error) error {
 	names := slices.Clone(args)

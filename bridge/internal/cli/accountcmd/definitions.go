@@ -11,8 +11,8 @@ import (
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 
-// readDefinitions reads accounts that are to be added: JSON, or YAML as accounts stand in the files of Clouddriver
-// and Halyard; one, several one after the other, or a list.
+// readDefinitions reads account definitions from a JSON or YAML file, in the format of Clouddriver and Halyard. The
+// file may contain one definition, several documents, or a list.
 func readDefinitions(file string) ([]string, error) {
 	name, read := file, os.ReadFile
 	if file == "-" {
@@ -50,7 +50,7 @@ func readDefinitions(file string) ([]string, error) {
 	return texts, nil
 }
 
-// jsonValues are the values that follow one another; false: it is not all JSON.
+// decodeJSONValues decodes a stream of JSON values. ok is false if content is empty or is not valid JSON.
 func decodeJSONValues(content []byte) (values []json.RawMessage, ok bool) {
 	decoder := json.NewDecoder(bytes.NewReader(content))
 	for {

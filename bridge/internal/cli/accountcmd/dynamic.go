@@ -19,7 +19,7 @@ import (
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
 
-// dynamicCommands are about accounts that are given to agents at run time.
+// dynamicCommands returns the subcommands that manage dynamic accounts.
 func dynamicCommands(o *cmdutil.Options) []*cobra.Command {
 	return []*cobra.Command{
 		addAccountCommand(o), dynamicListCommand(o),
@@ -68,7 +68,7 @@ Prefer "fairlead account remove", which works for every account.`,
 	}
 }
 
-// adding are the flags of "account add".
+// addFlags are the flags of "account add".
 type addFlags struct {
 	kubeconfig, file, zone  string
 	labels                  map[string]string
@@ -151,7 +151,7 @@ func (f *addFlags) buildDefinitions(ctx context.Context, client adminv1connect.A
 	if f.file != "" {
 		return readDefinitions(f.file)
 	}
-	// A definition replaces the one that is there: what is not said here stays as it is.
+	// The new definition replaces the stored one, so start from the stored one to keep the other settings.
 	definition := map[string]any{}
 	existing, err := client.ListDynamicAccounts(ctx,
 		connect.NewRequest(&adminv1.ListDynamicAccountsRequest{Names: args}))
@@ -192,7 +192,7 @@ func (f *addFlags) buildDefinitions(ctx context.Context, client adminv1connect.A
 	return []string{string(text)}, err
 }
 
-// longestWait is a bridge's.
+// maxWait is the longest wait that a bridge accepts.
 const maxWait = 2 * time.Minute
 
 func validateWait(d time.Duration) error {
@@ -244,7 +244,7 @@ func printDynamic(w io.Writer, accounts []*adminv1.DynamicAccount, now time.Time
 	}
 }
 
-// printFound shows what bridges found when they looked for accounts of Clouddriver's.
+// printScans prints the results of the bridges' scans of Clouddriver's accounts.
 func printScans(w io.Writer, scans []*adminv1.FoundAccounts, accounts []*adminv1.DynamicAccount, now time.Time) {
 	for _, f := range scans {
 		if f.GetProblem() != "" {
@@ -264,7 +264,7 @@ func printScans(w io.Writer, scans []*adminv1.FoundAccounts, accounts []*adminv1
 	}
 }
 
-// wishCommand completes c, which has the help text, as the command that requests a change to dynamic accounts.
+// changeCommand completes c, which has the help text, as the command that requests a change to dynamic accounts.
 func changeCommand(o *cmdutil.Options, change string, c *cobra.Command) *cobra.Command {
 	request := adminv1.ChangeDynamicAccountsRequest{Change: change}
 	var yes bool
@@ -290,7 +290,7 @@ func changeCommand(o *cmdutil.Options, change string, c *cobra.Command) *cobra.C
 		}
 		return err
 	}
-	if change != "seal" && change != "unseal" { // they are done when the call returns
+	if change != "seal" && change != "unseal" { // These two changes are synchronous.
 		c.Flags().BoolVar(&request.DryRun, "dry-run", false, "show what would happen without changing anything")
 		c.Flags().DurationVar(&wait, "wait", 30*time.Second, "how long to wait for the change to complete")
 	}
@@ -309,10 +309,11 @@ func changeCommand(o *cmdutil.Options, change string, c *cobra.Command) *cobra.C
 
 func isUnknownAccount(r *adminv1.DynamicResult) bool { return r.GetCode() == "unknown" }
 
-// onTheWay are states in which nothing that was asked for is in force.
+// pendingStates are the states in which a requested change has not taken effect yet.
 var pendingStates = []string{"ORPHANED", "TO_MIGRATE", "ACTIVATING", "TO_DEACTIVATE", "DEACTIVATING", "DELETING"}
 
-// results shows what became of accounts; it fails if something was not done. waited: it should be by now.
+// reportResults prints the result for each account, and returns an error if a change failed. If the command waited, a
+// change that is still pending counts as failed.
 func reportResults(o *cmdutil.Options, c *cobra.Command, list []*adminv1.DynamicResult, wait time.Duration,
 	dryRun bool) error {
 	waited, failed := wait > 0 && !dryRun, 0
@@ -335,7 +336,7 @@ func reportResults(o *cmdutil.Options, c *cobra.Command, list []*adminv1.Dynamic
 	unknown := 0
 	for _, r := range list {
 		state := r.GetAccount().GetState()
-		// One that is ACTIVE with a reason goes on with what it had before a change.
+		// An ACTIVE account with a reason is still using its previous definition.
 		if r.GetReason() != "" || state == "FAILED" || state == "DELETE_FAILED" || waited &&
 			slices.Contains(pendingStates, state) || state == "ACTIVE" && r.GetAccount().GetReason() != "" {
 			failed++

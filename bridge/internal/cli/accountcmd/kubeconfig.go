@@ -8,8 +8,8 @@ import (
 	"github.com/fairlead/fairlead/internal/kubeconfig"
 )
 
-// inlineKubeconfig returns what a context ("": the current one) of a kubeconfig needs, with the content of the files
-// that it names: no other machine has them.
+// inlineKubeconfig returns a kubeconfig with only one context, by default the current one. Referenced files are
+// embedded, because they exist only on this machine.
 func inlineKubeconfig(file, context string) (string, error) {
 	content, err := os.ReadFile(file)
 	if err != nil {

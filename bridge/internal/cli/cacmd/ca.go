@@ -89,7 +89,7 @@ func printRetired(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
 	fmt.Fprintf(w, "Previous CAs are no longer trusted. Agents now need only: %s\n", pinsForAgents(m))
 }
 
-// pinsForAgents are those that agents have to know: without the one to come, the next step locks them out.
+// pinsForAgents returns the pins that agents must trust. Without the next CA's pin, activating that CA locks them out.
 func pinsForAgents(m *adminv1.ReplaceAuthorityResponse) string {
 	if m.GetNextPin() == "" {
 		return m.GetPin()

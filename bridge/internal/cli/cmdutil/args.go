@@ -7,10 +7,10 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// MaxArgs is more than anybody types.
+// MaxArgs is the upper bound for commands that accept any number of arguments.
 const MaxArgs = 10_000
 
-// RangeArgs takes from least to most of them; otherwise it says what to write.
+// RangeArgs requires between minArgs and maxArgs arguments. Its errors include the usage line.
 func RangeArgs(minArgs, maxArgs int) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		line := strings.TrimSuffix(c.UseLine(), " [flags]")

@@ -17,10 +17,11 @@ import (
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
 
-// API has the procedures of the admin API: Call(o, c, API.ListTokens, &adminv1.ListTokensRequest{}).
+// API is the admin API client. Pass its method expressions to Call: Call(o, c, API.ListTokens,
+// &adminv1.ListTokensRequest{}).
 type API = adminv1connect.AdminServiceClient
 
-// Call calls a procedure at the bridge and returns its answer.
+// Call calls a procedure of the admin API and returns the response message.
 func Call[Q, A any](
 	o *Options, c *cobra.Command,
 	procedure func(API, context.Context, *connect.Request[Q]) (*connect.Response[A], error), request *Q,
@@ -76,7 +77,7 @@ func (o *Options) Client() (API, error) {
 		connect.WithInterceptors(intercept)), nil
 }
 
-// caller authenticates requests, shows progress, and explains failures.
+// interceptor authenticates requests, shows progress, and explains failures.
 type interceptor struct {
 	// token is empty if the transport adds the pod's admin token.
 	token   string
@@ -126,7 +127,8 @@ func isReadOnly(procedure string) bool {
 		procedure == adminv1connect.AdminServicePlanMigrationProcedure
 }
 
-// isRolloutProcedure reports whether a procedure is one that bridges of release 0.2.0 and earlier lack.
+// isRolloutProcedure reports whether a procedure is a rollout procedure, which bridges up to release 0.2.0 do not
+// implement.
 func isRolloutProcedure(procedure string) bool {
 	return procedure == adminv1connect.AdminServiceListRolloutsProcedure ||
 		procedure == adminv1connect.AdminServiceAbortRolloutsProcedure

@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
 )
 
-// Exit codes, as docs/operate.md and the program's help list them.
+// The exit codes, as documented in docs/operate.md and "fairlead help exit-codes".
 const (
 	ExitFailed      = 1
 	ExitUsage       = 2
@@ -22,7 +22,7 @@ const (
 	ExitInterrupted = 130
 )
 
-// ExitError is an error that has an exit code of its own.
+// ExitError is an error with a specific exit code.
 type ExitError struct {
 	Code    int
 	Message string
@@ -33,17 +33,17 @@ func (f *ExitError) Error() string { return f.Message }
 // NewError returns an error that makes the CLI print text and exit with code.
 func NewError(code int, text string) error { return &ExitError{Code: code, Message: text} }
 
-// UsageErrorf is a mistake in what was typed, which is found only when a command looks closer.
+// UsageErrorf returns a usage error, for invalid input that a command detects after flag parsing.
 func UsageErrorf(format string, args ...any) error {
 	return &ExitError{Code: ExitUsage, Message: fmt.Sprintf(format, args...)}
 }
 
-// SilentExit is an exit code that is passed on; everything has been said already.
+// SilentExit makes the CLI exit with a code without printing an error.
 type SilentExit int
 
 func (e SilentExit) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 
-// ExitCode is the exit code of what a command returned.
+// ExitCode returns the exit code for a command's error.
 func (o *Options) ExitCode(err error) int {
 	var exit SilentExit
 	var exitErr *ExitError
@@ -57,13 +57,13 @@ func (o *Options) ExitCode(err error) int {
 	case errors.Is(err, context.Canceled):
 		return ExitInterrupted
 	case !o.Validated:
-		return ExitUsage // flags or arguments were not taken
+		return ExitUsage // Parsing the flags or arguments failed.
 	}
 	return ExitFailed
 }
 
-// ErrorMessage is what a person reads of an error. What a command was doing when it was interrupted is no fault of
-// that.
+// ErrorMessage returns the text to print for an error. It returns "interrupted" for a canceled command, because the
+// step that was running did not cause the error.
 func ErrorMessage(err error) string {
 	var exitErr *ExitError
 	if errors.Is(err, context.Canceled) && !errors.As(err, &exitErr) {
@@ -72,7 +72,7 @@ func ErrorMessage(err error) string {
 	return err.Error()
 }
 
-// ExplainError turns a failed call into what a person can act on.
+// ExplainError converts the error of an API call to an actionable message with an exit code.
 func (o *Options) ExplainError(err error) error {
 	if reason := o.explainTLSError(err); reason != "" {
 		return NewError(ExitUnreachable, reason)

@@ -42,9 +42,8 @@ func (k *KubeFlags) register(flags *pflag.FlagSet) {
 // isSet reports whether the command line selects a bridge in Kubernetes.
 func (k *KubeFlags) isSet() bool { return *k != KubeFlags{} }
 
-// ValidateShadowed rejects --context next to a command's own --kubeconfig. The pair looks as if it selected a context
-// in
-// that file, but the command would use the file's current context.
+// ValidateShadowed rejects --context together with a command's own --kubeconfig. The pair appears to select a context
+// in that file, but the command would use the file's current context.
 func (k *KubeFlags) ValidateShadowed(c *cobra.Command) error {
 	if k.Unprefixed.Context != "" && HasOwnFlag(c, "kubeconfig") && c.Flags().Changed("kubeconfig") {
 		return UsageErrorf("--context is ambiguous with this command's --kubeconfig, whose current context is always used; " +

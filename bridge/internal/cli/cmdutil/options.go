@@ -12,11 +12,11 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Options are the flags that every command has, and what the program knows of its surroundings.
+// Options holds the global flags and the state that all commands share.
 type Options struct {
 	BridgeURL string
 	TokenFile string
-	// Whose certificate an https bridge must have; none of them: one of the system's CAs.
+	// Pin and CAFile verify the certificate of an HTTPS bridge. If neither is set, the system CAs are used.
 	Pin, CAFile string
 	Output      string
 	Kube        KubeFlags
@@ -27,13 +27,13 @@ type Options struct {
 	// RetryReads retries read-only requests while the bridge is unreachable, for commands that poll for a long time.
 	RetryReads bool
 
-	// ProgressDelay is how long a call may take before it is said that it does.
+	// ProgressDelay is how long a call runs before a progress message appears.
 	ProgressDelay time.Duration
-	// IsTerminal tells whether a person reads along there.
+	// IsTerminal reports whether a stream is a terminal.
 	IsTerminal func(any) bool
-	// ProgressMessage is what is said then; "": that it waits for the bridge.
+	// ProgressMessage replaces the default progress message, "waiting for the bridge".
 	ProgressMessage string
-	// Validated is set when flags and arguments have been found to be right.
+	// Validated is set after the flags and arguments have passed validation.
 	Validated bool
 }
 

@@ -30,7 +30,8 @@ func (o *Options) Print(out io.Writer, m proto.Message, table func(w io.Writer))
 			if err != nil {
 				return err
 			}
-			// Outside of quotes YAML has no escapes. What would steer a terminal stays JSON, which is YAML too.
+			// Unquoted YAML has no escapes, so text with terminal control characters is printed as JSON, which is valid
+			// YAML.
 			if bytes.Equal(logs.JSON(plain), plain) {
 				text = bytes.TrimSuffix(plain, []byte("\n"))
 			}
@@ -95,10 +96,10 @@ func Warnf(c *cobra.Command, format string, args ...any) {
 	fmt.Fprintln(c.ErrOrStderr(), "warning: "+output.Sanitize(fmt.Sprintf(format, args...)))
 }
 
-// IsMachineReadable tells whether standard output is JSON or YAML.
+// IsMachineReadable reports whether the output format is JSON or YAML.
 func (o *Options) IsMachineReadable() bool { return o.Output == "json" || o.Output == "yaml" }
 
-// StatusWriter is where a command says how far it is: not among what a program reads.
+// StatusWriter returns the writer for progress messages. It is standard error if the output is machine-readable.
 func (o *Options) StatusWriter(c *cobra.Command) io.Writer {
 	if o.IsMachineReadable() {
 		return c.ErrOrStderr()
@@ -106,10 +107,10 @@ func (o *Options) StatusWriter(c *cobra.Command) io.Writer {
 	return c.OutOrStdout()
 }
 
-// IsWide tells whether a table shows more columns.
+// IsWide reports whether tables include the additional columns of "-o wide".
 func (o *Options) IsWide() bool { return o.Output == "wide" }
 
-// AppendWide adds the cells of a wide table.
+// AppendWide appends wideCells to cells if the output format is "wide".
 func (o *Options) AppendWide(cells []string, wideCells ...string) []string {
 	if o.IsWide() {
 		return append(cells, wideCells...)

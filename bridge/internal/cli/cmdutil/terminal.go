@@ -10,13 +10,13 @@ import (
 	"golang.org/x/term"
 )
 
-// IsTerminal tells whether a person reads along.
+// IsTerminal reports whether w is a terminal.
 func IsTerminal(w any) bool {
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// StartProgress says on a terminal that something takes long, second by second, until the returned function is called.
+// StartProgress shows message and the elapsed time on a terminal, starting after ProgressDelay, until done is called.
 func (o *Options) StartProgress(w io.Writer, message string) (done func()) {
 	if !o.IsTerminal(w) {
 		return func() {}
@@ -52,7 +52,7 @@ const (
 	red, yellow, green, resetColor = "\x1b[31m", "\x1b[33m", "\x1b[32m", "\x1b[0m"
 )
 
-// colours are those of whole cells.
+// cellColors maps the complete text of a cell to its color.
 var cellColors = map[string]string{
 	"connected": green, "ok": green, "succeeded": green, "live": green, "none": green,
 	"failed": red, "PROBLEM": red, "unknown": red, "refused": red, "out of sync": red,
@@ -67,15 +67,15 @@ var cellColors = map[string]string{
 	"healthy": green, "complete": green, "stopped": red, "interrupted": red, "partial": yellow, "progressing": yellow,
 }
 
-// Colorize colours the cells of a finished table, which stay where they are: the codes have no width. Only a terminal
-// gets colours, and not where NO_COLOR (no-color.org) is set.
+// Colorize colors the cells of a formatted table. The escape codes have no width, so the columns stay aligned. It does
+// nothing unless out is a terminal and NO_COLOR (no-color.org) is unset.
 func (o *Options) Colorize(out io.Writer, table string) string {
 	if !o.IsTerminal(out) || os.Getenv("NO_COLOR") != "" || os.Getenv("TERM") == "dumb" {
 		return table
 	}
 	lines := strings.Split(table, "\n")
 	for i, line := range lines {
-		// Cells are two spaces apart at least.
+		// Cells are separated by at least two spaces.
 		cells := strings.Split(line, "  ")
 		for j, cell := range cells {
 			if color := cellColors[strings.TrimSpace(cell)]; color != "" {

@@ -31,8 +31,7 @@ func (o *Options) tlsConfig() (*tls.Config, error) {
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if o.Pin != "" {
-		// All bridges of a CA are as good, and it gives certificates for servers to nobody else: the name by which one
-		// was called does not matter.
+		// The host name is not checked: the CA issues server certificates only to its bridges, and any of them will do.
 		config.InsecureSkipVerify = true
 		config.VerifyConnection = func(state tls.ConnectionState) error {
 			return proof.VerifyPinned(state.PeerCertificates, o.Pin, "", time.Now())
@@ -50,7 +49,7 @@ func (o *Options) tlsConfig() (*tls.Config, error) {
 	return config, nil
 }
 
-// distrust words why a bridge's certificate was not taken; "": that was not it.
+// explainTLSError returns why the bridge's certificate was rejected, or "" if err is not a certificate error.
 func (o *Options) explainTLSError(err error) string {
 	var unknown x509.UnknownAuthorityError
 	var name x509.HostnameError

@@ -125,9 +125,8 @@ func SettingLabel(level string) string {
 	return level
 }
 
-// NonProfileHint says what a file is by its name when it is no profile of Clouddriver: as a profile it would have
-// nothing
-// wrong, whatever is in it.
+// NonProfileHint returns a hint if the file name suggests an agent or bridge configuration, and "" otherwise. Checked
+// as a Clouddriver profile, such a file would always pass.
 func NonProfileHint(file string) string {
 	switch name := filepath.Base(file); {
 	case strings.HasPrefix(name, "armory-agent"), strings.HasPrefix(name, "fairlead-agent"),

@@ -18,7 +18,7 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// asked is what a person gives a doctor.
+// doctorFlags are the flags of "doctor".
 type doctorFlags struct {
 	configFile    string
 	profiles      []string
@@ -117,7 +117,7 @@ func printFindings(w io.Writer, visible []*adminv1.Finding, all []doctor.Finding
 		count[doctor.Skipped])
 }
 
-// merge leaves one finding of a check that two have looked at: the one that looked.
+// mergeFindings removes duplicates, and the "skipped" results of checks that ran on the other side (CLI or bridge).
 func mergeFindings(findings []doctor.Finding) (merged []doctor.Finding) {
 	ran := map[string]bool{}
 	for _, f := range findings {
@@ -152,7 +152,7 @@ func readProfiles(files []string) (profiles []doctor.Profile, err error) {
 	return profiles, nil
 }
 
-// examineConfig looks at a bridge that does not start.
+// checkOffline runs the checks locally, for a bridge that does not start.
 func checkOffline(ctx context.Context, file string, profiles []doctor.Profile) []doctor.Finding {
 	cfg, err := bridge.LoadConfig(file)
 	if err != nil {
@@ -170,14 +170,14 @@ func checkOffline(ctx context.Context, file string, profiles []doctor.Profile) [
 	}}, bridge.Examine(ctx, cfg, profiles)...)
 }
 
-// examineBridge asks a bridge that runs, and looks at what only this host sees.
+// checkBridge fetches the findings of a running bridge and adds the checks that must run on this host.
 func checkBridge(ctx context.Context, o *cmdutil.Options, address string,
 	profiles []doctor.Profile) ([]doctor.Finding, error) {
 	client, err := o.Client()
 	if err != nil {
 		return nil, err
 	}
-	// Finding the bridge must not count as uncertainty of its clock.
+	// Connect first, so that discovery time does not add to the uncertainty of the clock check.
 	if err := o.FindBridge(ctx); err != nil {
 		return nil, err
 	}
@@ -186,8 +186,8 @@ func checkBridge(ctx context.Context, o *cmdutil.Options, address string,
 	if err != nil {
 		return nil, err
 	}
-	// The bridge reads its clock when it has done all else, so what the answer took on its way is all that is not
-	// known; to be on the safe side it counts as if the whole call had been that.
+	// The bridge reads its clock last, so only the transit time of the response is unknown. The duration of the whole
+	// call is a safe upper bound.
 	elapsed := time.Since(start)
 	offset := time.Until(response.Msg.GetNow().AsTime())
 	local := &doctor.Target{
@@ -199,7 +199,7 @@ func checkBridge(ctx context.Context, o *cmdutil.Options, address string,
 			Uncertainty: elapsed,
 		}},
 	}
-	// The address that the bridge knows is often one of its cluster, which says nothing here.
+	// Test only an explicit address: the bridge's own address is often reachable only inside its cluster.
 	if address != "" {
 		local.Dial = &doctor.Endpoint{Address: address, Pin: response.Msg.GetCaPin()}
 	}

@@ -149,7 +149,7 @@ func printFreezes(w io.Writer, list []*adminv1.Freeze, now time.Time) {
 	}
 }
 
-// freezeEnd reads when a freeze ends: --until or --for.
+// parseEndTime returns the end time of a freeze from --until or --for.
 func parseEndTime(end, duration string, now time.Time) (time.Time, error) {
 	if duration != "" {
 		d, err := humantime.Parse(duration)

@@ -22,9 +22,10 @@ import (
 // This file reads and prints rollouts for "group show", "group status" and "group abort".
 
 const (
-	// MaxRollouts is the most that a bridge returns. A running rollout can be older than many finished ones.
+	// MaxRollouts is the maximum number of rollouts that a bridge returns. A running rollout can be older than many
+	// finished ones.
 	MaxRollouts = 100
-	// maxNamedMembers is how many members a row names.
+	// maxListedMembers is the maximum number of member names in a row.
 	maxListedMembers = 5
 )
 
@@ -42,7 +43,7 @@ func listRollouts(ctx context.Context, o *cmdutil.Options, group, id string) ([]
 	return response.Msg.GetRollouts(), nil
 }
 
-// explainNotFound adds the command that lists what exists to the error for an unknown group or rollout.
+// explainNotFound adds a hint to the error for an unknown group or rollout: the command that lists the valid names.
 func explainNotFound(err error, group, id string) error {
 	var exitErr *cmdutil.ExitError
 	switch {
@@ -92,7 +93,7 @@ type memberSet struct {
 	names         []string
 }
 
-// foldMembers groups members by state and reason, in the order of their first appearance.
+// groupByStatus groups members by state and reason, in the order of their first appearance.
 func groupByStatus(members []*adminv1.Rollout_Member) (sets []memberSet) {
 	for _, m := range members {
 		i := slices.IndexFunc(sets, func(s memberSet) bool {
@@ -151,7 +152,7 @@ func printRollout(o *cmdutil.Options, w io.Writer, r *adminv1.Rollout, now time.
 	}
 }
 
-// printWave reports whether it left out the name of a member that needs attention.
+// printWave prints the members of a wave, and reports whether it omitted a member that needs attention.
 func printWave(o *cmdutil.Options, w io.Writer, wave string, members []*adminv1.Rollout_Member) (truncated bool) {
 	yesNo := map[bool]string{true: "yes", false: "no"}
 	if o.IsWide() {

@@ -131,7 +131,7 @@ Methods:
 	return c
 }
 
-// installError gives an error of package install its exit code.
+// installError adds the matching exit code to an error from package install.
 func installError(err error) error {
 	var installErr *install.Error
 	if !errors.As(err, &installErr) {

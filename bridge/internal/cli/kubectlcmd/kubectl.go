@@ -22,7 +22,7 @@ import (
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
 
-// maximumInput is what the bridge takes on standard input.
+// maxStdinBytes is the most standard input that the bridge accepts.
 const maxStdinBytes = 16 << 20
 
 // NewCommand returns the "kubectl" command.
@@ -95,8 +95,8 @@ func withJSONOutput(arguments []string, stdin []byte) []string {
 	return extended
 }
 
-// input reads standard input when the command line asks for it ("-f -") and it is not a terminal: a pipe that nobody
-// closes must not hold up a command that does not read it.
+// readStdin reads standard input only if the arguments request it ("-f -"), so that an open pipe cannot block other
+// commands. It returns an error if standard input is a terminal.
 func readStdin(arguments []string) ([]byte, error) {
 	if !slices.ContainsFunc(arguments, func(a string) bool {
 		return a == "-" || strings.HasSuffix(a, "=-") || a == "-f-"
@@ -120,7 +120,7 @@ func readStdin(arguments []string) ([]byte, error) {
 	return textfile.DecodeFile("standard input", content)
 }
 
-// Execute passes output on as it comes, and the exit code.
+// Execute runs a kubectl command on the bridge and streams its output. A nonzero exit code is returned as a SilentExit.
 func Execute(ctx context.Context, o *cmdutil.Options, client adminv1connect.AdminServiceClient,
 	request *adminv1.ExecuteRequest, stdout, stderr io.Writer) error {
 	stream, err := client.Execute(ctx, connect.NewRequest(request))

@@ -40,7 +40,7 @@ const adoptExample = `  # Show which accounts can be migrated
   # Return all adopted accounts to the built-in provider
   fairlead adopt --rollback --yes`
 
-// adopting are the flags of "adopt".
+// adoptFlags are the flags of "adopt".
 type adoptFlags struct {
 	apply, rollback, yes     bool
 	accounts                 []string
@@ -77,7 +77,8 @@ func NewAdoptCommand(o *cmdutil.Options) *cobra.Command {
 	return adopt
 }
 
-// check refuses flags that would not be followed: "--rollback --wave 1" must not take back all waves.
+// validate rejects invalid flags and flags that would be ignored. For example, "--rollback --wave 1" must not roll back
+// all waves.
 func (a *adoptFlags) validate(c *cobra.Command) error {
 	for _, flag := range []string{"wave", "wait", "watch"} {
 		if c.Flags().Changed(flag) && !a.apply {
@@ -125,7 +126,7 @@ func (a *adoptFlags) scope(maxAccounts uint32) *adminv1.MigrationScope {
 	return &adminv1.MigrationScope{Accounts: a.accounts, Clouddriver: true, Maximum: maxAccounts}
 }
 
-// portion reads --wave: how many of all accounts are moved at a time.
+// parseWaveSize converts --wave, a count or a percentage of total, to the number of accounts per wave.
 func parseWaveSize(text string, total int) (uint32, error) {
 	number, isPercent := strings.CutSuffix(strings.TrimSpace(text), "%")
 	n, err := strconv.ParseUint(strings.TrimSpace(number), 10, 31)
@@ -166,7 +167,7 @@ func withPlaceholder(fix, account string) string {
 	return fix
 }
 
-// obstacles says what blocks accounts, each thing once: of hundreds of accounts many have the same problem.
+// printBlockers prints why accounts are blocked. It groups accounts by problem, because hundreds may share one.
 func printBlockers(w io.Writer, steps []*adminv1.MigrationStep) {
 	type blocker struct{ problem, fix string }
 	names := map[blocker][]string{}
@@ -188,7 +189,7 @@ func printBlockers(w io.Writer, steps []*adminv1.MigrationStep) {
 	}
 }
 
-// command is "fairlead adopt" with some flags, for the same accounts.
+// commandLine returns a "fairlead adopt" command line with the flags, for the same accounts.
 func (a *adoptFlags) commandLine(flags string) string {
 	if slices.Equal(a.accounts, []string{"*"}) {
 		return "fairlead adopt " + flags

@@ -15,16 +15,19 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// advance moves accounts wave by wave. No wave is moved before all that bridges have as moved was found well by this
-// very process. So it needs no state of its own to go on after an interruption, or beside another one.
+// adoption is one run of "adopt --apply". It starts a wave only after this process has verified every account that the
+// bridges list as migrated. It therefore needs no saved state to resume after an interruption or to run concurrently
+// with another process.
 type adoption struct {
 	*adoptFlags
 	*driver
 
 	startedAt time.Time
-	// ready are the accounts that were to be moved when it began; left are those of them that still are.
+	// ready is the set of accounts that were ready to migrate at the start, and remaining is the subset that has not
+	// been migrated yet.
 	ready, remaining map[string]bool
-	// passed were found well; open were moved, and not found well yet; resting were deactivated by somebody.
+	// verified accounts are migrated and healthy, unverified accounts are migrated but not checked yet, and deactivated
+	// accounts were deactivated by a user.
 	verified                map[string]bool
 	unverified, deactivated []string
 	waveID                  uint64
@@ -45,7 +48,8 @@ func (a *adoptFlags) runApply(d *driver, plan *adminv1.PlanMigrationResponse) er
 		}
 	}
 	w.remaining = maps.Clone(w.ready)
-	size, err := parseWaveSize(a.waveSize, len(w.ready)+alreadyMigrated) // the same as before an interruption
+	// Counting migrated accounts keeps the size the same after a resume.
+	size, err := parseWaveSize(a.waveSize, len(w.ready)+alreadyMigrated)
 	if err != nil {
 		return err
 	}
@@ -60,7 +64,7 @@ func (a *adoptFlags) runApply(d *driver, plan *adminv1.PlanMigrationResponse) er
 	return d.explainResumable(runErr)
 }
 
-// run moves waves of a size until none is left. Its error is the first trouble.
+// run migrates waves of the given size until no account remains. It stops at the first error.
 func (w *adoption) run(size uint32) error {
 	if err := w.resume(size); err != nil {
 		return err
@@ -85,7 +89,7 @@ func (w *adoption) run(size uint32) error {
 	return nil
 }
 
-// resume looks at what was moved before: all of it has to be usable, and the last wave is watched again.
+// resume verifies previously migrated accounts: all must be usable, and the last wave is monitored again.
 func (w *adoption) resume(size uint32) error {
 	if err := w.refreshAccounts(); err != nil || len(w.unverified) == 0 {
 		return err
@@ -99,7 +103,7 @@ func (w *adoption) resume(size uint32) error {
 	return nil
 }
 
-// look finds the accounts that anybody has moved and that have not passed, the latest first.
+// refreshAccounts lists the accounts that any process has migrated but this one has not verified, newest first.
 func (w *adoption) refreshAccounts() error {
 	accounts, err := w.listAdopted(w.driver)
 	if err != nil {
@@ -122,7 +126,7 @@ func (w *adoption) refreshAccounts() error {
 	return nil
 }
 
-// apply gives the next accounts to agents.
+// migrateNextWave assigns the next accounts to agents.
 func (w *adoption) migrateNextWave(size uint32) error {
 	response, err := w.applyWave(w.scope(size))
 	if err != nil {
@@ -139,14 +143,14 @@ func (w *adoption) migrateNextWave(size uint32) error {
 	}
 	switch {
 	case response.GetLeft() == 0:
-		w.remaining = nil // what was not among the results is gone from Clouddriver
+		w.remaining = nil // Accounts missing from the results no longer exist in Clouddriver.
 	case len(w.remaining) == before:
 		return errors.New("no account could be migrated; run \"fairlead adopt\" to see why")
 	}
 	return nil
 }
 
-// moved is how many of the accounts that were ready have passed.
+// migratedCount returns how many of the ready accounts have been migrated and verified.
 func (w *adoption) migratedCount() (n int) {
 	for name := range w.ready {
 		if w.verified[name] {
@@ -156,7 +160,7 @@ func (w *adoption) migratedCount() (n int) {
 	return n
 }
 
-// report says how far it came, however it ended.
+// report prints a summary of the run, whether or not it succeeded.
 func (w *adoption) report(plan *adminv1.PlanMigrationResponse, alreadyMigrated int) error {
 	out := w.cmd.OutOrStdout()
 	if w.opts.IsMachineReadable() {
@@ -181,7 +185,7 @@ func (w *adoption) report(plan *adminv1.PlanMigrationResponse, alreadyMigrated i
 	return nil
 }
 
-// results are the report for programs: an account is done when agents serve it and nothing was wrong with it.
+// results returns the machine-readable report. An account is done if agents serve it and it passed verification.
 func (w *adoption) results(plan *adminv1.PlanMigrationResponse) *adminv1.ApplyMigrationResponse {
 	response := &adminv1.ApplyMigrationResponse{Wave: w.waveID, Left: uint32(len(w.remaining))}
 	for _, s := range plan.GetSteps() {

@@ -11,8 +11,8 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// takeBack takes back what "adopt" moved. It asks for as many at a time as a bridge gives back at a time: so it can
-// say how far it is, and no call lasts longer than a proxy on the way allows.
+// runRollback rolls back the adopted accounts. It sends batches of the size that a bridge processes concurrently, so
+// that it can report progress and no call exceeds a proxy's timeout.
 func (a *adoptFlags) runRollback(d *driver) error {
 	accounts, err := a.listAdopted(d)
 	if err != nil {
@@ -48,7 +48,7 @@ func (a *adoptFlags) runRollback(d *driver) error {
 	return d.reportRollback(all)
 }
 
-// held are the accounts of --accounts that "adopt" has moved and not taken back, the latest first.
+// listAdopted returns the accounts that match --accounts and are adopted and not rolled back, newest first.
 func (a *adoptFlags) listAdopted(d *driver) ([]*adminv1.WaveAccount, error) {
 	waves, err := d.listAllWaves()
 	if err != nil {

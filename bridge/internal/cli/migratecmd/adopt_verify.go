@@ -13,18 +13,18 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// lookInterval is how often a wave is looked at while it is watched.
+// monitorInterval is how often a wave is polled while it is monitored.
 const monitorInterval = 2 * time.Second
 
-// troubles are outcomes of operations at which a person has to look before more accounts are moved.
+// failureOutcomes are the operation outcomes that stop the migration.
 var failureOutcomes = map[string]bool{"failed": true, "not_started": true, "result_lost": true, "unknown": true,
 	"absent": true}
 
-// lack is why an account is not as it shall be.
+// accountProblem is the reason why an account is not ready.
 type accountProblem struct{ account, reason string }
 
-// prove waits until the open accounts are usable, and watches some of them; then all have passed. usable is how long
-// the wait took since began.
+// verifyWave waits until the unverified accounts are usable, monitors the watched accounts, and then marks all of them
+// as verified. usableAfter is the time from start until they were usable.
 func (w *adoption) verifyWave(watched []string, start time.Time) (usableAfter time.Duration, err error) {
 	if err := w.waitUntilUsable(w.unverified, start); err != nil {
 		return 0, err
@@ -41,7 +41,7 @@ func (w *adoption) verifyWave(watched []string, start time.Time) (usableAfter ti
 	return usableAfter, nil
 }
 
-// usable waits until accounts can be used and their views are live.
+// waitUntilUsable waits until the accounts are connected and fully cached.
 func (w *adoption) waitUntilUsable(accounts []string, start time.Time) error {
 	for {
 		problems, err := w.findProblems(accounts)
@@ -60,7 +60,7 @@ func (w *adoption) waitUntilUsable(accounts []string, start time.Time) error {
 	}
 }
 
-// stopped says what accounts lack, and the ways to go on.
+// stopError returns an error that lists the problems and explains how to resume or roll back.
 func (w *adoption) stopError(summary string, problems []accountProblem) error {
 	const maxListed = 5
 	var text strings.Builder
@@ -76,7 +76,7 @@ func (w *adoption) stopError(summary string, problems []accountProblem) error {
 		w.commandLine("--rollback --yes"))
 }
 
-// lacks are those of some accounts that are not as they shall be, by name.
+// findProblems returns the problems of the accounts that are not ready, sorted by account name.
 func (w *adoption) findProblems(accounts []string) (problems []accountProblem, err error) {
 	response, err := w.client.ListAccounts(w.cmd.Context(),
 		connect.NewRequest(&adminv1.ListAccountsRequest{KindsOf: accounts}))
@@ -95,7 +95,7 @@ func (w *adoption) findProblems(accounts []string) (problems []accountProblem, e
 	return problems, nil
 }
 
-// lackOf continues a sentence that begins with the account's name; "": it is usable and live.
+// notReadyReason returns a phrase that follows the account's name, or "" if the account is usable and fully cached.
 func notReadyReason(a *adminv1.Account) string {
 	switch {
 	case a == nil:
@@ -120,7 +120,7 @@ func connectionLabel(a *adminv1.Account) string {
 	return a.GetState()
 }
 
-// well watches a wave: its accounts stay as they are, and what is done on them succeeds.
+// monitorWave checks for the watch period that the accounts stay ready and that their operations succeed.
 func (w *adoption) monitorWave(accounts []string, start time.Time) error {
 	for deadline := time.Now().Add(w.watchPeriod); ; {
 		problems, err := w.findProblems(accounts)
@@ -146,7 +146,7 @@ func (w *adoption) monitorWave(accounts []string, start time.Time) error {
 	}
 }
 
-// failed is an error if a change of one of the accounts has failed since; otherwise it counts what was done.
+// checkOperations counts the mutating operations on the accounts since a time. It returns an error if one failed.
 func (w *adoption) checkOperations(accounts []string, since time.Time) (count int, err error) {
 	const pageSize = 1000
 	for offset := uint32(0); ; offset += pageSize {

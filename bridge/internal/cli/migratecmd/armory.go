@@ -16,7 +16,7 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// migrating are the flags of "migrate armory".
+// armoryFlags are the flags of "migrate armory".
 type armoryFlags struct {
 	plan, apply, rollback, list bool
 
@@ -127,7 +127,7 @@ func (m *armoryFlags) run(o *cmdutil.Options, c *cobra.Command) error {
 	return m.listWaves(o, c)
 }
 
-// gather reads the files that were named.
+// loadFiles adds the contents of the files in the flags to the scope, and returns the findings about the profiles.
 func (m *armoryFlags) loadFiles() (settings []*adminv1.Finding, err error) {
 	if len(m.scope.Accounts) == 0 {
 		m.scope.Accounts = []string{"*"}
@@ -192,7 +192,7 @@ func printPlan(w io.Writer, plan *adminv1.PlanMigrationResponse) {
 				output.OneLine(s.GetFix()))
 		}
 	}
-	for _, s := range plan.GetSteps() { // in the order of accounts, each once
+	for _, s := range plan.GetSteps() { // Print each note once, in account order.
 		for _, note := range s.GetNotes() {
 			if list := notes[note]; len(list) > 0 {
 				fmt.Fprintf(w, "Note: %s (%s).\n", note, output.TruncateList(list))

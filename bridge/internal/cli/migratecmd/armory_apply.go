@@ -34,7 +34,7 @@ func (m *armoryFlags) runApply(o *cmdutil.Options, c *cobra.Command) error {
 	return reportApply(o, c, response, wave)
 }
 
-// await waits until nothing of a wave is on its way, and says how far it is.
+// waitForWave shows progress until no account of the wave is pending or --wait expires.
 func (m *armoryFlags) waitForWave(d *driver, id uint64) (*adminv1.Wave, error) {
 	d.opts.RetryReads = true
 	start := time.Now()
@@ -64,7 +64,7 @@ func (m *armoryFlags) waitForWave(d *driver, id uint64) (*adminv1.Wave, error) {
 	}
 }
 
-// report says what became of each account of a call, as it is now.
+// reportApply prints the current status of each account in the response.
 func reportApply(o *cmdutil.Options, c *cobra.Command, applied *adminv1.ApplyMigrationResponse,
 	wave *adminv1.Wave) error {
 	current := map[string]*adminv1.WaveAccount{}
@@ -74,14 +74,14 @@ func reportApply(o *cmdutil.Options, c *cobra.Command, applied *adminv1.ApplyMig
 	labels, failed := map[string]string{}, 0
 	for _, r := range applied.GetResults() {
 		a := current[r.GetAccount()]
-		// This wave had it once. The bridge has said what it is now: another wave's, or blocked.
+		// The account was rolled back from this wave. The bridge's reason applies: it is in another wave, or blocked.
 		if a.GetTakenBack() && r.GetReason() != "" {
 			a = nil
 		}
 		switch {
 		case a != nil:
 			result, reason := accountStatus(a)
-			if r.GetDone() || a.GetNote() != "" { // else the bridge has said what keeps it
+			if r.GetDone() || a.GetNote() != "" { // Otherwise, keep the bridge's reason.
 				r.Reason = reason
 			}
 			labels[r.GetAccount()] = result

@@ -16,8 +16,8 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// agentEntries reads the accounts of an agent's file. inline: those with a kubeconfigFile become definitions, with that
-// file's content.
+// readAgentAccounts reads the accounts in an agent configuration. If inline is set, accounts with a kubeconfigFile are
+// converted to definitions that embed the file.
 func readAgentAccounts(file string, inline bool) ([]*adminv1.MigrationEntry, error) {
 	content, err := textfile.Read(file)
 	if err != nil {
@@ -48,10 +48,11 @@ func readAgentAccounts(file string, inline bool) ([]*adminv1.MigrationEntry, err
 	return entries, nil
 }
 
-// inlined is an account of an agent's file as a definition, or why it cannot be one. What is in it the bridge checks.
+// inlineAccount converts an account from an agent configuration to a definition, or returns why it cannot. The bridge
+// validates the definition.
 func inlineAccount(account map[string]any) (definition, problem string) {
 	if inCluster, _ := account["serviceAccount"].(bool); inCluster {
-		return "", "" // it is that agent's cluster: its agent brings it
+		return "", "" // This is the agent's own cluster, which the agent declares.
 	}
 	file, _ := account["kubeconfigFile"].(string)
 	if file == "" {
@@ -75,7 +76,7 @@ func inlineAccount(account map[string]any) (definition, problem string) {
 	return string(text), ""
 }
 
-// kubeconfigsIn reads the files of a directory whose names patterns cover. What is in them the bridge checks.
+// readKubeconfigDir reads the files in dir whose names match the patterns. The bridge validates their contents.
 func readKubeconfigDir(dir string, patterns []string) (map[string]string, error) {
 	found := map[string]string{}
 	if dir == "" {
@@ -103,8 +104,8 @@ func readKubeconfigDir(dir string, patterns []string) (map[string]string, error)
 	return found, nil
 }
 
-// ReadProfile reads the names of the accounts that a profile of Clouddriver has, and what becomes of the settings of
-// the Armory Scale Agent's plugin in it.
+// ReadProfile returns the account names in a Clouddriver profile, and a finding for each Armory Scale Agent plugin
+// setting in the profile.
 func ReadProfile(file string) (names []string, findings []*adminv1.Finding, err error) {
 	if hint := configcmd.NonProfileHint(file); hint != "" {
 		return nil, nil, cmdutil.NewError(cmdutil.ExitUsage, "--profile: "+file+hint)

@@ -56,7 +56,7 @@ func (d *driver) listWaves(request *adminv1.ListWavesRequest) (*adminv1.ListWave
 	return unwrapResponse(d.client.ListWaves(d.cmd.Context(), connect.NewRequest(request)))
 }
 
-// message returns the message of a successful response.
+// unwrapResponse returns the message of a successful response.
 func unwrapResponse[T any](response *connect.Response[T], err error) (*T, error) {
 	if err != nil {
 		return nil, err

@@ -19,7 +19,7 @@ Comments in the output list the values that you must add and the values that hav
 Values that need a decision are also reported on standard error. If you installed the Armory chart
 with --set-file agentyml=FILE, the output of "helm get values" already includes that file.`
 
-// migrateValuesCommand is "migrate values".
+// migrateValuesCommand returns the "migrate values" command.
 func migrateValuesCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "values FILE",
@@ -46,12 +46,12 @@ func migrateValuesCommand() *cobra.Command {
 	}
 }
 
-// readValues reads a file, or standard input for "-". What is decoded is up to who parses it.
+// readValues reads a file, or standard input for "-". The parser handles the text encoding.
 func readValues(stdin io.Reader, file string) ([]byte, error) {
 	if file != "-" {
 		return textfile.Read(file)
 	}
-	const maxBytes = 16 << 20 // more than Helm stores of a release
+	const maxBytes = 16 << 20 // This exceeds the size of any Helm release.
 	content, err := io.ReadAll(io.LimitReader(stdin, maxBytes+1))
 	if len(content) > maxBytes {
 		return nil, errors.New("standard input exceeds the 16 MiB limit for Helm values")

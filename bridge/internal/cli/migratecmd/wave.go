@@ -4,7 +4,7 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// How an account of a wave stands, in words for tables.
+// The statuses of an account in a wave, as shown in tables.
 const (
 	statusUsable     = "usable"
 	statusPrepared   = "prepared"
@@ -14,7 +14,7 @@ const (
 	statusRolledBack = "rolled back"
 )
 
-// stands tells how an account of a wave is, and why.
+// accountStatus returns the status of an account in a wave, and the reason for it.
 func accountStatus(a *adminv1.WaveAccount) (result, reason string) {
 	switch {
 	case a.GetTakenBack():
@@ -36,7 +36,7 @@ func accountStatus(a *adminv1.WaveAccount) (result, reason string) {
 	return statusPending, a.GetReason()
 }
 
-// tally counts accounts of a wave.
+// statusCounts is the number of accounts in a wave for each status.
 type statusCounts struct{ usable, stored, failed, pending, rolledBack int }
 
 func countStatuses(accounts []*adminv1.WaveAccount) (n statusCounts) {

@@ -92,7 +92,7 @@ func Outcomes() []string {
 		"refused", "caller gone"}
 }
 
-// maxOperations is the most that a bridge returns for one request.
+// maxOperations is the maximum number of operations that a bridge returns for one request.
 const maxOperations = 1000
 
 // findOperation returns the operation with an ID, or the only recent operation whose ID has that prefix.
@@ -138,8 +138,9 @@ func lookUpAgentNames(ctx context.Context, o *cmdutil.Options) agentNames {
 	return names
 }
 
-// of returns the name of the agent that ran an operation. Bridges up to 0.2.0 recorded only "INSTANCE.IDENTITY". If
-// that instance is gone, of returns its ID, which the bridge logs with the name.
+// forOperation returns the name of the agent that ran an operation. Bridges up to 0.2.0 recorded only
+// "INSTANCE.IDENTITY". If that instance is disconnected, forOperation returns its ID, which the bridge logs with the
+// name.
 func (n agentNames) forOperation(op *adminv1.Operation) string {
 	instance := op.GetAgent()
 	if i := strings.LastIndex(instance, "."); i >= 0 {
@@ -161,7 +162,7 @@ func listOperations(o *cmdutil.Options, c *cobra.Command, request *adminv1.ListO
 	if err != nil {
 		return err
 	}
-	// This check follows the request, because a newer bridge may know more outcomes.
+	// This check follows the request, because a newer bridge may support more outcomes.
 	if outcome := request.GetOutcome(); len(response.GetOperations()) == 0 && outcome != "" &&
 		!slices.Contains(Outcomes(), outcome) {
 		return cmdutil.UsageErrorf("--outcome: unknown outcome %q; valid outcomes are %s", outcome, strings.Join(Outcomes(), ", "))
@@ -186,7 +187,7 @@ func listOperations(o *cmdutil.Options, c *cobra.Command, request *adminv1.ListO
 // The history stores a dry run with the verb dryRunVerb.
 const dryRunVerb, dryRunLabel = "rehearsal", "dry run"
 
-// verbOf returns the verb to display for an operation.
+// displayVerb returns the verb to display for an operation.
 func displayVerb(op *adminv1.Operation) string {
 	if op.GetVerb() == dryRunVerb {
 		return dryRunLabel
@@ -194,8 +195,8 @@ func displayVerb(op *adminv1.Operation) string {
 	return op.GetVerb()
 }
 
-// outcomeOf tells apart what succeeded with a warning. Its reason is the warning, which "operations show" and
-// "-o wide" have in full.
+// displayOutcome returns an operation's outcome, and marks a success with a warning. The warning is in the reason,
+// which "operations show" and "-o wide" print.
 func displayOutcome(op *adminv1.Operation) string {
 	if op.GetOutcome() == "succeeded" && op.GetReason() != "" {
 		return op.GetOutcome() + " (with warning)"

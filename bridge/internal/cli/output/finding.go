@@ -7,7 +7,7 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// PrintFinding writes a finding as three lines: how bad, what, and what to do.
+// PrintFinding writes a finding as up to three lines: the severity, the problem and the fix.
 func PrintFinding(w io.Writer, f *adminv1.Finding, now time.Time) {
 	since := ""
 	if f.GetSince() != nil {

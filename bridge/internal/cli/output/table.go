@@ -6,11 +6,10 @@ import (
 	"strings"
 )
 
-// Row writes the cells of a table's row; an empty one shows as a dash.
+// Row writes one table row. Empty cells are printed as a dash.
 func Row(w io.Writer, cells ...string) {
 	for i, c := range cells {
-		// A cell is one line without tabs, or the table breaks, and without what steers a terminal: much of it is what
-		// agents say.
+		// Tabs and newlines would break the table, and text from agents may contain terminal control characters.
 		if cells[i] = OneLine(c); cells[i] == "" {
 			cells[i] = "-"
 		}

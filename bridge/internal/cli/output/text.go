@@ -23,7 +23,7 @@ func Pluralize(n int, noun string) string {
 	return fmt.Sprintf("%d %s", n, noun)
 }
 
-// TimeLayout is a time by the clock of whoever reads it.
+// TimeLayout is the format for times in the user's time zone.
 const TimeLayout = "2006-01-02 15:04 MST"
 
 // MaxWidth is the number of columns that help text may use.
@@ -43,13 +43,13 @@ func OneLine(text string) string {
 	return strings.Join(strings.Fields(strings.Map(sanitizeRune, text)), " ")
 }
 
-// Sanitize is a text of several lines without what steers a terminal: agents, clusters and the database have their say
-// in it.
+// Sanitize replaces terminal control characters in multiline text, which may come from agents, clusters or the
+// database.
 func Sanitize(text string) string {
 	return strings.Map(sanitizeRune, strings.ReplaceAll(text, "\r", ""))
 }
 
-// sanitizeRune replaces characters that a terminal does not show but obeys.
+// sanitizeRune replaces characters that are neither printable nor white space.
 func sanitizeRune(r rune) rune {
 	if unicode.IsSpace(r) || unicode.IsPrint(r) {
 		return r
@@ -57,7 +57,7 @@ func sanitizeRune(r rune) rune {
 	return utf8.RuneError
 }
 
-// Ago is how long ago something was, in words for a table.
+// Ago formats a past time relative to now. It returns "" for nil.
 func Ago(t *timestamppb.Timestamp, now time.Time) string {
 	if t == nil {
 		return ""
@@ -65,7 +65,7 @@ func Ago(t *timestamppb.Timestamp, now time.Time) string {
 	return humantime.Ago(t.AsTime(), now)
 }
 
-// Until is how far in the future something is.
+// Until formats a future time relative to now. It returns "never" for nil and "expired" for a past time.
 func Until(t *timestamppb.Timestamp, now time.Time) string {
 	if t == nil {
 		return "never"
@@ -76,7 +76,7 @@ func Until(t *timestamppb.Timestamp, now time.Time) string {
 	return "expired"
 }
 
-// TruncateList shows a few items of a list.
+// TruncateList returns the first few items of a list and the number of remaining items.
 func TruncateList(list []string) string {
 	const maxItems = 5
 	if len(list) <= maxItems {

@@ -34,7 +34,7 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 
 var secretNamePattern = regexp.MustCompile(`^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$`)
 
-// pluginFiles are a certificate, its key and whom to trust, by the names that Kubernetes' TLS Secrets have.
+// pluginFiles are a certificate, its key and the CA, named as in a Kubernetes TLS Secret.
 type pluginFiles []struct {
 	name    string
 	content []byte
@@ -98,7 +98,7 @@ certificate's ID, run "fairlead token list". To revoke the certificate, run
 	return c
 }
 
-// writable tells early that a directory cannot be used, before a certificate is made for nothing.
+// checkWritable checks that dir is writable, so that no certificate is issued that cannot be saved.
 func checkWritable(dir string) error {
 	probe, err := os.CreateTemp(dir, ".fairlead-*")
 	if err != nil {
@@ -140,11 +140,11 @@ func issueCertificate(c *cobra.Command, o *cmdutil.Options, ttl time.Duration, d
 	}, response.Msg.GetId(), nil
 }
 
-// write replaces each file at once: the plugin, which reads them while it runs, never sees half of one. Between the key
-// and its certificate it sees that they do not belong together, and goes on with the former ones.
+// write replaces each file atomically, because the running plugin reloads them. While the key and the certificate do
+// not match, the plugin keeps using the previous pair.
 func (files pluginFiles) write(dir string) error {
 	for _, f := range files {
-		temporary, err := os.CreateTemp(dir, ".fairlead-*") // readable by its owner alone
+		temporary, err := os.CreateTemp(dir, ".fairlead-*") // The file has mode 0600.
 		if err != nil {
 			return err
 		}

@@ -97,7 +97,7 @@ func exportReceipts(o *cmdutil.Options, c *cobra.Command, request *adminv1.ListR
 	}
 }
 
-// receiptKey is the public key in PEM, of a file or, without one, of the bridge.
+// loadPublicKey returns the PEM public key from file, or from the bridge if file is empty.
 func loadPublicKey(o *cmdutil.Options, c *cobra.Command, file string) (string, error) {
 	if file != "" {
 		text, err := textfile.Read(file)
@@ -163,7 +163,7 @@ func verifyReceipts(o *cmdutil.Options, c *cobra.Command, file, keyFile string) 
 	return nil
 }
 
-// receiptsIn reads a file as people save it; -: standard input.
+// readReceipts reads and decodes a text file, or standard input for "-".
 func readReceipts(c *cobra.Command, file string) (string, error) {
 	var content []byte
 	var err error

@@ -23,7 +23,7 @@ import (
 	"github.com/fairlead/fairlead/proto/logs"
 )
 
-// standardOutput is a file's name for it, as other programs have it.
+// stdoutFileName is the file name that selects standard output.
 const stdoutFileName = "-"
 
 // NewCommand returns the "support-bundle" command.
@@ -77,7 +77,8 @@ resources, and users are not redacted.`,
 	return c
 }
 
-// gather asks for everything. What cannot be had is told in its file, but for what the bridge itself makes.
+// collectFiles fetches the files of the bundle. Only the bridge's own support files are required; any other error is
+// recorded in place of the file's content.
 func collectFiles(o *cmdutil.Options, c *cobra.Command) ([]*adminv1.SupportFile, error) {
 	client, err := o.Client()
 	if err != nil {
@@ -114,7 +115,7 @@ func collectFiles(o *cmdutil.Options, c *cobra.Command) ([]*adminv1.SupportFile,
 		&adminv1.SupportFile{Name: "command.txt", Content: fmt.Appendf(nil, "fairlead %s\n", bridge.Version())}), nil
 }
 
-// message is what a response holds; nil if there is none.
+// responseMessage returns the message of a response, or nil if the response is nil.
 func responseMessage[M any, P interface {
 	*M
 	proto.Message
@@ -125,7 +126,7 @@ func responseMessage[M any, P interface {
 	return P(r.Msg)
 }
 
-// writeBundle writes the files, readable by their owner alone. It replaces nothing.
+// writeBundle writes the archive to a new file with mode 0600. It never overwrites a file.
 func writeBundle(name string, files []*adminv1.SupportFile) (err error) {
 	out, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -135,7 +136,7 @@ func writeBundle(name string, files []*adminv1.SupportFile) (err error) {
 	return writeArchive(out, files)
 }
 
-// pack writes a .tar.gz.
+// writeArchive writes the files as a .tar.gz archive.
 func writeArchive(out io.Writer, files []*adminv1.SupportFile) error {
 	compressed := gzip.NewWriter(out)
 	archive := tar.NewWriter(compressed)

@@ -94,7 +94,7 @@ the accounts that match --accounts.`,
 	return create
 }
 
-// roleOf words what a person's token allows.
+// describeRole describes what a user token allows.
 func describeRole(role string, accounts []string) string {
 	if len(accounts) == 0 {
 		return role

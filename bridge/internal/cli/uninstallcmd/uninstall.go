@@ -22,8 +22,8 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// ExitDataRemains is the exit code of `fairlead uninstall --check` when something is left. That it could not be told is 1,
-// as every failure.
+// ExitDataRemains is the exit code of "fairlead uninstall --check" if Fairlead data remains. If the check itself fails,
+// the exit code is 1.
 const ExitDataRemains cmdutil.SilentExit = 2
 
 // NewCommand returns the "uninstall" command.
@@ -90,7 +90,7 @@ those, pass --config, or set both FAIRLEAD_DATABASE_DSN and FAIRLEAD_DATABASE_PA
 	return c
 }
 
-// handBack releases every account.
+// releaseAllAccounts returns every account to the built-in provider.
 func releaseAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) error {
 	client, err := o.Client()
 	if err != nil {
@@ -104,7 +104,7 @@ func releaseAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) 
 	var failed []error
 	var inactive []string
 	for _, a := range list.Msg.GetAccounts() {
-		// Clouddriver has nothing of others
+		// Clouddriver has no data for accounts in other states.
 		if !slices.Contains([]string{"connected", "stale", "paused"}, a.GetState()) {
 			if a.GetState() != "refused" && a.GetState() != "released" {
 				inactive = append(inactive, a.GetName())
@@ -120,8 +120,8 @@ func releaseAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) 
 		released++
 		fmt.Fprintf(out, "Released account %s (%d cache rows deleted).\n", a.GetName(), response.Msg.GetRowsDeleted())
 	}
-	// What rests here may be stored by Clouddriver with a reference to our kubeconfig. Of those that are not nothing is
-	// said.
+	// Clouddriver may store an inactive account with a reference to Fairlead's copy of the kubeconfig, so restore the
+	// kubeconfig. Accounts without a reference are not reported.
 	for batch := range slices.Chunk(inactive, 1000) {
 		response, err := client.ChangeDynamicAccounts(ctx,
 			connect.NewRequest(&adminv1.ChangeDynamicAccountsRequest{Names: batch, Change: "unseal"}))
@@ -132,7 +132,7 @@ func releaseAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) 
 					failed = append(failed, errors.New(r.GetReason()))
 				}
 			}
-		// where accounts.dynamic.disabled is set; --tables says if one is left
+		// FailedPrecondition means that accounts.dynamic.disabled is set; --tables reports any remaining reference.
 		case connect.CodeOf(err) != connect.CodeFailedPrecondition:
 			failed = append(failed, err)
 		}
@@ -147,7 +147,7 @@ func releaseAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) 
 	return nil
 }
 
-// printRemains tells what is left, and fails if that is something.
+// printRemainingData prints the Fairlead data in the database, and returns ExitDataRemains if there is any.
 func printRemainingData(c *cobra.Command, database *uninstall.Database, accounts []string) error {
 	remaining, err := database.Find(c.Context(), accounts...)
 	if err != nil {
