@@ -78,12 +78,12 @@ type AgentConfig struct {
 // maximumSetBytes is what a change set may have beside its largest item: what one event or the end of a listing changes
 // is cut there, and sets that share items stay apart. Together with BatchBytes it keeps frames below 1 MiB, but for the
 // body of an object that is itself as large.
-const maximumSetBytes = 512 << 10
+const maxChangeSetBytes = 512 << 10
 
 // maximumBackoff is the longest wait after giving a group up.
-const maximumBackoff = time.Hour
+const maxResyncBackoff = time.Hour
 
-func (c *AgentConfig) complete() error {
+func (c *AgentConfig) validateAndDefault() error {
 	switch {
 	case c.Agent.GetInstance() == "":
 		return errors.New("link: agent: Agent.Instance is empty; generate a random value each time the process starts")
@@ -93,7 +93,7 @@ func (c *AgentConfig) complete() error {
 	setDefault(&c.OldestFormat, c.Format)
 	setDefault(&c.Capability, Current)
 	setDefault(&c.MinimumCapability, Oldest)
-	setDefault(&c.HelloBytes, leastFrame)
+	setDefault(&c.HelloBytes, minFrameLimit)
 	setDefault(&c.OutboxBytes, 8<<20)
 	setDefault(&c.OutboxChanges, 50_000)
 	setDefault(&c.TotalBytes, 4<<20)
@@ -115,14 +115,14 @@ func (c *AgentConfig) complete() error {
 	setDefault(&c.LogicalWait, time.Minute)
 	setDefault(&c.SurveyWait, 5*time.Second)
 	setDefault(&c.WelcomeWait, 10*time.Second)
-	c.Ledger.complete()
+	c.Ledger.applyDefaults()
 	return nil
 }
 
-func setDefault[T comparable](value *T, standard T) {
+func setDefault[T comparable](value *T, defaultValue T) {
 	var zero T
 	if *value == zero {
-		*value = standard
+		*value = defaultValue
 	}
 }
 
@@ -131,28 +131,28 @@ type Agent struct {
 	cfg AgentConfig
 	now time.Time
 
-	accounts map[string]*agentAccount
-	order    []*agentAccount
+	accounts    map[string]*agentAccount
+	accountList []*agentAccount
 	// epochs are the last ones of accounts that left: if one comes back, no epoch may come up again for this process.
-	epochs map[string]uint64
+	previousEpochs map[string]uint64
 	// removed accounts are told to bridges until one has answered.
-	removed []string
+	pendingRemovals []string
 	// bytes is the sum of all outboxes; ready holds the accounts that may have a frame to send.
-	bytes int
-	ready queue[*agentAccount]
+	outboxBytes int
+	sendQueue   queue[*agentAccount]
 
-	session *agentSession
-	leaving string
-	ledger  ledger
-	actions queue[Action]
+	session        *agentSession
+	shutdownReason string
+	ledger         ledger
+	actions        queue[Action]
 }
 
 // NewAgent checks the configuration and returns an agent without accounts and without a session.
 func NewAgent(cfg AgentConfig) (*Agent, error) {
-	if err := cfg.complete(); err != nil {
+	if err := cfg.validateAndDefault(); err != nil {
 		return nil, err
 	}
-	a := &Agent{cfg: cfg, accounts: make(map[string]*agentAccount), epochs: make(map[string]uint64)}
+	a := &Agent{cfg: cfg, accounts: make(map[string]*agentAccount), previousEpochs: make(map[string]uint64)}
 	a.ledger = newLedger(cfg.Ledger, func(action Action) { a.actions.push(action) })
 	return a, nil
 }
@@ -163,10 +163,10 @@ func (a *Agent) NextAction() Action {
 	return action
 }
 
-func (a *Agent) act(action Action) { a.actions.push(action) }
+func (a *Agent) emit(action Action) { a.actions.push(action) }
 
 // tell keeps the latest reading of the clock; an older one (inputs may race for the shell's lock) changes nothing.
-func (a *Agent) tell(now time.Time) {
+func (a *Agent) advanceClock(now time.Time) {
 	if now.After(a.now) {
 		a.now = now
 	}
@@ -174,9 +174,9 @@ func (a *Agent) tell(now time.Time) {
 
 // Tick tells the time; call it once a second or so.
 func (a *Agent) Tick(now time.Time) {
-	a.tell(now)
+	a.advanceClock(now)
 	a.ledger.tick(a.now)
-	for _, acc := range a.order {
+	for _, acc := range a.accountList {
 		acc.tick(a)
 	}
 	a.tickSession()
@@ -185,56 +185,56 @@ func (a *Agent) Tick(now time.Time) {
 // SetAccounts replaces the accounts that the agent serves. What an account had before stays if its Records are the
 // same. Removed names accounts that a person took out of the configuration: they leave Clouddriver.
 func (a *Agent) SetAccounts(now time.Time, served []Served, removed []string) {
-	a.tell(now)
-	before := a.accounts
+	a.advanceClock(now)
+	previous := a.accounts
 	a.accounts = make(map[string]*agentAccount, len(served))
-	a.order = a.order[:0]
+	a.accountList = a.accountList[:0]
 	for _, s := range served {
 		name := s.Account.GetName()
-		if _, twice := a.accounts[name]; twice {
+		if _, duplicate := a.accounts[name]; duplicate {
 			continue
 		}
-		acc := before[name]
+		acc := previous[name]
 		if acc == nil || acc.records != s.Records {
 			if acc != nil {
-				acc.leave(a)
-				a.renew(name)
+				acc.remove(a)
+				a.markRecordsReplaced(name)
 			}
 			acc = newAgentAccount(s.Records, &a.cfg)
-			acc.epoch = a.epochs[name]
+			acc.epoch = a.previousEpochs[name]
 		}
-		delete(before, name)
-		acc.name, acc.declared = name, s.Account
+		delete(previous, name)
+		acc.name, acc.declaration = name, s.Account
 		a.accounts[name] = acc
-		a.order = append(a.order, acc)
-		a.removed = without(a.removed, name)
+		a.accountList = append(a.accountList, acc)
+		a.pendingRemovals = removeName(a.pendingRemovals, name)
 	}
-	for name, acc := range before {
-		acc.leave(a)
-		a.ledger.limit(now, name, 0)
+	for name, acc := range previous {
+		acc.remove(a)
+		a.ledger.setAccountLimit(now, name, 0)
 	}
 	for _, name := range removed {
 		if a.accounts[name] == nil {
-			a.removed = append(without(a.removed, name), name)
+			a.pendingRemovals = append(removeName(a.pendingRemovals, name), name)
 		}
 	}
 	if a.session != nil {
-		a.session.declare = true
+		a.session.declareDue = true
 	}
 }
 
 // renew notes that an account has other records than its bridge compared.
-func (a *Agent) renew(name string) {
+func (a *Agent) markRecordsReplaced(name string) {
 	if a.session == nil {
 		return
 	}
-	if a.session.renewed == nil {
-		a.session.renewed = make(map[string]bool)
+	if a.session.replacedAccounts == nil {
+		a.session.replacedAccounts = make(map[string]bool)
 	}
-	a.session.renewed[name] = true
+	a.session.replacedAccounts[name] = true
 }
 
-func without(names []string, name string) []string {
+func removeName(names []string, name string) []string {
 	return slices.DeleteFunc(names, func(n string) bool { return n == name })
 }
 
@@ -255,10 +255,10 @@ func (a *Agent) Room(account string) bool {
 	if acc == nil {
 		return true
 	}
-	if acc.box.bytes >= a.cfg.OutboxBytes || acc.box.changes >= a.cfg.OutboxChanges {
+	if acc.outbox.bytes >= a.cfg.OutboxBytes || acc.outbox.changes >= a.cfg.OutboxChanges {
 		return false
 	}
-	return a.bytes < a.cfg.TotalBytes || acc.box.bytes < a.cfg.ShareBytes
+	return a.outboxBytes < a.cfg.TotalBytes || acc.outbox.bytes < a.cfg.ShareBytes
 }
 
 // Put hands over one change set: what one event changed, to be committed in one transaction. A newer state of an item
@@ -266,17 +266,17 @@ func (a *Agent) Room(account string) bool {
 // above the bound, and reports whether there is room for another. What a comparison will tell anyway is not kept:
 // changes while no session can continue (before the first attach, or standing by), and those of a type's first list,
 // unless the tables have nothing of their group; differing objects are then asked for by Fetch.
-func (a *Agent) Put(account string, changes []*linkv1.Change) (room bool) {
+func (a *Agent) Put(account string, changes []*linkv1.Change) (hasSpace bool) {
 	return a.PutRead(account, changes, time.Time{})
 }
 
 // PutRead is Put for what was read at the given time: Committed tells how long it took.
-func (a *Agent) PutRead(account string, changes []*linkv1.Change, read time.Time) (room bool) {
+func (a *Agent) PutRead(account string, changes []*linkv1.Change, readAt time.Time) (hasSpace bool) {
 	acc := a.accounts[account]
 	if acc == nil {
 		return true
 	}
-	acc.put(a, changes, read)
+	acc.put(a, changes, readAt)
 	return a.Room(account)
 }
 
@@ -291,7 +291,7 @@ func (a *Agent) Watches(account string, types []string) {
 // Live tells that the records of the type are a complete snapshot and that its watch runs. Groups of links are live
 // when both their types are; logical types are the shell's to call live, when all kinds are.
 func (a *Agent) Live(now time.Time, account, typ string) {
-	a.tell(now)
+	a.advanceClock(now)
 	if acc := a.accounts[account]; acc != nil {
 		acc.setLive(a, typ)
 	}
@@ -307,7 +307,7 @@ func (a *Agent) NotLive(account, typ string) {
 // Dropped tells that the type is no longer watched at all: its rows leave. The shell puts cats.Inventory.Drop's changes
 // first.
 func (a *Agent) Dropped(now time.Time, account, typ string) {
-	a.tell(now)
+	a.advanceClock(now)
 	if acc := a.accounts[account]; acc != nil {
 		acc.setDropped(a, typ)
 	}
@@ -315,7 +315,7 @@ func (a *Agent) Dropped(now time.Time, account, typ string) {
 
 // FetchDone answers a Fetch after its last Put, also when it failed (the next comparison will find out).
 func (a *Agent) FetchDone(now time.Time, account, typ string) {
-	a.tell(now)
+	a.advanceClock(now)
 	if acc := a.accounts[account]; acc != nil {
 		acc.fetchDone(a, typ)
 	}
@@ -324,7 +324,7 @@ func (a *Agent) FetchDone(now time.Time, account, typ string) {
 // Outbox tells how much of an account is unsent or unacknowledged, for metrics.
 func (a *Agent) Outbox(account string) (changes, bytes int) {
 	if acc := a.accounts[account]; acc != nil {
-		return acc.box.changes, acc.box.bytes
+		return acc.outbox.changes, acc.outbox.bytes
 	}
 	return 0, 0
 }

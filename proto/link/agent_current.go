@@ -9,48 +9,48 @@ import "time"
 
 // catchUp asks the shell for what a type's records may lack, once. What follows from types is compared only when they
 // are current.
-func (acc *agentAccount) catchUp(a *Agent, g *group) {
-	g.current = g.current || !a.cfg.CatchesUp || !acc.isOfObjects(g)
-	if g.current || g.reading {
+func (acc *agentAccount) requestCatchUp(a *Agent, g *group) {
+	g.caughtUp = g.caughtUp || !a.cfg.CatchesUp || !acc.isObjectGroup(g)
+	if g.caughtUp || g.catchUpPending {
 		return
 	}
-	g.reading = true
-	a.act(CatchUp{Account: acc.name, Type: g.key.typ, Since: g.since})
+	g.catchUpPending = true
+	a.emit(CatchUp{Account: acc.name, Type: g.key.typ, Since: g.catchUpTo})
 }
 
 // CaughtUp answers a CatchUp; since is what that said.
 func (a *Agent) CaughtUp(now time.Time, account, typ string, since time.Time) {
-	a.tell(now)
+	a.advanceClock(now)
 	acc := a.accounts[account]
 	if acc == nil {
 		return
 	}
-	if g := acc.groups[groupKey{typ: typ}]; g != nil && g.reading && g.since.Equal(since) {
-		g.reading, g.current = false, true
-		a.wake(acc)
+	if g := acc.groups[groupKey{typ: typ}]; g != nil && g.catchUpPending && g.catchUpTo.Equal(since) {
+		g.catchUpPending, g.caughtUp = false, true
+		a.scheduleSend(acc)
 	}
 }
 
 // isOfObjects tells whether a group is the rows of a kind, which follow from nothing else.
-func (acc *agentAccount) isOfObjects(g *group) bool {
-	return g.key.rel == "" && !acc.logical[g.key.typ]
+func (acc *agentAccount) isObjectGroup(g *group) bool {
+	return g.key.rel == "" && !acc.logicalTypes[g.key.typ]
 }
 
 // followsCurrent tells whether everything is current that a group follows from: the rows of both ends of links, and
 // those of all kinds for what is logical.
-func (acc *agentAccount) followsCurrent(g *group) bool {
-	if acc.isOfObjects(g) {
+func (acc *agentAccount) dependenciesCaughtUp(g *group) bool {
+	if acc.isObjectGroup(g) {
 		return true
 	}
-	for _, end := range []string{g.key.typ, g.key.rel} {
-		if end != "" && !acc.logical[end] && !acc.endIsCurrent(end) {
+	for _, endType := range []string{g.key.typ, g.key.rel} {
+		if endType != "" && !acc.logicalTypes[endType] && !acc.isTypeCaughtUp(endType) {
 			return false
 		}
 	}
 	if acc.isLogical(g) {
-		for typ := range acc.watches {
-			if rows := acc.groups[groupKey{typ: typ}]; rows != nil && acc.isOfObjects(rows) && acc.native(typ) &&
-				!rows.current {
+		for typ := range acc.watchedTypes {
+			if rows := acc.groups[groupKey{typ: typ}]; rows != nil && acc.isObjectGroup(rows) && acc.isNative(typ) &&
+				!rows.caughtUp {
 				return false
 			}
 		}
@@ -60,18 +60,18 @@ func (acc *agentAccount) followsCurrent(g *group) bool {
 
 // endIsCurrent tells whether the rows at an end of links are current. If nobody compares them, because the type is not
 // watched, they are compared from now on.
-func (acc *agentAccount) endIsCurrent(typ string) bool {
-	rows := acc.group(groupKey{typ: typ})
-	acc.compareIfLive(rows)
-	return rows.current
+func (acc *agentAccount) isTypeCaughtUp(typ string) bool {
+	rows := acc.ensureGroup(groupKey{typ: typ})
+	acc.scheduleIfLive(rows)
+	return rows.caughtUp
 }
 
 // nextUnequal takes the first group out of the line whose pages may be sent, or that has to be compared again because
 // it is not complete; nil: there is none.
-func (acc *agentAccount) nextUnequal() *group {
-	for i, g := range acc.unequal {
-		if g.current || !acc.isLive(g) {
-			acc.unequal = append(acc.unequal[:i:i], acc.unequal[i+1:]...)
+func (acc *agentAccount) popResyncGroup() *group {
+	for i, g := range acc.resyncQueue {
+		if g.caughtUp || !acc.isLive(g) {
+			acc.resyncQueue = append(acc.resyncQueue[:i:i], acc.resyncQueue[i+1:]...)
 			return g
 		}
 	}

@@ -76,7 +76,7 @@ func TestAnAgentDeclaresWhatItsBridgeTakesAndSaysWhatItLeavesOut(t *testing.T) {
 		a, _ := declaring(t, c.accounts, 0, c.bytes)
 		a.Connected(epochStart)
 		frames, largest := says(a)
-		if hello := frames[0].GetHello(); largest > leastFrame {
+		if hello := frames[0].GetHello(); largest > minFrameLimit {
 			t.Errorf("%s: a Hello of %d bytes", what, largest)
 		} else if !hello.GetAccountsFollow() {
 			frames = append(frames, &linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{
@@ -138,7 +138,7 @@ func TestDynamicAccountsMakeRoomForThoseOfTheConfiguration(t *testing.T) {
 	}
 	given.GetAttached().Epoch = 2
 	a.ReceivedSession(epochStart, given) // was on its way
-	if a.accounts["given-00001"].phase == attached {
+	if a.accounts["given-00001"].phase == phaseAttached {
 		t.Error("it is attached although it is not declared")
 	}
 	assign := func(revision uint64) {

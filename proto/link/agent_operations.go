@@ -8,14 +8,14 @@ import (
 
 // ReceivedOperation takes a frame of the operations stream.
 func (a *Agent) ReceivedOperation(now time.Time, frame *linkv1.OperationDown) {
-	a.tell(now)
-	if !a.session.open() {
+	a.advanceClock(now)
+	if !a.session.isOpen() {
 		return
 	}
-	a.session.live.hear(a.now)
+	a.session.liveness.recordFrame(a.now)
 	l, id := &a.ledger, frame.GetId()
 	if id == "" {
-		a.broken("the bridge sent an operation frame without an ID")
+		a.protocolError("the bridge sent an operation frame without an ID")
 		return
 	}
 	switch f := frame.GetFrame().(type) {
@@ -25,40 +25,40 @@ func (a *Agent) ReceivedOperation(now time.Time, frame *linkv1.OperationDown) {
 	case *linkv1.OperationDown_Cancel:
 		l.cancel(a.now, id, f.Cancel.GetReason())
 	case *linkv1.OperationDown_Received:
-		l.received(id)
+		l.releaseResult(id)
 	case *linkv1.OperationDown_OutputCredit:
 		if e := l.entries[id]; e != nil {
-			e.limit = addClamped(e.limit, f.OutputCredit)
-			l.trim(e)
-			l.wake(e)
+			e.creditLimit = addClamped(e.creditLimit, f.OutputCredit)
+			l.trimOutput(e)
+			l.scheduleSend(e)
 		}
 	}
-	a.leaveIfDone()
+	a.closeIfDrained()
 }
 
 // NextOperation returns the next frame for the operations stream, nil when there is none or no credit. Operations take
 // turns.
 func (a *Agent) NextOperation() *linkv1.OperationUp {
-	if !a.session.open() {
+	if !a.session.isOpen() {
 		return nil
 	}
-	return a.ledger.next()
+	return a.ledger.nextFrame()
 }
 
 // OutputRoom is how many bytes of output the operation may give now. Zero: wait for credit, or for the operation's end.
-func (a *Agent) OutputRoom(id string) int { return a.ledger.room(id) }
+func (a *Agent) OutputRoom(id string) int { return a.ledger.outputCapacity(id) }
 
 // Output appends to a running operation's output, at most OutputRoom bytes. The data belongs to the Agent afterwards.
-func (a *Agent) Output(id string, data []byte) { a.ledger.output(id, data) }
+func (a *Agent) Output(id string, data []byte) { a.ledger.appendOutput(id, data) }
 
 // Finish ends a running operation. A nil outcome is an error of the shell and becomes STATE_UNKNOWN.
 func (a *Agent) Finish(now time.Time, id string, outcome *linkv1.Outcome) {
-	a.tell(now)
+	a.advanceClock(now)
 	a.ledger.finish(a.now, id, outcome)
-	a.leaveIfDone()
+	a.closeIfDrained()
 }
 
 // Ledger tells how many operations wait or run, how many results are kept, and how many bytes of output.
 func (a *Agent) Ledger() (active, results, bytes int) {
-	return len(a.ledger.active), len(a.ledger.finished), a.ledger.bytes
+	return len(a.ledger.active), len(a.ledger.finished), a.ledger.outputBytes
 }

@@ -11,80 +11,80 @@ import (
 
 // agentSession is the agent's side of one session.
 type agentSession struct {
-	live     liveness
+	liveness liveness
 	welcome  *linkv1.Welcome
 	credit   int
 	helloDue bool
 	// declare: the accounts changed since they were last told. factsDue: some account's did. comparedDue: some account
 	// has to tell of comparisons.
-	declare bool
+	declareDue bool
 	// renewed accounts have other records than when they were told: they leave the session before they are declared
 	// again, so that the bridge attaches them again.
-	renewed     map[string]bool
-	factsDue    bool
-	comparedDue bool
-	beatDue     bool
-	goodbye     bool
-	draining    *linkv1.Drain
-	leaveAt     time.Time
-	ended       bool
+	replacedAccounts map[string]bool
+	factsDue         bool
+	comparedDue      bool
+	heartbeatDue     bool
+	goodbyeDue       bool
+	drain            *linkv1.Drain
+	drainDeadline    time.Time
+	ended            bool
 	// unassigned waits to be said about dynamic accounts that are not taken.
-	unassigned []*linkv1.Assigned
+	pendingRejections []*linkv1.Assigned
 }
 
-func (s *agentSession) open() bool { return s != nil && s.welcome != nil && !s.ended }
+func (s *agentSession) isOpen() bool { return s != nil && s.welcome != nil && !s.ended }
 
 // Connected tells that a session stream is open.
 func (a *Agent) Connected(now time.Time) {
-	a.tell(now)
+	a.advanceClock(now)
 	a.session = &agentSession{helloDue: true, factsDue: true}
 	// Until Welcome names the rule's times, silence is measured by our own patience.
-	a.session.live.begin(a.now, 0, a.cfg.WelcomeWait)
-	for _, acc := range a.order {
+	a.session.liveness.reset(a.now, 0, a.cfg.WelcomeWait)
+	for _, acc := range a.accountList {
 		acc.disconnect()
 		acc.factsDue = acc.facts != nil
 	}
-	a.ledger.lost()
+	a.ledger.disconnect()
 }
 
 // Lost tells that the session is over, for whatever reason. Nothing of it may be fed afterwards.
 func (a *Agent) Lost(now time.Time, _ string) {
-	a.tell(now)
+	a.advanceClock(now)
 	a.session = nil
-	for _, acc := range a.order {
+	for _, acc := range a.accountList {
 		acc.disconnect()
 	}
-	a.ledger.lost()
+	a.ledger.disconnect()
 }
 
 // Goodbye tells that the process will end: no operation begins any more, running ones may finish. Then Disconnect
 // comes, if there is a session.
 func (a *Agent) Goodbye(now time.Time, reason string) {
-	a.tell(now)
+	a.advanceClock(now)
 	if reason == "" {
 		reason = "the agent is shutting down"
 	}
-	a.leaving = reason
-	a.ledger.leave(reason)
+	a.shutdownReason = reason
+	a.ledger.shutdown(reason)
 	if a.session != nil {
-		a.session.goodbye = true
+		a.session.goodbyeDue = true
 	}
-	a.leaveIfDone()
+	a.closeIfDrained()
 }
 
 // ReceivedSession takes a frame of the session stream.
 func (a *Agent) ReceivedSession(now time.Time, frame *linkv1.SessionDown) {
-	a.tell(now)
+	a.advanceClock(now)
 	s := a.session
 	if s == nil || s.ended {
 		return
 	}
-	s.live.hear(a.now)
+	s.liveness.recordFrame(a.now)
 	if f := frame.GetClose(); f != nil {
-		a.end(Disconnect{
+		a.endSession(Disconnect{
 			Code:       f.GetCode(),
 			Reason:     f.GetReason(),
-			RetryAfter: milliseconds(uint64(f.GetRetryAfterMs())),
+			RetryAfter: fromMilliseconds(uint64(f.GetRetryAfterMs())),
 			Final:      f.GetCode() == linkv1.Close_CODE_REFUSED,
 		})
 		return
@@ -95,25 +95,25 @@ func (a *Agent) ReceivedSession(now time.Time, frame *linkv1.SessionDown) {
 	}
 	switch f := frame.GetFrame().(type) {
 	case *linkv1.SessionDown_Welcome:
-		a.broken("the bridge sent a second welcome")
+		a.protocolError("the bridge sent a second welcome")
 	case *linkv1.SessionDown_Verdict:
 		a.receiveVerdict(f.Verdict)
 	case *linkv1.SessionDown_Attached:
-		if acc := a.known(f.Attached.GetAccount()); acc != nil {
-			acc.attached(a, f.Attached)
+		if acc := a.declaredAccount(f.Attached.GetAccount()); acc != nil {
+			acc.handleAttached(a, f.Attached)
 		}
 	case *linkv1.SessionDown_Survey:
-		if acc := a.current(f.Survey.GetAccount(), f.Survey.GetEpoch()); acc != nil {
-			acc.survey(a, f.Survey)
+		if acc := a.attachedAccount(f.Survey.GetAccount(), f.Survey.GetEpoch()); acc != nil {
+			acc.handleSurvey(a, f.Survey)
 		}
 	case *linkv1.SessionDown_Detached:
-		if acc := a.known(f.Detached.GetAccount()); acc != nil {
-			acc.detached(a, f.Detached)
+		if acc := a.declaredAccount(f.Detached.GetAccount()); acc != nil {
+			acc.handleDetached(a, f.Detached)
 		}
 	case *linkv1.SessionDown_Assign:
-		a.assigned(f.Assign)
+		a.handleAssign(f.Assign)
 	case *linkv1.SessionDown_Withdraw:
-		a.act(DropAccount{Account: f.Withdraw.GetAccount()})
+		a.emit(DropAccount{Account: f.Withdraw.GetAccount()})
 	case *linkv1.SessionDown_Drain:
 		a.receiveDrain(f.Drain)
 	}
@@ -125,34 +125,35 @@ func (a *Agent) receiveWelcome(w *linkv1.Welcome) {
 	s := a.session
 	switch bridge := Capability(w.GetCapability()); {
 	case w == nil:
-		a.broken("the bridge's first frame was neither welcome nor close")
+		a.protocolError("the bridge's first frame was neither welcome nor close")
 		return
 	case bridge < a.cfg.MinimumCapability:
-		a.end(Disconnect{Code: linkv1.Close_CODE_REFUSED, Final: true, Reason: fmt.Sprintf(
+		a.endSession(Disconnect{Code: linkv1.Close_CODE_REFUSED, Final: true, Reason: fmt.Sprintf(
 			"bridge %q has capability level %d, but this agent requires at least %d; upgrade the bridge", w.GetBridge(), bridge,
 			a.cfg.MinimumCapability)})
 		return
 	case w.GetCatsFormat() < a.cfg.OldestFormat || w.GetCatsFormat() > a.cfg.Format:
-		a.end(Disconnect{Code: linkv1.Close_CODE_REFUSED, Final: true, Reason: fmt.Sprintf(
+		a.endSession(Disconnect{Code: linkv1.Close_CODE_REFUSED, Final: true, Reason: fmt.Sprintf(
 			"bridge %q uses cache format %d, but this agent supports %d to %d; upgrade whichever is older", w.GetBridge(),
 			w.GetCatsFormat(), a.cfg.OldestFormat, a.cfg.Format)})
 		return
 	}
 	s.welcome = w
 	s.credit = clampInt(w.GetInventoryCredit())
-	s.live.begin(a.now, milliseconds(uint64(w.GetHeartbeatIntervalMs())), milliseconds(uint64(w.GetSilenceMs())))
-	s.declare = s.declare || len(a.removed) > 0
-	a.act(OpenStreams{Secret: w.GetSessionSecret()})
+	s.liveness.reset(a.now, fromMilliseconds(uint64(w.GetHeartbeatIntervalMs())),
+		fromMilliseconds(uint64(w.GetSilenceMs())))
+	s.declareDue = s.declareDue || len(a.pendingRemovals) > 0
+	a.emit(OpenStreams{Secret: w.GetSessionSecret()})
 }
 
 // receiveVerdict takes the registry's answer about one account. The caching follows with Attached, or somebody else has
 // it.
 func (a *Agent) receiveVerdict(v *linkv1.AccountVerdict) {
 	if v.GetRemoved() {
-		a.removed = without(a.removed, v.GetAccount())
+		a.pendingRemovals = removeName(a.pendingRemovals, v.GetAccount())
 		return
 	}
-	acc := a.known(v.GetAccount())
+	acc := a.declaredAccount(v.GetAccount())
 	if acc == nil {
 		return // withdrawn since
 	}
@@ -161,55 +162,55 @@ func (a *Agent) receiveVerdict(v *linkv1.AccountVerdict) {
 		if policy == nil {
 			policy = &linkv1.CachePolicy{} // of a bridge that does not know the field: its defaults
 		}
-		acc.cacheBy(a, policy)
+		acc.setCachePolicy(a, policy)
 		settings := v.GetSettings()
 		if settings == nil {
 			settings = &linkv1.AccountSettings{}
 		}
-		a.ledger.limit(a.now, acc.name, int(settings.GetOperationsAtOnce()))
-		a.act(Configure{Account: acc.name, Settings: settings})
-		a.act(Note{What: NoteAccepted, Account: acc.name})
+		a.ledger.setAccountLimit(a.now, acc.name, int(settings.GetOperationsAtOnce()))
+		a.emit(Configure{Account: acc.name, Settings: settings})
+		a.emit(Note{What: NoteAccepted, Account: acc.name})
 		return
 	}
 	// Nobody will attach it in this session: the records go on, the outbox would only fill.
 	acc.becomeStandby(a)
-	a.act(Note{What: NoteRefused, Account: acc.name, Reason: v.GetReason()})
+	a.emit(Note{What: NoteRefused, Account: acc.name, Reason: v.GetReason()})
 }
 
 func (a *Agent) receiveDrain(d *linkv1.Drain) {
-	if a.session.draining != nil {
+	if a.session.drain != nil {
 		return
 	}
-	a.session.draining = d
-	a.session.leaveAt = a.now.Add(milliseconds(uint64(d.GetGraceMs())))
-	a.act(Note{What: NoteDraining, Reason: d.GetReason()})
-	a.leaveIfDone()
+	a.session.drain = d
+	a.session.drainDeadline = a.now.Add(fromMilliseconds(uint64(d.GetGraceMs())))
+	a.emit(Note{What: NoteDraining, Reason: d.GetReason()})
+	a.closeIfDrained()
 }
 
 // leaveIfDone ends a session that is drained or left, once nothing of it is open: operations have been answered, and,
 // when drained, what was sent is acknowledged. After the grace it ends anyway: operations go on and are asked for again
 // in the next session.
-func (a *Agent) leaveIfDone() {
+func (a *Agent) closeIfDrained() {
 	s := a.session
-	if s == nil || s.ended || (s.draining == nil && a.leaving == "") {
+	if s == nil || s.ended || (s.drain == nil && a.shutdownReason == "") {
 		return
 	}
-	d := Disconnect{Code: linkv1.Close_CODE_DRAINED, Reason: a.leaving}
-	if s.draining != nil {
-		d.Addresses = s.draining.GetAddresses()
-		d.Reason = s.draining.GetReason()
+	d := Disconnect{Code: linkv1.Close_CODE_DRAINED, Reason: a.shutdownReason}
+	if s.drain != nil {
+		d.Addresses = s.drain.GetAddresses()
+		d.Reason = s.drain.GetReason()
 	}
 	// An operation may be on its way that was sent before the goodbye was read: the bridge says when none is.
-	gone := s.draining != nil && a.ledger.idle() && a.acknowledged()
-	if !s.open() || gone || s.draining != nil && !a.now.Before(s.leaveAt) {
-		s.goodbye = true
-		a.end(d)
+	drained := s.drain != nil && a.ledger.isIdle() && a.allAcknowledged()
+	if !s.isOpen() || drained || s.drain != nil && !a.now.Before(s.drainDeadline) {
+		s.goodbyeDue = true
+		a.endSession(d)
 	}
 }
 
-func (a *Agent) acknowledged() bool {
-	for _, acc := range a.order {
-		if acc.phase == attached && len(acc.box.flights) > 0 {
+func (a *Agent) allAcknowledged() bool {
+	for _, acc := range a.accountList {
+		if acc.phase == phaseAttached && len(acc.outbox.unacked) > 0 {
 			return false
 		}
 	}
@@ -222,27 +223,27 @@ func (a *Agent) tickSession() {
 	if s == nil || s.ended {
 		return
 	}
-	if s.live.silent(a.now) {
-		a.end(Disconnect{Code: linkv1.Close_CODE_SILENCE,
-			Reason: fmt.Sprintf("no data received from the bridge for %s", a.now.Sub(s.live.heard))})
+	if s.liveness.hasTimedOut(a.now) {
+		a.endSession(Disconnect{Code: linkv1.Close_CODE_SILENCE,
+			Reason: fmt.Sprintf("no data received from the bridge for %s", a.now.Sub(s.liveness.lastReceivedAt))})
 		return
 	}
-	s.beatDue = s.beatDue || s.live.due(a.now)
-	a.leaveIfDone()
+	s.heartbeatDue = s.heartbeatDue || s.liveness.tryHeartbeat(a.now)
+	a.closeIfDrained()
 }
 
 // broken ends a session whose bridge broke the protocol.
-func (a *Agent) broken(reason string) {
-	a.end(Disconnect{Code: linkv1.Close_CODE_PROTOCOL, Reason: reason})
+func (a *Agent) protocolError(reason string) {
+	a.endSession(Disconnect{Code: linkv1.Close_CODE_PROTOCOL, Reason: reason})
 }
 
 // end stops the session: nothing more is sent but a due goodbye, nothing more is taken, and the shell closes it.
-func (a *Agent) end(d Disconnect) {
+func (a *Agent) endSession(d Disconnect) {
 	if a.session == nil || a.session.ended {
 		return
 	}
 	a.session.ended = true
-	a.act(d)
+	a.emit(d)
 }
 
 // NextSession returns the next frame for the session stream, nil when there is none.
@@ -253,27 +254,30 @@ func (a *Agent) NextSession() *linkv1.SessionUp {
 		return nil
 	case s.helloDue && !s.ended:
 		s.helloDue = false
-		return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Hello{Hello: a.hello()}}
+		return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Hello{Hello: a.buildHello()}}
 	case s.welcome == nil:
 		return nil
-	case s.beatDue && !s.ended:
-		s.beatDue = false
-		return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Heartbeat{Heartbeat: &linkv1.Heartbeat{Number: s.live.beats}}}
-	case len(s.renewed) > 0 && s.declare && !s.ended:
-		list := &linkv1.Accounts{Accounts: a.declared(s.renewed), Removed: append([]string(nil), a.removed...)}
-		s.renewed = nil
+	case s.heartbeatDue && !s.ended:
+		s.heartbeatDue = false
+		return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Heartbeat{Heartbeat: &linkv1.Heartbeat{
+			Number: s.liveness.heartbeats}}}
+	case len(s.replacedAccounts) > 0 && s.declareDue && !s.ended:
+		list := &linkv1.Accounts{Accounts: a.accountsToDeclare(s.replacedAccounts), Removed: append([]string(nil),
+			a.pendingRemovals...)}
+		s.replacedAccounts = nil
 		return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{Accounts: list}}
-	case s.declare && !s.ended:
-		s.declare = false
-		list := &linkv1.Accounts{Accounts: a.declared(nil), Removed: append([]string(nil), a.removed...)}
+	case s.declareDue && !s.ended:
+		s.declareDue = false
+		list := &linkv1.Accounts{Accounts: a.accountsToDeclare(nil), Removed: append([]string(nil),
+			a.pendingRemovals...)}
 		return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{Accounts: list}}
-	case len(s.unassigned) > 0 && !s.ended:
-		var why *linkv1.Assigned
-		why, s.unassigned = s.unassigned[0], s.unassigned[1:]
-		return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Assigned{Assigned: why}}
-	case s.goodbye:
-		s.goodbye = false
-		reason := a.leaving
+	case len(s.pendingRejections) > 0 && !s.ended:
+		var rejection *linkv1.Assigned
+		rejection, s.pendingRejections = s.pendingRejections[0], s.pendingRejections[1:]
+		return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Assigned{Assigned: rejection}}
+	case s.goodbyeDue:
+		s.goodbyeDue = false
+		reason := a.shutdownReason
 		if reason == "" {
 			reason = "drained"
 		}
@@ -290,9 +294,9 @@ func (a *Agent) NextSession() *linkv1.SessionUp {
 }
 
 func (a *Agent) nextCompared() *linkv1.SessionUp {
-	for _, acc := range a.order {
-		if acc.comparedDue || len(acc.agreed) > 0 {
-			return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Compared{Compared: acc.compared()}}
+	for _, acc := range a.accountList {
+		if acc.comparedDue || len(acc.emptyGroups) > 0 {
+			return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Compared{Compared: acc.buildCompared()}}
 		}
 	}
 	a.session.comparedDue = false
@@ -301,19 +305,19 @@ func (a *Agent) nextCompared() *linkv1.SessionUp {
 
 // maximumUnassigned bounds what waits to be said about accounts that the agent does not take; the bridge asks again
 // about what was not said.
-const maximumUnassigned = 10_000
+const maxPendingRejections = 10_000
 
 // Refuse says why the agent does not serve a dynamic account that it was given. A session that is over by then hears
 // nothing: the next one's bridge gives the account again.
-func (a *Agent) Refuse(now time.Time, why *linkv1.Assigned) {
-	a.tell(now)
-	if s := a.session; s != nil && s.welcome != nil && len(s.unassigned) < maximumUnassigned {
-		s.unassigned = append(s.unassigned, why)
+func (a *Agent) Refuse(now time.Time, rejection *linkv1.Assigned) {
+	a.advanceClock(now)
+	if s := a.session; s != nil && s.welcome != nil && len(s.pendingRejections) < maxPendingRejections {
+		s.pendingRejections = append(s.pendingRejections, rejection)
 	}
 }
 
 func (a *Agent) nextFacts() *linkv1.SessionUp {
-	for _, acc := range a.order {
+	for _, acc := range a.accountList {
 		if acc.factsDue {
 			acc.factsDue = false
 			return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: acc.facts}}
@@ -325,36 +329,36 @@ func (a *Agent) nextFacts() *linkv1.SessionUp {
 
 // hello names the epochs that this process was given. The database compares them with its fences: if nobody was
 // attached since, the agent continues instead of comparing everything.
-func (a *Agent) hello() *linkv1.Hello {
+func (a *Agent) buildHello() *linkv1.Hello {
 	h := &linkv1.Hello{
 		Capability:        uint32(a.cfg.Capability),
 		MinimumCapability: uint32(a.cfg.MinimumCapability),
 		CatsFormat:        a.cfg.OldestFormat,
 		NewestCatsFormat:  a.cfg.Format,
 		Agent:             a.cfg.Agent,
-		Accounts:          a.declared(nil),
+		Accounts:          a.accountsToDeclare(nil),
 	}
-	a.session.declare, a.session.renewed = false, nil
-	for _, acc := range a.order {
+	a.session.declareDue, a.session.replacedAccounts = false, nil
+	for _, acc := range a.accountList {
 		if acc.epoch > 0 {
-			h.Resumes = append(h.Resumes, &linkv1.Resume{Account: acc.name, Epoch: acc.epoch, Anew: !acc.kept})
+			h.Resumes = append(h.Resumes, &linkv1.Resume{Account: acc.name, Epoch: acc.epoch, Anew: !acc.canResume})
 		}
 	}
 	// Those that left, too: they may come back during the session.
-	for _, name := range sortedNames(a.epochs) {
+	for _, name := range sortedNames(a.previousEpochs) {
 		if a.accounts[name] == nil {
-			h.Resumes = append(h.Resumes, &linkv1.Resume{Account: name, Epoch: a.epochs[name], Anew: true})
+			h.Resumes = append(h.Resumes, &linkv1.Resume{Account: name, Epoch: a.previousEpochs[name], Anew: true})
 		}
 	}
 	if proto.Size(h) > a.cfg.HelloBytes {
-		h.Accounts, h.AccountsFollow, a.session.declare = nil, true, true
+		h.Accounts, h.AccountsFollow, a.session.declareDue = nil, true, true
 	}
 	return h
 }
 
-func milliseconds(ms uint64) time.Duration {
-	const most = uint64(365 * 24 * time.Hour / time.Millisecond)
-	return time.Duration(min(ms, most)) * time.Millisecond
+func fromMilliseconds(ms uint64) time.Duration {
+	const maxMilliseconds = uint64(365 * 24 * time.Hour / time.Millisecond)
+	return time.Duration(min(ms, maxMilliseconds)) * time.Millisecond
 }
 
 func clampInt(n uint64) int { return int(min(n, 1<<40)) }

@@ -49,13 +49,13 @@ func TestAnAgentThroughWhichManyAccountsPassSaysHelloAsBefore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i := range 3 * maximumFormer {
+	for i := range 3 * maxPreviousEpochs {
 		acc := newAgentAccount(nil, &a.cfg)
 		acc.name, acc.epoch = fmt.Sprintf("a%d", i), 1
-		acc.leave(a)
+		acc.remove(a)
 	}
 	a.Connected(epochStart)
-	if n := len(a.NextSession().GetHello().GetResumes()); n != maximumFormer {
+	if n := len(a.NextSession().GetHello().GetResumes()); n != maxPreviousEpochs {
 		t.Errorf("its Hello names %d accounts that left", n)
 	}
 }
@@ -75,7 +75,7 @@ func TestTypesThatTheBridgeLooksAfterAreComparedAsSeldomAsOthers(t *testing.T) {
 		a.Connected(epochStart)
 		a.ReceivedSession(epochStart, welcomeFrame(&linkv1.Welcome{OverseenTypes: c.overseen}))
 		g := &group{key: groupKey{typ: appType}}
-		if next := g.nextCheck(a).Sub(a.now); next < c.least || next > c.most {
+		if next := g.nextCheckTime(a).Sub(a.now); next < c.least || next > c.most {
 			t.Errorf("the bridge looks after %q: compared again after %s", c.overseen, next)
 		}
 	}
@@ -179,7 +179,7 @@ func TestCloseTellsTheAgentWhatToDo(t *testing.T) {
 func TestBridgeThatBreaksTheProtocolIsLeft(t *testing.T) {
 	attached := &linkv1.SessionDown{Frame: &linkv1.SessionDown_Attached{Attached: &linkv1.Attached{Account: "prod",
 		Epoch: 1}}}
-	keys := make([]string, maximumWanted+1)
+	keys := make([]string, maxWantedItems+1)
 	for what, feed := range map[string]func(a *Agent, now time.Time){
 		"second welcome": func(a *Agent, now time.Time) {
 			a.ReceivedSession(now, &linkv1.SessionDown{Frame: &linkv1.SessionDown_Welcome{Welcome: &linkv1.Welcome{}}})

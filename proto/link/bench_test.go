@@ -21,13 +21,13 @@ func prepared(n int) [][]*linkv1.Change {
 // BenchmarkOutbox is one change set through the outbox: put, taken, acknowledged.
 func BenchmarkOutbox(b *testing.B) {
 	sets := prepared(1024)
-	box, g := outbox{maximumSet: maximumSetBytes}, &group{}
+	box, g := outbox{maxSetBytes: maxChangeSetBytes}, &group{}
 	groups := func(itemKey) *group { return g }
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		box.put(sets[i%len(sets)], time.Time{}, groups)
 		if i%100 == 99 {
-			box.sent(uint64(i), box.take(256<<10, 1000))
+			box.recordSent(uint64(i), box.takeBatch(256<<10, 1000))
 			box.ack(uint64(i), func(time.Time) {})
 		}
 	}
@@ -74,10 +74,10 @@ func BenchmarkSnapshot(b *testing.B) {
 	for i := 0; b.Loop(); i++ {
 		at := i % (entries / page) * page
 		if at == 0 {
-			s = &snapshot{touched: map[string]struct{}{}}
+			s = &snapshot{changedKeys: map[string]struct{}{}}
 			s.load(list)
 		}
-		s.compare(&linkv1.Page{Entries: list[at : at+page], End: at+page == entries})
+		s.diffPage(&linkv1.Page{Entries: list[at : at+page], End: at+page == entries})
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/page, "ns/entry")
 }

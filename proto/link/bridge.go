@@ -56,7 +56,7 @@ type BridgeConfig struct {
 	MetricsInterval time.Duration
 }
 
-func (c *BridgeConfig) complete() error {
+func (c *BridgeConfig) validateAndDefault() error {
 	switch {
 	case c.Session == "":
 		return errors.New("link: bridge: Session is empty; each session needs a unique ID")
@@ -95,42 +95,42 @@ func (c *BridgeConfig) complete() error {
 
 // Bridge is the bridge's end of one session. Its zero value is not usable; see NewBridge.
 type Bridge struct {
-	cfg   BridgeConfig
-	now   time.Time
-	live  liveness
-	until time.Time // the session's age
+	cfg       BridgeConfig
+	now       time.Time
+	liveness  liveness
+	expiresAt time.Time // the session's age
 
 	agent *linkv1.Agent
 	ended bool
 	// echo is the newest heartbeat that was not sent back.
-	echo       *linkv1.Heartbeat
-	draining   bool
-	drainUntil time.Time
-	leaving    bool
+	pendingHeartbeat *linkv1.Heartbeat
+	draining         bool
+	drainDeadline    time.Time
+	goodbyeReceived  bool
 	// undeclared: the agent's accounts follow its Hello, and have not come yet.
-	undeclared bool
+	awaitingAccounts bool
 
-	accounts map[string]*bridgeAccount
-	order    []*bridgeAccount
-	resumes  map[string]*linkv1.Resume
+	accounts    map[string]*bridgeAccount
+	accountList []*bridgeAccount
+	resumes     map[string]*linkv1.Resume
 	// facts is the size of what the agent has told last of all accounts.
-	facts int
+	factBytes int
 	// removed names wait for the registry. declaring: it was asked; redeclare: ask once more after its answer.
-	removed              []string
+	pendingRemovals      []string
 	declaring, redeclare bool
-	retry                retry
+	declareRetry         retryTimer
 
 	// held is what the agent has used of its window, owed what will be given back with the next Credit.
-	held, owed int
+	creditUsed, creditOwed int
 	// open is the bytes of writes whose result has not come, those of former attaches included.
-	open    map[writeKey]int
-	resyncs int
+	pendingWriteBytes map[writeKey]int
+	activeResyncs     int
 	// permits are the groups that wait for a resync to end.
-	permits queue[permit]
+	permitQueue queue[permitRequest]
 
-	out     queue[*linkv1.SessionDown]
-	down    queue[*linkv1.InventoryDown]
-	actions queue[Action]
+	sessionFrames   queue[*linkv1.SessionDown]
+	inventoryFrames queue[*linkv1.InventoryDown]
+	actions         queue[Action]
 }
 
 type writeKey struct {
@@ -140,17 +140,17 @@ type writeKey struct {
 
 // NewBridge checks the configuration and returns the end of a session whose Hello has not come yet.
 func NewBridge(now time.Time, cfg BridgeConfig) (*Bridge, error) {
-	if err := cfg.complete(); err != nil {
+	if err := cfg.validateAndDefault(); err != nil {
 		return nil, err
 	}
 	b := &Bridge{
-		cfg:      cfg,
-		now:      now,
-		accounts: make(map[string]*bridgeAccount),
-		resumes:  make(map[string]*linkv1.Resume),
-		open:     make(map[writeKey]int),
+		cfg:               cfg,
+		now:               now,
+		accounts:          make(map[string]*bridgeAccount),
+		resumes:           make(map[string]*linkv1.Resume),
+		pendingWriteBytes: make(map[writeKey]int),
 	}
-	b.live.begin(now, 0, cfg.HelloWait)
+	b.liveness.reset(now, 0, cfg.HelloWait)
 	return b, nil
 }
 
@@ -160,25 +160,25 @@ func (b *Bridge) NextAction() Action {
 	return action
 }
 
-func (b *Bridge) act(action Action) { b.actions.push(action) }
+func (b *Bridge) emit(action Action) { b.actions.push(action) }
 
-func (b *Bridge) tell(now time.Time) {
+func (b *Bridge) advanceClock(now time.Time) {
 	if now.After(b.now) {
 		b.now = now
 	}
 }
 
 // retry is when something that failed is tried again: 1 s, doubling to 30 s, ±50 %.
-type retry struct {
-	wait time.Duration
-	at   time.Time
+type retryTimer struct {
+	delay       time.Duration
+	nextAttempt time.Time
 }
 
-func (r *retry) failed(now time.Time, random *rand.Rand) {
-	r.wait = min(max(2*r.wait, time.Second), 30*time.Second)
-	r.at = now.Add(r.wait/2 + time.Duration(random.Float64()*float64(r.wait)))
+func (r *retryTimer) recordFailure(now time.Time, random *rand.Rand) {
+	r.delay = min(max(2*r.delay, time.Second), 30*time.Second)
+	r.nextAttempt = now.Add(r.delay/2 + time.Duration(random.Float64()*float64(r.delay)))
 }
 
-func (r *retry) worked() { *r = retry{} }
+func (r *retryTimer) reset() { *r = retryTimer{} }
 
-func (r *retry) due(now time.Time) bool { return r.wait > 0 && !now.Before(r.at) }
+func (r *retryTimer) isDue(now time.Time) bool { return r.delay > 0 && !now.Before(r.nextAttempt) }

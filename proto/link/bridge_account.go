@@ -9,50 +9,50 @@ import (
 
 // bridgeAccount is the bridge's side of one account in one session.
 type bridgeAccount struct {
-	name             string
-	declared         *linkv1.Account
-	judged, accepted bool
+	name                 string
+	declaration          *linkv1.Account
+	hasVerdict, accepted bool
 	// verdict is the last that was sent.
-	verdict *linkv1.AccountVerdict
-	facts   *linkv1.Facts
+	verdict      *linkv1.AccountVerdict
+	pendingFacts *linkv1.Facts
 	// factBytes is the size of what it has told last.
 	factBytes int
 
-	phase phase
-	retry retry
+	phase       attachPhase
+	attachRetry retryTimer
 	// last is the newest epoch that this agent process was given, epoch the one that is valid now (0: not attached).
-	last, epoch uint64
+	lastEpoch, epoch uint64
 	// anew: the agent has kept nothing of an earlier attach, whatever the database knows of it. It waits for a survey
 	// then.
-	anew bool
+	needsFreshAttach bool
 
 	// next is the number that the next step must have; handled is committed and acknowledged.
-	next, handled uint64
-	steps         queue[step]
+	nextSeq, ackedSeq uint64
+	steps             queue[inventoryStep]
 	// writes are open, oldest first.
-	writes []openWrite
+	writes []pendingWrite
 	// asked is the step whose answer is awaited; nothing behind it is handled before.
-	asked step
+	blockingStep inventoryStep
 	// pages compares the snapshot that is being sent.
-	pages  *snapshot
-	groups map[groupKey]*comparison
+	snapshot *snapshot
+	groups   map[groupKey]*comparison
 	// regroup: the groups in the tables could not be read yet.
-	regroup retry
+	surveyRetry retryTimer
 }
 
 // step is one frame that was not handled yet.
-type step struct {
+type inventoryStep struct {
 	frame *linkv1.InventoryUp
 	bytes int
 }
 
-type openWrite struct {
+type pendingWrite struct {
 	seq  uint64
 	done bool
 }
 
 func newBridgeAccount(name string, resume *linkv1.Resume) *bridgeAccount {
-	return &bridgeAccount{name: name, last: resume.GetEpoch(), anew: resume.GetAnew()}
+	return &bridgeAccount{name: name, lastEpoch: resume.GetEpoch(), needsFreshAttach: resume.GetAnew()}
 }
 
 func sortedNames[T any](accounts map[string]T) []string {
@@ -65,27 +65,27 @@ func sortedNames[T any](accounts map[string]T) []string {
 }
 
 // isAt tells whether the account is attached at an epoch. Frames and answers of any other one say nothing.
-func (acc *bridgeAccount) isAt(epoch uint64) bool {
-	return acc != nil && acc.phase == attached && acc.epoch == epoch
+func (acc *bridgeAccount) isAttachedAt(epoch uint64) bool {
+	return acc != nil && acc.phase == phaseAttached && acc.epoch == epoch
 }
 
 // attach asks for the account's caching, if the agent may have it and has not.
 func (b *Bridge) attach(acc *bridgeAccount) {
-	if acc.accepted && !b.draining && (acc.phase == waiting || acc.phase == standby) {
+	if acc.accepted && !b.draining && (acc.phase == phaseWaiting || acc.phase == phaseStandby) {
 		b.becomeAttaching(acc)
 	}
 }
 
 // becomeAttaching asks the database for the caching. AttachDone has the answer.
 func (b *Bridge) becomeAttaching(acc *bridgeAccount) {
-	acc.phase = attaching
-	b.act(Attach{Account: acc.name, Instance: b.agent.GetInstance(), ResumeEpoch: acc.last})
+	acc.phase = phaseAttaching
+	b.emit(Attach{Account: acc.name, Instance: b.agent.GetInstance(), ResumeEpoch: acc.lastEpoch})
 }
 
 // AttachAgain asks for the caching of an accepted account that this session stands by for, when its holder is gone.
 func (b *Bridge) AttachAgain(now time.Time, account string) {
-	b.tell(now)
-	if acc := b.accounts[account]; acc != nil && acc.phase == standby {
+	b.advanceClock(now)
+	if acc := b.accounts[account]; acc != nil && acc.phase == phaseStandby {
 		b.attach(acc)
 	}
 }
@@ -108,9 +108,9 @@ type AttachResult struct {
 
 // AttachDone answers an Attach.
 func (b *Bridge) AttachDone(now time.Time, r AttachResult) {
-	b.tell(now)
+	b.advanceClock(now)
 	acc := b.accounts[r.Account]
-	if acc == nil || acc.phase != attaching {
+	if acc == nil || acc.phase != phaseAttaching {
 		return
 	}
 	if r.StandBy == "" && r.HeldBy != "" {
@@ -121,7 +121,7 @@ func (b *Bridge) AttachDone(now time.Time, r AttachResult) {
 		acc.becomeWaiting()
 	case r.Err != nil:
 		acc.becomeWaiting()
-		acc.retry.failed(b.now, b.cfg.Rand)
+		acc.attachRetry.recordFailure(b.now, b.cfg.Rand)
 	case r.StandBy != "":
 		b.becomeStandby(acc, r.StandBy)
 	default:
@@ -130,14 +130,14 @@ func (b *Bridge) AttachDone(now time.Time, r AttachResult) {
 }
 
 // becomeWaiting is an account whose caching nobody has asked for. If retry is due, the next tick asks.
-func (acc *bridgeAccount) becomeWaiting() { acc.phase = waiting }
+func (acc *bridgeAccount) becomeWaiting() { acc.phase = phaseWaiting }
 
 // becomeStandby tells the agent to keep its records and to send nothing. AttachAgain ends it.
 func (b *Bridge) becomeStandby(acc *bridgeAccount, reason string) {
-	acc.retry.worked()
-	acc.phase, acc.anew = standby, true
-	b.send(detachedFrame(acc.name, 0, reason))
-	b.act(Note{What: NoteStandby, Account: acc.name, Reason: reason})
+	acc.attachRetry.reset()
+	acc.phase, acc.needsFreshAttach = phaseStandby, true
+	b.sendSession(detachedFrame(acc.name, 0, reason))
+	b.emit(Note{What: NoteStandby, Account: acc.name, Reason: reason})
 }
 
 func detachedFrame(account string, epoch uint64, reason string) *linkv1.SessionDown {
@@ -151,53 +151,53 @@ func detachedFrame(account string, epoch uint64, reason string) *linkv1.SessionD
 // becomeAttached begins an epoch: the agent's steps are numbered from 1 again. If others may have written the rows
 // since this agent process did, the agent is told which groups have rows (ReadGroups), and compares them all.
 func (b *Bridge) becomeAttached(acc *bridgeAccount, r AttachResult) {
-	acc.retry.at = time.Time{}
-	acc.phase = attached
-	acc.epoch, acc.last = r.Epoch, r.Epoch
-	acc.next, acc.handled = 1, 0
-	continues := r.Continues && !acc.anew
-	acc.anew = false
-	b.send(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Attached{Attached: &linkv1.Attached{
+	acc.attachRetry.nextAttempt = time.Time{}
+	acc.phase = phaseAttached
+	acc.epoch, acc.lastEpoch = r.Epoch, r.Epoch
+	acc.nextSeq, acc.ackedSeq = 1, 0
+	continues := r.Continues && !acc.needsFreshAttach
+	acc.needsFreshAttach = false
+	b.sendSession(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Attached{Attached: &linkv1.Attached{
 		Account: acc.name, Epoch: r.Epoch, Continues: continues}}})
 	note := Note{What: NoteAttached, Account: acc.name, Epoch: r.Epoch}
 	if continues {
 		note.What = NoteContinued
 	}
-	b.act(note)
+	b.emit(note)
 	if !continues {
-		b.act(ReadGroups{Account: acc.name, Epoch: r.Epoch})
+		b.emit(ReadGroups{Account: acc.name, Epoch: r.Epoch})
 	}
 }
 
 // detach ends an attach: what was received and not written is dropped, the agent has it still. Open writes end by the
 // fence.
 func (b *Bridge) detach(acc *bridgeAccount, reason string) {
-	was := acc.phase
+	previousPhase := acc.phase
 	acc.becomeWaiting()
-	if was != attached {
+	if previousPhase != phaseAttached {
 		return
 	}
 	for s, ok := acc.steps.pop(); ok; s, ok = acc.steps.pop() {
-		b.owed += s.bytes
+		b.creditOwed += s.bytes
 	}
-	b.owed += acc.asked.bytes
+	b.creditOwed += acc.blockingStep.bytes
 	for _, key := range sortedGroups(acc.groups) {
-		b.release(acc.groups[key])
+		b.releasePermit(acc.groups[key])
 	}
 	epoch := acc.epoch
 	*acc = bridgeAccount{
-		name:      acc.name,
-		declared:  acc.declared,
-		judged:    acc.judged,
-		accepted:  acc.accepted,
-		verdict:   acc.verdict,
-		last:      acc.last,
-		retry:     acc.retry,
-		factBytes: acc.factBytes,
+		name:        acc.name,
+		declaration: acc.declaration,
+		hasVerdict:  acc.hasVerdict,
+		accepted:    acc.accepted,
+		verdict:     acc.verdict,
+		lastEpoch:   acc.lastEpoch,
+		attachRetry: acc.attachRetry,
+		factBytes:   acc.factBytes,
 	}
-	b.send(detachedFrame(acc.name, epoch, reason))
-	b.act(Note{What: NoteDetached, Account: acc.name, Epoch: epoch, Reason: reason})
-	b.grant()
+	b.sendSession(detachedFrame(acc.name, epoch, reason))
+	b.emit(Note{What: NoteDetached, Account: acc.name, Epoch: epoch, Reason: reason})
+	b.grantCredit()
 }
 
 func sortedGroups(groups map[groupKey]*comparison) []groupKey {
@@ -213,33 +213,33 @@ func sortedGroups(groups map[groupKey]*comparison) []groupKey {
 
 // again detaches and attaches later: whatever failed, the agent sends again what is not acknowledged, in order, under a
 // new epoch that keeps the leftovers of this one out.
-func (b *Bridge) again(acc *bridgeAccount, reason string) {
+func (b *Bridge) detachAndRetry(acc *bridgeAccount, reason string) {
 	b.detach(acc, reason)
-	acc.retry.failed(b.now, b.cfg.Rand)
+	acc.attachRetry.recordFailure(b.now, b.cfg.Rand)
 }
 
 // Fenced tells that somebody found the account's fence to be another one than that of epoch: it is attached again.
 func (b *Bridge) Fenced(now time.Time, account string, epoch uint64) {
-	b.tell(now)
-	if acc := b.accounts[account]; acc.isAt(epoch) {
-		b.again(acc, whyAgain("fence check", true, nil))
+	b.advanceClock(now)
+	if acc := b.accounts[account]; acc.isAttachedAt(epoch) {
+		b.detachAndRetry(acc, detachReason("fence check", true, nil))
 	}
 }
 
 func (b *Bridge) tickAccounts() {
-	for _, acc := range b.order {
-		if acc.phase == waiting && acc.retry.due(b.now) {
+	for _, acc := range b.accountList {
+		if acc.phase == phaseWaiting && acc.attachRetry.isDue(b.now) {
 			b.attach(acc)
 		}
-		if acc.phase == attached && acc.regroup.due(b.now) {
-			acc.regroup.at = b.now.Add(time.Hour)
-			b.act(ReadGroups{Account: acc.name, Epoch: acc.epoch})
+		if acc.phase == phaseAttached && acc.surveyRetry.isDue(b.now) {
+			acc.surveyRetry.nextAttempt = b.now.Add(time.Hour)
+			b.emit(ReadGroups{Account: acc.name, Epoch: acc.epoch})
 		}
-		if b.resyncs > 0 {
+		if b.activeResyncs > 0 {
 			b.expirePermits(acc)
 		}
 	}
-	b.givePermits()
+	b.grantPermits()
 }
 
 // GroupsResult answers a ReadGroups.
@@ -252,17 +252,17 @@ type GroupsResult struct {
 
 // GroupsDone answers a ReadGroups.
 func (b *Bridge) GroupsDone(now time.Time, r GroupsResult) {
-	b.tell(now)
+	b.advanceClock(now)
 	acc := b.accounts[r.Account]
-	if !acc.isAt(r.Epoch) {
+	if !acc.isAttachedAt(r.Epoch) {
 		return
 	}
 	if r.Err != nil {
-		acc.regroup.failed(b.now, b.cfg.Rand)
+		acc.surveyRetry.recordFailure(b.now, b.cfg.Rand)
 		return
 	}
-	acc.regroup.worked()
-	b.send(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Survey{Survey: &linkv1.Survey{
+	acc.surveyRetry.reset()
+	b.sendSession(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Survey{Survey: &linkv1.Survey{
 		Account: acc.name,
 		Epoch:   acc.epoch,
 		Groups:  r.Groups,

@@ -13,46 +13,46 @@ import (
 
 // ReceivedInventory takes a frame of the inventory stream.
 func (b *Bridge) ReceivedInventory(now time.Time, frame *linkv1.InventoryUp) {
-	b.tell(now)
+	b.advanceClock(now)
 	if b.ended || b.agent == nil {
 		return
 	}
-	b.live.hear(b.now)
+	b.liveness.recordFrame(b.now)
 	bytes := proto.Size(frame)
 	acc := b.accounts[frame.GetAccount()]
-	current := acc.isAt(frame.GetEpoch())
-	if current && frame.GetSeq() < acc.next {
+	current := acc.isAttachedAt(frame.GetEpoch())
+	if current && frame.GetSeq() < acc.nextSeq {
 		// Twice the same frame; the agent paid for one.
 		return
 	}
-	if b.held >= b.cfg.Window {
-		b.broken(fmt.Sprintf("the agent sent more inventory than its flow control window of %d bytes allows", b.cfg.Window))
+	if b.creditUsed >= b.cfg.Window {
+		b.protocolError(fmt.Sprintf("the agent sent more inventory than its flow control window of %d bytes allows", b.cfg.Window))
 		return
 	}
-	b.held += bytes
+	b.creditUsed += bytes
 	switch {
 	case !current:
 		// A former epoch's, sent before the agent knew better.
-		b.owed += bytes
-		b.act(Note{What: NoteDiscarded, Account: frame.GetAccount(), Epoch: frame.GetEpoch()})
-	case frame.GetSeq() > acc.next:
-		b.broken(fmt.Sprintf("the agent sent step %d of account %q, but step %d was expected", frame.GetSeq(), acc.name,
-			acc.next))
+		b.creditOwed += bytes
+		b.emit(Note{What: NoteDiscarded, Account: frame.GetAccount(), Epoch: frame.GetEpoch()})
+	case frame.GetSeq() > acc.nextSeq:
+		b.protocolError(fmt.Sprintf("the agent sent step %d of account %q, but step %d was expected", frame.GetSeq(), acc.name,
+			acc.nextSeq))
 	case frame.GetStep() == nil:
-		b.broken(fmt.Sprintf("step %d of account %q has a type that this bridge does not support", frame.GetSeq(),
+		b.protocolError(fmt.Sprintf("step %d of account %q has a type that this bridge does not support", frame.GetSeq(),
 			acc.name))
 	default:
-		acc.next++
-		acc.steps.push(step{frame: frame, bytes: bytes})
-		b.handle(acc)
+		acc.nextSeq++
+		acc.steps.push(inventoryStep{frame: frame, bytes: bytes})
+		b.processSteps(acc)
 	}
-	b.grant()
+	b.grantCredit()
 }
 
 // handle takes steps as far as their turn has come: writes follow each other, everything else waits for their commit.
-func (b *Bridge) handle(acc *bridgeAccount) {
-	for !b.ended && acc.asked.frame == nil && acc.steps.len() > 0 && b.down.len() < b.cfg.Backlog {
-		next := acc.steps.items[acc.steps.first]
+func (b *Bridge) processSteps(acc *bridgeAccount) {
+	for !b.ended && acc.blockingStep.frame == nil && acc.steps.len() > 0 && b.inventoryFrames.len() < b.cfg.Backlog {
+		next := acc.steps.items[acc.steps.head]
 		batch := next.frame.GetBatch()
 		if batch == nil && len(acc.writes) > 0 || len(acc.writes) >= b.cfg.Pipeline {
 			return
@@ -61,59 +61,59 @@ func (b *Bridge) handle(acc *bridgeAccount) {
 		seq := next.frame.GetSeq()
 		switch s := next.frame.GetStep().(type) {
 		case *linkv1.InventoryUp_Batch:
-			b.write(acc, next)
+			b.startWrite(acc, next)
 		case *linkv1.InventoryUp_Digest:
 			key := groupOf(s.Digest.GetGroup())
-			if !acc.knows(key) {
-				b.broken(fmt.Sprintf("the agent is comparing more than %d cache groups of account %q, or a group without a type",
-					maximumGroups, acc.name))
+			if !acc.ensureComparison(key) {
+				b.protocolError(fmt.Sprintf("the agent is comparing more than %d cache groups of account %q, or a group without a type",
+					maxGroups, acc.name))
 				return
 			}
-			acc.asked = next
-			b.act(ReadDigest{
+			acc.blockingStep = next
+			b.emit(ReadDigest{
 				Account: acc.name,
 				Epoch:   acc.epoch,
 				Seq:     seq,
 				Group:   s.Digest.GetGroup(),
-				First:   !acc.groups[key].agreed,
+				First:   !acc.groups[key].inSync,
 			})
 		case *linkv1.InventoryUp_Page:
-			b.page(acc, next, s.Page)
+			b.handlePage(acc, next, s.Page)
 		}
 	}
 }
 
 // maximumChanges is far above what agents send at once: one object's changes stay together, and else BatchChanges
 // bounds them.
-const maximumChanges = limits.ChangesAtOnce
+const maxBatchChanges = limits.ChangesAtOnce
 
 // write asks for the commit of a batch.
-func (b *Bridge) write(acc *bridgeAccount, s step) {
+func (b *Bridge) startWrite(acc *bridgeAccount, s inventoryStep) {
 	changes := s.frame.GetBatch().GetChanges()
-	if len(changes) > maximumChanges {
-		b.broken(fmt.Sprintf("step %d of account %q contains %d changes (limit %d)", s.frame.GetSeq(), acc.name,
-			len(changes), maximumChanges))
+	if len(changes) > maxBatchChanges {
+		b.protocolError(fmt.Sprintf("step %d of account %q contains %d changes (limit %d)", s.frame.GetSeq(), acc.name,
+			len(changes), maxBatchChanges))
 		return
 	}
 	for _, c := range changes {
 		key, ok := itemOf(c)
 		if !ok {
-			b.broken(fmt.Sprintf(
+			b.protocolError(fmt.Sprintf(
 				"step %d of account %q contains a change that has no type or that this bridge does not support",
 				s.frame.GetSeq(), acc.name))
 			return
 		}
-		if acc.pages != nil && acc.pages.key == key.group() {
-			acc.pages.touch(b.entryKey(acc, key, c))
+		if acc.snapshot != nil && acc.snapshot.key == key.group() {
+			acc.snapshot.markChanged(b.entryKey(acc, key, c))
 		}
-		if former := acc.groups[key.group()]; former != nil {
-			former.settled = nil
+		if state := acc.groups[key.group()]; state != nil {
+			state.settledDigest = nil
 		}
 	}
 	seq := s.frame.GetSeq()
-	acc.writes = append(acc.writes, openWrite{seq: seq})
-	b.open[writeKey{acc.name, acc.epoch, seq}] = s.bytes
-	b.act(Write{
+	acc.writes = append(acc.writes, pendingWrite{seq: seq})
+	b.pendingWriteBytes[writeKey{acc.name, acc.epoch, seq}] = s.bytes
+	b.emit(Write{
 		Account:  acc.name,
 		Instance: b.agent.GetInstance(),
 		Epoch:    acc.epoch,
@@ -144,25 +144,25 @@ type WriteResult struct {
 
 // WriteDone answers a Write after its commit.
 func (b *Bridge) WriteDone(now time.Time, r WriteResult) {
-	b.tell(now)
+	b.advanceClock(now)
 	key := writeKey{r.Account, r.Epoch, r.Seq}
-	bytes, known := b.open[key]
+	bytes, known := b.pendingWriteBytes[key]
 	if b.ended || !known {
 		return
 	}
-	delete(b.open, key)
-	b.owed += bytes
-	if acc := b.accounts[r.Account]; acc.isAt(r.Epoch) {
-		b.written(acc, r)
+	delete(b.pendingWriteBytes, key)
+	b.creditOwed += bytes
+	if acc := b.accounts[r.Account]; acc.isAttachedAt(r.Epoch) {
+		b.finishWrite(acc, r)
 	}
-	b.grant()
+	b.grantCredit()
 }
 
 // written acknowledges a step once all before it are committed, too. Writes of an account may end in any order.
-func (b *Bridge) written(acc *bridgeAccount, r WriteResult) {
+func (b *Bridge) finishWrite(acc *bridgeAccount, r WriteResult) {
 	if r.Fenced || r.Err != nil {
 		// Later writes may have been made: only all of them again, in order, are right.
-		b.again(acc, whyAgain("write", r.Fenced, r.Err))
+		b.detachAndRetry(acc, detachReason("write", r.Fenced, r.Err))
 		return
 	}
 	for _, rej := range r.Rejected {
@@ -173,8 +173,8 @@ func (b *Bridge) written(acc *bridgeAccount, r WriteResult) {
 			Key:     rej.GetKey(),
 			Reason:  rej.GetReason(),
 		}
-		b.answer(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Rejected{Rejected: frame}})
-		b.act(Note{
+		b.sendInventory(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Rejected{Rejected: frame}})
+		b.emit(Note{
 			What:    NoteRejected,
 			Account: acc.name,
 			Epoch:   acc.epoch,
@@ -193,25 +193,25 @@ func (b *Bridge) written(acc *bridgeAccount, r WriteResult) {
 		n++
 	}
 	if n > 0 {
-		acc.retry.worked()
-		b.handled(acc, acc.writes[n-1].seq)
+		acc.attachRetry.reset()
+		b.acknowledge(acc, acc.writes[n-1].seq)
 		acc.writes = append(acc.writes[:0], acc.writes[n:]...)
 	}
-	b.handle(acc)
+	b.processSteps(acc)
 }
 
-func whyAgain(what string, fenced bool, err error) string {
+func detachReason(action string, fenced bool, err error) string {
 	if fenced {
-		return what + " rejected: the account was paused or attached elsewhere, or the database was restored to an earlier state"
+		return action + " rejected: the account was paused or attached elsewhere, or the database was restored to an earlier state"
 	}
-	return fmt.Sprintf("%s failed: %v", what, err)
+	return fmt.Sprintf("%s failed: %v", action, err)
 }
 
 // handled acknowledges everything up to seq. An acknowledgement that is the newest frame in line grows instead of
 // getting a successor.
-func (b *Bridge) handled(acc *bridgeAccount, seq uint64) {
-	acc.handled = seq
-	if last := b.down.last(); last != nil {
+func (b *Bridge) acknowledge(acc *bridgeAccount, seq uint64) {
+	acc.ackedSeq = seq
+	if last := b.inventoryFrames.last(); last != nil {
 		if ack := (*last).GetAck(); ack != nil && ack.GetAccount() == acc.name && ack.GetEpoch() == acc.epoch {
 			ack.Seq = seq
 			return
@@ -222,45 +222,46 @@ func (b *Bridge) handled(acc *bridgeAccount, seq uint64) {
 			return
 		}
 	}
-	b.answer(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Ack{Ack: &linkv1.Ack{
+	b.sendInventory(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Ack{Ack: &linkv1.Ack{
 		Account: acc.name,
 		Epoch:   acc.epoch,
 		Seq:     seq,
 	}}})
 }
 
-func (b *Bridge) answer(frame *linkv1.InventoryDown) { b.down.push(frame) }
+func (b *Bridge) sendInventory(frame *linkv1.InventoryDown) { b.inventoryFrames.push(frame) }
 
 // settle ends the step whose answer has come.
-func (b *Bridge) settle(acc *bridgeAccount) {
-	s := acc.asked
-	acc.asked = step{}
-	b.owed += s.bytes
-	b.handled(acc, s.frame.GetSeq())
+func (b *Bridge) finishBlockingStep(acc *bridgeAccount) {
+	s := acc.blockingStep
+	acc.blockingStep = inventoryStep{}
+	b.creditOwed += s.bytes
+	b.acknowledge(acc, s.frame.GetSeq())
 }
 
 // proceed goes on after an answer.
-func (b *Bridge) proceed(acc *bridgeAccount) {
-	b.handle(acc)
-	b.grant()
+func (b *Bridge) resumeSteps(acc *bridgeAccount) {
+	b.processSteps(acc)
+	b.grantCredit()
 }
 
 // grant gives credit back, in quarters of the window, or all of it when nothing is left to handle, unless that is
 // little: digests alone would each be followed by a frame of credit that nobody waits for.
-func (b *Bridge) grant() {
+func (b *Bridge) grantCredit() {
 	share := min(b.cfg.Share(), b.cfg.Window)
-	due := min(b.owed, share-(b.cfg.Window-b.held)) // the agent has the rest of its window still
-	if b.ended || due <= share/64 || due < share/4 && b.owed < b.held {
+	credit := min(b.creditOwed, share-(b.cfg.Window-b.creditUsed)) // the agent has the rest of its window still
+	if b.ended || credit <= share/64 || credit < share/4 && b.creditOwed < b.creditUsed {
 		return
 	}
-	b.held -= due
-	b.owed -= due
+	b.creditUsed -= credit
+	b.creditOwed -= credit
 	// An agent that does not read gets one credit that grows, not a line of them.
-	if last := b.down.last(); last != nil && (*last).GetCredit() != nil {
-		(*last).GetCredit().Bytes += uint64(due)
+	if last := b.inventoryFrames.last(); last != nil && (*last).GetCredit() != nil {
+		(*last).GetCredit().Bytes += uint64(credit)
 		return
 	}
-	b.answer(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Credit{Credit: &linkv1.Credit{Bytes: uint64(due)}}})
+	b.sendInventory(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Credit{Credit: &linkv1.Credit{Bytes: uint64(
+		credit)}}})
 }
 
 // NextInventory returns the next frame for the inventory stream, nil when there is none.
@@ -268,20 +269,20 @@ func (b *Bridge) NextInventory() *linkv1.InventoryDown {
 	if b.ended {
 		return nil
 	}
-	full := b.down.len() >= b.cfg.Backlog
-	frame, _ := b.down.pop()
-	if full && b.down.len() < b.cfg.Backlog {
-		for _, acc := range b.order {
-			b.handle(acc)
+	full := b.inventoryFrames.len() >= b.cfg.Backlog
+	frame, _ := b.inventoryFrames.pop()
+	if full && b.inventoryFrames.len() < b.cfg.Backlog {
+		for _, acc := range b.accountList {
+			b.processSteps(acc)
 		}
 	}
 	return frame
 }
 
 // asks finds the account whose answer this is.
-func (b *Bridge) asks(account string, epoch, seq uint64) *bridgeAccount {
+func (b *Bridge) accountBlockedOn(account string, epoch, seq uint64) *bridgeAccount {
 	acc := b.accounts[account]
-	if !acc.isAt(epoch) || acc.asked.frame.GetSeq() != seq || acc.asked.frame == nil {
+	if !acc.isAttachedAt(epoch) || acc.blockingStep.frame.GetSeq() != seq || acc.blockingStep.frame == nil {
 		return nil
 	}
 	return acc
@@ -298,18 +299,18 @@ type DigestResult struct {
 
 // DigestDone answers a ReadDigest.
 func (b *Bridge) DigestDone(now time.Time, r DigestResult) {
-	b.tell(now)
-	acc := b.asks(r.Account, r.Epoch, r.Seq)
-	if acc == nil || acc.asked.frame.GetDigest() == nil {
+	b.advanceClock(now)
+	acc := b.accountBlockedOn(r.Account, r.Epoch, r.Seq)
+	if acc == nil || acc.blockingStep.frame.GetDigest() == nil {
 		return
 	}
 	if r.Err != nil {
-		b.again(acc, whyAgain("reading a digest", false, r.Err))
+		b.detachAndRetry(acc, detachReason("reading a digest", false, r.Err))
 		return
 	}
-	b.compare(acc, acc.asked.frame.GetDigest(), r)
-	b.settle(acc)
-	b.proceed(acc)
+	b.compareDigest(acc, acc.blockingStep.frame.GetDigest(), r)
+	b.finishBlockingStep(acc)
+	b.resumeSteps(acc)
 }
 
 // EntriesResult answers a ReadEntries.
@@ -323,18 +324,18 @@ type EntriesResult struct {
 
 // EntriesDone answers a ReadEntries.
 func (b *Bridge) EntriesDone(now time.Time, r EntriesResult) {
-	b.tell(now)
-	acc := b.asks(r.Account, r.Epoch, r.Seq)
-	if acc == nil || acc.pages == nil || acc.pages.loaded {
+	b.advanceClock(now)
+	acc := b.accountBlockedOn(r.Account, r.Epoch, r.Seq)
+	if acc == nil || acc.snapshot == nil || acc.snapshot.loaded {
 		return
 	}
 	if r.Err != nil {
-		b.again(acc, whyAgain("reading a cache group", false, r.Err))
+		b.detachAndRetry(acc, detachReason("reading a cache group", false, r.Err))
 		return
 	}
-	acc.pages.load(r.Entries)
-	b.comparePage(acc, acc.asked.frame.GetPage())
-	b.proceed(acc)
+	acc.snapshot.load(r.Entries)
+	b.comparePage(acc, acc.blockingStep.frame.GetPage())
+	b.resumeSteps(acc)
 }
 
 // SweepResult answers a Sweep.
@@ -349,22 +350,22 @@ type SweepResult struct {
 
 // SweepDone answers a Sweep.
 func (b *Bridge) SweepDone(now time.Time, r SweepResult) {
-	b.tell(now)
-	acc := b.asks(r.Account, r.Epoch, r.Seq)
-	if acc == nil || acc.pages == nil || !acc.pages.sweeping {
+	b.advanceClock(now)
+	acc := b.accountBlockedOn(r.Account, r.Epoch, r.Seq)
+	if acc == nil || acc.snapshot == nil || !acc.snapshot.sweeping {
 		return
 	}
 	if r.Fenced || r.Err != nil {
-		b.again(acc, whyAgain("sweep", r.Fenced, r.Err))
+		b.detachAndRetry(acc, detachReason("sweep", r.Fenced, r.Err))
 		return
 	}
-	b.act(Note{
+	b.emit(Note{
 		What:    NoteSwept,
 		Account: acc.name,
 		Epoch:   acc.epoch,
-		Group:   acc.pages.group,
+		Group:   acc.snapshot.group,
 		Key:     strconv.Itoa(r.Deleted),
 	})
 	b.endSnapshot(acc)
-	b.proceed(acc)
+	b.resumeSteps(acc)
 }

@@ -12,38 +12,38 @@ import (
 
 // ReceivedSession takes a frame of the session stream.
 func (b *Bridge) ReceivedSession(now time.Time, frame *linkv1.SessionUp) {
-	b.tell(now)
+	b.advanceClock(now)
 	if b.ended {
 		return
 	}
-	b.live.hear(b.now)
+	b.liveness.recordFrame(b.now)
 	if b.agent == nil {
 		b.receiveHello(frame.GetHello())
 		return
 	}
-	if b.out.len() > 8*b.cfg.Accounts {
-		b.end(linkv1.Close_CODE_PROTOCOL, "the agent is not reading the responses to its account declarations")
+	if b.sessionFrames.len() > 8*b.cfg.Accounts {
+		b.endSession(linkv1.Close_CODE_PROTOCOL, "the agent is not reading the responses to its account declarations")
 		return
 	}
 	switch f := frame.GetFrame().(type) {
 	case *linkv1.SessionUp_Hello:
-		b.broken("the agent sent a second hello")
+		b.protocolError("the agent sent a second hello")
 	case *linkv1.SessionUp_Proof:
-		b.broken("the agent sent an unrequested identity proof")
+		b.protocolError("the agent sent an unrequested identity proof")
 	case *linkv1.SessionUp_Accounts:
-		b.declare(f.Accounts.GetAccounts(), f.Accounts.GetRemoved())
+		b.handleDeclaration(f.Accounts.GetAccounts(), f.Accounts.GetRemoved())
 	case *linkv1.SessionUp_Facts:
 		b.receiveFacts(f.Facts)
 	case *linkv1.SessionUp_Compared:
 		b.receiveCompared(f.Compared)
 	case *linkv1.SessionUp_Assigned:
-		b.act(Unassigned{Assigned: f.Assigned})
+		b.emit(Unassigned{Assigned: f.Assigned})
 	case *linkv1.SessionUp_Heartbeat:
-		b.echo = f.Heartbeat
+		b.pendingHeartbeat = f.Heartbeat
 	case *linkv1.SessionUp_Goodbye:
-		if !b.leaving {
-			b.leaving = true
-			b.act(Note{What: NoteDraining, Reason: f.Goodbye.GetReason()})
+		if !b.goodbyeReceived {
+			b.goodbyeReceived = true
+			b.emit(Note{What: NoteDraining, Reason: f.Goodbye.GetReason()})
 		}
 	}
 }
@@ -54,7 +54,7 @@ func (b *Bridge) receiveHello(h *linkv1.Hello) {
 	newest := max(h.GetCatsFormat(), h.GetNewestCatsFormat())
 	switch {
 	case h == nil:
-		b.broken("the agent's first frame was not hello")
+		b.protocolError("the agent's first frame was not hello")
 	case agent < b.cfg.MinimumCapability:
 		b.Close(b.now, linkv1.Close_CODE_REFUSED, fmt.Sprintf(
 			"agent version %q has capability level %d, but this bridge requires at least %d; upgrade the agent",
@@ -72,21 +72,21 @@ func (b *Bridge) receiveHello(h *linkv1.Hello) {
 			"agent version %q uses cache format %d, but this bridge supports up to %d; upgrade the bridge",
 			h.GetAgent().GetVersion(), h.GetCatsFormat(), b.cfg.Format), 0)
 	case h.GetAgent().GetInstance() == "":
-		b.broken("the agent's hello has no instance ID")
-	case len(h.GetAgent().GetInstance()) > maximumName:
-		b.broken(fmt.Sprintf("the agent's hello has an instance ID of %d bytes (limit %d)",
-			len(h.GetAgent().GetInstance()), maximumName))
+		b.protocolError("the agent's hello has no instance ID")
+	case len(h.GetAgent().GetInstance()) > maxNameBytes:
+		b.protocolError(fmt.Sprintf("the agent's hello has an instance ID of %d bytes (limit %d)",
+			len(h.GetAgent().GetInstance()), maxNameBytes))
 	default:
-		b.welcome(h)
+		b.acceptSession(h)
 	}
 }
 
 // welcome accepts a session.
-func (b *Bridge) welcome(h *linkv1.Hello) {
+func (b *Bridge) acceptSession(h *linkv1.Hello) {
 	b.agent = h.GetAgent()
-	b.live.begin(b.now, b.cfg.Heartbeat, b.cfg.Silence)
+	b.liveness.reset(b.now, b.cfg.Heartbeat, b.cfg.Silence)
 	if b.cfg.Age > 0 {
-		b.until = b.now.Add(time.Duration(float64(b.cfg.Age) * (0.8 + 0.4*b.cfg.Rand.Float64())))
+		b.expiresAt = b.now.Add(time.Duration(float64(b.cfg.Age) * (0.8 + 0.4*b.cfg.Rand.Float64())))
 	}
 	for _, r := range h.GetResumes() {
 		if len(b.resumes) < b.cfg.Accounts {
@@ -95,7 +95,7 @@ func (b *Bridge) welcome(h *linkv1.Hello) {
 	}
 	// The agent never has more than it is welcomed with.
 	b.cfg.Window = min(b.cfg.Share(), b.cfg.Window)
-	b.send(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Welcome{Welcome: &linkv1.Welcome{
+	b.sendSession(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Welcome{Welcome: &linkv1.Welcome{
 		Capability:          uint32(b.cfg.Capability),
 		CatsFormat:          min(max(h.GetCatsFormat(), h.GetNewestCatsFormat()), b.cfg.Format), // that both know
 		Bridge:              b.cfg.Bridge,
@@ -111,21 +111,21 @@ func (b *Bridge) welcome(h *linkv1.Hello) {
 		MaximumFrameBytes:   MaxFrameBytes,
 		OverseenTypes:       b.cfg.Overseen,
 	}}})
-	if b.undeclared = h.GetAccountsFollow(); !b.undeclared {
-		b.declare(h.GetAccounts(), nil)
+	if b.awaitingAccounts = h.GetAccountsFollow(); !b.awaitingAccounts {
+		b.handleDeclaration(h.GetAccounts(), nil)
 	}
 }
 
-func (b *Bridge) send(frame *linkv1.SessionDown) { b.out.push(frame) }
+func (b *Bridge) sendSession(frame *linkv1.SessionDown) { b.sessionFrames.push(frame) }
 
 // What an agent says of itself and of an account is kept by all bridges.
 const (
-	maximumName    = limits.NameBytes
-	maximumAccount = limits.DeclarationBytes
+	maxNameBytes        = limits.NameBytes
+	maxDeclarationBytes = limits.DeclarationBytes
 	// maximumFacts is enough for ten thousand namespaces and as many kinds.
-	maximumFacts = limits.FactsBytes
+	maxFactsBytes = limits.FactsBytes
 	// maximumAllFacts is that of a session, all accounts together.
-	maximumAllFacts = limits.FactsOfAgentBytes
+	maxSessionFactsBytes = limits.FactsOfAgentBytes
 )
 
 // receiveFacts keeps facts of an account that the registry has not accepted yet, so that no agent writes about accounts
@@ -133,154 +133,155 @@ const (
 func (b *Bridge) receiveFacts(f *linkv1.Facts) {
 	acc := b.accounts[f.GetAccount()]
 	size := proto.Size(f)
-	if size > maximumFacts {
+	if size > maxFactsBytes {
 		f = &linkv1.Facts{Account: f.GetAccount(),
 			Problem: fmt.Sprintf(
-				"the cluster information reported by the agent is %d bytes, which exceeds the limit of %d; restrict the account to specific namespaces", size, maximumFacts)}
+				"the cluster information reported by the agent is %d bytes, which exceeds the limit of %d; restrict the account to specific namespaces", size, maxFactsBytes)}
 		size = 0
 	}
 	if acc != nil {
-		if b.facts += size - acc.factBytes; b.facts > maximumAllFacts {
-			b.facts -= size
+		if b.factBytes += size - acc.factBytes; b.factBytes > maxSessionFactsBytes {
+			b.factBytes -= size
 			f = &linkv1.Facts{Account: f.GetAccount(),
 				Problem: fmt.Sprintf(
-					"the cluster information for all of this agent's accounts exceeds %d bytes; move some accounts to another agent", maximumAllFacts)}
+					"the cluster information for all of this agent's accounts exceeds %d bytes; move some accounts to another agent", maxSessionFactsBytes)}
 			size = 0
 		}
 		acc.factBytes = size
 	}
 	switch {
 	case acc == nil:
-		b.act(Note{What: NoteDiscarded, Account: f.GetAccount(), Reason: "cluster information for an undeclared account"})
+		b.emit(Note{What: NoteDiscarded, Account: f.GetAccount(), Reason: "cluster information for an undeclared account"})
 	case acc.accepted:
-		b.act(StoreFacts{Facts: f})
+		b.emit(StoreFacts{Facts: f})
 	default:
-		acc.facts = f
+		acc.pendingFacts = f
 	}
 }
 
 // Heard tells that a frame came on the operations stream, which Operations handles: it counts as life.
 func (b *Bridge) Heard(now time.Time) {
-	b.tell(now)
-	b.live.hear(b.now)
+	b.advanceClock(now)
+	b.liveness.recordFrame(b.now)
 }
 
 // Drain asks the agent to finish and to go elsewhere; the session ends when it has, or after the grace.
 func (b *Bridge) Drain(now time.Time, addresses []string, reason string) {
-	b.tell(now)
+	b.advanceClock(now)
 	if b.ended || b.draining {
 		return
 	}
-	b.draining, b.drainUntil = true, b.now.Add(b.cfg.Grace)
-	b.act(Note{What: NoteDraining, Reason: reason})
+	b.draining, b.drainDeadline = true, b.now.Add(b.cfg.Grace)
+	b.emit(Note{What: NoteDraining, Reason: reason})
 	if b.agent == nil {
 		b.Close(b.now, linkv1.Close_CODE_DRAINED, reason, 0)
 		return
 	}
-	b.send(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Drain{Drain: &linkv1.Drain{
+	b.sendSession(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Drain{Drain: &linkv1.Drain{
 		GraceMs: uint32(b.cfg.Grace.Milliseconds()), Addresses: addresses, Reason: reason}}})
 }
 
 // Assign gives the agent a dynamic account, Withdraw takes it back. Nothing is sent before the session is open or after
 // its end; who calls knows by what the agent declares whether it arrived.
 func (b *Bridge) Assign(now time.Time, a *linkv1.Assign) {
-	b.tell(now)
+	b.advanceClock(now)
 	if !b.ended && b.agent != nil {
-		b.send(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Assign{Assign: a}})
+		b.sendSession(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Assign{Assign: a}})
 	}
 }
 
 // Withdraw takes a dynamic account from the agent.
 func (b *Bridge) Withdraw(now time.Time, account string) {
-	b.tell(now)
+	b.advanceClock(now)
 	if !b.ended && b.agent != nil {
-		b.send(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Withdraw{Withdraw: &linkv1.Withdraw{Account: account}}})
+		b.sendSession(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Withdraw{Withdraw: &linkv1.Withdraw{
+			Account: account}}})
 	}
 }
 
 // Leaving tells whether the agent has said goodbye, and the session ends with its last operation (see Busy).
-func (b *Bridge) Leaving() bool { return b.leaving && !b.ended }
+func (b *Bridge) Leaving() bool { return b.goodbyeReceived && !b.ended }
 
 // Busy tells whether operations of the session are open, at each tick: a session whose agent said goodbye ends when
 // none is.
 func (b *Bridge) Busy(now time.Time, busy bool) {
-	b.tell(now)
-	if b.leaving && !busy {
+	b.advanceClock(now)
+	if b.goodbyeReceived && !busy {
 		b.Close(b.now, linkv1.Close_CODE_DRAINED, "the agent disconnected", 0)
 	}
 }
 
 // Close ends the session.
 func (b *Bridge) Close(now time.Time, code linkv1.Close_Code, reason string, retryAfter time.Duration) {
-	b.tell(now)
+	b.advanceClock(now)
 	if b.ended {
 		return
 	}
-	b.send(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Close{Close: &linkv1.Close{
+	b.sendSession(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Close{Close: &linkv1.Close{
 		Code: code, Reason: reason, RetryAfterMs: uint32(retryAfter.Milliseconds())}}})
-	b.end(code, reason)
+	b.endSession(code, reason)
 }
 
 // broken ends a session whose agent broke the protocol.
-func (b *Bridge) broken(reason string) { b.Close(b.now, linkv1.Close_CODE_PROTOCOL, reason, 0) }
+func (b *Bridge) protocolError(reason string) { b.Close(b.now, linkv1.Close_CODE_PROTOCOL, reason, 0) }
 
-func (b *Bridge) end(code linkv1.Close_Code, reason string) {
+func (b *Bridge) endSession(code linkv1.Close_Code, reason string) {
 	b.ended = true
 	// What was asked for and not begun is not needed any more; nothing is handled after this.
 	b.actions = queue[Action]{}
-	b.down = queue[*linkv1.InventoryDown]{}
-	b.accounts, b.order = nil, nil
-	b.act(Hangup{Code: code, Reason: reason})
+	b.inventoryFrames = queue[*linkv1.InventoryDown]{}
+	b.accounts, b.accountList = nil, nil
+	b.emit(Hangup{Code: code, Reason: reason})
 }
 
 // Lost tells that the streams are gone. Results of actions may still be fed; they change nothing.
 func (b *Bridge) Lost(now time.Time, reason string) {
-	b.tell(now)
+	b.advanceClock(now)
 	code := linkv1.Close_CODE_UNSPECIFIED
-	if b.draining || b.leaving {
+	if b.draining || b.goodbyeReceived {
 		code = linkv1.Close_CODE_DRAINED // it need not wait for the answer to its Goodbye
 	}
 	if !b.ended {
-		b.end(code, reason)
+		b.endSession(code, reason)
 	}
-	b.out = queue[*linkv1.SessionDown]{}
+	b.sessionFrames = queue[*linkv1.SessionDown]{}
 }
 
 // Tick tells the time; call it once a second or so.
 func (b *Bridge) Tick(now time.Time) {
-	b.tell(now)
+	b.advanceClock(now)
 	switch {
 	case b.ended:
 		return
-	case b.live.silent(b.now):
+	case b.liveness.hasTimedOut(b.now):
 		b.Close(b.now, linkv1.Close_CODE_SILENCE, fmt.Sprintf("no data received from the agent for %s",
-			b.now.Sub(b.live.heard)), 0)
+			b.now.Sub(b.liveness.lastReceivedAt)), 0)
 		return
-	case b.draining && !b.now.Before(b.drainUntil):
+	case b.draining && !b.now.Before(b.drainDeadline):
 		b.Close(b.now, linkv1.Close_CODE_DRAINED, "the drain grace period expired", 0)
 		return
-	case !b.draining && !b.until.IsZero() && !b.now.Before(b.until):
+	case !b.draining && !b.expiresAt.IsZero() && !b.now.Before(b.expiresAt):
 		b.Drain(b.now, nil, "the session reached its maximum age and is being rebalanced")
 	}
-	if b.retry.due(b.now) && !b.declaring {
-		b.askRegistry()
+	if b.declareRetry.isDue(b.now) && !b.declaring {
+		b.emitDeclare()
 	}
 	b.tickAccounts()
 }
 
 // Waiting tells for which streams there are frames.
 func (b *Bridge) Waiting() (session, inventory bool) {
-	return b.out.len() > 0 || b.echo != nil && !b.ended, b.down.len() > 0 && !b.ended
+	return b.sessionFrames.len() > 0 || b.pendingHeartbeat != nil && !b.ended, b.inventoryFrames.len() > 0 && !b.ended
 }
 
 // NextSession returns the next frame for the session stream, nil when there is none.
 func (b *Bridge) NextSession() *linkv1.SessionDown {
-	if frame, ok := b.out.pop(); ok {
+	if frame, ok := b.sessionFrames.pop(); ok {
 		return frame
 	}
-	if b.echo != nil && !b.ended {
-		frame := &linkv1.SessionDown{Frame: &linkv1.SessionDown_Heartbeat{Heartbeat: b.echo}}
-		b.echo = nil
+	if b.pendingHeartbeat != nil && !b.ended {
+		frame := &linkv1.SessionDown{Frame: &linkv1.SessionDown_Heartbeat{Heartbeat: b.pendingHeartbeat}}
+		b.pendingHeartbeat = nil
 		return frame
 	}
 	return nil

@@ -252,7 +252,7 @@ func TestSnapshotThatNobodyAskedForSweepsNothing(t *testing.T) {
 	}
 }
 
-func (b *Bridge) handledOf(account string) uint64 { return b.accounts[account].handled }
+func (b *Bridge) handledOf(account string) uint64 { return b.accounts[account].ackedSeq }
 
 func TestPermitThatIsNotUsedGoesToAnotherGroup(t *testing.T) {
 	b := testBridge(t, func(c *BridgeConfig) { c.Resyncs = 1 })
@@ -286,22 +286,22 @@ func TestPermitThatIsNotUsedGoesToAnotherGroup(t *testing.T) {
 }
 
 func TestSnapshotForgetsTooManyChangesRatherThanGrow(t *testing.T) {
-	s := &snapshot{touched: map[string]struct{}{}, last: "x"}
+	s := &snapshot{changedKeys: map[string]struct{}{}, lastKey: "x"}
 	key := strings.Repeat("k", 1<<20)
 	for i := range 20 {
-		s.touch(fmt.Sprint(key, i))
+		s.markChanged(fmt.Sprint(key, i))
 	}
-	if !s.void || s.touched != nil || s.last != "x" {
+	if !s.invalid || s.changedKeys != nil || s.lastKey != "x" {
 		t.Fatal("it remembers everything")
 	}
 }
 
 func TestRowsThatCameOutOfOrderAreSorted(t *testing.T) {
-	s := &snapshot{touched: map[string]struct{}{}}
+	s := &snapshot{changedKeys: map[string]struct{}{}}
 	s.load([]*linkv1.Entry{{Key: "ns/b"}, {Key: "ns/a"}})
-	if wanted := s.compare(&linkv1.Page{Entries: []*linkv1.Entry{{Key: "ns/a"}, {Key: "ns/b"}},
-		End: true}); len(wanted) != 0 || len(s.sweep()) != 0 {
-		t.Fatal(wanted, s.sweep())
+	if wanted := s.diffPage(&linkv1.Page{Entries: []*linkv1.Entry{{Key: "ns/a"}, {Key: "ns/b"}},
+		End: true}); len(wanted) != 0 || len(s.keysToSweep()) != 0 {
+		t.Fatal(wanted, s.keysToSweep())
 	}
 }
 
@@ -327,8 +327,8 @@ func TestReadsThatFailAttachAgain(t *testing.T) {
 		if a := find[Attach](bridgeActions(b)); len(a) != 1 || a[0].ResumeEpoch != 1 {
 			t.Errorf("%s: %v", what, a)
 		}
-		if b.held != b.owed {
-			t.Errorf("%s: %d bytes held, %d owed", what, b.held, b.owed)
+		if b.creditUsed != b.creditOwed {
+			t.Errorf("%s: %d bytes held, %d owed", what, b.creditUsed, b.creditOwed)
 		}
 	}
 }
@@ -459,7 +459,7 @@ func TestAnAgentHasNoMoreOfTheWindowThanItsShare(t *testing.T) {
 	attach(b)
 	most := 0
 	send := func(bytes int) {
-		for seq := b.accounts["prod"].next; bytes > 0 && credit > 0; seq++ {
+		for seq := b.accounts["prod"].nextSeq; bytes > 0 && credit > 0; seq++ {
 			frame := batchFrame(seq, putRow(podType, "a", make([]byte, 100<<10)))
 			b.ReceivedInventory(epochStart, frame)
 			size := proto.Size(frame)

@@ -118,21 +118,21 @@ func feedBridge(c *connection, kind int, data []byte, length int) {
 
 func checkBridge(t *testing.T, c *connection) {
 	core := c.core
-	if core.held < 0 || core.owed < 0 || core.owed > core.held && !core.ended {
-		t.Fatalf("%d bytes held, %d owed", core.held, core.owed)
+	if core.creditUsed < 0 || core.creditOwed < 0 || core.creditOwed > core.creditUsed && !core.ended {
+		t.Fatalf("%d bytes held, %d owed", core.creditUsed, core.creditOwed)
 	}
-	if core.held > core.cfg.Window+maximumInput {
-		t.Fatalf("%d bytes held, the window is %d", core.held, core.cfg.Window)
+	if core.creditUsed > core.cfg.Window+maximumInput {
+		t.Fatalf("%d bytes held, the window is %d", core.creditUsed, core.cfg.Window)
 	}
-	if core.resyncs < 0 || core.resyncs > core.cfg.Resyncs || len(core.accounts) > core.cfg.Accounts {
-		t.Fatalf("%d resyncs, %d accounts", core.resyncs, len(core.accounts))
+	if core.activeResyncs < 0 || core.activeResyncs > core.cfg.Resyncs || len(core.accounts) > core.cfg.Accounts {
+		t.Fatalf("%d resyncs, %d accounts", core.activeResyncs, len(core.accounts))
 	}
-	for _, acc := range core.order {
-		if len(acc.writes) > core.cfg.Pipeline || len(acc.groups) > maximumGroups {
+	for _, acc := range core.accountList {
+		if len(acc.writes) > core.cfg.Pipeline || len(acc.groups) > maxGroups {
 			t.Fatalf("%d writes, %d groups", len(acc.writes), len(acc.groups))
 		}
 	}
-	if n := core.down.len(); n > core.cfg.Backlog+2*len(core.open)+maximumGroups {
+	if n := core.inventoryFrames.len(); n > core.cfg.Backlog+2*len(core.pendingWriteBytes)+maxGroups {
 		t.Fatalf("%d frames wait for the agent", n)
 	}
 }
@@ -202,19 +202,20 @@ func feedAgent(n *agentNode, kind int, data []byte, length int) {
 
 func checkAgent(t *testing.T, n *agentNode) {
 	acc, l := n.core.accounts["prod"], &n.core.ledger
-	if acc.box.bytes != n.core.bytes || acc.box.bytes < 0 || acc.box.bytes > n.core.cfg.OutboxBytes+maximumInput {
-		t.Fatalf("the outbox has %d bytes, the agent counts %d", acc.box.bytes, n.core.bytes)
+	if acc.outbox.bytes != n.core.outboxBytes || acc.outbox.bytes < 0 || acc.outbox.bytes > n.core.cfg.OutboxBytes+
+		maximumInput {
+		t.Fatalf("the outbox has %d bytes, the agent counts %d", acc.outbox.bytes, n.core.outboxBytes)
 	}
-	if acc.wants < 0 || acc.wants > maximumWanted || len(acc.order) > maximumGroups {
-		t.Fatalf("%d items wanted, %d groups", acc.wants, len(acc.order))
+	if acc.wantedCount < 0 || acc.wantedCount > maxWantedItems || len(acc.groupList) > maxGroups {
+		t.Fatalf("%d items wanted, %d groups", acc.wantedCount, len(acc.groupList))
 	}
 	if l.running > l.cfg.Running+len(n.core.accounts) ||
 		len(l.active) > l.cfg.Running+l.cfg.Waiting+2*len(n.core.accounts) || l.results > l.cfg.Results ||
-		len(l.marks) > 4*l.cfg.Marks {
-		t.Fatalf("%d run, %d active, %d results, %d marks", l.running, len(l.active), l.results, len(l.marks))
+		len(l.tombstones) > 4*l.cfg.Marks {
+		t.Fatalf("%d run, %d active, %d results, %d marks", l.running, len(l.active), l.results, len(l.tombstones))
 	}
-	if l.bytes < 0 || l.bytes > l.cfg.Bytes+(l.cfg.Running+len(n.core.accounts))*minRoom {
-		t.Fatalf("%d bytes of output are kept", l.bytes)
+	if l.outputBytes < 0 || l.outputBytes > l.cfg.Bytes+(l.cfg.Running+len(n.core.accounts))*minOutputBuffer {
+		t.Fatalf("%d bytes of output are kept", l.outputBytes)
 	}
 	for id, count := range n.w.effects {
 		if count > 1 {

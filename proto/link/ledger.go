@@ -8,17 +8,17 @@ import (
 
 const (
 	// maximumChunk is the largest Output frame, below the protocol's 1 MiB.
-	maximumChunk = 256 << 10
+	maxChunkBytes = 256 << 10
 	// minRoom of output each running operation may keep, however full the ledger is: none waits for another one for
 	// ever.
-	minRoom = 64 << 10
+	minOutputBuffer = 64 << 10
 	// maximumWindow of output is kept for one operation, whatever credit a bridge gives.
-	maximumWindow = 8 << 20
+	maxOutputWindow = 8 << 20
 	// sweepInterval is how often expired marks are looked for.
 	sweepInterval = 30 * time.Second
 )
 
-func (c *LedgerConfig) complete() {
+func (c *LedgerConfig) applyDefaults() {
 	setDefault(&c.Running, 256)
 	setDefault(&c.Waiting, 1024)
 	c.Waiting = max(c.Waiting, 0)
@@ -55,24 +55,24 @@ type LedgerConfig struct {
 //   - an id that was answered with NOT_STARTED never begins;
 //   - a result stays until the caller has it, or until room is needed; then its id is marked "result lost".
 type ledger struct {
-	cfg LedgerConfig
-	do  func(Action)
+	cfg  LedgerConfig
+	emit func(Action)
 
-	entries map[string]*entry
-	marks   map[string]mark
+	entries    map[string]*ledgerEntry
+	tombstones map[string]tombstone
 	// active ones wait or run, finished ones have a result; both by age. ready ones may have a frame to send.
-	active, finished []*entry
-	ready            queue[*entry]
+	active, finished []*ledgerEntry
+	sendQueue        queue[*ledgerEntry]
 	running          int
 	// limits are of single accounts.
-	limits map[string]int
+	accountLimits map[string]int
 	// results counts finished ones that ran here; the others only answer that they did not, or that their result is
 	// lost.
 	results int
 	// mutations counts entries that change something; bytes is the output that is kept.
-	mutations, bytes int
-	leaving          string
-	swept            time.Time
+	mutations, outputBytes int
+	shutdownReason         string
+	lastSweepAt            time.Time
 }
 
 // entryState is how far an operation has come at this agent. run begins it, and conclude finishes it: also one that
@@ -89,47 +89,47 @@ const (
 )
 
 // entry is one operation that was begun here, waits to begin, or has a result that nobody has taken.
-type entry struct {
+type ledgerEntry struct {
 	id        string
 	account   string
 	mutation  bool
 	operation *linkv1.Operation
 	deadline  time.Time
 	state     entryState
-	cancelled bool
+	canceled  bool
 	// reason of that, for people.
-	reason string
+	cancelReason string
 	// abandoned: the caller wants nothing of it any more.
 	abandoned bool
 	// ran: it was begun by this entry. gone: it left the ledger; queues may still hold it.
-	ran, gone bool
+	started, removed bool
 
 	// Output [base, produced) is kept in chunks; [.., sent) went out in this session; up to limit may.
-	chunks               [][]byte
-	base, sent, produced uint64
-	limit, window        uint64
+	chunks                            [][]byte
+	baseOffset, sentOffset, endOffset uint64
+	creditLimit, window               uint64
 
 	outcome *linkv1.Outcome
 	// arrived and began are for people.
-	arrived, began time.Time
+	arrivedAt, startedAt time.Time
 	// asked: a bridge of this session waits for it. told: its outcome went out in this session.
-	asked, told, queued bool
+	requested, outcomeSent, queued bool
 }
 
 // mark is what is left of a mutation's id.
-type mark struct {
-	state  linkv1.Outcome_State
-	reason string
-	until  time.Time
+type tombstone struct {
+	state     linkv1.Outcome_State
+	reason    string
+	expiresAt time.Time
 }
 
-func newLedger(cfg LedgerConfig, do func(Action)) ledger {
+func newLedger(cfg LedgerConfig, emit func(Action)) ledger {
 	return ledger{
-		cfg:     cfg,
-		do:      do,
-		entries: make(map[string]*entry),
-		marks:   make(map[string]mark),
-		limits:  make(map[string]int),
+		cfg:           cfg,
+		emit:          emit,
+		entries:       make(map[string]*ledgerEntry),
+		tombstones:    make(map[string]tombstone),
+		accountLimits: make(map[string]int),
 	}
 }
 
@@ -146,100 +146,100 @@ func (l *ledger) start(now time.Time, id string, s *linkv1.Start, served bool) {
 		l.resume(e, s)
 		return
 	}
-	e := &entry{
+	e := &ledgerEntry{
 		id:        id,
 		account:   s.GetAccount(),
 		mutation:  s.GetMutation(),
 		operation: s.GetOperation(),
-		asked:     true,
-		arrived:   now,
-		deadline:  now.Add(milliseconds(s.GetDeadlineMs())),
+		requested: true,
+		arrivedAt: now,
+		deadline:  now.Add(fromMilliseconds(s.GetDeadlineMs())),
 	}
 	l.entries[id] = e
 	if e.mutation {
 		l.mutations++
 	}
-	m, marked := l.marks[id]
+	m, hasTombstone := l.tombstones[id]
 	switch {
-	case marked:
-		delete(l.marks, id)
-		e.deadline = later(e.deadline, m.until.Add(-l.cfg.Retain))
-		l.conclude(e, &linkv1.Outcome{State: m.state, Reason: m.reason})
+	case hasTombstone:
+		delete(l.tombstones, id)
+		e.deadline = laterOf(e.deadline, m.expiresAt.Add(-l.cfg.Retain))
+		l.complete(e, &linkv1.Outcome{State: m.state, Reason: m.reason})
 	case s.GetOutputOffset() > 0:
-		l.conclude(e, lost("the output needed to resume the operation is no longer available"))
-	case l.leaving != "":
-		l.conclude(e, ending(l.leaving))
+		l.complete(e, resultLostOutcome("the output needed to resume the operation is no longer available"))
+	case l.shutdownReason != "":
+		l.complete(e, leavingOutcome(l.shutdownReason))
 	case !served, s.GetOperation() == nil: // or was asked for by its id alone
-		l.conclude(e, ending("this agent does not serve account "+e.account))
+		l.complete(e, leavingOutcome("this agent does not serve account "+e.account))
 	case s.GetDeadlineMs() == 0:
-		l.conclude(e, notStarted("the deadline had already been exceeded"))
-	case e.mutation && len(l.marks)+l.mutations > l.cfg.Marks:
-		l.conclude(e, notStarted("the agent has reached its limit of tracked changes; retry later"))
-	case !l.admits(e.account):
-		l.conclude(e, notStarted("the agent has too many pending operations for account "+e.account+"; retry later"))
+		l.complete(e, notStartedOutcome("the deadline had already been exceeded"))
+	case e.mutation && len(l.tombstones)+l.mutations > l.cfg.Marks:
+		l.complete(e, notStartedOutcome("the agent has reached its limit of tracked changes; retry later"))
+	case !l.canAdmit(e.account):
+		l.complete(e, notStartedOutcome("the agent has too many pending operations for account "+e.account+"; retry later"))
 	default:
-		e.limit = s.GetOutputCredit()
-		e.window = max(min(e.limit, maximumWindow), minRoom)
+		e.creditLimit = s.GetOutputCredit()
+		e.window = max(min(e.creditLimit, maxOutputWindow), minOutputBuffer)
 		l.active = append(l.active, e)
-		l.run(now)
+		l.startWaiting(now)
 	}
 }
 
-func later(a, b time.Time) time.Time {
+func laterOf(a, b time.Time) time.Time {
 	if b.After(a) {
 		return b
 	}
 	return a
 }
 
-func notStarted(reason string) *linkv1.Outcome {
+func notStartedOutcome(reason string) *linkv1.Outcome {
 	return &linkv1.Outcome{State: linkv1.Outcome_STATE_NOT_STARTED, Reason: reason}
 }
 
 // ending refuses what another process may begin: this one ends, or the account has left it.
-func ending(reason string) *linkv1.Outcome {
-	outcome := notStarted(reason)
+func leavingOutcome(reason string) *linkv1.Outcome {
+	outcome := notStartedOutcome(reason)
 	outcome.Leaving = true
 	return outcome
 }
 
-func lost(reason string) *linkv1.Outcome {
+func resultLostOutcome(reason string) *linkv1.Outcome {
 	return &linkv1.Outcome{State: linkv1.Outcome_STATE_RESULT_LOST, Reason: reason}
 }
 
 // resume answers a Start for an operation that is here: its output goes on where the caller stands. It may come a
 // second time in one session, when the bridge that asks was cut off from the bridge of the session and came back.
-func (l *ledger) resume(e *entry, s *linkv1.Start) {
+func (l *ledger) resume(e *ledgerEntry, s *linkv1.Start) {
 	if e.abandoned {
 		return
 	}
-	e.asked, e.told = true, false
+	e.requested, e.outcomeSent = true, false
 	offset := s.GetOutputOffset()
-	e.limit = max(e.limit, addClamped(offset, s.GetOutputCredit()))
-	e.window = max(e.window, min(s.GetOutputCredit(), maximumWindow))
-	if offset < e.base || offset > e.produced {
+	e.creditLimit = max(e.creditLimit, addClamped(offset, s.GetOutputCredit()))
+	e.window = max(e.window, min(s.GetOutputCredit(), maxOutputWindow))
+	if offset < e.baseOffset || offset > e.endOffset {
 		l.loseOutput(e)
 	} else {
-		e.sent = offset
-		l.trim(e)
+		e.sentOffset = offset
+		l.trimOutput(e)
 	}
-	l.wake(e)
+	l.scheduleSend(e)
 }
 
 // stop asks the shell to end a running operation, once.
-func (l *ledger) stop(e *entry, reason string) {
-	if !e.cancelled {
-		e.cancelled, e.reason = true, reason
-		l.do(CancelOperation{ID: e.id, Reason: reason})
+func (l *ledger) requestCancel(e *ledgerEntry, reason string) {
+	if !e.canceled {
+		e.canceled, e.cancelReason = true, reason
+		l.emit(CancelOperation{ID: e.id, Reason: reason})
 	}
 }
 
 // conclude gives an entry its outcome, which stays until it is received.
-func (l *ledger) conclude(e *entry, outcome *linkv1.Outcome) {
-	l.active = withoutEntry(l.active, e)
+func (l *ledger) complete(e *ledgerEntry, outcome *linkv1.Outcome) {
+	l.active = removeEntry(l.active, e)
 	e.operation, e.outcome, e.state = nil, outcome, entryFinished
 	l.finished = append(l.finished, e)
-	if e.ran {
+	if e.started {
 		l.results++
 	}
 	// Answers without a result are small, and must not push results out.
@@ -249,10 +249,10 @@ func (l *ledger) conclude(e *entry, outcome *linkv1.Outcome) {
 	for len(l.finished)-l.results > 4*l.cfg.Results {
 		l.evict(false)
 	}
-	l.wake(e)
+	l.scheduleSend(e)
 }
 
-func withoutEntry(list []*entry, e *entry) []*entry {
+func removeEntry(list []*ledgerEntry, e *ledgerEntry) []*ledgerEntry {
 	for i := range list {
 		if list[i] == e {
 			return append(list[:i], list[i+1:]...)
@@ -262,10 +262,10 @@ func withoutEntry(list []*entry, e *entry) []*entry {
 }
 
 // evict drops the oldest finished entry of a sort, if possible one that no bridge waits for at the moment.
-func (l *ledger) evict(ran bool) {
-	var victim *entry
+func (l *ledger) evict(started bool) {
+	var victim *ledgerEntry
 	for _, e := range l.finished {
-		if e.ran == ran && (victim == nil || victim.asked && !e.asked) {
+		if e.started == started && (victim == nil || victim.requested && !e.requested) {
 			victim = e
 		}
 	}
@@ -273,30 +273,30 @@ func (l *ledger) evict(ran bool) {
 }
 
 // remove takes a finished entry out. A change leaves a mark, so that its id never begins again.
-func (l *ledger) remove(e *entry) {
-	if e.gone {
+func (l *ledger) remove(e *ledgerEntry) {
+	if e.removed {
 		return
 	}
-	e.gone = true
-	l.discard(e)
+	e.removed = true
+	l.freeChunks(e)
 	delete(l.entries, e.id)
-	l.finished = withoutEntry(l.finished, e)
-	if e.ran {
+	l.finished = removeEntry(l.finished, e)
+	if e.started {
 		l.results--
 	}
 	if !e.mutation {
 		return
 	}
 	l.mutations--
-	m := mark{
-		state:  linkv1.Outcome_STATE_RESULT_LOST,
-		reason: "the operation finished, but the agent no longer has its result",
-		until:  e.deadline.Add(l.cfg.Retain),
+	m := tombstone{
+		state:     linkv1.Outcome_STATE_RESULT_LOST,
+		reason:    "the operation finished, but the agent no longer has its result",
+		expiresAt: e.deadline.Add(l.cfg.Retain),
 	}
 	if e.outcome.GetState() == linkv1.Outcome_STATE_NOT_STARTED {
 		m.state, m.reason = e.outcome.GetState(), e.outcome.GetReason()
 	}
-	l.marks[e.id] = m
+	l.tombstones[e.id] = m
 }
 
 // cancel stops an operation. One that is not known yet never begins.
@@ -304,23 +304,23 @@ func (l *ledger) cancel(now time.Time, id, reason string) {
 	e := l.entries[id]
 	switch {
 	case e == nil:
-		if _, marked := l.marks[id]; !marked && len(l.marks) < l.cfg.Marks {
+		if _, hasTombstone := l.tombstones[id]; !hasTombstone && len(l.tombstones) < l.cfg.Marks {
 			// Its Start may still come, by a stream that breaks its promise: it must not begin then.
-			l.marks[id] = mark{
-				state:  linkv1.Outcome_STATE_NOT_STARTED,
-				reason: "canceled before it started",
-				until:  now.Add(l.cfg.Retain),
+			l.tombstones[id] = tombstone{
+				state:     linkv1.Outcome_STATE_NOT_STARTED,
+				reason:    "canceled before it started",
+				expiresAt: now.Add(l.cfg.Retain),
 			}
 		}
 	case e.state == entryWaiting:
-		l.conclude(e, notStarted("canceled before it started: "+reason))
+		l.complete(e, notStartedOutcome("canceled before it started: "+reason))
 	case e.state == entryRunning:
-		l.stop(e, reason)
+		l.requestCancel(e, reason)
 	}
 }
 
 // received forgets a result that the caller has. One that still runs is nobody's any more.
-func (l *ledger) received(id string) {
+func (l *ledger) releaseResult(id string) {
 	const reason = "the caller is no longer waiting for the result"
 	e := l.entries[id]
 	if e == nil {
@@ -330,13 +330,13 @@ func (l *ledger) received(id string) {
 	case entryFinished:
 		l.remove(e)
 	case entryWaiting:
-		l.conclude(e, notStarted(reason))
+		l.complete(e, notStartedOutcome(reason))
 		l.remove(e)
 	case entryRunning:
 		e.abandoned = true
-		l.discard(e)
+		l.freeChunks(e)
 		if !e.mutation {
-			l.stop(e, reason)
+			l.requestCancel(e, reason)
 		}
 	}
 }
@@ -353,44 +353,44 @@ func (l *ledger) finish(now time.Time, id string, outcome *linkv1.Outcome) {
 	if e.outcome != nil {
 		outcome = e.outcome
 	}
-	if outcome.GetState() == linkv1.Outcome_STATE_CANCELLED && e.cancelled {
-		outcome.Reason = e.reason // the shell knows that it was stopped, not why
+	if outcome.GetState() == linkv1.Outcome_STATE_CANCELLED && e.canceled {
+		outcome.Reason = e.cancelReason // the shell knows that it was stopped, not why
 	}
-	outcome.WaitedMs, outcome.RanMs = inMilliseconds(e.began.Sub(e.arrived)), inMilliseconds(now.Sub(e.began))
+	outcome.WaitedMs, outcome.RanMs = toMilliseconds(e.startedAt.Sub(e.arrivedAt)), toMilliseconds(now.Sub(e.startedAt))
 	l.running--
-	l.conclude(e, outcome)
-	if e.abandoned && !e.gone {
+	l.complete(e, outcome)
+	if e.abandoned && !e.removed {
 		l.remove(e)
 	}
-	l.run(now)
+	l.startWaiting(now)
 }
 
-func inMilliseconds(d time.Duration) uint64 { return uint64(max(d.Milliseconds(), 0)) }
+func toMilliseconds(d time.Duration) uint64 { return uint64(max(d.Milliseconds(), 0)) }
 
 // lost is the end of a session: what runs goes on, and is told when it is asked for again.
-func (l *ledger) lost() {
+func (l *ledger) disconnect() {
 	for _, e := range l.entries {
-		e.asked, e.told = false, false
+		e.requested, e.outcomeSent = false, false
 	}
 }
 
 // leave refuses everything that has not begun.
-func (l *ledger) leave(reason string) {
-	l.leaving = reason
-	for _, e := range append([]*entry(nil), l.active...) {
+func (l *ledger) shutdown(reason string) {
+	l.shutdownReason = reason
+	for _, e := range append([]*ledgerEntry(nil), l.active...) {
 		if e.state == entryWaiting {
-			l.conclude(e, ending(reason))
+			l.complete(e, leavingOutcome(reason))
 		}
 	}
 }
 
 // idle tells whether nothing runs and no bridge of this session waits for a result.
-func (l *ledger) idle() bool {
+func (l *ledger) isIdle() bool {
 	if len(l.active) > 0 {
 		return false
 	}
 	for _, e := range l.finished {
-		if e.asked {
+		if e.requested {
 			return false
 		}
 	}
@@ -399,27 +399,27 @@ func (l *ledger) idle() bool {
 
 // tick stops what is over its deadline and forgets what nobody can ask for any more.
 func (l *ledger) tick(now time.Time) {
-	for _, e := range append([]*entry(nil), l.active...) {
+	for _, e := range append([]*ledgerEntry(nil), l.active...) {
 		switch {
 		case now.Before(e.deadline):
 		case e.state == entryWaiting:
-			l.conclude(e, notStarted("the deadline was exceeded before the operation started"))
+			l.complete(e, notStartedOutcome("the deadline was exceeded before the operation started"))
 		default:
-			l.stop(e, "the deadline was exceeded")
+			l.requestCancel(e, "the deadline was exceeded")
 		}
 	}
-	if now.Sub(l.swept) < sweepInterval {
+	if now.Sub(l.lastSweepAt) < sweepInterval {
 		return
 	}
-	l.swept = now
-	for _, e := range append([]*entry(nil), l.finished...) {
+	l.lastSweepAt = now
+	for _, e := range append([]*ledgerEntry(nil), l.finished...) {
 		if now.After(e.deadline.Add(l.cfg.Retain)) {
 			l.remove(e)
 		}
 	}
-	for id, m := range l.marks {
-		if now.After(m.until) {
-			delete(l.marks, id)
+	for id, m := range l.tombstones {
+		if now.After(m.expiresAt) {
+			delete(l.tombstones, id)
 		}
 	}
 }

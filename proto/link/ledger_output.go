@@ -9,37 +9,37 @@ import (
 
 // loseOutput gives up an output that cannot be delivered whole. A read is stopped, its caller may ask again; a change
 // runs on, and only that it ended is told.
-func (l *ledger) loseOutput(e *entry) {
+func (l *ledger) loseOutput(e *ledgerEntry) {
 	const reason = "the agent discarded the output to free memory"
-	l.discard(e)
-	e.sent = e.produced
+	l.freeChunks(e)
+	e.sentOffset = e.endOffset
 	switch {
 	case e.state == entryFinished && e.outcome.GetState() == linkv1.Outcome_STATE_DONE:
-		e.outcome = lost(reason)
+		e.outcome = resultLostOutcome(reason)
 	case e.state == entryRunning:
-		e.outcome = lost(reason)
+		e.outcome = resultLostOutcome(reason)
 		if !e.mutation {
-			l.stop(e, reason)
+			l.requestCancel(e, reason)
 		}
 	}
-	l.wake(e)
+	l.scheduleSend(e)
 }
 
-func (l *ledger) discard(e *entry) {
+func (l *ledger) freeChunks(e *ledgerEntry) {
 	for _, c := range e.chunks {
-		l.bytes -= len(c)
+		l.outputBytes -= len(c)
 	}
-	e.chunks, e.base = nil, e.produced
+	e.chunks, e.baseOffset = nil, e.endOffset
 }
 
 // shed drops kept output, of the oldest results first, until there is room for n bytes or nothing is left.
-func (l *ledger) shed(n int) {
-	for _, asked := range []bool{false, true} {
+func (l *ledger) evictOutput(n int) {
+	for _, requested := range []bool{false, true} {
 		for _, e := range l.finished {
-			if l.bytes+n <= l.cfg.Bytes {
+			if l.outputBytes+n <= l.cfg.Bytes {
 				return
 			}
-			if e.asked == asked && len(e.chunks) > 0 {
+			if e.requested == requested && len(e.chunks) > 0 {
 				l.loseOutput(e)
 			}
 		}
@@ -47,116 +47,118 @@ func (l *ledger) shed(n int) {
 }
 
 // room is how much output an operation may give: what its bridge allows, as far as it can be kept.
-func (l *ledger) room(id string) int {
+func (l *ledger) outputCapacity(id string) int {
 	e := l.entries[id]
 	switch {
 	case e == nil || e.state != entryRunning:
 		return 0
 	case e.abandoned || e.outcome != nil:
 		// It is thrown away; the operation shall not wait.
-		return maximumChunk
+		return maxChunkBytes
 	}
-	kept := e.produced - e.base
+	buffered := e.endOffset - e.baseOffset
 	allowed := uint64(0)
-	if e.limit > e.produced && kept < e.window {
-		allowed = min(e.limit-e.produced, e.window-kept)
+	if e.creditLimit > e.endOffset && buffered < e.window {
+		allowed = min(e.creditLimit-e.endOffset, e.window-buffered)
 	}
-	l.shed(int(allowed))
-	if l.bytes+int(allowed) > l.cfg.Bytes {
-		most := uint64(max(l.cfg.Bytes-l.bytes, 0))
-		if kept < minRoom {
-			most = max(most, minRoom-kept)
+	l.evictOutput(int(allowed))
+	if l.outputBytes+int(allowed) > l.cfg.Bytes {
+		maxBytes := uint64(max(l.cfg.Bytes-l.outputBytes, 0))
+		if buffered < minOutputBuffer {
+			maxBytes = max(maxBytes, minOutputBuffer-buffered)
 		}
-		allowed = min(allowed, most)
+		allowed = min(allowed, maxBytes)
 	}
 	return int(allowed)
 }
 
-func (l *ledger) output(id string, data []byte) {
+func (l *ledger) appendOutput(id string, data []byte) {
 	e := l.entries[id]
 	if e == nil || e.state != entryRunning || len(data) == 0 {
 		return
 	}
-	e.produced += uint64(len(data))
+	e.endOffset += uint64(len(data))
 	if e.abandoned || e.outcome != nil {
-		e.base, e.sent = e.produced, e.produced
+		e.baseOffset, e.sentOffset = e.endOffset, e.endOffset
 		return
 	}
-	l.bytes += len(data)
-	if n := len(e.chunks); n > 0 && len(e.chunks[n-1])+len(data) <= minRoom {
+	l.outputBytes += len(data)
+	if n := len(e.chunks); n > 0 && len(e.chunks[n-1])+len(data) <= minOutputBuffer {
 		// Frames that were handed out end where the chunk ended then, so growing it does not touch them.
 		e.chunks[n-1] = append(e.chunks[n-1], data...)
 		data = nil
 	}
 	for len(data) > 0 {
-		n := min(len(data), maximumChunk)
+		n := min(len(data), maxChunkBytes)
 		e.chunks = append(e.chunks, data[:n:n])
 		data = data[n:]
 	}
-	l.wake(e)
+	l.scheduleSend(e)
 }
 
 // trim forgets output that the caller has: whatever lies a window or more before what it allows.
-func (l *ledger) trim(e *entry) {
-	if e.limit < e.window {
+func (l *ledger) trimOutput(e *ledgerEntry) {
+	if e.creditLimit < e.window {
 		return
 	}
-	taken := min(e.limit-e.window, e.sent)
-	for len(e.chunks) > 0 && e.base+uint64(len(e.chunks[0])) <= taken {
-		e.base += uint64(len(e.chunks[0]))
-		l.bytes -= len(e.chunks[0])
+	consumed := min(e.creditLimit-e.window, e.sentOffset)
+	for len(e.chunks) > 0 && e.baseOffset+uint64(len(e.chunks[0])) <= consumed {
+		e.baseOffset += uint64(len(e.chunks[0]))
+		l.outputBytes -= len(e.chunks[0])
 		e.chunks = e.chunks[1:]
 	}
 }
 
 // wake puts an entry in line if it may have something to send.
-func (l *ledger) wake(e *entry) {
-	if !e.queued && !e.gone && e.asked && !e.abandoned && (e.sent < e.produced && e.sent < e.limit || l.canTell(e)) {
+func (l *ledger) scheduleSend(e *ledgerEntry) {
+	if !e.queued && !e.removed && e.requested && !e.abandoned && (e.sentOffset < e.endOffset &&
+		e.sentOffset < e.creditLimit || l.canSendOutcome(e)) {
 		e.queued = true
-		l.ready.push(e)
+		l.sendQueue.push(e)
 	}
 }
 
 // canTell: a read whose output was lost is answered before it has stopped.
-func (l *ledger) canTell(e *entry) bool {
-	return !e.told && e.outcome != nil && e.sent == e.produced && (e.state == entryFinished || !e.mutation)
+func (l *ledger) canSendOutcome(e *ledgerEntry) bool {
+	return !e.outcomeSent && e.outcome != nil && e.sentOffset == e.endOffset && (e.state == entryFinished ||
+		!e.mutation)
 }
 
-func (l *ledger) next() *linkv1.OperationUp {
+func (l *ledger) nextFrame() *linkv1.OperationUp {
 	for {
-		e, ok := l.ready.pop()
+		e, ok := l.sendQueue.pop()
 		if !ok {
 			return nil
 		}
 		e.queued = false
-		if e.gone || !e.asked || e.abandoned {
+		if e.removed || !e.requested || e.abandoned {
 			continue
 		}
-		if data := e.slice(); len(data) > 0 {
+		if data := e.nextOutput(); len(data) > 0 {
 			frame := &linkv1.OperationUp{Id: e.id,
-				Frame: &linkv1.OperationUp_Output{Output: &linkv1.Output{Offset: e.sent, Data: data}}}
-			e.sent += uint64(len(data))
-			l.trim(e)
-			l.wake(e)
+				Frame: &linkv1.OperationUp_Output{Output: &linkv1.Output{Offset: e.sentOffset, Data: data}}}
+			e.sentOffset += uint64(len(data))
+			l.trimOutput(e)
+			l.scheduleSend(e)
 			return frame
 		}
-		if l.canTell(e) {
-			e.told = true
+		if l.canSendOutcome(e) {
+			e.outcomeSent = true
 			return &linkv1.OperationUp{Id: e.id, Frame: &linkv1.OperationUp_Outcome{Outcome: e.outcome}}
 		}
 	}
 }
 
 // slice is the next output to send.
-func (e *entry) slice() []byte {
-	at := e.base
+func (e *ledgerEntry) nextOutput() []byte {
+	offset := e.baseOffset
 	for _, c := range e.chunks {
-		if e.sent < at+uint64(len(c)) {
-			data := c[e.sent-at:]
-			most := min(e.limit-min(e.limit, e.sent), maximumChunk)
-			return data[:min(uint64(len(data)), most)]
+		if e.sentOffset < offset+uint64(len(c)) {
+			data := c[e.sentOffset-offset:]
+			maxBytes := min(e.creditLimit-min(e.creditLimit, e.sentOffset), maxChunkBytes)
+			return data[:min(uint64(len(data)), maxBytes)]
 		}
-		at += uint64(len(c))
+		offset += uint64(len(c))
 	}
 	return nil
 }

@@ -6,49 +6,49 @@ import "time"
 // do.
 
 // share is what an account has of the ledger.
-type share struct{ running, waiting int }
+type accountUsage struct{ running, waiting int }
 
 // shares counts what each account has.
-func (l *ledger) shares() map[string]share {
-	shares := make(map[string]share)
+func (l *ledger) usageByAccount() map[string]accountUsage {
+	usage := make(map[string]accountUsage)
 	for _, e := range l.active {
-		s := shares[e.account]
+		s := usage[e.account]
 		if e.state == entryRunning {
 			s.running++
 		} else {
 			s.waiting++
 		}
-		shares[e.account] = s
+		usage[e.account] = s
 	}
-	return shares
+	return usage
 }
 
 // mayRun tells whether an account with this share may begin one more. One that runs none always may.
-func (l *ledger) mayRun(account string, s share) bool {
-	each := l.cfg.Each
-	if limit := l.limits[account]; limit > 0 {
-		each = limit
+func (l *ledger) canRun(account string, s accountUsage) bool {
+	maxRunning := l.cfg.Each
+	if limit := l.accountLimits[account]; limit > 0 {
+		maxRunning = limit
 	}
-	return s.running == 0 || s.running < each && l.running < l.cfg.Running
+	return s.running == 0 || s.running < maxRunning && l.running < l.cfg.Running
 }
 
 // limit bounds the operations of an account that run at once; 0: as for all accounts. What runs goes on.
-func (l *ledger) limit(now time.Time, account string, most int) {
-	if most == l.limits[account] {
+func (l *ledger) setAccountLimit(now time.Time, account string, maxRunning int) {
+	if maxRunning == l.accountLimits[account] {
 		return
 	}
-	if most <= 0 {
-		delete(l.limits, account)
+	if maxRunning <= 0 {
+		delete(l.accountLimits, account)
 	} else {
-		l.limits[account] = most
+		l.accountLimits[account] = maxRunning
 	}
-	l.run(now)
+	l.startWaiting(now)
 }
 
 // admits tells whether one more operation of the account may begin or wait.
-func (l *ledger) admits(account string) bool {
-	s := l.shares()[account]
-	if l.mayRun(account, s) {
+func (l *ledger) canAdmit(account string) bool {
+	s := l.usageByAccount()[account]
+	if l.canRun(account, s) {
 		return true
 	}
 	full := len(l.active)-l.running >= l.cfg.Waiting
@@ -56,24 +56,24 @@ func (l *ledger) admits(account string) bool {
 }
 
 // run starts waiting operations while there is room: of the account that has the fewest under way, the oldest.
-func (l *ledger) run(now time.Time) {
-	shares := l.shares()
+func (l *ledger) startWaiting(now time.Time) {
+	usage := l.usageByAccount()
 	for {
-		var next *entry
+		var next *ledgerEntry
 		for _, e := range l.active {
-			if e.state == entryWaiting && l.mayRun(e.account, shares[e.account]) &&
-				(next == nil || shares[e.account].running < shares[next.account].running) {
+			if e.state == entryWaiting && l.canRun(e.account, usage[e.account]) &&
+				(next == nil || usage[e.account].running < usage[next.account].running) {
 				next = e
 			}
 		}
 		if next == nil {
 			return
 		}
-		s := shares[next.account]
-		shares[next.account] = share{running: s.running + 1, waiting: s.waiting - 1}
-		next.state, next.ran, next.began = entryRunning, true, now
+		s := usage[next.account]
+		usage[next.account] = accountUsage{running: s.running + 1, waiting: s.waiting - 1}
+		next.state, next.started, next.startedAt = entryRunning, true, now
 		l.running++
-		l.do(StartOperation{
+		l.emit(StartOperation{
 			ID:        next.id,
 			Account:   next.account,
 			Operation: next.operation,

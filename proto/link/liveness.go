@@ -10,37 +10,37 @@ import "time"
 //
 // Only differences of one process's own clock are used, so the clocks of the two sides need not agree.
 type liveness struct {
-	interval, silence time.Duration
-	heard, beaten     time.Time
-	beats             uint64
+	interval, timeout               time.Duration
+	lastReceivedAt, lastHeartbeatAt time.Time
+	heartbeats                      uint64
 }
 
 // begin starts the rule afresh: a new session has its full time, whatever came before.
-func (l *liveness) begin(now time.Time, interval, silence time.Duration) {
-	l.interval, l.silence = interval, silence
-	l.heard, l.beaten = now, now
+func (l *liveness) reset(now time.Time, interval, timeout time.Duration) {
+	l.interval, l.timeout = interval, timeout
+	l.lastReceivedAt, l.lastHeartbeatAt = now, now
 }
 
-func (l *liveness) hear(now time.Time) {
-	if now.After(l.heard) {
-		l.heard = now
+func (l *liveness) recordFrame(now time.Time) {
+	if now.After(l.lastReceivedAt) {
+		l.lastReceivedAt = now
 	}
 }
 
 // early is how long before its time a beat may be sent. The time is told once a second, and never exactly so: without
 // it, a tick that comes a moment too soon would put the beat off by a second, which a short Silence does not allow.
-const early = 250 * time.Millisecond
+const heartbeatTolerance = 250 * time.Millisecond
 
 // due tells whether a beat has to be sent, and counts it.
-func (l *liveness) due(now time.Time) bool {
-	if l.interval <= 0 || now.Sub(l.beaten) < l.interval-min(early, l.interval/4) {
+func (l *liveness) tryHeartbeat(now time.Time) bool {
+	if l.interval <= 0 || now.Sub(l.lastHeartbeatAt) < l.interval-min(heartbeatTolerance, l.interval/4) {
 		return false
 	}
-	l.beaten = now
-	l.beats++
+	l.lastHeartbeatAt = now
+	l.heartbeats++
 	return true
 }
 
-func (l *liveness) silent(now time.Time) bool {
-	return l.silence > 0 && now.Sub(l.heard) >= l.silence
+func (l *liveness) hasTimedOut(now time.Time) bool {
+	return l.timeout > 0 && now.Sub(l.lastReceivedAt) >= l.timeout
 }

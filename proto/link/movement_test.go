@@ -198,7 +198,7 @@ func (c *connection) deliverEnd() bool {
 // openStreams tells the bridge that the operations stream is up, once.
 func (c *connection) openStreams() {
 	if c.opened && !c.hung && !c.left && c.bridge.ops.sessions[c.id] == nil || c.opened && !c.hung &&
-		!c.bridge.ops.session(c.id).up {
+		!c.bridge.ops.ensureSession(c.id).streamOpen {
 		c.bridge.ops.Open(c.bridge.clock(), c.id, c.instance)
 		c.bridge.events()
 	}

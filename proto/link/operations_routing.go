@@ -8,7 +8,7 @@ import (
 
 // This file decides which session has an operation.
 
-func (o *Operations) session(id string) *operationSession {
+func (o *Operations) ensureSession(id string) *operationSession {
 	s := o.sessions[id]
 	if s == nil {
 		s = &operationSession{id: id, accounts: make(map[string]bool)}
@@ -18,44 +18,44 @@ func (o *Operations) session(id string) *operationSession {
 }
 
 // line puts something in line for a session.
-func (o *Operations) line(s *operationSession, l line) {
-	s.lines.push(l)
-	if !s.listed {
-		s.listed = true
-		o.ready.push(s)
+func (o *Operations) enqueue(s *operationSession, l queuedFrame) {
+	s.sendQueue.push(l)
+	if !s.inReadyQueue {
+		s.inReadyQueue = true
+		o.readySessions.push(s)
 	}
 }
 
 // NextReady returns a session for whose stream Next may have a frame, each once after it got some; false when there is
 // none. Ask after each input, until there is none.
 func (o *Operations) NextReady() (session string, ok bool) {
-	s, ok := o.ready.pop()
+	s, ok := o.readySessions.pop()
 	if !ok {
 		return "", false
 	}
-	s.listed = false
+	s.inReadyQueue = false
 	return s.id, true
 }
 
 // Open tells that a session's operations stream is up. Instance is the agent process's.
 func (o *Operations) Open(now time.Time, session, instance string) {
-	s := o.session(session)
-	if !s.up {
-		s.up, s.since, s.instance = true, now, instance
-		o.instances[instance] = append(o.instances[instance], s)
+	s := o.ensureSession(session)
+	if !s.streamOpen {
+		s.streamOpen, s.openedAt, s.instance = true, now, instance
+		o.sessionsByInstance[instance] = append(o.sessionsByInstance[instance], s)
 	}
 	o.assignAll(now)
 }
 
 func addSession(index map[string][]*operationSession, key string, s *operationSession) {
 	list := index[key]
-	at := sort.Search(len(list), func(i int) bool { return list[i].id >= s.id })
-	if at < len(list) && list[at] == s {
+	pos := sort.Search(len(list), func(i int) bool { return list[i].id >= s.id })
+	if pos < len(list) && list[pos] == s {
 		return
 	}
 	list = append(list, nil)
-	copy(list[at+1:], list[at:])
-	list[at] = s
+	copy(list[pos+1:], list[pos:])
+	list[pos] = s
 	index[key] = list
 }
 
@@ -77,9 +77,9 @@ func removeSession(index map[string][]*operationSession, key string, s *operatio
 // Serve tells that a session takes operations for the account (NoteAccepted); the preferred one (NoteAttached,
 // NoteContinued) comes first.
 func (o *Operations) Serve(now time.Time, session, account string, preferred bool) {
-	s := o.session(session)
+	s := o.ensureSession(session)
 	s.accounts[account] = preferred
-	addSession(o.serving, account, s)
+	addSession(o.sessionsByAccount, account, s)
 	o.assignAll(now)
 }
 
@@ -87,8 +87,8 @@ func (o *Operations) Serve(now time.Time, session, account string, preferred boo
 func (o *Operations) Withdraw(now time.Time, session, account string) {
 	if s := o.sessions[session]; s != nil {
 		delete(s.accounts, account)
-		removeSession(o.serving, account, s)
-		o.recall(now, s, func(op *openOperation) bool { return op.Account == account })
+		removeSession(o.sessionsByAccount, account, s)
+		o.reassignUnsent(now, s, func(op *openOperation) bool { return op.Account == account })
 	}
 }
 
@@ -96,35 +96,35 @@ func (o *Operations) Withdraw(now time.Time, session, account string) {
 func (o *Operations) Drain(now time.Time, session string) {
 	if s := o.sessions[session]; s != nil {
 		s.draining = true
-		o.recall(now, s, func(*openOperation) bool { return true })
+		o.reassignUnsent(now, s, func(*openOperation) bool { return true })
 	}
 }
 
 // Returned tells that a session of another bridge handed an operation's Start not on, and takes nothing new: the
 // operation is as it was before.
-func (o *Operations) Returned(now time.Time, session, wire string) {
+func (o *Operations) Returned(now time.Time, session, wireID string) {
 	s := o.sessions[session]
 	if s == nil {
 		return
 	}
-	s.draining, s.returns = true, true
-	if op := o.wires[wire]; op != nil && op.session == s && op.sent {
+	s.draining, s.returnsOperations = true, true
+	if op := o.byWireID[wireID]; op != nil && op.session == s && op.startSent {
 		o.interrupt(now, op)
-		if op.fresh {
-			o.becomeUnbegun(op)
+		if op.firstStart {
+			o.becomeUnstarted(op)
 			op.sentAt = time.Time{}
 		}
-		if op.fresh && op.cancelled {
-			o.finish(op, notStarted("canceled before it started: "+op.cancel), false)
+		if op.firstStart && op.canceled {
+			o.finish(op, notStartedOutcome("canceled before it started: "+op.cancelReason), false)
 		}
 	}
-	o.recall(now, s, func(*openOperation) bool { return true })
+	o.reassignUnsent(now, s, func(*openOperation) bool { return true })
 }
 
 // recall gives operations elsewhere that were not handed out yet.
-func (o *Operations) recall(now time.Time, s *operationSession, which func(*openOperation) bool) {
-	for _, op := range o.order {
-		if op.session == s && !op.sent && which(op) {
+func (o *Operations) reassignUnsent(now time.Time, s *operationSession, matches func(*openOperation) bool) {
+	for _, op := range o.operationList {
+		if op.session == s && !op.startSent && matches(op) {
 			o.unassign(op)
 		}
 	}
@@ -138,11 +138,11 @@ func (o *Operations) Lost(now time.Time, session string) {
 		return
 	}
 	delete(o.sessions, session)
-	removeSession(o.instances, s.instance, s)
+	removeSession(o.sessionsByInstance, s.instance, s)
 	for account := range s.accounts {
-		removeSession(o.serving, account, s)
+		removeSession(o.sessionsByAccount, account, s)
 	}
-	for _, op := range o.order {
+	for _, op := range o.operationList {
 		if op.session == s {
 			o.interrupt(now, op)
 		}
@@ -155,18 +155,18 @@ func (o *Operations) unassign(op *openOperation) {
 	if op.session != nil {
 		op.session.load--
 	}
-	op.session, op.sent = nil, false
+	op.session, op.startSent = nil, false
 }
 
 // interrupt is the loss of an operation's session. If its process has begun it, that is waited for.
 func (o *Operations) interrupt(now time.Time, op *openOperation) {
 	o.unassign(op)
-	op.since = now
+	op.interruptedAt = now
 }
 
 // becomeUnbegun gives any process the right to begin an operation. It has to be certain that none has begun it, or that
 // beginning it twice does no harm.
-func (o *Operations) becomeUnbegun(op *openOperation) {
+func (o *Operations) becomeUnstarted(op *openOperation) {
 	o.unassign(op)
 	op.instance = ""
 }
@@ -174,11 +174,11 @@ func (o *Operations) becomeUnbegun(op *openOperation) {
 // Busy reports whether operations of the session are open, or frames for it are due.
 func (o *Operations) Busy(session string) bool {
 	s := o.sessions[session]
-	return s != nil && s.up && (s.load > 0 || s.lines.len() > 0)
+	return s != nil && s.streamOpen && (s.load > 0 || s.sendQueue.len() > 0)
 }
 
 func (o *Operations) assignAll(now time.Time) {
-	for _, op := range o.order {
+	for _, op := range o.operationList {
 		o.assign(now, op)
 	}
 	o.compact()
@@ -189,38 +189,38 @@ func (o *Operations) assign(now time.Time, op *openOperation) {
 	if op.session != nil || op.done {
 		return
 	}
-	s := o.pick(now, op)
+	s := o.pickSession(now, op)
 	if s == nil {
 		return
 	}
 	if op.instance != "" && s.instance != op.instance {
 		// A read that another process began. Once output was delivered, only that process could go on with it.
-		if now.Before(op.since.Add(o.cfg.Grace)) {
+		if now.Before(op.interruptedAt.Add(o.cfg.Grace)) {
 			return
 		}
-		if op.received > 0 {
-			o.finish(op, lost("the agent disconnected while sending the output"), false)
+		if op.receivedBytes > 0 {
+			o.finish(op, resultLostOutcome("the agent disconnected while sending the output"), false)
 			return
 		}
-		o.becomeUnbegun(op)
+		o.becomeUnstarted(op)
 	}
-	op.session, op.sent = s, false
+	op.session, op.startSent = s, false
 	s.load++
-	o.line(s, line{kind: startLine, op: op, wire: op.wire})
+	o.enqueue(s, queuedFrame{kind: startLine, op: op, wireID: op.wireID})
 }
 
 // pick chooses the session that may have an operation: the process that began it if it is there; for what nobody else
 // may begin, none but that.
-func (o *Operations) pick(now time.Time, op *openOperation) *operationSession {
+func (o *Operations) pickSession(now time.Time, op *openOperation) *operationSession {
 	if op.instance != "" {
-		if s := o.again(now, op); s != nil || op.Mutation {
+		if s := o.pickResumeSession(now, op); s != nil || op.Mutation {
 			return s
 		}
 	}
 	var best *operationSession
-	for _, s := range o.serving[op.Account] {
+	for _, s := range o.sessionsByAccount[op.Account] {
 		switch {
-		case !s.up || s.draining || op.cancelled || op.refused[s.instance] != nil:
+		case !s.streamOpen || s.draining || op.canceled || op.rejectedBy[s.instance] != nil:
 		case best == nil:
 			best = s
 		case op.Spread || s.accounts[op.Account] == best.accounts[op.Account]:
@@ -237,16 +237,16 @@ func (o *Operations) pick(now time.Time, op *openOperation) *operationSession {
 // again finds the session in which the process that was given an operation is asked for it once more: one that serves
 // the account. A process that has not declared it within the grace serves it no longer, and still has the result: it is
 // asked by the id alone (start).
-func (o *Operations) again(now time.Time, op *openOperation) (withdrawn *operationSession) {
-	there := o.instances[op.instance]
-	for i := len(there) - 1; i >= 0; i-- {
-		s := there[i]
+func (o *Operations) pickResumeSession(now time.Time, op *openOperation) (withdrawn *operationSession) {
+	sessions := o.sessionsByInstance[op.instance]
+	for i := len(sessions) - 1; i >= 0; i-- {
+		s := sessions[i]
 		_, serves := s.accounts[op.Account]
 		switch {
-		case s.returns:
+		case s.returnsOperations:
 		case serves:
 			return s
-		case withdrawn == nil && !now.Before(s.since.Add(o.cfg.Grace)):
+		case withdrawn == nil && !now.Before(s.openedAt.Add(o.cfg.Grace)):
 			withdrawn = s
 		}
 	}
@@ -266,7 +266,7 @@ func (o *Operations) Serves(session, account string) bool {
 // Unserved lists the accounts, each once and sorted, that have an operation which waits for a session.
 func (o *Operations) Unserved() []string {
 	waiting := make(map[string]bool)
-	for _, op := range o.order {
+	for _, op := range o.operationList {
 		if op.session == nil && !op.done {
 			waiting[op.Account] = true
 		}
@@ -280,12 +280,12 @@ func (o *Operations) Unserved() []string {
 }
 
 // Knows tells whether an id on the wire is one of these operations.
-func (o *Operations) Knows(wire string) bool { return o.wires[wire] != nil }
+func (o *Operations) Knows(wireID string) bool { return o.byWireID[wireID] != nil }
 
 // served tells whether a session that is up serves the account.
-func (o *Operations) served(account string) bool {
-	for _, s := range o.serving[account] {
-		if s.up {
+func (o *Operations) isServed(account string) bool {
+	for _, s := range o.sessionsByAccount[account] {
+		if s.streamOpen {
 			return true
 		}
 	}

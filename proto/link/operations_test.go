@@ -84,8 +84,8 @@ func TestOutputWaitsForCreditAndIsSentInChunks(t *testing.T) {
 		t.Fatalf("room for %d bytes", n)
 	}
 	a.ReceivedOperation(now,
-		&linkv1.OperationDown{Id: "r1", Frame: &linkv1.OperationDown_OutputCredit{OutputCredit: maximumChunk}})
-	if n := a.OutputRoom("r1"); n < maximumChunk {
+		&linkv1.OperationDown{Id: "r1", Frame: &linkv1.OperationDown_OutputCredit{OutputCredit: maxChunkBytes}})
+	if n := a.OutputRoom("r1"); n < maxChunkBytes {
 		t.Fatalf("room for %d bytes", n)
 	}
 }
@@ -101,8 +101,8 @@ func TestFinishedOutputMakesRoomForRunningOperations(t *testing.T) {
 		t.Fatalf("room for %d bytes", n)
 	}
 	a.Output("m2", make([]byte, 150<<10))
-	if n := a.OutputRoom("r3"); n != minRoom {
-		t.Fatalf("the third has room for %d bytes; the least is %d", n, minRoom)
+	if n := a.OutputRoom("r3"); n != minOutputBuffer {
+		t.Fatalf("the third has room for %d bytes; the least is %d", n, minOutputBuffer)
 	}
 	_, outcomes := operationFrames(a)
 	if len(outcomes) != 1 || outcomes[0].GetState() != linkv1.Outcome_STATE_RESULT_LOST {
@@ -114,13 +114,13 @@ func TestReadWhoseOutputIsGoneIsStoppedAndChangeRunsOn(t *testing.T) {
 	invariant.AtMostOnce(t)
 	a, now := connectedAgent(t, LedgerConfig{})
 	for _, id := range []string{"r1", "m2"} {
-		a.ReceivedOperation(now, startFrame(id, id[0] == 'm', 0, minRoom))
-		a.Output(id, make([]byte, minRoom))
+		a.ReceivedOperation(now, startFrame(id, id[0] == 'm', 0, minOutputBuffer))
+		a.Output(id, make([]byte, minOutputBuffer))
 	}
 	operationFrames(a)
 	for _, id := range []string{"r1", "m2"} {
 		a.ReceivedOperation(now,
-			&linkv1.OperationDown{Id: id, Frame: &linkv1.OperationDown_OutputCredit{OutputCredit: minRoom}})
+			&linkv1.OperationDown{Id: id, Frame: &linkv1.OperationDown_OutputCredit{OutputCredit: minOutputBuffer}})
 	}
 	a.Lost(now, "")
 	connectAgent(a, now)
@@ -260,7 +260,8 @@ func TestReadWhoseResultWasLostRunsAgainUnderAnotherID(t *testing.T) {
 			t.Fatal(f.GetId(), want)
 		}
 		_ = o.Received(now, "s",
-			&linkv1.OperationUp{Id: f.GetId(), Frame: &linkv1.OperationUp_Outcome{Outcome: lost("no room")}})
+			&linkv1.OperationUp{Id: f.GetId(),
+				Frame: &linkv1.OperationUp_Outcome{Outcome: resultLostOutcome("no room")}})
 	}
 	if f, ok := o.NextEvent().(Finished); !ok || f.ID != "r1" ||
 		f.Outcome.GetState() != linkv1.Outcome_STATE_RESULT_LOST {

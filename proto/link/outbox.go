@@ -18,57 +18,57 @@ import (
 type outbox struct {
 	// maximumSet bounds a set beside its largest item, which may be a body as large as bodies may be: what is larger is
 	// cut, and sets that would grow above it by sharing items stay apart, in order.
-	maximumSet int
+	maxSetBytes int
 
 	head, tail *changeSet
 	// index finds unsent items. A map keeps the room of its largest size, so a new one is made when it was large and is
 	// empty.
-	index      map[itemKey]place
+	index      map[itemKey]itemPosition
 	largeIndex bool
-	flights    []flight
+	unacked    []sentStep
 	// pending counts unsent changes, unsent their bytes; bytes and changes count unsent and unacknowledged ones.
-	pending, unsent, bytes, changes int
-	born                            uint64
+	unsentChanges, unsentBytes, bytes, changes int
+	lastSetID                                  uint64
 }
 
 // keptIndex items take some 30 KiB in the index, which an account may keep.
-const keptIndex = 256
+const maxRetainedIndexItems = 256
 
 // changeSet is changes that commit together.
 type changeSet struct {
-	items []item
+	items []outboxItem
 	bytes int
 	// read is when the oldest of its changes was read from a watch; zero: none of them was.
-	read time.Time
+	readAt time.Time
 	// born orders sets; a merged set keeps the oldest place.
-	born       uint64
+	id         uint64
 	prev, next *changeSet
 }
 
-type item struct {
+type outboxItem struct {
 	key    itemKey
 	change *linkv1.Change
 	size   int
 	group  *group
 }
 
-type place struct {
-	set *changeSet
-	at  int
+type itemPosition struct {
+	set   *changeSet
+	index int
 }
 
 // flight is one step that was sent and is not acknowledged. Steps other than batches have no sets.
-type flight struct {
+type sentStep struct {
 	seq  uint64
 	sets []*changeSet
 }
 
 // largest is the size of a set's largest item.
-func (s *changeSet) largest() (most int) {
+func (s *changeSet) largestItemSize() (size int) {
 	for i := range s.items {
-		most = max(most, s.items[i].size)
+		size = max(size, s.items[i].size)
 	}
-	return most
+	return size
 }
 
 // waits says since when the older of two sets waits.
@@ -80,20 +80,20 @@ func earliest(a, b time.Time) time.Time {
 }
 
 // put adds a set that was read at a time; groups gives the group of a key.
-func (o *outbox) put(changes []*linkv1.Change, read time.Time, groups func(itemKey) *group) {
-	set, largest := changeSet{items: make([]item, 0, len(changes)), read: read}, 0
+func (o *outbox) put(changes []*linkv1.Change, readAt time.Time, groups func(itemKey) *group) {
+	set, largest := changeSet{items: make([]outboxItem, 0, len(changes)), readAt: readAt}, 0
 	for _, c := range changes {
 		key, ok := itemOf(c)
 		if !ok {
 			continue
 		}
 		size := sizeOf(c)
-		if set.bytes > 0 && set.bytes+size-max(largest, size) > o.maximumSet {
+		if set.bytes > 0 && set.bytes+size-max(largest, size) > o.maxSetBytes {
 			o.add(&set)
-			set, largest = changeSet{read: read}, 0
+			set, largest = changeSet{readAt: readAt}, 0
 		}
 		largest = max(largest, size)
-		set.items = append(set.items, item{key: key, change: c, size: size, group: groups(key)})
+		set.items = append(set.items, outboxItem{key: key, change: c, size: size, group: groups(key)})
 		set.bytes += size
 	}
 	if len(set.items) > 0 {
@@ -104,30 +104,30 @@ func (o *outbox) put(changes []*linkv1.Change, read time.Time, groups func(itemK
 // add takes a set that is not in the list, merging it with the unsent sets that share items with it.
 func (o *outbox) add(set *changeSet) {
 	if o.index == nil {
-		o.index = make(map[itemKey]place)
+		o.index = make(map[itemKey]itemPosition)
 	}
-	target, total := o.touched(set)
-	if target != nil && total-set.largest() > o.maximumSet {
+	target, total := o.findOverlap(set)
+	if target != nil && total-set.largestItemSize() > o.maxSetBytes {
 		// A barrier: what is unsent stays as it is and goes first.
 		clear(o.index)
 		target = nil
 	}
 	if target == nil {
-		o.born++
-		target = &changeSet{born: o.born, items: make([]item, 0, len(set.items))}
-		o.link(target)
+		o.lastSetID++
+		target = &changeSet{id: o.lastSetID, items: make([]outboxItem, 0, len(set.items))}
+		o.pushBack(target)
 	}
-	target.read = earliest(target.read, set.read)
+	target.readAt = earliest(target.readAt, set.readAt)
 	for i := range set.items {
 		if p, ok := o.index[set.items[i].key]; ok && p.set != target {
-			o.absorb(target, p.set)
+			o.merge(target, p.set)
 		}
-		o.place(target, set.items[i])
+		o.putItem(target, set.items[i])
 	}
 }
 
 // touched finds the oldest unsent set that shares an item with set, and the size of all that do.
-func (o *outbox) touched(set *changeSet) (oldest *changeSet, total int) {
+func (o *outbox) findOverlap(set *changeSet) (oldest *changeSet, total int) {
 	var seen []*changeSet
 	total = set.bytes
 	for i := range set.items {
@@ -135,13 +135,13 @@ func (o *outbox) touched(set *changeSet) (oldest *changeSet, total int) {
 		if !ok {
 			continue
 		}
-		total -= p.set.items[p.at].size // the new state takes its place
+		total -= p.set.items[p.index].size // the new state takes its place
 		if slices.Contains(seen, p.set) {
 			continue
 		}
 		seen = append(seen, p.set)
 		total += p.set.bytes
-		if oldest == nil || p.set.born < oldest.born {
+		if oldest == nil || p.set.id < oldest.id {
 			oldest = p.set
 		}
 	}
@@ -149,38 +149,38 @@ func (o *outbox) touched(set *changeSet) (oldest *changeSet, total int) {
 }
 
 // absorb moves the items of a newer set into an older one.
-func (o *outbox) absorb(target, set *changeSet) {
+func (o *outbox) merge(target, set *changeSet) {
 	o.unlink(set)
 	for i := range set.items {
-		o.index[set.items[i].key] = place{target, len(target.items)}
+		o.index[set.items[i].key] = itemPosition{target, len(target.items)}
 		target.items = append(target.items, set.items[i])
 	}
 	target.bytes += set.bytes
-	target.read = earliest(target.read, set.read)
+	target.readAt = earliest(target.readAt, set.readAt)
 }
 
 // place puts one item into a set, over its older state if that is unsent.
-func (o *outbox) place(target *changeSet, it item) {
+func (o *outbox) putItem(target *changeSet, it outboxItem) {
 	if p, ok := o.index[it.key]; ok {
-		old := &p.set.items[p.at]
+		old := &p.set.items[p.index]
 		p.set.bytes += it.size - old.size
 		o.bytes += it.size - old.size
-		o.unsent += it.size - old.size
+		o.unsentBytes += it.size - old.size
 		old.change, old.size = it.change, it.size
 		return
 	}
-	o.index[it.key] = place{target, len(target.items)}
-	o.largeIndex = o.largeIndex || len(o.index) > keptIndex
+	o.index[it.key] = itemPosition{target, len(target.items)}
+	o.largeIndex = o.largeIndex || len(o.index) > maxRetainedIndexItems
 	target.items = append(target.items, it)
 	target.bytes += it.size
 	o.bytes += it.size
-	o.unsent += it.size
+	o.unsentBytes += it.size
 	o.changes++
-	o.pending++
-	it.group.pending++
+	o.unsentChanges++
+	it.group.unsentChanges++
 }
 
-func (o *outbox) link(set *changeSet) {
+func (o *outbox) pushBack(set *changeSet) {
 	set.prev, set.next = o.tail, nil
 	if o.tail == nil {
 		o.head = set
@@ -205,11 +205,11 @@ func (o *outbox) unlink(set *changeSet) {
 }
 
 // take removes the sets of the next batch from the unsent ones: at least one, further ones while they fit.
-func (o *outbox) take(maximumBytes, maximumChanges int) []*changeSet {
+func (o *outbox) takeBatch(maxBytes, maxChanges int) []*changeSet {
 	var sets []*changeSet
 	bytes, changes := 0, 0
 	for set := o.head; set != nil; set = o.head {
-		if len(sets) > 0 && (bytes+set.bytes > maximumBytes || changes+len(set.items) > maximumChanges) {
+		if len(sets) > 0 && (bytes+set.bytes > maxBytes || changes+len(set.items) > maxChanges) {
 			break
 		}
 		o.unlink(set)
@@ -217,63 +217,63 @@ func (o *outbox) take(maximumBytes, maximumChanges int) []*changeSet {
 			if o.index[set.items[i].key].set == set {
 				delete(o.index, set.items[i].key)
 			}
-			set.items[i].group.pending--
+			set.items[i].group.unsentChanges--
 		}
-		o.pending -= len(set.items)
-		o.unsent -= set.bytes
+		o.unsentChanges -= len(set.items)
+		o.unsentBytes -= set.bytes
 		bytes += set.bytes
 		changes += len(set.items)
 		sets = append(sets, set)
 	}
-	if o.pending == 0 && o.largeIndex {
+	if o.unsentChanges == 0 && o.largeIndex {
 		o.index, o.largeIndex = nil, false
 	}
 	return sets
 }
 
-func (o *outbox) sent(seq uint64, sets []*changeSet) {
-	o.flights = append(o.flights, flight{seq: seq, sets: sets})
+func (o *outbox) recordSent(seq uint64, sets []*changeSet) {
+	o.unacked = append(o.unacked, sentStep{seq: seq, sets: sets})
 }
 
 // drop takes one item of a taken set out: it will not be sent.
-func (o *outbox) drop(set *changeSet, at int) {
-	o.bytes -= set.items[at].size
+func (o *outbox) dropItem(set *changeSet, index int) {
+	o.bytes -= set.items[index].size
 	o.changes--
-	set.bytes -= set.items[at].size
-	set.items = append(set.items[:at], set.items[at+1:]...)
+	set.bytes -= set.items[index].size
+	set.items = append(set.items[:index], set.items[index+1:]...)
 }
 
 // ack forgets what was sent up to seq, and hands out when it had been read.
-func (o *outbox) ack(seq uint64, committed func(read time.Time)) {
+func (o *outbox) ack(seq uint64, committed func(readAt time.Time)) {
 	n := 0
-	for n < len(o.flights) && o.flights[n].seq <= seq {
-		for _, set := range o.flights[n].sets {
-			if !set.read.IsZero() && len(set.items) > 0 {
-				committed(set.read)
+	for n < len(o.unacked) && o.unacked[n].seq <= seq {
+		for _, set := range o.unacked[n].sets {
+			if !set.readAt.IsZero() && len(set.items) > 0 {
+				committed(set.readAt)
 			}
 			o.bytes -= set.bytes
 			o.changes -= len(set.items)
 		}
 		n++
 	}
-	left := copy(o.flights, o.flights[n:])
-	clear(o.flights[left:])
-	o.flights = o.flights[:left]
+	left := copy(o.unacked, o.unacked[n:])
+	clear(o.unacked[left:])
+	o.unacked = o.unacked[:left]
 }
 
 // requeue makes everything that is not acknowledged unsent again, oldest first, newer states instead of older ones.
 func (o *outbox) requeue() {
-	if len(o.flights) == 0 {
+	if len(o.unacked) == 0 {
 		return
 	}
-	flights, pending := o.flights, o.head
+	unacked, pending := o.unacked, o.head
 	for set := pending; set != nil; set = set.next {
 		for i := range set.items {
-			set.items[i].group.pending--
+			set.items[i].group.unsentChanges--
 		}
 	}
-	*o = outbox{maximumSet: o.maximumSet}
-	for _, f := range flights {
+	*o = outbox{maxSetBytes: o.maxSetBytes}
+	for _, f := range unacked {
 		for _, set := range f.sets {
 			o.add(set)
 		}
@@ -289,28 +289,28 @@ func (o *outbox) requeue() {
 func (o *outbox) reset() {
 	for set := o.head; set != nil; set = set.next {
 		for i := range set.items {
-			set.items[i].group.pending--
+			set.items[i].group.unsentChanges--
 		}
 	}
-	*o = outbox{maximumSet: o.maximumSet}
+	*o = outbox{maxSetBytes: o.maxSetBytes}
 }
 
 // each calls f for every item that is unsent or unacknowledged and belongs to the group.
-func (o *outbox) each(g *group, f func(*item)) {
-	for _, flight := range o.flights {
-		for _, set := range flight.sets {
-			eachOf(set, g, f)
+func (o *outbox) forEachItem(g *group, f func(*outboxItem)) {
+	for _, step := range o.unacked {
+		for _, set := range step.sets {
+			forEachItemInSet(set, g, f)
 		}
 	}
-	if g.pending == 0 {
+	if g.unsentChanges == 0 {
 		return
 	}
 	for set := o.head; set != nil; set = set.next {
-		eachOf(set, g, f)
+		forEachItemInSet(set, g, f)
 	}
 }
 
-func eachOf(set *changeSet, g *group, f func(*item)) {
+func forEachItemInSet(set *changeSet, g *group, f func(*outboxItem)) {
 	for i := range set.items {
 		if set.items[i].group == g {
 			f(&set.items[i])

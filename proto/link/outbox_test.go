@@ -18,7 +18,7 @@ func TestOutboxTellsTheLatestStatesAndKeepsSetsWhole(t *testing.T) {
 	for n := range 2_000 {
 		caseSeed := firstSeed + uint64(n)
 		r := seeded(caseSeed)
-		m := &outboxModel{t: t, seed: caseSeed, box: outbox{maximumSet: 500 + r.IntN(2_000)},
+		m := &outboxModel{t: t, seed: caseSeed, box: outbox{maxSetBytes: 500 + r.IntN(2_000)},
 			groups: map[groupKey]*group{}, latest: map[string]int{}, applied: map[string]int{},
 			members: map[string][]string{}}
 		for range 60 {
@@ -26,7 +26,7 @@ func TestOutboxTellsTheLatestStatesAndKeepsSetsWhole(t *testing.T) {
 		}
 		m.box.requeue()
 		m.requeued = true
-		for m.box.pending > 0 {
+		for m.box.unsentChanges > 0 {
 			m.send(r)
 		}
 		m.box.ack(m.seq, func(time.Time) {})
@@ -87,12 +87,12 @@ func (m *outboxModel) put(r *rand.Rand) {
 }
 
 func (m *outboxModel) send(r *rand.Rand) {
-	sets := m.box.take(50+r.IntN(400), 1+r.IntN(8))
+	sets := m.box.takeBatch(50+r.IntN(400), 1+r.IntN(8))
 	if len(sets) == 0 {
 		return
 	}
 	m.seq++
-	m.box.sent(m.seq, sets)
+	m.box.recordSent(m.seq, sets)
 	for _, set := range sets {
 		for _, it := range set.items {
 			name, version := it.key.from.name, versionOf(it.change.GetPutRow().GetBody())
@@ -137,20 +137,20 @@ func (m *outboxModel) check() {
 		bytes += size
 	}
 	changes := pending
-	for _, f := range m.box.flights {
+	for _, f := range m.box.unacked {
 		for _, set := range f.sets {
 			bytes += set.bytes
 			changes += len(set.items)
 		}
 	}
 	for _, g := range m.groups {
-		if g.pending != seen[g] {
-			m.t.Fatalf("seed %d: a group counts %d unsent changes and has %d", m.seed, g.pending, seen[g])
+		if g.unsentChanges != seen[g] {
+			m.t.Fatalf("seed %d: a group counts %d unsent changes and has %d", m.seed, g.unsentChanges, seen[g])
 		}
 	}
-	if pending != m.box.pending || bytes != m.box.bytes || changes != m.box.changes {
-		m.t.Fatalf("seed %d: counts %d/%d/%d, has %d/%d/%d", m.seed, m.box.pending, m.box.bytes, m.box.changes, pending,
-			bytes, changes)
+	if pending != m.box.unsentChanges || bytes != m.box.bytes || changes != m.box.changes {
+		m.t.Fatalf("seed %d: counts %d/%d/%d, has %d/%d/%d", m.seed, m.box.unsentChanges, m.box.bytes, m.box.changes,
+			pending, bytes, changes)
 	}
 }
 
@@ -167,7 +167,7 @@ func (m *outboxModel) finish() {
 }
 
 func TestSetLargerThanAFrameIsCut(t *testing.T) {
-	box := outbox{maximumSet: 300}
+	box := outbox{maxSetBytes: 300}
 	var set []*linkv1.Change
 	for i := range 20 {
 		name := fmt.Sprint(i)
@@ -176,10 +176,10 @@ func TestSetLargerThanAFrameIsCut(t *testing.T) {
 	g := &group{}
 	box.put(set, time.Time{}, func(itemKey) *group { return g })
 	frames := 0
-	for box.pending > 0 {
-		for _, s := range box.take(1, 1) {
+	for box.unsentChanges > 0 {
+		for _, s := range box.takeBatch(1, 1) {
 			frames++
-			if s.bytes-s.largest() > 300 {
+			if s.bytes-s.largestItemSize() > 300 {
 				t.Fatalf("a set of %d bytes", s.bytes)
 			}
 		}
@@ -190,7 +190,7 @@ func TestSetLargerThanAFrameIsCut(t *testing.T) {
 }
 
 func TestALargeBodyTravelsWithItsLinksAndNewerStatesTakeItsPlace(t *testing.T) {
-	box := outbox{maximumSet: 300}
+	box := outbox{maxSetBytes: 300}
 	g := &group{}
 	put := func(body []byte) {
 		box.put([]*linkv1.Change{putRow("pod", "large", body),
@@ -199,15 +199,15 @@ func TestALargeBodyTravelsWithItsLinksAndNewerStatesTakeItsPlace(t *testing.T) {
 	}
 	put(make([]byte, 10_000))
 	put(make([]byte, 11_000))
-	sets := box.take(1, 1)
+	sets := box.takeBatch(1, 1)
 	if len(sets) != 1 || len(sets[0].items) != 2 || len(sets[0].items[0].change.GetPutRow().GetBody()) != 11_000 ||
-		box.pending != 0 {
-		t.Errorf("%d sets, %d changes are left", len(sets), box.pending)
+		box.unsentChanges != 0 {
+		t.Errorf("%d sets, %d changes are left", len(sets), box.unsentChanges)
 	}
 }
 
 func TestACommitTellsSinceWhenTheOldestOfItsEventsWaits(t *testing.T) {
-	box := outbox{maximumSet: 100_000}
+	box := outbox{maxSetBytes: 100_000}
 	g := &group{}
 	at := func(second int) time.Time { return time.Date(2026, 1, 1, 0, 0, second, 0, time.UTC) }
 	put := func(name string, read time.Time) {
@@ -217,10 +217,10 @@ func TestACommitTellsSinceWhenTheOldestOfItsEventsWaits(t *testing.T) {
 	put("b", at(2))
 	put("a", at(3)) // the state of 1 was never sent; whoever waits for it waits since then
 	put("wanted", time.Time{})
-	box.sent(1, box.take(1<<20, 100))
+	box.recordSent(1, box.takeBatch(1<<20, 100))
 	box.requeue() // the session broke
 	put("b", at(4))
-	box.sent(2, box.take(1<<20, 100))
+	box.recordSent(2, box.takeBatch(1<<20, 100))
 	var reads []int
 	box.ack(2, func(read time.Time) { reads = append(reads, read.Second()) })
 	if !slices.Equal(reads, []int{1, 2}) || box.changes != 0 {

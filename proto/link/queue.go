@@ -3,28 +3,28 @@ package link
 // queue is a first-in, first-out list. Who fills it sees to its bound.
 type queue[T any] struct {
 	items []T
-	first int
+	head  int
 }
 
 func (q *queue[T]) push(item T) { q.items = append(q.items, item) }
 
-func (q *queue[T]) len() int { return len(q.items) - q.first }
+func (q *queue[T]) len() int { return len(q.items) - q.head }
 
 func (q *queue[T]) pop() (item T, ok bool) {
-	if q.first == len(q.items) {
+	if q.head == len(q.items) {
 		return item, false
 	}
 	var zero T
-	item = q.items[q.first]
-	q.items[q.first] = zero
-	q.first++
+	item = q.items[q.head]
+	q.items[q.head] = zero
+	q.head++
 	switch {
-	case q.first == len(q.items):
-		q.items, q.first = q.items[:0], 0
-	case q.first > 64 && q.first > len(q.items)/2:
-		n := copy(q.items, q.items[q.first:])
+	case q.head == len(q.items):
+		q.items, q.head = q.items[:0], 0
+	case q.head > 64 && q.head > len(q.items)/2:
+		n := copy(q.items, q.items[q.head:])
 		clear(q.items[n:])
-		q.items, q.first = q.items[:n], 0
+		q.items, q.head = q.items[:n], 0
 	}
 	return item, true
 }

@@ -197,8 +197,8 @@ func (s *script) agentStep(n *agentNode, words []string) (string, error) {
 		}
 	case "check":
 		// The time of the next comparison has come.
-		for _, g := range n.core.accounts["prod"].order {
-			g.at = n.clock()
+		for _, g := range n.core.accounts["prod"].groupList {
+			g.nextCheckAt = n.clock()
 		}
 		n.tick()
 	case "relist":

@@ -329,12 +329,12 @@ func requestText(a Action) string {
 
 func (acc *agentAccount) outboxText() string {
 	var list []string
-	for _, f := range acc.box.flights {
+	for _, f := range acc.outbox.unacked {
 		for _, set := range f.sets {
 			list = append(list, "sent "+setText(set))
 		}
 	}
-	for set := acc.box.head; set != nil; set = set.next {
+	for set := acc.outbox.head; set != nil; set = set.next {
 		list = append(list, setText(set))
 	}
 	if len(list) == 0 {
@@ -352,10 +352,12 @@ func setText(set *changeSet) string {
 }
 
 func stateText(acc *agentAccount) string {
-	text := map[phase]string{waiting: "waiting", attached: "attached", standby: "standby"}[acc.phase]
-	names := map[stage]string{unknown: "unknown", due: "due", asked: "asked", unequal: "unequal", paging: "paging",
-		ended: "ended", agreed: "agreed", resting: "resting"}
-	for _, g := range acc.order {
+	text := map[attachPhase]string{phaseWaiting: "waiting", phaseAttached: "attached",
+		phaseStandby: "standby"}[acc.phase]
+	names := map[syncStage]string{stageUnknown: "unknown", stageDue: "due", stageDigestSent: "asked",
+		stageOutOfSync: "unequal", stagePaging: "paging",
+		stagePagesSent: "ended", stageInSync: "agreed", stageBackoff: "resting"}
+	for _, g := range acc.groupList {
 		text += fmt.Sprintf(", %s %s", groupText(g.message), names[g.stage])
 	}
 	return text

@@ -13,7 +13,7 @@ func (s *simulation) converge() {
 		b.stopped = false
 	}
 	for _, n := range s.agents {
-		if n.core.leaving != "" {
+		if n.core.shutdownReason != "" {
 			n.lose("it ended")
 			n.start()
 		}
@@ -101,15 +101,15 @@ func (s *simulation) agrees() string {
 		if n.session == nil {
 			return n.name + " has no session"
 		}
-		for _, acc := range n.core.order {
-			if acc.box.changes > 0 || acc.wants > 0 {
+		for _, acc := range n.core.accountList {
+			if acc.outbox.changes > 0 || acc.wantedCount > 0 {
 				return fmt.Sprintf("%s: %d changes of %s are in the outbox, %d items are wanted", n.name,
-					acc.box.changes, acc.name, acc.wants)
+					acc.outbox.changes, acc.name, acc.wantedCount)
 			}
 		}
 	}
 	for _, b := range s.bridges {
-		if len(b.ops.open) > 0 {
+		if len(b.ops.byID) > 0 {
 			return b.name + " has open operations"
 		}
 		for _, c := range b.sessions {
@@ -117,7 +117,7 @@ func (s *simulation) agrees() string {
 			if c.core.cfg.Pipeline == 1 {
 				least /= 2
 			}
-			if missing := least - (c.core.cfg.Window - c.core.held); missing > c.core.cfg.Window/64 && !c.left &&
+			if missing := least - (c.core.cfg.Window - c.core.creditUsed); missing > c.core.cfg.Window/64 && !c.left &&
 				c.core.agent != nil {
 				return fmt.Sprintf("%s: %d bytes of credit were not given back", c.id, missing)
 			}

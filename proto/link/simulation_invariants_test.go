@@ -39,7 +39,7 @@ func (s *simulation) sentInventory(n *agentNode, f *linkv1.InventoryUp) {
 
 // acknowledged: no acknowledged state is lost.
 func (s *simulation) acknowledged(n *agentNode, ack *linkv1.Ack) {
-	acc := n.core.current(ack.GetAccount(), ack.GetEpoch())
+	acc := n.core.attachedAccount(ack.GetAccount(), ack.GetEpoch())
 	if acc == nil {
 		return
 	}
@@ -71,7 +71,7 @@ func (s *simulation) swept(w Sweep, r SweepResult) {
 	}
 	for _, n := range s.agents {
 		acc := n.core.accounts[w.Account]
-		if n.instance() != t.holder || acc == nil || acc.epoch != w.Epoch || !acc.kept {
+		if n.instance() != t.holder || acc == nil || acc.epoch != w.Epoch || !acc.canResume {
 			// Not the one whose snapshot it was, or one that will compare everything with its next attach.
 			continue
 		}
@@ -89,7 +89,7 @@ func (s *simulation) swept(w Sweep, r SweepResult) {
 
 func (s *simulation) onTheWay(n *agentNode, acc *agentAccount, key groupKey, k string) bool {
 	g, found := acc.groups[key], false
-	acc.box.each(g, func(it *item) {
+	acc.outbox.forEachItem(g, func(it *outboxItem) {
 		entry := rowKey(it.key.from)
 		if l := linkOf(it.change); l != nil {
 			entry = modelLinkID(acc.name, l)
@@ -136,31 +136,33 @@ func (s *simulation) bounds() {
 	const frame = 2_000 // larger than any frame of this world
 	for _, n := range s.agents {
 		sum := 0
-		for _, acc := range n.core.order {
-			sum += acc.box.bytes
-			if acc.box.bytes > n.core.cfg.OutboxBytes+frame || acc.box.bytes < 0 || acc.box.pending < 0 ||
-				acc.wants < 0 {
-				s.fail("%s: the outbox of %s has %d bytes, %d pending, %d wanted", n.name, acc.name, acc.box.bytes,
-					acc.box.pending, acc.wants)
+		for _, acc := range n.core.accountList {
+			sum += acc.outbox.bytes
+			if acc.outbox.bytes > n.core.cfg.OutboxBytes+frame || acc.outbox.bytes < 0 ||
+				acc.outbox.unsentChanges < 0 || acc.wantedCount < 0 {
+				s.fail("%s: the outbox of %s has %d bytes, %d pending, %d wanted", n.name, acc.name, acc.outbox.bytes,
+					acc.outbox.unsentChanges, acc.wantedCount)
 			}
 		}
-		if most := n.core.cfg.TotalBytes + len(n.core.order)*(n.core.cfg.ShareBytes+frame); sum > most {
+		if most := n.core.cfg.TotalBytes + len(n.core.accountList)*(n.core.cfg.ShareBytes+frame); sum > most {
 			s.fail("%s: its outboxes have %d bytes, %d at most", n.name, sum, most)
 		}
-		if sum != n.core.bytes {
-			s.fail("%s: its outboxes have %d bytes and it counts %d", n.name, sum, n.core.bytes)
+		if sum != n.core.outboxBytes {
+			s.fail("%s: its outboxes have %d bytes and it counts %d", n.name, sum, n.core.outboxBytes)
 		}
 		if l := &n.core.ledger; l.running > l.cfg.Running+len(n.core.accounts) || l.results > l.cfg.Results ||
-			len(l.finished) > 5*l.cfg.Results || l.bytes < 0 {
-			s.fail("%s: %d operations run, %d results, %d bytes", n.name, l.running, len(l.finished), l.bytes)
+			len(l.finished) > 5*l.cfg.Results || l.outputBytes < 0 {
+			s.fail("%s: %d operations run, %d results, %d bytes", n.name, l.running, len(l.finished), l.outputBytes)
 		}
 	}
 	for _, b := range s.bridges {
 		for _, c := range b.sessions {
 			core := c.core
-			if core.held < 0 || core.owed < 0 || core.owed > core.held || core.held > core.cfg.Window+frame ||
-				core.resyncs < 0 || core.resyncs > core.cfg.Resyncs {
-				s.fail("%s: %d bytes held, %d owed, %d resyncs", c.id, core.held, core.owed, core.resyncs)
+			if core.creditUsed < 0 || core.creditOwed < 0 || core.creditOwed > core.creditUsed ||
+				core.creditUsed > core.cfg.Window+frame ||
+				core.activeResyncs < 0 || core.activeResyncs > core.cfg.Resyncs {
+				s.fail("%s: %d bytes held, %d owed, %d resyncs", c.id, core.creditUsed, core.creditOwed,
+					core.activeResyncs)
 			}
 		}
 	}

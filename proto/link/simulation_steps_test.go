@@ -81,7 +81,7 @@ func (s *simulation) move() {
 		}
 	}
 	if n := c.agent; s.mutant == forgetsOperations && n.session == nil {
-		n.core.ledger = newLedger(n.core.cfg.Ledger, n.core.act)
+		n.core.ledger = newLedger(n.core.cfg.Ledger, n.core.emit)
 	}
 }
 
@@ -158,8 +158,9 @@ func (s *simulation) operate() {
 			s.submit(b)
 		}
 	case 1:
-		if b := s.bridge(); !b.stopped && len(b.ops.order) > 0 && s.random.IntN(4) == 0 {
-			b.ops.Cancel(b.clock(), b.ops.order[s.random.IntN(len(b.ops.order))].ID, "its caller went away")
+		if b := s.bridge(); !b.stopped && len(b.ops.operationList) > 0 && s.random.IntN(4) == 0 {
+			b.ops.Cancel(b.clock(), b.ops.operationList[s.random.IntN(len(b.ops.operationList))].ID,
+				"its caller went away")
 			b.events()
 		}
 	default:
@@ -207,7 +208,7 @@ func (s *simulation) time() {
 func (s *simulation) retryStandby(b *bridgeNode) {
 	for _, c := range b.sessions {
 		for _, account := range s.accounts {
-			if acc := c.core.accounts[account]; acc != nil && acc.phase == standby && !s.live(account) {
+			if acc := c.core.accounts[account]; acc != nil && acc.phase == phaseStandby && !s.live(account) {
 				c.core.AttachAgain(b.clock(), account)
 				c.actions()
 			}
@@ -217,7 +218,7 @@ func (s *simulation) retryStandby(b *bridgeNode) {
 
 func (s *simulation) connect() {
 	n, b := s.agent(), s.bridge()
-	if n.session == nil && !b.stopped && n.core.leaving == "" {
+	if n.session == nil && !b.stopped && n.core.shutdownReason == "" {
 		s.log("%s connects to %s", n.name, b.name)
 		n.connect(b)
 	}

@@ -41,8 +41,8 @@ func TestARestartWithoutAChangeCostsDigestsWhateverTheNumberOfObjects(t *testing
 		if d := w.db.differs(w.clusters["prod"]); d != "" || w.db.writes != writes {
 			t.Errorf("%d objects: %d writes; %s", objects, w.db.writes-writes, d)
 		}
-		for _, g := range n.core.accounts["prod"].order {
-			if g.stage != agreed {
+		for _, g := range n.core.accounts["prod"].groupList {
+			if g.stage != stageInSync {
 				t.Errorf("%d objects: group %v was not compared", objects, g.key)
 			}
 		}
@@ -168,9 +168,9 @@ func TestWhatRemembersLargeComparisonsIsLetGoAfterThem(t *testing.T) {
 		t.Fatalf("%d objects were fetched", w.fetched)
 	}
 	acc := n.core.accounts["prod"]
-	for _, g := range acc.order {
-		if g.wanted != nil || cap(g.wantedOrder.items) > 0 || cap(g.bodies.items) > 0 {
-			t.Errorf("group %v keeps room for %d wanted items", g.key, cap(g.wantedOrder.items))
+	for _, g := range acc.groupList {
+		if g.wanted != nil || cap(g.wantedQueue.items) > 0 || cap(g.fetchQueue.items) > 0 {
+			t.Errorf("group %v keeps room for %d wanted items", g.key, cap(g.wantedQueue.items))
 		}
 	}
 }
@@ -179,15 +179,15 @@ func TestAnOutboxThatWasLargeLetsItsIndexGo(t *testing.T) {
 	for _, c := range []struct {
 		items int
 		kept  bool
-	}{{keptIndex, true}, {keptIndex + 1, false}} {
-		box, pods := outbox{maximumSet: maximumSetBytes}, &group{key: podGroup}
+	}{{maxRetainedIndexItems, true}, {maxRetainedIndexItems + 1, false}} {
+		box, pods := outbox{maxSetBytes: maxChangeSetBytes}, &group{key: podGroup}
 		for i := range c.items {
 			box.put([]*linkv1.Change{putRow(podType, fmt.Sprint("a", i), nil)}, epochStart, func(itemKey) *group {
 				return pods
 			})
 		}
-		for box.pending > 0 {
-			box.take(1000, 10)
+		for box.unsentChanges > 0 {
+			box.takeBatch(1000, 10)
 		}
 		if kept := box.index != nil; kept != c.kept {
 			t.Errorf("after %d items the index is kept: %v", c.items, kept)
