@@ -6,120 +6,126 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Action is something that a shell shall do for its state machine: one of the structs in this file.
+// Action is work that a state machine asks its shell to perform. The structs in this file implement it.
 type Action interface{ action() }
 
-// ---- of an Agent
+// Actions of an Agent.
 
-// OpenStreams asks for the session's inventory and operations streams, with Secret as their "fairlead-session".
+// OpenStreams asks the shell to open the session's inventory and operations streams, with Secret as their
+// "fairlead-session" header.
 type OpenStreams struct{ Secret string }
 
-// StartOperation asks the shell to run an operation and to answer with Agent.Output and Agent.Finish.
+// StartOperation asks the shell to run an operation and to respond with Agent.Output and Agent.Finish.
 type StartOperation struct {
 	ID        string
 	Account   string
 	Operation *linkv1.Operation
 	Mutation  bool
-	// Timeout is what is left of the caller's deadline.
+	// Timeout is the time remaining until the caller's deadline.
 	Timeout time.Duration
 }
 
-// CancelOperation asks the shell to stop a running operation; Agent.Finish is still due.
+// CancelOperation asks the shell to stop a running operation. The shell must still call Agent.Finish.
 type CancelOperation struct {
 	ID     string
 	Reason string
 }
 
-// Fetch asks the shell to read objects from the API server, to Put what they render to even if it is unchanged
-// (cats.Inventory.Render), and then to call Agent.FetchDone. At most one Fetch of an account is open.
+// Fetch asks the shell to read objects from the API server, to Put their rendered rows even if they are unchanged
+// (cats.Inventory.Render), and then to call Agent.FetchDone. Each account has at most one Fetch in progress.
 type Fetch struct {
 	Account string
-	// Type is the row group's; Keys are Entry keys (scope "/" name).
+	// Type is the type of the row group. Keys are Entry keys (scope "/" name).
 	Type string
 	Keys []string
-	// Left counts the keys of the same group that later Fetches will ask for: many make a list cheaper than reads.
+	// Left is the number of keys in the same group that later Fetch actions will request. If it is large, one list is
+	// cheaper than individual reads.
 	Left int
 }
 
-// CatchUp asks the shell to see to it that the records hold everything of a type that the cluster held at Since, and
-// then to call Agent.CaughtUp. A watch can be late, and the tables may hold newer rows of another process: they would
-// be swept.
+// CatchUp asks the shell to ensure that the records of a type are at least as recent as Since, and then to call
+// Agent.CaughtUp. Without it, a lagging watch would cause newer rows from another process to be swept.
 type CatchUp struct {
 	Account string
 	Type    string
 	Since   time.Time
 }
 
-// Configure tells the shell how to serve an account, as the bridge's configuration says; the settings are never nil. It
-// comes with each acceptance, mostly unchanged.
+// Configure passes an account's settings from the bridge configuration to the shell. Settings is never nil. The action
+// is emitted each time the account is accepted, usually unchanged.
 type Configure struct {
 	Account  string
 	Settings *linkv1.AccountSettings
 }
 
-// CacheBy tells the shell what to cache of an account, as the bridge's configuration says. It comes with each
-// acceptance, mostly unchanged.
+// CacheBy passes an account's cache policy from the bridge configuration to the shell. The action is emitted each time
+// the account is accepted, usually unchanged.
 type CacheBy struct {
 	Account string
 	// Policy is never nil.
 	Policy *linkv1.CachePolicy
 }
 
-// TakeAccount hands over a dynamic account that the bridge gives to the agent. The shell serves and declares it, or
-// says by Agent.Refuse why not.
+// TakeAccount passes on a dynamic account that the bridge assigned to the agent. The shell either serves and declares
+// the account, or rejects it with Agent.Refuse.
 type TakeAccount struct{ Assign *linkv1.Assign }
 
-// DropAccount says that the agent shall no longer serve a dynamic account. It does not leave Clouddriver.
+// DropAccount asks the shell to stop serving a dynamic account. The account remains in Clouddriver.
 type DropAccount struct{ Account string }
 
-// Committed tells how long change sets took from when they were read (Agent.PutRead) to the acknowledgement of their
-// commit.
+// Committed reports the latency of change sets, from the time they were read (Agent.PutRead) until the bridge
+// acknowledged their commit.
 type Committed struct {
 	Account string
 	Waits   []time.Duration
 }
 
-// Disconnect asks the shell to send what NextSession still has, to close the connection and to call Agent.Lost if it
-// has not yet.
+// Disconnect asks the shell to send the remaining frames from NextSession, close the connection, and call Agent.Lost if
+// it has not already done so.
 type Disconnect struct {
 	Code   linkv1.Close_Code
 	Reason string
-	// RetryAfter is the least wait before the next connection; zero: the shell's own backoff.
+	// RetryAfter is the minimum delay before reconnecting. If it is zero, the shell uses its own backoff.
 	RetryAfter time.Duration
-	// Addresses of bridges to try first, best first.
+	// Addresses lists the bridges to try first, in order of preference.
 	Addresses []string
-	// Final: a person has to change something first. The shell reports it and tries rarely.
+	// Final is true if the error requires user action. The shell reports it and retries infrequently.
 	Final bool
 }
 
-// ---- of a Bridge
+// Actions of a Bridge.
 
-// Declare hands the agent's accounts to the registry; Bridge.DeclareDone answers. Accounts is the whole list each time.
+// Declare asks the shell to pass the agent's accounts to the registry and to respond with Bridge.DeclareDone. Accounts
+// is always the complete list.
 type Declare struct {
 	Agent    *linkv1.Agent
 	Accounts []*linkv1.Account
-	// Removed accounts leave Clouddriver. Each gets a verdict as well: the agent repeats a removal until it has one.
+	// Removed lists the accounts to remove from Clouddriver. Each needs a verdict too, because the agent repeats a
+	// removal until it receives one.
 	Removed []string
 }
 
-// Unassigned says why the agent does not serve a dynamic account that it was given.
+// Unassigned reports why the agent rejected a dynamic account that was assigned to it.
 type Unassigned struct{ Assigned *linkv1.Assigned }
 
-// StoreFacts hands over what the agent knows of an accepted account.
+// StoreFacts asks the shell to store the cluster information that the agent reported for an accepted account.
 type StoreFacts struct{ Facts *linkv1.Facts }
 
-// Attach asks for an account's caching; Bridge.AttachDone answers. The fence becomes Instance and a new epoch, above
-// both the database's and ResumeEpoch (a restored database may be behind, and no process may see an epoch twice); it
-// continues if the fence held exactly Instance and ResumeEpoch before.
+// Attach asks the shell to attach an account to this session and to respond with Bridge.AttachDone.
+//
+// The shell sets the fence to Instance and a new epoch. The epoch must exceed both the stored epoch and ResumeEpoch,
+// because a restored database may be behind and no process may see an epoch twice. The attach continues the previous
+// one if the fence held exactly Instance and ResumeEpoch.
 type Attach struct {
 	Account     string
 	Instance    string
 	ResumeEpoch uint64
 }
 
-// Write asks for one transaction, valid only while the account's fence is exactly Instance and Epoch (after a restore
-// the epoch alone may have come up again for another process); Bridge.WriteDone answers. Writes of an account come in
-// the order of Seq and must take effect in it.
+// Write asks the shell to commit changes in one transaction and to respond with Bridge.WriteDone.
+//
+// The write is valid only while the account's fence equals both Instance and Epoch, because after a restore another
+// process may have the same epoch. An account's writes are emitted in Seq order and must be applied in that order.
 type Write struct {
 	Account  string
 	Instance string
@@ -129,8 +135,8 @@ type Write struct {
 	Bytes    int
 }
 
-// ReadDigest asks for the tables' digest of a group; Bridge.DigestDone answers. First: the group has not agreed since
-// the attach.
+// ReadDigest asks the shell to read a group's digest from the tables and to respond with Bridge.DigestDone. First is
+// true if the group has not been in sync since the attach.
 type ReadDigest struct {
 	Account string
 	Epoch   uint64
@@ -139,7 +145,7 @@ type ReadDigest struct {
 	First   bool
 }
 
-// ReadEntries asks for all entries of a group; Bridge.EntriesDone answers.
+// ReadEntries asks the shell to read all entries of a group and to respond with Bridge.EntriesDone.
 type ReadEntries struct {
 	Account string
 	Epoch   uint64
@@ -147,14 +153,15 @@ type ReadEntries struct {
 	Group   *linkv1.Group
 }
 
-// ReadGroups asks for the groups that have rows of the account; Bridge.GroupsDone answers. The agent is asked about
-// them, so that rows of kinds that it no longer watches leave.
+// ReadGroups asks the shell to list the groups in which the account has rows and to respond with Bridge.GroupsDone. The
+// agent compares these groups, which deletes the rows of kinds that it no longer watches.
 type ReadGroups struct {
 	Account string
 	Epoch   uint64
 }
 
-// Sweep asks to delete rows that a completed snapshot does not hold, fenced like a Write; Bridge.SweepDone answers.
+// Sweep asks the shell to delete rows that are missing from a complete snapshot and to respond with Bridge.SweepDone.
+// It is fenced like a Write.
 type Sweep struct {
 	Account  string
 	Instance string
@@ -164,15 +171,15 @@ type Sweep struct {
 	Keys     []string
 }
 
-// Hangup asks the shell to send what NextSession still has, then to end the session's streams.
+// Hangup asks the shell to send the remaining frames from NextSession and then close the session's streams.
 type Hangup struct {
 	Code   linkv1.Close_Code
 	Reason string
 }
 
-// ---- of both
+// Actions of both state machines.
 
-// Note tells the shell what happened, for routing, logs and metrics. Nothing has to be answered.
+// Note notifies the shell of an event, for routing, logs and metrics. It needs no response.
 type Note struct {
 	What    NoteKind
 	Account string
@@ -180,49 +187,52 @@ type Note struct {
 	Group   *linkv1.Group
 	Key     string
 	Reason  string
-	// Agreed is of NoteRemembered.
+	// Agreed is set only for NoteRemembered.
 	Agreed bool
 }
 
-// NoteKind says what a Note is about.
+// NoteKind is the type of event that a Note reports. Both Agent and Bridge emit each kind, unless stated otherwise.
 type NoteKind int
 
 const (
-	// NoteAccepted: the bridge serves the account from now on (operations may go to this session). Bridge and agent.
+	// NoteAccepted means that the bridge accepted the account, so operations may be routed to this session.
 	NoteAccepted NoteKind = iota + 1
-	// NoteRefused: the bridge does not take the account; Reason says why. Bridge and agent.
+	// NoteRefused means that the account was rejected. Reason holds the cause.
 	NoteRefused
-	// NoteWithdrawn: the agent no longer serves the account in this session. Bridge.
+	// NoteWithdrawn means that the agent no longer serves the account in this session. Only Bridge emits it.
 	NoteWithdrawn
-	// NoteAttached: caching begins with Epoch, every group is compared. Bridge and agent.
+	// NoteAttached means that caching starts at Epoch, and every group is compared.
 	NoteAttached
-	// NoteContinued: caching goes on with Epoch, only what was not acknowledged is sent again. Bridge and agent.
+	// NoteContinued means that caching resumes at Epoch, and only unacknowledged changes are resent.
 	NoteContinued
-	// NoteDetached: caching stops; the account stays this session's to attach again. Bridge and agent.
+	// NoteDetached means that caching stopped. The session keeps the account and may attach it again.
 	NoteDetached
-	// NoteStandby: another agent has the account's caching. Bridge and agent.
+	// NoteStandby means that another agent caches the account.
 	NoteStandby
-	// NoteRejected: an item cannot be stored. Bridge and agent.
+	// NoteRejected means that an item cannot be stored.
 	NoteRejected
-	// NoteAgreed: a group is equal on both sides. Bridge and agent.
+	// NoteAgreed means that a group is in sync.
 	NoteAgreed
-	// NoteDiffers: a group differs and will be compared item by item. Bridge and agent.
+	// NoteDiffers means that a group is out of sync and will be compared item by item.
 	NoteDiffers
-	// NoteGaveUp: a group stays different after resyncs; it is asked again later. Bridge and agent.
+	// NoteGaveUp means that a group is still out of sync after repeated resyncs. It is retried later.
 	NoteGaveUp
-	// NoteSwept: the end of a snapshot deleted rows; Key holds their number. Bridge.
+	// NoteSwept means that rows were deleted at the end of a snapshot. Key holds the row count. Only Bridge emits it.
 	NoteSwept
-	// NoteDiscarded: a frame of a former epoch or of an account that is not attached was ignored. Bridge.
+	// NoteDiscarded means that a frame was ignored because its epoch is stale or its account is not attached. Only
+	// Bridge emits it.
 	NoteDiscarded
-	// NoteChecked: a comparison that Bridge.Recheck asked for has ended; Reason is "agreed" or "gave up". Bridge.
+	// NoteChecked means that a comparison requested by Bridge.Recheck has finished. Reason is "agreed" or "gave up".
+	// Only Bridge emits it.
 	NoteChecked
-	// NoteRemembered: the agent says whether a group agreed when it was last compared, in an earlier session. Bridge.
+	// NoteRemembered reports whether a group was in sync when the agent last compared it, in an earlier session. Only
+	// Bridge emits it.
 	NoteRemembered
-	// NoteDraining: the session takes no new operations from now on. Bridge and agent.
+	// NoteDraining means that the session no longer accepts new operations.
 	NoteDraining
 )
 
-// String is the note as a log says it.
+// String returns the name of the kind as it appears in logs.
 func (k NoteKind) String() string {
 	names := [...]string{
 		NoteAccepted:   "accepted",

@@ -9,78 +9,80 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Records is what an agent knows of one account: keys, hashes and links of all objects, not the objects.
-// It must be guarded by the same lock as the Agent. cats.Inventory is one.
+// Records is an agent's index of one account: the keys, hashes and links of all objects, but not their bodies. It must
+// be guarded by the same lock as the Agent. cats.Inventory implements it.
 type Records interface {
 	// Groups lists the groups that have items.
 	Groups() []*linkv1.Group
-	// Digest is the group's count and XOR, as in linkv1.Digest.
+	// Digest returns the group's item count and the XOR of its hashes, as in linkv1.Digest.
 	Digest(group *linkv1.Group) (count, xor uint64)
-	// Page lists at most limit entries above the key, in byte order of the keys.
+	// Page returns at most limit entries whose keys sort after the given key, in byte order.
 	Page(group *linkv1.Group, after string, limit int) []*linkv1.Entry
-	// Change rebuilds the put of an item; false if it is not there or its body is not kept.
+	// Change rebuilds the change that puts an item. It returns false if the item does not exist or its body is not
+	// retained.
 	Change(group *linkv1.Group, key string) (*linkv1.Change, bool)
 }
 
-// Served is an account with its records.
+// Served is an account that the agent serves, together with its records.
 type Served struct {
 	Account *linkv1.Account
 	Records Records
 }
 
-// AgentConfig is what an Agent is made of. Zero limits take the defaults that are named beside them.
+// AgentConfig configures an Agent. Fields left at zero use the defaults shown in parentheses.
 type AgentConfig struct {
-	// Agent names this process; Instance is random and new for each start.
+	// Agent identifies this process. Its Instance must be a new random value on each start.
 	Agent *linkv1.Agent
-	// Format is the newest cats.Format that the records can render, OldestFormat (Format) the oldest.
+	// Format is the newest cats.Format that the records can render, and OldestFormat (Format) is the oldest.
 	Format, OldestFormat uint32
 	// Capability and MinimumCapability default to Current and Oldest.
 	Capability, MinimumCapability Capability
-	// Rand spreads checks. It need not be secret.
+	// Rand adds jitter to periodic checks. It need not be cryptographically secure.
 	Rand *rand.Rand
 
-	// OutboxBytes (8 MiB) and OutboxChanges (50,000) bound what one account has unsent or unacknowledged, TotalBytes (4
-	// MiB) what all have together; each may have ShareBytes (128 KiB) whatever the others have, so that one whose
-	// bridge does not take its inventory stops nobody else.
+	// OutboxBytes (8 MiB) and OutboxChanges (50,000) limit the unsent and unacknowledged changes of one account, and
+	// TotalBytes (4 MiB) those of all accounts. Each account may always use ShareBytes (128 KiB), so that a stalled
+	// account does not block the others.
 	OutboxBytes, OutboxChanges, TotalBytes, ShareBytes int
-	// BatchBytes (256 KiB) and BatchChanges (1,000) end a batch; a change set is never cut for them.
+	// BatchBytes (256 KiB) and BatchChanges (1,000) limit the size of a batch. They never split a change set.
 	BatchBytes, BatchChanges int
-	// PageEntries (1,000) is the size of a snapshot's pages, FetchKeys (200) of a Fetch.
+	// PageEntries (1,000) is the page size of a snapshot. FetchKeys (200) is the maximum number of keys in a Fetch.
 	PageEntries, FetchKeys int
-	// CheckInterval (5 min) is how often an agreed group is compared again, ±50 %, unless the bridge says another one;
-	// CheckIntervals are shorter ones by type (by default 10 s for "applications", whose rows Clouddriver's own
-	// eviction deletes across accounts), for bridges that do not look after them.
+	// CheckInterval (5 min, ±50%) is how often an in-sync group is compared again, unless the bridge sets another
+	// interval. CheckIntervals holds shorter intervals by type, for bridges that do not monitor those types themselves.
+	// The default is 10 s for "applications", whose rows Clouddriver's eviction deletes across accounts.
 	CheckInterval  time.Duration
 	CheckIntervals map[string]time.Duration
-	// Logical types ("applications", "clusters") have rows that follow from objects of all kinds. They are complete
-	// only when every kind is. When LogicalWait (1 min) has gone by without another kind becoming so, what is known of
-	// them is sent: one kind that cannot be listed does not keep them away.
+	// Logical lists the types ("applications", "clusters") whose rows are derived from objects of all kinds. They are
+	// complete only when every kind is. If no further kind completes within LogicalWait (1 min), their partial contents
+	// are sent, so that one kind that cannot be listed does not block them.
 	Logical     []string
 	LogicalWait time.Duration
-	// Native tells the kinds whose objects make applications and clusters exist (cats.Type.Native; by default all).
-	// Their links to logical types are complete as soon as they are, those of other kinds when every kind is.
+	// Native reports whether objects of a kind create applications and clusters (cats.Type.Native; by default all kinds
+	// do). Links from a native kind to logical types are complete as soon as that kind is. Links from other kinds are
+	// complete only when every kind is.
 	Native func(typ string) bool
-	// SurveyWait (5 s) is how long an account's first listing waits for the bridge to say which groups are empty in the
-	// tables.
+	// SurveyWait (5 s) is how long an account's initial list waits for the bridge to report which groups have rows in
+	// the tables.
 	SurveyWait time.Duration
-	// CatchesUp tells that the shell answers CatchUp. Without it records count as current as soon as a type is live: a
-	// watch that is late then has rows swept that it has not heard of yet.
+	// CatchesUp is true if the shell handles CatchUp. Otherwise the records count as current as soon as a type is live,
+	// so a lagging watch can cause newer rows to be swept.
 	CatchesUp bool
-	// WelcomeWait (10 s) is how long a bridge may take to answer Hello.
+	// WelcomeWait (10 s) is the timeout for the bridge's response to Hello.
 	WelcomeWait time.Duration
-	// HelloBytes (4 MiB) is the largest Hello that holds the accounts. Those of a larger one follow once the bridge has
-	// said how much it takes.
+	// HelloBytes (4 MiB) is the maximum size of a Hello that includes the accounts. If Hello would be larger, the
+	// accounts are sent after the bridge has reported its frame size limit.
 	HelloBytes int
 
 	Ledger LedgerConfig
 }
 
-// maximumSetBytes is what a change set may have beside its largest item: what one event or the end of a listing changes
-// is cut there, and sets that share items stay apart. Together with BatchBytes it keeps frames below 1 MiB, but for the
-// body of an object that is itself as large.
+// maxChangeSetBytes limits the size of a change set, not counting its largest item. Larger sets from one event or from
+// the end of a list are split, and sets that share items are not merged beyond it. Together with BatchBytes, it keeps
+// frames below 1 MiB unless a single body is that large.
 const maxChangeSetBytes = 512 << 10
 
-// maximumBackoff is the longest wait after giving a group up.
+// maxResyncBackoff is the longest delay before retrying a group that the bridge gave up on.
 const maxResyncBackoff = time.Hour
 
 func (c *AgentConfig) validateAndDefault() error {
@@ -133,11 +135,12 @@ type Agent struct {
 
 	accounts    map[string]*agentAccount
 	accountList []*agentAccount
-	// epochs are the last ones of accounts that left: if one comes back, no epoch may come up again for this process.
+	// previousEpochs holds the last epoch of each account that left the agent. If the account returns, this process
+	// must not reuse an epoch.
 	previousEpochs map[string]uint64
-	// removed accounts are told to bridges until one has answered.
+	// pendingRemovals lists removed accounts. They are sent to each bridge until one confirms the removal.
 	pendingRemovals []string
-	// bytes is the sum of all outboxes; ready holds the accounts that may have a frame to send.
+	// outboxBytes is the total size of all outboxes. sendQueue holds the accounts that may have a frame to send.
 	outboxBytes int
 	sendQueue   queue[*agentAccount]
 
@@ -147,7 +150,7 @@ type Agent struct {
 	actions        queue[Action]
 }
 
-// NewAgent checks the configuration and returns an agent without accounts and without a session.
+// NewAgent validates cfg and returns an Agent with no accounts and no session.
 func NewAgent(cfg AgentConfig) (*Agent, error) {
 	if err := cfg.validateAndDefault(); err != nil {
 		return nil, err
@@ -157,7 +160,7 @@ func NewAgent(cfg AgentConfig) (*Agent, error) {
 	return a, nil
 }
 
-// NextAction returns the oldest action that is due, nil when there is none.
+// NextAction returns the oldest pending action, or nil if there is none.
 func (a *Agent) NextAction() Action {
 	action, _ := a.actions.pop()
 	return action
@@ -165,14 +168,14 @@ func (a *Agent) NextAction() Action {
 
 func (a *Agent) emit(action Action) { a.actions.push(action) }
 
-// tell keeps the latest reading of the clock; an older one (inputs may race for the shell's lock) changes nothing.
+// advanceClock records the current time. It ignores an earlier time, because inputs may race for the shell's lock.
 func (a *Agent) advanceClock(now time.Time) {
 	if now.After(a.now) {
 		a.now = now
 	}
 }
 
-// Tick tells the time; call it once a second or so.
+// Tick advances the clock and runs timers. Call it about once a second.
 func (a *Agent) Tick(now time.Time) {
 	a.advanceClock(now)
 	a.ledger.tick(a.now)
@@ -182,8 +185,8 @@ func (a *Agent) Tick(now time.Time) {
 	a.tickSession()
 }
 
-// SetAccounts replaces the accounts that the agent serves. What an account had before stays if its Records are the
-// same. Removed names accounts that a person took out of the configuration: they leave Clouddriver.
+// SetAccounts replaces the accounts that the agent serves. An account keeps its state if its Records are the same. The
+// removed argument lists accounts that a user deleted from the configuration; they are removed from Clouddriver.
 func (a *Agent) SetAccounts(now time.Time, served []Served, removed []string) {
 	a.advanceClock(now)
 	previous := a.accounts
@@ -223,7 +226,7 @@ func (a *Agent) SetAccounts(now time.Time, served []Served, removed []string) {
 	}
 }
 
-// renew notes that an account has other records than its bridge compared.
+// markRecordsReplaced notes that an account's records are no longer the ones that the bridge compared.
 func (a *Agent) markRecordsReplaced(name string) {
 	if a.session == nil {
 		return
@@ -238,7 +241,7 @@ func removeName(names []string, name string) []string {
 	return slices.DeleteFunc(names, func(n string) bool { return n == name })
 }
 
-// SetFacts replaces the facts of an account; they are told to each bridge again.
+// SetFacts replaces the facts of an account. They are sent again in each session.
 func (a *Agent) SetFacts(facts *linkv1.Facts) {
 	if acc := a.accounts[facts.GetAccount()]; acc != nil {
 		acc.facts, acc.factsDue = facts, true
@@ -248,8 +251,9 @@ func (a *Agent) SetFacts(facts *linkv1.Facts) {
 	}
 }
 
-// Room reports whether the account's outbox can take a change set. Ask before changing the records: a shell that finds
-// no room stops reading the watch, and goes on when it does (it changes with acknowledgements, attach and detach).
+// Room reports whether the account's outbox has space for another change set. Call it before changing the records.
+// While it returns false, the shell must stop reading the watch. The result can change after an acknowledgment, an
+// attach or a detach.
 func (a *Agent) Room(account string) bool {
 	acc := a.accounts[account]
 	if acc == nil {
@@ -261,16 +265,19 @@ func (a *Agent) Room(account string) bool {
 	return a.outboxBytes < a.cfg.TotalBytes || acc.outbox.bytes < a.cfg.ShareBytes
 }
 
-// Put hands over one change set: what one event changed, to be committed in one transaction. A newer state of an item
-// replaces one that was not sent yet, in its place; sets that share items become one. Put takes the set always, even
-// above the bound, and reports whether there is room for another. What a comparison will tell anyway is not kept:
-// changes while no session can continue (before the first attach, or standing by), and those of a type's first list,
-// unless the tables have nothing of their group; differing objects are then asked for by Fetch.
+// Put queues one change set: the changes from one event, to be committed in one transaction. It always accepts the set,
+// even above the limit, and reports whether there is space for another.
+//
+// A newer state of an item replaces an unsent state in place, and sets that share items are merged.
+//
+// Put drops changes that a later comparison will find anyway: all changes while no attach can continue (before the
+// first attach, or on standby), and changes from a type's initial list unless their group is empty in the tables.
+// Objects that differ are then requested with Fetch.
 func (a *Agent) Put(account string, changes []*linkv1.Change) (hasSpace bool) {
 	return a.PutRead(account, changes, time.Time{})
 }
 
-// PutRead is Put for what was read at the given time: Committed tells how long it took.
+// PutRead is like Put, but also records when the changes were read, so that Committed can report their latency.
 func (a *Agent) PutRead(account string, changes []*linkv1.Change, readAt time.Time) (hasSpace bool) {
 	acc := a.accounts[account]
 	if acc == nil {
@@ -280,16 +287,16 @@ func (a *Agent) PutRead(account string, changes []*linkv1.Change, readAt time.Ti
 	return a.Room(account)
 }
 
-// Watches tells the complete list of types that the account has, logical ones ("applications", "clusters") included,
-// once discovery knows it. Rows of other types leave the tables.
+// Watches sets the account's complete list of types, including the logical types ("applications", "clusters"). Call it
+// after discovery. Rows of other types are deleted from the tables.
 func (a *Agent) Watches(account string, types []string) {
 	if acc := a.accounts[account]; acc != nil {
 		acc.setWatches(a, types)
 	}
 }
 
-// Live tells that the records of the type are a complete snapshot and that its watch runs. Groups of links are live
-// when both their types are; logical types are the shell's to call live, when all kinds are.
+// Live marks a type as live: its records are a complete snapshot and its watch is running. A group of links is live
+// when both of its types are. The shell must mark the logical types live once all kinds are.
 func (a *Agent) Live(now time.Time, account, typ string) {
 	a.advanceClock(now)
 	if acc := a.accounts[account]; acc != nil {
@@ -297,15 +304,15 @@ func (a *Agent) Live(now time.Time, account, typ string) {
 	}
 }
 
-// NotLive tells that the type's watch broke: its groups are not compared until it is live again.
+// NotLive records that the type's watch broke. Its groups are not compared until the type is live again.
 func (a *Agent) NotLive(account, typ string) {
 	if acc := a.accounts[account]; acc != nil {
 		acc.setNotLive(a, typ)
 	}
 }
 
-// Dropped tells that the type is no longer watched at all: its rows leave. The shell puts cats.Inventory.Drop's changes
-// first.
+// Dropped records that the type is no longer watched, so its rows are deleted. The shell must first Put the changes
+// from cats.Inventory.Drop.
 func (a *Agent) Dropped(now time.Time, account, typ string) {
 	a.advanceClock(now)
 	if acc := a.accounts[account]; acc != nil {
@@ -313,7 +320,8 @@ func (a *Agent) Dropped(now time.Time, account, typ string) {
 	}
 }
 
-// FetchDone answers a Fetch after its last Put, also when it failed (the next comparison will find out).
+// FetchDone completes a Fetch. Call it after the last Put, even if the fetch failed; the next comparison detects any
+// missing objects.
 func (a *Agent) FetchDone(now time.Time, account, typ string) {
 	a.advanceClock(now)
 	if acc := a.accounts[account]; acc != nil {
@@ -321,7 +329,7 @@ func (a *Agent) FetchDone(now time.Time, account, typ string) {
 	}
 }
 
-// Outbox tells how much of an account is unsent or unacknowledged, for metrics.
+// Outbox returns the number and size of an account's unsent and unacknowledged changes, for metrics.
 func (a *Agent) Outbox(account string) (changes, bytes int) {
 	if acc := a.accounts[account]; acc != nil {
 		return acc.outbox.changes, acc.outbox.bytes

@@ -7,78 +7,81 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// phase is what a session has of an account's caching. Both ends use it.
+// attachPhase is the caching state of an account in a session. Both the agent and the bridge use it.
 //
-//	waiting → attached → waiting …       (detached: the next attach may continue)
-//	waiting → standby → attached …       (another agent has it, or had it)
+//	waiting → attached → waiting … (detached: the next attach may continue)
+//	waiting → standby → attached … (another agent caches or cached the account)
 //
-// The bridge's end is attaching between waiting, or standby, and the database's answer. Each arrow is a method whose
-// name begins with become, and nothing else sets a phase.
+// On the bridge, an account passes from waiting or standby through attaching until the database responds. Each
+// transition is a method whose name starts with "become", and only those methods set the phase.
 type attachPhase int
 
 const (
-	// waiting: no bridge has given the account to this agent in this session; its outbox fills and then holds the
-	// watch.
+	// phaseWaiting means that the account is not attached in this session. Its outbox fills and then blocks the watch.
 	phaseWaiting attachPhase = iota
-	// attached: a bridge takes its inventory.
+	// phaseAttached means that a bridge accepts the account's inventory.
 	phaseAttached
-	// standby: another agent has its caching, or the bridge refused it. The records go on, the outbox stays empty.
+	// phaseStandby means that another agent caches the account, or the bridge rejected it. The records stay up to date,
+	// and the outbox stays empty.
 	phaseStandby
-	// attaching: the bridge has asked the database for the caching.
+	// phaseAttaching means that the bridge is waiting for the database to move the fence.
 	phaseAttaching
 )
 
-// maximumGroups bounds the groups of one account: its kinds, and the pairs of them that have links.
+// maxGroups limits the groups of one account: one for each kind, and one for each pair of kinds that has links.
 const maxGroups = 4096
 
 // agentAccount is the agent's side of one account.
 type agentAccount struct {
 	name string
-	// logical are the types that AgentConfig.Logical names; native is AgentConfig.Native.
+	// logicalTypes is the set of AgentConfig.Logical. isNative is AgentConfig.Native.
 	logicalTypes map[string]bool
 	isNative     func(typ string) bool
 	declaration  *linkv1.Account
 	records      Records
-	// beyond is why the account is not declared although the agent has it; "": it is.
+	// excludedReason explains why the account is omitted from the declaration. It is empty if the account is declared.
 	excludedReason string
 	facts          *linkv1.Facts
 	factsDue       bool
-	// comparedDue: the bridge has to be told what it does not know of former comparisons. agreed are groups that needed
-	// none.
+	// comparedDue is true if the results of earlier comparisons must be sent to the bridge. emptyGroups lists the
+	// groups that are in sync without a comparison and have not been reported yet.
 	comparedDue bool
 	emptyGroups []*linkv1.Group
 
 	phase attachPhase
-	// epoch is the last one that this process was given. kept: the outbox holds everything since that was not
-	// acknowledged, so that the next attach may continue.
+	// epoch is the last epoch that this process received. canResume is true if the outbox holds every unacknowledged
+	// change since then, so that the next attach may continue.
 	epoch     uint64
 	canResume bool
-	// newest is the last one of this session: an older frame changes nothing.
+	// sessionEpoch is the highest epoch received in this session. Frames with an older epoch are ignored.
 	sessionEpoch uint64
 	seq          uint64
 	outbox       outbox
-	// since is the last attach that did not continue: until then another process may have written the rows.
+	// freshAttachAt is the time of the last attach that did not continue. Another process may have written rows until
+	// then.
 	freshAttachAt time.Time
 
-	// surveyed: the bridge has named all groups that have rows in the tables.
+	// surveyReceived is true once the bridge has listed all groups that have rows in the tables.
 	surveyReceived bool
-	// policy waits for the survey until policyAt: what is listed before cannot be sent at once. begun: the account's
-	// first one was handed out.
+	// pendingPolicy is held back until the survey arrives or surveyDeadline passes, because objects listed before the
+	// survey cannot be sent immediately. policyEmitted is true once the account's first policy has been emitted.
 	pendingPolicy  *linkv1.CachePolicy
 	surveyDeadline time.Time
 	policyEmitted  bool
-	// telling: logical types are told although they are not complete, which begins at tellAt.
+	// sendPartialLogical is true if logical types are sent even though they are incomplete. It is set at
+	// logicalDeadline.
 	sendPartialLogical bool
 	logicalDeadline    time.Time
 
 	liveTypes, droppedTypes map[string]bool
-	// watches is the account's complete list of types; nil while it is not known.
+	// watchedTypes is the account's complete set of types, or nil until that is known.
 	watchedTypes map[string]bool
 
 	groups    map[groupKey]*group
 	groupList []*group
-	// unequal groups wait to be compared item by item; paging is the one whose pages are being sent; wants counts
-	// wanted items, and wished tells that there were some since all was forgotten that remembers them.
+	// resyncQueue holds the groups that wait to be compared item by item, and pagingGroup is the group whose pages are
+	// being sent. wantedCount is the number of items that the bridge requested. wantedAllocated is true if the groups'
+	// wanted maps and queues have been used since they were last freed.
 	resyncQueue     []*group
 	pagingGroup     *group
 	lastSentPage    bool
@@ -105,7 +108,7 @@ func newAgentAccount(records Records, cfg *AgentConfig) *agentAccount {
 	}
 }
 
-// leave is the end of the account at this agent.
+// remove clears the account's outbox and saves its epoch when the agent stops serving the account.
 func (acc *agentAccount) remove(a *Agent) {
 	acc.clearOutbox(a)
 	if _, known := a.previousEpochs[acc.name]; acc.epoch > 0 && (known || len(a.previousEpochs) < maxPreviousEpochs) {
@@ -113,16 +116,17 @@ func (acc *agentAccount) remove(a *Agent) {
 	}
 }
 
-// maximumFormer is how many accounts that left an agent remembers, and names in each Hello. A bridge reads no more.
+// maxPreviousEpochs limits how many departed accounts an agent remembers and lists in each Hello. A bridge ignores any
+// beyond that number.
 const maxPreviousEpochs = 10_000
 
-// forget takes the account's outbox out of the agent's sum.
+// clearOutbox empties the account's outbox and subtracts its size from the agent's total.
 func (acc *agentAccount) clearOutbox(a *Agent) {
 	a.outboxBytes -= acc.outbox.bytes
 	acc.outbox.reset()
 }
 
-// group finds or makes a group.
+// ensureGroup returns the group for key, creating it if necessary.
 func (acc *agentAccount) ensureGroup(key groupKey) *group {
 	g := acc.groups[key]
 	if g == nil {
@@ -133,8 +137,8 @@ func (acc *agentAccount) ensureGroup(key groupKey) *group {
 	return g
 }
 
-// isLive tells whether the records of a group are a complete snapshot. Types that are not watched have a complete one:
-// nothing.
+// isLive reports whether the records of a group are a complete snapshot. A type that is not watched has a complete,
+// empty snapshot.
 func (acc *agentAccount) isLive(g *group) bool {
 	if g.key.rel == "" {
 		return acc.isComplete(g.key.typ)
@@ -143,8 +147,8 @@ func (acc *agentAccount) isLive(g *group) bool {
 		(acc.linksDependOnlyOn(g.key.rel, g.key.typ) || acc.isComplete(g.key.rel))
 }
 
-// follows tells whether the links between a logical type and a kind follow from the objects of the kind alone. Those of
-// a custom kind need an application that objects of other kinds make exist.
+// linksDependOnlyOn reports whether the links between a logical type and a kind depend only on objects of that kind.
+// That is false for custom kinds, whose links need an application that objects of other kinds create.
 func (acc *agentAccount) linksDependOnlyOn(logical, kind string) bool {
 	return acc.logicalTypes[logical] && !acc.logicalTypes[kind] && acc.isNative(kind)
 }
@@ -153,9 +157,9 @@ func (acc *agentAccount) isComplete(typ string) bool {
 	return acc.liveTypes[typ] || acc.droppedTypes[typ] || acc.watchedTypes != nil && !acc.watchedTypes[typ]
 }
 
-// put adds a change set to the outbox, without what a comparison will tell anyway: everything while nothing can
-// continue, and groups whose first list is under way and that have rows in the tables. A restart with nothing changed
-// therefore sends nothing but digests, and what the tables have nothing of is listed once.
+// put adds a change set to the outbox. It omits changes that a comparison will find anyway: all changes while no attach
+// can continue, and changes to groups that have rows in the tables and are still in their initial list. A restart with
+// no changes therefore sends only digests, and groups that are empty in the tables are listed only once.
 func (acc *agentAccount) put(a *Agent, changes []*linkv1.Change, readAt time.Time) {
 	filtered := changes
 	for i, c := range changes {
@@ -177,7 +181,7 @@ func (acc *agentAccount) put(a *Agent, changes []*linkv1.Change, readAt time.Tim
 	a.scheduleSend(acc)
 }
 
-// keeps tells whether a change has to be told, and forgets what is known of the item's former state.
+// prepareChange clears the wanted and rejected state of a changed item, and reports whether the change must be sent.
 func (acc *agentAccount) prepareChange(a *Agent, key itemKey) bool {
 	g := acc.ensureGroup(key.group())
 	g.clearItemState(acc, key)
@@ -188,14 +192,15 @@ func (acc *agentAccount) prepareChange(a *Agent, key itemKey) bool {
 		if !acc.isLive(g) {
 			return acc.surveyReceived && !g.mayHaveRows || acc.sendPartialLogical && acc.isLogical(g)
 		}
-		// New since its types became complete: all of it comes through the outbox. It is compared at its first check.
+		// The group appeared after its types became complete, so all of its items pass through the outbox. It is first
+		// compared at its next periodic check.
 		g.becomeInSync(a)
 	}
 	return true
 }
 
-// isLogical tells whether a group is complete only when every kind is: rows of logical types, and links that do not
-// follow from one kind alone.
+// isLogical reports whether a group is complete only when every kind is. This applies to rows of logical types, and to
+// links that depend on more than one kind.
 func (acc *agentAccount) isLogical(g *group) bool {
 	if g.key.rel == "" {
 		return acc.logicalTypes[g.key.typ]
@@ -204,8 +209,9 @@ func (acc *agentAccount) isLogical(g *group) bool {
 		!acc.linksDependOnlyOn(g.key.typ, g.key.rel) && !acc.linksDependOnlyOn(g.key.rel, g.key.typ)
 }
 
-// tellLate begins to tell of logical types that are not complete, when no further kind has become so for a while. To
-// tell what the tables have mostly would cost a restart more than all of its digests.
+// checkLogicalDeadline starts sending incomplete logical types once no further kind has completed for LogicalWait.
+// Sending them sooner would resend rows that the tables mostly have, which would cost a restart more than all of its
+// digests.
 func (acc *agentAccount) checkLogicalDeadline(a *Agent) {
 	if acc.phase == phaseAttached && !a.now.Before(acc.logicalDeadline) {
 		acc.sendPartialLogical = true
@@ -213,8 +219,8 @@ func (acc *agentAccount) checkLogicalDeadline(a *Agent) {
 	}
 }
 
-// tellLogical sends what the records know of logical types that are not complete, each time when they would be compared
-// if they were: somebody may have deleted rows, and no comparison will find out soon.
+// resendPartialLogical sends the records of incomplete logical types whenever their periodic check would be due. Their
+// rows may have been deleted, and no comparison will detect that soon.
 func (acc *agentAccount) resendPartialLogical(a *Agent) {
 	for _, g := range acc.groupList {
 		if g.stage != stageUnknown && g.stage != stageDue || a.now.Before(g.nextCheckAt) || !acc.isLogical(g) ||
@@ -256,13 +262,14 @@ func (acc *agentAccount) setLive(a *Agent, typ string) {
 	acc.scheduleLiveGroups(a)
 }
 
-// setNotLive stops comparisons of what is listed again: an incomplete listing would have rows swept.
+// setNotLive stops the resyncs of a type that is being relisted, because an incomplete list would cause rows to be
+// swept.
 func (acc *agentAccount) setNotLive(a *Agent, typ string) {
 	if acc.liveTypes[typ] {
-		acc.logicalDeadline = a.now.Add(a.cfg.LogicalWait) // a listing takes a moment
+		acc.logicalDeadline = a.now.Add(a.cfg.LogicalWait) // allow time for the relist
 	}
 	delete(acc.liveTypes, typ)
-	// It is being listed again. Until that is done there may be something of it.
+	// The type is being relisted, so it can no longer be assumed to be empty.
 	delete(acc.droppedTypes, typ)
 	for _, g := range acc.groupList {
 		if g.involvesType(typ) && (g.stage == stageOutOfSync || g.stage == stagePaging) {
@@ -271,7 +278,7 @@ func (acc *agentAccount) setNotLive(a *Agent, typ string) {
 	}
 }
 
-// setDropped makes nothing the complete snapshot of a type, so that the next comparison takes its rows out.
+// setDropped gives a type a complete, empty snapshot, so that the next comparison deletes its rows.
 func (acc *agentAccount) setDropped(a *Agent, typ string) {
 	delete(acc.liveTypes, typ)
 	acc.droppedTypes[typ] = true
@@ -284,7 +291,8 @@ func (acc *agentAccount) setDropped(a *Agent, typ string) {
 	acc.scheduleLiveGroups(a)
 }
 
-// compareLive makes all groups that became complete due, those that only the records know included.
+// scheduleLiveGroups schedules a comparison of every group that has become complete, including groups that so far exist
+// only in the records.
 func (acc *agentAccount) scheduleLiveGroups(a *Agent) {
 	for _, g := range acc.records.Groups() {
 		if len(acc.groupList) < maxGroups {
@@ -303,7 +311,7 @@ func (acc *agentAccount) scheduleIfLive(g *group) {
 	}
 }
 
-// abandon stops comparing a group; it is due again once it is live.
+// abortResync stops comparing a group. The comparison restarts once the group is live.
 func (acc *agentAccount) abortResync(g *group) {
 	if acc.pagingGroup == g {
 		acc.pagingGroup = nil
@@ -324,24 +332,26 @@ func (acc *agentAccount) clearWanted(g *group) {
 	g.wanted, g.wantedQueue, g.fetchQueue = nil, queue[string]{}, queue[string]{}
 }
 
-// disconnect is the loss of the session: nothing may be sent until the next attach. What was sent stays in the outbox.
+// disconnect handles the loss of the session. Nothing may be sent until the next attach, and unacknowledged changes
+// stay in the outbox.
 func (acc *agentAccount) disconnect() {
-	// After standby as well: the next bridge may give it to us, and what changes from now on is kept for it.
+	// This also applies on standby, because the next bridge may attach the account to this agent.
 	acc.becomeWaiting()
 	acc.sessionEpoch, acc.comparedDue, acc.emptyGroups = 0, false, nil
 }
 
-// becomeWaiting keeps what changes for the next attach.
+// becomeWaiting moves the account to phaseWaiting, in which changes are buffered for the next attach.
 func (acc *agentAccount) becomeWaiting() { acc.phase = phaseWaiting }
 
-// becomeStandby empties the outbox: whoever is given the account later compares everything.
+// becomeStandby empties the outbox, because the next attach compares everything.
 func (acc *agentAccount) becomeStandby(a *Agent) {
 	acc.clearOutbox(a)
 	acc.phase, acc.canResume = phaseStandby, false
 	acc.emitPendingPolicy(a)
 }
 
-// cacheBy takes what the bridge's configuration says. An account's first listing waits a moment for the survey.
+// setCachePolicy applies the cache policy from the bridge. The account's first policy is delayed by up to SurveyWait,
+// so that the survey arrives before the initial list.
 func (acc *agentAccount) setCachePolicy(a *Agent, policy *linkv1.CachePolicy) {
 	acc.pendingPolicy = policy
 	if acc.policyEmitted {
@@ -351,7 +361,7 @@ func (acc *agentAccount) setCachePolicy(a *Agent, policy *linkv1.CachePolicy) {
 	acc.surveyDeadline = a.now.Add(a.cfg.SurveyWait)
 }
 
-// begin hands out the policy that waits, if one does.
+// emitPendingPolicy emits CacheBy if a policy is pending.
 func (acc *agentAccount) emitPendingPolicy(a *Agent) {
 	if acc.pendingPolicy != nil {
 		a.emit(CacheBy{Account: acc.name, Policy: acc.pendingPolicy})
@@ -359,8 +369,8 @@ func (acc *agentAccount) emitPendingPolicy(a *Agent) {
 	}
 }
 
-// attached takes the bridge's word that the account's caching is this agent's. Epochs only rise, so an older frame
-// comes from an attach that is over.
+// handleAttached processes the frame that attaches the account to this agent. Epochs only increase, so a frame with an
+// older epoch is stale.
 func (acc *agentAccount) handleAttached(a *Agent, f *linkv1.Attached) {
 	if f.GetEpoch() == 0 {
 		a.protocolError(fmt.Sprintf("the bridge attached account %q at epoch 0", acc.name))
@@ -376,13 +386,13 @@ func (acc *agentAccount) handleAttached(a *Agent, f *linkv1.Attached) {
 	if continues {
 		kind = NoteContinued
 		acc.comparedDue, a.session.comparedDue = true, true
-		acc.emitPendingPolicy(a) // there will be no survey
+		acc.emitPendingPolicy(a) // no survey follows a continued attach
 	}
 	a.emit(Note{What: kind, Account: acc.name, Epoch: acc.epoch})
 }
 
-// becomeAttached has everything sent again that was not acknowledged, under the new epoch. If nobody else was attached
-// meanwhile, comparisons continue; if somebody was, each group is compared from the start.
+// becomeAttached requeues all unacknowledged changes under the new epoch. Comparisons resume if no other process
+// attached the account in the meantime. Otherwise every group is compared from scratch.
 func (acc *agentAccount) becomeAttached(a *Agent, epoch uint64, continues bool) {
 	acc.phase, acc.canResume, acc.epoch, acc.seq = phaseAttached, true, epoch, 0
 	before := acc.outbox.bytes
@@ -408,8 +418,8 @@ func (acc *agentAccount) becomeAttached(a *Agent, epoch uint64, continues bool) 
 	}
 }
 
-// compared tells how comparisons ended before the present session, or without a digest. One that was never made is not
-// told.
+// buildCompared returns the results of comparisons that finished before this session or needed no digest. It omits
+// groups that were never compared.
 func (acc *agentAccount) buildCompared() *linkv1.Compared {
 	report := &linkv1.Compared{Account: acc.name, Epoch: acc.epoch, Agreed: acc.emptyGroups}
 	acc.emptyGroups = nil
@@ -428,8 +438,8 @@ func (acc *agentAccount) buildCompared() *linkv1.Compared {
 	return report
 }
 
-// detached takes the caching away. Epoch 0 stands for another agent that has it; any other one ends that attach alone,
-// and the next one may continue.
+// handleDetached stops caching the account. Epoch 0 means that another agent caches it. Any other epoch ends only that
+// attach, and the next attach may continue.
 func (acc *agentAccount) handleDetached(a *Agent, f *linkv1.Detached) {
 	switch {
 	case f.GetEpoch() == 0:
@@ -441,7 +451,7 @@ func (acc *agentAccount) handleDetached(a *Agent, f *linkv1.Detached) {
 	}
 }
 
-// tick makes groups due whose check has come, and ends waits.
+// tick handles expired deadlines and schedules the groups whose periodic check is due.
 func (acc *agentAccount) tick(a *Agent) {
 	if !a.now.Before(acc.surveyDeadline) {
 		acc.emitPendingPolicy(a)

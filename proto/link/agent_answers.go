@@ -7,7 +7,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// ReceivedInventory takes a frame of the inventory stream.
+// ReceivedInventory handles a frame from the inventory stream.
 func (a *Agent) ReceivedInventory(now time.Time, frame *linkv1.InventoryDown) {
 	a.advanceClock(now)
 	s := a.session
@@ -25,7 +25,7 @@ func (a *Agent) ReceivedInventory(now time.Time, frame *linkv1.InventoryDown) {
 		}
 	case *linkv1.InventoryDown_Verdict:
 		if acc := a.attachedAccount(f.Verdict.GetAccount(), f.Verdict.GetEpoch()); acc != nil {
-			// What is judged was handled.
+			// A verdict implicitly acknowledges its step.
 			acc.acknowledge(a, f.Verdict.GetSeq())
 			acc.handleVerdict(a, f.Verdict)
 		}
@@ -40,7 +40,8 @@ func (a *Agent) ReceivedInventory(now time.Time, frame *linkv1.InventoryDown) {
 	}
 }
 
-// current finds an account that is attached at the epoch: answers of a former attach say nothing.
+// attachedAccount returns the account if it is attached at epoch, and nil otherwise. Responses from an earlier attach
+// must be ignored.
 func (a *Agent) attachedAccount(account string, epoch uint64) *agentAccount {
 	acc := a.accounts[account]
 	if acc == nil || acc.phase != phaseAttached || acc.epoch != epoch {
@@ -49,7 +50,7 @@ func (a *Agent) attachedAccount(account string, epoch uint64) *agentAccount {
 	return acc
 }
 
-// acknowledge lets go of what is committed. That makes room in the outbox, so the shell may read its watch again.
+// acknowledge removes committed changes from the outbox. That frees space, so the shell may resume reading its watch.
 func (acc *agentAccount) acknowledge(a *Agent, seq uint64) {
 	if seq > acc.seq {
 		a.protocolError(fmt.Sprintf("the bridge acknowledged step %d of account %q, but only %d were sent", seq, acc.name,
@@ -65,7 +66,7 @@ func (acc *agentAccount) acknowledge(a *Agent, seq uint64) {
 	a.outboxBytes += acc.outbox.bytes - before
 	for _, g := range acc.groupList {
 		if g.stage == stagePagesSent && g.lastPageSeq <= seq {
-			// All that is wanted has been named. The digest goes once none of it is left.
+			// The bridge has requested every item that it needs. The next digest is sent after all of those items.
 			g.becomeDue()
 		}
 	}
@@ -74,7 +75,7 @@ func (acc *agentAccount) acknowledge(a *Agent, seq uint64) {
 	a.closeIfDrained()
 }
 
-// askedBy finds the group whose digest a step was, while its verdict is awaited.
+// groupAwaitingVerdict returns the group whose digest was sent as step seq and has no verdict yet, or nil.
 func (acc *agentAccount) groupAwaitingVerdict(seq uint64) *group {
 	for _, g := range acc.groupList {
 		if g.stage == stageDigestSent && g.digestSeq == seq {
@@ -84,7 +85,7 @@ func (acc *agentAccount) groupAwaitingVerdict(seq uint64) *group {
 	return nil
 }
 
-// verdict takes the answer to a digest.
+// handleVerdict processes the bridge's response to a digest.
 func (acc *agentAccount) handleVerdict(a *Agent, v *linkv1.Verdict) {
 	g := acc.groupAwaitingVerdict(v.GetSeq())
 	if g == nil {
@@ -94,7 +95,7 @@ func (acc *agentAccount) handleVerdict(a *Agent, v *linkv1.Verdict) {
 	switch {
 	case v.GetEqual():
 		g.becomeInSync(a)
-		g.caughtUp = true // whoever wrote the rows knew what the records know
+		g.caughtUp = true // equal digests prove that the tables hold nothing newer
 		a.scheduleSend(acc)
 		if g.confirmedInSync {
 			return
@@ -112,7 +113,7 @@ func (acc *agentAccount) handleVerdict(a *Agent, v *linkv1.Verdict) {
 	a.scheduleSend(acc)
 }
 
-// survey takes the names of the groups that have rows in the tables.
+// handleSurvey records which groups have rows in the tables.
 func (acc *agentAccount) handleSurvey(a *Agent, s *linkv1.Survey) {
 	for _, surveyed := range s.GetGroups() {
 		if key := groupOf(surveyed); acc.groups[key] != nil || key.typ != "" && len(acc.groupList) < maxGroups {
@@ -124,7 +125,7 @@ func (acc *agentAccount) handleSurvey(a *Agent, s *linkv1.Survey) {
 	acc.emitPendingPolicy(a)
 }
 
-// want takes the names of items that the tables lack. Without names it asks for a comparison.
+// handleWant queues the items that the bridge requests. A request without keys asks for a comparison of the group.
 func (acc *agentAccount) handleWant(a *Agent, w *linkv1.Want) {
 	key := groupOf(w.GetGroup())
 	if acc.groups[key] == nil && (key.typ == "" || len(acc.groupList) >= maxGroups) {
@@ -154,8 +155,7 @@ func (acc *agentAccount) handleWant(a *Agent, w *linkv1.Want) {
 	a.scheduleSend(acc)
 }
 
-// forgetWishes lets go of what remembers wanted items, once there are none: maps and queues keep the room of their
-// largest size.
+// freeWanted frees the maps and queues of wanted items once they are empty, because they never shrink.
 func (acc *agentAccount) freeWanted() {
 	if !acc.wantedAllocated {
 		return
@@ -166,7 +166,7 @@ func (acc *agentAccount) freeWanted() {
 	}
 }
 
-// wish adds an item to those that are wanted.
+// addWanted marks an item as requested by the bridge.
 func (acc *agentAccount) addWanted(g *group, key string) {
 	if g.wanted == nil {
 		g.wanted = make(map[string]struct{})
@@ -180,8 +180,8 @@ func (acc *agentAccount) addWanted(g *group, key string) {
 	acc.wantedAllocated = true
 }
 
-// onTheWay names the rows of a group whose newest state is unsent or unacknowledged: sending it again would tell
-// nothing new.
+// inFlightKeys returns the keys of a group's rows whose newest state is unsent or unacknowledged. Resending those rows
+// would be redundant.
 func (acc *agentAccount) inFlightKeys(g *group) map[string]struct{} {
 	if g.key.rel != "" {
 		return nil
@@ -191,8 +191,8 @@ func (acc *agentAccount) inFlightKeys(g *group) map[string]struct{} {
 	return keys
 }
 
-// rejected takes the bridge's word that an item cannot be stored. Only the state that was sent is meant, which is
-// unacknowledged still.
+// handleRejected processes the bridge's report that an item cannot be stored. The report applies only to the state that
+// was sent, which is still unacknowledged.
 func (acc *agentAccount) handleRejected(a *Agent, r *linkv1.Rejected) {
 	g := acc.groups[groupOf(r.GetGroup())]
 	if g == nil {
@@ -205,8 +205,8 @@ func (acc *agentAccount) handleRejected(a *Agent, r *linkv1.Rejected) {
 		}
 		return
 	}
-	// With several states on the way it is open which one was meant. Then the group stays unequal, and the item is
-	// wanted again.
+	// If several states are in flight, the rejection is ambiguous. The group then stays out of sync, and the bridge
+	// requests the item again.
 	var sent *linkv1.Change
 	states := 0
 	acc.outbox.forEachItem(g, func(it *outboxItem) {

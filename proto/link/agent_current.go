@@ -2,13 +2,13 @@ package link
 
 import "time"
 
-// This file keeps a late watch from sweeping what it has not heard of yet. Rows that another process wrote before an
-// attach can be newer than the records. Where both agree nothing is wrong. Where they differ, pages wait until the
-// shell says that the type's records are as new as the attach (CatchUp). Links and logical rows follow from the rows of
-// types, and are compared after them.
+// This file prevents a lagging watch from sweeping rows that it has not seen yet. Rows that another process wrote
+// before an attach can be newer than the records. If the digests differ, pages are therefore held back until the shell
+// confirms that the type's records are as recent as the attach (CatchUp). Links and logical rows are derived from
+// object rows, so they are compared afterward.
 
-// catchUp asks the shell for what a type's records may lack, once. What follows from types is compared only when they
-// are current.
+// requestCatchUp asks the shell, at most once, to bring a type's records up to date. Derived groups need no request,
+// because they are compared only after their types have caught up.
 func (acc *agentAccount) requestCatchUp(a *Agent, g *group) {
 	g.caughtUp = g.caughtUp || !a.cfg.CatchesUp || !acc.isObjectGroup(g)
 	if g.caughtUp || g.catchUpPending {
@@ -18,7 +18,7 @@ func (acc *agentAccount) requestCatchUp(a *Agent, g *group) {
 	a.emit(CatchUp{Account: acc.name, Type: g.key.typ, Since: g.catchUpTo})
 }
 
-// CaughtUp answers a CatchUp; since is what that said.
+// CaughtUp completes a CatchUp action. Pass the action's Since as since.
 func (a *Agent) CaughtUp(now time.Time, account, typ string, since time.Time) {
 	a.advanceClock(now)
 	acc := a.accounts[account]
@@ -31,13 +31,13 @@ func (a *Agent) CaughtUp(now time.Time, account, typ string, since time.Time) {
 	}
 }
 
-// isOfObjects tells whether a group is the rows of a kind, which follow from nothing else.
+// isObjectGroup reports whether a group holds the rows of a kind, as opposed to derived rows or links.
 func (acc *agentAccount) isObjectGroup(g *group) bool {
 	return g.key.rel == "" && !acc.logicalTypes[g.key.typ]
 }
 
-// followsCurrent tells whether everything is current that a group follows from: the rows of both ends of links, and
-// those of all kinds for what is logical.
+// dependenciesCaughtUp reports whether all groups that g is derived from have caught up: the rows at both ends of a
+// link group, and the rows of all native kinds for a logical group.
 func (acc *agentAccount) dependenciesCaughtUp(g *group) bool {
 	if acc.isObjectGroup(g) {
 		return true
@@ -58,16 +58,16 @@ func (acc *agentAccount) dependenciesCaughtUp(g *group) bool {
 	return true
 }
 
-// endIsCurrent tells whether the rows at an end of links are current. If nobody compares them, because the type is not
-// watched, they are compared from now on.
+// isTypeCaughtUp reports whether the rows of a type have caught up. It also schedules their comparison, which would
+// otherwise never happen for a type that is not watched.
 func (acc *agentAccount) isTypeCaughtUp(typ string) bool {
 	rows := acc.ensureGroup(groupKey{typ: typ})
 	acc.scheduleIfLive(rows)
 	return rows.caughtUp
 }
 
-// nextUnequal takes the first group out of the line whose pages may be sent, or that has to be compared again because
-// it is not complete; nil: there is none.
+// popResyncGroup dequeues the first group that is ready to send pages, or that is no longer live and must be compared
+// again. It returns nil if there is none.
 func (acc *agentAccount) popResyncGroup() *group {
 	for i, g := range acc.resyncQueue {
 		if g.caughtUp || !acc.isLive(g) {

@@ -9,24 +9,25 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file is about which accounts an agent declares. They are all in one frame. What its bridge would not take is
-// left out, and the others are served: beyond a limit the bridge would end the session.
+// This file selects the accounts that an agent declares. All declarations travel in one frame, and the bridge closes a
+// session that exceeds a limit. The agent therefore excludes the accounts that do not fit and serves the rest.
 
 const (
-	// leastFrame is what every bridge takes in one frame: those of 0.1.0 take so much more than their largest body.
+	// minFrameLimit is the frame size that every bridge accepts. A 0.1.0 bridge accepts this much plus its maximum body
+	// size.
 	minFrameLimit = 4 << 20
-	// frameRoom is for what a frame has beside accounts, and for what compression may add.
+	// frameOverhead reserves space for a frame's other fields and for compression overhead.
 	frameOverhead = 64 << 10
-	// MaxDeclaredBytes is what the accounts of an agent may have together (DeclaredBytes).
+	// MaxDeclaredBytes limits the total DeclaredBytes of an agent's accounts.
 	MaxDeclaredBytes = MaxFrameBytes - frameOverhead
 )
 
-// DeclaredBytes is what an account has in the frame that declares it.
+// DeclaredBytes returns the size of an account in the frame that declares it.
 func DeclaredBytes(account *linkv1.Account) int {
-	return proto.Size(account) + 5 // a field's number, and its length
+	return proto.Size(account) + 5 // field tag and length prefix
 }
 
-// frameBytes is how much the session's bridge takes in one frame.
+// maxFrameBytes returns the largest frame size that the session's bridge accepts.
 func (s *agentSession) maxFrameBytes() int {
 	switch {
 	case s.welcome == nil:
@@ -37,7 +38,7 @@ func (s *agentSession) maxFrameBytes() int {
 	return min(int(s.welcome.GetMaximumFrameBytes()), MaxFrameBytes)
 }
 
-// declared lists the accounts that the session's bridge takes, but for those that are renewed.
+// accountsToDeclare returns the accounts that fit within the bridge's limits, except those in replaced.
 func (a *Agent) accountsToDeclare(replaced map[string]bool) []*linkv1.Account {
 	a.applyDeclarationLimits()
 	list := make([]*linkv1.Account, 0, len(a.accountList))
@@ -49,7 +50,8 @@ func (a *Agent) accountsToDeclare(replaced map[string]bool) []*linkv1.Account {
 	return list
 }
 
-// leaveOut decides which accounts are not declared. Dynamic ones are the first to go: others can have them.
+// applyDeclarationLimits excludes the accounts that exceed a limit. Dynamic accounts are excluded first, because other
+// agents can serve them.
 func (a *Agent) applyDeclarationLimits() {
 	accountsLeft, bytesLeft := limits.AccountsOfAgent, a.session.maxFrameBytes()-frameOverhead
 	for _, name := range a.pendingRemovals {
@@ -81,7 +83,7 @@ func (a *Agent) applyDeclarationLimits() {
 	}
 }
 
-// beyond leaves an account out. Its records go on.
+// excludeAccount omits an account from the declaration. Its records stay up to date.
 func (a *Agent) excludeAccount(acc *agentAccount, problem string) {
 	newlyExcluded := acc.excludedReason == ""
 	acc.excludedReason = problem
@@ -92,14 +94,15 @@ func (a *Agent) excludeAccount(acc *agentAccount, problem string) {
 	}
 }
 
-// refuseBeyond tells the bridge why a dynamic account is not declared.
+// rejectExcluded reports to the bridge why a dynamic account is not declared.
 func (a *Agent) rejectExcluded(acc *agentAccount) {
 	if revision := acc.declaration.GetDynamic(); revision > 0 {
 		a.Refuse(a.now, &linkv1.Assigned{Account: acc.name, Revision: revision, Problem: acc.excludedReason})
 	}
 }
 
-// within declares an account, which may have been left out before: its bridge knows nothing of it then.
+// includeAccount marks an account as declared. If it was excluded before, its facts are sent again, because the bridge
+// does not have them.
 func (a *Agent) includeAccount(acc *agentAccount) {
 	if acc.excludedReason != "" {
 		acc.excludedReason, acc.factsDue = "", acc.facts != nil
@@ -107,8 +110,8 @@ func (a *Agent) includeAccount(acc *agentAccount) {
 	}
 }
 
-// known returns an account that the session's bridge may speak of, nil if there is none: what it says of another one
-// was on its way when that was withdrawn.
+// declaredAccount returns the named account if it is declared to the bridge, and nil otherwise. Frames about other
+// accounts were already in flight when the account was withdrawn.
 func (a *Agent) declaredAccount(name string) *agentAccount {
 	if acc := a.accounts[name]; acc != nil && acc.excludedReason == "" {
 		return acc
@@ -116,7 +119,8 @@ func (a *Agent) declaredAccount(name string) *agentAccount {
 	return nil
 }
 
-// assigned takes an account that the bridge gives. One that is there and left out is so still.
+// handleAssign processes a dynamic account that the bridge assigns. If the same revision is already excluded, it is
+// rejected again.
 func (a *Agent) handleAssign(assign *linkv1.Assign) {
 	acc := a.accounts[assign.GetAccount()]
 	if acc != nil && acc.excludedReason != "" && acc.declaration.GetDynamic() == assign.GetRevision() {

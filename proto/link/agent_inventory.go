@@ -9,7 +9,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// wake puts an account into the list of those that may have something to send.
+// scheduleSend adds an attached account to the send queue.
 func (a *Agent) scheduleSend(acc *agentAccount) {
 	if !acc.queued && acc.phase == phaseAttached {
 		acc.queued = true
@@ -17,8 +17,8 @@ func (a *Agent) scheduleSend(acc *agentAccount) {
 	}
 }
 
-// NextInventory returns the next frame for the inventory stream, nil when there is none or no credit. Accounts take
-// turns.
+// NextInventory returns the next frame for the inventory stream, or nil if there is no frame or no credit. Accounts are
+// served round-robin.
 func (a *Agent) NextInventory() *linkv1.InventoryUp {
 	s := a.session
 	if !s.isOpen() || s.drain != nil {
@@ -40,21 +40,21 @@ func (a *Agent) NextInventory() *linkv1.InventoryUp {
 		if frame == nil {
 			continue
 		}
-		// The last frame may overdraw: a window smaller than a change set must not stop it for ever.
+		// The last frame may exceed the credit. Otherwise a change set larger than the window would block forever.
 		s.credit -= proto.Size(frame)
 		return frame
 	}
 	return nil
 }
 
-// next makes the account's next step, nil if there is none now.
+// nextFrame builds the account's next step. It returns nil if there is nothing to send.
 func (acc *agentAccount) nextFrame(a *Agent) *linkv1.InventoryUp {
 	frame := &linkv1.InventoryUp{Account: acc.name, Epoch: acc.epoch, Seq: acc.seq + 1}
 	switch {
 	case acc.fillDigest(a, frame):
 	case acc.fillPage(a, frame):
 	case acc.fillBatch(a, frame):
-	case acc.fillPage(a, frame): // it let a batch go first, and there was none
+	case acc.fillPage(a, frame): // the page yielded to a batch, but none was ready
 	default:
 		return nil
 	}
@@ -62,9 +62,9 @@ func (acc *agentAccount) nextFrame(a *Agent) *linkv1.InventoryUp {
 	return frame
 }
 
-// digest sends the digest of a group that is due. Nothing of the group may be unsent: the digest is compared with what
-// the steps before it made. A group that is empty on both sides, as the survey said, agrees without one, the first
-// time.
+// fillDigest puts the digest of a due group into frame and reports whether it did. The group must have no unsent
+// changes, because the bridge compares the digest with the result of the preceding steps. The first comparison needs no
+// digest if the group is empty in both the records and the survey.
 func (acc *agentAccount) fillDigest(a *Agent, frame *linkv1.InventoryUp) bool {
 	for _, g := range acc.groupList {
 		if g.stage != stageDue || g.unsentChanges > 0 || len(g.wanted) > 0 || acc.fetchingGroup == g ||
@@ -87,8 +87,8 @@ func (acc *agentAccount) fillDigest(a *Agent, frame *linkv1.InventoryUp) bool {
 	return false
 }
 
-// page sends the next page of the snapshot that is under way. Pages and batches alternate, so that neither waits for
-// all of the other.
+// fillPage puts the next snapshot page into frame and reports whether it did. Pages and batches alternate, so that
+// neither starves the other.
 func (acc *agentAccount) fillPage(a *Agent, frame *linkv1.InventoryUp) bool {
 	if acc.lastSentPage && acc.outbox.unsentChanges > 0 {
 		acc.lastSentPage = false
@@ -118,8 +118,9 @@ func (acc *agentAccount) fillPage(a *Agent, frame *linkv1.InventoryUp) bool {
 	return true
 }
 
-// batch sends what is unsent, oldest first. While the outboxes are more than half full, a small batch waits for more,
-// or for what is ahead of it to be acknowledged: room comes object by object then, and would be sent so.
+// fillBatch puts the oldest unsent changes into frame and reports whether it did. While the outboxes are more than half
+// full, a small batch waits for more changes or for earlier steps to be acknowledged. Otherwise space would be freed,
+// and batches sent, one object at a time.
 func (acc *agentAccount) fillBatch(a *Agent, frame *linkv1.InventoryUp) bool {
 	if a.outboxBytes > a.cfg.TotalBytes/2 && len(acc.outbox.unacked) > 0 &&
 		acc.outbox.unsentBytes < a.cfg.BatchBytes/2 {
@@ -150,7 +151,7 @@ func (acc *agentAccount) fillBatch(a *Agent, frame *linkv1.InventoryUp) bool {
 	return false
 }
 
-// quarantine takes bodies out that the bridge would not store; what else their sets hold goes on.
+// dropOversized removes bodies that exceed the bridge's size limit from a set. The rest of the set is still sent.
 func (acc *agentAccount) dropOversized(a *Agent, set *changeSet) {
 	maxBody := int(a.session.welcome.GetMaximumBodyBytes())
 	if maxBody == 0 || set.bytes <= maxBody {
@@ -168,8 +169,8 @@ func (acc *agentAccount) dropOversized(a *Agent, set *changeSet) {
 	}
 }
 
-// reject remembers that an item cannot be stored. It counts as absent, so that the rest of its group can agree, and so
-// that a complete snapshot removes its outdated row.
+// markRejected records that an item cannot be stored. The item then counts as absent, so that the rest of its group can
+// be in sync and a complete snapshot deletes its outdated row.
 func (acc *agentAccount) markRejected(a *Agent, g *group, key string, hash uint64, reason string) {
 	if g.rejected == nil {
 		g.rejected = make(map[string]uint64)
@@ -180,12 +181,12 @@ func (acc *agentAccount) markRejected(a *Agent, g *group, key string, hash uint6
 	a.emit(Note{What: NoteRejected, Account: acc.name, Epoch: acc.epoch, Group: g.message, Key: key, Reason: reason})
 }
 
-// Unsettled counts what the tables lack of the accounts that this agent caches, or has otherwise, although everything
-// was tried: groups that the bridge gave up, and items that cannot be stored.
+// Unsettled counts what remains out of sync after all retries, across the accounts that this agent caches: groups that
+// the bridge gave up on, and items that cannot be stored.
 func (a *Agent) Unsettled() (groups, items int) {
 	for _, acc := range a.accounts {
 		if acc.phase == phaseStandby {
-			continue // whoever has the caching knows
+			continue // the agent that caches the account reports these
 		}
 		for _, g := range acc.groupList {
 			if g.gaveUp {
@@ -197,8 +198,8 @@ func (a *Agent) Unsettled() (groups, items int) {
 	return groups, items
 }
 
-// pump looks at wanted items while there is room for what they become: links and logical rows are rebuilt from the
-// records, bodies are asked for. It reports whether there is more to send now.
+// processWanted resolves requested items while the outbox has space. It rebuilds links and logical rows from the
+// records, and fetches object bodies. It reports whether there is more to send.
 func (a *Agent) processWanted(acc *agentAccount) (more bool) {
 	if acc.wantedCount == 0 {
 		acc.freeWanted()
@@ -220,7 +221,7 @@ func (a *Agent) processWanted(acc *agentAccount) (more bool) {
 			}
 			delete(g.wanted, key)
 			acc.wantedCount--
-			// What is gone meanwhile was told as a change.
+			// If the item no longer exists, its deletion was already queued as a change.
 			if ok {
 				acc.put(a, []*linkv1.Change{change}, time.Time{})
 				more = true

@@ -6,7 +6,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// ReceivedOperation takes a frame of the operations stream.
+// ReceivedOperation handles a frame from the operations stream.
 func (a *Agent) ReceivedOperation(now time.Time, frame *linkv1.OperationDown) {
 	a.advanceClock(now)
 	if !a.session.isOpen() {
@@ -36,8 +36,8 @@ func (a *Agent) ReceivedOperation(now time.Time, frame *linkv1.OperationDown) {
 	a.closeIfDrained()
 }
 
-// NextOperation returns the next frame for the operations stream, nil when there is none or no credit. Operations take
-// turns.
+// NextOperation returns the next frame for the operations stream, or nil if there is no frame or no credit. Operations
+// are served round-robin.
 func (a *Agent) NextOperation() *linkv1.OperationUp {
 	if !a.session.isOpen() {
 		return nil
@@ -45,20 +45,22 @@ func (a *Agent) NextOperation() *linkv1.OperationUp {
 	return a.ledger.nextFrame()
 }
 
-// OutputRoom is how many bytes of output the operation may give now. Zero: wait for credit, or for the operation's end.
+// OutputRoom returns how many bytes the operation may pass to Output. If it returns zero, the shell must wait for
+// credit or for the operation to end.
 func (a *Agent) OutputRoom(id string) int { return a.ledger.outputCapacity(id) }
 
-// Output appends to a running operation's output, at most OutputRoom bytes. The data belongs to the Agent afterwards.
+// Output appends at most OutputRoom bytes to a running operation's output. The Agent takes ownership of data.
 func (a *Agent) Output(id string, data []byte) { a.ledger.appendOutput(id, data) }
 
-// Finish ends a running operation. A nil outcome is an error of the shell and becomes STATE_UNKNOWN.
+// Finish completes a running operation. A nil outcome is a bug in the shell and is reported as STATE_UNKNOWN.
 func (a *Agent) Finish(now time.Time, id string, outcome *linkv1.Outcome) {
 	a.advanceClock(now)
 	a.ledger.finish(a.now, id, outcome)
 	a.closeIfDrained()
 }
 
-// Ledger tells how many operations wait or run, how many results are kept, and how many bytes of output.
+// Ledger returns the number of waiting or running operations, the number of retained results, and the size of the
+// buffered output.
 func (a *Agent) Ledger() (active, results, bytes int) {
 	return len(a.ledger.active), len(a.ledger.finished), a.ledger.outputBytes
 }

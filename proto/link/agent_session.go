@@ -15,11 +15,11 @@ type agentSession struct {
 	welcome  *linkv1.Welcome
 	credit   int
 	helloDue bool
-	// declare: the accounts changed since they were last told. factsDue: some account's did. comparedDue: some account
-	// has to tell of comparisons.
+	// declareDue is true if the accounts changed since they were last declared. factsDue and comparedDue are true if
+	// any account has facts or comparison results to send.
 	declareDue bool
-	// renewed accounts have other records than when they were told: they leave the session before they are declared
-	// again, so that the bridge attaches them again.
+	// replacedAccounts holds the accounts whose records were replaced after they were declared. They are withdrawn and
+	// then declared again, so that the bridge reattaches them.
 	replacedAccounts map[string]bool
 	factsDue         bool
 	comparedDue      bool
@@ -28,17 +28,17 @@ type agentSession struct {
 	drain            *linkv1.Drain
 	drainDeadline    time.Time
 	ended            bool
-	// unassigned waits to be said about dynamic accounts that are not taken.
+	// pendingRejections holds unsent rejections of dynamic accounts.
 	pendingRejections []*linkv1.Assigned
 }
 
 func (s *agentSession) isOpen() bool { return s != nil && s.welcome != nil && !s.ended }
 
-// Connected tells that a session stream is open.
+// Connected starts a session. Call it when a session stream has been opened.
 func (a *Agent) Connected(now time.Time) {
 	a.advanceClock(now)
 	a.session = &agentSession{helloDue: true, factsDue: true}
-	// Until Welcome names the rule's times, silence is measured by our own patience.
+	// WelcomeWait serves as the timeout until Welcome provides the heartbeat settings.
 	a.session.liveness.reset(a.now, 0, a.cfg.WelcomeWait)
 	for _, acc := range a.accountList {
 		acc.disconnect()
@@ -47,7 +47,7 @@ func (a *Agent) Connected(now time.Time) {
 	a.ledger.disconnect()
 }
 
-// Lost tells that the session is over, for whatever reason. Nothing of it may be fed afterwards.
+// Lost records that the session has ended, for any reason. No frame from that session may be passed in afterward.
 func (a *Agent) Lost(now time.Time, _ string) {
 	a.advanceClock(now)
 	a.session = nil
@@ -57,8 +57,8 @@ func (a *Agent) Lost(now time.Time, _ string) {
 	a.ledger.disconnect()
 }
 
-// Goodbye tells that the process will end: no operation begins any more, running ones may finish. Then Disconnect
-// comes, if there is a session.
+// Goodbye starts a graceful shutdown. New operations are rejected, and running operations may finish. A Disconnect
+// action follows if there is a session.
 func (a *Agent) Goodbye(now time.Time, reason string) {
 	a.advanceClock(now)
 	if reason == "" {
@@ -72,7 +72,7 @@ func (a *Agent) Goodbye(now time.Time, reason string) {
 	a.closeIfDrained()
 }
 
-// ReceivedSession takes a frame of the session stream.
+// ReceivedSession handles a frame from the session stream.
 func (a *Agent) ReceivedSession(now time.Time, frame *linkv1.SessionDown) {
 	a.advanceClock(now)
 	s := a.session
@@ -119,7 +119,7 @@ func (a *Agent) ReceivedSession(now time.Time, frame *linkv1.SessionDown) {
 	}
 }
 
-// receiveWelcome opens the session, unless one end is too old for the other. Both ends check that, because either may
+// receiveWelcome opens the session if the versions are compatible. Both sides check compatibility, because either may
 // be the newer one.
 func (a *Agent) receiveWelcome(w *linkv1.Welcome) {
 	s := a.session
@@ -146,8 +146,8 @@ func (a *Agent) receiveWelcome(w *linkv1.Welcome) {
 	a.emit(OpenStreams{Secret: w.GetSessionSecret()})
 }
 
-// receiveVerdict takes the registry's answer about one account. The caching follows with Attached, or somebody else has
-// it.
+// receiveVerdict handles the registry's decision on one account. If the account is accepted, an Attached frame follows
+// unless another agent caches it.
 func (a *Agent) receiveVerdict(v *linkv1.AccountVerdict) {
 	if v.GetRemoved() {
 		a.pendingRemovals = removeName(a.pendingRemovals, v.GetAccount())
@@ -155,12 +155,12 @@ func (a *Agent) receiveVerdict(v *linkv1.AccountVerdict) {
 	}
 	acc := a.declaredAccount(v.GetAccount())
 	if acc == nil {
-		return // withdrawn since
+		return // the account has since been withdrawn
 	}
 	if v.GetAccepted() {
 		policy := v.GetCache()
 		if policy == nil {
-			policy = &linkv1.CachePolicy{} // of a bridge that does not know the field: its defaults
+			policy = &linkv1.CachePolicy{} // an older bridge omits the field; use the defaults
 		}
 		acc.setCachePolicy(a, policy)
 		settings := v.GetSettings()
@@ -172,7 +172,7 @@ func (a *Agent) receiveVerdict(v *linkv1.AccountVerdict) {
 		a.emit(Note{What: NoteAccepted, Account: acc.name})
 		return
 	}
-	// Nobody will attach it in this session: the records go on, the outbox would only fill.
+	// The account will not be attached in this session, so keep the records up to date without filling the outbox.
 	acc.becomeStandby(a)
 	a.emit(Note{What: NoteRefused, Account: acc.name, Reason: v.GetReason()})
 }
@@ -187,9 +187,9 @@ func (a *Agent) receiveDrain(d *linkv1.Drain) {
 	a.closeIfDrained()
 }
 
-// leaveIfDone ends a session that is drained or left, once nothing of it is open: operations have been answered, and,
-// when drained, what was sent is acknowledged. After the grace it ends anyway: operations go on and are asked for again
-// in the next session.
+// closeIfDrained ends a session that is draining or shutting down once all operations are complete and all sent steps
+// are acknowledged. After the grace period it ends the session regardless; operations keep running and are resumed in
+// the next session.
 func (a *Agent) closeIfDrained() {
 	s := a.session
 	if s == nil || s.ended || (s.drain == nil && a.shutdownReason == "") {
@@ -200,7 +200,8 @@ func (a *Agent) closeIfDrained() {
 		d.Addresses = s.drain.GetAddresses()
 		d.Reason = s.drain.GetReason()
 	}
-	// An operation may be on its way that was sent before the goodbye was read: the bridge says when none is.
+	// An operation that the bridge sent before it read Goodbye may still be in flight, so wait for the bridge to drain
+	// or close the session.
 	drained := s.drain != nil && a.ledger.isIdle() && a.allAcknowledged()
 	if !s.isOpen() || drained || s.drain != nil && !a.now.Before(s.drainDeadline) {
 		s.goodbyeDue = true
@@ -217,7 +218,7 @@ func (a *Agent) allAcknowledged() bool {
 	return true
 }
 
-// tickSession finds silence. A connection that is dead in one direction alone shows nothing else.
+// tickSession schedules heartbeats and detects the liveness timeout, which is the only sign of a half-open connection.
 func (a *Agent) tickSession() {
 	s := a.session
 	if s == nil || s.ended {
@@ -232,12 +233,13 @@ func (a *Agent) tickSession() {
 	a.closeIfDrained()
 }
 
-// broken ends a session whose bridge broke the protocol.
+// protocolError ends the session because the bridge violated the protocol.
 func (a *Agent) protocolError(reason string) {
 	a.endSession(Disconnect{Code: linkv1.Close_CODE_PROTOCOL, Reason: reason})
 }
 
-// end stops the session: nothing more is sent but a due goodbye, nothing more is taken, and the shell closes it.
+// endSession stops the session and asks the shell to close it. After that, incoming frames are ignored and only a
+// pending Goodbye is sent.
 func (a *Agent) endSession(d Disconnect) {
 	if a.session == nil || a.session.ended {
 		return
@@ -246,7 +248,7 @@ func (a *Agent) endSession(d Disconnect) {
 	a.emit(d)
 }
 
-// NextSession returns the next frame for the session stream, nil when there is none.
+// NextSession returns the next frame for the session stream, or nil if there is none.
 func (a *Agent) NextSession() *linkv1.SessionUp {
 	s := a.session
 	switch {
@@ -303,12 +305,12 @@ func (a *Agent) nextCompared() *linkv1.SessionUp {
 	return nil
 }
 
-// maximumUnassigned bounds what waits to be said about accounts that the agent does not take; the bridge asks again
-// about what was not said.
+// maxPendingRejections limits the unsent rejections of dynamic accounts. If one is dropped, the bridge assigns the
+// account again.
 const maxPendingRejections = 10_000
 
-// Refuse says why the agent does not serve a dynamic account that it was given. A session that is over by then hears
-// nothing: the next one's bridge gives the account again.
+// Refuse rejects a dynamic account that was assigned to the agent. If the session has ended, nothing is sent, and the
+// next bridge assigns the account again.
 func (a *Agent) Refuse(now time.Time, rejection *linkv1.Assigned) {
 	a.advanceClock(now)
 	if s := a.session; s != nil && s.welcome != nil && len(s.pendingRejections) < maxPendingRejections {
@@ -327,8 +329,9 @@ func (a *Agent) nextFacts() *linkv1.SessionUp {
 	return nil
 }
 
-// hello names the epochs that this process was given. The database compares them with its fences: if nobody was
-// attached since, the agent continues instead of comparing everything.
+// buildHello returns the Hello frame, which includes the epochs that this process received. They are compared with the
+// fences in the database: if no other process attached the account since, the agent continues without comparing
+// everything.
 func (a *Agent) buildHello() *linkv1.Hello {
 	h := &linkv1.Hello{
 		Capability:        uint32(a.cfg.Capability),
@@ -344,7 +347,7 @@ func (a *Agent) buildHello() *linkv1.Hello {
 			h.Resumes = append(h.Resumes, &linkv1.Resume{Account: acc.name, Epoch: acc.epoch, Anew: !acc.canResume})
 		}
 	}
-	// Those that left, too: they may come back during the session.
+	// Include departed accounts, because they may return during the session.
 	for _, name := range sortedNames(a.previousEpochs) {
 		if a.accounts[name] == nil {
 			h.Resumes = append(h.Resumes, &linkv1.Resume{Account: name, Epoch: a.previousEpochs[name], Anew: true})

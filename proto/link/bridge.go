@@ -10,49 +10,51 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// BridgeConfig is what the bridge's end of one session is made of. Zero limits take the defaults that are named beside
-// them.
+// BridgeConfig configures the bridge's end of one session. Fields left at zero use the defaults shown in parentheses.
 type BridgeConfig struct {
-	// Bridge identifies the process, Session the session (in logs and in Operations), Secret opens its other streams.
+	// Bridge identifies the process. Session identifies the session in logs and in Operations. Secret authenticates the
+	// session's other streams.
 	Bridge, Session, Secret string
-	// Format is the cats.Format of the tables, OldestFormat (Format) the oldest that an agent may render.
+	// Format is the cats.Format of the tables, and OldestFormat (Format) is the oldest format that an agent may render.
 	Format, OldestFormat uint32
 	// Capability and MinimumCapability default to Current and Oldest.
 	Capability, MinimumCapability Capability
-	// Rand spreads session ages and retries. It need not be secret.
+	// Rand adds jitter to session ages and retries. It need not be cryptographically secure.
 	Rand *rand.Rand
-	// LinkID is cats.Link.ID: the key of a link within its group.
+	// LinkID returns the key of a link within its group. Set it to cats.Link.ID.
 	LinkID func(account string, l *linkv1.Link) string
 
-	// Heartbeat (15 s) is the agent's interval; Silence (2 heartbeats) ends the session.
+	// Heartbeat (15 s) is the agent's heartbeat interval. The session ends if no frame arrives for Silence (2
+	// heartbeats).
 	Heartbeat, Silence time.Duration
-	// Age (30 min, ±20 %) after which the session is drained, so that load spreads; negative: never. Grace (30 s) is
-	// how long it may take.
+	// Age (30 min, ±20%) is the session age at which it is drained to rebalance load. A negative value disables this.
+	// Grace (30 s) is the timeout for draining.
 	Age, Grace time.Duration
-	// HelloWait (10 s) is how long an agent may take to say Hello.
+	// HelloWait (10 s) is the timeout for the agent's Hello.
 	HelloWait time.Duration
-	// Window (8 MiB) is the inventory that may be on its way or unhandled. Share is how much of it the agent may have
-	// now, more than 0; nil: all. It is asked whenever credit is given, so that many agents together cannot fill the
-	// bridge; what it says at first is the session's window.
+	// Window (8 MiB) limits the inventory that may be in flight or unprocessed. Share returns how much of the window
+	// the agent may currently use, which must be positive; if Share is nil, the agent may use all of it. Share is
+	// called whenever credit is granted, so that many agents together cannot exhaust the bridge's memory. Its value at
+	// Welcome becomes the session's window.
 	Window int
 	Share  func() int
-	// MaximumBody (1 MiB) is the largest body that is stored.
+	// MaximumBody (1 MiB) is the size limit for a stored body.
 	MaximumBody int
-	// Pipeline (8) writes of one account may be open at once. Resyncs (8) groups of the session may be compared item by
-	// item at once.
+	// Pipeline (8) limits the concurrent writes of one account. Resyncs (8) limits how many of the session's groups are
+	// compared item by item concurrently.
 	Pipeline, Resyncs int
-	// ResyncWait (2 min) without a page takes an agent's permit to send a snapshot away.
+	// ResyncWait (2 min) is how long a resync permit stays valid without a page from the agent.
 	ResyncWait time.Duration
-	// Backlog (1,024) frames for the agent may wait; while they do, no further step is handled.
+	// Backlog (1,024) limits the frames queued for the agent. No further steps are processed while the queue is full.
 	Backlog int
-	// Accounts (10,000) that one agent may declare.
+	// Accounts (10,000) limits how many accounts one agent may declare.
 	Accounts int
-	// CheckInterval is how often agents have an agreed group compared again; 0: as they were told themselves.
+	// CheckInterval is how often agents compare an in-sync group again. If it is zero, agents use their own setting.
 	CheckInterval time.Duration
-	// Overseen are types that whoever runs this session looks after himself (Ask): agents need not have them compared
-	// more often than others.
+	// Overseen lists the types that the shell monitors itself by calling Ask. Agents need not compare them more often
+	// than other types.
 	Overseen []string
-	// MetricsInterval is how often agents may send their metrics; 0: never.
+	// MetricsInterval is how often agents may send their metrics. Zero disables agent metrics.
 	MetricsInterval time.Duration
 }
 
@@ -98,34 +100,35 @@ type Bridge struct {
 	cfg       BridgeConfig
 	now       time.Time
 	liveness  liveness
-	expiresAt time.Time // the session's age
+	expiresAt time.Time // when the session reaches its maximum age
 
 	agent *linkv1.Agent
 	ended bool
-	// echo is the newest heartbeat that was not sent back.
+	// pendingHeartbeat is the newest heartbeat that has not been echoed yet.
 	pendingHeartbeat *linkv1.Heartbeat
 	draining         bool
 	drainDeadline    time.Time
 	goodbyeReceived  bool
-	// undeclared: the agent's accounts follow its Hello, and have not come yet.
+	// awaitingAccounts is true if the agent's accounts follow its Hello and have not arrived yet.
 	awaitingAccounts bool
 
 	accounts    map[string]*bridgeAccount
 	accountList []*bridgeAccount
 	resumes     map[string]*linkv1.Resume
-	// facts is the size of what the agent has told last of all accounts.
+	// factBytes is the total size of the latest facts of all accounts.
 	factBytes int
-	// removed names wait for the registry. declaring: it was asked; redeclare: ask once more after its answer.
+	// pendingRemovals lists the removed accounts that the registry has not confirmed. declaring is true while a Declare
+	// is in progress, and redeclare is true if another Declare must follow it.
 	pendingRemovals      []string
 	declaring, redeclare bool
 	declareRetry         retryTimer
 
-	// held is what the agent has used of its window, owed what will be given back with the next Credit.
+	// creditUsed is how much of its window the agent has used. creditOwed is how much the next Credit frame can return.
 	creditUsed, creditOwed int
-	// open is the bytes of writes whose result has not come, those of former attaches included.
+	// pendingWriteBytes holds the size of each write that has no result yet, including writes from earlier attaches.
 	pendingWriteBytes map[writeKey]int
 	activeResyncs     int
-	// permits are the groups that wait for a resync to end.
+	// permitQueue holds the groups that wait for a free resync slot.
 	permitQueue queue[permitRequest]
 
 	sessionFrames   queue[*linkv1.SessionDown]
@@ -138,7 +141,7 @@ type writeKey struct {
 	epoch, seq uint64
 }
 
-// NewBridge checks the configuration and returns the end of a session whose Hello has not come yet.
+// NewBridge validates cfg and returns a Bridge that is waiting for the agent's Hello.
 func NewBridge(now time.Time, cfg BridgeConfig) (*Bridge, error) {
 	if err := cfg.validateAndDefault(); err != nil {
 		return nil, err
@@ -154,7 +157,7 @@ func NewBridge(now time.Time, cfg BridgeConfig) (*Bridge, error) {
 	return b, nil
 }
 
-// NextAction returns the oldest action that is due, nil when there is none.
+// NextAction returns the oldest pending action, or nil if there is none.
 func (b *Bridge) NextAction() Action {
 	action, _ := b.actions.pop()
 	return action
@@ -168,7 +171,7 @@ func (b *Bridge) advanceClock(now time.Time) {
 	}
 }
 
-// retry is when something that failed is tried again: 1 s, doubling to 30 s, ±50 %.
+// retryTimer schedules retries with exponential backoff, from 1 s to 30 s with ±50% jitter.
 type retryTimer struct {
 	delay       time.Duration
 	nextAttempt time.Time

@@ -12,35 +12,37 @@ type bridgeAccount struct {
 	name                 string
 	declaration          *linkv1.Account
 	hasVerdict, accepted bool
-	// verdict is the last that was sent.
+	// verdict is the last verdict sent to the agent.
 	verdict      *linkv1.AccountVerdict
 	pendingFacts *linkv1.Facts
-	// factBytes is the size of what it has told last.
+	// factBytes is the size of the account's latest facts.
 	factBytes int
 
 	phase       attachPhase
 	attachRetry retryTimer
-	// last is the newest epoch that this agent process was given, epoch the one that is valid now (0: not attached).
+	// lastEpoch is the newest epoch given to this agent process. epoch is the current epoch, or 0 if the account is not
+	// attached.
 	lastEpoch, epoch uint64
-	// anew: the agent has kept nothing of an earlier attach, whatever the database knows of it. It waits for a survey
-	// then.
+	// needsFreshAttach is true if the agent has no state from an earlier attach, regardless of the fence. The agent
+	// then waits for a survey.
 	needsFreshAttach bool
 
-	// next is the number that the next step must have; handled is committed and acknowledged.
+	// nextSeq is the expected sequence number of the next step. ackedSeq is that of the last committed and acknowledged
+	// step.
 	nextSeq, ackedSeq uint64
 	steps             queue[inventoryStep]
-	// writes are open, oldest first.
+	// writes holds the writes in progress, oldest first.
 	writes []pendingWrite
-	// asked is the step whose answer is awaited; nothing behind it is handled before.
+	// blockingStep is the step that is waiting for a database result. Later steps are not processed until it completes.
 	blockingStep inventoryStep
-	// pages compares the snapshot that is being sent.
+	// snapshot is the state of the snapshot that the agent is sending, if any.
 	snapshot *snapshot
 	groups   map[groupKey]*comparison
-	// regroup: the groups in the tables could not be read yet.
+	// surveyRetry schedules the retry of a failed ReadGroups.
 	surveyRetry retryTimer
 }
 
-// step is one frame that was not handled yet.
+// inventoryStep is an inventory frame that has not been processed yet.
 type inventoryStep struct {
 	frame *linkv1.InventoryUp
 	bytes int
@@ -64,25 +66,27 @@ func sortedNames[T any](accounts map[string]T) []string {
 	return names
 }
 
-// isAt tells whether the account is attached at an epoch. Frames and answers of any other one say nothing.
+// isAttachedAt reports whether the account is attached at epoch. Frames and results with any other epoch must be
+// ignored.
 func (acc *bridgeAccount) isAttachedAt(epoch uint64) bool {
 	return acc != nil && acc.phase == phaseAttached && acc.epoch == epoch
 }
 
-// attach asks for the account's caching, if the agent may have it and has not.
+// attach starts attaching an account that is accepted and not yet attached, unless the session is draining.
 func (b *Bridge) attach(acc *bridgeAccount) {
 	if acc.accepted && !b.draining && (acc.phase == phaseWaiting || acc.phase == phaseStandby) {
 		b.becomeAttaching(acc)
 	}
 }
 
-// becomeAttaching asks the database for the caching. AttachDone has the answer.
+// becomeAttaching emits Attach. The result arrives in AttachDone.
 func (b *Bridge) becomeAttaching(acc *bridgeAccount) {
 	acc.phase = phaseAttaching
 	b.emit(Attach{Account: acc.name, Instance: b.agent.GetInstance(), ResumeEpoch: acc.lastEpoch})
 }
 
-// AttachAgain asks for the caching of an accepted account that this session stands by for, when its holder is gone.
+// AttachAgain retries attaching an accepted account that is on standby in this session. Call it when the agent that
+// cached the account is gone.
 func (b *Bridge) AttachAgain(now time.Time, account string) {
 	b.advanceClock(now)
 	if acc := b.accounts[account]; acc != nil && acc.phase == phaseStandby {
@@ -90,23 +94,23 @@ func (b *Bridge) AttachAgain(now time.Time, account string) {
 	}
 }
 
-// AttachResult answers an Attach.
+// AttachResult is the result of an Attach action.
 type AttachResult struct {
 	Account   string
 	Epoch     uint64
 	Continues bool
-	// StandBy is why the agent is not given the account's caching, another live agent has it, say; "": it was given.
-	// The agent stands by until AttachAgain.
+	// StandBy is the reason why the account was not attached, for example because another live agent caches it. It is
+	// empty on success. The agent stays on standby until AttachAgain is called.
 	StandBy string
-	// HeldBy names the agent that has the caching.
+	// HeldBy is the name of the agent that caches the account.
 	//
-	// Deprecated: StandBy says that, and other reasons.
+	// Deprecated: Use StandBy, which also covers other reasons.
 	HeldBy string
-	// Err is asked again later.
+	// Err is set if the attach failed. It is retried with backoff.
 	Err error
 }
 
-// AttachDone answers an Attach.
+// AttachDone completes an Attach action.
 func (b *Bridge) AttachDone(now time.Time, r AttachResult) {
 	b.advanceClock(now)
 	acc := b.accounts[r.Account]
@@ -129,10 +133,10 @@ func (b *Bridge) AttachDone(now time.Time, r AttachResult) {
 	}
 }
 
-// becomeWaiting is an account whose caching nobody has asked for. If retry is due, the next tick asks.
+// becomeWaiting marks the account as not attached. A later tick attaches it once attachRetry is due.
 func (acc *bridgeAccount) becomeWaiting() { acc.phase = phaseWaiting }
 
-// becomeStandby tells the agent to keep its records and to send nothing. AttachAgain ends it.
+// becomeStandby instructs the agent to maintain its records without sending changes, until AttachAgain is called.
 func (b *Bridge) becomeStandby(acc *bridgeAccount, reason string) {
 	acc.attachRetry.reset()
 	acc.phase, acc.needsFreshAttach = phaseStandby, true
@@ -148,8 +152,8 @@ func detachedFrame(account string, epoch uint64, reason string) *linkv1.SessionD
 	}}}
 }
 
-// becomeAttached begins an epoch: the agent's steps are numbered from 1 again. If others may have written the rows
-// since this agent process did, the agent is told which groups have rows (ReadGroups), and compares them all.
+// becomeAttached starts an epoch, in which the agent's steps are numbered from 1. If another process may have written
+// rows since this one did, the bridge sends a survey (ReadGroups) and the agent compares every group.
 func (b *Bridge) becomeAttached(acc *bridgeAccount, r AttachResult) {
 	acc.attachRetry.nextAttempt = time.Time{}
 	acc.phase = phaseAttached
@@ -169,8 +173,8 @@ func (b *Bridge) becomeAttached(acc *bridgeAccount, r AttachResult) {
 	}
 }
 
-// detach ends an attach: what was received and not written is dropped, the agent has it still. Open writes end by the
-// fence.
+// detach ends an attach and drops the steps that were received but not written, which the agent still has. The fence
+// stops any writes in progress.
 func (b *Bridge) detach(acc *bridgeAccount, reason string) {
 	previousPhase := acc.phase
 	acc.becomeWaiting()
@@ -211,14 +215,14 @@ func sortedGroups(groups map[groupKey]*comparison) []groupKey {
 	return keys
 }
 
-// again detaches and attaches later: whatever failed, the agent sends again what is not acknowledged, in order, under a
-// new epoch that keeps the leftovers of this one out.
+// detachAndRetry recovers from any failure by detaching the account and attaching it again after a backoff. The agent
+// then resends its unacknowledged changes in order, and the new epoch fences out any remaining writes.
 func (b *Bridge) detachAndRetry(acc *bridgeAccount, reason string) {
 	b.detach(acc, reason)
 	acc.attachRetry.recordFailure(b.now, b.cfg.Rand)
 }
 
-// Fenced tells that somebody found the account's fence to be another one than that of epoch: it is attached again.
+// Fenced records that the account's fence no longer matches epoch. The account is detached and attached again.
 func (b *Bridge) Fenced(now time.Time, account string, epoch uint64) {
 	b.advanceClock(now)
 	if acc := b.accounts[account]; acc.isAttachedAt(epoch) {
@@ -242,7 +246,7 @@ func (b *Bridge) tickAccounts() {
 	b.grantPermits()
 }
 
-// GroupsResult answers a ReadGroups.
+// GroupsResult is the result of a ReadGroups action.
 type GroupsResult struct {
 	Account string
 	Epoch   uint64
@@ -250,7 +254,7 @@ type GroupsResult struct {
 	Err     error
 }
 
-// GroupsDone answers a ReadGroups.
+// GroupsDone completes a ReadGroups action.
 func (b *Bridge) GroupsDone(now time.Time, r GroupsResult) {
 	b.advanceClock(now)
 	acc := b.accounts[r.Account]

@@ -9,8 +9,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// declare takes the agent's list of accounts. Those that are not in it any more leave the session; only removed ones
-// leave Clouddriver.
+// handleDeclaration processes the agent's list of accounts. Accounts missing from the list leave the session, but only
+// those in removed leave Clouddriver.
 func (b *Bridge) handleDeclaration(accounts []*linkv1.Account, removed []string) {
 	if len(accounts) > b.cfg.Accounts || len(b.pendingRemovals)+len(removed) > b.cfg.Accounts {
 		b.protocolError(fmt.Sprintf("the agent declared more than %d accounts", b.cfg.Accounts))
@@ -44,7 +44,7 @@ func (b *Bridge) handleDeclaration(accounts []*linkv1.Account, removed []string)
 			acc = newBridgeAccount(name, b.resumes[name])
 		}
 		delete(previous, name)
-		// A name that comes back is not removed any more.
+		// Declaring an account again cancels its pending removal.
 		b.pendingRemovals = removeName(b.pendingRemovals, name)
 		acc.declaration = declared
 		b.accounts[name] = acc
@@ -57,13 +57,13 @@ func (b *Bridge) handleDeclaration(accounts []*linkv1.Account, removed []string)
 	b.emitDeclare()
 }
 
-// withdraw is the end of an account in this session.
+// removeAccount detaches an account that leaves this session and releases its state.
 func (b *Bridge) removeAccount(acc *bridgeAccount, reason string) {
 	b.factBytes -= acc.factBytes
 	acc.factBytes = 0
 	b.detach(acc, reason)
 	if len(b.resumes) < 2*b.cfg.Accounts {
-		// If it comes back, it does so with other records, and no epoch may come up again for this process.
+		// If the account returns, it has new records, and this process must not reuse an epoch.
 		b.resumes[acc.name] = &linkv1.Resume{Account: acc.name, Epoch: acc.lastEpoch, Anew: true}
 	}
 	if acc.accepted {
@@ -72,9 +72,9 @@ func (b *Bridge) removeAccount(acc *bridgeAccount, reason string) {
 	}
 }
 
-// Removed says that an account was taken out of Clouddriver, by another agent or a person. This session does not serve
-// it any more, although its agent declares it: asked once more, the registry would take it in again. The agent brings
-// it back when it declares its accounts again.
+// Removed records that another agent or a user removed an account from Clouddriver. The session stops serving the
+// account even though its agent declared it, because another Declare would register it again. The account returns when
+// the agent next declares its accounts.
 func (b *Bridge) Removed(now time.Time, account string) {
 	b.advanceClock(now)
 	acc := b.accounts[account]
@@ -92,7 +92,8 @@ func (b *Bridge) Removed(now time.Time, account string) {
 	b.removeAccount(acc, "the account was removed")
 }
 
-// askRegistry has at most one question open. What changes meanwhile is asked after the answer, in one more question.
+// emitDeclare emits a Declare action. At most one is in progress; changes that arrive in the meantime are combined into
+// one more Declare.
 func (b *Bridge) emitDeclare() {
 	if b.declaring {
 		b.redeclare = true
@@ -106,7 +107,7 @@ func (b *Bridge) emitDeclare() {
 	b.emit(Declare{Agent: b.agent, Accounts: list, Removed: append([]string(nil), b.pendingRemovals...)})
 }
 
-// Reconsider asks the registry about all accounts once more: what it says of one of them may have changed.
+// Reconsider declares all accounts to the registry again. Call it when a verdict may have changed.
 func (b *Bridge) Reconsider(now time.Time) {
 	b.advanceClock(now)
 	if !b.ended && b.agent != nil && !b.awaitingAccounts {
@@ -114,8 +115,8 @@ func (b *Bridge) Reconsider(now time.Time) {
 	}
 }
 
-// DeclareDone answers a Declare, with one verdict for each of its accounts and removed names; err: the registry cannot
-// answer for all now, and is asked again later. What it did decide holds.
+// DeclareDone completes a Declare action, with one verdict for each declared or removed account. A non-nil err means
+// that some verdicts are missing. The given verdicts still apply, and the Declare is retried.
 func (b *Bridge) DeclareDone(now time.Time, verdicts []*linkv1.AccountVerdict, err error) {
 	b.advanceClock(now)
 	if b.ended || !b.declaring {
@@ -135,7 +136,7 @@ func (b *Bridge) DeclareDone(now time.Time, verdicts []*linkv1.AccountVerdict, e
 	}
 }
 
-// verdict takes the registry's answer about one account. The agent hears of it only if it says something new.
+// applyVerdict applies the registry's decision on one account. It forwards the verdict to the agent only if it changed.
 func (b *Bridge) applyVerdict(v *linkv1.AccountVerdict) {
 	frame := &linkv1.SessionDown{Frame: &linkv1.SessionDown_Verdict{Verdict: v}}
 	if v.GetRemoved() {
@@ -147,12 +148,12 @@ func (b *Bridge) applyVerdict(v *linkv1.AccountVerdict) {
 	}
 	acc := b.accounts[v.GetAccount()]
 	if acc == nil {
-		return // the agent has withdrawn it since it was asked about
+		return // the agent withdrew the account after the Declare
 	}
 	if acc.hasVerdict && acc.accepted == v.GetAccepted() {
 		if acc.accepted && !(proto.Equal(acc.verdict.GetCache(), v.GetCache()) &&
 			proto.Equal(acc.verdict.GetSettings(), v.GetSettings())) {
-			acc.verdict = v // only what the bridge's configuration says is another
+			acc.verdict = v // only the cache policy or the settings changed
 			b.sendSession(frame)
 		}
 		return
@@ -161,7 +162,7 @@ func (b *Bridge) applyVerdict(v *linkv1.AccountVerdict) {
 	b.sendSession(frame)
 	if !v.GetAccepted() {
 		b.detach(acc, v.GetReason())
-		acc.needsFreshAttach = true // the agent keeps nothing for an account that it may not serve
+		acc.needsFreshAttach = true // the agent buffers nothing for a rejected account
 		if acc.accepted {
 			b.emit(Note{What: NoteWithdrawn, Account: acc.name})
 		}

@@ -11,7 +11,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// ReceivedInventory takes a frame of the inventory stream.
+// ReceivedInventory handles a frame from the inventory stream.
 func (b *Bridge) ReceivedInventory(now time.Time, frame *linkv1.InventoryUp) {
 	b.advanceClock(now)
 	if b.ended || b.agent == nil {
@@ -22,7 +22,7 @@ func (b *Bridge) ReceivedInventory(now time.Time, frame *linkv1.InventoryUp) {
 	acc := b.accounts[frame.GetAccount()]
 	current := acc.isAttachedAt(frame.GetEpoch())
 	if current && frame.GetSeq() < acc.nextSeq {
-		// Twice the same frame; the agent paid for one.
+		// This is a duplicate frame, for which the agent spent no credit.
 		return
 	}
 	if b.creditUsed >= b.cfg.Window {
@@ -32,7 +32,7 @@ func (b *Bridge) ReceivedInventory(now time.Time, frame *linkv1.InventoryUp) {
 	b.creditUsed += bytes
 	switch {
 	case !current:
-		// A former epoch's, sent before the agent knew better.
+		// The agent sent this frame before it learned that the epoch had ended.
 		b.creditOwed += bytes
 		b.emit(Note{What: NoteDiscarded, Account: frame.GetAccount(), Epoch: frame.GetEpoch()})
 	case frame.GetSeq() > acc.nextSeq:
@@ -49,7 +49,8 @@ func (b *Bridge) ReceivedInventory(now time.Time, frame *linkv1.InventoryUp) {
 	b.grantCredit()
 }
 
-// handle takes steps as far as their turn has come: writes follow each other, everything else waits for their commit.
+// processSteps processes queued steps in order. Writes are pipelined, and every other step waits until earlier writes
+// have committed.
 func (b *Bridge) processSteps(acc *bridgeAccount) {
 	for !b.ended && acc.blockingStep.frame == nil && acc.steps.len() > 0 && b.inventoryFrames.len() < b.cfg.Backlog {
 		next := acc.steps.items[acc.steps.head]
@@ -83,11 +84,11 @@ func (b *Bridge) processSteps(acc *bridgeAccount) {
 	}
 }
 
-// maximumChanges is far above what agents send at once: one object's changes stay together, and else BatchChanges
-// bounds them.
+// maxBatchChanges limits the changes in one batch. It is far above normal use: agents limit a batch to BatchChanges,
+// except that they keep one object's changes together.
 const maxBatchChanges = limits.ChangesAtOnce
 
-// write asks for the commit of a batch.
+// startWrite validates a batch and emits a Write for it.
 func (b *Bridge) startWrite(acc *bridgeAccount, s inventoryStep) {
 	changes := s.frame.GetBatch().GetChanges()
 	if len(changes) > maxBatchChanges {
@@ -130,19 +131,19 @@ func (b *Bridge) entryKey(acc *bridgeAccount, key itemKey, c *linkv1.Change) str
 	return rowKey(key.from)
 }
 
-// WriteResult answers a Write.
+// WriteResult is the result of a Write action.
 type WriteResult struct {
 	Account  string
 	Epoch    uint64
 	Seq      uint64
 	Rejected []*linkv1.Rejected
-	// Fenced: the account's epoch is another one; nothing was written.
+	// Fenced is true if nothing was written because the account's fence changed.
 	Fenced bool
-	// Err: nothing was written and nobody will try again.
+	// Err is set if nothing was written and the shell will not retry.
 	Err error
 }
 
-// WriteDone answers a Write after its commit.
+// WriteDone completes a Write action. Call it after the transaction has committed or failed.
 func (b *Bridge) WriteDone(now time.Time, r WriteResult) {
 	b.advanceClock(now)
 	key := writeKey{r.Account, r.Epoch, r.Seq}
@@ -158,10 +159,11 @@ func (b *Bridge) WriteDone(now time.Time, r WriteResult) {
 	b.grantCredit()
 }
 
-// written acknowledges a step once all before it are committed, too. Writes of an account may end in any order.
+// finishWrite acknowledges a step once all earlier steps have committed too. An account's write results may arrive in
+// any order.
 func (b *Bridge) finishWrite(acc *bridgeAccount, r WriteResult) {
 	if r.Fenced || r.Err != nil {
-		// Later writes may have been made: only all of them again, in order, are right.
+		// Later writes may have committed, so the only safe recovery is to resend all of them in order.
 		b.detachAndRetry(acc, detachReason("write", r.Fenced, r.Err))
 		return
 	}
@@ -207,8 +209,8 @@ func detachReason(action string, fenced bool, err error) string {
 	return fmt.Sprintf("%s failed: %v", action, err)
 }
 
-// handled acknowledges everything up to seq. An acknowledgement that is the newest frame in line grows instead of
-// getting a successor.
+// acknowledge acknowledges all steps up to seq. If the last queued frame is an Ack for the same attach, it is updated
+// in place.
 func (b *Bridge) acknowledge(acc *bridgeAccount, seq uint64) {
 	acc.ackedSeq = seq
 	if last := b.inventoryFrames.last(); last != nil {
@@ -216,7 +218,7 @@ func (b *Bridge) acknowledge(acc *bridgeAccount, seq uint64) {
 			ack.Seq = seq
 			return
 		}
-		// A verdict that is on its way says so itself.
+		// A queued verdict already acknowledges its step.
 		if v := (*last).GetVerdict(); v != nil && v.GetAccount() == acc.name && v.GetEpoch() == acc.epoch &&
 			v.GetSeq() == seq {
 			return
@@ -231,7 +233,7 @@ func (b *Bridge) acknowledge(acc *bridgeAccount, seq uint64) {
 
 func (b *Bridge) sendInventory(frame *linkv1.InventoryDown) { b.inventoryFrames.push(frame) }
 
-// settle ends the step whose answer has come.
+// finishBlockingStep acknowledges the step that was waiting for a database result.
 func (b *Bridge) finishBlockingStep(acc *bridgeAccount) {
 	s := acc.blockingStep
 	acc.blockingStep = inventoryStep{}
@@ -239,23 +241,23 @@ func (b *Bridge) finishBlockingStep(acc *bridgeAccount) {
 	b.acknowledge(acc, s.frame.GetSeq())
 }
 
-// proceed goes on after an answer.
+// resumeSteps continues processing after a database result.
 func (b *Bridge) resumeSteps(acc *bridgeAccount) {
 	b.processSteps(acc)
 	b.grantCredit()
 }
 
-// grant gives credit back, in quarters of the window, or all of it when nothing is left to handle, unless that is
-// little: digests alone would each be followed by a frame of credit that nobody waits for.
+// grantCredit returns credit to the agent, in quarters of the window or in full when nothing is left to process. It
+// withholds very small amounts, so that not every digest is followed by a needless Credit frame.
 func (b *Bridge) grantCredit() {
 	share := min(b.cfg.Share(), b.cfg.Window)
-	credit := min(b.creditOwed, share-(b.cfg.Window-b.creditUsed)) // the agent has the rest of its window still
+	credit := min(b.creditOwed, share-(b.cfg.Window-b.creditUsed)) // subtract the credit that the agent still has
 	if b.ended || credit <= share/64 || credit < share/4 && b.creditOwed < b.creditUsed {
 		return
 	}
 	b.creditUsed -= credit
 	b.creditOwed -= credit
-	// An agent that does not read gets one credit that grows, not a line of them.
+	// Merge with a queued Credit frame, so that the queue does not grow while the agent is not reading.
 	if last := b.inventoryFrames.last(); last != nil && (*last).GetCredit() != nil {
 		(*last).GetCredit().Bytes += uint64(credit)
 		return
@@ -264,7 +266,7 @@ func (b *Bridge) grantCredit() {
 		credit)}}})
 }
 
-// NextInventory returns the next frame for the inventory stream, nil when there is none.
+// NextInventory returns the next frame for the inventory stream, or nil if there is none.
 func (b *Bridge) NextInventory() *linkv1.InventoryDown {
 	if b.ended {
 		return nil
@@ -279,7 +281,7 @@ func (b *Bridge) NextInventory() *linkv1.InventoryDown {
 	return frame
 }
 
-// asks finds the account whose answer this is.
+// accountBlockedOn returns the account if it is waiting for the result of the given step, and nil otherwise.
 func (b *Bridge) accountBlockedOn(account string, epoch, seq uint64) *bridgeAccount {
 	acc := b.accounts[account]
 	if !acc.isAttachedAt(epoch) || acc.blockingStep.frame.GetSeq() != seq || acc.blockingStep.frame == nil {
@@ -288,7 +290,7 @@ func (b *Bridge) accountBlockedOn(account string, epoch, seq uint64) *bridgeAcco
 	return acc
 }
 
-// DigestResult answers a ReadDigest.
+// DigestResult is the result of a ReadDigest action.
 type DigestResult struct {
 	Account    string
 	Epoch      uint64
@@ -297,7 +299,7 @@ type DigestResult struct {
 	Err        error
 }
 
-// DigestDone answers a ReadDigest.
+// DigestDone completes a ReadDigest action.
 func (b *Bridge) DigestDone(now time.Time, r DigestResult) {
 	b.advanceClock(now)
 	acc := b.accountBlockedOn(r.Account, r.Epoch, r.Seq)
@@ -313,7 +315,7 @@ func (b *Bridge) DigestDone(now time.Time, r DigestResult) {
 	b.resumeSteps(acc)
 }
 
-// EntriesResult answers a ReadEntries.
+// EntriesResult is the result of a ReadEntries action.
 type EntriesResult struct {
 	Account string
 	Epoch   uint64
@@ -322,7 +324,7 @@ type EntriesResult struct {
 	Err     error
 }
 
-// EntriesDone answers a ReadEntries.
+// EntriesDone completes a ReadEntries action.
 func (b *Bridge) EntriesDone(now time.Time, r EntriesResult) {
 	b.advanceClock(now)
 	acc := b.accountBlockedOn(r.Account, r.Epoch, r.Seq)
@@ -338,7 +340,7 @@ func (b *Bridge) EntriesDone(now time.Time, r EntriesResult) {
 	b.resumeSteps(acc)
 }
 
-// SweepResult answers a Sweep.
+// SweepResult is the result of a Sweep action.
 type SweepResult struct {
 	Account string
 	Epoch   uint64
@@ -348,7 +350,7 @@ type SweepResult struct {
 	Err     error
 }
 
-// SweepDone answers a Sweep.
+// SweepDone completes a Sweep action.
 func (b *Bridge) SweepDone(now time.Time, r SweepResult) {
 	b.advanceClock(now)
 	acc := b.accountBlockedOn(r.Account, r.Epoch, r.Seq)

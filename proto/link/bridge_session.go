@@ -10,7 +10,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// ReceivedSession takes a frame of the session stream.
+// ReceivedSession handles a frame from the session stream.
 func (b *Bridge) ReceivedSession(now time.Time, frame *linkv1.SessionUp) {
 	b.advanceClock(now)
 	if b.ended {
@@ -48,7 +48,7 @@ func (b *Bridge) ReceivedSession(now time.Time, frame *linkv1.SessionUp) {
 	}
 }
 
-// receiveHello refuses agents that this bridge would misunderstand. The reason says which end to upgrade.
+// receiveHello accepts the session, or rejects an incompatible agent with a reason that states which side to upgrade.
 func (b *Bridge) receiveHello(h *linkv1.Hello) {
 	agent := Capability(h.GetCapability())
 	newest := max(h.GetCatsFormat(), h.GetNewestCatsFormat())
@@ -81,7 +81,7 @@ func (b *Bridge) receiveHello(h *linkv1.Hello) {
 	}
 }
 
-// welcome accepts a session.
+// acceptSession responds to a valid Hello with Welcome and declares the agent's accounts.
 func (b *Bridge) acceptSession(h *linkv1.Hello) {
 	b.agent = h.GetAgent()
 	b.liveness.reset(b.now, b.cfg.Heartbeat, b.cfg.Silence)
@@ -93,11 +93,11 @@ func (b *Bridge) acceptSession(h *linkv1.Hello) {
 			b.resumes[r.GetAccount()] = r
 		}
 	}
-	// The agent never has more than it is welcomed with.
+	// The window never grows beyond the credit in Welcome.
 	b.cfg.Window = min(b.cfg.Share(), b.cfg.Window)
 	b.sendSession(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Welcome{Welcome: &linkv1.Welcome{
 		Capability:          uint32(b.cfg.Capability),
-		CatsFormat:          min(max(h.GetCatsFormat(), h.GetNewestCatsFormat()), b.cfg.Format), // that both know
+		CatsFormat:          min(max(h.GetCatsFormat(), h.GetNewestCatsFormat()), b.cfg.Format), // newest common format
 		Bridge:              b.cfg.Bridge,
 		Session:             b.cfg.Session,
 		SessionSecret:       b.cfg.Secret,
@@ -118,18 +118,18 @@ func (b *Bridge) acceptSession(h *linkv1.Hello) {
 
 func (b *Bridge) sendSession(frame *linkv1.SessionDown) { b.sessionFrames.push(frame) }
 
-// What an agent says of itself and of an account is kept by all bridges.
+// These limits apply to the data that an agent reports about itself and its accounts, which every bridge retains.
 const (
 	maxNameBytes        = limits.NameBytes
 	maxDeclarationBytes = limits.DeclarationBytes
-	// maximumFacts is enough for ten thousand namespaces and as many kinds.
+	// maxFactsBytes is enough for 10,000 namespaces and 10,000 kinds.
 	maxFactsBytes = limits.FactsBytes
-	// maximumAllFacts is that of a session, all accounts together.
+	// maxSessionFactsBytes limits the facts of all accounts in a session.
 	maxSessionFactsBytes = limits.FactsOfAgentBytes
 )
 
-// receiveFacts keeps facts of an account that the registry has not accepted yet, so that no agent writes about accounts
-// of others. Facts that are too large are replaced by a problem that says so.
+// receiveFacts stores an account's facts. It holds them back until the registry accepts the account, so that an agent
+// cannot write to another agent's accounts. Oversized facts are replaced with an error message.
 func (b *Bridge) receiveFacts(f *linkv1.Facts) {
 	acc := b.accounts[f.GetAccount()]
 	size := proto.Size(f)
@@ -159,13 +159,14 @@ func (b *Bridge) receiveFacts(f *linkv1.Facts) {
 	}
 }
 
-// Heard tells that a frame came on the operations stream, which Operations handles: it counts as life.
+// Heard resets the liveness timeout. Call it for each frame on the operations stream, which Operations handles.
 func (b *Bridge) Heard(now time.Time) {
 	b.advanceClock(now)
 	b.liveness.recordFrame(b.now)
 }
 
-// Drain asks the agent to finish and to go elsewhere; the session ends when it has, or after the grace.
+// Drain asks the agent to finish its work and reconnect to another bridge. The session ends when the agent disconnects
+// or the grace period expires.
 func (b *Bridge) Drain(now time.Time, addresses []string, reason string) {
 	b.advanceClock(now)
 	if b.ended || b.draining {
@@ -181,8 +182,8 @@ func (b *Bridge) Drain(now time.Time, addresses []string, reason string) {
 		GraceMs: uint32(b.cfg.Grace.Milliseconds()), Addresses: addresses, Reason: reason}}})
 }
 
-// Assign gives the agent a dynamic account, Withdraw takes it back. Nothing is sent before the session is open or after
-// its end; who calls knows by what the agent declares whether it arrived.
+// Assign assigns a dynamic account to the agent. Nothing is sent unless the session is open. The agent confirms the
+// assignment by declaring the account.
 func (b *Bridge) Assign(now time.Time, a *linkv1.Assign) {
 	b.advanceClock(now)
 	if !b.ended && b.agent != nil {
@@ -190,7 +191,7 @@ func (b *Bridge) Assign(now time.Time, a *linkv1.Assign) {
 	}
 }
 
-// Withdraw takes a dynamic account from the agent.
+// Withdraw revokes the assignment of a dynamic account.
 func (b *Bridge) Withdraw(now time.Time, account string) {
 	b.advanceClock(now)
 	if !b.ended && b.agent != nil {
@@ -199,11 +200,11 @@ func (b *Bridge) Withdraw(now time.Time, account string) {
 	}
 }
 
-// Leaving tells whether the agent has said goodbye, and the session ends with its last operation (see Busy).
+// Leaving reports whether the agent has sent Goodbye, so that the session ends after its last operation (see Busy).
 func (b *Bridge) Leaving() bool { return b.goodbyeReceived && !b.ended }
 
-// Busy tells whether operations of the session are open, at each tick: a session whose agent said goodbye ends when
-// none is.
+// Busy records whether the session has operations in progress. Call it on each tick. After Goodbye, the session closes
+// once busy is false.
 func (b *Bridge) Busy(now time.Time, busy bool) {
 	b.advanceClock(now)
 	if b.goodbyeReceived && !busy {
@@ -222,24 +223,25 @@ func (b *Bridge) Close(now time.Time, code linkv1.Close_Code, reason string, ret
 	b.endSession(code, reason)
 }
 
-// broken ends a session whose agent broke the protocol.
+// protocolError closes the session because the agent violated the protocol.
 func (b *Bridge) protocolError(reason string) { b.Close(b.now, linkv1.Close_CODE_PROTOCOL, reason, 0) }
 
 func (b *Bridge) endSession(code linkv1.Close_Code, reason string) {
 	b.ended = true
-	// What was asked for and not begun is not needed any more; nothing is handled after this.
+	// Drop pending actions and frames, because nothing is processed after the session ends.
 	b.actions = queue[Action]{}
 	b.inventoryFrames = queue[*linkv1.InventoryDown]{}
 	b.accounts, b.accountList = nil, nil
 	b.emit(Hangup{Code: code, Reason: reason})
 }
 
-// Lost tells that the streams are gone. Results of actions may still be fed; they change nothing.
+// Lost records that the session's streams have closed. Results of earlier actions may still be passed in, and are
+// ignored.
 func (b *Bridge) Lost(now time.Time, reason string) {
 	b.advanceClock(now)
 	code := linkv1.Close_CODE_UNSPECIFIED
 	if b.draining || b.goodbyeReceived {
-		code = linkv1.Close_CODE_DRAINED // it need not wait for the answer to its Goodbye
+		code = linkv1.Close_CODE_DRAINED // the agent need not wait for a response to Goodbye
 	}
 	if !b.ended {
 		b.endSession(code, reason)
@@ -247,7 +249,7 @@ func (b *Bridge) Lost(now time.Time, reason string) {
 	b.sessionFrames = queue[*linkv1.SessionDown]{}
 }
 
-// Tick tells the time; call it once a second or so.
+// Tick advances the clock and runs timers. Call it about once a second.
 func (b *Bridge) Tick(now time.Time) {
 	b.advanceClock(now)
 	switch {
@@ -269,12 +271,12 @@ func (b *Bridge) Tick(now time.Time) {
 	b.tickAccounts()
 }
 
-// Waiting tells for which streams there are frames.
+// Waiting reports which streams have frames to send.
 func (b *Bridge) Waiting() (session, inventory bool) {
 	return b.sessionFrames.len() > 0 || b.pendingHeartbeat != nil && !b.ended, b.inventoryFrames.len() > 0 && !b.ended
 }
 
-// NextSession returns the next frame for the session stream, nil when there is none.
+// NextSession returns the next frame for the session stream, or nil if there is none.
 func (b *Bridge) NextSession() *linkv1.SessionDown {
 	if frame, ok := b.sessionFrames.pop(); ok {
 		return frame

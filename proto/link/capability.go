@@ -2,25 +2,26 @@ package link
 
 import "github.com/fairlead/fairlead/internal/limits"
 
-// Capability is what an agent or a bridge can do. It only grows; each line says what the number added, and when.
+// Capability is the feature level of an agent or a bridge. It only increases. Each line lists a level, its date, and
+// the feature that it added.
 //
-//	1  2026-12  accounts of the agent's own configuration; never released
-//	2  2026-12  agents take dynamic accounts (Assign, Withdraw); what 0.1.0 has
-//	3  2026-12  agents make tokens for dynamic accounts of EKS, GKE and AKS
-//	4  2026-12  agents rehearse operations (Rehearsal)
+//	1 2026-12 accounts from the agent configuration; never released
+//	2 2026-12 agents accept dynamic accounts (Assign, Withdraw); released in 0.1.0
+//	3 2026-12 agents generate tokens for dynamic accounts on EKS, GKE and AKS
+//	4 2026-12 agents dry-run operations (Rehearsal)
 type Capability uint32
 
 const (
 	// Current is this build's capability.
 	Current Capability = 4
-	// Dynamic is what an agent needs to take dynamic accounts. Every supported agent has it.
+	// Dynamic is the level that an agent needs to serve dynamic accounts. Every supported agent has it.
 	Dynamic Capability = 2
-	// CloudTokens is what an agent needs to take a dynamic account whose kubeconfig has an exec section.
+	// CloudTokens is the level that an agent needs to serve a dynamic account whose kubeconfig has an exec section.
 	CloudTokens Capability = 3
-	// Oldest is the oldest capability of a peer that this build works with: that of the first release, 0.1.0.
+	// Oldest is the lowest peer capability that this build supports. It is the level of the first release, 0.1.0.
 	Oldest Capability = 2
 )
 
-// MaxFrameBytes is what a transport must be able to carry in one frame. Batches are cut far below it; a single change
-// set or body may come near.
+// MaxFrameBytes is the frame size that a transport must support. Batches are far smaller, but a single change set or
+// body may approach it.
 const MaxFrameBytes = limits.FrameBytes

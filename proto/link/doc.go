@@ -1,31 +1,29 @@
-// Package link decides what the frames of fairlead.link.v1 mean: how an agent and a bridge stay in agreement about
-// the objects of a cluster, and how a bridge's callers have operations run by an agent.
+// Package link implements the fairlead.link.v1 protocol, by which an agent keeps a bridge in sync with the objects in a
+// cluster, and a bridge runs operations on an agent.
 //
-// It holds three state machines. Agent is one agent process; it outlives its sessions. Bridge is the bridge's end of
-// one session. Operations is what the callers of one bridge wait for; it outlives sessions as well. They are pure:
-// none knows a clock, a network, a goroutine or a lock. The program around them, called the shell here, has all of
-// that.
+// The package has three state machines. Agent represents one agent process and outlives its sessions. Bridge is the
+// bridge's end of one session. Operations tracks the operations that a bridge's callers are waiting for, and also
+// outlives sessions. All three are pure: they use no clock, network, goroutines or locks. Those belong to the
+// surrounding program, which is called the shell.
 //
-// # Driving a machine
+// # Driving a state machine
 //
-// The shell guards each machine with one mutex. Under it, the shell feeds an input and then does what the machine
-// asks for:
+// The shell guards each state machine with one mutex. While holding the mutex, it repeats these steps:
 //
-//  1. Feed one input: a frame that was received, the answer to an earlier action, a change of the cluster, or the
-//     time.
-//  2. Take actions from NextAction until it returns nil, and do each of them. An action that says "answers" in its
-//     comment needs that call later, also when it failed.
-//  3. Wake the writers of the streams. Each asks its own method for the next frame when its stream can take one:
-//     NextSession, NextInventory, NextOperation. Nothing is made before it can be sent.
+//  1. Pass in one input: a received frame, the result of an earlier action, a change in the cluster, or the time.
+//  2. Call NextAction until it returns nil, and perform each action. If the action's documentation names a method to
+//     respond with, call that method later, even if the action failed.
+//  3. Notify the stream writers. When its stream is writable, each writer gets the next frame from NextSession,
+//     NextInventory or NextOperation. Frames are not built until they can be sent.
 //
-// In Go, for one end of a session:
+// For example, on the bridge:
 //
 //	mu.Lock()
 //	bridge.ReceivedSession(time.Now(), frame)
 //	for action := bridge.NextAction(); action != nil; action = bridge.NextAction() {
 //		switch a := action.(type) {
 //		case link.Write:
-//			go commit(a) // calls bridge.WriteDone under the mutex when it is over
+//			go commit(a) // calls bridge.WriteDone under the mutex when it finishes
 //		case link.Hangup:
 //			defer hangUp(a)
 //		…
@@ -33,57 +31,57 @@
 //	}
 //	mu.Unlock()
 //
-// Tick has to be called about once a second. It finds silence, ends waits, and begins the regular comparisons.
+// Call Tick about once a second. It detects dead connections, handles timeouts and starts periodic comparisons.
 //
-// # A session
+// # Sessions
 //
-// When a stream to a bridge is open, the agent's shell calls Agent.Connected, and the bridge's makes a Bridge. The
-// first frames are Hello and Welcome. Then:
+// When a stream to a bridge opens, the agent's shell calls Agent.Connected, and the bridge's shell creates a Bridge.
+// The first frames are Hello and Welcome. Then:
 //
-//   - the bridge asks its registry which accounts the agent may serve (Declare, answered by DeclareDone);
-//   - it moves the fence of each accepted account (Attach, AttachDone). The new epoch keeps former writers out;
-//   - the agent gets OpenStreams, with which the streams for inventory and operations are opened;
-//   - change sets travel with credit, are committed (Write, WriteDone) and acknowledged;
-//   - groups of rows are compared by digest (ReadDigest, DigestDone). Only where they differ do keys travel.
+//   - The bridge asks its registry which accounts the agent may serve (Declare, DeclareDone).
+//   - The bridge moves the fence of each accepted account (Attach, AttachDone). The new epoch blocks earlier writers.
+//   - The agent emits OpenStreams, and its shell opens the inventory and operations streams.
+//   - Change sets are sent under credit-based flow control, committed (Write, WriteDone) and acknowledged.
+//   - Groups of rows are compared by digest (ReadDigest, DigestDone). Keys are sent only for groups that differ.
 //
-// When the streams end, for whatever reason, both shells call Lost. The Agent is fed to the next session as it is;
-// the Bridge is thrown away.
+// When the streams close for any reason, both shells call Lost. The Agent is reused for the next session, and the
+// Bridge is discarded.
 //
 // # Inventory
 //
-// The shell of an agent keeps the records of each account (Records; package cats has them) under the machine's mutex.
-// Before it changes them it asks Agent.Room, and stops reading the watch while there is none. Then it changes the
-// records and gives the change set to Agent.Put. Agent.Live says that a type's listing is complete. Before that, no
-// row of it can be swept.
+// The agent's shell guards each account's Records, which package cats implements, with the state machine's mutex.
+// Before changing the records, the shell calls Agent.Room, and stops reading the watch while the outbox is full. It
+// then updates the records and passes the change set to Agent.Put. Agent.Live marks a type's list as complete. Until
+// then, no row of that type can be swept.
 //
 // # Operations
 //
-// A caller submits a Request. The shell sends what Operations.Next returns for a session, feeds the answers to
-// Operations.Received, and gives the caller its events from NextEvent. If the session breaks, the same operation is
-// asked for again by its id wherever the agent process is next.
+// A caller submits a Request. The shell sends the frames that Operations.Next returns for a session, passes the
+// responses to Operations.Received, and delivers the events from NextEvent to the caller. If the session breaks, the
+// operation is resumed by its ID in the agent process's next session.
 //
 // # States
 //
-// Three tables say what may follow what. Each stands above its type, with the methods that are its arrows:
+// Three types document their state transitions:
 //
-//   - phase: what a session has of an account's caching, at either end;
-//   - stage: how far the comparison of a group has come, at the agent;
-//   - openOperation: which process may have begun an operation, at the bridge.
+//   - attachPhase is the caching state of an account in a session, on both sides.
+//   - syncStage is the progress of a group's comparison, on the agent.
+//   - openOperation tracks which process may have started an operation, on the bridge.
 //
 // # Invariants
 //
-// The scripts in testdata and the simulation check these after each step:
+// The scripts in testdata and the simulation check these invariants after each step:
 //
-//   - what was acknowledged is committed; what is not acknowledged is sent again, in order, latest state only;
-//   - an account's steps are handled in the order of their numbers, each after the commit of all earlier ones;
-//   - a frame or a result of an epoch that is not the account's present one changes nothing;
-//   - rows leave by a change that says so, or by the end of a complete snapshot of their group; never by silence;
-//   - an operation that changes something begins at most once;
-//   - each queue has a bound in bytes and in count, and pressure goes back to its source.
+//   - Acknowledged changes are committed. Unacknowledged changes are resent in order, with their latest state only.
+//   - An account's steps are processed in sequence order, each after all earlier steps have committed.
+//   - A frame or result whose epoch is not the account's current epoch has no effect.
+//   - Rows are deleted only by an explicit change or at the end of a complete snapshot, never because of a timeout.
+//   - A mutating operation starts at most once.
+//   - Every queue is bounded in bytes and count, and applies backpressure to its source.
 //
-// The transport has to deliver, for each stream and direction, the beginning of what was sent, in order and once.
-// Where it breaks that promise (a frame comes twice, or is missing), the session ends and the next one repairs.
+// For each stream and direction, the transport must deliver a prefix of the sent frames, in order and without
+// duplicates. If it duplicates or loses a frame, the session ends and the next session repairs the state.
 //
-// PROTOCOL.md shows the frames of each case as diagrams. To see a case for yourself, write it as a script: the files
-// in testdata are read by TestScripts.
+// PROTOCOL.md has sequence diagrams for each scenario. To try a scenario, add a script to testdata, where TestScripts
+// runs it.
 package link

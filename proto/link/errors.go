@@ -2,16 +2,16 @@ package link
 
 import "errors"
 
-// ErrFull: the tracker holds as many operations as it may.
+// ErrFull means that the limit on open operations has been reached.
 var ErrFull = errors.New("too many operations are in progress")
 
-// ErrAccountFull: it holds as many of one account as it may.
+// ErrAccountFull means that the limit on open operations for one account has been reached.
 var ErrAccountFull = errors.New("too many operations are in progress for this account")
 
-// ErrDuplicate: an operation of that id is open.
+// ErrDuplicate means that an operation with the same ID is already open.
 var ErrDuplicate = errors.New("an operation with this ID is already in progress")
 
-// ProtocolError says how an agent broke the protocol of an operation.
+// ProtocolError describes how an agent violated the protocol for an operation.
 type ProtocolError struct {
 	Operation string
 	What      string

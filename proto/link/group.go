@@ -7,127 +7,130 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// stage is how far the comparison of a group has come, seen by the agent.
+// syncStage is the progress of a group's comparison on the agent.
 //
-//	unknown → due → asked → agreed → due …
-//	                asked → unequal → paging → ended → due …
-//	                asked → resting → due …                            (the bridge gave up)
+//	unknown → due → digest sent → in sync → due …
+//	                digest sent → out of sync → paging → pages sent → due …
+//	                digest sent → backoff → due … (the bridge gave up)
 //
-// Each arrow is a method of group whose name begins with become, and nothing else sets a stage. Any stage goes back to
-// unknown when another process may have written the rows, and to due when the snapshot cannot be ended.
+// Each transition is a method of group whose name starts with "become", and only those methods set the stage. Any stage
+// returns to unknown if another process may have written the rows, and to due if the snapshot cannot be completed.
 type syncStage int
 
 const (
-	// unknown: never compared at this attach, and not complete yet.
+	// stageUnknown means that the group is incomplete and has not been compared in this attach.
 	stageUnknown syncStage = iota
-	// due: its digest is sent as soon as it is complete and nothing of it is unsent.
+	// stageDue means that the digest is sent as soon as the group is complete and has no unsent changes.
 	stageDue
-	// asked: the digest was sent.
+	// stageDigestSent means that the agent is waiting for the verdict.
 	stageDigestSent
-	// unequal: it waits for its turn to send pages.
+	// stageOutOfSync means that the group is queued to send its pages.
 	stageOutOfSync
-	// paging: its pages are being sent.
+	// stagePaging means that the group's pages are being sent.
 	stagePaging
-	// ended: all pages were sent; further items may be wanted until the last one is acknowledged.
+	// stagePagesSent means that all pages were sent. The bridge may request more items until it acknowledges the last
+	// page.
 	stagePagesSent
-	// agreed: equal; compared again at the group's time.
+	// stageInSync means that the digests matched. The group is compared again at nextCheckAt.
 	stageInSync
-	// resting: the bridge gave up; compared again at the group's time.
+	// stageBackoff means that the bridge gave up. The group is compared again at nextCheckAt.
 	stageBackoff
 )
 
-// maximumRejected bounds what a group remembers of rejected items; further ones make it unequal until the bridge gives
-// up.
+// maxRejectedItems limits how many rejected items a group tracks. Any more keep the group out of sync until the bridge
+// gives up.
 const maxRejectedItems = 10_000
 
-// maximumWanted bounds the items that a bridge may want of one account at a time.
+// maxWantedItems limits how many items of one account a bridge may request at a time.
 const maxWantedItems = 1 << 20
 
-// group is the agent's side of comparing one group.
+// group is the agent's comparison state for one group of rows or links.
 type group struct {
 	key     groupKey
 	message *linkv1.Group
-	// pending counts its unsent changes in the outbox.
+	// unsentChanges is the number of the group's unsent changes in the outbox.
 	unsentChanges int
 
 	stage syncStage
-	// occupied: the tables had rows of it when the account was attached, or there is another reason to compare it.
+	// mayHaveRows is true if the tables had rows of the group at attach time, or if it must be compared for another
+	// reason.
 	mayHaveRows bool
 	nextCheckAt time.Time
 	backoff     time.Duration
-	// known: the bridge agreed at its last word, so that saying so again is no news.
+	// confirmedInSync is true if the last verdict was a match, so that another match needs no Note.
 	confirmedInSync bool
-	// gaveUp: the bridge did at its last word, and it has not agreed since.
+	// gaveUp is true if the bridge gave up on the group and it has not been in sync since.
 	gaveUp bool
-	// current is of a type's rows: what the records know of the type is no older than the rows were at since, when
-	// another process may have written them last. Until then nothing of the type is swept. reading: the shell was
-	// asked to see to it.
+	// caughtUp is true if the type's records are at least as recent as catchUpTo, the last time at which another
+	// process may have written its rows. No row of the type is swept until then. catchUpPending is true while a CatchUp
+	// action is in progress.
 	caughtUp, catchUpPending bool
 	catchUpTo                time.Time
-	// askedSeq and endedSeq are the numbers of the digest and of the last page.
+	// digestSeq and lastPageSeq are the sequence numbers of the digest and of the last page.
 	digestSeq, lastPageSeq uint64
-	// after is the last key that was paged.
+	// pageCursor is the last key of the previous page.
 	pageCursor string
 
-	// wanted items are not sent yet: wantedOrder those not looked at, bodies those whose objects have to be fetched.
+	// wanted holds the requested items that have not been sent. wantedQueue holds those not yet processed, and
+	// fetchQueue those whose objects must be fetched.
 	wanted      map[string]struct{}
 	wantedQueue queue[string]
 	fetchQueue  queue[string]
 
-	// rejected items, and their part of the digest. They count as absent until they change.
+	// rejected maps each rejected item to its hash. These items count as absent until they change.
 	rejected map[string]uint64
 }
 
 func (g *group) involvesType(typ string) bool { return g.key.typ == typ || g.key.rel == typ }
 
-// becomeUnknown forgets what was compared. Another process may have written rows until now that the records do not know
-// of yet, and what kept items out of the tables may have been changed: they are judged again.
+// becomeUnknown discards the results of earlier comparisons. Another process may have written rows that are newer than
+// the records. Rejected items are retried, because the cause may have been fixed.
 func (g *group) becomeUnknown(now time.Time) {
 	g.stage, g.backoff, g.rejected = stageUnknown, 0, nil
 	g.caughtUp, g.catchUpPending, g.catchUpTo = false, false, now
 }
 
-// becomeDue has the digest sent once the group is complete and nothing of it is unsent.
+// becomeDue schedules the digest, which is sent once the group is complete and has no unsent changes.
 func (g *group) becomeDue() { g.stage = stageDue }
 
-// becomeAsked notes that the digest goes out as the step with that number. The verdict names the number.
+// becomeDigestSent records that the digest is sent as step seq. The verdict refers to that number.
 func (g *group) becomeDigestSent(seq uint64) {
 	g.stage, g.digestSeq, g.mayHaveRows = stageDigestSent, seq, true
 }
 
-// becomeUnequal puts the group in line: one group of an account sends its pages at a time.
+// becomeOutOfSync queues the group for a resync. An account sends the pages of one group at a time.
 func (g *group) becomeOutOfSync(acc *agentAccount) {
 	g.stage = stageOutOfSync
 	acc.resyncQueue = append(acc.resyncQueue, g)
 }
 
-// becomePaging begins the snapshot.
+// becomePaging starts the snapshot.
 func (g *group) becomePaging(acc *agentAccount) {
 	g.stage, g.pageCursor = stagePaging, ""
 	acc.pagingGroup = g
 }
 
-// becomeEnded notes that the last page goes out as the step with that number. Its acknowledgement says that the bridge
-// has named everything that it wants.
+// becomePagesSent records that the last page is sent as step seq. The acknowledgment of that step means that the bridge
+// has requested every item that it needs.
 func (g *group) becomePagesSent(acc *agentAccount, seq uint64) {
 	g.stage, g.lastPageSeq = stagePagesSent, seq
 	acc.pagingGroup = nil
 }
 
-// becomeAgreed plans the next check.
+// becomeInSync schedules the next periodic check.
 func (g *group) becomeInSync(a *Agent) {
 	g.stage, g.backoff, g.gaveUp = stageInSync, 0, false
 	g.nextCheckAt = g.nextCheckTime(a)
 }
 
-// becomeResting plans the next check after the bridge gave up, later each time.
+// becomeBackoff schedules the next check with exponential backoff, after the bridge gave up.
 func (g *group) becomeBackoff(a *Agent) {
 	g.backoff = min(max(2*g.backoff, a.checkInterval()), maxResyncBackoff)
 	g.stage, g.gaveUp = stageBackoff, true
 	g.nextCheckAt = a.now.Add(jitter(a, g.backoff))
 }
 
-// nextCheck is when a group that is compared or told now comes up again.
+// nextCheckTime returns the time of the next periodic check for a group that was just compared or resent.
 func (g *group) nextCheckTime(a *Agent) time.Time {
 	interval := a.checkInterval()
 	if typeInterval, ok := a.cfg.CheckIntervals[g.key.typ]; ok && g.key.rel == "" && !a.isMonitoredByBridge(g.key.typ) {
@@ -136,12 +139,12 @@ func (g *group) nextCheckTime(a *Agent) time.Time {
 	return a.now.Add(jitter(a, interval))
 }
 
-// overseen tells whether the bridge looks after a type itself.
+// isMonitoredByBridge reports whether the bridge monitors a type itself.
 func (a *Agent) isMonitoredByBridge(typ string) bool {
 	return a.session != nil && slices.Contains(a.session.welcome.GetOverseenTypes(), typ)
 }
 
-// checkInterval is what the bridge of the present session said or, without that, the agent's own.
+// checkInterval returns the interval set by the current session's bridge, or the agent's own setting if there is none.
 func (a *Agent) checkInterval() time.Duration {
 	if a.session != nil {
 		if ms := a.session.welcome.GetCheckIntervalMs(); ms > 0 {
@@ -151,12 +154,12 @@ func (a *Agent) checkInterval() time.Duration {
 	return a.cfg.CheckInterval
 }
 
-// jitter is the interval ±50 %.
+// jitter returns a random duration within ±50% of interval.
 func jitter(a *Agent, interval time.Duration) time.Duration {
 	return interval/2 + time.Duration(a.cfg.Rand.Float64()*float64(interval))
 }
 
-// reattach starts over what the former attach has not finished, or everything.
+// reattach restarts an unfinished comparison if the attach continues, and resets the group otherwise.
 func (g *group) reattach(now time.Time, continues bool) {
 	switch {
 	case !continues:
@@ -167,14 +170,14 @@ func (g *group) reattach(now time.Time, continues bool) {
 	}
 }
 
-// supersede forgets what is known of an item that changes.
+// clearItemState clears the wanted and rejected state of an item that changed.
 func (g *group) clearItemState(acc *agentAccount, key itemKey) {
 	if len(g.wanted) == 0 && len(g.rejected) == 0 {
 		return
 	}
 	if g.key.rel != "" {
-		// A link's entry key is not known here. What is wanted is rebuilt from the records at its turn; what was
-		// rejected is judged again.
+		// A link's entry key is not available here. Wanted links are rebuilt from the records when they are processed,
+		// and all rejected links are retried.
 		g.rejected = nil
 		return
 	}
@@ -186,7 +189,7 @@ func (g *group) clearItemState(acc *agentAccount, key itemKey) {
 	}
 }
 
-// digest is the records' digest without what was rejected.
+// digest returns the digest of the group's records, excluding rejected items.
 func (g *group) digest(records Records) *linkv1.Digest {
 	count, xor := records.Digest(g.message)
 	for _, hash := range g.rejected {
@@ -196,7 +199,7 @@ func (g *group) digest(records Records) *linkv1.Digest {
 	return &linkv1.Digest{Group: g.message, Count: count, Xor: xor}
 }
 
-// page is the next page of the group's snapshot.
+// nextPage returns the next page of the group's snapshot.
 func (g *group) nextPage(records Records, limit int, begin bool) *linkv1.Page {
 	entries := records.Page(g.message, g.pageCursor, limit)
 	page := &linkv1.Page{Group: g.message, Begin: begin, End: len(entries) < limit, Entries: entries}

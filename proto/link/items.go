@@ -15,17 +15,18 @@ func groupOf(g *linkv1.Group) groupKey { return groupKey{g.GetType(), g.GetRelTy
 
 func (g groupKey) message() *linkv1.Group { return &linkv1.Group{Type: g.typ, RelType: g.rel} }
 
-// rowName is linkv1.Key as a part of a map key.
+// rowName is linkv1.Key in a form that can be used in a map key.
 type rowName struct{ typ, scope, name string }
 
 func nameOf(k *linkv1.Key) rowName { return rowName{k.GetType(), k.GetScope(), k.GetName()} }
 
-// itemKey is what a change is about: a row (to is zero), or a link.
+// itemKey identifies the row or link that a change affects. For a row, to is the zero value.
 type itemKey struct{ from, to rowName }
 
 func (k itemKey) group() groupKey { return groupKey{k.from.typ, k.to.typ} }
 
-// itemOf tells what a change is about; ok is false if it is about nothing that this build knows.
+// itemOf returns the key of the item that c affects. ok is false if the change is not recognized or its key has no
+// type.
 func itemOf(c *linkv1.Change) (key itemKey, ok bool) {
 	switch c := c.GetChange().(type) {
 	case *linkv1.Change_PutRow:
@@ -44,7 +45,7 @@ func itemOf(c *linkv1.Change) (key itemKey, ok bool) {
 	return key, key.from.typ != ""
 }
 
-// linkOf is the link that a change is about, nil for rows.
+// linkOf returns the link that c affects, or nil if c affects a row.
 func linkOf(c *linkv1.Change) *linkv1.Link {
 	if l := c.GetPutLink(); l != nil {
 		return l
@@ -52,10 +53,10 @@ func linkOf(c *linkv1.Change) *linkv1.Link {
 	return c.GetDeleteLink()
 }
 
-// rowKey is the Entry key of a row.
+// rowKey returns the Entry key of a row.
 func rowKey(n rowName) string { return n.scope + "/" + n.name }
 
-// sizeOf estimates what a change takes in memory and, closely enough to cut batches, on the wire.
+// sizeOf estimates the size of a change in memory. It is close enough to the wire size to split batches.
 func sizeOf(c *linkv1.Change) int {
 	const overhead = 48
 	size := overhead
@@ -74,13 +75,15 @@ func sizeOf(c *linkv1.Change) int {
 
 func sizeOfKey(k *linkv1.Key) int { return 8 + len(k.GetType()) + len(k.GetScope()) + len(k.GetName()) }
 
-// bodyHash is a row's part of a digest: the first 64 bits of the body's SHA-256, as the tables' body_hash begins.
+// bodyHash returns a row's contribution to a digest: the first 64 bits of the body's SHA-256, which is also the prefix
+// of the body_hash column.
 func bodyHash(body []byte) uint64 {
 	sum := sha256.Sum256(body)
 	return binary.BigEndian.Uint64(sum[:8])
 }
 
-// linkHash is a link's part of a digest: the last 60 bits of its id, twelve digits to the base of 32 (cats.Link.ID).
+// linkHash returns a link's contribution to a digest: the last 60 bits of its ID, which are 12 base-32 digits (see
+// cats.Link.ID).
 func linkHash(id string) (uint64, bool) {
 	const digits = 12
 	if len(id) < digits {

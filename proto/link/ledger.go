@@ -7,14 +7,14 @@ import (
 )
 
 const (
-	// maximumChunk is the largest Output frame, below the protocol's 1 MiB.
+	// maxChunkBytes limits the data in an Output frame. It is below the protocol's limit of 1 MiB.
 	maxChunkBytes = 256 << 10
-	// minRoom of output each running operation may keep, however full the ledger is: none waits for another one for
-	// ever.
+	// minOutputBuffer is how much output each running operation may buffer even if the ledger is full, so that no
+	// operation can starve another.
 	minOutputBuffer = 64 << 10
-	// maximumWindow of output is kept for one operation, whatever credit a bridge gives.
+	// maxOutputWindow limits the buffered output of one operation, regardless of the credit that a bridge grants.
 	maxOutputWindow = 8 << 20
-	// sweepInterval is how often expired marks are looked for.
+	// sweepInterval is how often expired results and tombstones are removed.
 	sweepInterval = 30 * time.Second
 )
 
@@ -30,65 +30,68 @@ func (c *LedgerConfig) applyDefaults() {
 	setDefault(&c.Retain, 10*time.Minute)
 }
 
-// LedgerConfig bounds the operations of an Agent.
+// LedgerConfig limits the operations of an Agent. Fields left at zero use the defaults shown in parentheses.
 type LedgerConfig struct {
-	// Running (256) operations at once; Waiting (1,024; negative: none) more until one ends. Further ones are not
-	// started. An account that has none may always have one of each sort, so that no account waits for another one's
-	// API server.
+	// Running (256) limits the concurrent operations. Waiting (1,024) limits the queued operations, and a negative
+	// value disables queuing. Further operations are rejected. Each account may always have one running and one queued
+	// operation, so that it is never blocked by another account's API server.
 	Running, Waiting int
-	// Each (64: fewer than the requests that may wait for an API server, which other accounts may have too) and
-	// EachWaiting (256) bound the same for one account.
+	// Each (64) and EachWaiting (256) are the same limits for one account. Each is lower than the number of requests
+	// that may wait for an API server, which other accounts may share.
 	Each, EachWaiting int
-	// Bytes (64 MiB) of output kept for running and finished operations; Results (1,024) finished ones kept.
+	// Bytes (64 MiB) limits the buffered output of running and finished operations. Results (1,024) limits the retained
+	// results.
 	Bytes, Results int
-	// Marks (65,536) of mutations that were given here, each kept until its deadline and Retain (10 min) are over, so
-	// that none begins twice. While all are taken, no further mutation begins.
+	// Marks (65,536) limits the mutation IDs that are tracked so that no mutation starts twice. Each ID is kept until
+	// Retain (10 min) after its deadline. At the limit, new mutations are rejected.
 	Marks  int
 	Retain time.Duration
 }
 
-// ledger is what an agent knows of operations: which run, how they ended, and which ids must not begin (again).
+// ledger tracks an agent's operations: which are running, how they ended, and which IDs must never start.
 //
 // Invariants:
-//   - a mutation's id begins at most once: from its first frame until no bridge can ask for it any more it is an entry
-//     or a mark;
-//   - an id that was answered with NOT_STARTED never begins;
-//   - a result stays until the caller has it, or until room is needed; then its id is marked "result lost".
+//   - A mutation starts at most once. Its ID has an entry or a tombstone from its first frame until no bridge can
+//     request it any longer.
+//   - An ID that received NOT_STARTED never starts.
+//   - A result is retained until the caller has received it or it is evicted. Its tombstone then records that the
+//     result is lost.
 type ledger struct {
 	cfg  LedgerConfig
 	emit func(Action)
 
 	entries    map[string]*ledgerEntry
 	tombstones map[string]tombstone
-	// active ones wait or run, finished ones have a result; both by age. ready ones may have a frame to send.
+	// active holds the waiting and running entries, and finished holds those with a result, both oldest first.
+	// sendQueue holds the entries that may have a frame to send.
 	active, finished []*ledgerEntry
 	sendQueue        queue[*ledgerEntry]
 	running          int
-	// limits are of single accounts.
+	// accountLimits holds per-account overrides of the concurrency limit.
 	accountLimits map[string]int
-	// results counts finished ones that ran here; the others only answer that they did not, or that their result is
-	// lost.
+	// results counts the finished entries that ran here. The other finished entries only report that they did not start
+	// or that their result is lost.
 	results int
-	// mutations counts entries that change something; bytes is the output that is kept.
+	// mutations counts the entries that are mutations. outputBytes is the total size of the buffered output.
 	mutations, outputBytes int
 	shutdownReason         string
 	lastSweepAt            time.Time
 }
 
-// entryState is how far an operation has come at this agent. run begins it, and conclude finishes it: also one that
-// never ran.
+// entryState is the state of an operation on the agent. startWaiting moves an entry to entryRunning, and complete moves
+// it to entryFinished, even if it never ran.
 type entryState int
 
 const (
-	// entryWaiting: it waits until fewer operations run.
+	// entryWaiting means that the operation is queued behind the concurrency limit.
 	entryWaiting entryState = iota
-	// entryRunning: the shell has it.
+	// entryRunning means that the shell is running the operation.
 	entryRunning
-	// entryFinished: its outcome waits until the caller has it, or until room is needed.
+	// entryFinished means that the outcome is retained until the caller receives it or it is evicted.
 	entryFinished
 )
 
-// entry is one operation that was begun here, waits to begin, or has a result that nobody has taken.
+// ledgerEntry is an operation that is waiting, is running, or has a result that the caller has not received.
 type ledgerEntry struct {
 	id        string
 	account   string
@@ -97,26 +100,29 @@ type ledgerEntry struct {
 	deadline  time.Time
 	state     entryState
 	canceled  bool
-	// reason of that, for people.
+	// cancelReason is the human-readable reason for the cancellation.
 	cancelReason string
-	// abandoned: the caller wants nothing of it any more.
+	// abandoned is true if the caller no longer wants the output or the result.
 	abandoned bool
-	// ran: it was begun by this entry. gone: it left the ledger; queues may still hold it.
+	// started is true if this entry ran the operation. removed is true if the entry has left the ledger, although
+	// queues may still refer to it.
 	started, removed bool
 
-	// Output [base, produced) is kept in chunks; [.., sent) went out in this session; up to limit may.
+	// chunks buffers the output in [baseOffset, endOffset). Output up to sentOffset was sent in this session, and
+	// output up to creditLimit may be sent.
 	chunks                            [][]byte
 	baseOffset, sentOffset, endOffset uint64
 	creditLimit, window               uint64
 
 	outcome *linkv1.Outcome
-	// arrived and began are for people.
+	// arrivedAt and startedAt are used only to report timings.
 	arrivedAt, startedAt time.Time
-	// asked: a bridge of this session waits for it. told: its outcome went out in this session.
+	// requested is true if a bridge is waiting for the operation in this session. outcomeSent is true if the outcome
+	// was sent in this session.
 	requested, outcomeSent, queued bool
 }
 
-// mark is what is left of a mutation's id.
+// tombstone remembers the ID of a removed mutation, so that it cannot start again.
 type tombstone struct {
 	state     linkv1.Outcome_State
 	reason    string
@@ -140,7 +146,7 @@ func addClamped(a, b uint64) uint64 {
 	return a + b
 }
 
-// start begins an operation, or answers for one that was begun.
+// start handles a Start frame. It queues a new operation, resumes a known one, or rejects it.
 func (l *ledger) start(now time.Time, id string, s *linkv1.Start, served bool) {
 	if e := l.entries[id]; e != nil {
 		l.resume(e, s)
@@ -169,7 +175,7 @@ func (l *ledger) start(now time.Time, id string, s *linkv1.Start, served bool) {
 		l.complete(e, resultLostOutcome("the output needed to resume the operation is no longer available"))
 	case l.shutdownReason != "":
 		l.complete(e, leavingOutcome(l.shutdownReason))
-	case !served, s.GetOperation() == nil: // or was asked for by its id alone
+	case !served, s.GetOperation() == nil: // a nil Operation is a lookup by ID
 		l.complete(e, leavingOutcome("this agent does not serve account "+e.account))
 	case s.GetDeadlineMs() == 0:
 		l.complete(e, notStartedOutcome("the deadline had already been exceeded"))
@@ -196,7 +202,8 @@ func notStartedOutcome(reason string) *linkv1.Outcome {
 	return &linkv1.Outcome{State: linkv1.Outcome_STATE_NOT_STARTED, Reason: reason}
 }
 
-// ending refuses what another process may begin: this one ends, or the account has left it.
+// leavingOutcome returns a NOT_STARTED outcome that lets the bridge wait for another process, because this process is
+// shutting down or no longer serves the account.
 func leavingOutcome(reason string) *linkv1.Outcome {
 	outcome := notStartedOutcome(reason)
 	outcome.Leaving = true
@@ -207,8 +214,8 @@ func resultLostOutcome(reason string) *linkv1.Outcome {
 	return &linkv1.Outcome{State: linkv1.Outcome_STATE_RESULT_LOST, Reason: reason}
 }
 
-// resume answers a Start for an operation that is here: its output goes on where the caller stands. It may come a
-// second time in one session, when the bridge that asks was cut off from the bridge of the session and came back.
+// resume handles a Start frame for a known operation by continuing its output at the caller's offset. This can happen
+// within one session, if a relaying bridge lost its connection to the session's bridge and reconnected.
 func (l *ledger) resume(e *ledgerEntry, s *linkv1.Start) {
 	if e.abandoned {
 		return
@@ -226,7 +233,7 @@ func (l *ledger) resume(e *ledgerEntry, s *linkv1.Start) {
 	l.scheduleSend(e)
 }
 
-// stop asks the shell to end a running operation, once.
+// requestCancel asks the shell, at most once, to cancel a running operation.
 func (l *ledger) requestCancel(e *ledgerEntry, reason string) {
 	if !e.canceled {
 		e.canceled, e.cancelReason = true, reason
@@ -234,7 +241,7 @@ func (l *ledger) requestCancel(e *ledgerEntry, reason string) {
 	}
 }
 
-// conclude gives an entry its outcome, which stays until it is received.
+// complete sets an entry's outcome, which is retained until the caller receives it.
 func (l *ledger) complete(e *ledgerEntry, outcome *linkv1.Outcome) {
 	l.active = removeEntry(l.active, e)
 	e.operation, e.outcome, e.state = nil, outcome, entryFinished
@@ -242,7 +249,7 @@ func (l *ledger) complete(e *ledgerEntry, outcome *linkv1.Outcome) {
 	if e.started {
 		l.results++
 	}
-	// Answers without a result are small, and must not push results out.
+	// Entries that never ran are small. They have a separate limit so that they cannot evict real results.
 	for l.results > l.cfg.Results {
 		l.evict(true)
 	}
@@ -261,7 +268,8 @@ func removeEntry(list []*ledgerEntry, e *ledgerEntry) []*ledgerEntry {
 	return list
 }
 
-// evict drops the oldest finished entry of a sort, if possible one that no bridge waits for at the moment.
+// evict removes the oldest finished entry whose started field matches. It prefers entries that no bridge is waiting
+// for.
 func (l *ledger) evict(started bool) {
 	var victim *ledgerEntry
 	for _, e := range l.finished {
@@ -272,7 +280,7 @@ func (l *ledger) evict(started bool) {
 	l.remove(victim)
 }
 
-// remove takes a finished entry out. A change leaves a mark, so that its id never begins again.
+// remove deletes a finished entry. A mutation leaves a tombstone, so that its ID never starts again.
 func (l *ledger) remove(e *ledgerEntry) {
 	if e.removed {
 		return
@@ -299,13 +307,13 @@ func (l *ledger) remove(e *ledgerEntry) {
 	l.tombstones[e.id] = m
 }
 
-// cancel stops an operation. One that is not known yet never begins.
+// cancel stops an operation. If the ID is unknown, it prevents the operation from starting later.
 func (l *ledger) cancel(now time.Time, id, reason string) {
 	e := l.entries[id]
 	switch {
 	case e == nil:
 		if _, hasTombstone := l.tombstones[id]; !hasTombstone && len(l.tombstones) < l.cfg.Marks {
-			// Its Start may still come, by a stream that breaks its promise: it must not begin then.
+			// A faulty transport could still deliver the Start frame, which must then be rejected.
 			l.tombstones[id] = tombstone{
 				state:     linkv1.Outcome_STATE_NOT_STARTED,
 				reason:    "canceled before it started",
@@ -319,7 +327,7 @@ func (l *ledger) cancel(now time.Time, id, reason string) {
 	}
 }
 
-// received forgets a result that the caller has. One that still runs is nobody's any more.
+// releaseResult removes a result that the caller has received. An unfinished operation is abandoned instead.
 func (l *ledger) releaseResult(id string) {
 	const reason = "the caller is no longer waiting for the result"
 	e := l.entries[id]
@@ -341,7 +349,7 @@ func (l *ledger) releaseResult(id string) {
 	}
 }
 
-// finish takes the outcome of a running operation.
+// finish records the outcome of a running operation.
 func (l *ledger) finish(now time.Time, id string, outcome *linkv1.Outcome) {
 	e := l.entries[id]
 	if e == nil || e.state != entryRunning {
@@ -354,7 +362,7 @@ func (l *ledger) finish(now time.Time, id string, outcome *linkv1.Outcome) {
 		outcome = e.outcome
 	}
 	if outcome.GetState() == linkv1.Outcome_STATE_CANCELLED && e.canceled {
-		outcome.Reason = e.cancelReason // the shell knows that it was stopped, not why
+		outcome.Reason = e.cancelReason // the shell does not have the reason
 	}
 	outcome.WaitedMs, outcome.RanMs = toMilliseconds(e.startedAt.Sub(e.arrivedAt)), toMilliseconds(now.Sub(e.startedAt))
 	l.running--
@@ -367,14 +375,15 @@ func (l *ledger) finish(now time.Time, id string, outcome *linkv1.Outcome) {
 
 func toMilliseconds(d time.Duration) uint64 { return uint64(max(d.Milliseconds(), 0)) }
 
-// lost is the end of a session: what runs goes on, and is told when it is asked for again.
+// disconnect handles the end of a session. Running operations continue, and their results are sent when a bridge
+// requests them again.
 func (l *ledger) disconnect() {
 	for _, e := range l.entries {
 		e.requested, e.outcomeSent = false, false
 	}
 }
 
-// leave refuses everything that has not begun.
+// shutdown rejects all waiting and future operations.
 func (l *ledger) shutdown(reason string) {
 	l.shutdownReason = reason
 	for _, e := range append([]*ledgerEntry(nil), l.active...) {
@@ -384,7 +393,7 @@ func (l *ledger) shutdown(reason string) {
 	}
 }
 
-// idle tells whether nothing runs and no bridge of this session waits for a result.
+// isIdle reports whether no operation is active and no bridge is waiting for a result in this session.
 func (l *ledger) isIdle() bool {
 	if len(l.active) > 0 {
 		return false
@@ -397,7 +406,7 @@ func (l *ledger) isIdle() bool {
 	return true
 }
 
-// tick stops what is over its deadline and forgets what nobody can ask for any more.
+// tick cancels operations that have exceeded their deadline, and removes expired results and tombstones.
 func (l *ledger) tick(now time.Time) {
 	for _, e := range append([]*ledgerEntry(nil), l.active...) {
 		switch {

@@ -4,11 +4,11 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file holds what the ledger does with output: it is kept until the caller has it, bounded for each operation and
-// for all.
+// This file buffers operation output until the caller has received it, with a limit for each operation and a total
+// limit.
 
-// loseOutput gives up an output that cannot be delivered whole. A read is stopped, its caller may ask again; a change
-// runs on, and only that it ended is told.
+// loseOutput discards output that can no longer be delivered in full. A read is canceled, and its caller may retry. A
+// mutation keeps running and reports only that it finished.
 func (l *ledger) loseOutput(e *ledgerEntry) {
 	const reason = "the agent discarded the output to free memory"
 	l.freeChunks(e)
@@ -32,7 +32,7 @@ func (l *ledger) freeChunks(e *ledgerEntry) {
 	e.chunks, e.baseOffset = nil, e.endOffset
 }
 
-// shed drops kept output, of the oldest results first, until there is room for n bytes or nothing is left.
+// evictOutput discards the output of finished operations, oldest first, until n more bytes fit or none is left.
 func (l *ledger) evictOutput(n int) {
 	for _, requested := range []bool{false, true} {
 		for _, e := range l.finished {
@@ -46,14 +46,14 @@ func (l *ledger) evictOutput(n int) {
 	}
 }
 
-// room is how much output an operation may give: what its bridge allows, as far as it can be kept.
+// outputCapacity returns how many bytes an operation may write, given its credit and the available buffer space.
 func (l *ledger) outputCapacity(id string) int {
 	e := l.entries[id]
 	switch {
 	case e == nil || e.state != entryRunning:
 		return 0
 	case e.abandoned || e.outcome != nil:
-		// It is thrown away; the operation shall not wait.
+		// The output will be discarded, so the operation need not block.
 		return maxChunkBytes
 	}
 	buffered := e.endOffset - e.baseOffset
@@ -84,7 +84,7 @@ func (l *ledger) appendOutput(id string, data []byte) {
 	}
 	l.outputBytes += len(data)
 	if n := len(e.chunks); n > 0 && len(e.chunks[n-1])+len(data) <= minOutputBuffer {
-		// Frames that were handed out end where the chunk ended then, so growing it does not touch them.
+		// Appending is safe, because frames that were already returned refer only to the earlier part of the chunk.
 		e.chunks[n-1] = append(e.chunks[n-1], data...)
 		data = nil
 	}
@@ -96,7 +96,8 @@ func (l *ledger) appendOutput(id string, data []byte) {
 	l.scheduleSend(e)
 }
 
-// trim forgets output that the caller has: whatever lies a window or more before what it allows.
+// trimOutput frees the output that the caller has consumed, which is everything at least one window before the credit
+// limit.
 func (l *ledger) trimOutput(e *ledgerEntry) {
 	if e.creditLimit < e.window {
 		return
@@ -109,7 +110,7 @@ func (l *ledger) trimOutput(e *ledgerEntry) {
 	}
 }
 
-// wake puts an entry in line if it may have something to send.
+// scheduleSend adds an entry to the send queue if it may have something to send.
 func (l *ledger) scheduleSend(e *ledgerEntry) {
 	if !e.queued && !e.removed && e.requested && !e.abandoned && (e.sentOffset < e.endOffset &&
 		e.sentOffset < e.creditLimit || l.canSendOutcome(e)) {
@@ -118,7 +119,8 @@ func (l *ledger) scheduleSend(e *ledgerEntry) {
 	}
 }
 
-// canTell: a read whose output was lost is answered before it has stopped.
+// canSendOutcome reports whether the entry's outcome is ready to send. A read whose output was lost sends its outcome
+// before it has stopped.
 func (l *ledger) canSendOutcome(e *ledgerEntry) bool {
 	return !e.outcomeSent && e.outcome != nil && e.sentOffset == e.endOffset && (e.state == entryFinished ||
 		!e.mutation)
@@ -149,7 +151,7 @@ func (l *ledger) nextFrame() *linkv1.OperationUp {
 	}
 }
 
-// slice is the next output to send.
+// nextOutput returns the next bytes of output to send.
 func (e *ledgerEntry) nextOutput() []byte {
 	offset := e.baseOffset
 	for _, c := range e.chunks {

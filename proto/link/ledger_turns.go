@@ -2,13 +2,12 @@ package link
 
 import "time"
 
-// This file decides which operations run and which wait: each account has its share, whatever the API servers of others
-// do.
+// This file schedules operations fairly, so that one account's slow API server cannot block other accounts.
 
-// share is what an account has of the ledger.
+// accountUsage counts one account's active operations.
 type accountUsage struct{ running, waiting int }
 
-// shares counts what each account has.
+// usageByAccount counts the running and waiting operations of each account.
 func (l *ledger) usageByAccount() map[string]accountUsage {
 	usage := make(map[string]accountUsage)
 	for _, e := range l.active {
@@ -23,7 +22,8 @@ func (l *ledger) usageByAccount() map[string]accountUsage {
 	return usage
 }
 
-// mayRun tells whether an account with this share may begin one more. One that runs none always may.
+// canRun reports whether an account with usage s may start another operation. An account with no running operation
+// always may.
 func (l *ledger) canRun(account string, s accountUsage) bool {
 	maxRunning := l.cfg.Each
 	if limit := l.accountLimits[account]; limit > 0 {
@@ -32,7 +32,7 @@ func (l *ledger) canRun(account string, s accountUsage) bool {
 	return s.running == 0 || s.running < maxRunning && l.running < l.cfg.Running
 }
 
-// limit bounds the operations of an account that run at once; 0: as for all accounts. What runs goes on.
+// setAccountLimit sets an account's concurrency limit. Zero restores the default. Running operations are not affected.
 func (l *ledger) setAccountLimit(now time.Time, account string, maxRunning int) {
 	if maxRunning == l.accountLimits[account] {
 		return
@@ -45,7 +45,7 @@ func (l *ledger) setAccountLimit(now time.Time, account string, maxRunning int) 
 	l.startWaiting(now)
 }
 
-// admits tells whether one more operation of the account may begin or wait.
+// canAdmit reports whether another operation for the account may start or be queued.
 func (l *ledger) canAdmit(account string) bool {
 	s := l.usageByAccount()[account]
 	if l.canRun(account, s) {
@@ -55,7 +55,8 @@ func (l *ledger) canAdmit(account string) bool {
 	return l.cfg.Waiting > 0 && s.waiting < l.cfg.EachWaiting && (!full || s.waiting == 0)
 }
 
-// run starts waiting operations while there is room: of the account that has the fewest under way, the oldest.
+// startWaiting starts waiting operations up to the limits. It picks the oldest operation of the account with the fewest
+// running.
 func (l *ledger) startWaiting(now time.Time) {
 	usage := l.usageByAccount()
 	for {

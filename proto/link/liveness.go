@@ -2,20 +2,19 @@ package link
 
 import "time"
 
-// liveness is the one rule by which either end decides that the other is gone: nothing was heard on any stream of the
-// session for Silence. The agent beats once in each interval and the bridge sends the beat back, so an idle session is
-// heard on both sides, and a connection that is dead in one direction is noticed by the side that hears nothing; its
-// Close, or the end of the connection, tells the other. Nothing else (no keepalive, no database row, no age of a frame)
-// ends a session for silence.
+// liveness detects a dead peer: the session ends if no frame arrives on any of its streams within the timeout. The
+// agent sends a heartbeat every interval and the bridge echoes it, so both sides receive frames on an idle session. On
+// a half-open connection, the side that receives nothing times out, and the other side sees its Close frame or the
+// closed connection. No other mechanism (keepalives, database rows, frame ages) times out a session.
 //
-// Only differences of one process's own clock are used, so the clocks of the two sides need not agree.
+// Each side uses only its own clock, so clock skew does not matter.
 type liveness struct {
 	interval, timeout               time.Duration
 	lastReceivedAt, lastHeartbeatAt time.Time
 	heartbeats                      uint64
 }
 
-// begin starts the rule afresh: a new session has its full time, whatever came before.
+// reset restarts the timers, so that a new session gets the full timeout.
 func (l *liveness) reset(now time.Time, interval, timeout time.Duration) {
 	l.interval, l.timeout = interval, timeout
 	l.lastReceivedAt, l.lastHeartbeatAt = now, now
@@ -27,11 +26,11 @@ func (l *liveness) recordFrame(now time.Time) {
 	}
 }
 
-// early is how long before its time a beat may be sent. The time is told once a second, and never exactly so: without
-// it, a tick that comes a moment too soon would put the beat off by a second, which a short Silence does not allow.
+// heartbeatTolerance is how early a heartbeat may be sent. Ticks arrive only about once a second. Without the
+// tolerance, a slightly early tick would delay the heartbeat by a second, which could exceed a short timeout.
 const heartbeatTolerance = 250 * time.Millisecond
 
-// due tells whether a beat has to be sent, and counts it.
+// tryHeartbeat reports whether a heartbeat is due and, if so, records it as sent.
 func (l *liveness) tryHeartbeat(now time.Time) bool {
 	if l.interval <= 0 || now.Sub(l.lastHeartbeatAt) < l.interval-min(heartbeatTolerance, l.interval/4) {
 		return false

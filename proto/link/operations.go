@@ -8,19 +8,19 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// OperationsConfig bounds the operations of one bridge. Zero limits take the defaults that are named beside them.
+// OperationsConfig limits the operations of one bridge. Fields left at zero use the defaults shown in parentheses.
 type OperationsConfig struct {
-	// Open (4,096) operations at once.
+	// Open (4,096) limits the number of open operations.
 	Open int
-	// Window (4 MiB) is the output of one operation that may be on its way or unconsumed.
+	// Window (4 MiB) limits the in-flight or unconsumed output of one operation.
 	Window int
-	// Grace (5 s) after an operation's deadline in which a connected agent may still tell how it ended, and in which
-	// the agent process that began a read may come back before another one is asked.
+	// Grace (5 s) is how long after an operation's deadline a connected agent may still report the outcome. It is also
+	// how long the process that started a read has to reconnect before the read goes to another process.
 	Grace time.Duration
-	// Gone (30 s) is how long the agent process that began a change may be away before its caller is told that nobody
-	// knows how it ended, if another process serves the account by then. Alone, it is waited for until the deadline.
+	// Gone (30 s) is how long the process that started a mutation may be disconnected before the outcome is reported as
+	// unknown. It applies only if another process serves the account. Otherwise the operation waits until its deadline.
 	Gone time.Duration
-	// Each (1,024) bounds those of one account.
+	// Each (1,024) limits the open operations of one account.
 	Each int
 }
 
@@ -32,54 +32,56 @@ func (c *OperationsConfig) applyDefaults() {
 	setDefault(&c.Gone, 30*time.Second)
 }
 
-// maximumRuns is how often a read begins again whose result was lost before any output was delivered.
+// maxReadAttempts limits how often a read is run if its result is lost before any output was delivered.
 const maxReadAttempts = 3
 
-// Operations is what the callers of one bridge wait for, over all its sessions. An operation whose session breaks is
-// asked for again, by the same id, when the same agent process is back. A mutation goes to another process only after
-// NOT_STARTED; a read goes to any, as long as none of its output was delivered. What cannot be known ends as
-// STATE_UNKNOWN at its deadline.
+// Operations tracks the operations that a bridge's callers are waiting for, across all sessions.
+//
+// If a session breaks, its operations are resumed with the same IDs when the same agent process reconnects. A mutation
+// moves to another process only after NOT_STARTED. A read may move to any process as long as none of its output was
+// delivered. A mutation whose outcome cannot be determined ends with STATE_UNKNOWN at its deadline.
 type Operations struct {
 	cfg           OperationsConfig
 	byID          map[string]*openOperation
 	byWireID      map[string]*openOperation
 	operationList []*openOperation
-	// each counts the open operations of an account.
+	// countByAccount counts the open operations of each account.
 	countByAccount map[string]int
 	sessions       map[string]*operationSession
-	// serving lists the sessions of an account, by id, instances those of an agent process, the newest last.
+	// sessionsByAccount lists each account's sessions, sorted by ID. sessionsByInstance lists each agent process's
+	// sessions, newest last.
 	sessionsByAccount, sessionsByInstance map[string][]*operationSession
 	events                                queue[Event]
-	// ready are sessions that have got lines since NextReady named them.
+	// readySessions holds the sessions that have had frames queued since NextReady last returned them.
 	readySessions queue[*operationSession]
 }
 
-// openOperation is one operation that a caller waits for. Its state follows from three fields:
+// openOperation is an operation that a caller is waiting for. Three fields determine its state:
 //
-//	             session  sent  instance
-//	unbegun      none     no    ""         any process may have it
-//	in line      a        no    ""         its Start waits for the stream; recall takes it back
-//	begun        a        yes   a's        the process may have begun it
-//	interrupted  none     no    a's        the session broke; the process is awaited, and asked by the same id
+//	             session  startSent  instance
+//	unstarted    nil      false      ""        any process may run it
+//	queued       s        false      ""        its Start frame is queued; reassignUnsent can move it
+//	started      s        true       s's       the process may have started it
+//	interrupted  nil      false      s's       the session broke; it resumes on the same process
 //
-// assign puts it in line, start has it begun, and unassign takes it from its session. Only becomeUnbegun forgets the
-// process: a change that may have begun must not reach another one.
+// assign queues the operation, fillStart marks it as started, and unassign removes it from its session. Only
+// becomeUnstarted clears the instance, because a mutation that may have started must not reach another process.
 type openOperation struct {
 	Request
-	// wire is its id on the wire, another one each time that a read begins again.
+	// wireID is the ID used in frames. It changes each time a read is retried.
 	wireID   string
 	attempts int
-	// session has it now; sent: its Start was handed out there.
+	// session is the session that the operation is assigned to. startSent is true once its Start frame was sent there.
 	session   *operationSession
 	startSent bool
-	// instance is the process that may have begun it; fresh: that was not asked before the Start that was handed out
-	// last. since is when the operation last lost its session.
+	// instance is the process that may have started the operation. firstStart is true if the last Start frame was the
+	// first one sent to that process. interruptedAt is when the operation last lost its session.
 	instance          string
 	firstStart        bool
 	interruptedAt     time.Time
 	sessionDeadline   time.Time
 	sentAt, outcomeAt time.Time
-	// refused by these processes: they never will begin it.
+	// rejectedBy holds the processes that rejected the operation and will never start it.
 	rejectedBy map[string]*linkv1.Outcome
 
 	receivedBytes, consumedBytes, grantedBytes uint64
@@ -93,15 +95,15 @@ type openOperation struct {
 type operationSession struct {
 	id, instance         string
 	streamOpen, draining bool
-	// since is when its stream opened.
+	// openedAt is when the stream opened.
 	openedAt time.Time
-	// returns: what it is given comes back.
+	// returnsOperations is true if the session is a relay that returns operations instead of forwarding them.
 	returnsOperations bool
 	accounts          map[string]bool
-	// lines is what has to be sent, by operation; load counts the operations that it has.
+	// sendQueue holds the frames to send. load counts the operations assigned to the session.
 	sendQueue queue[queuedFrame]
 	load      int
-	// listed: it stands in Operations.ready.
+	// inReadyQueue is true while the session is in Operations.readySessions.
 	inReadyQueue bool
 }
 
@@ -134,7 +136,7 @@ func NewOperations(cfg OperationsConfig) (*Operations, error) {
 	}, nil
 }
 
-// Submit adds an operation. Errors: ErrFull, ErrAccountFull, ErrDuplicate.
+// Submit adds an operation. It returns ErrFull, ErrAccountFull or ErrDuplicate if the operation is not accepted.
 func (o *Operations) Submit(now time.Time, r Request) error {
 	switch {
 	case o.byID[r.ID] != nil || o.byWireID[r.ID] != nil:
@@ -160,7 +162,7 @@ func (o *Operations) Submit(now time.Time, r Request) error {
 	return nil
 }
 
-// Cancel stops an operation; its Finished still comes, at once if it never began.
+// Cancel stops an operation. A Finished event still follows, immediately if the operation never started.
 func (o *Operations) Cancel(now time.Time, id, reason string) {
 	op := o.byID[id]
 	if op == nil || op.canceled {
@@ -184,26 +186,26 @@ func earlierOf(a, b time.Time) time.Time {
 	return a
 }
 
-// Consumed tells that the caller took bytes of output.
+// Consumed records that the caller has consumed the given number of output bytes.
 func (o *Operations) Consumed(id string, bytes int) {
 	op := o.byID[id]
 	if op == nil || bytes <= 0 {
 		return
 	}
 	op.consumedBytes = min(op.consumedBytes+uint64(bytes), op.receivedBytes)
-	// Credit goes in quarters of the window: a frame for each piece would be many.
+	// Grant credit in quarters of the window, to avoid a frame for every chunk.
 	if op.startSent && op.consumedBytes+uint64(o.cfg.Window)-op.grantedBytes >= uint64(o.cfg.Window)/4 {
 		o.enqueue(op.session, queuedFrame{kind: creditFrame, op: op, wireID: op.wireID})
 	}
 }
 
-// has tells whether a session, or another one of its agent process, has the operation.
+// belongsTo reports whether the operation was sent to s or to another session of the same agent process.
 func (op *openOperation) belongsTo(s *operationSession) bool {
 	return op.session == s && op.startSent || op.instance == s.instance
 }
 
-// Ignores tells whether Received ignores a session's frame. Late: nobody waits for the operation any more, or the agent
-// gave it back. Foreign: another agent process has it.
+// Ignores reports whether Received would ignore a session's frame, and why. late is true if no caller is waiting for
+// the operation or the agent rejected it. foreign is true if it belongs to another agent process.
 func (o *Operations) Ignores(session string, frame *linkv1.OperationUp) (late, foreign bool) {
 	s := o.sessions[session]
 	if s == nil {
@@ -216,8 +218,8 @@ func (o *Operations) Ignores(session string, frame *linkv1.OperationUp) (late, f
 	return false, !op.belongsTo(s)
 }
 
-// Received takes a frame of a session's operations stream. An error means that the agent broke the protocol: close the
-// session.
+// Received handles a frame from a session's operations stream. An error means that the agent violated the protocol, and
+// the shell must close the session.
 func (o *Operations) Received(now time.Time, session string, frame *linkv1.OperationUp) error {
 	s := o.sessions[session]
 	if s == nil {
@@ -232,7 +234,7 @@ func (o *Operations) Received(now time.Time, session string, frame *linkv1.Opera
 		}
 		return o.handleOutput(op, f.Output)
 	case *linkv1.OperationUp_Outcome:
-		// Known or not, the agent need not keep it.
+		// Let the agent release the result, even if the operation is unknown here.
 		if s.sendQueue.len() < 4*o.cfg.Open {
 			o.enqueue(s, queuedFrame{kind: receivedFrame, wireID: frame.GetId()})
 		}
@@ -244,7 +246,8 @@ func (o *Operations) Received(now time.Time, session string, frame *linkv1.Opera
 	return nil
 }
 
-// output gives the caller each byte once. A process that is asked again may send what was received before.
+// handleOutput delivers each byte to the caller exactly once. A resumed operation may resend output that was already
+// received.
 func (o *Operations) handleOutput(op *openOperation, out *linkv1.Output) error {
 	data, offset := out.GetData(), out.GetOffset()
 	switch {
@@ -263,8 +266,8 @@ func (o *Operations) handleOutput(op *openOperation, out *linkv1.Output) error {
 	return nil
 }
 
-// outcome ends an operation, or begins it elsewhere: when its process says that it did not begin it, or lost the result
-// of a read that nobody has seen anything of.
+// handleOutcome finishes an operation. It reassigns the operation instead if the process did not start it, or lost the
+// result of a read before any output was delivered.
 func (o *Operations) handleOutcome(now time.Time, s *operationSession, op *openOperation, outcome *linkv1.Outcome) {
 	op.outcomeAt = now
 	switch state := outcome.GetState(); {
@@ -313,7 +316,7 @@ func (o *Operations) finish(op *openOperation, outcome *linkv1.Outcome, absent b
 	delete(o.byWireID, op.wireID)
 }
 
-// compact drops finished operations from the order.
+// compact removes finished operations from operationList.
 func (o *Operations) compact() {
 	remaining := o.operationList[:0]
 	for _, op := range o.operationList {
@@ -325,7 +328,7 @@ func (o *Operations) compact() {
 	o.operationList = remaining
 }
 
-// Next returns the next frame for a session's operations stream, nil when there is none.
+// Next returns the next frame for a session's operations stream, or nil if there is none.
 func (o *Operations) Next(now time.Time, session string) *linkv1.OperationDown {
 	s := o.sessions[session]
 	if s == nil || !s.streamOpen {
@@ -368,7 +371,7 @@ func (o *Operations) Next(now time.Time, session string) *linkv1.OperationDown {
 	}
 }
 
-// start hands an operation out. From now on its process may have begun it.
+// fillStart puts the operation's Start message into frame. From then on, the process may have started the operation.
 func (o *Operations) fillStart(now time.Time, op *openOperation, frame *linkv1.OperationDown) {
 	op.startSent, op.firstStart = true, op.instance == ""
 	op.instance = op.session.instance
@@ -384,7 +387,8 @@ func (o *Operations) fillStart(now time.Time, op *openOperation, frame *linkv1.O
 		OutputOffset: op.receivedBytes,
 		OutputCredit: op.grantedBytes - op.receivedBytes,
 	}
-	// What an account's operation holds is for those alone that serve it; the others' ledgers answer for the id.
+	// Only a session that serves the account may see the operation's contents. Other sessions get only the ID, which
+	// the agent looks up in its ledger.
 	if _, serves := op.session.accounts[op.Account]; serves {
 		start.Operation = op.Operation
 	}
@@ -394,13 +398,13 @@ func (o *Operations) fillStart(now time.Time, op *openOperation, frame *linkv1.O
 	}
 }
 
-// NextEvent returns the oldest event, nil when there is none.
+// NextEvent returns the oldest event, or nil if there is none.
 func (o *Operations) NextEvent() Event {
 	e, _ := o.events.pop()
 	return e
 }
 
-// Tick tells the time; call it a few times a second.
+// Tick handles timeouts and assigns waiting operations. Call it a few times a second.
 func (o *Operations) Tick(now time.Time) {
 	for _, op := range o.operationList {
 		o.assign(now, op)
@@ -409,7 +413,7 @@ func (o *Operations) Tick(now time.Time) {
 	o.compact()
 }
 
-// tickOne ends what has waited too long.
+// checkDeadlines finishes or cancels an operation that has timed out.
 func (o *Operations) checkDeadlines(now time.Time, op *openOperation) {
 	if op.done {
 		return
@@ -428,7 +432,7 @@ func (o *Operations) checkDeadlines(now time.Time, op *openOperation) {
 		o.finish(op, &linkv1.Outcome{State: linkv1.Outcome_STATE_UNKNOWN,
 			Reason: "the agent process that started the operation disconnected, and another process now serves the account"}, false)
 	case started && expired && !op.canceled:
-		// The agent stops it by its own clock; it may still tell how it ended.
+		// The agent enforces the deadline too, and may still report the outcome.
 		o.Cancel(now, op.ID, "the deadline was exceeded")
 	}
 }

@@ -8,39 +8,42 @@ import (
 
 // Request is an operation that a caller waits for.
 type Request struct {
-	// ID is unique for ever.
+	// ID must never be reused.
 	ID        string
 	Account   string
 	Operation *linkv1.Operation
-	// Mutation: it may change something, and begins at most once.
+	// Mutation is true if the operation may change something. A mutation starts at most once.
 	Mutation bool
-	// Deadline by the clock of this process.
+	// Deadline is measured by this process's clock.
 	Deadline time.Time
-	// AbsentWait is how long it may wait for a session that serves the account; zero: not at all.
+	// AbsentWait is how long the operation may wait for a session that serves the account. If it is zero, the operation
+	// does not wait.
 	AbsentWait time.Duration
-	// Spread gives it to the session that has the fewest; otherwise to a preferred one while there is one.
+	// Spread sends the operation to the least loaded session. Otherwise it goes to a preferred session if there is one.
 	Spread bool
 }
 
-// Event tells a caller about its operation: Output, or Finished.
+// Event reports the progress of an operation to its caller. It is either Output or Finished.
 type Event interface{ event() }
 
-// Output is the next piece of an operation's output. Operations.Consumed makes room for more.
+// Output is the next chunk of an operation's output. Call Operations.Consumed to receive more.
 type Output struct {
 	ID   string
 	Data []byte
 }
 
-// Finished ends an operation; all output came before it.
+// Finished is an operation's last event. It follows all output.
 type Finished struct {
 	ID string
-	// Outcome is the agent's, or says what is known without it (NOT_STARTED, RESULT_LOST, CANCELLED, UNKNOWN).
+	// Outcome comes from the agent. If the agent sent none, the bridge reports NOT_STARTED, RESULT_LOST, CANCELLED or
+	// UNKNOWN.
 	Outcome *linkv1.Outcome
-	// Absent: it never began because no session served the account in time.
+	// Absent is true if the operation never started because no session served the account in time.
 	Absent bool
-	// Instance is the agent process that it was given to, if any.
+	// Instance is the agent process that the operation was sent to, if any.
 	Instance string
-	// Sent is when it was first given to an agent, Told when an agent told how it ended; zero: never.
+	// Sent is when the operation was first sent to an agent, and Told is when an agent reported its outcome. Each is
+	// zero if that never happened.
 	Sent, Told time.Time
 }
 

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// This file decides which session has an operation.
+// This file routes operations to sessions.
 
 func (o *Operations) ensureSession(id string) *operationSession {
 	s := o.sessions[id]
@@ -17,7 +17,7 @@ func (o *Operations) ensureSession(id string) *operationSession {
 	return s
 }
 
-// line puts something in line for a session.
+// enqueue queues a frame for a session.
 func (o *Operations) enqueue(s *operationSession, l queuedFrame) {
 	s.sendQueue.push(l)
 	if !s.inReadyQueue {
@@ -26,8 +26,8 @@ func (o *Operations) enqueue(s *operationSession, l queuedFrame) {
 	}
 }
 
-// NextReady returns a session for whose stream Next may have a frame, each once after it got some; false when there is
-// none. Ask after each input, until there is none.
+// NextReady returns a session for which Next may have new frames. ok is false if there is none. After each input, call
+// it until ok is false.
 func (o *Operations) NextReady() (session string, ok bool) {
 	s, ok := o.readySessions.pop()
 	if !ok {
@@ -37,7 +37,7 @@ func (o *Operations) NextReady() (session string, ok bool) {
 	return s.id, true
 }
 
-// Open tells that a session's operations stream is up. Instance is the agent process's.
+// Open records that a session's operations stream is open. The instance argument identifies the agent process.
 func (o *Operations) Open(now time.Time, session, instance string) {
 	s := o.ensureSession(session)
 	if !s.streamOpen {
@@ -74,8 +74,8 @@ func removeSession(index map[string][]*operationSession, key string, s *operatio
 	}
 }
 
-// Serve tells that a session takes operations for the account (NoteAccepted); the preferred one (NoteAttached,
-// NoteContinued) comes first.
+// Serve records that a session accepts operations for the account (NoteAccepted). A preferred session (NoteAttached,
+// NoteContinued) has priority.
 func (o *Operations) Serve(now time.Time, session, account string, preferred bool) {
 	s := o.ensureSession(session)
 	s.accounts[account] = preferred
@@ -83,7 +83,8 @@ func (o *Operations) Serve(now time.Time, session, account string, preferred boo
 	o.assignAll(now)
 }
 
-// Withdraw tells that a session no longer takes operations for the account. What it has goes on.
+// Withdraw records that a session no longer accepts operations for the account. Operations that were already sent
+// continue.
 func (o *Operations) Withdraw(now time.Time, session, account string) {
 	if s := o.sessions[session]; s != nil {
 		delete(s.accounts, account)
@@ -92,7 +93,7 @@ func (o *Operations) Withdraw(now time.Time, session, account string) {
 	}
 }
 
-// Drain tells that nothing new shall go to the session; what it has may finish.
+// Drain stops routing new operations to the session. Operations that were already sent may finish.
 func (o *Operations) Drain(now time.Time, session string) {
 	if s := o.sessions[session]; s != nil {
 		s.draining = true
@@ -100,8 +101,8 @@ func (o *Operations) Drain(now time.Time, session string) {
 	}
 }
 
-// Returned tells that a session of another bridge handed an operation's Start not on, and takes nothing new: the
-// operation is as it was before.
+// Returned records that a relay through another bridge did not forward an operation's Start frame and accepts no new
+// operations. The operation reverts to its previous state.
 func (o *Operations) Returned(now time.Time, session, wireID string) {
 	s := o.sessions[session]
 	if s == nil {
@@ -121,7 +122,7 @@ func (o *Operations) Returned(now time.Time, session, wireID string) {
 	o.reassignUnsent(now, s, func(*openOperation) bool { return true })
 }
 
-// recall gives operations elsewhere that were not handed out yet.
+// reassignUnsent reassigns the session's matching operations whose Start frame has not been sent.
 func (o *Operations) reassignUnsent(now time.Time, s *operationSession, matches func(*openOperation) bool) {
 	for _, op := range o.operationList {
 		if op.session == s && !op.startSent && matches(op) {
@@ -131,7 +132,7 @@ func (o *Operations) reassignUnsent(now time.Time, s *operationSession, matches 
 	o.assignAll(now)
 }
 
-// Lost tells that a session's streams are gone. It touches nothing of a newer session of the same agent.
+// Lost records that a session's streams have closed. It does not affect newer sessions of the same agent.
 func (o *Operations) Lost(now time.Time, session string) {
 	s := o.sessions[session]
 	if s == nil {
@@ -150,7 +151,7 @@ func (o *Operations) Lost(now time.Time, session string) {
 	o.assignAll(now)
 }
 
-// unassign takes an operation from its session.
+// unassign removes an operation from its session.
 func (o *Operations) unassign(op *openOperation) {
 	if op.session != nil {
 		op.session.load--
@@ -158,20 +159,20 @@ func (o *Operations) unassign(op *openOperation) {
 	op.session, op.startSent = nil, false
 }
 
-// interrupt is the loss of an operation's session. If its process has begun it, that is waited for.
+// interrupt handles the loss of an operation's session. A started operation then waits for its process to reconnect.
 func (o *Operations) interrupt(now time.Time, op *openOperation) {
 	o.unassign(op)
 	op.interruptedAt = now
 }
 
-// becomeUnbegun gives any process the right to begin an operation. It has to be certain that none has begun it, or that
-// beginning it twice does no harm.
+// becomeUnstarted allows any process to start the operation. The caller must be certain that no process has started it,
+// or that running it twice is harmless.
 func (o *Operations) becomeUnstarted(op *openOperation) {
 	o.unassign(op)
 	op.instance = ""
 }
 
-// Busy reports whether operations of the session are open, or frames for it are due.
+// Busy reports whether the session has open operations or queued frames.
 func (o *Operations) Busy(session string) bool {
 	s := o.sessions[session]
 	return s != nil && s.streamOpen && (s.load > 0 || s.sendQueue.len() > 0)
@@ -184,7 +185,7 @@ func (o *Operations) assignAll(now time.Time) {
 	o.compact()
 }
 
-// assign gives an operation that has no session to one, if one may have it.
+// assign gives an unassigned operation to an eligible session, if there is one.
 func (o *Operations) assign(now time.Time, op *openOperation) {
 	if op.session != nil || op.done {
 		return
@@ -194,7 +195,7 @@ func (o *Operations) assign(now time.Time, op *openOperation) {
 		return
 	}
 	if op.instance != "" && s.instance != op.instance {
-		// A read that another process began. Once output was delivered, only that process could go on with it.
+		// Another process started this read. Once output has been delivered, only that process can continue it.
 		if now.Before(op.interruptedAt.Add(o.cfg.Grace)) {
 			return
 		}
@@ -209,8 +210,8 @@ func (o *Operations) assign(now time.Time, op *openOperation) {
 	o.enqueue(s, queuedFrame{kind: startLine, op: op, wireID: op.wireID})
 }
 
-// pick chooses the session that may have an operation: the process that began it if it is there; for what nobody else
-// may begin, none but that.
+// pickSession returns the best session for an operation, or nil. It prefers the process that started the operation, and
+// never picks another process for a started mutation.
 func (o *Operations) pickSession(now time.Time, op *openOperation) *operationSession {
 	if op.instance != "" {
 		if s := o.pickResumeSession(now, op); s != nil || op.Mutation {
@@ -234,9 +235,9 @@ func (o *Operations) pickSession(now time.Time, op *openOperation) *operationSes
 	return best
 }
 
-// again finds the session in which the process that was given an operation is asked for it once more: one that serves
-// the account. A process that has not declared it within the grace serves it no longer, and still has the result: it is
-// asked by the id alone (start).
+// pickResumeSession returns a session of the process that received the operation, preferably one that serves the
+// account. A process that has not declared the account within the grace period no longer serves it, but still has the
+// result, so it is queried by ID only (see fillStart).
 func (o *Operations) pickResumeSession(now time.Time, op *openOperation) (withdrawn *operationSession) {
 	sessions := o.sessionsByInstance[op.instance]
 	for i := len(sessions) - 1; i >= 0; i-- {
@@ -253,7 +254,7 @@ func (o *Operations) pickResumeSession(now time.Time, op *openOperation) (withdr
 	return withdrawn
 }
 
-// Serves tells whether the session takes operations for the account.
+// Serves reports whether the session accepts operations for the account.
 func (o *Operations) Serves(session, account string) bool {
 	s := o.sessions[session]
 	if s == nil {
@@ -263,7 +264,7 @@ func (o *Operations) Serves(session, account string) bool {
 	return serves
 }
 
-// Unserved lists the accounts, each once and sorted, that have an operation which waits for a session.
+// Unserved returns the sorted, unique names of the accounts with an operation that is waiting for a session.
 func (o *Operations) Unserved() []string {
 	waiting := make(map[string]bool)
 	for _, op := range o.operationList {
@@ -279,10 +280,10 @@ func (o *Operations) Unserved() []string {
 	return accounts
 }
 
-// Knows tells whether an id on the wire is one of these operations.
+// Knows reports whether wireID belongs to an open operation.
 func (o *Operations) Knows(wireID string) bool { return o.byWireID[wireID] != nil }
 
-// served tells whether a session that is up serves the account.
+// isServed reports whether a session with an open stream serves the account.
 func (o *Operations) isServed(account string) bool {
 	for _, s := range o.sessionsByAccount[account] {
 		if s.streamOpen {

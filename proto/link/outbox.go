@@ -7,40 +7,38 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// outbox is what one account has still to tell its bridge: the latest state of each item, in the order in which its set
-// first changed, and what was sent and is not acknowledged.
+// outbox holds one account's unsent and unacknowledged changes. Unsent items have only their latest state, and sets are
+// ordered by their first change.
 //
 // Invariants:
-//   - an unsent item is there once (unless a barrier lies between), with its newest state;
-//   - a set is sent whole, after every earlier set that shares an item with it;
-//   - what was sent stays until it is acknowledged, and goes back to the front, in order, when the session is another
-//     one.
+//   - An unsent item appears once between barriers, with its newest state.
+//   - A set is sent as a whole, after every earlier set that shares an item with it.
+//   - A sent set stays until it is acknowledged. In a new session it returns to the front, in its original order.
 type outbox struct {
-	// maximumSet bounds a set beside its largest item, which may be a body as large as bodies may be: what is larger is
-	// cut, and sets that would grow above it by sharing items stay apart, in order.
+	// maxSetBytes limits the size of a set, not counting its largest item, which may be a body of the maximum size.
+	// Larger sets are split. Sets that share items stay separate and in order if merging them would exceed the limit.
 	maxSetBytes int
 
 	head, tail *changeSet
-	// index finds unsent items. A map keeps the room of its largest size, so a new one is made when it was large and is
-	// empty.
+	// index locates unsent items. Maps never shrink, so a large index is replaced once it is empty.
 	index      map[itemKey]itemPosition
 	largeIndex bool
 	unacked    []sentStep
-	// pending counts unsent changes, unsent their bytes; bytes and changes count unsent and unacknowledged ones.
+	// unsentChanges and unsentBytes count only unsent changes. bytes and changes also include unacknowledged changes.
 	unsentChanges, unsentBytes, bytes, changes int
 	lastSetID                                  uint64
 }
 
-// keptIndex items take some 30 KiB in the index, which an account may keep.
+// maxRetainedIndexItems is the size of the largest index that is reused. Such an index takes about 30 KiB.
 const maxRetainedIndexItems = 256
 
-// changeSet is changes that commit together.
+// changeSet holds changes that must commit together.
 type changeSet struct {
 	items []outboxItem
 	bytes int
-	// read is when the oldest of its changes was read from a watch; zero: none of them was.
+	// readAt is when the set's oldest change was read from a watch, or zero if no change came from a watch.
 	readAt time.Time
-	// born orders sets; a merged set keeps the oldest place.
+	// id increases in creation order. A merged set keeps the oldest ID and position.
 	id         uint64
 	prev, next *changeSet
 }
@@ -57,13 +55,13 @@ type itemPosition struct {
 	index int
 }
 
-// flight is one step that was sent and is not acknowledged. Steps other than batches have no sets.
+// sentStep is a step that was sent but not acknowledged. Only batches have sets.
 type sentStep struct {
 	seq  uint64
 	sets []*changeSet
 }
 
-// largest is the size of a set's largest item.
+// largestItemSize returns the size of the set's largest item.
 func (s *changeSet) largestItemSize() (size int) {
 	for i := range s.items {
 		size = max(size, s.items[i].size)
@@ -71,7 +69,7 @@ func (s *changeSet) largestItemSize() (size int) {
 	return size
 }
 
-// waits says since when the older of two sets waits.
+// earliest returns the earlier of two times, ignoring a zero time.
 func earliest(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b
@@ -79,7 +77,7 @@ func earliest(a, b time.Time) time.Time {
 	return a
 }
 
-// put adds a set that was read at a time; groups gives the group of a key.
+// put adds a change set that was read at readAt. The groups function returns the group of a key.
 func (o *outbox) put(changes []*linkv1.Change, readAt time.Time, groups func(itemKey) *group) {
 	set, largest := changeSet{items: make([]outboxItem, 0, len(changes)), readAt: readAt}, 0
 	for _, c := range changes {
@@ -101,14 +99,14 @@ func (o *outbox) put(changes []*linkv1.Change, readAt time.Time, groups func(ite
 	}
 }
 
-// add takes a set that is not in the list, merging it with the unsent sets that share items with it.
+// add appends a set to the list, or merges it with the unsent sets that share items with it.
 func (o *outbox) add(set *changeSet) {
 	if o.index == nil {
 		o.index = make(map[itemKey]itemPosition)
 	}
 	target, total := o.findOverlap(set)
 	if target != nil && total-set.largestItemSize() > o.maxSetBytes {
-		// A barrier: what is unsent stays as it is and goes first.
+		// Insert a barrier: the existing unsent sets stay unchanged and are sent first.
 		clear(o.index)
 		target = nil
 	}
@@ -126,7 +124,8 @@ func (o *outbox) add(set *changeSet) {
 	}
 }
 
-// touched finds the oldest unsent set that shares an item with set, and the size of all that do.
+// findOverlap returns the oldest unsent set that shares an item with set, and the size that merging all such sets would
+// have.
 func (o *outbox) findOverlap(set *changeSet) (oldest *changeSet, total int) {
 	var seen []*changeSet
 	total = set.bytes
@@ -135,7 +134,7 @@ func (o *outbox) findOverlap(set *changeSet) (oldest *changeSet, total int) {
 		if !ok {
 			continue
 		}
-		total -= p.set.items[p.index].size // the new state takes its place
+		total -= p.set.items[p.index].size // the new state replaces this item
 		if slices.Contains(seen, p.set) {
 			continue
 		}
@@ -148,7 +147,7 @@ func (o *outbox) findOverlap(set *changeSet) (oldest *changeSet, total int) {
 	return oldest, total
 }
 
-// absorb moves the items of a newer set into an older one.
+// merge moves the items of a newer set into an older set.
 func (o *outbox) merge(target, set *changeSet) {
 	o.unlink(set)
 	for i := range set.items {
@@ -159,7 +158,7 @@ func (o *outbox) merge(target, set *changeSet) {
 	target.readAt = earliest(target.readAt, set.readAt)
 }
 
-// place puts one item into a set, over its older state if that is unsent.
+// putItem adds an item to target, or replaces the item's older state if that is still unsent.
 func (o *outbox) putItem(target *changeSet, it outboxItem) {
 	if p, ok := o.index[it.key]; ok {
 		old := &p.set.items[p.index]
@@ -204,7 +203,8 @@ func (o *outbox) unlink(set *changeSet) {
 	set.prev, set.next = nil, nil
 }
 
-// take removes the sets of the next batch from the unsent ones: at least one, further ones while they fit.
+// takeBatch removes and returns the unsent sets for the next batch. It takes the first set, and further sets while they
+// fit.
 func (o *outbox) takeBatch(maxBytes, maxChanges int) []*changeSet {
 	var sets []*changeSet
 	bytes, changes := 0, 0
@@ -235,7 +235,7 @@ func (o *outbox) recordSent(seq uint64, sets []*changeSet) {
 	o.unacked = append(o.unacked, sentStep{seq: seq, sets: sets})
 }
 
-// drop takes one item of a taken set out: it will not be sent.
+// dropItem removes an item from a set returned by takeBatch, so that the item is not sent.
 func (o *outbox) dropItem(set *changeSet, index int) {
 	o.bytes -= set.items[index].size
 	o.changes--
@@ -243,7 +243,7 @@ func (o *outbox) dropItem(set *changeSet, index int) {
 	set.items = append(set.items[:index], set.items[index+1:]...)
 }
 
-// ack forgets what was sent up to seq, and hands out when it had been read.
+// ack removes the steps up to seq, and calls committed with the read time of each of their sets.
 func (o *outbox) ack(seq uint64, committed func(readAt time.Time)) {
 	n := 0
 	for n < len(o.unacked) && o.unacked[n].seq <= seq {
@@ -261,7 +261,7 @@ func (o *outbox) ack(seq uint64, committed func(readAt time.Time)) {
 	o.unacked = o.unacked[:left]
 }
 
-// requeue makes everything that is not acknowledged unsent again, oldest first, newer states instead of older ones.
+// requeue marks all unacknowledged changes as unsent, oldest first. Newer states replace older states.
 func (o *outbox) requeue() {
 	if len(o.unacked) == 0 {
 		return
@@ -285,7 +285,7 @@ func (o *outbox) requeue() {
 	}
 }
 
-// reset forgets everything.
+// reset empties the outbox.
 func (o *outbox) reset() {
 	for set := o.head; set != nil; set = set.next {
 		for i := range set.items {
@@ -295,7 +295,7 @@ func (o *outbox) reset() {
 	*o = outbox{maxSetBytes: o.maxSetBytes}
 }
 
-// each calls f for every item that is unsent or unacknowledged and belongs to the group.
+// forEachItem calls f for each unsent or unacknowledged item of the group.
 func (o *outbox) forEachItem(g *group, f func(*outboxItem)) {
 	for _, step := range o.unacked {
 		for _, set := range step.sets {

@@ -1,6 +1,6 @@
 package link
 
-// queue is a first-in, first-out list. Who fills it sees to its bound.
+// queue is an unbounded FIFO queue. Callers must enforce their own limit.
 type queue[T any] struct {
 	items []T
 	head  int
@@ -29,7 +29,7 @@ func (q *queue[T]) pop() (item T, ok bool) {
 	return item, true
 }
 
-// last is the newest item, for changing it in its place.
+// last returns a pointer to the newest item, or nil if the queue is empty.
 func (q *queue[T]) last() *T {
 	if q.len() == 0 {
 		return nil

@@ -9,48 +9,53 @@ import (
 )
 
 const (
-	// sameResults after resyncs in a row, or maximumResyncs with any result, and the bridge gives a group up.
+	// The bridge gives up on a group after maxIdenticalResyncs consecutive resyncs with the same digests, or after
+	// maxResyncs failed resyncs in total.
 	maxIdenticalResyncs = 2
 	maxResyncs          = 6
-	// maximumTouched bytes of keys that changed during a snapshot are remembered; more make the snapshot void, and it
-	// is asked for again.
+	// maxChangedKeyBytes limits the tracked keys that change during a snapshot. Exceeding it invalidates the snapshot,
+	// which is then requested again.
 	maxChangedKeyBytes = 16 << 20
 )
 
-// comparison is what the bridge remembers of a group of one attach.
+// comparison is the bridge's comparison state for one group during one attach.
 type comparison struct {
-	// permit: the agent may send a snapshot, and one of the session's resyncs is taken for it since at.
+	// hasPermit is true if the agent may send a snapshot, which uses one of the session's resync slots. The permit
+	// expires ResyncWait after lastActivityAt.
 	hasPermit      bool
 	lastActivityAt time.Time
-	// waiting: it stands in line for a permit, which answers the digest of that number.
+	// awaitingPermit is true while the group is queued for a permit. The permit is sent as the verdict for step
+	// digestSeq.
 	awaitingPermit bool
 	digestSeq      uint64
-	// resynced: a snapshot was completed since the last digest. same and total count digests that differed after one.
+	// resynced is true if a snapshot was completed since the last digest. identicalFailures and totalFailures count the
+	// digests that still differed after a snapshot.
 	resynced                         bool
 	lastDigests                      [4]uint64
 	identicalFailures, totalFailures int
-	// agreed: so it was said before, and saying it again is no news.
+	// inSync is true if the group was already reported as in sync, so that another match needs no Note.
 	inSync bool
-	// recheck: somebody asked for the comparison (Bridge.Recheck) and waits for its end.
+	// recheckRequested is true if a caller of Bridge.Recheck is waiting for the comparison to finish.
 	recheckRequested bool
-	// early: the rows of the comparison that is under way were read before somebody asked.
+	// predatesRecheck is true if the comparison in progress may have read its rows before the recheck was requested.
 	predatesRecheck bool
-	// settled is what the tables held when a comparison ended last, by agreement or without; nil: none has since the
-	// agent changed something.
+	// settledDigest is the digest of the tables when the last comparison ended, whether or not it matched. It is nil if
+	// no comparison has ended since the agent last changed the group.
 	settledDigest *Rows
 }
 
-// Rows are the digest of a group as the tables hold it.
+// Rows is the digest of a group's rows in the tables.
 type Rows struct{ Count, Xor uint64 }
 
-// permit is a group whose verdict waits until a resync ends.
+// permitRequest is a group whose verdict is delayed until a resync slot is free.
 type permitRequest struct {
 	acc   *bridgeAccount
 	epoch uint64
 	key   groupKey
 }
 
-// knows finds or makes the comparison of a group.
+// ensureComparison creates the comparison state of a group if necessary. It returns false if the key has no type or the
+// account has too many groups.
 func (acc *bridgeAccount) ensureComparison(key groupKey) bool {
 	if acc.groups[key] != nil {
 		return true
@@ -65,7 +70,8 @@ func (acc *bridgeAccount) ensureComparison(key groupKey) bool {
 	return true
 }
 
-// compare answers a digest. Different groups get a permit each to send their snapshot, as far as resyncs are free.
+// compareDigest responds to a digest. A group that differs gets a permit to send its snapshot once a resync slot is
+// free.
 func (b *Bridge) compareDigest(acc *bridgeAccount, d *linkv1.Digest, r DigestResult) {
 	key := groupOf(d.GetGroup())
 	c := acc.groups[key]
@@ -73,7 +79,7 @@ func (b *Bridge) compareDigest(acc *bridgeAccount, d *linkv1.Digest, r DigestRes
 	verdict := &linkv1.Verdict{Account: acc.name, Epoch: acc.epoch, Seq: r.Seq, Group: d.GetGroup()}
 	result := [4]uint64{d.GetCount(), d.GetXor(), r.Count, r.Xor}
 	if acc.snapshot != nil && acc.snapshot.key == key {
-		// The agent gave its snapshot up.
+		// The agent abandoned its snapshot.
 		acc.snapshot = nil
 	}
 	predatesRecheck := c.predatesRecheck
@@ -90,7 +96,7 @@ func (b *Bridge) compareDigest(acc *bridgeAccount, d *linkv1.Digest, r DigestRes
 			note.What = NoteAgreed
 		}
 		*c = comparison{inSync: true, recheckRequested: c.recheckRequested, settledDigest: &Rows{r.Count, r.Xor}}
-		verdict.Equal, verdict.Group = true, nil // most digests get this answer; the agent knows what it asked
+		verdict.Equal, verdict.Group = true, nil // the common case; Seq already identifies the group
 	case c.recordMismatch(result):
 		b.releasePermit(c)
 		b.finishRecheck(acc, c, d.GetGroup(), "gave up")
@@ -117,11 +123,11 @@ func (b *Bridge) compareDigest(acc *bridgeAccount, d *linkv1.Digest, r DigestRes
 	}
 	b.sendInventory(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Verdict{Verdict: verdict}})
 	if c.recheckRequested {
-		b.sendCompareRequest(acc, key) // the agent took no notice of the question before the verdict
+		b.sendCompareRequest(acc, key) // the agent ignored the request while it awaited the verdict
 	}
 }
 
-// wantCompared has the agent compare a group.
+// sendCompareRequest asks the agent to compare a group.
 func (b *Bridge) sendCompareRequest(acc *bridgeAccount, key groupKey) {
 	b.sendInventory(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Want{Want: &linkv1.Want{
 		Account: acc.name,
@@ -130,8 +136,8 @@ func (b *Bridge) sendCompareRequest(acc *bridgeAccount, key groupKey) {
 	}}})
 }
 
-// receiveCompared takes the agent's word for comparisons of before the session. What was compared in it is known
-// better.
+// receiveCompared records the agent's results of comparisons from before this session. Results from this session take
+// precedence.
 func (b *Bridge) receiveCompared(f *linkv1.Compared) {
 	acc := b.accounts[f.GetAccount()]
 	if !acc.isAttachedAt(f.GetEpoch()) {
@@ -154,9 +160,9 @@ func (b *Bridge) receiveCompared(f *linkv1.Compared) {
 	}
 }
 
-// Recheck has an attached account's groups compared now, those of a type ("": all of them) with the links from and to
-// it. Each ends with a NoteChecked, unless the account is detached before. It returns the groups; none if the account
-// is not attached.
+// Recheck starts an immediate comparison of the account's rows of one type, and of the links from and to that type. An
+// empty typ selects all groups. Each comparison ends with NoteChecked, unless the account is detached first. Recheck
+// returns the groups, or nil if the account is not attached.
 func (b *Bridge) Recheck(now time.Time, account, typ string) (groups []*linkv1.Group) {
 	b.advanceClock(now)
 	acc := b.accounts[account]
@@ -173,8 +179,8 @@ func (b *Bridge) Recheck(now time.Time, account, typ string) (groups []*linkv1.G
 	return groups
 }
 
-// recheck has a group compared as it is from now on: the agent takes no notice of the question while it waits for the
-// verdict of a comparison, whose rows may have been read before.
+// requestRecheck requests a comparison that reads the rows after this call. A comparison in progress may have read them
+// earlier, and the agent ignores requests while it awaits a verdict, so the request is then repeated.
 func (b *Bridge) requestRecheck(acc *bridgeAccount, key groupKey) {
 	if c := acc.groups[key]; c != nil {
 		c.recheckRequested = true
@@ -185,8 +191,8 @@ func (b *Bridge) requestRecheck(acc *bridgeAccount, key groupKey) {
 	b.sendCompareRequest(acc, key)
 }
 
-// Settled is what the tables held of a group when its last comparison ended; nil: there was none since the agent
-// changed something.
+// Settled returns the digest of a group in the tables when its last comparison ended. It returns nil if no comparison
+// has ended since the agent last changed the group.
 func (b *Bridge) Settled(account string, g *linkv1.Group) *Rows {
 	if acc := b.accounts[account]; acc != nil && acc.groups[groupOf(g)] != nil {
 		return acc.groups[groupOf(g)].settledDigest
@@ -194,7 +200,7 @@ func (b *Bridge) Settled(account string, g *linkv1.Group) *Rows {
 	return nil
 }
 
-// Ask has the agent of an attached account compare a group, known or not.
+// Ask asks the agent to compare a group of an attached account, even if the group was never compared before.
 func (b *Bridge) Ask(now time.Time, account string, g *linkv1.Group) {
 	b.advanceClock(now)
 	if acc := b.accounts[account]; acc != nil && acc.phase == phaseAttached {
@@ -209,7 +215,7 @@ func (b *Bridge) finishRecheck(acc *bridgeAccount, c *comparison, g *linkv1.Grou
 	}
 }
 
-// differsStill counts a difference, and tells whether resyncs do not help.
+// recordMismatch counts a digest mismatch and reports whether the bridge should give up on resyncing.
 func (c *comparison) recordMismatch(result [4]uint64) bool {
 	if c.resynced {
 		c.totalFailures++
@@ -231,7 +237,7 @@ func (b *Bridge) releasePermit(c *comparison) {
 	}
 }
 
-// givePermits answers digests that differed, as far as resyncs are free.
+// grantPermits sends the verdicts for mismatched digests while resync slots are free.
 func (b *Bridge) grantPermits() {
 	for b.activeResyncs < b.cfg.Resyncs {
 		p, ok := b.permitQueue.pop()
@@ -243,7 +249,7 @@ func (b *Bridge) grantPermits() {
 		}
 		c := p.acc.groups[p.key]
 		if !c.awaitingPermit {
-			// It agreed meanwhile.
+			// The group came into sync in the meantime.
 			continue
 		}
 		c.awaitingPermit, c.hasPermit, c.lastActivityAt = false, true, b.now
@@ -253,7 +259,7 @@ func (b *Bridge) grantPermits() {
 	}
 }
 
-// expirePermits takes permits back whose snapshot does not come: the agent's watch broke, say.
+// expirePermits revokes permits whose snapshot does not arrive in time, for example because the agent's watch broke.
 func (b *Bridge) expirePermits(acc *bridgeAccount) {
 	for _, c := range acc.groups {
 		if c.hasPermit && b.now.Sub(c.lastActivityAt) >= b.cfg.ResyncWait {
@@ -262,15 +268,15 @@ func (b *Bridge) expirePermits(acc *bridgeAccount) {
 	}
 }
 
-// snapshot compares a group's pages, which come in the order of the keys, with its rows in the tables.
+// snapshot compares a group's pages, which arrive in key order, with its rows in the tables.
 //
-// Rows that a page's range should hold and does not are swept when the end comes; items that the tables lack are wanted
-// at once. What a change between the first page and the last one is about is left alone by both: the change is newer
-// than the rows that were read, and possibly newer than the page.
+// Rows that are missing from the pages are swept after the last page. Items that are missing from the tables, or
+// differ, are requested immediately. Items that change between the first and the last page are neither swept nor
+// requested, because the change is newer than the loaded rows and possibly newer than the page.
 type snapshot struct {
 	key   groupKey
 	group *linkv1.Group
-	// void: pages are only acknowledged. The agent had no permit, or too much changed.
+	// invalid is true if pages are acknowledged but ignored, because the agent had no permit or too many items changed.
 	invalid          bool
 	loaded, sweeping bool
 	rows             []*linkv1.Entry
@@ -281,7 +287,7 @@ type snapshot struct {
 	staleKeys        []string
 }
 
-// touch notes that an item changed while its group's snapshot is read.
+// markChanged records that an item changed during the snapshot.
 func (s *snapshot) markChanged(key string) {
 	if s.invalid {
 		return
@@ -302,7 +308,7 @@ func (s *snapshot) load(rows []*linkv1.Entry) {
 	s.rows, s.loaded = rows, true
 }
 
-// compare takes a page: which of its items are wanted.
+// diffPage compares a page with the loaded rows and returns the keys to request from the agent.
 func (s *snapshot) diffPage(page *linkv1.Page) (wanted []string) {
 	for _, e := range page.GetEntries() {
 		for s.cursor < len(s.rows) && s.rows[s.cursor].GetKey() < e.GetKey() {
@@ -326,7 +332,7 @@ func (s *snapshot) diffPage(page *linkv1.Page) (wanted []string) {
 	return wanted
 }
 
-// sweep is what a complete snapshot does not hold.
+// keysToSweep returns the keys of the rows that are missing from the complete snapshot.
 func (s *snapshot) keysToSweep() []string {
 	keys := s.staleKeys[:0]
 	for _, k := range s.staleKeys {
@@ -337,7 +343,7 @@ func (s *snapshot) keysToSweep() []string {
 	return keys
 }
 
-// page handles a page whose turn has come.
+// handlePage validates and processes one page of a snapshot.
 func (b *Bridge) handlePage(acc *bridgeAccount, s inventoryStep, page *linkv1.Page) {
 	key := groupOf(page.GetGroup())
 	if page.GetBegin() {
@@ -385,7 +391,8 @@ func (b *Bridge) handlePage(acc *bridgeAccount, s inventoryStep, page *linkv1.Pa
 	}
 }
 
-// comparePage names what the tables lack, and after the last page has the rows swept that the snapshot lacks.
+// comparePage requests the items that are missing from the tables or differ. After the last page, it sweeps the rows
+// that are missing from the snapshot.
 func (b *Bridge) comparePage(acc *bridgeAccount, page *linkv1.Page) {
 	if wanted := acc.snapshot.diffPage(page); len(wanted) > 0 {
 		b.sendInventory(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Want{Want: &linkv1.Want{
@@ -410,7 +417,7 @@ func (b *Bridge) comparePage(acc *bridgeAccount, page *linkv1.Page) {
 	b.endSnapshot(acc)
 }
 
-// endSnapshot is the handling of a complete snapshot's last page.
+// endSnapshot acknowledges the last page of a complete snapshot and releases its permit.
 func (b *Bridge) endSnapshot(acc *bridgeAccount) {
 	c := acc.groups[acc.snapshot.key]
 	acc.snapshot = nil
