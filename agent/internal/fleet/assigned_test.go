@@ -36,7 +36,7 @@ func TestAnAccountThatIsTakenBackPutsNoOldConfigurationInForce(t *testing.T) {
 	// A new file is being put in force while the bridge takes its account back.
 	p.fleet.applyMu.Lock()
 	dropped := make(chan struct{})
-	go func() { defer close(dropped); p.fleet.Unassign("given") }()
+	go func() { defer close(dropped); p.fleet.Drop("given") }()
 	p.eventually("the account is dropped", func() bool {
 		p.fleet.mu.Lock()
 		defer p.fleet.mu.Unlock()

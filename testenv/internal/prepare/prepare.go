@@ -190,12 +190,12 @@ func one(ctx context.Context, cache *build.Cache, board *progress.Board, name st
 	case errors.As(err, &missing):
 		board.Ready(name, "skipped: %v", err)
 	case err != nil:
-		board.Unassign(name)
+		board.Drop(name)
 		return fmt.Errorf("%s: %w", name, err)
 	case time.Since(started) > time.Second:
 		board.Ready(name, "ready")
 	default:
-		board.Unassign(name)
+		board.Drop(name)
 	}
 	return nil
 }

@@ -128,7 +128,7 @@ func (b *Board) Ready(name, format string, arguments ...any) {
 }
 
 // Drop forgets a part of which nothing is to be said any more.
-func (b *Board) Unassign(name string) {
+func (b *Board) Drop(name string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.end(name)

@@ -110,7 +110,7 @@ func TestALogOfStepsHasThemAll(t *testing.T) {
 		b.Begin("mysql", "starts") // says nothing new
 		b.Begin("mysql", "answers")
 		b.Note("something else")
-		b.Unassign("mysql")
+		b.Drop("mysql")
 		b.Close()
 		if got := strings.Count(out.String(), "\n"); got != 3 {
 			t.Errorf("%d lines:\n%s", got, out)

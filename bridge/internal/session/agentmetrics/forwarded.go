@@ -224,7 +224,7 @@ func clean(name string) string {
 }
 
 // Drop forgets a session.
-func (s *Store) Unassign(session string) {
+func (s *Store) Drop(session string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.drop(session)

@@ -66,7 +66,7 @@ func TestAgentsMetricsAreShownWithTheirNameUntilTheyGo(t *testing.T) {
 			t.Errorf("no %q in\n%s", want, got)
 		}
 	}
-	s.Unassign("0")
+	s.Drop("0")
 	if got := show(t, s); strings.Contains(got, "one") || !strings.Contains(got, "two") {
 		t.Error(got)
 	}
@@ -177,7 +177,7 @@ func TestAnIdentityOfManySessionsMakesRoomForOthers(t *testing.T) {
 	if got := show(t, s); s.Agents() != limit || strings.Count(got, `"few`) != 3 {
 		t.Errorf("%d agents, of these %d of the small identity", s.Agents(), strings.Count(got, `"few`))
 	}
-	s.Unassign("few0")
+	s.Drop("few0")
 	if err := s.Put(agentmetrics.Agent{Session: "more", Name: "more", Identity: "many"}, []byte(text)); err != nil {
 		t.Errorf("a place is free: %v", err)
 	}
