@@ -128,7 +128,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		Freezing: freezing,
 		Groups:   groups,
 		Receipts: &operationsapi.Receipts{
-			Changes: b.store.Changes,
+			Changes: b.store.Mutations,
 			Key: func(ctx context.Context) (ed25519.PrivateKey, error) {
 				return identity.ReceiptKey(ctx, b.store, b.key)
 			},

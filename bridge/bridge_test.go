@@ -141,7 +141,7 @@ func withoutToken(t *testing.T, b *bridgetest.Bridge) {
 func agentsOfOthers(t *testing.T, d *storetest.DB, b *bridgetest.Bridge) {
 	t.Helper()
 	s := d.Open(t)
-	if err := s.StartBridge(t.Context(), store.Bridge{Name: "other", Version: "1"}); err != nil {
+	if err := s.RegisterBridge(t.Context(), store.Bridge{Name: "other", Version: "1"}); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.PutAgents(t.Context(), []store.Agent{

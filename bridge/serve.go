@@ -96,7 +96,7 @@ func (b *Bridge) serve(asked, running context.Context, leave func()) error {
 // accounts are frozen: as long as it has not returned, no account is known and so no operation begins.
 func (b *Bridge) prepare(ctx context.Context) (*identity.Authority, error) {
 	for {
-		if err := b.store.Prepare(ctx); err != nil {
+		if err := b.store.MigrateWithRetry(ctx); err != nil {
 			return nil, err
 		}
 		authority, err := identity.LoadAuthority(ctx, b.store, b.key)

@@ -70,7 +70,7 @@ func holds(t *testing.T, d *storetest.DB) {
 	if got := <-held; !slices.Equal(got, []string{"new", "old", "leaving gone"}) {
 		t.Errorf("the bridge of the cleanup knows %v", got)
 	}
-	if err := attach("new"); !errors.Is(err, store.ErrHeld) {
+	if err := attach("new"); !errors.Is(err, store.ErrCleanupInProgress) {
 		t.Errorf("an account that never had rows: %v", err)
 	}
 	if err := attach("old"); err != nil {
@@ -81,7 +81,7 @@ func holds(t *testing.T, d *storetest.DB) {
 	if err := one.HoldNew(t.Context(), func([]accounts.Account) error { return done }); !errors.Is(err, done) {
 		t.Error(err)
 	}
-	if err := attach("new"); !errors.Is(err, store.ErrHeld) {
+	if err := attach("new"); !errors.Is(err, store.ErrCleanupInProgress) {
 		t.Errorf("after the first of two cleanups: %v", err)
 	}
 	end()
@@ -100,7 +100,7 @@ func holds(t *testing.T, d *storetest.DB) {
 		t.Error(err)
 	}
 	declare(t, two, scope{""}, "newer")
-	if err := attach("newer"); !errors.Is(err, store.ErrHeld) {
+	if err := attach("newer"); !errors.Is(err, store.ErrCleanupInProgress) {
 		t.Errorf("after the bridge, while the cleanup may go on: %v", err)
 	}
 }
@@ -332,7 +332,7 @@ func resumedMeanwhile(t *testing.T, d *storetest.DB) {
 	r := start(t, d, "b", works)
 	declare(t, r, scope{""}, "a")
 	works.during = func() {
-		if found, err := r.Resume(t.Context(), "a"); !found || err != nil {
+		if found, err := r.UnreleaseAccount(t.Context(), "a"); !found || err != nil {
 			t.Errorf("%t, %v", found, err)
 		}
 	}

@@ -43,7 +43,7 @@ func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope
 	for _, d := range declared {
 		reason := checkNameAndScope(d.GetName(), scope)
 		policy := r.policy(d.GetName())
-		if other, duplicate := seen[store.Folded(d.GetName())]; duplicate && reason == "" {
+		if other, duplicate := seen[store.FoldName(d.GetName())]; duplicate && reason == "" {
 			reason = fmt.Sprintf("name: the agent declares both %q and %q; account names must differ by more than case", other,
 				d.GetName())
 		}
@@ -64,7 +64,7 @@ func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope
 			reason = r.checkClusterBinding(agent, d)
 		}
 		if reason == "" {
-			seen[store.Folded(d.GetName())] = d.GetName()
+			seen[store.FoldName(d.GetName())] = d.GetName()
 			var err error
 			merged := policy.applyTo(withAgentZone(agent, r.bindCluster(d)))
 			if reason, err = r.storeDeclaration(ctx, agent, scope.Subject(), dynamicAccounts, merged); err != nil {
@@ -138,7 +138,7 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, id
 		if reason, err := r.GroupConflict(ctx, name); reason != "" || err != nil {
 			return reason, err
 		}
-		others, err := r.opts.Store.StockNames(ctx, r.opts.ApplicationsTable, name)
+		others, err := r.opts.Store.ConflictingCachedNames(ctx, r.opts.ApplicationsTable, name)
 		if err != nil {
 			return "", err
 		}
@@ -156,18 +156,18 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, id
 	if err != nil {
 		return fmt.Sprintf("cannot store the declaration of account %q: %v", name, err), nil
 	}
-	var admission store.Admission
+	var admission store.AdmissionFunc
 	if d.GetDynamic() != 0 && dynamicAccounts != nil {
 		admission = dynamicAccounts.Admission()
 	}
 	revision, err := r.opts.Store.PutAccount(ctx, name, text, declaredBy, admission)
-	if notAdmitted := (store.NotAdmitted{}); errors.As(err, &notAdmitted) {
+	if notAdmitted := (store.AdmissionError{}); errors.As(err, &notAdmitted) {
 		return notAdmitted.Reason, nil
 	}
-	if errors.Is(err, store.ErrTaken) {
+	if errors.Is(err, store.ErrNameConflict) {
 		return caseConflictReason(name, r.findNameIgnoringCase(name)), nil
 	}
-	if store.IsData(err) {
+	if store.IsInvalidData(err) {
 		return fmt.Sprintf("cannot store the declaration of account %q: %v", name, err), nil
 	}
 	if err != nil {
@@ -207,11 +207,11 @@ func (r *Registry) findNameIgnoringCase(name string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for other := range r.accounts {
-		if store.Folded(other) == store.Folded(name) {
+		if store.FoldName(other) == store.FoldName(name) {
 			return other
 		}
 	}
-	return store.Folded(name)
+	return store.FoldName(name)
 }
 
 func agentName(agent *linkv1.Agent) string {

@@ -27,7 +27,7 @@ func (r *Registry) removeExpired(ctx context.Context) error {
 	}
 	// Timestamps come from both the local clock and the database clock. Use the earlier one, so that nothing expires
 	// early.
-	clock, err := r.opts.Store.Clock(ctx)
+	clock, err := r.opts.Store.NowMillis(ctx)
 	if err != nil {
 		return err
 	}

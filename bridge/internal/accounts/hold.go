@@ -22,7 +22,7 @@ const (
 // hold is then left to expire.
 func (r *Registry) HoldNew(ctx context.Context, onHeld func(leaving []Account) error) error {
 	holder := rand.Text() // One row per hold: several Clouddrivers can share a bridge.
-	if err := r.opts.Store.Hold(ctx, holder, holdTTL); err != nil {
+	if err := r.opts.Store.BlockNewAccounts(ctx, holder, holdTTL); err != nil {
 		return err
 	}
 	defer func() {
@@ -31,14 +31,14 @@ func (r *Registry) HoldNew(ctx context.Context, onHeld func(leaving []Account) e
 		}
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
 		defer cancel()
-		if err := r.opts.Store.EndHold(ctx, holder); err != nil {
+		if err := r.opts.Store.UnblockNewAccounts(ctx, holder); err != nil {
 			r.opts.Log.Warn("failed to release the cleanup lock; new accounts may be delayed by up to a minute", "error", err)
 		}
 	}()
 	if err := r.poll(ctx); err != nil {
 		return err
 	}
-	if account, err := r.opts.Store.HandedOver(ctx, handoverPeriod); err != nil {
+	if account, err := r.opts.Store.RecentlyReleasedAccount(ctx, handoverPeriod); err != nil {
 		return err
 	} else if account != "" {
 		return fmt.Errorf("account %q was released to Clouddriver less than %s ago, and Clouddriver may not have loaded it yet",
@@ -59,7 +59,7 @@ func (r *Registry) HoldNew(ctx context.Context, onHeld func(leaving []Account) e
 			return nil
 		case <-ticker.C:
 		}
-		if err := r.opts.Store.Hold(ctx, holder, holdTTL); err != nil {
+		if err := r.opts.Store.BlockNewAccounts(ctx, holder, holdTTL); err != nil {
 			r.opts.Log.Warn("failed to renew the cleanup lock; new accounts may be attached during Clouddriver's cleanup", "error", err)
 		}
 	}

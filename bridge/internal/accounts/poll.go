@@ -68,11 +68,11 @@ func (r *Registry) pollLocked(ctx context.Context) error {
 	writesBefore, edits, needsDirectory := r.localWrites, r.edits, !r.complete
 	r.mu.Unlock()
 	// Read releases before accounts, so that an account that disappeared because of a release is seen as released.
-	releases, err := r.opts.Store.Released(ctx)
+	releases, err := r.opts.Store.ReleasedAccounts(ctx)
 	if err != nil {
 		return err
 	}
-	paused, waiting, err := r.opts.Store.Paused(ctx)
+	paused, waiting, err := r.opts.Store.PausedAccounts(ctx)
 	if err != nil {
 		return err
 	}
@@ -220,7 +220,7 @@ func (r *Registry) resumeRemovals(ctx context.Context) error {
 
 // finishRemoval completes a removal or a release, unless the account has since been declared again or resumed.
 func (r *Registry) finishRemoval(ctx context.Context, name string) error {
-	released, err := r.opts.Store.Released(ctx)
+	released, err := r.opts.Store.ReleasedAccounts(ctx)
 	if err != nil {
 		return err
 	}

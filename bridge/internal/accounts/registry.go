@@ -52,7 +52,7 @@ type DynamicAccounts interface {
 	// CheckServable returns the reason why agents must not serve a dynamic account, or "" if they may.
 	CheckServable(ctx context.Context, account string) (reason string, err error)
 	// Admission returns the check that a dynamic account must pass to be stored in the registry.
-	Admission() store.Admission
+	Admission() store.AdmissionFunc
 }
 
 // Directory tracks the connected agents and the live bridges.

@@ -28,7 +28,7 @@ func (r *Registry) Release(ctx context.Context, name string) (deleted int, found
 	if err != nil || len(known) == 0 { // If already released, the remaining rows are Clouddriver's.
 		return 0, r.IsReleased(name), err
 	}
-	if err := r.opts.Store.Release(ctx, name); err != nil {
+	if err := r.opts.Store.ReleaseAccount(ctx, name); err != nil {
 		return 0, true, err
 	}
 	r.mu.Lock()
@@ -41,7 +41,7 @@ func (r *Registry) Release(ctx context.Context, name string) (deleted int, found
 	if deleted, err = r.Clear(ctx, name); err != nil {
 		return deleted, true, err
 	}
-	releases, err := r.opts.Store.Released(ctx)
+	releases, err := r.opts.Store.ReleasedAccounts(ctx)
 	if err != nil {
 		return deleted, true, err
 	}
@@ -62,7 +62,7 @@ func (r *Registry) Release(ctx context.Context, name string) (deleted int, found
 // cleanup waits until those are loaded.
 func (r *Registry) awaitCleanup(ctx context.Context, name string) error {
 	for start := time.Now(); ; {
-		held, err := r.opts.Store.HandOver(ctx, name)
+		held, err := r.opts.Store.HandOverAccount(ctx, name)
 		if err != nil || !held {
 			return err
 		}
@@ -93,12 +93,12 @@ func (r *Registry) Clear(ctx context.Context, name string) (int, error) {
 
 // Resume undoes a release or a pause, so that the agent that declares the account can attach it again. It reports
 // whether the account was released or paused.
-func (r *Registry) Resume(ctx context.Context, name string) (found bool, err error) {
+func (r *Registry) UnreleaseAccount(ctx context.Context, name string) (found bool, err error) {
 	paused, err := r.unpause(ctx, name)
 	if err != nil {
 		return false, err
 	}
-	if found, err = r.opts.Store.Resume(ctx, name); err != nil || !found {
+	if found, err = r.opts.Store.UnreleaseAccount(ctx, name); err != nil || !found {
 		return paused || found, err
 	}
 	r.mu.Lock()

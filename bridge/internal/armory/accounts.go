@@ -77,8 +77,8 @@ func (a *API) all() []shownAccount {
 }
 
 // zoneOf is the zone that an account was asked to be in, or is in.
-func zoneOf(row store.Dynamic) string {
-	if zone, is := strings.CutPrefix(row.Place, "zone "); is && row.Zone == "" {
+func zoneOf(row store.DynamicAccount) string {
+	if zone, is := strings.CutPrefix(row.Placement, "zone "); is && row.Zone == "" {
 		return zone
 	}
 	return row.Zone
@@ -159,7 +159,7 @@ func (a *API) getServed(w http.ResponseWriter, r *http.Request) {
 		shown["status"], shown["zoneId"], shown["errorMessage"], shown["retryCount"] = row.State, zoneOf(row),
 			row.Reason, row.Failures
 		shown["definition"], shown["definitionAsString"], shown["lastUpdated"] = json.RawMessage(row.Definition),
-			row.Definition, row.Changed
+			row.Definition, row.StateChangedAt
 		shown["permissions"] = restrictions(row.Definition)
 	} else {
 		shown["status"], shown["errorMessage"] = staticStatus(known), known.Facts.GetProblem()

@@ -77,7 +77,7 @@ func (a *API) bridges(ctx context.Context) ([]shownBridge, error) {
 		age := time.Duration(b.Age) * time.Millisecond
 		list = append(list, shownBridge{
 			ID:          b.Name,
-			Ready:       b.Alive(),
+			Ready:       b.IsAlive(),
 			LastUpdated: time.Now().Add(-age).UTC(),
 		})
 	}

@@ -34,7 +34,7 @@ func (c *clouddriver) Original(context.Context, string) (*scan.Account, error) {
 
 type noTrail struct{ admin.Trail }
 
-func (noTrail) PutAudit(context.Context, store.Audit) error { return nil }
+func (noTrail) AddAuditEntry(context.Context, store.AuditEntry) error { return nil }
 
 // TestStoredAccountsAreReadForThoseAloneWhoMayHaveThem: each may hold a kubeconfig of a megabyte.
 func TestStoredAccountsAreReadForThoseAloneWhoMayHaveThem(t *testing.T) {

@@ -20,7 +20,7 @@ type Database interface {
 	Operations(ctx context.Context, f store.OperationFilter) ([]store.Operation, error)
 	Bridges(ctx context.Context) ([]store.Bridge, error)
 	// Pool is how the database is used.
-	Pool() map[string]any
+	PoolStats() map[string]any
 }
 
 // Accounts are the accounts that agents have declared (accounts.Registry).
@@ -31,8 +31,8 @@ type Accounts interface {
 
 // Given are the accounts that are given to agents at run time, and who may have them (dynamic.Service).
 type Given interface {
-	Get(name string) (store.Dynamic, bool)
-	List() (rows []store.Dynamic, complete bool)
+	Get(name string) (store.DynamicAccount, bool)
+	List() (rows []store.DynamicAccount, complete bool)
 	Agents() []store.Agent
 }
 
@@ -73,7 +73,9 @@ func (a *API) Routes() []admin.Route {
 		admin.Reads("GET /armory/clouddrivers", a.listBridges),
 		admin.Reads("GET /armory/clouddrivers/{id}", a.getBridge),
 		admin.Reads("GET /armory/clouddrivers/sql/pool/settings",
-			func(w http.ResponseWriter, _ *http.Request) { respond.JSON(w, []map[string]any{a.Database.Pool()}) }),
+			func(w http.ResponseWriter, _ *http.Request) {
+				respond.JSON(w, []map[string]any{a.Database.PoolStats()})
+			}),
 		admin.Writes("POST /armory/agent/{agent}/disconnect", a.disconnect),
 		admin.Reads("GET /armory/agent/operations", a.listOperations),
 		admin.Reads("GET /armory/agent/operations/{id}", a.getOperation),

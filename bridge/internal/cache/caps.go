@@ -258,7 +258,7 @@ func (w *Writer) presentRows(ctx context.Context, items []*item) (map[string]boo
 		byTable[w.rowTable(it.typ)] = append(byTable[w.rowTable(it.typ)], it.row)
 	}
 	for table, rows := range byTable {
-		ids, err := w.o.Store.PresentRows(ctx, table, rows)
+		ids, err := w.o.Store.ExistingRows(ctx, table, rows)
 		if err != nil {
 			return nil, err
 		}
@@ -278,7 +278,7 @@ func (w *Writer) presentLinks(ctx context.Context, items []*item) (map[string]bo
 		byTable[w.linkTable(it.typ)] = append(byTable[w.linkTable(it.typ)], it.link.UUID)
 	}
 	for table, ids := range byTable {
-		there, err := w.o.Store.PresentLinks(ctx, table, ids)
+		there, err := w.o.Store.ExistingLinks(ctx, table, ids)
 		if err != nil {
 			return nil, err
 		}

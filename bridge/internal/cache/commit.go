@@ -106,11 +106,11 @@ func (w *Writer) commit(ctx context.Context, tasks []*task) []outcome {
 			return outcomes
 		case ctx.Err() != nil:
 			return failed(tasks, ErrStopped)
-		case store.IsData(err):
+		case store.IsInvalidData(err):
 			return w.isolate(ctx, tasks, err)
 		case store.IsNoTable(err):
 			w.tables.forget()
-		case store.IsLocked(err):
+		case store.IsLockTimeout(err):
 			w.metrics.retries.WithLabelValues("conflict").Inc()
 			return w.separate(ctx, tasks, errLocked)
 		case store.IsConflict(err):
@@ -118,7 +118,7 @@ func (w *Writer) commit(ctx context.Context, tasks []*task) []outcome {
 			_ = backoff.Sleep(ctx, conflictPause/2+rand.N(conflictPause))
 			continue
 		case store.IsUnavailable(err):
-			w.o.Store.Renew()
+			w.o.Store.CloseIdleConnections()
 		default:
 			// A refusal that we do not know. It may pass; when it does not, it must not hold up other accounts.
 			if refused++; refused == patience {
@@ -146,7 +146,7 @@ func (w *Writer) attempt(ctx context.Context, tasks []*task) ([]outcome, error) 
 		return nil, err
 	}
 	result, err := w.o.Store.WriteCache(ctx, fences(tasks), func(fenced map[string]bool) []store.TableChange {
-		return slices.DeleteFunc(w.changes(tasks, fenced), func(c store.TableChange) bool { return absent[c.Rows] })
+		return slices.DeleteFunc(w.changes(tasks, fenced), func(c store.TableChange) bool { return absent[c.RowTable] })
 	})
 	if err != nil {
 		return nil, err

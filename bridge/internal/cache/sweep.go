@@ -70,10 +70,10 @@ func (w *Writer) SweepLeftovers(ctx context.Context, fence store.Fence, g *linkv
 	t, rel := cats.Type(g.GetType()), cats.Type(g.GetRelType())
 	return w.drain(ctx, fence, func() ([]item, error) {
 		if rel == "" {
-			rows, err := w.o.Store.RowsOfOthers(ctx, w.rowTable(t), account, w.agent(account, t), sweepChunk)
+			rows, err := w.o.Store.RowsOfOtherAgents(ctx, w.rowTable(t), account, w.agent(account, t), sweepChunk)
 			return rowItems(t, rows), err
 		}
-		links, err := w.o.Store.LinksOfOthers(ctx, w.linkTable(t), string(rel), account, w.relAgent(account, rel),
+		links, err := w.o.Store.LinksOfOtherAgents(ctx, w.linkTable(t), string(rel), account, w.relAgent(account, rel),
 			sweepChunk)
 		return linkItems(t, g.GetRelType(), links), err
 	})
@@ -111,7 +111,7 @@ func (w *Writer) Leftovers(ctx context.Context, wanted func(account string) bool
 	for _, table := range slices.Concat(rows, links) {
 		rowTable, isLinks := strings.CutSuffix(table, linksSuffix)
 		isLinks = isLinks && slices.Contains(links, table)
-		agents, err := w.o.Store.Agents(ctx, table, isLinks)
+		agents, err := w.o.Store.CachingAgents(ctx, table, isLinks)
 		if err != nil {
 			return nil, err
 		}
@@ -155,7 +155,7 @@ const linksSuffix = "_rel"
 // typeOf is the type whose rows a table of ours holds, "" if it holds none or is not ours. A table's name does not
 // tell: other characters than letters and digits have become underscores.
 func (w *Writer) typeOf(ctx context.Context, table string) (cats.Type, error) {
-	id, err := w.o.Store.AnyRow(ctx, table)
+	id, err := w.o.Store.SampleRowID(ctx, table)
 	if err != nil || id == "" {
 		return "", err
 	}

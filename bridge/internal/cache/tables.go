@@ -23,23 +23,23 @@ func (n *tableNames) ensure(ctx context.Context, s *store.Store, changes []store
 	err error) {
 	absent = map[string]bool{}
 	for _, c := range changes {
-		if known, _ := n.has(c.Rows); known {
+		if known, _ := n.has(c.RowTable); known {
 			continue
 		}
 		if len(c.Put)+len(c.PutLinks) == 0 {
-			there, err := s.HasTable(ctx, c.Rows, c.Links)
+			there, err := s.HasTable(ctx, c.RowTable, c.LinkTable)
 			if err != nil {
 				return nil, err
 			}
 			if !there {
-				absent[c.Rows] = true
+				absent[c.RowTable] = true
 				continue
 			}
 		}
-		if err := s.EnsureTables(ctx, c.Rows, c.Links); err != nil {
+		if err := s.EnsureTables(ctx, c.RowTable, c.LinkTable); err != nil {
 			return nil, err
 		}
-		n.add(c.Rows)
+		n.add(c.RowTable)
 	}
 	return absent, nil
 }

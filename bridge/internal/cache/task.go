@@ -99,10 +99,10 @@ func (w *Writer) changes(tasks []*task, fenced map[string]bool) []store.TableCha
 		c := byType[it.typ]
 		if c == nil {
 			c = &store.TableChange{
-				Rows:   w.rowTable(it.typ),
-				Links:  w.linkTable(it.typ),
-				Folds:  !lowerCaseNames[it.typ],
-				Shared: it.typ == cats.Applications,
+				RowTable:   w.rowTable(it.typ),
+				LinkTable:  w.linkTable(it.typ),
+				MayCollide: !lowerCaseNames[it.typ],
+				Shared:     it.typ == cats.Applications,
 			}
 			byType[it.typ] = c
 		}

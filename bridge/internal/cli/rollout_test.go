@@ -117,7 +117,7 @@ func (f *groupFixture) record(id, target string, state rollout.State) {
 	f.t.Helper()
 	plan, err := json.Marshal(map[string]any{"rollout": state})
 	must.NoError(f.t, err)
-	must.NoError(f.t, f.db.Open(f.t).BeginGroupChange(f.t.Context(), store.GroupChange{
+	must.NoError(f.t, f.db.Open(f.t).CreateRollout(f.t.Context(), store.Rollout{
 		ID: id, Group: "shops", Verb: "deploy", Target: target, Owner: "other", Bridge: "other",
 		State: string(state.Outcome), Plan: string(plan), Command: []byte{},
 	}))

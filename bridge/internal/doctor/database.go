@@ -150,7 +150,7 @@ func checkDatabaseReachable(_ context.Context, env *checkEnv) []Finding {
 	case errors.As(err, &untrusted):
 		return errorFinding(fmt.Sprintf("the bridge does not trust the certificate of the database %s: %v", env.DatabaseAddress, err),
 			"set database.caFile to the database's CA bundle, and use a host name from its certificate in database.dsn")
-	case store.IsDenied(err):
+	case store.IsAccessDenied(err):
 		return errorFinding(fmt.Sprintf("the database %s denied access to the bridge: %v", env.DatabaseAddress, err),
 			"compare the user in database.dsn and the password in database.passwordFile with Clouddriver's, and check that the user is allowed to connect from this host")
 	default:

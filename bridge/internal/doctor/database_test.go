@@ -14,10 +14,10 @@ import (
 )
 
 // fakeDatabase always looks the same.
-type fakeDatabase store.Examination
+type fakeDatabase store.Diagnostics
 
-func (d fakeDatabase) Examine(context.Context) (store.Examination, error) {
-	return store.Examination(d), nil
+func (d fakeDatabase) Diagnose(context.Context) (store.Diagnostics, error) {
+	return store.Diagnostics(d), nil
 }
 
 func TestADatabaseThatAnswersButHoldsUpChangesIsAFault(t *testing.T) {

@@ -75,7 +75,7 @@ type Target struct {
 
 // Database is the part of store.Store that the checks use.
 type Database interface {
-	Examine(ctx context.Context) (store.Examination, error)
+	Diagnose(ctx context.Context) (store.Diagnostics, error)
 }
 
 // Plugin is the connection status of the Clouddriver plugin, as seen by one bridge.
@@ -129,7 +129,7 @@ type check struct {
 type checkEnv struct {
 	*Target
 
-	dbInfo store.Examination
+	dbInfo store.Diagnostics
 	dbErr  error
 }
 
@@ -138,7 +138,7 @@ func Run(ctx context.Context, target *Target) []Finding {
 	env := &checkEnv{Target: target}
 	if target.Database != nil {
 		dbCtx, cancel := context.WithTimeout(ctx, databaseTimeout)
-		env.dbInfo, env.dbErr = target.Database.Examine(dbCtx)
+		env.dbInfo, env.dbErr = target.Database.Diagnose(dbCtx)
 		cancel()
 	}
 	var all []Finding

@@ -29,7 +29,7 @@ func RunOffline(ctx context.Context, cfg *config.Config, version string, profile
 	if err != nil {
 		findings := Finding{Check: "database-dsn", Level: Fault, Text: err.Error(),
 			Fix: "set database.dsn in the format user@tcp(host:3306)/database"}
-		if errors.Is(err, store.ErrAuthorities) {
+		if errors.Is(err, store.ErrCAFile) {
 			findings.Check = "database-ca"
 			findings.Fix = "mount the database's CA bundle, in PEM format, at the path in database.caFile (see docs/install.md#mysql)"
 		}
@@ -67,7 +67,7 @@ func checkKeyFile(ctx context.Context, cfg *config.Config, s *store.Store) []Fin
 			Fix:   `mount this installation's encryption key file in the bridge; for a new installation, run "fairlead-bridge key create FILE"`,
 		}}
 	}
-	err = s.Reach(ctx)
+	err = s.CheckConnection(ctx)
 	if err == nil {
 		err = identity.CheckKey(ctx, s, key)
 	}

@@ -30,7 +30,7 @@ const (
 // Secrets is where bridges share what is sealed (store.Store).
 type Secrets interface {
 	Secret(ctx context.Context, name string) (sealed []byte, found bool, err error)
-	OfferSecret(ctx context.Context, name string, sealed []byte) (kept []byte, err error)
+	GetOrCreateSecret(ctx context.Context, name string, sealed []byte) (kept []byte, err error)
 }
 
 // Authority is the certificate authority of all bridges of an install.
@@ -52,7 +52,7 @@ func LoadAuthority(ctx context.Context, secrets Secrets, key *Key) (*Authority, 
 		if sealed, err = makeAuthority(key, time.Now()); err != nil {
 			return nil, fmt.Errorf("cannot generate CA: %w", err)
 		}
-		if sealed, err = secrets.OfferSecret(ctx, authoritySecret, sealed); err != nil {
+		if sealed, err = secrets.GetOrCreateSecret(ctx, authoritySecret, sealed); err != nil {
 			return nil, err
 		}
 	}

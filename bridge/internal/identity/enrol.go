@@ -197,7 +197,7 @@ func article(kind string) string {
 }
 
 // redemption words why a token gave nothing.
-func redemption(id string, r store.Redemption, uses int) error {
+func redemption(id string, r store.RedeemResult, uses int) error {
 	switch r {
 	case store.Redeemed:
 		return nil

@@ -194,7 +194,7 @@ func oneKey(t *testing.T, d *storetest.DB) {
 		t.Error(err)
 	}
 	list, err := tokens.List(ctx)
-	if err != nil || list[0].Used != 1 || list[0].Uses != 1 {
+	if err != nil || list[0].UseCount != 1 || list[0].MaxUses != 1 {
 		t.Errorf("%+v, %v", list, err)
 	}
 	if err := tokens.Revoke(ctx, id); err != nil {
@@ -237,7 +237,8 @@ func rotation(t *testing.T, d *storetest.DB) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := s.AddDynamic(ctx, store.Dynamic{Name: c.name, State: "INACTIVE", Definition: "{}"}, content,
+		if _, err := s.CreateDynamicAccount(ctx, store.DynamicAccount{Name: c.name, State: "INACTIVE",
+			Definition: "{}"}, content,
 			-1); err != nil {
 			t.Fatal(err)
 		}

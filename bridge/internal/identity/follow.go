@@ -68,7 +68,7 @@ type look struct {
 }
 
 func (t *Tokens) poll(ctx context.Context, last *look) error {
-	state, err := t.store.TokensState(ctx)
+	state, err := t.store.TokensDigest(ctx)
 	if err != nil {
 		return err
 	}

@@ -349,11 +349,11 @@ func tokens(t *testing.T, d *storetest.DB) {
 	// When a token was used is noted from time to time.
 	var list []store.Token
 	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		if list, err = tokens.List(ctx); err != nil || len(list) > 0 && list[0].LastUsed != 0 {
+		if list, err = tokens.List(ctx); err != nil || len(list) > 0 && list[0].LastUsedAt != 0 {
 			break
 		}
 	}
-	if err != nil || len(list) != 2 || list[0].LastUsed == 0 || list[0].Revoked == 0 || list[1].Expires == 0 {
+	if err != nil || len(list) != 2 || list[0].LastUsedAt == 0 || list[0].RevokedAt == 0 || list[1].ExpiresAt == 0 {
 		t.Errorf("%+v, %v", list, err)
 	}
 	if _, _, err := tokens.Create(ctx, []string{"a b"}, 0, ""); err == nil {
@@ -475,7 +475,7 @@ func (s *quietStore) Tokens(context.Context) ([]store.Token, error) {
 	return nil, nil
 }
 
-func (s *quietStore) TokensState(context.Context) (string, error) {
+func (s *quietStore) TokensDigest(context.Context) (string, error) {
 	return fmt.Sprint(s.state.Load()), nil
 }
 

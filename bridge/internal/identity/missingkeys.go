@@ -26,7 +26,7 @@ func (m *KeyFileMonitor) MissingKeys(ctx context.Context, s SealedStore, key *Ke
 	}
 	var missing []string
 	errAllFound := errors.New("all removed keys are in use")
-	err := s.EachSealed(ctx, func(name string, sealed []byte) error {
+	err := s.ForEachEncrypted(ctx, func(name string, sealed []byte) error {
 		removed = slices.DeleteFunc(removed, func(candidate sealingKey) bool {
 			// The oldest format has no key ID, so only decryption identifies the key.
 			secret, err := (&Key{keys: []sealingKey{candidate}}).open(name, sealed)

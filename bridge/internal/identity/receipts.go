@@ -23,7 +23,7 @@ func ReceiptKey(ctx context.Context, secrets Secrets, key *Key) (ed25519.Private
 		if sealed, err = key.Seal(receiptsSecret, seed); err != nil {
 			return nil, err
 		}
-		if sealed, err = secrets.OfferSecret(ctx, receiptsSecret, sealed); err != nil {
+		if sealed, err = secrets.GetOrCreateSecret(ctx, receiptsSecret, sealed); err != nil {
 			return nil, err
 		}
 	}

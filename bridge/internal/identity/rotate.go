@@ -12,7 +12,7 @@ import (
 
 // SealedStore is where everything sealed is kept (store.Store).
 type SealedStore interface {
-	EachSealed(ctx context.Context, visit func(name string, sealed []byte) error) error
+	ForEachEncrypted(ctx context.Context, visit func(name string, sealed []byte) error) error
 	ReplaceSecret(ctx context.Context, name string, before, sealed []byte) (done bool, err error)
 	KeyIDs(ctx context.Context) (map[string]string, error)
 }
@@ -47,7 +47,7 @@ func Rotate(ctx context.Context, s SealedStore, key *Key) (id string, sealed int
 	}
 	key.Share(holders)
 	var lost []string
-	err = s.EachSealed(ctx, func(name string, before []byte) error {
+	err = s.ForEachEncrypted(ctx, func(name string, before []byte) error {
 		if key.sealedByNewest(before) {
 			return nil
 		}

@@ -25,7 +25,7 @@ func (d drawer) Secret(_ context.Context, name string) ([]byte, bool, error) {
 	return sealed, found, nil
 }
 
-func (d drawer) OfferSecret(_ context.Context, name string, sealed []byte) ([]byte, error) {
+func (d drawer) GetOrCreateSecret(_ context.Context, name string, sealed []byte) ([]byte, error) {
 	if d[name] == nil {
 		d[name] = sealed
 	}

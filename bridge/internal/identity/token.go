@@ -47,13 +47,13 @@ const (
 // TokenStore is where tokens are kept (store.Store).
 type TokenStore interface {
 	Tokens(ctx context.Context) ([]store.Token, error)
-	TokensState(ctx context.Context) (string, error)
+	TokensDigest(ctx context.Context) (string, error)
 	TokenByHash(ctx context.Context, hash [32]byte) (store.Token, bool, error)
 	TokenByID(ctx context.Context, id string) (store.Token, bool, error)
 	PutToken(ctx context.Context, t store.Token, ttlMilliseconds int64) error
 	RevokeToken(ctx context.Context, id string) (found bool, err error)
 	TouchTokens(ctx context.Context, ids []string) error
-	RedeemToken(ctx context.Context, id string, key [32]byte, agent string) (store.Redemption, error)
+	RedeemToken(ctx context.Context, id string, key [32]byte, agent string) (store.RedeemResult, error)
 }
 
 // Identity is what somebody has proven.
@@ -226,7 +226,7 @@ func (t *Tokens) put(ctx context.Context, n NewToken) (id, text string, err erro
 		Hash:        sha256.Sum256([]byte(text)),
 		Patterns:    n.Patterns,
 		Description: n.Description,
-		Uses:        n.Uses,
+		MaxUses:     n.Uses,
 		Role:        string(n.Role),
 	}
 	if made.Patterns == nil {
@@ -260,9 +260,9 @@ func (t *Tokens) Authenticate(ctx context.Context, text string) (Identity, error
 	if err != nil {
 		return Identity{}, err
 	}
-	if found.Uses != 0 {
+	if found.MaxUses != 0 {
 		return Identity{}, refused(
-			"the enrollment token %s is limited to %d agents and must be exchanged for a certificate, but this agent did not request one; use a token created without --uses", found.ID, found.Uses)
+			"the enrollment token %s is limited to %d agents and must be exchanged for a certificate, but this agent did not request one; use a token created without --uses", found.ID, found.MaxUses)
 	}
 	return t.identity(found)
 }
@@ -282,7 +282,7 @@ func (t *Tokens) Redeem(ctx context.Context, text string, key [32]byte, kept boo
 	if err != nil {
 		return Identity{}, err
 	}
-	if found.Uses == 0 {
+	if found.MaxUses == 0 {
 		return t.identity(found)
 	}
 	if !kept {
@@ -292,7 +292,7 @@ func (t *Tokens) Redeem(ctx context.Context, text string, key [32]byte, kept boo
 	if err != nil {
 		return Identity{}, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
-	if err := redemption(found.ID, result, found.Uses); err != nil {
+	if err := redemption(found.ID, result, found.MaxUses); err != nil {
 		return Identity{}, err
 	}
 	return t.identity(found)
@@ -366,7 +366,7 @@ func (t *Tokens) snapshot(of func() *token) (token, bool) {
 // identity is what a token proves now.
 func (t *Tokens) identity(k token) (Identity, error) {
 	switch {
-	case k.Revoked != 0:
+	case k.RevokedAt != 0:
 		return Identity{}, revokedToken(k.ID)
 	case k.expired(time.Now()):
 		return Identity{}, expiredToken(k.ID)
@@ -390,8 +390,8 @@ func (t *Tokens) learn(list []store.Token, now time.Time) (last token) {
 			t.byHash[found.Hash], t.byID[found.ID] = k, k
 		}
 		k.Token, k.read = found, now
-		if found.Expires != 0 {
-			k.expires = now.Add(time.Duration(found.Remaining) * time.Millisecond)
+		if found.ExpiresAt != 0 {
+			k.expires = now.Add(time.Duration(found.RemainingMillis) * time.Millisecond)
 		}
 	}
 	t.expire(now)
@@ -404,13 +404,13 @@ func (t *Tokens) learn(list []store.Token, now time.Time) (last token) {
 // expired tells whether a token's time is over. One for a number of agents has a time in which they have to come, and
 // what came by then goes on.
 func (k token) expired(now time.Time) bool {
-	return k.Uses == 0 && !k.expires.IsZero() && !now.Before(k.expires)
+	return k.MaxUses == 0 && !k.expires.IsZero() && !now.Before(k.expires)
 }
 
 // expire ends tokens that are revoked or whose time is over. The lock is held.
 func (t *Tokens) expire(now time.Time) {
 	for _, k := range t.byHash {
-		if !k.over && (k.Revoked != 0 || k.expired(now)) {
+		if !k.over && (k.RevokedAt != 0 || k.expired(now)) {
 			k.over = true
 			close(k.ended)
 		}

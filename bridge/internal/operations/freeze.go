@@ -122,7 +122,7 @@ func (f *Freezes) Refresh(ctx context.Context) error {
 	now := time.Now()
 	current := make([]cachedFreeze, len(list))
 	for i, freeze := range list {
-		current[i] = cachedFreeze{freeze, now.Add(freeze.Left)}
+		current[i] = cachedFreeze{freeze, now.Add(freeze.Remaining)}
 	}
 	f.current.Store(&current)
 	return nil

@@ -41,7 +41,7 @@ func (f *frosts) DeleteFreezes(context.Context, []string) error {
 }
 
 func freezeFor(pattern string, left time.Duration) store.Freeze {
-	return store.Freeze{Pattern: pattern, Reason: "migration", Actor: "ada", Left: left,
+	return store.Freeze{Pattern: pattern, Reason: "migration", Actor: "ada", Remaining: left,
 		Until: time.Now().Add(left).UnixMilli()}
 }
 

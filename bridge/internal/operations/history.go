@@ -33,7 +33,7 @@ const (
 // HistoryStore persists history rows. It is implemented by store.Store.
 type HistoryStore interface {
 	PutOperations(ctx context.Context, list []store.Operation) error
-	ForgetOperations(ctx context.Context, age time.Duration, limit int) (int, error)
+	PruneOperations(ctx context.Context, age time.Duration, limit int) (int, error)
 }
 
 // outcomeRunning is the outcome of an unfinished mutation. It remains in the history if the bridge dies.
@@ -178,7 +178,7 @@ func (h *History) flush(ctx context.Context, batch []queuedRow) {
 // prune deletes rows that are older than the retention period.
 func (h *History) prune(ctx context.Context) {
 	for {
-		n, err := h.store.ForgetOperations(ctx, h.retention, maxPruneRows)
+		n, err := h.store.PruneOperations(ctx, h.retention, maxPruneRows)
 		if err != nil && ctx.Err() == nil {
 			h.log.Warn("failed to delete old operations from the history", "error", err.Error())
 		}
@@ -245,13 +245,13 @@ func (h *History) writeBatch(ctx context.Context, batch []queuedRow) error {
 		rows = append(rows, e.row)
 	}
 	err := h.store.PutOperations(ctx, rows)
-	if !store.IsData(err) {
+	if !store.IsInvalidData(err) {
 		return err
 	}
 	for _, row := range rows {
 		err := h.store.PutOperations(ctx, []store.Operation{row})
 		switch {
-		case store.IsData(err):
+		case store.IsInvalidData(err):
 			h.log.Error("failed to store an operation in the history", "operation", row.ID, "account", row.Account,
 				"error", err.Error())
 		case err != nil:

@@ -128,7 +128,7 @@ func (a *away) PutOperations(_ context.Context, list []store.Operation) error {
 	return nil
 }
 
-func (a *away) ForgetOperations(_ context.Context, _ time.Duration, limit int) (int, error) {
+func (a *away) PruneOperations(_ context.Context, _ time.Duration, limit int) (int, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	n := min(a.old[0], limit)

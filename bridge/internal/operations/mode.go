@@ -27,8 +27,8 @@ func IsValidMode(mode string) bool { return mode == Failover || mode == Distribu
 
 // ModeStore persists the modes set at run time. It is implemented by store.Store.
 type ModeStore interface {
-	Modes(ctx context.Context) ([]store.Mode, error)
-	SetMode(ctx context.Context, pattern, mode string) error
+	OperationModes(ctx context.Context) ([]store.OperationMode, error)
+	SetOperationMode(ctx context.Context, pattern, mode string) error
 }
 
 // Modes tracks the operation mode of each account. A change reaches all bridges that share a database within seconds.
@@ -37,7 +37,7 @@ type Modes struct {
 	defaultMode string
 	log         *slog.Logger
 
-	current   atomic.Pointer[[]store.Mode]
+	current   atomic.Pointer[[]store.OperationMode]
 	refreshMu sync.Mutex // keeps an older result from replacing a newer one
 }
 
@@ -66,7 +66,7 @@ func (m *Modes) IsDistributed(account string) bool {
 // Set sets the mode for a pattern, or removes the pattern if mode is empty. The change takes effect on this bridge
 // immediately.
 func (m *Modes) Set(ctx context.Context, pattern, mode string) error {
-	if err := m.store.SetMode(ctx, pattern, mode); err != nil {
+	if err := m.store.SetOperationMode(ctx, pattern, mode); err != nil {
 		return err
 	}
 	return m.Refresh(ctx)
@@ -76,7 +76,7 @@ func (m *Modes) Set(ctx context.Context, pattern, mode string) error {
 func (m *Modes) Refresh(ctx context.Context) error {
 	m.refreshMu.Lock()
 	defer m.refreshMu.Unlock()
-	list, err := m.store.Modes(ctx)
+	list, err := m.store.OperationModes(ctx)
 	if err != nil {
 		return err
 	}

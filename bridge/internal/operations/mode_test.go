@@ -11,28 +11,28 @@ import (
 
 // rules is a database that a test takes away: a fault fake.
 type rules struct {
-	list []store.Mode
+	list []store.OperationMode
 	away bool
 }
 
-func (r *rules) Modes(context.Context) ([]store.Mode, error) {
+func (r *rules) OperationModes(context.Context) ([]store.OperationMode, error) {
 	if r.away {
 		return nil, errors.New("away")
 	}
-	return append([]store.Mode(nil), r.list...), nil
+	return append([]store.OperationMode(nil), r.list...), nil
 }
 
-func (r *rules) SetMode(_ context.Context, pattern, mode string) error {
+func (r *rules) SetOperationMode(_ context.Context, pattern, mode string) error {
 	if r.away {
 		return errors.New("away")
 	}
-	r.list = append(r.list, store.Mode{Pattern: pattern, Mode: mode})
+	r.list = append(r.list, store.OperationMode{Pattern: pattern, Mode: mode})
 	return nil
 }
 
 func TestLongestPatternSaysWhichAgentsHaveAnAccountsOperations(t *testing.T) {
-	database := &rules{list: []store.Mode{{Pattern: "*", Mode: Failover}, {Pattern: "prod-*", Mode: Distributed},
-		{Pattern: "prod-eu", Mode: Failover}}}
+	database := &rules{list: []store.OperationMode{{Pattern: "*", Mode: Failover},
+		{Pattern: "prod-*", Mode: Distributed}, {Pattern: "prod-eu", Mode: Failover}}}
 	m := NewModes(database, Distributed, (&logbuffer.Text{}).Logger())
 	if !m.IsDistributed("test") {
 		t.Error("before anything was read the default holds")

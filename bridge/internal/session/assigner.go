@@ -228,7 +228,7 @@ const vacateTimeout = 3 * time.Second
 func (sess *session) vacate(accounts []string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(sess.ctx), vacateTimeout)
 	defer cancel()
-	if err := sess.service.cfg.Fences.Vacate(ctx, sess.instanceID(), accounts); err != nil {
+	if err := sess.service.cfg.Fences.ReleaseFences(ctx, sess.instanceID(), accounts); err != nil {
 		sess.log.Debug("failed to release the accounts of a stopped agent", "error", err)
 	}
 	wake.Up(sess.service.wakeAssigner)

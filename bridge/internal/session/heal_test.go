@@ -240,10 +240,10 @@ func released(t *testing.T, d *storetest.DB) {
 	again := newMirror(other, "a", everything()...)
 	other.until("the other bridge refuses it too", func() bool { return again.refusal() != "" })
 
-	if found, err := w.registry.Resume(t.Context(), "a"); err != nil || !found {
+	if found, err := w.registry.UnreleaseAccount(t.Context(), "a"); err != nil || !found {
 		t.Fatal(found, err)
 	}
-	if found, err := w.registry.Resume(t.Context(), "a"); err != nil || found {
+	if found, err := w.registry.UnreleaseAccount(t.Context(), "a"); err != nil || found {
 		t.Errorf("resumed twice: %v, %v", found, err)
 	}
 	w.until("an agent has it again", func() bool {
@@ -267,7 +267,7 @@ func resumed(t *testing.T, d *storetest.DB) {
 	w.until("the agent was told", func() bool { return strings.Contains(m.refusal(), "account resume a") })
 	stockRow(t, d, "a", "KubernetesCoreCachingAgent[1/2]", "pod", "of-stock")
 	m.put(workload("web", 6)...)
-	if found, err := w.registry.Resume(t.Context(), "a"); err != nil || !found {
+	if found, err := w.registry.UnreleaseAccount(t.Context(), "a"); err != nil || !found {
 		t.Fatal(found, err)
 	}
 	w.until("the agent has it again", func() bool { return m.lastEpoch() > before })

@@ -104,10 +104,10 @@ func TestAnAccountThatHasJustMovedStaysWhenItsFormerReleaseIsUninstalled(t *test
 	own.attached("old")
 	own.attached("moved")
 	own.cut()
-	if err := one.store.StartBridge(t.Context(), store.Bridge{Name: "two"}); err != nil {
+	if err := one.store.RegisterBridge(t.Context(), store.Bridge{Name: "two"}); err != nil {
 		t.Fatal(err)
 	}
-	next := []store.Agent{{Session: "next", Bridge: "two", Instance: "next", Place: "identity of another release",
+	next := []store.Agent{{Session: "next", Bridge: "two", Instance: "next", Placement: "identity of another release",
 		Accounts: []string{"moved"}}}
 	if err := one.store.PutAgents(t.Context(), next); err != nil {
 		t.Fatal(err)

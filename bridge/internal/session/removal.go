@@ -118,7 +118,7 @@ func (a *actor) otherAgents(ctx context.Context, account string) ([]*store.Agent
 		if !other.Listed {
 			return nil, fmt.Errorf("account %q: %w (bridge %s)", account, errAgentNotListed, other.Bridge)
 		}
-		if other.Place != placement {
+		if other.Placement != placement {
 			others = append(others, other)
 		}
 	}

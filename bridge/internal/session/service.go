@@ -92,8 +92,8 @@ type DynamicAccounts interface {
 
 // FenceStore records which process caches each account. It is implemented by store.Store.
 type FenceStore interface {
-	AttachUnlessHeld(ctx context.Context, b store.Bid) (store.Attached, error)
-	Vacate(ctx context.Context, instance string, accounts []string) error
+	AttachUnlessHeld(ctx context.Context, b store.AttachRequest) (store.AttachResult, error)
+	ReleaseFences(ctx context.Context, instance string, accounts []string) error
 	Fences(ctx context.Context) (map[string]store.Fence, error)
 }
 

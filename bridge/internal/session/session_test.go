@@ -250,7 +250,7 @@ func drained(t *testing.T, d *storetest.DB) {
 	w := newWorld(t, d, "b", cache.Options{})
 	// Agents reach one of two other bridges by an address of its own.
 	for _, other := range []store.Bridge{{Name: "c", Agents: "c.example:9091"}, {Name: "d"}} {
-		if err := w.store.StartBridge(t.Context(), other); err != nil {
+		if err := w.store.RegisterBridge(t.Context(), other); err != nil {
 			t.Fatal(err)
 		}
 	}

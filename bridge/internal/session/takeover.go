@@ -62,18 +62,18 @@ func (a *actor) attach(ctx context.Context, act link.Attach) {
 		}
 	}
 	if result.StandBy == "" {
-		var attached store.Attached
-		attached, result.Err = sess.service.cfg.Fences.AttachUnlessHeld(ctx, store.Bid{
-			Account:     act.Account,
-			Instance:    act.Instance,
-			ResumeEpoch: act.ResumeEpoch,
-			Bridge:      sess.service.cfg.Bridge,
-			Over:        displaceEpoch,
-			Again:       sess.wasAttached(act.Account),
+		var attached store.AttachResult
+		attached, result.Err = sess.service.cfg.Fences.AttachUnlessHeld(ctx, store.AttachRequest{
+			Account:       act.Account,
+			Instance:      act.Instance,
+			ResumeEpoch:   act.ResumeEpoch,
+			Bridge:        sess.service.cfg.Bridge,
+			TakeoverEpoch: displaceEpoch,
+			Reattach:      sess.wasAttached(act.Account),
 		})
-		result.Epoch, result.Continues = attached.Epoch, attached.Continues
-		if attached.HeldBy != "" {
-			result.StandBy = "an agent on bridge " + attached.HeldBy + " is caching the account"
+		result.Epoch, result.Continues = attached.Epoch, attached.Resumed
+		if attached.HolderBridge != "" {
+			result.StandBy = "an agent on bridge " + attached.HolderBridge + " is caching the account"
 		}
 	}
 	switch {

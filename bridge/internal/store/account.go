@@ -24,16 +24,16 @@ type Account struct {
 }
 
 // Folded is the form of an account's name in which names that differ only in case are equal.
-func Folded(name string) string { return strings.ToLower(name) }
+func FoldName(name string) string { return strings.ToLower(name) }
 
 // AccountRevisions returns the revision of every account. Those that are being removed have revision 0.
 func (s *Store) AccountRevisions(ctx context.Context) (map[string]uint64, error) {
-	rows, err := s.db.QueryContext(ctx, accountRevisions.sql("fairlead_account", "", 0))
+	rows, err := s.db.QueryContext(ctx, accountRevisionsStmt.render("fairlead_account", "", 0))
 	if err != nil {
 		return nil, fmt.Errorf("cannot read account revisions: %w", err)
 	}
 	defer rows.Close()
-	list := map[string]uint64{}
+	revisions := map[string]uint64{}
 	for rows.Next() {
 		var name string
 		var removing bool
@@ -44,9 +44,9 @@ func (s *Store) AccountRevisions(ctx context.Context) (map[string]uint64, error)
 		if removing {
 			revision = 0
 		}
-		list[name] = revision
+		revisions[name] = revision
 	}
-	return list, rows.Err()
+	return revisions, rows.Err()
 }
 
 // AccountsDigest is another one once AccountRevisions would say something else. The database adds it up and sends one
@@ -68,7 +68,7 @@ func (s *Store) Accounts(ctx context.Context, names []string) ([]Account, error)
 		n := min(len(names), 500)
 		rows, err := s.db.QueryContext(ctx,
 			statement{text: `SELECT name, declaration, facts, agent, last_seen, removing, revision FROM {table} WHERE name IN ({list})`}.
-				sql("fairlead_account", "?", n), anys(names[:n])...)
+				render("fairlead_account", "?", n), toArgs(names[:n])...)
 		if err != nil {
 			return nil, fmt.Errorf("cannot list accounts: %w", err)
 		}
@@ -94,21 +94,21 @@ func collectAccounts(list []Account, rows *sql.Rows) ([]Account, error) {
 }
 
 // nextRevision rises with each change and never falls back, even when an account goes and comes again.
-const nextRevision = "GREATEST(revision + 1, " + now + ")"
+const nextRevision = "GREATEST(revision + 1, " + nowExpression + ")"
 
 // Admission decides whether a dynamic account may be stored in the list of accounts: state is that of its row in
 // fairlead_dynamic, "" if there is none; listed tells whether it is in the list already. It returns why not, "" if it
 // may.
-type Admission func(state string, listed bool) (reason string)
+type AdmissionFunc func(state string, listed bool) (reason string)
 
 // NotAdmitted is what an Admission said.
-type NotAdmitted struct{ Reason string }
+type AdmissionError struct{ Reason string }
 
-func (r NotAdmitted) Error() string { return r.Reason }
+func (r AdmissionError) Error() string { return r.Reason }
 
 // admit asks the admission, nil: all may. The state stays as it is until the transaction ends, so that no removal can
 // miss the account.
-func admit(ctx context.Context, tx *sql.Tx, name string, admission Admission) error {
+func checkAdmission(ctx context.Context, tx *sql.Tx, name string, admission AdmissionFunc) error {
 	if admission == nil {
 		return nil
 	}
@@ -124,7 +124,7 @@ func admit(ctx context.Context, tx *sql.Tx, name string, admission Admission) er
 		return err
 	}
 	if reason := admission(state, listed); reason != "" {
-		return NotAdmitted{reason}
+		return AdmissionError{reason}
 	}
 	return nil
 }
@@ -132,22 +132,22 @@ func admit(ctx context.Context, tx *sql.Tx, name string, admission Admission) er
 // PutAccount stores what an agent declares and returns the account's new revision. It ends a removal under way. It
 // returns ErrTaken when a name exists that differs only in case, and NotAdmitted when the admission, if there is one,
 // does.
-func (s *Store) PutAccount(ctx context.Context, name, declaration, agent string, admission Admission) (revision uint64,
-	err error) {
+func (s *Store) PutAccount(ctx context.Context, name, declaration, agent string,
+	admission AdmissionFunc) (revision uint64, err error) {
 	// Replicas that start together declare the same new account at one moment: then one of them makes the row, and the
 	// others find it.
-	const tries = 5
-	for range tries {
+	const maxAttempts = 5
+	for range maxAttempts {
 		revision, err = s.putAccount(ctx, name, declaration, agent, admission)
-		if number(err) != errDuplicateEntry {
+		if errorNumber(err) != errDuplicateEntry {
 			break
 		}
-		if other := s.otherName(ctx, name); other != "" {
-			return 0, fmt.Errorf("%w: %q", ErrTaken, other)
+		if other := s.conflictingName(ctx, name); other != "" {
+			return 0, fmt.Errorf("%w: %q", ErrNameConflict, other)
 		}
 	}
-	if refused := (NotAdmitted{}); errors.As(err, &refused) {
-		return 0, refused
+	if rejected := (AdmissionError{}); errors.As(err, &rejected) {
+		return 0, rejected
 	}
 	if err != nil {
 		return 0, fmt.Errorf("cannot store account %q: %w", name, err)
@@ -155,24 +155,24 @@ func (s *Store) PutAccount(ctx context.Context, name, declaration, agent string,
 	return revision, nil
 }
 
-func (s *Store) putAccount(ctx context.Context, name, declaration, agent string, admission Admission) (revision uint64,
-	err error) {
+func (s *Store) putAccount(ctx context.Context, name, declaration, agent string,
+	admission AdmissionFunc) (revision uint64, err error) {
 	err = s.inTransaction(ctx, func(tx *sql.Tx) error {
-		if err := admit(ctx, tx, name, admission); err != nil {
+		if err := checkAdmission(ctx, tx, name, admission); err != nil {
 			return err
 		}
-		done, err := tx.ExecContext(ctx,
+		result, err := tx.ExecContext(ctx,
 			`UPDATE fairlead_account SET declaration = ?, agent = ?, removing = FALSE, revision = `+nextRevision+
 				` WHERE name = ?`,
 			declaration, agent, name)
 		if err != nil {
 			return err
 		}
-		if n, err := done.RowsAffected(); err != nil {
+		if n, err := result.RowsAffected(); err != nil {
 			return err
 		} else if n == 0 {
 			if _, err := tx.ExecContext(ctx, `INSERT INTO fairlead_account (name, folded, declaration, facts, agent, last_seen, removing, revision)
- VALUES (?, ?, ?, '{}', ?, 0, FALSE, `+now+`)`, name, Folded(name), declaration, agent); err != nil {
+ VALUES (?, ?, ?, '{}', ?, 0, FALSE, `+nowExpression+`)`, name, FoldName(name), declaration, agent); err != nil {
 				return err
 			}
 		}
@@ -182,13 +182,13 @@ func (s *Store) putAccount(ctx context.Context, name, declaration, agent string,
 }
 
 // otherName is an account whose name differs only in case; "": there is none, or nobody can tell.
-func (s *Store) otherName(ctx context.Context, name string) string {
-	var holder string
+func (s *Store) conflictingName(ctx context.Context, name string) string {
+	var existing string
 	if err := s.db.QueryRowContext(ctx, `SELECT name FROM fairlead_account WHERE folded = ?`,
-		Folded(name)).Scan(&holder); err != nil || holder == name {
+		FoldName(name)).Scan(&existing); err != nil || existing == name {
 		return ""
 	}
-	return holder
+	return existing
 }
 
 // PutFacts stores what an agent knows of an account's cluster. An account that has gone stays gone.
@@ -214,7 +214,7 @@ func (s *Store) PutFacts(ctx context.Context, name, facts string) (revision uint
 // MarkRemoving takes an account out of the list; its row stays until its cache rows are gone. It tells whether the
 // account was there.
 func (s *Store) MarkRemoving(ctx context.Context, name string) (bool, error) {
-	n, err := affected(ctx, s.db, `UPDATE fairlead_account SET removing = TRUE, revision = `+nextRevision+
+	n, err := execRowsAffected(ctx, s.db, `UPDATE fairlead_account SET removing = TRUE, revision = `+nextRevision+
 		` WHERE name = ?`, name)
 	if err != nil {
 		return false, fmt.Errorf("cannot remove account %q: %w", name, err)
@@ -232,8 +232,8 @@ func (s *Store) DeleteAccount(ctx context.Context, name string) error {
 
 // StockNames returns the names of accounts that have rows in Clouddriver's cache and are equal to name but for case.
 // Accounts of Clouddriver's own configuration show there.
-func (s *Store) StockNames(ctx context.Context, table, name string) ([]string, error) {
-	agents, err := collectStrings(s.db.QueryContext(ctx, `SELECT DISTINCT agent FROM `+quote(table)+
+func (s *Store) ConflictingCachedNames(ctx context.Context, table, name string) ([]string, error) {
+	agents, err := collectStrings(s.db.QueryContext(ctx, `SELECT DISTINCT agent FROM `+quoteIdentifier(table)+
 		` WHERE agent LIKE ?`, likePrefix(name+"/")))
 	if IsNoTable(err) {
 		return nil, nil

@@ -23,33 +23,35 @@ type ArmoryAccount struct {
 	// Agents are those that it is assigned to, sorted; the caching one is first.
 	Agents []string
 	// Strange says how the table differs from its documentation, by the names of columns; "": it does not.
-	Strange string
+	SchemaMismatch string
 }
 
 // Columns of kubesvc_accounts as its documentation has them: those that are read beside the name, and the others.
 var (
-	armoryRead = []string{"dynamic", "status", "zone_id", "definition", "props", "kube_host", "kube_version",
+	armoryUsedColumns = []string{"dynamic", "status", "zone_id", "definition", "props", "kube_host", "kube_version",
 		"error_message"}
-	armoryUnread = []string{"last_updated", "cert_fingerprint", "max_watch_age_seconds", "failed_count", "connections"}
+	armoryIgnoredColumns = []string{"last_updated", "cert_fingerprint", "max_watch_age_seconds", "failed_count",
+		"connections"}
 )
 
 // strangeColumns words how columns differ from the documented ones. It shows no value: any may be a credential.
-func strangeColumns(columns []string) string {
-	var said []string
-	name := func(what string, all, but []string) {
+func describeSchemaMismatch(columns []string) string {
+	var problems []string
+	report := func(prefix string, all, except []string) {
 		if rest := slices.DeleteFunc(slices.Sorted(slices.Values(all)), func(c string) bool {
-			return slices.Contains(but, c)
+			return slices.Contains(except, c)
 		}); len(rest) > 0 {
-			said = append(said, what+strings.Join(rest, ", "))
+			problems = append(problems, prefix+strings.Join(rest, ", "))
 		}
 	}
-	name("is missing the columns ", armoryRead, columns)
-	name("has the unrecognized columns ", columns, slices.Concat([]string{"name"}, armoryRead, armoryUnread))
-	return strings.Join(said, "; and ")
+	report("is missing the columns ", armoryUsedColumns, columns)
+	report("has the unrecognized columns ", columns, slices.Concat([]string{"name"}, armoryUsedColumns,
+		armoryIgnoredColumns))
+	return strings.Join(problems, "; and ")
 }
 
 // armoryPage is how many accounts are read at once: each may have a kubeconfig.
-const armoryPage = 500
+const armoryPageSize = 500
 
 // ArmoryAccounts lists the Armory Scale Agent's accounts in the order of names. Without its tables there are none.
 // Columns that its earlier versions did not have are empty.
@@ -64,21 +66,21 @@ func (s *Store) ArmoryAccounts(ctx context.Context) ([]ArmoryAccount, error) {
 			strings.Join(columns, ", "))
 	}
 	selected := []string{"name"}
-	for _, c := range armoryRead {
+	for _, c := range armoryUsedColumns {
 		if !slices.Contains(columns, c) {
 			c = "NULL"
 		}
 		selected = append(selected, c)
 	}
 	query := `SELECT ` + strings.Join(selected, ", ") + ` FROM kubesvc_accounts WHERE name > ? ORDER BY name LIMIT ?`
-	strange := strangeColumns(columns)
+	mismatch := describeSchemaMismatch(columns)
 	var list []ArmoryAccount
 	for after, full := "", true; full; {
 		n := len(list)
-		if err := s.eachRow(ctx, query, []any{after, armoryPage}, func(rows *sql.Rows) error {
+		if err := s.eachRow(ctx, query, []any{after, armoryPageSize}, func(rows *sql.Rows) error {
 			var name, status, zone, host, version, reason sql.NullString
 			var dynamic []byte
-			a := ArmoryAccount{Strange: strange}
+			a := ArmoryAccount{SchemaMismatch: mismatch}
 			err := rows.Scan(&name, &dynamic, &status, &zone, &a.Definition, &a.Properties, &host, &version, &reason)
 			a.Name, a.Dynamic, a.Status, a.Zone, a.Host, a.Version, a.Reason = name.String, isTrue(dynamic),
 				status.String, zone.String, host.String, version.String, reason.String
@@ -87,7 +89,7 @@ func (s *Store) ArmoryAccounts(ctx context.Context) ([]ArmoryAccount, error) {
 		}); err != nil {
 			return nil, fmt.Errorf("cannot read Armory Scale Agent accounts (kubesvc_accounts): %w", err)
 		}
-		if full = len(list)-n == armoryPage; full {
+		if full = len(list)-n == armoryPageSize; full {
 			after = list[len(list)-1].Name
 		}
 	}
@@ -119,7 +121,7 @@ func (s *Store) ArmoryNames(ctx context.Context) ([]string, error) {
 // use.
 func (s *Store) ServedByArmory(ctx context.Context, accounts []string) (map[string]bool, error) {
 	served := map[string]bool{}
-	for part := range slices.Chunk(accounts, statementRows) {
+	for part := range slices.Chunk(accounts, maxStatementRows) {
 		names, err := s.inUseByArmory(ctx, part)
 		if err != nil {
 			return nil, err
@@ -131,7 +133,7 @@ func (s *Store) ServedByArmory(ctx context.Context, accounts []string) (map[stri
 	if len(served) == 0 {
 		return served, nil
 	}
-	running, err := s.WrittenByArmoryPlugin(ctx)
+	running, err := s.ActiveArmoryTables(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("cannot determine whether the Armory Scale Agent plugin is running: %w", err)
 	}
@@ -146,9 +148,9 @@ func (s *Store) ServedByArmory(ctx context.Context, accounts []string) (map[stri
 func (s *Store) inUseByArmory(ctx context.Context, accounts []string) ([]string, error) {
 	query := `SELECT name FROM kubesvc_accounts WHERE name IN (` + strings.Repeat(",?", len(accounts))[1:] + `)`
 	names, err := collectStrings(s.db.QueryContext(ctx, query+
-		` AND (status IS NULL OR status IN ('', 'ACTIVE', 'ACTIVATING', 'TO_MIGRATE'))`, anys(accounts)...))
+		` AND (status IS NULL OR status IN ('', 'ACTIVE', 'ACTIVATING', 'TO_MIGRATE'))`, toArgs(accounts)...))
 	if isNoColumn(err) {
-		names, err = collectStrings(s.db.QueryContext(ctx, query, anys(accounts)...))
+		names, err = collectStrings(s.db.QueryContext(ctx, query, toArgs(accounts)...))
 	}
 	if IsNoTable(err) || isNoColumn(err) {
 		return nil, nil
@@ -183,11 +185,13 @@ func (s *Store) addArmoryAgents(ctx context.Context, list []ArmoryAccount) error
 
 // WrittenByArmoryPlugin lists tables of the Armory Scale Agent's plugin that were written within the last ten minutes,
 // as far as the server knows.
-func (s *Store) WrittenByArmoryPlugin(ctx context.Context) ([]string, error) { return s.oldPlugin(ctx) }
+func (s *Store) ActiveArmoryTables(ctx context.Context) ([]string, error) {
+	return s.activeArmoryTables(ctx)
+}
 
 // CachedAccounts lists the accounts that have rows in Clouddriver's cache, whoever writes them, sorted.
 func (s *Store) CachedAccounts(ctx context.Context, table string) ([]string, error) {
-	agents, err := collectStrings(s.db.QueryContext(ctx, `SELECT DISTINCT agent FROM `+quote(table)+
+	agents, err := collectStrings(s.db.QueryContext(ctx, `SELECT DISTINCT agent FROM `+quoteIdentifier(table)+
 		` WHERE agent LIKE '%/Kubernetes%'`))
 	if IsNoTable(err) {
 		return nil, nil

@@ -15,7 +15,7 @@ type Wave struct {
 	Actor    string
 	Patterns []string
 	// Created is in milliseconds since 1970 by the database's clock.
-	Created int64
+	CreatedAt int64
 }
 
 // WaveAccount is what a wave did, or began to do, with one account.
@@ -28,9 +28,9 @@ type WaveAccount struct {
 	Intent   string
 	Prepared bool
 	// Revision that the wave gave the dynamic account; 0: it has not come so far.
-	Revision uint64
-	Note     string
-	Changed  int64
+	Revision  uint64
+	Note      string
+	UpdatedAt int64
 }
 
 // CreateWave makes a wave without accounts.
@@ -39,17 +39,17 @@ func (s *Store) CreateWave(ctx context.Context, actor string, patterns []string)
 	if err != nil {
 		return 0, err
 	}
-	done, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_wave (actor, patterns, created) VALUES (?, ?, `+now+`)`,
+	result, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_wave (actor, patterns, created) VALUES (?, ?, `+nowExpression+`)`,
 		actor, string(text))
 	if err != nil {
 		return 0, fmt.Errorf("cannot create wave: %w", err)
 	}
-	id, err := done.LastInsertId()
+	id, err := result.LastInsertId()
 	return uint64(id), err
 }
 
 // OpenWave finds the latest wave with these patterns that holds accounts still.
-func (s *Store) OpenWave(ctx context.Context, patterns []string) (id uint64, found bool, err error) {
+func (s *Store) FindOpenWave(ctx context.Context, patterns []string) (id uint64, found bool, err error) {
 	text, err := json.Marshal(patterns)
 	if err != nil {
 		return 0, false, err
@@ -66,17 +66,17 @@ func (s *Store) OpenWave(ctx context.Context, patterns []string) (id uint64, fou
 }
 
 // HoldInWave has an account belong to a wave. held is how it is afterwards: another wave's, if that was first.
-func (s *Store) HoldInWave(ctx context.Context, a WaveAccount) (held WaveAccount, err error) {
-	_, err = s.db.ExecContext(ctx, `INSERT INTO fairlead_wave_account (wave, account, held, intent, prepared, revision, note, changed) VALUES (?, ?, ?, ?, ?, 0, '', `+now+`)
+func (s *Store) ClaimWaveAccount(ctx context.Context, a WaveAccount) (claim WaveAccount, err error) {
+	_, err = s.db.ExecContext(ctx, `INSERT INTO fairlead_wave_account (wave, account, held, intent, prepared, revision, note, changed) VALUES (?, ?, ?, ?, ?, 0, '', `+nowExpression+`)
  ON DUPLICATE KEY UPDATE intent = IF(held IS NULL AND wave = VALUES(wave), VALUES(intent), intent), prepared = IF(held IS NULL AND wave = VALUES(wave), VALUES(prepared), prepared),
  revision = IF(held IS NULL AND wave = VALUES(wave), 0, revision), note = IF(held IS NULL AND wave = VALUES(wave), '', note), held = IF(wave = VALUES(wave), VALUES(held), held)`,
 		a.Wave, a.Account, a.Account, a.Intent, a.Prepared)
-	if err != nil && number(err) != errDuplicateEntry { // taken back here once, and another wave's now
-		return held, fmt.Errorf("account %q of wave %d: %w", a.Account, a.Wave, err)
+	if err != nil && errorNumber(err) != errDuplicateEntry { // taken back here once, and another wave's now
+		return claim, fmt.Errorf("account %q of wave %d: %w", a.Account, a.Wave, err)
 	}
 	list, err := s.waveAccounts(ctx, `held = ?`, a.Account)
 	if err != nil || len(list) == 0 {
-		return held, errors.Join(err, fmt.Errorf("account %q of wave %d was rolled back concurrently", a.Account,
+		return claim, errors.Join(err, fmt.Errorf("account %q of wave %d was rolled back concurrently", a.Account,
 			a.Wave))
 	}
 	return list[0], nil
@@ -89,7 +89,7 @@ func (s *Store) PutWaveAccount(ctx context.Context, a WaveAccount) error {
 		held = a.Account
 	}
 	_, err := s.db.ExecContext(ctx,
-		`UPDATE fairlead_wave_account SET held = ?, intent = ?, prepared = ?, revision = ?, note = LEFT(?, 2048), changed = `+now+` WHERE wave = ? AND account = ?`,
+		`UPDATE fairlead_wave_account SET held = ?, intent = ?, prepared = ?, revision = ?, note = LEFT(?, 2048), changed = `+nowExpression+` WHERE wave = ? AND account = ?`,
 		held, a.Intent, a.Prepared, a.Revision, a.Note, a.Wave, a.Account)
 	if err != nil {
 		return fmt.Errorf("account %q of wave %d: %w", a.Account, a.Wave, err)
@@ -98,7 +98,7 @@ func (s *Store) PutWaveAccount(ctx context.Context, a WaveAccount) error {
 }
 
 // HeldInWaves lists the accounts that were moved and not taken back, by name.
-func (s *Store) HeldInWaves(ctx context.Context) ([]WaveAccount, error) {
+func (s *Store) HeldWaveAccounts(ctx context.Context) ([]WaveAccount, error) {
 	return s.waveAccounts(ctx, `held IS NOT NULL`)
 }
 
@@ -116,7 +116,7 @@ func (s *Store) Waves(ctx context.Context, ids []uint64, limit int) (waves []Wav
 		` ORDER BY id DESC LIMIT ?`, append(args, limit), func(rows *sql.Rows) error {
 		var w Wave
 		var patterns string
-		if err := rows.Scan(&w.ID, &w.Actor, &patterns, &w.Created); err != nil {
+		if err := rows.Scan(&w.ID, &w.Actor, &patterns, &w.CreatedAt); err != nil {
 			return err
 		}
 		waves = append(waves, w)
@@ -139,7 +139,7 @@ func (s *Store) waveAccounts(ctx context.Context, condition string, args ...any)
 	err := s.eachRow(ctx,
 		`SELECT wave, account, held IS NOT NULL, intent, prepared, revision, note, changed FROM fairlead_wave_account WHERE `+condition+` ORDER BY wave, account`, args, func(rows *sql.Rows) error {
 			var a WaveAccount
-			err := rows.Scan(&a.Wave, &a.Account, &a.Held, &a.Intent, &a.Prepared, &a.Revision, &a.Note, &a.Changed)
+			err := rows.Scan(&a.Wave, &a.Account, &a.Held, &a.Intent, &a.Prepared, &a.Revision, &a.Note, &a.UpdatedAt)
 			list = append(list, a)
 			return err
 		})
@@ -151,8 +151,8 @@ func (s *Store) waveAccounts(ctx context.Context, condition string, args ...any)
 
 // HoldCaching has an account wait with its caching from its first attach on, until Unpause or EndWaits. Unlike Pause it
 // is for one that nobody has attached: its fence stays as it is.
-func (s *Store) HoldCaching(ctx context.Context, account string) error {
-	if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_pause (account, since, why) VALUES (?, `+now+
+func (s *Store) SuspendCaching(ctx context.Context, account string) error {
+	if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_pause (account, since, why) VALUES (?, `+nowExpression+
 		`, 'armory') ON DUPLICATE KEY UPDATE since = since`, account); err != nil {
 		return fmt.Errorf("cannot suspend caching for account %q: %w", account, err)
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // Audit is a row of fairlead_audit.
-type Audit struct {
+type AuditEntry struct {
 	ID uint64
 	// At is milliseconds since 1970 by the database's clock.
 	At                                                           int64
@@ -15,9 +15,9 @@ type Audit struct {
 }
 
 // PutAudit adds an entry; its id and time are the database's.
-func (s *Store) PutAudit(ctx context.Context, a Audit) error {
+func (s *Store) AddAuditEntry(ctx context.Context, a AuditEntry) error {
 	_, err := s.db.ExecContext(ctx,
-		`INSERT INTO fairlead_audit (at, actor, role, remote, bridge, action, target, detail, outcome) VALUES (`+now+
+		`INSERT INTO fairlead_audit (at, actor, role, remote, bridge, action, target, detail, outcome) VALUES (`+nowExpression+
 			`, ?, ?, ?, ?, ?, ?, ?, ?)`,
 		a.Actor, a.Role, a.Remote, a.Bridge, a.Action, a.Target, a.Detail, a.Outcome)
 	if err != nil {
@@ -29,25 +29,25 @@ func (s *Store) PutAudit(ctx context.Context, a Audit) error {
 // AuditFilter says which entries are asked for.
 type AuditFilter struct {
 	// Before is an id that all are smaller than; 0: from the latest.
-	Before uint64
+	BeforeID uint64
 	// Target is among their targets; empty: any.
 	Target string
 	// Within is how long ago they may have been made; 0: as long as they are kept.
-	Within time.Duration
+	MaxAge time.Duration
 	Limit  int
 }
 
 // Audits lists entries, latest first. It goes by the primary key or, within a time, by at_idx.
-func (s *Store) Audits(ctx context.Context, f AuditFilter) ([]Audit, error) {
+func (s *Store) AuditEntries(ctx context.Context, f AuditFilter) ([]AuditEntry, error) {
 	conditions, args := "TRUE", []any{}
-	if f.Before != 0 {
-		conditions, args = conditions+" AND id < ?", append(args, f.Before)
+	if f.BeforeID != 0 {
+		conditions, args = conditions+" AND id < ?", append(args, f.BeforeID)
 	}
 	if f.Target != "" {
 		conditions, args = conditions+" AND FIND_IN_SET(?, target)", append(args, f.Target)
 	}
-	if f.Within > 0 {
-		conditions, args = conditions+" AND at >= "+now+" - ?", append(args, f.Within.Milliseconds())
+	if f.MaxAge > 0 {
+		conditions, args = conditions+" AND at >= "+nowExpression+" - ?", append(args, f.MaxAge.Milliseconds())
 	}
 	rows, err := s.db.QueryContext(ctx, `SELECT id, at, actor, role, remote, bridge, action, target, detail, outcome FROM fairlead_audit
  WHERE `+conditions+` ORDER BY id DESC LIMIT ?`, append(args, f.Limit)...)
@@ -55,9 +55,9 @@ func (s *Store) Audits(ctx context.Context, f AuditFilter) ([]Audit, error) {
 		return nil, fmt.Errorf("cannot list audit entries: %w", err)
 	}
 	defer rows.Close()
-	var list []Audit
+	var list []AuditEntry
 	for rows.Next() {
-		var a Audit
+		var a AuditEntry
 		if err := rows.Scan(&a.ID, &a.At, &a.Actor, &a.Role, &a.Remote, &a.Bridge, &a.Action, &a.Target, &a.Detail,
 			&a.Outcome); err != nil {
 			return nil, err
@@ -68,8 +68,8 @@ func (s *Store) Audits(ctx context.Context, f AuditFilter) ([]Audit, error) {
 }
 
 // ForgetAudit deletes at most limit entries that are older than age milliseconds (at_idx).
-func (s *Store) ForgetAudit(ctx context.Context, age int64, limit int) (deleted int64, err error) {
-	result, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_audit WHERE at < `+now+` - ? ORDER BY at LIMIT ?`, age,
+func (s *Store) PruneAuditEntries(ctx context.Context, age int64, limit int) (deleted int64, err error) {
+	result, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_audit WHERE at < `+nowExpression+` - ? ORDER BY at LIMIT ?`, age,
 		limit)
 	if err != nil {
 		return 0, fmt.Errorf("cannot delete old audit entries: %w", err)

@@ -9,12 +9,12 @@ import (
 
 // BridgeSilence is how long after its last heartbeat a bridge is gone, and its sessions with it. Nothing else decides
 // that: statements use alive, and Go code asks Bridge.Alive.
-const BridgeSilence = 30 * time.Second
+const BridgeHeartbeatTimeout = 30 * time.Second
 
 // alive is true for a bridge that is not gone; b is the alias of fairlead_bridge. Its argument is silence().
-const alive = `CAST(` + now + ` AS SIGNED) - b.heartbeat < ?`
+const aliveCondition = `CAST(` + nowExpression + ` AS SIGNED) - b.heartbeat < ?`
 
-func silence() int64 { return BridgeSilence.Milliseconds() }
+func heartbeatTimeoutMillis() int64 { return BridgeHeartbeatTimeout.Milliseconds() }
 
 // Bridge is a row of fairlead_bridge.
 type Bridge struct {
@@ -28,16 +28,16 @@ type Bridge struct {
 }
 
 // Alive tells whether the bridge has given a heartbeat lately.
-func (b Bridge) Alive() bool { return b.Age < silence() }
+func (b Bridge) IsAlive() bool { return b.Age < heartbeatTimeoutMillis() }
 
 // StartBridge announces a bridge and where it is reached. Sessions that an earlier process of the same name left behind
 // end.
-func (s *Store) StartBridge(ctx context.Context, b Bridge) error {
+func (s *Store) RegisterBridge(ctx context.Context, b Bridge) error {
 	return s.inTransaction(ctx, func(tx *sql.Tx) error {
 		if err := endSessions(ctx, tx, `s.bridge = ?`, b.Name); err != nil {
 			return err
 		}
-		_, err := tx.ExecContext(ctx, `INSERT INTO fairlead_bridge (name, version, address, agents, started, heartbeat) VALUES (?, ?, ?, ?, `+now+`, `+now+`)
+		_, err := tx.ExecContext(ctx, `INSERT INTO fairlead_bridge (name, version, address, agents, started, heartbeat) VALUES (?, ?, ?, ?, `+nowExpression+`, `+nowExpression+`)
  ON DUPLICATE KEY UPDATE version = VALUES(version), address = VALUES(address), agents = VALUES(agents), started = VALUES(started), heartbeat = VALUES(heartbeat)`, b.Name, b.Version, b.Address, b.Agents)
 		return err
 	})
@@ -45,13 +45,13 @@ func (s *Store) StartBridge(ctx context.Context, b Bridge) error {
 
 // Heartbeat says that the bridge lives. It touches one row that nobody else locks.
 func (s *Store) Heartbeat(ctx context.Context, b Bridge) error {
-	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_bridge (name, version, address, agents, started, heartbeat) VALUES (?, ?, ?, ?, `+now+`, `+now+`)
+	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_bridge (name, version, address, agents, started, heartbeat) VALUES (?, ?, ?, ?, `+nowExpression+`, `+nowExpression+`)
  ON DUPLICATE KEY UPDATE heartbeat = VALUES(heartbeat)`, b.Name, b.Version, b.Address, b.Agents)
 	return err
 }
 
 // StopBridge takes a bridge out, with its sessions and agents. One that lives after all writes them again.
-func (s *Store) StopBridge(ctx context.Context, name string) error {
+func (s *Store) UnregisterBridge(ctx context.Context, name string) error {
 	return s.inTransaction(ctx, func(tx *sql.Tx) error {
 		if err := endSessions(ctx, tx, `s.bridge = ?`, name); err != nil {
 			return err
@@ -68,7 +68,7 @@ func (s *Store) StopBridge(ctx context.Context, name string) error {
 
 // Bridges lists the bridges that announced themselves.
 func (s *Store) Bridges(ctx context.Context) ([]Bridge, error) {
-	rows, err := s.db.QueryContext(ctx, `SELECT name, version, address, agents, started, CAST(`+now+
+	rows, err := s.db.QueryContext(ctx, `SELECT name, version, address, agents, started, CAST(`+nowExpression+
 		` AS SIGNED) - heartbeat FROM fairlead_bridge ORDER BY name`)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list bridges: %w", err)
@@ -89,7 +89,7 @@ func (s *Store) Bridges(ctx context.Context) ([]Bridge, error) {
 // last heartbeat, which is now unless that bridge is gone.
 func endSessions(ctx context.Context, tx *sql.Tx, condition string, args ...any) error {
 	if _, err := tx.ExecContext(ctx, `UPDATE fairlead_account a JOIN fairlead_session s ON s.account = a.name JOIN fairlead_bridge b ON b.name = s.bridge
- SET a.last_seen = GREATEST(a.last_seen, b.heartbeat), a.revision = GREATEST(a.revision + 1, `+now+`) WHERE `+condition, args...); err != nil {
+ SET a.last_seen = GREATEST(a.last_seen, b.heartbeat), a.revision = GREATEST(a.revision + 1, `+nowExpression+`) WHERE `+condition, args...); err != nil {
 		return err
 	}
 	_, err := tx.ExecContext(ctx, `DELETE s FROM fairlead_session s WHERE `+condition, args...)

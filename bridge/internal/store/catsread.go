@@ -19,17 +19,17 @@ type Digest struct {
 // RowDigests returns the digests of the rows of the given agents in a table. An agent without rows has the zero digest.
 // A missing table has no rows.
 func (s *Store) RowDigests(ctx context.Context, table string, agents []string) (map[string]Digest, error) {
-	return s.digests(ctx, rowDigests, table, agents)
+	return s.digests(ctx, rowDigestsStmt, table, agents)
 }
 
 // LinkDigests is RowDigests for a table of links; rel agents are "TYPE:AGENT".
 func (s *Store) LinkDigests(ctx context.Context, table string, relAgents []string) (map[string]Digest, error) {
-	return s.digests(ctx, linkDigests, table, relAgents)
+	return s.digests(ctx, linkDigestsStmt, table, relAgents)
 }
 
 func (s *Store) digests(ctx context.Context, st statement, table string, agents []string) (map[string]Digest, error) {
 	found := make(map[string]Digest, len(agents))
-	rows, err := s.db.QueryContext(ctx, st.sql(table, "?", len(agents)), anys(agents)...)
+	rows, err := s.db.QueryContext(ctx, st.render(table, "?", len(agents)), toArgs(agents)...)
 	if IsNoTable(err) {
 		return found, nil
 	}
@@ -49,14 +49,14 @@ func (s *Store) digests(ctx context.Context, st statement, table string, agents 
 }
 
 // Entry is a row's id and the first 64 bits of its body's hash; 0 where body and hash do not fit each other.
-type Entry struct {
+type RowEntry struct {
 	ID   string
 	Hash uint64
 }
 
 // RowEntries lists the rows of an agent in a table, in no order. It reads their bodies.
-func (s *Store) RowEntries(ctx context.Context, table, agent string) ([]Entry, error) {
-	rows, err := s.db.QueryContext(ctx, rowEntries.sql(table, "", 0), agent, agent)
+func (s *Store) RowEntries(ctx context.Context, table, agent string) ([]RowEntry, error) {
+	rows, err := s.db.QueryContext(ctx, rowEntriesStmt.render(table, "", 0), agent, agent)
 	if IsNoTable(err) {
 		return nil, nil
 	}
@@ -64,9 +64,9 @@ func (s *Store) RowEntries(ctx context.Context, table, agent string) ([]Entry, e
 		return nil, fmt.Errorf("cannot read entries of %s: %w", table, err)
 	}
 	defer rows.Close()
-	var list []Entry
+	var list []RowEntry
 	for rows.Next() {
-		var e Entry
+		var e RowEntry
 		var hash string
 		if err := rows.Scan(&e.ID, &hash); err != nil {
 			return nil, err
@@ -80,7 +80,7 @@ func (s *Store) RowEntries(ctx context.Context, table, agent string) ([]Entry, e
 
 // LinkEntries lists the links of a rel agent in a table, in no order, without RelAgent.
 func (s *Store) LinkEntries(ctx context.Context, table, relAgent string) ([]Link, error) {
-	rows, err := s.db.QueryContext(ctx, linkEntries.sql(table, "", 0), relAgent, relAgent)
+	rows, err := s.db.QueryContext(ctx, linkEntriesStmt.render(table, "", 0), relAgent, relAgent)
 	if IsNoTable(err) {
 		return nil, nil
 	}
@@ -103,35 +103,36 @@ func (s *Store) LinkEntries(ctx context.Context, table, relAgent string) ([]Link
 
 // PresentRows tells which of an agent's rows are in a table, by id; of each, ID and Agent are given. A missing table
 // has none.
-func (s *Store) PresentRows(ctx context.Context, table string, rows []Row) (map[string]bool, error) {
+func (s *Store) ExistingRows(ctx context.Context, table string, rows []Row) (map[string]bool, error) {
 	byAgent := map[string][]string{}
 	for _, r := range rows {
 		byAgent[r.Agent] = append(byAgent[r.Agent], r.ID)
 	}
-	present := map[string]bool{}
+	existing := map[string]bool{}
 	for agent, ids := range byAgent {
-		for part := range slices.Chunk(ids, statementRows) {
-			if err := s.present(ctx, present, presentRows.sql(table, "?", len(part)),
-				append([]any{agent, agent}, anys(part)...)); err != nil {
+		for part := range slices.Chunk(ids, maxStatementRows) {
+			if err := s.collectExistingIDs(ctx, existing, existingRowsStmt.render(table, "?", len(part)),
+				append([]any{agent, agent}, toArgs(part)...)); err != nil {
 				return nil, err
 			}
 		}
 	}
-	return present, nil
+	return existing, nil
 }
 
 // PresentLinks tells which links are in a table, by uuid. A missing table has none.
-func (s *Store) PresentLinks(ctx context.Context, table string, uuids []string) (map[string]bool, error) {
-	present := map[string]bool{}
-	for part := range slices.Chunk(uuids, statementRows) {
-		if err := s.present(ctx, present, presentLinks.sql(table, "?", len(part)), anys(part)); err != nil {
+func (s *Store) ExistingLinks(ctx context.Context, table string, uuids []string) (map[string]bool, error) {
+	existing := map[string]bool{}
+	for part := range slices.Chunk(uuids, maxStatementRows) {
+		if err := s.collectExistingIDs(ctx, existing, existingLinksStmt.render(table, "?", len(part)),
+			toArgs(part)); err != nil {
 			return nil, err
 		}
 	}
-	return present, nil
+	return existing, nil
 }
 
-func (s *Store) present(ctx context.Context, into map[string]bool, text string, args []any) error {
+func (s *Store) collectExistingIDs(ctx context.Context, into map[string]bool, text string, args []any) error {
 	ids, err := collectStrings(s.db.QueryContext(ctx, text, args...))
 	if err != nil && !IsNoTable(err) {
 		return fmt.Errorf("cannot check for existing rows: %w", err)
@@ -144,8 +145,8 @@ func (s *Store) present(ctx context.Context, into map[string]bool, text string, 
 
 // AnyRow returns the id of some row of a table that is the Kubernetes provider's; "" if it holds none. Those of
 // applications and clusters are all providers'.
-func (s *Store) AnyRow(ctx context.Context, table string) (id string, err error) {
-	err = s.db.QueryRowContext(ctx, "SELECT id FROM "+quote(table)+" WHERE id LIKE 'kubernetes.v2:%' LIMIT 1").Scan(&id)
+func (s *Store) SampleRowID(ctx context.Context, table string) (id string, err error) {
+	err = s.db.QueryRowContext(ctx, "SELECT id FROM "+quoteIdentifier(table)+" WHERE id LIKE 'kubernetes.v2:%' LIMIT 1").Scan(&id)
 	if errors.Is(err, sql.ErrNoRows) || IsNoTable(err) {
 		return "", nil
 	}
@@ -153,12 +154,12 @@ func (s *Store) AnyRow(ctx context.Context, table string) (id string, err error)
 }
 
 // Agents lists the agents that have rows in a table or, of a table of links, the rel agents.
-func (s *Store) Agents(ctx context.Context, table string, links bool) ([]string, error) {
-	st := agentsOf
+func (s *Store) CachingAgents(ctx context.Context, table string, links bool) ([]string, error) {
+	st := listAgentsStmt
 	if links {
-		st = relAgentsOf
+		st = listRelAgentsStmt
 	}
-	list, err := collectStrings(s.db.QueryContext(ctx, st.sql(table, "", 0)))
+	list, err := collectStrings(s.db.QueryContext(ctx, st.render(table, "", 0)))
 	if IsNoTable(err) {
 		return nil, nil
 	}
@@ -190,14 +191,14 @@ func (s *Store) CacheTables(ctx context.Context) (rows, links []string, err erro
 // RowsOfAccount lists up to limit rows that any agent of the account wrote to a table: ID and Agent.
 func (s *Store) RowsOfAccount(ctx context.Context, table, account string, limit int) ([]Row, error) {
 	prefix := likePrefix(account + "/")
-	rows, err := s.db.QueryContext(ctx, rowsOfAccount.sql(table, "", 0), prefix, prefix, limit)
+	rows, err := s.db.QueryContext(ctx, accountRowsStmt.render(table, "", 0), prefix, prefix, limit)
 	return collectRows(table, account, rows, err)
 }
 
 // RowsOfOthers is RowsOfAccount without the rows of one agent.
-func (s *Store) RowsOfOthers(ctx context.Context, table, account, agent string, limit int) ([]Row, error) {
+func (s *Store) RowsOfOtherAgents(ctx context.Context, table, account, agent string, limit int) ([]Row, error) {
 	prefix := likePrefix(account + "/")
-	rows, err := s.db.QueryContext(ctx, rowsOfOthers.sql(table, "", 0), prefix, agent, prefix, limit)
+	rows, err := s.db.QueryContext(ctx, otherAgentRowsStmt.render(table, "", 0), prefix, agent, prefix, limit)
 	return collectRows(table, account, rows, err)
 }
 
@@ -223,15 +224,15 @@ func collectRows(table, account string, rows *sql.Rows, err error) ([]Row, error
 // LinksOfAccount lists up to limit links to relType that any agent of the account wrote to a table: UUID and ID.
 func (s *Store) LinksOfAccount(ctx context.Context, table, relType, account string, limit int) ([]Link, error) {
 	prefix := likePrefix(relType + ":" + account + "/")
-	rows, err := s.db.QueryContext(ctx, linksOfAccount.sql(table, "", 0), prefix, prefix, limit)
+	rows, err := s.db.QueryContext(ctx, accountLinksStmt.render(table, "", 0), prefix, prefix, limit)
 	return collectLinks(table, account, rows, err)
 }
 
 // LinksOfOthers is LinksOfAccount without the links of one rel agent.
-func (s *Store) LinksOfOthers(ctx context.Context, table, relType, account, relAgent string, limit int) ([]Link,
+func (s *Store) LinksOfOtherAgents(ctx context.Context, table, relType, account, relAgent string, limit int) ([]Link,
 	error) {
 	prefix := likePrefix(relType + ":" + account + "/")
-	rows, err := s.db.QueryContext(ctx, linksOfOthers.sql(table, "", 0), prefix, relAgent, prefix, limit)
+	rows, err := s.db.QueryContext(ctx, otherAgentLinksStmt.render(table, "", 0), prefix, relAgent, prefix, limit)
 	return collectLinks(table, account, rows, err)
 }
 
@@ -258,7 +259,7 @@ func collectLinks(table, account string, rows *sql.Rows, err error) ([]Link, err
 
 // LinkTypes lists the types that the links of a table lead to.
 func (s *Store) LinkTypes(ctx context.Context, table string) ([]string, error) {
-	list, err := collectStrings(s.db.QueryContext(ctx, linkTypes.sql(table, "", 0)))
+	list, err := collectStrings(s.db.QueryContext(ctx, linkTypesStmt.render(table, "", 0)))
 	if IsNoTable(err) {
 		return nil, nil
 	}
@@ -291,7 +292,7 @@ func (s *Store) ProbeAccount(ctx context.Context, account string, probes []Probe
 		if p.RelType != "" {
 			column, prefix = "rel_agent", likePrefix(p.RelType+":"+account+"/")
 		}
-		fmt.Fprintf(&text, "(SELECT %d, id FROM %s WHERE %s LIKE ? AND CAST(%s AS BINARY) LIKE CAST(? AS BINARY) LIMIT 1)", i, quote(p.Table), column, column)
+		fmt.Fprintf(&text, "(SELECT %d, id FROM %s WHERE %s LIKE ? AND CAST(%s AS BINARY) LIKE CAST(? AS BINARY) LIMIT 1)", i, quoteIdentifier(p.Table), column, column)
 		args = append(args, prefix, prefix)
 	}
 	rows, err := s.db.QueryContext(ctx, text.String(), args...)

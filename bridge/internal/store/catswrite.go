@@ -29,8 +29,8 @@ type Link struct {
 // TableChange is what a transaction does to one table of rows and to its table of links.
 type TableChange struct {
 	// Names of the two tables; a table that is not needed may be "".
-	Rows  string
-	Links string
+	RowTable  string
+	LinkTable string
 
 	Put         []Row
 	Delete      []Row // ID and Agent
@@ -38,7 +38,7 @@ type TableChange struct {
 	DeleteLinks []string // UUIDs
 	// Folds says that ids of this type may be equal under the collation although they differ. Rows that could not be
 	// stored for that reason are then reported.
-	Folds bool
+	MayCollide bool
 	// Shared says that Clouddriver's own accounts delete rows of the type whoever wrote them.
 	Shared bool
 }
@@ -58,9 +58,9 @@ type CacheResult struct {
 
 // Statements stay below these, far from any max_allowed_packet.
 const (
-	statementRows  = 200
-	statementBytes = 2 << 20
-	overhead       = 256 // bytes of a row besides its body, about
+	maxStatementRows  = 200
+	maxStatementBytes = 2 << 20
+	rowOverheadBytes  = 256 // bytes of a row besides its body, about
 )
 
 // WriteCache writes to Clouddriver's tables in one transaction. The fences, sorted by account, are held until the
@@ -71,16 +71,18 @@ const (
 func (s *Store) WriteCache(ctx context.Context, fences []Fence,
 	changes func(fenced map[string]bool) []TableChange) (CacheResult, error) {
 	var result CacheResult
-	err := s.transaction(ctx, func(tx *sql.Tx) error {
-		fenced, err := holdFences(ctx, tx, fences)
+	err := s.runTransaction(ctx, func(tx *sql.Tx) error {
+		fenced, err := lockFences(ctx, tx, fences)
 		if err != nil {
 			return err
 		}
 		result = CacheResult{Fenced: fenced}
 		tables := changes(fenced)
-		slices.SortFunc(tables, func(a, b TableChange) int { return strings.Compare(a.Rows+a.Links, b.Rows+b.Links) })
+		slices.SortFunc(tables, func(a, b TableChange) int {
+			return strings.Compare(a.RowTable+a.LinkTable, b.RowTable+b.LinkTable)
+		})
 		for i := range tables {
-			if err := applyTable(ctx, tx, &tables[i], s.mysql.Load(), &result); err != nil {
+			if err := applyTable(ctx, tx, &tables[i], s.isMySQL.Load(), &result); err != nil {
 				return err
 			}
 		}
@@ -91,13 +93,13 @@ func (s *Store) WriteCache(ctx context.Context, fences []Fence,
 
 func applyTable(ctx context.Context, tx *sql.Tx, t *TableChange, lockFirst bool, result *CacheResult) error {
 	if err := applyRows(ctx, tx, t, lockFirst, result); err != nil {
-		return fmt.Errorf("cannot write %s: %w", t.Rows, err)
+		return fmt.Errorf("cannot write %s: %w", t.RowTable, err)
 	}
 	if err := deleteCacheLinks(ctx, tx, t, result); err != nil {
-		return fmt.Errorf("cannot delete from %s: %w", t.Links, err)
+		return fmt.Errorf("cannot delete from %s: %w", t.LinkTable, err)
 	}
 	if err := putCacheLinks(ctx, tx, t, result); err != nil {
-		return fmt.Errorf("cannot write %s: %w", t.Links, err)
+		return fmt.Errorf("cannot write %s: %w", t.LinkTable, err)
 	}
 	return nil
 }
@@ -112,31 +114,31 @@ func applyRows(ctx context.Context, tx *sql.Tx, t *TableChange, lockFirst bool, 
 	slices.SortFunc(t.Put, compareRows)
 	slices.SortFunc(t.Delete, compareRows)
 	if t.Shared && lockFirst {
-		if err := lockCacheRows(ctx, tx, t.Rows, slices.SortedFunc(slices.Values(slices.Concat(t.Put, t.Delete)),
+		if err := lockCacheRows(ctx, tx, t.RowTable, slices.SortedFunc(slices.Values(slices.Concat(t.Put, t.Delete)),
 			compareRows)); err != nil {
 			return err
 		}
 	}
-	put, gone := t.Put, t.Delete
-	for len(put)+len(gone) > 0 {
-		deletes, puts := len(gone), len(put)
+	put, remove := t.Put, t.Delete
+	for len(put)+len(remove) > 0 {
+		deletes, puts := len(remove), len(put)
 		if t.Shared {
-			deletes, puts = nextRuns(gone, put)
+			deletes, puts = nextRunLengths(remove, put)
 		}
 		// Deletions first: an id that goes may make room for one that is equal under the collation.
-		if err := deleteCacheRows(ctx, tx, t.Rows, gone[:deletes], result); err != nil {
+		if err := deleteCacheRows(ctx, tx, t.RowTable, remove[:deletes], result); err != nil {
 			return err
 		}
-		if err := putCacheRows(ctx, tx, t.Rows, put[:puts], result); err != nil {
+		if err := putCacheRows(ctx, tx, t.RowTable, put[:puts], result); err != nil {
 			return err
 		}
-		gone, put = gone[deletes:], put[puts:]
+		remove, put = remove[deletes:], put[puts:]
 	}
-	if !t.Folds {
+	if !t.MayCollide {
 		return nil
 	}
-	return byAgent(t.Put, func(agent string, rows []Row) error {
-		collided, err := absentRows(ctx, tx, t.Rows, agent, rows)
+	return forEachAgentBatch(t.Put, func(agent string, rows []Row) error {
+		collided, err := missingRows(ctx, tx, t.RowTable, agent, rows)
 		result.Collided = append(result.Collided, collided...)
 		return err
 	})
@@ -145,11 +147,11 @@ func applyRows(ctx context.Context, tx *sql.Tx, t *TableChange, lockFirst bool, 
 // nextRuns tells how many deletions come before the first put, and then how many puts before the next deletion. A row
 // that goes to make room for one that is equal under the collation goes first, whatever their order in bytes: put
 // first, the new one would become the old one.
-func nextRuns(gone, put []Row) (deletes, puts int) {
-	for deletes < len(gone) && (len(put) == 0 || compareKeys(gone[deletes], put[0]) <= 0) {
+func nextRunLengths(remove, put []Row) (deletes, puts int) {
+	for deletes < len(remove) && (len(put) == 0 || compareKeys(remove[deletes], put[0]) <= 0) {
 		deletes++
 	}
-	for puts < len(put) && (deletes == len(gone) || compareKeys(put[puts], gone[deletes]) < 0) {
+	for puts < len(put) && (deletes == len(remove) || compareKeys(put[puts], remove[deletes]) < 0) {
 		puts++
 	}
 	return deletes, puts
@@ -162,9 +164,9 @@ func nextRuns(gone, put []Row) (deletes, puts int) {
 // neighbouring rows then keep each other from inserting. A locking read leaves no such lock. On MariaDB it would do
 // harm: there evictions keep what they have passed of deleted rows, and would wait for rows that were locked ahead.
 func lockCacheRows(ctx context.Context, tx *sql.Tx, table string, rows []Row) error {
-	for part := range slices.Chunk(rows, statementRows) {
-		if _, err := collectStrings(tx.QueryContext(ctx, lockRows.sql(table, "SELECT ?,?", len(part)),
-			keysOf(part)...)); err != nil {
+	for part := range slices.Chunk(rows, maxStatementRows) {
+		if _, err := collectStrings(tx.QueryContext(ctx, lockRowsStmt.render(table, "SELECT ?,?", len(part)),
+			primaryKeyArgs(part)...)); err != nil {
 			return err
 		}
 	}
@@ -172,7 +174,7 @@ func lockCacheRows(ctx context.Context, tx *sql.Tx, table string, rows []Row) er
 }
 
 // keysOf are the primary keys of rows as arguments of a statement.
-func keysOf(rows []Row) []any {
+func primaryKeyArgs(rows []Row) []any {
 	args := make([]any, 0, 2*len(rows))
 	for _, r := range rows {
 		args = append(args, r.ID, r.Agent)
@@ -183,50 +185,51 @@ func keysOf(rows []Row) []any {
 func putCacheRows(ctx context.Context, tx *sql.Tx, table string, rows []Row, result *CacheResult) error {
 	for len(rows) > 0 {
 		n, size := 0, 0
-		for n < len(rows) && n < statementRows && (n == 0 || size+len(rows[n].Body) <= statementBytes) {
+		for n < len(rows) && n < maxStatementRows && (n == 0 || size+len(rows[n].Body) <= maxStatementBytes) {
 			size += len(rows[n].Body)
 			n++
 		}
-		text := putRows.with(table, n, size+n*overhead, func(text *strings.Builder, i int) {
+		text := putRowsStmt.renderInline(table, n, size+n*rowOverheadBytes, func(text *strings.Builder, i int) {
 			writeTuple(text, rows[i].ID, rows[i].Agent, rows[i].Hash, rows[i].Body)
 		})
-		same, err := putAndCount(ctx, tx, text, n)
+		unchanged, err := upsertAndCountUnchanged(ctx, tx, text, n)
 		if err != nil {
 			return err
 		}
-		result.SkippedRows += same
+		result.SkippedRows += unchanged
 		rows = rows[n:]
 	}
 	return nil
 }
 
 // absentRows returns the rows of an agent whose exact id and agent the table does not hold.
-func absentRows(ctx context.Context, tx *sql.Tx, table, agent string, rows []Row) ([]Row, error) {
+func missingRows(ctx context.Context, tx *sql.Tx, table, agent string, rows []Row) ([]Row, error) {
 	args := make([]any, 0, len(rows)+2)
 	args = append(args, agent, agent)
 	for _, r := range rows {
 		args = append(args, r.ID)
 	}
-	ids, err := collectStrings(tx.QueryContext(ctx, presentRows.sql(table, "?", len(rows)), args...))
+	ids, err := collectStrings(tx.QueryContext(ctx, existingRowsStmt.render(table, "?", len(rows)), args...))
 	if err != nil {
 		return nil, err
 	}
-	present := make(map[string]bool, len(ids))
+	existing := make(map[string]bool, len(ids))
 	for _, id := range ids {
-		present[id] = true
+		existing[id] = true
 	}
-	var absent []Row
+	var missing []Row
 	for _, r := range rows {
-		if !present[r.ID] {
-			absent = append(absent, r)
+		if !existing[r.ID] {
+			missing = append(missing, r)
 		}
 	}
-	return absent, nil
+	return missing, nil
 }
 
 func deleteCacheRows(ctx context.Context, tx *sql.Tx, table string, rows []Row, result *CacheResult) error {
-	for part := range slices.Chunk(rows, statementRows) {
-		n, err := affected(ctx, tx, deleteRows.sql(table, "SELECT ?,?", len(part)), keysOf(part)...)
+	for part := range slices.Chunk(rows, maxStatementRows) {
+		n, err := execRowsAffected(ctx, tx, deleteRowsStmt.render(table, "SELECT ?,?", len(part)),
+			primaryKeyArgs(part)...)
 		if err != nil {
 			return err
 		}
@@ -236,7 +239,7 @@ func deleteCacheRows(ctx context.Context, tx *sql.Tx, table string, rows []Row, 
 }
 
 // byAgent calls f with runs of rows of one agent, each small enough for one statement.
-func byAgent(rows []Row, f func(agent string, rows []Row) error) error {
+func forEachAgentBatch(rows []Row, f func(agent string, rows []Row) error) error {
 	sorted := slices.SortedFunc(slices.Values(rows), func(a, b Row) int {
 		if c := strings.Compare(a.Agent, b.Agent); c != 0 {
 			return c
@@ -245,7 +248,7 @@ func byAgent(rows []Row, f func(agent string, rows []Row) error) error {
 	})
 	for len(sorted) > 0 {
 		n := 1
-		for n < len(sorted) && n < statementRows && sorted[n].Agent == sorted[0].Agent {
+		for n < len(sorted) && n < maxStatementRows && sorted[n].Agent == sorted[0].Agent {
 			n++
 		}
 		if err := f(sorted[0].Agent, sorted[:n]); err != nil {
@@ -258,30 +261,31 @@ func byAgent(rows []Row, f func(agent string, rows []Row) error) error {
 
 // putAndCount runs an upsert of n rows and tells how many it certainly left as they were: one that is new counts once,
 // a changed one twice.
-func putAndCount(ctx context.Context, tx *sql.Tx, text string, n int) (same int, err error) {
-	changed, err := affected(ctx, tx, text)
+func upsertAndCountUnchanged(ctx context.Context, tx *sql.Tx, text string, n int) (unchanged int, err error) {
+	changed, err := execRowsAffected(ctx, tx, text)
 	return max(n-changed, 0), err
 }
 
 func putCacheLinks(ctx context.Context, tx *sql.Tx, t *TableChange, result *CacheResult) error {
 	slices.SortFunc(t.PutLinks, func(a, b Link) int { return strings.Compare(a.UUID, b.UUID) })
-	for part := range slices.Chunk(t.PutLinks, statementRows) {
-		text := putLinks.with(t.Links, len(part), 2*len(part)*overhead, func(text *strings.Builder, i int) {
-			writeTuple(text, part[i].UUID, part[i].ID, part[i].RelID, part[i].RelAgent, part[i].RelType)
-		})
-		same, err := putAndCount(ctx, tx, text, len(part))
+	for part := range slices.Chunk(t.PutLinks, maxStatementRows) {
+		text := putLinksStmt.renderInline(t.LinkTable, len(part), 2*len(part)*rowOverheadBytes,
+			func(text *strings.Builder, i int) {
+				writeTuple(text, part[i].UUID, part[i].ID, part[i].RelID, part[i].RelAgent, part[i].RelType)
+			})
+		unchanged, err := upsertAndCountUnchanged(ctx, tx, text, len(part))
 		if err != nil {
 			return err
 		}
-		result.SkippedLinks += same
+		result.SkippedLinks += unchanged
 	}
 	return nil
 }
 
 func deleteCacheLinks(ctx context.Context, tx *sql.Tx, t *TableChange, result *CacheResult) error {
 	slices.Sort(t.DeleteLinks)
-	for part := range slices.Chunk(t.DeleteLinks, statementRows) {
-		n, err := affected(ctx, tx, deleteLinks.sql(t.Links, "SELECT ?", len(part)), anys(part)...)
+	for part := range slices.Chunk(t.DeleteLinks, maxStatementRows) {
+		n, err := execRowsAffected(ctx, tx, deleteLinksStmt.render(t.LinkTable, "SELECT ?", len(part)), toArgs(part)...)
 		if err != nil {
 			return err
 		}
@@ -299,12 +303,13 @@ func (s *Store) EnsureTables(ctx context.Context, names ...string) error {
 			template = linkTemplate
 		}
 		// Asked first, so that a user without the right to create tables can write to those that are there.
-		_, err := s.db.ExecContext(ctx, "SELECT 1 FROM "+quote(name)+" LIMIT 0")
+		_, err := s.db.ExecContext(ctx, "SELECT 1 FROM "+quoteIdentifier(name)+" LIMIT 0")
 		if IsNoTable(err) {
-			if err = s.templatesDone(ctx); err != nil {
+			if err = s.checkTemplates(ctx); err != nil {
 				return fmt.Errorf("cannot create table %s: %w", name, err)
 			}
-			_, err = s.db.ExecContext(ctx, "CREATE TABLE IF NOT EXISTS "+quote(name)+" LIKE "+quote(template))
+			_, err = s.db.ExecContext(ctx, "CREATE TABLE IF NOT EXISTS "+quoteIdentifier(name)+" LIKE "+
+				quoteIdentifier(template))
 		}
 		if err != nil {
 			return fmt.Errorf("cannot create table %s: %w", name, err)
@@ -316,7 +321,7 @@ func (s *Store) EnsureTables(ctx context.Context, names ...string) error {
 // HasTable tells whether one of the tables is there.
 func (s *Store) HasTable(ctx context.Context, names ...string) (bool, error) {
 	for _, name := range names {
-		_, err := s.db.ExecContext(ctx, "SELECT 1 FROM "+quote(name)+" LIMIT 0")
+		_, err := s.db.ExecContext(ctx, "SELECT 1 FROM "+quoteIdentifier(name)+" LIMIT 0")
 		if err == nil {
 			return true, nil
 		}
@@ -327,7 +332,7 @@ func (s *Store) HasTable(ctx context.Context, names ...string) (bool, error) {
 	return false, nil
 }
 
-func anys[T any](list []T) []any {
+func toArgs[T any](list []T) []any {
 	out := make([]any, len(list))
 	for i, v := range list {
 		out[i] = v

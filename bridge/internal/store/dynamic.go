@@ -12,44 +12,44 @@ import (
 
 // Dynamic is a row of fairlead_dynamic without its kubeconfig. Times are milliseconds since 1970 by the database's
 // clock.
-type Dynamic struct {
-	Name, State                string
-	Zone, Place, Agent, Source string
+type DynamicAccount struct {
+	Name, State                    string
+	Zone, Placement, Agent, Source string
 	// Origin is what it follows, and as it was when it was taken over; empty: nothing.
-	Origin                string
-	Labels                map[string]string
-	Definition            string
-	Revision, Version     uint64
-	Attempt, Failures     int
-	Tried                 []string
-	Reason                string
-	Due, Created, Changed int64
+	Origin                           string
+	Labels                           map[string]string
+	Definition                       string
+	Revision, Version                uint64
+	Attempt, Failures                int
+	FailedPlacements                 []string
+	Reason                           string
+	DueAt, CreatedAt, StateChangedAt int64
 	// Former is the revision that agents served before the last change, until one serves the present one; 0: there is
 	// none. FormerSealed is what that was; it is written where it is given, and read by Formers alone.
-	Former       uint64
-	FormerSealed []byte
+	PreviousRevision  uint64
+	EncryptedPrevious []byte
 }
 
 // ErrExists says that a name is held already.
 var ErrExists = errors.New("the name already exists")
 
 // SecretPrefix stands before the names of dynamic accounts where their kubeconfigs are among everything that is sealed.
-const SecretPrefix = "kubeconfig/"
+const KubeconfigSecretPrefix = "kubeconfig/"
 
 // FormerPrefix is the same for what agents served before the last change.
-const FormerPrefix = "former/"
+const PreviousSecretPrefix = "former/"
 
 // Clock is what the database's clock says, in milliseconds since 1970.
-func (s *Store) Clock(ctx context.Context) (clock int64, err error) {
-	if err := s.db.QueryRowContext(ctx, `SELECT `+now).Scan(&clock); err != nil {
+func (s *Store) NowMillis(ctx context.Context) (clock int64, err error) {
+	if err := s.db.QueryRowContext(ctx, `SELECT `+nowExpression).Scan(&clock); err != nil {
 		return 0, fmt.Errorf("cannot read the database clock: %w", err)
 	}
 	return clock, nil
 }
 
 // DynamicVersions returns the version of every dynamic account (version_idx), and what the database's clock says.
-func (s *Store) DynamicVersions(ctx context.Context) (versions map[string]uint64, clock int64, err error) {
-	if clock, err = s.Clock(ctx); err != nil {
+func (s *Store) DynamicAccountVersions(ctx context.Context) (versions map[string]uint64, clock int64, err error) {
+	if clock, err = s.NowMillis(ctx); err != nil {
 		return nil, 0, err
 	}
 	rows, err := s.db.QueryContext(ctx, `SELECT name, version FROM fairlead_dynamic`)
@@ -71,7 +71,7 @@ func (s *Store) DynamicVersions(ctx context.Context) (versions map[string]uint64
 
 // DynamicDigest is another one once DynamicVersions or Answers would say something else. The database adds it up and
 // sends one row.
-func (s *Store) DynamicDigest(ctx context.Context) (digest string, err error) {
+func (s *Store) DynamicAccountsDigest(ctx context.Context) (digest string, err error) {
 	err = s.db.QueryRowContext(ctx, `SELECT CONCAT_WS(' ', d.n, d.total, a.latest) FROM
  (SELECT COUNT(*) n, SUM(CRC32(CONCAT_WS(' ', name, version))) total FROM fairlead_dynamic) d,
  (SELECT MAX(at) latest FROM fairlead_answer) a`).Scan(&digest)
@@ -84,13 +84,13 @@ func (s *Store) DynamicDigest(ctx context.Context) (digest string, err error) {
 const dynamicColumns = "name, state, zone, place, agent, source, origin, labels, definition, revision, version, attempt, failures, tried, reason, due, created, changed, former"
 
 // Dynamics returns the dynamic accounts of some names (primary key), in the order of names.
-func (s *Store) Dynamics(ctx context.Context, names []string) ([]Dynamic, error) {
-	var list []Dynamic
-	for part := range slices.Chunk(names, statementRows) {
+func (s *Store) DynamicAccounts(ctx context.Context, names []string) ([]DynamicAccount, error) {
+	var list []DynamicAccount
+	for part := range slices.Chunk(names, maxStatementRows) {
 		err := s.eachRow(ctx, `SELECT `+dynamicColumns+` FROM fairlead_dynamic WHERE name IN (`+
-			strings.Repeat(",?", len(part))[1:]+`) ORDER BY name`, anys(part),
+			strings.Repeat(",?", len(part))[1:]+`) ORDER BY name`, toArgs(part),
 			func(rows *sql.Rows) error {
-				d, err := scanDynamic(rows)
+				d, err := scanDynamicAccount(rows)
 				list = append(list, d)
 				return err
 			})
@@ -101,78 +101,80 @@ func (s *Store) Dynamics(ctx context.Context, names []string) ([]Dynamic, error)
 	return list, nil
 }
 
-func scanDynamic(row interface{ Scan(...any) error }) (Dynamic, error) {
-	var d Dynamic
-	var labels, tried string
-	if err := row.Scan(&d.Name, &d.State, &d.Zone, &d.Place, &d.Agent, &d.Source, &d.Origin, &labels, &d.Definition,
-		&d.Revision, &d.Version, &d.Attempt, &d.Failures, &tried, &d.Reason,
-		&d.Due, &d.Created, &d.Changed, &d.Former); err != nil {
+func scanDynamicAccount(row interface{ Scan(...any) error }) (DynamicAccount, error) {
+	var d DynamicAccount
+	var labels, failedPlacements string
+	if err := row.Scan(&d.Name, &d.State, &d.Zone, &d.Placement, &d.Agent, &d.Source, &d.Origin, &labels, &d.Definition,
+		&d.Revision, &d.Version, &d.Attempt, &d.Failures, &failedPlacements, &d.Reason,
+		&d.DueAt, &d.CreatedAt, &d.StateChangedAt, &d.PreviousRevision); err != nil {
 		return d, err
 	}
-	return d, errors.Join(json.Unmarshal([]byte(labels), &d.Labels), json.Unmarshal([]byte(tried), &d.Tried))
+	return d, errors.Join(json.Unmarshal([]byte(labels), &d.Labels), json.Unmarshal([]byte(failedPlacements),
+		&d.FailedPlacements))
 }
 
 // Kubeconfigs returns the sealed kubeconfigs of dynamic accounts, with the revision that each belongs to.
-func (s *Store) Kubeconfigs(ctx context.Context, names []string) (sealed map[string][]byte, revisions map[string]uint64,
-	err error) {
-	sealed, revisions = map[string][]byte{}, map[string]uint64{}
+func (s *Store) Kubeconfigs(ctx context.Context, names []string) (encrypted map[string][]byte,
+	revisions map[string]uint64, err error) {
+	encrypted, revisions = map[string][]byte{}, map[string]uint64{}
 	for part := range slices.Chunk(names, 100) { // they may be large
 		err := s.eachRow(ctx, `SELECT name, revision, sealed FROM fairlead_dynamic WHERE name IN (`+
-			strings.Repeat(",?", len(part))[1:]+`)`, anys(part), func(rows *sql.Rows) error {
+			strings.Repeat(",?", len(part))[1:]+`)`, toArgs(part), func(rows *sql.Rows) error {
 			var name string
 			var revision uint64
 			var content []byte
 			err := rows.Scan(&name, &revision, &content)
-			sealed[name], revisions[name] = content, revision
+			encrypted[name], revisions[name] = content, revision
 			return err
 		})
 		if err != nil {
 			return nil, nil, fmt.Errorf("cannot read kubeconfigs: %w", err)
 		}
 	}
-	return sealed, revisions, nil
+	return encrypted, revisions, nil
 }
 
 // Formers returns what agents served of dynamic accounts before their last change, sealed.
-func (s *Store) Formers(ctx context.Context, names []string) (map[string][]byte, error) {
-	sealed := map[string][]byte{}
+func (s *Store) PreviousDefinitions(ctx context.Context, names []string) (map[string][]byte, error) {
+	encrypted := map[string][]byte{}
 	for part := range slices.Chunk(names, 100) { // they may be large
 		err := s.eachRow(ctx, `SELECT name, former_sealed FROM fairlead_dynamic WHERE former <> 0 AND name IN (`+
-			strings.Repeat(",?", len(part))[1:]+`)`, anys(part), func(rows *sql.Rows) error {
+			strings.Repeat(",?", len(part))[1:]+`)`, toArgs(part), func(rows *sql.Rows) error {
 			var name string
 			var content []byte
 			err := rows.Scan(&name, &content)
-			sealed[name] = content
+			encrypted[name] = content
 			return err
 		})
 		if err != nil {
 			return nil, fmt.Errorf("cannot read previous kubeconfigs: %w", err)
 		}
 	}
-	return sealed, nil
+	return encrypted, nil
 }
 
 // dueExpression is a time so many milliseconds from now; a negative number: none.
-const dueExpression = "IF(? < 0, 0, " + now + " + ?)"
+const dueExpression = "IF(? < 0, 0, " + nowExpression + " + ?)"
 
 // AddDynamic stores a new dynamic account that is due after so many milliseconds, negative: never. Its times, version
 // and revision are made here. ErrExists: the name is there; ErrTaken: one that differs only in case is.
-func (s *Store) AddDynamic(ctx context.Context, d Dynamic, sealed []byte, due int64) (version uint64, err error) {
-	labels, tried, err := dynamicJSON(d)
+func (s *Store) CreateDynamicAccount(ctx context.Context, d DynamicAccount, encrypted []byte,
+	dueInMillis int64) (version uint64, err error) {
+	labels, failedPlacements, err := marshalJSONColumns(d)
 	if err != nil {
 		return 0, err
 	}
 	_, err = s.db.ExecContext(ctx, `INSERT INTO fairlead_dynamic (name, folded, state, zone, place, agent, source, origin, labels, definition, sealed, revision, version, attempt, failures, tried, reason, due, created, changed)
- VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, `+now+`, `+now+`, ?, ?, ?, ?, `+dueExpression+`, `+now+`, `+now+`)`,
-		d.Name, Folded(d.Name), d.State, d.Zone, d.Place, d.Agent, d.Source, d.Origin, labels, d.Definition, sealed,
-		d.Attempt, d.Failures, tried, d.Reason, due, due)
-	if number(err) == errDuplicateEntry {
-		found, failed := s.Dynamics(ctx, []string{d.Name})
-		if failed != nil {
-			return 0, failed
+ VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, `+nowExpression+`, `+nowExpression+`, ?, ?, ?, ?, `+dueExpression+`, `+nowExpression+`, `+nowExpression+`)`,
+		d.Name, FoldName(d.Name), d.State, d.Zone, d.Placement, d.Agent, d.Source, d.Origin, labels, d.Definition,
+		encrypted, d.Attempt, d.Failures, failedPlacements, d.Reason, dueInMillis, dueInMillis)
+	if errorNumber(err) == errDuplicateEntry {
+		found, readErr := s.DynamicAccounts(ctx, []string{d.Name})
+		if readErr != nil {
+			return 0, readErr
 		}
 		if len(found) == 0 {
-			return 0, ErrTaken
+			return 0, ErrNameConflict
 		}
 		return 0, ErrExists
 	}
@@ -183,41 +185,42 @@ func (s *Store) AddDynamic(ctx context.Context, d Dynamic, sealed []byte, due in
 	return version, err
 }
 
-func dynamicJSON(d Dynamic) (labels, tried string, err error) {
+func marshalJSONColumns(d DynamicAccount) (labels, failedPlacements string, err error) {
 	if d.Labels == nil {
 		d.Labels = map[string]string{}
 	}
-	if d.Tried == nil {
-		d.Tried = []string{}
+	if d.FailedPlacements == nil {
+		d.FailedPlacements = []string{}
 	}
 	l, err := json.Marshal(d.Labels)
 	if err != nil {
 		return "", "", err
 	}
-	t, err := json.Marshal(d.Tried)
+	t, err := json.Marshal(d.FailedPlacements)
 	return string(l), string(t), err
 }
 
 // PutDynamic replaces a row of the version that d has, and tells whether it did: otherwise somebody else was first.
 // sealed nil: the kubeconfig stays.
-func (s *Store) PutDynamic(ctx context.Context, d Dynamic, sealed []byte, due int64, stateChanged bool) (bool, error) {
-	labels, tried, err := dynamicJSON(d)
+func (s *Store) UpdateDynamicAccount(ctx context.Context, d DynamicAccount, encrypted []byte, dueInMillis int64,
+	stateChanged bool) (bool, error) {
+	labels, failedPlacements, err := marshalJSONColumns(d)
 	if err != nil {
 		return false, err
 	}
 	set := `state = ?, zone = ?, place = ?, agent = ?, source = ?, origin = ?, labels = ?, definition = ?, revision = ?, version = version + 1, attempt = ?, failures = ?, tried = ?, reason = ?, former = ?, due = ` + dueExpression
-	args := []any{d.State, d.Zone, d.Place, d.Agent, d.Source, d.Origin, labels, d.Definition, d.Revision, d.Attempt,
-		d.Failures, tried, d.Reason, d.Former, due, due}
+	args := []any{d.State, d.Zone, d.Placement, d.Agent, d.Source, d.Origin, labels, d.Definition, d.Revision,
+		d.Attempt, d.Failures, failedPlacements, d.Reason, d.PreviousRevision, dueInMillis, dueInMillis}
 	if stateChanged {
-		set += `, changed = ` + now
+		set += `, changed = ` + nowExpression
 	}
-	if d.Former == 0 || d.FormerSealed != nil {
-		set, args = set+`, former_sealed = ?`, append(args, d.FormerSealed)
+	if d.PreviousRevision == 0 || d.EncryptedPrevious != nil {
+		set, args = set+`, former_sealed = ?`, append(args, d.EncryptedPrevious)
 	}
-	if sealed != nil {
-		set, args = set+`, sealed = ?`, append(args, sealed)
+	if encrypted != nil {
+		set, args = set+`, sealed = ?`, append(args, encrypted)
 	}
-	n, err := affected(ctx, s.db, `UPDATE fairlead_dynamic SET `+set+` WHERE name = ? AND version = ?`,
+	n, err := execRowsAffected(ctx, s.db, `UPDATE fairlead_dynamic SET `+set+` WHERE name = ? AND version = ?`,
 		append(args, d.Name, d.Version)...)
 	if err != nil {
 		return false, fmt.Errorf("cannot store dynamic account %q: %w", d.Name, err)
@@ -226,8 +229,8 @@ func (s *Store) PutDynamic(ctx context.Context, d Dynamic, sealed []byte, due in
 }
 
 // DeleteDynamic deletes a row of that version, and tells whether it did.
-func (s *Store) DeleteDynamic(ctx context.Context, name string, version uint64) (bool, error) {
-	n, err := affected(ctx, s.db, `DELETE FROM fairlead_dynamic WHERE name = ? AND version = ?`, name, version)
+func (s *Store) DeleteDynamicAccount(ctx context.Context, name string, version uint64) (bool, error) {
+	n, err := execRowsAffected(ctx, s.db, `DELETE FROM fairlead_dynamic WHERE name = ? AND version = ?`, name, version)
 	if err != nil {
 		return false, fmt.Errorf("cannot delete dynamic account %q: %w", name, err)
 	}

@@ -21,7 +21,7 @@ const (
 	errDeadlock         = 1213 // ER_LOCK_DEADLOCK
 	errTableExists      = 1050 // ER_TABLE_EXISTS_ERROR
 	errDataTooLong      = 1406 // ER_DATA_TOO_LONG
-	errTruncatedWrong   = 1366 // ER_TRUNCATED_WRONG_VALUE_FOR_FIELD
+	errWrongValue       = 1366 // ER_TRUNCATED_WRONG_VALUE_FOR_FIELD
 	errInvalidCharacter = 1300 // ER_INVALID_CHARACTER_STRING
 	errRowTooBig        = 1118 // ER_TOO_BIG_ROWSIZE
 	errCheckMySQL       = 3819 // ER_CHECK_CONSTRAINT_VIOLATED
@@ -51,9 +51,9 @@ const (
 var ErrNoTable = errors.New("no such table")
 
 // ErrTaken says that a name is held by one that differs only in case.
-var ErrTaken = errors.New("a name that differs only in case already exists")
+var ErrNameConflict = errors.New("a name that differs only in case already exists")
 
-func number(err error) uint16 {
+func errorNumber(err error) uint16 {
 	var e *mysql.MySQLError
 	if errors.As(err, &e) {
 		return e.Number
@@ -63,24 +63,24 @@ func number(err error) uint16 {
 
 // IsNoTable tells whether a table was missing.
 func IsNoTable(err error) bool {
-	return errors.Is(err, ErrNoTable) || number(err) == errNoSuchTable
+	return errors.Is(err, ErrNoTable) || errorNumber(err) == errNoSuchTable
 }
 
 // isNoColumn tells whether a column was missing: tables of others differ by release.
-func isNoColumn(err error) bool { return number(err) == errNoSuchColumn }
+func isNoColumn(err error) bool { return errorNumber(err) == errNoSuchColumn }
 
 // IsConflict tells whether a transaction lost against another one: it may run again at once.
 func IsConflict(err error) bool {
-	n := number(err)
+	n := errorNumber(err)
 	return n == errDeadlock || n == errLockWaitTimeout || n == errGroupConflict
 }
 
 // IsLocked tells whether a transaction waited in vain for a lock. Whoever has it may keep it for long.
-func IsLocked(err error) bool { return number(err) == errLockWaitTimeout }
+func IsLockTimeout(err error) bool { return errorNumber(err) == errLockWaitTimeout }
 
 // IsData tells whether the database refused what a row holds. Another try ends in the same way. Anything that is not
 // certainly about the data does not count: a full disk must not make rows look bad.
-func IsData(err error) bool {
+func IsInvalidData(err error) bool {
 	if errors.Is(err, mysql.ErrPktTooLarge) {
 		return true
 	}
@@ -89,7 +89,7 @@ func IsData(err error) bool {
 		return false
 	}
 	switch e.Number {
-	case errDataTooLong, errTruncatedWrong, errInvalidCharacter, errRowTooBig, errPacketTooLarge, errCheckMySQL,
+	case errDataTooLong, errWrongValue, errInvalidCharacter, errRowTooBig, errPacketTooLarge, errCheckMySQL,
 		errCheckMariaDB:
 		return true
 	}
@@ -99,18 +99,18 @@ func IsData(err error) bool {
 
 // isSchema tells whether a migration met tables that are not as the one before it left them, or is wrong itself.
 // Missing rights and a missing database do not count: somebody may be about to bring them.
-func isSchema(err error) bool {
-	switch number(err) {
+func isSchemaMismatch(err error) bool {
+	switch errorNumber(err) {
 	case errBadField, errSyntax, errInvalidDefault, errKeyTooLong, errCannotDrop, errUnknownCharset, errRowTooBig,
 		errUnknownCollation:
 		return true
 	}
-	return isThere(err)
+	return isAlreadyExists(err)
 }
 
 // isThere tells whether a migration was to make what is there already.
-func isThere(err error) bool {
-	switch number(err) {
+func isAlreadyExists(err error) bool {
+	switch errorNumber(err) {
 	case errTableExists, errDuplicateColumn, errDuplicateKeyName:
 		return true
 	}
@@ -123,7 +123,7 @@ func IsUnavailable(err error) bool {
 	if err == nil || errors.Is(err, context.Canceled) {
 		return false
 	}
-	switch number(err) {
+	switch errorNumber(err) {
 	case errTooManyConnections, errNodeNotReady, errShutdown, errUserConnections, errInterrupted, errKilled:
 		return true
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // Examination is what can be seen of a database without changing anything that is there.
-type Examination struct {
+type Diagnostics struct {
 	// Server is its version, as it says it.
 	Server string
 	// ReadOnly servers take no writes: a replica's or a reader's address was given.
@@ -37,15 +37,15 @@ type Examination struct {
 
 // Examine looks at the database. At most once a minute it makes a table fairlead_doctor_… of its own and drops it
 // again, which shows what the user may do; whoever asks meanwhile gets the same answer.
-func (s *Store) Examine(ctx context.Context) (Examination, error) {
-	e := Examination{}
-	before := time.Now()
+func (s *Store) Diagnose(ctx context.Context) (Diagnostics, error) {
+	e := Diagnostics{}
+	start := time.Now()
 	var clock int64
-	if err := s.db.QueryRowContext(ctx, "SELECT "+now).Scan(&clock); err != nil {
+	if err := s.db.QueryRowContext(ctx, "SELECT "+nowExpression).Scan(&clock); err != nil {
 		return e, err
 	}
-	e.Within = time.Since(before)
-	e.Ahead = time.UnixMilli(clock).Sub(before.Add(e.Within / 2))
+	e.Within = time.Since(start)
+	e.Ahead = time.UnixMilli(clock).Sub(start.Add(e.Within / 2))
 	var readOnly, innodbReadOnly string
 	if err := s.db.QueryRowContext(ctx,
 		"SELECT VERSION(), @@global.read_only, @@innodb_read_only, @@max_allowed_packet, @@collation_database").
@@ -55,20 +55,20 @@ func (s *Store) Examine(ctx context.Context) (Examination, error) {
 	e.ReadOnly = isOn(readOnly) || isOn(innodbReadOnly)
 	var err error
 	if !e.ReadOnly {
-		if e.Denied, err = s.lackedRights(ctx); err != nil {
+		if e.Denied, err = s.missingPrivileges(ctx); err != nil {
 			return e, err
 		}
 	}
-	if e.Templates = s.templatesDone(ctx); e.Templates != nil && !IsNoTable(e.Templates) {
+	if e.Templates = s.checkTemplates(ctx); e.Templates != nil && !IsNoTable(e.Templates) {
 		return e, e.Templates
 	}
-	if e.OldPlugin, err = s.oldPlugin(ctx); err != nil {
+	if e.OldPlugin, err = s.activeArmoryTables(ctx); err != nil {
 		return e, err
 	}
-	if e.Namespaces, err = s.namespaces(ctx); err != nil {
+	if e.Namespaces, err = s.tableNamespaces(ctx); err != nil {
 		return e, err
 	}
-	e.Newer, err = s.newerSchema(ctx)
+	e.Newer, err = s.newerSchemaVersion(ctx)
 	return e, err
 }
 
@@ -83,63 +83,63 @@ const (
 	errSpecificDenied = 1227 // ER_SPECIFIC_ACCESS_DENIED_ERROR
 )
 
-func denied(err error) bool {
-	n := number(err)
+func isPrivilegeDenied(err error) bool {
+	n := errorNumber(err)
 	return n == errDatabaseDenied || n == errTableDenied || n == errSpecificDenied
 }
 
 // trial is when the rights of the user were tried last, and which were missing.
-type trial struct {
+type privilegeCheck struct {
 	// turn is held by who tries, or reads the other fields.
-	turn   chan struct{}
-	at     time.Time
-	denied []string
+	lock      chan struct{}
+	checkedAt time.Time
+	missing   []string
 }
 
 const (
 	// trialHolds is how long the outcome of a trial is good.
-	trialHolds = time.Minute
+	privilegeCheckTTL = time.Minute
 	// trialDrop bounds how long it may take to drop a trial's table.
-	trialDrop = 10 * time.Second
+	scratchTableDropTimeout = 10 * time.Second
 	// trialDead is after how long a trial's table belongs to a process that died.
-	trialDead = 10 * time.Minute
+	scratchTableRetention = 10 * time.Minute
 )
 
 // lackedRights returns the rights that the user lacks.
-func (s *Store) lackedRights(ctx context.Context) ([]string, error) {
+func (s *Store) missingPrivileges(ctx context.Context) ([]string, error) {
 	select {
-	case s.trial.turn <- struct{}{}:
-		defer func() { <-s.trial.turn }()
+	case s.privileges.lock <- struct{}{}:
+		defer func() { <-s.privileges.lock }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	if !s.trial.at.IsZero() && time.Since(s.trial.at) < trialHolds {
-		return slices.Clone(s.trial.denied), nil
+	if !s.privileges.checkedAt.IsZero() && time.Since(s.privileges.checkedAt) < privilegeCheckTTL {
+		return slices.Clone(s.privileges.missing), nil
 	}
-	if err := s.dropTrials(ctx, trialDead); err != nil {
+	if err := s.dropScratchTables(ctx, scratchTableRetention); err != nil {
 		return nil, err
 	}
-	denied, err := s.tryRights(ctx)
+	missing, err := s.checkPrivileges(ctx)
 	if err != nil {
 		return nil, err
 	}
-	s.trial.at, s.trial.denied = time.Now(), denied
-	return slices.Clone(denied), nil
+	s.privileges.checkedAt, s.privileges.missing = time.Now(), missing
+	return slices.Clone(missing), nil
 }
 
 // tryRights does what bridges do, to a table of its own, and returns the rights that were missing.
-func (s *Store) tryRights(ctx context.Context) (lacks []string, err error) {
+func (s *Store) checkPrivileges(ctx context.Context) (missing []string, err error) {
 	table, dropped := "fairlead_doctor_"+strings.ToLower(rand.Text()[:8]), false
 	defer func() {
 		if dropped {
 			return
 		}
 		// The caller may be gone, or a connection broke: the table must not stay for that.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), trialDrop)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), scratchTableDropTimeout)
 		defer cancel()
 		_, _ = s.db.ExecContext(ctx, "DROP TABLE IF EXISTS "+table) // what is left is dropped by dropTrials
 	}()
-	for _, try := range []struct{ right, statement string }{
+	for _, check := range []struct{ privilege, statement string }{
 		{"CREATE", "CREATE TABLE {t} (id int NOT NULL, v int NOT NULL, PRIMARY KEY (id))"},
 		{"ALTER", "ALTER TABLE {t} ADD COLUMN w int NOT NULL DEFAULT 0"},
 		{"INDEX", "CREATE INDEX v_idx ON {t} (v)"},
@@ -149,30 +149,31 @@ func (s *Store) tryRights(ctx context.Context) (lacks []string, err error) {
 		{"DELETE", "DELETE FROM {t}"},
 		{"DROP", "DROP TABLE {t}"},
 	} {
-		_, err := s.db.ExecContext(ctx, strings.ReplaceAll(try.statement, "{t}", table))
+		_, err := s.db.ExecContext(ctx, strings.ReplaceAll(check.statement, "{t}", table))
 		switch {
-		case denied(err):
-			if lacks = append(lacks, try.right); try.right == "CREATE" {
+		case isPrivilegeDenied(err):
+			if missing = append(missing, check.privilege); check.privilege == "CREATE" {
 				dropped = true // there is none, and nothing to try the others on
-				return lacks, nil
+				return missing, nil
 			}
 		case err != nil:
-			return lacks, fmt.Errorf("cannot test the %s privilege: %w", try.right, err)
+			return missing, fmt.Errorf("cannot test the %s privilege: %w", check.privilege, err)
 		}
 	}
 	dropped = true // or the user may not
-	return lacks, nil
+	return missing, nil
 }
 
 // dropTrials drops tables of trials that are older than age: a process that died in one has left its own.
-func (s *Store) dropTrials(ctx context.Context, age time.Duration) error {
+func (s *Store) dropScratchTables(ctx context.Context, age time.Duration) error {
 	names, err := collectStrings(s.db.QueryContext(ctx, `SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE()
  AND table_name LIKE 'fairlead\_doctor\_%' AND create_time < NOW() - INTERVAL ? SECOND`, int64(age.Seconds())))
 	if err != nil {
 		return fmt.Errorf("cannot list leftover test tables: %w", err)
 	}
 	for _, name := range names {
-		if _, err := s.db.ExecContext(ctx, "DROP TABLE IF EXISTS "+quote(name)); err != nil && !denied(err) {
+		if _, err := s.db.ExecContext(ctx, "DROP TABLE IF EXISTS "+quoteIdentifier(name)); err != nil &&
+			!isPrivilegeDenied(err) {
 			return fmt.Errorf("cannot drop table %s: %w", name, err)
 		}
 	}
@@ -181,7 +182,7 @@ func (s *Store) dropTrials(ctx context.Context, age time.Duration) error {
 
 // oldPlugin finds tables of the Armory Scale Agent's plugin that are still written. The server forgets the times when
 // it starts, so an old installation whose tables merely are there is not found.
-func (s *Store) oldPlugin(ctx context.Context) ([]string, error) {
+func (s *Store) activeArmoryTables(ctx context.Context) ([]string, error) {
 	conn, err := s.db.Conn(ctx)
 	if err != nil {
 		return nil, err
@@ -194,7 +195,7 @@ func (s *Store) oldPlugin(ctx context.Context) ([]string, error) {
 }
 
 // namespaces finds what stands between cats_v1_ and the name of the table that every Clouddriver makes.
-func (s *Store) namespaces(ctx context.Context) ([]string, error) {
+func (s *Store) tableNamespaces(ctx context.Context) ([]string, error) {
 	names, err := collectStrings(s.db.QueryContext(ctx, `SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE()
  AND table_name LIKE 'cats\_v1\_%applications' ORDER BY table_name`))
 	for i, name := range names {
@@ -204,28 +205,28 @@ func (s *Store) namespaces(ctx context.Context) ([]string, error) {
 }
 
 // newerSchema is the version of the fairlead_* tables if this program does not know it.
-func (s *Store) newerSchema(ctx context.Context) (int64, error) {
+func (s *Store) newerSchemaVersion(ctx context.Context) (int64, error) {
 	files, err := migrations.ReadDir("migrations")
 	if err != nil {
 		return 0, err
 	}
-	var known, stored int64
-	if _, err := fmt.Sscanf(files[len(files)-1].Name(), "%d_", &known); err != nil {
+	var latest, stored int64
+	if _, err := fmt.Sscanf(files[len(files)-1].Name(), "%d_", &latest); err != nil {
 		return 0, err
 	}
 	err = s.db.QueryRowContext(ctx, "SELECT COALESCE(MAX(version_id), 0) FROM "+schemaTable).Scan(&stored)
 	switch {
 	case IsNoTable(err) || errors.Is(err, sql.ErrNoRows):
 		return 0, nil
-	case err != nil || stored <= known:
+	case err != nil || stored <= latest:
 		return 0, err
 	}
 	return stored, nil
 }
 
 // IsDenied tells whether the server does not know the user, or its password is wrong.
-func IsDenied(err error) bool {
-	return number(err) == errAccessDenied || number(err) == errDatabaseDenied
+func IsAccessDenied(err error) bool {
+	return errorNumber(err) == errAccessDenied || errorNumber(err) == errDatabaseDenied
 }
 
 const errAccessDenied = 1045 // ER_ACCESS_DENIED_ERROR

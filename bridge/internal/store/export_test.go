@@ -13,7 +13,7 @@ import (
 func SortRows(rows []Row) { slices.SortFunc(rows, compareRows) }
 
 // SetMySQL has writes done as on a MySQL, or as on a MariaDB, whatever the server is.
-func (s *Store) SetMySQL(mysql bool) { s.mysql.Store(mysql) }
+func (s *Store) SetMySQL(mysql bool) { s.isMySQL.Store(mysql) }
 
 // WaitTimeout is how many seconds the server waits for the next statement of a connection.
 func (s *Store) WaitTimeout(ctx context.Context) (seconds int, err error) {
@@ -23,7 +23,7 @@ func (s *Store) WaitTimeout(ctx context.Context) (seconds int, err error) {
 
 // PrepareWith is Prepare with other migrations.
 func (s *Store) PrepareWith(ctx context.Context, files fs.FS) error {
-	return s.persist(ctx, "database", func(ctx context.Context) error { return s.migrate(ctx, files) })
+	return s.retryUntilReady(ctx, "database", func(ctx context.Context) error { return s.migrate(ctx, files) })
 }
 
 // Migration is a file of migrations.
@@ -65,33 +65,33 @@ func Plans() []Plan {
 		}
 		item := "?"
 		switch s.name {
-		case lockRows.name, deleteRows.name:
+		case lockRowsStmt.name, deleteRowsStmt.name:
 			item = "SELECT ?,?"
-		case deleteLinks.name:
+		case deleteLinksStmt.name:
 			item = "SELECT ?"
 		}
-		p := Plan{Name: s.name, Table: table, SQL: s.sql(table, item, 2), Index: s.index, Covering: s.covering}
+		p := Plan{Name: s.name, Table: table, SQL: s.render(table, item, 2), Index: s.index, Covering: s.covering}
 		agent := "account-7/KubernetesCoreCachingAgent[1/1]"
 		prefix := likePrefix("account-7/")
 		if table == "cats_v1_pod_rel" {
 			agent, prefix = "replicaSet:"+agent, likePrefix("replicaSet:account-7/")
 		}
 		switch s.name {
-		case fenceCheck.name:
+		case lockFencesStmt.name:
 			p.Args = []any{"account-3", "account-7"}
-		case presentRows.name:
+		case existingRowsStmt.name:
 			p.Args = []any{agent, agent, "id-7-1", "id-7-2"}
-		case lockRows.name, deleteRows.name:
+		case lockRowsStmt.name, deleteRowsStmt.name:
 			p.Args = []any{"id-7-1", agent, "id-7-2", agent}
-		case deleteLinks.name, presentLinks.name:
+		case deleteLinksStmt.name, existingLinksStmt.name:
 			p.Args = []any{"00000000070000000000000001", "00000000070000000000000002"}
-		case rowDigests.name, linkDigests.name:
+		case rowDigestsStmt.name, linkDigestsStmt.name:
 			p.Args = []any{agent, strings.Replace(agent, "-7", "-8", 1)}
-		case rowEntries.name, linkEntries.name:
+		case rowEntriesStmt.name, linkEntriesStmt.name:
 			p.Args = []any{agent, agent}
-		case rowsOfAccount.name, linksOfAccount.name:
+		case accountRowsStmt.name, accountLinksStmt.name:
 			p.Args = []any{prefix, prefix, 10}
-		case rowsOfOthers.name, linksOfOthers.name:
+		case otherAgentRowsStmt.name, otherAgentLinksStmt.name:
 			p.Args = []any{prefix, agent, prefix, 10}
 		}
 		plans = append(plans, p)
@@ -101,12 +101,12 @@ func Plans() []Plan {
 
 // DropTrials is dropTrials.
 func (s *Store) DropTrials(ctx context.Context, age time.Duration) error {
-	return s.dropTrials(ctx, age)
+	return s.dropScratchTables(ctx, age)
 }
 
 // ReachWithin is Reach with another patience.
 func (s *Store) ReachWithin(ctx context.Context, within time.Duration) error {
-	return s.reach(ctx, within)
+	return s.checkConnection(ctx, within)
 }
 
 // RowsScanned limits the store to one connection, and returns how many rows that connection has read by scans.

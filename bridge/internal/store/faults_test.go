@@ -38,7 +38,7 @@ func faultCases() []faultCase {
 		if err := put(ctx, s); err != nil {
 			return err
 		}
-		if err := s.StartBridge(ctx, store.Bridge{Name: "b", Version: "v"}); err != nil {
+		if err := s.RegisterBridge(ctx, store.Bridge{Name: "b", Version: "v"}); err != nil {
 			return err
 		}
 		return s.PutAgents(ctx, []store.Agent{{Session: "s", Bridge: "b", Agent: "x", Instance: "i",
@@ -50,24 +50,24 @@ func faultCases() []faultCase {
 		{"attach what nobody has", nothing, attach("i"), fencesSeen},
 		{"attach what another one has", attach("other"), attach("i"), fencesSeen},
 		{"attach unless it is held", attach("other"), func(ctx context.Context, s *store.Store) error {
-			_, err := s.AttachUnlessHeld(ctx, store.Bid{Account: "a", Instance: "i", Bridge: "b"})
+			_, err := s.AttachUnlessHeld(ctx, store.AttachRequest{Account: "a", Instance: "i", Bridge: "b"})
 			return err
 		}, fencesSeen},
 		{"attach again what it has lost", attach("i"), func(ctx context.Context, s *store.Store) error {
-			got, err := s.AttachUnlessHeld(ctx, store.Bid{Account: "a", Instance: "i", Bridge: "b", ResumeEpoch: 1,
-				Again: true})
-			if err == nil && got.HeldBy != "" {
-				return fmt.Errorf("held by %q", got.HeldBy)
+			got, err := s.AttachUnlessHeld(ctx, store.AttachRequest{Account: "a", Instance: "i", Bridge: "b",
+				ResumeEpoch: 1, Reattach: true})
+			if err == nil && got.HolderBridge != "" {
+				return fmt.Errorf("held by %q", got.HolderBridge)
 			}
 			return err
 		}, fencesSeen},
 		{"vacate", attach("i"), func(ctx context.Context, s *store.Store) error {
-			return s.Vacate(ctx, "i", []string{"a"})
+			return s.ReleaseFences(ctx, "i", []string{"a"})
 		}, fencesSeen},
 		{"pause", attach("i"), func(ctx context.Context, s *store.Store) error { return s.Pause(ctx, "a") },
 			`SELECT CONCAT_WS(' ', account, holder, (SELECT COUNT(*) FROM fairlead_pause)) FROM fairlead_fence`},
 		{"release", attach("i"), func(ctx context.Context, s *store.Store) error {
-			return s.Release(ctx, "a")
+			return s.ReleaseAccount(ctx, "a")
 		}, `SELECT account FROM fairlead_release`},
 		{"declare a new account", nothing, put,
 			`SELECT CONCAT_WS(' ', name, declaration, agent) FROM fairlead_account`},
@@ -86,16 +86,16 @@ func faultCases() []faultCase {
 			return err
 		}, `SELECT CONCAT_WS(' ', name, facts) FROM fairlead_account`},
 		{"a bridge starts over what it left", serve, func(ctx context.Context, s *store.Store) error {
-			return s.StartBridge(ctx, store.Bridge{Name: "b", Version: "v"})
+			return s.RegisterBridge(ctx, store.Bridge{Name: "b", Version: "v"})
 		}, served},
 		{"a bridge stops", serve, func(ctx context.Context, s *store.Store) error {
-			return s.StopBridge(ctx, "b")
+			return s.UnregisterBridge(ctx, "b")
 		}, served},
 		{"a session ends", serve, func(ctx context.Context, s *store.Store) error {
-			return s.EndServing(ctx, "s", []string{"a"})
+			return s.DeleteSessionAccounts(ctx, "s", []string{"a"})
 		}, served},
 		{"a key redeems the last place of a token", func(ctx context.Context, s *store.Store) error {
-			return s.PutToken(ctx, store.Token{ID: "t", Patterns: []string{"*"}, Uses: 1}, 0)
+			return s.PutToken(ctx, store.Token{ID: "t", Patterns: []string{"*"}, MaxUses: 1}, 0)
 		}, func(ctx context.Context, s *store.Store) error {
 			got, err := s.RedeemToken(ctx, "t", [32]byte{1}, "agent")
 			if err == nil && got != store.Redeemed {

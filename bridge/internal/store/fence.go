@@ -24,85 +24,87 @@ type Fence struct {
 // The new epoch is above resumeEpoch too, so that a database restored to an older state never gives an epoch twice.
 // continues tells that instance attached last and that the database remembers it: what was committed for resumeEpoch is
 // there. An empty instance holds nothing and never continues.
-func (s *Store) Attach(ctx context.Context, account, instance string, resumeEpoch uint64) (epoch uint64, continues bool,
+func (s *Store) Attach(ctx context.Context, account, instance string, resumeEpoch uint64) (epoch uint64, resumed bool,
 	err error) {
-	attached, err := s.attach(ctx, Bid{Account: account, Instance: instance, ResumeEpoch: resumeEpoch}, false)
-	return attached.Epoch, attached.Continues, err
+	attached, err := s.attach(ctx, AttachRequest{Account: account, Instance: instance, ResumeEpoch: resumeEpoch}, false)
+	return attached.Epoch, attached.Resumed, err
 }
 
 // Bid asks for an account that another agent may hold.
-type Bid struct {
+type AttachRequest struct {
 	Account, Instance string
 	ResumeEpoch       uint64
 	// Bridge is where the session is that asks. What sessions of the same bridge hold is its own to know.
 	Bridge string
 	// Over is the epoch of the holder from which the account may be taken; 0: from none that is there.
-	Over uint64
+	TakeoverEpoch uint64
 	// Again: the session had the account before, and lost it.
-	Again bool
+	Reattach bool
 }
 
 // Attached answers a Bid.
-type Attached struct {
-	Epoch     uint64
-	Continues bool
+type AttachResult struct {
+	Epoch   uint64
+	Resumed bool
 	// HeldBy is the bridge that has a session of the holder; then nothing was attached.
-	HeldBy string
+	HolderBridge string
 }
 
 // AttachUnlessHeld is Attach, unless the holder is another process that has a session at another bridge. A session that
 // had the account before and finds that its own process has attached it since, at another bridge, is the older one of
 // two and does not take it back.
-func (s *Store) AttachUnlessHeld(ctx context.Context, b Bid) (Attached, error) {
-	return s.attach(ctx, b, true)
+func (s *Store) AttachUnlessHeld(ctx context.Context, req AttachRequest) (AttachResult, error) {
+	return s.attach(ctx, req, true)
 }
 
-func (s *Store) attach(ctx context.Context, b Bid, respect bool) (done Attached, err error) {
+func (s *Store) attach(ctx context.Context, req AttachRequest, unlessHeld bool) (result AttachResult, err error) {
 	err = s.inTransaction(ctx, func(tx *sql.Tx) error {
-		done = Attached{}
+		result = AttachResult{}
 		// Not INSERT IGNORE: that would share-lock a row that is there, and two attaches would deadlock.
 		if _, err := tx.ExecContext(ctx,
-			`INSERT INTO fairlead_fence (account, epoch, holder) VALUES (?, 0, '') ON DUPLICATE KEY UPDATE holder = holder`, b.Account); err != nil {
+			`INSERT INTO fairlead_fence (account, epoch, holder) VALUES (?, 0, '') ON DUPLICATE KEY UPDATE holder = holder`, req.Account); err != nil {
 			return err
 		}
 		var stored uint64
 		var holder string
 		if err := tx.QueryRowContext(ctx, `SELECT epoch, holder FROM fairlead_fence WHERE account = ? FOR UPDATE`,
-			b.Account).Scan(&stored, &holder); err != nil {
+			req.Account).Scan(&stored, &holder); err != nil {
 			return err
 		}
-		if err := refuseReleased(ctx, tx, b.Account, b.Instance); err != nil {
+		if err := checkAttachable(ctx, tx, req.Account, req.Instance); err != nil {
 			return err
 		}
-		another := holder != "" && (holder != b.Instance || b.Again && stored > b.ResumeEpoch)
-		if respect && another && (b.Over == 0 || stored != b.Over) {
-			if done.HeldBy, err = heldAt(ctx, tx, b.Account, holder, b.Bridge); err != nil || done.HeldBy != "" {
+		heldByOther := holder != "" && (holder != req.Instance || req.Reattach && stored > req.ResumeEpoch)
+		if unlessHeld && heldByOther && (req.TakeoverEpoch == 0 || stored != req.TakeoverEpoch) {
+			if result.HolderBridge, err = findHolderBridge(ctx, tx, req.Account, holder, req.Bridge); err != nil ||
+				result.HolderBridge != "" {
 				return err
 			}
 		}
-		if err := refuseHeld(ctx, tx, max(stored, b.ResumeEpoch)); err != nil {
+		if err := checkNewAccountAllowed(ctx, tx, max(stored, req.ResumeEpoch)); err != nil {
 			return err
 		}
-		done.Continues = b.Instance != "" && holder == b.Instance && b.ResumeEpoch > 0 && stored == b.ResumeEpoch
-		done.Epoch = max(stored, b.ResumeEpoch) + 1
-		_, err := tx.ExecContext(ctx, `UPDATE fairlead_fence SET epoch = ?, holder = ? WHERE account = ?`, done.Epoch,
-			b.Instance, b.Account)
+		result.Resumed = req.Instance != "" && holder == req.Instance && req.ResumeEpoch > 0 &&
+			stored == req.ResumeEpoch
+		result.Epoch = max(stored, req.ResumeEpoch) + 1
+		_, err := tx.ExecContext(ctx, `UPDATE fairlead_fence SET epoch = ?, holder = ? WHERE account = ?`, result.Epoch,
+			req.Instance, req.Account)
 		return err
 	})
 	if err != nil {
-		return Attached{}, fmt.Errorf("cannot attach account %q: %w", b.Account, err)
+		return AttachResult{}, fmt.Errorf("cannot attach account %q: %w", req.Account, err)
 	}
-	return done, nil
+	return result, nil
 }
 
 // Vacate takes an instance out of the fences of accounts that it holds: nobody holds them then, and it cannot write any
 // more.
-func (s *Store) Vacate(ctx context.Context, instance string, accounts []string) error {
+func (s *Store) ReleaseFences(ctx context.Context, instance string, accounts []string) error {
 	slices.Sort(accounts)
-	for part := range slices.Chunk(accounts, statementRows) {
+	for part := range slices.Chunk(accounts, maxStatementRows) {
 		if _, err := s.db.ExecContext(ctx, `UPDATE fairlead_fence SET holder = '' WHERE holder = ? AND account IN (`+
 			strings.Repeat(",?", len(part))[1:]+`)`,
-			append([]any{instance}, anys(part)...)...); err != nil {
+			append([]any{instance}, toArgs(part)...)...); err != nil {
 			return fmt.Errorf("cannot release the accounts of agent instance %q: %w", instance, err)
 		}
 	}
@@ -111,10 +113,10 @@ func (s *Store) Vacate(ctx context.Context, instance string, accounts []string) 
 
 // heldAt is the bridge, another one than self, at which the holder of an account has a session; "": none that lives has
 // one.
-func heldAt(ctx context.Context, tx *sql.Tx, account, holder, self string) (bridge string, err error) {
+func findHolderBridge(ctx context.Context, tx *sql.Tx, account, holder, self string) (bridge string, err error) {
 	err = tx.QueryRowContext(ctx, `SELECT s.bridge FROM fairlead_session s JOIN fairlead_bridge b ON b.name = s.bridge
- WHERE s.account = ? AND s.instance = ? AND s.bridge <> ? AND `+alive+` LIMIT 1`,
-		account, holder, self, silence()).Scan(&bridge)
+ WHERE s.account = ? AND s.instance = ? AND s.bridge <> ? AND `+aliveCondition+` LIMIT 1`,
+		account, holder, self, heartbeatTimeoutMillis()).Scan(&bridge)
 	if errors.Is(err, sql.ErrNoRows) {
 		return "", nil
 	}
@@ -123,7 +125,7 @@ func heldAt(ctx context.Context, tx *sql.Tx, account, holder, self string) (brid
 
 // refuseReleased keeps everybody out of an account that was released, paused or removed; who only takes the fence away
 // holds nothing.
-func refuseReleased(ctx context.Context, tx *sql.Tx, account, instance string) error {
+func checkAttachable(ctx context.Context, tx *sql.Tx, account, instance string) error {
 	if instance == "" {
 		return nil
 	}
@@ -143,7 +145,7 @@ func refuseReleased(ctx context.Context, tx *sql.Tx, account, instance string) e
 	if paused > 0 {
 		return ErrPaused
 	}
-	return refuseRemoving(ctx, tx, account)
+	return checkNotRemoving(ctx, tx, account)
 }
 
 // ErrRemoving says that an account was taken out: its rows go, and only an agent that declares it anew brings it back.
@@ -151,7 +153,7 @@ var ErrRemoving = errors.New("the account is being removed")
 
 // refuseRemoving keeps out sessions at other bridges, which hear of a removal a moment later: what they wrote would
 // stay for ever.
-func refuseRemoving(ctx context.Context, tx *sql.Tx, account string) error {
+func checkNotRemoving(ctx context.Context, tx *sql.Tx, account string) error {
 	var removing int
 	if err := tx.QueryRowContext(ctx, `SELECT COUNT(*) FROM fairlead_account WHERE name = ? AND removing`,
 		account).Scan(&removing); err != nil {
@@ -174,12 +176,12 @@ func (s *Store) Fences(ctx context.Context) (map[string]Fence, error) {
 
 // Epochs returns the epochs of all accounts.
 func (s *Store) Epochs(ctx context.Context) (map[string]uint64, error) {
-	held, err := s.Fences(ctx)
+	current, err := s.Fences(ctx)
 	if err != nil {
 		return nil, err
 	}
 	epochs := map[string]uint64{}
-	for account, f := range held {
+	for account, f := range current {
 		epochs[account] = f.Epoch
 	}
 	return epochs, nil
@@ -188,22 +190,22 @@ func (s *Store) Epochs(ctx context.Context) (map[string]uint64, error) {
 // holdFences share-locks the fences in sorted order, so that no attach happens before the transaction ends, and returns
 // the accounts whose fence has another holder or epoch, or which have none. The list must be sorted and hold no account
 // twice.
-func holdFences(ctx context.Context, tx *sql.Tx, fences []Fence) (fenced map[string]bool, err error) {
+func lockFences(ctx context.Context, tx *sql.Tx, fences []Fence) (fenced map[string]bool, err error) {
 	args := make([]any, len(fences))
 	for i, f := range fences {
 		args[i] = f.Account
 	}
-	rows, err := tx.QueryContext(ctx, fenceCheck.sql("fairlead_fence", "?", len(fences)), args...)
+	rows, err := tx.QueryContext(ctx, lockFencesStmt.render("fairlead_fence", "?", len(fences)), args...)
 	if err != nil {
 		return nil, err
 	}
-	held, err := collectFences(rows)
+	current, err := collectFences(rows)
 	if err != nil {
 		return nil, err
 	}
 	fenced = map[string]bool{}
 	for _, f := range fences {
-		if held[f.Account] != f {
+		if current[f.Account] != f {
 			fenced[f.Account] = true
 		}
 	}
@@ -212,13 +214,13 @@ func holdFences(ctx context.Context, tx *sql.Tx, fences []Fence) (fenced map[str
 
 func collectFences(rows *sql.Rows) (map[string]Fence, error) {
 	defer rows.Close()
-	held := map[string]Fence{}
+	current := map[string]Fence{}
 	for rows.Next() {
 		var f Fence
 		if err := rows.Scan(&f.Account, &f.Epoch, &f.Holder); err != nil {
 			return nil, err
 		}
-		held[f.Account] = f
+		current[f.Account] = f
 	}
-	return held, rows.Err()
+	return current, rows.Err()
 }

@@ -150,7 +150,7 @@ func caseOfNames(t *testing.T, d *storetest.DB) {
 	if _, err := s.PutAccount(t.Context(), "Prod", "{}", "agent", nil); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.PutAccount(t.Context(), "prod", "{}", "agent", nil); !errors.Is(err, store.ErrTaken) ||
+	if _, err := s.PutAccount(t.Context(), "prod", "{}", "agent", nil); !errors.Is(err, store.ErrNameConflict) ||
 		!strings.Contains(err.Error(), `"Prod"`) {
 		t.Errorf("prod beside Prod: %v", err)
 	}
@@ -172,11 +172,12 @@ func caseOfNames(t *testing.T, d *storetest.DB) {
 	for _, agent := range []string{"STAGE/KubernetesCoreCachingAgent[1/1]", "stage2/KubernetesCoreCachingAgent[1/1]"} {
 		d.Exec(t, `INSERT INTO cats_v1_applications (id, agent, body_hash, body, last_updated) VALUES ('x', ?, '', '', 0)`, agent)
 	}
-	if others, err := s.StockNames(t.Context(), "cats_v1_applications", "stage"); err != nil || len(others) != 1 ||
-		others[0] != "STAGE" {
+	if others, err := s.ConflictingCachedNames(t.Context(), "cats_v1_applications", "stage"); err != nil ||
+		len(others) != 1 || others[0] != "STAGE" {
 		t.Errorf("like stage: %v, %v", others, err)
 	}
-	if others, err := s.StockNames(t.Context(), "cats_v1_applications", "STAGE"); err != nil || len(others) != 0 {
+	if others, err := s.ConflictingCachedNames(t.Context(), "cats_v1_applications", "STAGE"); err != nil ||
+		len(others) != 0 {
 		t.Errorf("like STAGE: %v, %v", others, err)
 	}
 }

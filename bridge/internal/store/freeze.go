@@ -14,18 +14,18 @@ type Freeze struct {
 	// Until and Since are milliseconds since 1970.
 	Until, Since int64
 	// Left is how long it goes on by the database's clock.
-	Left time.Duration
+	Remaining time.Duration
 }
 
 // Freezes lists what is frozen now, by pattern.
 func (s *Store) Freezes(ctx context.Context) ([]Freeze, error) {
 	var list []Freeze
-	err := s.eachRow(ctx, `SELECT pattern, reason, actor, until, since, until - `+now+` FROM fairlead_freeze
- WHERE until > `+now+` ORDER BY pattern`, nil, func(rows *sql.Rows) error {
+	err := s.eachRow(ctx, `SELECT pattern, reason, actor, until, since, until - `+nowExpression+` FROM fairlead_freeze
+ WHERE until > `+nowExpression+` ORDER BY pattern`, nil, func(rows *sql.Rows) error {
 		var f Freeze
-		var left int64
-		err := rows.Scan(&f.Pattern, &f.Reason, &f.Actor, &f.Until, &f.Since, &left)
-		f.Left = time.Duration(left) * time.Millisecond
+		var remaining int64
+		err := rows.Scan(&f.Pattern, &f.Reason, &f.Actor, &f.Until, &f.Since, &remaining)
+		f.Remaining = time.Duration(remaining) * time.Millisecond
 		list = append(list, f)
 		return err
 	})
@@ -37,7 +37,7 @@ func (s *Store) Freezes(ctx context.Context) ([]Freeze, error) {
 
 // PutFreezes stores freezes, all or none. One with the same pattern is replaced, and those that are over go.
 func (s *Store) PutFreezes(ctx context.Context, list []Freeze) error {
-	if _, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_freeze WHERE until <= `+now); err != nil {
+	if _, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_freeze WHERE until <= `+nowExpression); err != nil {
 		return fmt.Errorf("cannot delete expired freezes: %w", err)
 	}
 	args := make([]any, 0, 4*len(list))
@@ -45,7 +45,7 @@ func (s *Store) PutFreezes(ctx context.Context, list []Freeze) error {
 		args = append(args, f.Pattern, f.Until, f.Reason, f.Actor)
 	}
 	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_freeze (pattern, until, reason, actor, since) VALUES `+
-		strings.Repeat(`, (?, ?, ?, ?, `+now+`)`, len(list))[2:]+
+		strings.Repeat(`, (?, ?, ?, ?, `+nowExpression+`)`, len(list))[2:]+
 		` ON DUPLICATE KEY UPDATE until = VALUES(until), reason = VALUES(reason), actor = VALUES(actor), since = VALUES(since)`,
 		args...)
 	if err != nil {
@@ -57,7 +57,7 @@ func (s *Store) PutFreezes(ctx context.Context, list []Freeze) error {
 // DeleteFreezes ends the freezes that have these patterns.
 func (s *Store) DeleteFreezes(ctx context.Context, patterns []string) error {
 	_, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_freeze WHERE pattern IN (`+
-		strings.Repeat(",?", len(patterns))[1:]+`)`, anys(patterns)...)
+		strings.Repeat(",?", len(patterns))[1:]+`)`, toArgs(patterns)...)
 	if err != nil {
 		return fmt.Errorf("cannot unfreeze accounts: %w", err)
 	}

@@ -23,7 +23,7 @@ func freezes(t *testing.T, d *storetest.DB) {
 	}
 	list, err := s.Freezes(ctx)
 	if err != nil || len(list) != 2 || list[0].Pattern != "a" || list[0].Reason != "größe" ||
-		list[1].Reason != "second" || list[1].Actor != "bob" || (list[1].Left-2*time.Hour).Abs() > time.Minute ||
+		list[1].Reason != "second" || list[1].Actor != "bob" || (list[1].Remaining-2*time.Hour).Abs() > time.Minute ||
 		time.Since(time.UnixMilli(list[1].Since)).Abs() > time.Minute {
 		t.Errorf("%+v, %v", list, err)
 	}

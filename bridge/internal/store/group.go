@@ -12,13 +12,13 @@ import (
 
 // FailingAccounts counts the accounts that had a change within a time, and those whose last one failed. What was before
 // ReleaseBrake does not count. It reads along started_idx.
-func (s *Store) FailingAccounts(ctx context.Context, within time.Duration) (changed, failing int, err error) {
+func (s *Store) CountFailingAccounts(ctx context.Context, window time.Duration) (changed, failing int, err error) {
 	err = s.db.QueryRowContext(ctx, `SELECT COUNT(*), COUNT(CASE WHEN bad > good THEN 1 END) FROM
  (SELECT MAX(CASE WHEN outcome = 'succeeded' THEN started ELSE 0 END) AS good,
   MAX(CASE WHEN outcome <> 'succeeded' THEN started ELSE 0 END) AS bad
-  FROM fairlead_operation WHERE started >= GREATEST(`+now+` - ?, COALESCE((SELECT MAX(released) FROM fairlead_brake), 0))
+  FROM fairlead_operation WHERE started >= GREATEST(`+nowExpression+` - ?, COALESCE((SELECT MAX(released) FROM fairlead_brake), 0))
   AND mutation AND outcome NOT IN ('running', 'cancelled', 'caller gone', 'refused') GROUP BY account) latest`,
-		within.Milliseconds()).Scan(&changed, &failing)
+		window.Milliseconds()).Scan(&changed, &failing)
 	if err != nil {
 		return 0, 0, fmt.Errorf("cannot count failing accounts: %w", err)
 	}
@@ -26,8 +26,8 @@ func (s *Store) FailingAccounts(ctx context.Context, within time.Duration) (chan
 }
 
 // ReleaseBrake has failures until now count no more.
-func (s *Store) ReleaseBrake(ctx context.Context, actor string) error {
-	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_brake (id, released, actor) VALUES (1, `+now+`, ?)
+func (s *Store) ResetCircuitBreaker(ctx context.Context, actor string) error {
+	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_brake (id, released, actor) VALUES (1, `+nowExpression+`, ?)
  ON DUPLICATE KEY UPDATE released = VALUES(released), actor = VALUES(actor)`, actor)
 	if err != nil {
 		return fmt.Errorf("cannot reset the circuit breaker: %w", err)
@@ -68,13 +68,13 @@ var ErrGroupChanged = errors.New("the group was changed concurrently; retry")
 func (s *Store) CreateGroup(ctx context.Context, g Group) error {
 	err := s.inTransaction(ctx, func(tx *sql.Tx) error {
 		_, err := tx.ExecContext(ctx, `INSERT INTO fairlead_group (name, definition, actor, since)
- VALUES (?, ?, ?, `+now+`)`, g.Name, g.Definition, truncate.Text(g.Actor, 255))
+ VALUES (?, ?, ?, `+nowExpression+`)`, g.Name, g.Definition, truncate.Text(g.Actor, 255))
 		if err == nil {
 			_, err = tx.ExecContext(ctx, `DELETE FROM fairlead_group_object WHERE grp = ?`, g.Name)
 		}
 		return err
 	})
-	if number(err) == errDuplicateEntry {
+	if errorNumber(err) == errDuplicateEntry {
 		err = ErrGroupChanged
 	}
 	if err != nil {
@@ -89,7 +89,7 @@ func (s *Store) UpdateGroup(ctx context.Context, g Group, previous string) error
 		if err := lockGroupDefinition(ctx, tx, g.Name, previous); err != nil {
 			return err
 		}
-		_, err := tx.ExecContext(ctx, `UPDATE fairlead_group SET definition = ?, actor = ?, since = `+now+
+		_, err := tx.ExecContext(ctx, `UPDATE fairlead_group SET definition = ?, actor = ?, since = `+nowExpression+
 			` WHERE name = ?`, g.Definition, truncate.Text(g.Actor, 255), g.Name)
 		return err
 	})

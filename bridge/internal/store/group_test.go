@@ -33,15 +33,15 @@ func failingAccounts(t *testing.T, d *storetest.DB) {
 	if err := s.PutOperations(ctx, list); err != nil {
 		t.Fatal(err)
 	}
-	if changed, failing, err := s.FailingAccounts(ctx, time.Minute); changed != 2 || failing != 1 || err != nil {
+	if changed, failing, err := s.CountFailingAccounts(ctx, time.Minute); changed != 2 || failing != 1 || err != nil {
 		t.Errorf("%d of %d, %v", failing, changed, err)
 	}
 	for range 2 {
-		if err := s.ReleaseBrake(ctx, "ada"); err != nil {
+		if err := s.ResetCircuitBreaker(ctx, "ada"); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if changed, failing, err := s.FailingAccounts(ctx, time.Minute); changed != 0 || failing != 0 || err != nil {
+	if changed, failing, err := s.CountFailingAccounts(ctx, time.Minute); changed != 0 || failing != 0 || err != nil {
 		t.Errorf("after a release %d of %d, %v", failing, changed, err)
 	}
 }
@@ -55,52 +55,52 @@ func groupChanges(t *testing.T, d *storetest.DB) {
 			t.Errorf("%s: %t, %v", what, got, err)
 		}
 	}
-	c := store.GroupChange{ID: "1", Group: "shops", Verb: "apply", Target: "n/ConfigMap größe", User: "ada",
+	c := store.Rollout{ID: "1", Group: "shops", Verb: "apply", Target: "n/ConfigMap größe", User: "ada",
 		Bridge: "b", Owner: "first", State: "running", Plan: "{}", Command: []byte{1}}
-	if err := s.BeginGroupChange(ctx, c); err != nil {
+	if err := s.CreateRollout(ctx, c); err != nil {
 		t.Fatal(err)
 	}
-	c.Waves, c.Printed = 1, []byte{2}
+	c.Waves, c.Output = 1, []byte{2}
 	for range 2 { // the same again is no other owner's
-		mine, err := s.SaveGroupChange(ctx, c)
+		mine, err := s.SaveRollout(ctx, c)
 		is("saved", mine, true, err)
-		mine, err = s.KeepGroupChange(ctx, "1", "first")
+		mine, err = s.HeartbeatRollout(ctx, "1", "first")
 		is("kept", mine, true, err)
 	}
 	late := c
 	c.Sequence++
-	for _, save := range []store.GroupChange{c, late} {
-		mine, err := s.SaveGroupChange(ctx, save)
+	for _, save := range []store.Rollout{c, late} {
+		mine, err := s.SaveRollout(ctx, save)
 		is("only the save with the higher sequence is stored", mine, save.Sequence == c.Sequence, err)
 	}
 	insertOldParts(t, d, "1", map[string]string{"a": "", "b": ""})
-	if parts, err := s.GroupParts(ctx, "1"); err != nil || len(parts) != 2 || parts[0].Problem != "" {
+	if parts, err := s.LegacyMemberResults(ctx, "1"); err != nil || len(parts) != 2 || parts[0].Problem != "" {
 		t.Errorf("%+v, %v", parts, err)
 	}
-	if silent, err := s.SilentGroupChanges(ctx, time.Hour); err != nil || len(silent) != 0 {
+	if silent, err := s.AbandonedRollouts(ctx, time.Hour); err != nil || len(silent) != 0 {
 		t.Errorf("%+v, %v", silent, err)
 	}
-	mine, err := s.TakeGroupChange(ctx, "1", "first", "second", "c", "running")
+	mine, err := s.TakeOverRollout(ctx, "1", "first", "second", "c", "running")
 	is("taken", mine, true, err)
-	mine, err = s.TakeGroupChange(ctx, "1", "first", "third", "d", "running")
+	mine, err = s.TakeOverRollout(ctx, "1", "first", "third", "d", "running")
 	is("taken by two", mine, false, err)
-	mine, err = s.SaveGroupChange(ctx, c)
+	mine, err = s.SaveRollout(ctx, c)
 	is("saved by the former owner", mine, false, err)
-	if list, err := s.FindGroupChange(ctx, "1"); err != nil || len(list) != 1 || string(list[0].Printed) != "\x02" {
+	if list, err := s.FindRollout(ctx, "1"); err != nil || len(list) != 1 || string(list[0].Output) != "\x02" {
 		t.Errorf("%+v, %v", list, err)
 	}
-	for _, find := range []func() ([]store.GroupChange, error){
-		func() ([]store.GroupChange, error) { return s.FindGroupChange(ctx, "1") },
-		func() ([]store.GroupChange, error) { return s.RecentGroupChanges(ctx, "shops", 1) },
-		func() ([]store.GroupChange, error) { return s.RunningGroupChanges(ctx, "shops") },
-		func() ([]store.GroupChange, error) { return s.SilentGroupChanges(ctx, -time.Second) },
+	for _, find := range []func() ([]store.Rollout, error){
+		func() ([]store.Rollout, error) { return s.FindRollout(ctx, "1") },
+		func() ([]store.Rollout, error) { return s.RecentRollouts(ctx, "shops", 1) },
+		func() ([]store.Rollout, error) { return s.RunningRollouts(ctx, "shops") },
+		func() ([]store.Rollout, error) { return s.AbandonedRollouts(ctx, -time.Second) },
 	} {
 		if list, err := find(); err != nil || len(list) != 1 || list[0].Owner != "second" || list[0].Bridge != "c" ||
 			list[0].Waves != 1 || list[0].Target != c.Target {
 			t.Errorf("%+v, %v", list, err)
 		}
 	}
-	if err := s.ForgetGroupChanges(ctx, -time.Second, 10); err != nil {
+	if err := s.PruneRollouts(ctx, -time.Second, 10); err != nil {
 		t.Fatal(err)
 	}
 	if n := d.Count(t, "fairlead_group_change", "TRUE") + d.Count(t, "fairlead_group_part", "TRUE"); n != 0 {
@@ -117,16 +117,17 @@ func groupObjects(t *testing.T, d *storetest.DB) {
 		}
 	}
 	for i, object := range []string{"configmap/n/a", "deployment/n/b", "deployment/n/b", "service/n/c"} {
-		must(s.PutGroupObject(ctx, store.GroupObject{Group: "shops", Object: object, Sealed: []byte{byte(i)}, User: "ada"}))
+		must(s.PutGroupObject(ctx, store.GroupObject{Group: "shops", Object: object, EncryptedManifest: []byte{byte(i)}, User: "ada"}))
 		time.Sleep(2 * time.Millisecond) // they are told one after the other
 	}
-	must(s.OutdateGroupObject(ctx, "shops", "deployment/n/b"))
+	must(s.MarkGroupObjectStale(ctx, "shops", "deployment/n/b"))
 	must(s.ScaleGroupObject(ctx, "shops", "deployment/n/b", 5))
-	must(s.OutdateGroupObject(ctx, "shops", "service/n/c"))
+	must(s.MarkGroupObjectStale(ctx, "shops", "service/n/c"))
 	must(s.DeleteGroupObject(ctx, "shops", "configmap/n/a"))
 	list, err := s.GroupObjects(ctx, "shops", 10)
-	if err != nil || len(list) != 2 || list[0].Object != "deployment/n/b" || *list[0].Scaled != 5 ||
-		list[0].Stale != 0 || list[0].Sealed[0] != 2 || list[1].Stale != 1 || list[1].Scaled != nil {
+	if err != nil || len(list) != 2 || list[0].Object != "deployment/n/b" || *list[0].Replicas != 5 ||
+		list[0].UntrackedChanges != 0 || list[0].EncryptedManifest[0] != 2 || list[1].UntrackedChanges != 1 ||
+		list[1].Replicas != nil {
 		t.Errorf("%+v, %v", list, err)
 	}
 	if list, err := s.GroupObjects(ctx, "shops", 1); err != nil || len(list) != 1 || list[0].Object != "service/n/c" {
@@ -134,7 +135,7 @@ func groupObjects(t *testing.T, d *storetest.DB) {
 	}
 	const sealed = store.GroupObjectPrefix + "shops/service/n/c"
 	all := map[string][]byte{}
-	err = s.EachSealed(ctx, func(name string, content []byte) error {
+	err = s.ForEachEncrypted(ctx, func(name string, content []byte) error {
 		all[name] = content
 		return nil
 	})
@@ -144,7 +145,7 @@ func groupObjects(t *testing.T, d *storetest.DB) {
 	if done, err := s.ReplaceSecret(ctx, sealed, []byte{3}, []byte{9}); !done || err != nil {
 		t.Errorf("it was not sealed again: %v", err)
 	}
-	must(s.ForgetGroupObjects(ctx, -time.Second, 10))
+	must(s.PruneGroupObjects(ctx, -time.Second, 10))
 	if n := d.Count(t, "fairlead_group_object", "TRUE"); n != 0 {
 		t.Errorf("%d rows are kept for ever", n)
 	}

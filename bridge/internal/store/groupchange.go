@@ -11,7 +11,7 @@ import (
 )
 
 // GroupChange is a row of fairlead_group_change: one rollout.
-type GroupChange struct {
+type Rollout struct {
 	ID, Group, Verb, Target, User string
 	// Execution is Orca's header, Pipeline its first part, and Task the ID of Clouddriver's task.
 	Execution, Pipeline, Task string
@@ -26,15 +26,15 @@ type GroupChange struct {
 	// StopReason asks the owner to stop.
 	StopReason string
 	// Command, Printed and Detail are sealed. Lists of rollouts leave them out.
-	Command, Printed, Detail []byte
+	Command, Output, Detail []byte
 	// Began is in milliseconds since 1970.
-	Began int64
+	StartedAt int64
 	// Age is the time since the rollout began, and Silent the time since its last write, by the database's clock.
-	Age, Silent time.Duration
+	Age, HeartbeatAge time.Duration
 }
 
 // GroupPart is the result of one member, as release 0.2.0 stored it.
-type GroupPart struct {
+type LegacyMemberResult struct {
 	Account string
 	// Problem is empty for an account that has the change.
 	Problem string
@@ -42,38 +42,38 @@ type GroupPart struct {
 
 // BeginGroupChange stores a rollout that began c.Age ago, and the keys of the objects that it changes. It can be
 // repeated. The owner must redact what it stores about Secrets.
-func (s *Store) BeginGroupChange(ctx context.Context, c GroupChange, objects ...string) error {
+func (s *Store) CreateRollout(ctx context.Context, r Rollout, objects ...string) error {
 	err := s.inTransaction(ctx, func(tx *sql.Tx) error {
 		_, err := tx.ExecContext(ctx, `INSERT INTO fairlead_group_change
  (id, grp, verb, target, user, execution, pipeline, task, bridge, owner, state, waves, plan, command, detail, version,
  began, seen, redacted_by)
- VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 1, `+now+` - ?, `+now+`, ?) ON DUPLICATE KEY UPDATE id = id`,
-			c.ID, c.Group, truncate.Text(c.Verb, 32), truncate.Text(c.Target, 512), truncate.Text(c.User, 255),
-			truncate.Text(c.Execution, 64), truncate.Text(c.Pipeline, 64), truncate.Text(c.Task, 64),
-			truncate.Text(c.Bridge, 190),
-			c.Owner, c.State, c.Waves, c.Plan, c.Command, c.Detail, c.Age.Milliseconds(), c.Owner)
+ VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 1, `+nowExpression+` - ?, `+nowExpression+`, ?) ON DUPLICATE KEY UPDATE id = id`,
+			r.ID, r.Group, truncate.Text(r.Verb, 32), truncate.Text(r.Target, 512), truncate.Text(r.User, 255),
+			truncate.Text(r.Execution, 64), truncate.Text(r.Pipeline, 64), truncate.Text(r.Task, 64),
+			truncate.Text(r.Bridge, 190),
+			r.Owner, r.State, r.Waves, r.Plan, r.Command, r.Detail, r.Age.Milliseconds(), r.Owner)
 		if err != nil {
 			return err
 		}
-		return putGroupTargets(ctx, tx, c.ID, objects)
+		return putRolloutTargets(ctx, tx, r.ID, objects)
 	})
 	if err != nil {
-		return fmt.Errorf("cannot store a rollout of group %s: %w", c.Group, err)
+		return fmt.Errorf("cannot store a rollout of group %s: %w", r.Group, err)
 	}
 	return nil
 }
 
 // SaveGroupChange stores the progress of a rollout. A nil Printed keeps the stored one. It reports false, and stores
 // nothing, once another process has taken the rollout over.
-func (s *Store) SaveGroupChange(ctx context.Context, c GroupChange) (mine bool, err error) {
-	return s.updateGroupChange(ctx,
+func (s *Store) SaveRollout(ctx context.Context, r Rollout) (owned bool, err error) {
+	return s.updateRollout(ctx,
 		`state = ?, waves = ?, plan = ?, detail = ?, printed = COALESCE(?, printed), seq = ?
  WHERE id = ? AND owner = ? AND seq <= ?`,
-		c.State, c.Waves, c.Plan, c.Detail, c.Printed, c.Sequence, c.ID, c.Owner, c.Sequence)
+		r.State, r.Waves, r.Plan, r.Detail, r.Output, r.Sequence, r.ID, r.Owner, r.Sequence)
 }
 
 // StopGroupChange asks the owner of an unfinished rollout to stop. The first reason is kept.
-func (s *Store) StopGroupChange(ctx context.Context, id, reason string) error {
+func (s *Store) StopRollout(ctx context.Context, id, reason string) error {
 	_, err := s.db.ExecContext(ctx, `UPDATE fairlead_group_change SET stop_reason = ?
  WHERE id = ? AND stop_reason = '' AND state IN ('running', 'interrupted')`, truncate.Text(reason, 512), id)
 	if err != nil {
@@ -83,22 +83,23 @@ func (s *Store) StopGroupChange(ctx context.Context, id, reason string) error {
 }
 
 // KeepGroupChange says that the owner of a change lives.
-func (s *Store) KeepGroupChange(ctx context.Context, id, owner string) (mine bool, err error) {
-	return s.updateGroupChange(ctx, `state = state WHERE id = ? AND owner = ?`, id, owner)
+func (s *Store) HeartbeatRollout(ctx context.Context, id, owner string) (owned bool, err error) {
+	return s.updateRollout(ctx, `state = state WHERE id = ? AND owner = ?`, id, owner)
 }
 
 // TakeGroupChange gives an unfinished change to another owner, unless somebody else was faster. Older bridges change
 // the owner without redacted_by, so the two columns differ forever once such a bridge has owned the change.
-func (s *Store) TakeGroupChange(ctx context.Context, id, before, owner, bridge, state string) (mine bool, err error) {
-	return s.updateGroupChange(ctx,
+func (s *Store) TakeOverRollout(ctx context.Context, id, previousOwner, owner, bridge, state string) (owned bool,
+	err error) {
+	return s.updateRollout(ctx,
 		`redacted_by = IF(redacted_by = ?, ?, ''), owner = ?, bridge = ?, state = ?
  WHERE id = ? AND owner = ? AND state IN ('running', 'interrupted')`,
-		before, owner, owner, bridge, state, id, before)
+		previousOwner, owner, owner, bridge, state, id, previousOwner)
 }
 
-func (s *Store) updateGroupChange(ctx context.Context, rest string, args ...any) (mine bool, err error) {
+func (s *Store) updateRollout(ctx context.Context, clauses string, args ...any) (owned bool, err error) {
 	result, err := s.db.ExecContext(ctx,
-		`UPDATE fairlead_group_change SET version = version + 1, seen = `+now+`, `+rest, args...)
+		`UPDATE fairlead_group_change SET version = version + 1, seen = `+nowExpression+`, `+clauses, args...)
 	if err != nil {
 		return false, fmt.Errorf("cannot store rollout progress: %w", err)
 	}
@@ -108,24 +109,24 @@ func (s *Store) updateGroupChange(ctx context.Context, rest string, args ...any)
 
 // GroupParts are how the parts of a change ended, as far as they have. Problems that an older bridge may have written
 // about a Secret are redacted.
-func (s *Store) GroupParts(ctx context.Context, id string) (parts []GroupPart, err error) {
+func (s *Store) LegacyMemberResults(ctx context.Context, id string) (results []LegacyMemberResult, err error) {
 	err = s.eachRow(ctx, `SELECT p.account, p.problem, c.verb, c.target, c.redacted_by = c.owner
  FROM fairlead_group_part p JOIN fairlead_group_change c ON c.id = p.id WHERE p.id = ?`, []any{id},
 		func(rows *sql.Rows) error {
-			var p GroupPart
+			var p LegacyMemberResult
 			var verb, target string
 			var redacted bool
 			err := rows.Scan(&p.Account, &p.Problem, &verb, &target, &redacted)
 			if !redacted && redact.MayHaveTouchedSecret(verb, target) {
 				p.Problem = redact.StoredProblem(p.Problem)
 			}
-			parts = append(parts, p)
+			results = append(results, p)
 			return err
 		})
 	if err != nil {
 		return nil, fmt.Errorf("cannot read rollout data: %w", err)
 	}
-	return parts, nil
+	return results, nil
 }
 
 // The sealed columns of a query for rollouts.
@@ -136,49 +137,49 @@ const (
 )
 
 // FindGroupChange returns the rollout with an ID, if there is one.
-func (s *Store) FindGroupChange(ctx context.Context, id string) ([]GroupChange, error) {
-	return s.groupChanges(ctx, withAllBlobs, `WHERE id = ?`, id)
+func (s *Store) FindRollout(ctx context.Context, id string) ([]Rollout, error) {
+	return s.queryRollouts(ctx, withAllBlobs, `WHERE id = ?`, id)
 }
 
 // RecentGroupChanges returns the newest rollouts of a group, newest first. It reads along grp_began_idx.
-func (s *Store) RecentGroupChanges(ctx context.Context, group string, limit int) ([]GroupChange, error) {
-	return s.groupChanges(ctx, withoutBlobs, `WHERE grp = ? ORDER BY began DESC, id LIMIT ?`, group, limit)
+func (s *Store) RecentRollouts(ctx context.Context, group string, limit int) ([]Rollout, error) {
+	return s.queryRollouts(ctx, withoutBlobs, `WHERE grp = ? ORDER BY began DESC, id LIMIT ?`, group, limit)
 }
 
 // PipelineGroupChanges returns the rollouts of one pipeline execution in a group, newest first. It uses
 // pipeline_grp_idx.
-func (s *Store) PipelineGroupChanges(ctx context.Context, group, pipeline string) ([]GroupChange, error) {
-	return s.groupChanges(ctx, withoutBlobs, `WHERE pipeline = ? AND grp = ? ORDER BY began DESC, id`,
+func (s *Store) PipelineRollouts(ctx context.Context, group, pipeline string) ([]Rollout, error) {
+	return s.queryRollouts(ctx, withoutBlobs, `WHERE pipeline = ? AND grp = ? ORDER BY began DESC, id`,
 		truncate.Text(pipeline, 64), group)
 }
 
 // RunningGroupChanges returns the running rollouts of a group. It uses state_seen_idx.
-func (s *Store) RunningGroupChanges(ctx context.Context, group string) ([]GroupChange, error) {
-	return s.groupChanges(ctx, withoutBlobs, `WHERE state = 'running' AND grp = ? ORDER BY began DESC, id`, group)
+func (s *Store) RunningRollouts(ctx context.Context, group string) ([]Rollout, error) {
+	return s.queryRollouts(ctx, withoutBlobs, `WHERE state = 'running' AND grp = ? ORDER BY began DESC, id`, group)
 }
 
 // SilentGroupChanges returns the running rollouts whose owner has written nothing for a time.
-func (s *Store) SilentGroupChanges(ctx context.Context, silence time.Duration) ([]GroupChange, error) {
-	return s.groupChanges(ctx, withoutBlobs, `WHERE state = 'running' AND seen < `+now+` - ?`, silence.Milliseconds())
+func (s *Store) AbandonedRollouts(ctx context.Context, timeout time.Duration) ([]Rollout, error) {
+	return s.queryRollouts(ctx, withoutBlobs, `WHERE state = 'running' AND seen < `+nowExpression+` - ?`, timeout.Milliseconds())
 }
 
-func (s *Store) groupChanges(ctx context.Context, blobs, condition string,
-	args ...any) (list []GroupChange, err error) {
+func (s *Store) queryRollouts(ctx context.Context, blobs, condition string,
+	args ...any) (list []Rollout, err error) {
 	err = s.eachRow(ctx, `SELECT id, grp, verb, target, user, execution, pipeline, task, bridge, owner, state, waves,
  plan, seq, stop_reason, `+blobs+`, redacted_by = owner, began,
- CAST(`+now+` AS SIGNED) - began, CAST(`+now+` AS SIGNED) - seen FROM fairlead_group_change `+condition, args,
+ CAST(`+nowExpression+` AS SIGNED) - began, CAST(`+nowExpression+` AS SIGNED) - seen FROM fairlead_group_change `+condition, args,
 		func(rows *sql.Rows) error {
-			var c GroupChange
-			var age, silent int64
+			var r Rollout
+			var age, heartbeatAge int64
 			var redacted bool
-			err := rows.Scan(&c.ID, &c.Group, &c.Verb, &c.Target, &c.User, &c.Execution, &c.Pipeline, &c.Task,
-				&c.Bridge, &c.Owner, &c.State, &c.Waves, &c.Plan, &c.Sequence, &c.StopReason, &c.Command, &c.Printed,
-				&c.Detail, &redacted, &c.Began, &age, &silent)
-			if !redacted && redact.MayHaveTouchedSecret(c.Verb, c.Target) {
-				c.Plan = redactPlan(c.Plan)
+			err := rows.Scan(&r.ID, &r.Group, &r.Verb, &r.Target, &r.User, &r.Execution, &r.Pipeline, &r.Task,
+				&r.Bridge, &r.Owner, &r.State, &r.Waves, &r.Plan, &r.Sequence, &r.StopReason, &r.Command, &r.Output,
+				&r.Detail, &redacted, &r.StartedAt, &age, &heartbeatAge)
+			if !redacted && redact.MayHaveTouchedSecret(r.Verb, r.Target) {
+				r.Plan = redactPlan(r.Plan)
 			}
-			c.Age, c.Silent = time.Duration(age)*time.Millisecond, time.Duration(silent)*time.Millisecond
-			list = append(list, c)
+			r.Age, r.HeartbeatAge = time.Duration(age)*time.Millisecond, time.Duration(heartbeatAge)*time.Millisecond
+			list = append(list, r)
 			return err
 		})
 	if err != nil {
@@ -188,9 +189,9 @@ func (s *Store) groupChanges(ctx context.Context, blobs, condition string,
 }
 
 // ForgetGroupChanges deletes changes that began longer ago, at most limit. Their parts go first.
-func (s *Store) ForgetGroupChanges(ctx context.Context, age time.Duration, limit int) error {
+func (s *Store) PruneRollouts(ctx context.Context, age time.Duration, limit int) error {
 	old := []string{}
-	err := s.eachRow(ctx, `SELECT id FROM fairlead_group_change WHERE began < `+now+` - ? LIMIT ?`,
+	err := s.eachRow(ctx, `SELECT id FROM fairlead_group_change WHERE began < `+nowExpression+` - ? LIMIT ?`,
 		[]any{age.Milliseconds(), limit}, func(rows *sql.Rows) error {
 			var id string
 			err := rows.Scan(&id)
@@ -205,7 +206,7 @@ func (s *Store) ForgetGroupChanges(ctx context.Context, age time.Duration, limit
 		}
 	}
 	if err == nil {
-		err = s.forgetRolloutIndexes(ctx, age)
+		err = s.pruneRolloutIndexes(ctx, age)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot delete old rollouts: %w", err)

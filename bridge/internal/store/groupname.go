@@ -9,8 +9,8 @@ import (
 
 // AccountNamed returns the declared, dynamic or released account that has a name, ignoring case, or "" if there is
 // none. It uses the indexes on folded, and scans the small table fairlead_release.
-func (s *Store) AccountNamed(ctx context.Context, name string) (string, error) {
-	folded := Folded(name)
+func (s *Store) FindAccountName(ctx context.Context, name string) (string, error) {
+	folded := FoldName(name)
 	return s.findName(ctx, name, `SELECT name FROM fairlead_account WHERE folded = ? AND NOT removing
  UNION ALL SELECT name FROM fairlead_dynamic WHERE folded = ?
  UNION ALL SELECT account FROM fairlead_release WHERE LOWER(account) = ? LIMIT 1`, folded, folded, folded)
@@ -18,8 +18,8 @@ func (s *Store) AccountNamed(ctx context.Context, name string) (string, error) {
 
 // GroupNamed returns the stored group that has a name, ignoring case, or "" if there is none. It scans fairlead_group,
 // which has at most 200 rows.
-func (s *Store) GroupNamed(ctx context.Context, name string) (string, error) {
-	return s.findName(ctx, name, `SELECT name FROM fairlead_group WHERE LOWER(name) = ? LIMIT 1`, Folded(name))
+func (s *Store) FindGroupName(ctx context.Context, name string) (string, error) {
+	return s.findName(ctx, name, `SELECT name FROM fairlead_group WHERE LOWER(name) = ? LIMIT 1`, FoldName(name))
 }
 
 func (s *Store) findName(ctx context.Context, name, query string, args ...any) (owner string, err error) {

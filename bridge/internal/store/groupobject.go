@@ -18,26 +18,26 @@ const MaxGroupObjects = 1000
 
 // GroupObject is a row of fairlead_group_object.
 type GroupObject struct {
-	Group, Object string
-	Sealed        []byte
+	Group, Object     string
+	EncryptedManifest []byte
 	// Scaled is how many replicas it was given after that; nil: as many as it says.
-	Scaled *int32
+	Replicas *int32
 	// Stale are the later changes that are not in it.
-	Stale int
-	User  string
+	UntrackedChanges int
+	User             string
 	// Told in milliseconds since 1970.
-	Told int64
+	AppliedAt int64
 }
 
 // PutGroupObject stores what a group was told of an object, in place of what it was told before.
 func (s *Store) PutGroupObject(ctx context.Context, o GroupObject) error {
 	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_group_object (grp, object, sealed, scaled, stale, user, told)
- VALUES (?, ?, ?, NULL, 0, ?, `+now+`) ON DUPLICATE KEY UPDATE sealed = VALUES(sealed), scaled = NULL, stale = 0,
- user = VALUES(user), told = VALUES(told)`, o.Group, o.Object, o.Sealed, truncate.Text(o.User, 255))
-	return groupObject(o, err)
+ VALUES (?, ?, ?, NULL, 0, ?, `+nowExpression+`) ON DUPLICATE KEY UPDATE sealed = VALUES(sealed), scaled = NULL, stale = 0,
+ user = VALUES(user), told = VALUES(told)`, o.Group, o.Object, o.EncryptedManifest, truncate.Text(o.User, 255))
+	return wrapGroupObjectError(o, err)
 }
 
-func groupObject(o GroupObject, err error) error {
+func wrapGroupObjectError(o GroupObject, err error) error {
 	if err != nil {
 		return fmt.Errorf("cannot store resource %s of group %s: %w", o.Object, o.Group, err)
 	}
@@ -48,20 +48,20 @@ func groupObject(o GroupObject, err error) error {
 func (s *Store) ScaleGroupObject(ctx context.Context, group, object string, replicas int32) error {
 	_, err := s.db.ExecContext(ctx, `UPDATE fairlead_group_object SET scaled = ?, stale = GREATEST(stale - 1, 0) WHERE grp = ? AND object = ?`, replicas,
 		group, object)
-	return groupObject(GroupObject{Group: group, Object: object}, err)
+	return wrapGroupObjectError(GroupObject{Group: group, Object: object}, err)
 }
 
 // OutdateGroupObject notes that an object has changed in another way than by a manifest for all clusters.
-func (s *Store) OutdateGroupObject(ctx context.Context, group, object string) error {
+func (s *Store) MarkGroupObjectStale(ctx context.Context, group, object string) error {
 	_, err := s.db.ExecContext(ctx, `UPDATE fairlead_group_object SET stale = stale + 1 WHERE grp = ? AND object = ?`, group,
 		object)
-	return groupObject(GroupObject{Group: group, Object: object}, err)
+	return wrapGroupObjectError(GroupObject{Group: group, Object: object}, err)
 }
 
 // DeleteGroupObject forgets an object that was deleted.
 func (s *Store) DeleteGroupObject(ctx context.Context, group, object string) error {
 	_, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_group_object WHERE grp = ? AND object = ?`, group, object)
-	return groupObject(GroupObject{Group: group, Object: object}, err)
+	return wrapGroupObjectError(GroupObject{Group: group, Object: object}, err)
 }
 
 // GroupObjects are the objects of a group that were told last, at most limit, in the order in which they were told.
@@ -70,7 +70,7 @@ func (s *Store) GroupObjects(ctx context.Context, group string, limit int) (list
  (SELECT * FROM fairlead_group_object WHERE grp = ? ORDER BY told DESC, object LIMIT ?) latest ORDER BY told, object`,
 		[]any{group, limit}, func(rows *sql.Rows) error {
 			o := GroupObject{Group: group}
-			err := rows.Scan(&o.Object, &o.Sealed, &o.Scaled, &o.Stale, &o.User, &o.Told)
+			err := rows.Scan(&o.Object, &o.EncryptedManifest, &o.Replicas, &o.UntrackedChanges, &o.User, &o.AppliedAt)
 			list = append(list, o)
 			return err
 		})
@@ -82,8 +82,8 @@ func (s *Store) GroupObjects(ctx context.Context, group string, limit int) (list
 
 // ForgetGroupObjects deletes up to limit objects that are older than age, and all but the newest MaxGroupObjects of
 // each group. No statement deletes more than limit rows.
-func (s *Store) ForgetGroupObjects(ctx context.Context, age time.Duration, limit int) error {
-	_, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_group_object WHERE told < `+now+` - ? LIMIT ?`,
+func (s *Store) PruneGroupObjects(ctx context.Context, age time.Duration, limit int) error {
+	_, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_group_object WHERE told < `+nowExpression+` - ? LIMIT ?`,
 		age.Milliseconds(), limit)
 	if err != nil {
 		return fmt.Errorf("cannot delete group resources: %w", err)
@@ -112,7 +112,7 @@ func (s *Store) ForgetGroupObjects(ctx context.Context, age time.Duration, limit
 func (s *Store) trimGroupObjects(ctx context.Context, group string, batchSize int) error {
 	var oldestKept GroupObject
 	err := s.db.QueryRowContext(ctx, `SELECT told, object FROM fairlead_group_object WHERE grp = ?
- ORDER BY told DESC, object LIMIT 1 OFFSET ?`, group, MaxGroupObjects-1).Scan(&oldestKept.Told, &oldestKept.Object)
+ ORDER BY told DESC, object LIMIT 1 OFFSET ?`, group, MaxGroupObjects-1).Scan(&oldestKept.AppliedAt, &oldestKept.Object)
 	if errors.Is(err, sql.ErrNoRows) {
 		return nil
 	}
@@ -120,9 +120,9 @@ func (s *Store) trimGroupObjects(ctx context.Context, group string, batchSize in
 		return err
 	}
 	for {
-		deleted, err := affected(ctx, s.db, `DELETE FROM fairlead_group_object
+		deleted, err := execRowsAffected(ctx, s.db, `DELETE FROM fairlead_group_object
  WHERE grp = ? AND (told < ? OR told = ? AND object > ?) LIMIT ?`,
-			group, oldestKept.Told, oldestKept.Told, oldestKept.Object, batchSize)
+			group, oldestKept.AppliedAt, oldestKept.AppliedAt, oldestKept.Object, batchSize)
 		if err != nil || deleted == 0 {
 			return err
 		}
@@ -131,7 +131,7 @@ func (s *Store) trimGroupObjects(ctx context.Context, group string, batchSize in
 
 // eachSealedGroupObject calls visit for every stored manifest. It pages through the primary key and reads one manifest
 // at a time, because all manifests together may not fit in memory. No query is open while visit runs.
-func (s *Store) eachSealedGroupObject(ctx context.Context, visit func(name string, sealed []byte) error) error {
+func (s *Store) eachEncryptedGroupObject(ctx context.Context, visit func(name string, encrypted []byte) error) error {
 	const pageSize = 500
 	var last GroupObject
 	for {
@@ -147,16 +147,16 @@ func (s *Store) eachSealedGroupObject(ctx context.Context, visit func(name strin
 			return fmt.Errorf("cannot list group resources: %w", err)
 		}
 		for _, o := range page {
-			var sealed []byte
+			var encrypted []byte
 			err := s.db.QueryRowContext(ctx, `SELECT sealed FROM fairlead_group_object WHERE grp = ? AND object = ?`,
-				o.Group, o.Object).Scan(&sealed)
+				o.Group, o.Object).Scan(&encrypted)
 			if errors.Is(err, sql.ErrNoRows) {
 				continue // The object was deleted after the page was read.
 			}
 			if err != nil {
-				return groupObject(o, err)
+				return wrapGroupObjectError(o, err)
 			}
-			if err := visit(GroupObjectPrefix+o.Group+"/"+o.Object, sealed); err != nil {
+			if err := visit(GroupObjectPrefix+o.Group+"/"+o.Object, encrypted); err != nil {
 				return err
 			}
 		}

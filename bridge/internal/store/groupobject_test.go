@@ -30,7 +30,7 @@ func groupObjectsBoundedByCount(t *testing.T, d *storetest.DB) {
 	newest, err := s.GroupObjects(t.Context(), "large", 1000)
 	must.NoError(t, err)
 
-	must.NoError(t, s.ForgetGroupObjects(t.Context(), 24*time.Hour, 100))
+	must.NoError(t, s.PruneGroupObjects(t.Context(), 24*time.Hour, 100))
 	kept, err := s.GroupObjects(t.Context(), "large", 2000)
 	must.NoError(t, err)
 	if len(kept) != len(newest) {
@@ -69,7 +69,7 @@ func groupObjectsStreamed(t *testing.T, d *storetest.DB) {
 	insertGroupObjects(t, d, "a", 510)
 	insertGroupObjects(t, d, "b", 20)
 	visits := map[string]int{}
-	must.NoError(t, s.EachSealed(t.Context(), func(name string, sealed []byte) error {
+	must.NoError(t, s.ForEachEncrypted(t.Context(), func(name string, sealed []byte) error {
 		if len(visits) == 0 {
 			// The iteration sees these changes only if it did not load all manifests in advance.
 			d.Exec(t, "UPDATE fairlead_group_object SET sealed = 'new'")

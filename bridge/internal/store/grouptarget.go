@@ -18,14 +18,14 @@ func targetHash(object string) string {
 	return hex.EncodeToString(sum[:16])
 }
 
-func putGroupTargets(ctx context.Context, tx *sql.Tx, id string, objects []string) error {
+func putRolloutTargets(ctx context.Context, tx *sql.Tx, id string, objects []string) error {
 	insert := statement{text: `INSERT INTO {table} (object, id, began) VALUES {list} ON DUPLICATE KEY UPDATE id = id`}
-	for batch := range slices.Chunk(objects, statementRows) {
+	for batch := range slices.Chunk(objects, maxStatementRows) {
 		var args []any
 		for _, object := range batch {
 			args = append(args, targetHash(object), id)
 		}
-		if _, err := tx.ExecContext(ctx, insert.sql("fairlead_group_target", "(?,?,"+now+")", len(batch)),
+		if _, err := tx.ExecContext(ctx, insert.render("fairlead_group_target", "(?,?,"+nowExpression+")", len(batch)),
 			args...); err != nil {
 			return err
 		}
@@ -35,25 +35,25 @@ func putGroupTargets(ctx context.Context, tx *sql.Tx, id string, objects []strin
 
 // ConcurrentGroupChanges returns the rollouts, in any group, that change one of the objects and that are unfinished or
 // ended less than within ago. It includes Detail. It uses state_seen_idx and the primary key of the targets.
-func (s *Store) ConcurrentGroupChanges(ctx context.Context, objects []string,
-	within time.Duration) ([]GroupChange, error) {
+func (s *Store) ConcurrentRollouts(ctx context.Context, objects []string,
+	window time.Duration) ([]Rollout, error) {
 	if len(objects) == 0 {
 		return nil, nil
 	}
-	args := []any{within.Milliseconds()}
+	args := []any{window.Milliseconds()}
 	for _, object := range objects {
 		args = append(args, targetHash(object))
 	}
-	return s.groupChanges(ctx, withDetail, statement{text: `WHERE (state = 'running'
+	return s.queryRollouts(ctx, withDetail, statement{text: `WHERE (state = 'running'
  OR state = 'interrupted' AND stop_reason = ''
- OR state IN ('complete', 'partial', 'stopped') AND seen >= ` + now + ` - ?)
- AND id IN (SELECT id FROM {table} WHERE object IN ({list}))`}.sql("fairlead_group_target", "?", len(objects)), args...)
+ OR state IN ('complete', 'partial', 'stopped') AND seen >= ` + nowExpression + ` - ?)
+ AND id IN (SELECT id FROM {table} WHERE object IN ({list}))`}.render("fairlead_group_target", "?", len(objects)), args...)
 }
 
 // ObjectGroupChanges returns the newest rollouts of one object, newest first, in one group or, for "", in all groups.
 // It includes Detail.
-func (s *Store) ObjectGroupChanges(ctx context.Context, group, object string, limit int) ([]GroupChange, error) {
-	return s.groupChanges(ctx, withDetail, `WHERE ? IN ('', grp) AND id IN
+func (s *Store) ObjectRollouts(ctx context.Context, group, object string, limit int) ([]Rollout, error) {
+	return s.queryRollouts(ctx, withDetail, `WHERE ? IN ('', grp) AND id IN
  (SELECT id FROM fairlead_group_target WHERE object = ?) ORDER BY began DESC, id LIMIT ?`,
 		group, targetHash(object), limit)
 }
@@ -67,9 +67,9 @@ type RolloutSignals struct {
 }
 
 // GroupChangeSignals returns the signals for a rollout, by primary keys.
-func (s *Store) GroupChangeSignals(ctx context.Context, id string) (signals RolloutSignals, err error) {
+func (s *Store) RolloutSignals(ctx context.Context, id string) (signals RolloutSignals, err error) {
 	var age sql.NullInt64
-	err = s.db.QueryRowContext(ctx, `SELECT c.stop_reason, CAST(`+now+` AS SIGNED) - p.polled
+	err = s.db.QueryRowContext(ctx, `SELECT c.stop_reason, CAST(`+nowExpression+` AS SIGNED) - p.polled
  FROM fairlead_group_change c LEFT JOIN fairlead_task_poll p ON p.task = c.task WHERE c.id = ?`, id).
 		Scan(&signals.StopReason, &age)
 	if err != nil {
@@ -85,12 +85,12 @@ func (s *Store) PutTaskPolls(ctx context.Context, tasks []string) error {
 		text: `INSERT INTO {table} (task, polled) VALUES {list} ON DUPLICATE KEY UPDATE polled = VALUES(polled)`,
 	}
 	// Sorted, so that two bridges lock the rows in the same order.
-	for batch := range slices.Chunk(slices.Sorted(slices.Values(tasks)), statementRows) {
+	for batch := range slices.Chunk(slices.Sorted(slices.Values(tasks)), maxStatementRows) {
 		var args []any
 		for _, task := range batch {
 			args = append(args, task)
 		}
-		if _, err := s.db.ExecContext(ctx, insert.sql("fairlead_task_poll", "(?,"+now+")", len(batch)),
+		if _, err := s.db.ExecContext(ctx, insert.render("fairlead_task_poll", "(?,"+nowExpression+")", len(batch)),
 			args...); err != nil {
 			return fmt.Errorf("cannot store task polls: %w", err)
 		}
@@ -99,19 +99,19 @@ func (s *Store) PutTaskPolls(ctx context.Context, tasks []string) error {
 }
 
 // GroupObjectIsCurrent reports whether a group's desired state has an object that no later change has outdated.
-func (s *Store) GroupObjectIsCurrent(ctx context.Context, group, object string) (current bool, err error) {
+func (s *Store) IsGroupObjectCurrent(ctx context.Context, group, object string) (current bool, err error) {
 	err = s.db.QueryRowContext(ctx,
 		`SELECT COUNT(*) > 0 FROM fairlead_group_object WHERE grp = ? AND object = ? AND stale = 0`, group, object).
 		Scan(&current)
-	return current, groupObject(GroupObject{Group: group, Object: object}, err)
+	return current, wrapGroupObjectError(GroupObject{Group: group, Object: object}, err)
 }
 
 // forgetRolloutIndexes deletes old targets and polls. It goes by their own age, because an older bridge deletes
 // rollouts without them.
-func (s *Store) forgetRolloutIndexes(ctx context.Context, age time.Duration) error {
+func (s *Store) pruneRolloutIndexes(ctx context.Context, age time.Duration) error {
 	const maxRows = 10_000
 	for _, rows := range []string{"fairlead_group_target WHERE began", "fairlead_task_poll WHERE polled"} {
-		_, err := s.db.ExecContext(ctx, `DELETE FROM `+rows+` < `+now+` - ? LIMIT ?`, age.Milliseconds(), maxRows)
+		_, err := s.db.ExecContext(ctx, `DELETE FROM `+rows+` < `+nowExpression+` - ? LIMIT ?`, age.Milliseconds(), maxRows)
 		if err != nil {
 			return err
 		}

@@ -27,16 +27,16 @@ func TestRolloutJournal_Queries(t *testing.T) {
 	}
 }
 
-func newRollout(id, group, state string, age time.Duration) store.GroupChange {
-	return store.GroupChange{
+func newRollout(id, group, state string, age time.Duration) store.Rollout {
+	return store.Rollout{
 		ID: id, Group: group, State: state, Age: age, Owner: "owner", Plan: "{}", Pipeline: "pipeline-" + id,
 		Task: "task-" + id, Command: []byte("command"), Detail: []byte("detail"),
 	}
 }
 
 // rolloutIDs returns a function that extracts the IDs from the result of a query.
-func rolloutIDs(t *testing.T) func([]store.GroupChange, error) []string {
-	return func(list []store.GroupChange, err error) (ids []string) {
+func rolloutIDs(t *testing.T) func([]store.Rollout, error) []string {
+	return func(list []store.Rollout, err error) (ids []string) {
 		t.Helper()
 		must.NoError(t, err)
 		for _, c := range list {
@@ -52,17 +52,17 @@ func beginIsRepeatable(t *testing.T, d *storetest.DB) {
 	for i := range 1200 { // More than one statement.
 		objects = append(objects, fmt.Sprint(strings.Repeat("x", 500), i))
 	}
-	must.NoError(t, s.BeginGroupChange(ctx, c, objects...))
+	must.NoError(t, s.CreateRollout(ctx, c, objects...))
 	other := c
 	other.Owner = "other"
-	must.NoError(t, s.BeginGroupChange(ctx, other, objects...))
-	for _, c.Printed = range [][]byte{[]byte("output"), nil} {
-		if mine, err := s.SaveGroupChange(ctx, c); !mine || err != nil {
+	must.NoError(t, s.CreateRollout(ctx, other, objects...))
+	for _, c.Output = range [][]byte{[]byte("output"), nil} {
+		if mine, err := s.SaveRollout(ctx, c); !mine || err != nil {
 			t.Fatalf("the first owner cannot save: %v", err)
 		}
 	}
-	list, err := s.FindGroupChange(ctx, "1")
-	if err != nil || len(list) != 1 || string(list[0].Printed) != "output" || list[0].Age < time.Hour {
+	list, err := s.FindRollout(ctx, "1")
+	if err != nil || len(list) != 1 || string(list[0].Output) != "output" || list[0].Age < time.Hour {
 		t.Errorf("got %+v, %v; want the first output and the original age", list, err)
 	}
 	if n := d.Count(t, "fairlead_group_target", "TRUE"); n != len(objects) {
@@ -76,13 +76,13 @@ func concurrentRollouts(t *testing.T, d *storetest.DB) {
 		"running": "running", "stopping": "running", "interrupted": "interrupted", "superseded": "interrupted",
 		"complete": "complete", "partial": "partial", "stopped": "stopped", "refused": "refused", "old": "complete",
 	} {
-		must.NoError(t, s.BeginGroupChange(ctx, newRollout(id, "group-"+id, state, 0), "a", "b"))
+		must.NoError(t, s.CreateRollout(ctx, newRollout(id, "group-"+id, state, 0), "a", "b"))
 	}
-	must.NoError(t, s.BeginGroupChange(ctx, newRollout("unrelated", "shops", "running", 0), "c"))
-	must.NoError(t, s.StopGroupChange(ctx, "stopping", "aborted"))
-	must.NoError(t, s.StopGroupChange(ctx, "superseded", "superseded"))
+	must.NoError(t, s.CreateRollout(ctx, newRollout("unrelated", "shops", "running", 0), "c"))
+	must.NoError(t, s.StopRollout(ctx, "stopping", "aborted"))
+	must.NoError(t, s.StopRollout(ctx, "superseded", "superseded"))
 	d.Exec(t, `UPDATE fairlead_group_change SET seen = 1 WHERE id IN ('old', 'running', 'interrupted')`)
-	list, err := s.ConcurrentGroupChanges(ctx, []string{"a", "b", "d"}, time.Hour)
+	list, err := s.ConcurrentRollouts(ctx, []string{"a", "b", "d"}, time.Hour)
 	got := slices.Sorted(slices.Values(rolloutIDs(t)(list, err)))
 	if want := strings.Fields("complete interrupted partial running stopped stopping"); !slices.Equal(got, want) {
 		t.Fatalf("got %v, want %v", got, want)
@@ -90,7 +90,7 @@ func concurrentRollouts(t *testing.T, d *storetest.DB) {
 	if string(list[0].Detail) != "detail" || list[0].Command != nil {
 		t.Errorf("got %+v, want the detail and no command", list[0])
 	}
-	if got := rolloutIDs(t)(s.ConcurrentGroupChanges(ctx, nil, time.Hour)); len(got) > 0 {
+	if got := rolloutIDs(t)(s.ConcurrentRollouts(ctx, nil, time.Hour)); len(got) > 0 {
 		t.Errorf("got %v for no objects", got)
 	}
 }
@@ -102,15 +102,15 @@ func rolloutsOfObjectAndPipeline(t *testing.T, d *storetest.DB) {
 		if i > 0 {
 			c.Pipeline = "release"
 		}
-		must.NoError(t, s.BeginGroupChange(ctx, c, "a", fmt.Sprint("own-", i)))
+		must.NoError(t, s.CreateRollout(ctx, c, "a", fmt.Sprint("own-", i)))
 	}
 	for want, got := range map[string][]string{
-		"3 1 0": ids(s.ObjectGroupChanges(ctx, "shops", "a", 10)),
-		"3":     ids(s.ObjectGroupChanges(ctx, "shops", "a", 1)),
-		"0":     ids(s.ObjectGroupChanges(ctx, "", "own-0", 10)),
-		"1":     ids(s.ObjectGroupChanges(ctx, "shops", "own-1", 10)),
-		"3 1":   ids(s.PipelineGroupChanges(ctx, "shops", "release")),
-		"":      ids(s.RunningGroupChanges(ctx, "shops")),
+		"3 1 0": ids(s.ObjectRollouts(ctx, "shops", "a", 10)),
+		"3":     ids(s.ObjectRollouts(ctx, "shops", "a", 1)),
+		"0":     ids(s.ObjectRollouts(ctx, "", "own-0", 10)),
+		"1":     ids(s.ObjectRollouts(ctx, "shops", "own-1", 10)),
+		"3 1":   ids(s.PipelineRollouts(ctx, "shops", "release")),
+		"":      ids(s.RunningRollouts(ctx, "shops")),
 	} {
 		if strings.Join(got, " ") != want {
 			t.Errorf("got %v, want [%s]", got, want)
@@ -122,16 +122,16 @@ func stopRequests(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	for state, want := range map[string]string{"running": "first", "interrupted": "first", "complete": ""} {
 		c := newRollout(state, "shops", state, 0)
-		must.NoError(t, s.BeginGroupChange(ctx, c))
-		must.NoError(t, s.StopGroupChange(ctx, c.ID, "first"))
-		must.NoError(t, s.StopGroupChange(ctx, c.ID, "second"))
-		_, err := s.SaveGroupChange(ctx, c) // The owner's writes must not clear the request.
+		must.NoError(t, s.CreateRollout(ctx, c))
+		must.NoError(t, s.StopRollout(ctx, c.ID, "first"))
+		must.NoError(t, s.StopRollout(ctx, c.ID, "second"))
+		_, err := s.SaveRollout(ctx, c) // The owner's writes must not clear the request.
 		must.NoError(t, err)
-		if signals, err := s.GroupChangeSignals(ctx, c.ID); err != nil || signals.StopReason != want {
+		if signals, err := s.RolloutSignals(ctx, c.ID); err != nil || signals.StopReason != want {
 			t.Errorf("%s: got %+v, %v; want the reason %q", state, signals, err, want)
 		}
 	}
-	if _, err := s.GroupChangeSignals(ctx, "unknown"); err == nil {
+	if _, err := s.RolloutSignals(ctx, "unknown"); err == nil {
 		t.Error("an unknown rollout has signals")
 	}
 }
@@ -140,12 +140,12 @@ func taskPolls(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	check := func(polled, recent bool) {
 		t.Helper()
-		signals, err := s.GroupChangeSignals(ctx, "1")
+		signals, err := s.RolloutSignals(ctx, "1")
 		if err != nil || signals.Polled != polled || polled && (signals.PollAge < time.Hour) != recent {
 			t.Errorf("got %+v, %v; want polled %t and recent %t", signals, err, polled, recent)
 		}
 	}
-	must.NoError(t, s.BeginGroupChange(ctx, newRollout("1", "shops", "running", 0)))
+	must.NoError(t, s.CreateRollout(ctx, newRollout("1", "shops", "running", 0)))
 	must.NoError(t, s.PutTaskPolls(ctx, nil))
 	must.NoError(t, s.PutTaskPolls(ctx, []string{"task-2"}))
 	check(false, false)
@@ -159,12 +159,12 @@ func taskPolls(t *testing.T, d *storetest.DB) {
 
 func rolloutRetention(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
-	must.NoError(t, s.BeginGroupChange(ctx, newRollout("old", "shops", "complete", 2*time.Hour), "a"))
-	must.NoError(t, s.BeginGroupChange(ctx, newRollout("new", "shops", "complete", 0), "a"))
+	must.NoError(t, s.CreateRollout(ctx, newRollout("old", "shops", "complete", 2*time.Hour), "a"))
+	must.NoError(t, s.CreateRollout(ctx, newRollout("new", "shops", "complete", 0), "a"))
 	must.NoError(t, s.PutTaskPolls(ctx, []string{"old", "new"}))
 	d.Exec(t, `UPDATE fairlead_group_target SET began = 1 WHERE id = 'old'`)
 	d.Exec(t, `UPDATE fairlead_task_poll SET polled = 1 WHERE task = 'old'`)
-	must.NoError(t, s.ForgetGroupChanges(ctx, time.Hour, 10))
+	must.NoError(t, s.PruneRollouts(ctx, time.Hour, 10))
 	for _, query := range []string{
 		"id FROM fairlead_group_change", "id FROM fairlead_group_target", "task FROM fairlead_task_poll",
 	} {
@@ -177,11 +177,12 @@ func rolloutRetention(t *testing.T, d *storetest.DB) {
 func currentObjects(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	for _, object := range []string{"current", "outdated"} {
-		must.NoError(t, s.PutGroupObject(ctx, store.GroupObject{Group: "shops", Object: object, Sealed: []byte{1}}))
+		must.NoError(t, s.PutGroupObject(ctx, store.GroupObject{Group: "shops", Object: object,
+			EncryptedManifest: []byte{1}}))
 	}
-	must.NoError(t, s.OutdateGroupObject(ctx, "shops", "outdated"))
+	must.NoError(t, s.MarkGroupObjectStale(ctx, "shops", "outdated"))
 	for object, want := range map[string]bool{"current": true, "outdated": false, "missing": false} {
-		if got, err := s.GroupObjectIsCurrent(ctx, "shops", object); got != want || err != nil {
+		if got, err := s.IsGroupObjectCurrent(ctx, "shops", object); got != want || err != nil {
 			t.Errorf("%s: got %t, %v", object, got, err)
 		}
 	}

@@ -10,16 +10,16 @@ import (
 
 // ErrHeld: the account was never attached before, and has to wait until Clouddriver's cleanup of unknown agents' rows
 // has ended.
-var ErrHeld = errors.New(
+var ErrCleanupInProgress = errors.New(
 	"cannot attach a new account until Clouddriver finishes its cache cleanup")
 
 // Hold keeps accounts that were never attached from being attached, at any bridge, for so long; holder, of at most 190
 // characters, is of one cleanup. An account that is attached afterwards, or whose attach is under way, has been
 // declared before: whoever reads the accounts after Hold knows every account that may have rows.
-func (s *Store) Hold(ctx context.Context, holder string, d time.Duration) error {
-	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_hold (bridge, held_until) VALUES (?, `+now+
+func (s *Store) BlockNewAccounts(ctx context.Context, holder string, ttl time.Duration) error {
+	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_hold (bridge, held_until) VALUES (?, `+nowExpression+
 		` + ?) ON DUPLICATE KEY UPDATE held_until = VALUES(held_until)`,
-		holder, d.Milliseconds())
+		holder, ttl.Milliseconds())
 	if err != nil {
 		return fmt.Errorf("block new accounts: %w", err)
 	}
@@ -27,8 +27,8 @@ func (s *Store) Hold(ctx context.Context, holder string, d time.Duration) error 
 }
 
 // EndHold ends a holder's Hold. Those that were left to expire go with it.
-func (s *Store) EndHold(ctx context.Context, holder string) error {
-	if _, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_hold WHERE bridge = ? OR held_until < `+now,
+func (s *Store) UnblockNewAccounts(ctx context.Context, holder string) error {
+	if _, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_hold WHERE bridge = ? OR held_until < `+nowExpression,
 		holder); err != nil {
 		return fmt.Errorf("unblock new accounts: %w", err)
 	}
@@ -37,17 +37,17 @@ func (s *Store) EndHold(ctx context.Context, holder string) error {
 
 // refuseHeld keeps out an account that was never attached while somebody holds such. It reads what is committed now,
 // not what the transaction saw first: a Hold that it misses was made after it, and finds the account.
-func refuseHeld(ctx context.Context, tx *sql.Tx, epoch uint64) error {
+func checkNewAccountAllowed(ctx context.Context, tx *sql.Tx, epoch uint64) error {
 	if epoch > 0 {
 		return nil
 	}
-	var held int
-	if err := tx.QueryRowContext(ctx, `SELECT COUNT(*) FROM fairlead_hold WHERE held_until > `+now+
-		` LOCK IN SHARE MODE`).Scan(&held); err != nil {
+	var leases int
+	if err := tx.QueryRowContext(ctx, `SELECT COUNT(*) FROM fairlead_hold WHERE held_until > `+nowExpression+
+		` LOCK IN SHARE MODE`).Scan(&leases); err != nil {
 		return err
 	}
-	if held > 0 {
-		return ErrHeld
+	if leases > 0 {
+		return ErrCleanupInProgress
 	}
 	return nil
 }

@@ -8,18 +8,18 @@ import "strings"
 
 // with is the text for a table and n list items whose values stand in the text itself: write writes them. size is about
 // how large they are.
-func (s statement) with(table string, n, size int, write func(text *strings.Builder, i int)) string {
-	before, after, _ := strings.Cut(strings.ReplaceAll(s.text, "{table}", quote(table)), "{list}")
+func (s statement) renderInline(table string, n, size int, write func(text *strings.Builder, i int)) string {
+	prefix, suffix, _ := strings.Cut(strings.ReplaceAll(s.text, "{table}", quoteIdentifier(table)), "{list}")
 	var text strings.Builder
-	text.Grow(len(before) + size + len(after))
-	text.WriteString(before)
+	text.Grow(len(prefix) + size + len(suffix))
+	text.WriteString(prefix)
 	for i := range n {
 		if i > 0 {
 			text.WriteByte(',')
 		}
 		write(&text, i)
 	}
-	text.WriteString(after)
+	text.WriteString(suffix)
 	return text.String()
 }
 
@@ -30,7 +30,7 @@ func writeTuple(text *strings.Builder, values ...string) {
 		writeLiteral(text, v)
 		text.WriteByte(',')
 	}
-	text.WriteString(now + ")")
+	text.WriteString(nowExpression + ")")
 }
 
 // writeLiteral writes a text as the server reads it. Two bytes mean something between quotes, and in utf8mb4 no

@@ -42,7 +42,7 @@ func hostile(t *testing.T, d *storetest.DB) {
 			t.Fatal(err)
 		}
 		var change store.TableChange
-		change.Rows, change.Links = "cats_v1_pod", "cats_v1_pod_rel"
+		change.RowTable, change.LinkTable = "cats_v1_pod", "cats_v1_pod_rel"
 		for i, text := range texts {
 			row := store.Row{ID: fmt.Sprint(i) + clipped(text, 100), Agent: "a'\\" + clipped(text, 50), Hash: "h",
 				Body: text}
@@ -68,7 +68,7 @@ func hostile(t *testing.T, d *storetest.DB) {
 				t.Fatalf("the link of %q is not what is stored", r)
 			}
 		}
-		gone := store.TableChange{Rows: change.Rows, Links: change.Links, Delete: change.Put}
+		gone := store.TableChange{RowTable: change.RowTable, LinkTable: change.LinkTable, Delete: change.Put}
 		for _, l := range change.PutLinks {
 			gone.DeleteLinks = append(gone.DeleteLinks, l.UUID)
 		}

@@ -34,18 +34,18 @@ func (s *Store) Migrate(ctx context.Context) error {
 	if err := s.db.QueryRowContext(ctx, "SELECT VERSION()").Scan(&version); err != nil {
 		return fmt.Errorf("cannot query the database server version: %w", err)
 	}
-	s.mysql.Store(!strings.Contains(strings.ToLower(version), "mariadb"))
+	s.isMySQL.Store(!strings.Contains(strings.ToLower(version), "mariadb"))
 	return nil
 }
 
 // migrationIsLong is when the log hears of a migration that is under way: it has no deadline.
-const migrationIsLong = 15 * time.Second
+const slowMigrationWarningDelay = 15 * time.Second
 
 func (s *Store) migrate(ctx context.Context, files fs.FS) (err error) {
 	// An ALTER of a large table takes minutes. Whoever stops waiting for it leaves it running, and begins it again.
-	db := sql.OpenDB(s.patient)
+	db := sql.OpenDB(s.migrationConnector)
 	defer func() { err = errors.Join(err, db.Close()) }()
-	defer time.AfterFunc(migrationIsLong, func() {
+	defer time.AfterFunc(slowMigrationWarningDelay, func() {
 		s.log.Warn("database migration is still running; large tables can take several minutes", "database", s.address)
 	}).Stop()
 	provider, err := goose.NewProvider(goose.DialectMySQL, db, files,
@@ -63,17 +63,18 @@ func (s *Store) migrate(ctx context.Context, files fs.FS) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
-	if err := s.beginSchema(ctx); err != nil {
+	if err := s.repairSchemaTable(ctx); err != nil {
 		return fmt.Errorf("cannot migrate the fairlead_* tables: %w", err)
 	}
 	results, err := provider.Up(ctx)
-	if half := (*goose.PartialError)(nil); errors.As(err, &half) && len(half.Applied) == 0 && isThere(err) {
-		if err = s.complete(ctx, db, files, half.Failed.Source); err == nil {
+	if partial := (*goose.PartialError)(nil); errors.As(err, &partial) && len(partial.Applied) == 0 &&
+		isAlreadyExists(err) {
+		if err = s.completeMigration(ctx, db, files, partial.Failed.Source); err == nil {
 			results, err = provider.Up(ctx)
 		}
 	}
 	switch {
-	case err != nil && (isSchema(err) || strings.Contains(err.Error(), "missing (out-of-order) migration")):
+	case err != nil && (isSchemaMismatch(err) || strings.Contains(err.Error(), "missing (out-of-order) migration")):
 		return permanentError{
 			fmt.Errorf("cannot migrate the fairlead_* tables: %w (the schema does not match this version's migrations); "+
 				"revert any manual changes, or restore these tables and %s from a backup", err, schemaTable)}
@@ -88,9 +89,9 @@ func (s *Store) migrate(ctx context.Context, files fs.FS) (err error) {
 
 // beginSchema ends what a bridge began that was broken off between making schemaTable and the row that goose needs in
 // it.
-func (s *Store) beginSchema(ctx context.Context) error {
-	there, err := s.tableExists(ctx, schemaTable)
-	if err != nil || !there {
+func (s *Store) repairSchemaTable(ctx context.Context) error {
+	exists, err := s.tableExists(ctx, schemaTable)
+	if err != nil || !exists {
 		return err
 	}
 	_, err = s.db.ExecContext(ctx,
@@ -102,13 +103,13 @@ func (s *Store) beginSchema(ctx context.Context) error {
 // complete does what is left of a migration that was broken off: the server keeps each of its statements, and notes
 // that it ran only at its end. What is there already is taken for what the migration made; that tables were changed by
 // hand shows in the next one.
-func (s *Store) complete(ctx context.Context, db *sql.DB, files fs.FS, migration *goose.Source) error {
+func (s *Store) completeMigration(ctx context.Context, db *sql.DB, files fs.FS, migration *goose.Source) error {
 	content, err := fs.ReadFile(files, migration.Path)
 	if err != nil {
 		return err
 	}
 	for _, statement := range upStatements(string(content)) {
-		if _, err := db.ExecContext(ctx, statement); err != nil && !isThere(err) {
+		if _, err := db.ExecContext(ctx, statement); err != nil && !isAlreadyExists(err) {
 			return err
 		}
 	}
@@ -137,8 +138,8 @@ func upStatements(migration string) (list []string) {
 
 // Prepare waits until the database answers and brings our tables up to date. It tries until ctx ends, and says what it
 // waits for: at once, and then less and less often. An error that no waiting cures ends it.
-func (s *Store) Prepare(ctx context.Context) error {
-	return s.persist(ctx, "database", s.Migrate)
+func (s *Store) MigrateWithRetry(ctx context.Context) error {
+	return s.retryUntilReady(ctx, "database", s.Migrate)
 }
 
 // The templates that Clouddriver's own migrations make; every table of the cache is made like one of them.
@@ -148,19 +149,19 @@ const (
 	// lastIndex is what the last of these migrations adds, to rowTemplate (change set application-index of
 	// 20181120-cats.yml, in every Clouddriver since 1.28). A table made like a template before that would never get the
 	// columns that are added after: Clouddriver's inserts into it would fail for good.
-	lastIndex = "application_idx"
+	lastTemplateIndex = "application_idx"
 )
 
 // WaitForTemplates waits until Clouddriver has made the templates of its cache tables, and has done everything to them
 // that its migrations do.
 func (s *Store) WaitForTemplates(ctx context.Context) error {
-	return s.persist(ctx,
+	return s.retryUntilReady(ctx,
 		"Clouddriver's cats_v1 template tables (created when Clouddriver first starts)",
-		s.templatesDone)
+		s.checkTemplates)
 }
 
 // templatesDone returns ErrNoTable while tables of the cache cannot be made.
-func (s *Store) templatesDone(ctx context.Context) error {
+func (s *Store) checkTemplates(ctx context.Context) error {
 	for _, name := range []string{rowTemplate, linkTemplate} {
 		found, err := s.tableExists(ctx, name)
 		if err != nil {
@@ -170,7 +171,7 @@ func (s *Store) templatesDone(ctx context.Context) error {
 			return fmt.Errorf("table %s: %w", name, ErrNoTable)
 		}
 	}
-	done, err := s.indexExists(ctx, rowTemplate, lastIndex)
+	done, err := s.indexExists(ctx, rowTemplate, lastTemplateIndex)
 	if err == nil && !done {
 		err = fmt.Errorf("table %s is not ready because Clouddriver's migrations are still running: %w", rowTemplate,
 			ErrNoTable)
@@ -184,19 +185,19 @@ type permanentError struct{ error }
 func (e permanentError) Unwrap() error { return e.error }
 
 // persist calls f until it succeeds, fails for good, or ctx ends.
-func (s *Store) persist(ctx context.Context, what string, f func(context.Context) error) error {
+func (s *Store) retryUntilReady(ctx context.Context, what string, f func(context.Context) error) error {
 	const (
-		firstPause = 250 * time.Millisecond
-		lastPause  = 5 * time.Second
-		quiet      = 30 * time.Second
+		minRetryDelay = 250 * time.Millisecond
+		maxRetryDelay = 5 * time.Second
+		logInterval   = 30 * time.Second
 	)
-	pause, said, began := firstPause, time.Time{}, time.Now()
+	delay, lastLogged, start := minRetryDelay, time.Time{}, time.Now()
 	for {
 		err := f(ctx)
 		if err == nil {
-			if !said.IsZero() {
+			if !lastLogged.IsZero() {
 				s.log.Info("finished waiting", "for", what, "database", s.address,
-					"waited", time.Since(began).Round(time.Millisecond))
+					"waited", time.Since(start).Round(time.Millisecond))
 			}
 			return nil
 		}
@@ -206,19 +207,19 @@ func (s *Store) persist(ctx context.Context, what string, f func(context.Context
 		if permanent := (permanentError{}); errors.As(err, &permanent) {
 			return permanent
 		}
-		if time.Since(said) >= quiet {
-			s.log.Warn("waiting", "for", what, "database", s.address, "waited", time.Since(began).Round(time.Second),
+		if time.Since(lastLogged) >= logInterval {
+			s.log.Warn("waiting", "for", what, "database", s.address, "waited", time.Since(start).Round(time.Second),
 				"error", err)
-			said = time.Now()
+			lastLogged = time.Now()
 		}
-		timer := time.NewTimer(pause)
+		timer := time.NewTimer(delay)
 		select {
 		case <-ctx.Done():
 			timer.Stop()
 			return ctx.Err()
 		case <-timer.C:
 		}
-		pause = min(2*pause, lastPause)
+		delay = min(2*delay, maxRetryDelay)
 	}
 }
 

@@ -122,7 +122,7 @@ func TestMigrationsThatWereBrokenOffAreCompleted(t *testing.T) {
 			t.Fatalf("%s: %v", m.File, err)
 		}
 	}
-	if err := s.Prepare(t.Context()); err != nil {
+	if err := s.MigrateWithRetry(t.Context()); err != nil {
 		t.Error(err)
 	}
 	other.Open(t)

@@ -32,16 +32,16 @@ type Options struct {
 
 // Store is the bridge's database. Its methods may be called from any goroutine.
 type Store struct {
-	db  pool
+	db  retryingDB
 	log *slog.Logger
 	// Where the database is, without user and password.
 	host, address string
-	idle          int // connections that are kept open
+	maxIdleConns  int // connections that are kept open
 	// patient makes connections whose statements may take as long as they need.
-	patient driver.Connector
+	migrationConnector driver.Connector
 	// mysql: the server is a MySQL, and no MariaDB. Known once the tables are migrated.
-	mysql atomic.Bool
-	trial trial
+	isMySQL    atomic.Bool
+	privileges privilegeCheck
 }
 
 // lockWaitSeconds bounds how long a statement waits for a row lock. An attach waits for the transactions that hold the
@@ -52,20 +52,20 @@ const lockWaitSeconds = "5"
 // host vanishes in a transaction holds fences until then: the server's own default is hours. Connections that nobody
 // uses are closed well before.
 const (
-	silenceSeconds = "30"
-	idleTime       = 10 * time.Second
+	waitTimeoutSeconds = "30"
+	idleTimeout        = 10 * time.Second
 )
 
 // Open checks the options and makes a store. It does not connect.
-func Open(o Options) (*Store, error) {
-	cfg, err := mysql.ParseDSN(o.DSN)
+func Open(opts Options) (*Store, error) {
+	cfg, err := mysql.ParseDSN(opts.DSN)
 	if err != nil {
 		return nil, fmt.Errorf("database DSN: %w", err)
 	}
 	if cfg.DBName == "" {
 		return nil, errors.New("database DSN has no database name; use the form USER@tcp(HOST:3306)/clouddriver")
 	}
-	if err := prepareConnections(cfg, o.Password); err != nil {
+	if err := setBeforeConnect(cfg, opts.Password); err != nil {
 		return nil, err
 	}
 	// A statement with many rows is one round trip, not a prepared statement of its own.
@@ -90,54 +90,57 @@ func Open(o Options) (*Store, error) {
 	if cfg.WriteTimeout == 0 {
 		cfg.WriteTimeout = time.Minute
 	}
-	cfg.Logger = driverLog{o.Log}
+	cfg.Logger = driverLogger{opts.Log}
 	if cfg.Params == nil {
 		cfg.Params = map[string]string{}
 	}
 	cfg.Params["time_zone"] = "'+00:00'"
 	cfg.Params["sql_mode"] = "'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION'"
 	cfg.Params["innodb_lock_wait_timeout"] = lockWaitSeconds
-	cfg.Params["wait_timeout"] = silenceSeconds
+	cfg.Params["wait_timeout"] = waitTimeoutSeconds
 
 	inner, err := mysql.NewConnector(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("database DSN: %w", err)
 	}
-	unhurried := cfg.Clone()
-	unhurried.ReadTimeout = 0
-	patient, err := mysql.NewConnector(unhurried)
+	migrationCfg := cfg.Clone()
+	migrationCfg.ReadTimeout = 0
+	migrationConnector, err := mysql.NewConnector(migrationCfg)
 	if err != nil {
 		return nil, fmt.Errorf("database DSN: %w", err)
 	}
 	db := sql.OpenDB(connector{inner})
-	limit := o.MaxConnections
+	limit := opts.MaxConnections
 	if limit == 0 {
 		limit = 16
 	}
 	db.SetMaxOpenConns(limit)
 	db.SetMaxIdleConns(limit)
-	db.SetConnMaxIdleTime(idleTime)
+	db.SetConnMaxIdleTime(idleTimeout)
 	db.SetConnMaxLifetime(30 * time.Minute)
-	return &Store{db: pool{db}, log: o.Log, host: cfg.Addr, address: cfg.Addr + "/" + cfg.DBName, idle: limit,
-		patient: connector{patient}, trial: trial{turn: make(chan struct{}, 1)}}, nil
+	return &Store{db: retryingDB{db}, log: opts.Log, host: cfg.Addr, address: cfg.Addr + "/" + cfg.DBName,
+			maxIdleConns:       limit,
+			migrationConnector: connector{migrationConnector}, privileges: privilegeCheck{lock: make(chan struct{},
+				1)}},
+		nil
 }
 
 // authorities is the parameter of a DSN that the driver does not know.
-const authorities = "caFile"
+const caFileParam = "caFile"
 
 // ErrAuthorities is in the error of Open when the file of caFile cannot be used.
-var ErrAuthorities = errors.New("cannot load the database CA certificates")
+var ErrCAFile = errors.New("cannot load the database CA certificates")
 
 // prepareConnections has the password and the authorities that a server is known by looked up for each connection.
-func prepareConnections(cfg *mysql.Config, password func() (string, error)) error {
+func setBeforeConnect(cfg *mysql.Config, password func() (string, error)) error {
 	var trusted *certfile.Pool
-	if file := cfg.Params[authorities]; file != "" {
+	if file := cfg.Params[caFileParam]; file != "" {
 		var err error
 		if trusted, err = certfile.OpenPool(file); err != nil {
-			return fmt.Errorf("%w: %w", ErrAuthorities, err)
+			return fmt.Errorf("%w: %w", ErrCAFile, err)
 		}
 	}
-	delete(cfg.Params, authorities)
+	delete(cfg.Params, caFileParam)
 	host, _, err := net.SplitHostPort(cfg.Addr)
 	if err != nil {
 		host = cfg.Addr
@@ -166,9 +169,9 @@ func prepareConnections(cfg *mysql.Config, password func() (string, error)) erro
 
 // Renew closes the connections that nobody uses. After one was lost or led to a server that takes no writes, the others
 // are likely to be no better, and each would cost another attempt.
-func (s *Store) Renew() {
+func (s *Store) CloseIdleConnections() {
 	s.db.SetMaxIdleConns(-1)
-	s.db.SetMaxIdleConns(s.idle)
+	s.db.SetMaxIdleConns(s.maxIdleConns)
 }
 
 // Close closes all connections.
@@ -184,18 +187,20 @@ func (s *Store) Host() string { return s.host }
 func (s *Store) Ping(ctx context.Context) error { return s.db.PingContext(ctx) }
 
 // answerTime is how long a command waits for the first answer of a database. Bridges wait as long as it takes.
-const answerTime = 10 * time.Second
+const connectCheckTimeout = 10 * time.Second
 
 // Reach asks the database for an answer, and gives up soon: somebody sits before a command line.
-func (s *Store) Reach(ctx context.Context) error { return s.reach(ctx, answerTime) }
+func (s *Store) CheckConnection(ctx context.Context) error {
+	return s.checkConnection(ctx, connectCheckTimeout)
+}
 
-func (s *Store) reach(ctx context.Context, within time.Duration) error {
-	hurried, cancel := context.WithTimeout(ctx, within)
+func (s *Store) checkConnection(ctx context.Context, timeout time.Duration) error {
+	pingCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err := s.Ping(hurried)
+	err := s.Ping(pingCtx)
 	if ctx.Err() == nil && errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("database %s did not respond within %s; check that it is running and reachable", s.address,
-			within)
+			timeout)
 	}
 	if err != nil {
 		return fmt.Errorf("database %s: %w", s.address, err)
@@ -223,44 +228,44 @@ func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
 }
 
 // driverLog takes what the driver would print on standard error. What matters comes as an error as well.
-type driverLog struct{ log *slog.Logger }
+type driverLogger struct{ log *slog.Logger }
 
-func (l driverLog) Print(v ...any) {
+func (l driverLogger) Print(v ...any) {
 	if l.log != nil {
 		l.log.Debug("database driver", "message", fmt.Sprint(v...))
 	}
 }
 
 // pool runs statements by themselves again that lost against others.
-type pool struct{ *sql.DB }
+type retryingDB struct{ *sql.DB }
 
 // ExecContext is sql.DB's.
-func (p pool) ExecContext(ctx context.Context, query string, args ...any) (done sql.Result, err error) {
-	err = again(ctx, func() error {
-		done, err = p.DB.ExecContext(ctx, query, args...)
+func (p retryingDB) ExecContext(ctx context.Context, query string, args ...any) (result sql.Result, err error) {
+	err = retryOnConflict(ctx, func() error {
+		result, err = p.DB.ExecContext(ctx, query, args...)
 		return err
 	})
-	return done, err
+	return result, err
 }
 
 // conflictTries is how often something is tried that loses against others each time; conflictPause is about how long it
 // waits in between.
 const (
-	conflictTries = 8
-	conflictPause = 10 * time.Millisecond
+	maxConflictAttempts = 8
+	conflictRetryDelay  = 10 * time.Millisecond
 )
 
 // again calls f until it loses against nobody. What lost has changed nothing, so it may run again whatever it is.
-func again(ctx context.Context, f func() error) error {
-	for try := 1; ; try++ {
+func retryOnConflict(ctx context.Context, f func() error) error {
+	for attempt := 1; ; attempt++ {
 		err := f()
-		if !IsConflict(err) || try == conflictTries {
+		if !IsConflict(err) || attempt == maxConflictAttempts {
 			return err
 		}
 		select {
 		case <-ctx.Done():
 			return err
-		case <-time.After(conflictPause/2 + rand.N(conflictPause)):
+		case <-time.After(conflictRetryDelay/2 + rand.N(conflictRetryDelay)):
 		}
 	}
 }
@@ -268,11 +273,11 @@ func again(ctx context.Context, f func() error) error {
 // inTransaction runs f in a transaction and commits it; both again when they lose against another one, so that f begins
 // anew each time.
 func (s *Store) inTransaction(ctx context.Context, f func(*sql.Tx) error) error {
-	return again(ctx, func() error { return s.transaction(ctx, f) })
+	return retryOnConflict(ctx, func() error { return s.runTransaction(ctx, f) })
 }
 
 // transaction runs f in one transaction and commits it. Whatever happens, the connection is free afterwards.
-func (s *Store) transaction(ctx context.Context, f func(*sql.Tx) error) error {
+func (s *Store) runTransaction(ctx context.Context, f func(*sql.Tx) error) error {
 	tx, err := s.db.BeginTx(ctx, nil)
 	if err != nil {
 		return err
@@ -286,12 +291,12 @@ func (s *Store) transaction(ctx context.Context, f func(*sql.Tx) error) error {
 }
 
 // affected runs a statement and tells how many rows it says that it changed.
-func affected(ctx context.Context, db executor, text string, args ...any) (int, error) {
-	done, err := db.ExecContext(ctx, text, args...)
+func execRowsAffected(ctx context.Context, db executor, text string, args ...any) (int, error) {
+	result, err := db.ExecContext(ctx, text, args...)
 	if err != nil {
 		return 0, err
 	}
-	n, err := done.RowsAffected()
+	n, err := result.RowsAffected()
 	return int(n), err
 }
 
@@ -300,14 +305,14 @@ type executor interface {
 	ExecContext(ctx context.Context, text string, args ...any) (sql.Result, error)
 }
 
-func (s *Store) eachRow(ctx context.Context, query string, args []any, each func(*sql.Rows) error) error {
+func (s *Store) eachRow(ctx context.Context, query string, args []any, visit func(*sql.Rows) error) error {
 	rows, err := s.db.QueryContext(ctx, query, args...)
 	if err != nil {
 		return err
 	}
 	defer rows.Close()
 	for rows.Next() {
-		if err := each(rows); err != nil {
+		if err := visit(rows); err != nil {
 			return err
 		}
 	}

@@ -39,7 +39,7 @@ func skipped(t *testing.T, d *storetest.DB) {
 	} {
 		result, err := s.WriteCache(ctx, []store.Fence{{Account: "a", Holder: "i", Epoch: 1}},
 			func(map[string]bool) []store.TableChange {
-				return []store.TableChange{{Rows: "cats_v1_pod", Links: "cats_v1_pod_rel", Put: step.rows,
+				return []store.TableChange{{RowTable: "cats_v1_pod", LinkTable: "cats_v1_pod_rel", Put: step.rows,
 					PutLinks: step.links}}
 			})
 		if err != nil || result.SkippedRows != step.same || result.SkippedLinks != step.bonds {
@@ -62,16 +62,16 @@ func classification(t *testing.T, d *storetest.DB) {
 			func(map[string]bool) []store.TableChange { return []store.TableChange{c} })
 		return err
 	}
-	if err := write(store.TableChange{Rows: "cats_v1_pod",
-		Put: []store.Row{{ID: strings.Repeat("x", 400), Agent: "a", Hash: "", Body: ""}}}); !store.IsData(err) {
+	if err := write(store.TableChange{RowTable: "cats_v1_pod",
+		Put: []store.Row{{ID: strings.Repeat("x", 400), Agent: "a", Hash: "", Body: ""}}}); !store.IsInvalidData(err) {
 		t.Errorf("an id that is too long: %v", err)
 	}
-	if err := write(store.TableChange{Rows: "cats_v1_pod",
-		Put: []store.Row{{ID: "x", Agent: "a", Body: "\xff\xfe"}}}); !store.IsData(err) {
+	if err := write(store.TableChange{RowTable: "cats_v1_pod",
+		Put: []store.Row{{ID: "x", Agent: "a", Body: "\xff\xfe"}}}); !store.IsInvalidData(err) {
 		t.Errorf("a body that is no text: %v", err)
 	}
-	if err := write(store.TableChange{Rows: "cats_v1_gone", Put: []store.Row{{ID: "x"}}}); !store.IsNoTable(err) ||
-		store.IsData(err) {
+	if err := write(store.TableChange{RowTable: "cats_v1_gone", Put: []store.Row{{ID: "x"}}}); !store.IsNoTable(err) ||
+		store.IsInvalidData(err) {
 		t.Errorf("a table that is not there: %v", err)
 	}
 }
@@ -112,7 +112,7 @@ func examinations(t *testing.T, d *storetest.DB) {
 	var all sync.WaitGroup
 	for range 5 {
 		all.Go(func() {
-			if e, err := s.Examine(t.Context()); err != nil || len(e.Denied) > 0 {
+			if e, err := s.Diagnose(t.Context()); err != nil || len(e.Denied) > 0 {
 				t.Errorf("%+v, %v", e, err)
 			}
 		})
@@ -129,7 +129,7 @@ func examinations(t *testing.T, d *storetest.DB) {
 				t.Fatal(err)
 			}
 			proxy.Arm(at, fault)
-			_, err = s.Examine(t.Context())
+			_, err = s.Diagnose(t.Context())
 			if tables := d.Strings(t, left); len(tables) > 0 {
 				t.Errorf("statement %d failed (%v), and %v stays", at, err, tables)
 				d.Exec(t, "DROP TABLE "+tables[0])

@@ -43,14 +43,14 @@ type Operation struct {
 // PutOperations stores operations. One that is there already is replaced, but for when it began.
 func (s *Store) PutOperations(ctx context.Context, list []Operation) error {
 	for len(list) > 0 {
-		n := min(len(list), statementRows)
+		n := min(len(list), maxStatementRows)
 		args := make([]any, 0, 20*n)
 		for _, o := range list[:n] {
 			args = append(args, o.ID, truncate.Text(o.Account, 90), truncate.Text(o.Verb, 32), truncate.Text(o.Target,
 				512), o.Mutation,
 				truncate.Text(o.User, 255), truncate.Text(o.Execution, 64), truncate.Text(o.Bridge, 190),
-				truncate.Text(o.Agent, 255), o.Age.Milliseconds(), milliseconds(o.Waited), milliseconds(o.Begun),
-				milliseconds(o.Ended), milliseconds(o.Duration),
+				truncate.Text(o.Agent, 255), o.Age.Milliseconds(), toMilliseconds(o.Waited), toMilliseconds(o.Begun),
+				toMilliseconds(o.Ended), toMilliseconds(o.Duration),
 				o.Server.Milliseconds(), truncate.Text(o.Outcome, 32), truncate.Text(o.Reason, 1024), o.Digest,
 				o.SecretFree, truncate.Text(o.AgentName, 255))
 		}
@@ -60,7 +60,8 @@ func (s *Store) PutOperations(ctx context.Context, list []Operation) error {
  ON DUPLICATE KEY UPDATE agent = VALUES(agent), waited_ms = VALUES(waited_ms), begun_ms = VALUES(begun_ms), ended_ms = VALUES(ended_ms),
  duration_ms = VALUES(duration_ms), server_ms = VALUES(server_ms), outcome = VALUES(outcome), reason = VALUES(reason),
  secret_free = VALUES(secret_free), agent_name = VALUES(agent_name)`}.
-			sql("fairlead_operation", "(?,?,?,?,?,?,?,?,?,"+now+"-?,?,?,?,?,?,?,?,?,?,?)", n), args...); err != nil {
+			render("fairlead_operation", "(?,?,?,?,?,?,?,?,?,"+nowExpression+"-?,?,?,?,?,?,?,?,?,?,?)", n),
+			args...); err != nil {
 			return fmt.Errorf("cannot store operations: %w", err)
 		}
 		list = list[n:]
@@ -68,7 +69,7 @@ func (s *Store) PutOperations(ctx context.Context, list []Operation) error {
 	return nil
 }
 
-func milliseconds(d time.Duration) int64 {
+func toMilliseconds(d time.Duration) int64 {
 	if d < 0 {
 		return -1
 	}
@@ -86,16 +87,16 @@ func fromMilliseconds(ms int64) time.Duration {
 type OperationFilter struct {
 	ID, Account, Verb, Outcome, User, Execution string
 	// Application begins the names of objects, alone or with a dash behind it.
-	Application string
-	Mutations   bool
+	Application   string
+	MutationsOnly bool
 	// Within is how long ago it may have begun.
-	Within        time.Duration
+	MaxAge        time.Duration
 	Limit, Offset int
 }
 
 // where is the condition of a filter. It reads along started_idx, account_started_idx, execution_idx or the primary
 // key.
-func (f OperationFilter) where() (string, []any) {
+func (f OperationFilter) whereClause() (string, []any) {
 	var conditions []string
 	var args []any
 	for _, c := range []struct{ column, value string }{{"id", f.ID}, {"account", f.Account}, {"verb", f.Verb},
@@ -108,11 +109,11 @@ func (f OperationFilter) where() (string, []any) {
 		name := "% " + strings.TrimSuffix(likePrefix(f.Application), "%")
 		conditions, args = append(conditions, "(target LIKE ? OR target LIKE ?)"), append(args, name, name+"-%")
 	}
-	if f.Mutations {
+	if f.MutationsOnly {
 		conditions = append(conditions, "mutation")
 	}
-	if f.Within > 0 {
-		conditions, args = append(conditions, "started >= "+now+" - ?"), append(args, f.Within.Milliseconds())
+	if f.MaxAge > 0 {
+		conditions, args = append(conditions, "started >= "+nowExpression+" - ?"), append(args, f.MaxAge.Milliseconds())
 	}
 	if len(conditions) == 0 {
 		return "", nil
@@ -122,30 +123,30 @@ func (f OperationFilter) where() (string, []any) {
 
 // Operations lists operations, newest first.
 func (s *Store) Operations(ctx context.Context, f OperationFilter) ([]Operation, error) {
-	where, args := f.where()
-	return s.operations(ctx, where+` ORDER BY started DESC, id DESC LIMIT ? OFFSET ?`, append(args, f.Limit, f.Offset))
+	where, args := f.whereClause()
+	return s.queryOperations(ctx, where+` ORDER BY started DESC, id DESC LIMIT ? OFFSET ?`, append(args, f.Limit, f.Offset))
 }
 
 // Place is where somebody who reads changes has come to.
-type Place struct {
-	Started int64
-	ID      string
+type Cursor struct {
+	StartedAt int64
+	ID        string
 }
 
 // Changes lists what may have changed something, the oldest first: after a place or, without one, within a time (0: all
 // that there is). It reads along started_idx.
-func (s *Store) Changes(ctx context.Context, within time.Duration, after Place, limit int) ([]Operation, error) {
+func (s *Store) Mutations(ctx context.Context, window time.Duration, after Cursor, limit int) ([]Operation, error) {
 	const order = ` ORDER BY started, id LIMIT ?`
 	if after.ID != "" {
-		return s.operations(ctx, ` WHERE mutation AND started >= ? AND (started > ? OR id > ?)`+order,
-			[]any{after.Started, after.Started, after.ID, limit})
+		return s.queryOperations(ctx, ` WHERE mutation AND started >= ? AND (started > ? OR id > ?)`+order,
+			[]any{after.StartedAt, after.StartedAt, after.ID, limit})
 	}
-	where, args := OperationFilter{Mutations: true, Within: within}.where()
-	return s.operations(ctx, where+order, append(args, limit))
+	where, args := OperationFilter{MutationsOnly: true, MaxAge: window}.whereClause()
+	return s.queryOperations(ctx, where+order, append(args, limit))
 }
 
 // operations reads what a condition leaves.
-func (s *Store) operations(ctx context.Context, condition string, args []any) ([]Operation, error) {
+func (s *Store) queryOperations(ctx context.Context, condition string, args []any) ([]Operation, error) {
 	rows, err := s.db.QueryContext(ctx, `SELECT id, account, verb, target, mutation, user, execution, bridge, agent, started, waited_ms, begun_ms, ended_ms, duration_ms, server_ms, outcome, reason, digest,
  secret_free, agent_name FROM fairlead_operation`+condition, args...)
 	if err != nil {
@@ -172,22 +173,22 @@ func (s *Store) operations(ctx context.Context, condition string, args []any) ([
 // OperationMinute is how many operations bridges received in a minute.
 type OperationMinute struct {
 	// Begins in milliseconds since 1970.
-	Begins int64
-	All    uint64
+	StartTime int64
+	Total     uint64
 	// Failed are those that did not succeed; what goes on, was cancelled, or met a freeze, is none.
 	Failed uint64
 }
 
 // OperationMinutes counts the operations of the last minutes, the oldest first; minutes without any are left out. It
 // reads along started_idx.
-func (s *Store) OperationMinutes(ctx context.Context, within time.Duration) ([]OperationMinute, error) {
+func (s *Store) OperationMinutes(ctx context.Context, window time.Duration) ([]OperationMinute, error) {
 	var list []OperationMinute
 	err := s.eachRow(ctx, `SELECT started DIV 60000 AS minute, COUNT(*), COUNT(CASE WHEN outcome NOT IN ('succeeded', 'running', 'cancelled', 'caller gone', 'refused') THEN 1 END)
- FROM fairlead_operation WHERE started >= `+now+` - ? GROUP BY minute ORDER BY minute`, []any{within.Milliseconds()},
+ FROM fairlead_operation WHERE started >= `+nowExpression+` - ? GROUP BY minute ORDER BY minute`, []any{window.Milliseconds()},
 		func(rows *sql.Rows) error {
 			var m OperationMinute
-			err := rows.Scan(&m.Begins, &m.All, &m.Failed)
-			m.Begins *= time.Minute.Milliseconds()
+			err := rows.Scan(&m.StartTime, &m.Total, &m.Failed)
+			m.StartTime *= time.Minute.Milliseconds()
 			list = append(list, m)
 			return err
 		})
@@ -198,8 +199,8 @@ func (s *Store) OperationMinutes(ctx context.Context, within time.Duration) ([]O
 }
 
 // ForgetOperations deletes up to limit operations that began longer ago than age, and returns how many.
-func (s *Store) ForgetOperations(ctx context.Context, age time.Duration, limit int) (int, error) {
-	n, err := affected(ctx, s.db, `DELETE FROM fairlead_operation WHERE started < `+now+
+func (s *Store) PruneOperations(ctx context.Context, age time.Duration, limit int) (int, error) {
+	n, err := execRowsAffected(ctx, s.db, `DELETE FROM fairlead_operation WHERE started < `+nowExpression+
 		` - ? ORDER BY started LIMIT ?`, age.Milliseconds(), limit)
 	if err != nil {
 		return 0, fmt.Errorf("cannot delete old operations: %w", err)
@@ -208,22 +209,22 @@ func (s *Store) ForgetOperations(ctx context.Context, age time.Duration, limit i
 }
 
 // Mode is a row of fairlead_mode.
-type Mode struct {
+type OperationMode struct {
 	Pattern, Mode string
 	// Since in milliseconds since 1970.
 	Since int64
 }
 
 // Modes lists which agents have the operations of which accounts, where it is not the default.
-func (s *Store) Modes(ctx context.Context) ([]Mode, error) {
+func (s *Store) OperationModes(ctx context.Context) ([]OperationMode, error) {
 	rows, err := s.db.QueryContext(ctx, `SELECT pattern, mode, since FROM fairlead_mode ORDER BY pattern`)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list operation modes: %w", err)
 	}
 	defer rows.Close()
-	var list []Mode
+	var list []OperationMode
 	for rows.Next() {
-		var m Mode
+		var m OperationMode
 		if err := rows.Scan(&m.Pattern, &m.Mode, &m.Since); err != nil {
 			return nil, err
 		}
@@ -233,12 +234,12 @@ func (s *Store) Modes(ctx context.Context) ([]Mode, error) {
 }
 
 // SetMode sets the mode of a pattern; "" takes it away.
-func (s *Store) SetMode(ctx context.Context, pattern, mode string) error {
+func (s *Store) SetOperationMode(ctx context.Context, pattern, mode string) error {
 	var err error
 	if mode == "" {
 		_, err = s.db.ExecContext(ctx, `DELETE FROM fairlead_mode WHERE pattern = ?`, pattern)
 	} else {
-		_, err = s.db.ExecContext(ctx, `INSERT INTO fairlead_mode (pattern, mode, since) VALUES (?, ?, `+now+`)
+		_, err = s.db.ExecContext(ctx, `INSERT INTO fairlead_mode (pattern, mode, since) VALUES (?, ?, `+nowExpression+`)
  ON DUPLICATE KEY UPDATE since = IF(mode = VALUES(mode), since, VALUES(since)), mode = VALUES(mode)`, pattern, mode)
 	}
 	if err != nil {

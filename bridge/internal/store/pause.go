@@ -14,7 +14,7 @@ var ErrPaused = errors.New("caching is paused for the account")
 // Pause lets nobody attach an account until Unpause, and takes its fence from whoever has it: what is cached stays as
 // it is.
 func (s *Store) Pause(ctx context.Context, account string) error {
-	if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_pause (account, since) VALUES (?, `+now+
+	if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_pause (account, since) VALUES (?, `+nowExpression+
 		`) ON DUPLICATE KEY UPDATE why = ''`, account); err != nil {
 		return fmt.Errorf("cannot pause account %q: %w", account, err)
 	}
@@ -24,7 +24,7 @@ func (s *Store) Pause(ctx context.Context, account string) error {
 
 // Unpause ends a pause. It tells whether there was one.
 func (s *Store) Unpause(ctx context.Context, account string) (bool, error) {
-	n, err := affected(ctx, s.db, `DELETE FROM fairlead_pause WHERE account = ?`, account)
+	n, err := execRowsAffected(ctx, s.db, `DELETE FROM fairlead_pause WHERE account = ?`, account)
 	if err != nil {
 		return false, fmt.Errorf("cannot resume account %q: %w", account, err)
 	}
@@ -33,41 +33,41 @@ func (s *Store) Unpause(ctx context.Context, account string) (bool, error) {
 
 // Paused returns the accounts that are paused, with the time in milliseconds since 1970. Those that WaitForArmory
 // paused are in both.
-func (s *Store) Paused(ctx context.Context) (paused, waiting map[string]int64, err error) {
-	if paused, err = s.moments(ctx, "list paused accounts", `SELECT account, since FROM fairlead_pause`); err != nil {
+func (s *Store) PausedAccounts(ctx context.Context) (paused, waiting map[string]int64, err error) {
+	if paused, err = s.queryAccountTimes(ctx, "list paused accounts", `SELECT account, since FROM fairlead_pause`); err != nil {
 		return nil, nil, err
 	}
 	if len(paused) == 0 {
 		return paused, nil, nil
 	}
-	waiting, err = s.moments(ctx, "list waiting accounts", `SELECT account, since FROM fairlead_pause WHERE why = 'armory'`)
+	waiting, err = s.queryAccountTimes(ctx, "list waiting accounts", `SELECT account, since FROM fairlead_pause WHERE why = 'armory'`)
 	return paused, waiting, err
 }
 
 // WaitForArmory pauses an account that is about to be stored for the first time, because the Armory Scale Agent has it.
 // One that is stored already, or paused, stays as it is. So does one of a wave, which has decided by itself.
-func (s *Store) WaitForArmory(ctx context.Context, account string) (waits bool, err error) {
-	done, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_pause (account, since, why) SELECT ?, `+now+
+func (s *Store) BeginArmoryWait(ctx context.Context, account string) (waiting bool, err error) {
+	result, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_pause (account, since, why) SELECT ?, `+nowExpression+
 		`, 'armory' FROM DUAL WHERE NOT EXISTS (SELECT 1 FROM fairlead_account WHERE name = ? AND NOT removing)
  AND NOT EXISTS (SELECT 1 FROM fairlead_wave_account WHERE held = ?)
  ON DUPLICATE KEY UPDATE since = fairlead_pause.since`, account, account, account)
 	if err != nil {
 		return false, fmt.Errorf("cannot mark account %q as waiting for the Armory Scale Agent: %w", account, err)
 	}
-	n, err := done.RowsAffected()
+	n, err := result.RowsAffected()
 	return n > 0, err
 }
 
 // EndWaits ends what WaitForArmory and HoldCaching began. A pause that somebody wants stays.
-func (s *Store) EndWaits(ctx context.Context, accounts []string) error {
-	for part := range slices.Chunk(accounts, statementRows) {
+func (s *Store) EndArmoryWaits(ctx context.Context, accounts []string) error {
+	for part := range slices.Chunk(accounts, maxStatementRows) {
 		list := ` IN (` + strings.Repeat(",?", len(part))[1:] + `)`
 		for _, statement := range []string{
 			`UPDATE fairlead_wave_account SET prepared = FALSE WHERE held` + list +
 				` AND EXISTS (SELECT 1 FROM fairlead_pause p WHERE p.account = held AND p.why = 'armory')`,
 			`DELETE FROM fairlead_pause WHERE why = 'armory' AND account` + list,
 		} {
-			if _, err := s.db.ExecContext(ctx, statement, anys(part)...); err != nil {
+			if _, err := s.db.ExecContext(ctx, statement, toArgs(part)...); err != nil {
 				return fmt.Errorf("cannot resume the accounts that were waiting for the Armory Scale Agent: %w", err)
 			}
 		}
@@ -76,20 +76,20 @@ func (s *Store) EndWaits(ctx context.Context, accounts []string) error {
 }
 
 // moments reads accounts with a time each.
-func (s *Store) moments(ctx context.Context, what, query string) (map[string]int64, error) {
+func (s *Store) queryAccountTimes(ctx context.Context, action, query string) (map[string]int64, error) {
 	rows, err := s.db.QueryContext(ctx, query)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", what, err)
+		return nil, fmt.Errorf("%s: %w", action, err)
 	}
 	defer rows.Close()
-	list := map[string]int64{}
+	times := map[string]int64{}
 	for rows.Next() {
 		var account string
 		var since int64
 		if err := rows.Scan(&account, &since); err != nil {
 			return nil, err
 		}
-		list[account] = since
+		times[account] = since
 	}
-	return list, rows.Err()
+	return times, rows.Err()
 }

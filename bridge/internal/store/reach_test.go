@@ -30,7 +30,7 @@ func TestADatabaseThatIsSilentIsNamedSoon(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := s.Reach(ctx); !errors.Is(err, context.Canceled) {
+	if err := s.CheckConnection(ctx); !errors.Is(err, context.Canceled) {
 		t.Errorf("a caller who has gone is told %v", err)
 	}
 }

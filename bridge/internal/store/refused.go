@@ -9,22 +9,22 @@ import (
 )
 
 // Refused is a row of fairlead_refused: an account that an agent declares at a bridge and does not get.
-type Refused struct {
+type Rejection struct {
 	Bridge, Identity, Account string
 	Agent, Reason             string
 	// Since is in milliseconds since 1970.
 	Since int64
 	// Gone: its bridge gives no heartbeat.
-	Gone bool
+	BridgeDead bool
 }
 
 // Refused lists the accounts that agents declare and do not get.
-func (s *Store) Refused(ctx context.Context) ([]Refused, error) {
-	var list []Refused
-	err := s.eachRow(ctx, `SELECT r.bridge, r.identity, r.account, r.agent, r.reason, r.since, COALESCE(NOT (`+alive+`), TRUE)
- FROM fairlead_refused r LEFT JOIN fairlead_bridge b ON b.name = r.bridge`, []any{silence()}, func(rows *sql.Rows) error {
-		var r Refused
-		err := rows.Scan(&r.Bridge, &r.Identity, &r.Account, &r.Agent, &r.Reason, &r.Since, &r.Gone)
+func (s *Store) Rejections(ctx context.Context) ([]Rejection, error) {
+	var list []Rejection
+	err := s.eachRow(ctx, `SELECT r.bridge, r.identity, r.account, r.agent, r.reason, r.since, COALESCE(NOT (`+aliveCondition+`), TRUE)
+ FROM fairlead_refused r LEFT JOIN fairlead_bridge b ON b.name = r.bridge`, []any{heartbeatTimeoutMillis()}, func(rows *sql.Rows) error {
+		var r Rejection
+		err := rows.Scan(&r.Bridge, &r.Identity, &r.Account, &r.Agent, &r.Reason, &r.Since, &r.BridgeDead)
 		list = append(list, r)
 		return err
 	})
@@ -35,8 +35,8 @@ func (s *Store) Refused(ctx context.Context) ([]Refused, error) {
 }
 
 // PutRefused stores refusals.
-func (s *Store) PutRefused(ctx context.Context, list []Refused) error {
-	for part := range slices.Chunk(list, statementRows) {
+func (s *Store) PutRejections(ctx context.Context, list []Rejection) error {
+	for part := range slices.Chunk(list, maxStatementRows) {
 		args := make([]any, 0, 6*len(part))
 		for _, r := range part {
 			args = append(args, r.Bridge, r.Identity, r.Account, r.Agent, r.Reason, r.Since)
@@ -51,8 +51,8 @@ func (s *Store) PutRefused(ctx context.Context, list []Refused) error {
 }
 
 // DropRefused takes refusals out that are over, and those of bridges that are gone.
-func (s *Store) DropRefused(ctx context.Context, list []Refused) error {
-	for part := range slices.Chunk(list, statementRows) {
+func (s *Store) DeleteRejections(ctx context.Context, list []Rejection) error {
+	for part := range slices.Chunk(list, maxStatementRows) {
 		args := make([]any, 0, 3*len(part))
 		for _, r := range part {
 			args = append(args, r.Bridge, r.Identity, r.Account)

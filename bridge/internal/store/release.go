@@ -12,8 +12,8 @@ import (
 var ErrReleased = errors.New("the account was released to the built-in Kubernetes provider")
 
 // Release lets nobody attach an account from now on. Whoever has it keeps it until the fence is taken from them.
-func (s *Store) Release(ctx context.Context, account string) error {
-	if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_release (account, since) VALUES (?, `+now+
+func (s *Store) ReleaseAccount(ctx context.Context, account string) error {
+	if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_release (account, since) VALUES (?, `+nowExpression+
 		`) ON DUPLICATE KEY UPDATE since = since`, account); err != nil {
 		return fmt.Errorf("cannot release account %q: %w", account, err)
 	}
@@ -22,21 +22,21 @@ func (s *Store) Release(ctx context.Context, account string) error {
 
 // HandOver notes that Clouddriver is to poll a released account from now on, and tells whether a cleanup runs that does
 // not know it yet (Hold).
-func (s *Store) HandOver(ctx context.Context, account string) (held bool, err error) {
-	if _, err = s.db.ExecContext(ctx, `UPDATE fairlead_release SET since = `+now+` WHERE account = ?`,
+func (s *Store) HandOverAccount(ctx context.Context, account string) (cleanupRunning bool, err error) {
+	if _, err = s.db.ExecContext(ctx, `UPDATE fairlead_release SET since = `+nowExpression+` WHERE account = ?`,
 		account); err == nil {
-		err = s.db.QueryRowContext(ctx, `SELECT COUNT(*) > 0 FROM fairlead_hold WHERE held_until > `+now).Scan(&held)
+		err = s.db.QueryRowContext(ctx, `SELECT COUNT(*) > 0 FROM fairlead_hold WHERE held_until > `+nowExpression).Scan(&cleanupRunning)
 	}
 	if err != nil {
 		return false, fmt.Errorf("cannot hand over account %q: %w", account, err)
 	}
-	return held, nil
+	return cleanupRunning, nil
 }
 
 // HandedOver returns an account that was released less than that ago; "" if there is none.
-func (s *Store) HandedOver(ctx context.Context, ago time.Duration) (account string, err error) {
-	err = s.db.QueryRowContext(ctx, `SELECT account FROM fairlead_release WHERE since > `+now+` - ? LIMIT 1`,
-		ago.Milliseconds()).Scan(&account)
+func (s *Store) RecentlyReleasedAccount(ctx context.Context, maxAge time.Duration) (account string, err error) {
+	err = s.db.QueryRowContext(ctx, `SELECT account FROM fairlead_release WHERE since > `+nowExpression+` - ? LIMIT 1`,
+		maxAge.Milliseconds()).Scan(&account)
 	if errors.Is(err, sql.ErrNoRows) {
 		return "", nil
 	}
@@ -47,8 +47,8 @@ func (s *Store) HandedOver(ctx context.Context, ago time.Duration) (account stri
 }
 
 // Resume ends a release. It tells whether there was one.
-func (s *Store) Resume(ctx context.Context, account string) (bool, error) {
-	n, err := affected(ctx, s.db, `DELETE FROM fairlead_release WHERE account = ?`, account)
+func (s *Store) UnreleaseAccount(ctx context.Context, account string) (bool, error) {
+	n, err := execRowsAffected(ctx, s.db, `DELETE FROM fairlead_release WHERE account = ?`, account)
 	if err != nil {
 		return false, fmt.Errorf("cannot resume account %q: %w", account, err)
 	}
@@ -56,6 +56,6 @@ func (s *Store) Resume(ctx context.Context, account string) (bool, error) {
 }
 
 // Released returns the accounts that are released, with the time in milliseconds since 1970.
-func (s *Store) Released(ctx context.Context) (map[string]int64, error) {
-	return s.moments(ctx, "list released accounts", `SELECT account, since FROM fairlead_release`)
+func (s *Store) ReleasedAccounts(ctx context.Context) (map[string]int64, error) {
+	return s.queryAccountTimes(ctx, "list released accounts", `SELECT account, since FROM fairlead_release`)
 }

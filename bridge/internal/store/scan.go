@@ -8,28 +8,29 @@ import (
 )
 
 // StoredVersion is when an account that Clouddriver has stored was modified last.
-type StoredVersion struct {
-	Name     string
-	Modified int64
+type ClouddriverAccountVersion struct {
+	Name       string
+	ModifiedAt int64
 }
 
 // ErrNoStorage says that Clouddriver has no table of accounts in this database.
-var ErrNoStorage = errors.New("this database has no Clouddriver account storage (see Clouddriver's account.storage.enabled setting)")
+var ErrNoAccountStorage = errors.New("this database has no Clouddriver account storage (see Clouddriver's account.storage.enabled setting)")
 
 // StoredVersions lists the Kubernetes accounts that Clouddriver has stored, without their bodies; without the table it
 // fails with ErrNoStorage.
-func (s *Store) StoredVersions(ctx context.Context, after string, limit int) ([]StoredVersion, error) {
-	var list []StoredVersion
+func (s *Store) ClouddriverAccountVersions(ctx context.Context, after string, limit int) ([]ClouddriverAccountVersion,
+	error) {
+	var list []ClouddriverAccountVersion
 	err := s.eachRow(ctx,
 		`SELECT id, COALESCE(last_modified_at, 0) FROM accounts WHERE id > ? AND type = 'kubernetes' ORDER BY id LIMIT ?`, []any{after, limit}, func(rows *sql.Rows) error {
-			var v StoredVersion
-			err := rows.Scan(&v.Name, &v.Modified)
+			var v ClouddriverAccountVersion
+			err := rows.Scan(&v.Name, &v.ModifiedAt)
 			list = append(list, v)
 			return err
 		})
 	switch {
 	case IsNoTable(err):
-		return nil, ErrNoStorage
+		return nil, ErrNoAccountStorage
 	case err != nil:
 		return nil, fmt.Errorf("cannot list Clouddriver's stored accounts: %w", err)
 	}
@@ -37,19 +38,19 @@ func (s *Store) StoredVersions(ctx context.Context, after string, limit int) ([]
 }
 
 // StoredAccounts lists them with their bodies (primary key); without the table it fails with ErrNoStorage.
-func (s *Store) StoredAccounts(ctx context.Context, after string, limit int) ([]Stored, error) {
-	var list []Stored
+func (s *Store) ClouddriverAccounts(ctx context.Context, after string, limit int) ([]ClouddriverAccount, error) {
+	var list []ClouddriverAccount
 	err := s.eachRow(ctx,
 		`SELECT id, body, COALESCE(last_modified_at, 0) FROM accounts WHERE id > ? AND type = 'kubernetes' ORDER BY id LIMIT ?`,
 		[]any{after, limit}, func(rows *sql.Rows) error {
-			var a Stored
-			err := rows.Scan(&a.Name, &a.Body, &a.Modified)
+			var a ClouddriverAccount
+			err := rows.Scan(&a.Name, &a.Body, &a.ModifiedAt)
 			list = append(list, a)
 			return err
 		})
 	switch {
 	case IsNoTable(err):
-		return nil, ErrNoStorage
+		return nil, ErrNoAccountStorage
 	case err != nil:
 		return nil, fmt.Errorf("cannot list Clouddriver's stored accounts: %w", err)
 	}
@@ -57,7 +58,7 @@ func (s *Store) StoredAccounts(ctx context.Context, after string, limit int) ([]
 }
 
 // StoredDeleted tells whether Clouddriver's history of accounts (primary key) ends with this one's deletion.
-func (s *Store) StoredDeleted(ctx context.Context, name string) (bool, error) {
+func (s *Store) IsClouddriverAccountDeleted(ctx context.Context, name string) (bool, error) {
 	var deleted int
 	err := s.db.QueryRowContext(ctx,
 		`SELECT COALESCE(is_deleted, 0) + 0 FROM accounts_history WHERE id = ? AND BINARY id = ? ORDER BY version DESC LIMIT 1`, name, name).Scan(&deleted)
@@ -74,20 +75,20 @@ func (s *Store) StoredDeleted(ctx context.Context, name string) (bool, error) {
 // the database's clock.
 type Scan struct {
 	Source, Bridge string
-	At             int64
-	Found          string
+	ScannedAt      int64
+	Result         string
 }
 
 // TakeScan takes the turn to look through a source for so many milliseconds, and tells whether it did: otherwise
 // another bridge has it.
-func (s *Store) TakeScan(ctx context.Context, source, bridge string, ms int64) (bool, error) {
+func (s *Store) AcquireScanLease(ctx context.Context, source, bridge string, ttlMillis int64) (bool, error) {
 	if _, err := s.db.ExecContext(ctx,
 		`INSERT IGNORE INTO fairlead_scan (source, bridge, until, at, found) VALUES (?, '', 0, 0, '')`,
 		source); err != nil {
 		return false, fmt.Errorf("cannot acquire the account scan lease: %w", err)
 	}
-	if _, err := s.db.ExecContext(ctx, `UPDATE fairlead_scan SET bridge = ?, until = `+now+
-		` + ? WHERE source = ? AND (bridge = ? OR until < `+now+`)`, bridge, ms, source, bridge); err != nil {
+	if _, err := s.db.ExecContext(ctx, `UPDATE fairlead_scan SET bridge = ?, until = `+nowExpression+
+		` + ? WHERE source = ? AND (bridge = ? OR until < `+nowExpression+`)`, bridge, ttlMillis, source, bridge); err != nil {
 		return false, fmt.Errorf("cannot acquire the account scan lease: %w", err)
 	}
 	var holder string
@@ -100,15 +101,15 @@ func (s *Store) TakeScan(ctx context.Context, source, bridge string, ms int64) (
 
 // PutScan stores what was found, while the turn is this bridge's.
 func (s *Store) PutScan(ctx context.Context, scan Scan) error {
-	if _, err := s.db.ExecContext(ctx, `UPDATE fairlead_scan SET at = `+now+
-		`, found = ? WHERE source = ? AND bridge = ?`, scan.Found, scan.Source, scan.Bridge); err != nil {
+	if _, err := s.db.ExecContext(ctx, `UPDATE fairlead_scan SET at = `+nowExpression+
+		`, found = ? WHERE source = ? AND bridge = ?`, scan.Result, scan.Source, scan.Bridge); err != nil {
 		return fmt.Errorf("cannot store scan results: %w", err)
 	}
 	return nil
 }
 
 // EndScans ends the turns of a bridge that stops.
-func (s *Store) EndScans(ctx context.Context, bridge string) error {
+func (s *Store) ReleaseScanLeases(ctx context.Context, bridge string) error {
 	if _, err := s.db.ExecContext(ctx, `UPDATE fairlead_scan SET until = 0 WHERE bridge = ?`, bridge); err != nil {
 		return fmt.Errorf("cannot release the account scan leases: %w", err)
 	}
@@ -121,7 +122,7 @@ func (s *Store) Scans(ctx context.Context) ([]Scan, error) {
 	err := s.eachRow(ctx, `SELECT source, bridge, at, found FROM fairlead_scan WHERE at > 0 ORDER BY source`, nil,
 		func(rows *sql.Rows) error {
 			var scan Scan
-			err := rows.Scan(&scan.Source, &scan.Bridge, &scan.At, &scan.Found)
+			err := rows.Scan(&scan.Source, &scan.Bridge, &scan.ScannedAt, &scan.Result)
 			list = append(list, scan)
 			return err
 		})

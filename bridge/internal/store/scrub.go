@@ -28,23 +28,23 @@ func (o *Operation) redactedReason() string {
 // batch, so the whole table is read only once. Later calls begin overlap before that position, because an operation
 // gets its reason when it ends, but is ordered by when it started.
 func (s *Store) ScrubOperations(ctx context.Context, overlap time.Duration) (changed int, err error) {
-	var after Place
-	err = s.db.QueryRowContext(ctx, `SELECT COALESCE(MAX(started), 0) FROM fairlead_scrub`).Scan(&after.Started)
-	after.Started -= overlap.Milliseconds()
+	var after Cursor
+	err = s.db.QueryRowContext(ctx, `SELECT COALESCE(MAX(started), 0) FROM fairlead_scrub`).Scan(&after.StartedAt)
+	after.StartedAt -= overlap.Milliseconds()
 	for more := true; more && err == nil; {
 		var batch []Operation
 		if batch, err = s.operationsToScrub(ctx, after); err != nil || len(batch) == 0 {
 			break
 		}
 		last := batch[len(batch)-1]
-		after, more = Place{Started: last.Started, ID: last.ID}, len(batch) == maxScrubRows
+		after, more = Cursor{StartedAt: last.Started, ID: last.ID}, len(batch) == maxScrubRows
 		var n int
 		n, err = s.scrubOperations(ctx, batch)
 		changed += n
 		if err == nil {
 			// A row from the future must not move the position past rows that are still to be written.
-			_, err = s.db.ExecContext(ctx, `INSERT INTO fairlead_scrub (id, started) VALUES (1, LEAST(?, `+now+`))
- ON DUPLICATE KEY UPDATE started = GREATEST(started, VALUES(started))`, after.Started)
+			_, err = s.db.ExecContext(ctx, `INSERT INTO fairlead_scrub (id, started) VALUES (1, LEAST(?, `+nowExpression+`))
+ ON DUPLICATE KEY UPDATE started = GREATEST(started, VALUES(started))`, after.StartedAt)
 		}
 	}
 	if err != nil {
@@ -54,10 +54,10 @@ func (s *Store) ScrubOperations(ctx context.Context, overlap time.Duration) (cha
 }
 
 // operationsToScrub returns the next batch, with reasons as they are stored. It reads along started_idx.
-func (s *Store) operationsToScrub(ctx context.Context, after Place) (batch []Operation, err error) {
+func (s *Store) operationsToScrub(ctx context.Context, after Cursor) (batch []Operation, err error) {
 	err = s.eachRow(ctx, `SELECT id, started, verb, target, outcome, reason, secret_free
  FROM fairlead_operation FORCE INDEX (started_idx) WHERE started >= ? AND (started > ? OR id > ?)
- ORDER BY started, id LIMIT ?`, []any{after.Started, after.Started, after.ID, maxScrubRows},
+ ORDER BY started, id LIMIT ?`, []any{after.StartedAt, after.StartedAt, after.ID, maxScrubRows},
 		func(rows *sql.Rows) error {
 			var o Operation
 			err := rows.Scan(&o.ID, &o.Started, &o.Verb, &o.Target, &o.Outcome, &o.Reason, &o.SecretFree)
@@ -79,7 +79,7 @@ func (s *Store) scrubOperations(ctx context.Context, batch []Operation) (changed
 		}
 	}
 	for u, ids := range updates {
-		n, err := affected(ctx, s.db, setReason.sql("fairlead_operation", "?", len(ids)),
+		n, err := execRowsAffected(ctx, s.db, setReason.render("fairlead_operation", "?", len(ids)),
 			append([]any{u.reason, u.outcome}, ids...)...)
 		if err != nil {
 			return changed, err
@@ -91,57 +91,57 @@ func (s *Store) scrubOperations(ctx context.Context, batch []Operation) (changed
 
 // ScrubGroupChanges redacts the group changes that an older bridge has owned, and returns how many rows it changed. It
 // reads along the primary key. Owner, state and version stay as they are, so a running change can still be resumed.
-func (s *Store) ScrubGroupChanges(ctx context.Context) (changed int, err error) {
-	const maxChanges = 100 // a plan lists every member of its group
+func (s *Store) ScrubRollouts(ctx context.Context) (changed int, err error) {
+	const maxRollouts = 100 // a plan lists every member of its group
 	for after := ""; ; {
-		var batch []GroupChange
+		var batch []Rollout
 		err := s.eachRow(ctx, `SELECT id, verb, target, plan FROM fairlead_group_change
- WHERE id > ? AND redacted_by <> owner ORDER BY id LIMIT ?`, []any{after, maxChanges}, func(rows *sql.Rows) error {
-			var c GroupChange
+ WHERE id > ? AND redacted_by <> owner ORDER BY id LIMIT ?`, []any{after, maxRollouts}, func(rows *sql.Rows) error {
+			var c Rollout
 			err := rows.Scan(&c.ID, &c.Verb, &c.Target, &c.Plan)
 			batch = append(batch, c)
 			return err
 		})
 		for i := 0; i < len(batch) && err == nil; i++ {
 			var n int
-			n, err = s.scrubGroupChange(ctx, batch[i])
+			n, err = s.scrubRollout(ctx, batch[i])
 			changed, after = changed+n, batch[i].ID
 		}
 		if err != nil {
 			return changed, fmt.Errorf("cannot scrub the group journal: %w", err)
 		}
-		if len(batch) < maxChanges {
+		if len(batch) < maxRollouts {
 			return changed, nil
 		}
 	}
 }
 
 // scrubGroupChange updates only values that are unchanged since they were read, because the owner may still write.
-func (s *Store) scrubGroupChange(ctx context.Context, c GroupChange) (changed int, err error) {
+func (s *Store) scrubRollout(ctx context.Context, c Rollout) (changed int, err error) {
 	if !redact.MayHaveTouchedSecret(c.Verb, c.Target) {
 		return 0, nil
 	}
 	if plan := redactPlan(c.Plan); plan != c.Plan {
-		changed, err = affected(ctx, s.db, `UPDATE fairlead_group_change SET plan = ? WHERE id = ? AND plan = ?`,
+		changed, err = execRowsAffected(ctx, s.db, `UPDATE fairlead_group_change SET plan = ? WHERE id = ? AND plan = ?`,
 			plan, c.ID, c.Plan)
 		if err != nil {
 			return 0, err
 		}
 	}
-	var parts []GroupPart
+	var results []LegacyMemberResult
 	err = s.eachRow(ctx, `SELECT account, problem FROM fairlead_group_part WHERE id = ? AND problem <> ''`, []any{c.ID},
 		func(rows *sql.Rows) error {
-			var p GroupPart
+			var p LegacyMemberResult
 			err := rows.Scan(&p.Account, &p.Problem)
-			parts = append(parts, p)
+			results = append(results, p)
 			return err
 		})
-	for i := 0; i < len(parts) && err == nil; i++ {
-		if problem := redact.StoredProblem(parts[i].Problem); problem != parts[i].Problem {
+	for i := 0; i < len(results) && err == nil; i++ {
+		if problem := redact.StoredProblem(results[i].Problem); problem != results[i].Problem {
 			var n int
-			n, err = affected(ctx, s.db,
+			n, err = execRowsAffected(ctx, s.db,
 				`UPDATE fairlead_group_part SET problem = ? WHERE id = ? AND account = ? AND problem = ?`,
-				problem, c.ID, parts[i].Account, parts[i].Problem)
+				problem, c.ID, results[i].Account, results[i].Problem)
 			changed += n
 		}
 	}
@@ -155,11 +155,11 @@ func redactPlan(plan string) string {
 	if json.Unmarshal([]byte(plan), &fields) != nil {
 		return "invalid"
 	}
-	said, _ := fields["said"].(string)
-	if redact.Summary(said) == said {
+	message, _ := fields["said"].(string)
+	if redact.Summary(message) == message {
 		return plan
 	}
-	fields["said"] = redact.Summary(said)
+	fields["said"] = redact.Summary(message)
 	redacted, _ := json.Marshal(fields) // decoded JSON can be encoded
 	return string(redacted)
 }

@@ -79,7 +79,7 @@ func scrubHistory(t *testing.T, d *storetest.DB) {
 		}
 	}
 	checkReasons(s.Operations(ctx, store.OperationFilter{Limit: 100}))
-	checkReasons(s.Changes(ctx, 0, store.Place{}, 100))
+	checkReasons(s.Mutations(ctx, 0, store.Cursor{}, 100))
 	checkScrubbed(t, 3)(s.ScrubOperations(ctx, time.Hour))
 	checkScrubbed(t, 0)(s.ScrubOperations(ctx, time.Hour))
 	for id, reason := range want {
@@ -107,7 +107,7 @@ func scrubBatches(t *testing.T, d *storetest.DB) {
 
 func checkProblems(t *testing.T, s *store.Store, id string, want map[string]string) {
 	t.Helper()
-	parts, err := s.GroupParts(t.Context(), id)
+	parts, err := s.LegacyMemberResults(t.Context(), id)
 	got := map[string]string{}
 	for _, p := range parts {
 		got[p.Account] = p.Problem
@@ -134,12 +134,12 @@ func scrubJournal(t *testing.T, d *storetest.DB) {
 	want := map[string]string{"a": "", "b": "Forbidden" + omitted,
 		"c": "Failed or unknown result, check the resource" + omitted}
 	checkProblems(t, s, "0", want)
-	if found, err := s.FindGroupChange(ctx, "0"); err != nil || len(found) != 1 ||
+	if found, err := s.FindRollout(ctx, "0"); err != nil || len(found) != 1 ||
 		strings.Contains(found[0].Plan, "hunter2") {
 		t.Errorf("the plan is not redacted on read: %+v, %v", found, err)
 	}
-	checkScrubbed(t, 3*changes)(s.ScrubGroupChanges(ctx))
-	checkScrubbed(t, 0)(s.ScrubGroupChanges(ctx))
+	checkScrubbed(t, 3*changes)(s.ScrubRollouts(ctx))
+	checkScrubbed(t, 0)(s.ScrubRollouts(ctx))
 	checkProblems(t, s, "0", want)
 	checkProblems(t, s, "scale",
 		map[string]string{"a": "", "b": "Error from server (Forbidden): hunter2", "c": "hunter2"})
@@ -154,21 +154,21 @@ func scrubJournal(t *testing.T, d *storetest.DB) {
 
 func scrubTakeover(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
-	must.NoError(t, s.BeginGroupChange(ctx, store.GroupChange{ID: "1", Verb: "apply", Target: "n/Pod a", Owner: "first",
+	must.NoError(t, s.CreateRollout(ctx, store.Rollout{ID: "1", Verb: "apply", Target: "n/Pod a", Owner: "first",
 		State: "running", Plan: "{}", Command: []byte{1}}))
 	insertOldParts(t, d, "1", map[string]string{"a": "Error from server (Gone): x"})
 	take := func(from, to string) {
 		t.Helper()
-		if mine, err := s.TakeGroupChange(ctx, "1", from, to, "b", "running"); !mine || err != nil {
+		if mine, err := s.TakeOverRollout(ctx, "1", from, to, "b", "running"); !mine || err != nil {
 			t.Fatalf("take over from %s: %t, %v", from, mine, err)
 		}
 	}
 	take("first", "second")
-	checkScrubbed(t, 0)(s.ScrubGroupChanges(ctx))
+	checkScrubbed(t, 0)(s.ScrubRollouts(ctx))
 	checkProblems(t, s, "1", map[string]string{"a": "Error from server (Gone): x"})
 
 	d.Exec(t, "UPDATE fairlead_group_change SET owner = 'old'")
 	take("old", "third")
 	checkProblems(t, s, "1", map[string]string{"a": "Gone" + omitted})
-	checkScrubbed(t, 1)(s.ScrubGroupChanges(ctx))
+	checkScrubbed(t, 1)(s.ScrubRollouts(ctx))
 }

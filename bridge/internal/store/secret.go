@@ -10,51 +10,51 @@ import (
 )
 
 // Secret returns a sealed secret; found is false when there is none.
-func (s *Store) Secret(ctx context.Context, name string) (sealed []byte, found bool, err error) {
-	err = s.db.QueryRowContext(ctx, `SELECT sealed FROM fairlead_secret WHERE name = ?`, name).Scan(&sealed)
+func (s *Store) Secret(ctx context.Context, name string) (encrypted []byte, found bool, err error) {
+	err = s.db.QueryRowContext(ctx, `SELECT sealed FROM fairlead_secret WHERE name = ?`, name).Scan(&encrypted)
 	if errors.Is(err, sql.ErrNoRows) {
 		return nil, false, nil
 	}
 	if err != nil {
 		return nil, false, fmt.Errorf("cannot read secret %s: %w", name, err)
 	}
-	return sealed, true, nil
+	return encrypted, true, nil
 }
 
 // OfferSecret stores a sealed secret unless there is one already, and returns the one that is there: of several bridges
 // that make it at the same time one wins, and all go on with its secret.
-func (s *Store) OfferSecret(ctx context.Context, name string, sealed []byte) ([]byte, error) {
-	if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_secret (name, sealed, created) VALUES (?, ?, `+now+
-		`) ON DUPLICATE KEY UPDATE name = VALUES(name)`, name, sealed); err != nil {
+func (s *Store) GetOrCreateSecret(ctx context.Context, name string, encrypted []byte) ([]byte, error) {
+	if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_secret (name, sealed, created) VALUES (?, ?, `+nowExpression+
+		`) ON DUPLICATE KEY UPDATE name = VALUES(name)`, name, encrypted); err != nil {
 		return nil, fmt.Errorf("cannot store secret %s: %w", name, err)
 	}
-	kept, found, err := s.Secret(ctx, name)
+	stored, found, err := s.Secret(ctx, name)
 	if err == nil && !found {
 		err = fmt.Errorf("secret %s was deleted concurrently", name)
 	}
-	return kept, err
+	return stored, err
 }
 
 // EachSealed calls visit for everything that is sealed: what Secrets returns, and the stored manifests of groups,
 // whose names begin with GroupObjectPrefix. visit may use the store. Its first error ends the iteration.
-func (s *Store) EachSealed(ctx context.Context, visit func(name string, sealed []byte) error) error {
+func (s *Store) ForEachEncrypted(ctx context.Context, visit func(name string, encrypted []byte) error) error {
 	secrets, err := s.Secrets(ctx)
 	if err != nil {
 		return err
 	}
-	for name, sealed := range secrets {
-		if err := visit(name, sealed); err != nil {
+	for name, encrypted := range secrets {
+		if err := visit(name, encrypted); err != nil {
 			return err
 		}
 	}
-	return s.eachSealedGroupObject(ctx, visit)
+	return s.eachEncryptedGroupObject(ctx, visit)
 }
 
 // Secrets returns the sealed secrets by name, including the kubeconfigs of dynamic accounts, whose names begin with
 // SecretPrefix or FormerPrefix.
 func (s *Store) Secrets(ctx context.Context) (map[string][]byte, error) {
-	rows, err := s.db.QueryContext(ctx, `SELECT name, sealed FROM fairlead_secret UNION ALL SELECT CONCAT('`+SecretPrefix+`', name), sealed FROM fairlead_dynamic WHERE sealed <> ''
- UNION ALL SELECT CONCAT('`+FormerPrefix+`', name), former_sealed FROM fairlead_dynamic WHERE former_sealed <> ''`)
+	rows, err := s.db.QueryContext(ctx, `SELECT name, sealed FROM fairlead_secret UNION ALL SELECT CONCAT('`+KubeconfigSecretPrefix+`', name), sealed FROM fairlead_dynamic WHERE sealed <> ''
+ UNION ALL SELECT CONCAT('`+PreviousSecretPrefix+`', name), former_sealed FROM fairlead_dynamic WHERE former_sealed <> ''`)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list secrets: %w", err)
 	}
@@ -62,30 +62,30 @@ func (s *Store) Secrets(ctx context.Context) (map[string][]byte, error) {
 	all := map[string][]byte{}
 	for rows.Next() {
 		var name string
-		var sealed []byte
-		if err := rows.Scan(&name, &sealed); err != nil {
+		var encrypted []byte
+		if err := rows.Scan(&name, &encrypted); err != nil {
 			return nil, err
 		}
-		all[name] = sealed
+		all[name] = encrypted
 	}
 	return all, rows.Err()
 }
 
 // ReplaceSecret stores a secret that was sealed anew, unless it has changed meanwhile.
-func (s *Store) ReplaceSecret(ctx context.Context, name string, before, sealed []byte) (done bool, err error) {
+func (s *Store) ReplaceSecret(ctx context.Context, name string, previous, encrypted []byte) (replaced bool, err error) {
 	statement := `UPDATE fairlead_secret SET sealed = ? WHERE name = ? AND sealed = ?`
 	key := []any{name}
-	if account, is := strings.CutPrefix(name, SecretPrefix); is {
+	if account, ok := strings.CutPrefix(name, KubeconfigSecretPrefix); ok {
 		key, statement = []any{account}, `UPDATE fairlead_dynamic SET sealed = ? WHERE name = ? AND sealed = ?`
-	} else if account, is := strings.CutPrefix(name, FormerPrefix); is {
+	} else if account, ok := strings.CutPrefix(name, PreviousSecretPrefix); ok {
 		key = []any{account}
 		statement = `UPDATE fairlead_dynamic SET former_sealed = ? WHERE name = ? AND former_sealed = ?`
-	} else if path, is := strings.CutPrefix(name, GroupObjectPrefix); is {
+	} else if path, ok := strings.CutPrefix(name, GroupObjectPrefix); ok {
 		group, object, _ := strings.Cut(path, "/") // A group's name has no slash.
 		key = []any{group, object}
 		statement = `UPDATE fairlead_group_object SET sealed = ? WHERE grp = ? AND object = ? AND sealed = ?`
 	}
-	n, err := affected(ctx, s.db, statement, slices.Concat([]any{sealed}, key, []any{before})...)
+	n, err := execRowsAffected(ctx, s.db, statement, slices.Concat([]any{encrypted}, key, []any{previous})...)
 	if err != nil {
 		return false, fmt.Errorf("cannot replace secret %s: %w", name, err)
 	}
@@ -101,7 +101,7 @@ func (s *Store) SetKeyIDs(ctx context.Context, bridge, ids string) error {
 
 // KeyIDs returns which keys the bridges hold that live, by bridge; "": it has not said yet.
 func (s *Store) KeyIDs(ctx context.Context) (map[string]string, error) {
-	rows, err := s.db.QueryContext(ctx, `SELECT b.name, b.key_ids FROM fairlead_bridge b WHERE `+alive, silence())
+	rows, err := s.db.QueryContext(ctx, `SELECT b.name, b.key_ids FROM fairlead_bridge b WHERE `+aliveCondition, heartbeatTimeoutMillis())
 	if err != nil {
 		return nil, fmt.Errorf("cannot list bridge keys: %w", err)
 	}

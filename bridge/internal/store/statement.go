@@ -16,18 +16,18 @@ type statement struct {
 }
 
 // sql is the text for a table and n list items, each written as item.
-func (s statement) sql(table, item string, n int) string {
+func (s statement) render(table, item string, n int) string {
 	list := ""
 	if n > 0 {
 		list = strings.Repeat(","+item, n)[1:]
 	}
-	text := strings.ReplaceAll(s.text, "{table}", quote(table))
+	text := strings.ReplaceAll(s.text, "{table}", quoteIdentifier(table))
 	text = strings.ReplaceAll(text, "{list}", list)
 	return strings.ReplaceAll(text, "{union}", strings.Repeat(" UNION ALL "+item, n))
 }
 
 // quote writes a name as MySQL wants it. Names come from cats.TableName, which leaves letters, digits and underscores.
-func quote(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
+func quoteIdentifier(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
 
 // likePrefix is the LIKE pattern for everything that begins with prefix.
 func likePrefix(prefix string) string {
@@ -35,11 +35,11 @@ func likePrefix(prefix string) string {
 }
 
 // now is the database's clock in milliseconds since 1970; connections run in UTC.
-const now = "CAST(UNIX_TIMESTAMP(NOW(3)) * 1000 AS UNSIGNED)"
+const nowExpression = "CAST(UNIX_TIMESTAMP(NOW(3)) * 1000 AS UNSIGNED)"
 
 // The hot statements. statements lists them for the test of their plans.
 var (
-	fenceCheck = statement{
+	lockFencesStmt = statement{
 		name:  "fence check",
 		index: "PRIMARY",
 		// Without the hint a small table is scanned, and the scan waits for accounts that are not asked for.
@@ -47,19 +47,19 @@ var (
 	}
 	// The IFs keep a row whose id or agent is equal only under the collation as it is, and last_updated when the body
 	// is the same: then the row does not change at all.
-	putRows = statement{
+	putRowsStmt = statement{
 		name: "put rows", index: "PRIMARY",
 		text: `INSERT INTO {table} (id, agent, body_hash, body, last_updated) VALUES {list} ON DUPLICATE KEY UPDATE
- last_updated = IF(body_hash = VALUES(body_hash) OR NOT ` + exact + `, last_updated, VALUES(last_updated)),
- body = IF(` + exact + `, VALUES(body), body),
- body_hash = IF(` + exact + `, VALUES(body_hash), body_hash)`,
+ last_updated = IF(body_hash = VALUES(body_hash) OR NOT ` + exactKeyMatch + `, last_updated, VALUES(last_updated)),
+ body = IF(` + exactKeyMatch + `, VALUES(body), body),
+ body_hash = IF(` + exactKeyMatch + `, VALUES(body_hash), body_hash)`,
 	}
-	presentRows = statement{
+	existingRowsStmt = statement{
 		name:  "present rows",
 		index: "PRIMARY",
 		text:  `SELECT id FROM {table} FORCE INDEX (PRIMARY) WHERE agent = ? AND CAST(agent AS BINARY) = CAST(? AS BINARY) AND id IN ({list})`,
 	}
-	presentLinks = statement{
+	existingLinksStmt = statement{
 		name: "present links", index: "PRIMARY", covering: true,
 		text: `SELECT uuid FROM {table} FORCE INDEX (PRIMARY) WHERE uuid IN ({list})`,
 	}
@@ -67,95 +67,96 @@ var (
 	// small, whatever the hint says, and a scan waits for rows of others and deadlocks. The first SELECT of the keys
 	// has no row: it gives them the collation of the table's columns, which is that of Clouddriver's database. In
 	// another one no index would do.
-	deleteRows = statement{
+	deleteRowsStmt = statement{
 		name: "delete rows", index: "PRIMARY",
 		text: `DELETE t FROM (SELECT id, agent FROM {table} WHERE FALSE{union}) AS k
  STRAIGHT_JOIN {table} AS t FORCE INDEX (PRIMARY) ON t.id = k.id AND t.agent = k.agent
  WHERE CAST(t.id AS BINARY) = CAST(k.id AS BINARY) AND CAST(t.agent AS BINARY) = CAST(k.agent AS BINARY)`,
 	}
-	lockRows = statement{
+	lockRowsStmt = statement{
 		name: "lock rows", index: "PRIMARY",
 		text: `SELECT t.id FROM (SELECT id, agent FROM {table} WHERE FALSE{union}) AS k
  STRAIGHT_JOIN {table} AS t FORCE INDEX (PRIMARY) ON t.id = k.id AND t.agent = k.agent FOR UPDATE`,
 	}
-	putLinks = statement{
+	putLinksStmt = statement{
 		name:  "put links",
 		index: "PRIMARY",
 		text: `INSERT INTO {table} (uuid, id, rel_id, rel_agent, rel_type, last_updated) VALUES {list} ON DUPLICATE KEY UPDATE
  id = VALUES(id), rel_id = VALUES(rel_id), rel_agent = VALUES(rel_agent), rel_type = VALUES(rel_type)`,
 	}
-	deleteLinks = statement{
+	deleteLinksStmt = statement{
 		name: "delete links", index: "PRIMARY",
 		text: `DELETE t FROM (SELECT uuid FROM {table} WHERE FALSE{union}) AS k
  STRAIGHT_JOIN {table} AS t FORCE INDEX (PRIMARY) ON t.uuid = k.uuid`,
 	}
-	rowDigests = statement{
+	rowDigestsStmt = statement{
 		name:     "digest of rows",
 		index:    "agent_body_hash_idx",
 		covering: true,
 		text:     `SELECT CAST(agent AS BINARY) AS exact_agent, COUNT(*), BIT_XOR(CAST(CONV(LEFT(body_hash, 16), 16, 10) AS UNSIGNED)) FROM {table} WHERE agent IN ({list}) GROUP BY exact_agent`,
 	}
-	linkDigests = statement{
+	linkDigestsStmt = statement{
 		name:     "digest of links",
 		index:    "rel_agent_idx",
 		covering: true,
 		text:     `SELECT CAST(rel_agent AS BINARY) AS exact_agent, COUNT(*), BIT_XOR(CAST(CONV(RIGHT(uuid, 12), 32, 10) AS UNSIGNED)) FROM {table} WHERE rel_agent IN ({list}) GROUP BY exact_agent`,
 	}
-	rowEntries = statement{
+	rowEntriesStmt = statement{
 		// Bodies are read too: one that somebody edited does not have the hash that stands beside it.
 		name:  "entries of rows",
 		index: "agent_body_hash_idx",
 		text:  `SELECT id, IF(body_hash = SHA2(body, 256), LEFT(body_hash, 16), '') FROM {table} WHERE agent = ? AND CAST(agent AS BINARY) = CAST(? AS BINARY)`,
 	}
-	linkEntries = statement{
+	linkEntriesStmt = statement{
 		name:  "entries of links",
 		index: "rel_agent_idx",
 		text:  `SELECT uuid, id, rel_id, rel_type FROM {table} WHERE rel_agent = ? AND CAST(rel_agent AS BINARY) = CAST(? AS BINARY)`,
 	}
-	rowsOfAccount = statement{
+	accountRowsStmt = statement{
 		name:     "rows of an account",
 		index:    "agent_body_hash_idx",
 		covering: true,
 		text:     `SELECT id, agent FROM {table} WHERE agent LIKE ? AND CAST(agent AS BINARY) LIKE CAST(? AS BINARY) LIMIT ?`,
 	}
-	linksOfAccount = statement{
+	accountLinksStmt = statement{
 		name:  "links of an account",
 		index: "rel_agent_idx",
 		text:  `SELECT uuid, id FROM {table} WHERE rel_agent LIKE ? AND CAST(rel_agent AS BINARY) LIKE CAST(? AS BINARY) LIMIT ?`,
 	}
 	// agentsOf jumps from one agent to the next in the index: its cost does not depend on how many rows each has.
-	agentsOf = statement{
+	listAgentsStmt = statement{
 		name: "agents with rows", index: "agent_body_hash_idx", covering: true,
 		text: `SELECT DISTINCT agent FROM {table}`,
 	}
-	relAgentsOf = statement{
+	listRelAgentsStmt = statement{
 		name: "agents with links", index: "rel_agent_idx", covering: true,
 		text: `SELECT DISTINCT rel_agent FROM {table}`,
 	}
-	linkTypes = statement{
+	linkTypesStmt = statement{
 		name: "types linked to", index: "rel_type_idx", covering: true,
 		text: `SELECT DISTINCT rel_type FROM {table} WHERE rel_type IS NOT NULL`,
 	}
-	rowsOfOthers = statement{
+	otherAgentRowsStmt = statement{
 		name:     "rows of an account's other agents",
 		index:    "agent_body_hash_idx",
 		covering: true,
 		text:     `SELECT id, agent FROM {table} WHERE agent LIKE ? AND agent <> ? AND CAST(agent AS BINARY) LIKE CAST(? AS BINARY) LIMIT ?`,
 	}
-	linksOfOthers = statement{
+	otherAgentLinksStmt = statement{
 		name:  "links of an account's other agents",
 		index: "rel_agent_idx",
 		text:  `SELECT uuid, id FROM {table} WHERE rel_agent LIKE ? AND rel_agent <> ? AND CAST(rel_agent AS BINARY) LIKE CAST(? AS BINARY) LIMIT ?`,
 	}
-	accountRevisions = statement{
+	accountRevisionsStmt = statement{
 		name: "revisions of accounts", index: "name_revision_idx", covering: true,
 		text: `SELECT name, removing, revision FROM {table} FORCE INDEX (name_revision_idx)`,
 	}
 
-	statements = []statement{fenceCheck, presentRows, presentLinks, lockRows, deleteRows, deleteLinks, rowDigests,
-		linkDigests, rowEntries, linkEntries,
-		rowsOfAccount, linksOfAccount, rowsOfOthers, linksOfOthers, agentsOf, relAgentsOf, linkTypes, accountRevisions}
+	statements = []statement{lockFencesStmt, existingRowsStmt, existingLinksStmt, lockRowsStmt, deleteRowsStmt,
+		deleteLinksStmt, rowDigestsStmt, linkDigestsStmt, rowEntriesStmt, linkEntriesStmt,
+		accountRowsStmt, accountLinksStmt, otherAgentRowsStmt, otherAgentLinksStmt, listAgentsStmt, listRelAgentsStmt,
+		linkTypesStmt, accountRevisionsStmt}
 )
 
 // exact is true where the key that an upsert met is byte for byte the one that it brought.
-const exact = `(CAST(id AS BINARY) = CAST(VALUES(id) AS BINARY) AND CAST(agent AS BINARY) = CAST(VALUES(agent) AS BINARY))`
+const exactKeyMatch = `(CAST(id AS BINARY) = CAST(VALUES(id) AS BINARY) AND CAST(agent AS BINARY) = CAST(VALUES(agent) AS BINARY))`

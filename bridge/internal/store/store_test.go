@@ -120,20 +120,20 @@ func sessions(t *testing.T, d *storetest.DB) {
 	if _, err := s.PutAccount(ctx, "a", "{}", "agent", nil); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.StartBridge(ctx, store.Bridge{Name: "b1", Version: "1"}); err != nil {
+	if err := s.RegisterBridge(ctx, store.Bridge{Name: "b1", Version: "1"}); err != nil {
 		t.Fatal(err)
 	}
 	agent := func(session string) store.Agent {
-		return store.Agent{Session: session, Bridge: "b1", Agent: "x", Instance: "i", Place: "zone eu",
-			Patterns: []string{"*"}, Described: `{"name":"x"}`, Accounts: []string{"a"}}
+		return store.Agent{Session: session, Bridge: "b1", Agent: "x", Instance: "i", Placement: "zone eu",
+			Patterns: []string{"*"}, Description: `{"name":"x"}`, Accounts: []string{"a"}}
 	}
 	if err := s.PutAgents(ctx, []store.Agent{agent("s1"), agent("s2")}); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.EndServing(ctx, "s1", []string{"a"}); err != nil {
+	if err := s.DeleteSessionAccounts(ctx, "s1", []string{"a"}); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.EndAgents(ctx, []string{"s1"}); err != nil {
+	if err := s.DeleteAgents(ctx, []string{"s1"}); err != nil {
 		t.Fatal(err)
 	}
 	known := func(want store.Agent) {
@@ -150,19 +150,19 @@ func sessions(t *testing.T, d *storetest.DB) {
 	want := agent("s2")
 	want.Listed = true
 	known(want)
-	if list, err := s.AgentsOf(ctx, []string{"a", "b"}); err != nil || len(list) != 1 || list[0].Session != "s2" ||
-		list[0].Gone || !list[0].Listed || list[0].Place != "zone eu" || !slices.Equal(list[0].Accounts, []string{"a"}) {
+	if list, err := s.AgentsForAccounts(ctx, []string{"a", "b"}); err != nil || len(list) != 1 || list[0].Session != "s2" ||
+		list[0].BridgeDead || !list[0].Listed || list[0].Placement != "zone eu" || !slices.Equal(list[0].Accounts, []string{"a"}) {
 		t.Error(list, err)
 	}
 	// A bridge of 0.1.0 may write the accounts first, and describes nobody.
 	d.Exec(t, `DELETE FROM fairlead_agent`)
 	known(store.Agent{Session: "s2", Bridge: "b1", Agent: "x", Instance: "i", Accounts: []string{"a"}})
-	if list, err := s.AgentsOf(ctx, []string{"a"}); err != nil || len(list) != 1 || list[0].Listed {
+	if list, err := s.AgentsForAccounts(ctx, []string{"a"}); err != nil || len(list) != 1 || list[0].Listed {
 		t.Error(list, err)
 	}
 	d.Exec(t, `INSERT INTO fairlead_agent (session, bridge, agent, instance, zone, place, version, dynamic, patterns, since, closing, capability)
  SELECT session, bridge, agent, instance, '', 'zone eu', '', FALSE, '["*"]', since, FALSE, 0 FROM fairlead_session`)
-	want.Described = ""
+	want.Description = ""
 	known(want)
 	if list, err := s.Accounts(ctx, []string{"a"}); err != nil ||
 		time.Since(time.UnixMilli(list[0].LastSeen)) > time.Minute {
@@ -174,7 +174,7 @@ func sessions(t *testing.T, d *storetest.DB) {
 	if held, err := s.KeyIDs(ctx); err != nil || len(held) != 0 {
 		t.Errorf("a bridge that is gone keeps the key from being rotated: %v, %v", held, err)
 	}
-	if err := s.StartBridge(ctx, store.Bridge{Name: "b1", Version: "2", Address: "10.0.0.1:9093",
+	if err := s.RegisterBridge(ctx, store.Bridge{Name: "b1", Version: "2", Address: "10.0.0.1:9093",
 		Agents: "10.0.0.1:9091"}); err != nil {
 		t.Fatal(err)
 	}
@@ -188,7 +188,7 @@ func sessions(t *testing.T, d *storetest.DB) {
 	if held, err := s.KeyIDs(ctx); err != nil || len(held) != 1 {
 		t.Errorf("a bridge that lives does not count: %v, %v", held, err)
 	}
-	if err := s.StopBridge(ctx, "b1"); err != nil {
+	if err := s.UnregisterBridge(ctx, "b1"); err != nil {
 		t.Fatal(err)
 	}
 	if list, err := s.Bridges(ctx); err != nil || len(list) != 0 {
@@ -202,7 +202,7 @@ func secrets(t *testing.T, d *storetest.DB) {
 		t.Fatal(found, err)
 	}
 	for _, offer := range []string{"first", "second"} {
-		if kept, err := s.OfferSecret(ctx, "ca", []byte(offer)); err != nil || string(kept) != "first" {
+		if kept, err := s.GetOrCreateSecret(ctx, "ca", []byte(offer)); err != nil || string(kept) != "first" {
 			t.Errorf("offered %s: %q, %v", offer, kept, err)
 		}
 	}
@@ -217,8 +217,8 @@ func tokens(t *testing.T, d *storetest.DB) {
 		}
 	}
 	found, ok, err := s.TokenByHash(ctx, [32]byte{1, 255, 0, '\''})
-	if err != nil || !ok || found.ID != "b" || len(found.Patterns) != 2 || found.Remaining < 50_000 ||
-		found.Remaining > 60_000 {
+	if err != nil || !ok || found.ID != "b" || len(found.Patterns) != 2 || found.RemainingMillis < 50_000 ||
+		found.RemainingMillis > 60_000 {
 		t.Errorf("%+v, %v, %v", found, ok, err)
 	}
 	if _, ok, err := s.TokenByHash(ctx, [32]byte{9}); ok || err != nil {
@@ -235,7 +235,7 @@ func tokens(t *testing.T, d *storetest.DB) {
 		t.Fatal(err)
 	}
 	list, err := s.Tokens(ctx)
-	if err != nil || len(list) != 2 || list[0].Revoked == 0 || list[1].Revoked != 0 || list[1].LastUsed == 0 ||
+	if err != nil || len(list) != 2 || list[0].RevokedAt == 0 || list[1].RevokedAt != 0 || list[1].LastUsedAt == 0 ||
 		list[0].Description != "für \"alle\"" {
 		t.Errorf("%+v, %v", list, err)
 	}
@@ -282,8 +282,8 @@ func history(t *testing.T, d *storetest.DB) {
 	}{
 		{"21", store.OperationFilter{}}, {"1", store.OperationFilter{Offset: 1}}, {"1", store.OperationFilter{ID: "1"}},
 		{"2", store.OperationFilter{Account: "b"}},
-		{"1", store.OperationFilter{Verb: "apply", Mutations: true}},
-		{"1", store.OperationFilter{Outcome: "succeeded"}}, {"2", store.OperationFilter{Within: time.Minute}},
+		{"1", store.OperationFilter{Verb: "apply", MutationsOnly: true}},
+		{"1", store.OperationFilter{Outcome: "succeeded"}}, {"2", store.OperationFilter{MaxAge: time.Minute}},
 		{"", store.OperationFilter{User: "ada"}}, {"", store.OperationFilter{Execution: "x' OR '1'='1"}},
 	} {
 		if got := one(c.filter); got != c.want {
@@ -294,23 +294,23 @@ func history(t *testing.T, d *storetest.DB) {
 		got[0].Started != all[1].Started || got[0].Waited != 5*time.Millisecond || got[0].Begun >= 0 {
 		t.Errorf("%+v, %v", got, err)
 	}
-	if n, err := s.ForgetOperations(ctx, 30*time.Minute, 10); err != nil || n != 1 ||
+	if n, err := s.PruneOperations(ctx, 30*time.Minute, 10); err != nil || n != 1 ||
 		one(store.OperationFilter{}) != "2" {
 		t.Error(n, err)
 	}
 	for _, mode := range []string{"failover", "distributed", "distributed"} {
-		if err := s.SetMode(ctx, "prod-*", mode); err != nil {
+		if err := s.SetOperationMode(ctx, "prod-*", mode); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if modes, err := s.Modes(ctx); err != nil || len(modes) != 1 || modes[0].Mode != "distributed" ||
+	if modes, err := s.OperationModes(ctx); err != nil || len(modes) != 1 || modes[0].Mode != "distributed" ||
 		time.Since(time.UnixMilli(modes[0].Since)).Abs() > time.Minute {
 		t.Errorf("%+v, %v", modes, err)
 	}
-	if err := s.SetMode(ctx, "prod-*", ""); err != nil {
+	if err := s.SetOperationMode(ctx, "prod-*", ""); err != nil {
 		t.Fatal(err)
 	}
-	if modes, err := s.Modes(ctx); err != nil || len(modes) != 0 {
+	if modes, err := s.OperationModes(ctx); err != nil || len(modes) != 0 {
 		t.Errorf("%+v, %v", modes, err)
 	}
 	changes(t, s)
@@ -326,8 +326,8 @@ func changes(t *testing.T, s *store.Store) {
 		t.Fatal(err)
 	}
 	var ids string
-	for after := (store.Place{}); ; {
-		list, err := s.Changes(t.Context(), 0, after, 1)
+	for after := (store.Cursor{}); ; {
+		list, err := s.Mutations(t.Context(), 0, after, 1)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -337,9 +337,9 @@ func changes(t *testing.T, s *store.Store) {
 		if list[0].ID == "3" && string(list[0].Digest) != string(digest) || list[0].ID == "4" && list[0].Digest != nil {
 			t.Errorf("%+v", list[0])
 		}
-		ids, after = ids+list[0].ID, store.Place{Started: list[0].Started, ID: list[0].ID}
+		ids, after = ids+list[0].ID, store.Cursor{StartedAt: list[0].Started, ID: list[0].ID}
 	}
-	recent, err := s.Changes(t.Context(), 30*time.Second, store.Place{}, 10)
+	recent, err := s.Mutations(t.Context(), 30*time.Second, store.Cursor{}, 10)
 	if err != nil || len(recent) != 0 || ids != "34" {
 		t.Errorf("%s, and of the last moment %+v, %v", ids, recent, err)
 	}
@@ -394,7 +394,7 @@ func makesRoom(t *testing.T, d *storetest.DB) {
 				{Put: []store.Row{old}},
 				{Delete: []store.Row{old}, Put: []store.Row{between, now}},
 			} {
-				change.Rows, change.Folds, change.Shared = "cats_v1_applications", true, shared
+				change.RowTable, change.MayCollide, change.Shared = "cats_v1_applications", true, shared
 				result, err := s.WriteCache(ctx, []store.Fence{{Account: "a", Holder: "i", Epoch: 1}},
 					func(map[string]bool) []store.TableChange { return []store.TableChange{change} })
 				if err != nil || len(result.Collided) > 0 {
@@ -414,7 +414,7 @@ func endedTokens(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	state := func() string {
 		t.Helper()
-		text, err := s.TokensState(ctx)
+		text, err := s.TokensDigest(ctx)
 		if err != nil {
 			t.Error(err)
 		}
@@ -424,7 +424,7 @@ func endedTokens(t *testing.T, d *storetest.DB) {
 	for i, id := range []string{"revoked", "expired", "lives", "just revoked", "enrolled", "nobody came"} {
 		token := store.Token{ID: id, Hash: [32]byte{byte(i)}, Patterns: []string{"*"}}
 		if i == 0 || i >= 4 {
-			token.Uses = 5
+			token.MaxUses = 5
 		}
 		if err := s.PutToken(ctx, token, 0); err != nil {
 			t.Fatal(err)
@@ -444,7 +444,7 @@ func endedTokens(t *testing.T, d *storetest.DB) {
 	}
 	d.Exec(t, "UPDATE fairlead_token SET revoked = created - 3600000 WHERE id = 'revoked'")
 	d.Exec(t, "UPDATE fairlead_token SET expires = created - 3600000 WHERE id IN ('expired', 'enrolled', 'nobody came')")
-	if n, err := s.ForgetTokens(ctx, time.Minute.Milliseconds(), 100); err != nil || n != 3 {
+	if n, err := s.PruneTokens(ctx, time.Minute.Milliseconds(), 100); err != nil || n != 3 {
 		t.Errorf("%d tokens were deleted, %v", n, err)
 	}
 	if left := d.Strings(t, "SELECT id FROM fairlead_token ORDER BY id"); strings.Join(left,

@@ -10,20 +10,20 @@ import (
 
 // Stored is an account in Clouddriver's own table `accounts` (SqlAccountDefinitionRepository). Nothing of ours writes
 // there but ReplaceStored.
-type Stored struct {
+type ClouddriverAccount struct {
 	Name string
 	// Body is the account as JSON, with its credentials.
 	Body []byte
 	// Modified is its last_modified_at, in milliseconds since 1970.
-	Modified int64
+	ModifiedAt int64
 }
 
 // StoredAccount returns a Kubernetes account that Clouddriver has stored. Without that table there is none.
-func (s *Store) StoredAccount(ctx context.Context, name string) (a Stored, found bool, err error) {
+func (s *Store) ClouddriverAccount(ctx context.Context, name string) (a ClouddriverAccount, found bool, err error) {
 	// The collation of Clouddriver's table does not tell upper from lower case.
 	err = s.db.QueryRowContext(ctx,
 		`SELECT id, body, last_modified_at FROM accounts WHERE id = ? AND BINARY id = ? AND type = 'kubernetes'`, name,
-		name).Scan(&a.Name, &a.Body, &a.Modified)
+		name).Scan(&a.Name, &a.Body, &a.ModifiedAt)
 	if errors.Is(err, sql.ErrNoRows) || IsNoTable(err) {
 		return a, false, nil
 	}
@@ -34,11 +34,11 @@ func (s *Store) StoredAccount(ctx context.Context, name string) (a Stored, found
 }
 
 // SealedReference returns the placeholder that replaces an account's kubeconfig in Clouddriver's account storage.
-func SealedReference(name string) string { return "fairlead-sealed:" + name }
+func KubeconfigPlaceholder(name string) string { return "fairlead-sealed:" + name }
 
 // StoredReferences lists the accounts that Clouddriver has stored with a text in the place of something, as a reference
 // is.
-func (s *Store) StoredReferences(ctx context.Context, reference string) (names []string, err error) {
+func (s *Store) FindClouddriverAccountsContaining(ctx context.Context, reference string) (names []string, err error) {
 	err = s.eachRow(ctx, `SELECT id FROM accounts WHERE type = 'kubernetes' AND LOCATE(?, body) > 0 ORDER BY id`,
 		[]any{reference}, func(rows *sql.Rows) error {
 			var name string
@@ -53,7 +53,7 @@ func (s *Store) StoredReferences(ctx context.Context, reference string) (names [
 }
 
 // Pool tells how the connections to the database are used.
-func (s *Store) Pool() map[string]any {
+func (s *Store) PoolStats() map[string]any {
 	p := s.db.Stats()
 	return map[string]any{"name": "fairlead", "database": s.address, "maximumPoolSize": p.MaxOpenConnections,
 		"totalConnections": p.OpenConnections, "activeConnections": p.InUse,
@@ -64,13 +64,13 @@ func (s *Store) Pool() map[string]any {
 // tells whether it did: the account may have changed since it was modified last. It is the one thing of ours that
 // writes there, and only when a person asks for it. scrubbed, if it is not nil, is set as a member kubeconfigContents
 // of all earlier revisions that have one.
-func (s *Store) ReplaceStored(ctx context.Context, before Stored, body []byte, who string, scrubbed *string) (done bool,
-	err error) {
+func (s *Store) ReplaceClouddriverAccount(ctx context.Context, previous ClouddriverAccount, body []byte, actor string,
+	placeholder *string) (replaced bool, err error) {
 	err = s.inTransaction(ctx, func(tx *sql.Tx) error {
-		done = false // of an attempt that lost against another transaction
-		updated, err := tx.ExecContext(ctx, `UPDATE accounts SET body = ?, last_modified_at = GREATEST(`+now+
+		replaced = false // of an attempt that lost against another transaction
+		updated, err := tx.ExecContext(ctx, `UPDATE accounts SET body = ?, last_modified_at = GREATEST(`+nowExpression+
 			`, last_modified_at + 1), last_modified_by = ? WHERE id = ? AND BINARY id = ? AND type = 'kubernetes' AND last_modified_at = ?`,
-			string(body), who, before.Name, before.Name, before.Modified)
+			string(body), actor, previous.Name, previous.Name, previous.ModifiedAt)
 		if err != nil {
 			return err
 		}
@@ -78,24 +78,24 @@ func (s *Store) ReplaceStored(ctx context.Context, before Stored, body []byte, w
 		if err != nil || n == 0 {
 			return err
 		}
-		done = true
-		if scrubbed != nil {
-			if err := scrub(ctx, tx, before.Name, *scrubbed); err != nil {
+		replaced = true
+		if placeholder != nil {
+			if err := scrubAccountHistory(ctx, tx, previous.Name, *placeholder); err != nil {
 				return err
 			}
 		}
 		_, err = tx.ExecContext(ctx,
-			`INSERT INTO accounts_history (id, type, body, last_modified_at, version) SELECT a.id, a.type, a.body, a.last_modified_at, (SELECT COUNT(*) + 1 FROM accounts_history h WHERE h.id = a.id) FROM accounts a WHERE a.id = ?`, before.Name)
+			`INSERT INTO accounts_history (id, type, body, last_modified_at, version) SELECT a.id, a.type, a.body, a.last_modified_at, (SELECT COUNT(*) + 1 FROM accounts_history h WHERE h.id = a.id) FROM accounts a WHERE a.id = ?`, previous.Name)
 		return err
 	})
 	if err != nil {
-		return false, fmt.Errorf("account %q in Clouddriver's storage: %w", before.Name, err)
+		return false, fmt.Errorf("account %q in Clouddriver's storage: %w", previous.Name, err)
 	}
-	return done, nil
+	return replaced, nil
 }
 
 // scrub replaces the kubeconfigs in an account's history (primary key).
-func scrub(ctx context.Context, tx *sql.Tx, name, instead string) error {
+func scrubAccountHistory(ctx context.Context, tx *sql.Tx, name, placeholder string) error {
 	rows, err := tx.QueryContext(ctx, `SELECT version, body FROM accounts_history WHERE id = ? AND body IS NOT NULL`,
 		name)
 	if err != nil {
@@ -115,7 +115,7 @@ func scrub(ctx context.Context, tx *sql.Tx, name, instead string) error {
 			kubeconfig == "" {
 			continue
 		}
-		if body["kubeconfigContents"], err = json.Marshal(instead); err != nil {
+		if body["kubeconfigContents"], err = json.Marshal(placeholder); err != nil {
 			return err
 		}
 		if changed[version], err = json.Marshal(body); err != nil {

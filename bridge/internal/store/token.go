@@ -15,18 +15,18 @@ type Token struct {
 	Patterns    []string
 	Description string
 	// Uses is how many keys may enrol with it, 0: any number. Used is how many have; only counted when Uses is not 0.
-	Uses, Used int
+	MaxUses, UseCount int
 	// Role is a person's; "": the token is for agents.
-	Role     string
-	Created  int64
-	Expires  int64
-	LastUsed int64
-	Revoked  int64
+	Role       string
+	CreatedAt  int64
+	ExpiresAt  int64
+	LastUsedAt int64
+	RevokedAt  int64
 	// Remaining is how many milliseconds of its life were left when it was read; meaningless without Expires.
-	Remaining int64
+	RemainingMillis int64
 }
 
-const tokenColumns = "id, hash, patterns, description, uses, (SELECT COUNT(*) FROM fairlead_token_use u WHERE u.token = t.id), role, created, expires, last_used, revoked, CAST(expires AS SIGNED) - CAST(" + now + " AS SIGNED)"
+const tokenColumns = "id, hash, patterns, description, uses, (SELECT COUNT(*) FROM fairlead_token_use u WHERE u.token = t.id), role, created, expires, last_used, revoked, CAST(expires AS SIGNED) - CAST(" + nowExpression + " AS SIGNED)"
 
 // PutToken stores a new token that lives for ttl milliseconds, 0: for ever.
 func (s *Store) PutToken(ctx context.Context, t Token, ttl int64) error {
@@ -35,7 +35,7 @@ func (s *Store) PutToken(ctx context.Context, t Token, ttl int64) error {
 		return err
 	}
 	_, err = s.db.ExecContext(ctx, `INSERT INTO fairlead_token (id, hash, patterns, description, uses, role, created, expires, last_used, revoked)
- VALUES (?, ?, ?, ?, ?, ?, `+now+`, IF(? = 0, 0, `+now+` + ?), 0, 0)`, t.ID, t.Hash[:], string(patterns), t.Description, t.Uses, t.Role, ttl, ttl)
+ VALUES (?, ?, ?, ?, ?, ?, `+nowExpression+`, IF(? = 0, 0, `+nowExpression+` + ?), 0, 0)`, t.ID, t.Hash[:], string(patterns), t.Description, t.MaxUses, t.Role, ttl, ttl)
 	if err != nil {
 		return fmt.Errorf("cannot store token: %w", err)
 	}
@@ -62,12 +62,12 @@ func (s *Store) TokenByID(ctx context.Context, id string) (t Token, found bool, 
 }
 
 // Redemption is how an enrolment with a token for a number of keys went.
-type Redemption int
+type RedeemResult int
 
 // What RedeemToken returns.
 const (
 	// Redeemed: the key has its place, now or from before.
-	Redeemed Redemption = iota
+	Redeemed RedeemResult = iota
 	RedeemUnknown
 	RedeemRevoked
 	// RedeemExpired: the token's time is over and the key is new.
@@ -77,9 +77,10 @@ const (
 )
 
 // RedeemToken gives a key one of a token's places; a key that has one keeps it, however often it comes.
-func (s *Store) RedeemToken(ctx context.Context, id string, key [32]byte, agent string) (result Redemption, err error) {
+func (s *Store) RedeemToken(ctx context.Context, id string, key [32]byte, agent string) (result RedeemResult,
+	err error) {
 	err = s.inTransaction(ctx, func(tx *sql.Tx) error {
-		result, err = redeem(ctx, tx, id, key, agent)
+		result, err = redeemToken(ctx, tx, id, key, agent)
 		return err
 	})
 	if err != nil {
@@ -88,11 +89,11 @@ func (s *Store) RedeemToken(ctx context.Context, id string, key [32]byte, agent 
 	return result, nil
 }
 
-func redeem(ctx context.Context, tx *sql.Tx, id string, key [32]byte, agent string) (Redemption, error) {
-	var uses, revoked, used, known int64
+func redeemToken(ctx context.Context, tx *sql.Tx, id string, key [32]byte, agent string) (RedeemResult, error) {
+	var maxUses, revoked, useCount, keyMatches int64
 	var expired bool
-	err := tx.QueryRowContext(ctx, `SELECT uses, revoked, expires <> 0 AND expires <= `+now+
-		` FROM fairlead_token WHERE id = ? FOR UPDATE`, id).Scan(&uses, &revoked, &expired)
+	err := tx.QueryRowContext(ctx, `SELECT uses, revoked, expires <> 0 AND expires <= `+nowExpression+
+		` FROM fairlead_token WHERE id = ? FOR UPDATE`, id).Scan(&maxUses, &revoked, &expired)
 	switch {
 	case errors.Is(err, sql.ErrNoRows):
 		return RedeemUnknown, nil
@@ -103,19 +104,19 @@ func redeem(ctx context.Context, tx *sql.Tx, id string, key [32]byte, agent stri
 	}
 	err = tx.QueryRowContext(ctx,
 		`SELECT COUNT(*), COALESCE(SUM(public_key = ?), 0) FROM fairlead_token_use WHERE token = ?`, key[:],
-		id).Scan(&used, &known)
+		id).Scan(&useCount, &keyMatches)
 	switch {
 	case err != nil:
 		return 0, err
-	case known > 0:
+	case keyMatches > 0:
 		return Redeemed, nil
 	case expired:
 		return RedeemExpired, nil
-	case used >= uses:
+	case useCount >= maxUses:
 		return RedeemUsedUp, nil
 	}
 	_, err = tx.ExecContext(ctx,
-		`INSERT INTO fairlead_token_use (token, public_key, agent, first_used) VALUES (?, ?, ?, `+now+`)`, id, key[:],
+		`INSERT INTO fairlead_token_use (token, public_key, agent, first_used) VALUES (?, ?, ?, `+nowExpression+`)`, id, key[:],
 		agent)
 	return Redeemed, err
 }
@@ -139,40 +140,40 @@ func (s *Store) Tokens(ctx context.Context) ([]Token, error) {
 }
 
 // TokensState is a text that differs when a token was made, revoked or deleted since.
-func (s *Store) TokensState(ctx context.Context) (state string, err error) {
+func (s *Store) TokensDigest(ctx context.Context) (digest string, err error) {
 	err = s.db.QueryRowContext(ctx, `SELECT CONCAT_WS(' ', COUNT(*), COALESCE(MAX(created), 0), COUNT(NULLIF(revoked, 0)), COALESCE(MAX(revoked), 0))
- FROM fairlead_token`).Scan(&state)
-	return state, err
+ FROM fairlead_token`).Scan(&digest)
+	return digest, err
 }
 
 // ForgetTokens deletes at most limit tokens that were revoked, or expired, more than age milliseconds ago. One with
 // which a number of agents enrolled stays: their certificates go on after its time. What has ended stays so, and both
 // statements may be interrupted.
-func (s *Store) ForgetTokens(ctx context.Context, age int64, limit int) (deleted int64, err error) {
-	ids, err := collectStrings(s.db.QueryContext(ctx, `SELECT id FROM fairlead_token t WHERE revoked <> 0 AND revoked < `+now+` - ?
- OR expires <> 0 AND expires < `+now+` - ? AND NOT EXISTS (SELECT 1 FROM fairlead_token_use u WHERE u.token = t.id) LIMIT ?`, age, age, limit))
+func (s *Store) PruneTokens(ctx context.Context, age int64, limit int) (deleted int64, err error) {
+	ids, err := collectStrings(s.db.QueryContext(ctx, `SELECT id FROM fairlead_token t WHERE revoked <> 0 AND revoked < `+nowExpression+` - ?
+ OR expires <> 0 AND expires < `+nowExpression+` - ? AND NOT EXISTS (SELECT 1 FROM fairlead_token_use u WHERE u.token = t.id) LIMIT ?`, age, age, limit))
 	if err != nil || len(ids) == 0 {
 		return 0, err
 	}
 	if _, err := s.db.ExecContext(ctx,
-		statement{text: `DELETE FROM {table} WHERE token IN ({list})`}.sql("fairlead_token_use", "?", len(ids)),
-		anys(ids)...); err != nil {
+		statement{text: `DELETE FROM {table} WHERE token IN ({list})`}.render("fairlead_token_use", "?", len(ids)),
+		toArgs(ids)...); err != nil {
 		return 0, fmt.Errorf("cannot delete old token uses: %w", err)
 	}
-	done, err := s.db.ExecContext(ctx, statement{text: `DELETE FROM {table} WHERE id IN ({list})`}.sql("fairlead_token",
-		"?", len(ids)), anys(ids)...)
+	result, err := s.db.ExecContext(ctx, statement{text: `DELETE FROM {table} WHERE id IN ({list})`}.render("fairlead_token",
+		"?", len(ids)), toArgs(ids)...)
 	if err != nil {
 		return 0, fmt.Errorf("cannot delete old tokens: %w", err)
 	}
-	return done.RowsAffected()
+	return result.RowsAffected()
 }
 
 func scanToken(row interface{ Scan(...any) error }) (Token, error) {
 	var t Token
 	var hash []byte
 	var patterns string
-	if err := row.Scan(&t.ID, &hash, &patterns, &t.Description, &t.Uses, &t.Used, &t.Role, &t.Created, &t.Expires,
-		&t.LastUsed, &t.Revoked, &t.Remaining); err != nil {
+	if err := row.Scan(&t.ID, &hash, &patterns, &t.Description, &t.MaxUses, &t.UseCount, &t.Role, &t.CreatedAt,
+		&t.ExpiresAt, &t.LastUsedAt, &t.RevokedAt, &t.RemainingMillis); err != nil {
 		return Token{}, err
 	}
 	if copy(t.Hash[:], hash) != len(t.Hash) {
@@ -186,11 +187,11 @@ func scanToken(row interface{ Scan(...any) error }) (Token, error) {
 
 // RevokeToken revokes a token. found is false when there is none.
 func (s *Store) RevokeToken(ctx context.Context, id string) (found bool, err error) {
-	done, err := s.db.ExecContext(ctx, `UPDATE fairlead_token SET revoked = `+now+` WHERE id = ? AND revoked = 0`, id)
+	result, err := s.db.ExecContext(ctx, `UPDATE fairlead_token SET revoked = `+nowExpression+` WHERE id = ? AND revoked = 0`, id)
 	if err != nil {
 		return false, fmt.Errorf("cannot revoke token %s: %w", id, err)
 	}
-	if n, err := done.RowsAffected(); err != nil || n > 0 {
+	if n, err := result.RowsAffected(); err != nil || n > 0 {
 		return n > 0, err
 	}
 	// Revoked before is as good.
@@ -205,7 +206,7 @@ func (s *Store) TouchTokens(ctx context.Context, ids []string) error {
 		return nil
 	}
 	_, err := s.db.ExecContext(ctx,
-		statement{text: `UPDATE {table} SET last_used = ` + now + ` WHERE id IN ({list})`}.sql("fairlead_token",
-			"?", len(ids)), anys(ids)...)
+		statement{text: `UPDATE {table} SET last_used = ` + nowExpression + ` WHERE id IN ({list})`}.render("fairlead_token",
+			"?", len(ids)), toArgs(ids)...)
 	return err
 }

@@ -50,7 +50,7 @@ func TestBridgesTakeTurnsWhereTheServerDeniesItsLocks(t *testing.T) {
 				t.Errorf("after a bridge that died: %v", err)
 			}
 			proxy.Arm(1, denial)
-			if err := s.DropOwnTables(t.Context()); err != nil {
+			if err := s.DropFairleadTables(t.Context()); err != nil {
 				t.Errorf("an uninstall: %v", err)
 			}
 		})

@@ -7,7 +7,7 @@ import (
 )
 
 // OwnTables lists the tables that are ours, fairlead_*.
-func (s *Store) OwnTables(ctx context.Context) ([]string, error) {
+func (s *Store) FairleadTables(ctx context.Context) ([]string, error) {
 	names, err := collectStrings(s.db.QueryContext(ctx,
 		`SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name LIKE 'fairlead\_%' ORDER BY table_name`))
 	if err != nil {
@@ -18,18 +18,18 @@ func (s *Store) OwnTables(ctx context.Context) ([]string, error) {
 
 // DropOwnTables drops them. No bridge migrates meanwhile; one that runs can write nothing of the cache any more,
 // because its fences are gone.
-func (s *Store) DropOwnTables(ctx context.Context) (err error) {
+func (s *Store) DropFairleadTables(ctx context.Context) (err error) {
 	unlock, err := s.lockMigrations(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
-	names, err := s.OwnTables(ctx)
+	names, err := s.FairleadTables(ctx)
 	if err != nil {
 		return err
 	}
 	for _, name := range names {
-		if _, err := s.db.ExecContext(ctx, "DROP TABLE IF EXISTS "+quote(name)); err != nil {
+		if _, err := s.db.ExecContext(ctx, "DROP TABLE IF EXISTS "+quoteIdentifier(name)); err != nil {
 			return fmt.Errorf("cannot drop table %s: %w", name, err)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 
 // Pending are the migrations that this program would run, in their order; newer is the version of the tables if this
 // program does not know it.
-func (s *Store) Pending(ctx context.Context) (files []string, newer int64, err error) {
-	if newer, err = s.newerSchema(ctx); err != nil || newer > 0 {
+func (s *Store) PendingMigrations(ctx context.Context) (files []string, newer int64, err error) {
+	if newer, err = s.newerSchemaVersion(ctx); err != nil || newer > 0 {
 		return nil, newer, err
 	}
 	var stored int64
@@ -37,25 +37,25 @@ func (s *Store) Pending(ctx context.Context) (files []string, newer int64, err e
 }
 
 // Running is a program that a bridge of any version has noted.
-type Running struct {
+type RunningProcess struct {
 	Name, Version string
 	Capability    uint32
 }
 
 // RunningBridges and RunningAgents read what the first release wrote, so that tables of any version can be asked.
-func (s *Store) RunningBridges(ctx context.Context) ([]Running, error) {
-	return s.running(ctx, `SELECT b.name, b.version, 0 FROM fairlead_bridge b WHERE `+alive+` ORDER BY b.name`)
+func (s *Store) RunningBridges(ctx context.Context) ([]RunningProcess, error) {
+	return s.queryRunningProcesses(ctx, `SELECT b.name, b.version, 0 FROM fairlead_bridge b WHERE `+aliveCondition+` ORDER BY b.name`)
 }
 
 // RunningAgents is described at RunningBridges.
-func (s *Store) RunningAgents(ctx context.Context) ([]Running, error) {
-	return s.running(ctx, `SELECT a.agent, a.version, a.capability FROM fairlead_agent a JOIN fairlead_bridge b ON b.name = a.bridge
- WHERE `+alive+` ORDER BY a.agent`)
+func (s *Store) RunningAgents(ctx context.Context) ([]RunningProcess, error) {
+	return s.queryRunningProcesses(ctx, `SELECT a.agent, a.version, a.capability FROM fairlead_agent a JOIN fairlead_bridge b ON b.name = a.bridge
+ WHERE `+aliveCondition+` ORDER BY a.agent`)
 }
 
-func (s *Store) running(ctx context.Context, query string) (list []Running, err error) {
-	err = s.eachRow(ctx, query, []any{silence()}, func(rows *sql.Rows) error {
-		var r Running
+func (s *Store) queryRunningProcesses(ctx context.Context, query string) (list []RunningProcess, err error) {
+	err = s.eachRow(ctx, query, []any{heartbeatTimeoutMillis()}, func(rows *sql.Rows) error {
+		var r RunningProcess
 		err := rows.Scan(&r.Name, &r.Version, &r.Capability)
 		list = append(list, r)
 		return err

@@ -11,7 +11,7 @@ import (
 
 // LogicalRows selects rows of applications or clusters. Prefix is what their ids begin with; Contains, unless it is
 // empty, stands somewhere in them, whatever its case.
-type LogicalRows struct {
+type LogicalIDFilter struct {
 	Table, Prefix, Contains string
 	// Account has written them; empty: any.
 	Account string
@@ -22,33 +22,34 @@ type LogicalRows struct {
 
 // LogicalIDs lists the ids of rows, each once, in the table's order. It goes by the primary key. A missing table has
 // none.
-func (s *Store) LogicalIDs(ctx context.Context, rows LogicalRows) ([]string, error) {
-	text, args := "SELECT DISTINCT id FROM "+quote(rows.Table)+" WHERE id LIKE ?", []any{likePrefix(rows.Prefix)}
-	if rows.Contains != "" {
-		text, args = text+" AND id LIKE ?", append(args, likePrefix(rows.Prefix)+likePrefix(rows.Contains))
+func (s *Store) LogicalIDs(ctx context.Context, filter LogicalIDFilter) ([]string, error) {
+	text, args := "SELECT DISTINCT id FROM "+quoteIdentifier(filter.Table)+" WHERE id LIKE ?",
+		[]any{likePrefix(filter.Prefix)}
+	if filter.Contains != "" {
+		text, args = text+" AND id LIKE ?", append(args, likePrefix(filter.Prefix)+likePrefix(filter.Contains))
 	}
-	if rows.Account != "" {
-		text, args = text+" AND agent LIKE ?", append(args, likePrefix(rows.Account+"/"))
+	if filter.Account != "" {
+		text, args = text+" AND agent LIKE ?", append(args, likePrefix(filter.Account+"/"))
 	}
-	if rows.After != "" {
-		text, args = text+" AND id > ?", append(args, rows.After)
+	if filter.After != "" {
+		text, args = text+" AND id > ?", append(args, filter.After)
 	}
-	list, err := collectStrings(s.db.QueryContext(ctx, text+" ORDER BY id LIMIT ?", append(args, rows.Limit)...))
+	list, err := collectStrings(s.db.QueryContext(ctx, text+" ORDER BY id LIMIT ?", append(args, filter.Limit)...))
 	if IsNoTable(err) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot list IDs in %s: %w", rows.Table, err)
+		return nil, fmt.Errorf("cannot list IDs in %s: %w", filter.Table, err)
 	}
 	return list, nil
 }
 
 // Writers tells which agents have written the rows of some ids, by id.
-func (s *Store) Writers(ctx context.Context, table string, ids []string) (map[string][]string, error) {
+func (s *Store) CachingAgentsByID(ctx context.Context, table string, ids []string) (map[string][]string, error) {
 	writers := map[string][]string{}
-	for part := range slices.Chunk(ids, statementRows) {
+	for part := range slices.Chunk(ids, maxStatementRows) {
 		if err := s.eachRow(ctx, statement{text: `SELECT id, agent FROM {table} WHERE id IN ({list})`}.
-			sql(table, "?", len(part)), anys(part), func(rows *sql.Rows) error {
+			render(table, "?", len(part)), toArgs(part), func(rows *sql.Rows) error {
 			var id, agent string
 			err := rows.Scan(&id, &agent)
 			writers[id] = append(writers[id], agent)
@@ -62,14 +63,14 @@ func (s *Store) Writers(ctx context.Context, table string, ids []string) (map[st
 
 // Linked lists ids of a type that begin with a prefix and that links of a table lead to from some ids, each once; it
 // ends when it has more than limit. It goes by rel_ids_type_idx. A missing table has none.
-func (s *Store) Linked(ctx context.Context, table string, ids []string, relType, prefix string, limit int) ([]string,
+func (s *Store) LinkedIDs(ctx context.Context, table string, ids []string, relType, prefix string, limit int) ([]string,
 	error) {
 	var list []string
-	for part := range slices.Chunk(ids, statementRows) {
+	for part := range slices.Chunk(ids, maxStatementRows) {
 		text := statement{text: `SELECT DISTINCT rel_id FROM {table} WHERE id IN ({list}) AND rel_type = ? AND rel_id LIKE ? ORDER BY rel_id LIMIT ?`}.
-			sql(table, "?", len(part))
+			render(table, "?", len(part))
 		found, err := collectStrings(s.db.QueryContext(ctx, text,
-			append(anys(part), relType, likePrefix(prefix), limit+1)...))
+			append(toArgs(part), relType, likePrefix(prefix), limit+1)...))
 		if IsNoTable(err) {
 			return nil, nil
 		}
@@ -84,20 +85,20 @@ func (s *Store) Linked(ctx context.Context, table string, ids []string, relType,
 }
 
 // Body is a row with its body.
-type Body struct {
+type RowBody struct {
 	ID   string
 	Body []byte
 	// Updated is when it changed last, in milliseconds since 1970.
-	Updated int64
+	UpdatedAt int64
 }
 
 // Bodies reads rows by their ids, in no order (primary key). A missing table has none.
-func (s *Store) Bodies(ctx context.Context, table string, ids []string) (list []Body, err error) {
-	for part := range slices.Chunk(ids, statementRows) {
+func (s *Store) RowBodies(ctx context.Context, table string, ids []string) (list []RowBody, err error) {
+	for part := range slices.Chunk(ids, maxStatementRows) {
 		err := s.eachRow(ctx, statement{text: `SELECT id, body, last_updated FROM {table} WHERE id IN ({list})`}.
-			sql(table, "?", len(part)), anys(part), func(rows *sql.Rows) error {
-			var b Body
-			err := rows.Scan(&b.ID, &b.Body, &b.Updated)
+			render(table, "?", len(part)), toArgs(part), func(rows *sql.Rows) error {
+			var b RowBody
+			err := rows.Scan(&b.ID, &b.Body, &b.UpdatedAt)
 			list = append(list, b)
 			return err
 		})

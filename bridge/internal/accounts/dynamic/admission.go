@@ -31,7 +31,7 @@ func (s *Service) checkServableCached(name string) string {
 }
 
 // Admission implements accounts.DynamicAccounts.
-func (*Service) Admission() store.Admission { return CheckAdmission }
+func (*Service) Admission() store.AdmissionFunc { return CheckAdmission }
 
 // CheckAdmission returns the reason why a dynamic account in the given state must not be stored in the registry, or ""
 // if it may be. An empty state means that the account does not exist. An account that is being removed is admitted only

@@ -10,7 +10,7 @@ import (
 
 // Adopt creates or updates an account that is imported from Clouddriver. A new account is activated, and an existing
 // account keeps its state. Adopt returns ErrExists if the existing account was not imported.
-func (s *Service) Adopt(ctx context.Context, req ChangeRequest, d Definition) (store.Dynamic, error) {
+func (s *Service) Adopt(ctx context.Context, req ChangeRequest, d Definition) (store.DynamicAccount, error) {
 	row, err := s.Add(ctx, req, d, true)
 	if !errors.Is(err, ErrExists) {
 		return row, err
@@ -21,7 +21,7 @@ func (s *Service) Adopt(ctx context.Context, req ChangeRequest, d Definition) (s
 	if row.Origin == req.Origin {
 		return row, s.updateSource(ctx, row, req)
 	}
-	return s.updateWithRetry(ctx, req, d.Name, s.replaceEvent(), func(row *store.Dynamic) ([]byte, error) {
+	return s.updateWithRetry(ctx, req, d.Name, s.replaceEvent(), func(row *store.DynamicAccount) ([]byte, error) {
 		if row.Origin == "" {
 			return nil, fmt.Errorf(
 				"account %q was added through the API (%s) and cannot be overwritten by an import from Clouddriver: %w", d.Name,
@@ -32,7 +32,7 @@ func (s *Service) Adopt(ctx context.Context, req ChangeRequest, d Definition) (s
 }
 
 // updateSource updates the source of an otherwise unchanged account, if req asks for that.
-func (s *Service) updateSource(ctx context.Context, row store.Dynamic, req ChangeRequest) (err error) {
+func (s *Service) updateSource(ctx context.Context, row store.DynamicAccount, req ChangeRequest) (err error) {
 	for range maxWriteAttempts {
 		if !req.UpdateSource || row.Source == req.Source {
 			return nil
@@ -55,7 +55,7 @@ func (s *Service) Kubeconfig(ctx context.Context, name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	plaintext, err := s.opts.Key.Open(store.SecretPrefix+name, encrypted[name])
+	plaintext, err := s.opts.Key.Open(store.KubeconfigSecretPrefix+name, encrypted[name])
 	if err != nil {
 		return "", fmt.Errorf("kubeconfig of account %q: %w", name, err)
 	}
@@ -64,7 +64,7 @@ func (s *Service) Kubeconfig(ctx context.Context, name string) (string, error) {
 
 // applyDefinition copies d into row and returns the encrypted kubeconfig. It returns nil if d keeps the stored
 // kubeconfig.
-func (s *Service) applyDefinition(row *store.Dynamic, req ChangeRequest, d Definition) ([]byte, error) {
+func (s *Service) applyDefinition(row *store.DynamicAccount, req ChangeRequest, d Definition) ([]byte, error) {
 	if d.Labels != nil {
 		row.Labels = d.Labels
 	}
@@ -78,5 +78,5 @@ func (s *Service) applyDefinition(row *store.Dynamic, req ChangeRequest, d Defin
 	if d.KeepKubeconfig {
 		return nil, nil
 	}
-	return s.opts.Key.Seal(store.SecretPrefix+d.Name, d.Kubeconfig)
+	return s.opts.Key.Seal(store.KubeconfigSecretPrefix+d.Name, d.Kubeconfig)
 }

@@ -106,7 +106,7 @@ func (s *Service) recordRejection(session, name string, revision uint64, problem
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	sess, row := s.sessions[session], s.rows[name]
-	if sess == nil || row.Name == "" || row.Revision != revision || row.Place != sess.placement {
+	if sess == nil || row.Name == "" || row.Revision != revision || row.Placement != sess.placement {
 		return
 	}
 	if sent := sess.sent[name]; sent.revision == revision {
@@ -120,9 +120,9 @@ func (s *Service) recordRejection(session, name string, revision uint64, problem
 
 // recordResult records an agent's result for the current attempt, and queues it for the other bridges. An empty problem
 // means that the agent serves the account after all. The caller must hold s.mu.
-func (s *Service) recordResult(sess *sessionState, row store.Dynamic, problem string) {
+func (s *Service) recordResult(sess *sessionState, row store.DynamicAccount, problem string) {
 	previous := s.results[row.Name][sess.ID]
-	result := store.Answer{
+	result := store.AssignmentResult{
 		Account:  row.Name,
 		Session:  sess.ID,
 		Revision: row.Revision,
@@ -137,15 +137,15 @@ func (s *Service) recordResult(sess *sessionState, row store.Dynamic, problem st
 			"agent", sess.Agent.GetName(), "reason", problem)
 	}
 	s.cacheResult(result)
-	s.unsavedResults = append(slices.DeleteFunc(s.unsavedResults, func(a store.Answer) bool {
+	s.unsavedResults = append(slices.DeleteFunc(s.unsavedResults, func(a store.AssignmentResult) bool {
 		return a.Account == result.Account && a.Session == result.Session
 	}), result)
 }
 
 // cacheResult stores an assignment result in memory. The caller must hold s.mu.
-func (s *Service) cacheResult(result store.Answer) {
+func (s *Service) cacheResult(result store.AssignmentResult) {
 	if s.results[result.Account] == nil {
-		s.results[result.Account] = map[string]store.Answer{}
+		s.results[result.Account] = map[string]store.AssignmentResult{}
 	}
 	s.results[result.Account][result.Session] = result
 }
@@ -156,11 +156,11 @@ func (s *Service) flushResults(ctx context.Context) error {
 	unsaved := s.unsavedResults
 	s.unsavedResults = nil
 	s.mu.Unlock()
-	err := s.opts.Store.PutAnswers(ctx, unsaved)
+	err := s.opts.Store.PutAssignmentResults(ctx, unsaved)
 	if err != nil {
 		s.mu.Lock()
 		for _, result := range s.unsavedResults { // Newer results take precedence.
-			unsaved = slices.DeleteFunc(unsaved, func(a store.Answer) bool {
+			unsaved = slices.DeleteFunc(unsaved, func(a store.AssignmentResult) bool {
 				return a.Account == result.Account && a.Session == result.Session
 			})
 		}
@@ -217,7 +217,7 @@ func (s *Service) syncAssignments(ctx context.Context) error {
 		return err
 	}
 	for name, sessions := range due {
-		plaintext, err := s.opts.Key.Open(store.SecretPrefix+name, encrypted[name])
+		plaintext, err := s.opts.Key.Open(store.KubeconfigSecretPrefix+name, encrypted[name])
 		if err != nil && len(encrypted[name]) > 0 {
 			s.opts.Log.Error("failed to decrypt kubeconfig", "account", name, "error", err)
 		}
@@ -231,27 +231,27 @@ func (s *Service) syncAssignments(ctx context.Context) error {
 func (s *Service) accountsByPlacement() map[string][]string {
 	names := map[string][]string{}
 	for name, row := range s.rows {
-		names[row.Place] = append(names[row.Place], name)
+		names[row.Placement] = append(names[row.Placement], name)
 	}
 	return names
 }
 
 // isDraining reports whether an account is being removed and is still within its DrainPeriod. The caller must hold
 // s.mu.
-func (s *Service) isDraining(row store.Dynamic, now time.Time) bool {
-	return State(row.State).IsLeaving() && now.UnixMilli()+s.clockOffset-row.Changed < DrainPeriod.Milliseconds()
+func (s *Service) isDraining(row store.DynamicAccount, now time.Time) bool {
+	return State(row.State).IsLeaving() && now.UnixMilli()+s.clockOffset-row.StateChangedAt < DrainPeriod.Milliseconds()
 }
 
 // isAssigned reports whether an account is assigned to the session's agent.
-func (sess *sessionState) isAssigned(row store.Dynamic) bool {
-	return State(row.State).isAssigned() && row.Place == sess.placement &&
+func (sess *sessionState) isAssigned(row store.DynamicAccount) bool {
+	return State(row.State).isAssigned() && row.Placement == sess.placement &&
 		(row.Zone == "" || row.Zone == sess.Agent.GetZone()) && sess.Identity.Allows(row.Name)
 }
 
 // revisionToSend returns the revision of an account to send now, or 0 if there is none. An active or orphaned account
 // is resent repeatedly, because no other agent may be available. An activating account is sent only once per attempt.
 // If the last change was rejected, an agent that serves no revision gets the previous one.
-func (sess *sessionState) revisionToSend(row store.Dynamic, now time.Time) (revision uint64) {
+func (sess *sessionState) revisionToSend(row store.DynamicAccount, now time.Time) (revision uint64) {
 	if !sess.isAssigned(row) || sess.declared[row.Name] == row.Revision {
 		return 0
 	}
@@ -260,8 +260,8 @@ func (sess *sessionState) revisionToSend(row store.Dynamic, now time.Time) (revi
 	rejected := !isNewAttempt && sent.rejections > 0 && !sent.previousSent || isNewAttempt &&
 		State(row.State) == Active && row.Reason != ""
 	switch {
-	case State(row.State) != Activating && row.Former != 0 && sess.declared[row.Name] == 0 && rejected:
-		return row.Former
+	case State(row.State) != Activating && row.PreviousRevision != 0 && sess.declared[row.Name] == 0 && rejected:
+		return row.PreviousRevision
 	case isNewAttempt, State(row.State) != Activating && !now.Before(sent.resendAt):
 		return row.Revision
 	}

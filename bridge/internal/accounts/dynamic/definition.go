@@ -175,7 +175,7 @@ func parse(content []byte, servers []string, onUnknown func(map[string]json.RawM
 	if err := onUnknown(unknown); err != nil {
 		return d, err
 	}
-	if kubeconfig == store.SealedReference(d.Name) {
+	if kubeconfig == store.KubeconfigPlaceholder(d.Name) {
 		d.KeepKubeconfig = true
 		return d, errors.Join(d.setAgentKeys(raw), labels.Check(d.Labels))
 	}

@@ -28,10 +28,11 @@ func fleet(agents int) *Service {
 	for i := range agents {
 		zone := fmt.Sprint("zone-", i)
 		place := directory.ZonePlace(zone)
-		s.agents = append(s.agents, store.Agent{Session: zone, Zone: zone, Place: place, Patterns: []string{"*"}})
+		s.agents = append(s.agents, store.Agent{Session: zone, Zone: zone, Placement: place, Patterns: []string{"*"}})
 		var declared []*linkv1.Account
 		for _, name := range []string{zone + "-a", zone + "-b"} {
-			s.rows[name] = store.Dynamic{Name: name, State: string(Active), Place: place, Agent: "agent", Revision: 1}
+			s.rows[name] = store.DynamicAccount{Name: name, State: string(Active), Placement: place, Agent: "agent",
+				Revision: 1}
 			declared = append(declared, &linkv1.Account{Name: name, Dynamic: 1})
 		}
 		s.Declared(Session{
@@ -48,7 +49,7 @@ func TestThousandsOfNewAccountsArePlacedSomeAtATimeAndEvenly(t *testing.T) {
 	s := fleet(agents)
 	for i := range added {
 		name := fmt.Sprint("new-", i)
-		s.rows[name] = store.Dynamic{Name: name, State: string(ToMigrate), Revision: 2}
+		s.rows[name] = store.DynamicAccount{Name: name, State: string(ToMigrate), Revision: 2}
 	}
 	placed := map[string]int{}
 	for look := range added / maxEventsPerReconcile {

@@ -29,7 +29,7 @@ func (idle *idleState) markChanged(now time.Time) { idle.changedAt, idle.idleUnt
 // reports the error.
 func (s *Service) isIdle(ctx context.Context, idle *idleState, now time.Time) bool {
 	generation := s.opts.Directory.Generation()
-	digest, err := s.opts.Store.DynamicDigest(ctx)
+	digest, err := s.opts.Store.DynamicAccountsDigest(ctx)
 	if err != nil || digest != idle.digest || generation != idle.generation {
 		idle.digest, idle.generation = digest, generation
 		idle.markChanged(now)
@@ -49,7 +49,7 @@ func (s *Service) isNothingDueBefore(t time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for name, row := range s.rows {
-		due := row.Due > 0 && row.Due <= t.UnixMilli()+s.clockOffset
+		due := row.DueAt > 0 && row.DueAt <= t.UnixMilli()+s.clockOffset
 		if due || !isSettled(row) || State(row.State).IsLeaving() || !s.unservedSince[name].IsZero() {
 			return false
 		}

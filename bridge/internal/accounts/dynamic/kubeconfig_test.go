@@ -103,8 +103,8 @@ func TestAnAgentThatMakesNoTokensIsNotGivenTheKubeconfigOfACloud(t *testing.T) {
 			Assign:   func(a *linkv1.Assign) { given[a.GetAccount()+" to "+name] = true }}}
 	}
 	for account, content := range map[string]string{"cloud": ofEKS, "plain": plain} {
-		s.putIfNewer(store.Dynamic{Name: account, State: string(Activating), Place: "zone a", Revision: 1,
-			Changed: time.Now().UnixMilli()})
+		s.putIfNewer(store.DynamicAccount{Name: account, State: string(Activating), Placement: "zone a", Revision: 1,
+			StateChangedAt: time.Now().UnixMilli()})
 		s.sendAssignment(account, 1, []byte(content), nil, []*sessionState{s.sessions["of-0.1.0"], s.sessions["new"]})
 	}
 	if len(given) != 3 || given["cloud to of-0.1.0"] {

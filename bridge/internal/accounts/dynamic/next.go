@@ -74,7 +74,7 @@ func Next(a Account, obs Observation) (Event, bool) {
 		// The account was changed, and no agent is connected that could report why it is not served.
 		needsReason := a.PreviousRevision != 0 && a.Reason == "" &&
 			!slices.ContainsFunc(obs.Agents, func(agent store.Agent) bool {
-				return agent.Place == a.Placement
+				return agent.Placement == a.Placement
 			})
 		releaseChanged := obs.Released != strings.HasPrefix(a.Reason, releasedPrefix)
 		if reason := unservedReason(a, obs); (obs.Rejection != "" || needsReason || releaseChanged) &&
@@ -105,7 +105,7 @@ func Next(a Account, obs Observation) (Event, bool) {
 // movedPlacement returns the new placement of the agent that last served an account, if the account's own placement has
 // no agents. Otherwise it returns "". An agent without a zone is placed by its identity, which changes with its token.
 func movedPlacement(a Account, obs Observation) string {
-	if slices.ContainsFunc(obs.Agents, func(agent store.Agent) bool { return agent.Place == a.Placement }) {
+	if slices.ContainsFunc(obs.Agents, func(agent store.Agent) bool { return agent.Placement == a.Placement }) {
 		return ""
 	}
 	i := slices.IndexFunc(obs.Agents, func(agent store.Agent) bool {
@@ -114,12 +114,12 @@ func movedPlacement(a Account, obs Observation) string {
 	if i < 0 {
 		return ""
 	}
-	return obs.Agents[i].Place
+	return obs.Agents[i].Placement
 }
 
 // isServedByOtherPlacement reports whether the agent that last declared an account is outside the account's placement.
 func isServedByOtherPlacement(a Account, obs Observation) bool {
-	inPlacement := func(agent store.Agent) bool { return agent.Agent == obs.Agent && agent.Place == a.Placement }
+	inPlacement := func(agent store.Agent) bool { return agent.Agent == obs.Agent && agent.Placement == a.Placement }
 	return !slices.ContainsFunc(obs.Agents, inPlacement) &&
 		slices.ContainsFunc(obs.Agents, func(agent store.Agent) bool {
 			return agent.Agent == obs.Agent
@@ -179,7 +179,7 @@ func choosePlacement(a Account, obs Observation) (Event, bool) {
 func countAgentsByPlacement(agents []store.Agent) map[string]int {
 	count := make(map[string]int, len(agents))
 	for _, agent := range agents {
-		count[agent.Place]++
+		count[agent.Placement]++
 	}
 	return count
 }
@@ -189,7 +189,7 @@ func eligiblePlacements(a Account, agents []store.Agent) []string {
 	var list []string
 	for _, agent := range agents {
 		if isEligible(a, agent) {
-			list = append(list, agent.Place)
+			list = append(list, agent.Placement)
 		}
 	}
 	slices.Sort(list)

@@ -8,7 +8,7 @@ import (
 )
 
 func agent(name, zone string, patterns ...string) store.Agent {
-	return store.Agent{Session: name, Agent: name, Zone: zone, Place: "zone " + zone, Patterns: patterns}
+	return store.Agent{Session: name, Agent: name, Zone: zone, Placement: "zone " + zone, Patterns: patterns}
 }
 
 func TestAgentsAreChosenByIdentityAndZoneOnePlaceAtATime(t *testing.T) {

@@ -20,12 +20,12 @@ type revisionContent struct {
 }
 
 // encryptCurrentRevision returns the encrypted content of an account that is about to change.
-func (s *Service) encryptCurrentRevision(ctx context.Context, row store.Dynamic) ([]byte, error) {
+func (s *Service) encryptCurrentRevision(ctx context.Context, row store.DynamicAccount) ([]byte, error) {
 	encrypted, _, err := s.opts.Store.Kubeconfigs(ctx, []string{row.Name})
 	if err != nil {
 		return nil, err
 	}
-	kubeconfig, err := s.opts.Key.Open(store.SecretPrefix+row.Name, encrypted[row.Name])
+	kubeconfig, err := s.opts.Key.Open(store.KubeconfigSecretPrefix+row.Name, encrypted[row.Name])
 	if err != nil {
 		return []byte{}, nil //nolint:nilerr // with a lost key there is nothing to keep: a new kubeconfig helps
 	}
@@ -33,7 +33,7 @@ func (s *Service) encryptCurrentRevision(ctx context.Context, row store.Dynamic)
 	if err != nil {
 		return nil, err
 	}
-	return s.opts.Key.Seal(store.FormerPrefix+row.Name, content)
+	return s.opts.Key.Seal(store.PreviousSecretPrefix+row.Name, content)
 }
 
 // assignPrevious sends agents the previous revision of accounts whose last change was rejected.
@@ -42,13 +42,13 @@ func (s *Service) assignPrevious(ctx context.Context, due map[string][]*sessionS
 	for name := range due {
 		names = append(names, name)
 	}
-	encrypted, err := s.opts.Store.Formers(ctx, names)
+	encrypted, err := s.opts.Store.PreviousDefinitions(ctx, names)
 	if err != nil {
 		return err
 	}
 	for name, sessions := range due {
 		var previous revisionContent
-		content, err := s.opts.Key.Open(store.FormerPrefix+name, encrypted[name])
+		content, err := s.opts.Key.Open(store.PreviousSecretPrefix+name, encrypted[name])
 		if err == nil {
 			err = json.Unmarshal(content, &previous)
 		}
@@ -66,7 +66,8 @@ func (s *Service) sendPrevious(name string, previous revisionContent, decrypted 
 	defer s.mu.Unlock()
 	row, now := s.rows[name], time.Now()
 	for _, sess := range sessions {
-		if row.Former == 0 || s.sessions[sess.ID] != sess || sess.revisionToSend(row, now) != row.Former {
+		if row.PreviousRevision == 0 || s.sessions[sess.ID] != sess ||
+			sess.revisionToSend(row, now) != row.PreviousRevision {
 			continue
 		}
 		sent := sess.sent[name]
@@ -81,7 +82,7 @@ func (s *Service) sendPrevious(name string, previous revisionContent, decrypted 
 		if decrypted {
 			sess.Assign(&linkv1.Assign{
 				Account:    name,
-				Revision:   row.Former,
+				Revision:   row.PreviousRevision,
 				Definition: []byte(previous.Definition),
 				Kubeconfig: previous.Kubeconfig,
 			})

@@ -12,10 +12,10 @@ const withdrawTimeout = DrainPeriod + 5*time.Second
 
 // takeClaims returns the accounts whose removal this bridge has claimed, and marks them as in progress. A bridge claims
 // a removal by applying the Due event, which only one bridge can do.
-func (s *Service) takeClaims() []store.Dynamic {
+func (s *Service) takeClaims() []store.DynamicAccount {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var list []store.Dynamic
+	var list []store.DynamicAccount
 	for name, version := range s.claims {
 		if row := s.rows[name]; row.Version == version && !s.removing[name] {
 			s.removing[name] = true
@@ -27,7 +27,7 @@ func (s *Service) takeClaims() []store.Dynamic {
 }
 
 // startRemoval removes an account from Clouddriver in a new goroutine.
-func (s *Service) startRemoval(ctx context.Context, row store.Dynamic) {
+func (s *Service) startRemoval(ctx context.Context, row store.DynamicAccount) {
 	s.removals.Go(func() {
 		ctx, cancel := context.WithTimeout(ctx, RemovalTimeout-2*time.Second)
 		defer cancel()

@@ -44,19 +44,21 @@ type ChangeRequest struct {
 }
 
 // Add stores a new account. The account starts as TO_MIGRATE if activate is true, and as INACTIVE otherwise.
-func (s *Service) Add(ctx context.Context, req ChangeRequest, d Definition, activate bool) (store.Dynamic, error) {
+func (s *Service) Add(ctx context.Context, req ChangeRequest, d Definition, activate bool) (store.DynamicAccount,
+	error) {
 	if err := s.checkNameAvailable(d.Name); err != nil {
-		return store.Dynamic{}, err
+		return store.DynamicAccount{}, err
 	}
 	if reason, err := s.opts.Registry.GroupConflict(ctx, d.Name); err != nil {
-		return store.Dynamic{}, err
+		return store.DynamicAccount{}, err
 	} else if reason != "" {
-		return store.Dynamic{}, fmt.Errorf("%s%.0w", reason, ErrNameInUse) // Wrap the error without repeating it.
+		// Wrap the error without repeating it.
+		return store.DynamicAccount{}, fmt.Errorf("%s%.0w", reason, ErrNameInUse)
 	}
 	if d.KeepKubeconfig {
-		return store.Dynamic{}, fmt.Errorf("account %q: %w", d.Name, ErrDanglingReference)
+		return store.DynamicAccount{}, fmt.Errorf("account %q: %w", d.Name, ErrDanglingReference)
 	}
-	row := store.Dynamic{
+	row := store.DynamicAccount{
 		Name:       d.Name,
 		State:      string(Inactive),
 		Zone:       d.Zone,
@@ -72,15 +74,15 @@ func (s *Service) Add(ctx context.Context, req ChangeRequest, d Definition, acti
 	if req.DryRun {
 		return row, nil
 	}
-	encrypted, err := s.opts.Key.Seal(store.SecretPrefix+d.Name, d.Kubeconfig)
+	encrypted, err := s.opts.Key.Seal(store.KubeconfigSecretPrefix+d.Name, d.Kubeconfig)
 	if err != nil {
 		return row, err
 	}
-	if row.Version, err = s.opts.Store.AddDynamic(ctx, row, encrypted, timerMillis(due)); err != nil {
+	if row.Version, err = s.opts.Store.CreateDynamicAccount(ctx, row, encrypted, timerMillis(due)); err != nil {
 		if errors.Is(err, store.ErrExists) {
 			return row, fmt.Errorf("account %q: %w", d.Name, ErrExists)
 		}
-		if errors.Is(err, store.ErrTaken) {
+		if errors.Is(err, store.ErrNameConflict) {
 			return row, fmt.Errorf(
 				"account %q: %w with different capitalization, and Clouddriver's tables are case-insensitive; choose another name", d.Name, ErrNameInUse)
 		}
@@ -88,7 +90,7 @@ func (s *Service) Add(ctx context.Context, req ChangeRequest, d Definition, acti
 	}
 	row, err = s.reloadRow(ctx, d.Name)
 	if err == nil {
-		s.auditTransition(ctx, req.Actor, "add", store.Dynamic{Name: d.Name, State: "(none)"}, row)
+		s.auditTransition(ctx, req.Actor, "add", store.DynamicAccount{Name: d.Name, State: "(none)"}, row)
 	}
 	s.triggerReconcile()
 	return row, err
@@ -114,7 +116,7 @@ func (s *Service) checkNameAvailable(name string) error {
 
 // Put creates an account or replaces its definition. A new account is activated if activate is true. An existing
 // account keeps its state.
-func (s *Service) Put(ctx context.Context, req ChangeRequest, d Definition, activate bool) (row store.Dynamic,
+func (s *Service) Put(ctx context.Context, req ChangeRequest, d Definition, activate bool) (row store.DynamicAccount,
 	created bool, err error) {
 	if _, ok := s.Get(d.Name); !ok {
 		row, err = s.Add(ctx, req, d, activate)
@@ -122,7 +124,7 @@ func (s *Service) Put(ctx context.Context, req ChangeRequest, d Definition, acti
 			return row, true, err
 		}
 	}
-	row, err = s.updateWithRetry(ctx, req, d.Name, s.replaceEvent(), func(row *store.Dynamic) ([]byte, error) {
+	row, err = s.updateWithRetry(ctx, req, d.Name, s.replaceEvent(), func(row *store.DynamicAccount) ([]byte, error) {
 		return s.applyDefinition(row, req, d)
 	})
 	return row, false, err
@@ -131,8 +133,8 @@ func (s *Service) Put(ctx context.Context, req ChangeRequest, d Definition, acti
 // Transition applies a user's Activate, Deactivate or Delete event to an account. A non-empty zone replaces the
 // account's zone.
 func (s *Service) Transition(ctx context.Context, req ChangeRequest, name string, kind EventKind,
-	zone string) (store.Dynamic, error) {
-	return s.updateWithRetry(ctx, req, name, Event{Kind: kind}, func(row *store.Dynamic) ([]byte, error) {
+	zone string) (store.DynamicAccount, error) {
+	return s.updateWithRetry(ctx, req, name, Event{Kind: kind}, func(row *store.DynamicAccount) ([]byte, error) {
 		if zone != "" {
 			row.Zone = zone
 		}
@@ -151,7 +153,7 @@ func (s *Service) replaceEvent() Event {
 }
 
 func (s *Service) updateWithRetry(ctx context.Context, req ChangeRequest, name string, e Event,
-	edit func(*store.Dynamic) (encrypted []byte, err error)) (store.Dynamic, error) {
+	edit func(*store.DynamicAccount) (encrypted []byte, err error)) (store.DynamicAccount, error) {
 	for range maxWriteAttempts {
 		row, err := s.reloadRow(ctx, name)
 		if err != nil {
@@ -172,8 +174,8 @@ func (s *Service) updateWithRetry(ctx context.Context, req ChangeRequest, name s
 		if !r.Changed && next.Zone == row.Zone && next.Origin == row.Origin || req.DryRun {
 			return next, nil
 		}
-		if next.Former != 0 && row.Former == 0 {
-			if next.FormerSealed, err = s.encryptCurrentRevision(ctx, row); err != nil {
+		if next.PreviousRevision != 0 && row.PreviousRevision == 0 {
+			if next.EncryptedPrevious, err = s.encryptCurrentRevision(ctx, row); err != nil {
 				return row, err
 			}
 		}
@@ -190,12 +192,12 @@ func (s *Service) updateWithRetry(ctx context.Context, req ChangeRequest, name s
 			return next, nil
 		}
 	}
-	return store.Dynamic{}, fmt.Errorf("account %q is being modified concurrently; try again", name)
+	return store.DynamicAccount{}, fmt.Errorf("account %q is being modified concurrently; try again", name)
 }
 
 // checkZoneChange returns an error if an active account would move to a zone without an eligible agent. It skips the
 // check if no agent is connected at all.
-func (s *Service) checkZoneChange(row, next store.Dynamic) error {
+func (s *Service) checkZoneChange(row, next store.DynamicAccount) error {
 	agents := s.Agents()
 	if next.Zone == row.Zone || State(row.State) != Active || len(agents) == 0 {
 		return nil
@@ -207,23 +209,23 @@ func (s *Service) checkZoneChange(row, next store.Dynamic) error {
 }
 
 // timeUntilDue returns the time left on a row's timer, in the format of Result.DueAfter.
-func (s *Service) timeUntilDue(row store.Dynamic) time.Duration {
-	if row.Due == 0 {
+func (s *Service) timeUntilDue(row store.DynamicAccount) time.Duration {
+	if row.DueAt == 0 {
 		return noTimer
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return max(0, time.Duration(row.Due-time.Now().UnixMilli()-s.clockOffset)*time.Millisecond)
+	return max(0, time.Duration(row.DueAt-time.Now().UnixMilli()-s.clockOffset)*time.Millisecond)
 }
 
 // reloadRow reads a row from the database and updates the in-memory copy.
-func (s *Service) reloadRow(ctx context.Context, name string) (store.Dynamic, error) {
-	rows, err := s.opts.Store.Dynamics(ctx, []string{name})
+func (s *Service) reloadRow(ctx context.Context, name string) (store.DynamicAccount, error) {
+	rows, err := s.opts.Store.DynamicAccounts(ctx, []string{name})
 	if err != nil {
-		return store.Dynamic{}, err
+		return store.DynamicAccount{}, err
 	}
 	if len(rows) == 0 {
-		return store.Dynamic{}, fmt.Errorf("account %q: %w", name, ErrNotFound)
+		return store.DynamicAccount{}, fmt.Errorf("account %q: %w", name, ErrNotFound)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -235,7 +237,7 @@ func (s *Service) reloadRow(ctx context.Context, name string) (store.Dynamic, er
 }
 
 // Get returns the dynamic account with the given name.
-func (s *Service) Get(name string) (store.Dynamic, bool) {
+func (s *Service) Get(name string) (store.DynamicAccount, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	row, ok := s.rows[name]
@@ -243,11 +245,11 @@ func (s *Service) Get(name string) (store.Dynamic, bool) {
 }
 
 // List returns all accounts sorted by name, and reports whether they have been loaded.
-func (s *Service) List() ([]store.Dynamic, bool) {
+func (s *Service) List() ([]store.DynamicAccount, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	list := slices.Collect(maps.Values(s.rows))
-	slices.SortFunc(list, func(a, b store.Dynamic) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(list, func(a, b store.DynamicAccount) int { return strings.Compare(a.Name, b.Name) })
 	return list, s.loaded
 }
 
@@ -282,13 +284,14 @@ func (s *Service) WaitUntilSettled(ctx context.Context, names []string) {
 
 // isSettled reports whether no automatic transition of an account is imminent. An active account is settled once its
 // last change is applied or rejected, and it is placed in its zone.
-func isSettled(row store.Dynamic) bool {
+func isSettled(row store.DynamicAccount) bool {
 	switch State(row.State) {
 	case Active:
 	case Orphaned: // Its agent may still accept a pending change.
-		return row.Former == 0 || row.Reason != ""
+		return row.PreviousRevision == 0 || row.Reason != ""
 	default:
 		return State(row.State).IsSettled()
 	}
-	return (row.Former == 0 || row.Reason != "") && (row.Zone == "" || row.Place == directory.ZonePlace(row.Zone))
+	return (row.PreviousRevision == 0 || row.Reason != "") &&
+		(row.Zone == "" || row.Placement == directory.ZonePlace(row.Zone))
 }

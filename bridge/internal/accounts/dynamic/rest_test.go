@@ -22,8 +22,8 @@ func TestARestEndsWithEveryChangeAndByItself(t *testing.T) {
 	for what, change := range map[string]func(){
 		"another bridge changes a row": func() { d.Exec(t, `UPDATE fairlead_dynamic SET version = version + 1`) },
 		"an agent of another bridge answers": func() {
-			if err := s.opts.Store.PutAnswers(t.Context(),
-				[]store.Answer{{Account: "prod", Session: "s"}}); err != nil {
+			if err := s.opts.Store.PutAssignmentResults(t.Context(),
+				[]store.AssignmentResult{{Account: "prod", Session: "s"}}); err != nil {
 				t.Fatal(err)
 			}
 		},
@@ -48,14 +48,14 @@ func TestARestEndsWithEveryChangeAndByItself(t *testing.T) {
 func TestNoRestBeginsWhileSomethingIsAboutToHappenByItself(t *testing.T) {
 	const name = "zone-0-a"
 	now := time.Now()
-	edit := func(s *Service, change func(*store.Dynamic)) {
+	edit := func(s *Service, change func(*store.DynamicAccount)) {
 		row := s.rows[name]
 		change(&row)
 		s.rows[name] = row
 	}
 	failed := func(in time.Duration) func(*Service) {
 		return func(s *Service) {
-			edit(s, func(row *store.Dynamic) { row.State, row.Due = string(Failed), now.Add(in).UnixMilli() })
+			edit(s, func(row *store.DynamicAccount) { row.State, row.DueAt = string(Failed), now.Add(in).UnixMilli() })
 		}
 	}
 	for what, c := range map[string]struct {
@@ -67,9 +67,11 @@ func TestNoRestBeginsWhileSomethingIsAboutToHappenByItself(t *testing.T) {
 		"one is tried again soon":  {failed(time.Second), false},
 		"one has lost its agent":   {func(s *Service) { s.unservedSince[name] = now }, false},
 		"one leaves": {func(s *Service) {
-			edit(s, func(r *store.Dynamic) { r.State = string(Deleting) })
+			edit(s, func(r *store.DynamicAccount) { r.State = string(Deleting) })
 		}, false},
-		"a change is not yet served": {func(s *Service) { edit(s, func(r *store.Dynamic) { r.Former = 1 }) }, false},
+		"a change is not yet served": {func(s *Service) {
+			edit(s, func(r *store.DynamicAccount) { r.PreviousRevision = 1 })
+		}, false},
 		"one is given again soon": {func(s *Service) {
 			s.sessions["zone-0"].sent[name] = assignment{revision: 2, resendAt: now.Add(time.Second)}
 		}, false},

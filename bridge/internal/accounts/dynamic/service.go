@@ -69,7 +69,7 @@ type Service struct {
 	removals sync.WaitGroup
 
 	mu   sync.Mutex
-	rows map[string]store.Dynamic
+	rows map[string]store.DynamicAccount
 	// writes counts this bridge's writes. lastLocalWrite holds its value at each account's last write, so that an older
 	// query result does not overwrite the account.
 	writes         uint64
@@ -87,8 +87,8 @@ type Service struct {
 	unservedSince map[string]time.Time
 	// results holds the assignment results from all bridges, by account and session. unsavedResults holds those that
 	// are not in the database yet. resultsReadAt is the database time of the last read.
-	results        map[string]map[string]store.Answer
-	unsavedResults []store.Answer
+	results        map[string]map[string]store.AssignmentResult
+	unsavedResults []store.AssignmentResult
 	resultsReadAt  int64
 	// hasNewAgents is set when agents connect, so that accounts that failed for lack of an agent are retried.
 	hasNewAgents bool
@@ -103,12 +103,12 @@ func New(opts Options) *Service {
 	return &Service{
 		opts:           opts,
 		wakeup:         make(chan struct{}, 1),
-		rows:           map[string]store.Dynamic{},
+		rows:           map[string]store.DynamicAccount{},
 		lastLocalWrite: map[string]uint64{},
 		changed:        make(chan struct{}),
 		sessions:       map[string]*sessionState{},
 		unservedSince:  map[string]time.Time{},
-		results:        map[string]map[string]store.Answer{},
+		results:        map[string]map[string]store.AssignmentResult{},
 		claims:         map[string]uint64{},
 		removing:       map[string]bool{},
 	}
@@ -193,7 +193,7 @@ func (s *Service) refresh(ctx context.Context) error {
 	s.mu.Lock()
 	writesBefore := s.writes
 	s.mu.Unlock()
-	versions, clock, err := s.opts.Store.DynamicVersions(ctx)
+	versions, clock, err := s.opts.Store.DynamicAccountVersions(ctx)
 	if err != nil {
 		return err
 	}
@@ -205,11 +205,11 @@ func (s *Service) refresh(ctx context.Context) error {
 		}
 	}
 	s.mu.Unlock()
-	rows, err := s.opts.Store.Dynamics(ctx, updated)
+	rows, err := s.opts.Store.DynamicAccounts(ctx, updated)
 	if err != nil {
 		return err
 	}
-	results, err := s.opts.Store.Answers(ctx, s.resultsReadAt-resultOverlapMillis)
+	results, err := s.opts.Store.AssignmentResults(ctx, s.resultsReadAt-resultOverlapMillis)
 	if err != nil {
 		return err
 	}
@@ -268,8 +268,8 @@ func (s *Service) refreshAgents() {
 }
 
 // hasUnsettled reports whether any account, in updated or in memory, is about to change state automatically.
-func (s *Service) hasUnsettled(updated []store.Dynamic) bool {
-	unsettled := func(row store.Dynamic) bool { return !isSettled(row) }
+func (s *Service) hasUnsettled(updated []store.DynamicAccount) bool {
+	unsettled := func(row store.DynamicAccount) bool { return !isSettled(row) }
 	if slices.ContainsFunc(updated, unsettled) {
 		return true
 	}
@@ -284,17 +284,17 @@ func (s *Service) hasUnsettled(updated []store.Dynamic) bool {
 }
 
 // putIfNewer stores a row in memory, unless a newer version is already there. The caller must hold s.mu.
-func (s *Service) putIfNewer(row store.Dynamic) {
+func (s *Service) putIfNewer(row store.DynamicAccount) {
 	if s.rows[row.Name].Version <= row.Version {
 		s.setRow(row)
 	}
 }
 
 // setRow replaces a row in memory and discards its outdated assignment results. The caller must hold s.mu.
-func (s *Service) setRow(row store.Dynamic) {
+func (s *Service) setRow(row store.DynamicAccount) {
 	previous, existed := s.rows[row.Name]
 	if existed && (previous.Attempt != row.Attempt || previous.Revision != row.Revision) {
-		maps.DeleteFunc(s.results[row.Name], func(_ string, result store.Answer) bool {
+		maps.DeleteFunc(s.results[row.Name], func(_ string, result store.AssignmentResult) bool {
 			return result.Revision < row.Revision || result.Attempt < row.Attempt
 		})
 	}
@@ -326,7 +326,7 @@ func (s *Service) notifyChanged() {
 }
 
 type pendingEvent struct {
-	row   store.Dynamic
+	row   store.DynamicAccount
 	event Event
 }
 
@@ -356,7 +356,7 @@ func (s *Service) pendingEvents() []pendingEvent {
 			continue // A no-op would use up the event limit in every reconcile.
 		}
 		if e.Kind == PlacementChosen {
-			load()[row.Place]--
+			load()[row.Placement]--
 			load()[e.Placement]++
 		}
 		if list = append(list, pendingEvent{row, e}); len(list) == maxEventsPerReconcile {
@@ -373,14 +373,14 @@ func (s *Service) placementLoad() map[string]int {
 	count := map[string]int{}
 	for _, row := range s.rows {
 		if !State(row.State).IsLeaving() {
-			count[row.Place]++
+			count[row.Placement]++
 		}
 	}
 	static := map[string]string{}
 	for _, agent := range s.agents {
 		for _, account := range agent.Accounts {
 			if _, isDynamic := s.rows[account]; !isDynamic {
-				static[account] = agent.Place // Count once, regardless of replicas.
+				static[account] = agent.Placement // Count once, regardless of replicas.
 			}
 		}
 	}
@@ -391,9 +391,9 @@ func (s *Service) placementLoad() map[string]int {
 }
 
 // observe returns the Observation for an account. The caller must hold s.mu.
-func (s *Service) observe(row store.Dynamic, now time.Time) Observation {
-	obs := Observation{Agents: s.agents, Rejection: s.rejectionReason(row), Due: row.Due > 0 &&
-		now.UnixMilli()+s.clockOffset >= row.Due}
+func (s *Service) observe(row store.DynamicAccount, now time.Time) Observation {
+	obs := Observation{Agents: s.agents, Rejection: s.rejectionReason(row), Due: row.DueAt > 0 &&
+		now.UnixMilli()+s.clockOffset >= row.DueAt}
 	if registered, exists := s.opts.Registry.Get(row.Name); exists {
 		obs.Connected, obs.Revision, obs.Agent = registered.Connected(), registered.Declared.GetDynamic(),
 			registered.Agent
@@ -412,13 +412,13 @@ func (s *Service) observe(row store.Dynamic, now time.Time) Observation {
 
 // rejectionReason joins the errors from the agents of an account's placement. It returns "" until all of them have
 // rejected the current attempt. The caller must hold s.mu.
-func (s *Service) rejectionReason(row store.Dynamic) string {
+func (s *Service) rejectionReason(row store.DynamicAccount) string {
 	if len(s.results[row.Name]) == 0 {
 		return ""
 	}
 	var reason string
 	for _, agent := range s.agents {
-		if agent.Place != row.Place || !isEligible(accountFromRow(row), agent) {
+		if agent.Placement != row.Placement || !isEligible(accountFromRow(row), agent) {
 			continue
 		}
 		result := s.results[row.Name][agent.Session]

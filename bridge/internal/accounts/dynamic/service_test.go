@@ -80,7 +80,7 @@ func TestWhatAgentsServedBeforeAChangeIsSealedAndSealedAnewWithTheRest(t *testin
 			t.Fatal(err)
 		}
 	}
-	const name = store.FormerPrefix + "prod"
+	const name = store.PreviousSecretPrefix + "prod"
 	secrets, err := s.opts.Store.Secrets(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -106,7 +106,7 @@ func TestAnAccountThatFailedIsTriedWhenAPlaceComesThatHasNot(t *testing.T) {
 	d := storetest.Start(t).Database(t)
 	s := idle(t, d)
 	for _, bridge := range []string{"b", "other"} {
-		if err := s.opts.Store.StartBridge(t.Context(), store.Bridge{Name: bridge}); err != nil {
+		if err := s.opts.Store.RegisterBridge(t.Context(), store.Bridge{Name: bridge}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -117,7 +117,7 @@ func TestAnAccountThatFailedIsTriedWhenAPlaceComesThatHasNot(t *testing.T) {
 	}
 	row, _ := s.Get("prod")
 	failed := row
-	failed.State, failed.Place, failed.Tried = string(Failed), "zone b", []string{"zone b"}
+	failed.State, failed.Placement, failed.FailedPlacements = string(Failed), "zone b", []string{"zone b"}
 	if done, err := s.writeRow(t.Context(), row, failed, nil, Result{DueAfter: time.Hour}); !done || err != nil {
 		t.Fatal(done, err)
 	}
@@ -130,8 +130,8 @@ func TestAnAccountThatFailedIsTriedWhenAPlaceComesThatHasNot(t *testing.T) {
 			s.Declared(Session{ID: "agent-" + zone, Agent: who, Identity: all}, nil)
 		} else if a := agent("agent-"+zone, zone, "*"); s.opts.Store.PutAgents(t.Context(),
 			[]store.Agent{{Capability: 2, Session: a.Session, Bridge: "other", Agent: a.Agent, Zone: zone,
-				Place:    a.Place,
-				Patterns: a.Patterns}}) != nil {
+				Placement: a.Placement,
+				Patterns:  a.Patterns}}) != nil {
 			t.Fatal("the agent cannot be stored")
 		}
 		// The service looks whenever something changes: also before the agent is known to all.
@@ -165,8 +165,8 @@ func TestAnAccountThatLeavesIsGivenUpByClouddriverBeforeItsAgents(t *testing.T) 
 			withdrawn = append(withdrawn, name)
 		}}}
 	told := registry.Changed()
-	s.putIfNewer(store.Dynamic{Name: "prod", State: string(Deactivating), Place: "zone a", Revision: 1,
-		Changed: time.Now().UnixMilli()})
+	s.putIfNewer(store.DynamicAccount{Name: "prod", State: string(Deactivating), Placement: "zone a", Revision: 1,
+		StateChangedAt: time.Now().UnixMilli()})
 	select {
 	case <-told:
 	default:
@@ -184,8 +184,8 @@ func TestAnAccountThatLeavesIsGivenUpByClouddriverBeforeItsAgents(t *testing.T) 
 	if got := provide(); len(got) > 0 {
 		t.Errorf("what Clouddriver had begun meets no agent: %v is withdrawn at once", got)
 	}
-	s.putIfNewer(store.Dynamic{Name: "prod", State: string(Deactivating), Place: "zone a", Revision: 1, Version: 1,
-		Changed: time.Now().Add(-DrainPeriod).UnixMilli()})
+	s.putIfNewer(store.DynamicAccount{Name: "prod", State: string(Deactivating), Placement: "zone a", Revision: 1, Version: 1,
+		StateChangedAt: time.Now().Add(-DrainPeriod).UnixMilli()})
 	if got := provide(); len(got) != 1 {
 		t.Errorf("withdrawn after a while: %v", got)
 	}

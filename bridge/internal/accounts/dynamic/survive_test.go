@@ -19,7 +19,7 @@ type survivor struct {
 // goesOn lets happen what is to happen, until nothing does any more within the time. It returns the last state.
 func (s *survivor) goesOn(t *testing.T, within time.Duration) State {
 	t.Helper()
-	agents := []store.Agent{{Session: "s", Agent: "agent", Zone: "eu", Place: "zone eu",
+	agents := []store.Agent{{Session: "s", Agent: "agent", Zone: "eu", Placement: "zone eu",
 		Patterns: []string{"*"}}}
 	for range 100 {
 		w := Observation{Agents: agents, Due: s.due == 0}

@@ -10,27 +10,27 @@ import (
 )
 
 // accountFromRow converts a row to the state machine's Account.
-func accountFromRow(row store.Dynamic) Account {
+func accountFromRow(row store.DynamicAccount) Account {
 	return Account{
 		Name:             row.Name,
 		State:            State(row.State),
 		Zone:             row.Zone,
-		Placement:        row.Place,
+		Placement:        row.Placement,
 		Agent:            row.Agent,
 		Revision:         row.Revision,
-		PreviousRevision: row.Former,
+		PreviousRevision: row.PreviousRevision,
 		Attempt:          row.Attempt,
 		Failures:         row.Failures,
-		FailedPlacements: row.Tried,
+		FailedPlacements: row.FailedPlacements,
 		Reason:           row.Reason,
 	}
 }
 
 // withAccountState returns row with the state machine's fields copied from a.
-func withAccountState(row store.Dynamic, a Account) store.Dynamic {
-	row.State, row.Place, row.Agent, row.Revision, row.Former = string(a.State), a.Placement, a.Agent, a.Revision,
-		a.PreviousRevision
-	row.Attempt, row.Failures, row.Tried, row.Reason = a.Attempt, a.Failures, a.FailedPlacements, a.Reason
+func withAccountState(row store.DynamicAccount, a Account) store.DynamicAccount {
+	row.State, row.Placement, row.Agent, row.Revision, row.PreviousRevision = string(a.State), a.Placement, a.Agent,
+		a.Revision, a.PreviousRevision
+	row.Attempt, row.Failures, row.FailedPlacements, row.Reason = a.Attempt, a.Failures, a.FailedPlacements, a.Reason
 	if runes := []rune(row.Reason); len(runes) > maxReasonLength {
 		row.Reason = string(runes[:maxReasonLength-1]) + "…"
 	}
@@ -39,7 +39,7 @@ func withAccountState(row store.Dynamic, a Account) store.Dynamic {
 
 // applyEvent applies an event to the given version of a row. It reports whether the row was written, which fails if
 // another bridge wrote it first.
-func (s *Service) applyEvent(ctx context.Context, row store.Dynamic, e Event, actorName string) (bool, error) {
+func (s *Service) applyEvent(ctx context.Context, row store.DynamicAccount, e Event, actorName string) (bool, error) {
 	r, err := Step(accountFromRow(row), e)
 	if err != nil || !r.Changed {
 		return false, err
@@ -60,13 +60,15 @@ func (s *Service) applyEvent(ctx context.Context, row store.Dynamic, e Event, ac
 }
 
 // writeRow stores the result of an event if the row's version is unchanged. It reports whether the row was written.
-func (s *Service) writeRow(ctx context.Context, row, next store.Dynamic, encrypted []byte, r Result) (bool, error) {
+func (s *Service) writeRow(ctx context.Context, row, next store.DynamicAccount, encrypted []byte, r Result) (bool,
+	error) {
 	var done bool
 	var err error
 	if r.Deleted {
-		done, err = s.opts.Store.DeleteDynamic(ctx, row.Name, row.Version)
+		done, err = s.opts.Store.DeleteDynamicAccount(ctx, row.Name, row.Version)
 	} else {
-		done, err = s.opts.Store.PutDynamic(ctx, next, encrypted, timerMillis(r.DueAfter), row.State != next.State)
+		done, err = s.opts.Store.UpdateDynamicAccount(ctx, next, encrypted, timerMillis(r.DueAfter),
+			row.State != next.State)
 	}
 	if err != nil || !done {
 		return done, err
@@ -82,13 +84,13 @@ func (s *Service) writeRow(ctx context.Context, row, next store.Dynamic, encrypt
 		return true, nil
 	}
 	next.Version++
-	next.FormerSealed = nil
+	next.EncryptedPrevious = nil
 	clock := s.databaseTime()
-	if next.Due = 0; r.DueAfter >= 0 {
-		next.Due = clock + r.DueAfter.Milliseconds()
+	if next.DueAt = 0; r.DueAfter >= 0 {
+		next.DueAt = clock + r.DueAfter.Milliseconds()
 	}
 	if row.State != next.State {
-		next.Changed = clock
+		next.StateChangedAt = clock
 	}
 	s.putIfNewer(next)
 	return true, nil
@@ -105,21 +107,23 @@ func timerMillis(d time.Duration) int64 {
 }
 
 // auditTransition records a transition in the log and in the audit log.
-func (s *Service) auditTransition(ctx context.Context, actorName string, kind EventKind, before, after store.Dynamic) {
+func (s *Service) auditTransition(ctx context.Context, actorName string, kind EventKind, before,
+	after store.DynamicAccount) {
 	if before.State == after.State && before.Reason == after.Reason && kind == Due {
 		return // The bridge only renewed its timer.
 	}
 	s.opts.Log.Info("dynamic account updated", "account", before.Name, "event", string(kind), "from", before.State,
-		"to", after.State, "place", after.Place, "revision", after.Revision, "reason", after.Reason, "actor", actorName)
+		"to", after.State, "place", after.Placement, "revision", after.Revision, "reason", after.Reason, "actor",
+		actorName)
 	detail := before.State + " → " + after.State + " revision=" + strconv.FormatUint(after.Revision, 10)
-	if after.Place != "" {
-		detail += " place=" + after.Place
+	if after.Placement != "" {
+		detail += " place=" + after.Placement
 	}
 	outcome := "ok"
 	if after.Reason != "" {
 		outcome = after.Reason
 	}
-	entry := store.Audit{
+	entry := store.AuditEntry{
 		Actor:   truncate.Text(actorName, 255),
 		Bridge:  truncate.Text(s.opts.Bridge, 190),
 		Action:  "dynamic." + string(kind),
@@ -127,7 +131,7 @@ func (s *Service) auditTransition(ctx context.Context, actorName string, kind Ev
 		Detail:  truncate.Text(detail, 2048),
 		Outcome: truncate.Text(outcome, 1024),
 	}
-	if err := s.opts.Store.PutAudit(ctx, entry); err != nil {
+	if err := s.opts.Store.AddAuditEntry(ctx, entry); err != nil {
 		s.opts.Log.Warn("failed to write to the audit trail; the entry is recorded only in this log", "account", before.Name,
 			"error", err)
 	}

@@ -188,7 +188,7 @@ func (s *Syncer) syncIfLeader(ctx context.Context) (synced bool, err error) {
 		if b.Name == s.opts.Bridge {
 			break
 		}
-		if b.Alive() {
+		if b.IsAlive() {
 			return false, nil
 		}
 	}

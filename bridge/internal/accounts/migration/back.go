@@ -24,7 +24,7 @@ func (s *Service) Back(ctx context.Context, who Person, id uint64, patterns []st
 	if _, complete := s.o.Dynamic.List(); !complete {
 		return nil, dynamic.ErrNotLoaded // what is not known would look as if it had gone
 	}
-	list, err := s.o.Store.HeldInWaves(ctx)
+	list, err := s.o.Store.HeldWaveAccounts(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -50,7 +50,7 @@ func (s *Service) Back(ctx context.Context, who Person, id uint64, patterns []st
 const BackAtOnce = int(dynamic.DrainPeriod / time.Second)
 
 // parts are places in a list of accounts that are taken back together, part after part.
-func parts(list []store.WaveAccount, rows map[string]store.Dynamic) [][]int {
+func parts(list []store.WaveAccount, rows map[string]store.DynamicAccount) [][]int {
 	var others, adopted []int
 	for i, a := range list {
 		if rows[a.Account].Source == scan.SourceAdoption {
@@ -68,7 +68,7 @@ func parts(list []store.WaveAccount, rows map[string]store.Dynamic) [][]int {
 
 // backPart takes back those accounts of a list that are at some places in it, and says there what became of them.
 func (s *Service) backPart(ctx context.Context, who Person, list []store.WaveAccount, part []int,
-	rows map[string]store.Dynamic, force bool, results []Result) (err error) {
+	rows map[string]store.DynamicAccount, force bool, results []Result) (err error) {
 	var going []string
 	for _, i := range part {
 		a := list[i]
@@ -112,16 +112,16 @@ func (s *Service) backPart(ctx context.Context, who Person, list []store.WaveAcc
 
 // rows are the dynamic accounts of waves' accounts as the database has them: another bridge may have changed them a
 // moment ago.
-func (s *Service) rows(ctx context.Context, list []store.WaveAccount) (map[string]store.Dynamic, error) {
+func (s *Service) rows(ctx context.Context, list []store.WaveAccount) (map[string]store.DynamicAccount, error) {
 	names := make([]string, 0, len(list))
 	for _, a := range list {
 		names = append(names, a.Account)
 	}
-	found, err := s.o.Store.Dynamics(ctx, names)
+	found, err := s.o.Store.DynamicAccounts(ctx, names)
 	if err != nil {
 		return nil, err
 	}
-	rows := make(map[string]store.Dynamic, len(found))
+	rows := make(map[string]store.DynamicAccount, len(found))
 	for _, row := range found {
 		rows[row.Name] = row
 	}
@@ -129,7 +129,7 @@ func (s *Service) rows(ctx context.Context, list []store.WaveAccount) (map[strin
 }
 
 // undo begins to undo what a wave did with an account, and says why not.
-func (s *Service) undo(ctx context.Context, who Person, a store.WaveAccount, rows map[string]store.Dynamic,
+func (s *Service) undo(ctx context.Context, who Person, a store.WaveAccount, rows map[string]store.DynamicAccount,
 	force bool) (reason string, err error) {
 	row, here := rows[a.Account]
 	switch {
@@ -159,8 +159,8 @@ func (s *Service) undo(ctx context.Context, who Person, a store.WaveAccount, row
 }
 
 // settled notes that an account is as it was before its wave, once it is.
-func (s *Service) settled(ctx context.Context, who Person, a store.WaveAccount, rows map[string]store.Dynamic) (Result,
-	error) {
+func (s *Service) settled(ctx context.Context, who Person, a store.WaveAccount, rows map[string]store.DynamicAccount) (
+	Result, error) {
 	row, here := rows[a.Account]
 	foreign := a.Revision == 0 && a.Intent != intentActivate && !byWave(row)
 	if here && !foreign && (a.Intent != intentActivate || row.State != string(dynamic.Inactive)) {
@@ -168,7 +168,7 @@ func (s *Service) settled(ctx context.Context, who Person, a store.WaveAccount, 
 			"); run the rollback again"}, nil
 	}
 	if a.Prepared {
-		if _, err := s.o.Registry.Resume(ctx, a.Account); err != nil {
+		if _, err := s.o.Registry.UnreleaseAccount(ctx, a.Account); err != nil {
 			return Result{}, err
 		}
 	}
@@ -206,7 +206,7 @@ func (s *Service) List(ctx context.Context, ids []uint64, limit int) ([]Shown, e
 		for _, a := range accounts[w.ID] {
 			one := ShownAccount{WaveAccount: a}
 			if row, here := rows[a.Account]; here && a.Held {
-				one.State, one.Reason, one.Place = row.State, row.Reason, row.Place
+				one.State, one.Reason, one.Place = row.State, row.Reason, row.Placement
 			}
 			shown.Accounts = append(shown.Accounts, one)
 		}

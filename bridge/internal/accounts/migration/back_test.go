@@ -10,13 +10,13 @@ import (
 
 func TestClouddriverGetsItsOwnAccountsBackAFewAtATime(t *testing.T) {
 	var list []store.WaveAccount
-	rows := map[string]store.Dynamic{}
+	rows := map[string]store.DynamicAccount{}
 	for n := range 100 {
 		name := fmt.Sprint(n)
 		list = append(list, store.WaveAccount{Account: name})
-		rows[name] = store.Dynamic{Name: name, Source: scan.SourceAdoption}
+		rows[name] = store.DynamicAccount{Name: name, Source: scan.SourceAdoption}
 		if n%2 == 1 { // Clouddriver has none of that name
-			rows[name] = store.Dynamic{Name: name, Source: sourceMigration}
+			rows[name] = store.DynamicAccount{Name: name, Source: sourceMigration}
 		}
 	}
 	seen := map[int]bool{}

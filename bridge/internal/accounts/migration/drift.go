@@ -24,7 +24,7 @@ func (f Facts) drift(held store.WaveAccount, old store.ArmoryAccount, inTable bo
 	}
 	d, _, err := definitions.Parse(old, f.Scope.Kubeconfigs[old.Name], f.Servers)
 	if err != nil { // its kubeconfig was given to the wave: the rest can still be compared
-		d, _, err = definitions.Parse(old, store.SealedReference(old.Name), f.Servers)
+		d, _, err = definitions.Parse(old, store.KubeconfigPlaceholder(old.Name), f.Servers)
 	}
 	switch {
 	case err != nil || d.JSON != here.Row.Definition:

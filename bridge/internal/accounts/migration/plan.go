@@ -85,7 +85,7 @@ func (s Scope) label() []string {
 
 // Existing is a dynamic account that is here already, with its kubeconfig.
 type Existing struct {
-	Row        store.Dynamic
+	Row        store.DynamicAccount
 	Kubeconfig []byte
 }
 
@@ -164,7 +164,7 @@ func Plan(f Facts) []Step {
 	}
 	folded := map[string][]string{}
 	for _, name := range slices.Concat(slices.Collect(maps.Keys(names)), f.Names, f.Cached, f.Scope.Configured) {
-		key := store.Folded(name)
+		key := store.FoldName(name)
 		if !slices.Contains(folded[key], name) {
 			folded[key] = append(folded[key], name)
 		}
@@ -177,7 +177,7 @@ func Plan(f Facts) []Step {
 		o, inTable := old[name]
 		e, inFile := entries[name]
 		s := f.begin(name, o, inTable, e, inFile)
-		if others := slices.DeleteFunc(slices.Clone(folded[store.Folded(name)]), func(other string) bool {
+		if others := slices.DeleteFunc(slices.Clone(folded[store.FoldName(name)]), func(other string) bool {
 			return other == name
 		}); len(others) > 0 {
 			slices.Sort(others)
@@ -199,8 +199,8 @@ func (f Facts) begin(name string, old store.ArmoryAccount, inTable bool, e Entry
 	switch {
 	case inTable:
 		now = append(now, definitions.Describe(old))
-		if old.Strange != "" {
-			s.Notes = append(s.Notes, "kubesvc_accounts "+old.Strange)
+		if old.SchemaMismatch != "" {
+			s.Notes = append(s.Notes, "kubesvc_accounts "+old.SchemaMismatch)
 		}
 	case inFile:
 		s.Source = e.File
@@ -311,7 +311,7 @@ func (f Facts) give(s Step, old store.ArmoryAccount, e Entry) Step {
 
 // mendable tells whether an account lacks nothing but a kubeconfig that can be taken.
 func mendable(old store.ArmoryAccount, servers []string) bool {
-	_, _, err := definitions.Parse(old, store.SealedReference(old.Name), servers)
+	_, _, err := definitions.Parse(old, store.KubeconfigPlaceholder(old.Name), servers)
 	return err == nil
 }
 

@@ -47,7 +47,7 @@ func world(change ...func(*Facts)) Facts {
 	f := Facts{Scope: Scope{Patterns: []string{"*"}}, Old: []store.ArmoryAccount{old("a")},
 		Dynamic: map[string]Existing{}, Own: map[string]string{}, Released: map[string]bool{},
 		Held: map[string]store.WaveAccount{},
-		Agents: []store.Agent{{Session: "s", Agent: "new", Zone: "eu", Place: "zone eu",
+		Agents: []store.Agent{{Session: "s", Agent: "new", Zone: "eu", Placement: "zone eu",
 			Patterns: []string{"*"}}}}
 	for _, c := range change {
 		c(&f)
@@ -66,7 +66,8 @@ func here(state, source string, change func(*Existing)) func(*Facts) {
 		if err != nil {
 			panic(err)
 		}
-		e := Existing{Row: store.Dynamic{Name: "a", State: state, Source: source, Definition: d.JSON, Revision: 7},
+		e := Existing{Row: store.DynamicAccount{Name: "a", State: state, Source: source, Definition: d.JSON,
+			Revision: 7},
 			Kubeconfig: d.Kubeconfig}
 		if change != nil {
 			change(&e)

@@ -22,7 +22,7 @@ import (
 const sourceMigration = "migration"
 
 // byWave tells whether a wave made a dynamic account.
-func byWave(row store.Dynamic) bool {
+func byWave(row store.DynamicAccount) bool {
 	return row.Source == sourceMigration || row.Source == scan.SourceAdoption
 }
 
@@ -30,7 +30,7 @@ func byWave(row store.Dynamic) bool {
 type Registry interface {
 	List() (all []accounts.Account, revision string, complete bool)
 	Released() map[string]time.Time
-	Resume(ctx context.Context, name string) (found bool, err error)
+	UnreleaseAccount(ctx context.Context, name string) (found bool, err error)
 }
 
 // Options is what a Service is made of.
@@ -116,14 +116,14 @@ func (s *Service) facts(ctx context.Context, scope Scope) (f Facts, err error) {
 		return f, err
 	}
 	if !s.o.Called() {
-		if f.Running, err = s.o.Store.WrittenByArmoryPlugin(ctx); err != nil {
+		if f.Running, err = s.o.Store.ActiveArmoryTables(ctx); err != nil {
 			return f, err
 		}
 	}
 	if f.Cached, err = s.o.Store.CachedAccounts(ctx, s.o.ApplicationsTable); err != nil {
 		return f, err
 	}
-	held, err := s.o.Store.HeldInWaves(ctx)
+	held, err := s.o.Store.HeldWaveAccounts(ctx)
 	if err != nil {
 		return f, err
 	}
@@ -148,7 +148,8 @@ func (s *Service) facts(ctx context.Context, scope Scope) (f Facts, err error) {
 }
 
 // existing opens the kubeconfigs of the dynamic accounts that patterns cover.
-func (s *Service) existing(ctx context.Context, rows []store.Dynamic, patterns []string) (map[string]Existing, error) {
+func (s *Service) existing(ctx context.Context, rows []store.DynamicAccount, patterns []string) (map[string]Existing,
+	error) {
 	found := map[string]Existing{}
 	for _, row := range rows {
 		if glob.MatchAny(patterns, row.Name) {
@@ -162,7 +163,7 @@ func (s *Service) existing(ctx context.Context, rows []store.Dynamic, patterns [
 	for name, content := range sealed {
 		e := found[name]
 		// One that cannot be opened differs from every other: the plan says that a person has to decide.
-		if e.Kubeconfig, err = s.o.Key.Open(store.SecretPrefix+name, content); err != nil {
+		if e.Kubeconfig, err = s.o.Key.Open(store.KubeconfigSecretPrefix+name, content); err != nil {
 			s.o.Log.Warn("cannot decrypt kubeconfig", "account", name, "error", err)
 		}
 		found[name] = e
@@ -179,7 +180,7 @@ func (s *Service) Apply(ctx context.Context, who Person, scope Scope) (id uint64
 	if err != nil {
 		return 0, nil, 0, err
 	}
-	id, found, err := s.o.Store.OpenWave(ctx, scope.label())
+	id, found, err := s.o.Store.FindOpenWave(ctx, scope.label())
 	if err != nil {
 		return 0, nil, 0, err
 	}
@@ -225,7 +226,7 @@ func (s *Service) move(ctx context.Context, who Person, id uint64, step Step, pr
 	if step.intent == intentFinish {
 		return s.finish(ctx, step)
 	}
-	held, err := s.o.Store.HoldInWave(ctx, store.WaveAccount{
+	held, err := s.o.Store.ClaimWaveAccount(ctx, store.WaveAccount{
 		Wave:     id,
 		Account:  step.Name,
 		Intent:   step.intent,
@@ -249,13 +250,13 @@ func (s *Service) move(ctx context.Context, who Person, id uint64, step Step, pr
 		}
 	}
 	if held.Prepared && !prepare { // by a call that was interrupted
-		if _, err := s.o.Registry.Resume(ctx, step.Name); err != nil {
+		if _, err := s.o.Registry.UnreleaseAccount(ctx, step.Name); err != nil {
 			return Result{}, err
 		}
 		held.Prepared = false
 	}
 	if held.Prepared {
-		if err := s.o.Store.HoldCaching(ctx, step.Name); err != nil {
+		if err := s.o.Store.SuspendCaching(ctx, step.Name); err != nil {
 			return Result{}, err
 		}
 	}
@@ -266,7 +267,7 @@ func (s *Service) move(ctx context.Context, who Person, id uint64, step Step, pr
 	if err != nil {
 		// somebody else has brought it, and its caching shall not wait for this wave
 		if held.Prepared && errors.Is(err, dynamic.ErrExists) {
-			if _, err := s.o.Registry.Resume(ctx, step.Name); err != nil {
+			if _, err := s.o.Registry.UnreleaseAccount(ctx, step.Name); err != nil {
 				return Result{}, err
 			}
 		}
@@ -277,7 +278,7 @@ func (s *Service) move(ctx context.Context, who Person, id uint64, step Step, pr
 	return Result{Name: step.Name, Done: true}, s.o.Store.PutWaveAccount(ctx, held)
 }
 
-func (s *Service) do(ctx context.Context, who Person, intent string, step Step) (store.Dynamic, error) {
+func (s *Service) do(ctx context.Context, who Person, intent string, step Step) (store.DynamicAccount, error) {
 	w := dynamic.ChangeRequest{Actor: who.Name, Source: sourceMigration, Origin: step.origin}
 	if intent == intentActivate {
 		return s.o.Dynamic.Transition(ctx, w, step.Name, dynamic.Activate, "")
@@ -287,7 +288,7 @@ func (s *Service) do(ctx context.Context, who Person, intent string, step Step) 
 	} else {
 		origin, err := s.o.Follows(ctx, step.Name)
 		if err != nil {
-			return store.Dynamic{}, err
+			return store.DynamicAccount{}, err
 		}
 		w.Origin = origin
 	}
@@ -295,7 +296,7 @@ func (s *Service) do(ctx context.Context, who Person, intent string, step Step) 
 	if errors.Is(err, dynamic.ErrExists) {
 		// An attempt that was interrupted may have come so far a moment ago, and what is in memory may not have it
 		// yet.
-		if here, failed := s.o.Store.Dynamics(ctx, []string{step.Name}); failed == nil && len(here) == 1 &&
+		if here, failed := s.o.Store.DynamicAccounts(ctx, []string{step.Name}); failed == nil && len(here) == 1 &&
 			byWave(here[0]) {
 			return here[0], nil
 		}
@@ -310,7 +311,7 @@ func (s *Service) finish(ctx context.Context, step Step) (Result, error) {
 	if err != nil || !is {
 		return Result{Name: name, Reason: "the account was rolled back concurrently"}, err
 	}
-	if _, err := s.o.Registry.Resume(ctx, name); err != nil {
+	if _, err := s.o.Registry.UnreleaseAccount(ctx, name); err != nil {
 		return Result{}, err
 	}
 	held.Prepared = false
@@ -318,7 +319,7 @@ func (s *Service) finish(ctx context.Context, step Step) (Result, error) {
 }
 
 func (s *Service) held(ctx context.Context, name string) (store.WaveAccount, bool, error) {
-	list, err := s.o.Store.HeldInWaves(ctx)
+	list, err := s.o.Store.HeldWaveAccounts(ctx)
 	if err != nil {
 		return store.WaveAccount{}, false, err
 	}

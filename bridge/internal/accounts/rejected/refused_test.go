@@ -20,7 +20,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // run keeps a bridge's refusals until the test ends or stop is called.
 func run(t *testing.T, s *store.Store, bridge string) (a *rejected.Tracker, stop func()) {
 	t.Helper()
-	if err := s.StartBridge(t.Context(), store.Bridge{Name: bridge}); err != nil {
+	if err := s.RegisterBridge(t.Context(), store.Bridge{Name: bridge}); err != nil {
 		t.Fatal(err)
 	}
 	a = rejected.New(s, bridge, slog.New(slog.DiscardHandler))

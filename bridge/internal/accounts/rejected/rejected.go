@@ -45,9 +45,9 @@ func (a Account) String() string {
 
 // Store persists rejections.
 type Store interface {
-	Refused(ctx context.Context) ([]store.Refused, error)
-	PutRefused(ctx context.Context, list []store.Refused) error
-	DropRefused(ctx context.Context, list []store.Refused) error
+	Rejections(ctx context.Context) ([]store.Rejection, error)
+	PutRejections(ctx context.Context, list []store.Rejection) error
+	DeleteRejections(ctx context.Context, list []store.Rejection) error
 }
 
 // Tracker tracks rejected accounts. It is safe for concurrent use.
@@ -59,8 +59,8 @@ type Tracker struct {
 
 	mu sync.Mutex
 	// bySession holds this bridge's rejections. all holds the rejections of all bridges as of the last poll.
-	bySession map[string][]store.Refused
-	all       []store.Refused
+	bySession map[string][]store.Rejection
+	all       []store.Rejection
 	// history holds the start times of current and recent rejections.
 	history map[rejectionKey]historyEntry
 }
@@ -80,7 +80,7 @@ func New(s Store, bridge string, log *slog.Logger) *Tracker {
 		bridge:    bridge,
 		log:       log,
 		wakeup:    make(chan struct{}, 1),
-		bySession: map[string][]store.Refused{},
+		bySession: map[string][]store.Rejection{},
 		history:   map[rejectionKey]historyEntry{},
 	}
 }
@@ -90,10 +90,10 @@ func (a *Tracker) SetRejections(session, identity, agent string, reasons map[str
 	now := time.Now()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	var list []store.Refused
+	var list []store.Rejection
 	for _, name := range slices.Sorted(maps.Keys(reasons)) {
 		if len(list) < maxAccountsPerSession {
-			r := store.Refused{
+			r := store.Rejection{
 				Bridge:   a.bridge,
 				Identity: truncate.Text(identity, maxNameLength),
 				Account:  truncate.Text(name, maxNameLength),
@@ -105,7 +105,7 @@ func (a *Tracker) SetRejections(session, identity, agent string, reasons map[str
 		}
 	}
 	for _, previous := range a.bySession[session] {
-		if !slices.ContainsFunc(list, func(r store.Refused) bool { return r.Account == previous.Account }) {
+		if !slices.ContainsFunc(list, func(r store.Rejection) bool { return r.Account == previous.Account }) {
 			delete(a.history, rejectionKey{previous.Identity, previous.Account})
 		}
 	}
@@ -130,7 +130,7 @@ func (a *Tracker) notify() {
 }
 
 // recordStart records a rejection in the history and returns its earliest start time. The caller must hold a.mu.
-func (a *Tracker) recordStart(r store.Refused, since int64, now time.Time) int64 {
+func (a *Tracker) recordStart(r store.Rejection, since int64, now time.Time) int64 {
 	k := rejectionKey{r.Identity, r.Account}
 	if m, ok := a.history[k]; ok {
 		since = min(since, m.since)
@@ -164,7 +164,7 @@ func (a *Tracker) Run(ctx context.Context) error {
 func (a *Tracker) reconcile(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, pollInterval)
 	defer cancel()
-	rows, err := a.store.Refused(ctx)
+	rows, err := a.store.Rejections(ctx)
 	if err != nil {
 		return err
 	}
@@ -179,17 +179,17 @@ func (a *Tracker) reconcile(ctx context.Context) error {
 	all, put, drop := a.diff(rows)
 	a.all = all
 	a.mu.Unlock()
-	if err := a.store.PutRefused(ctx, put); err != nil {
+	if err := a.store.PutRejections(ctx, put); err != nil {
 		return err
 	}
-	return a.store.DropRefused(ctx, drop)
+	return a.store.DeleteRejections(ctx, drop)
 }
 
 // diff compares rows with this bridge's sessions. It returns all current rejections, the rows to write and the rows to
 // delete. The caller must hold a.mu.
-func (a *Tracker) diff(rows []store.Refused) (all, put, drop []store.Refused) {
+func (a *Tracker) diff(rows []store.Rejection) (all, put, drop []store.Rejection) {
 	// Agents with the same identity share one row.
-	desired := map[rejectionKey]store.Refused{}
+	desired := map[rejectionKey]store.Rejection{}
 	for _, session := range slices.Sorted(maps.Keys(a.bySession)) {
 		for _, r := range a.bySession[session] {
 			desired[rejectionKey{r.Identity, r.Account}] = r
@@ -199,7 +199,7 @@ func (a *Tracker) diff(rows []store.Refused) (all, put, drop []store.Refused) {
 		k := rejectionKey{r.Identity, r.Account}
 		desiredRow, isLocal := desired[k]
 		switch isLocal = isLocal && r.Bridge == a.bridge; {
-		case r.Bridge != a.bridge && !r.Gone:
+		case r.Bridge != a.bridge && !r.BridgeDead:
 			all = append(all, r)
 		case !isLocal:
 			drop = append(drop, r)
@@ -216,7 +216,7 @@ func (a *Tracker) diff(rows []store.Refused) (all, put, drop []store.Refused) {
 func (a *Tracker) IsRejected(identity, account string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	matches := func(r store.Refused) bool {
+	matches := func(r store.Rejection) bool {
 		return r.Identity == truncate.Text(identity, maxNameLength) &&
 			r.Account == truncate.Text(account, maxNameLength)
 	}
@@ -232,7 +232,7 @@ func (a *Tracker) IsRejected(identity, account string) bool {
 func (a *Tracker) List() []Account {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	first := map[string]store.Refused{}
+	first := map[string]store.Rejection{}
 	for _, r := range a.all {
 		if other, ok := first[r.Account]; !ok || r.Since < other.Since {
 			first[r.Account] = r

@@ -150,7 +150,7 @@ func unchanged(taken, now string) bool {
 
 // untold tells whether a listing lacks the credentials of an account that was taken with some that Clouddriver had
 // read: whether they have changed cannot be seen from it.
-func untold(listing []Seen, ours []store.Dynamic) bool {
+func untold(listing []Seen, ours []store.DynamicAccount) bool {
 	read := map[string]string{}
 	for _, row := range ours {
 		if strings.Contains(row.Origin, readBy) {

@@ -49,11 +49,11 @@ func (s *Scanner) Found(ctx context.Context) ([]Found, error) {
 	}
 	var list []Found
 	for _, row := range rows {
-		f := Found{Source: row.Source, Bridge: row.Bridge, At: time.UnixMilli(row.At).UTC()}
+		f := Found{Source: row.Source, Bridge: row.Bridge, At: time.UnixMilli(row.ScannedAt).UTC()}
 		if !s.o.Rules.looks(Source(row.Source)) && time.Since(f.At) > forgotten {
 			continue // accounts.dynamic.scan was taken out
 		}
-		if err := json.Unmarshal([]byte(row.Found), &f.found); err != nil {
+		if err := json.Unmarshal([]byte(row.Result), &f.found); err != nil {
 			return nil, fmt.Errorf("cannot decode the scan results of source %q: %w", row.Source, err)
 		}
 		list = append(list, f)
@@ -73,5 +73,5 @@ func (s *Scanner) publish(ctx context.Context, source Source, f found) error {
 		s.o.Log.Info("account scan finished", "source", string(source), "seen", f.Seen, "matching", f.Matching,
 			"taken", f.Taken, "deleted", f.Deleted, "waiting", f.Waiting, "refused", len(f.Refused))
 	}
-	return s.o.Store.PutScan(ctx, store.Scan{Source: string(source), Bridge: s.o.Bridge, Found: string(text)})
+	return s.o.Store.PutScan(ctx, store.Scan{Source: string(source), Bridge: s.o.Bridge, Result: string(text)})
 }

@@ -53,16 +53,16 @@ func (s *Scanner) Follows(ctx context.Context, name string) (origin string, err 
 	if !s.covers(Stored, name) {
 		return "", nil
 	}
-	stored, there, err := s.o.Store.StoredAccount(ctx, name)
+	stored, there, err := s.o.Store.ClouddriverAccount(ctx, name)
 	if err != nil || !there {
 		return "", err
 	}
-	return s.origin(name, storedOrigin(stored.Modified)), nil
+	return s.origin(name, storedOrigin(stored.ModifiedAt)), nil
 }
 
 // captured tells whether an account was new when it was stored, so that it never was Clouddriver's own. One that is
 // INACTIVE was given back.
-func captured(row store.Dynamic) bool {
+func captured(row store.DynamicAccount) bool {
 	return row.Source == sourceCredentials && Stored.From(row.Origin) && dynamic.State(row.State) != dynamic.Inactive &&
 		!dynamic.State(row.State).IsLeaving()
 }
@@ -98,10 +98,10 @@ func (s *Scanner) Notice(ctx context.Context, name string, fresh bool) (taken bo
 // forget deletes an account of ours that Clouddriver's history calls deleted.
 func (s *Scanner) forget(ctx context.Context, name string) error {
 	row, known := s.o.Dynamic.Get(name)
-	if !known || !s.rules([]store.Dynamic{row}).leavesWith(Stored, row) {
+	if !known || !s.rules([]store.DynamicAccount{row}).leavesWith(Stored, row) {
 		return nil
 	}
-	deleted, err := s.o.Store.StoredDeleted(ctx, name)
+	deleted, err := s.o.Store.IsClouddriverAccountDeleted(ctx, name)
 	if err != nil || !deleted {
 		return err
 	}

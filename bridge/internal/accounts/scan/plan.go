@@ -38,7 +38,7 @@ func (r Rules) covers(source Source, name string) bool {
 }
 
 // leavesWith tells whether an account of ours is deleted when its original in a source is.
-func (r Rules) leavesWith(source Source, row store.Dynamic) bool {
+func (r Rules) leavesWith(source Source, row store.DynamicAccount) bool {
 	if row.Source == SourceCopy {
 		r.Adopted = nil
 	}
@@ -85,7 +85,7 @@ type Work struct {
 // Plan compares a complete listing with the accounts that there are. refused are those that could not be taken, by
 // name, as they were then; "": for another reason than what they are like. At most batch new ones are taken at a time;
 // changes, and those that are tried again, are not held back.
-func Plan(source Source, rules Rules, listing []Seen, ours map[string]store.Dynamic, refused map[string]string,
+func Plan(source Source, rules Rules, listing []Seen, ours map[string]store.DynamicAccount, refused map[string]string,
 	batch int) Work {
 	var w Work
 	there := map[string]bool{}
@@ -119,7 +119,7 @@ func Plan(source Source, rules Rules, listing []Seen, ours map[string]store.Dyna
 	return w
 }
 
-func leaving(row store.Dynamic) bool {
+func leaving(row store.DynamicAccount) bool {
 	return dynamic.State(row.State) == dynamic.Deleting || dynamic.State(row.State) == dynamic.DeleteFailed
 }
 

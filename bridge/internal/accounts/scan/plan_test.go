@@ -13,8 +13,8 @@ import (
 
 func TestAListingLeadsToWork(t *testing.T) {
 	rules := scan.Rules{Stored: []string{"prod-*", "x"}, Configured: []string{"*"}, Except: []string{"prod-old-*"}}
-	rows := func(list ...store.Dynamic) map[string]store.Dynamic {
-		m := map[string]store.Dynamic{}
+	rows := func(list ...store.DynamicAccount) map[string]store.DynamicAccount {
+		m := map[string]store.DynamicAccount{}
 		for _, row := range list {
 			if row.State == "" {
 				row.State = "ACTIVE"
@@ -33,7 +33,7 @@ func TestAListingLeadsToWork(t *testing.T) {
 	for name, c := range map[string]struct {
 		source  scan.Source
 		listing string
-		ours    map[string]store.Dynamic
+		ours    map[string]store.DynamicAccount
 		refused map[string]string
 		adopted string
 		batch   int
@@ -44,33 +44,34 @@ func TestAListingLeadsToWork(t *testing.T) {
 			want:    scan.Work{Matching: 2, Take: listing("prod-a@stored:1 x@stored:2")},
 		},
 		"what is as it was costs nothing": {
-			listing: "prod-a@stored:1", ours: rows(store.Dynamic{Name: "prod-a", Origin: "stored:1"}),
+			listing: "prod-a@stored:1", ours: rows(store.DynamicAccount{Name: "prod-a", Origin: "stored:1"}),
 			want: scan.Work{Matching: 1},
 		},
 		"what changed is taken anew, also backwards": {
-			listing: "prod-a@stored:1", ours: rows(store.Dynamic{Name: "prod-a", Origin: "stored:2"}),
+			listing: "prod-a@stored:1", ours: rows(store.DynamicAccount{Name: "prod-a", Origin: "stored:2"}),
 			want: scan.Work{Matching: 1, Take: listing("prod-a@stored:1")},
 		},
 		"what was adopted by name is followed as if a pattern named it": {
-			listing: "other@stored:2", ours: rows(store.Dynamic{Name: "other", Origin: "stored:1",
+			listing: "other@stored:2", ours: rows(store.DynamicAccount{Name: "other", Origin: "stored:1",
 				Source: scan.SourceAdoption}), adopted: "other",
 			want: scan.Work{Matching: 1, Take: listing("other@stored:2")},
 		},
 		"credentials that Clouddriver reads count where they are told": {
 			listing: "prod-a@stored:1+new prod-b@stored:1 prod-c@stored:1+same x@stored:1+first",
-			ours: rows(store.Dynamic{Name: "prod-a", Origin: "stored:1+old"},
-				store.Dynamic{Name: "prod-b", Origin: "stored:1+old"},
-				store.Dynamic{Name: "prod-c", Origin: "stored:1+same"}, store.Dynamic{Name: "x", Origin: "stored:1"}),
+			ours: rows(store.DynamicAccount{Name: "prod-a", Origin: "stored:1+old"},
+				store.DynamicAccount{Name: "prod-b", Origin: "stored:1+old"},
+				store.DynamicAccount{Name: "prod-c", Origin: "stored:1+same"}, store.DynamicAccount{Name: "x",
+					Origin: "stored:1"}),
 			want: scan.Work{Matching: 4, Take: listing("prod-a@stored:1+new x@stored:1+first")},
 		},
 		"what somebody added by a call is left alone": {
-			listing: "prod-a@stored:1", ours: rows(store.Dynamic{Name: "prod-a", Source: "api"},
-				store.Dynamic{Name: "prod-b", Source: "api"}), want: scan.Work{Matching: 1},
+			listing: "prod-a@stored:1", ours: rows(store.DynamicAccount{Name: "prod-a", Source: "api"},
+				store.DynamicAccount{Name: "prod-b", Source: "api"}), want: scan.Work{Matching: 1},
 		},
 		"what follows another source is left alone": {
 			source: scan.Configured, listing: "prod-a@configured:77",
-			ours: rows(store.Dynamic{Name: "prod-a", Origin: "stored:1"},
-				store.Dynamic{Name: "prod-b", Origin: "stored:1"}),
+			ours: rows(store.DynamicAccount{Name: "prod-a", Origin: "stored:1"},
+				store.DynamicAccount{Name: "prod-b", Origin: "stored:1"}),
 			want: scan.Work{Matching: 1},
 		},
 		"what was refused is not read again until it changes": {
@@ -85,20 +86,20 @@ func TestAListingLeadsToWork(t *testing.T) {
 		},
 		"new ones wait for the next batch, changed ones do not": {
 			listing: "prod-a@stored:1 prod-b@stored:1 prod-c@stored:1 prod-d@stored:2",
-			ours:    rows(store.Dynamic{Name: "prod-d", Origin: "stored:1"}), batch: 1,
+			ours:    rows(store.DynamicAccount{Name: "prod-d", Origin: "stored:1"}), batch: 1,
 			want: scan.Work{Matching: 4, Take: listing("prod-a@stored:1 prod-d@stored:2"), Waiting: 2},
 		},
 		"what the listing lacks is missing, unless it is leaving or not looked for": {
-			listing: "other@stored:1", ours: rows(store.Dynamic{Name: "prod-b", Origin: "stored:1"},
-				store.Dynamic{Name: "prod-a", Origin: "stored:1", State: "INACTIVE"},
-				store.Dynamic{Name: "prod-c", Origin: "stored:1", State: "DELETING"},
-				store.Dynamic{Name: "former", Origin: "stored:1"},
-				store.Dynamic{Name: "prod-d", Origin: "configured:1"}),
+			listing: "other@stored:1", ours: rows(store.DynamicAccount{Name: "prod-b", Origin: "stored:1"},
+				store.DynamicAccount{Name: "prod-a", Origin: "stored:1", State: "INACTIVE"},
+				store.DynamicAccount{Name: "prod-c", Origin: "stored:1", State: "DELETING"},
+				store.DynamicAccount{Name: "former", Origin: "stored:1"},
+				store.DynamicAccount{Name: "prod-d", Origin: "configured:1"}),
 			want: scan.Work{Missing: []string{"prod-a", "prod-b"}},
 		},
 		"what is being deleted is not taken": {
 			listing: "prod-a@stored:2",
-			ours:    rows(store.Dynamic{Name: "prod-a", Origin: "stored:1", State: "DELETE_FAILED"}),
+			ours:    rows(store.DynamicAccount{Name: "prod-a", Origin: "stored:1", State: "DELETE_FAILED"}),
 			want:    scan.Work{Matching: 1},
 		},
 	} {

@@ -94,7 +94,7 @@ func (s *Scanner) Run(ctx context.Context) error {
 			// The database may be what ends: another bridge then waits until the turn is over.
 			end, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 			defer cancel()
-			if err := s.o.Store.EndScans(end, s.o.Bridge); err != nil {
+			if err := s.o.Store.ReleaseScanLeases(end, s.o.Bridge); err != nil {
 				s.o.Log.Debug("failed to release the account scan leases; they will expire", "error", err)
 			}
 			return nil
@@ -141,7 +141,7 @@ func (s *Scanner) scan(ctx context.Context, source Source) error {
 		return nil // the plugin of another bridge may have told it
 	}
 	began, lasts := time.Now(), s.o.Interval+attempt
-	turn, err := s.o.Store.TakeScan(ctx, string(source), s.o.Bridge, lasts.Milliseconds())
+	turn, err := s.o.Store.AcquireScanLease(ctx, string(source), s.o.Bridge, lasts.Milliseconds())
 	if err != nil {
 		return err
 	}
@@ -170,7 +170,7 @@ func (s *Scanner) scan(ctx context.Context, source Source) error {
 		return err
 	}
 	// Among bridges in a Deployment of their own, plugins report to some only. One of those shall have the next turn.
-	_, err = s.o.Store.TakeScan(ctx, string(source), s.o.Bridge, 0)
+	_, err = s.o.Store.AcquireScanLease(ctx, string(source), s.o.Bridge, 0)
 	return err
 }
 
@@ -188,12 +188,12 @@ func (s *Scanner) list(ctx context.Context, source Source) ([]Seen, error) {
 		return listing, nil
 	}
 	for after := ""; ; {
-		part, err := s.o.Store.StoredVersions(ctx, after, page)
+		part, err := s.o.Store.ClouddriverAccountVersions(ctx, after, page)
 		if err != nil {
 			return nil, err
 		}
 		for _, v := range part {
-			listing = append(listing, Seen{v.Name, s.origin(v.Name, storedOrigin(v.Modified))})
+			listing = append(listing, Seen{v.Name, s.origin(v.Name, storedOrigin(v.ModifiedAt))})
 		}
 		if len(part) < page {
 			return listing, nil
@@ -225,7 +225,7 @@ func (s *Scanner) follow(ctx context.Context, source Source, listing []Seen) err
 	if !complete {
 		return nil
 	}
-	ours := map[string]store.Dynamic{}
+	ours := map[string]store.DynamicAccount{}
 	for _, row := range rows {
 		ours[row.Name] = row
 	}
@@ -260,7 +260,7 @@ func (s *Scanner) follow(ctx context.Context, source Source, listing []Seen) err
 // withoutReplaced leaves out accounts that the Armory Scale Agent has and that are to be looked for: they come by a
 // wave (package wave), which can be taken back.
 func (s *Scanner) withoutReplaced(ctx context.Context, source Source, listing []Seen,
-	ours map[string]store.Dynamic) (rest []Seen, waiting int, err error) {
+	ours map[string]store.DynamicAccount) (rest []Seen, waiting int, err error) {
 	names, err := s.o.Store.ArmoryNames(ctx)
 	if err != nil || len(names) == 0 {
 		return listing, 0, err

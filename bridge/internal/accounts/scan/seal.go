@@ -22,7 +22,7 @@ func (s *Scanner) Seal(ctx context.Context, who, name string, history bool) erro
 		state != dynamic.Orphaned {
 		return fmt.Errorf("account %q is %s, so Clouddriver still needs its kubeconfig; retry when the account is %s: %w", name, state, dynamic.Active, ErrSeal)
 	}
-	reference := store.SealedReference(name)
+	reference := store.KubeconfigPlaceholder(name)
 	var scrubbed *string
 	if history {
 		scrubbed = &reference
@@ -33,7 +33,7 @@ func (s *Scanner) Seal(ctx context.Context, who, name string, history bool) erro
 // Unseal puts the kubeconfig back: what agents have, with the chosen context alone.
 func (s *Scanner) Unseal(ctx context.Context, who, name string) error {
 	return s.replace(ctx, who, name, nil, func(present string) (string, error) {
-		if present != store.SealedReference(name) {
+		if present != store.KubeconfigPlaceholder(name) {
 			return present, nil
 		}
 		return s.o.Dynamic.Kubeconfig(ctx, name)
@@ -55,12 +55,13 @@ func (s *Scanner) IsSealed(ctx context.Context, name string) (bool, error) {
 	if !known || !Stored.From(row.Origin) {
 		return false, nil
 	}
-	stored, there, err := s.o.Store.StoredAccount(ctx, name)
+	stored, there, err := s.o.Store.ClouddriverAccount(ctx, name)
 	if err != nil || !there {
 		return false, err
 	}
 	var body struct{ KubeconfigContents string }
-	return json.Unmarshal(stored.Body, &body) == nil && body.KubeconfigContents == store.SealedReference(name), nil
+	return json.Unmarshal(stored.Body, &body) == nil && body.KubeconfigContents == store.KubeconfigPlaceholder(name),
+		nil
 }
 
 // replace gives a stored account another kubeconfig.
@@ -73,11 +74,11 @@ func (s *Scanner) replace(ctx context.Context, who, name string, scrubbed *strin
 	case !Stored.From(row.Origin) || leaving(row):
 		return fmt.Errorf("account %q was not imported from Clouddriver's account storage (accounts.dynamic.scan.stored): %w", name, ErrSeal)
 	}
-	stored, there, err := s.o.Store.StoredAccount(ctx, name)
+	stored, there, err := s.o.Store.ClouddriverAccount(ctx, name)
 	switch {
 	case err != nil:
 		return err
-	case !there || !unchanged(row.Origin, storedOrigin(stored.Modified)):
+	case !there || !unchanged(row.Origin, storedOrigin(stored.ModifiedAt)):
 		return fmt.Errorf("account %q was just changed or deleted in Clouddriver; retry after the next scan: %w", name, ErrSeal)
 	}
 	var body map[string]json.RawMessage
@@ -97,7 +98,7 @@ func (s *Scanner) replace(ctx context.Context, who, name string, scrubbed *strin
 	if err != nil {
 		return err
 	}
-	done, err := s.o.Store.ReplaceStored(ctx, stored, content, who, scrubbed)
+	done, err := s.o.Store.ReplaceClouddriverAccount(ctx, stored, content, who, scrubbed)
 	if err != nil {
 		return err
 	}

@@ -63,7 +63,7 @@ func (s *Scanner) resolved(source Source, name, origin string, definition []byte
 }
 
 // rules are those of the configuration and of people who had accounts taken over by name.
-func (s *Scanner) rules(rows []store.Dynamic) Rules {
+func (s *Scanner) rules(rows []store.DynamicAccount) Rules {
 	r := s.o.Rules
 	r.Adopted = map[string]Source{}
 	for _, row := range rows {
@@ -81,16 +81,16 @@ func (s *Scanner) covers(source Source, name string) bool {
 	if !known {
 		return s.o.Rules.covers(source, name)
 	}
-	return s.rules([]store.Dynamic{row}).covers(source, name)
+	return s.rules([]store.DynamicAccount{row}).covers(source, name)
 }
 
 // Survey lists all Kubernetes accounts that Clouddriver has, by name, as they are now. It asks the plugin of this
 // bridge's Clouddriver, and fails with ErrNoPlugin if that is silent.
 func (s *Scanner) Survey(ctx context.Context) ([]*Account, error) {
-	stored := map[string]store.Stored{}
+	stored := map[string]store.ClouddriverAccount{}
 	for after := ""; ; {
-		part, err := s.o.Store.StoredAccounts(ctx, after, page)
-		if errors.Is(err, store.ErrNoStorage) {
+		part, err := s.o.Store.ClouddriverAccounts(ctx, after, page)
+		if errors.Is(err, store.ErrNoAccountStorage) {
 			break
 		}
 		if err != nil {
@@ -116,7 +116,7 @@ func (s *Scanner) Survey(ctx context.Context) ([]*Account, error) {
 		all[name] = s.resolved(Configured, name, configuredOrigin(definition), definition)
 	}
 	for name, a := range stored { // Clouddriver prefers them
-		all[name] = s.resolved(Stored, name, storedOrigin(a.Modified), a.Body)
+		all[name] = s.resolved(Stored, name, storedOrigin(a.ModifiedAt), a.Body)
 	}
 	var list []*Account
 	for _, name := range slices.Sorted(maps.Keys(all)) {

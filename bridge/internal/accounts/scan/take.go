@@ -74,11 +74,11 @@ func (s *Scanner) read(ctx context.Context, source Source, name string) (*Accoun
 		}
 		return s.resolved(source, name, configuredOrigin(report.Definitions[name]), report.Definitions[name]), nil
 	}
-	stored, there, err := s.o.Store.StoredAccount(ctx, name)
+	stored, there, err := s.o.Store.ClouddriverAccount(ctx, name)
 	if err != nil || !there {
 		return nil, err
 	}
-	return s.resolved(source, name, storedOrigin(stored.Modified), stored.Body), nil
+	return s.resolved(source, name, storedOrigin(stored.ModifiedAt), stored.Body), nil
 }
 
 // leave deletes those of the missing accounts that have vanished.
@@ -101,7 +101,7 @@ func (s *Scanner) leave(ctx context.Context, source Source, missing []string, li
 	for _, name := range missing {
 		proven := false
 		if source == Stored {
-			if proven, err = s.o.Store.StoredDeleted(ctx, name); err != nil {
+			if proven, err = s.o.Store.IsClouddriverAccountDeleted(ctx, name); err != nil {
 				return deleted, err
 			}
 		}

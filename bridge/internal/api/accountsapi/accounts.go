@@ -37,8 +37,8 @@ type Registry interface {
 
 // Given are the accounts that are given to agents at run time (dynamic.Service).
 type Given interface {
-	Get(name string) (store.Dynamic, bool)
-	List() (rows []store.Dynamic, complete bool)
+	Get(name string) (store.DynamicAccount, bool)
+	List() (rows []store.DynamicAccount, complete bool)
 }
 
 // Accounts lists and removes accounts, and says what is wrong with them: its part of the AdminService.
@@ -140,7 +140,7 @@ func (l *Accounts) withUnserved(list []*adminv1.Account) []*adminv1.Account {
 		}
 		a.Labels = row.Labels
 		if a.GetProblem() == "" && row.Reason != "" {
-			a.Problem, a.Since = row.Reason, timestamppb.New(time.UnixMilli(row.Changed).UTC())
+			a.Problem, a.Since = row.Reason, timestamppb.New(time.UnixMilli(row.StateChangedAt).UTC())
 		}
 	}
 	return list

@@ -16,8 +16,8 @@ import (
 
 // Trail keeps what people changed (store.Store).
 type Trail interface {
-	PutAudit(ctx context.Context, a store.Audit) error
-	Audits(ctx context.Context, f store.AuditFilter) ([]store.Audit, error)
+	AddAuditEntry(ctx context.Context, a store.AuditEntry) error
+	AuditEntries(ctx context.Context, f store.AuditFilter) ([]store.AuditEntry, error)
 }
 
 // Audit says who may change what, and keeps the trail of it.
@@ -72,7 +72,7 @@ func (a *Audit) Note(ctx context.Context, c *Change, err error) {
 		"target", c.Target, "detail", c.Detail, "outcome", outcome)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), auditTimeout)
 	defer cancel()
-	failed := a.trail.PutAudit(ctx, store.Audit{
+	failed := a.trail.AddAuditEntry(ctx, store.AuditEntry{
 		Actor:   truncate.Text(p.Name, 255),
 		Role:    string(p.Role),
 		Remote:  truncate.Text(p.remote, 64),
@@ -96,11 +96,11 @@ func (a *Audit) ListAudit(ctx context.Context,
 		limit = 100
 	}
 	const year = 365 * 24 * time.Hour
-	list, err := a.trail.Audits(ctx, store.AuditFilter{
-		Before: r.Msg.GetBefore(),
-		Target: r.Msg.GetTarget(),
-		Within: time.Duration(min(r.Msg.GetSinceSeconds(), uint64(100*year/time.Second))) * time.Second,
-		Limit:  min(limit, auditLimit),
+	list, err := a.trail.AuditEntries(ctx, store.AuditFilter{
+		BeforeID: r.Msg.GetBefore(),
+		Target:   r.Msg.GetTarget(),
+		MaxAge:   time.Duration(min(r.Msg.GetSinceSeconds(), uint64(100*year/time.Second))) * time.Second,
+		Limit:    min(limit, auditLimit),
 	})
 	if err != nil {
 		return nil, respond.Unavailable(err)

@@ -64,13 +64,13 @@ type Putting struct {
 
 // Accounts are the accounts themselves (dynamic.Service).
 type Accounts interface {
-	Get(name string) (store.Dynamic, bool)
-	List() (rows []store.Dynamic, complete bool)
-	Add(ctx context.Context, w dynamic.ChangeRequest, d dynamic.Definition, activate bool) (store.Dynamic, error)
-	Put(ctx context.Context, w dynamic.ChangeRequest, d dynamic.Definition, activate bool) (row store.Dynamic,
+	Get(name string) (store.DynamicAccount, bool)
+	List() (rows []store.DynamicAccount, complete bool)
+	Add(ctx context.Context, w dynamic.ChangeRequest, d dynamic.Definition, activate bool) (store.DynamicAccount, error)
+	Put(ctx context.Context, w dynamic.ChangeRequest, d dynamic.Definition, activate bool) (row store.DynamicAccount,
 		created bool, err error)
 	Transition(ctx context.Context, w dynamic.ChangeRequest, name string, kind dynamic.EventKind,
-		zone string) (store.Dynamic, error)
+		zone string) (store.DynamicAccount, error)
 	WaitUntilSettled(ctx context.Context, names []string)
 }
 
@@ -131,7 +131,7 @@ func (d *Dynamic) Put(ctx context.Context, content []byte, p Putting) *adminv1.D
 	}
 	w := dynamic.ChangeRequest{Actor: admin.CallerOf(ctx).Name, Source: p.Source, Origin: p.Origins[definition.Name],
 		DryRun: p.DryRun}
-	var row store.Dynamic
+	var row store.DynamicAccount
 	created := true
 	if p.CreateOnly {
 		row, err = d.Accounts.Add(ctx, w, definition, p.Activate)
@@ -280,21 +280,21 @@ func (d *Dynamic) Settle(ctx context.Context, results []*adminv1.DynamicResult, 
 	return nil
 }
 
-func shownDynamic(row store.Dynamic) *adminv1.DynamicAccount {
+func shownDynamic(row store.DynamicAccount) *adminv1.DynamicAccount {
 	return &adminv1.DynamicAccount{
 		Name:       row.Name,
 		State:      row.State,
 		Reason:     row.Reason,
 		Zone:       row.Zone,
-		Place:      row.Place,
+		Place:      row.Placement,
 		Agent:      row.Agent,
 		Labels:     row.Labels,
 		Definition: row.Definition,
 		Revision:   row.Revision,
 		Failures:   uint32(row.Failures),
 		Source:     row.Source,
-		Created:    respond.Time(row.Created),
-		Since:      respond.Time(row.Changed),
+		Created:    respond.Time(row.CreatedAt),
+		Since:      respond.Time(row.StateChangedAt),
 	}
 }
 
@@ -365,7 +365,7 @@ func (d *Dynamic) listDynamic(m *adminv1.ListDynamicAccountsRequest) ([]*adminv1
 	return list, nil
 }
 
-func filtered(row store.Dynamic, m *adminv1.ListDynamicAccountsRequest) bool {
+func filtered(row store.DynamicAccount, m *adminv1.ListDynamicAccountsRequest) bool {
 	if len(m.GetNames()) > 0 && !slices.ContainsFunc(m.GetNames(), func(p string) bool {
 		return glob.Match(p, row.Name)
 	}) {

@@ -40,7 +40,7 @@ func RolloutWarnings(ctx context.Context, groups *group.Groups, history History)
 	if err != nil || len(halted) == 0 {
 		return nil, err
 	}
-	succeeded, err := history.SucceededRollouts(ctx, halted[len(halted)-1].Began)
+	succeeded, err := history.SucceededRollouts(ctx, halted[len(halted)-1].StartedAt)
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +144,7 @@ var (
 // the two rollouts may name different versions.
 func resolves(success, halted store.RolloutSummary) bool {
 	switch {
-	case success.Began <= halted.Began:
+	case success.StartedAt <= halted.StartedAt:
 		return false
 	case targetKey(success.Target) != targetKey(halted.Target):
 		return success.Verb == "deploy" || success.Verb == "apply"

@@ -25,8 +25,8 @@ func TestUnresolved_MatchesLaterSuccessOfSameResource(t *testing.T) {
 		{"delete of that version", replicaSet, "eu", "delete", "shop/replicaSet web-v003", 2, true},
 		{"delete of another version", replicaSet, "eu", "delete", "shop/replicaSet web-v001", 2, false},
 	} {
-		got := unresolved([]store.RolloutSummary{{Group: "eu", Verb: "deploy", Target: c.halted, Began: 1}},
-			[]store.RolloutSummary{{Group: c.group, Verb: c.verb, Target: c.target, Began: c.began}})
+		got := unresolved([]store.RolloutSummary{{Group: "eu", Verb: "deploy", Target: c.halted, StartedAt: 1}},
+			[]store.RolloutSummary{{Group: c.group, Verb: c.verb, Target: c.target, StartedAt: c.began}})
 		if resolved := len(got) == 0; resolved != c.resolved {
 			t.Errorf("%s: resolved = %t, want %t", c.name, resolved, c.resolved)
 		}
@@ -35,8 +35,8 @@ func TestUnresolved_MatchesLaterSuccessOfSameResource(t *testing.T) {
 
 func TestUnresolved_ReportsNewestAttemptOnly(t *testing.T) {
 	got := unresolved([]store.RolloutSummary{
-		{ID: "new", Group: "eu", Verb: "deploy", Target: "shop/Deployment web", Began: 2},
-		{ID: "old", Group: "eu", Verb: "deploy", Target: "shop/Deployment web", Began: 1},
+		{ID: "new", Group: "eu", Verb: "deploy", Target: "shop/Deployment web", StartedAt: 2},
+		{ID: "old", Group: "eu", Verb: "deploy", Target: "shop/Deployment web", StartedAt: 1},
 	}, nil)
 	if len(got) != 1 || got[0].ID != "new" {
 		t.Errorf("got %v, want only the newest attempt", got)

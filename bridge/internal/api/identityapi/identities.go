@@ -75,9 +75,10 @@ func (i *Identities) ListTokens(ctx context.Context,
 	response := &adminv1.ListTokensResponse{}
 	for _, t := range tokens {
 		response.Tokens = append(response.Tokens, &adminv1.Token{
-			Id: t.ID, Accounts: t.Patterns, Description: t.Description, Revoked: t.Revoked != 0,
-			Uses: uint32(t.Uses), Used: uint32(t.Used), Role: t.Role,
-			Created: respond.Time(t.Created), Expires: respond.Time(t.Expires), LastUsed: respond.Time(t.LastUsed),
+			Id: t.ID, Accounts: t.Patterns, Description: t.Description, Revoked: t.RevokedAt != 0,
+			Uses: uint32(t.MaxUses), Used: uint32(t.UseCount), Role: t.Role,
+			Created: respond.Time(t.CreatedAt), Expires: respond.Time(t.ExpiresAt),
+			LastUsed: respond.Time(t.LastUsedAt),
 		})
 	}
 	return connect.NewResponse(response), nil

@@ -177,7 +177,8 @@ func (a *Waves) ListWaves(ctx context.Context,
 	}
 	response := &adminv1.ListWavesResponse{}
 	for _, w := range list {
-		shown := &adminv1.Wave{Wave: w.ID, Actor: w.Actor, Created: respond.Time(w.Created), AccountsAsked: w.Patterns}
+		shown := &adminv1.Wave{Wave: w.ID, Actor: w.Actor, Created: respond.Time(w.CreatedAt),
+			AccountsAsked: w.Patterns}
 		for _, a := range w.Accounts {
 			shown.Accounts = append(shown.Accounts, &adminv1.WaveAccount{
 				Account:   a.Account,
@@ -188,7 +189,7 @@ func (a *Waves) ListWaves(ctx context.Context,
 				Reason:    a.Reason,
 				Place:     a.Place,
 				Note:      a.Note,
-				Changed:   respond.Time(a.Changed),
+				Changed:   respond.Time(a.UpdatedAt),
 			})
 		}
 		response.Waves = append(response.Waves, shown)

@@ -33,7 +33,7 @@ const (
 // History is the history of operations, and who has which (store.Store).
 type History interface {
 	Operations(ctx context.Context, f store.OperationFilter) ([]store.Operation, error)
-	Modes(ctx context.Context) ([]store.Mode, error)
+	OperationModes(ctx context.Context) ([]store.OperationMode, error)
 }
 
 // Modes says which agents of an account have its operations (operations.Modes).
@@ -86,17 +86,17 @@ func (o *Operations) ListOperations(ctx context.Context,
 		limit = defaultOperations
 	}
 	list, err := o.History.Operations(ctx, store.OperationFilter{
-		ID:          m.GetId(),
-		Account:     m.GetAccount(),
-		Verb:        m.GetVerb(),
-		Outcome:     m.GetOutcome(),
-		User:        m.GetUser(),
-		Execution:   m.GetExecution(),
-		Application: m.GetApplication(),
-		Mutations:   m.GetMutations(),
-		Within:      within(m.GetSinceSeconds()),
-		Limit:       limit,
-		Offset:      int(m.GetOffset()),
+		ID:            m.GetId(),
+		Account:       m.GetAccount(),
+		Verb:          m.GetVerb(),
+		Outcome:       m.GetOutcome(),
+		User:          m.GetUser(),
+		Execution:     m.GetExecution(),
+		Application:   m.GetApplication(),
+		MutationsOnly: m.GetMutations(),
+		MaxAge:        within(m.GetSinceSeconds()),
+		Limit:         limit,
+		Offset:        int(m.GetOffset()),
 	})
 	if err != nil {
 		return nil, respond.Unavailable(err)
@@ -143,7 +143,7 @@ func shown(op *store.Operation) *adminv1.Operation {
 func (o *Operations) ListOperationsModes(ctx context.Context,
 	_ *connect.Request[adminv1.ListOperationsModesRequest]) (*connect.Response[adminv1.ListOperationsModesResponse],
 	error) {
-	modes, err := o.History.Modes(ctx)
+	modes, err := o.History.OperationModes(ctx)
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}

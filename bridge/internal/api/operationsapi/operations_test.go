@@ -23,7 +23,7 @@ func (h *history) Operations(_ context.Context, f store.OperationFilter) ([]stor
 	return h.list, h.err
 }
 
-func (h *history) Modes(context.Context) ([]store.Mode, error) { return nil, h.err }
+func (h *history) OperationModes(context.Context) ([]store.OperationMode, error) { return nil, h.err }
 
 // ended is an operation that came back; lost one whose bridge died.
 func ended() store.Operation {
@@ -56,7 +56,7 @@ func TestListedOperationLeavesOutTimesThatAreNotKnown(t *testing.T) {
 		second.GetAnswered() != nil {
 		t.Errorf("%v", second)
 	}
-	if h.asked.Within <= 0 || h.asked.Offset != 5 || !h.asked.Mutations || h.asked.Limit != defaultOperations {
+	if h.asked.MaxAge <= 0 || h.asked.Offset != 5 || !h.asked.MutationsOnly || h.asked.Limit != defaultOperations {
 		t.Errorf("asked for %+v", h.asked)
 	}
 	if _, err := o.ListOperations(t.Context(),

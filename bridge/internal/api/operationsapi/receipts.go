@@ -22,7 +22,7 @@ const maximumReceipts = 1000
 // Receipts signs what changed clusters: its part of the AdminService.
 type Receipts struct {
 	// Changes lists changes of the history, the oldest first (store.Store).
-	Changes func(ctx context.Context, within time.Duration, after store.Place, limit int) ([]store.Operation, error)
+	Changes func(ctx context.Context, within time.Duration, after store.Cursor, limit int) ([]store.Operation, error)
 	// Key is the one that all bridges sign with.
 	Key func(ctx context.Context) (ed25519.PrivateKey, error)
 }
@@ -30,9 +30,9 @@ type Receipts struct {
 // ListReceipts implements the service.
 func (s *Receipts) ListReceipts(ctx context.Context,
 	r *connect.Request[adminv1.ListReceiptsRequest]) (*connect.Response[adminv1.ListReceiptsResponse], error) {
-	var after store.Place
+	var after store.Cursor
 	if text := r.Msg.GetAfter(); text != "" {
-		if _, err := fmt.Sscanf(text, "%d-%s", &after.Started, &after.ID); err != nil {
+		if _, err := fmt.Sscanf(text, "%d-%s", &after.StartedAt, &after.ID); err != nil {
 			return nil, connect.NewError(connect.CodeInvalidArgument,
 				fmt.Errorf("after: invalid value %q: must be the \"next\" value from an earlier response", text))
 		}

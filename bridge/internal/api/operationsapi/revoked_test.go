@@ -49,7 +49,7 @@ func (noGroups) AuthorizeCommand(context.Context, string) (bool, error) { return
 
 type noTrail struct{ admin.Trail }
 
-func (noTrail) PutAudit(context.Context, store.Audit) error { return nil }
+func (noTrail) AddAuditEntry(context.Context, store.AuditEntry) error { return nil }
 
 // procedures are those about operations; nobody calls the others.
 type procedures struct {

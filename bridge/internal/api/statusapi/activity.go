@@ -65,8 +65,8 @@ func minutesOf(now time.Time, operations []store.OperationMinute, commits []agen
 		return &adminv1.Minute{} // out of the hour, or the database's clock is ahead
 	}
 	for _, o := range operations {
-		m := at(time.UnixMilli(o.Begins))
-		m.Operations, m.Failed = o.All, o.Failed
+		m := at(time.UnixMilli(o.StartTime))
+		m.Operations, m.Failed = o.Total, o.Failed
 	}
 	for _, c := range commits {
 		m := at(c.Minute)

@@ -43,10 +43,10 @@ const pod cats.Type = "pod"
 
 // Tables are Clouddriver's (store.Store).
 type Tables interface {
-	LogicalIDs(ctx context.Context, rows store.LogicalRows) ([]string, error)
-	Writers(ctx context.Context, table string, ids []string) (map[string][]string, error)
-	Linked(ctx context.Context, table string, ids []string, relType, prefix string, limit int) ([]string, error)
-	Bodies(ctx context.Context, table string, ids []string) ([]store.Body, error)
+	LogicalIDs(ctx context.Context, rows store.LogicalIDFilter) ([]string, error)
+	CachingAgentsByID(ctx context.Context, table string, ids []string) (map[string][]string, error)
+	LinkedIDs(ctx context.Context, table string, ids []string, relType, prefix string, limit int) ([]string, error)
+	RowBodies(ctx context.Context, table string, ids []string) ([]store.RowBody, error)
 }
 
 // Views implements its part of the AdminService.
@@ -75,7 +75,7 @@ func (v *Views) ListApplications(ctx context.Context,
 			fmt.Errorf("limit: %d exceeds the maximum of %d", m.GetLimit(), maximumApplications))
 	}
 	limit := cmp.Or(int(m.GetLimit()), defaultApplications)
-	wanted := store.LogicalRows{
+	wanted := store.LogicalIDFilter{
 		Table:    v.table(cats.Applications, false),
 		Prefix:   applicationID(""),
 		Contains: m.GetContains(),
@@ -91,7 +91,7 @@ func (v *Views) ListApplications(ctx context.Context,
 	}
 	response := &adminv1.ListApplicationsResponse{More: len(ids) > limit}
 	ids = ids[:min(len(ids), limit)]
-	writers, err := v.Tables.Writers(ctx, wanted.Table, ids)
+	writers, err := v.Tables.CachingAgentsByID(ctx, wanted.Table, ids)
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}
@@ -139,7 +139,7 @@ func (v *Views) GetApplication(ctx context.Context,
 		}
 		var ids []string
 		for _, owner := range owners {
-			linked, err := v.Tables.Linked(ctx, v.table(owner, true), members[owner], string(kind), prefix, room)
+			linked, err := v.Tables.LinkedIDs(ctx, v.table(owner, true), members[owner], string(kind), prefix, room)
 			if err != nil {
 				return nil, respond.Unavailable(err)
 			}
@@ -149,7 +149,7 @@ func (v *Views) GetApplication(ctx context.Context,
 			response.More, ids = true, ids[:room]
 		}
 		members[kind] = ids
-		rows, err := v.Tables.Bodies(ctx, v.table(kind, false), ids)
+		rows, err := v.Tables.RowBodies(ctx, v.table(kind, false), ids)
 		if err != nil {
 			return nil, respond.Unavailable(err)
 		}
@@ -197,7 +197,7 @@ type body struct {
 }
 
 // object reads a row; nil if it is no object's.
-func object(row store.Body) *adminv1.CachedObject {
+func object(row store.RowBody) *adminv1.CachedObject {
 	account, key, err := cats.ParseID(row.ID)
 	if err != nil {
 		return nil
@@ -208,7 +208,7 @@ func object(row store.Body) *adminv1.CachedObject {
 		Kind:      string(key.Type),
 		Namespace: key.Scope,
 		Name:      key.Name,
-		Changed:   respond.Time(row.Updated),
+		Changed:   respond.Time(row.UpdatedAt),
 	}
 	var b body
 	// What does not fit is shown without: the row is whatever somebody has written there.

@@ -46,8 +46,8 @@ func (t *Manager) pluginsBefore(ctx context.Context, replaced time.Time) error {
 		return err
 	}
 	for _, t := range tokens {
-		ended := t.Revoked != 0 || t.Expires != 0 && t.Remaining <= 0
-		if identity.IsPlugins(t.Role) && !ended && time.UnixMilli(t.Created).Before(replaced) {
+		ended := t.RevokedAt != 0 || t.ExpiresAt != 0 && t.RemainingMillis <= 0
+		if identity.IsPlugins(t.Role) && !ended && time.UnixMilli(t.CreatedAt).Before(replaced) {
 			return fmt.Errorf("%w: plugin certificate %s (%s) was issued by the previous CA; "+
 				`create a new certificate with "fairlead plugin certificate", then run "fairlead token revoke %s"`,
 				identity.ErrSuccession, t.ID, t.Description, t.ID)

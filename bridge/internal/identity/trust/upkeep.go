@@ -49,8 +49,8 @@ func (t *Manager) Run(ctx context.Context) error {
 			return nil
 		case <-keys.C:
 		case <-forget.C:
-			t.forget(ctx, "audit entries", t.cfg.Admin.AuditRetention, t.store.ForgetAudit)
-			t.forget(ctx, "tokens", endedTokens, t.store.ForgetTokens)
+			t.forget(ctx, "audit entries", t.cfg.Admin.AuditRetention, t.store.PruneAuditEntries)
+			t.forget(ctx, "tokens", endedTokens, t.store.PruneTokens)
 		}
 	}
 }

@@ -32,7 +32,7 @@ func Run(ctx context.Context, database *store.Store, log *slog.Logger) error {
 		if deep {
 			overlap = deepScrubOverlap
 		}
-		journal, journalErr := database.ScrubGroupChanges(ctx)
+		journal, journalErr := database.ScrubRollouts(ctx)
 		history, historyErr := database.ScrubOperations(ctx, overlap)
 		switch err := errors.Join(journalErr, historyErr); {
 		case err != nil && ctx.Err() == nil:

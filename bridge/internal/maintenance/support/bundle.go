@@ -71,9 +71,9 @@ func (c *Collector) Collect(ctx context.Context) []*adminv1.SupportFile {
 	asJSON("bridges.json", bridges, err)
 	operations, err := c.Store.Operations(ctx, store.OperationFilter{Limit: 500})
 	asJSON("operations.json", operations, err)
-	audit, err := c.Store.Audits(ctx, store.AuditFilter{Limit: 200})
+	audit, err := c.Store.AuditEntries(ctx, store.AuditFilter{Limit: 200})
 	asJSON("audit.json", audit, err)
-	examination, err := c.Store.Examine(ctx)
+	examination, err := c.Store.Diagnose(ctx)
 	asJSON("database.json", examination, err)
 	return files
 }

@@ -55,7 +55,7 @@ func Open(file string, log *slog.Logger) (*Database, error) {
 func (d *Database) Close() error { return d.store.Close() }
 
 // Reach returns an error if the database does not answer soon.
-func (d *Database) Reach(ctx context.Context) error { return d.store.Reach(ctx) }
+func (d *Database) Reach(ctx context.Context) error { return d.store.CheckConnection(ctx) }
 
 // Address is where the database is, for people.
 func (d *Database) Address() string { return d.store.Address() }
@@ -83,7 +83,7 @@ func (r Remains) None() bool {
 func (d *Database) Find(ctx context.Context, named ...string) (Remains, error) {
 	found := Remains{Accounts: map[string][]string{}}
 	var err error
-	if found.Tables, err = d.store.OwnTables(ctx); err != nil {
+	if found.Tables, err = d.store.FairleadTables(ctx); err != nil {
 		return found, err
 	}
 	if found.Bridges, err = d.running(ctx); err != nil {
@@ -116,7 +116,7 @@ func (d *Database) running(ctx context.Context) ([]string, error) {
 	}
 	var names []string
 	for _, b := range bridges {
-		if b.Alive() {
+		if b.IsAlive() {
 			names = append(names, b.Name)
 		}
 	}
@@ -124,7 +124,7 @@ func (d *Database) running(ctx context.Context) ([]string, error) {
 }
 
 func (d *Database) references(ctx context.Context) ([]string, error) {
-	return d.store.StoredReferences(ctx, `"`+store.SealedReference(""))
+	return d.store.FindClouddriverAccountsContaining(ctx, `"`+store.KubeconfigPlaceholder(""))
 }
 
 // declared are the accounts that agents declared and that nobody handed back.
@@ -185,7 +185,7 @@ func (d *Database) Remove(ctx context.Context, told func(step string)) (err erro
 		}
 		told(fmt.Sprintf("account %s: deleted %d cache rows and relationships", account, rows))
 	}
-	if err := d.store.DropOwnTables(ctx); err != nil {
+	if err := d.store.DropFairleadTables(ctx); err != nil {
 		return err
 	}
 	told("dropped the fairlead_* tables")

@@ -32,7 +32,7 @@ func Look(ctx context.Context, file string) ([]doctor.Finding, error) {
 	if err != nil {
 		return found, err
 	}
-	if err := s.Reach(ctx); err != nil {
+	if err := s.CheckConnection(ctx); err != nil {
 		return found, errors.Join(err, s.Close())
 	}
 	more, err := database(ctx, s)
@@ -67,7 +67,7 @@ func configuration(file string) doctor.Finding {
 }
 
 func database(ctx context.Context, s *store.Store) (found []doctor.Finding, err error) {
-	pending, newer, err := s.Pending(ctx)
+	pending, newer, err := s.PendingMigrations(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -100,8 +100,8 @@ func schema(pending []string, newer int64) doctor.Finding {
 }
 
 // served tells which agents this version's bridges would send away.
-func served(agents []store.Running) (found []doctor.Finding) {
-	var good []store.Running
+func served(agents []store.RunningProcess) (found []doctor.Finding) {
+	var good []store.RunningProcess
 	for _, a := range agents {
 		if link.Capability(a.Capability) >= link.Oldest {
 			good = append(good, a)
@@ -124,7 +124,7 @@ func served(agents []store.Running) (found []doctor.Finding) {
 }
 
 // versions counts programs by their version: "3 agents are running: 2 on version 0.1.0, 1 on version 0.2.0".
-func versions(what string, all []store.Running) string {
+func versions(what string, all []store.RunningProcess) string {
 	count, order := make(map[string]int), []string(nil)
 	for _, r := range all {
 		if count[r.Version] == 0 {

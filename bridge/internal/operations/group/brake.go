@@ -21,8 +21,8 @@ const (
 
 // BrakeStore counts the accounts whose last change failed (store.Store).
 type BrakeStore interface {
-	FailingAccounts(ctx context.Context, within time.Duration) (changed, failing int, err error)
-	ReleaseBrake(ctx context.Context, actor string) error
+	CountFailingAccounts(ctx context.Context, within time.Duration) (changed, failing int, err error)
+	ResetCircuitBreaker(ctx context.Context, actor string) error
 }
 
 // Brake stops all groups while changes fail in too many accounts, whoever made them: the cause is likely to be one that
@@ -88,7 +88,7 @@ func (b *Brake) refusal(ctx context.Context) string {
 
 // Release has what failed until now count no more.
 func (b *Brake) Release(ctx context.Context, actor string) error {
-	if err := b.store.ReleaseBrake(ctx, actor); err != nil {
+	if err := b.store.ResetCircuitBreaker(ctx, actor); err != nil {
 		return err
 	}
 	b.look(ctx, 0)
@@ -109,7 +109,7 @@ func (b *Brake) look(ctx context.Context, fresh time.Duration) {
 		within, cancel := context.WithTimeout(ctx, brakeInterval/2)
 		defer cancel()
 		var err error
-		if changed, failing, err = b.store.FailingAccounts(within, brakeWithin); err != nil {
+		if changed, failing, err = b.store.CountFailingAccounts(within, brakeWithin); err != nil {
 			return
 		}
 	}

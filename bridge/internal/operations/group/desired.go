@@ -25,11 +25,11 @@ const (
 type DesiredStateStore interface {
 	PutGroupObject(ctx context.Context, o store.GroupObject) error
 	ScaleGroupObject(ctx context.Context, group, object string, replicas int32) error
-	OutdateGroupObject(ctx context.Context, group, object string) error
+	MarkGroupObjectStale(ctx context.Context, group, object string) error
 	DeleteGroupObject(ctx context.Context, group, object string) error
-	GroupObjectIsCurrent(ctx context.Context, group, object string) (bool, error)
+	IsGroupObjectCurrent(ctx context.Context, group, object string) (bool, error)
 	GroupObjects(ctx context.Context, group string, limit int) ([]store.GroupObject, error)
-	ForgetGroupObjects(ctx context.Context, age time.Duration, limit int) error
+	PruneGroupObjects(ctx context.Context, age time.Duration, limit int) error
 }
 
 func desiredSealName(group, object string) string {
@@ -64,7 +64,7 @@ func (e *execution) updateDesiredState(ctx context.Context, state rollout.State)
 	if err := e.write(ctx, rollout.Save{}); err != nil {
 		return err
 	}
-	if signals, err := e.g.Journal.GroupChangeSignals(ctx, e.id); err != nil || signals.StopReason != "" {
+	if signals, err := e.g.Journal.RolloutSignals(ctx, e.id); err != nil || signals.StopReason != "" {
 		return err
 	}
 	return e.storeDesired(ctx, steps)
@@ -78,7 +78,7 @@ func (e *execution) outdate(ctx context.Context, steps []plan.Step) (err error) 
 	}
 	wasCurrent := false
 	if len(steps) == 1 && steps[0].Op.GetScale() != nil {
-		if wasCurrent, err = e.g.DesiredState.GroupObjectIsCurrent(ctx, e.rule.Name, steps[0].Ref.Key()); err != nil {
+		if wasCurrent, err = e.g.DesiredState.IsGroupObjectCurrent(ctx, e.rule.Name, steps[0].Ref.Key()); err != nil {
 			return err
 		}
 	}
@@ -91,7 +91,7 @@ func (e *execution) outdate(ctx context.Context, steps []plan.Step) (err error) 
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(keys)) {
-		if err := e.g.DesiredState.OutdateGroupObject(ctx, e.rule.Name, key); err != nil {
+		if err := e.g.DesiredState.MarkGroupObjectStale(ctx, e.rule.Name, key); err != nil {
 			return err
 		}
 	}
@@ -139,5 +139,5 @@ func (e *execution) storeManifest(ctx context.Context, key string, step plan.Ste
 		return err
 	}
 	return e.g.DesiredState.PutGroupObject(ctx,
-		store.GroupObject{Group: e.rule.Name, Object: key, Sealed: sealed, User: e.row.User})
+		store.GroupObject{Group: e.rule.Name, Object: key, EncryptedManifest: sealed, User: e.row.User})
 }

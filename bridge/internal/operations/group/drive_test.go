@@ -82,7 +82,7 @@ func TestRestart_KeepsDesiredStateCurrent(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.succeed(t, deploy(web("1")))
 		w.succeed(t, newStage("RollingRestart", inNamespace("rollout restart deployment/web")))
-		if o, found := w.desired[[2]string{"shops", webKey}]; !found || o.Stale > 0 {
+		if o, found := w.desired[[2]string{"shops", webKey}]; !found || o.UntrackedChanges > 0 {
 			t.Errorf("desired state = %+v, want the deployed manifest, not outdated", o)
 		}
 	})

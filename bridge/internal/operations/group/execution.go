@@ -36,7 +36,7 @@ type execution struct {
 	saveFailed bool
 
 	// Only one Save runs at a time, and only it uses these fields.
-	row      store.GroupChange
+	row      store.Rollout
 	excluded []string
 	recorded bool
 	// ordered reports that no older rollout is in the way any more.

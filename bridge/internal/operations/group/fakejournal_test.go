@@ -33,7 +33,7 @@ const (
 // tested in package store.
 type database struct {
 	journal map[string]*journalRow
-	parts   map[string][]store.GroupPart
+	parts   map[string][]store.LegacyMemberResult
 	polls   map[string]time.Time
 	// desired is indexed by group and object.
 	desired map[[2]string]store.GroupObject
@@ -42,7 +42,7 @@ type database struct {
 }
 
 type journalRow struct {
-	store.GroupChange
+	store.Rollout
 
 	seen    time.Time
 	objects []string
@@ -70,11 +70,11 @@ func (b *bridge) query(ctx context.Context, name string, run func()) error {
 	return b.crashed()
 }
 
-func (b *bridge) BeginGroupChange(ctx context.Context, c store.GroupChange, objects ...string) error {
+func (b *bridge) CreateRollout(ctx context.Context, c store.Rollout, objects ...string) error {
 	return b.query(ctx, "Begin", func() {
 		if b.journal[c.ID] == nil {
-			c.Began, c.Printed = time.Now().Add(-c.Age).UnixMilli(), nil
-			b.journal[c.ID] = &journalRow{GroupChange: c, seen: time.Now()}
+			c.StartedAt, c.Output = time.Now().Add(-c.Age).UnixMilli(), nil
+			b.journal[c.ID] = &journalRow{Rollout: c, seen: time.Now()}
 		}
 		b.journal[c.ID].objects = append(b.journal[c.ID].objects, objects...)
 	})
@@ -91,20 +91,20 @@ func (b *bridge) update(ctx context.Context, name, id, owner string, change func
 	return mine && err == nil, err
 }
 
-func (b *bridge) SaveGroupChange(ctx context.Context, c store.GroupChange) (bool, error) {
+func (b *bridge) SaveRollout(ctx context.Context, c store.Rollout) (bool, error) {
 	return b.update(ctx, "Save", c.ID, c.Owner, func(r *journalRow) bool {
-		if r.State, r.Waves, r.Plan, r.Detail = c.State, c.Waves, c.Plan, c.Detail; c.Printed != nil {
-			r.Printed = c.Printed
+		if r.State, r.Waves, r.Plan, r.Detail = c.State, c.Waves, c.Plan, c.Detail; c.Output != nil {
+			r.Output = c.Output
 		}
 		return true
 	})
 }
 
-func (b *bridge) KeepGroupChange(ctx context.Context, id, owner string) (bool, error) {
+func (b *bridge) HeartbeatRollout(ctx context.Context, id, owner string) (bool, error) {
 	return b.update(ctx, "Keep", id, owner, func(*journalRow) bool { return true })
 }
 
-func (b *bridge) TakeGroupChange(ctx context.Context, id, before, owner, name, state string) (bool, error) {
+func (b *bridge) TakeOverRollout(ctx context.Context, id, before, owner, name, state string) (bool, error) {
 	return b.update(ctx, "Take", id, before, func(r *journalRow) bool {
 		if !r.unfinished() {
 			return false
@@ -114,7 +114,7 @@ func (b *bridge) TakeGroupChange(ctx context.Context, id, before, owner, name, s
 	})
 }
 
-func (b *bridge) StopGroupChange(ctx context.Context, id, reason string) error {
+func (b *bridge) StopRollout(ctx context.Context, id, reason string) error {
 	return b.query(ctx, "Stop", func() {
 		if r := b.journal[id]; r != nil && r.unfinished() {
 			r.StopReason = cmp.Or(r.StopReason, reason)
@@ -122,7 +122,7 @@ func (b *bridge) StopGroupChange(ctx context.Context, id, reason string) error {
 	})
 }
 
-func (b *bridge) GroupChangeSignals(ctx context.Context, id string) (s store.RolloutSignals, err error) {
+func (b *bridge) RolloutSignals(ctx context.Context, id string) (s store.RolloutSignals, err error) {
 	err = b.query(ctx, "Signals", func() {
 		s.StopReason = b.journal[id].StopReason
 		if at, polled := b.polls[b.journal[id].Task]; polled {
@@ -141,12 +141,12 @@ func (b *bridge) PutTaskPolls(ctx context.Context, tasks []string) error {
 }
 
 // rows returns the matching rollouts, newest first.
-func (b *bridge) rows(ctx context.Context, name string, matches func(*journalRow) bool) ([]store.GroupChange, error) {
-	var list []store.GroupChange
+func (b *bridge) rows(ctx context.Context, name string, matches func(*journalRow) bool) ([]store.Rollout, error) {
+	var list []store.Rollout
 	err := b.query(ctx, name, func() {
 		for _, r := range b.journal {
-			if c := r.GroupChange; matches(r) {
-				c.Age, c.Silent = time.Since(time.UnixMilli(c.Began)), time.Since(r.seen)
+			if c := r.Rollout; matches(r) {
+				c.Age, c.HeartbeatAge = time.Since(time.UnixMilli(c.StartedAt)), time.Since(r.seen)
 				list = append(list, c)
 			}
 		}
@@ -154,37 +154,37 @@ func (b *bridge) rows(ctx context.Context, name string, matches func(*journalRow
 	if err != nil {
 		return nil, err
 	}
-	slices.SortFunc(list, func(a, b store.GroupChange) int {
-		return cmp.Or(cmp.Compare(b.Began, a.Began), cmp.Compare(a.ID, b.ID))
+	slices.SortFunc(list, func(a, b store.Rollout) int {
+		return cmp.Or(cmp.Compare(b.StartedAt, a.StartedAt), cmp.Compare(a.ID, b.ID))
 	})
 	return list, nil
 }
 
-func (b *bridge) FindGroupChange(ctx context.Context, id string) ([]store.GroupChange, error) {
+func (b *bridge) FindRollout(ctx context.Context, id string) ([]store.Rollout, error) {
 	return b.rows(ctx, "Find", func(r *journalRow) bool { return r.ID == id })
 }
 
-func (b *bridge) RecentGroupChanges(ctx context.Context, group string, limit int) ([]store.GroupChange, error) {
+func (b *bridge) RecentRollouts(ctx context.Context, group string, limit int) ([]store.Rollout, error) {
 	list, err := b.rows(ctx, "Recent", func(r *journalRow) bool { return r.Group == group })
 	return list[:min(limit, len(list))], err
 }
 
-func (b *bridge) RunningGroupChanges(ctx context.Context, group string) ([]store.GroupChange, error) {
+func (b *bridge) RunningRollouts(ctx context.Context, group string) ([]store.Rollout, error) {
 	return b.rows(ctx, "Running", func(r *journalRow) bool { return r.Group == group && r.State == "running" })
 }
 
-func (b *bridge) PipelineGroupChanges(ctx context.Context, group, pipeline string) ([]store.GroupChange, error) {
+func (b *bridge) PipelineRollouts(ctx context.Context, group, pipeline string) ([]store.Rollout, error) {
 	return b.rows(ctx, "Pipeline", func(r *journalRow) bool { return r.Group == group && r.Pipeline == pipeline })
 }
 
-func (b *bridge) ObjectGroupChanges(ctx context.Context, group, object string, _ int) ([]store.GroupChange, error) {
+func (b *bridge) ObjectRollouts(ctx context.Context, group, object string, _ int) ([]store.Rollout, error) {
 	return b.rows(ctx, "Object", func(r *journalRow) bool {
 		return (group == "" || r.Group == group) && slices.Contains(r.objects, object)
 	})
 }
 
-func (b *bridge) ConcurrentGroupChanges(ctx context.Context, objects []string,
-	within time.Duration) ([]store.GroupChange, error) {
+func (b *bridge) ConcurrentRollouts(ctx context.Context, objects []string,
+	within time.Duration) ([]store.Rollout, error) {
 	return b.rows(ctx, "Concurrent", func(r *journalRow) bool {
 		concurrent := r.State == "running" || r.State == interrupted && r.StopReason == "" ||
 			!r.unfinished() && r.State != "refused" && time.Since(r.seen) <= within
@@ -192,21 +192,21 @@ func (b *bridge) ConcurrentGroupChanges(ctx context.Context, objects []string,
 	})
 }
 
-func (b *bridge) SilentGroupChanges(ctx context.Context, silence time.Duration) ([]store.GroupChange, error) {
+func (b *bridge) AbandonedRollouts(ctx context.Context, silence time.Duration) ([]store.Rollout, error) {
 	return b.rows(ctx, "Silent", func(r *journalRow) bool {
 		return r.State == "running" && time.Since(r.seen) > silence
 	})
 }
 
-func (b *bridge) GroupParts(ctx context.Context, id string) (parts []store.GroupPart, err error) {
+func (b *bridge) LegacyMemberResults(ctx context.Context, id string) (parts []store.LegacyMemberResult, err error) {
 	err = b.query(ctx, "Parts", func() { parts = b.parts[id] })
 	return parts, err
 }
 
-func (*bridge) ForgetGroupChanges(context.Context, time.Duration, int) error { return nil }
+func (*bridge) PruneRollouts(context.Context, time.Duration, int) error { return nil }
 
 func (b *bridge) PutGroupObject(ctx context.Context, o store.GroupObject) error {
-	o.Told = time.Now().UnixMilli()
+	o.AppliedAt = time.Now().UnixMilli()
 	return b.query(ctx, "Put", func() { b.desired[[2]string{o.Group, o.Object}] = o })
 }
 
@@ -221,16 +221,18 @@ func (b *bridge) updateObject(ctx context.Context, name, group, object string, c
 
 func (b *bridge) ScaleGroupObject(ctx context.Context, group, object string, replicas int32) error {
 	return b.updateObject(ctx, "Scale", group, object, func(o *store.GroupObject) {
-		o.Scaled, o.Stale = &replicas, max(0, o.Stale-1)
+		o.Replicas, o.UntrackedChanges = &replicas, max(0, o.UntrackedChanges-1)
 	})
 }
 
-func (b *bridge) OutdateGroupObject(ctx context.Context, group, object string) error {
-	return b.updateObject(ctx, "Outdate", group, object, func(o *store.GroupObject) { o.Stale++ })
+func (b *bridge) MarkGroupObjectStale(ctx context.Context, group, object string) error {
+	return b.updateObject(ctx, "Outdate", group, object, func(o *store.GroupObject) { o.UntrackedChanges++ })
 }
 
-func (b *bridge) GroupObjectIsCurrent(ctx context.Context, group, object string) (current bool, err error) {
-	err = b.updateObject(ctx, "IsCurrent", group, object, func(o *store.GroupObject) { current = o.Stale == 0 })
+func (b *bridge) IsGroupObjectCurrent(ctx context.Context, group, object string) (current bool, err error) {
+	err = b.updateObject(ctx, "IsCurrent", group, object, func(o *store.GroupObject) {
+		current = o.UntrackedChanges == 0
+	})
 	return current, err
 }
 
@@ -241,10 +243,10 @@ func (b *bridge) DeleteGroupObject(ctx context.Context, group, object string) er
 func (b *bridge) GroupObjects(ctx context.Context, group string, _ int) (list []store.GroupObject, err error) {
 	err = b.query(ctx, "Objects", func() {
 		list = slices.SortedFunc(maps.Values(b.desired), func(a, b store.GroupObject) int {
-			return cmp.Or(cmp.Compare(a.Told, b.Told), cmp.Compare(a.Object, b.Object))
+			return cmp.Or(cmp.Compare(a.AppliedAt, b.AppliedAt), cmp.Compare(a.Object, b.Object))
 		})
 	})
 	return slices.DeleteFunc(list, func(o store.GroupObject) bool { return o.Group != group }), err
 }
 
-func (*bridge) ForgetGroupObjects(context.Context, time.Duration, int) error { return nil }
+func (*bridge) PruneGroupObjects(context.Context, time.Duration, int) error { return nil }

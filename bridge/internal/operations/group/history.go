@@ -87,7 +87,7 @@ func (e *execution) stopOlderFirst(ctx context.Context, key string) (found bool,
 }
 
 func (e *execution) stopOlderOnce(ctx context.Context, key string) (active bool, err error) {
-	rows, err := e.g.Journal.ConcurrentGroupChanges(ctx, []string{key}, 0)
+	rows, err := e.g.Journal.ConcurrentRollouts(ctx, []string{key}, 0)
 	if err != nil {
 		return false, err
 	}
@@ -113,19 +113,19 @@ func (g *Groups) history(ctx context.Context, group string, members []string,
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
 	// The group is also asked for by name, so that busy groups with other members cannot crowd its rollouts out.
-	var rows []store.GroupChange
+	var rows []store.Rollout
 	for _, name := range []string{group, ""} {
-		more, err := g.Journal.ObjectGroupChanges(ctx, name, key, maxHistory)
+		more, err := g.Journal.ObjectRollouts(ctx, name, key, maxHistory)
 		if err != nil {
 			return nil, err
 		}
 		rows = append(rows, more...)
 	}
-	slices.SortFunc(rows, func(a, b store.GroupChange) int {
-		return cmp.Or(cmp.Compare(b.Began, a.Began), cmp.Compare(a.ID, b.ID))
+	slices.SortFunc(rows, func(a, b store.Rollout) int {
+		return cmp.Or(cmp.Compare(b.StartedAt, a.StartedAt), cmp.Compare(a.ID, b.ID))
 	})
 	pipeline := pipelineID(call.CallerOf(ctx).Execution)
-	for _, row := range slices.CompactFunc(rows, func(a, b store.GroupChange) bool { return a.ID == b.ID }) {
+	for _, row := range slices.CompactFunc(rows, func(a, b store.Rollout) bool { return a.ID == b.ID }) {
 		if row.State == string(rollout.Refused) && (pipeline == "" || row.Pipeline != pipeline) {
 			continue
 		}

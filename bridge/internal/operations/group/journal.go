@@ -25,23 +25,23 @@ const interrupted = "interrupted"
 
 // Journal stores the progress of rollouts, so that any bridge can resume, order or stop them (store.Store).
 type Journal interface {
-	BeginGroupChange(ctx context.Context, c store.GroupChange, objects ...string) error
-	SaveGroupChange(ctx context.Context, c store.GroupChange) (mine bool, err error)
-	KeepGroupChange(ctx context.Context, id, owner string) (mine bool, err error)
-	TakeGroupChange(ctx context.Context, id, before, owner, bridge, state string) (mine bool, err error)
-	StopGroupChange(ctx context.Context, id, reason string) error
-	GroupChangeSignals(ctx context.Context, id string) (store.RolloutSignals, error)
+	CreateRollout(ctx context.Context, c store.Rollout, objects ...string) error
+	SaveRollout(ctx context.Context, c store.Rollout) (mine bool, err error)
+	HeartbeatRollout(ctx context.Context, id, owner string) (mine bool, err error)
+	TakeOverRollout(ctx context.Context, id, before, owner, bridge, state string) (mine bool, err error)
+	StopRollout(ctx context.Context, id, reason string) error
+	RolloutSignals(ctx context.Context, id string) (store.RolloutSignals, error)
 	PutTaskPolls(ctx context.Context, tasks []string) error
 
-	FindGroupChange(ctx context.Context, id string) ([]store.GroupChange, error)
-	RecentGroupChanges(ctx context.Context, group string, limit int) ([]store.GroupChange, error)
-	RunningGroupChanges(ctx context.Context, group string) ([]store.GroupChange, error)
-	PipelineGroupChanges(ctx context.Context, group, pipeline string) ([]store.GroupChange, error)
-	ObjectGroupChanges(ctx context.Context, group, object string, limit int) ([]store.GroupChange, error)
-	ConcurrentGroupChanges(ctx context.Context, objects []string, within time.Duration) ([]store.GroupChange, error)
-	SilentGroupChanges(ctx context.Context, silence time.Duration) ([]store.GroupChange, error)
-	GroupParts(ctx context.Context, id string) ([]store.GroupPart, error)
-	ForgetGroupChanges(ctx context.Context, age time.Duration, limit int) error
+	FindRollout(ctx context.Context, id string) ([]store.Rollout, error)
+	RecentRollouts(ctx context.Context, group string, limit int) ([]store.Rollout, error)
+	RunningRollouts(ctx context.Context, group string) ([]store.Rollout, error)
+	PipelineRollouts(ctx context.Context, group, pipeline string) ([]store.Rollout, error)
+	ObjectRollouts(ctx context.Context, group, object string, limit int) ([]store.Rollout, error)
+	ConcurrentRollouts(ctx context.Context, objects []string, within time.Duration) ([]store.Rollout, error)
+	AbandonedRollouts(ctx context.Context, silence time.Duration) ([]store.Rollout, error)
+	LegacyMemberResults(ctx context.Context, id string) ([]store.LegacyMemberResult, error)
+	PruneRollouts(ctx context.Context, age time.Duration, limit int) error
 }
 
 // Sealer encrypts what is stored (identity.Key).
@@ -67,12 +67,12 @@ func (g *Groups) Loop(ctx context.Context) error {
 }
 
 func (g *Groups) sweep(ctx context.Context) error {
-	silent, err := g.Journal.SilentGroupChanges(ctx, interruptedTimeout)
+	silent, err := g.Journal.AbandonedRollouts(ctx, interruptedTimeout)
 	if err != nil {
 		return err
 	}
 	for _, c := range silent {
-		mine, err := g.Journal.TakeGroupChange(ctx, c.ID, c.Owner, rand.Text(), g.Bridge, interrupted)
+		mine, err := g.Journal.TakeOverRollout(ctx, c.ID, c.Owner, rand.Text(), g.Bridge, interrupted)
 		if err != nil {
 			return err
 		}
@@ -83,8 +83,8 @@ func (g *Groups) sweep(ctx context.Context) error {
 				"wavesStarted", c.Waves, "user", c.User)
 		}
 	}
-	if err := g.DesiredState.ForgetGroupObjects(ctx, desiredStateTTL, maxSweptRows); err != nil {
+	if err := g.DesiredState.PruneGroupObjects(ctx, desiredStateTTL, maxSweptRows); err != nil {
 		return err
 	}
-	return g.Journal.ForgetGroupChanges(ctx, journalTTL, maxSweptRows)
+	return g.Journal.PruneRollouts(ctx, journalTTL, maxSweptRows)
 }

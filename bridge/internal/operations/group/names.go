@@ -22,5 +22,5 @@ func (n Names) Named(ctx context.Context, name string) (string, error) {
 			return rule.Name, nil
 		}
 	}
-	return n.Store.GroupNamed(ctx, name)
+	return n.Store.FindGroupName(ctx, name)
 }

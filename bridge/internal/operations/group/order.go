@@ -27,8 +27,8 @@ func (e *execution) order(ctx context.Context, state rollout.State) (superseded,
 		}
 	}
 	claims := e.claims()
-	rows, err := e.g.Journal.ConcurrentGroupChanges(ctx, slices.Sorted(maps.Keys(claims)), time.Since(e.requestedAt))
-	own := slices.IndexFunc(rows, func(row store.GroupChange) bool { return row.ID == e.id })
+	rows, err := e.g.Journal.ConcurrentRollouts(ctx, slices.Sorted(maps.Keys(claims)), time.Since(e.requestedAt))
+	own := slices.IndexFunc(rows, func(row store.Rollout) bool { return row.ID == e.id })
 	if err != nil || own < 0 { // A rollout without claims conflicts with nothing.
 		return "", "", err
 	}
@@ -38,7 +38,7 @@ func (e *execution) order(ctx context.Context, state rollout.State) (superseded,
 		}
 		changed, conflicts := e.g.compare(ctx, row, members, claims)
 		e.noteOverlap(changed)
-		newer := cmp.Or(cmp.Compare(row.Began, rows[own].Began), cmp.Compare(row.ID, e.id)) > 0
+		newer := cmp.Or(cmp.Compare(row.StartedAt, rows[own].StartedAt), cmp.Compare(row.ID, e.id)) > 0
 		switch {
 		case !conflicts:
 		case e.sync && row.State != interrupted:
@@ -60,7 +60,7 @@ func (e *execution) order(ctx context.Context, state rollout.State) (superseded,
 
 // compare reports whether another rollout conflicts with this one in one of its members. If so, it also returns the
 // members that the other rollout may have changed so far. A rollout that cannot be read conflicts.
-func (g *Groups) compare(ctx context.Context, row store.GroupChange, members []string,
+func (g *Groups) compare(ctx context.Context, row store.Rollout, members []string,
 	claims map[string]string) (changed []string, conflicts bool) {
 	other, err := g.decode(ctx, row)
 	if err != nil {
@@ -91,18 +91,18 @@ func (e *execution) noteOverlap(members []string) {
 }
 
 // stopOlder asks an older rollout to stop, and reports whether it may still change members.
-func (e *execution) stopOlder(ctx context.Context, row store.GroupChange) (active bool, err error) {
+func (e *execution) stopOlder(ctx context.Context, row store.Rollout) (active bool, err error) {
 	if row.State != string(rollout.Running) && row.State != interrupted {
 		return false, nil
 	}
 	if row.StopReason == "" {
 		// The silence of the owner counts only if it was measured after the request, so the next call decides.
-		return true, e.g.Journal.StopGroupChange(ctx, row.ID, supersededBy(e.row))
+		return true, e.g.Journal.StopRollout(ctx, row.ID, supersededBy(e.row))
 	}
-	return row.State != interrupted && row.Silent < rollout.SilenceTimeout, nil
+	return row.State != interrupted && row.HeartbeatAge < rollout.SilenceTimeout, nil
 }
 
-func supersededBy(row store.GroupChange) string {
+func supersededBy(row store.Rollout) string {
 	reason := fmt.Sprintf("superseded by the newer rollout %s (%s %s", row.ID, row.Verb, row.Target)
 	if row.User != "" {
 		reason += " by " + row.User

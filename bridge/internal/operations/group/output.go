@@ -74,12 +74,12 @@ func (g *Groups) sealOutputs(id string, o *outputs) ([]byte, error) {
 }
 
 // storedOutputs returns the outputs in a row, or nil if no member has applied the change yet.
-func (g *Groups) storedOutputs(row store.GroupChange) (o *outputs, err error) {
-	if len(row.Printed) == 0 {
+func (g *Groups) storedOutputs(row store.Rollout) (o *outputs, err error) {
+	if len(row.Output) == 0 {
 		return o, nil
 	}
 	var first storedOutput
-	if err := g.unseal(row.ID, row.Printed, &first); err != nil {
+	if err := g.unseal(row.ID, row.Output, &first); err != nil {
 		return nil, fmt.Errorf("cannot read the output of rollout %s: %w", row.ID, err)
 	}
 	o = &outputs{member: first.Member}

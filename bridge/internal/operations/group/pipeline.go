@@ -38,7 +38,7 @@ func (g *Groups) pipelineState(ctx context.Context, group, except string) (s pip
 	}
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
-	rows, err := g.Journal.PipelineGroupChanges(ctx, group, pipelineID(execution))
+	rows, err := g.Journal.PipelineRollouts(ctx, group, pipelineID(execution))
 	if err != nil {
 		return s, err
 	}

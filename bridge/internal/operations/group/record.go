@@ -93,7 +93,7 @@ func (m *memberDetail) find(key string) (tracked, bool) {
 
 // record is a rollout as the journal has it.
 type record struct {
-	row     store.GroupChange
+	row     store.Rollout
 	summary summary
 	state   rollout.State
 	detail  detail
@@ -121,7 +121,7 @@ func (g *Groups) unseal(id string, sealed []byte, value any) error {
 func (g *Groups) find(ctx context.Context, id string) (*record, error) {
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
-	rows, err := g.Journal.FindGroupChange(ctx, id)
+	rows, err := g.Journal.FindRollout(ctx, id)
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}
@@ -129,7 +129,7 @@ func (g *Groups) find(ctx context.Context, id string) (*record, error) {
 }
 
 // decode reads a row of the journal.
-func (g *Groups) decode(ctx context.Context, row store.GroupChange) (*record, error) {
+func (g *Groups) decode(ctx context.Context, row store.Rollout) (*record, error) {
 	r := &record{row: row}
 	err := json.Unmarshal([]byte(row.Plan), &r.summary)
 	switch {
@@ -155,7 +155,7 @@ func (r *record) unfinished() bool {
 
 // upgrade derives the state of a rollout that release 0.2.0 stored as waves and parts.
 func (g *Groups) upgrade(ctx context.Context, r *record) error {
-	parts, err := g.Journal.GroupParts(ctx, r.row.ID)
+	parts, err := g.Journal.LegacyMemberResults(ctx, r.row.ID)
 	if err != nil {
 		return err
 	}

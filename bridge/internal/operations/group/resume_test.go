@@ -120,12 +120,12 @@ func TestResume_ContinuesRowOfOlderRelease(t *testing.T) {
 		runInWorld(t, image, func(t *testing.T, w *world) {
 			op := web(image).op()
 			w.kubectl("shop-00", web(image))
-			w.journal["old"] = &journalRow{seen: time.Now(), GroupChange: store.GroupChange{
+			w.journal["old"] = &journalRow{seen: time.Now(), Rollout: store.Rollout{
 				ID: "old", Group: "shops", Verb: "apply", Owner: "gone", State: "running", Waves: 2,
-				Began: time.Now().UnixMilli(), Command: commandHash(op),
+				StartedAt: time.Now().UnixMilli(), Command: commandHash(op),
 				Plan: `{"waves":[["shop-00"],["shop-01"],["shop-02"]],"processes":{"shop-00":["1"],"shop-01":["1"]}}`,
 			}}
-			w.parts["old"] = []store.GroupPart{{Account: "shop-00"}}
+			w.parts["old"] = []store.LegacyMemberResult{{Account: "shop-00"}}
 			_, problem := w.again(t, op, "old")
 			expectText(t, problem, want)
 			changed := map[string]string{"1": "shop-01 shop-02", crashing: "shop-01"}[image]

@@ -30,8 +30,8 @@ type RuleStore interface {
 	CreateGroup(ctx context.Context, g store.Group) error
 	UpdateGroup(ctx context.Context, g store.Group, previous string) error
 	DeleteGroup(ctx context.Context, name, previous string) error
-	AccountNamed(ctx context.Context, name string) (string, error)
-	GroupNamed(ctx context.Context, name string) (string, error)
+	FindAccountName(ctx context.Context, name string) (string, error)
+	FindGroupName(ctx context.Context, name string) (string, error)
 }
 
 // Authorizer returns an error unless the caller may manage a group with the given definition.
@@ -175,7 +175,7 @@ func (r *Rules) create(ctx context.Context, row store.Group) error {
 	if len(others) >= maximumRules {
 		return fmt.Errorf("%w: %d groups exist, and the limit is %d", ErrInvalid, len(others), maximumRules)
 	}
-	account, err := r.store.AccountNamed(ctx, row.Name)
+	account, err := r.store.FindAccountName(ctx, row.Name)
 	if err != nil {
 		return err
 	}

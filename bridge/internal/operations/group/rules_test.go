@@ -32,8 +32,8 @@ func (m *made) DeleteGroup(_ context.Context, name, _ string) error {
 	return nil
 }
 
-func (*made) AccountNamed(context.Context, string) (string, error) { return "", nil }
-func (*made) GroupNamed(context.Context, string) (string, error)   { return "", nil }
+func (*made) FindAccountName(context.Context, string) (string, error) { return "", nil }
+func (*made) FindGroupName(context.Context, string) (string, error)   { return "", nil }
 
 func allowAll(groupspec.Spec) error { return nil }
 

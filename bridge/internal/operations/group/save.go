@@ -30,7 +30,7 @@ func (e *execution) save(ctx context.Context, a rollout.Save) (signals rollout.S
 		}
 		e.ordered = superseded == "" && signals.BlockedBy == ""
 	}
-	stored, err := e.g.Journal.GroupChangeSignals(ctx, e.id)
+	stored, err := e.g.Journal.RolloutSignals(ctx, e.id)
 	signals.Polled, signals.PollAge = stored.Polled, stored.PollAge
 	signals.Stop = cmp.Or(stored.StopReason, superseded)
 	// A freeze or the brake has nothing to prevent once every member has the change.
@@ -52,7 +52,7 @@ func (e *execution) write(ctx context.Context, a rollout.Save) (err error) {
 	case a.Changed:
 		mine, err = e.update(ctx, a.State)
 	default:
-		mine, err = e.g.Journal.KeepGroupChange(ctx, e.id, e.row.Owner)
+		mine, err = e.g.Journal.HeartbeatRollout(ctx, e.id, e.row.Owner)
 	}
 	if err == nil && !mine {
 		e.taken.Store(true)
@@ -69,7 +69,7 @@ func (e *execution) begin(ctx context.Context, state rollout.State) (err error) 
 		return err
 	}
 	e.row.Age = time.Since(e.requestedAt)
-	if err := e.g.Journal.BeginGroupChange(ctx, e.row, slices.Sorted(maps.Keys(e.claims()))...); err != nil {
+	if err := e.g.Journal.CreateRollout(ctx, e.row, slices.Sorted(maps.Keys(e.claims()))...); err != nil {
 		return err
 	}
 	e.recorded = true
@@ -89,11 +89,11 @@ func (e *execution) update(ctx context.Context, state rollout.State) (mine bool,
 		outputs = nil
 	}
 	e.mu.Unlock()
-	if e.row.Printed, err = e.g.sealOutputs(e.id, outputs); err != nil {
+	if e.row.Output, err = e.g.sealOutputs(e.id, outputs); err != nil {
 		return false, err
 	}
 	e.row.Sequence++
-	mine, err = e.g.Journal.SaveGroupChange(ctx, e.row)
+	mine, err = e.g.Journal.SaveRollout(ctx, e.row)
 	if err == nil && outputs != nil {
 		e.mu.Lock()
 		e.outputsSaved = true

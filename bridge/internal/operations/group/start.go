@@ -21,7 +21,7 @@ func (g *Groups) newExecution(ctx context.Context, r request) *execution {
 	caller := call.CallerOf(ctx)
 	return &execution{
 		request: r, g: g, agentDeadline: g.agentDeadline(r.rule), failedObjects: map[string]string{},
-		row: store.GroupChange{
+		row: store.Rollout{
 			ID: r.id, Owner: rand.Text(), Group: r.rule.Name, Verb: r.verb, Target: r.target, User: caller.User,
 			Execution: caller.Execution, Pipeline: pipelineID(caller.Execution), Task: r.task, Bridge: g.Bridge,
 		},
@@ -213,7 +213,7 @@ func (e *execution) resume(ctx context.Context, r *record) (result, error) {
 	if r.unfinished() {
 		within, cancel := context.WithTimeout(ctx, journalTimeout)
 		defer cancel()
-		mine, err := e.g.Journal.TakeGroupChange(within, r.row.ID, r.row.Owner, e.row.Owner, e.g.Bridge,
+		mine, err := e.g.Journal.TakeOverRollout(within, r.row.ID, r.row.Owner, e.row.Owner, e.g.Bridge,
 			string(rollout.Running))
 		if err != nil {
 			return result{}, err

@@ -32,11 +32,11 @@ func (g *Groups) Rollouts(ctx context.Context, group, id string, limit int) (lis
 	}
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
-	var rows []store.GroupChange
+	var rows []store.Rollout
 	if id != "" {
-		rows, err = g.Journal.FindGroupChange(ctx, id)
+		rows, err = g.Journal.FindRollout(ctx, id)
 	} else {
-		rows, err = g.Journal.RecentGroupChanges(ctx, group, limit)
+		rows, err = g.Journal.RecentRollouts(ctx, group, limit)
 	}
 	if err != nil {
 		return nil, err
@@ -53,7 +53,7 @@ func (g *Groups) Rollouts(ctx context.Context, group, id string, limit int) (lis
 		list = append(list, RolloutStatus{
 			ID: row.ID, Group: row.Group, Verb: row.Verb, Target: row.Target, User: row.User,
 			Execution: pipelineID(row.Execution), Started: time.Now().Add(-row.Age),
-			Updated: time.Now().Add(-row.Silent), State: row.State, Reason: r.reason(), Members: r.state.Members,
+			Updated: time.Now().Add(-row.HeartbeatAge), State: row.State, Reason: r.reason(), Members: r.state.Members,
 		})
 	}
 	return list, nil
@@ -66,9 +66,9 @@ func (r *record) reason() string {
 		return "its bridge or Clouddriver stopped, and nothing resumed the rollout"
 	case r.unfinished() && r.row.StopReason != "":
 		return "stopping: " + r.row.StopReason
-	case r.unfinished() && r.row.Silent > rollout.LeaseTTL:
+	case r.unfinished() && r.row.HeartbeatAge > rollout.LeaseTTL:
 		return fmt.Sprintf("no progress from bridge %s or its Clouddriver for %s", r.row.Bridge,
-			r.row.Silent.Round(time.Second))
+			r.row.HeartbeatAge.Round(time.Second))
 	case r.unfinished():
 		return r.state.Reason
 	}
@@ -83,12 +83,12 @@ func (g *Groups) Abort(ctx context.Context, group, id, actor string) (ids []stri
 	}
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
-	rows, err := g.Journal.RunningGroupChanges(ctx, group)
+	rows, err := g.Journal.RunningRollouts(ctx, group)
 	if err != nil {
 		return nil, err
 	}
-	for _, row := range slices.DeleteFunc(rows, func(row store.GroupChange) bool { return id != "" && row.ID != id }) {
-		if err := g.Journal.StopGroupChange(ctx, row.ID, "aborted by "+cmp.Or(actor, "an operator")); err != nil {
+	for _, row := range slices.DeleteFunc(rows, func(row store.Rollout) bool { return id != "" && row.ID != id }) {
+		if err := g.Journal.StopRollout(ctx, row.ID, "aborted by "+cmp.Or(actor, "an operator")); err != nil {
 			return ids, err
 		}
 		ids = append(ids, row.ID)

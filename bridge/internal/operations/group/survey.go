@@ -88,7 +88,7 @@ func (s *survey) load(ctx context.Context, group string) error {
 		case err != nil:
 			return fmt.Errorf("resource %s: %w", row.Object, err)
 		case o.step.Ref.RunsOnce(): // Release 0.2.0 stored Jobs and Pods.
-		case row.Stale > 0:
+		case row.UntrackedChanges > 0:
 			s.outdated = append(s.outdated, row.Object)
 		default:
 			s.objects = append(s.objects, o)
@@ -106,7 +106,7 @@ func (s *survey) load(ctx context.Context, group string) error {
 }
 
 func (s *survey) decode(ctx context.Context, row store.GroupObject) (*desiredObject, error) {
-	content, err := s.g.Sealer.Open(desiredSealName(row.Group, row.Object), row.Sealed)
+	content, err := s.g.Sealer.Open(desiredSealName(row.Group, row.Object), row.EncryptedManifest)
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +122,7 @@ func (s *survey) decode(ctx context.Context, row store.GroupObject) (*desiredObj
 		return nil, errors.New("invalid stored operation: expected exactly one manifest")
 	}
 	return &desiredObject{
-		key: row.Object, plan: p, step: p.Steps[0], replicas: row.Scaled, seen: map[string]sighting{},
+		key: row.Object, plan: p, step: p.Steps[0], replicas: row.Replicas, seen: map[string]sighting{},
 	}, nil
 }
 

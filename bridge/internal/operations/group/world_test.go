@@ -53,8 +53,8 @@ func newWorld(accounts int) *world {
 			Waves: []groupspec.Wave{{Accounts: 1}, {Share: 0.1}}}},
 		clusters: map[string]*cluster{}, frozen: map[string]string{},
 		database: database{
-			journal: map[string]*journalRow{}, parts: map[string][]store.GroupPart{}, polls: map[string]time.Time{},
-			desired: map[[2]string]store.GroupObject{},
+			journal: map[string]*journalRow{}, parts: map[string][]store.LegacyMemberResult{},
+			polls: map[string]time.Time{}, desired: map[[2]string]store.GroupObject{},
 		},
 	}
 	for range accounts {
@@ -155,13 +155,13 @@ func (w *world) locked(do func()) {
 	do()
 }
 
-func (w *world) FailingAccounts(context.Context, time.Duration) (changed, failing int, err error) {
+func (w *world) CountFailingAccounts(context.Context, time.Duration) (changed, failing int, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.fleet, w.failing, nil
 }
 
-func (w *world) ReleaseBrake(context.Context, string) error {
+func (w *world) ResetCircuitBreaker(context.Context, string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.fleet, w.failing, w.released = 0, 0, w.released+1

@@ -155,7 +155,7 @@ func (n *node) connect(session, instance string, accounts ...string) agent {
 	n.t.Helper()
 	a := n.open(session, instance, accounts...)
 	must.Eventually(n.t, patience, "the directory has the session", func() bool {
-		found, err := n.store.AgentsOf(n.t.Context(), slices.Collect(maps.Keys(a.accounts)))
+		found, err := n.store.AgentsForAccounts(n.t.Context(), slices.Collect(maps.Keys(a.accounts)))
 		if err != nil {
 			n.t.Fatal(err)
 		}

@@ -125,18 +125,18 @@ func (d *Directory) Open(id string, agent *linkv1.Agent, proven Identity, closes
 		return
 	}
 	d.here[id] = &session{accounts: map[string]bool{}, close: closes, agent: store.Agent{
-		Session:    id,
-		Bridge:     d.o.Bridge,
-		Agent:      agent.GetName(),
-		Instance:   agent.GetInstance(),
-		Zone:       agent.GetZone(),
-		Place:      Place(agent, proven),
-		Version:    agent.GetVersion(),
-		Capability: agent.GetCapability(),
-		Patterns:   proven.AccountPatterns(),
-		Since:      time.Now().UnixMilli(),
-		Described:  string(described),
-		Listed:     true,
+		Session:     id,
+		Bridge:      d.o.Bridge,
+		Agent:       agent.GetName(),
+		Instance:    agent.GetInstance(),
+		Zone:        agent.GetZone(),
+		Placement:   Place(agent, proven),
+		Version:     agent.GetVersion(),
+		Capability:  agent.GetCapability(),
+		Patterns:    proven.AccountPatterns(),
+		Since:       time.Now().UnixMilli(),
+		Description: string(described),
+		Listed:      true,
 	}}
 	d.wake()
 }
@@ -284,13 +284,13 @@ func (d *Directory) Uninterrupted() time.Time {
 // Servers are the sessions that serve an account now: those of this bridge as they are, and those of others as the
 // database has them at this moment.
 func (d *Directory) Servers(ctx context.Context, account string) ([]*store.Agent, error) {
-	stored, err := d.o.Store.AgentsOf(ctx, []string{account})
+	stored, err := d.o.Store.AgentsForAccounts(ctx, []string{account})
 	if err != nil {
 		return nil, err
 	}
 	list := d.Here(account)
 	for i, a := range stored {
-		if a.Bridge != d.o.Bridge && !a.Gone {
+		if a.Bridge != d.o.Bridge && !a.BridgeDead {
 			list = append(list, &stored[i])
 		}
 	}
@@ -300,14 +300,14 @@ func (d *Directory) Servers(ctx context.Context, account string) ([]*store.Agent
 // AtOthers asks the database which sessions of other bridges serve some accounts, whether or not these bridges have
 // given a heartbeat lately: one that cannot write it may have its agents still.
 func (d *Directory) AtOthers(ctx context.Context, accounts []string) ([]store.Agent, error) {
-	stored, err := d.o.Store.AgentsOf(ctx, accounts)
+	stored, err := d.o.Store.AgentsForAccounts(ctx, accounts)
 	return slices.DeleteFunc(stored, func(a store.Agent) bool { return a.Bridge == d.o.Bridge }), err
 }
 
 // Close has an agent, by its name or that of its process, connect again, whichever bridge it is at. It returns how many
 // sessions of it there are.
 func (d *Directory) Close(ctx context.Context, agent string) (int64, error) {
-	n, err := d.o.Store.CloseAgent(ctx, agent)
+	n, err := d.o.Store.DisconnectAgent(ctx, agent)
 	if err != nil {
 		return n, err
 	}
@@ -317,7 +317,7 @@ func (d *Directory) Close(ctx context.Context, agent string) (int64, error) {
 // Describe is everything that an agent says of itself.
 func Describe(a store.Agent) *linkv1.Agent {
 	described := &linkv1.Agent{}
-	if a.Described != "" && (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal([]byte(a.Described),
+	if a.Description != "" && (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal([]byte(a.Description),
 		described) == nil {
 		return described
 	}

@@ -73,7 +73,7 @@ func TestEveryBridgeKnowsWhoIsConnectedAtTheOthers(t *testing.T) {
 	one.Open("s", agent, identity.Identity{Patterns: []string{"*"}}, func(reason string) { closed <- reason })
 	one.Serve("s", "a")
 	must.Eventually(t, 30*time.Second, "the other bridge knows the session", func() bool { return len(two.Elsewhere("a")) == 1 })
-	if here := one.Here("a"); len(here) != 1 || len(one.Elsewhere("a")) != 0 || here[0].Place != "zone eu" {
+	if here := one.Here("a"); len(here) != 1 || len(one.Elsewhere("a")) != 0 || here[0].Placement != "zone eu" {
 		t.Errorf("at its own bridge: %+v", here)
 	}
 	for _, who := range []*Directory{one, two} {
@@ -102,7 +102,7 @@ func TestAgentsOfASilentBridgeAreGoneAndItsRowsLater(t *testing.T) {
 	d := storetest.Start(t).Database(t)
 	s := d.Open(t)
 	for name, silent := range map[string]time.Duration{"dead": 2 * time.Hour, "away": 50 * time.Minute, "alive": 0} {
-		if err := s.StartBridge(t.Context(), store.Bridge{Name: name, Version: "1"}); err != nil {
+		if err := s.RegisterBridge(t.Context(), store.Bridge{Name: name, Version: "1"}); err != nil {
 			t.Fatal(err)
 		}
 		if err := s.PutAgents(t.Context(), []store.Agent{{Session: "of " + name, Bridge: name,

@@ -92,7 +92,7 @@ func (d *Directory) attempt(ctx context.Context, limit time.Duration, what strin
 func (d *Directory) start(ctx context.Context) bool {
 	for {
 		err := d.attempt(ctx, attemptTime, "bridges", func(ctx context.Context) error {
-			return d.o.Store.StartBridge(ctx, d.self)
+			return d.o.Store.RegisterBridge(ctx, d.self)
 		})
 		if err == nil {
 			return true
@@ -112,7 +112,7 @@ func (d *Directory) heartbeat(ctx context.Context) error { return d.o.Store.Hear
 func (d *Directory) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
 	defer cancel()
-	if err := d.o.Store.StopBridge(ctx, d.o.Bridge); err != nil {
+	if err := d.o.Store.UnregisterBridge(ctx, d.o.Bridge); err != nil {
 		d.o.Log.Warn("failed to deregister this bridge from the database", "error", err)
 	}
 }
@@ -127,7 +127,7 @@ func (d *Directory) bury(ctx context.Context) error {
 		if b.Name == d.o.Bridge || b.Age < burial.Milliseconds() {
 			continue
 		}
-		if err := d.o.Store.StopBridge(ctx, b.Name); err != nil {
+		if err := d.o.Store.UnregisterBridge(ctx, b.Name); err != nil {
 			return err
 		}
 	}
@@ -158,7 +158,7 @@ func (d *Directory) Look(ctx context.Context) error {
 
 // read brings what is known of the tables up to date. The digest comes first: what changes after it is read next time.
 func (d *Directory) read(ctx context.Context) error {
-	digest, err := d.o.Store.ConnectedDigest(ctx)
+	digest, err := d.o.Store.ConnectedAgentsDigest(ctx)
 	if err != nil || digest == d.digest {
 		return err
 	}
@@ -185,10 +185,10 @@ func (d *Directory) take(began time.Time, bridges []store.Bridge, agents []store
 	changed bool) (closing []func(string)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if began.Sub(d.looked) > store.BridgeSilence {
+	if began.Sub(d.looked) > store.BridgeHeartbeatTimeout {
 		d.uninterrupted = began
 	}
-	others := slices.DeleteFunc(bridges, func(b store.Bridge) bool { return b.Name == d.o.Bridge || !b.Alive() })
+	others := slices.DeleteFunc(bridges, func(b store.Bridge) bool { return b.Name == d.o.Bridge || !b.IsAlive() })
 	changed = changed || !slices.EqualFunc(others, d.others, func(a, b store.Bridge) bool {
 		return a.Name == b.Name && a.Address == b.Address
 	})
@@ -326,7 +326,7 @@ func (d *Directory) write(ctx context.Context) error {
 	}
 	var over []string
 	for _, e := range ended {
-		if err := d.o.Store.EndServing(ctx, e.session, e.accounts); err != nil {
+		if err := d.o.Store.DeleteSessionAccounts(ctx, e.session, e.accounts); err != nil {
 			return err
 		}
 		if e.over {
@@ -338,7 +338,7 @@ func (d *Directory) write(ctx context.Context) error {
 		}
 		d.mu.Unlock()
 	}
-	if err := d.o.Store.EndAgents(ctx, over); err != nil {
+	if err := d.o.Store.DeleteAgents(ctx, over); err != nil {
 		return err
 	}
 	d.mu.Lock()

@@ -86,7 +86,7 @@ func (d *DB) Open(t testing.TB) *store.Store {
 	// A server that is there migrates at once; what fails is tried again for ever otherwise.
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if err := s.Prepare(ctx); err != nil {
+	if err := s.MigrateWithRetry(ctx); err != nil {
 		t.Fatal(err)
 	}
 	return s
