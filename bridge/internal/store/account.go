@@ -8,22 +8,22 @@ import (
 	"strings"
 )
 
-// Account is a row of fairlead_account. Declaration and facts are JSON, because bridges of two versions read the same
-// row: each leaves out the fields that it does not know.
+// Account is a row of fairlead_account. Declaration and Facts are JSON, because bridges of different versions read the
+// same row and each ignores the fields that it does not recognize.
 type Account struct {
 	Name string
-	// fairlead.link.v1.Account and .Facts as JSON.
+	// Declaration and Facts are fairlead.link.v1.Account and fairlead.link.v1.Facts as JSON.
 	Declaration string
 	Facts       string
 	Agent       string
-	// Milliseconds since 1970; the end of its last session, 0 when there was none.
+	// LastSeen is when the account's last session ended, in Unix milliseconds, or 0 if it had no session.
 	LastSeen int64
-	// It was taken out and its rows are being deleted.
+	// Removing is true while the cached rows of a removed account are being deleted.
 	Removing bool
 	Revision uint64
 }
 
-// Folded is the form of an account's name in which names that differ only in case are equal.
+// FoldName normalizes an account name for case-insensitive comparison.
 func FoldName(name string) string { return strings.ToLower(name) }
 
 // AccountRevisions returns the revision of every account. Those that are being removed have revision 0.
@@ -49,8 +49,8 @@ func (s *Store) AccountRevisions(ctx context.Context) (map[string]uint64, error)
 	return revisions, rows.Err()
 }
 
-// AccountsDigest is another one once AccountRevisions would say something else. The database adds it up and sends one
-// line, where there may be thousands of accounts.
+// AccountsDigest returns a checksum that changes whenever the result of AccountRevisions changes. The database computes
+// it, so one row is transferred instead of thousands.
 func (s *Store) AccountsDigest(ctx context.Context) (digest string, err error) {
 	err = s.db.QueryRowContext(ctx, `SELECT CONCAT_WS(' ', COUNT(*), SUM(revision),
  SUM(CRC32(CONCAT_WS(' ', name, removing, revision)))) FROM fairlead_account FORCE INDEX (name_revision_idx)`).
@@ -61,7 +61,7 @@ func (s *Store) AccountsDigest(ctx context.Context) (digest string, err error) {
 	return digest, nil
 }
 
-// Accounts returns the accounts with the given names that are there.
+// Accounts returns the accounts with the given names. It skips names that do not exist.
 func (s *Store) Accounts(ctx context.Context, names []string) ([]Account, error) {
 	var list []Account
 	for len(names) > 0 {
@@ -93,21 +93,22 @@ func collectAccounts(list []Account, rows *sql.Rows) ([]Account, error) {
 	return list, rows.Err()
 }
 
-// nextRevision rises with each change and never falls back, even when an account goes and comes again.
+// nextRevision is the SQL expression for an account's next revision. Revisions never decrease, even if an account is
+// deleted and created again.
 const nextRevision = "GREATEST(revision + 1, " + nowExpression + ")"
 
-// Admission decides whether a dynamic account may be stored in the list of accounts: state is that of its row in
-// fairlead_dynamic, "" if there is none; listed tells whether it is in the list already. It returns why not, "" if it
-// may.
+// AdmissionFunc decides whether a dynamic account may be stored in the account list. state is the state of its row in
+// fairlead_dynamic, or "" if there is no row, and listed is true if the account is already in the list. It returns the
+// reason for a rejection, or "" to admit the account.
 type AdmissionFunc func(state string, listed bool) (reason string)
 
-// NotAdmitted is what an Admission said.
+// AdmissionError reports that an AdmissionFunc rejected an account.
 type AdmissionError struct{ Reason string }
 
 func (r AdmissionError) Error() string { return r.Reason }
 
-// admit asks the admission, nil: all may. The state stays as it is until the transaction ends, so that no removal can
-// miss the account.
+// checkAdmission calls admission; a nil admission admits every account. The state stays locked until the transaction
+// ends, so that a concurrent removal cannot miss the account.
 func checkAdmission(ctx context.Context, tx *sql.Tx, name string, admission AdmissionFunc) error {
 	if admission == nil {
 		return nil
@@ -129,13 +130,13 @@ func checkAdmission(ctx context.Context, tx *sql.Tx, name string, admission Admi
 	return nil
 }
 
-// PutAccount stores what an agent declares and returns the account's new revision. It ends a removal under way. It
-// returns ErrTaken when a name exists that differs only in case, and NotAdmitted when the admission, if there is one,
-// does.
+// PutAccount stores an agent's declaration of an account and returns the account's new revision. It cancels a removal
+// in progress. It returns ErrNameConflict if an existing name differs only in case, and an AdmissionError if the
+// optional admission rejects the account.
 func (s *Store) PutAccount(ctx context.Context, name, declaration, agent string,
 	admission AdmissionFunc) (revision uint64, err error) {
-	// Replicas that start together declare the same new account at one moment: then one of them makes the row, and the
-	// others find it.
+	// Replicas that start together declare the same new account concurrently. One of them inserts the row, and the
+	// others find it when they retry.
 	const maxAttempts = 5
 	for range maxAttempts {
 		revision, err = s.putAccount(ctx, name, declaration, agent, admission)
@@ -181,7 +182,8 @@ func (s *Store) putAccount(ctx context.Context, name, declaration, agent string,
 	return revision, err
 }
 
-// otherName is an account whose name differs only in case; "": there is none, or nobody can tell.
+// conflictingName returns the account whose name differs from name only in case. It returns "" if there is none or the
+// query fails.
 func (s *Store) conflictingName(ctx context.Context, name string) string {
 	var existing string
 	if err := s.db.QueryRowContext(ctx, `SELECT name FROM fairlead_account WHERE folded = ?`,
@@ -191,7 +193,7 @@ func (s *Store) conflictingName(ctx context.Context, name string) string {
 	return existing
 }
 
-// PutFacts stores what an agent knows of an account's cluster. An account that has gone stays gone.
+// PutFacts stores what an agent reports about an account's cluster. It does not recreate a removed account.
 func (s *Store) PutFacts(ctx context.Context, name, facts string) (revision uint64, err error) {
 	err = s.inTransaction(ctx, func(tx *sql.Tx) error {
 		if _, err := tx.ExecContext(ctx, `UPDATE fairlead_account SET facts = ?, revision = `+nextRevision+
@@ -211,8 +213,8 @@ func (s *Store) PutFacts(ctx context.Context, name, facts string) (revision uint
 	return revision, nil
 }
 
-// MarkRemoving takes an account out of the list; its row stays until its cache rows are gone. It tells whether the
-// account was there.
+// MarkRemoving removes an account from the account list. Its row remains until its cached rows are deleted. It reports
+// whether the account existed.
 func (s *Store) MarkRemoving(ctx context.Context, name string) (bool, error) {
 	n, err := execRowsAffected(ctx, s.db, `UPDATE fairlead_account SET removing = TRUE, revision = `+nextRevision+
 		` WHERE name = ?`, name)
@@ -222,7 +224,7 @@ func (s *Store) MarkRemoving(ctx context.Context, name string) (bool, error) {
 	return n > 0, nil
 }
 
-// DeleteAccount ends a removal, unless an agent has declared the account again in the meantime.
+// DeleteAccount completes a removal, unless an agent has declared the account again in the meantime.
 func (s *Store) DeleteAccount(ctx context.Context, name string) error {
 	if _, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_account WHERE name = ? AND removing`, name); err != nil {
 		return fmt.Errorf("cannot remove account %q: %w", name, err)
@@ -230,8 +232,8 @@ func (s *Store) DeleteAccount(ctx context.Context, name string) error {
 	return nil
 }
 
-// StockNames returns the names of accounts that have rows in Clouddriver's cache and are equal to name but for case.
-// Accounts of Clouddriver's own configuration show there.
+// ConflictingCachedNames returns the accounts that have rows in Clouddriver's cache and whose names differ from name
+// only in case. This finds accounts from Clouddriver's own configuration.
 func (s *Store) ConflictingCachedNames(ctx context.Context, table, name string) ([]string, error) {
 	agents, err := collectStrings(s.db.QueryContext(ctx, `SELECT DISTINCT agent FROM `+quoteIdentifier(table)+
 		` WHERE agent LIKE ?`, likePrefix(name+"/")))

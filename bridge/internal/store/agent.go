@@ -11,9 +11,9 @@ import (
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
-// This file keeps who is connected. Two tables say it: fairlead_agent has one row for each agent's session, and
-// fairlead_session one for each account that a session serves, which repeats some of the first. They stay two, because
-// bridges of 0.1.0 read and write both; package directory is the one writer of either.
+// This file records which agents are connected, in two tables. fairlead_agent has one row for each agent session.
+// fairlead_session has one row for each account that a session serves, and duplicates some columns of fairlead_agent.
+// Both tables remain because 0.1.0 bridges read and write both. Package directory is their only writer.
 
 // Agent is an agent's session at a bridge.
 type Agent struct {
@@ -22,26 +22,26 @@ type Agent struct {
 	Capability                       uint32
 	Patterns                         []string
 	Since                            int64
-	// Closing: a person wants the agent to connect again.
+	// Closing is true if a user has requested that the agent reconnect.
 	Closing bool
-	// Described is everything that the agent says of itself (fairlead.link.v1.Agent as JSON); "": its bridge does not
-	// tell.
+	// Description is the agent's self-description (fairlead.link.v1.Agent as JSON). It is empty if the agent's bridge
+	// does not store it.
 	Description string
-	// Listed: fairlead_agent has the session. A bridge of 0.1.0 may write a moment earlier which accounts it serves;
-	// until then only Session, Bridge, Agent, Instance, Version, Capability and Since are known.
+	// Listed is true if fairlead_agent has the session. A 0.1.0 bridge may write the session's accounts slightly
+	// earlier. Until Listed is true, only Session, Bridge, Agent, Instance, Version, Capability and Since are set.
 	Listed bool
-	// Accounts that the session serves.
+	// Accounts are the accounts that the session serves.
 	Accounts []string
-	// Address is where other bridges reach its bridge; empty: not at all. Gone: the bridge has been silent too long.
-	// Only AgentsOf knows them.
+	// Address is the peer address of the agent's bridge, or empty if it has none. BridgeDead is true if that bridge's
+	// heartbeat has timed out. Only AgentsForAccounts sets these fields.
 	Address    string
 	BridgeDead bool
 }
 
-// ConnectedAgents lists the agents of all bridges with their accounts, by session. Those of bridges that are gone are
-// among them.
+// ConnectedAgents lists the agents of all bridges with their accounts, sorted by session. It includes the agents of
+// dead bridges.
 func (s *Store) ConnectedAgents(ctx context.Context) ([]Agent, error) {
-	// Accounts first: a bridge notes the agent before them.
+	// Read the accounts first, because a bridge writes the agent before its accounts.
 	bySession := map[string]*Agent{}
 	err := s.eachRow(ctx, `SELECT account, session, bridge, agent, instance, version, capability, since
  FROM fairlead_session ORDER BY account`, nil, func(rows *sql.Rows) error {
@@ -85,8 +85,8 @@ func (s *Store) ConnectedAgents(ctx context.Context) ([]Agent, error) {
 	return list, nil
 }
 
-// ConnectedDigest is another one once ConnectedAgents would list something else. The database adds it up and sends one
-// line, where the list has thousands.
+// ConnectedAgentsDigest returns a checksum that changes whenever the result of ConnectedAgents changes. The database
+// computes it, so one row is transferred instead of thousands.
 func (s *Store) ConnectedAgentsDigest(ctx context.Context) (digest string, err error) {
 	err = s.db.QueryRowContext(ctx, `SELECT CONCAT_WS(' ', a.n, a.total, s.n, s.total) FROM
  (SELECT COUNT(*) n, SUM(CRC32(CONCAT_WS(' ', session, bridge, closing))) total FROM fairlead_agent) a,
@@ -97,8 +97,8 @@ func (s *Store) ConnectedAgentsDigest(ctx context.Context) (digest string, err e
 	return digest, nil
 }
 
-// AgentsOf lists the sessions that serve some accounts (primary key), by their ids. Of their accounts they have those
-// that were asked for.
+// AgentsForAccounts lists the sessions that serve any of the accounts, sorted by session ID. Each Agent.Accounts
+// contains only requested accounts. It uses the primary key.
 func (s *Store) AgentsForAccounts(ctx context.Context, accounts []string) ([]Agent, error) {
 	bySession := map[string]*Agent{}
 	for part := range slices.Chunk(accounts, maxStatementRows) {
@@ -131,8 +131,8 @@ func (s *Store) AgentsForAccounts(ctx context.Context, accounts []string) ([]Age
 	return list, nil
 }
 
-// PutAgents notes that agents are connected, and the accounts of theirs that are named; those that are there stay.
-// Bridges of 0.1.0 give dynamic accounts only to agents whose column dynamic is true.
+// PutAgents records connected agents and adds their accounts; previously stored accounts are kept. It always sets the
+// column dynamic, because 0.1.0 bridges assign dynamic accounts only to agents that have it set.
 func (s *Store) PutAgents(ctx context.Context, agents []Agent) error {
 	var served [][]any
 	for part := range slices.Chunk(agents, maxStatementRows) {
@@ -167,7 +167,7 @@ func (s *Store) PutAgents(ctx context.Context, agents []Agent) error {
 	return nil
 }
 
-// EndServing takes accounts from a session and notes when they were seen last.
+// DeleteSessionAccounts removes accounts from a session and records when they were last seen.
 func (s *Store) DeleteSessionAccounts(ctx context.Context, session string, accounts []string) error {
 	for part := range slices.Chunk(accounts, maxStatementRows) {
 		err := s.inTransaction(ctx, func(tx *sql.Tx) error {
@@ -182,7 +182,7 @@ func (s *Store) DeleteSessionAccounts(ctx context.Context, session string, accou
 	return nil
 }
 
-// EndAgents forgets sessions that serve no account any more, with what was said in them.
+// DeleteAgents deletes sessions that no longer serve any account, along with their assignment results.
 func (s *Store) DeleteAgents(ctx context.Context, sessions []string) error {
 	for part := range slices.Chunk(sessions, maxStatementRows) {
 		for _, table := range []string{"fairlead_answer", "fairlead_agent"} {
@@ -195,7 +195,7 @@ func (s *Store) DeleteAgents(ctx context.Context, sessions []string) error {
 	return nil
 }
 
-// CloseAgent asks for the end of an agent's sessions, at whichever bridge. It returns how many there are.
+// DisconnectAgent marks an agent's sessions on all bridges for closing, and returns how many it marked.
 func (s *Store) DisconnectAgent(ctx context.Context, agent string) (int64, error) {
 	result, err := s.db.ExecContext(ctx,
 		`UPDATE fairlead_agent SET closing = TRUE WHERE (agent = ? OR instance = ?) AND NOT closing`, agent, agent)

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Answer is a row of fairlead_answer: why an agent does not serve a dynamic account that it was given; Problem "": it
-// does after all.
+// AssignmentResult is a row of fairlead_answer: an agent's response to the assignment of a dynamic account. Problem is
+// why the agent does not serve the account, or empty if the agent has recovered and serves it.
 type AssignmentResult struct {
 	Account, Session string
 	Revision         uint64
@@ -17,7 +17,7 @@ type AssignmentResult struct {
 	Problem          string
 }
 
-// PutAnswers stores what agents said last of accounts.
+// PutAssignmentResults stores the latest assignment results, replacing earlier ones.
 func (s *Store) PutAssignmentResults(ctx context.Context, list []AssignmentResult) error {
 	for part := range slices.Chunk(list, maxStatementRows) {
 		var args []any
@@ -33,7 +33,7 @@ func (s *Store) PutAssignmentResults(ctx context.Context, list []AssignmentResul
 	return nil
 }
 
-// Answers lists what agents said since a time in milliseconds since 1970 (at_idx), in that order.
+// AssignmentResults lists the results stored since a time in Unix milliseconds, oldest first. It uses at_idx.
 func (s *Store) AssignmentResults(ctx context.Context, since int64) ([]AssignmentResult, error) {
 	var list []AssignmentResult
 	err := s.eachRow(ctx,

@@ -8,25 +8,25 @@ import (
 	"strings"
 )
 
-// ArmoryAccount is an account in kubesvc_accounts, the Armory Scale Agent's table. Nothing of ours ever writes any
-// kubesvc_ table.
+// ArmoryAccount is an account in kubesvc_accounts, the Armory Scale Agent's table. Fairlead never writes to a kubesvc_
+// table.
 type ArmoryAccount struct {
 	Name string
-	// Dynamic: it was given to agents at run time; otherwise an agent's file has it.
+	// Dynamic is true if the account was assigned at run time, and false if it comes from an agent configuration file.
 	Dynamic bool
-	// Status is "" where the table is of a version that had none.
+	// Status is empty if the table's schema version has no status column.
 	Status, Zone string
-	// Definition is the account with its credentials, as that product writes it; Properties are what an agent said of
-	// it.
+	// Definition is the account with its credentials, in the Armory Scale Agent's format. Properties are what an agent
+	// reported about the account.
 	Definition, Properties []byte
 	Host, Version, Reason  string
-	// Agents are those that it is assigned to, sorted; the caching one is first.
+	// Agents are the agents that the account is assigned to: the caching agent first, and then the others sorted by ID.
 	Agents []string
-	// Strange says how the table differs from its documentation, by the names of columns; "": it does not.
+	// SchemaMismatch names the columns in which the table differs from its documentation. It is empty if they match.
 	SchemaMismatch string
 }
 
-// Columns of kubesvc_accounts as its documentation has them: those that are read beside the name, and the others.
+// The documented columns of kubesvc_accounts, other than name.
 var (
 	armoryUsedColumns = []string{"dynamic", "status", "zone_id", "definition", "props", "kube_host", "kube_version",
 		"error_message"}
@@ -34,7 +34,8 @@ var (
 		"connections"}
 )
 
-// strangeColumns words how columns differ from the documented ones. It shows no value: any may be a credential.
+// describeSchemaMismatch describes how columns differ from the documented columns. It includes no values, because any
+// value may be a credential.
 func describeSchemaMismatch(columns []string) string {
 	var problems []string
 	report := func(prefix string, all, except []string) {
@@ -50,11 +51,11 @@ func describeSchemaMismatch(columns []string) string {
 	return strings.Join(problems, "; and ")
 }
 
-// armoryPage is how many accounts are read at once: each may have a kubeconfig.
+// armoryPageSize is how many accounts one query reads. Each account may include a kubeconfig.
 const armoryPageSize = 500
 
-// ArmoryAccounts lists the Armory Scale Agent's accounts in the order of names. Without its tables there are none.
-// Columns that its earlier versions did not have are empty.
+// ArmoryAccounts lists the Armory Scale Agent's accounts, sorted by name. It returns nil if the tables do not exist.
+// Fields are empty for columns that an earlier version lacks.
 func (s *Store) ArmoryAccounts(ctx context.Context) ([]ArmoryAccount, error) {
 	columns, err := collectStrings(s.db.QueryContext(ctx,
 		`SELECT LOWER(column_name) FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name = 'kubesvc_accounts'`))
@@ -96,7 +97,7 @@ func (s *Store) ArmoryAccounts(ctx context.Context) ([]ArmoryAccount, error) {
 	return list, s.addArmoryAgents(ctx, list)
 }
 
-// isTrue reads a truth of whatever type: a bit, a number or a text.
+// isTrue parses a boolean stored as a bit, number or text.
 func isTrue(value []byte) bool {
 	switch text := strings.ToLower(strings.TrimSpace(string(value))); text {
 	case "", "0", "\x00", "false", "no", "n", "f":
@@ -117,8 +118,8 @@ func (s *Store) ArmoryNames(ctx context.Context) ([]string, error) {
 	return names, nil
 }
 
-// ServedByArmory returns those of some accounts that the Armory Scale Agent serves: its plugin runs, and has them in
-// use.
+// ServedByArmory returns the subset of accounts that the Armory Scale Agent serves: its plugin is running, and the
+// account is in use.
 func (s *Store) ServedByArmory(ctx context.Context, accounts []string) (map[string]bool, error) {
 	served := map[string]bool{}
 	for part := range slices.Chunk(accounts, maxStatementRows) {
@@ -143,8 +144,8 @@ func (s *Store) ServedByArmory(ctx context.Context, accounts []string) (map[stri
 	return served, nil
 }
 
-// inUseByArmory leaves out accounts that no agent of the Armory Scale Agent serves. Its earlier versions have no
-// status.
+// inUseByArmory returns the subset of accounts that are active in the Armory Scale Agent. Earlier versions have no
+// status column, so all their accounts count as active.
 func (s *Store) inUseByArmory(ctx context.Context, accounts []string) ([]string, error) {
 	query := `SELECT name FROM kubesvc_accounts WHERE name IN (` + strings.Repeat(",?", len(accounts))[1:] + `)`
 	names, err := collectStrings(s.db.QueryContext(ctx, query+
@@ -174,7 +175,7 @@ func (s *Store) addArmoryAgents(ctx context.Context, list []ArmoryAccount) error
 			}
 			return err
 		})
-	if err != nil && !IsNoTable(err) && !isNoColumn(err) { // agents only tell people where an account is
+	if err != nil && !IsNoTable(err) && !isNoColumn(err) { // assignments are only informational
 		return fmt.Errorf("cannot read Armory Scale Agent assignments (kubesvc_assignments): %w", err)
 	}
 	for i := range list {
@@ -183,13 +184,14 @@ func (s *Store) addArmoryAgents(ctx context.Context, list []ArmoryAccount) error
 	return nil
 }
 
-// WrittenByArmoryPlugin lists tables of the Armory Scale Agent's plugin that were written within the last ten minutes,
-// as far as the server knows.
+// ActiveArmoryTables lists the tables of the Armory Scale Agent's plugin that the server reports as written within the
+// last ten minutes.
 func (s *Store) ActiveArmoryTables(ctx context.Context) ([]string, error) {
 	return s.activeArmoryTables(ctx)
 }
 
-// CachedAccounts lists the accounts that have rows in Clouddriver's cache, whoever writes them, sorted.
+// CachedAccounts returns the sorted names of the accounts that have rows in Clouddriver's cache, regardless of the
+// writer.
 func (s *Store) CachedAccounts(ctx context.Context, table string) ([]string, error) {
 	agents, err := collectStrings(s.db.QueryContext(ctx, `SELECT DISTINCT agent FROM `+quoteIdentifier(table)+
 		` WHERE agent LIKE '%/Kubernetes%'`))

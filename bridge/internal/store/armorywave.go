@@ -14,26 +14,26 @@ type Wave struct {
 	ID       uint64
 	Actor    string
 	Patterns []string
-	// Created is in milliseconds since 1970 by the database's clock.
+	// CreatedAt is in Unix milliseconds, by the database's clock.
 	CreatedAt int64
 }
 
-// WaveAccount is what a wave did, or began to do, with one account.
+// WaveAccount is the progress of one account in a migration wave.
 type WaveAccount struct {
 	Wave    uint64
 	Account string
-	// Held until it was taken back.
+	// Held is true while the account belongs to the wave, which is until it is rolled back.
 	Held bool
 	// Intent is what the wave does: "create", "store" or "activate".
 	Intent   string
 	Prepared bool
-	// Revision that the wave gave the dynamic account; 0: it has not come so far.
+	// Revision is the revision that the wave gave the dynamic account, or 0 if the wave has not reached that step.
 	Revision  uint64
 	Note      string
 	UpdatedAt int64
 }
 
-// CreateWave makes a wave without accounts.
+// CreateWave creates an empty wave and returns its ID.
 func (s *Store) CreateWave(ctx context.Context, actor string, patterns []string) (uint64, error) {
 	text, err := json.Marshal(patterns)
 	if err != nil {
@@ -48,7 +48,7 @@ func (s *Store) CreateWave(ctx context.Context, actor string, patterns []string)
 	return uint64(id), err
 }
 
-// OpenWave finds the latest wave with these patterns that holds accounts still.
+// FindOpenWave returns the latest wave with these patterns that still holds accounts.
 func (s *Store) FindOpenWave(ctx context.Context, patterns []string) (id uint64, found bool, err error) {
 	text, err := json.Marshal(patterns)
 	if err != nil {
@@ -65,13 +65,15 @@ func (s *Store) FindOpenWave(ctx context.Context, patterns []string) (id uint64,
 	return id, true, nil
 }
 
-// HoldInWave has an account belong to a wave. held is how it is afterwards: another wave's, if that was first.
+// ClaimWaveAccount adds an account to a wave and returns the resulting claim. The claim belongs to another wave if that
+// wave claimed the account first.
 func (s *Store) ClaimWaveAccount(ctx context.Context, a WaveAccount) (claim WaveAccount, err error) {
 	_, err = s.db.ExecContext(ctx, `INSERT INTO fairlead_wave_account (wave, account, held, intent, prepared, revision, note, changed) VALUES (?, ?, ?, ?, ?, 0, '', `+nowExpression+`)
  ON DUPLICATE KEY UPDATE intent = IF(held IS NULL AND wave = VALUES(wave), VALUES(intent), intent), prepared = IF(held IS NULL AND wave = VALUES(wave), VALUES(prepared), prepared),
  revision = IF(held IS NULL AND wave = VALUES(wave), 0, revision), note = IF(held IS NULL AND wave = VALUES(wave), '', note), held = IF(wave = VALUES(wave), VALUES(held), held)`,
 		a.Wave, a.Account, a.Account, a.Intent, a.Prepared)
-	if err != nil && errorNumber(err) != errDuplicateEntry { // taken back here once, and another wave's now
+	// a duplicate was rolled back from this wave and belongs to another
+	if err != nil && errorNumber(err) != errDuplicateEntry {
 		return claim, fmt.Errorf("account %q of wave %d: %w", a.Account, a.Wave, err)
 	}
 	list, err := s.waveAccounts(ctx, `held = ?`, a.Account)
@@ -82,7 +84,7 @@ func (s *Store) ClaimWaveAccount(ctx context.Context, a WaveAccount) (claim Wave
 	return list[0], nil
 }
 
-// PutWaveAccount stores how far a wave is with an account.
+// PutWaveAccount stores the progress of an account in a wave.
 func (s *Store) PutWaveAccount(ctx context.Context, a WaveAccount) error {
 	var held any
 	if a.Held {
@@ -97,12 +99,13 @@ func (s *Store) PutWaveAccount(ctx context.Context, a WaveAccount) error {
 	return nil
 }
 
-// HeldInWaves lists the accounts that were moved and not taken back, by name.
+// HeldWaveAccounts lists the accounts that were migrated and not rolled back, sorted by wave and name.
 func (s *Store) HeldWaveAccounts(ctx context.Context) ([]WaveAccount, error) {
 	return s.waveAccounts(ctx, `held IS NOT NULL`)
 }
 
-// Waves lists waves, the latest first, with their accounts in the order of names. ids empty: the latest limit ones.
+// Waves lists up to limit waves, newest first, with their accounts sorted by name. If ids is not empty, it lists only
+// those waves.
 func (s *Store) Waves(ctx context.Context, ids []uint64, limit int) (waves []Wave, accounts map[uint64][]WaveAccount,
 	err error) {
 	condition, args := "TRUE", []any{}
@@ -149,8 +152,8 @@ func (s *Store) waveAccounts(ctx context.Context, condition string, args ...any)
 	return list, nil
 }
 
-// HoldCaching has an account wait with its caching from its first attach on, until Unpause or EndWaits. Unlike Pause it
-// is for one that nobody has attached: its fence stays as it is.
+// SuspendCaching suspends an account's caching, starting with its first attach, until Unpause or EndArmoryWaits. Unlike
+// Pause, it is for an account that has never been attached, and leaves the fence unchanged.
 func (s *Store) SuspendCaching(ctx context.Context, account string) error {
 	if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_pause (account, since, why) VALUES (?, `+nowExpression+
 		`, 'armory') ON DUPLICATE KEY UPDATE since = since`, account); err != nil {

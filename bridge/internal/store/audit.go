@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// Audit is a row of fairlead_audit.
+// AuditEntry is a row of fairlead_audit. The field names are JSON keys in support bundles.
 type AuditEntry struct {
 	ID uint64
-	// At is milliseconds since 1970 by the database's clock.
+	// At is in Unix milliseconds, by the database's clock.
 	At                                                           int64
 	Actor, Role, Remote, Bridge, Action, Target, Detail, Outcome string
 }
 
-// PutAudit adds an entry; its id and time are the database's.
+// AddAuditEntry appends an entry to the audit log. The database assigns its ID and time.
 func (s *Store) AddAuditEntry(ctx context.Context, a AuditEntry) error {
 	_, err := s.db.ExecContext(ctx,
 		`INSERT INTO fairlead_audit (at, actor, role, remote, bridge, action, target, detail, outcome) VALUES (`+nowExpression+
@@ -26,18 +26,18 @@ func (s *Store) AddAuditEntry(ctx context.Context, a AuditEntry) error {
 	return nil
 }
 
-// AuditFilter says which entries are asked for.
+// AuditFilter selects audit log entries.
 type AuditFilter struct {
-	// Before is an id that all are smaller than; 0: from the latest.
+	// BeforeID selects entries with a smaller ID. Zero starts at the newest entry.
 	BeforeID uint64
-	// Target is among their targets; empty: any.
+	// Target selects entries that have this target. Empty matches any target.
 	Target string
-	// Within is how long ago they may have been made; 0: as long as they are kept.
+	// MaxAge excludes older entries. Zero means no limit.
 	MaxAge time.Duration
 	Limit  int
 }
 
-// Audits lists entries, latest first. It goes by the primary key or, within a time, by at_idx.
+// AuditEntries lists entries, newest first. It uses the primary key, or at_idx if MaxAge is set.
 func (s *Store) AuditEntries(ctx context.Context, f AuditFilter) ([]AuditEntry, error) {
 	conditions, args := "TRUE", []any{}
 	if f.BeforeID != 0 {
@@ -67,7 +67,7 @@ func (s *Store) AuditEntries(ctx context.Context, f AuditFilter) ([]AuditEntry, 
 	return list, rows.Err()
 }
 
-// ForgetAudit deletes at most limit entries that are older than age milliseconds (at_idx).
+// PruneAuditEntries deletes at most limit entries that are older than age milliseconds. It uses at_idx.
 func (s *Store) PruneAuditEntries(ctx context.Context, age int64, limit int) (deleted int64, err error) {
 	result, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_audit WHERE at < `+nowExpression+` - ? ORDER BY at LIMIT ?`, age,
 		limit)

@@ -7,31 +7,33 @@ import (
 	"time"
 )
 
-// BridgeSilence is how long after its last heartbeat a bridge is gone, and its sessions with it. Nothing else decides
-// that: statements use alive, and Go code asks Bridge.Alive.
+// BridgeHeartbeatTimeout is how long after its last heartbeat a bridge and its sessions count as dead. It is the only
+// such threshold: statements use aliveCondition, and Go code calls Bridge.IsAlive.
 const BridgeHeartbeatTimeout = 30 * time.Second
 
-// alive is true for a bridge that is not gone; b is the alias of fairlead_bridge. Its argument is silence().
+// aliveCondition is the SQL condition for a live bridge, where b is the alias of fairlead_bridge. Its argument is
+// heartbeatTimeoutMillis().
 const aliveCondition = `CAST(` + nowExpression + ` AS SIGNED) - b.heartbeat < ?`
 
 func heartbeatTimeoutMillis() int64 { return BridgeHeartbeatTimeout.Milliseconds() }
 
-// Bridge is a row of fairlead_bridge.
+// Bridge is a row of fairlead_bridge. The field names are JSON keys in support bundles.
 type Bridge struct {
 	Name    string
 	Version string
-	// Address is where other bridges reach it, Agents where agents reach it alone; empty: not at all.
+	// Address is where other bridges reach this bridge, and Agents is where agents reach this specific bridge. Each is
+	// empty if there is no such address.
 	Address, Agents string
 	Started         int64
-	// Milliseconds since its last heartbeat.
+	// Age is the time since the last heartbeat, in milliseconds.
 	Age int64
 }
 
-// Alive tells whether the bridge has given a heartbeat lately.
+// IsAlive reports whether the bridge's last heartbeat is within BridgeHeartbeatTimeout.
 func (b Bridge) IsAlive() bool { return b.Age < heartbeatTimeoutMillis() }
 
-// StartBridge announces a bridge and where it is reached. Sessions that an earlier process of the same name left behind
-// end.
+// RegisterBridge records a bridge and its addresses. It ends any sessions that an earlier process of the same name left
+// behind.
 func (s *Store) RegisterBridge(ctx context.Context, b Bridge) error {
 	return s.inTransaction(ctx, func(tx *sql.Tx) error {
 		if err := endSessions(ctx, tx, `s.bridge = ?`, b.Name); err != nil {
@@ -43,14 +45,14 @@ func (s *Store) RegisterBridge(ctx context.Context, b Bridge) error {
 	})
 }
 
-// Heartbeat says that the bridge lives. It touches one row that nobody else locks.
+// Heartbeat records that the bridge is alive. It updates one row that no other bridge locks.
 func (s *Store) Heartbeat(ctx context.Context, b Bridge) error {
 	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_bridge (name, version, address, agents, started, heartbeat) VALUES (?, ?, ?, ?, `+nowExpression+`, `+nowExpression+`)
  ON DUPLICATE KEY UPDATE heartbeat = VALUES(heartbeat)`, b.Name, b.Version, b.Address, b.Agents)
 	return err
 }
 
-// StopBridge takes a bridge out, with its sessions and agents. One that lives after all writes them again.
+// UnregisterBridge deletes a bridge with its sessions and agents. If the bridge is still alive, it writes them again.
 func (s *Store) UnregisterBridge(ctx context.Context, name string) error {
 	return s.inTransaction(ctx, func(tx *sql.Tx) error {
 		if err := endSessions(ctx, tx, `s.bridge = ?`, name); err != nil {
@@ -66,7 +68,7 @@ func (s *Store) UnregisterBridge(ctx context.Context, name string) error {
 	})
 }
 
-// Bridges lists the bridges that announced themselves.
+// Bridges lists the registered bridges, sorted by name.
 func (s *Store) Bridges(ctx context.Context) ([]Bridge, error) {
 	rows, err := s.db.QueryContext(ctx, `SELECT name, version, address, agents, started, CAST(`+nowExpression+
 		` AS SIGNED) - heartbeat FROM fairlead_bridge ORDER BY name`)
@@ -85,8 +87,8 @@ func (s *Store) Bridges(ctx context.Context) ([]Bridge, error) {
 	return list, rows.Err()
 }
 
-// endSessions ends the sessions that a condition on alias s selects. An account was seen last when its bridge gave its
-// last heartbeat, which is now unless that bridge is gone.
+// endSessions deletes the sessions that match a condition on alias s. It sets each account's last-seen time to the last
+// heartbeat of its bridge, which is recent unless that bridge is dead.
 func endSessions(ctx context.Context, tx *sql.Tx, condition string, args ...any) error {
 	if _, err := tx.ExecContext(ctx, `UPDATE fairlead_account a JOIN fairlead_session s ON s.account = a.name JOIN fairlead_bridge b ON b.name = s.bridge
  SET a.last_seen = GREATEST(a.last_seen, b.heartbeat), a.revision = GREATEST(a.revision + 1, `+nowExpression+`) WHERE `+condition, args...); err != nil {

@@ -48,13 +48,15 @@ func (s *Store) digests(ctx context.Context, st statement, table string, agents 
 	return found, rows.Err()
 }
 
-// Entry is a row's id and the first 64 bits of its body's hash; 0 where body and hash do not fit each other.
+// RowEntry is a row's ID and the first 64 bits of its body's hash. Hash is 0 if the stored hash does not match the
+// body.
 type RowEntry struct {
 	ID   string
 	Hash uint64
 }
 
-// RowEntries lists the rows of an agent in a table, in no order. It reads their bodies.
+// RowEntries lists the rows of an agent in a table, in no particular order. The server reads the bodies to verify their
+// hashes.
 func (s *Store) RowEntries(ctx context.Context, table, agent string) ([]RowEntry, error) {
 	rows, err := s.db.QueryContext(ctx, rowEntriesStmt.render(table, "", 0), agent, agent)
 	if IsNoTable(err) {
@@ -71,14 +73,14 @@ func (s *Store) RowEntries(ctx context.Context, table, agent string) ([]RowEntry
 		if err := rows.Scan(&e.ID, &hash); err != nil {
 			return nil, err
 		}
-		// A row that somebody else wrote or edited may hold anything; a hash of 0 makes it differ.
+		// A row that another writer created or edited may have an invalid hash. A hash of 0 marks it as different.
 		e.Hash, _ = strconv.ParseUint(hash, 16, 64)
 		list = append(list, e)
 	}
 	return list, rows.Err()
 }
 
-// LinkEntries lists the links of a rel agent in a table, in no order, without RelAgent.
+// LinkEntries lists the links of a rel agent in a table, in no particular order. It does not set RelAgent.
 func (s *Store) LinkEntries(ctx context.Context, table, relAgent string) ([]Link, error) {
 	rows, err := s.db.QueryContext(ctx, linkEntriesStmt.render(table, "", 0), relAgent, relAgent)
 	if IsNoTable(err) {
@@ -101,8 +103,8 @@ func (s *Store) LinkEntries(ctx context.Context, table, relAgent string) ([]Link
 	return list, rows.Err()
 }
 
-// PresentRows tells which of an agent's rows are in a table, by id; of each, ID and Agent are given. A missing table
-// has none.
+// ExistingRows returns the set of IDs of the given rows that exist in a table. It uses only each row's ID and Agent. A
+// missing table counts as empty.
 func (s *Store) ExistingRows(ctx context.Context, table string, rows []Row) (map[string]bool, error) {
 	byAgent := map[string][]string{}
 	for _, r := range rows {
@@ -120,7 +122,7 @@ func (s *Store) ExistingRows(ctx context.Context, table string, rows []Row) (map
 	return existing, nil
 }
 
-// PresentLinks tells which links are in a table, by uuid. A missing table has none.
+// ExistingLinks returns the set of the given link UUIDs that exist in a table. A missing table counts as empty.
 func (s *Store) ExistingLinks(ctx context.Context, table string, uuids []string) (map[string]bool, error) {
 	existing := map[string]bool{}
 	for part := range slices.Chunk(uuids, maxStatementRows) {
@@ -143,8 +145,8 @@ func (s *Store) collectExistingIDs(ctx context.Context, into map[string]bool, te
 	return nil
 }
 
-// AnyRow returns the id of some row of a table that is the Kubernetes provider's; "" if it holds none. Those of
-// applications and clusters are all providers'.
+// SampleRowID returns the ID of any row in a table that belongs to the Kubernetes provider, or "" if there is none. All
+// providers share the tables of applications and clusters.
 func (s *Store) SampleRowID(ctx context.Context, table string) (id string, err error) {
 	err = s.db.QueryRowContext(ctx, "SELECT id FROM "+quoteIdentifier(table)+" WHERE id LIKE 'kubernetes.v2:%' LIMIT 1").Scan(&id)
 	if errors.Is(err, sql.ErrNoRows) || IsNoTable(err) {
@@ -153,7 +155,7 @@ func (s *Store) SampleRowID(ctx context.Context, table string) (id string, err e
 	return id, err
 }
 
-// Agents lists the agents that have rows in a table or, of a table of links, the rel agents.
+// CachingAgents lists the caching agents that have rows in a table, or the rel agents if links is true.
 func (s *Store) CachingAgents(ctx context.Context, table string, links bool) ([]string, error) {
 	st := listAgentsStmt
 	if links {
@@ -169,7 +171,7 @@ func (s *Store) CachingAgents(ctx context.Context, table string, links bool) ([]
 	return list, nil
 }
 
-// CacheTables lists the tables of Clouddriver's cache, without its templates: those of rows and those of links.
+// CacheTables lists the row tables and the link tables of Clouddriver's cache, excluding the templates.
 func (s *Store) CacheTables(ctx context.Context) (rows, links []string, err error) {
 	names, err := collectStrings(s.db.QueryContext(ctx,
 		`SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name LIKE 'cats\_v1\_%' ORDER BY table_name`))
@@ -188,14 +190,14 @@ func (s *Store) CacheTables(ctx context.Context) (rows, links []string, err erro
 	return rows, links, nil
 }
 
-// RowsOfAccount lists up to limit rows that any agent of the account wrote to a table: ID and Agent.
+// RowsOfAccount lists up to limit rows that any agent of the account wrote to a table. It sets only ID and Agent.
 func (s *Store) RowsOfAccount(ctx context.Context, table, account string, limit int) ([]Row, error) {
 	prefix := likePrefix(account + "/")
 	rows, err := s.db.QueryContext(ctx, accountRowsStmt.render(table, "", 0), prefix, prefix, limit)
 	return collectRows(table, account, rows, err)
 }
 
-// RowsOfOthers is RowsOfAccount without the rows of one agent.
+// RowsOfOtherAgents is like RowsOfAccount, but excludes the rows of agent.
 func (s *Store) RowsOfOtherAgents(ctx context.Context, table, account, agent string, limit int) ([]Row, error) {
 	prefix := likePrefix(account + "/")
 	rows, err := s.db.QueryContext(ctx, otherAgentRowsStmt.render(table, "", 0), prefix, agent, prefix, limit)
@@ -221,14 +223,15 @@ func collectRows(table, account string, rows *sql.Rows, err error) ([]Row, error
 	return list, rows.Err()
 }
 
-// LinksOfAccount lists up to limit links to relType that any agent of the account wrote to a table: UUID and ID.
+// LinksOfAccount lists up to limit links to relType that any agent of the account wrote to a table. It sets only UUID
+// and ID.
 func (s *Store) LinksOfAccount(ctx context.Context, table, relType, account string, limit int) ([]Link, error) {
 	prefix := likePrefix(relType + ":" + account + "/")
 	rows, err := s.db.QueryContext(ctx, accountLinksStmt.render(table, "", 0), prefix, prefix, limit)
 	return collectLinks(table, account, rows, err)
 }
 
-// LinksOfOthers is LinksOfAccount without the links of one rel agent.
+// LinksOfOtherAgents is like LinksOfAccount, but excludes the links of relAgent.
 func (s *Store) LinksOfOtherAgents(ctx context.Context, table, relType, account, relAgent string, limit int) ([]Link,
 	error) {
 	prefix := likePrefix(relType + ":" + account + "/")
@@ -257,7 +260,7 @@ func collectLinks(table, account string, rows *sql.Rows, err error) ([]Link, err
 	return list, rows.Err()
 }
 
-// LinkTypes lists the types that the links of a table lead to.
+// LinkTypes lists the target types of the links in a table.
 func (s *Store) LinkTypes(ctx context.Context, table string) ([]string, error) {
 	list, err := collectStrings(s.db.QueryContext(ctx, linkTypesStmt.render(table, "", 0)))
 	if IsNoTable(err) {
@@ -269,14 +272,15 @@ func (s *Store) LinkTypes(ctx context.Context, table string) ([]string, error) {
 	return list, nil
 }
 
-// Probe asks which tables hold anything of an account: one row each.
+// Probe identifies a table, or one link type within a table, that ProbeAccount searches for an account's data.
 type Probe struct {
 	Table string
-	// The type that links lead to; "" for a table of rows.
+	// RelType is the target type of the links. It is empty for a row table.
 	RelType string
 }
 
-// ProbeAccount returns, for each probe that finds something, the id of one row or link. The tables must exist.
+// ProbeAccount returns the ID of one of the account's rows or links for each probe that has a match. The tables must
+// exist.
 func (s *Store) ProbeAccount(ctx context.Context, account string, probes []Probe) (map[Probe]string, error) {
 	found := map[Probe]string{}
 	if len(probes) == 0 {

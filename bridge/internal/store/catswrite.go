@@ -26,48 +26,49 @@ type Link struct {
 	RelType  string
 }
 
-// TableChange is what a transaction does to one table of rows and to its table of links.
+// TableChange holds the changes of one transaction to a row table and its link table.
 type TableChange struct {
-	// Names of the two tables; a table that is not needed may be "".
+	// RowTable and LinkTable are the table names. The name of an unused table may be empty.
 	RowTable  string
 	LinkTable string
 
 	Put         []Row
-	Delete      []Row // ID and Agent
+	Delete      []Row // only ID and Agent are used
 	PutLinks    []Link
 	DeleteLinks []string // UUIDs
-	// Folds says that ids of this type may be equal under the collation although they differ. Rows that could not be
-	// stored for that reason are then reported.
+	// MayCollide is true if distinct IDs of this type may be equal under the collation. Rows that cannot be stored for
+	// that reason are then reported in CacheResult.Collided.
 	MayCollide bool
-	// Shared says that Clouddriver's own accounts delete rows of the type whoever wrote them.
+	// Shared is true if Clouddriver's built-in provider deletes rows of this type regardless of who wrote them.
 	Shared bool
 }
 
-// CacheResult is what a committed cache transaction did.
+// CacheResult is the result of a committed cache transaction.
 type CacheResult struct {
-	// Accounts that were left out, because their fence has another epoch.
+	// Fenced is the set of accounts that were skipped because their fence has a different epoch.
 	Fenced map[string]bool
-	// Rows that were not stored: another id that is equal under the collation is there.
+	// Collided lists the rows that were not stored because an existing ID is equal under the collation.
 	Collided []Row
-	// Rows and links that were deleted.
+	// Deleted is the number of deleted rows and links.
 	Deleted int
-	// Rows and links that were put and were there already as they are. The server counts a row that it changes twice: a
-	// statement that changes rows too may hide as many of those that it skips.
+	// SkippedRows and SkippedLinks count the rows and links that were already stored unchanged. They are lower bounds:
+	// the server counts an updated row twice, so each update hides one skipped row of the same statement.
 	SkippedRows, SkippedLinks int
 }
 
-// Statements stay below these, far from any max_allowed_packet.
+// These limits keep statements far below any max_allowed_packet.
 const (
 	maxStatementRows  = 200
 	maxStatementBytes = 2 << 20
-	rowOverheadBytes  = 256 // bytes of a row besides its body, about
+	rowOverheadBytes  = 256 // approximate size of a row without its body
 )
 
-// WriteCache writes to Clouddriver's tables in one transaction. The fences, sorted by account, are held until the
-// commit. changes is called with the accounts that are fenced out and returns what to do for the others.
+// WriteCache writes to Clouddriver's tables in one transaction. It locks the fences, which must be sorted by account,
+// until the commit. It calls changes with the accounts that are fenced out, and applies the returned changes for the
+// other accounts.
 //
-// Tables must exist: IsNoTable tells that one has gone, EnsureTables brings it back. Whoever calls runs it again on
-// IsConflict.
+// The tables must exist. If the error satisfies IsNoTable, EnsureTables recreates the missing table. The caller must
+// retry if the error satisfies IsConflict.
 func (s *Store) WriteCache(ctx context.Context, fences []Fence,
 	changes func(fenced map[string]bool) []TableChange) (CacheResult, error) {
 	var result CacheResult
@@ -104,12 +105,12 @@ func applyTable(ctx context.Context, tx *sql.Tx, t *TableChange, lockFirst bool,
 	return nil
 }
 
-// applyRows deletes and puts rows in the order of the primary key.
+// applyRows deletes and upserts rows in primary key order.
 //
-// A row of a shared table may be waited for by Clouddriver's eviction (SqlCache.evictAll), which walks the primary key
-// and holds what it has passed, rows that were deleted and not purged yet among them. There, deletions and puts are one
-// pass in that same order: in any other one, it and a transaction of ours would wait for each other, and its statement
-// would be the one to fail.
+// Clouddriver's eviction (SqlCache.evictAll) may wait for a row of a shared table. It scans the primary key and keeps
+// locks on all rows that it has passed, including deleted rows that are not yet purged. In a shared table, deletes and
+// upserts therefore form a single pass in the same order. Any other order would deadlock with the eviction, and
+// Clouddriver's statement would fail.
 func applyRows(ctx context.Context, tx *sql.Tx, t *TableChange, lockFirst bool, result *CacheResult) error {
 	slices.SortFunc(t.Put, compareRows)
 	slices.SortFunc(t.Delete, compareRows)
@@ -125,7 +126,7 @@ func applyRows(ctx context.Context, tx *sql.Tx, t *TableChange, lockFirst bool, 
 		if t.Shared {
 			deletes, puts = nextRunLengths(remove, put)
 		}
-		// Deletions first: an id that goes may make room for one that is equal under the collation.
+		// Delete first, because a deleted ID may be replaced by an ID that is equal under the collation.
 		if err := deleteCacheRows(ctx, tx, t.RowTable, remove[:deletes], result); err != nil {
 			return err
 		}
@@ -144,9 +145,9 @@ func applyRows(ctx context.Context, tx *sql.Tx, t *TableChange, lockFirst bool, 
 	})
 }
 
-// nextRuns tells how many deletions come before the first put, and then how many puts before the next deletion. A row
-// that goes to make room for one that is equal under the collation goes first, whatever their order in bytes: put
-// first, the new one would become the old one.
+// nextRunLengths returns how many deletes precede the first upsert, and how many upserts then precede the next delete.
+// If two rows are equal under the collation, the delete comes first regardless of byte order. Otherwise the upsert
+// would match the old row.
 func nextRunLengths(remove, put []Row) (deletes, puts int) {
 	for deletes < len(remove) && (len(put) == 0 || compareKeys(remove[deletes], put[0]) <= 0) {
 		deletes++
@@ -157,12 +158,12 @@ func nextRunLengths(remove, put []Row) (deletes, puts int) {
 	return deletes, puts
 }
 
-// lockCacheRows locks those of the rows that are there, and waits for whoever is about to delete them.
+// lockCacheRows locks the given rows that exist, waiting for any transaction that is about to delete them.
 //
-// On MySQL an upsert must not be the one that waits: when the row that it waits for is purged meanwhile, its lock
-// becomes one of the gap before the next row, at READ COMMITTED too, and two upserts of ours that waited for
-// neighbouring rows then keep each other from inserting. A locking read leaves no such lock. On MariaDB it would do
-// harm: there evictions keep what they have passed of deleted rows, and would wait for rows that were locked ahead.
+// On MySQL, an upsert must not be the statement that waits. If the row that it waits for is purged in the meantime, its
+// lock becomes a gap lock, even at READ COMMITTED. Two upserts that waited for adjacent rows then block each other's
+// inserts. A locking read leaves no gap lock. On MariaDB the locking read would be harmful: evictions keep their locks
+// on deleted rows there, and would wait for rows that were locked in advance.
 func lockCacheRows(ctx context.Context, tx *sql.Tx, table string, rows []Row) error {
 	for part := range slices.Chunk(rows, maxStatementRows) {
 		if _, err := collectStrings(tx.QueryContext(ctx, lockRowsStmt.render(table, "SELECT ?,?", len(part)),
@@ -173,7 +174,7 @@ func lockCacheRows(ctx context.Context, tx *sql.Tx, table string, rows []Row) er
 	return nil
 }
 
-// keysOf are the primary keys of rows as arguments of a statement.
+// primaryKeyArgs returns the primary keys of rows as statement arguments.
 func primaryKeyArgs(rows []Row) []any {
 	args := make([]any, 0, 2*len(rows))
 	for _, r := range rows {
@@ -202,7 +203,7 @@ func putCacheRows(ctx context.Context, tx *sql.Tx, table string, rows []Row, res
 	return nil
 }
 
-// absentRows returns the rows of an agent whose exact id and agent the table does not hold.
+// missingRows returns the rows of an agent for which the table has no exact match of ID and agent.
 func missingRows(ctx context.Context, tx *sql.Tx, table, agent string, rows []Row) ([]Row, error) {
 	args := make([]any, 0, len(rows)+2)
 	args = append(args, agent, agent)
@@ -238,7 +239,7 @@ func deleteCacheRows(ctx context.Context, tx *sql.Tx, table string, rows []Row, 
 	return nil
 }
 
-// byAgent calls f with runs of rows of one agent, each small enough for one statement.
+// forEachAgentBatch calls f with batches of rows that have the same agent and fit in one statement.
 func forEachAgentBatch(rows []Row, f func(agent string, rows []Row) error) error {
 	sorted := slices.SortedFunc(slices.Values(rows), func(a, b Row) int {
 		if c := strings.Compare(a.Agent, b.Agent); c != 0 {
@@ -259,8 +260,8 @@ func forEachAgentBatch(rows []Row, f func(agent string, rows []Row) error) error
 	return nil
 }
 
-// putAndCount runs an upsert of n rows and tells how many it certainly left as they were: one that is new counts once,
-// a changed one twice.
+// upsertAndCountUnchanged runs an upsert of n rows and returns a lower bound of the number of unchanged rows. The
+// server counts an inserted row once and an updated row twice.
 func upsertAndCountUnchanged(ctx context.Context, tx *sql.Tx, text string, n int) (unchanged int, err error) {
 	changed, err := execRowsAffected(ctx, tx, text)
 	return max(n-changed, 0), err
@@ -294,15 +295,15 @@ func deleteCacheLinks(ctx context.Context, tx *sql.Tx, t *TableChange, result *C
 	return nil
 }
 
-// EnsureTables makes tables that are missing like Clouddriver's templates. Names that end in "_rel" are tables of
-// links. Before Clouddriver has finished its templates the error is ErrNoTable.
+// EnsureTables creates missing tables from Clouddriver's templates. Names that end in "_rel" are link tables. It
+// returns ErrNoTable until Clouddriver has finished its templates.
 func (s *Store) EnsureTables(ctx context.Context, names ...string) error {
 	for _, name := range names {
 		template := rowTemplate
 		if strings.HasSuffix(name, "_rel") {
 			template = linkTemplate
 		}
-		// Asked first, so that a user without the right to create tables can write to those that are there.
+		// Check first, so that a database user without the CREATE privilege can write to existing tables.
 		_, err := s.db.ExecContext(ctx, "SELECT 1 FROM "+quoteIdentifier(name)+" LIMIT 0")
 		if IsNoTable(err) {
 			if err = s.checkTemplates(ctx); err != nil {
@@ -318,7 +319,7 @@ func (s *Store) EnsureTables(ctx context.Context, names ...string) error {
 	return nil
 }
 
-// HasTable tells whether one of the tables is there.
+// HasTable reports whether any of the tables exists.
 func (s *Store) HasTable(ctx context.Context, names ...string) (bool, error) {
 	for _, name := range names {
 		_, err := s.db.ExecContext(ctx, "SELECT 1 FROM "+quoteIdentifier(name)+" LIMIT 0")
@@ -340,7 +341,7 @@ func toArgs[T any](list []T) []any {
 	return out
 }
 
-// collectStrings reads a result of one column. It takes the outcome of a query as it is.
+// collectStrings reads a single-column result. It accepts the return values of a query directly.
 func collectStrings(rows *sql.Rows, err error) ([]string, error) {
 	if err != nil {
 		return nil, err

@@ -6,25 +6,25 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// compareRows orders rows as the primary key of Clouddriver's tables does: by id and agent under utf8mb4_unicode_ci. A
-// test compares it with the server's own order, and with that of later versions of Unicode (MySQL 8's
-// utf8mb4_0900_ai_ci), in which only ` and ^ have other places. Under others, such as utf8mb4_general_ci, the order is
-// another one. Characters beyond ASCII that do not fold to it come last, which may be another place than the server's.
-// Where it is not the server's order, a transaction may lose a deadlock, and runs again.
+// compareRows orders rows like the primary key of Clouddriver's tables: by ID and agent under utf8mb4_unicode_ci. A
+// test compares this with the server's order, and with later Unicode versions (MySQL 8's utf8mb4_0900_ai_ci), in which
+// only ` and ^ sort differently. Other collations, such as utf8mb4_general_ci, have a different order. Non-ASCII
+// characters that do not fold to ASCII sort last, which may also differ from the server. Where the orders differ, a
+// transaction may deadlock and is retried.
 func compareRows(a, b Row) int {
-	// Of ids that are equal to the server the first in byte order is the one that is stored.
+	// Among IDs that the server considers equal, the first in byte order is stored.
 	return cmp.Or(compareKeys(a, b), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Agent, b.Agent))
 }
 
-// compareKeys is compareRows without that: rows of which the table can hold only one are equal.
+// compareKeys is compareRows without the byte order tiebreak: rows with the same primary key compare equal.
 func compareKeys(a, b Row) int {
 	return cmp.Or(compareCollated(a.ID, b.ID), compareCollated(a.Agent, b.Agent))
 }
 
-// collationOrder is ASCII in the collation's order; the letters follow.
+// collationOrder lists the ASCII characters that precede the letters, in collation order.
 const collationOrder = " `^_-,;:!?.'\"()[]{}@*/\\&#%+<=>|~$0123456789"
 
-// weights are the places of the characters in the collation; 0: it ignores the character.
+// weights maps each ASCII character to its sort weight. The collation ignores characters with weight 0.
 var weights = func() (w [128]uint8) {
 	for i := range len(collationOrder) {
 		w[collationOrder[i]] = uint8(i + 6)
@@ -39,7 +39,7 @@ var weights = func() (w [128]uint8) {
 	return w
 }()
 
-// compareCollated compares two texts as the collation does.
+// compareCollated compares two strings under the collation.
 func compareCollated(a, b string) int {
 	if !isASCII(a) || !isASCII(b) {
 		a, b = cats.Fold(a), cats.Fold(b)

@@ -1,17 +1,17 @@
-// Package store is the bridge's database: every SQL statement of the bridge is here.
+// Package store is the bridge's database layer. It contains every SQL statement of the bridge.
 //
-// Two kinds of tables live side by side in Clouddriver's database. The fairlead_* tables are ours: accounts, fences,
-// sealed secrets, enrolment tokens, bridges, sessions and the operation history; migrations make them. The cats_v1_*
-// tables are Clouddriver's cache; the store writes them as Clouddriver itself would and makes missing ones from
-// Clouddriver's own templates.
+// Clouddriver's database has two kinds of tables. The fairlead_* tables belong to Fairlead and are created by
+// migrations. They hold accounts, fences, encrypted secrets, enrollment tokens, bridges, sessions and the operation
+// history. The cats_v1_* tables are Clouddriver's cache. The store writes them as Clouddriver would, and creates
+// missing ones from Clouddriver's templates.
 //
 // Invariants:
-//   - a cache write commits only for accounts whose fence still has the writer's epoch; the shared lock on the fence
-//     is held until the commit, so that an attach waits for writes under way and keeps out later ones;
-//   - names are compared exactly, although the collation of Clouddriver's tables folds case;
-//   - times are the database's clock, in milliseconds since 1970, as bigint;
-//   - each statement that runs often is a named statement that states the index it uses.
+//   - A cache write commits only for accounts whose fence still has the writer's epoch. The shared lock on the fence is
+//     held until the commit, so an attach waits for writes in progress and blocks later ones.
+//   - Names are compared exactly, although the collation of Clouddriver's tables is case-insensitive.
+//   - Times come from the database's clock, and are stored as Unix milliseconds in bigint columns.
+//   - Each frequent statement is named and declares the index that it uses.
 //
-// The store starts no goroutine. IsConflict, IsLocked, IsData, IsNoTable and IsUnavailable tell its callers what a
-// failure means.
+// The store runs no background goroutines. Callers classify errors with IsConflict, IsLockTimeout, IsInvalidData,
+// IsNoTable and IsUnavailable.
 package store

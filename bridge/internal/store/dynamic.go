@@ -10,12 +10,13 @@ import (
 	"strings"
 )
 
-// Dynamic is a row of fairlead_dynamic without its kubeconfig. Times are milliseconds since 1970 by the database's
+// DynamicAccount is a row of fairlead_dynamic without its kubeconfig. Times are Unix milliseconds, by the database's
 // clock.
 type DynamicAccount struct {
 	Name, State                    string
 	Zone, Placement, Agent, Source string
-	// Origin is what it follows, and as it was when it was taken over; empty: nothing.
+	// Origin identifies the Clouddriver account that this account is synced from, and its version at the time of the
+	// import. It is empty if the account is not synced.
 	Origin                           string
 	Labels                           map[string]string
 	Definition                       string
@@ -24,22 +25,23 @@ type DynamicAccount struct {
 	FailedPlacements                 []string
 	Reason                           string
 	DueAt, CreatedAt, StateChangedAt int64
-	// Former is the revision that agents served before the last change, until one serves the present one; 0: there is
-	// none. FormerSealed is what that was; it is written where it is given, and read by Formers alone.
+	// PreviousRevision is the revision that agents served before the last change. It is 0 if there is none, or once an
+	// agent serves the current revision. EncryptedPrevious is the content of that revision. It is written only if set,
+	// and only PreviousDefinitions reads it.
 	PreviousRevision  uint64
 	EncryptedPrevious []byte
 }
 
-// ErrExists says that a name is held already.
+// ErrExists means that the name is already in use.
 var ErrExists = errors.New("the name already exists")
 
-// SecretPrefix stands before the names of dynamic accounts where their kubeconfigs are among everything that is sealed.
+// KubeconfigSecretPrefix plus the name of a dynamic account is the secret name of its kubeconfig.
 const KubeconfigSecretPrefix = "kubeconfig/"
 
-// FormerPrefix is the same for what agents served before the last change.
+// PreviousSecretPrefix plus the name of a dynamic account is the secret name of its previous revision.
 const PreviousSecretPrefix = "former/"
 
-// Clock is what the database's clock says, in milliseconds since 1970.
+// NowMillis returns the database's current time in Unix milliseconds.
 func (s *Store) NowMillis(ctx context.Context) (clock int64, err error) {
 	if err := s.db.QueryRowContext(ctx, `SELECT `+nowExpression).Scan(&clock); err != nil {
 		return 0, fmt.Errorf("cannot read the database clock: %w", err)
@@ -47,7 +49,8 @@ func (s *Store) NowMillis(ctx context.Context) (clock int64, err error) {
 	return clock, nil
 }
 
-// DynamicVersions returns the version of every dynamic account (version_idx), and what the database's clock says.
+// DynamicAccountVersions returns the version of every dynamic account, and the database's current time. It uses
+// version_idx.
 func (s *Store) DynamicAccountVersions(ctx context.Context) (versions map[string]uint64, clock int64, err error) {
 	if clock, err = s.NowMillis(ctx); err != nil {
 		return nil, 0, err
@@ -69,8 +72,8 @@ func (s *Store) DynamicAccountVersions(ctx context.Context) (versions map[string
 	return versions, clock, rows.Err()
 }
 
-// DynamicDigest is another one once DynamicVersions or Answers would say something else. The database adds it up and
-// sends one row.
+// DynamicAccountsDigest returns a checksum that changes whenever the result of DynamicAccountVersions or
+// AssignmentResults changes. The database computes it, so only one row is transferred.
 func (s *Store) DynamicAccountsDigest(ctx context.Context) (digest string, err error) {
 	err = s.db.QueryRowContext(ctx, `SELECT CONCAT_WS(' ', d.n, d.total, a.latest) FROM
  (SELECT COUNT(*) n, SUM(CRC32(CONCAT_WS(' ', name, version))) total FROM fairlead_dynamic) d,
@@ -83,7 +86,7 @@ func (s *Store) DynamicAccountsDigest(ctx context.Context) (digest string, err e
 
 const dynamicColumns = "name, state, zone, place, agent, source, origin, labels, definition, revision, version, attempt, failures, tried, reason, due, created, changed, former"
 
-// Dynamics returns the dynamic accounts of some names (primary key), in the order of names.
+// DynamicAccounts returns the dynamic accounts with the given names, sorted by name. It uses the primary key.
 func (s *Store) DynamicAccounts(ctx context.Context, names []string) ([]DynamicAccount, error) {
 	var list []DynamicAccount
 	for part := range slices.Chunk(names, maxStatementRows) {
@@ -113,11 +116,11 @@ func scanDynamicAccount(row interface{ Scan(...any) error }) (DynamicAccount, er
 		&d.FailedPlacements))
 }
 
-// Kubeconfigs returns the sealed kubeconfigs of dynamic accounts, with the revision that each belongs to.
+// Kubeconfigs returns the encrypted kubeconfigs of dynamic accounts, and the revision that each belongs to.
 func (s *Store) Kubeconfigs(ctx context.Context, names []string) (encrypted map[string][]byte,
 	revisions map[string]uint64, err error) {
 	encrypted, revisions = map[string][]byte{}, map[string]uint64{}
-	for part := range slices.Chunk(names, 100) { // they may be large
+	for part := range slices.Chunk(names, 100) { // kubeconfigs may be large
 		err := s.eachRow(ctx, `SELECT name, revision, sealed FROM fairlead_dynamic WHERE name IN (`+
 			strings.Repeat(",?", len(part))[1:]+`)`, toArgs(part), func(rows *sql.Rows) error {
 			var name string
@@ -134,10 +137,11 @@ func (s *Store) Kubeconfigs(ctx context.Context, names []string) (encrypted map[
 	return encrypted, revisions, nil
 }
 
-// Formers returns what agents served of dynamic accounts before their last change, sealed.
+// PreviousDefinitions returns the encrypted definitions and kubeconfigs that agents served before each account's last
+// change.
 func (s *Store) PreviousDefinitions(ctx context.Context, names []string) (map[string][]byte, error) {
 	encrypted := map[string][]byte{}
-	for part := range slices.Chunk(names, 100) { // they may be large
+	for part := range slices.Chunk(names, 100) { // kubeconfigs may be large
 		err := s.eachRow(ctx, `SELECT name, former_sealed FROM fairlead_dynamic WHERE former <> 0 AND name IN (`+
 			strings.Repeat(",?", len(part))[1:]+`)`, toArgs(part), func(rows *sql.Rows) error {
 			var name string
@@ -153,11 +157,13 @@ func (s *Store) PreviousDefinitions(ctx context.Context, names []string) (map[st
 	return encrypted, nil
 }
 
-// dueExpression is a time so many milliseconds from now; a negative number: none.
+// dueExpression is the SQL for the current time plus a delay in milliseconds, or 0 if the delay is negative. It takes
+// the delay as an argument twice.
 const dueExpression = "IF(? < 0, 0, " + nowExpression + " + ?)"
 
-// AddDynamic stores a new dynamic account that is due after so many milliseconds, negative: never. Its times, version
-// and revision are made here. ErrExists: the name is there; ErrTaken: one that differs only in case is.
+// CreateDynamicAccount stores a new dynamic account that is due in dueInMillis, or never if that is negative. The
+// database sets its times, version and revision. It returns ErrExists if the name exists, and ErrNameConflict if an
+// existing name differs only in case.
 func (s *Store) CreateDynamicAccount(ctx context.Context, d DynamicAccount, encrypted []byte,
 	dueInMillis int64) (version uint64, err error) {
 	labels, failedPlacements, err := marshalJSONColumns(d)
@@ -200,8 +206,8 @@ func marshalJSONColumns(d DynamicAccount) (labels, failedPlacements string, err 
 	return string(l), string(t), err
 }
 
-// PutDynamic replaces a row of the version that d has, and tells whether it did: otherwise somebody else was first.
-// sealed nil: the kubeconfig stays.
+// UpdateDynamicAccount updates the row if it still has d.Version, and reports whether it did. If encrypted is nil, the
+// kubeconfig is unchanged.
 func (s *Store) UpdateDynamicAccount(ctx context.Context, d DynamicAccount, encrypted []byte, dueInMillis int64,
 	stateChanged bool) (bool, error) {
 	labels, failedPlacements, err := marshalJSONColumns(d)
@@ -228,7 +234,7 @@ func (s *Store) UpdateDynamicAccount(ctx context.Context, d DynamicAccount, encr
 	return n > 0, nil
 }
 
-// DeleteDynamic deletes a row of that version, and tells whether it did.
+// DeleteDynamicAccount deletes the row if it still has the given version, and reports whether it did.
 func (s *Store) DeleteDynamicAccount(ctx context.Context, name string, version uint64) (bool, error) {
 	n, err := execRowsAffected(ctx, s.db, `DELETE FROM fairlead_dynamic WHERE name = ? AND version = ?`, name, version)
 	if err != nil {

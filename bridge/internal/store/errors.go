@@ -11,7 +11,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 )
 
-// Numbers of server errors that mean something to us, with MySQL's names.
+// The server error numbers that the store handles, with their MySQL names.
 const (
 	errDuplicateEntry   = 1062 // ER_DUP_ENTRY
 	errNoSuchTable      = 1146 // ER_NO_SUCH_TABLE
@@ -37,8 +37,8 @@ const (
 	errUnknownCollation = 1273 // ER_UNKNOWN_COLLATION
 	errGroupConflict    = 3101 // ER_TRANSACTION_ROLLBACK_DURING_COMMIT: group replication
 
-	// What a server says that goes, is full or does not serve yet. Read-only servers (1290, 1792, 1836) come as a lost
-	// connection: the driver drops it, so that the next one may lead to another server.
+	// Errors from a server that is shutting down, full or not ready. Read-only errors (1290, 1792, 1836) appear as a
+	// lost connection: the driver closes it, so that the next connection may reach another server.
 	errTooManyConnections = 1040 // ER_CON_COUNT_ERROR
 	errNodeNotReady       = 1047 // ER_UNKNOWN_COM_ERROR, Galera: the node has not joined
 	errShutdown           = 1053 // ER_SERVER_SHUTDOWN
@@ -47,10 +47,10 @@ const (
 	errKilled             = 1927 // ER_CONNECTION_KILLED, MariaDB
 )
 
-// ErrNoTable says that a statement named a table that is not there.
+// ErrNoTable means that a statement referenced a table that does not exist.
 var ErrNoTable = errors.New("no such table")
 
-// ErrTaken says that a name is held by one that differs only in case.
+// ErrNameConflict means that an existing name differs only in case.
 var ErrNameConflict = errors.New("a name that differs only in case already exists")
 
 func errorNumber(err error) uint16 {
@@ -61,25 +61,25 @@ func errorNumber(err error) uint16 {
 	return 0
 }
 
-// IsNoTable tells whether a table was missing.
+// IsNoTable reports whether err was caused by a missing table.
 func IsNoTable(err error) bool {
 	return errors.Is(err, ErrNoTable) || errorNumber(err) == errNoSuchTable
 }
 
-// isNoColumn tells whether a column was missing: tables of others differ by release.
+// isNoColumn reports whether err was caused by a missing column. Third-party tables differ between releases.
 func isNoColumn(err error) bool { return errorNumber(err) == errNoSuchColumn }
 
-// IsConflict tells whether a transaction lost against another one: it may run again at once.
+// IsConflict reports whether a transaction conflicted with another transaction and can be retried immediately.
 func IsConflict(err error) bool {
 	n := errorNumber(err)
 	return n == errDeadlock || n == errLockWaitTimeout || n == errGroupConflict
 }
 
-// IsLocked tells whether a transaction waited in vain for a lock. Whoever has it may keep it for long.
+// IsLockTimeout reports whether a transaction timed out waiting for a lock. The lock may be held for a long time.
 func IsLockTimeout(err error) bool { return errorNumber(err) == errLockWaitTimeout }
 
-// IsData tells whether the database refused what a row holds. Another try ends in the same way. Anything that is not
-// certainly about the data does not count: a full disk must not make rows look bad.
+// IsInvalidData reports whether the database rejected the content of a row, so that a retry would fail too. It returns
+// false for errors that are not clearly caused by the data: a full disk must not make rows appear invalid.
 func IsInvalidData(err error) bool {
 	if errors.Is(err, mysql.ErrPktTooLarge) {
 		return true
@@ -97,8 +97,9 @@ func IsInvalidData(err error) bool {
 	return e.SQLState[0] == '2' && e.SQLState[1] == '2'
 }
 
-// isSchema tells whether a migration met tables that are not as the one before it left them, or is wrong itself.
-// Missing rights and a missing database do not count: somebody may be about to bring them.
+// isSchemaMismatch reports whether a migration failed because the tables are not in the expected state, or because the
+// migration itself is invalid. Missing privileges and a missing database do not count, because an administrator may be
+// about to add them.
 func isSchemaMismatch(err error) bool {
 	switch errorNumber(err) {
 	case errBadField, errSyntax, errInvalidDefault, errKeyTooLong, errCannotDrop, errUnknownCharset, errRowTooBig,
@@ -108,7 +109,7 @@ func isSchemaMismatch(err error) bool {
 	return isAlreadyExists(err)
 }
 
-// isThere tells whether a migration was to make what is there already.
+// isAlreadyExists reports whether a migration tried to create a table, column or index that already exists.
 func isAlreadyExists(err error) bool {
 	switch errorNumber(err) {
 	case errTableExists, errDuplicateColumn, errDuplicateKeyName:
@@ -117,8 +118,7 @@ func isAlreadyExists(err error) bool {
 	return false
 }
 
-// IsUnavailable tells whether the database could not be spoken to, or is about to go, as opposed to having refused a
-// statement.
+// IsUnavailable reports whether the database is unreachable or shutting down, as opposed to rejecting a statement.
 func IsUnavailable(err error) bool {
 	if err == nil || errors.Is(err, context.Canceled) {
 		return false

@@ -11,32 +11,35 @@ import (
 	"time"
 )
 
-// Examination is what can be seen of a database without changing anything that is there.
+// Diagnostics describes a database, as far as it can be inspected without changing existing data. The field names are
+// JSON keys in support bundles.
 type Diagnostics struct {
-	// Server is its version, as it says it.
+	// Server is the version that the server reports.
 	Server string
-	// ReadOnly servers take no writes: a replica's or a reader's address was given.
+	// ReadOnly is true if the server rejects writes, which suggests that the address is a replica or reader endpoint.
 	ReadOnly bool
-	// Denied are the rights that the user lacks, in the words of GRANT.
+	// Denied lists the privileges that the database user lacks, as GRANT names them.
 	Denied []string
-	// Templates is why tables of the cache cannot be made yet; nil: they can.
+	// Templates is the reason that cache tables cannot be created yet, or nil if they can.
 	Templates error
-	// Ahead is how far the server's clock is before this host's, Within how well that is known.
+	// Ahead is how far the server's clock is ahead of this host's clock, and Within is the uncertainty of that
+	// measurement.
 	Ahead, Within time.Duration
 	// MaximumPacket is max_allowed_packet in bytes.
 	MaximumPacket int64
-	// Collation of the database.
+	// Collation is the database's default collation.
 	Collation string
-	// OldPlugin are tables of the Armory Scale Agent's plugin that were written within the last ten minutes.
+	// OldPlugin lists the tables of the Armory Scale Agent's plugin that were written within the last ten minutes.
 	OldPlugin []string
-	// Newer is the version of the fairlead_* tables, if a newer bridge made them than this program knows; 0: none did.
+	// Newer is the schema version of the fairlead_* tables if it is newer than this binary supports, and 0 otherwise.
 	Newer int64
-	// Namespaces are the table namespaces that caches of Clouddriver in this database have; "": none.
+	// Namespaces lists the table namespaces of the Clouddriver caches in this database. An empty string is a cache
+	// without a namespace.
 	Namespaces []string
 }
 
-// Examine looks at the database. At most once a minute it makes a table fairlead_doctor_… of its own and drops it
-// again, which shows what the user may do; whoever asks meanwhile gets the same answer.
+// Diagnose inspects the database. To check the user's privileges, it creates and drops a scratch table named
+// fairlead_doctor_*. The result of that check is cached for one minute.
 func (s *Store) Diagnose(ctx context.Context) (Diagnostics, error) {
 	e := Diagnostics{}
 	start := time.Now()
@@ -72,11 +75,11 @@ func (s *Store) Diagnose(ctx context.Context) (Diagnostics, error) {
 	return e, err
 }
 
-// isOn reads a variable of the server that was a switch in all versions, and is a word in some: from 12.0 on MariaDB's
-// read_only is OFF, ON, NO_LOCK or NO_LOCK_NO_ADMIN.
+// isOn parses a server variable that is a boolean in most versions and an enum in some: since MariaDB 12.0, read_only
+// is OFF, ON, NO_LOCK or NO_LOCK_NO_ADMIN.
 func isOn(variable string) bool { return variable != "0" && !strings.EqualFold(variable, "OFF") }
 
-// What a server says when a user may not.
+// Server errors for missing privileges.
 const (
 	errDatabaseDenied = 1044 // ER_DBACCESS_DENIED_ERROR
 	errTableDenied    = 1142 // ER_TABLEACCESS_DENIED_ERROR
@@ -88,24 +91,24 @@ func isPrivilegeDenied(err error) bool {
 	return n == errDatabaseDenied || n == errTableDenied || n == errSpecificDenied
 }
 
-// trial is when the rights of the user were tried last, and which were missing.
+// privilegeCheck caches the result of the last check of the database user's privileges.
 type privilegeCheck struct {
-	// turn is held by who tries, or reads the other fields.
+	// lock is held during a check, and guards the other fields.
 	lock      chan struct{}
 	checkedAt time.Time
 	missing   []string
 }
 
 const (
-	// trialHolds is how long the outcome of a trial is good.
+	// privilegeCheckTTL is how long the result of a privilege check is cached.
 	privilegeCheckTTL = time.Minute
-	// trialDrop bounds how long it may take to drop a trial's table.
+	// scratchTableDropTimeout is the timeout for dropping a scratch table.
 	scratchTableDropTimeout = 10 * time.Second
-	// trialDead is after how long a trial's table belongs to a process that died.
+	// scratchTableRetention is the age at which a scratch table counts as left behind by a crashed process.
 	scratchTableRetention = 10 * time.Minute
 )
 
-// lackedRights returns the rights that the user lacks.
+// missingPrivileges returns the privileges that the database user lacks, using the cached result if it is recent.
 func (s *Store) missingPrivileges(ctx context.Context) ([]string, error) {
 	select {
 	case s.privileges.lock <- struct{}{}:
@@ -127,17 +130,17 @@ func (s *Store) missingPrivileges(ctx context.Context) ([]string, error) {
 	return slices.Clone(missing), nil
 }
 
-// tryRights does what bridges do, to a table of its own, and returns the rights that were missing.
+// checkPrivileges runs each kind of statement that bridges use on a scratch table, and returns the missing privileges.
 func (s *Store) checkPrivileges(ctx context.Context) (missing []string, err error) {
 	table, dropped := "fairlead_doctor_"+strings.ToLower(rand.Text()[:8]), false
 	defer func() {
 		if dropped {
 			return
 		}
-		// The caller may be gone, or a connection broke: the table must not stay for that.
+		// Drop the table even if the caller has canceled or a connection broke.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), scratchTableDropTimeout)
 		defer cancel()
-		_, _ = s.db.ExecContext(ctx, "DROP TABLE IF EXISTS "+table) // what is left is dropped by dropTrials
+		_, _ = s.db.ExecContext(ctx, "DROP TABLE IF EXISTS "+table) // dropScratchTables removes leftovers
 	}()
 	for _, check := range []struct{ privilege, statement string }{
 		{"CREATE", "CREATE TABLE {t} (id int NOT NULL, v int NOT NULL, PRIMARY KEY (id))"},
@@ -153,18 +156,19 @@ func (s *Store) checkPrivileges(ctx context.Context) (missing []string, err erro
 		switch {
 		case isPrivilegeDenied(err):
 			if missing = append(missing, check.privilege); check.privilege == "CREATE" {
-				dropped = true // there is none, and nothing to try the others on
+				dropped = true // without a table, the other privileges cannot be checked
 				return missing, nil
 			}
 		case err != nil:
 			return missing, fmt.Errorf("cannot test the %s privilege: %w", check.privilege, err)
 		}
 	}
-	dropped = true // or the user may not
+	dropped = true // or the user lacks the DROP privilege
 	return missing, nil
 }
 
-// dropTrials drops tables of trials that are older than age: a process that died in one has left its own.
+// dropScratchTables drops scratch tables that are older than age. A process that crashes during a check leaves its
+// table behind.
 func (s *Store) dropScratchTables(ctx context.Context, age time.Duration) error {
 	names, err := collectStrings(s.db.QueryContext(ctx, `SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE()
  AND table_name LIKE 'fairlead\_doctor\_%' AND create_time < NOW() - INTERVAL ? SECOND`, int64(age.Seconds())))
@@ -180,21 +184,22 @@ func (s *Store) dropScratchTables(ctx context.Context, age time.Duration) error 
 	return nil
 }
 
-// oldPlugin finds tables of the Armory Scale Agent's plugin that are still written. The server forgets the times when
-// it starts, so an old installation whose tables merely are there is not found.
+// activeArmoryTables lists the recently written tables of the Armory Scale Agent's plugin. The server resets the update
+// times on restart, so the unused tables of an old installation do not match.
 func (s *Store) activeArmoryTables(ctx context.Context) ([]string, error) {
 	conn, err := s.db.Conn(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = conn.Close() }()
-	// MySQL 8 answers from a copy that is up to a day old otherwise; MariaDB has no such variable, and no such copy.
+	// By default, MySQL 8 caches these statistics for up to a day. MariaDB has neither the cache nor the variable.
 	_, _ = conn.ExecContext(ctx, "SET SESSION information_schema_stats_expiry = 0")
 	return collectStrings(conn.QueryContext(ctx, `SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE()
  AND table_name LIKE 'kubesvc\_%' AND update_time > NOW() - INTERVAL 10 MINUTE ORDER BY table_name`))
 }
 
-// namespaces finds what stands between cats_v1_ and the name of the table that every Clouddriver makes.
+// tableNamespaces extracts the table namespaces from the names of the applications tables, which every Clouddriver
+// creates.
 func (s *Store) tableNamespaces(ctx context.Context) ([]string, error) {
 	names, err := collectStrings(s.db.QueryContext(ctx, `SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE()
  AND table_name LIKE 'cats\_v1\_%applications' ORDER BY table_name`))
@@ -204,7 +209,8 @@ func (s *Store) tableNamespaces(ctx context.Context) ([]string, error) {
 	return names, err
 }
 
-// newerSchema is the version of the fairlead_* tables if this program does not know it.
+// newerSchemaVersion returns the schema version of the fairlead_* tables if it is newer than this binary supports, and
+// 0 otherwise.
 func (s *Store) newerSchemaVersion(ctx context.Context) (int64, error) {
 	files, err := migrations.ReadDir("migrations")
 	if err != nil {
@@ -224,7 +230,7 @@ func (s *Store) newerSchemaVersion(ctx context.Context) (int64, error) {
 	return stored, nil
 }
 
-// IsDenied tells whether the server does not know the user, or its password is wrong.
+// IsAccessDenied reports whether the server rejected the user, its password or its access to the database.
 func IsAccessDenied(err error) bool {
 	return errorNumber(err) == errAccessDenied || errorNumber(err) == errDatabaseDenied
 }

@@ -9,50 +9,51 @@ import (
 	"strings"
 )
 
-// Fence is who may write for an account, as a writer knows it: the holder and its epoch. The epoch alone would do, but
-// for a database that was restored to an older state: then an epoch may come up again for another process.
+// Fence identifies the writer of an account's cache by holder and epoch. The epoch alone is not enough, because after a
+// database restore the same epoch may be issued to another process.
 type Fence struct {
 	Account string
-	// Holder is the instance that attached; "" while nobody has the account.
+	// Holder is the agent instance that attached the account, or empty if the account is not attached.
 	Holder string
 	Epoch  uint64
 }
 
-// Attach raises an account's epoch, which keeps out everybody who wrote for it before, and returns the new one. It
-// waits for writes under way.
+// Attach increments an account's epoch, which fences out all earlier writers, and returns the new epoch. It waits for
+// writes in progress.
 //
-// The new epoch is above resumeEpoch too, so that a database restored to an older state never gives an epoch twice.
-// continues tells that instance attached last and that the database remembers it: what was committed for resumeEpoch is
-// there. An empty instance holds nothing and never continues.
+// The new epoch is also greater than resumeEpoch, so that a restored database never issues an epoch twice. resumed is
+// true if the database shows that instance was the last to attach, so everything committed for resumeEpoch is still
+// stored. An empty instance holds nothing and never resumes.
 func (s *Store) Attach(ctx context.Context, account, instance string, resumeEpoch uint64) (epoch uint64, resumed bool,
 	err error) {
 	attached, err := s.attach(ctx, AttachRequest{Account: account, Instance: instance, ResumeEpoch: resumeEpoch}, false)
 	return attached.Epoch, attached.Resumed, err
 }
 
-// Bid asks for an account that another agent may hold.
+// AttachRequest is a request to attach an account that another agent may hold.
 type AttachRequest struct {
 	Account, Instance string
 	ResumeEpoch       uint64
-	// Bridge is where the session is that asks. What sessions of the same bridge hold is its own to know.
+	// Bridge is the bridge of the requesting session. It must check for holders among its own sessions itself.
 	Bridge string
-	// Over is the epoch of the holder from which the account may be taken; 0: from none that is there.
+	// TakeoverEpoch is the epoch of a holder from which the account may be taken over. If it is 0, no connected holder
+	// is displaced.
 	TakeoverEpoch uint64
-	// Again: the session had the account before, and lost it.
+	// Reattach is true if the session held the account before and lost it.
 	Reattach bool
 }
 
-// Attached answers a Bid.
+// AttachResult is the result of an AttachRequest.
 type AttachResult struct {
 	Epoch   uint64
 	Resumed bool
-	// HeldBy is the bridge that has a session of the holder; then nothing was attached.
+	// HolderBridge is the bridge at which the current holder has a session. If it is set, the account was not attached.
 	HolderBridge string
 }
 
-// AttachUnlessHeld is Attach, unless the holder is another process that has a session at another bridge. A session that
-// had the account before and finds that its own process has attached it since, at another bridge, is the older one of
-// two and does not take it back.
+// AttachUnlessHeld is like Attach, but does nothing if the holder is another process with a session at another bridge.
+// It also does nothing if the session is reattaching and its own process has since attached the account at another
+// bridge, because the requesting session is then the older of the two.
 func (s *Store) AttachUnlessHeld(ctx context.Context, req AttachRequest) (AttachResult, error) {
 	return s.attach(ctx, req, true)
 }
@@ -60,7 +61,7 @@ func (s *Store) AttachUnlessHeld(ctx context.Context, req AttachRequest) (Attach
 func (s *Store) attach(ctx context.Context, req AttachRequest, unlessHeld bool) (result AttachResult, err error) {
 	err = s.inTransaction(ctx, func(tx *sql.Tx) error {
 		result = AttachResult{}
-		// Not INSERT IGNORE: that would share-lock a row that is there, and two attaches would deadlock.
+		// INSERT IGNORE would take a shared lock on an existing row, and two attaches would deadlock.
 		if _, err := tx.ExecContext(ctx,
 			`INSERT INTO fairlead_fence (account, epoch, holder) VALUES (?, 0, '') ON DUPLICATE KEY UPDATE holder = holder`, req.Account); err != nil {
 			return err
@@ -97,8 +98,8 @@ func (s *Store) attach(ctx context.Context, req AttachRequest, unlessHeld bool) 
 	return result, nil
 }
 
-// Vacate takes an instance out of the fences of accounts that it holds: nobody holds them then, and it cannot write any
-// more.
+// ReleaseFences clears the holder of those accounts that instance holds, so that the instance can no longer write to
+// them.
 func (s *Store) ReleaseFences(ctx context.Context, instance string, accounts []string) error {
 	slices.Sort(accounts)
 	for part := range slices.Chunk(accounts, maxStatementRows) {
@@ -111,8 +112,8 @@ func (s *Store) ReleaseFences(ctx context.Context, instance string, accounts []s
 	return nil
 }
 
-// heldAt is the bridge, another one than self, at which the holder of an account has a session; "": none that lives has
-// one.
+// findHolderBridge returns a live bridge other than self at which the holder of an account has a session, or "" if
+// there is none.
 func findHolderBridge(ctx context.Context, tx *sql.Tx, account, holder, self string) (bridge string, err error) {
 	err = tx.QueryRowContext(ctx, `SELECT s.bridge FROM fairlead_session s JOIN fairlead_bridge b ON b.name = s.bridge
  WHERE s.account = ? AND s.instance = ? AND s.bridge <> ? AND `+aliveCondition+` LIMIT 1`,
@@ -123,8 +124,8 @@ func findHolderBridge(ctx context.Context, tx *sql.Tx, account, holder, self str
 	return bridge, err
 }
 
-// refuseReleased keeps everybody out of an account that was released, paused or removed; who only takes the fence away
-// holds nothing.
+// checkAttachable returns an error if the account is released, paused or being removed. An empty instance is always
+// allowed, because it only revokes the fence.
 func checkAttachable(ctx context.Context, tx *sql.Tx, account, instance string) error {
 	if instance == "" {
 		return nil
@@ -148,11 +149,12 @@ func checkAttachable(ctx context.Context, tx *sql.Tx, account, instance string) 
 	return checkNotRemoving(ctx, tx, account)
 }
 
-// ErrRemoving says that an account was taken out: its rows go, and only an agent that declares it anew brings it back.
+// ErrRemoving means that an account is being removed. Its rows are deleted, and only a new declaration from an agent
+// restores it.
 var ErrRemoving = errors.New("the account is being removed")
 
-// refuseRemoving keeps out sessions at other bridges, which hear of a removal a moment later: what they wrote would
-// stay for ever.
+// checkNotRemoving returns ErrRemoving during a removal. Other bridges learn of a removal with a delay, and rows that
+// their sessions wrote in the meantime would never be deleted.
 func checkNotRemoving(ctx context.Context, tx *sql.Tx, account string) error {
 	var removing int
 	if err := tx.QueryRowContext(ctx, `SELECT COUNT(*) FROM fairlead_account WHERE name = ? AND removing`,
@@ -187,9 +189,9 @@ func (s *Store) Epochs(ctx context.Context) (map[string]uint64, error) {
 	return epochs, nil
 }
 
-// holdFences share-locks the fences in sorted order, so that no attach happens before the transaction ends, and returns
-// the accounts whose fence has another holder or epoch, or which have none. The list must be sorted and hold no account
-// twice.
+// lockFences takes shared locks on the fences in sorted order, which blocks attaches until the transaction ends. It
+// returns the accounts whose fence is missing or has a different holder or epoch. fences must be sorted by account and
+// have no duplicates.
 func lockFences(ctx context.Context, tx *sql.Tx, fences []Fence) (fenced map[string]bool, err error) {
 	args := make([]any, len(fences))
 	for i, f := range fences {

@@ -11,13 +11,13 @@ import (
 // Freeze is a row of fairlead_freeze.
 type Freeze struct {
 	Pattern, Reason, Actor string
-	// Until and Since are milliseconds since 1970.
+	// Until and Since are in Unix milliseconds.
 	Until, Since int64
-	// Left is how long it goes on by the database's clock.
+	// Remaining is the time until the freeze expires, by the database's clock.
 	Remaining time.Duration
 }
 
-// Freezes lists what is frozen now, by pattern.
+// Freezes lists the active freezes, sorted by pattern.
 func (s *Store) Freezes(ctx context.Context) ([]Freeze, error) {
 	var list []Freeze
 	err := s.eachRow(ctx, `SELECT pattern, reason, actor, until, since, until - `+nowExpression+` FROM fairlead_freeze
@@ -35,7 +35,7 @@ func (s *Store) Freezes(ctx context.Context) ([]Freeze, error) {
 	return list, nil
 }
 
-// PutFreezes stores freezes, all or none. One with the same pattern is replaced, and those that are over go.
+// PutFreezes stores freezes atomically, replacing any with the same pattern. It also deletes expired freezes.
 func (s *Store) PutFreezes(ctx context.Context, list []Freeze) error {
 	if _, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_freeze WHERE until <= `+nowExpression); err != nil {
 		return fmt.Errorf("cannot delete expired freezes: %w", err)
@@ -54,7 +54,7 @@ func (s *Store) PutFreezes(ctx context.Context, list []Freeze) error {
 	return nil
 }
 
-// DeleteFreezes ends the freezes that have these patterns.
+// DeleteFreezes deletes the freezes that have these patterns.
 func (s *Store) DeleteFreezes(ctx context.Context, patterns []string) error {
 	_, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_freeze WHERE pattern IN (`+
 		strings.Repeat(",?", len(patterns))[1:]+`)`, toArgs(patterns)...)

@@ -10,8 +10,8 @@ import (
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
-// FailingAccounts counts the accounts that had a change within a time, and those whose last one failed. What was before
-// ReleaseBrake does not count. It reads along started_idx.
+// CountFailingAccounts returns the number of accounts that had a change within window, and the number whose last change
+// failed. It ignores changes before the last ResetCircuitBreaker. It uses started_idx.
 func (s *Store) CountFailingAccounts(ctx context.Context, window time.Duration) (changed, failing int, err error) {
 	err = s.db.QueryRowContext(ctx, `SELECT COUNT(*), COUNT(CASE WHEN bad > good THEN 1 END) FROM
  (SELECT MAX(CASE WHEN outcome = 'succeeded' THEN started ELSE 0 END) AS good,
@@ -25,7 +25,7 @@ func (s *Store) CountFailingAccounts(ctx context.Context, window time.Duration) 
 	return changed, failing, nil
 }
 
-// ReleaseBrake has failures until now count no more.
+// ResetCircuitBreaker excludes all earlier changes from CountFailingAccounts.
 func (s *Store) ResetCircuitBreaker(ctx context.Context, actor string) error {
 	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_brake (id, released, actor) VALUES (1, `+nowExpression+`, ?)
  ON DUPLICATE KEY UPDATE released = VALUES(released), actor = VALUES(actor)`, actor)
@@ -41,11 +41,11 @@ type Group struct {
 	// Definition is JSON, as in accounts.groups.
 	Definition string
 	Actor      string
-	// Since in milliseconds since 1970.
+	// Since is in Unix milliseconds.
 	Since int64
 }
 
-// Groups lists the groups that people made at run time, by name.
+// Groups lists the groups that users created at run time, sorted by name.
 func (s *Store) Groups(ctx context.Context) (list []Group, err error) {
 	err = s.eachRow(ctx, `SELECT name, definition, actor, since FROM fairlead_group ORDER BY name`, nil,
 		func(rows *sql.Rows) error {

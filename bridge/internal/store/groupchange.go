@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
-// GroupChange is a row of fairlead_group_change: one rollout.
+// Rollout is a row of fairlead_group_change.
 type Rollout struct {
 	ID, Group, Verb, Target, User string
 	// Execution is Orca's header, Pipeline its first part, and Task the ID of Clouddriver's task.
@@ -25,23 +25,24 @@ type Rollout struct {
 	Sequence int64
 	// StopReason asks the owner to stop.
 	StopReason string
-	// Command, Printed and Detail are sealed. Lists of rollouts leave them out.
+	// Command, Output and Detail are encrypted. Lists of rollouts omit them.
 	Command, Output, Detail []byte
-	// Began is in milliseconds since 1970.
+	// StartedAt is in Unix milliseconds.
 	StartedAt int64
-	// Age is the time since the rollout began, and Silent the time since its last write, by the database's clock.
+	// Age is the time since the rollout started, and HeartbeatAge is the time since its last write, by the database's
+	// clock.
 	Age, HeartbeatAge time.Duration
 }
 
-// GroupPart is the result of one member, as release 0.2.0 stored it.
+// LegacyMemberResult is the result of one member, as release 0.2.0 stored it.
 type LegacyMemberResult struct {
 	Account string
-	// Problem is empty for an account that has the change.
+	// Problem is empty if the change succeeded on the account.
 	Problem string
 }
 
-// BeginGroupChange stores a rollout that began c.Age ago, and the keys of the objects that it changes. It can be
-// repeated. The owner must redact what it stores about Secrets.
+// CreateRollout stores a rollout that started r.Age ago, and the keys of the objects that it changes. It is idempotent.
+// The owner must redact what it stores about Secrets.
 func (s *Store) CreateRollout(ctx context.Context, r Rollout, objects ...string) error {
 	err := s.inTransaction(ctx, func(tx *sql.Tx) error {
 		_, err := tx.ExecContext(ctx, `INSERT INTO fairlead_group_change
@@ -63,8 +64,8 @@ func (s *Store) CreateRollout(ctx context.Context, r Rollout, objects ...string)
 	return nil
 }
 
-// SaveGroupChange stores the progress of a rollout. A nil Printed keeps the stored one. It reports false, and stores
-// nothing, once another process has taken the rollout over.
+// SaveRollout stores the progress of a rollout. A nil Output keeps the stored output. It reports false, and stores
+// nothing, once another process has taken over the rollout.
 func (s *Store) SaveRollout(ctx context.Context, r Rollout) (owned bool, err error) {
 	return s.updateRollout(ctx,
 		`state = ?, waves = ?, plan = ?, detail = ?, printed = COALESCE(?, printed), seq = ?
@@ -72,7 +73,7 @@ func (s *Store) SaveRollout(ctx context.Context, r Rollout) (owned bool, err err
 		r.State, r.Waves, r.Plan, r.Detail, r.Output, r.Sequence, r.ID, r.Owner, r.Sequence)
 }
 
-// StopGroupChange asks the owner of an unfinished rollout to stop. The first reason is kept.
+// StopRollout requests that the owner of an unfinished rollout stop. The first reason is kept.
 func (s *Store) StopRollout(ctx context.Context, id, reason string) error {
 	_, err := s.db.ExecContext(ctx, `UPDATE fairlead_group_change SET stop_reason = ?
  WHERE id = ? AND stop_reason = '' AND state IN ('running', 'interrupted')`, truncate.Text(reason, 512), id)
@@ -82,13 +83,14 @@ func (s *Store) StopRollout(ctx context.Context, id, reason string) error {
 	return nil
 }
 
-// KeepGroupChange says that the owner of a change lives.
+// HeartbeatRollout records that owner is alive, and reports whether it still owns the rollout.
 func (s *Store) HeartbeatRollout(ctx context.Context, id, owner string) (owned bool, err error) {
 	return s.updateRollout(ctx, `state = state WHERE id = ? AND owner = ?`, id, owner)
 }
 
-// TakeGroupChange gives an unfinished change to another owner, unless somebody else was faster. Older bridges change
-// the owner without redacted_by, so the two columns differ forever once such a bridge has owned the change.
+// TakeOverRollout transfers an unfinished rollout from previousOwner to owner. It reports false if another process took
+// over first. Older bridges change the owner without updating redacted_by, so the two columns differ permanently once
+// such a bridge has owned the rollout.
 func (s *Store) TakeOverRollout(ctx context.Context, id, previousOwner, owner, bridge, state string) (owned bool,
 	err error) {
 	return s.updateRollout(ctx,
@@ -107,8 +109,8 @@ func (s *Store) updateRollout(ctx context.Context, clauses string, args ...any) 
 	return n > 0, err
 }
 
-// GroupParts are how the parts of a change ended, as far as they have. Problems that an older bridge may have written
-// about a Secret are redacted.
+// LegacyMemberResults returns the results of the members that have finished a rollout. It redacts problems that an
+// older bridge may have written about a Secret.
 func (s *Store) LegacyMemberResults(ctx context.Context, id string) (results []LegacyMemberResult, err error) {
 	err = s.eachRow(ctx, `SELECT p.account, p.problem, c.verb, c.target, c.redacted_by = c.owner
  FROM fairlead_group_part p JOIN fairlead_group_change c ON c.id = p.id WHERE p.id = ?`, []any{id},
@@ -129,19 +131,19 @@ func (s *Store) LegacyMemberResults(ctx context.Context, id string) (results []L
 	return results, nil
 }
 
-// The sealed columns of a query for rollouts.
+// The encrypted columns that a query for rollouts selects.
 const (
 	withoutBlobs = `NULL, NULL, NULL`
 	withDetail   = `NULL, NULL, detail`
 	withAllBlobs = `command, printed, detail`
 )
 
-// FindGroupChange returns the rollout with an ID, if there is one.
+// FindRollout returns the rollout with the given ID, or an empty slice if there is none.
 func (s *Store) FindRollout(ctx context.Context, id string) ([]Rollout, error) {
 	return s.queryRollouts(ctx, withAllBlobs, `WHERE id = ?`, id)
 }
 
-// RecentGroupChanges returns the newest rollouts of a group, newest first. It reads along grp_began_idx.
+// RecentRollouts returns the newest rollouts of a group, newest first. It uses grp_began_idx.
 func (s *Store) RecentRollouts(ctx context.Context, group string, limit int) ([]Rollout, error) {
 	return s.queryRollouts(ctx, withoutBlobs, `WHERE grp = ? ORDER BY began DESC, id LIMIT ?`, group, limit)
 }
@@ -158,7 +160,7 @@ func (s *Store) RunningRollouts(ctx context.Context, group string) ([]Rollout, e
 	return s.queryRollouts(ctx, withoutBlobs, `WHERE state = 'running' AND grp = ? ORDER BY began DESC, id`, group)
 }
 
-// SilentGroupChanges returns the running rollouts whose owner has written nothing for a time.
+// AbandonedRollouts returns the running rollouts whose owner has written nothing for longer than timeout.
 func (s *Store) AbandonedRollouts(ctx context.Context, timeout time.Duration) ([]Rollout, error) {
 	return s.queryRollouts(ctx, withoutBlobs, `WHERE state = 'running' AND seen < `+nowExpression+` - ?`, timeout.Milliseconds())
 }
@@ -188,7 +190,7 @@ func (s *Store) queryRollouts(ctx context.Context, blobs, condition string,
 	return list, nil
 }
 
-// ForgetGroupChanges deletes changes that began longer ago, at most limit. Their parts go first.
+// PruneRollouts deletes at most limit rollouts that are older than age. It deletes their member results first.
 func (s *Store) PruneRollouts(ctx context.Context, age time.Duration, limit int) error {
 	old := []string{}
 	err := s.eachRow(ctx, `SELECT id FROM fairlead_group_change WHERE began < `+nowExpression+` - ? LIMIT ?`,

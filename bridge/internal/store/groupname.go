@@ -7,8 +7,8 @@ import (
 	"fmt"
 )
 
-// AccountNamed returns the declared, dynamic or released account that has a name, ignoring case, or "" if there is
-// none. It uses the indexes on folded, and scans the small table fairlead_release.
+// FindAccountName returns the name of the declared, dynamic or released account that matches name, ignoring case, or ""
+// if there is none. It uses the indexes on folded, and scans the small table fairlead_release.
 func (s *Store) FindAccountName(ctx context.Context, name string) (string, error) {
 	folded := FoldName(name)
 	return s.findName(ctx, name, `SELECT name FROM fairlead_account WHERE folded = ? AND NOT removing
@@ -16,8 +16,8 @@ func (s *Store) FindAccountName(ctx context.Context, name string) (string, error
  UNION ALL SELECT account FROM fairlead_release WHERE LOWER(account) = ? LIMIT 1`, folded, folded, folded)
 }
 
-// GroupNamed returns the stored group that has a name, ignoring case, or "" if there is none. It scans fairlead_group,
-// which has at most 200 rows.
+// FindGroupName returns the name of the stored group that matches name, ignoring case, or "" if there is none. It scans
+// fairlead_group, which has at most 200 rows.
 func (s *Store) FindGroupName(ctx context.Context, name string) (string, error) {
 	return s.findName(ctx, name, `SELECT name FROM fairlead_group WHERE LOWER(name) = ? LIMIT 1`, FoldName(name))
 }

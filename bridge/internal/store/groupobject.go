@@ -10,26 +10,27 @@ import (
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
-// GroupObjectPrefix stands before "GROUP/OBJECT" where what groups were told is among everything that is sealed.
+// GroupObjectPrefix plus "GROUP/OBJECT" is the secret name of a manifest in a group's desired state.
 const GroupObjectPrefix = "group-object/"
 
 // MaxGroupObjects is how many objects ForgetGroupObjects keeps for each group.
 const MaxGroupObjects = 1000
 
-// GroupObject is a row of fairlead_group_object.
+// GroupObject is a row of fairlead_group_object: one object of a group's desired state.
 type GroupObject struct {
 	Group, Object     string
 	EncryptedManifest []byte
-	// Scaled is how many replicas it was given after that; nil: as many as it says.
+	// Replicas is the replica count that the object was scaled to after the manifest was applied. If it is nil, the
+	// manifest's count applies.
 	Replicas *int32
-	// Stale are the later changes that are not in it.
+	// UntrackedChanges is the number of later changes that the stored manifest does not reflect.
 	UntrackedChanges int
 	User             string
-	// Told in milliseconds since 1970.
+	// AppliedAt is in Unix milliseconds.
 	AppliedAt int64
 }
 
-// PutGroupObject stores what a group was told of an object, in place of what it was told before.
+// PutGroupObject stores the desired state of a group's object, replacing its previous state.
 func (s *Store) PutGroupObject(ctx context.Context, o GroupObject) error {
 	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_group_object (grp, object, sealed, scaled, stale, user, told)
  VALUES (?, ?, ?, NULL, 0, ?, `+nowExpression+`) ON DUPLICATE KEY UPDATE sealed = VALUES(sealed), scaled = NULL, stale = 0,
@@ -44,27 +45,28 @@ func wrapGroupObjectError(o GroupObject, err error) error {
 	return nil
 }
 
-// ScaleGroupObject notes how many replicas an object was given: the change that OutdateGroupObject announced.
+// ScaleGroupObject records the replica count of an object. It resolves the change that MarkGroupObjectStale recorded
+// for the scale operation.
 func (s *Store) ScaleGroupObject(ctx context.Context, group, object string, replicas int32) error {
 	_, err := s.db.ExecContext(ctx, `UPDATE fairlead_group_object SET scaled = ?, stale = GREATEST(stale - 1, 0) WHERE grp = ? AND object = ?`, replicas,
 		group, object)
 	return wrapGroupObjectError(GroupObject{Group: group, Object: object}, err)
 }
 
-// OutdateGroupObject notes that an object has changed in another way than by a manifest for all clusters.
+// MarkGroupObjectStale records that an object was changed other than by applying one manifest to all members.
 func (s *Store) MarkGroupObjectStale(ctx context.Context, group, object string) error {
 	_, err := s.db.ExecContext(ctx, `UPDATE fairlead_group_object SET stale = stale + 1 WHERE grp = ? AND object = ?`, group,
 		object)
 	return wrapGroupObjectError(GroupObject{Group: group, Object: object}, err)
 }
 
-// DeleteGroupObject forgets an object that was deleted.
+// DeleteGroupObject removes an object from a group's desired state.
 func (s *Store) DeleteGroupObject(ctx context.Context, group, object string) error {
 	_, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_group_object WHERE grp = ? AND object = ?`, group, object)
 	return wrapGroupObjectError(GroupObject{Group: group, Object: object}, err)
 }
 
-// GroupObjects are the objects of a group that were told last, at most limit, in the order in which they were told.
+// GroupObjects returns up to limit of a group's most recently applied objects, oldest first.
 func (s *Store) GroupObjects(ctx context.Context, group string, limit int) (list []GroupObject, err error) {
 	err = s.eachRow(ctx, `SELECT object, sealed, scaled, stale, user, told FROM
  (SELECT * FROM fairlead_group_object WHERE grp = ? ORDER BY told DESC, object LIMIT ?) latest ORDER BY told, object`,
@@ -107,8 +109,8 @@ func (s *Store) PruneGroupObjects(ctx context.Context, age time.Duration, limit 
 	return nil
 }
 
-// trimGroupObjects deletes all but the newest MaxGroupObjects of a group, in the order that GroupObjects uses. It
-// reads along grp_told_idx.
+// trimGroupObjects deletes all but the newest MaxGroupObjects of a group, in the order that GroupObjects uses. It uses
+// grp_told_idx.
 func (s *Store) trimGroupObjects(ctx context.Context, group string, batchSize int) error {
 	var oldestKept GroupObject
 	err := s.db.QueryRowContext(ctx, `SELECT told, object FROM fairlead_group_object WHERE grp = ?

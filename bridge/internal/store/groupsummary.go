@@ -10,11 +10,11 @@ import (
 // RolloutSummary is a row of fairlead_group_change without its large columns.
 type RolloutSummary struct {
 	ID, Group, Verb, Target string
-	// Began is in milliseconds since 1970.
+	// StartedAt is in Unix milliseconds.
 	StartedAt int64
 }
 
-// HaltedRollouts returns the rollouts that were stopped, interrupted or paused within a time, newest first. It uses
+// HaltedRollouts returns the rollouts that were stopped, interrupted or paused within window, newest first. It uses
 // state_seen_idx. Only the plan records a pause, so a caller must confirm it from the decoded rollout.
 func (s *Store) HaltedRollouts(ctx context.Context, window time.Duration, limit int) ([]RolloutSummary, error) {
 	return s.rolloutSummaries(ctx, `SELECT id, grp, verb, target, began FROM fairlead_group_change
@@ -23,8 +23,8 @@ func (s *Store) HaltedRollouts(ctx context.Context, window time.Duration, limit 
 		window.Milliseconds(), limit)
 }
 
-// SucceededRollouts returns the newest successful rollout of each group, verb and target among those that began after
-// a time, without IDs. It uses began_idx.
+// SucceededRollouts returns the newest successful rollout of each group, verb and target among those that started after
+// startedAfter. It does not set IDs. It uses began_idx.
 func (s *Store) SucceededRollouts(ctx context.Context, startedAfter int64) ([]RolloutSummary, error) {
 	return s.rolloutSummaries(ctx, `SELECT '', grp, verb, target, MAX(began) FROM fairlead_group_change
  WHERE began > ? AND state IN ('complete', 'partial') GROUP BY grp, verb, target`, startedAfter)

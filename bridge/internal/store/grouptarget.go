@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// This file has the queries by which rollouts find each other, and by which they learn about Orca's polls.
+// This file has the queries that find overlapping rollouts and track Orca's polls.
 
 // targetHash shortens an object's key, which can be too long for an index.
 func targetHash(object string) string {
@@ -33,8 +33,8 @@ func putRolloutTargets(ctx context.Context, tx *sql.Tx, id string, objects []str
 	return nil
 }
 
-// ConcurrentGroupChanges returns the rollouts, in any group, that change one of the objects and that are unfinished or
-// ended less than within ago. It includes Detail. It uses state_seen_idx and the primary key of the targets.
+// ConcurrentRollouts returns the rollouts, in any group, that change one of the objects and that are unfinished or
+// ended within window. It includes Detail. It uses state_seen_idx and the primary key of the targets.
 func (s *Store) ConcurrentRollouts(ctx context.Context, objects []string,
 	window time.Duration) ([]Rollout, error) {
 	if len(objects) == 0 {
@@ -58,15 +58,15 @@ func (s *Store) ObjectRollouts(ctx context.Context, group, object string, limit 
 		group, targetHash(object), limit)
 }
 
-// RolloutSignals is what others have recorded about a running rollout.
+// RolloutSignals holds the stop request and the Orca poll that other processes have recorded for a running rollout.
 type RolloutSignals struct {
 	StopReason string
-	// Polled reports whether Orca has polled the rollout's task, and PollAge how long ago it last did.
+	// Polled is true if Orca has polled the rollout's task, and PollAge is the time since the last poll.
 	Polled  bool
 	PollAge time.Duration
 }
 
-// GroupChangeSignals returns the signals for a rollout, by primary keys.
+// RolloutSignals returns the signals for a rollout. It uses only primary keys.
 func (s *Store) RolloutSignals(ctx context.Context, id string) (signals RolloutSignals, err error) {
 	var age sql.NullInt64
 	err = s.db.QueryRowContext(ctx, `SELECT c.stop_reason, CAST(`+nowExpression+` AS SIGNED) - p.polled
@@ -98,7 +98,7 @@ func (s *Store) PutTaskPolls(ctx context.Context, tasks []string) error {
 	return nil
 }
 
-// GroupObjectIsCurrent reports whether a group's desired state has an object that no later change has outdated.
+// IsGroupObjectCurrent reports whether a group's desired state has the object, and no later change has made it stale.
 func (s *Store) IsGroupObjectCurrent(ctx context.Context, group, object string) (current bool, err error) {
 	err = s.db.QueryRowContext(ctx,
 		`SELECT COUNT(*) > 0 FROM fairlead_group_object WHERE grp = ? AND object = ? AND stale = 0`, group, object).
@@ -106,8 +106,8 @@ func (s *Store) IsGroupObjectCurrent(ctx context.Context, group, object string) 
 	return current, wrapGroupObjectError(GroupObject{Group: group, Object: object}, err)
 }
 
-// forgetRolloutIndexes deletes old targets and polls. It goes by their own age, because an older bridge deletes
-// rollouts without them.
+// pruneRolloutIndexes deletes old targets and polls. It selects them by their own age, because older bridges delete
+// rollouts without deleting these rows.
 func (s *Store) pruneRolloutIndexes(ctx context.Context, age time.Duration) error {
 	const maxRows = 10_000
 	for _, rows := range []string{"fairlead_group_target WHERE began", "fairlead_task_poll WHERE polled"} {

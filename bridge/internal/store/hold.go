@@ -8,14 +8,15 @@ import (
 	"time"
 )
 
-// ErrHeld: the account was never attached before, and has to wait until Clouddriver's cleanup of unknown agents' rows
-// has ended.
+// ErrCleanupInProgress means that an account has never been attached, and must wait until Clouddriver finishes deleting
+// the rows of unknown caching agents.
 var ErrCleanupInProgress = errors.New(
 	"cannot attach a new account until Clouddriver finishes its cache cleanup")
 
-// Hold keeps accounts that were never attached from being attached, at any bridge, for so long; holder, of at most 190
-// characters, is of one cleanup. An account that is attached afterwards, or whose attach is under way, has been
-// declared before: whoever reads the accounts after Hold knows every account that may have rows.
+// BlockNewAccounts prevents all bridges from attaching an account for the first time, until ttl expires. holder
+// identifies one cleanup and has at most 190 characters. Any account that is being attached, or is attached later, has
+// already been declared. A caller that reads the accounts after this call therefore sees every account that may have
+// rows.
 func (s *Store) BlockNewAccounts(ctx context.Context, holder string, ttl time.Duration) error {
 	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_hold (bridge, held_until) VALUES (?, `+nowExpression+
 		` + ?) ON DUPLICATE KEY UPDATE held_until = VALUES(held_until)`,
@@ -26,7 +27,7 @@ func (s *Store) BlockNewAccounts(ctx context.Context, holder string, ttl time.Du
 	return nil
 }
 
-// EndHold ends a holder's Hold. Those that were left to expire go with it.
+// UnblockNewAccounts deletes the lease that holder took with BlockNewAccounts, and all expired leases.
 func (s *Store) UnblockNewAccounts(ctx context.Context, holder string) error {
 	if _, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_hold WHERE bridge = ? OR held_until < `+nowExpression,
 		holder); err != nil {
@@ -35,8 +36,9 @@ func (s *Store) UnblockNewAccounts(ctx context.Context, holder string) error {
 	return nil
 }
 
-// refuseHeld keeps out an account that was never attached while somebody holds such. It reads what is committed now,
-// not what the transaction saw first: a Hold that it misses was made after it, and finds the account.
+// checkNewAccountAllowed returns ErrCleanupInProgress for an account that has never been attached while new accounts
+// are blocked. It reads the latest committed state instead of the transaction's snapshot, so any lease that it misses
+// was taken later, and that cleanup sees the account.
 func checkNewAccountAllowed(ctx context.Context, tx *sql.Tx, epoch uint64) error {
 	if epoch > 0 {
 		return nil

@@ -2,12 +2,11 @@ package store
 
 import "strings"
 
-// Rows are written by statements that hold their values, not by placeholders that the driver fills: it would escape
-// each quote of a body of JSON, byte by byte and in a buffer that grows, and the server would take that back byte by
-// byte.
+// Cache rows are written with inline literals instead of placeholders. The driver would escape every double quote of a
+// JSON body, byte by byte into a growing buffer, and the server would have to unescape them again.
 
-// with is the text for a table and n list items whose values stand in the text itself: write writes them. size is about
-// how large they are.
+// renderInline returns the SQL for a table and n list items, whose values write appends inline. size is the approximate
+// total size of the values.
 func (s statement) renderInline(table string, n, size int, write func(text *strings.Builder, i int)) string {
 	prefix, suffix, _ := strings.Cut(strings.ReplaceAll(s.text, "{table}", quoteIdentifier(table)), "{list}")
 	var text strings.Builder
@@ -23,7 +22,7 @@ func (s statement) renderInline(table string, n, size int, write func(text *stri
 	return text.String()
 }
 
-// writeTuple writes values, and last the database's time, in parentheses.
+// writeTuple writes a parenthesized tuple of values, followed by the database's current time.
 func writeTuple(text *strings.Builder, values ...string) {
 	text.WriteByte('(')
 	for _, v := range values {
@@ -33,8 +32,8 @@ func writeTuple(text *strings.Builder, values ...string) {
 	text.WriteString(nowExpression + ")")
 }
 
-// writeLiteral writes a text as the server reads it. Two bytes mean something between quotes, and in utf8mb4 no
-// character that is longer holds them; Open sees to it that connections speak that, and that a backslash escapes.
+// writeLiteral writes value as a quoted SQL string. Only the single quote and the backslash need escaping, and no
+// multibyte utf8mb4 character contains these bytes. Open ensures that connections use utf8mb4 and backslash escapes.
 func writeLiteral(text *strings.Builder, value string) {
 	text.WriteByte('\'')
 	for {

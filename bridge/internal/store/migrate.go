@@ -17,11 +17,11 @@ import (
 //go:embed migrations/*.sql
 var migrations embed.FS
 
-// schemaTable is where goose keeps which migrations ran. Its own name: Clouddriver's database may see other users of
-// goose.
+// schemaTable is where goose records the applied migrations. It does not use the default name, because other programs
+// may use goose in Clouddriver's database.
 const schemaTable = "fairlead_schema"
 
-// Migrate brings the fairlead_* tables to this version. Bridges that start together take turns.
+// Migrate upgrades the fairlead_* tables to this version's schema. A lock serializes bridges that start together.
 func (s *Store) Migrate(ctx context.Context) error {
 	files, err := fs.Sub(migrations, "migrations")
 	if err != nil {
@@ -38,11 +38,12 @@ func (s *Store) Migrate(ctx context.Context) error {
 	return nil
 }
 
-// migrationIsLong is when the log hears of a migration that is under way: it has no deadline.
+// slowMigrationWarningDelay is how long a migration runs before a warning is logged. Migrations have no timeout.
 const slowMigrationWarningDelay = 15 * time.Second
 
 func (s *Store) migrate(ctx context.Context, files fs.FS) (err error) {
-	// An ALTER of a large table takes minutes. Whoever stops waiting for it leaves it running, and begins it again.
+	// Altering a large table takes minutes. After a timeout, the statement would keep running on the server, and the
+	// retry would start it again.
 	db := sql.OpenDB(s.migrationConnector)
 	defer func() { err = errors.Join(err, db.Close()) }()
 	defer time.AfterFunc(slowMigrationWarningDelay, func() {
@@ -52,12 +53,12 @@ func (s *Store) migrate(ctx context.Context, files fs.FS) (err error) {
 		goose.WithTableName(schemaTable), goose.WithDisableGlobalRegistry(true),
 		goose.WithSlog(slog.New(slog.DiscardHandler)))
 	if err != nil {
-		// It has not spoken to the database yet: two files of one number, for example.
+		// The database has not been contacted yet, so the files are at fault: two have the same number, for example.
 		return permanentError{fmt.Errorf("the migrations built into this binary are invalid; install another version: %w",
 			err)}
 	}
-	// Not goose's own locker: goose v3.29 looks for pending migrations before it takes it, and then fails when another
-	// process is just making the version table.
+	// The locker of goose v3.29 is not used. goose checks for pending migrations before it takes the lock, and fails if
+	// another process is creating the version table at that moment.
 	unlock, err := s.lockMigrations(ctx)
 	if err != nil {
 		return err
@@ -87,8 +88,8 @@ func (s *Store) migrate(ctx context.Context, files fs.FS) (err error) {
 	return nil
 }
 
-// beginSchema ends what a bridge began that was broken off between making schemaTable and the row that goose needs in
-// it.
+// repairSchemaTable inserts the initial row that goose requires, in case a bridge was interrupted between creating
+// schemaTable and inserting that row.
 func (s *Store) repairSchemaTable(ctx context.Context) error {
 	exists, err := s.tableExists(ctx, schemaTable)
 	if err != nil || !exists {
@@ -100,9 +101,9 @@ func (s *Store) repairSchemaTable(ctx context.Context) error {
 	return err
 }
 
-// complete does what is left of a migration that was broken off: the server keeps each of its statements, and notes
-// that it ran only at its end. What is there already is taken for what the migration made; that tables were changed by
-// hand shows in the next one.
+// completeMigration finishes an interrupted migration. The server commits each statement separately, but the migration
+// is recorded only at its end. Objects that already exist are assumed to come from this migration. Manual changes to
+// the tables are detected by the next migration.
 func (s *Store) completeMigration(ctx context.Context, db *sql.DB, files fs.FS, migration *goose.Source) error {
 	content, err := fs.ReadFile(files, migration.Path)
 	if err != nil {
@@ -119,7 +120,8 @@ func (s *Store) completeMigration(ctx context.Context, db *sql.DB, files fs.FS, 
 	return err
 }
 
-// upStatements are those of a migration. Each ends a line, and none holds a semicolon before.
+// upStatements returns the statements of a migration's Up section. Each statement must end at the end of a line, and
+// must contain no other semicolon.
 func upStatements(migration string) (list []string) {
 	up, _, _ := strings.Cut(migration, "-- +goose Down")
 	for _, statement := range strings.SplitAfter(up, ";\n") {
@@ -136,31 +138,30 @@ func upStatements(migration string) (list []string) {
 	return list
 }
 
-// Prepare waits until the database answers and brings our tables up to date. It tries until ctx ends, and says what it
-// waits for: at once, and then less and less often. An error that no waiting cures ends it.
+// MigrateWithRetry waits for the database and migrates the fairlead_* tables. It retries with backoff until ctx is done
+// or the error is permanent, and periodically logs what it is waiting for.
 func (s *Store) MigrateWithRetry(ctx context.Context) error {
 	return s.retryUntilReady(ctx, "database", s.Migrate)
 }
 
-// The templates that Clouddriver's own migrations make; every table of the cache is made like one of them.
+// Clouddriver's migrations create these templates. Every cache table is created from one of them.
 const (
 	rowTemplate  = "cats_v1_resource_template"
 	linkTemplate = "cats_v1_rel_template"
-	// lastIndex is what the last of these migrations adds, to rowTemplate (change set application-index of
-	// 20181120-cats.yml, in every Clouddriver since 1.28). A table made like a template before that would never get the
-	// columns that are added after: Clouddriver's inserts into it would fail for good.
+	// lastTemplateIndex is the index that the last of those migrations adds to rowTemplate (change set
+	// application-index of 20181120-cats.yml, in every Clouddriver since 1.28). A table created from the template
+	// before then would never get the later columns, and Clouddriver's inserts into it would fail permanently.
 	lastTemplateIndex = "application_idx"
 )
 
-// WaitForTemplates waits until Clouddriver has made the templates of its cache tables, and has done everything to them
-// that its migrations do.
+// WaitForTemplates waits until Clouddriver has created and fully migrated the templates of its cache tables.
 func (s *Store) WaitForTemplates(ctx context.Context) error {
 	return s.retryUntilReady(ctx,
 		"Clouddriver's cats_v1 template tables (created when Clouddriver first starts)",
 		s.checkTemplates)
 }
 
-// templatesDone returns ErrNoTable while tables of the cache cannot be made.
+// checkTemplates returns ErrNoTable until cache tables can be created.
 func (s *Store) checkTemplates(ctx context.Context) error {
 	for _, name := range []string{rowTemplate, linkTemplate} {
 		found, err := s.tableExists(ctx, name)
@@ -179,12 +180,12 @@ func (s *Store) checkTemplates(ctx context.Context) error {
 	return err
 }
 
-// permanentError is one that another try meets again.
+// permanentError wraps an error that a retry cannot fix.
 type permanentError struct{ error }
 
 func (e permanentError) Unwrap() error { return e.error }
 
-// persist calls f until it succeeds, fails for good, or ctx ends.
+// retryUntilReady calls f until it succeeds, returns a permanentError, or ctx is done.
 func (s *Store) retryUntilReady(ctx context.Context, what string, f func(context.Context) error) error {
 	const (
 		minRetryDelay = 250 * time.Millisecond

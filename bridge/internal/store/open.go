@@ -18,28 +18,29 @@ import (
 	"github.com/fairlead/fairlead/proto/certfile"
 )
 
-// Options is how the store reaches its database.
+// Options configures the store's database connection.
 type Options struct {
-	// DSN is the data source name as go-sql-driver/mysql writes it, with one parameter more: caFile names a file with
-	// the only authorities that the server's certificate may be of. It is read again when it changes.
+	// DSN is the data source name in go-sql-driver/mysql format. It supports one extra parameter, caFile: a file with
+	// the only CAs that may sign the server's certificate. The file is reloaded when it changes.
 	DSN string
-	// Password is asked for each connection, since it may change; "": it is the DSN's. nil: as "".
+	// Password is called for each new connection, because the password may change. If it is nil or returns "", the
+	// DSN's password is used.
 	Password func() (string, error)
-	// MaxConnections bounds the pool; 0 means 16.
+	// MaxConnections limits the size of the connection pool. The default is 16.
 	MaxConnections int
 	Log            *slog.Logger
 }
 
-// Store is the bridge's database. Its methods may be called from any goroutine.
+// Store is the bridge's database. It is safe for concurrent use.
 type Store struct {
 	db  retryingDB
 	log *slog.Logger
-	// Where the database is, without user and password.
+	// host and address identify the database, without user and password.
 	host, address string
-	maxIdleConns  int // connections that are kept open
-	// patient makes connections whose statements may take as long as they need.
+	maxIdleConns  int
+	// migrationConnector opens connections that have no read timeout.
 	migrationConnector driver.Connector
-	// mysql: the server is a MySQL, and no MariaDB. Known once the tables are migrated.
+	// isMySQL is true for MySQL and false for MariaDB. Migrate sets it.
 	isMySQL    atomic.Bool
 	privileges privilegeCheck
 }
@@ -48,15 +49,15 @@ type Store struct {
 // account's fence, and these are short.
 const lockWaitSeconds = "5"
 
-// silenceSeconds is how long the server waits for a connection's next statement, however long one runs. A bridge whose
-// host vanishes in a transaction holds fences until then: the server's own default is hours. Connections that nobody
-// uses are closed well before.
+// waitTimeoutSeconds is how long the server waits for a connection's next statement; it does not limit running
+// statements. If a bridge's host disappears during a transaction, its fences stay locked until this timeout, and the
+// server's default is hours. idleTimeout closes unused connections well before that.
 const (
 	waitTimeoutSeconds = "30"
 	idleTimeout        = 10 * time.Second
 )
 
-// Open checks the options and makes a store. It does not connect.
+// Open validates the options and returns a store. It does not connect.
 func Open(opts Options) (*Store, error) {
 	cfg, err := mysql.ParseDSN(opts.DSN)
 	if err != nil {
@@ -68,18 +69,18 @@ func Open(opts Options) (*Store, error) {
 	if err := setBeforeConnect(cfg, opts.Password); err != nil {
 		return nil, err
 	}
-	// A statement with many rows is one round trip, not a prepared statement of its own.
+	// With interpolation, a multi-row statement takes one round trip and needs no prepared statement.
 	cfg.InterpolateParams = true
-	// What writeLiteral relies on, whatever the DSN says.
+	// writeLiteral relies on this character set, so it overrides the DSN.
 	if err := cfg.Apply(mysql.Charset("utf8mb4", "utf8mb4_general_ci")); err != nil {
 		return nil, fmt.Errorf("database DSN: %w", err)
 	}
-	// A server that became a replica answers with errors for ever: take a new connection instead.
+	// A server that was demoted to a replica rejects all writes, so reconnect instead.
 	cfg.RejectReadOnly = true
 	cfg.ClientFoundRows = false
 	cfg.ParseTime = false
 	cfg.MultiStatements = false
-	// Ask each server for its limit: a packet above it ends the connection, and then looks like a lost one.
+	// Read the limit from each server. A larger packet closes the connection, which looks like a network failure.
 	cfg.MaxAllowedPacket = 0
 	if cfg.Timeout == 0 {
 		cfg.Timeout = 5 * time.Second
@@ -125,13 +126,13 @@ func Open(opts Options) (*Store, error) {
 		nil
 }
 
-// authorities is the parameter of a DSN that the driver does not know.
+// caFileParam is the DSN parameter that the store handles instead of the driver.
 const caFileParam = "caFile"
 
-// ErrAuthorities is in the error of Open when the file of caFile cannot be used.
+// ErrCAFile is wrapped by the error of Open if the caFile cannot be loaded.
 var ErrCAFile = errors.New("cannot load the database CA certificates")
 
-// prepareConnections has the password and the authorities that a server is known by looked up for each connection.
+// setBeforeConnect configures cfg to look up the password and the trusted CAs for each new connection.
 func setBeforeConnect(cfg *mysql.Config, password func() (string, error)) error {
 	var trusted *certfile.Pool
 	if file := cfg.Params[caFileParam]; file != "" {
@@ -155,7 +156,7 @@ func setBeforeConnect(cfg *mysql.Config, password func() (string, error)) error 
 		}
 		value, err := password()
 		if err != nil {
-			return errors.Join(err, mysql.ErrInvalidConn) // it may be there again soon
+			return errors.Join(err, mysql.ErrInvalidConn) // the failure may be temporary
 		}
 		if value != "" {
 			next.Passwd = value
@@ -167,8 +168,8 @@ func setBeforeConnect(cfg *mysql.Config, password func() (string, error)) error 
 	return nil
 }
 
-// Renew closes the connections that nobody uses. After one was lost or led to a server that takes no writes, the others
-// are likely to be no better, and each would cost another attempt.
+// CloseIdleConnections closes all idle connections. After a connection is lost or reaches a read-only server, the
+// others are probably unusable too, and each would waste an attempt.
 func (s *Store) CloseIdleConnections() {
 	s.db.SetMaxIdleConns(-1)
 	s.db.SetMaxIdleConns(s.maxIdleConns)
@@ -177,19 +178,20 @@ func (s *Store) CloseIdleConnections() {
 // Close closes all connections.
 func (s *Store) Close() error { return s.db.Close() }
 
-// Address is where the database is, for people: host, port and name.
+// Address returns the database's host, port and name, for display.
 func (s *Store) Address() string { return s.address }
 
-// Host is the database server's address, host and port, or a socket's path.
+// Host returns the database server's host and port, or its socket path.
 func (s *Store) Host() string { return s.host }
 
-// Ping asks the database for an answer.
+// Ping checks that the database responds.
 func (s *Store) Ping(ctx context.Context) error { return s.db.PingContext(ctx) }
 
-// answerTime is how long a command waits for the first answer of a database. Bridges wait as long as it takes.
+// connectCheckTimeout is how long a CLI command waits for the database's first response. A running bridge waits
+// indefinitely.
 const connectCheckTimeout = 10 * time.Second
 
-// Reach asks the database for an answer, and gives up soon: somebody sits before a command line.
+// CheckConnection pings the database with a short timeout, for interactive commands.
 func (s *Store) CheckConnection(ctx context.Context) error {
 	return s.checkConnection(ctx, connectCheckTimeout)
 }
@@ -208,8 +210,8 @@ func (s *Store) checkConnection(ctx context.Context, timeout time.Duration) erro
 	return nil
 }
 
-// connector sets what each connection needs and a DSN cannot say: MySQL and MariaDB name the variable of the isolation
-// level differently, the statement is the same.
+// connector sets the isolation level of each new connection. A DSN cannot do this, because MySQL and MariaDB name the
+// variable differently.
 type connector struct{ driver.Connector }
 
 func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
@@ -227,7 +229,8 @@ func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
 	return conn, nil
 }
 
-// driverLog takes what the driver would print on standard error. What matters comes as an error as well.
+// driverLogger receives the messages that the driver would print to standard error. Important ones are also returned as
+// errors.
 type driverLogger struct{ log *slog.Logger }
 
 func (l driverLogger) Print(v ...any) {
@@ -236,10 +239,10 @@ func (l driverLogger) Print(v ...any) {
 	}
 }
 
-// pool runs statements by themselves again that lost against others.
+// retryingDB is a sql.DB whose ExecContext retries on conflicts.
 type retryingDB struct{ *sql.DB }
 
-// ExecContext is sql.DB's.
+// ExecContext is like sql.DB.ExecContext, but retries on conflicts.
 func (p retryingDB) ExecContext(ctx context.Context, query string, args ...any) (result sql.Result, err error) {
 	err = retryOnConflict(ctx, func() error {
 		result, err = p.DB.ExecContext(ctx, query, args...)
@@ -248,14 +251,15 @@ func (p retryingDB) ExecContext(ctx context.Context, query string, args ...any) 
 	return result, err
 }
 
-// conflictTries is how often something is tried that loses against others each time; conflictPause is about how long it
-// waits in between.
+// maxConflictAttempts limits the attempts of a statement or transaction that keeps conflicting. conflictRetryDelay is
+// the average delay between attempts.
 const (
 	maxConflictAttempts = 8
 	conflictRetryDelay  = 10 * time.Millisecond
 )
 
-// again calls f until it loses against nobody. What lost has changed nothing, so it may run again whatever it is.
+// retryOnConflict calls f until it does not fail with a conflict, at most maxConflictAttempts times. A conflicting
+// attempt changes nothing, so a retry is always safe.
 func retryOnConflict(ctx context.Context, f func() error) error {
 	for attempt := 1; ; attempt++ {
 		err := f()
@@ -270,27 +274,27 @@ func retryOnConflict(ctx context.Context, f func() error) error {
 	}
 }
 
-// inTransaction runs f in a transaction and commits it; both again when they lose against another one, so that f begins
-// anew each time.
+// inTransaction runs f in a transaction and commits it. It retries the whole transaction on a conflict, so f may be
+// called more than once.
 func (s *Store) inTransaction(ctx context.Context, f func(*sql.Tx) error) error {
 	return retryOnConflict(ctx, func() error { return s.runTransaction(ctx, f) })
 }
 
-// transaction runs f in one transaction and commits it. Whatever happens, the connection is free afterwards.
+// runTransaction runs f in one transaction and commits it. It always releases the connection.
 func (s *Store) runTransaction(ctx context.Context, f func(*sql.Tx) error) error {
 	tx, err := s.db.BeginTx(ctx, nil)
 	if err != nil {
 		return err
 	}
 	if err := f(tx); err != nil {
-		// The connection may be gone; the first error is the one that says why.
+		// The rollback fails if the connection is lost. The original error is more informative.
 		_ = tx.Rollback()
 		return err
 	}
 	return tx.Commit()
 }
 
-// affected runs a statement and tells how many rows it says that it changed.
+// execRowsAffected runs a statement and returns the number of affected rows.
 func execRowsAffected(ctx context.Context, db executor, text string, args ...any) (int, error) {
 	result, err := db.ExecContext(ctx, text, args...)
 	if err != nil {
@@ -300,7 +304,7 @@ func execRowsAffected(ctx context.Context, db executor, text string, args ...any
 	return int(n), err
 }
 
-// executor is the database, or a transaction.
+// executor is a database or a transaction.
 type executor interface {
 	ExecContext(ctx context.Context, text string, args ...any) (sql.Result, error)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
-// Operation is a row of fairlead_operation.
+// Operation is a row of fairlead_operation. The field names are JSON keys in support bundles.
 type Operation struct {
 	ID       string
 	Account  string
@@ -18,29 +18,31 @@ type Operation struct {
 	Target   string
 	Mutation bool
 	User     string
-	// Execution is Orca's.
+	// Execution identifies the Orca execution.
 	Execution string
 	Bridge    string
 	// Agent identifies the agent process. AgentName is the agent's name, and is empty in rows of older bridges.
 	Agent, AgentName string
-	// Age is how long ago it began when it is stored; Started is what the database made of it, in milliseconds since
-	// 1970.
+	// Age is the operation's age when it is stored. Started is the start time that the database computes from Age, in
+	// Unix milliseconds.
 	Age     time.Duration
 	Started int64
-	// Since it began: Waited until it was sent to an agent, Begun until the agent began, Ended until that had done it,
-	// Duration until the caller had its answer. Negative: not known.
+	// These durations are measured from the start of the operation: Waited until it was sent to an agent, Begun until
+	// the agent started it, Ended until the agent finished it, and Duration until the caller had the response. A
+	// negative value means unknown.
 	Waited, Begun, Ended, Duration time.Duration
-	// Server is the time inside the API server.
+	// Server is the time spent in the API server.
 	Server  time.Duration
 	Outcome string
 	Reason  string
-	// Digest is the SHA-256 of a change's manifests or command; nil: not known.
+	// Digest is the SHA-256 of a change's manifests or command, or nil if unknown.
 	Digest []byte
 	// SecretFree is true if the operation is known not to touch a Secret. Otherwise Reason is redacted on read.
 	SecretFree bool
 }
 
-// PutOperations stores operations. One that is there already is replaced, but for when it began.
+// PutOperations stores operations. For an existing operation it updates the agent, timings and outcome, and keeps the
+// start time.
 func (s *Store) PutOperations(ctx context.Context, list []Operation) error {
 	for len(list) > 0 {
 		n := min(len(list), maxStatementRows)
@@ -83,19 +85,19 @@ func fromMilliseconds(ms int64) time.Duration {
 	return time.Duration(ms) * time.Millisecond
 }
 
-// OperationFilter says which operations are asked for. Empty fields: all.
+// OperationFilter selects operations. Empty fields match all operations.
 type OperationFilter struct {
 	ID, Account, Verb, Outcome, User, Execution string
-	// Application begins the names of objects, alone or with a dash behind it.
+	// Application matches targets whose resource name is the application, or starts with the application and a dash.
 	Application   string
 	MutationsOnly bool
-	// Within is how long ago it may have begun.
+	// MaxAge excludes operations that started longer ago.
 	MaxAge        time.Duration
 	Limit, Offset int
 }
 
-// where is the condition of a filter. It reads along started_idx, account_started_idx, execution_idx or the primary
-// key.
+// whereClause returns the filter's WHERE clause and its arguments. The query uses started_idx, account_started_idx,
+// execution_idx or the primary key.
 func (f OperationFilter) whereClause() (string, []any) {
 	var conditions []string
 	var args []any
@@ -127,14 +129,14 @@ func (s *Store) Operations(ctx context.Context, f OperationFilter) ([]Operation,
 	return s.queryOperations(ctx, where+` ORDER BY started DESC, id DESC LIMIT ? OFFSET ?`, append(args, f.Limit, f.Offset))
 }
 
-// Place is where somebody who reads changes has come to.
+// Cursor is a position in the operation history.
 type Cursor struct {
 	StartedAt int64
 	ID        string
 }
 
-// Changes lists what may have changed something, the oldest first: after a place or, without one, within a time (0: all
-// that there is). It reads along started_idx.
+// Mutations lists mutating operations, oldest first. It starts after the cursor if that is set, and otherwise lists
+// those within window, where 0 means no limit. It uses started_idx.
 func (s *Store) Mutations(ctx context.Context, window time.Duration, after Cursor, limit int) ([]Operation, error) {
 	const order = ` ORDER BY started, id LIMIT ?`
 	if after.ID != "" {
@@ -145,7 +147,7 @@ func (s *Store) Mutations(ctx context.Context, window time.Duration, after Curso
 	return s.queryOperations(ctx, where+order, append(args, limit))
 }
 
-// operations reads what a condition leaves.
+// queryOperations returns the operations that match condition.
 func (s *Store) queryOperations(ctx context.Context, condition string, args []any) ([]Operation, error) {
 	rows, err := s.db.QueryContext(ctx, `SELECT id, account, verb, target, mutation, user, execution, bridge, agent, started, waited_ms, begun_ms, ended_ms, duration_ms, server_ms, outcome, reason, digest,
  secret_free, agent_name FROM fairlead_operation`+condition, args...)
@@ -170,17 +172,17 @@ func (s *Store) queryOperations(ctx context.Context, condition string, args []an
 	return list, rows.Err()
 }
 
-// OperationMinute is how many operations bridges received in a minute.
+// OperationMinute counts the operations that all bridges received in one minute.
 type OperationMinute struct {
-	// Begins in milliseconds since 1970.
+	// StartTime is in Unix milliseconds.
 	StartTime int64
 	Total     uint64
-	// Failed are those that did not succeed; what goes on, was cancelled, or met a freeze, is none.
+	// Failed counts unsuccessful operations, except those that are running, were canceled or were rejected by a freeze.
 	Failed uint64
 }
 
-// OperationMinutes counts the operations of the last minutes, the oldest first; minutes without any are left out. It
-// reads along started_idx.
+// OperationMinutes returns per-minute operation counts within window, oldest first. It omits minutes without
+// operations, and uses started_idx.
 func (s *Store) OperationMinutes(ctx context.Context, window time.Duration) ([]OperationMinute, error) {
 	var list []OperationMinute
 	err := s.eachRow(ctx, `SELECT started DIV 60000 AS minute, COUNT(*), COUNT(CASE WHEN outcome NOT IN ('succeeded', 'running', 'cancelled', 'caller gone', 'refused') THEN 1 END)
@@ -198,7 +200,7 @@ func (s *Store) OperationMinutes(ctx context.Context, window time.Duration) ([]O
 	return list, nil
 }
 
-// ForgetOperations deletes up to limit operations that began longer ago than age, and returns how many.
+// PruneOperations deletes up to limit operations that are older than age, and returns how many it deleted.
 func (s *Store) PruneOperations(ctx context.Context, age time.Duration, limit int) (int, error) {
 	n, err := execRowsAffected(ctx, s.db, `DELETE FROM fairlead_operation WHERE started < `+nowExpression+
 		` - ? ORDER BY started LIMIT ?`, age.Milliseconds(), limit)
@@ -211,11 +213,11 @@ func (s *Store) PruneOperations(ctx context.Context, age time.Duration, limit in
 // Mode is a row of fairlead_mode.
 type OperationMode struct {
 	Pattern, Mode string
-	// Since in milliseconds since 1970.
+	// Since is in Unix milliseconds.
 	Since int64
 }
 
-// Modes lists which agents have the operations of which accounts, where it is not the default.
+// OperationModes lists the account patterns that override the default mode for assigning operations to agents.
 func (s *Store) OperationModes(ctx context.Context) ([]OperationMode, error) {
 	rows, err := s.db.QueryContext(ctx, `SELECT pattern, mode, since FROM fairlead_mode ORDER BY pattern`)
 	if err != nil {
@@ -233,7 +235,7 @@ func (s *Store) OperationModes(ctx context.Context) ([]OperationMode, error) {
 	return list, rows.Err()
 }
 
-// SetMode sets the mode of a pattern; "" takes it away.
+// SetOperationMode sets the mode of an account pattern. An empty mode deletes the override.
 func (s *Store) SetOperationMode(ctx context.Context, pattern, mode string) error {
 	var err error
 	if mode == "" {

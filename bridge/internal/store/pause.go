@@ -8,11 +8,10 @@ import (
 	"strings"
 )
 
-// ErrPaused says that somebody has an account's caching stand still.
+// ErrPaused means that caching is paused for an account.
 var ErrPaused = errors.New("caching is paused for the account")
 
-// Pause lets nobody attach an account until Unpause, and takes its fence from whoever has it: what is cached stays as
-// it is.
+// Pause blocks attaches of an account until Unpause, and revokes its fence. The cached rows are kept.
 func (s *Store) Pause(ctx context.Context, account string) error {
 	if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_pause (account, since) VALUES (?, `+nowExpression+
 		`) ON DUPLICATE KEY UPDATE why = ''`, account); err != nil {
@@ -22,7 +21,7 @@ func (s *Store) Pause(ctx context.Context, account string) error {
 	return err
 }
 
-// Unpause ends a pause. It tells whether there was one.
+// Unpause ends a pause, and reports whether the account was paused.
 func (s *Store) Unpause(ctx context.Context, account string) (bool, error) {
 	n, err := execRowsAffected(ctx, s.db, `DELETE FROM fairlead_pause WHERE account = ?`, account)
 	if err != nil {
@@ -31,8 +30,8 @@ func (s *Store) Unpause(ctx context.Context, account string) (bool, error) {
 	return n > 0, nil
 }
 
-// Paused returns the accounts that are paused, with the time in milliseconds since 1970. Those that WaitForArmory
-// paused are in both.
+// PausedAccounts returns when each paused account was paused, in Unix milliseconds. Accounts that BeginArmoryWait
+// paused are in both maps.
 func (s *Store) PausedAccounts(ctx context.Context) (paused, waiting map[string]int64, err error) {
 	if paused, err = s.queryAccountTimes(ctx, "list paused accounts", `SELECT account, since FROM fairlead_pause`); err != nil {
 		return nil, nil, err
@@ -44,8 +43,9 @@ func (s *Store) PausedAccounts(ctx context.Context) (paused, waiting map[string]
 	return paused, waiting, err
 }
 
-// WaitForArmory pauses an account that is about to be stored for the first time, because the Armory Scale Agent has it.
-// One that is stored already, or paused, stays as it is. So does one of a wave, which has decided by itself.
+// BeginArmoryWait pauses an account that is about to be stored for the first time, because the Armory Scale Agent
+// serves it. It does nothing if the account is already stored or paused, or belongs to a wave, which manages the pause
+// itself.
 func (s *Store) BeginArmoryWait(ctx context.Context, account string) (waiting bool, err error) {
 	result, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_pause (account, since, why) SELECT ?, `+nowExpression+
 		`, 'armory' FROM DUAL WHERE NOT EXISTS (SELECT 1 FROM fairlead_account WHERE name = ? AND NOT removing)
@@ -58,7 +58,8 @@ func (s *Store) BeginArmoryWait(ctx context.Context, account string) (waiting bo
 	return n > 0, err
 }
 
-// EndWaits ends what WaitForArmory and HoldCaching began. A pause that somebody wants stays.
+// EndArmoryWaits ends the pauses that BeginArmoryWait and SuspendCaching started. It keeps pauses that a user
+// requested.
 func (s *Store) EndArmoryWaits(ctx context.Context, accounts []string) error {
 	for part := range slices.Chunk(accounts, maxStatementRows) {
 		list := ` IN (` + strings.Repeat(",?", len(part))[1:] + `)`
@@ -75,7 +76,7 @@ func (s *Store) EndArmoryWaits(ctx context.Context, accounts []string) error {
 	return nil
 }
 
-// moments reads accounts with a time each.
+// queryAccountTimes runs a query that returns an account and a timestamp in each row.
 func (s *Store) queryAccountTimes(ctx context.Context, action, query string) (map[string]int64, error) {
 	rows, err := s.db.QueryContext(ctx, query)
 	if err != nil {

@@ -8,17 +8,17 @@ import (
 	"strings"
 )
 
-// Refused is a row of fairlead_refused: an account that an agent declares at a bridge and does not get.
+// Rejection is a row of fairlead_refused: an account that an agent declared and a bridge rejected.
 type Rejection struct {
 	Bridge, Identity, Account string
 	Agent, Reason             string
-	// Since is in milliseconds since 1970.
+	// Since is in Unix milliseconds.
 	Since int64
-	// Gone: its bridge gives no heartbeat.
+	// BridgeDead is true if the rejecting bridge no longer sends heartbeats.
 	BridgeDead bool
 }
 
-// Refused lists the accounts that agents declare and do not get.
+// Rejections lists the account declarations that bridges have rejected.
 func (s *Store) Rejections(ctx context.Context) ([]Rejection, error) {
 	var list []Rejection
 	err := s.eachRow(ctx, `SELECT r.bridge, r.identity, r.account, r.agent, r.reason, r.since, COALESCE(NOT (`+aliveCondition+`), TRUE)
@@ -34,7 +34,7 @@ func (s *Store) Rejections(ctx context.Context) ([]Rejection, error) {
 	return list, nil
 }
 
-// PutRefused stores refusals.
+// PutRejections stores rejections.
 func (s *Store) PutRejections(ctx context.Context, list []Rejection) error {
 	for part := range slices.Chunk(list, maxStatementRows) {
 		args := make([]any, 0, 6*len(part))
@@ -50,7 +50,7 @@ func (s *Store) PutRejections(ctx context.Context, list []Rejection) error {
 	return nil
 }
 
-// DropRefused takes refusals out that are over, and those of bridges that are gone.
+// DeleteRejections deletes rejections, such as those that are resolved or belong to a dead bridge.
 func (s *Store) DeleteRejections(ctx context.Context, list []Rejection) error {
 	for part := range slices.Chunk(list, maxStatementRows) {
 		args := make([]any, 0, 3*len(part))

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// ErrReleased says that an account was handed back to Clouddriver's own polling.
+// ErrReleased means that an account was handed back to Clouddriver's built-in provider.
 var ErrReleased = errors.New("the account was released to the built-in Kubernetes provider")
 
-// Release lets nobody attach an account from now on. Whoever has it keeps it until the fence is taken from them.
+// ReleaseAccount blocks further attaches of an account. The current holder keeps it until its fence is revoked.
 func (s *Store) ReleaseAccount(ctx context.Context, account string) error {
 	if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_release (account, since) VALUES (?, `+nowExpression+
 		`) ON DUPLICATE KEY UPDATE since = since`, account); err != nil {
@@ -20,8 +20,8 @@ func (s *Store) ReleaseAccount(ctx context.Context, account string) error {
 	return nil
 }
 
-// HandOver notes that Clouddriver is to poll a released account from now on, and tells whether a cleanup runs that does
-// not know it yet (Hold).
+// HandOverAccount records that Clouddriver starts polling a released account now. It reports whether a cleanup is
+// running that is not aware of the handover (see BlockNewAccounts).
 func (s *Store) HandOverAccount(ctx context.Context, account string) (cleanupRunning bool, err error) {
 	if _, err = s.db.ExecContext(ctx, `UPDATE fairlead_release SET since = `+nowExpression+` WHERE account = ?`,
 		account); err == nil {
@@ -33,7 +33,7 @@ func (s *Store) HandOverAccount(ctx context.Context, account string) (cleanupRun
 	return cleanupRunning, nil
 }
 
-// HandedOver returns an account that was released less than that ago; "" if there is none.
+// RecentlyReleasedAccount returns any account that was released within maxAge, or "" if there is none.
 func (s *Store) RecentlyReleasedAccount(ctx context.Context, maxAge time.Duration) (account string, err error) {
 	err = s.db.QueryRowContext(ctx, `SELECT account FROM fairlead_release WHERE since > `+nowExpression+` - ? LIMIT 1`,
 		maxAge.Milliseconds()).Scan(&account)
@@ -46,7 +46,7 @@ func (s *Store) RecentlyReleasedAccount(ctx context.Context, maxAge time.Duratio
 	return account, nil
 }
 
-// Resume ends a release. It tells whether there was one.
+// UnreleaseAccount undoes ReleaseAccount, and reports whether the account was released.
 func (s *Store) UnreleaseAccount(ctx context.Context, account string) (bool, error) {
 	n, err := execRowsAffected(ctx, s.db, `DELETE FROM fairlead_release WHERE account = ?`, account)
 	if err != nil {
@@ -55,7 +55,7 @@ func (s *Store) UnreleaseAccount(ctx context.Context, account string) (bool, err
 	return n > 0, nil
 }
 
-// Released returns the accounts that are released, with the time in milliseconds since 1970.
+// ReleasedAccounts returns when each released account was released, in Unix milliseconds.
 func (s *Store) ReleasedAccounts(ctx context.Context) (map[string]int64, error) {
 	return s.queryAccountTimes(ctx, "list released accounts", `SELECT account, since FROM fairlead_release`)
 }

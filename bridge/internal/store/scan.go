@@ -7,17 +7,17 @@ import (
 	"fmt"
 )
 
-// StoredVersion is when an account that Clouddriver has stored was modified last.
+// ClouddriverAccountVersion is the last modification time of an account in Clouddriver's account storage.
 type ClouddriverAccountVersion struct {
 	Name       string
 	ModifiedAt int64
 }
 
-// ErrNoStorage says that Clouddriver has no table of accounts in this database.
+// ErrNoAccountStorage means that Clouddriver has no accounts table in this database.
 var ErrNoAccountStorage = errors.New("this database has no Clouddriver account storage (see Clouddriver's account.storage.enabled setting)")
 
-// StoredVersions lists the Kubernetes accounts that Clouddriver has stored, without their bodies; without the table it
-// fails with ErrNoStorage.
+// ClouddriverAccountVersions lists one page of the Kubernetes accounts in Clouddriver's account storage, without their
+// bodies. It returns ErrNoAccountStorage if the table does not exist.
 func (s *Store) ClouddriverAccountVersions(ctx context.Context, after string, limit int) ([]ClouddriverAccountVersion,
 	error) {
 	var list []ClouddriverAccountVersion
@@ -37,7 +37,7 @@ func (s *Store) ClouddriverAccountVersions(ctx context.Context, after string, li
 	return list, nil
 }
 
-// StoredAccounts lists them with their bodies (primary key); without the table it fails with ErrNoStorage.
+// ClouddriverAccounts is like ClouddriverAccountVersions, but includes the bodies. It uses the primary key.
 func (s *Store) ClouddriverAccounts(ctx context.Context, after string, limit int) ([]ClouddriverAccount, error) {
 	var list []ClouddriverAccount
 	err := s.eachRow(ctx,
@@ -57,7 +57,8 @@ func (s *Store) ClouddriverAccounts(ctx context.Context, after string, limit int
 	return list, nil
 }
 
-// StoredDeleted tells whether Clouddriver's history of accounts (primary key) ends with this one's deletion.
+// IsClouddriverAccountDeleted reports whether the latest entry in Clouddriver's history of an account is a deletion. It
+// uses the primary key.
 func (s *Store) IsClouddriverAccountDeleted(ctx context.Context, name string) (bool, error) {
 	var deleted int
 	err := s.db.QueryRowContext(ctx,
@@ -71,7 +72,7 @@ func (s *Store) IsClouddriverAccountDeleted(ctx context.Context, name string) (b
 	return deleted != 0, nil
 }
 
-// Scan is a row of fairlead_scan: what a bridge found when it looked for accounts. Times are milliseconds since 1970 by
+// Scan is a row of fairlead_scan: the result of a bridge's scan of an account source. Times are Unix milliseconds, by
 // the database's clock.
 type Scan struct {
 	Source, Bridge string
@@ -79,8 +80,8 @@ type Scan struct {
 	Result         string
 }
 
-// TakeScan takes the turn to look through a source for so many milliseconds, and tells whether it did: otherwise
-// another bridge has it.
+// AcquireScanLease acquires or renews the lease for scanning a source. It reports false if another bridge holds the
+// lease.
 func (s *Store) AcquireScanLease(ctx context.Context, source, bridge string, ttlMillis int64) (bool, error) {
 	if _, err := s.db.ExecContext(ctx,
 		`INSERT IGNORE INTO fairlead_scan (source, bridge, until, at, found) VALUES (?, '', 0, 0, '')`,
@@ -99,7 +100,7 @@ func (s *Store) AcquireScanLease(ctx context.Context, source, bridge string, ttl
 	return holder == bridge, nil
 }
 
-// PutScan stores what was found, while the turn is this bridge's.
+// PutScan stores a scan result if scan.Bridge holds the lease.
 func (s *Store) PutScan(ctx context.Context, scan Scan) error {
 	if _, err := s.db.ExecContext(ctx, `UPDATE fairlead_scan SET at = `+nowExpression+
 		`, found = ? WHERE source = ? AND bridge = ?`, scan.Result, scan.Source, scan.Bridge); err != nil {
@@ -108,7 +109,7 @@ func (s *Store) PutScan(ctx context.Context, scan Scan) error {
 	return nil
 }
 
-// EndScans ends the turns of a bridge that stops.
+// ReleaseScanLeases releases the leases of a bridge that is shutting down.
 func (s *Store) ReleaseScanLeases(ctx context.Context, bridge string) error {
 	if _, err := s.db.ExecContext(ctx, `UPDATE fairlead_scan SET until = 0 WHERE bridge = ?`, bridge); err != nil {
 		return fmt.Errorf("cannot release the account scan leases: %w", err)
@@ -116,7 +117,7 @@ func (s *Store) ReleaseScanLeases(ctx context.Context, bridge string) error {
 	return nil
 }
 
-// Scans lists what was found last, by source.
+// Scans lists the latest scan result of each source, sorted by source.
 func (s *Store) Scans(ctx context.Context) ([]Scan, error) {
 	var list []Scan
 	err := s.eachRow(ctx, `SELECT source, bridge, at, found FROM fairlead_scan WHERE at > 0 ORDER BY source`, nil,

@@ -53,7 +53,7 @@ func (s *Store) ScrubOperations(ctx context.Context, overlap time.Duration) (cha
 	return changed, nil
 }
 
-// operationsToScrub returns the next batch, with reasons as they are stored. It reads along started_idx.
+// operationsToScrub returns the next batch, with unredacted reasons. It uses started_idx.
 func (s *Store) operationsToScrub(ctx context.Context, after Cursor) (batch []Operation, err error) {
 	err = s.eachRow(ctx, `SELECT id, started, verb, target, outcome, reason, secret_free
  FROM fairlead_operation FORCE INDEX (started_idx) WHERE started >= ? AND (started > ? OR id > ?)
@@ -89,8 +89,8 @@ func (s *Store) scrubOperations(ctx context.Context, batch []Operation) (changed
 	return changed, nil
 }
 
-// ScrubGroupChanges redacts the group changes that an older bridge has owned, and returns how many rows it changed. It
-// reads along the primary key. Owner, state and version stay as they are, so a running change can still be resumed.
+// ScrubRollouts redacts the rollouts that an older bridge has owned, and returns how many rows it changed. It uses the
+// primary key. Owner, state and version are unchanged, so a running rollout can still be resumed.
 func (s *Store) ScrubRollouts(ctx context.Context) (changed int, err error) {
 	const maxRollouts = 100 // a plan lists every member of its group
 	for after := ""; ; {
@@ -148,8 +148,8 @@ func (s *Store) scrubRollout(ctx context.Context, c Rollout) (changed int, err e
 	return changed, err
 }
 
-// redactPlan redacts "said", the only field of a plan that quotes clusters. A plan that cannot be parsed is replaced by
-// one that cannot be parsed either: an empty plan would let a resumed change start over.
+// redactPlan redacts the JSON field "said", the only field of a plan that quotes cluster messages. It replaces an
+// unparsable plan with another unparsable value, because an empty plan would let a resumed rollout start over.
 func redactPlan(plan string) string {
 	var fields map[string]any
 	if json.Unmarshal([]byte(plan), &fields) != nil {

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Secret returns a sealed secret; found is false when there is none.
+// Secret returns an encrypted secret. found is false if it does not exist.
 func (s *Store) Secret(ctx context.Context, name string) (encrypted []byte, found bool, err error) {
 	err = s.db.QueryRowContext(ctx, `SELECT sealed FROM fairlead_secret WHERE name = ?`, name).Scan(&encrypted)
 	if errors.Is(err, sql.ErrNoRows) {
@@ -21,8 +21,8 @@ func (s *Store) Secret(ctx context.Context, name string) (encrypted []byte, foun
 	return encrypted, true, nil
 }
 
-// OfferSecret stores a sealed secret unless there is one already, and returns the one that is there: of several bridges
-// that make it at the same time one wins, and all go on with its secret.
+// GetOrCreateSecret stores an encrypted secret unless it already exists, and returns the stored value. If several
+// bridges create a secret concurrently, all of them get the same value.
 func (s *Store) GetOrCreateSecret(ctx context.Context, name string, encrypted []byte) ([]byte, error) {
 	if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_secret (name, sealed, created) VALUES (?, ?, `+nowExpression+
 		`) ON DUPLICATE KEY UPDATE name = VALUES(name)`, name, encrypted); err != nil {
@@ -35,8 +35,8 @@ func (s *Store) GetOrCreateSecret(ctx context.Context, name string, encrypted []
 	return stored, err
 }
 
-// EachSealed calls visit for everything that is sealed: what Secrets returns, and the stored manifests of groups,
-// whose names begin with GroupObjectPrefix. visit may use the store. Its first error ends the iteration.
+// ForEachEncrypted calls visit for every encrypted value: those that Secrets returns, and the stored manifests of
+// groups, whose names begin with GroupObjectPrefix. visit may use the store. Its first error ends the iteration.
 func (s *Store) ForEachEncrypted(ctx context.Context, visit func(name string, encrypted []byte) error) error {
 	secrets, err := s.Secrets(ctx)
 	if err != nil {
@@ -50,8 +50,8 @@ func (s *Store) ForEachEncrypted(ctx context.Context, visit func(name string, en
 	return s.eachEncryptedGroupObject(ctx, visit)
 }
 
-// Secrets returns the sealed secrets by name, including the kubeconfigs of dynamic accounts, whose names begin with
-// SecretPrefix or FormerPrefix.
+// Secrets returns the encrypted secrets by name, including the kubeconfigs of dynamic accounts, whose names begin with
+// KubeconfigSecretPrefix or PreviousSecretPrefix.
 func (s *Store) Secrets(ctx context.Context) (map[string][]byte, error) {
 	rows, err := s.db.QueryContext(ctx, `SELECT name, sealed FROM fairlead_secret UNION ALL SELECT CONCAT('`+KubeconfigSecretPrefix+`', name), sealed FROM fairlead_dynamic WHERE sealed <> ''
  UNION ALL SELECT CONCAT('`+PreviousSecretPrefix+`', name), former_sealed FROM fairlead_dynamic WHERE former_sealed <> ''`)
@@ -71,7 +71,7 @@ func (s *Store) Secrets(ctx context.Context) (map[string][]byte, error) {
 	return all, rows.Err()
 }
 
-// ReplaceSecret stores a secret that was sealed anew, unless it has changed meanwhile.
+// ReplaceSecret stores a re-encrypted secret if the stored value still equals previous, and reports whether it did.
 func (s *Store) ReplaceSecret(ctx context.Context, name string, previous, encrypted []byte) (replaced bool, err error) {
 	statement := `UPDATE fairlead_secret SET sealed = ? WHERE name = ? AND sealed = ?`
 	key := []any{name}
@@ -92,14 +92,14 @@ func (s *Store) ReplaceSecret(ctx context.Context, name string, previous, encryp
 	return n > 0, nil
 }
 
-// SetKeyIDs tells other bridges which keys this one's key file holds.
+// SetKeyIDs publishes the IDs of the keys in a bridge's key file to the other bridges.
 func (s *Store) SetKeyIDs(ctx context.Context, bridge, ids string) error {
 	_, err := s.db.ExecContext(ctx, `UPDATE fairlead_bridge SET key_ids = ? WHERE name = ? AND key_ids <> ?`, ids,
 		bridge, ids)
 	return err
 }
 
-// KeyIDs returns which keys the bridges hold that live, by bridge; "": it has not said yet.
+// KeyIDs returns the key IDs of each live bridge. The value is empty if the bridge has not published them yet.
 func (s *Store) KeyIDs(ctx context.Context) (map[string]string, error) {
 	rows, err := s.db.QueryContext(ctx, `SELECT b.name, b.key_ids FROM fairlead_bridge b WHERE `+aliveCondition, heartbeatTimeoutMillis())
 	if err != nil {

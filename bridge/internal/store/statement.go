@@ -2,20 +2,20 @@ package store
 
 import "strings"
 
-// statement is one SQL text that runs often, with the index that it uses in the table it is about. A test asks a real
-// server for the plan of each.
+// statement is a frequently run SQL template, with the index that it uses in its main table. A test verifies each query
+// plan on a real server.
 //
-// {table} stands for a table's name, {list} for the values of an IN list or the tuples of VALUES, {union} for more rows
-// of a derived table.
+// {table} is replaced by a table name, {list} by the values of an IN list or the tuples of VALUES, and {union} by
+// additional rows of a derived table.
 type statement struct {
 	name  string
 	index string
-	// covering says that the index alone answers: no row is read.
+	// covering is true if the statement reads only the index.
 	covering bool
 	text     string
 }
 
-// sql is the text for a table and n list items, each written as item.
+// render returns the SQL for a table, with item repeated n times as the list.
 func (s statement) render(table, item string, n int) string {
 	list := ""
 	if n > 0 {
@@ -26,27 +26,28 @@ func (s statement) render(table, item string, n int) string {
 	return strings.ReplaceAll(text, "{union}", strings.Repeat(" UNION ALL "+item, n))
 }
 
-// quote writes a name as MySQL wants it. Names come from cats.TableName, which leaves letters, digits and underscores.
+// quoteIdentifier quotes a table name for MySQL. Names come from cats.TableName, and contain only letters, digits and
+// underscores.
 func quoteIdentifier(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
 
-// likePrefix is the LIKE pattern for everything that begins with prefix.
+// likePrefix returns the LIKE pattern that matches all strings that start with prefix.
 func likePrefix(prefix string) string {
 	return strings.NewReplacer(`\`, `\\`, `%`, `\%`, `_`, `\_`).Replace(prefix) + "%"
 }
 
-// now is the database's clock in milliseconds since 1970; connections run in UTC.
+// nowExpression is the SQL for the database's current time in Unix milliseconds. Connections use UTC.
 const nowExpression = "CAST(UNIX_TIMESTAMP(NOW(3)) * 1000 AS UNSIGNED)"
 
-// The hot statements. statements lists them for the test of their plans.
+// The frequently run statements. The query plan test checks those that are listed in statements.
 var (
 	lockFencesStmt = statement{
 		name:  "fence check",
 		index: "PRIMARY",
-		// Without the hint a small table is scanned, and the scan waits for accounts that are not asked for.
+		// Without the hint, the server scans a small table, and the scan waits for locks on unrelated accounts.
 		text: `SELECT account, epoch, holder FROM {table} FORCE INDEX (PRIMARY) WHERE account IN ({list}) ORDER BY account LOCK IN SHARE MODE`,
 	}
-	// The IFs keep a row whose id or agent is equal only under the collation as it is, and last_updated when the body
-	// is the same: then the row does not change at all.
+	// The IF expressions preserve a row whose ID or agent is equal only under the collation. They also preserve
+	// last_updated if the body is the same, so that the row does not change at all.
 	putRowsStmt = statement{
 		name: "put rows", index: "PRIMARY",
 		text: `INSERT INTO {table} (id, agent, body_hash, body, last_updated) VALUES {list} ON DUPLICATE KEY UPDATE
@@ -63,10 +64,10 @@ var (
 		name: "present links", index: "PRIMARY", covering: true,
 		text: `SELECT uuid FROM {table} FORCE INDEX (PRIMARY) WHERE uuid IN ({list})`,
 	}
-	// Deletions join the keys first, and look each up: a condition on the table lets the server scan it while it is
-	// small, whatever the hint says, and a scan waits for rows of others and deadlocks. The first SELECT of the keys
-	// has no row: it gives them the collation of the table's columns, which is that of Clouddriver's database. In
-	// another one no index would do.
+	// Deletes join from the list of keys and look up each key. With a WHERE condition instead, the server scans a small
+	// table despite the hint, and the scan waits for unrelated rows and deadlocks. The first SELECT of the keys returns
+	// no row. It only gives the keys the collation of the table's columns, because the index cannot be used with
+	// another collation.
 	deleteRowsStmt = statement{
 		name: "delete rows", index: "PRIMARY",
 		text: `DELETE t FROM (SELECT id, agent FROM {table} WHERE FALSE{union}) AS k
@@ -102,7 +103,7 @@ var (
 		text:     `SELECT CAST(rel_agent AS BINARY) AS exact_agent, COUNT(*), BIT_XOR(CAST(CONV(RIGHT(uuid, 12), 32, 10) AS UNSIGNED)) FROM {table} WHERE rel_agent IN ({list}) GROUP BY exact_agent`,
 	}
 	rowEntriesStmt = statement{
-		// Bodies are read too: one that somebody edited does not have the hash that stands beside it.
+		// The bodies are hashed too, to detect an edited body that no longer matches its stored hash.
 		name:  "entries of rows",
 		index: "agent_body_hash_idx",
 		text:  `SELECT id, IF(body_hash = SHA2(body, 256), LEFT(body_hash, 16), '') FROM {table} WHERE agent = ? AND CAST(agent AS BINARY) = CAST(? AS BINARY)`,
@@ -123,7 +124,7 @@ var (
 		index: "rel_agent_idx",
 		text:  `SELECT uuid, id FROM {table} WHERE rel_agent LIKE ? AND CAST(rel_agent AS BINARY) LIKE CAST(? AS BINARY) LIMIT ?`,
 	}
-	// agentsOf jumps from one agent to the next in the index: its cost does not depend on how many rows each has.
+	// listAgentsStmt skips from one agent to the next in the index, so its cost does not depend on the number of rows.
 	listAgentsStmt = statement{
 		name: "agents with rows", index: "agent_body_hash_idx", covering: true,
 		text: `SELECT DISTINCT agent FROM {table}`,
@@ -158,5 +159,5 @@ var (
 		linkTypesStmt, accountRevisionsStmt}
 )
 
-// exact is true where the key that an upsert met is byte for byte the one that it brought.
+// exactKeyMatch is the SQL condition that an upsert's key equals the existing row's key byte for byte.
 const exactKeyMatch = `(CAST(id AS BINARY) = CAST(VALUES(id) AS BINARY) AND CAST(agent AS BINARY) = CAST(VALUES(agent) AS BINARY))`

@@ -8,19 +8,20 @@ import (
 	"fmt"
 )
 
-// Stored is an account in Clouddriver's own table `accounts` (SqlAccountDefinitionRepository). Nothing of ours writes
-// there but ReplaceStored.
+// ClouddriverAccount is an account in Clouddriver's `accounts` table (SqlAccountDefinitionRepository). Only
+// ReplaceClouddriverAccount writes to that table.
 type ClouddriverAccount struct {
 	Name string
 	// Body is the account as JSON, with its credentials.
 	Body []byte
-	// Modified is its last_modified_at, in milliseconds since 1970.
+	// ModifiedAt is the column last_modified_at, in Unix milliseconds.
 	ModifiedAt int64
 }
 
-// StoredAccount returns a Kubernetes account that Clouddriver has stored. Without that table there is none.
+// ClouddriverAccount returns a Kubernetes account from Clouddriver's account storage. found is false if the account or
+// the table does not exist.
 func (s *Store) ClouddriverAccount(ctx context.Context, name string) (a ClouddriverAccount, found bool, err error) {
-	// The collation of Clouddriver's table does not tell upper from lower case.
+	// The collation of Clouddriver's table is case-insensitive.
 	err = s.db.QueryRowContext(ctx,
 		`SELECT id, body, last_modified_at FROM accounts WHERE id = ? AND BINARY id = ? AND type = 'kubernetes'`, name,
 		name).Scan(&a.Name, &a.Body, &a.ModifiedAt)
@@ -36,8 +37,8 @@ func (s *Store) ClouddriverAccount(ctx context.Context, name string) (a Clouddri
 // SealedReference returns the placeholder that replaces an account's kubeconfig in Clouddriver's account storage.
 func KubeconfigPlaceholder(name string) string { return "fairlead-sealed:" + name }
 
-// StoredReferences lists the accounts that Clouddriver has stored with a text in the place of something, as a reference
-// is.
+// FindClouddriverAccountsContaining returns the names of the accounts in Clouddriver's account storage whose body
+// contains reference.
 func (s *Store) FindClouddriverAccountsContaining(ctx context.Context, reference string) (names []string, err error) {
 	err = s.eachRow(ctx, `SELECT id FROM accounts WHERE type = 'kubernetes' AND LOCATE(?, body) > 0 ORDER BY id`,
 		[]any{reference}, func(rows *sql.Rows) error {
@@ -52,7 +53,7 @@ func (s *Store) FindClouddriverAccountsContaining(ctx context.Context, reference
 	return names, err
 }
 
-// Pool tells how the connections to the database are used.
+// PoolStats returns the statistics of the database connection pool.
 func (s *Store) PoolStats() map[string]any {
 	p := s.db.Stats()
 	return map[string]any{"name": "fairlead", "database": s.address, "maximumPoolSize": p.MaxOpenConnections,
@@ -60,14 +61,14 @@ func (s *Store) PoolStats() map[string]any {
 		"idleConnections": p.Idle, "waits": p.WaitCount, "waitedMs": p.WaitDuration.Milliseconds()}
 }
 
-// ReplaceStored gives a stored account another body, as Clouddriver would by a PUT: with a revision of its history. It
-// tells whether it did: the account may have changed since it was modified last. It is the one thing of ours that
-// writes there, and only when a person asks for it. scrubbed, if it is not nil, is set as a member kubeconfigContents
-// of all earlier revisions that have one.
+// ReplaceClouddriverAccount replaces the body of an account and adds a revision to its history, as a PUT to Clouddriver
+// would. It reports false if the account has changed since previous was read. It is Fairlead's only write to these
+// tables, and runs only at a user's request. If placeholder is not nil, it replaces kubeconfigContents in all earlier
+// revisions.
 func (s *Store) ReplaceClouddriverAccount(ctx context.Context, previous ClouddriverAccount, body []byte, actor string,
 	placeholder *string) (replaced bool, err error) {
 	err = s.inTransaction(ctx, func(tx *sql.Tx) error {
-		replaced = false // of an attempt that lost against another transaction
+		replaced = false // reset after an attempt that conflicted
 		updated, err := tx.ExecContext(ctx, `UPDATE accounts SET body = ?, last_modified_at = GREATEST(`+nowExpression+
 			`, last_modified_at + 1), last_modified_by = ? WHERE id = ? AND BINARY id = ? AND type = 'kubernetes' AND last_modified_at = ?`,
 			string(body), actor, previous.Name, previous.Name, previous.ModifiedAt)
@@ -94,7 +95,7 @@ func (s *Store) ReplaceClouddriverAccount(ctx context.Context, previous Clouddri
 	return replaced, nil
 }
 
-// scrub replaces the kubeconfigs in an account's history (primary key).
+// scrubAccountHistory replaces the kubeconfigs in an account's history with placeholder. It uses the primary key.
 func scrubAccountHistory(ctx context.Context, tx *sql.Tx, name, placeholder string) error {
 	rows, err := tx.QueryContext(ctx, `SELECT version, body FROM accounts_history WHERE id = ? AND body IS NOT NULL`,
 		name)

@@ -8,27 +8,28 @@ import (
 	"fmt"
 )
 
-// Token is a row of fairlead_token. Times are milliseconds since 1970 by the database's clock, 0 means never.
+// Token is a row of fairlead_token. Times are Unix milliseconds by the database's clock, and 0 means never.
 type Token struct {
 	ID          string
 	Hash        [32]byte
 	Patterns    []string
 	Description string
-	// Uses is how many keys may enrol with it, 0: any number. Used is how many have; only counted when Uses is not 0.
+	// MaxUses is how many keys may enroll with the token; 0 means no limit. UseCount is how many have enrolled, and is
+	// tracked only if there is a limit.
 	MaxUses, UseCount int
-	// Role is a person's; "": the token is for agents.
+	// Role is the role of a user token. It is empty for an agent token.
 	Role       string
 	CreatedAt  int64
 	ExpiresAt  int64
 	LastUsedAt int64
 	RevokedAt  int64
-	// Remaining is how many milliseconds of its life were left when it was read; meaningless without Expires.
+	// RemainingMillis is the token's remaining lifetime when it was read. It is valid only if ExpiresAt is set.
 	RemainingMillis int64
 }
 
 const tokenColumns = "id, hash, patterns, description, uses, (SELECT COUNT(*) FROM fairlead_token_use u WHERE u.token = t.id), role, created, expires, last_used, revoked, CAST(expires AS SIGNED) - CAST(" + nowExpression + " AS SIGNED)"
 
-// PutToken stores a new token that lives for ttl milliseconds, 0: for ever.
+// PutToken stores a new token that expires after ttl milliseconds, or never if ttl is 0.
 func (s *Store) PutToken(ctx context.Context, t Token, ttl int64) error {
 	patterns, err := json.Marshal(t.Patterns)
 	if err != nil {
@@ -42,7 +43,7 @@ func (s *Store) PutToken(ctx context.Context, t Token, ttl int64) error {
 	return nil
 }
 
-// TokenByHash finds a token; found is false when there is none.
+// TokenByHash returns the token with the given hash. found is false if there is none.
 func (s *Store) TokenByHash(ctx context.Context, hash [32]byte) (t Token, found bool, err error) {
 	t, err = scanToken(s.db.QueryRowContext(ctx, `SELECT `+tokenColumns+` FROM fairlead_token t WHERE hash = ?`,
 		hash[:]))
@@ -52,7 +53,7 @@ func (s *Store) TokenByHash(ctx context.Context, hash [32]byte) (t Token, found 
 	return t, err == nil, err
 }
 
-// TokenByID finds a token; found is false when there is none.
+// TokenByID returns the token with the given ID. found is false if there is none.
 func (s *Store) TokenByID(ctx context.Context, id string) (t Token, found bool, err error) {
 	t, err = scanToken(s.db.QueryRowContext(ctx, `SELECT `+tokenColumns+` FROM fairlead_token t WHERE id = ?`, id))
 	if errors.Is(err, sql.ErrNoRows) {
@@ -61,22 +62,22 @@ func (s *Store) TokenByID(ctx context.Context, id string) (t Token, found bool, 
 	return t, err == nil, err
 }
 
-// Redemption is how an enrolment with a token for a number of keys went.
+// RedeemResult is the result of enrolling with a limited-use token.
 type RedeemResult int
 
-// What RedeemToken returns.
+// The results of RedeemToken.
 const (
-	// Redeemed: the key has its place, now or from before.
+	// Redeemed means that the key is enrolled, by this call or an earlier one.
 	Redeemed RedeemResult = iota
 	RedeemUnknown
 	RedeemRevoked
-	// RedeemExpired: the token's time is over and the key is new.
+	// RedeemExpired means that the token has expired and the key is not yet enrolled.
 	RedeemExpired
-	// RedeemUsedUp: other keys have all its places.
+	// RedeemUsedUp means that other keys have consumed all uses of the token.
 	RedeemUsedUp
 )
 
-// RedeemToken gives a key one of a token's places; a key that has one keeps it, however often it comes.
+// RedeemToken consumes one of a token's uses for a key. It is idempotent for the same key.
 func (s *Store) RedeemToken(ctx context.Context, id string, key [32]byte, agent string) (result RedeemResult,
 	err error) {
 	err = s.inTransaction(ctx, func(tx *sql.Tx) error {
@@ -139,16 +140,16 @@ func (s *Store) Tokens(ctx context.Context) ([]Token, error) {
 	return list, rows.Err()
 }
 
-// TokensState is a text that differs when a token was made, revoked or deleted since.
+// TokensDigest returns a value that changes whenever a token is created, revoked or deleted.
 func (s *Store) TokensDigest(ctx context.Context) (digest string, err error) {
 	err = s.db.QueryRowContext(ctx, `SELECT CONCAT_WS(' ', COUNT(*), COALESCE(MAX(created), 0), COUNT(NULLIF(revoked, 0)), COALESCE(MAX(revoked), 0))
  FROM fairlead_token`).Scan(&digest)
 	return digest, err
 }
 
-// ForgetTokens deletes at most limit tokens that were revoked, or expired, more than age milliseconds ago. One with
-// which a number of agents enrolled stays: their certificates go on after its time. What has ended stays so, and both
-// statements may be interrupted.
+// PruneTokens deletes at most limit tokens that were revoked or expired more than age milliseconds ago. It keeps an
+// expired limited-use token that agents enrolled with, because their certificates remain valid. A token never becomes
+// valid again, so it is safe to interrupt either statement.
 func (s *Store) PruneTokens(ctx context.Context, age int64, limit int) (deleted int64, err error) {
 	ids, err := collectStrings(s.db.QueryContext(ctx, `SELECT id FROM fairlead_token t WHERE revoked <> 0 AND revoked < `+nowExpression+` - ?
  OR expires <> 0 AND expires < `+nowExpression+` - ? AND NOT EXISTS (SELECT 1 FROM fairlead_token_use u WHERE u.token = t.id) LIMIT ?`, age, age, limit))
@@ -185,7 +186,7 @@ func scanToken(row interface{ Scan(...any) error }) (Token, error) {
 	return t, nil
 }
 
-// RevokeToken revokes a token. found is false when there is none.
+// RevokeToken revokes a token. found is false if the token does not exist.
 func (s *Store) RevokeToken(ctx context.Context, id string) (found bool, err error) {
 	result, err := s.db.ExecContext(ctx, `UPDATE fairlead_token SET revoked = `+nowExpression+` WHERE id = ? AND revoked = 0`, id)
 	if err != nil {
@@ -194,13 +195,13 @@ func (s *Store) RevokeToken(ctx context.Context, id string) (found bool, err err
 	if n, err := result.RowsAffected(); err != nil || n > 0 {
 		return n > 0, err
 	}
-	// Revoked before is as good.
+	// A token that was already revoked counts as found.
 	var n int
 	err = s.db.QueryRowContext(ctx, `SELECT COUNT(*) FROM fairlead_token WHERE id = ?`, id).Scan(&n)
 	return n > 0, err
 }
 
-// TouchTokens notes that tokens were used.
+// TouchTokens sets the last-used time of tokens to the current time.
 func (s *Store) TouchTokens(ctx context.Context, ids []string) error {
 	if len(ids) == 0 {
 		return nil

@@ -10,9 +10,8 @@ import (
 	"time"
 )
 
-// migrationLock names a lock of the server, which goes when its connection goes. The name holds the database's,
-// because such locks are the
-// whole server's.
+// migrationLockName is the SQL expression for the name of the advisory lock, which is released when its connection
+// closes. The name is derived from the database name, because advisory locks are server-wide.
 const migrationLockName = "CONCAT('fairlead_schema.', LEFT(SHA2(DATABASE(), 256), 16))"
 
 func (s *Store) lockMigrations(ctx context.Context) (unlock func() error, err error) {
@@ -25,12 +24,13 @@ func (s *Store) lockMigrations(ctx context.Context) (unlock func() error, err er
 		if closeErr := conn.Close(); errorNumber(err) == 0 || IsUnavailable(err) || closeErr != nil {
 			return nil, errors.Join(err, closeErr)
 		}
-		return s.acquireMigrationLease(ctx) // the server denies it
+		return s.acquireMigrationLease(ctx) // the server does not allow GET_LOCK
 	}
 	if acquired.Int64 != 1 {
 		return nil, errors.Join(errMigrationInProgress, conn.Close())
 	}
-	// Migrations run on other connections, however long; the server would close this one for its silence.
+	// Migrations run on other connections and can take long. Ping this connection, or the server would close it as
+	// idle.
 	ctx = context.WithoutCancel(ctx)
 	keepaliveCtx, stop := context.WithCancel(ctx)
 	var keepalive sync.WaitGroup
@@ -41,7 +41,7 @@ func (s *Store) lockMigrations(ctx context.Context) (unlock func() error, err er
 				ticker.Stop()
 				return
 			case <-ticker.C:
-				_ = conn.PingContext(keepaliveCtx) // releasing the lock tells
+				_ = conn.PingContext(keepaliveCtx) // a lost connection is reported on unlock
 			}
 		}
 	})
@@ -53,30 +53,29 @@ func (s *Store) lockMigrations(ctx context.Context) (unlock func() error, err er
 	}, nil
 }
 
-// lockSpeaks is how often: less than silenceSeconds.
+// lockKeepaliveInterval is how often the lock's connection is pinged. It must be shorter than waitTimeoutSeconds.
 const lockKeepaliveInterval = 10 * time.Second
 
 var errMigrationInProgress = errors.New("another bridge is migrating the tables and has not finished yet")
 
-// Clusters deny GET_LOCK, which would hold on one node alone: Percona XtraDB Cluster in ENFORCING mode, and releases
-// of
-// MariaDB since 10.6.13 with wsrep_on. There a row says whose turn it is; its commit counts on all nodes. A bridge
-// that
-// dies leaves it for turnLasts at most.
+// Some database clusters reject GET_LOCK, because the lock would apply to only one node: Percona XtraDB Cluster in
+// ENFORCING mode, and MariaDB since 10.6.13 with wsrep_on. They use a lease row instead, which is replicated to all
+// nodes. If a bridge dies, its lease expires within migrationLeaseTTL.
 const (
 	migrationLeaseTTL           = time.Minute
 	migrationLeaseRenewInterval = migrationLeaseTTL / 4
 	createLeaseTableSQL         = "CREATE TABLE IF NOT EXISTS fairlead_turn (id int NOT NULL, holder varchar(32) NOT NULL, " +
 		"held_until bigint NOT NULL, PRIMARY KEY (id))"
-	// turnTaken takes the row if nobody has it, and keeps it if the holder is the same. The first assignment is done
-	// first.
+	// acquireLeaseSQL acquires a free or expired lease, or renews it for the same holder. It relies on the assignments
+	// being evaluated in order.
 	acquireLeaseSQL = "INSERT INTO fairlead_turn (id, holder, held_until) VALUES (1, ?, " + nowExpression +
 		" + ?) ON DUPLICATE KEY UPDATE " +
 		"holder = IF(held_until < " + nowExpression + ", VALUES(holder), holder), " +
 		"held_until = IF(holder = VALUES(holder), VALUES(held_until), held_until)"
 )
 
-// takeTurn is lockMigrations for a server that denies such locks. It does not wait for another bridge.
+// acquireMigrationLease is the fallback of lockMigrations for servers that reject GET_LOCK. It does not wait if another
+// bridge holds the lease.
 func (s *Store) acquireMigrationLease(ctx context.Context) (unlock func() error, err error) {
 	if _, err := s.db.ExecContext(ctx, createLeaseTableSQL); err != nil {
 		return nil, fmt.Errorf("cannot acquire the migration lock: %w", err)
@@ -105,7 +104,7 @@ func (s *Store) acquireMigrationLease(ctx context.Context) (unlock func() error,
 			case <-renewCtx.Done():
 				return
 			case <-time.After(migrationLeaseRenewInterval):
-				_ = acquire(renewCtx) // the next one may succeed, and three may fail
+				_ = acquire(renewCtx) // the lease survives three failed renewals
 			}
 		}
 	}()
@@ -114,7 +113,7 @@ func (s *Store) acquireMigrationLease(ctx context.Context) (unlock func() error,
 		<-done
 		_, err := s.db.ExecContext(context.WithoutCancel(ctx), "DELETE FROM fairlead_turn WHERE holder = ?", holder)
 		if IsNoTable(err) {
-			return nil // an uninstall drops it with the others
+			return nil // an uninstall drops the lease table too
 		}
 		return err
 	}, nil

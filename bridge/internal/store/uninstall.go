@@ -6,7 +6,7 @@ import (
 	"fmt"
 )
 
-// OwnTables lists the tables that are ours, fairlead_*.
+// FairleadTables lists the fairlead_* tables.
 func (s *Store) FairleadTables(ctx context.Context) ([]string, error) {
 	names, err := collectStrings(s.db.QueryContext(ctx,
 		`SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name LIKE 'fairlead\_%' ORDER BY table_name`))
@@ -16,8 +16,8 @@ func (s *Store) FairleadTables(ctx context.Context) ([]string, error) {
 	return names, nil
 }
 
-// DropOwnTables drops them. No bridge migrates meanwhile; one that runs can write nothing of the cache any more,
-// because its fences are gone.
+// DropFairleadTables drops the fairlead_* tables while it holds the migration lock. A bridge that is still running can
+// no longer write to the cache, because its fences are deleted.
 func (s *Store) DropFairleadTables(ctx context.Context) (err error) {
 	unlock, err := s.lockMigrations(ctx)
 	if err != nil {

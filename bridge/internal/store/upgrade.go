@@ -9,8 +9,8 @@ import (
 	"path"
 )
 
-// Pending are the migrations that this program would run, in their order; newer is the version of the tables if this
-// program does not know it.
+// PendingMigrations returns the migrations that this binary would run, in order. newer is the schema version if it is
+// newer than this binary supports.
 func (s *Store) PendingMigrations(ctx context.Context) (files []string, newer int64, err error) {
 	if newer, err = s.newerSchemaVersion(ctx); err != nil || newer > 0 {
 		return nil, newer, err
@@ -36,18 +36,19 @@ func (s *Store) PendingMigrations(ctx context.Context) (files []string, newer in
 	return files, 0, nil
 }
 
-// Running is a program that a bridge of any version has noted.
+// RunningProcess is a bridge or agent that is recorded in the database as running.
 type RunningProcess struct {
 	Name, Version string
 	Capability    uint32
 }
 
-// RunningBridges and RunningAgents read what the first release wrote, so that tables of any version can be asked.
+// RunningBridges lists the live bridges. It reads only columns of the first release, so it works with any schema
+// version.
 func (s *Store) RunningBridges(ctx context.Context) ([]RunningProcess, error) {
 	return s.queryRunningProcesses(ctx, `SELECT b.name, b.version, 0 FROM fairlead_bridge b WHERE `+aliveCondition+` ORDER BY b.name`)
 }
 
-// RunningAgents is described at RunningBridges.
+// RunningAgents lists the agents of live bridges. Like RunningBridges, it works with any schema version.
 func (s *Store) RunningAgents(ctx context.Context) ([]RunningProcess, error) {
 	return s.queryRunningProcesses(ctx, `SELECT a.agent, a.version, a.capability FROM fairlead_agent a JOIN fairlead_bridge b ON b.name = a.bridge
  WHERE `+aliveCondition+` ORDER BY a.agent`)
@@ -61,7 +62,7 @@ func (s *Store) queryRunningProcesses(ctx context.Context, query string) (list [
 		return err
 	})
 	if IsNoTable(err) {
-		return nil, nil // nothing has run yet
+		return nil, nil // no bridge has run yet
 	}
 	return list, err
 }

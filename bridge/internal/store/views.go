@@ -9,19 +9,19 @@ import (
 
 // This file reads Clouddriver's tables as its views do.
 
-// LogicalRows selects rows of applications or clusters. Prefix is what their ids begin with; Contains, unless it is
-// empty, stands somewhere in them, whatever its case.
+// LogicalIDFilter selects rows of applications or clusters. Their IDs must start with Prefix and, if Contains is not
+// empty, contain it, ignoring case.
 type LogicalIDFilter struct {
 	Table, Prefix, Contains string
-	// Account has written them; empty: any.
+	// Account selects the rows that this account wrote. Empty matches any account.
 	Account string
-	// After is the id that the one before the first has; empty: from the first.
+	// After selects IDs that sort after it, for paging. Empty starts at the first ID.
 	After string
 	Limit int
 }
 
-// LogicalIDs lists the ids of rows, each once, in the table's order. It goes by the primary key. A missing table has
-// none.
+// LogicalIDs lists the distinct IDs that match filter, in the table's order. It uses the primary key. A missing table
+// counts as empty.
 func (s *Store) LogicalIDs(ctx context.Context, filter LogicalIDFilter) ([]string, error) {
 	text, args := "SELECT DISTINCT id FROM "+quoteIdentifier(filter.Table)+" WHERE id LIKE ?",
 		[]any{likePrefix(filter.Prefix)}
@@ -44,7 +44,7 @@ func (s *Store) LogicalIDs(ctx context.Context, filter LogicalIDFilter) ([]strin
 	return list, nil
 }
 
-// Writers tells which agents have written the rows of some ids, by id.
+// CachingAgentsByID returns the caching agents that wrote the rows with the given IDs.
 func (s *Store) CachingAgentsByID(ctx context.Context, table string, ids []string) (map[string][]string, error) {
 	writers := map[string][]string{}
 	for part := range slices.Chunk(ids, maxStatementRows) {
@@ -61,8 +61,8 @@ func (s *Store) CachingAgentsByID(ctx context.Context, table string, ids []strin
 	return writers, nil
 }
 
-// Linked lists ids of a type that begin with a prefix and that links of a table lead to from some ids, each once; it
-// ends when it has more than limit. It goes by rel_ids_type_idx. A missing table has none.
+// LinkedIDs lists the distinct targets of the links from ids that have type relType and start with prefix. It stops
+// once it has more than limit. It uses rel_ids_type_idx. A missing table counts as empty.
 func (s *Store) LinkedIDs(ctx context.Context, table string, ids []string, relType, prefix string, limit int) ([]string,
 	error) {
 	var list []string
@@ -84,15 +84,16 @@ func (s *Store) LinkedIDs(ctx context.Context, table string, ids []string, relTy
 	return list, nil
 }
 
-// Body is a row with its body.
+// RowBody is the ID and body of a cached row.
 type RowBody struct {
 	ID   string
 	Body []byte
-	// Updated is when it changed last, in milliseconds since 1970.
+	// UpdatedAt is when the row last changed, in Unix milliseconds.
 	UpdatedAt int64
 }
 
-// Bodies reads rows by their ids, in no order (primary key). A missing table has none.
+// RowBodies returns the rows with the given IDs, in no particular order. It uses the primary key. A missing table
+// counts as empty.
 func (s *Store) RowBodies(ctx context.Context, table string, ids []string) (list []RowBody, err error) {
 	for part := range slices.Chunk(ids, maxStatementRows) {
 		err := s.eachRow(ctx, statement{text: `SELECT id, body, last_updated FROM {table} WHERE id IN ({list})`}.
