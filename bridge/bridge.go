@@ -58,7 +58,7 @@ type Bridge struct {
 	version string
 	started time.Time
 
-	key      *identity.Key
+	key      *identity.Keyring
 	store    *store.Store
 	cache    *cache.Writer
 	registry *accounts.Registry
@@ -100,7 +100,7 @@ func New(cfg *config.Config, version string, log *slog.Logger) (*Bridge, error) 
 	b := &Bridge{cfg: cfg, log: log, version: version, started: time.Now(), metrics: prometheus.NewRegistry()}
 	b.policies = reload.NewPolicies(cfg)
 	var err error
-	if b.key, err = identity.ReadKey(cfg.KeyFile); err != nil {
+	if b.key, err = identity.ReadKeyring(cfg.KeyFile); err != nil {
 		return nil, err
 	}
 	if _, err := cfg.Database.Password(); err != nil {

@@ -29,7 +29,8 @@ func (b *Bridge) pluginRemote() *plugin.RemoteAuth {
 	if !b.cfg.Plugin.MutualTLS {
 		return nil
 	}
-	return &plugin.RemoteAuth{TLS: identity.PluginTLS(b.trust.PluginCertificate), Identify: b.trust.Plugins().Identify}
+	return &plugin.RemoteAuth{TLS: identity.PluginTLSConfig(b.trust.PluginCertificate),
+		Identify: b.trust.Plugins().Identify}
 }
 
 // groupRunner returns the runner that supports both groups and accounts.

@@ -32,7 +32,7 @@ func (b *Bridge) newSessions() *session.Service {
 	return session.New(session.Config{
 		Bridge:                 b.cfg.Name,
 		Agents:                 b.trust.Agents(),
-		ProofCertificate:       b.trust.Prover(),
+		ProofCertificate:       b.trust.ProofCertificate(),
 		Accounts:               b.registry,
 		Directory:              b.directory,
 		Peers:                  b.peers,

@@ -99,7 +99,7 @@ func (b *Bridge) prepare(ctx context.Context) (*identity.Authority, error) {
 		if err := b.store.MigrateWithRetry(ctx); err != nil {
 			return nil, err
 		}
-		authority, err := identity.LoadAuthority(ctx, b.store, b.key)
+		authority, err := identity.LoadOrCreateAuthority(ctx, b.store, b.key)
 		if err == nil {
 			err = b.freezes.Refresh(ctx)
 		}
@@ -184,5 +184,5 @@ func (b *Bridge) grpcOptions() []grpc.ServerOption {
 	if b.cfg.Agents.Plaintext {
 		return append(options, grpc.Creds(b.sessions.Credentials(nil)))
 	}
-	return append(options, grpc.Creds(b.sessions.Credentials(identity.AgentsTLS(b.trust.Certificate))))
+	return append(options, grpc.Creds(b.sessions.Credentials(identity.AgentTLSConfig(b.trust.Certificate))))
 }

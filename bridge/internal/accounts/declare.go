@@ -25,7 +25,7 @@ var namePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 // Scope defines which accounts an agent's identity may serve. For any other account, it returns the reason for the
 // rejection and how to fix it.
 type Scope interface {
-	Refuses(account string) string
+	DenialReason(account string) string
 	// Subject returns a unique name for the identity.
 	Subject() string
 }
@@ -109,7 +109,7 @@ func checkNameAndScope(name string, scope Scope) string {
 	if problem := CheckName(name); problem != "" {
 		return problem
 	}
-	return scope.Refuses(name)
+	return scope.DenialReason(name)
 }
 
 // storeDeclaration stores a declaration. It returns the reason if the declaration is rejected, and "" otherwise.

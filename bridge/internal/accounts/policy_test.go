@@ -14,7 +14,7 @@ import (
 
 type everything struct{}
 
-func (everything) Refuses(string) string { return "" }
+func (everything) DenialReason(string) string { return "" }
 
 func (everything) Subject() string { return "everyone" }
 

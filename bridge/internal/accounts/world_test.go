@@ -26,7 +26,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // scope allows names that begin with one of these.
 type scope []string
 
-func (s scope) Refuses(name string) string {
+func (s scope) DenialReason(name string) string {
 	if slices.ContainsFunc(s, func(p string) bool { return strings.HasPrefix(name, p) }) {
 		return ""
 	}

@@ -89,9 +89,9 @@ func (o completers) flagCompleter(path, flag string) completer {
 	case "kind":
 		return o.completeKinds
 	case "role":
-		return oneOf(strings.Split(identity.Roles, ", ")...)
+		return oneOf(strings.Split(identity.RoleNames, ", ")...)
 	case "rbac", "rights":
-		return oneOf(join.Rights...)
+		return oneOf(join.RBACLevels...)
 	case "outcome":
 		return oneOf(operationscmd.Outcomes()...)
 	case "verb":

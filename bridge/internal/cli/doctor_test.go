@@ -190,11 +190,11 @@ func TestTheDoctorFindsFaultsOfABridgeThatDoesNotStart(t *testing.T) {
 			if err := identity.CreateKey(file); err != nil {
 				t.Fatal(err)
 			}
-			key, err := identity.ReadKey(file)
+			key, err := identity.ReadKeyring(file)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := identity.LoadAuthority(t.Context(), d.Open(t), key); err != nil {
+			if _, err := identity.LoadOrCreateAuthority(t.Context(), d.Open(t), key); err != nil {
 				t.Fatal(err)
 			}
 			return bridgeFile(t, d.DSN)

@@ -72,7 +72,7 @@ func (list *PeopleRules) read(r *reader, n *yaml.Node, path string) {
 		r.members(item, at, known)
 		err := rule.Check()
 		if rule.Role == "" {
-			err = errors.Join(err, fmt.Errorf("role: required setting is missing; must be one of %s", identity.Roles))
+			err = errors.Join(err, fmt.Errorf("role: required setting is missing; must be one of %s", identity.RoleNames))
 		}
 		if err != nil {
 			r.problem(item, "%s: %w", at, err)

@@ -201,7 +201,7 @@ func changeDynamicAction(change string) func(context.Context, adminv1connect.Adm
 func availableActions(user identity.Identity, p *accountPage) (list []action) {
 	for _, act := range actions {
 		switch {
-		case !user.May(p.GetName()), p.GetState() == "refused",
+		case !user.CanManage(p.GetName()), p.GetState() == "refused",
 			len(act.states) > 0 && !slices.Contains(act.states, p.GetState()),
 			act.dynamicOnly && p.Dynamic == nil,
 			act.Verb == "remove" && p.Dynamic != nil, // Bridges would restore it; use "delete".

@@ -43,8 +43,8 @@ var embeddedFiles embed.FS
 
 // Encrypter encrypts and decrypts with the key that all bridges of an installation share (identity.Key).
 type Encrypter interface {
-	Seal(name string, secret []byte) ([]byte, error)
-	Open(name string, sealed []byte) ([]byte, error)
+	Encrypt(name string, secret []byte) ([]byte, error)
+	Decrypt(name string, sealed []byte) ([]byte, error)
 }
 
 // Options configure a Console.

@@ -97,7 +97,7 @@ func (c *Console) handleValidateKubeconfig(req *pageRequest) error {
 		return reject(err)
 	}
 	summary.NoAgentReason = c.opts.NoAgentReason(p.Account, summary.Result.GetAccount().GetZone())
-	encrypted, err := c.opts.Key.Seal(definitionSecretName, text)
+	encrypted, err := c.opts.Key.Encrypt(definitionSecretName, text)
 	if err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func summarizeKubeconfig(text, context string) (*kubeconfigSummary, error) {
 func (c *Console) handleStoreKubeconfig(req *pageRequest) error {
 	definition, err := base64.RawURLEncoding.DecodeString(req.PostFormValue("definition"))
 	if err == nil {
-		definition, err = c.opts.Key.Open(definitionSecretName, definition)
+		definition, err = c.opts.Key.Decrypt(definitionSecretName, definition)
 	}
 	if err != nil {
 		return connect.NewError(connect.CodeInvalidArgument,

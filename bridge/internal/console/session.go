@@ -57,7 +57,7 @@ func (c *Console) authenticate(r *http.Request) (identity.Identity, error) {
 	if err != nil {
 		return identity.Identity{}, errNoSession
 	}
-	text, err := c.opts.Key.Open(sessionSecretName, encrypted)
+	text, err := c.opts.Key.Decrypt(sessionSecretName, encrypted)
 	var s session
 	if err != nil || json.Unmarshal(text, &s) != nil || !time.Now().Before(s.ExpiresAt) {
 		return identity.Identity{}, errNoSession
@@ -74,7 +74,7 @@ func (c *Console) encryptSession(s session) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	encrypted, err := c.opts.Key.Seal(sessionSecretName, text)
+	encrypted, err := c.opts.Key.Encrypt(sessionSecretName, text)
 	if err != nil {
 		return "", err
 	}

@@ -81,12 +81,12 @@ func TestALoginIsGoodAtEveryBridgeAndAfterARestartUntilItEnds(t *testing.T) {
 	}
 	again.Until("the other bridge knows it, too", func() bool { return !opens(t, beside, sessions["a viewer's"]) })
 
-	key, err := identity.ReadKey(w.Config.KeyFile)
+	key, err := identity.ReadKeyring(w.Config.KeyFile)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for ends, want := range map[time.Time]bool{time.Now().Add(-time.Second): false, time.Now().Add(time.Hour): true} {
-		sealed, err := key.Seal("console session", []byte(`{"name":"ada","role":"viewer","ends":"`+
+		sealed, err := key.Encrypt("console session", []byte(`{"name":"ada","role":"viewer","ends":"`+
 			ends.Format(time.RFC3339)+`"}`))
 		if err != nil {
 			t.Fatal(err)

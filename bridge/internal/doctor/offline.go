@@ -58,7 +58,7 @@ func loadAgentsCertificate(cfg *config.Config) Certificate {
 
 // checkKeyFile checks that the key file decrypts the secrets in the database.
 func checkKeyFile(ctx context.Context, cfg *config.Config, s *store.Store) []Finding {
-	key, err := identity.ReadKey(cfg.KeyFile)
+	key, err := identity.ReadKeyring(cfg.KeyFile)
 	if err != nil {
 		return []Finding{{
 			Check: "key-file",

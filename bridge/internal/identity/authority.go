@@ -20,17 +20,17 @@ import (
 )
 
 const (
-	authoritySecret = "ca" // its name in the database
-	authorityYears  = 10
-	serverLife      = 30 * 24 * time.Hour
+	authoritySecretName    = "ca" // its name in the database
+	authorityValidityYears = 10
+	serverCertificateTTL   = 30 * 24 * time.Hour
 	// A clock that is an hour behind must not find a certificate of the future.
-	backdate = 2 * time.Hour
+	clockSkewAllowance = 2 * time.Hour
 )
 
 // Secrets is where bridges share what is sealed (store.Store).
-type Secrets interface {
-	Secret(ctx context.Context, name string) (sealed []byte, found bool, err error)
-	GetOrCreateSecret(ctx context.Context, name string, sealed []byte) (kept []byte, err error)
+type SecretStore interface {
+	Secret(ctx context.Context, name string) (ciphertext []byte, found bool, err error)
+	GetOrCreateSecret(ctx context.Context, name string, ciphertext []byte) (stored []byte, err error)
 }
 
 // Authority is the certificate authority of all bridges of an install.
@@ -38,44 +38,44 @@ type Authority struct {
 	certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
 	// relatives are those that come after it, or were before.
-	relatives []relative
+	inactive []inactiveCA
 }
 
 // LoadAuthority reads the authority, or makes it when there is none. Of several bridges that make one at the same time
 // one wins.
-func LoadAuthority(ctx context.Context, secrets Secrets, key *Key) (*Authority, error) {
-	sealed, found, err := secrets.Secret(ctx, authoritySecret)
+func LoadOrCreateAuthority(ctx context.Context, secrets SecretStore, key *Keyring) (*Authority, error) {
+	ciphertext, found, err := secrets.Secret(ctx, authoritySecretName)
 	if err != nil {
 		return nil, err
 	}
 	if !found {
-		if sealed, err = makeAuthority(key, time.Now()); err != nil {
+		if ciphertext, err = newEncryptedAuthority(key, time.Now()); err != nil {
 			return nil, fmt.Errorf("cannot generate CA: %w", err)
 		}
-		if sealed, err = secrets.GetOrCreateSecret(ctx, authoritySecret, sealed); err != nil {
+		if ciphertext, err = secrets.GetOrCreateSecret(ctx, authoritySecretName, ciphertext); err != nil {
 			return nil, err
 		}
 	}
-	return openAuthority(key, sealed)
+	return decryptAuthority(key, ciphertext)
 }
 
 // ReadAuthority reads the authority as it is now, for a bridge that runs; nil: there is none. It makes none: agents
 // know the one that the bridge has, whatever became of the database.
-func ReadAuthority(ctx context.Context, secrets Secrets, key *Key) (*Authority, error) {
-	sealed, found, err := secrets.Secret(ctx, authoritySecret)
+func ReadAuthority(ctx context.Context, secrets SecretStore, key *Keyring) (*Authority, error) {
+	ciphertext, found, err := secrets.Secret(ctx, authoritySecretName)
 	if err != nil || !found {
 		return nil, err
 	}
-	return openAuthority(key, sealed)
+	return decryptAuthority(key, ciphertext)
 }
 
-func openAuthority(key *Key, sealed []byte) (*Authority, error) {
-	text, err := key.Open(authoritySecret, sealed)
+func decryptAuthority(key *Keyring, ciphertext []byte) (*Authority, error) {
+	text, err := key.Decrypt(authoritySecretName, ciphertext)
 	if errors.Is(err, ErrWrongKey) {
 		return nil, fmt.Errorf(
 			"the CA in the database was encrypted with a different key; "+
 				"give this bridge the same key file as the other bridges. "+
-				"If the key is lost, follow docs/runbooks/lost-key.md: delete row %q from table fairlead_secret, restart to generate a new CA, and give every agent the new pin (%w)", authoritySecret, err)
+				"If the key is lost, follow docs/runbooks/lost-key.md: delete row %q from table fairlead_secret, restart to generate a new CA, and give every agent the new pin (%w)", authoritySecretName, err)
 	}
 	if err != nil {
 		return nil, err
@@ -85,25 +85,25 @@ func openAuthority(key *Key, sealed []byte) (*Authority, error) {
 
 // CheckKey tells whether a key opens what bridges keep in the database: ErrWrongKey if it does not, nil if there is
 // nothing yet.
-func CheckKey(ctx context.Context, secrets Secrets, key *Key) error {
-	sealed, found, err := secrets.Secret(ctx, authoritySecret)
+func CheckKey(ctx context.Context, secrets SecretStore, key *Keyring) error {
+	ciphertext, found, err := secrets.Secret(ctx, authoritySecretName)
 	if err != nil || !found {
 		return err
 	}
-	_, err = key.Open(authoritySecret, sealed)
+	_, err = key.Decrypt(authoritySecretName, ciphertext)
 	return err
 }
 
-func makeAuthority(key *Key, now time.Time) ([]byte, error) {
-	made, err := newAuthority(now)
+func newEncryptedAuthority(key *Keyring, now time.Time) ([]byte, error) {
+	created, err := newAuthority(now)
 	if err != nil {
 		return nil, err
 	}
-	text, err := made.encode()
+	text, err := created.encode()
 	if err != nil {
 		return nil, err
 	}
-	return key.Seal(authoritySecret, text)
+	return key.Encrypt(authoritySecretName, text)
 }
 
 func newAuthority(now time.Time) (*Authority, error) {
@@ -111,15 +111,15 @@ func newAuthority(now time.Time) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	serial, err := serialNumber()
+	serial, err := newSerialNumber()
 	if err != nil {
 		return nil, err
 	}
 	template := &x509.Certificate{
 		SerialNumber:          serial,
 		Subject:               pkix.Name{CommonName: "Fairlead bridges"},
-		NotBefore:             now.Add(-backdate),
-		NotAfter:              now.AddDate(authorityYears, 0, 0),
+		NotBefore:             now.Add(-clockSkewAllowance),
+		NotAfter:              now.AddDate(authorityValidityYears, 0, 0),
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 		BasicConstraintsValid: true,
 		IsCA:                  true,
@@ -133,7 +133,7 @@ func newAuthority(now time.Time) (*Authority, error) {
 	return &Authority{certificate: certificate, key: private}, err
 }
 
-func serialNumber() (*big.Int, error) {
+func newSerialNumber() (*big.Int, error) {
 	return rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 }
 
@@ -147,15 +147,17 @@ func (a *Authority) Pin() string { return proof.Pin(a.certificate) }
 
 // Certificate returns a bridge's certificate for the names and addresses given. It is made when it is first needed and
 // again before it expires, and comes with the authority's, which agents pin.
-func (a *Authority) Certificate(names []string) func() (*tls.Certificate, error) {
-	server := &renewing{issue: func(now time.Time) (*tls.Certificate, error) { return a.issueServer(names, now) }}
+func (a *Authority) ServerCertificate(names []string) func() (*tls.Certificate, error) {
+	server := &renewingCertificate{issue: func(now time.Time) (*tls.Certificate, error) {
+		return a.issueServer(names, now)
+	}}
 	return func() (*tls.Certificate, error) { return server.get(time.Now()) }
 }
 
 // AgentsTLS is the TLS configuration of a listener that agents dial. A client's certificate is taken as it is: who its
 // owner is, and why not, is said by Agents.Identify in words that an agent can show, where a failed handshake could
 // not.
-func AgentsTLS(certificate func() (*tls.Certificate, error)) *tls.Config {
+func AgentTLSConfig(certificate func() (*tls.Certificate, error)) *tls.Config {
 	return &tls.Config{
 		MinVersion:     tls.VersionTLS12,
 		NextProtos:     []string{"h2"},
@@ -165,30 +167,30 @@ func AgentsTLS(certificate func() (*tls.Certificate, error)) *tls.Config {
 }
 
 // renewing is a certificate that renews itself.
-type renewing struct {
+type renewingCertificate struct {
 	issue func(now time.Time) (*tls.Certificate, error)
 
 	mu      sync.Mutex
 	current *tls.Certificate
-	renew   time.Time
+	renewAt time.Time
 }
 
-func (s *renewing) get(now time.Time) (*tls.Certificate, error) {
+func (s *renewingCertificate) get(now time.Time) (*tls.Certificate, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.current != nil && now.Before(s.renew) {
+	if s.current != nil && now.Before(s.renewAt) {
 		return s.current, nil
 	}
-	made, err := s.issue(now)
+	created, err := s.issue(now)
 	if err != nil {
 		return nil, fmt.Errorf("cannot issue bridge certificate: %w", err)
 	}
-	s.current, s.renew = made, now.Add(serverLife*2/3)
-	return made, nil
+	s.current, s.renewAt = created, now.Add(serverCertificateTTL*2/3)
+	return created, nil
 }
 
 func (a *Authority) issueServer(names []string, now time.Time) (*tls.Certificate, error) {
-	template := &x509.Certificate{NotAfter: now.Add(serverLife),
+	template := &x509.Certificate{NotAfter: now.Add(serverCertificateTTL),
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}
 	for _, name := range names {
 		if ip := net.ParseIP(name); ip != nil {
@@ -206,11 +208,11 @@ func (a *Authority) issue(template *x509.Certificate, now time.Time) (*tls.Certi
 	if err != nil {
 		return nil, err
 	}
-	if template.SerialNumber, err = serialNumber(); err != nil {
+	if template.SerialNumber, err = newSerialNumber(); err != nil {
 		return nil, err
 	}
 	template.Subject = pkix.Name{CommonName: "Fairlead bridge"}
-	template.NotBefore = now.Add(-backdate)
+	template.NotBefore = now.Add(-clockSkewAllowance)
 	template.KeyUsage = x509.KeyUsageDigitalSignature
 	der, err := x509.CreateCertificate(rand.Reader, template, a.certificate, &private.PublicKey, a.key)
 	if err != nil {

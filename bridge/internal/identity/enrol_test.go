@@ -30,18 +30,19 @@ func TestEnrolmentOnARealServer(t *testing.T) {
 }
 
 // agents is a bridge's knowledge of agents.
-func agents(t *testing.T, d *storetest.DB) (*identity.Agents, *identity.Tokens) {
+func agents(t *testing.T, d *storetest.DB) (*identity.AgentAuthenticator, *identity.TokenManager) {
 	t.Helper()
 	s := d.Open(t)
 	key, _ := newKey(t)
-	authority, err := identity.LoadAuthority(t.Context(), s, key)
+	authority, err := identity.LoadOrCreateAuthority(t.Context(), s, key)
 	if err != nil {
 		t.Fatal(err)
 	}
 	tokens := running(t, s)
-	return identity.NewAgents(identity.AgentsConfig{Tokens: tokens, Authority: func() *identity.Authority {
-		return authority
-	}, Log: slog.New(slog.DiscardHandler)}), tokens
+	return identity.NewAgentAuthenticator(identity.AgentAuthConfig{Tokens: tokens,
+		Authority: func() *identity.Authority {
+			return authority
+		}, Log: slog.New(slog.DiscardHandler)}), tokens
 }
 
 func csr(t *testing.T, key any) []byte {
@@ -62,7 +63,7 @@ func ecKey(t *testing.T) *ecdsa.PrivateKey {
 	return key
 }
 
-func parsed(t *testing.T, e identity.Enrolled) []*x509.Certificate {
+func parsed(t *testing.T, e identity.EnrollResult) []*x509.Certificate {
 	t.Helper()
 	var chain []*x509.Certificate
 	for _, der := range e.Certificates {
@@ -83,7 +84,7 @@ func enrolment(t *testing.T, d, anothers *storetest.DB) {
 		t.Fatal(err)
 	}
 	key := ecKey(t)
-	enrolled, err := bridge.Enrol(ctx, identity.Enrolment{Token: token, Request: csr(t, key)})
+	enrolled, err := bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: csr(t, key)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,13 +94,13 @@ func enrolment(t *testing.T, d, anothers *storetest.DB) {
 		!slices.Equal(c.ExtKeyUsage, []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}) || len(c.DNSNames) > 0 {
 		t.Errorf("certificate from %s, %v", c.NotBefore, c.ExtKeyUsage)
 	}
-	who, err := bridge.Identify(ctx, identity.Shown{Certificates: chain})
+	who, err := bridge.Identify(ctx, identity.AgentCredentials{Certificates: chain})
 	if err != nil || who.TokenID != id || !who.Allows("prod-eu") || who.Allows("test") {
 		t.Fatalf("%+v, %v", who, err)
 	}
 	// Renewed by its key alone, not by another's.
-	if _, err := bridge.Enrol(ctx, identity.Enrolment{Certificate: enrolled.Certificates[0],
-		Request: csr(t, key)}); err != nil {
+	if _, err := bridge.Enroll(ctx, identity.EnrollRequest{Certificate: enrolled.Certificates[0],
+		CSR: csr(t, key)}); err != nil {
 		t.Error(err)
 	}
 	small, err := rsa.GenerateKey(rand.Reader, 1024)
@@ -113,29 +114,29 @@ func enrolment(t *testing.T, d, anothers *storetest.DB) {
 		want string
 	}{
 		"another key": {
-			second(bridge.Enrol(ctx, identity.Enrolment{Certificate: enrolled.Certificates[0],
-				Request: csr(t, ecKey(t))})), "does not match the key"},
+			second(bridge.Enroll(ctx, identity.EnrollRequest{Certificate: enrolled.Certificates[0],
+				CSR: csr(t, ecKey(t))})), "does not match the key"},
 		"the CA's own": {
-			second(bridge.Enrol(ctx, identity.Enrolment{Certificate: enrolled.Certificates[1], Request: csr(t, key)})),
+			second(bridge.Enroll(ctx, identity.EnrollRequest{Certificate: enrolled.Certificates[1], CSR: csr(t, key)})),
 			"cannot verify the certificate to renew"},
 		"another install's": {
-			second(other.Enrol(ctx, identity.Enrolment{Certificate: otherChain[0], Request: csr(t, key)})),
+			second(other.Enroll(ctx, identity.EnrollRequest{Certificate: otherChain[0], CSR: csr(t, key)})),
 			"cannot verify the certificate to renew"},
 		"no certificate": {
-			second(bridge.Enrol(ctx, identity.Enrolment{Certificate: []byte("x"), Request: csr(t, key)})),
+			second(bridge.Enroll(ctx, identity.EnrollRequest{Certificate: []byte("x"), CSR: csr(t, key)})),
 			"cannot parse the certificate"},
-		"no request": {second(bridge.Enrol(ctx, identity.Enrolment{Token: token, Request: []byte("x")})),
+		"no request": {second(bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: []byte("x")})),
 			"not a valid certificate signing request"},
-		"a short key": {second(bridge.Enrol(ctx, identity.Enrolment{Token: token, Request: csr(t, small)})),
+		"a short key": {second(bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: csr(t, small)})),
 			"unsupported RSA key size of 1024 bits"},
 		"a huge request": {
-			second(bridge.Enrol(ctx, identity.Enrolment{Token: token, Request: make([]byte, 1<<20)})),
+			second(bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: make([]byte, 1<<20)})),
 			"csr: too large (1048576 bytes"},
-		"nothing": {second(bridge.Enrol(ctx, identity.Enrolment{Request: csr(t, key)})),
+		"nothing": {second(bridge.Enroll(ctx, identity.EnrollRequest{CSR: csr(t, key)})),
 			"missing, unknown"},
-		"a wrong token": {second(bridge.Enrol(ctx, identity.Enrolment{Token: "flt_wrong", Request: csr(t, key)})),
+		"a wrong token": {second(bridge.Enroll(ctx, identity.EnrollRequest{Token: "flt_wrong", CSR: csr(t, key)})),
 			"missing, unknown"},
-		"another's at a stop": {second(other.Identify(ctx, identity.Shown{Certificates: chain})),
+		"another's at a stop": {second(other.Identify(ctx, identity.AgentCredentials{Certificates: chain})),
 			"issued by an untrusted CA"},
 	} {
 		if c.err == nil || !errors.Is(c.err, identity.ErrUnauthenticated) || !strings.Contains(c.err.Error(), c.want) {
@@ -149,10 +150,10 @@ func enrolment(t *testing.T, d, anothers *storetest.DB) {
 		t.Error("what the certificate opened goes on after the revocation of its token")
 	}
 	for name, err := range map[string]error{
-		"identify": second(bridge.Identify(ctx, identity.Shown{Certificates: chain})),
-		"renew": second(bridge.Enrol(ctx, identity.Enrolment{Certificate: enrolled.Certificates[0],
-			Request: csr(t, key)})),
-		"again": second(bridge.Enrol(ctx, identity.Enrolment{Token: token, Request: csr(t, key)}))} {
+		"identify": second(bridge.Identify(ctx, identity.AgentCredentials{Certificates: chain})),
+		"renew": second(bridge.Enroll(ctx, identity.EnrollRequest{Certificate: enrolled.Certificates[0],
+			CSR: csr(t, key)})),
+		"again": second(bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: csr(t, key)}))} {
 		if err == nil || !strings.Contains(err.Error(), id+" was revoked") {
 			t.Errorf("%s after the revocation: %v", name, err)
 		}
@@ -164,33 +165,33 @@ func second[T any](_ T, err error) error { return err }
 func oneKey(t *testing.T, d *storetest.DB) {
 	ctx := t.Context()
 	bridge, tokens := agents(t, d)
-	id, token, err := tokens.Make(ctx, identity.NewToken{Patterns: []string{"*"}, Uses: 1, TTL: time.Hour})
+	id, token, err := tokens.CreateFromSpec(ctx, identity.TokenSpec{Patterns: []string{"*"}, Uses: 1, TTL: time.Hour})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := bridge.Identify(ctx, identity.Shown{Token: token}); err == nil ||
+	if _, err := bridge.Identify(ctx, identity.AgentCredentials{Token: token}); err == nil ||
 		!strings.Contains(err.Error(), "must be exchanged") {
 		t.Errorf("shown by itself: %v", err)
 	}
 	first := csr(t, ecKey(t))
-	if _, err := bridge.Enrol(ctx, identity.Enrolment{Token: token, Request: first}); err == nil ||
+	if _, err := bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: first}); err == nil ||
 		!strings.Contains(err.Error(), "does not persist its certificate") {
 		t.Errorf("an agent that keeps nothing: %v", err)
 	}
 	for range 2 {
-		if _, err := bridge.Enrol(ctx, identity.Enrolment{Token: token, Request: first, Kept: true,
+		if _, err := bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: first, Persistent: true,
 			Agent: "a"}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := bridge.Enrol(ctx, identity.Enrolment{Token: token, Request: csr(t, ecKey(t)),
-		Kept: true}); err == nil ||
+	if _, err := bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: csr(t, ecKey(t)),
+		Persistent: true}); err == nil ||
 		!strings.Contains(err.Error(), "has reached its use limit of 1") {
 		t.Errorf("another key: %v", err)
 	}
 	// Its time was for the first coming: who has come stays.
 	d.Exec(t, "UPDATE fairlead_token SET expires = 1")
-	if _, err := bridge.Enrol(ctx, identity.Enrolment{Token: token, Request: first, Kept: true}); err != nil {
+	if _, err := bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: first, Persistent: true}); err != nil {
 		t.Error(err)
 	}
 	list, err := tokens.List(ctx)
@@ -200,7 +201,7 @@ func oneKey(t *testing.T, d *storetest.DB) {
 	if err := tokens.Revoke(ctx, id); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := bridge.Enrol(ctx, identity.Enrolment{Token: token, Request: first, Kept: true}); err == nil {
+	if _, err := bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: first, Persistent: true}); err == nil {
 		t.Error("a revoked token was taken")
 	}
 }
@@ -208,7 +209,7 @@ func oneKey(t *testing.T, d *storetest.DB) {
 func rotation(t *testing.T, d *storetest.DB) {
 	ctx, s := t.Context(), d.Open(t)
 	key, file := newKey(t)
-	before, err := identity.LoadAuthority(ctx, s, key)
+	before, err := identity.LoadOrCreateAuthority(ctx, s, key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -217,13 +218,13 @@ func rotation(t *testing.T, d *storetest.DB) {
 	if err != nil || added == key.IDs()[0] || key.IDs()[1] != added {
 		t.Fatal(added, key.IDs(), err)
 	}
-	if _, _, err := identity.Rotate(ctx, s, key); !errors.Is(err, identity.ErrNotYet) ||
+	if _, _, err := identity.RotateKey(ctx, s, key); !errors.Is(err, identity.ErrRotationBlocked) ||
 		!strings.Contains(err.Error(), "missing on these bridges: other") {
 		t.Errorf("a bridge without the key: %v", err)
 	}
 	d.Exec(t, "UPDATE fairlead_bridge SET key_ids = CONCAT(key_ids, ',"+added+"') WHERE name = 'other'")
 	for round, want := range []int{1, 0} {
-		if id, sealed, err := identity.Rotate(ctx, s, key); err != nil || id != added || sealed != want {
+		if id, sealed, err := identity.RotateKey(ctx, s, key); err != nil || id != added || sealed != want {
 			t.Errorf("round %d: %s, %d, %v", round, id, sealed, err)
 		}
 	}
@@ -231,9 +232,9 @@ func rotation(t *testing.T, d *storetest.DB) {
 	other, _ := newKey(t)
 	for _, c := range []struct {
 		name string
-		by   *identity.Key
+		by   *identity.Keyring
 	}{{"a-lost", other}, {"b-old", key}, {"c-lost", other}} {
-		content, err := c.by.Seal("kubeconfig/"+c.name, []byte("k"))
+		content, err := c.by.Encrypt("kubeconfig/"+c.name, []byte("k"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -249,7 +250,7 @@ func rotation(t *testing.T, d *storetest.DB) {
 	key.IDs()
 	d.Exec(t, "UPDATE fairlead_bridge SET key_ids = CONCAT(key_ids, ',"+added+"') WHERE name = 'other'")
 	for round, want := range []int{2, 0} { // the authority, and the account of the key that is there
-		id, sealed, err := identity.Rotate(ctx, s, key)
+		id, sealed, err := identity.RotateKey(ctx, s, key)
 		if id != added || sealed != want || !errors.Is(err, identity.ErrWrongKey) ||
 			!strings.Contains(err.Error(), ": kubeconfig/a-lost, kubeconfig/c-lost. ") {
 			t.Errorf("round %d: %s, %d, %v", round, id, sealed, err)
@@ -259,11 +260,11 @@ func rotation(t *testing.T, d *storetest.DB) {
 	if err != nil || len(dropped) != 2 {
 		t.Fatal(dropped, err)
 	}
-	again, err := identity.ReadKey(file)
+	again, err := identity.ReadKeyring(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	after, err := identity.LoadAuthority(ctx, s, again)
+	after, err := identity.LoadOrCreateAuthority(ctx, s, again)
 	if err != nil || after.Pin() != before.Pin() {
 		t.Errorf("%v", err)
 	}
@@ -272,17 +273,18 @@ func rotation(t *testing.T, d *storetest.DB) {
 func lostKey(t *testing.T, d *storetest.DB) {
 	ctx, s := t.Context(), d.Open(t)
 	key, _ := newKey(t)
-	before, err := identity.LoadAuthority(ctx, s, key)
+	before, err := identity.LoadOrCreateAuthority(ctx, s, key)
 	if err != nil {
 		t.Fatal(err)
 	}
 	next, _ := newKey(t)
-	if _, err := identity.LoadAuthority(context.WithoutCancel(ctx), s, next); !errors.Is(err, identity.ErrWrongKey) ||
+	if _, err := identity.LoadOrCreateAuthority(context.WithoutCancel(ctx), s, next); !errors.Is(err,
+		identity.ErrWrongKey) ||
 		!strings.Contains(err.Error(), "docs/runbooks/lost-key.md") || !strings.Contains(err.Error(), key.IDs()[0]) {
 		t.Errorf("%v", err)
 	}
 	d.Exec(t, "DELETE FROM fairlead_secret WHERE name = 'ca'")
-	after, err := identity.LoadAuthority(ctx, s, next)
+	after, err := identity.LoadOrCreateAuthority(ctx, s, next)
 	if err != nil || after.Pin() == before.Pin() {
 		t.Errorf("%v", err)
 	}

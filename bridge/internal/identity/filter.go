@@ -11,66 +11,66 @@ import (
 //
 // An attribute that it names must be one of the certificate. Many authorities let whoever asks for a certificate choose
 // its common name, and "UID=abc:123:ksvc" is to find no certificate that is merely called so (CN=UID=abc:123:ksvc).
-type filter struct {
+type dnFilter struct {
 	*regexp.Regexp
 
 	// names finds what looks like one of the attributes that the expression names; nil: it names none.
-	names *regexp.Regexp
+	attributePattern *regexp.Regexp
 }
 
 // word is what may be the name of an attribute.
-var word = regexp.MustCompile(`[A-Za-z]+`)
+var wordPattern = regexp.MustCompile(`[A-Za-z]+`)
 
-func newFilter(e *regexp.Regexp) filter {
-	f := filter{Regexp: e}
+func newDNFilter(e *regexp.Regexp) dnFilter {
+	f := dnFilter{Regexp: e}
 	if !strings.Contains(e.String(), "=") {
 		return f
 	}
-	anyCase := strings.Contains(e.String(), "(?i")
-	var named []string
+	ignoreCase := strings.Contains(e.String(), "(?i")
+	var attributes []string
 	for _, name := range slices.Sorted(maps.Values(attributeNames)) {
-		if slices.ContainsFunc(word.FindAllString(e.String(), -1), func(w string) bool {
-			return w == name || anyCase && strings.EqualFold(w, name)
+		if slices.ContainsFunc(wordPattern.FindAllString(e.String(), -1), func(w string) bool {
+			return w == name || ignoreCase && strings.EqualFold(w, name)
 		}) {
-			named = append(named, name)
+			attributes = append(attributes, name)
 		}
 	}
-	if len(named) == 0 {
+	if len(attributes) == 0 {
 		return f
 	}
 	flags := ""
-	if anyCase {
+	if ignoreCase {
 		flags = "(?i)"
 	}
-	f.names = regexp.MustCompile(flags + "(?:" + strings.Join(named, "|") + ")=")
+	f.attributePattern = regexp.MustCompile(flags + "(?:" + strings.Join(attributes, "|") + ")=")
 	return f
 }
 
 // notEqual stands for the "=" of what looks like an attribute and is part of a value.
-const notEqual = "\ufffd"
+const maskedEquals = "\ufffd"
 
-func (f filter) finds(name []byte) bool {
-	return f.MatchString(distinguishedName(name, func(attribute, value string) string {
-		if f.names == nil {
+func (f dnFilter) matches(name []byte) bool {
+	return f.MatchString(formatDNWith(name, func(attribute, value string) string {
+		if f.attributePattern == nil {
 			return value
 		}
 		var text strings.Builder
-		rest := 0
-		for _, at := range f.names.FindAllStringIndex(value, -1) {
-			text.WriteString(value[rest : at[1]-1])
-			rest = at[1]
-			if f.spells(attribute + "=" + value[:at[1]]) {
+		offset := 0
+		for _, match := range f.attributePattern.FindAllStringIndex(value, -1) {
+			text.WriteString(value[offset : match[1]-1])
+			offset = match[1]
+			if f.containsLiteral(attribute + "=" + value[:match[1]]) {
 				text.WriteString("=")
 			} else {
-				text.WriteString(notEqual)
+				text.WriteString(maskedEquals)
 			}
 		}
-		return text.String() + value[rest:]
+		return text.String() + value[offset:]
 	}))
 }
 
 // spells tells whether the expression has the beginning of an attribute in so many words: then the value is meant to be
 // like this.
-func (f filter) spells(beginning string) bool {
-	return strings.Contains(f.String(), beginning) || strings.Contains(f.String(), regexp.QuoteMeta(beginning))
+func (f dnFilter) containsLiteral(prefix string) bool {
+	return strings.Contains(f.String(), prefix) || strings.Contains(f.String(), regexp.QuoteMeta(prefix))
 }

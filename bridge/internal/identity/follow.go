@@ -8,32 +8,32 @@ import (
 )
 
 // refresh reads all tokens.
-func (t *Tokens) refresh(ctx context.Context) error {
-	began := time.Now()
+func (t *TokenManager) refresh(ctx context.Context) error {
+	start := time.Now()
 	list, err := t.store.Tokens(ctx)
 	if err != nil {
 		return err
 	}
-	t.learn(list, time.Now())
-	t.forget(list, began)
+	t.updateCache(list, time.Now())
+	t.dropDeleted(list, start)
 	return nil
 }
 
 // forget ends tokens whose row somebody deleted: they are not in a list that was read after them.
-func (t *Tokens) forget(list []store.Token, began time.Time) {
-	there := make(map[[32]byte]bool, len(list))
+func (t *TokenManager) dropDeleted(list []store.Token, start time.Time) {
+	exists := make(map[[32]byte]bool, len(list))
 	for _, k := range list {
-		there[k.Hash] = true
+		exists[k.Hash] = true
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for hash, k := range t.byHash {
-		if there[hash] || k.read.After(began) {
+		if exists[hash] || k.loadedAt.After(start) {
 			continue
 		}
-		if !k.over {
-			k.over = true
-			close(k.ended)
+		if !k.invalidated {
+			k.invalidated = true
+			close(k.done)
 		}
 		delete(t.byHash, hash)
 		delete(t.byID, k.ID)
@@ -41,16 +41,16 @@ func (t *Tokens) forget(list []store.Token, began time.Time) {
 }
 
 // Run follows what other bridges do with tokens, and notes which were used, until ctx ends.
-func (t *Tokens) Run(ctx context.Context) error {
+func (t *TokenManager) Run(ctx context.Context) error {
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
-	var last look
+	var last pollState
 	for {
 		if err := t.poll(ctx, &last); err != nil && ctx.Err() == nil {
 			t.log.Debug("failed to read tokens", "error", err)
 			// Without the database, time goes on.
 			t.mu.Lock()
-			t.expire(time.Now())
+			t.invalidateEnded(time.Now())
 			t.mu.Unlock()
 		}
 		select {
@@ -62,24 +62,24 @@ func (t *Tokens) Run(ctx context.Context) error {
 }
 
 // look is what was seen of the table when all of it was read last.
-type look struct {
-	state string
-	at    time.Time
+type pollState struct {
+	version     string
+	refreshedAt time.Time
 }
 
-func (t *Tokens) poll(ctx context.Context, last *look) error {
+func (t *TokenManager) poll(ctx context.Context, last *pollState) error {
 	state, err := t.store.TokensDigest(ctx)
 	if err != nil {
 		return err
 	}
-	if now := time.Now(); state != last.state || now.Sub(last.at) >= readInterval {
+	if now := time.Now(); state != last.version || now.Sub(last.refreshedAt) >= fullRefreshInterval {
 		if err := t.refresh(ctx); err != nil {
 			return err
 		}
-		*last = look{state, now}
+		*last = pollState{state, now}
 	}
 	t.mu.Lock()
-	t.expire(time.Now())
+	t.invalidateEnded(time.Now())
 	ids := make([]string, 0, len(t.used))
 	for id := range t.used {
 		ids = append(ids, id)

@@ -10,21 +10,21 @@ import (
 
 // Given believes client certificates that the bridges did not give: those of the CAs of a file, unless a revocation
 // list names them.
-type Given struct {
+type ExternalCAs struct {
 	CAs *certfile.Pool
 	// Revoked may be nil.
 	Revoked *certfile.Revocations
 }
 
 // verify tells why a chain is not believed at a time.
-func (g *Given) verify(chain []*x509.Certificate, now time.Time) error {
-	between := x509.NewCertPool()
+func (g *ExternalCAs) verify(chain []*x509.Certificate, now time.Time) error {
+	intermediates := x509.NewCertPool()
 	for _, c := range chain[1:] {
-		between.AddCert(c)
+		intermediates.AddCert(c)
 	}
 	chains, err := chain[0].Verify(x509.VerifyOptions{
 		Roots:         g.CAs.Get(),
-		Intermediates: between,
+		Intermediates: intermediates,
 		CurrentTime:   now,
 		KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	})
@@ -32,19 +32,19 @@ func (g *Given) verify(chain []*x509.Certificate, now time.Time) error {
 		return err
 	}
 	// One way to a CA on which nothing is revoked is enough.
-	for _, way := range chains {
-		if err = g.revoked(way); err == nil {
+	for _, path := range chains {
+		if err = g.checkRevocation(path); err == nil {
 			return nil
 		}
 	}
 	return err
 }
 
-func (g *Given) revoked(way []*x509.Certificate) error {
-	for _, c := range way {
+func (g *ExternalCAs) checkRevocation(path []*x509.Certificate) error {
+	for _, c := range path {
 		if since, revoked := g.Revoked.Since(c); revoked {
 			return fmt.Errorf("serial number %s was revoked by its CA (%s) at %s", c.SerialNumber.Text(16),
-				Subject(c.RawIssuer), stamp(since))
+				FormatDN(c.RawIssuer), formatTime(since))
 		}
 	}
 	return nil
@@ -52,24 +52,24 @@ func (g *Given) revoked(way []*x509.Certificate) error {
 
 // watch returns what tells, now and later, whether a chain that was believed still is. It costs next to nothing while
 // the files stay as they are. That the certificate expires is not looked at: Identity.Until tells that.
-func (g *Given) watch(chain []*x509.Certificate, believed time.Time, of owner) func() error {
+func (g *ExternalCAs) newRecheck(chain []*x509.Certificate, verifiedAt time.Time, hints certificateHints) func() error {
 	type state struct {
 		cas   *x509.CertPool
 		lists any
 	}
-	now := func() state {
+	currentState := func() state {
 		s := state{cas: g.CAs.Get()}
 		if g.Revoked != nil {
 			s.lists = g.Revoked.Version()
 		}
 		return s
 	}
-	seen, err := now(), error(nil)
+	lastState, err := currentState(), error(nil)
 	return func() error {
-		if n := now(); n != seen {
-			seen, err = n, g.verify(chain, believed)
+		if n := currentState(); n != lastState {
+			lastState, err = n, g.verify(chain, verifiedAt)
 			if err != nil {
-				err = refused("the client certificate %s", unfit(chain[0], err, believed, of))
+				err = authErrorf("the client certificate %s", explainCertificateError(chain[0], err, verifiedAt, hints))
 			}
 		}
 		return err
@@ -77,7 +77,7 @@ func (g *Given) watch(chain []*x509.Certificate, believed time.Time, of owner) f
 }
 
 // Problems says what is wrong with the files, which keys of the configuration name.
-func (g *Given) Problems(casKey, listsKey string) (list []string) {
+func (g *ExternalCAs) Problems(casKey, crlKey string) (list []string) {
 	if err := g.CAs.Problem(); err != nil {
 		list = append(list, fmt.Sprintf("cannot reload %s, so the previous contents are still in use: %v", casKey, err))
 	}
@@ -85,12 +85,12 @@ func (g *Given) Problems(casKey, listsKey string) (list []string) {
 		return list
 	}
 	if err := g.Revoked.Problem(); err != nil {
-		list = append(list, fmt.Sprintf("cannot reload %s, so the previous contents are still in use: %v", listsKey, err))
+		list = append(list, fmt.Sprintf("cannot reload %s, so the previous contents are still in use: %v", crlKey, err))
 	}
 	if next := g.Revoked.NextUpdate(); !next.IsZero() && time.Now().After(next) {
 		list = append(list, fmt.Sprintf(
-			"%s was due for an update at %s; certificates revoked since then are still trusted", listsKey,
-			stamp(next)))
+			"%s was due for an update at %s; certificates revoked since then are still trusted", crlKey,
+			formatTime(next)))
 	}
 	return list
 }

@@ -80,7 +80,7 @@ func TestARevokedCertificateOpensNothingAndWhatItOpenedEnds(t *testing.T) {
 		}
 		saveCAs(t, cas, ca)
 		revoke(2)
-		given := &identity.Given{}
+		given := &identity.ExternalCAs{}
 		var err error
 		if given.CAs, err = certfile.OpenPool(cas); err != nil {
 			t.Fatal(err)
@@ -92,14 +92,14 @@ func TestARevokedCertificateOpensNothingAndWhatItOpenedEnds(t *testing.T) {
 		if err := rule.Compile(); err != nil {
 			t.Fatal(err)
 		}
-		agents := identity.NewAgents(identity.AgentsConfig{Given: given,
+		agents := identity.NewAgentAuthenticator(identity.AgentAuthConfig{ExternalCAs: given,
 			Certificates: []identity.CertificateRule{rule}})
-		if _, err := agents.Identify(t.Context(), identity.Shown{Certificates: holder(2)}); !errors.Is(err,
+		if _, err := agents.Identify(t.Context(), identity.AgentCredentials{Certificates: holder(2)}); !errors.Is(err,
 			identity.ErrUnauthenticated) ||
 			!strings.Contains(err.Error(), "serial number 2 was revoked by its CA (CN=CA) at ") {
 			t.Errorf("a revoked one: %v", err)
 		}
-		who, err := agents.Identify(t.Context(), identity.Shown{Certificates: holder(3)})
+		who, err := agents.Identify(t.Context(), identity.AgentCredentials{Certificates: holder(3)})
 		if err != nil || who.Recheck() != nil {
 			t.Fatalf("one that is not revoked: %v", err)
 		}
@@ -113,7 +113,7 @@ func TestARevokedCertificateOpensNothingAndWhatItOpenedEnds(t *testing.T) {
 			t.Errorf("it was revoked meanwhile: %v", err)
 		}
 		revoke()
-		if who, err = agents.Identify(t.Context(), identity.Shown{Certificates: holder(3)}); err != nil {
+		if who, err = agents.Identify(t.Context(), identity.AgentCredentials{Certificates: holder(3)}); err != nil {
 			t.Fatalf("it is on no list any more: %v", err)
 		}
 		// Its CA is taken out.
@@ -135,16 +135,17 @@ func TestPluginsAreKnownByTheirCertificates(t *testing.T) {
 	d := storetest.Start(t).Database(t)
 	s := d.Open(t)
 	key, _ := newKey(t)
-	authority, err := identity.LoadAuthority(t.Context(), s, key)
+	authority, err := identity.LoadOrCreateAuthority(t.Context(), s, key)
 	if err != nil {
 		t.Fatal(err)
 	}
 	tokens := running(t, s)
 	present := authority
-	plugins := &identity.Plugins{Tokens: tokens, Authority: func() *identity.Authority { return present }}
-	agents := identity.NewAgents(identity.AgentsConfig{Tokens: tokens, Authority: func() *identity.Authority {
-		return present
-	}})
+	plugins := &identity.PluginAuthenticator{Tokens: tokens, Authority: func() *identity.Authority { return present }}
+	agents := identity.NewAgentAuthenticator(identity.AgentAuthConfig{Tokens: tokens,
+		Authority: func() *identity.Authority {
+			return present
+		}})
 
 	pluginKey := ecKey(t)
 	issued, err := plugins.Issue(t.Context(), csr(t, pluginKey), 0, "test")
@@ -153,7 +154,7 @@ func TestPluginsAreKnownByTheirCertificates(t *testing.T) {
 	}
 	chain := chainOf(t, issued.Certificate)
 	who, err := plugins.Identify(t.Context(), chain)
-	if err != nil || time.Until(who.Until) < identity.PluginLife-time.Hour || who.Ended == nil {
+	if err != nil || time.Until(who.Until) < identity.DefaultPluginTTL-time.Hour || who.Done == nil {
 		t.Fatalf("%+v, %v", who, err)
 	}
 	refuses := func(what string, chain []*x509.Certificate, want string) {
@@ -168,13 +169,13 @@ func TestPluginsAreKnownByTheirCertificates(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	enrolled, err := agents.Enrol(t.Context(), identity.Enrolment{Token: token, Request: csr(t, ecKey(t))})
+	enrolled, err := agents.Enroll(t.Context(), identity.EnrollRequest{Token: token, CSR: csr(t, ecKey(t))})
 	if err != nil {
 		t.Fatal(err)
 	}
 	refuses("an agent", chainOf(t, enrolled.Certificates[0]),
 		`not issued to a plugin (see "fairlead plugin certificate")`)
-	if _, err := agents.Identify(t.Context(), identity.Shown{Certificates: chain}); !errors.Is(err,
+	if _, err := agents.Identify(t.Context(), identity.AgentCredentials{Certificates: chain}); !errors.Is(err,
 		identity.ErrUnauthenticated) || !strings.Contains(err.Error(), "not issued to an agent") {
 		t.Errorf("a plugin among agents: %v", err)
 	}
@@ -188,7 +189,7 @@ func TestPluginsAreKnownByTheirCertificates(t *testing.T) {
 		Subject: pkix.Name{CommonName: "clouddriver"}, URIs: []*url.URL{uri}, NotAfter: time.Now().Add(time.Hour),
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}, ca, pluginKey, caKey)}
 	refuses("another CA", given, "issued by an untrusted CA (CN=CA); set plugin.tls.clientCaFile")
-	plugins.Given = &identity.Given{CAs: caFile(t, ca)}
+	plugins.ExternalCAs = &identity.ExternalCAs{CAs: caFile(t, ca)}
 	plugins.Names = []string{"spiffe://prod.example/ns/other/*"}
 	refuses("another name", given, "matches plugin.tls.clientNames")
 	plugins.Names = []string{"spiffe://prod.example/ns/spinnaker/*"}
@@ -206,10 +207,10 @@ func TestPluginsAreKnownByTheirCertificates(t *testing.T) {
 	if err := tokens.Revoke(t.Context(), issued.ID); err != nil {
 		t.Fatal(err)
 	}
-	<-who.Ended
+	<-who.Done
 	refuses("revoked", chain, "was revoked")
 	present = nil
-	if _, err := (&identity.Plugins{Tokens: tokens, Authority: plugins.Authority}).Identify(t.Context(),
+	if _, err := (&identity.PluginAuthenticator{Tokens: tokens, Authority: plugins.Authority}).Identify(t.Context(),
 		chain); !errors.Is(err, identity.ErrUnavailable) {
 		t.Errorf("before the authority is known: %v", err)
 	}

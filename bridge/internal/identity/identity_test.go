@@ -28,13 +28,13 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func newKey(t *testing.T) (*identity.Key, string) {
+func newKey(t *testing.T) (*identity.Keyring, string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "key")
 	if err := identity.CreateKey(file); err != nil {
 		t.Fatal(err)
 	}
-	key, err := identity.ReadKey(file)
+	key, err := identity.ReadKeyring(file)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func TestWrongKeyFilesAreRefusedWithWhatToDo(t *testing.T) {
 		short:                        "must be 32 base64-encoded bytes",
 		dir:                          "is a directory",
 	} {
-		if _, err := identity.ReadKey(file); err == nil || !strings.Contains(err.Error(), want) ||
+		if _, err := identity.ReadKeyring(file); err == nil || !strings.Contains(err.Error(), want) ||
 			!strings.HasPrefix(err.Error(), "keyFile: ") {
 			t.Errorf("%q: %v, want %q", file, err, want)
 		}
@@ -80,7 +80,7 @@ func TestKeyThatEveryUserMayReadIsRefusedButForOneInASecretsVolume(t *testing.T)
 	if err := os.Chmod(file, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := identity.ReadKey(file); err == nil ||
+	if _, err := identity.ReadKeyring(file); err == nil ||
 		!strings.Contains(err.Error(), "is world-readable (mode 0644)") {
 		t.Errorf("a file of mode 0644: %v", err)
 	}
@@ -88,7 +88,7 @@ func TestKeyThatEveryUserMayReadIsRefusedButForOneInASecretsVolume(t *testing.T)
 	if err := os.Symlink(file, link); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := identity.ReadKey(link); err == nil {
+	if _, err := identity.ReadKeyring(link); err == nil {
 		t.Error("a link to it is accepted")
 	}
 
@@ -100,7 +100,7 @@ func TestKeyThatEveryUserMayReadIsRefusedButForOneInASecretsVolume(t *testing.T)
 		os.Symlink("..data/key", filepath.Join(volume, "key"))); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := identity.ReadKey(filepath.Join(volume, "key")); err != nil {
+	if _, err := identity.ReadKeyring(filepath.Join(volume, "key")); err != nil {
 		t.Errorf("in a Secret's volume: %v", err)
 	}
 }
@@ -108,28 +108,28 @@ func TestKeyThatEveryUserMayReadIsRefusedButForOneInASecretsVolume(t *testing.T)
 func TestWhatIsSealedOpensOnlyWithItsKeyAndName(t *testing.T) {
 	key, _ := newKey(t)
 	other, _ := newKey(t)
-	sealed, err := key.Seal("ca", []byte("secret"))
+	sealed, err := key.Encrypt("ca", []byte("secret"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if strings.Contains(string(sealed), "secret") {
 		t.Error("the secret is readable")
 	}
-	if opened, err := key.Open("ca", sealed); err != nil || string(opened) != "secret" {
+	if opened, err := key.Decrypt("ca", sealed); err != nil || string(opened) != "secret" {
 		t.Errorf("%q, %v", opened, err)
 	}
-	if _, err := other.Open("ca", sealed); !errors.Is(err, identity.ErrWrongKey) {
+	if _, err := other.Decrypt("ca", sealed); !errors.Is(err, identity.ErrWrongKey) {
 		t.Errorf("with another key: %v", err)
 	}
-	if _, err := key.Open("cb", sealed); !errors.Is(err, identity.ErrWrongKey) {
+	if _, err := key.Decrypt("cb", sealed); !errors.Is(err, identity.ErrWrongKey) {
 		t.Errorf("under another name: %v", err)
 	}
 	sealed[len(sealed)-1] ^= 1
-	if _, err := key.Open("ca", sealed); !errors.Is(err, identity.ErrWrongKey) {
+	if _, err := key.Decrypt("ca", sealed); !errors.Is(err, identity.ErrWrongKey) {
 		t.Errorf("changed: %v", err)
 	}
 	for _, broken := range [][]byte{nil, {1}, append([]byte{9}, sealed[1:]...)} {
-		if _, err := key.Open("ca", broken); err == nil || errors.Is(err, identity.ErrWrongKey) {
+		if _, err := key.Decrypt("ca", broken); err == nil || errors.Is(err, identity.ErrWrongKey) {
 			t.Errorf("%v: %v", broken, err)
 		}
 	}
@@ -172,7 +172,7 @@ func together(t *testing.T, d *storetest.DB) {
 	var group sync.WaitGroup
 	for i := range pins {
 		group.Go(func() {
-			a, err := identity.LoadAuthority(t.Context(), s, key)
+			a, err := identity.LoadOrCreateAuthority(t.Context(), s, key)
 			if err != nil {
 				t.Error(err)
 				return
@@ -197,10 +197,10 @@ func wrongKey(t *testing.T, d *storetest.DB) {
 	key, _ := newKey(t)
 	other, _ := newKey(t)
 	s := d.Open(t)
-	if _, err := identity.LoadAuthority(t.Context(), s, key); err != nil {
+	if _, err := identity.LoadOrCreateAuthority(t.Context(), s, key); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := identity.LoadAuthority(t.Context(), s, other); !errors.Is(err, identity.ErrWrongKey) ||
+	if _, err := identity.LoadOrCreateAuthority(t.Context(), s, other); !errors.Is(err, identity.ErrWrongKey) ||
 		!strings.Contains(err.Error(), "same key file as the other bridges") {
 		t.Error(err)
 	}
@@ -208,12 +208,12 @@ func wrongKey(t *testing.T, d *storetest.DB) {
 
 func handshake(t *testing.T, d *storetest.DB) {
 	key, _ := newKey(t)
-	authority, err := identity.LoadAuthority(t.Context(), d.Open(t), key)
+	authority, err := identity.LoadOrCreateAuthority(t.Context(), d.Open(t), key)
 	if err != nil {
 		t.Fatal(err)
 	}
 	listener, err := tls.Listen("tcp",
-		"127.0.0.1:0", identity.AgentsTLS(authority.Certificate(identity.ServerNames("spin-clouddriver-0",
+		"127.0.0.1:0", identity.AgentTLSConfig(authority.ServerCertificate(identity.ServerNames("spin-clouddriver-0",
 			[]string{"bridge.spinnaker.svc", "10.1.2.3"}))))
 	if err != nil {
 		t.Fatal(err)
@@ -266,9 +266,9 @@ func handshake(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func running(t *testing.T, s *store.Store) *identity.Tokens {
+func running(t *testing.T, s *store.Store) *identity.TokenManager {
 	t.Helper()
-	tokens := identity.NewTokens(s, slog.New(slog.DiscardHandler))
+	tokens := identity.NewTokenManager(s, slog.New(slog.DiscardHandler))
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
 	ended := make(chan error, 1)
 	go func() { ended <- tokens.Run(ctx) }()
@@ -283,7 +283,7 @@ func running(t *testing.T, s *store.Store) *identity.Tokens {
 
 func over(i identity.Identity) bool {
 	select {
-	case <-i.Ended:
+	case <-i.Done:
 		return true
 	default:
 		return false
@@ -323,7 +323,7 @@ func tokens(t *testing.T, d *storetest.DB) {
 	if _, err := tokens.Authenticate(ctx, text); !errors.Is(err, identity.ErrUnauthenticated) {
 		t.Errorf("revoked: %v", err)
 	}
-	if err := tokens.Revoke(ctx, "nothing"); !errors.Is(err, identity.ErrNoToken) {
+	if err := tokens.Revoke(ctx, "nothing"); !errors.Is(err, identity.ErrTokenNotFound) {
 		t.Errorf("revoke an unknown token: %v", err)
 	}
 
@@ -339,7 +339,7 @@ func tokens(t *testing.T, d *storetest.DB) {
 	d.Exec(t, "UPDATE fairlead_token SET expires = expires - ? WHERE id = ?", (time.Hour - time.Second).Milliseconds(),
 		shortID)
 	select {
-	case <-who.Ended:
+	case <-who.Done:
 	case <-time.After(time.Minute):
 		t.Error("the token did not expire")
 	}
@@ -380,7 +380,7 @@ func elsewhere(t *testing.T, d *storetest.DB) {
 		t.Fatal(err)
 	}
 	select {
-	case <-who.Ended:
+	case <-who.Done:
 	case <-time.After(time.Minute):
 		t.Error("the revocation did not arrive")
 	}
@@ -407,7 +407,7 @@ func elsewhere(t *testing.T, d *storetest.DB) {
 	}
 	d.Exec(t, "DELETE FROM fairlead_token")
 	select {
-	case <-who.Ended:
+	case <-who.Done:
 	case <-time.After(time.Minute):
 		t.Error("the deletion did not arrive")
 	}
@@ -415,7 +415,7 @@ func elsewhere(t *testing.T, d *storetest.DB) {
 
 func TestGuessesAreSlowedDown(t *testing.T) {
 	s := &countingStore{}
-	tokens := identity.NewTokens(s, slog.New(slog.DiscardHandler))
+	tokens := identity.NewTokenManager(s, slog.New(slog.DiscardHandler))
 	unavailable := 0
 	for range 500 {
 		if _, err := tokens.Authenticate(t.Context(), "flt_guess"); errors.Is(err, identity.ErrUnavailable) {
@@ -442,7 +442,7 @@ func (s *countingStore) TokenByHash(context.Context, [32]byte) (store.Token, boo
 func TestAllTokensAreReadWhenOneChangesAndOnceAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &quietStore{}
-		tokens := identity.NewTokens(s, slog.New(slog.DiscardHandler))
+		tokens := identity.NewTokenManager(s, slog.New(slog.DiscardHandler))
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- tokens.Run(ctx) }()

@@ -47,20 +47,20 @@ func (r *TokenRule) Check() error {
 	if r.Audience == "" {
 		return errors.New("audience: required setting is missing; without an audience, tokens issued for other services would be accepted")
 	}
-	given := 0
+	keySources := 0
 	for _, s := range []string{r.JWKSFile, r.JWKS, r.JWKSURL} {
 		if s != "" {
-			given++
+			keySources++
 		}
 	}
-	if given > 1 {
+	if keySources > 1 {
 		return errors.New("jwks, jwksFile and jwksURL are mutually exclusive")
 	}
 	if len(r.Values) == 0 {
 		return errors.New(`the rule does not specify which tokens to match; use "*" to match every token from the issuer`)
 	}
-	if r.Role != "" && !r.Role.known() {
-		return fmt.Errorf("role: invalid value %q: must be one of %s", r.Role, Roles)
+	if r.Role != "" && !r.Role.isValid() {
+		return fmt.Errorf("role: invalid value %q: must be one of %s", r.Role, RoleNames)
 	}
 	if r.Role == RoleViewer || r.Role == RoleOperator {
 		if len(r.Accounts) > 0 {
@@ -73,40 +73,40 @@ func (r *TokenRule) Check() error {
 
 // Issuers verifies tokens by rules. How many are tried is not limited: with keys that are known one costs less than the
 // handshake of its connection, and who shows a good one must get in whatever others try. Only the issuers are spared.
-type Issuers struct{ rules []*tokenRule }
+type OIDCAuthenticator struct{ rules []*ruleVerifier }
 
-type tokenRule struct {
+type ruleVerifier struct {
 	TokenRule
 
 	client *http.Client
 	// asking is held by who asks the issuer for its keys.
-	asking chan struct{}
+	discoveryLock chan struct{}
 
-	mu       sync.Mutex
-	verifier *oidc.IDTokenVerifier
-	tried    time.Time
-	failed   error
+	mu              sync.Mutex
+	verifier        *oidc.IDTokenVerifier
+	lastDiscoveryAt time.Time
+	discoveryErr    error
 }
 
 // NewIssuers checks the rules and reads the keys that are given; those that have to be fetched are when they are first
 // needed, so that an issuer that is away delays nothing.
-func NewIssuers(rules []TokenRule) (*Issuers, error) {
-	s := &Issuers{}
+func NewOIDCAuthenticator(rules []TokenRule) (*OIDCAuthenticator, error) {
+	s := &OIDCAuthenticator{}
 	for i, r := range rules {
-		made, err := newTokenRule(r)
+		rule, err := newRuleVerifier(r)
 		if err != nil {
 			return nil, fmt.Errorf("[%d]: %w", i, err)
 		}
-		s.rules = append(s.rules, made)
+		s.rules = append(s.rules, rule)
 	}
 	return s, nil
 }
 
-func newTokenRule(r TokenRule) (*tokenRule, error) {
+func newRuleVerifier(r TokenRule) (*ruleVerifier, error) {
 	if err := r.Check(); err != nil {
 		return nil, err
 	}
-	made := &tokenRule{TokenRule: r, asking: make(chan struct{}, 1)}
+	rule := &ruleVerifier{TokenRule: r, discoveryLock: make(chan struct{}, 1)}
 	transport := &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
 		TLSHandshakeTimeout: fetchTimeout,
@@ -123,8 +123,8 @@ func newTokenRule(r TokenRule) (*tokenRule, error) {
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
 	}
-	made.client = &http.Client{
-		Transport: &sparing{limit: rate.NewLimiter(fetchesPerSecond, fetchBurst),
+	rule.client = &http.Client{
+		Transport: &rateLimitedTransport{limiter: rate.NewLimiter(fetchesPerSecond, fetchBurst),
 			next: &bearerTransport{file: r.TokenFile, next: transport}},
 		Timeout: fetchTimeout,
 		// The token must not follow to wherever an answer points.
@@ -136,49 +136,50 @@ func newTokenRule(r TokenRule) (*tokenRule, error) {
 		if err != nil {
 			return nil, fmt.Errorf("jwks: %w", err)
 		}
-		made.verifier = made.verify(fixedKeys{keys})
+		rule.verifier = rule.newIDTokenVerifier(staticKeySet{keys})
 	case r.JWKSFile != "":
-		keys := &fileKeys{name: r.JWKSFile}
+		keys := &fileKeySet{path: r.JWKSFile}
 		if _, err := keys.get(); err != nil {
 			return nil, fmt.Errorf("jwksFile: %w", err)
 		}
-		made.verifier = made.verify(keys)
+		rule.verifier = rule.newIDTokenVerifier(keys)
 	case r.JWKSURL != "":
-		made.verifier = made.verify(oidc.NewRemoteKeySet(oidc.ClientContext(context.Background(), made.client),
+		rule.verifier = rule.newIDTokenVerifier(oidc.NewRemoteKeySet(oidc.ClientContext(context.Background(),
+			rule.client),
 			r.JWKSURL))
 	}
-	return made, nil
+	return rule, nil
 }
 
 const (
 	fetchTimeout = 10 * time.Second
 	// discoverEvery is how often an issuer that does not answer is asked.
-	discoverEvery = 5 * time.Second
+	discoveryRetryDelay = 5 * time.Second
 	// Each token whose signature fits no key that is known has the keys fetched, for there may be a new one.
 	fetchesPerSecond, fetchBurst = 1, 5
 )
 
 // algorithms are those with public keys that Kubernetes and identity providers use.
-var algorithms = []string{oidc.RS256, oidc.RS384, oidc.RS512, oidc.PS256, oidc.PS384, oidc.PS512, oidc.ES256,
+var signingAlgorithms = []string{oidc.RS256, oidc.RS384, oidc.RS512, oidc.PS256, oidc.PS384, oidc.PS512, oidc.ES256,
 	oidc.ES384, oidc.ES512, oidc.EdDSA}
 
-func (r *tokenRule) verify(keys oidc.KeySet) *oidc.IDTokenVerifier {
-	return oidc.NewVerifier(r.Issuer, keys, &oidc.Config{ClientID: r.Audience, SupportedSigningAlgs: algorithms})
+func (r *ruleVerifier) newIDTokenVerifier(keys oidc.KeySet) *oidc.IDTokenVerifier {
+	return oidc.NewVerifier(r.Issuer, keys, &oidc.Config{ClientID: r.Audience, SupportedSigningAlgs: signingAlgorithms})
 }
 
 // ready returns the verifier; where keys have to be discovered, it asks the issuer. One caller asks and the others
 // wait, each as long as it may.
-func (r *tokenRule) ready(ctx context.Context) (*oidc.IDTokenVerifier, error) {
-	if verifier, err := r.known(); verifier != nil || err != nil {
+func (r *ruleVerifier) getVerifier(ctx context.Context) (*oidc.IDTokenVerifier, error) {
+	if verifier, err := r.cachedVerifier(); verifier != nil || err != nil {
 		return verifier, err
 	}
 	select {
-	case r.asking <- struct{}{}:
-		defer func() { <-r.asking }()
+	case r.discoveryLock <- struct{}{}:
+		defer func() { <-r.discoveryLock }()
 	case <-ctx.Done():
 		return nil, fmt.Errorf("no response from the issuer yet: %w", ctx.Err())
 	}
-	if verifier, err := r.known(); verifier != nil || err != nil {
+	if verifier, err := r.cachedVerifier(); verifier != nil || err != nil {
 		return verifier, err
 	}
 	provider, err := oidc.NewProvider(oidc.ClientContext(ctx, r.client), r.Issuer)
@@ -187,82 +188,82 @@ func (r *tokenRule) ready(ctx context.Context) (*oidc.IDTokenVerifier, error) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.tried, r.failed = time.Now(), err
+	r.lastDiscoveryAt, r.discoveryErr = time.Now(), err
 	if err != nil {
 		return nil, err
 	}
 	r.verifier = provider.VerifierContext(oidc.ClientContext(context.WithoutCancel(ctx), r.client),
-		&oidc.Config{ClientID: r.Audience, SupportedSigningAlgs: algorithms})
+		&oidc.Config{ClientID: r.Audience, SupportedSigningAlgs: signingAlgorithms})
 	return r.verifier, nil
 }
 
 // known is the verifier, or why there is none at the moment; neither: the issuer has to be asked.
-func (r *tokenRule) known() (*oidc.IDTokenVerifier, error) {
+func (r *ruleVerifier) cachedVerifier() (*oidc.IDTokenVerifier, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.verifier == nil && r.failed != nil && time.Since(r.tried) < discoverEvery {
-		return nil, r.failed
+	if r.verifier == nil && r.discoveryErr != nil && time.Since(r.lastDiscoveryAt) < discoveryRetryDelay {
+		return nil, r.discoveryErr
 	}
 	return r.verifier, nil
 }
 
 // Identify returns what a token proves.
-func (s *Issuers) Identify(ctx context.Context, token string) (Identity, error) {
-	issuer, audiences, subject := glance(token)
+func (s *OIDCAuthenticator) Identify(ctx context.Context, token string) (Identity, error) {
+	issuer, audiences, subject := parseUnverifiedClaims(token)
 	var id Identity
-	var away, unfit error
-	known := false
+	var unavailableErr, invalidErr error
+	issuerKnown := false
 	for _, r := range s.rules {
 		if r.Issuer != issuer {
 			continue
 		}
-		known = true
-		verifier, err := r.ready(ctx)
+		issuerKnown = true
+		verifier, err := r.getVerifier(ctx)
 		if err != nil {
-			away = unfetched(issuer, err)
+			unavailableErr = keyFetchError(issuer, err)
 			continue
 		}
 		verified, err := verifier.Verify(ctx, token)
 		if err != nil {
-			if err = r.explain(err, audiences); errors.Is(err, ErrUnavailable) {
-				away = err
+			if err = r.explainError(err, audiences); errors.Is(err, ErrUnavailable) {
+				unavailableErr = err
 			} else {
-				unfit = err
+				invalidErr = err
 			}
 			continue
 		}
-		if r.fits(verified) {
+		if r.matchesClaim(verified) {
 			if id.Name == "" {
 				// API servers may call themselves the same ("https://kubernetes.default.svc.cluster.local"): then their
 				// keys tell them apart.
-				id.Apart = []string{issuer, r.JWKSFile + r.JWKSURL + r.JWKS, verified.Subject}
+				id.Qualifiers = []string{issuer, r.JWKSFile + r.JWKSURL + r.JWKS, verified.Subject}
 			}
 			id.Name, id.Until = "subject "+truncate.Bytes(verified.Subject, 200), verified.Expiry
-			id.Patterns, id.Rules = append(id.Patterns, r.Accounts...), "agents.serviceAccounts"
-			id.Role = higher(id.Role, r.Role)
+			id.Patterns, id.RulesSetting = append(id.Patterns, r.Accounts...), "agents.serviceAccounts"
+			id.Role = higherRole(id.Role, r.Role)
 		}
 	}
 	switch {
 	case id.Name != "":
 		return id, nil
-	case away != nil:
-		return Identity{}, away
-	case unfit != nil:
-		return Identity{}, unfit
-	case known:
-		return Identity{}, refused(
+	case unavailableErr != nil:
+		return Identity{}, unavailableErr
+	case invalidErr != nil:
+		return Identity{}, invalidErr
+	case issuerKnown:
+		return Identity{}, authErrorf(
 			"no rule matches tokens from issuer %s with subject %s; add the subject to a rule in agents.serviceAccounts or admin.oidc", issuer, truncate.Bytes(subject, 200))
 	}
-	return Identity{}, refused("unknown token issuer %q: no rule in the bridge configuration matches the issuer",
+	return Identity{}, authErrorf("unknown token issuer %q: no rule in the bridge configuration matches the issuer",
 		truncate.Bytes(issuer, 200))
 }
 
-func unfetched(issuer string, err error) error {
+func keyFetchError(issuer string, err error) error {
 	return fmt.Errorf("%w: cannot fetch the keys of issuer %s: %w", ErrUnavailable, issuer, err)
 }
 
 // higher is the role that may more.
-func higher(a, b Role) Role {
+func higherRole(a, b Role) Role {
 	rank := map[Role]int{RoleViewer: 1, RoleAccountManager: 2, RoleOperator: 3}
 	if rank[b] > rank[a] {
 		return b
@@ -270,25 +271,25 @@ func higher(a, b Role) Role {
 	return a
 }
 
-func (r *tokenRule) explain(err error, audiences []string) error {
+func (r *ruleVerifier) explainError(err error, audiences []string) error {
 	var expired *oidc.TokenExpiredError
 	switch {
 	case errors.As(err, &expired):
-		return refused("the token from issuer %s expired at %s (bridge time: %s); "+
-			"check that the token file is being refreshed and that the clocks are synchronized with NTP", r.Issuer, stamp(expired.Expiry), stamp(time.Now()))
+		return authErrorf("the token from issuer %s expired at %s (bridge time: %s); "+
+			"check that the token file is being refreshed and that the clocks are synchronized with NTP", r.Issuer, formatTime(expired.Expiry), formatTime(time.Now()))
 	case strings.Contains(err.Error(), "before the nbf"):
-		return refused("the token from issuer %s is not valid yet (bridge time: %s); synchronize the clocks with NTP", r.Issuer, stamp(time.Now()))
+		return authErrorf("the token from issuer %s is not valid yet (bridge time: %s); synchronize the clocks with NTP", r.Issuer, formatTime(time.Now()))
 	case strings.Contains(err.Error(), "audience"):
-		return refused("the token from issuer %s has audience %s, but the rule requires %q; set the audience of the projected token", r.Issuer, strings.Join(audiences, ", "), r.Audience)
+		return authErrorf("the token from issuer %s has audience %s, but the rule requires %q; set the audience of the projected token", r.Issuer, strings.Join(audiences, ", "), r.Audience)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled),
 		strings.Contains(err.Error(), "fetching keys"):
-		return unfetched(r.Issuer, err)
+		return keyFetchError(r.Issuer, err)
 	}
-	return refused("the token from issuer %s is invalid: it is malformed or not signed by any of the issuer's keys", r.Issuer)
+	return authErrorf("the token from issuer %s is invalid: it is malformed or not signed by any of the issuer's keys", r.Issuer)
 }
 
 // fits tells whether a claim of a verified token is one that the rule is about.
-func (r *tokenRule) fits(token *oidc.IDToken) bool {
+func (r *ruleVerifier) matchesClaim(token *oidc.IDToken) bool {
 	values := []string{token.Subject}
 	if r.Claim != "" && r.Claim != "sub" {
 		var claims map[string]any
@@ -307,11 +308,11 @@ func (r *tokenRule) fits(token *oidc.IDToken) bool {
 			}
 		}
 	}
-	return fits(r.Values, values)
+	return matchesAnyPattern(r.Values, values)
 }
 
 // glance reads what a token says of itself. Nothing is trusted by that: it chooses the rule and words refusals.
-func glance(token string) (issuer string, audiences []string, subject string) {
+func parseUnverifiedClaims(token string) (issuer string, audiences []string, subject string) {
 	parsed, err := jose.ParseSigned(token, joseAlgorithms())
 	if err != nil {
 		return "", nil, ""
@@ -325,9 +326,9 @@ func glance(token string) (issuer string, audiences []string, subject string) {
 		return "", nil, ""
 	}
 	if json.Unmarshal(claims.Audience, &audiences) != nil {
-		var one string
-		_ = json.Unmarshal(claims.Audience, &one) // "" then
-		audiences = []string{one}
+		var audience string
+		_ = json.Unmarshal(claims.Audience, &audience) // "" then
+		audiences = []string{audience}
 	}
 	return claims.Issuer, audiences, claims.Subject
 }

@@ -24,7 +24,7 @@ import (
 
 func TestBadTokensKeepNoGoodOneOutAndDoNotBusyTheIssuer(t *testing.T) {
 	i := newIssuer(t)
-	agents, err := identity.NewIssuers([]identity.TokenRule{{Issuer: i.server.URL, Audience: "fairlead",
+	agents, err := identity.NewOIDCAuthenticator([]identity.TokenRule{{Issuer: i.server.URL, Audience: "fairlead",
 		Values: []string{"*"}, Accounts: []string{"*"}}})
 	if err != nil {
 		t.Fatal(err)
@@ -56,7 +56,7 @@ func TestRuleWhoseIssuerIsAwayKeepsNoOtherFromFitting(t *testing.T) {
 		Accounts: []string{"a"}}
 	given := discovered
 	given.JWKS, given.Accounts = string(keys), []string{"b"}
-	agents, err := identity.NewIssuers([]identity.TokenRule{discovered, given})
+	agents, err := identity.NewOIDCAuthenticator([]identity.TokenRule{discovered, given})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,7 +109,7 @@ func TestAgentsOfTwoClustersThatAreCalledTheSameAreNotOne(t *testing.T) {
 	for _, c := range clusters {
 		rules = append(rules, c.rule)
 	}
-	issuers, err := identity.NewIssuers(rules)
+	issuers, err := identity.NewOIDCAuthenticator(rules)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,8 +146,8 @@ func TestHoldersOfCertificatesWithOneSubjectAreToldApart(t *testing.T) {
 	if err := rule.Compile(); err != nil {
 		t.Fatal(err)
 	}
-	agents := identity.NewAgents(identity.AgentsConfig{Given: &identity.Given{CAs: caFile(t, one.certificate,
-		other.certificate)}, Certificates: []identity.CertificateRule{rule}})
+	agents := identity.NewAgentAuthenticator(identity.AgentAuthConfig{ExternalCAs: &identity.ExternalCAs{CAs: caFile(t,
+		one.certificate, other.certificate)}, Certificates: []identity.CertificateRule{rule}})
 	holders := []struct {
 		by       ca
 		uri, dns string
@@ -167,7 +167,8 @@ func TestHoldersOfCertificatesWithOneSubjectAreToldApart(t *testing.T) {
 			template.URIs = []*url.URL{parsed}
 		}
 		who, err := agents.Identify(t.Context(),
-			identity.Shown{Certificates: []*x509.Certificate{certified(t, template, by.certificate, ecKey(t), by.key)}})
+			identity.AgentCredentials{Certificates: []*x509.Certificate{certified(t, template, by.certificate, ecKey(t),
+				by.key)}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -212,7 +213,7 @@ func TestNobodyWaitsLongerThanItsOwnTimeForAnIssuerThatDoesNotAnswer(t *testing.
 	t.Cleanup(slow.Close)
 	c := newCluster(t, slow.URL)
 	c.rule.JWKS = ""
-	issuers, err := identity.NewIssuers([]identity.TokenRule{c.rule})
+	issuers, err := identity.NewOIDCAuthenticator([]identity.TokenRule{c.rule})
 	if err != nil {
 		t.Fatal(err)
 	}

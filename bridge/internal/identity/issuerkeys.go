@@ -15,18 +15,18 @@ import (
 )
 
 func joseAlgorithms() []jose.SignatureAlgorithm {
-	list := make([]jose.SignatureAlgorithm, 0, len(algorithms))
-	for _, a := range algorithms {
+	list := make([]jose.SignatureAlgorithm, 0, len(signingAlgorithms))
+	for _, a := range signingAlgorithms {
 		list = append(list, jose.SignatureAlgorithm(a))
 	}
 	return list
 }
 
 // fixedKeys are keys that were given.
-type fixedKeys struct{ keys *jose.JSONWebKeySet }
+type staticKeySet struct{ keys *jose.JSONWebKeySet }
 
 // VerifySignature implements oidc.KeySet.
-func (k fixedKeys) VerifySignature(_ context.Context, token string) ([]byte, error) {
+func (k staticKeySet) VerifySignature(_ context.Context, token string) ([]byte, error) {
 	parsed, err := jose.ParseSigned(token, joseAlgorithms())
 	if err != nil {
 		return nil, errors.New("malformed")
@@ -43,35 +43,35 @@ func (k fixedKeys) VerifySignature(_ context.Context, token string) ([]byte, err
 }
 
 // fileKeys are read again when their file changes.
-type fileKeys struct {
-	name string
+type fileKeySet struct {
+	path string
 
-	mu   sync.Mutex
-	seen os.FileInfo
-	keys *jose.JSONWebKeySet
+	mu       sync.Mutex
+	fileInfo os.FileInfo
+	keys     *jose.JSONWebKeySet
 }
 
 // VerifySignature implements oidc.KeySet.
-func (k *fileKeys) VerifySignature(ctx context.Context, token string) ([]byte, error) {
+func (k *fileKeySet) VerifySignature(ctx context.Context, token string) ([]byte, error) {
 	keys, err := k.get()
 	if err != nil {
 		return nil, fmt.Errorf("fetching keys: %w", err)
 	}
-	return fixedKeys{keys}.VerifySignature(ctx, token)
+	return staticKeySet{keys}.VerifySignature(ctx, token)
 }
 
 // get returns the file's keys; while it makes no sense, those that it held before.
-func (k *fileKeys) get() (*jose.JSONWebKeySet, error) {
+func (k *fileKeySet) get() (*jose.JSONWebKeySet, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	info, err := os.Stat(k.name)
-	if err == nil && k.keys != nil && os.SameFile(info, k.seen) && info.ModTime().Equal(k.seen.ModTime()) &&
-		info.Size() == k.seen.Size() {
+	info, err := os.Stat(k.path)
+	if err == nil && k.keys != nil && os.SameFile(info, k.fileInfo) && info.ModTime().Equal(k.fileInfo.ModTime()) &&
+		info.Size() == k.fileInfo.Size() {
 		return k.keys, nil
 	}
 	var content []byte
 	if err == nil {
-		content, err = os.ReadFile(k.name)
+		content, err = os.ReadFile(k.path)
 	}
 	var keys *jose.JSONWebKeySet
 	if err == nil {
@@ -81,9 +81,9 @@ func (k *fileKeys) get() (*jose.JSONWebKeySet, error) {
 		if k.keys != nil {
 			return k.keys, nil
 		}
-		return nil, fmt.Errorf("%s: %w", k.name, err)
+		return nil, fmt.Errorf("%s: %w", k.path, err)
 	}
-	k.keys, k.seen = keys, info
+	k.keys, k.fileInfo = keys, info
 	return keys, nil
 }
 
@@ -93,27 +93,27 @@ func parseKeys(content []byte) (*jose.JSONWebKeySet, error) {
 		return nil, errors.New(`not a valid JSON Web Key Set; expected the output of "kubectl get --raw /openid/v1/jwks"`)
 	}
 	// Only what verifies: a symmetric key in a file that is not secret would let everybody sign.
-	kept := set.Keys[:0]
+	publicKeys := set.Keys[:0]
 	for _, key := range set.Keys {
 		if key.IsPublic() && key.Valid() {
-			kept = append(kept, key)
+			publicKeys = append(publicKeys, key)
 		}
 	}
-	if set.Keys = kept; len(kept) == 0 {
+	if set.Keys = publicKeys; len(publicKeys) == 0 {
 		return nil, errors.New("no public key found")
 	}
 	return &set, nil
 }
 
 // sparing asks an issuer no more often than its limit allows.
-type sparing struct {
-	limit *rate.Limiter
-	next  http.RoundTripper
+type rateLimitedTransport struct {
+	limiter *rate.Limiter
+	next    http.RoundTripper
 }
 
 // RoundTrip implements http.RoundTripper.
-func (s *sparing) RoundTrip(r *http.Request) (*http.Response, error) {
-	if !s.limit.Allow() {
+func (s *rateLimitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if !s.limiter.Allow() {
 		return nil, errors.New("requests to the issuer are rate limited")
 	}
 	return s.next.RoundTrip(r)

@@ -29,26 +29,26 @@ const keyIDBytes = 4
 // Key seals what is stored encrypted, with the newest key of a key file that every bridge has; it opens what any of
 // them sealed. The file is read again when something was sealed with a key that is not known: by a bridge that has a
 // newer file.
-type Key struct {
+type Keyring struct {
 	file string
 
 	mu   sync.Mutex
-	keys []sealingKey
+	keys []encryptionKey
 	// former were in the file before. They open what they sealed as long as this process lives: a file that was
 	// replaced by mistake is no loss yet.
-	former []sealingKey
+	retired []encryptionKey
 	// shared is the id of the newest key that every bridge has, as far as this one has heard.
-	shared [keyIDBytes]byte
+	sharedID [keyIDBytes]byte
 }
 
 // sealingKey is one line of a key file.
-type sealingKey struct {
+type encryptionKey struct {
 	id   [keyIDBytes]byte
 	aead cipher.AEAD
 }
 
 // ReadKey reads a key file: a line for each key, 32 random bytes in base64.
-func ReadKey(file string) (*Key, error) {
+func ReadKeyring(file string) (*Keyring, error) {
 	if file == "" {
 		return nil, errors.New(
 			`keyFile: required setting is missing; create an encryption key with "fairlead-bridge key create FILE" and set keyFile to that file on every bridge`)
@@ -58,10 +58,10 @@ func ReadKey(file string) (*Key, error) {
 		return nil, fmt.Errorf("keyFile: %w", err)
 	}
 	// Others may not have the file's newer keys yet; that they dropped its oldest is no harm, they remember it.
-	return &Key{file: file, keys: keys, shared: keys[0].id}, nil
+	return &Keyring{file: file, keys: keys, sharedID: keys[0].id}, nil
 }
 
-func readKeys(file string) ([]sealingKey, error) {
+func readKeys(file string) ([]encryptionKey, error) {
 	text, err := textfile.Secret(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf(
@@ -78,11 +78,11 @@ func readKeys(file string) ([]sealingKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	if info.Mode().Perm()&0o007 != 0 && !inSecretVolume(file) {
+	if info.Mode().Perm()&0o007 != 0 && !isInSecretVolume(file) {
 		return nil, fmt.Errorf(
 			"%s is world-readable (mode %04o); restrict it with chmod 0600, or in Kubernetes set defaultMode: 0440 on the Secret volume", file, info.Mode().Perm())
 	}
-	var keys []sealingKey
+	var keys []encryptionKey
 	for line := range strings.Lines(text) {
 		if line = strings.TrimSpace(line); line == "" {
 			continue
@@ -105,7 +105,7 @@ func readKeys(file string) ([]sealingKey, error) {
 // inSecretVolume tells whether a file lies in the volume of a Kubernetes Secret, where the kubelet leads each path
 // through its link "..data". Whatever the mode there, only the containers that mount the volume can read it; and the
 // mode is not always the operator's to choose: Halyard's volumes have Kubernetes' default, 0644.
-func inSecretVolume(file string) bool {
+func isInSecretVolume(file string) bool {
 	for path := file; path != filepath.Dir(path); path = filepath.Dir(path) {
 		if link, err := os.Readlink(path); err == nil && strings.HasPrefix(link, "..data/") {
 			return true
@@ -114,20 +114,20 @@ func inSecretVolume(file string) bool {
 	return false
 }
 
-func parseKey(line string) (sealingKey, error) {
+func parseKey(line string) (encryptionKey, error) {
 	key, err := base64.StdEncoding.DecodeString(line)
 	if err != nil || len(key) != KeyBytes {
-		return sealingKey{}, errors.New("invalid key")
+		return encryptionKey{}, errors.New("invalid key")
 	}
 	block, err := aes.NewCipher(key)
 	if err != nil {
-		return sealingKey{}, err
+		return encryptionKey{}, err
 	}
 	aead, err := cipher.NewGCM(block)
 	if err != nil {
-		return sealingKey{}, err
+		return encryptionKey{}, err
 	}
-	out := sealingKey{aead: aead}
+	out := encryptionKey{aead: aead}
 	sum := sha256.Sum256(append([]byte("fairlead key id"), key...))
 	copy(out.id[:], sum[:])
 	return out, nil
@@ -173,7 +173,7 @@ func AddKey(file string) (id string, err error) {
 		return "", fmt.Errorf(
 			`%s already contains %d keys; re-encrypt all secrets with "fairlead key rotate", then remove the older keys with "fairlead-bridge key drop"`, file, len(keys))
 	}
-	return hex.EncodeToString(added.id[:]), replaceKeys(file, strings.TrimRight(text, "\n")+"\n"+line)
+	return hex.EncodeToString(added.id[:]), writeKeyFile(file, strings.TrimRight(text, "\n")+"\n"+line)
 }
 
 // DropKeys leaves the newest key alone in a key file and returns the ids of those that went. What only they can open is
@@ -191,7 +191,7 @@ func DropKeys(file string) (dropped []string, err error) {
 		dropped = append(dropped, hex.EncodeToString(k.id[:]))
 	}
 	lines := strings.Fields(text)
-	return dropped, replaceKeys(file, lines[len(lines)-1]+"\n")
+	return dropped, writeKeyFile(file, lines[len(lines)-1]+"\n")
 }
 
 func newKeyLine() (string, error) {
@@ -203,7 +203,7 @@ func newKeyLine() (string, error) {
 }
 
 // replaceKeys writes beside the file and renames, so that nobody reads half of it.
-func replaceKeys(file, text string) error {
+func writeKeyFile(file, text string) error {
 	f, err := os.CreateTemp(filepath.Dir(file), ".fairlead-key-*") // made with mode 0600
 	if err != nil {
 		return err
@@ -217,7 +217,7 @@ func replaceKeys(file, text string) error {
 }
 
 // IDs returns the ids of the file's keys, as it is now, the sealing one last.
-func (k *Key) IDs() []string {
+func (k *Keyring) IDs() []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.reload()
@@ -229,16 +229,16 @@ func (k *Key) IDs() []string {
 }
 
 // reload reads the file again; one that makes no sense now leaves what was known. The lock is held.
-func (k *Key) reload() {
+func (k *Keyring) reload() {
 	keys, err := readKeys(k.file)
 	if err != nil {
 		return
 	}
-	for _, known := range k.keys {
-		if !slices.ContainsFunc(slices.Concat(keys, k.former), func(other sealingKey) bool {
-			return other.id == known.id
+	for _, loaded := range k.keys {
+		if !slices.ContainsFunc(slices.Concat(keys, k.retired), func(other encryptionKey) bool {
+			return other.id == loaded.id
 		}) {
-			k.former = append(k.former, known)
+			k.retired = append(k.retired, loaded)
 		}
 	}
 	k.keys = keys
@@ -247,8 +247,8 @@ func (k *Key) reload() {
 // Everything sealed begins with a byte that says how: AES-256-GCM both; since version 2 the id of the key comes next.
 // Then a nonce of 12 bytes.
 const (
-	sealedWithoutID = 1
-	sealedWithID    = 2
+	formatWithoutKeyID = 1
+	formatWithKeyID    = 2
 )
 
 // ErrWrongKey says that something was sealed with another key, or changed since.
@@ -256,21 +256,21 @@ var ErrWrongKey = errors.New("encrypted with a different key")
 
 // Share takes which keys the bridges have (SealedStore.KeyIDs). The newest key that all of them have seals from then
 // on: what another one sealed, some bridge could not open.
-func (k *Key) Share(holders map[string]string) {
+func (k *Keyring) SelectSharedKey(keyIDsByBridge map[string]string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, key := range slices.Backward(k.keys) {
-		if len(lacking(holders, hex.EncodeToString(key.id[:]))) == 0 {
-			k.shared = key.id
+		if len(bridgesWithoutKey(keyIDsByBridge, hex.EncodeToString(key.id[:]))) == 0 {
+			k.sharedID = key.id
 			return
 		}
 	}
 }
 
 // lacking are the bridges that do not have a key, or have not said so yet, sorted.
-func lacking(holders map[string]string, id string) (bridges []string) {
-	for bridge, known := range holders {
-		if !slices.Contains(strings.Split(known, ","), id) {
+func bridgesWithoutKey(keyIDsByBridge map[string]string, id string) (bridges []string) {
+	for bridge, keyIDs := range keyIDsByBridge {
+		if !slices.Contains(strings.Split(keyIDs, ","), id) {
 			bridges = append(bridges, bridge)
 		}
 	}
@@ -279,9 +279,9 @@ func lacking(holders map[string]string, id string) (bridges []string) {
 }
 
 // sealing is the key that seals. The lock is held.
-func (k *Key) sealing() sealingKey {
+func (k *Keyring) activeKey() encryptionKey {
 	for _, key := range k.keys {
-		if key.id == k.shared {
+		if key.id == k.sharedID {
 			return key
 		}
 	}
@@ -290,14 +290,14 @@ func (k *Key) sealing() sealingKey {
 }
 
 // Seal encrypts a secret. It opens only under the same name.
-func (k *Key) Seal(name string, secret []byte) ([]byte, error) {
+func (k *Keyring) Encrypt(name string, secret []byte) ([]byte, error) {
 	k.mu.Lock()
-	key := k.sealing()
+	key := k.activeKey()
 	k.mu.Unlock()
 	start := 1 + keyIDBytes
 	nonce := start + key.aead.NonceSize()
 	out := make([]byte, nonce, nonce+len(secret)+key.aead.Overhead())
-	out[0] = sealedWithID
+	out[0] = formatWithKeyID
 	copy(out[1:], key.id[:])
 	if _, err := rand.Read(out[start:]); err != nil {
 		return nil, err
@@ -306,30 +306,30 @@ func (k *Key) Seal(name string, secret []byte) ([]byte, error) {
 }
 
 // Open decrypts what Seal made. It returns ErrWrongKey when no key fits.
-func (k *Key) Open(name string, sealed []byte) ([]byte, error) {
+func (k *Keyring) Decrypt(name string, ciphertext []byte) ([]byte, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	secret, err := k.open(name, sealed)
+	secret, err := k.decryptLocked(name, ciphertext)
 	if errors.Is(err, ErrWrongKey) {
 		k.reload()
-		secret, err = k.open(name, sealed)
+		secret, err = k.decryptLocked(name, ciphertext)
 	}
 	return secret, err
 }
 
 // open tries the keys that are known. The lock is held.
-func (k *Key) open(name string, sealed []byte) ([]byte, error) {
-	known, ids := slices.Concat(k.keys, k.former), ""
-	keys := known
+func (k *Keyring) decryptLocked(name string, ciphertext []byte) ([]byte, error) {
+	allKeys, keyID := slices.Concat(k.keys, k.retired), ""
+	keys := allKeys
 	var rest []byte
 	switch {
-	case len(sealed) > 12 && sealed[0] == sealedWithoutID:
-		rest = sealed[1:]
-	case len(sealed) > 1+keyIDBytes && sealed[0] == sealedWithID:
-		rest, ids = sealed[1+keyIDBytes:], hex.EncodeToString(sealed[1:1+keyIDBytes])
+	case len(ciphertext) > 12 && ciphertext[0] == formatWithoutKeyID:
+		rest = ciphertext[1:]
+	case len(ciphertext) > 1+keyIDBytes && ciphertext[0] == formatWithKeyID:
+		rest, keyID = ciphertext[1+keyIDBytes:], hex.EncodeToString(ciphertext[1:1+keyIDBytes])
 		keys = nil
-		for _, key := range known {
-			if string(key.id[:]) == string(sealed[1:1+keyIDBytes]) {
+		for _, key := range allKeys {
+			if string(key.id[:]) == string(ciphertext[1:1+keyIDBytes]) {
 				keys = append(keys, key)
 			}
 		}
@@ -345,17 +345,17 @@ func (k *Key) open(name string, sealed []byte) ([]byte, error) {
 			return secret, nil
 		}
 	}
-	if ids != "" && len(keys) == 0 {
-		return nil, fmt.Errorf("%s: %w (ID %s) that is not in the key file", name, ErrWrongKey, ids)
+	if keyID != "" && len(keys) == 0 {
+		return nil, fmt.Errorf("%s: %w (ID %s) that is not in the key file", name, ErrWrongKey, keyID)
 	}
 	return nil, fmt.Errorf("%s: %w", name, ErrWrongKey)
 }
 
 // sealedByNewest tells whether the newest key sealed something.
-func (k *Key) sealedByNewest(sealed []byte) bool {
+func (k *Keyring) isEncryptedWithNewest(ciphertext []byte) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	newest := k.keys[len(k.keys)-1].id
-	return len(sealed) > 1+keyIDBytes && sealed[0] == sealedWithID &&
-		string(sealed[1:1+keyIDBytes]) == string(newest[:])
+	return len(ciphertext) > 1+keyIDBytes && ciphertext[0] == formatWithKeyID &&
+		string(ciphertext[1:1+keyIDBytes]) == string(newest[:])
 }

@@ -19,17 +19,17 @@ func TestANewKeySealsOnceEveryBridgeCanOpenWhatItSeals(t *testing.T) {
 	if err := os.WriteFile(others, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	two, err := identity.ReadKey(others)
+	two, err := identity.ReadKeyring(others)
 	if err != nil {
 		t.Fatal(err)
 	}
-	opens := func(by *identity.Key, when string) {
+	opens := func(by *identity.Keyring, when string) {
 		t.Helper()
-		sealed, err := by.Seal("x", []byte("secret"))
+		sealed, err := by.Encrypt("x", []byte("secret"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := two.Open("x", sealed); err != nil {
+		if _, err := two.Decrypt("x", sealed); err != nil {
 			t.Errorf("%s: the other bridge cannot open it: %v", when, err)
 		}
 	}
@@ -40,9 +40,9 @@ func TestANewKeySealsOnceEveryBridgeCanOpenWhatItSeals(t *testing.T) {
 	}
 	has := strings.Join(one.IDs(), ",") // it has read its file again
 	opens(one, "the other one has not got the file")
-	one.Share(map[string]string{"one": has, "two": former})
+	one.SelectSharedKey(map[string]string{"one": has, "two": former})
 	opens(one, "the other one says which keys it has")
-	restarted, err := identity.ReadKey(file)
+	restarted, err := identity.ReadKeyring(file)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,20 +55,20 @@ func TestANewKeySealsOnceEveryBridgeCanOpenWhatItSeals(t *testing.T) {
 		t.Fatal(err)
 	}
 	two.IDs()
-	one.Share(map[string]string{"one": has, "two": has})
+	one.SelectSharedKey(map[string]string{"one": has, "two": has})
 	opens(one, "both have it")
-	sealed, err := one.Seal("x", []byte("secret"))
+	sealed, err := one.Encrypt("x", []byte("secret"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := identity.DropKeys(others); err != nil {
 		t.Fatal(err)
 	}
-	alone, err := identity.ReadKey(others)
+	alone, err := identity.ReadKeyring(others)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := alone.Open("x", sealed); err != nil {
+	if _, err := alone.Decrypt("x", sealed); err != nil {
 		t.Errorf("key %s does not seal although both have it: %v", added, err)
 	}
 }

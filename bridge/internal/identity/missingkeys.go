@@ -13,23 +13,23 @@ type KeyFileMonitor struct {
 	mu sync.Mutex
 	// unused holds the removed keys that the last scan found no use of. Every completed rotation leaves such a key, and
 	// it must not cause a scan on each call.
-	unused []sealingKey
+	unused []encryptionKey
 }
 
 // MissingKeys returns the sorted IDs of the keys that encrypt stored data but can no longer be read from the key file.
-func (m *KeyFileMonitor) MissingKeys(ctx context.Context, s SealedStore, key *Key) ([]string, error) {
+func (m *KeyFileMonitor) MissingKeys(ctx context.Context, s RotationStore, key *Keyring) ([]string, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	removed := key.removedKeys()
-	if slices.EqualFunc(removed, m.unused, func(a, b sealingKey) bool { return a.id == b.id }) {
+	if slices.EqualFunc(removed, m.unused, func(a, b encryptionKey) bool { return a.id == b.id }) {
 		return nil, nil
 	}
 	var missing []string
 	errAllFound := errors.New("all removed keys are in use")
-	err := s.ForEachEncrypted(ctx, func(name string, sealed []byte) error {
-		removed = slices.DeleteFunc(removed, func(candidate sealingKey) bool {
+	err := s.ForEachEncrypted(ctx, func(name string, ciphertext []byte) error {
+		removed = slices.DeleteFunc(removed, func(candidate encryptionKey) bool {
 			// The oldest format has no key ID, so only decryption identifies the key.
-			secret, err := (&Key{keys: []sealingKey{candidate}}).open(name, sealed)
+			secret, err := (&Keyring{keys: []encryptionKey{candidate}}).decryptLocked(name, ciphertext)
 			clear(secret)
 			if err == nil {
 				missing = append(missing, hex.EncodeToString(candidate.id[:]))
@@ -50,12 +50,12 @@ func (m *KeyFileMonitor) MissingKeys(ctx context.Context, s SealedStore, key *Ke
 }
 
 // removedKeys returns the keys in memory that a restart would lose: all of them if the key file is unreadable.
-func (k *Key) removedKeys() (removed []sealingKey) {
+func (k *Keyring) removedKeys() (removed []encryptionKey) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	inFile, _ := readKeys(k.file)
-	for _, key := range slices.Concat(k.former, k.keys) {
-		hasSameID := func(other sealingKey) bool { return other.id == key.id }
+	for _, key := range slices.Concat(k.retired, k.keys) {
+		hasSameID := func(other encryptionKey) bool { return other.id == key.id }
 		if !slices.ContainsFunc(slices.Concat(inFile, removed), hasSameID) {
 			removed = append(removed, key)
 		}

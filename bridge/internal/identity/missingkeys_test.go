@@ -12,7 +12,7 @@ import (
 
 // singleSecretStore stores one secret and counts how often it is read.
 type singleSecretStore struct {
-	identity.SealedStore
+	identity.RotationStore
 	sealed []byte
 	scans  int
 }
@@ -42,7 +42,7 @@ func TestKeyFileMonitor_ReportsOnlyRemovedKeysInUse(t *testing.T) {
 	newFile, err := os.ReadFile(file)
 	must.NoError(t, err)
 	key.IDs()
-	secrets.sealed, err = key.Seal("ca", []byte("secret"))
+	secrets.sealed, err = key.Encrypt("ca", []byte("secret"))
 	must.NoError(t, err)
 
 	expect("rotated")
@@ -53,7 +53,7 @@ func TestKeyFileMonitor_ReportsOnlyRemovedKeysInUse(t *testing.T) {
 	must.NoError(t, os.WriteFile(file, oldFile, 0o600))
 	expect("reverted", added)
 	expect("still reverted", added)
-	_, err = key.Open("ca", secrets.sealed)
+	_, err = key.Decrypt("ca", secrets.sealed)
 	must.NoError(t, err)
 	must.NoError(t, os.WriteFile(file, newFile, 0o600))
 	expect("restored")

@@ -13,24 +13,24 @@ import (
 
 // PluginLife is how long a plugin's certificate is good for if nothing else is asked; pluginLifeMost is the most.
 const (
-	PluginLife     = 365 * 24 * time.Hour
-	pluginLifeMost = 5 * PluginLife
+	DefaultPluginTTL = 365 * 24 * time.Hour
+	maxPluginTTL     = 5 * DefaultPluginTTL
 )
 
 // Plugins knows Clouddriver's plugins where they call over a network.
-type Plugins struct {
-	Tokens *Tokens
+type PluginAuthenticator struct {
+	Tokens *TokenManager
 	// Authority returns the bridges' CA; nil while it is not known.
 	Authority func() *Authority
 	// Given are certificates that the bridges did not give, Names patterns of the DNS names and URIs of which such a
 	// one must have one. Nil: none is taken.
-	Given *Given
-	Names []string
+	ExternalCAs *ExternalCAs
+	Names       []string
 }
 
 // PluginTLS is the TLS configuration of the endpoint for plugins. As with agents, a certificate is taken as it is, and
 // Identify says in words what is wrong with it.
-func PluginTLS(certificate func() (*tls.Certificate, error)) *tls.Config {
+func PluginTLSConfig(certificate func() (*tls.Certificate, error)) *tls.Config {
 	return &tls.Config{
 		MinVersion:     tls.VersionTLS12,
 		NextProtos:     []string{"http/1.1"},
@@ -40,59 +40,60 @@ func PluginTLS(certificate func() (*tls.Certificate, error)) *tls.Config {
 }
 
 // Identify returns whose plugin a connection is by the certificates that it showed and whose first key it has proven.
-func (p *Plugins) Identify(ctx context.Context, chain []*x509.Certificate) (Identity, error) {
+func (p *PluginAuthenticator) Identify(ctx context.Context, chain []*x509.Certificate) (Identity, error) {
 	if len(chain) == 0 {
-		return Identity{}, refused(
+		return Identity{}, authErrorf(
 			"the plugin presented no client certificate; " +
 				`create one with "fairlead plugin certificate" and set the plugin's certificateFile, keyFile and caFile`)
 	}
 	leaf, now := chain[0], time.Now()
 	authority := p.Authority()
 	if authority != nil {
-		tokenID, err := authority.holder(leaf, pluginHost, now)
+		tokenID, err := authority.verifyClient(leaf, pluginURIHost, now)
 		if err == nil {
-			id, err := p.Tokens.behind(ctx, tokenID, rolePlugin,
+			id, err := p.Tokens.identityByID(ctx, tokenID, rolePlugin,
 				`the plugin certificate %s is no longer registered; create a new one with "fairlead plugin certificate"`)
 			if errors.Is(err, ErrUnauthenticated) {
-				err = refused(`the plugin certificate %s was revoked or has expired; create a new one with "fairlead plugin certificate"`, tokenID)
+				err = authErrorf(`the plugin certificate %s was revoked or has expired; create a new one with "fairlead plugin certificate"`, tokenID)
 			}
 			id.Name, id.Until = "plugin certificate "+tokenID, leaf.NotAfter
 			return id, err
 		}
-		if !errors.Is(err, errNotOurs) {
-			return Identity{}, refused("the client certificate %s", unfit(leaf, err, now, ofPlugins))
+		if !errors.Is(err, errForeignIssuer) {
+			return Identity{}, authErrorf("the client certificate %s", explainCertificateError(leaf, err, now,
+				pluginHints))
 		}
 	}
-	if p.Given == nil {
+	if p.ExternalCAs == nil {
 		if authority == nil {
 			return Identity{}, fmt.Errorf("%w: the bridge is waiting for the database", ErrUnavailable)
 		}
-		return Identity{}, refused(
+		return Identity{}, authErrorf(
 			"the client certificate %s was issued by an untrusted CA (%s); "+
 				`set plugin.tls.clientCaFile and plugin.tls.clientNames to trust that CA, or create a certificate with "fairlead plugin certificate"`,
-			Subject(leaf.RawSubject), Subject(leaf.RawIssuer))
+			FormatDN(leaf.RawSubject), FormatDN(leaf.RawIssuer))
 	}
-	if err := p.Given.verify(chain, now); err != nil {
-		return Identity{}, refused("the client certificate %s", unfit(leaf, err, now, ofPlugins))
+	if err := p.ExternalCAs.verify(chain, now); err != nil {
+		return Identity{}, authErrorf("the client certificate %s", explainCertificateError(leaf, err, now, pluginHints))
 	}
 	names := append([]string(nil), leaf.DNSNames...)
 	for _, u := range leaf.URIs {
 		names = append(names, u.String())
 	}
-	if !fits(p.Names, names) {
-		return Identity{}, refused(
+	if !matchesAnyPattern(p.Names, names) {
+		return Identity{}, authErrorf(
 			"no name in the client certificate %s (%q) matches plugin.tls.clientNames; "+
-				"add a name to that setting, or give the plugin another certificate (certificateFile)", Subject(leaf.RawSubject), names)
+				"add a name to that setting, or give the plugin another certificate (certificateFile)", FormatDN(leaf.RawSubject), names)
 	}
 	return Identity{
-		Name:    "certificate " + truncate.Bytes(Subject(leaf.RawSubject), 200),
+		Name:    "certificate " + truncate.Bytes(FormatDN(leaf.RawSubject), 200),
 		Until:   leaf.NotAfter,
-		Recheck: p.Given.watch(chain, now, ofPlugins),
+		Recheck: p.ExternalCAs.newRecheck(chain, now, pluginHints),
 	}, nil
 }
 
 // Issued is a plugin's new certificate.
-type Issued struct {
+type PluginCertificate struct {
 	// ID is by what it is listed among the tokens, and revoked.
 	ID string
 	// Certificate is in DER.
@@ -100,34 +101,35 @@ type Issued struct {
 }
 
 // Issue makes a certificate for the key of a request (PKCS #10, DER). life 0: PluginLife.
-func (p *Plugins) Issue(ctx context.Context, csr []byte, life time.Duration, description string) (Issued, error) {
-	if life == 0 {
-		life = PluginLife
+func (p *PluginAuthenticator) Issue(ctx context.Context, csr []byte, ttl time.Duration,
+	description string) (PluginCertificate, error) {
+	if ttl == 0 {
+		ttl = DefaultPluginTTL
 	}
 	invalid := func(format string, arguments ...any) error {
-		return &Refusal{Reason: fmt.Sprintf(format, arguments...), Invalid: true}
+		return &AuthError{Reason: fmt.Sprintf(format, arguments...), Invalid: true}
 	}
-	request, err := parseRequest(csr)
+	request, err := parseCSR(csr)
 	switch {
 	case err != nil:
-		return Issued{}, invalid("%v", err)
-	case life < time.Hour || life > pluginLifeMost:
-		return Issued{}, invalid("ttl: invalid value %s: must be between 1h and %s", life, pluginLifeMost)
-	case len(description) > maximumDescription:
-		return Issued{}, invalid("description: too long (%d bytes, maximum %d)", len(description),
-			maximumDescription)
+		return PluginCertificate{}, invalid("%v", err)
+	case ttl < time.Hour || ttl > maxPluginTTL:
+		return PluginCertificate{}, invalid("ttl: invalid value %s: must be between 1h and %s", ttl, maxPluginTTL)
+	case len(description) > maxDescriptionBytes:
+		return PluginCertificate{}, invalid("description: too long (%d bytes, maximum %d)", len(description),
+			maxDescriptionBytes)
 	}
 	authority := p.Authority()
 	if authority == nil {
-		return Issued{}, fmt.Errorf("%w: the bridge is still starting", ErrUnavailable)
+		return PluginCertificate{}, fmt.Errorf("%w: the bridge is still starting", ErrUnavailable)
 	}
-	id, _, err := p.Tokens.put(ctx, NewToken{Role: rolePlugin, TTL: life, Description: description})
+	id, _, err := p.Tokens.insert(ctx, TokenSpec{Role: rolePlugin, TTL: ttl, Description: description})
 	if err != nil {
-		return Issued{}, err
+		return PluginCertificate{}, err
 	}
-	der, err := authority.issueClient(pluginHost, id, request.PublicKey, life, time.Now())
+	der, err := authority.issueClient(pluginURIHost, id, request.PublicKey, ttl, time.Now())
 	if err != nil {
-		return Issued{}, fmt.Errorf("cannot issue plugin certificate: %w", err)
+		return PluginCertificate{}, fmt.Errorf("cannot issue plugin certificate: %w", err)
 	}
-	return Issued{ID: id, Certificate: der}, nil
+	return PluginCertificate{ID: id, Certificate: der}, nil
 }

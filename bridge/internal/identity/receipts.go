@@ -8,26 +8,26 @@ import (
 	"fmt"
 )
 
-const receiptsSecret = "receipts" // its name in the database
+const receiptKeySecretName = "receipts" // its name in the database
 
 // ReceiptKey reads the key that signs receipts, or makes it when there is none. All bridges of an install have the
 // same.
-func ReceiptKey(ctx context.Context, secrets Secrets, key *Key) (ed25519.PrivateKey, error) {
-	sealed, found, err := secrets.Secret(ctx, receiptsSecret)
+func ReceiptKey(ctx context.Context, secrets SecretStore, key *Keyring) (ed25519.PrivateKey, error) {
+	ciphertext, found, err := secrets.Secret(ctx, receiptKeySecretName)
 	if err != nil {
 		return nil, err
 	}
 	if !found {
 		seed := make([]byte, ed25519.SeedSize)
 		_, _ = rand.Read(seed) // never fails (crypto/rand)
-		if sealed, err = key.Seal(receiptsSecret, seed); err != nil {
+		if ciphertext, err = key.Encrypt(receiptKeySecretName, seed); err != nil {
 			return nil, err
 		}
-		if sealed, err = secrets.GetOrCreateSecret(ctx, receiptsSecret, sealed); err != nil {
+		if ciphertext, err = secrets.GetOrCreateSecret(ctx, receiptKeySecretName, ciphertext); err != nil {
 			return nil, err
 		}
 	}
-	seed, err := key.Open(receiptsSecret, sealed)
+	seed, err := key.Decrypt(receiptKeySecretName, ciphertext)
 	if err != nil {
 		return nil, fmt.Errorf("receipt signing key: %w", err)
 	}

@@ -12,7 +12,7 @@ func TestAllBridgesSignReceiptsWithOneKeyThatIsSealed(t *testing.T) {
 	if err := CreateKey(file); err != nil {
 		t.Fatal(err)
 	}
-	key, err := ReadKey(file)
+	key, err := ReadKeyring(file)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +33,7 @@ func TestAllBridgesSignReceiptsWithOneKeyThatIsSealed(t *testing.T) {
 	if err := CreateKey(other); err != nil {
 		t.Fatal(err)
 	}
-	stranger, err := ReadKey(other)
+	stranger, err := ReadKeyring(other)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,27 +12,27 @@ var ErrUnauthenticated = errors.New(
 
 // Refusal is ErrUnauthenticated with the reason, in words for the agent's log. Only who has shown something real is
 // told more than the general text.
-type Refusal struct {
+type AuthError struct {
 	Reason string
 	// Invalid: the request itself makes no sense, whoever sent it.
 	Invalid bool
 	// closed: the token takes no key that it has not seen before.
-	closed bool
+	enrollmentClosed bool
 }
 
-func (r *Refusal) Error() string { return r.Reason }
+func (r *AuthError) Error() string { return r.Reason }
 
 // Is makes a refusal an ErrUnauthenticated.
-func (r *Refusal) Is(target error) bool { return target == ErrUnauthenticated }
+func (r *AuthError) Is(target error) bool { return target == ErrUnauthenticated }
 
-func refused(format string, arguments ...any) error {
-	return &Refusal{Reason: fmt.Sprintf(format, arguments...)}
+func authErrorf(format string, arguments ...any) error {
+	return &AuthError{Reason: fmt.Sprintf(format, arguments...)}
 }
 
-func revokedToken(id string) error {
-	return refused(`the enrollment token %s was revoked; create a new token with "fairlead token create --accounts PATTERN" and save it in the agent's clouddriver.auth.tokenFile`, id)
+func revokedTokenError(id string) error {
+	return authErrorf(`the enrollment token %s was revoked; create a new token with "fairlead token create --accounts PATTERN" and save it in the agent's clouddriver.auth.tokenFile`, id)
 }
 
-func expiredToken(id string) error {
-	return refused(`the enrollment token %s has expired; create a new token with "fairlead token create --accounts PATTERN" and save it in the agent's clouddriver.auth.tokenFile`, id)
+func expiredTokenError(id string) error {
+	return authErrorf(`the enrollment token %s has expired; create a new token with "fairlead token create --accounts PATTERN" and save it in the agent's clouddriver.auth.tokenFile`, id)
 }

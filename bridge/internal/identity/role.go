@@ -17,19 +17,19 @@ const (
 )
 
 // Roles names them for messages.
-const Roles = "viewer, account-manager, operator"
+const RoleNames = "viewer, account-manager, operator"
 
-func (r Role) known() bool {
+func (r Role) isValid() bool {
 	return r == RoleViewer || r == RoleAccountManager || r == RoleOperator
 }
 
 // May tells whether a person may change an account.
-func (i Identity) May(account string) bool {
+func (i Identity) CanManage(account string) bool {
 	return i.Role == RoleOperator || i.Role == RoleAccountManager && i.Allows(account)
 }
 
 // Covers tells whether a person may give others what the patterns cover: each must lie inside one of its own.
-func (i Identity) Covers(patterns []string) bool {
+func (i Identity) CanGrant(patterns []string) bool {
 	if i.Role == RoleOperator {
 		return true
 	}
@@ -47,4 +47,4 @@ func (i Identity) Covers(patterns []string) bool {
 }
 
 // IsPlugins tells whether a token is what stands behind the certificate of a plugin.
-func IsPlugins(role string) bool { return Role(role) == rolePlugin }
+func IsPluginRole(role string) bool { return Role(role) == rolePlugin }

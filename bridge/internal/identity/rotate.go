@@ -11,72 +11,72 @@ import (
 )
 
 // SealedStore is where everything sealed is kept (store.Store).
-type SealedStore interface {
-	ForEachEncrypted(ctx context.Context, visit func(name string, sealed []byte) error) error
-	ReplaceSecret(ctx context.Context, name string, before, sealed []byte) (done bool, err error)
+type RotationStore interface {
+	ForEachEncrypted(ctx context.Context, visit func(name string, ciphertext []byte) error) error
+	ReplaceSecret(ctx context.Context, name string, before, ciphertext []byte) (done bool, err error)
 	KeyIDs(ctx context.Context) (map[string]string, error)
 }
 
 // ErrNotYet says that a rotation has to wait for something that a person does.
-var ErrNotYet = errors.New("the encryption key cannot be rotated yet")
+var ErrRotationBlocked = errors.New("the encryption key cannot be rotated yet")
 
 // ErrSuccession is the ErrNotYet of a certificate authority.
-const ErrSuccession notYet = "the CA rotation cannot proceed yet"
+const ErrCARotationBlocked rotationBlockedError = "the CA rotation cannot proceed yet"
 
-type notYet string
+type rotationBlockedError string
 
-func (n notYet) Error() string { return string(n) }
+func (n rotationBlockedError) Error() string { return string(n) }
 
 // Is tells callers that it is an ErrNotYet.
-func (notYet) Is(target error) bool { return target == ErrNotYet }
+func (rotationBlockedError) Is(target error) bool { return target == ErrRotationBlocked }
 
 // Rotate seals everything with the newest key. It refuses while a running bridge does not have that key, because such a
 // bridge could not open it. It may be repeated: what the newest key sealed is left as it is. What no key opens keeps
 // nothing else from being sealed; it is left too, and named by an ErrWrongKey at the end.
-func Rotate(ctx context.Context, s SealedStore, key *Key) (id string, sealed int, err error) {
+func RotateKey(ctx context.Context, s RotationStore, key *Keyring) (id string, reencrypted int, err error) {
 	ids := key.IDs()
 	id = ids[len(ids)-1]
-	holders, err := s.KeyIDs(ctx)
+	keyIDsByBridge, err := s.KeyIDs(ctx)
 	if err != nil {
 		return id, 0, err
 	}
-	if without := lacking(holders, id); len(without) > 0 {
+	if missing := bridgesWithoutKey(keyIDsByBridge, id); len(missing) > 0 {
 		return id, 0, fmt.Errorf(
 			"%w: key %s is missing on these bridges: %s. Copy the same key file to every bridge, and try again in 30 seconds",
-			ErrNotYet, id, strings.Join(without, ", "))
+			ErrRotationBlocked, id, strings.Join(missing, ", "))
 	}
-	key.Share(holders)
+	key.SelectSharedKey(keyIDsByBridge)
 	var lost []string
 	err = s.ForEachEncrypted(ctx, func(name string, before []byte) error {
-		if key.sealedByNewest(before) {
+		if key.isEncryptedWithNewest(before) {
 			return nil
 		}
-		secret, err := key.Open(name, before)
+		secret, err := key.Decrypt(name, before)
 		if err != nil {
 			lost = append(lost, name)
 			return nil //nolint:nilerr // Lost secrets are reported together at the end.
 		}
-		after, err := key.Seal(name, secret)
+		after, err := key.Encrypt(name, secret)
 		clear(secret)
 		if err != nil {
 			return err
 		}
 		done, err := s.ReplaceSecret(ctx, name, before, after)
 		if done { // else another bridge did it at the same time
-			sealed++
+			reencrypted++
 		}
 		return err
 	})
 	if err != nil {
-		return id, sealed, err
+		return id, reencrypted, err
 	}
 	if len(lost) > 0 {
 		slices.Sort(lost)
-		return id, sealed, fmt.Errorf(
+		return id, reencrypted, fmt.Errorf(
 			"%d secrets were %w that is not in the key file, and were left unchanged: %s. "+
 				"All other secrets are now encrypted with key %s. "+
 				"To recreate the unreadable secrets, see docs/runbooks/lost-key.md",
 			len(lost), ErrWrongKey, truncate.Bytes(strings.Join(lost, ", "), 64<<10), id)
 	}
-	return id, sealed, nil
+	return id, reencrypted, nil
 }

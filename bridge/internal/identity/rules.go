@@ -26,7 +26,7 @@ type CertificateRule struct {
 	// "spiffe://prod.example/ns/*/sa/fairlead-agent".
 	DNS, URI []string
 
-	subject, issuer []filter
+	subject, issuer []dnFilter
 }
 
 // Compile checks a rule and makes it ready for use.
@@ -38,10 +38,10 @@ func (r *CertificateRule) Compile() error {
 		return errors.New("the rule does not specify which certificates to match; set at least one of subject, issuer, dns, uri")
 	}
 	var err error
-	if r.subject, err = compile("subject", r.Subject); err != nil {
+	if r.subject, err = compileFilters("subject", r.Subject); err != nil {
 		return err
 	}
-	if r.issuer, err = compile("issuer", r.Issuer); err != nil {
+	if r.issuer, err = compileFilters("issuer", r.Issuer); err != nil {
 		return err
 	}
 	for _, p := range append(append([]string(nil), r.DNS...), r.URI...) {
@@ -52,36 +52,36 @@ func (r *CertificateRule) Compile() error {
 	return nil
 }
 
-func compile(what string, texts []string) ([]filter, error) {
-	list := make([]filter, 0, len(texts))
+func compileFilters(field string, texts []string) ([]dnFilter, error) {
+	list := make([]dnFilter, 0, len(texts))
 	for _, text := range texts {
 		e, err := regexp.Compile(text)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %q is not a valid regular expression (RE2): %w", what, text, err)
+			return nil, fmt.Errorf("%s: %q is not a valid regular expression (RE2): %w", field, text, err)
 		}
 		if e.MatchString("") {
-			return nil, fmt.Errorf("%s: %q matches everything; use a more specific expression", what, text)
+			return nil, fmt.Errorf("%s: %q matches everything; use a more specific expression", field, text)
 		}
-		list = append(list, newFilter(e))
+		list = append(list, newDNFilter(e))
 	}
 	return list, nil
 }
 
 // covers tells whether a rule is about a certificate. Its chain has been verified.
-func (r *CertificateRule) covers(c *x509.Certificate) bool {
+func (r *CertificateRule) matches(c *x509.Certificate) bool {
 	uris := make([]string, 0, len(c.URIs))
 	for _, u := range c.URIs {
 		uris = append(uris, u.String())
 	}
-	return found(r.subject, c.RawSubject) && found(r.issuer, c.RawIssuer) && fits(r.DNS, c.DNSNames) &&
-		fits(r.URI, uris)
+	return matchesAnyFilter(r.subject, c.RawSubject) && matchesAnyFilter(r.issuer, c.RawIssuer) &&
+		matchesAnyPattern(r.DNS, c.DNSNames) && matchesAnyPattern(r.URI, uris)
 }
 
-func found(list []filter, name []byte) bool {
-	return len(list) == 0 || slices.ContainsFunc(list, func(f filter) bool { return f.finds(name) })
+func matchesAnyFilter(list []dnFilter, name []byte) bool {
+	return len(list) == 0 || slices.ContainsFunc(list, func(f dnFilter) bool { return f.matches(name) })
 }
 
-func fits(patterns, names []string) bool {
+func matchesAnyPattern(patterns, names []string) bool {
 	for _, p := range patterns {
 		for _, name := range names {
 			if glob.Match(p, name) {
@@ -93,9 +93,9 @@ func fits(patterns, names []string) bool {
 }
 
 // patternsFor is what all rules together allow the holder of a certificate.
-func patternsFor(rules []CertificateRule, c *x509.Certificate) (patterns []string) {
+func accountPatternsFor(rules []CertificateRule, c *x509.Certificate) (patterns []string) {
 	for i := range rules {
-		if rules[i].covers(c) {
+		if rules[i].matches(c) {
 			patterns = append(patterns, rules[i].Accounts...)
 		}
 	}
@@ -111,12 +111,12 @@ var attributeNames = map[string]string{
 
 // Subject writes a distinguished name (DER) as RFC 2253 does, the last attribute first. Package pkix does too, but for
 // UID and DC.
-func Subject(raw []byte) string {
-	return distinguishedName(raw, func(_, value string) string { return value })
+func FormatDN(raw []byte) string {
+	return formatDNWith(raw, func(_, value string) string { return value })
 }
 
 // distinguishedName is Subject with the values of attributes that are known changed; they are escaped already.
-func distinguishedName(raw []byte, change func(attribute, value string) string) string {
+func formatDNWith(raw []byte, transform func(attribute, value string) string) string {
 	var sequence pkix.RDNSequence
 	if rest, err := asn1.Unmarshal(raw, &sequence); err != nil || len(rest) > 0 {
 		return "(unreadable name)"
@@ -138,7 +138,7 @@ func distinguishedName(raw []byte, change func(attribute, value string) string) 
 				set = append(set, name+"=#"+hex.EncodeToString(der))
 				continue
 			}
-			set = append(set, name+"="+change(name, escape(value)))
+			set = append(set, name+"="+transform(name, escapeDNValue(value)))
 		}
 		parts = append(parts, strings.Join(set, "+"))
 	}
@@ -146,7 +146,7 @@ func distinguishedName(raw []byte, change func(attribute, value string) string) 
 }
 
 // escape is that of RFC 2253 §2.4; control characters, which break logs, are written in hex too.
-func escape(value string) string {
+func escapeDNValue(value string) string {
 	var b strings.Builder
 	for i, r := range value {
 		switch {

@@ -39,10 +39,10 @@ func TestRulesForCertificatesFitWhatTheyName(t *testing.T) {
 				Value: "abc:123:ksvc"}}},
 		DNSNames: []string{"a.edge.example.com"}, URIs: []*url.URL{uri}}
 	authority, certificate := certified(t, ca, ca, caKey, caKey), certified(t, leaf, ca, key, caKey)
-	if got := identity.Subject(certificate.RawSubject); got != `UID=abc:123:ksvc,CN=agent\, one,OU=Agents` {
+	if got := identity.FormatDN(certificate.RawSubject); got != `UID=abc:123:ksvc,CN=agent\, one,OU=Agents` {
 		t.Errorf("subject %s", got)
 	}
-	given := &identity.Given{CAs: caFile(t, authority)}
+	given := &identity.ExternalCAs{CAs: caFile(t, authority)}
 	for name, c := range map[string]struct {
 		rule identity.CertificateRule
 		fits bool
@@ -67,9 +67,10 @@ func TestRulesForCertificatesFitWhatTheyName(t *testing.T) {
 		if err := c.rule.Compile(); err != nil {
 			t.Fatal(name, err)
 		}
-		agents := identity.NewAgents(identity.AgentsConfig{Given: given,
+		agents := identity.NewAgentAuthenticator(identity.AgentAuthConfig{ExternalCAs: given,
 			Certificates: []identity.CertificateRule{c.rule}})
-		who, err := agents.Identify(t.Context(), identity.Shown{Certificates: []*x509.Certificate{certificate}})
+		who, err := agents.Identify(t.Context(),
+			identity.AgentCredentials{Certificates: []*x509.Certificate{certificate}})
 		if (err == nil) != c.fits || c.fits &&
 			(!who.Allows("a-1") || who.Allows("b") || !who.Until.Equal(certificate.NotAfter)) {
 			t.Errorf("%s: %+v, %v", name, who, err)
@@ -94,7 +95,7 @@ func TestARuleFindsAttributesAndNotValuesThatLookLikeThem(t *testing.T) {
 	ca := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "CA"},
 		NotAfter: time.Now().Add(time.Hour), IsCA: true,
 		BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
-	given := &identity.Given{CAs: caFile(t, certified(t, ca, ca, caKey, caKey))}
+	given := &identity.ExternalCAs{CAs: caFile(t, certified(t, ca, ca, caKey, caKey))}
 	uid := func(value string) []pkix.AttributeTypeAndValue {
 		return []pkix.AttributeTypeAndValue{{Type: asn1.ObjectIdentifier{0, 9, 2342, 19200300, 100, 1, 1},
 			Value: value}}
@@ -133,12 +134,13 @@ func TestARuleFindsAttributesAndNotValuesThatLookLikeThem(t *testing.T) {
 			t.Fatal(name, err)
 		}
 		certificate := certified(t, leaf, ca, key, caKey)
-		agents := identity.NewAgents(identity.AgentsConfig{Given: given,
+		agents := identity.NewAgentAuthenticator(identity.AgentAuthConfig{ExternalCAs: given,
 			Certificates: []identity.CertificateRule{rule}})
-		_, err := agents.Identify(t.Context(), identity.Shown{Certificates: []*x509.Certificate{certificate}})
+		_, err := agents.Identify(t.Context(),
+			identity.AgentCredentials{Certificates: []*x509.Certificate{certificate}})
 		if (err == nil) != c.fits {
-			t.Errorf("%s: %q finds %s: %t, want %t", name, c.rule, identity.Subject(certificate.RawSubject), err == nil,
-				c.fits)
+			t.Errorf("%s: %q finds %s: %t, want %t", name, c.rule, identity.FormatDN(certificate.RawSubject),
+				err == nil, c.fits)
 		}
 	}
 }
@@ -217,7 +219,7 @@ func TestTokensOfAnIssuerProveWhatTheRulesSay(t *testing.T) {
 		r.Issuer, r.Audience = i.server.URL, "fairlead"
 		return r
 	}
-	people, err := identity.NewIssuers([]identity.TokenRule{
+	people, err := identity.NewOIDCAuthenticator([]identity.TokenRule{
 		rule(identity.TokenRule{Claim: "groups", Values: []string{"sre"}, Role: identity.RoleOperator}),
 		rule(identity.TokenRule{Claim: "groups", Values: []string{"team-*"}, Role: identity.RoleAccountManager,
 			Accounts: []string{"team-a-*"}}),
@@ -227,12 +229,12 @@ func TestTokensOfAnIssuerProveWhatTheRulesSay(t *testing.T) {
 	}
 	ctx := t.Context()
 	who, err := people.Identify(ctx, i.token("fairlead", time.Hour, map[string]any{"groups": []string{"x", "team-a"}}))
-	if err != nil || who.Role != identity.RoleAccountManager || !who.May("team-a-1") || who.May("b") ||
+	if err != nil || who.Role != identity.RoleAccountManager || !who.CanManage("team-a-1") || who.CanManage("b") ||
 		who.Until.IsZero() {
 		t.Fatalf("%+v, %v", who, err)
 	}
 	who, err = people.Identify(ctx, i.token("fairlead", time.Hour, map[string]any{"groups": []string{"team-a", "sre"}}))
-	if err != nil || who.Role != identity.RoleOperator || !who.May("b") {
+	if err != nil || who.Role != identity.RoleOperator || !who.CanManage("b") {
 		t.Fatalf("%+v, %v", who, err)
 	}
 	// Keys that are not known are fetched. The end of a fetch is noted a moment after its answer is used, and whoever
@@ -272,8 +274,9 @@ func TestTokensOfAnIssuerProveWhatTheRulesSay(t *testing.T) {
 		}
 	}
 	save()
-	machines, err := identity.NewIssuers([]identity.TokenRule{rule(identity.TokenRule{Values: []string{"sub-*"},
-		Accounts: []string{"m-*"}, JWKSFile: file})})
+	machines, err := identity.NewOIDCAuthenticator(
+		[]identity.TokenRule{rule(identity.TokenRule{Values: []string{"sub-*"},
+			Accounts: []string{"m-*"}, JWKSFile: file})})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -292,7 +295,7 @@ func TestTokensOfAnIssuerProveWhatTheRulesSay(t *testing.T) {
 		t.Error("the issuer was asked although its keys are given")
 	}
 	// An issuer that is away is no reason to call a token bad.
-	away, err := identity.NewIssuers([]identity.TokenRule{rule(identity.TokenRule{Values: []string{"*"},
+	away, err := identity.NewOIDCAuthenticator([]identity.TokenRule{rule(identity.TokenRule{Values: []string{"*"},
 		Accounts: []string{"*"}})})
 	if err != nil {
 		t.Fatal(err)
@@ -321,7 +324,8 @@ func TestRulesForTokensThatMakeNoSenseAreRefused(t *testing.T) {
 	} {
 		r := good
 		change(&r)
-		if _, err := identity.NewIssuers([]identity.TokenRule{r}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := identity.NewOIDCAuthenticator([]identity.TokenRule{r}); err == nil ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
@@ -331,12 +335,12 @@ func TestAManagerGivesAwayNoMoreThanItHas(t *testing.T) {
 	manager := identity.Identity{Role: identity.RoleAccountManager, Patterns: []string{"team-a-*", "shared"}}
 	for pattern, want := range map[string]bool{"team-a-1": true, "team-a-*": true, "team-a-x*y": true, "shared": true,
 		"*": false, "team-*": false, "team-a*": false, "shared*": false, "sha*": false} {
-		if manager.Covers([]string{pattern}) != want {
+		if manager.CanGrant([]string{pattern}) != want {
 			t.Errorf("%s: %v", pattern, !want)
 		}
 	}
-	if manager.Covers(nil) ||
-		(identity.Identity{Role: identity.RoleViewer, Patterns: []string{"*"}}).Covers([]string{"a"}) {
+	if manager.CanGrant(nil) ||
+		(identity.Identity{Role: identity.RoleViewer, Patterns: []string{"*"}}).CanGrant([]string{"a"}) {
 		t.Error("nothing, or a viewer, covers something")
 	}
 }

@@ -22,24 +22,24 @@ import (
 // one is forgotten. All are in one sealed text, the one in use first: a release that knows of no others reads that one.
 
 // Step is what becomes of an authority.
-type Step string
+type RotationStep string
 
 // The steps, in their order.
 const (
-	StepPrepare Step = "prepare"
-	StepReplace Step = "replace"
-	StepFinish  Step = "finish"
+	StepPrepare RotationStep = "prepare"
+	StepReplace RotationStep = "replace"
+	StepFinish  RotationStep = "finish"
 )
 
 const (
 	stateHeader, sinceHeader = "Fairlead-State", "Fairlead-Since"
-	stateNext, stateFormer   = "next", "former"
+	stateNext, statePrevious = "next", "former"
 	// learned is how long all bridges may take to read what one of them has written.
-	learned = 30 * time.Second
+	propagationDelay = 30 * time.Second
 )
 
 // relative is an authority that is not in use, yet or any more.
-type relative struct {
+type inactiveCA struct {
 	certificate *x509.Certificate
 	// key is nil for a former one, which signs nothing more.
 	key   *ecdsa.PrivateKey
@@ -52,10 +52,10 @@ type relative struct {
 func (a *Authority) NextPin() string { return strings.Join(a.pins(stateNext), "") }
 
 // FormerPins are described at NextPin.
-func (a *Authority) FormerPins() []string { return a.pins(stateFormer) }
+func (a *Authority) PreviousPins() []string { return a.pins(statePrevious) }
 
 func (a *Authority) pins(state string) (pins []string) {
-	for _, r := range a.relatives {
+	for _, r := range a.inactive {
 		if r.state == state {
 			pins = append(pins, proof.Pin(r.certificate))
 		}
@@ -65,7 +65,7 @@ func (a *Authority) pins(state string) (pins []string) {
 
 // NextPEM is the certificate of the authority to come; nil: there is none.
 func (a *Authority) NextPEM() []byte {
-	for _, r := range a.relatives {
+	for _, r := range a.inactive {
 		if r.state == stateNext {
 			return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: r.certificate.Raw})
 		}
@@ -74,9 +74,9 @@ func (a *Authority) NextPEM() []byte {
 }
 
 // known are the certificates of all authorities whose signatures count.
-func (a *Authority) known() []*x509.Certificate {
+func (a *Authority) trustedCertificates() []*x509.Certificate {
 	all := []*x509.Certificate{a.certificate}
-	for _, r := range a.relatives {
+	for _, r := range a.inactive {
 		all = append(all, r.certificate)
 	}
 	return all
@@ -84,8 +84,8 @@ func (a *Authority) known() []*x509.Certificate {
 
 // Equal tells whether two are the same in each respect.
 func (a *Authority) Equal(other *Authority) bool {
-	same := func(r, s relative) bool { return r.state == s.state && r.certificate.Equal(s.certificate) }
-	return a.certificate.Equal(other.certificate) && slices.EqualFunc(a.relatives, other.relatives, same)
+	same := func(r, s inactiveCA) bool { return r.state == s.state && r.certificate.Equal(s.certificate) }
+	return a.certificate.Equal(other.certificate) && slices.EqualFunc(a.inactive, other.inactive, same)
 }
 
 // parseAuthority reads what encode writes.
@@ -104,7 +104,7 @@ func parseAuthority(text []byte) (*Authority, error) {
 		if state == "" {
 			continue
 		}
-		r := relative{state: state}
+		r := inactiveCA{state: state}
 		seconds, err := strconv.ParseInt(block.Headers[sinceHeader], 10, 64)
 		if err == nil {
 			r.since = time.Unix(seconds, 0)
@@ -112,18 +112,18 @@ func parseAuthority(text []byte) (*Authority, error) {
 		}
 		if err == nil && state == stateNext {
 			if block, rest = pem.Decode(rest); block != nil {
-				r.key, err = signingKey(block.Bytes)
+				r.key, err = parseSigningKey(block.Bytes)
 			}
 		}
 		if err != nil {
 			return nil, fmt.Errorf("cannot load CA (%s) from the database: %w", state, err)
 		}
-		a.relatives = append(a.relatives, r)
+		a.inactive = append(a.inactive, r)
 	}
 	return a, nil
 }
 
-func signingKey(der []byte) (*ecdsa.PrivateKey, error) {
+func parseSigningKey(der []byte) (*ecdsa.PrivateKey, error) {
 	key, err := x509.ParsePKCS8PrivateKey(der)
 	if err != nil {
 		return nil, err
@@ -155,7 +155,7 @@ func (a *Authority) encode() ([]byte, error) {
 	if err := write(nil, a.certificate, a.key); err != nil {
 		return nil, err
 	}
-	for _, r := range a.relatives {
+	for _, r := range a.inactive {
 		headers := map[string]string{stateHeader: r.state, sinceHeader: strconv.FormatInt(r.since.Unix(), 10)}
 		if err := write(headers, r.certificate, r.key); err != nil {
 			return nil, err
@@ -165,54 +165,54 @@ func (a *Authority) encode() ([]byte, error) {
 }
 
 // after is the authority after a step; ErrNotYet if something has to happen before.
-func (a *Authority) after(step Step, now time.Time) (*Authority, error) {
+func (a *Authority) applyStep(step RotationStep, now time.Time) (*Authority, error) {
 	next := &Authority{certificate: a.certificate, key: a.key}
-	var coming *relative
-	for i, r := range a.relatives {
+	var pending *inactiveCA
+	for i, r := range a.inactive {
 		if r.state == stateNext {
-			coming = &a.relatives[i]
+			pending = &a.inactive[i]
 		}
 	}
 	switch step {
 	case StepPrepare:
-		if coming != nil {
+		if pending != nil {
 			return a, nil
 		}
-		made, err := newAuthority(now)
+		created, err := newAuthority(now)
 		if err != nil {
 			return nil, err
 		}
-		next.relatives = append(append(next.relatives, a.relatives...), relative{made.certificate, made.key, stateNext,
-			now})
+		next.inactive = append(append(next.inactive, a.inactive...), inactiveCA{created.certificate, created.key,
+			stateNext, now})
 		return next, nil
 	case StepReplace:
 		switch {
-		case coming == nil:
-			return nil, fmt.Errorf(`%w: there is no next CA; run "fairlead ca generate" and give the new pin to every agent`, ErrSuccession)
-		case now.Sub(coming.since) < learned:
+		case pending == nil:
+			return nil, fmt.Errorf(`%w: there is no next CA; run "fairlead ca generate" and give the new pin to every agent`, ErrCARotationBlocked)
+		case now.Sub(pending.since) < propagationDelay:
 			return nil, fmt.Errorf(
-				"%w: some bridges may not have loaded the next CA; make sure that every agent has the new pin, and try again in 30 seconds", ErrSuccession)
+				"%w: some bridges may not have loaded the next CA; make sure that every agent has the new pin, and try again in 30 seconds", ErrCARotationBlocked)
 		}
-		next.certificate, next.key = coming.certificate, coming.key
-		next.relatives = []relative{{certificate: a.certificate, state: stateFormer, since: now}}
-		for _, r := range a.relatives {
-			if r.state == stateFormer {
-				next.relatives = append(next.relatives, r)
+		next.certificate, next.key = pending.certificate, pending.key
+		next.inactive = []inactiveCA{{certificate: a.certificate, state: statePrevious, since: now}}
+		for _, r := range a.inactive {
+			if r.state == statePrevious {
+				next.inactive = append(next.inactive, r)
 			}
 		}
 		return next, nil
 	case StepFinish:
-		if coming != nil && len(a.FormerPins()) == 0 {
+		if pending != nil && len(a.PreviousPins()) == 0 {
 			return nil, fmt.Errorf(`%w: the next CA is not active; run "fairlead ca activate" first`,
-				ErrSuccession)
+				ErrCARotationBlocked)
 		}
-		for _, r := range a.relatives {
+		for _, r := range a.inactive {
 			if r.state == stateNext {
-				next.relatives = append(next.relatives, r)
-			} else if left := agentLife - now.Sub(r.since); left > 0 {
+				next.inactive = append(next.inactive, r)
+			} else if remaining := agentCertificateTTL - now.Sub(r.since); remaining > 0 {
 				return nil, fmt.Errorf(
 					"%w: agent certificates from the previous CA may be valid for another %s; try again after that time (agents renew their certificates automatically)",
-					ErrSuccession, left.Round(time.Minute))
+					ErrCARotationBlocked, remaining.Round(time.Minute))
 			}
 		}
 		return next, nil
@@ -221,9 +221,9 @@ func (a *Authority) after(step Step, now time.Time) (*Authority, error) {
 }
 
 // Since is when the authority in use took the place of another one that is still believed; zero: there is none.
-func (a *Authority) Since() (latest time.Time) {
-	for _, r := range a.relatives {
-		if r.state == stateFormer && r.since.After(latest) {
+func (a *Authority) ActivatedAt() (latest time.Time) {
+	for _, r := range a.inactive {
+		if r.state == statePrevious && r.since.After(latest) {
 			latest = r.since
 		}
 	}
@@ -231,36 +231,36 @@ func (a *Authority) Since() (latest time.Time) {
 }
 
 // Succeed does a step of the succession, and returns what bridges have from now on. It may be repeated.
-func Succeed(ctx context.Context, secrets interface {
-	Secrets
-	ReplaceSecret(ctx context.Context, name string, before, sealed []byte) (done bool, err error)
-}, key *Key, step Step, now time.Time) (*Authority, error) {
-	before, found, err := secrets.Secret(ctx, authoritySecret)
+func RotateAuthority(ctx context.Context, secrets interface {
+	SecretStore
+	ReplaceSecret(ctx context.Context, name string, before, ciphertext []byte) (done bool, err error)
+}, key *Keyring, step RotationStep, now time.Time) (*Authority, error) {
+	before, found, err := secrets.Secret(ctx, authoritySecretName)
 	if err != nil || !found {
 		return nil, errors.Join(err, ErrUnavailable)
 	}
-	text, err := key.Open(authoritySecret, before)
+	text, err := key.Decrypt(authoritySecretName, before)
 	if err != nil {
 		return nil, err
 	}
-	present, err := parseAuthority(text)
+	current, err := parseAuthority(text)
 	if err != nil {
 		return nil, err
 	}
-	next, err := present.after(step, now)
-	if err != nil || next == present {
+	next, err := current.applyStep(step, now)
+	if err != nil || next == current {
 		return next, err
 	}
 	if text, err = next.encode(); err != nil {
 		return nil, err
 	}
-	sealed, err := key.Seal(authoritySecret, text)
+	ciphertext, err := key.Encrypt(authoritySecretName, text)
 	if err != nil {
 		return nil, err
 	}
-	done, err := secrets.ReplaceSecret(ctx, authoritySecret, before, sealed)
+	done, err := secrets.ReplaceSecret(ctx, authoritySecretName, before, ciphertext)
 	if err == nil && !done {
-		err = fmt.Errorf("%w: the CA was modified concurrently; try again", ErrSuccession)
+		err = fmt.Errorf("%w: the CA was modified concurrently; try again", ErrCARotationBlocked)
 	}
 	return next, err
 }

@@ -45,32 +45,32 @@ func TestAnotherAuthorityTakesThePlaceOfTheOneInUse(t *testing.T) {
 	if err := CreateKey(file); err != nil {
 		t.Fatal(err)
 	}
-	key, err := ReadKey(file)
+	key, err := ReadKeyring(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	secrets, now := drawer{}, time.Now()
-	first, err := LoadAuthority(t.Context(), secrets, key)
+	first, err := LoadOrCreateAuthority(t.Context(), secrets, key)
 	if err != nil {
 		t.Fatal(err)
 	}
 	agent := agentOf(t, first, now)
-	step := func(step Step, after time.Duration) *Authority {
+	step := func(step RotationStep, after time.Duration) *Authority {
 		t.Helper()
 		now = now.Add(after)
-		if _, err := Succeed(t.Context(), secrets, key, step, now); err != nil {
+		if _, err := RotateAuthority(t.Context(), secrets, key, step, now); err != nil {
 			t.Fatalf("%s: %v", step, err)
 		}
 		// As every other bridge reads it.
-		a, err := LoadAuthority(t.Context(), secrets, key)
+		a, err := LoadOrCreateAuthority(t.Context(), secrets, key)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return a
 	}
-	tooEarly := func(step Step) {
+	tooEarly := func(step RotationStep) {
 		t.Helper()
-		if _, err := Succeed(t.Context(), secrets, key, step, now); !errors.Is(err, ErrNotYet) {
+		if _, err := RotateAuthority(t.Context(), secrets, key, step, now); !errors.Is(err, ErrRotationBlocked) {
 			t.Errorf("%s: %v", step, err)
 		}
 	}
@@ -85,12 +85,12 @@ func TestAnotherAuthorityTakesThePlaceOfTheOneInUse(t *testing.T) {
 	tooEarly(StepFinish) // else an operator takes the pin to come away from agents, and the next step locks them out
 	replaced := step(StepReplace, time.Minute)
 	if replaced.Pin() != prepared.NextPin() || replaced.NextPin() != "" ||
-		strings.Join(replaced.FormerPins(), "") != first.Pin() {
-		t.Errorf("in use %s, to come %q, former %s", replaced.Pin(), replaced.NextPin(), replaced.FormerPins())
+		strings.Join(replaced.PreviousPins(), "") != first.Pin() {
+		t.Errorf("in use %s, to come %q, former %s", replaced.Pin(), replaced.NextPin(), replaced.PreviousPins())
 	}
 	// Agents that know both pins see either, and their certificates count at each bridge.
 	for _, a := range []*Authority{prepared, replaced} {
-		shown, err := a.Certificate([]string{"bridge"})()
+		shown, err := a.ServerCertificate([]string{"bridge"})()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -106,13 +106,13 @@ func TestAnotherAuthorityTakesThePlaceOfTheOneInUse(t *testing.T) {
 			t.Error(err)
 		}
 		for _, c := range []*x509.Certificate{agent, agentOf(t, replaced, now)} {
-			if id, err := a.holder(c, agentHost, now); err != nil || id != "token" {
+			if id, err := a.verifyClient(c, agentURIHost, now); err != nil || id != "token" {
 				t.Errorf("the certificate is that of %q, %v", id, err)
 			}
 		}
 	}
 	// A release that knows of no others reads the one in use.
-	text, err := key.Open(authoritySecret, secrets[authoritySecret])
+	text, err := key.Decrypt(authoritySecretName, secrets[authoritySecretName])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,11 +124,12 @@ func TestAnotherAuthorityTakesThePlaceOfTheOneInUse(t *testing.T) {
 	}
 	now = now.Add(time.Hour)
 	tooEarly(StepFinish)
-	finished := step(StepFinish, agentLife)
+	finished := step(StepFinish, agentCertificateTTL)
 	if a, err := ReadAuthority(t.Context(), drawer{}, key); a != nil || err != nil {
 		t.Errorf("a bridge that runs makes another one where the row is gone: %v", err)
 	}
-	if _, err := finished.holder(agent, agentHost, now); !errors.Is(err, errNotOurs) || len(finished.FormerPins()) > 0 {
+	if _, err := finished.verifyClient(agent, agentURIHost, now); !errors.Is(err, errForeignIssuer) ||
+		len(finished.PreviousPins()) > 0 {
 		t.Errorf("the former one is believed still: %v", err)
 	}
 }

@@ -26,22 +26,22 @@ import (
 const TokenPrefix = "flt_"
 
 // PersonPrefix begins every token of the admin API.
-const PersonPrefix = "fla_"
+const UserTokenPrefix = "fla_"
 
 var (
 	// ErrUnavailable says that nobody knows at the moment whether a token is good.
 	ErrUnavailable = errors.New("cannot verify the enrollment token right now")
 	// ErrNoToken says that there is no token of an id.
-	ErrNoToken = errors.New("token not found")
+	ErrTokenNotFound = errors.New("token not found")
 )
 
 const (
 	// pollInterval is how soon a bridge learns of tokens that another one made or revoked.
 	pollInterval = 3 * time.Second
 	// readInterval is how often all tokens are read though none seems to have changed: somebody may have edited a row.
-	readInterval = time.Minute
+	fullRefreshInterval = time.Minute
 	// Guesses ask the database; they must not be able to keep it busy.
-	guessesPerSecond, guessBurst = 20, 50
+	lookupsPerSecond, lookupBurst = 20, 50
 )
 
 // TokenStore is where tokens are kept (store.Store).
@@ -61,16 +61,16 @@ type Identity struct {
 	// Name says by what, for logs and the audit trail: "token 12ab34cd56ef", "certificate CN=agent".
 	Name string
 	// Apart tells it from others of the same name: who vouches for it, and what else does. Not for people.
-	Apart []string
+	Qualifiers []string
 	// TokenID is the token behind it, if there is one.
 	TokenID  string
 	Patterns []string
 	// Rules is the section of the configuration that gave the patterns; "": a token did.
-	Rules string
+	RulesSetting string
 	// Role is a person's; agents have none.
 	Role Role
 	// Ended is closed when the token is revoked or expires: what it opened must end. Nil: it lasts.
-	Ended <-chan struct{}
+	Done <-chan struct{}
 	// Until is when the proof has to be given again; zero: never. It is no reason to end anything at once.
 	Until time.Time
 	// Recheck tells why the proof, though in time, is none any more: what it opened must end. To be asked again and
@@ -85,8 +85,8 @@ func (i Identity) Subject() string {
 		return "token " + i.TokenID
 	}
 	// The agents of all clusters may be called the same, "system:serviceaccount:fairlead:fairlead-agent".
-	apart := sha256.Sum256([]byte(strings.Join(i.Apart, "\n")))
-	return i.Name + " " + hex.EncodeToString(apart[:12])
+	hash := sha256.Sum256([]byte(strings.Join(i.Qualifiers, "\n")))
+	return i.Name + " " + hex.EncodeToString(hash[:12])
 }
 
 // ID names the proof, for logs.
@@ -101,13 +101,13 @@ func (i Identity) Allows(account string) bool {
 }
 
 // Refuses words why the identity may not serve an account, and what to do; "": it may.
-func (i Identity) Refuses(account string) string {
+func (i Identity) DenialReason(account string) string {
 	patterns := truncate.Bytes(strings.Join(i.Patterns, ","), 300)
 	switch {
 	case i.Allows(account):
 		return ""
-	case i.Rules != "":
-		return fmt.Sprintf("%s is not authorized for account %q: the bridge's %s rules allow only %s; add the account to a rule", i.Name, account, i.Rules, patterns)
+	case i.RulesSetting != "":
+		return fmt.Sprintf("%s is not authorized for account %q: the bridge's %s rules allow only %s; add the account to a rule", i.Name, account, i.RulesSetting, patterns)
 	}
 	return fmt.Sprintf("the enrollment token %s is not authorized for account %q (it allows %s); "+
 		`create a new token with "fairlead token create --accounts %s" and save it in the agent's clouddriver.auth.tokenFile`,
@@ -115,40 +115,40 @@ func (i Identity) Refuses(account string) string {
 }
 
 // Tokens knows the enrolment tokens. Those that it has seen stay good while the database is away.
-type Tokens struct {
-	store TokenStore
-	log   *slog.Logger
-	limit *rate.Limiter
+type TokenManager struct {
+	store         TokenStore
+	log           *slog.Logger
+	lookupLimiter *rate.Limiter
 
 	mu     sync.Mutex
-	byHash map[[32]byte]*token
-	byID   map[string]*token
+	byHash map[[32]byte]*cachedToken
+	byID   map[string]*cachedToken
 	used   map[string]bool // since the last poll
 }
 
-type token struct {
+type cachedToken struct {
 	store.Token
 
-	expires time.Time // by this process's clock; zero: never
-	read    time.Time // when the database was last asked about it
-	ended   chan struct{}
-	over    bool
+	expiresAt   time.Time // by this process's clock; zero: never
+	loadedAt    time.Time // when the database was last asked about it
+	done        chan struct{}
+	invalidated bool
 }
 
 // NewTokens returns the tokens of a store. Run keeps them up to date.
-func NewTokens(s TokenStore, log *slog.Logger) *Tokens {
-	return &Tokens{
-		store:  s,
-		log:    log,
-		limit:  rate.NewLimiter(guessesPerSecond, guessBurst),
-		byHash: map[[32]byte]*token{},
-		byID:   map[string]*token{},
-		used:   map[string]bool{},
+func NewTokenManager(s TokenStore, log *slog.Logger) *TokenManager {
+	return &TokenManager{
+		store:         s,
+		log:           log,
+		lookupLimiter: rate.NewLimiter(lookupsPerSecond, lookupBurst),
+		byHash:        map[[32]byte]*cachedToken{},
+		byID:          map[string]*cachedToken{},
+		used:          map[string]bool{},
 	}
 }
 
 // NewToken says what a token is for.
-type NewToken struct {
+type TokenSpec struct {
 	Patterns []string
 	// TTL 0: it does not expire.
 	TTL         time.Duration
@@ -161,7 +161,7 @@ type NewToken struct {
 }
 
 // Check tells what is wrong with it.
-func (n NewToken) Check() error {
+func (n TokenSpec) Validate() error {
 	if n.Role == "" || n.Role == RoleAccountManager {
 		if err := glob.ValidateAccountPatterns(n.Patterns); err != nil {
 			return err
@@ -170,146 +170,148 @@ func (n NewToken) Check() error {
 		return fmt.Errorf("accounts: must be omitted for the %s role, which applies to all accounts", n.Role)
 	}
 	switch {
-	case !n.Role.known() && n.Role != "":
-		return fmt.Errorf("role: invalid value %q: must be one of %s", n.Role, Roles)
+	case !n.Role.isValid() && n.Role != "":
+		return fmt.Errorf("role: invalid value %q: must be one of %s", n.Role, RoleNames)
 	case n.Role != "" && n.Uses != 0:
 		return errors.New("uses: applies only to enrollment tokens")
-	case n.Uses < 0 || n.Uses > maximumUses:
+	case n.Uses < 0 || n.Uses > maxTokenUses:
 		return fmt.Errorf("uses: the value %d must be between 1 and %d; omit it for unlimited uses", n.Uses,
-			maximumUses)
+			maxTokenUses)
 	case n.TTL < 0:
 		return fmt.Errorf("ttl: invalid value %s: must not be negative; omit it for a token that never expires", n.TTL)
-	case len(n.Description) > maximumDescription:
+	case len(n.Description) > maxDescriptionBytes:
 		return fmt.Errorf("description: too long (%d bytes, maximum %d)", len(n.Description),
-			maximumDescription)
+			maxDescriptionBytes)
 	}
 	return nil
 }
 
 const (
 	// maximumUses bounds the list of keys of one token.
-	maximumUses = limits.TokenUses
+	maxTokenUses = limits.TokenUses
 	// maximumDescription is the column's size, in bytes.
-	maximumDescription = 255
+	maxDescriptionBytes = 255
 )
 
 // Create makes a token for agents of the accounts that the patterns cover, however many. ttl 0: it does not expire.
-func (t *Tokens) Create(ctx context.Context, patterns []string, ttl time.Duration, description string) (id, text string,
-	err error) {
-	return t.Make(ctx, NewToken{Patterns: patterns, TTL: ttl, Description: description})
+func (t *TokenManager) Create(ctx context.Context, patterns []string, ttl time.Duration, description string) (id,
+	secret string, err error) {
+	return t.CreateFromSpec(ctx, TokenSpec{Patterns: patterns, TTL: ttl, Description: description})
 }
 
 // Make makes a token. Its text is returned once and kept nowhere.
-func (t *Tokens) Make(ctx context.Context, n NewToken) (id, text string, err error) {
-	if err := n.Check(); err != nil {
+func (t *TokenManager) CreateFromSpec(ctx context.Context, n TokenSpec) (id, secret string, err error) {
+	if err := n.Validate(); err != nil {
 		return "", "", err
 	}
-	return t.put(ctx, n)
+	return t.insert(ctx, n)
 }
 
-func (t *Tokens) put(ctx context.Context, n NewToken) (id, text string, err error) {
+func (t *TokenManager) insert(ctx context.Context, n TokenSpec) (id, secret string, err error) {
 	var random [32]byte
-	var number [6]byte
+	var idBytes [6]byte
 	if _, err := rand.Read(random[:]); err != nil {
 		return "", "", err
 	}
-	if _, err := rand.Read(number[:]); err != nil {
+	if _, err := rand.Read(idBytes[:]); err != nil {
 		return "", "", err
 	}
 	prefix := TokenPrefix
 	if n.Role != "" {
-		prefix = PersonPrefix
+		prefix = UserTokenPrefix
 	}
-	id, text = hex.EncodeToString(number[:]), prefix+base64.RawURLEncoding.EncodeToString(random[:])
-	made := store.Token{
+	id, secret = hex.EncodeToString(idBytes[:]), prefix+base64.RawURLEncoding.EncodeToString(random[:])
+	row := store.Token{
 		ID:          id,
-		Hash:        sha256.Sum256([]byte(text)),
+		Hash:        sha256.Sum256([]byte(secret)),
 		Patterns:    n.Patterns,
 		Description: n.Description,
 		MaxUses:     n.Uses,
 		Role:        string(n.Role),
 	}
-	if made.Patterns == nil {
-		made.Patterns = []string{}
+	if row.Patterns == nil {
+		row.Patterns = []string{}
 	}
-	if err := t.store.PutToken(ctx, made, n.TTL.Milliseconds()); err != nil {
+	if err := t.store.PutToken(ctx, row, n.TTL.Milliseconds()); err != nil {
 		return "", "", err
 	}
-	return id, text, nil
+	return id, secret, nil
 }
 
 // List returns all tokens, oldest first.
-func (t *Tokens) List(ctx context.Context) ([]store.Token, error) { return t.store.Tokens(ctx) }
+func (t *TokenManager) List(ctx context.Context) ([]store.Token, error) { return t.store.Tokens(ctx) }
 
 // Revoke ends a token and what it opened; other bridges follow within seconds.
-func (t *Tokens) Revoke(ctx context.Context, id string) error {
+func (t *TokenManager) Revoke(ctx context.Context, id string) error {
 	found, err := t.store.RevokeToken(ctx, id)
 	if err != nil {
 		return err
 	}
 	if !found {
-		return fmt.Errorf("token %q: %w", id, ErrNoToken)
+		return fmt.Errorf("token %q: %w", id, ErrTokenNotFound)
 	}
 	return t.refresh(ctx)
 }
 
 // Authenticate returns what an agents' token proves by itself; ErrUnauthenticated or ErrUnavailable when it proves
 // nothing. A token for a number of agents proves nothing by itself: it has to be exchanged for a certificate.
-func (t *Tokens) Authenticate(ctx context.Context, text string) (Identity, error) {
-	found, err := t.find(ctx, text, TokenPrefix)
+func (t *TokenManager) Authenticate(ctx context.Context, secret string) (Identity, error) {
+	found, err := t.findBySecret(ctx, secret, TokenPrefix)
 	if err != nil {
 		return Identity{}, err
 	}
 	if found.MaxUses != 0 {
-		return Identity{}, refused(
+		return Identity{}, authErrorf(
 			"the enrollment token %s is limited to %d agents and must be exchanged for a certificate, but this agent did not request one; use a token created without --uses", found.ID, found.MaxUses)
 	}
-	return t.identity(found)
+	return t.toIdentity(found)
 }
 
 // Person returns what a person's token proves.
-func (t *Tokens) Person(ctx context.Context, text string) (Identity, error) {
-	found, err := t.find(ctx, text, PersonPrefix)
+func (t *TokenManager) AuthenticateUser(ctx context.Context, secret string) (Identity, error) {
+	found, err := t.findBySecret(ctx, secret, UserTokenPrefix)
 	if err != nil {
 		return Identity{}, err
 	}
-	return t.identity(found)
+	return t.toIdentity(found)
 }
 
 // Redeem exchanges an agents' token: what it proves is behind a certificate for the key from now on.
-func (t *Tokens) Redeem(ctx context.Context, text string, key [32]byte, kept bool, agent string) (Identity, error) {
-	found, err := t.find(ctx, text, TokenPrefix)
+func (t *TokenManager) Redeem(ctx context.Context, secret string, key [32]byte, persistent bool,
+	agent string) (Identity, error) {
+	found, err := t.findBySecret(ctx, secret, TokenPrefix)
 	if err != nil {
 		return Identity{}, err
 	}
 	if found.MaxUses == 0 {
-		return t.identity(found)
+		return t.toIdentity(found)
 	}
-	if !kept {
-		return Identity{}, &Refusal{Reason: errNotKept.Error()}
+	if !persistent {
+		return Identity{}, &AuthError{Reason: errNotPersistent.Error()}
 	}
 	result, err := t.store.RedeemToken(ctx, found.ID, key, truncate.Bytes(agent, 255))
 	if err != nil {
 		return Identity{}, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
-	if err := redemption(found.ID, result, found.MaxUses); err != nil {
+	if err := redemptionError(found.ID, result, found.MaxUses); err != nil {
 		return Identity{}, err
 	}
-	return t.identity(found)
+	return t.toIdentity(found)
 }
 
 // Behind returns what the token of an id proves that an agent's certificate names.
-func (t *Tokens) Behind(ctx context.Context, id string) (Identity, error) {
-	return t.behind(ctx, id, "",
+func (t *TokenManager) AgentIdentity(ctx context.Context, id string) (Identity, error) {
+	return t.identityByID(ctx, id, "",
 		"the enrollment token %s that was used to issue this certificate no longer exists; "+
 			`create a new token with "fairlead token create --accounts PATTERN"`)
 }
 
 // behind is Behind for tokens of a role; gone words that there is none of that id.
-func (t *Tokens) behind(ctx context.Context, id string, role Role, gone string) (Identity, error) {
-	known, there := t.snapshot(func() *token { return t.byID[id] })
-	if !there {
-		if !t.limit.Allow() {
+func (t *TokenManager) identityByID(ctx context.Context, id string, role Role, notFoundFormat string) (Identity,
+	error) {
+	cached, isCached := t.snapshot(func() *cachedToken { return t.byID[id] })
+	if !isCached {
+		if !t.lookupLimiter.Allow() {
 			return Identity{}, fmt.Errorf("%w: too many attempts with unknown tokens", ErrUnavailable)
 		}
 		found, ok, err := t.store.TokenByID(ctx, id)
@@ -317,84 +319,84 @@ func (t *Tokens) behind(ctx context.Context, id string, role Role, gone string) 
 			return Identity{}, fmt.Errorf("%w: %w", ErrUnavailable, err)
 		}
 		if !ok {
-			return Identity{}, refused(gone, id)
+			return Identity{}, authErrorf(notFoundFormat, id)
 		}
-		known = t.learn([]store.Token{found}, time.Now())
+		cached = t.updateCache([]store.Token{found}, time.Now())
 	}
-	if Role(known.Role) != role {
+	if Role(cached.Role) != role {
 		return Identity{}, ErrUnauthenticated
 	}
-	return t.identity(known)
+	return t.toIdentity(cached)
 }
 
 // find returns the token of a text.
-func (t *Tokens) find(ctx context.Context, text, prefix string) (token, error) {
-	if !strings.HasPrefix(text, prefix) {
-		return token{}, ErrUnauthenticated
+func (t *TokenManager) findBySecret(ctx context.Context, secret, prefix string) (cachedToken, error) {
+	if !strings.HasPrefix(secret, prefix) {
+		return cachedToken{}, ErrUnauthenticated
 	}
-	hash := sha256.Sum256([]byte(text))
-	known, there := t.snapshot(func() *token { return t.byHash[hash] })
-	if !there {
-		if !t.limit.Allow() {
-			return token{}, fmt.Errorf("%w: too many attempts with unknown tokens", ErrUnavailable)
+	hash := sha256.Sum256([]byte(secret))
+	cached, isCached := t.snapshot(func() *cachedToken { return t.byHash[hash] })
+	if !isCached {
+		if !t.lookupLimiter.Allow() {
+			return cachedToken{}, fmt.Errorf("%w: too many attempts with unknown tokens", ErrUnavailable)
 		}
 		found, ok, err := t.store.TokenByHash(ctx, hash)
 		if err != nil {
-			return token{}, fmt.Errorf("%w: %w", ErrUnavailable, err)
+			return cachedToken{}, fmt.Errorf("%w: %w", ErrUnavailable, err)
 		}
 		if !ok {
-			return token{}, ErrUnauthenticated
+			return cachedToken{}, ErrUnauthenticated
 		}
-		known = t.learn([]store.Token{found}, time.Now())
+		cached = t.updateCache([]store.Token{found}, time.Now())
 	}
-	if (known.Role == "") != (prefix == TokenPrefix) || Role(known.Role) == rolePlugin {
-		return token{}, ErrUnauthenticated
+	if (cached.Role == "") != (prefix == TokenPrefix) || Role(cached.Role) == rolePlugin {
+		return cachedToken{}, ErrUnauthenticated
 	}
-	return known, nil
+	return cached, nil
 }
 
 // snapshot copies a token as it is now.
-func (t *Tokens) snapshot(of func() *token) (token, bool) {
+func (t *TokenManager) snapshot(lookup func() *cachedToken) (cachedToken, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if k := of(); k != nil {
+	if k := lookup(); k != nil {
 		return *k, true
 	}
-	return token{}, false
+	return cachedToken{}, false
 }
 
 // identity is what a token proves now.
-func (t *Tokens) identity(k token) (Identity, error) {
+func (t *TokenManager) toIdentity(k cachedToken) (Identity, error) {
 	switch {
 	case k.RevokedAt != 0:
-		return Identity{}, revokedToken(k.ID)
-	case k.expired(time.Now()):
-		return Identity{}, expiredToken(k.ID)
-	case k.over:
+		return Identity{}, revokedTokenError(k.ID)
+	case k.isExpired(time.Now()):
+		return Identity{}, expiredTokenError(k.ID)
+	case k.invalidated:
 		return Identity{}, ErrUnauthenticated // its row was deleted
 	}
 	t.mu.Lock()
 	t.used[k.ID] = true
 	t.mu.Unlock()
-	return Identity{Name: "token " + k.ID, TokenID: k.ID, Patterns: k.Patterns, Role: Role(k.Role), Ended: k.ended}, nil
+	return Identity{Name: "token " + k.ID, TokenID: k.ID, Patterns: k.Patterns, Role: Role(k.Role), Done: k.done}, nil
 }
 
 // learn takes what the database says of tokens and returns the last of them as it is now.
-func (t *Tokens) learn(list []store.Token, now time.Time) (last token) {
+func (t *TokenManager) updateCache(list []store.Token, now time.Time) (last cachedToken) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, found := range list {
 		k := t.byHash[found.Hash]
 		if k == nil {
-			k = &token{ended: make(chan struct{})}
+			k = &cachedToken{done: make(chan struct{})}
 			t.byHash[found.Hash], t.byID[found.ID] = k, k
 		}
-		k.Token, k.read = found, now
+		k.Token, k.loadedAt = found, now
 		if found.ExpiresAt != 0 {
-			k.expires = now.Add(time.Duration(found.RemainingMillis) * time.Millisecond)
+			k.expiresAt = now.Add(time.Duration(found.RemainingMillis) * time.Millisecond)
 		}
 	}
-	t.expire(now)
+	t.invalidateEnded(now)
 	if n := len(list); n > 0 {
 		last = *t.byHash[list[n-1].Hash]
 	}
@@ -403,16 +405,16 @@ func (t *Tokens) learn(list []store.Token, now time.Time) (last token) {
 
 // expired tells whether a token's time is over. One for a number of agents has a time in which they have to come, and
 // what came by then goes on.
-func (k token) expired(now time.Time) bool {
-	return k.MaxUses == 0 && !k.expires.IsZero() && !now.Before(k.expires)
+func (k cachedToken) isExpired(now time.Time) bool {
+	return k.MaxUses == 0 && !k.expiresAt.IsZero() && !now.Before(k.expiresAt)
 }
 
 // expire ends tokens that are revoked or whose time is over. The lock is held.
-func (t *Tokens) expire(now time.Time) {
+func (t *TokenManager) invalidateEnded(now time.Time) {
 	for _, k := range t.byHash {
-		if !k.over && (k.RevokedAt != 0 || k.expired(now)) {
-			k.over = true
-			close(k.ended)
+		if !k.invalidated && (k.RevokedAt != 0 || k.isExpired(now)) {
+			k.invalidated = true
+			close(k.done)
 		}
 	}
 }

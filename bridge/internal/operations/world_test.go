@@ -38,7 +38,7 @@ type world struct {
 
 type everything struct{}
 
-func (everything) Refuses(string) string { return "" }
+func (everything) DenialReason(string) string { return "" }
 
 func (everything) Subject() string { return "everyone" }
 

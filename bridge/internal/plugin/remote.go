@@ -28,7 +28,7 @@ type certificateExpiry struct {
 // certificate cancels only the account stream, never an operation, so that the plugin reconnects with its current
 // certificate.
 func withIdentityCheck(ctx context.Context, caller identity.Identity, isAccountStream bool) (context.Context, func()) {
-	if caller.Ended == nil && caller.Recheck == nil && (!isAccountStream || caller.Until.IsZero()) {
+	if caller.Done == nil && caller.Recheck == nil && (!isAccountStream || caller.Until.IsZero()) {
 		return ctx, func() {}
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -41,7 +41,7 @@ func withIdentityCheck(ctx context.Context, caller identity.Identity, isAccountS
 			select {
 			case <-ctx.Done():
 				return
-			case <-caller.Ended:
+			case <-caller.Done:
 				cancel(fmt.Errorf("%s was revoked", caller.Name))
 				return
 			case now := <-tick.C:

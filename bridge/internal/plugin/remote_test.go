@@ -49,7 +49,7 @@ func remotely(t *testing.T, accounts call.Accounts, who func(name string) (ident
 	s, err := New(Options{Address: "0.0.0.0:0", Accounts: accounts, Scanner: &clouddriverHas{}, Status: func() Status {
 		return Status{Version: "v1"}
 	}, Metrics: prometheus.NewRegistry(), Log: slog.New(slog.DiscardHandler),
-		Remote: &RemoteAuth{TLS: identity.PluginTLS(func() (*tls.Certificate, error) {
+		Remote: &RemoteAuth{TLS: identity.PluginTLSConfig(func() (*tls.Certificate, error) {
 			return &own, nil
 		}), Identify: func(_ context.Context, chain []*x509.Certificate) (identity.Identity, error) {
 			name := ""
@@ -97,7 +97,7 @@ func counted(t *testing.T, s *Server) float64 {
 
 func onlyThePlugin(name string) (identity.Identity, error) {
 	if name != "plugin" {
-		return identity.Identity{}, &identity.Refusal{Reason: "not the plugin: " + name}
+		return identity.Identity{}, &identity.AuthError{Reason: "not the plugin: " + name}
 	}
 	return identity.Identity{Name: "plugin certificate", Until: time.Now().Add(time.Hour)}, nil
 }
@@ -142,12 +142,12 @@ func TestAnIdentityThatEndsTakesItsStreamsWithIt(t *testing.T) {
 		say      string
 	}{
 		"its token is revoked": {func(end chan struct{}, _ *atomic.Bool) identity.Identity {
-			return identity.Identity{Name: "certificate x", Ended: end}
+			return identity.Identity{Name: "certificate x", Done: end}
 		}, "certificate x was revoked"},
 		"a list revokes it": {func(_ chan struct{}, bad *atomic.Bool) identity.Identity {
 			return identity.Identity{Recheck: func() error {
 				if bad.Load() {
-					return &identity.Refusal{Reason: "on the list"}
+					return &identity.AuthError{Reason: "on the list"}
 				}
 				return nil
 			}}

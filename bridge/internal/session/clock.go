@@ -97,7 +97,7 @@ func (sess *session) tick(ticks int) {
 // checkIdentity returns an error if the session's identity is no longer valid.
 func (sess *session) checkIdentity() error {
 	select {
-	case <-sess.identity.Ended:
+	case <-sess.identity.Done:
 		return identity.ErrUnauthenticated
 	default:
 	}

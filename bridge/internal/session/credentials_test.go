@@ -110,7 +110,7 @@ func newStrange(t *testing.T, name string) strange {
 
 // identities is what the world's agents are known by. Of the strange ones the first may serve mine-*, the second
 // "yours".
-func (w *world) identities(log *slog.Logger) identity.AgentsConfig {
+func (w *world) identities(log *slog.Logger) identity.AgentAuthConfig {
 	w.t.Helper()
 	var cas []byte
 	var certificates []identity.CertificateRule
@@ -141,13 +141,13 @@ func (w *world) identities(log *slog.Logger) identity.AgentsConfig {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	issuers, err := identity.NewIssuers(tokens)
+	issuers, err := identity.NewOIDCAuthenticator(tokens)
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	return identity.AgentsConfig{Tokens: w.tokens, Authority: func() *identity.Authority {
+	return identity.AgentAuthConfig{Tokens: w.tokens, Authority: func() *identity.Authority {
 		return w.authority
-	}, Given: &identity.Given{CAs: pool},
+	}, ExternalCAs: &identity.ExternalCAs{CAs: pool},
 		Certificates: certificates, ServiceAccounts: issuers, Log: log}
 }
 

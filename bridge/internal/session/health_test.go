@@ -35,7 +35,9 @@ func serveHealth(t *testing.T) (*Service, healthv1.HealthClient) {
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	must.NoError(t, err)
 	server := grpc.NewServer(grpc.WaitForHandlers(true),
-		grpc.Creds(s.Credentials(identity.AgentsTLS(func() (*tls.Certificate, error) { return certificate, nil }))))
+		grpc.Creds(s.Credentials(identity.AgentTLSConfig(func() (*tls.Certificate, error) {
+			return certificate, nil
+		}))))
 	s.Register(server)
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = server.Serve(s.WrapListener(listener)) }) // Serve fails if Stop is called first.

@@ -58,8 +58,8 @@ func rejectionFrame(err error) *linkv1.SessionDown {
 }
 
 // callCredentials returns the credentials in a call's metadata and TLS state.
-func (s *Service) callCredentials(ctx context.Context) (identity.Shown, error) {
-	creds := identity.Shown{Token: metadataValue(ctx, proof.TokenMetadata)}
+func (s *Service) callCredentials(ctx context.Context) (identity.AgentCredentials, error) {
+	creds := identity.AgentCredentials{Token: metadataValue(ctx, proof.TokenMetadata)}
 	if token, ok := strings.CutPrefix(metadataValue(ctx, "authorization"), "Bearer "); ok && creds.Token == "" &&
 		strings.HasPrefix(token, identity.TokenPrefix) {
 		// Any other bearer token is meant for a proxy.
@@ -164,7 +164,7 @@ func (s *Service) receiveProof(stream agentv1.AgentService_SessionServer) (*link
 
 // authErrorToStatus converts an authentication error to the gRPC status for the agent.
 func authErrorToStatus(err error) error {
-	var r *identity.Refusal
+	var r *identity.AuthError
 	switch {
 	case errors.As(err, &r) && r.Invalid:
 		return status.Error(codes.InvalidArgument, err.Error())
@@ -186,11 +186,11 @@ func (s *Service) Enrol(ctx context.Context, r *agentv1.EnrolRequest) (*agentv1.
 		s.recordRejection(rejectedEnrollment, remoteAddr(ctx), err)
 		return nil, err
 	}
-	enrolled, err := s.cfg.Agents.Enrol(ctx, identity.Enrolment{
+	enrolled, err := s.cfg.Agents.Enroll(ctx, identity.EnrollRequest{
 		Token:       creds.Token,
-		Request:     r.GetCsr(),
+		CSR:         r.GetCsr(),
 		Certificate: r.GetCertificate(),
-		Kept:        r.GetKept(),
+		Persistent:  r.GetKept(),
 		Agent:       r.GetAgent(),
 	})
 	if err != nil {

@@ -117,19 +117,19 @@ func (w *world) challenged(t *testing.T, nonce []byte) (*agent, *linkv1.Challeng
 }
 
 // certify gives a world its authority.
-func (w *world) certify(s identity.Secrets) {
+func (w *world) certify(s identity.SecretStore) {
 	w.t.Helper()
 	key, err := worldKey()
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	if w.authority, err = identity.LoadAuthority(w.t.Context(), s, key); err != nil {
+	if w.authority, err = identity.LoadOrCreateAuthority(w.t.Context(), s, key); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
 // worldKey is one for all worlds: bridges of one database have the same.
-var worldKey = sync.OnceValues(func() (*identity.Key, error) {
+var worldKey = sync.OnceValues(func() (*identity.Keyring, error) {
 	dir, err := os.MkdirTemp("", "fairlead-key-")
 	if err != nil {
 		return nil, err
@@ -139,7 +139,9 @@ var worldKey = sync.OnceValues(func() (*identity.Key, error) {
 	if err := identity.CreateKey(file); err != nil {
 		return nil, err
 	}
-	return identity.ReadKey(file)
+	return identity.ReadKeyring(file)
 })
 
-func (w *world) prover() (*tls.Certificate, error) { return w.authority.Certificate([]string{"b"})() }
+func (w *world) prover() (*tls.Certificate, error) {
+	return w.authority.ServerCertificate([]string{"b"})()
+}

@@ -39,7 +39,7 @@ type Config struct {
 	// Bridge is the name of this bridge process.
 	Bridge string
 	// Agents authenticates agents.
-	Agents *identity.Agents
+	Agents *identity.AgentAuthenticator
 	// ProofCertificate returns the certificate with which the bridge authenticates inside the stream when a proxy
 	// terminates TLS. If it is nil, in-stream authentication is disabled.
 	ProofCertificate func() (*tls.Certificate, error)

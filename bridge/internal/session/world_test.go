@@ -53,7 +53,7 @@ type world struct {
 
 	t         *testing.T
 	db        *storetest.DB
-	tokens    *identity.Tokens
+	tokens    *identity.TokenManager
 	registry  *accounts.Registry
 	directory *directory.Directory
 	router    *operations.Router
@@ -91,7 +91,7 @@ func newWorldWith(t *testing.T, d *storetest.DB, name string, limits cache.Optio
 	w.directory = directory.New(directory.Options{Store: s, Bridge: name, Version: "1", Log: log})
 	w.registry = accounts.New(accounts.Options{Store: s, Directory: w.directory, Cache: writer,
 		ApplicationsTable: "cats_v1_applications", Log: log})
-	w.tokens = identity.NewTokens(s, log)
+	w.tokens = identity.NewTokenManager(s, log)
 	history := operations.NewHistory(s, name, time.Hour, log)
 	var err error
 	w.router, err = operations.New(operations.Config{AgentWaitTimeout: time.Hour, Accounts: w.registry,
@@ -99,8 +99,10 @@ func newWorldWith(t *testing.T, d *storetest.DB, name string, limits cache.Optio
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg := session.Config{Bridge: name, Agents: identity.NewAgents(w.identities(log)), ProofCertificate: w.prover,
-		Accounts: w.registry, Directory: w.directory, Fences: s, Cache: writer, Metrics: w.metrics, Router: w.router,
+	cfg := session.Config{Bridge: name, Agents: identity.NewAgentAuthenticator(w.identities(log)),
+		ProofCertificate: w.prover,
+		Accounts:         w.registry, Directory: w.directory, Fences: s, Cache: writer, Metrics: w.metrics,
+		Router:   w.router,
 		Rejected: rejected.New(s, name, log), CheckInterval: checkInterval, GracePeriod: 50 * time.Millisecond,
 		SettleDelay: 3 * time.Second, Log: log}
 	configure(&cfg)

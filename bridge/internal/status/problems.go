@@ -30,7 +30,7 @@ func (m *Monitor) BridgeProblems() (list []string) {
 		list = append(list, fmt.Sprintf("the configuration file is invalid; the bridge is using its previous settings and would fail to restart. "+
 			`For details, run "fairlead config check --bridge-config %s"`, m.o.Config.File))
 	}
-	if fault := m.o.Trust.KeyFileFault(); fault != nil {
+	if fault := m.o.Trust.KeyFileProblem(); fault != nil {
 		list = append(list, fault.Text+". To fix this, "+fault.Fix)
 	}
 	list = append(list, m.o.Trust.Problems()...)

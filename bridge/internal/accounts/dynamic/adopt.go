@@ -55,7 +55,7 @@ func (s *Service) Kubeconfig(ctx context.Context, name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	plaintext, err := s.opts.Key.Open(store.KubeconfigSecretPrefix+name, encrypted[name])
+	plaintext, err := s.opts.Key.Decrypt(store.KubeconfigSecretPrefix+name, encrypted[name])
 	if err != nil {
 		return "", fmt.Errorf("kubeconfig of account %q: %w", name, err)
 	}
@@ -78,5 +78,5 @@ func (s *Service) applyDefinition(row *store.DynamicAccount, req ChangeRequest, 
 	if d.KeepKubeconfig {
 		return nil, nil
 	}
-	return s.opts.Key.Seal(store.KubeconfigSecretPrefix+d.Name, d.Kubeconfig)
+	return s.opts.Key.Encrypt(store.KubeconfigSecretPrefix+d.Name, d.Kubeconfig)
 }

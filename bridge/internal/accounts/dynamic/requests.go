@@ -74,7 +74,7 @@ func (s *Service) Add(ctx context.Context, req ChangeRequest, d Definition, acti
 	if req.DryRun {
 		return row, nil
 	}
-	encrypted, err := s.opts.Key.Seal(store.KubeconfigSecretPrefix+d.Name, d.Kubeconfig)
+	encrypted, err := s.opts.Key.Encrypt(store.KubeconfigSecretPrefix+d.Name, d.Kubeconfig)
 	if err != nil {
 		return row, err
 	}

@@ -53,7 +53,7 @@ type Options struct {
 	Registry Registry
 	// Directory tracks the connected agents.
 	Directory *directory.Directory
-	Key       *identity.Key
+	Key       *identity.Keyring
 	// Bridge is this bridge's name.
 	Bridge string
 	// Servers lists the API servers that kubeconfigs may use. See MinifyKubeconfig.

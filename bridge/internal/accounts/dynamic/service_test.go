@@ -27,7 +27,7 @@ func idle(t *testing.T, d *storetest.DB) *Service {
 	if err := identity.CreateKey(file); err != nil {
 		t.Fatal(err)
 	}
-	key, err := identity.ReadKey(file)
+	key, err := identity.ReadKeyring(file)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +85,7 @@ func TestWhatAgentsServedBeforeAChangeIsSealedAndSealedAnewWithTheRest(t *testin
 	if err != nil {
 		t.Fatal(err)
 	}
-	plain, err := s.opts.Key.Open(name, secrets[name])
+	plain, err := s.opts.Key.Decrypt(name, secrets[name])
 	if err != nil || !strings.Contains(string(plain), base64.StdEncoding.EncodeToString([]byte(inline))) ||
 		strings.Contains(string(secrets[name]), "s3cret") {
 		t.Fatalf("%s, %v", plain, err)

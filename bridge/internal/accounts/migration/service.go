@@ -38,7 +38,7 @@ type Options struct {
 	Store    *store.Store
 	Registry Registry
 	Dynamic  *dynamic.Service
-	Key      *identity.Key
+	Key      *identity.Keyring
 	// Servers are the API servers that kubeconfigs may name, as for dynamic.Narrow.
 	Servers []string
 	// ApplicationsTable is Clouddriver's table of applications, where the accounts show that it polls.
@@ -163,7 +163,7 @@ func (s *Service) existing(ctx context.Context, rows []store.DynamicAccount, pat
 	for name, content := range sealed {
 		e := found[name]
 		// One that cannot be opened differs from every other: the plan says that a person has to decide.
-		if e.Kubeconfig, err = s.o.Key.Open(store.KubeconfigSecretPrefix+name, content); err != nil {
+		if e.Kubeconfig, err = s.o.Key.Decrypt(store.KubeconfigSecretPrefix+name, content); err != nil {
 			s.o.Log.Warn("cannot decrypt kubeconfig", "account", name, "error", err)
 		}
 		found[name] = e

@@ -23,7 +23,7 @@ func following(t *testing.T, d *storetest.DB) *Scanner {
 	if err := identity.CreateKey(file); err != nil {
 		t.Fatal(err)
 	}
-	key, err := identity.ReadKey(file)
+	key, err := identity.ReadKeyring(file)
 	if err != nil {
 		t.Fatal(err)
 	}

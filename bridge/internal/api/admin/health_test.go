@@ -52,7 +52,7 @@ func TestAStartThatIsNotCompleteKeepsASidecarsPodBackForSoLongOnly(t *testing.T)
 // TestWhoShowsNoTokenLearnsHowManyProblemsThereAreAndNoMore: they name addresses of databases and API servers.
 func TestWhoShowsNoTokenLearnsHowManyProblemsThereAreAndNoMore(t *testing.T) {
 	const secret = "the database 10.1.2.3:3306 does not answer"
-	tokens := identity.NewTokens(away{}, slog.New(slog.DiscardHandler))
+	tokens := identity.NewTokenManager(away{}, slog.New(slog.DiscardHandler))
 	s := &Server{token: "the token of an operator", o: Options{
 		Log: slog.New(slog.DiscardHandler), Tokens: tokens,
 		Probes: Probes{Started: time.Now(), Ready: func() (bool, string) { return true, "" },

@@ -39,14 +39,14 @@ func changes(p Caller, procedure string, message any) *Change {
 		return &Change{
 			Action: action,
 			Target: name,
-			May:    p.May(name),
+			May:    p.CanManage(name),
 			Right:  fmt.Sprintf("account %q: this action requires the operator role, or the account-manager role for the account", name),
 		}
 	}
 	// The request does not include the group's current definition, so the handler must also check that
 	// (groupapi.Groups.Authorize).
 	group := func(action, name string) *Change {
-		return &Change{Action: action, Target: name, May: p.May(name), Right: ManagesGroup}
+		return &Change{Action: action, Target: name, May: p.CanManage(name), Right: ManagesGroup}
 	}
 	switch m := message.(type) {
 	case *adminv1.GetStatusRequest, *adminv1.ListAccountsRequest, *adminv1.ListTokensRequest, *adminv1.ListAuditRequest,
@@ -79,7 +79,7 @@ func changes(p Caller, procedure string, message any) *Change {
 				m.GetUses(), m.GetRole(), m.GetDescription()),
 		}
 		if m.GetRole() == "" {
-			c.May, c.Right = p.Covers(m.GetAccounts()),
+			c.May, c.Right = p.CanGrant(m.GetAccounts()),
 				"this action requires the operator role, or the account-manager role for all selected accounts"
 		}
 		return c
@@ -91,7 +91,7 @@ func changes(p Caller, procedure string, message any) *Change {
 			Action: "operations.mode",
 			Target: m.GetPattern(),
 			Detail: "mode=" + m.GetMode(),
-			May:    p.Covers([]string{m.GetPattern()}),
+			May:    p.CanGrant([]string{m.GetPattern()}),
 			Right:  "this action requires the operator role, or the account-manager role for all selected accounts",
 		}
 	case *adminv1.FreezeAccountsRequest:
@@ -99,14 +99,14 @@ func changes(p Caller, procedure string, message any) *Change {
 			Action: "account.freeze",
 			Target: strings.Join(m.GetPatterns(), ","),
 			Detail: fmt.Sprintf("until=%s reason=%s", m.GetUntil().AsTime().Format(time.RFC3339), m.GetReason()),
-			May:    p.Covers(m.GetPatterns()),
+			May:    p.CanGrant(m.GetPatterns()),
 			Right:  "this action requires the operator role, or the account-manager role for all selected accounts",
 		}
 	case *adminv1.UnfreezeAccountsRequest:
 		return &Change{
 			Action: "account.unfreeze",
 			Target: strings.Join(m.GetPatterns(), ","),
-			May:    p.Covers(m.GetPatterns()),
+			May:    p.CanGrant(m.GetPatterns()),
 			Right:  "this action requires the operator role, or the account-manager role for all selected accounts",
 		}
 	case *adminv1.SetGroupRequest:
@@ -119,7 +119,7 @@ func changes(p Caller, procedure string, message any) *Change {
 			Action: "group.set",
 			Target: g.Name,
 			Detail: m.GetDefinition(),
-			May:    p.IsOperator() || len(g.Accounts) > 0 && p.Covers(append(g.Accounts, g.Name)),
+			May:    p.IsOperator() || len(g.Accounts) > 0 && p.CanGrant(append(g.Accounts, g.Name)),
 			Right:  ManagesGroup,
 		}
 	case *adminv1.DeleteGroupRequest:
@@ -148,7 +148,7 @@ func changes(p Caller, procedure string, message any) *Change {
 		return &Change{
 			Action: "dynamic.put",
 			Target: strings.Join(list, ","),
-			May:    p.Covers(list),
+			May:    p.CanGrant(list),
 			Right:  "this action requires the operator role, or the account-manager role for all selected accounts",
 		}
 	case *adminv1.ChangeDynamicAccountsRequest:
@@ -156,7 +156,7 @@ func changes(p Caller, procedure string, message any) *Change {
 			Action: "dynamic.change",
 			Target: strings.Join(m.GetNames(), ","),
 			Detail: m.GetChange(),
-			May:    p.Covers(m.GetNames()),
+			May:    p.CanGrant(m.GetNames()),
 			Right:  "this action requires the operator role, or the account-manager role for all selected accounts",
 		}
 	case *adminv1.ApplyMigrationRequest:
@@ -165,7 +165,7 @@ func changes(p Caller, procedure string, message any) *Change {
 			Action: "migration.apply",
 			Target: strings.Join(patterns, ","),
 			Detail: fmt.Sprintf("prepare=%t files=%d", m.GetScope().GetPrepare(), len(m.GetScope().GetEntries())),
-			May:    p.Covers(patterns),
+			May:    p.CanGrant(patterns),
 			Right:  "this action requires the operator role, or the account-manager role for all selected accounts",
 		}
 	case *adminv1.RollbackMigrationRequest:
@@ -175,7 +175,7 @@ func changes(p Caller, procedure string, message any) *Change {
 			Target: strings.Join(m.GetAccounts(), ","),
 			Detail: fmt.Sprintf("wave=%d force=%t", m.GetWave(), m.GetForce()),
 			May: p.IsOperator() || p.manages() && m.GetWave() != 0 && len(m.GetAccounts()) == 0 ||
-				p.Covers(m.GetAccounts()),
+				p.CanGrant(m.GetAccounts()),
 			Right: "this action requires the operator role, or the account-manager role for all selected accounts",
 		}
 	case *adminv1.DisconnectAgentRequest:

@@ -40,9 +40,9 @@ type Options struct {
 	// Certificate is what callers by TLS are shown. Plaintext: other hosts may do without.
 	Certificate func() (*tls.Certificate, error)
 	Plaintext   bool
-	Tokens      *identity.Tokens
+	Tokens      *identity.TokenManager
 	// People knows tokens of an identity provider; nil: none is set up.
-	People *identity.Issuers
+	People *identity.OIDCAuthenticator
 	Audit  *Audit
 	Probes Probes
 	// Procedures and Routes are what the rooms of the bridge serve, by Connect and by REST.

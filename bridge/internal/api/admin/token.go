@@ -88,14 +88,14 @@ func (e EndedError) Error() string {
 
 // during is the context of a call, which ends when the caller's token does.
 func during(ctx context.Context, who identity.Identity) (context.Context, func()) {
-	if who.Ended == nil {
+	if who.Done == nil {
 		return ctx, func() {}
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watch sync.WaitGroup
 	watch.Go(func() {
 		select {
-		case <-who.Ended:
+		case <-who.Done:
 			cancel(EndedError{who.Name})
 		case <-ctx.Done():
 		}
@@ -156,8 +156,8 @@ func (s *Server) know(ctx context.Context, token string) (identity.Identity, err
 	var id identity.Identity
 	var err error
 	switch {
-	case strings.HasPrefix(token, identity.PersonPrefix):
-		id, err = s.o.Tokens.Person(ctx, token)
+	case strings.HasPrefix(token, identity.UserTokenPrefix):
+		id, err = s.o.Tokens.AuthenticateUser(ctx, token)
 	case s.o.People != nil && identity.LooksLikeJWT(token):
 		id, err = s.o.People.Identify(ctx, token)
 	default:

@@ -151,7 +151,7 @@ func (d *Dynamic) Put(ctx context.Context, content []byte, p Putting) *adminv1.D
 // Denied is the result for an account of a call by REST that the caller may not change, which the trail notes; nil:
 // they may. Calls by Connect are refused as a whole before.
 func (d *Dynamic) Denied(ctx context.Context, action, name string) *adminv1.DynamicResult {
-	if name == "" || admin.CallerOf(ctx).May(name) {
+	if name == "" || admin.CallerOf(ctx).CanManage(name) {
 		return nil
 	}
 	err := fmt.Errorf("account %q: this action requires the operator role, or the account-manager role for the account", name)

@@ -62,7 +62,7 @@ func (g *Groups) AuthorizeFreeze(ctx context.Context, pattern string) error {
 func authorizer(ctx context.Context) group.Authorizer {
 	caller := admin.CallerOf(ctx)
 	return func(rule groupspec.Spec) error {
-		if caller.May(rule.Name) && caller.Covers(rule.Accounts) {
+		if caller.CanManage(rule.Name) && caller.CanGrant(rule.Accounts) {
 			return nil
 		}
 		return caller.Lacks(fmt.Sprintf("group %q: %s", rule.Name, admin.ManagesGroup))

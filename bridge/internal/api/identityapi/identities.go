@@ -24,9 +24,9 @@ type Trust interface {
 	// Pin is the pin of the certificate authority; "" while it is not known.
 	Pin() string
 	// Rotate seals everything with the newest key.
-	Rotate(ctx context.Context) (id string, sealed int, err error)
+	RotateKey(ctx context.Context) (id string, sealed int, err error)
 	// ReplaceAuthority does a step of the succession of certificate authorities; "": it tells how it is.
-	ReplaceAuthority(ctx context.Context, step identity.Step) (*identity.Authority, error)
+	RotateAuthority(ctx context.Context, step identity.RotationStep) (*identity.Authority, error)
 	// IssueForPlugin makes a plugin's certificate for a certificate request, and returns the CA that the plugin has to
 	// trust.
 	IssueForPlugin(ctx context.Context, csr []byte, life time.Duration, description string) (id string,
@@ -35,7 +35,7 @@ type Trust interface {
 
 // Identities implements its part of the AdminService.
 type Identities struct {
-	Tokens *identity.Tokens
+	Tokens *identity.TokenManager
 	Trust  Trust
 	Log    *slog.Logger
 }
@@ -48,17 +48,17 @@ func (i *Identities) CreateToken(ctx context.Context,
 		return nil, connect.NewError(connect.CodeInvalidArgument,
 			fmt.Errorf("ttl_seconds: %d is too large", m.GetTtlSeconds()))
 	}
-	wanted := identity.NewToken{
+	wanted := identity.TokenSpec{
 		Patterns:    m.GetAccounts(),
 		TTL:         time.Duration(m.GetTtlSeconds()) * time.Second,
 		Description: m.GetDescription(),
 		Uses:        int(m.GetUses()),
 		Role:        identity.Role(m.GetRole()),
 	}
-	if err := wanted.Check(); err != nil {
+	if err := wanted.Validate(); err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	id, text, err := i.Tokens.Make(ctx, wanted)
+	id, text, err := i.Tokens.CreateFromSpec(ctx, wanted)
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}
@@ -91,7 +91,7 @@ func (i *Identities) RevokeToken(ctx context.Context,
 		return nil, err
 	}
 	err := i.Tokens.Revoke(ctx, r.Msg.GetId())
-	if errors.Is(err, identity.ErrNoToken) {
+	if errors.Is(err, identity.ErrTokenNotFound) {
 		return nil, connect.NewError(connect.CodeNotFound,
 			fmt.Errorf(`%w; run "fairlead token list" to see existing tokens`, err))
 	}
@@ -112,7 +112,7 @@ func (i *Identities) mayRevoke(ctx context.Context, id string) error {
 		return respond.Unavailable(err)
 	}
 	for _, t := range tokens {
-		if t.ID == id && t.Role == "" && who.Covers(t.Patterns) {
+		if t.ID == id && t.Role == "" && who.CanGrant(t.Patterns) {
 			return nil
 		}
 	}
@@ -141,14 +141,14 @@ func (i *Identities) IssuePluginCertificate(
 // ReplaceAuthority implements the service.
 func (i *Identities) ReplaceAuthority(ctx context.Context,
 	r *connect.Request[adminv1.ReplaceAuthorityRequest]) (*connect.Response[adminv1.ReplaceAuthorityResponse], error) {
-	step := identity.Step(r.Msg.GetStep())
+	step := identity.RotationStep(r.Msg.GetStep())
 	if step != "" && step != identity.StepPrepare && step != identity.StepReplace && step != identity.StepFinish {
 		return nil, connect.NewError(connect.CodeInvalidArgument,
 			fmt.Errorf("step: invalid value %q: must be one of prepare, replace, finish", step))
 	}
-	authority, err := i.Trust.ReplaceAuthority(ctx, step)
+	authority, err := i.Trust.RotateAuthority(ctx, step)
 	switch {
-	case errors.Is(err, identity.ErrNotYet):
+	case errors.Is(err, identity.ErrRotationBlocked):
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	case err != nil:
 		return nil, respond.Unavailable(err)
@@ -157,16 +157,16 @@ func (i *Identities) ReplaceAuthority(ctx context.Context,
 		Pin:             authority.Pin(),
 		NextPin:         authority.NextPin(),
 		NextCertificate: string(authority.NextPEM()),
-		FormerPins:      authority.FormerPins(),
+		FormerPins:      authority.PreviousPins(),
 	}), nil
 }
 
 // RotateKey implements the service.
 func (i *Identities) RotateKey(ctx context.Context,
 	_ *connect.Request[adminv1.RotateKeyRequest]) (*connect.Response[adminv1.RotateKeyResponse], error) {
-	id, sealed, err := i.Trust.Rotate(ctx)
+	id, sealed, err := i.Trust.RotateKey(ctx)
 	switch {
-	case errors.Is(err, identity.ErrNotYet):
+	case errors.Is(err, identity.ErrRotationBlocked):
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	case errors.Is(err, identity.ErrWrongKey):
 		return nil, connect.NewError(connect.CodeDataLoss, err)

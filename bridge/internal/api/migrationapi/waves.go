@@ -150,7 +150,7 @@ func (a *Waves) RollbackMigration(ctx context.Context,
 
 func mover(ctx context.Context) migration.Person {
 	p := admin.CallerOf(ctx)
-	return migration.Person{Name: p.Name, May: p.May}
+	return migration.Person{Name: p.Name, May: p.CanManage}
 }
 
 func shownResults(list []migration.Result) (shown []*adminv1.MigrationResult) {

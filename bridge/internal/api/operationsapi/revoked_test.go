@@ -63,7 +63,7 @@ type others struct {
 
 func TestACommandEndsWhenItsCallersTokenIsRevoked(t *testing.T) {
 	log, begun := slog.New(slog.DiscardHandler), make(endless)
-	tokens := identity.NewTokens(oneToken{}, log)
+	tokens := identity.NewTokenManager(oneToken{}, log)
 	audit := admin.NewAudit(noTrail{}, "bridge-0", log)
 	s, err := admin.New(admin.Options{
 		TokenFile: filepath.Join(t.TempDir(), "token"),

@@ -71,7 +71,7 @@ func (s *Status) diagnose(ctx context.Context) []doctor.Finding {
 		p.Dial = &doctor.Endpoint{Address: address, Pin: s.Trust.PresentedPin()}
 	}
 	findings := doctor.Run(ctx, p)
-	if fault := s.Trust.KeyFileFault(); fault != nil {
+	if fault := s.Trust.KeyFileProblem(); fault != nil {
 		keyFile := doctor.Finding{Check: "key-file", Level: doctor.Fault, Text: fault.Text, Fix: fault.Fix}
 		findings = append([]doctor.Finding{keyFile}, findings...)
 	}

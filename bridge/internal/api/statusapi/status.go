@@ -38,7 +38,7 @@ type Status struct {
 	Monitor          *status.Monitor
 	Bundle           *support.Collector
 	Store            *store.Store
-	Key              *identity.Key
+	Key              *identity.Keyring
 	Trust            *trust.Manager
 	Cache            *cache.Writer
 	Registry         *accounts.Registry

@@ -53,7 +53,7 @@ func NewestKeyID(file string) (string, error) {
 	if _, err := os.Stat(file); err != nil {
 		return "", cmdutil.UsageErrorf("--key-file: %v; specify the file that you added the new key to", err)
 	}
-	key, err := identity.ReadKey(file)
+	key, err := identity.ReadKeyring(file)
 	if err != nil {
 		return "", cmdutil.UsageErrorf("--key-file: %v", err)
 	}

@@ -34,7 +34,7 @@ const (
 )
 
 // Rights lists the RBAC levels, from least to most privileged.
-var Rights = []string{levelView, levelDeploy, levelAdmin}
+var RBACLevels = []string{levelView, levelDeploy, levelAdmin}
 
 // The defaults of the CLI and the console.
 const (
@@ -72,7 +72,7 @@ type FieldError struct {
 
 func (e *FieldError) Error() string { return e.Field + ": " + e.Message }
 
-func invalid(field, format string, args ...any) error {
+func newFieldError(field, format string, args ...any) error {
 	return &FieldError{Field: field, Message: fmt.Sprintf(format, args...)}
 }
 
@@ -85,26 +85,26 @@ var (
 func (a *Agent) Validate() error {
 	switch {
 	case !accountPattern.MatchString(a.Account):
-		return invalid("account", "invalid account name %q: must start with a letter or digit and contain "+
+		return newFieldError("account", "invalid account name %q: must start with a letter or digit and contain "+
 			"at most 63 letters, digits, '.', '_' and '-'", a.Account)
 	case len(validation.IsDNS1123Label(a.Namespace)) > 0:
-		return invalid("namespace", "invalid namespace %q: must be at most 63 lowercase letters, digits or '-', "+
+		return newFieldError("namespace", "invalid namespace %q: must be at most 63 lowercase letters, digits or '-', "+
 			"and start and end with a letter or digit", a.Namespace)
-	case !slices.Contains(Rights, a.RBAC):
-		return invalid("rbac", "invalid RBAC level %q: must be one of %s", a.RBAC, strings.Join(Rights, ", "))
+	case !slices.Contains(RBACLevels, a.RBAC):
+		return newFieldError("rbac", "invalid RBAC level %q: must be one of %s", a.RBAC, strings.Join(RBACLevels, ", "))
 	case a.Address != "" && !isAddress(a.Address):
-		return invalid("address", "invalid address %q: expected HOST:PORT", a.Address)
+		return newFieldError("address", "invalid address %q: expected HOST:PORT", a.Address)
 	case a.TTL != 0 && a.TTL < time.Second:
 		// The API takes whole seconds and treats 0 as "never expires".
-		return invalid("ttl", "must be at least 1s, got %s; omit it for a token that never expires", a.TTL)
+		return newFieldError("ttl", "must be at least 1s, got %s; omit it for a token that never expires", a.TTL)
 	case a.ImagePullSecret != "" && len(validation.IsDNS1123Subdomain(a.ImagePullSecret)) > 0:
 		// The value is not quoted, because it may be the credential instead of the Secret's name.
-		return invalid("image-pull-secret", "must be the name of a Kubernetes Secret "+
+		return newFieldError("image-pull-secret", "must be the name of a Kubernetes Secret "+
 			"(lowercase letters, digits, '-' and '.'), such as registry-credentials")
 	}
 	if a.Registry != "" {
 		if err := release.ValidateRegistry(a.Registry); err != nil {
-			return invalid("registry", "%v", err)
+			return newFieldError("registry", "%v", err)
 		}
 	}
 	if err := validateLabels(a.Labels); err != nil {
@@ -131,10 +131,10 @@ func ParseLabels(pairs []string) (map[string]string, error) {
 	for _, pair := range pairs {
 		key, value, found := strings.Cut(pair, "=")
 		if !found {
-			return nil, invalid("label", "invalid label %q: expected KEY=VALUE, such as env=prod", pair)
+			return nil, newFieldError("label", "invalid label %q: expected KEY=VALUE, such as env=prod", pair)
 		}
 		if _, duplicate := parsed[key]; duplicate {
-			return nil, invalid("label", "label %q is set twice; remove the duplicate", key)
+			return nil, newFieldError("label", "label %q is set twice; remove the duplicate", key)
 		}
 		parsed[key] = value
 	}
@@ -143,11 +143,11 @@ func ParseLabels(pairs []string) (map[string]string, error) {
 
 func validateLabels(all map[string]string) error {
 	if err := labels.Check(all); err != nil {
-		return invalid("label", "%s", strings.TrimPrefix(err.Error(), "labels: "))
+		return newFieldError("label", "%s", strings.TrimPrefix(err.Error(), "labels: "))
 	}
 	for key, value := range all {
 		if !utf8.ValidString(key) || !utf8.ValidString(value) {
-			return invalid("label", "invalid label %q: must be UTF-8 text", key)
+			return newFieldError("label", "invalid label %q: must be UTF-8 text", key)
 		}
 	}
 	return nil
@@ -159,11 +159,11 @@ func validateRoles(field string, roles []string) error {
 	for _, role := range roles {
 		switch role = strings.TrimSpace(role); {
 		case role == "":
-			return invalid(field, "a role name is empty; separate roles with single commas, such as dev,ops")
+			return newFieldError(field, "a role name is empty; separate roles with single commas, such as dev,ops")
 		case strings.ContainsFunc(role, invisible):
-			return invalid(field, "invalid role %q: must not contain a line break or another invisible character", role)
+			return newFieldError(field, "invalid role %q: must not contain a line break or another invisible character", role)
 		case strings.HasPrefix(role, "encrypted:"), strings.HasPrefix(role, "encryptedFile:"):
-			return invalid(field, "invalid role %q: use the role name instead of a secret reference", role)
+			return newFieldError(field, "invalid role %q: use the role name instead of a secret reference", role)
 		}
 	}
 	return nil

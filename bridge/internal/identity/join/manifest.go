@@ -30,7 +30,7 @@ func (in *Installation) export() (string, error) {
 }
 
 // addLabels adds the agent's labels to a resource.
-func (n names) addLabels(d *document) {
+func (n resourceNames) addLabels(d *document) {
 	for _, key := range slices.Sorted(maps.Keys(n.labels)) {
 		if child(d.find("metadata"), "labels") == nil {
 			d.set("metadata", "labels", map[string]string{key: n.labels[key]})
@@ -40,7 +40,7 @@ func (n names) addLabels(d *document) {
 }
 
 // metadata returns the metadata of a namespaced resource as one line of YAML.
-func (n names) metadata(name, namespace string) string {
+func (n resourceNames) metadata(name, namespace string) string {
 	if len(n.labels) == 0 {
 		return fmt.Sprintf("{name: %s, namespace: %q}", name, namespace)
 	}
@@ -49,7 +49,7 @@ func (n names) metadata(name, namespace string) string {
 }
 
 // manifest returns all resources of the agent, in the order in which they must be created.
-func (in *Installation) manifest(n names) (string, error) {
+func (in *Installation) manifest(n resourceNames) (string, error) {
 	rbac, err := in.rbac(n)
 	if err != nil {
 		return "", err
@@ -63,12 +63,12 @@ func (in *Installation) manifest(n names) (string, error) {
 	return strings.Join([]string{namespace, rbac, in.secret(n), in.configMap(n), deployment}, "---\n"), nil
 }
 
-func (in *Installation) secret(n names) string {
+func (in *Installation) secret(n resourceNames) string {
 	return fmt.Sprintf("apiVersion: v1\nkind: Secret\nmetadata: %s\nstringData: {token: %s}\n",
 		n.metadata(n.secret(), in.Namespace), in.Token)
 }
 
-func (p *Plan) configMap(n names) string {
+func (p *Plan) configMap(n resourceNames) string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "apiVersion: v1\nkind: ConfigMap\nmetadata: %s\n", n.metadata(n.agent, p.Namespace))
 	text.WriteString("data:\n  fairlead-agent.yml: |\n")
@@ -89,7 +89,7 @@ rules:
 `
 
 // rbac returns the ServiceAccount, the ClusterRole and the ClusterRoleBinding.
-func (p *Plan) rbac(n names) (string, error) {
+func (p *Plan) rbac(n resourceNames) (string, error) {
 	resources, err := load("base/serviceaccount.yaml", "components/rbac-"+p.RBAC+"/rbac.yaml")
 	if err != nil {
 		return "", err
@@ -120,7 +120,7 @@ func (p *Plan) rbac(n names) (string, error) {
 	return encode(documents...)
 }
 
-func (in *Installation) deployment(n names) (string, error) {
+func (in *Installation) deployment(n resourceNames) (string, error) {
 	resources, err := load("base/deployment.yaml")
 	if err != nil {
 		return "", err

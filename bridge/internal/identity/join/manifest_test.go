@@ -38,7 +38,7 @@ func field(t *testing.T, resource *unstructured.Unstructured, path ...string) an
 }
 
 func TestManifest_IsCompleteAtEveryLevel(t *testing.T) {
-	for _, level := range join.Rights {
+	for _, level := range join.RBACLevels {
 		a := newAgent()
 		a.RBAC, a.Namespace = level, "yes"
 		all, kinds := resources(t, newFakeBridge().enroll(t, a).Manifest)

@@ -22,7 +22,7 @@ const (
 )
 
 // names are the names of an agent's resources.
-type names struct {
+type resourceNames struct {
 	// agent names the ServiceAccount, the ConfigMap and the Deployment.
 	agent string
 	// role names the ClusterRole and the ClusterRoleBinding.
@@ -31,11 +31,13 @@ type names struct {
 	labels map[string]string
 }
 
-func (n names) secret() string { return n.agent + "-token" }
+func (n resourceNames) secret() string { return n.agent + "-token" }
 
 // defaultNames returns the names in the checked-in manifests, which allow one agent in each namespace. The scripts
 // must keep these names to upgrade existing agents in place.
-func (p *Plan) defaultNames() names { return names{agent: defaultName, role: p.defaultRole(p.RBAC)} }
+func (p *Plan) defaultNames() resourceNames {
+	return resourceNames{agent: defaultName, role: p.defaultRole(p.RBAC)}
+}
 
 func (p *Plan) defaultRole(level string) string { return defaultName + "-" + level + "." + p.Namespace }
 
@@ -43,7 +45,7 @@ func (p *Plan) defaultRole(level string) string { return defaultName + "-" + lev
 // agent removes an account from Spinnaker when the account disappears from its ConfigMap.
 //
 // The role's name does not include the RBAC level, so that applying a lower level revokes the higher one.
-func (p *Plan) accountNames() names {
+func (p *Plan) accountNames() resourceNames {
 	suffix := p.Account
 	if len(suffix) > maxSuffixLength || len(validation.IsDNS1123Label(suffix)) > 0 {
 		hash := sha256.Sum256([]byte(p.Account))
@@ -51,6 +53,6 @@ func (p *Plan) accountNames() names {
 		suffix = fmt.Sprintf("%.*s-%x", maxSuffixLength-9, suffix, hash[:4])
 	}
 	agent := defaultName + "-" + suffix
-	return names{agent: agent, role: defaultName + ":" + p.Namespace + ":" + suffix,
+	return resourceNames{agent: agent, role: defaultName + ":" + p.Namespace + ":" + suffix,
 		labels: map[string]string{nameLabel: agent, namespaceLabel: p.Namespace}}
 }

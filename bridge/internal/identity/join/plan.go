@@ -63,7 +63,7 @@ func Prepare(ctx context.Context, client adminv1connect.AdminServiceClient, a Ag
 	p.Registry = cmp.Or(a.Registry, status.GetAgentsRegistry(), release.PlaceholderRegistry)
 	p.ImagePullSecret = cmp.Or(a.ImagePullSecret, status.GetAgentsImagePullSecret())
 	if p.Address == "" {
-		return nil, invalid("address", "the bridge address is required: specify the HOST:PORT of the bridge Service "+
+		return nil, newFieldError("address", "the bridge address is required: specify the HOST:PORT of the bridge Service "+
 			"or load balancer, or set agents.advertise in the bridge configuration")
 	}
 	// The bridge's values end up in shell scripts too.

@@ -18,21 +18,21 @@ func (in *Installation) scripts() ([]Script, error) {
 	if err != nil {
 		return nil, err
 	}
-	kustomize, err := in.kustomize(n)
+	kustomize, err := in.kustomizeScript(n)
 	if err != nil {
 		return nil, err
 	}
 	return []Script{
-		{Name: "Helm", Text: in.guarded(in.helm(n))},
+		{Name: "Helm", Text: in.withOverwriteGuard(in.helmScript(n))},
 		{Name: "kustomize", Note: "creates the directory fairlead-agent and applies it",
-			Text: in.guarded(kustomize + in.deleteOtherBindings())},
-		{Name: "kubectl", Text: in.guarded(withInput("kubectl apply -f -", manifest) + in.deleteOtherBindings())},
+			Text: in.withOverwriteGuard(kustomize + in.deleteOtherBindings())},
+		{Name: "kubectl", Text: in.withOverwriteGuard(withStdin("kubectl apply -f -", manifest) + in.deleteOtherBindings())},
 	}, nil
 }
 
 // guarded wraps commands so that they do not run if the namespace's agent serves anything but this account. The
 // subshell keeps "set -e" and "exit" from closing the terminal that the script is pasted into.
-func (p *Plan) guarded(commands string) string {
+func (p *Plan) withOverwriteGuard(commands string) string {
 	return fmt.Sprintf(`(
 set -e
 config=$(kubectl -n %[1]s get configmap fairlead-agent --ignore-not-found -o jsonpath='{.data.*}')
@@ -46,7 +46,7 @@ fi
 }
 
 // withInput passes text to a command's standard input, which other users of the machine cannot read.
-func withInput(command, text string) string { return command + " <<'EOF'\n" + text + "EOF\n" }
+func withStdin(command, text string) string { return command + " <<'EOF'\n" + text + "EOF\n" }
 
 func (p *Plan) createNamespace() string {
 	return "kubectl create namespace " + p.Namespace + " --dry-run=client -o yaml | kubectl apply -f -\n"
@@ -55,7 +55,7 @@ func (p *Plan) createNamespace() string {
 // deleteOtherBindings revokes the RBAC level of an earlier installation. Helm does that automatically.
 func (p *Plan) deleteOtherBindings() string {
 	command := "kubectl delete clusterrolebinding --ignore-not-found"
-	for _, level := range Rights {
+	for _, level := range RBACLevels {
 		if level != p.RBAC {
 			command += " " + p.defaultRole(level)
 		}
@@ -63,7 +63,7 @@ func (p *Plan) deleteOtherBindings() string {
 	return command + "\n"
 }
 
-func (in *Installation) helm(n names) string {
+func (in *Installation) helmScript(n resourceNames) string {
 	install := fmt.Sprintf("helm upgrade --install %s %s --version %s -n %s",
 		n.agent, release.Chart(in.Registry), in.Release, in.Namespace)
 	if isLoopback(in.Registry) {
@@ -87,11 +87,11 @@ func (in *Installation) helm(n names) string {
 		"--set-string 'accounts[0].name="+in.Account+"' --set 'accounts[0].serviceAccount=true'")
 	command := strings.Join(lines, " \\\n  ")
 	if settings := in.accountSettings("    "); settings != "" {
-		command = withInput(command+" -f -", "accounts:\n  - "+strings.TrimLeft(settings, " "))
+		command = withStdin(command+" -f -", "accounts:\n  - "+strings.TrimLeft(settings, " "))
 	} else {
 		command += "\n"
 	}
-	return in.createNamespace() + withInput("kubectl -n "+in.Namespace+" apply -f -", in.secret(n)) + command
+	return in.createNamespace() + withStdin("kubectl -n "+in.Namespace+" apply -f -", in.secret(n)) + command
 }
 
 // isLoopback reports whether a registry is on this machine, where "make push" uses plain HTTP.
@@ -101,7 +101,7 @@ func isLoopback(registry string) bool {
 	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
-func (in *Installation) kustomize(n names) (string, error) {
+func (in *Installation) kustomizeScript(n resourceNames) (string, error) {
 	rbac, err := in.rbac(n)
 	if err != nil {
 		return "", err
@@ -118,10 +118,10 @@ configMapGenerator: [{name: %s, files: [fairlead-agent.yml], options: {disableNa
 secretGenerator: [{name: %s, files: [token]}]
 `, in.Namespace, n.agent, n.secret())
 	return in.createNamespace() + "mkdir -p fairlead-agent\ncd fairlead-agent\n" +
-		withInput("cat >fairlead-agent.yml", in.configuration()) +
-		withInput("(umask 077 && cat >token)", in.Token+"\n") +
-		withInput("cat >rbac.yaml", rbac) +
-		withInput("cat >deployment.yaml", deployment) +
-		withInput("cat >kustomization.yaml", kustomization) +
+		withStdin("cat >fairlead-agent.yml", in.configuration()) +
+		withStdin("(umask 077 && cat >token)", in.Token+"\n") +
+		withStdin("cat >rbac.yaml", rbac) +
+		withStdin("cat >deployment.yaml", deployment) +
+		withStdin("cat >kustomization.yaml", kustomization) +
 		"kubectl apply -k .\n", nil
 }

@@ -36,7 +36,7 @@ func runScript(t *testing.T, script join.Script, config string) (read func(strin
 }
 
 func TestScripts_AreSelfContainedAndKeepTokenOutOfArguments(t *testing.T) {
-	for _, level := range join.Rights {
+	for _, level := range join.RBACLevels {
 		a := newAgent()
 		a.RBAC = level
 		scripts := newFakeBridge().enroll(t, a).Scripts

@@ -31,61 +31,61 @@ import (
 // Manager is who the bridge is for agents, plugins and other bridges, and by what it knows them and people.
 type Manager struct {
 	cfg    *config.Config
-	key    *identity.Key
+	key    *identity.Keyring
 	store  *store.Store
-	tokens *identity.Tokens
+	tokens *identity.TokenManager
 	log    *slog.Logger
 	// keyFileFault is nil unless keyMonitor found a missing key.
-	keyFileFault atomic.Pointer[KeyFileFault]
-	keyMonitor   identity.KeyFileMonitor
+	keyFileProblem atomic.Pointer[KeyFileProblem]
+	keyMonitor     identity.KeyFileMonitor
 	// authority is nil until it has been read. own and ownForPlugin are the certificates that it makes for this bridge:
 	// for agents, and for a plugin that calls over a network.
-	authority         atomic.Pointer[identity.Authority]
-	own, ownForPlugin atomic.Pointer[func() (*tls.Certificate, error)]
+	authority                           atomic.Pointer[identity.Authority]
+	builtinAgentCert, builtinPluginCert atomic.Pointer[func() (*tls.Certificate, error)]
 
 	// given is the certificate of agents.tls.certFile; nil: own makes one.
-	given  *certfile.Pair
-	agents *identity.Agents
-	people *identity.Issuers
+	customAgentCert *certfile.Pair
+	agents          *identity.AgentAuthenticator
+	userIssuers     *identity.OIDCAuthenticator
 	// pluginGiven is the certificate of plugin.tls.certFile; plugins knows plugins by theirs.
-	pluginGiven *certfile.Pair
-	plugins     *identity.Plugins
+	customPluginCert *certfile.Pair
+	plugins          *identity.PluginAuthenticator
 	// clients are the certificates of agents and plugins that the bridges did not give, by the section of the
 	// configuration; nil: none are taken.
-	clients map[string]*identity.Given
+	clientCAs map[string]*identity.ExternalCAs
 }
 
 // New reads what the configuration names.
-func New(cfg *config.Config, key *identity.Key, s *store.Store, log *slog.Logger,
+func New(cfg *config.Config, key *identity.Keyring, s *store.Store, log *slog.Logger,
 	metrics prometheus.Registerer) (*Manager, error) {
-	t := &Manager{cfg: cfg, key: key, store: s, log: log, tokens: identity.NewTokens(s, log)}
+	t := &Manager{cfg: cfg, key: key, store: s, log: log, tokens: identity.NewTokenManager(s, log)}
 	metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Namespace: "fairlead",
 		Subsystem: "bridge",
 		Name:      "certificate_expiry_timestamp_seconds",
 		Help:      "Expiry time of the certificate that the bridge presents to agents, or 0 if there is no certificate yet.",
 	}, t.certificateExpiry))
-	return t, t.read()
+	return t, t.loadFiles()
 }
 
 // Tokens returns the tokens of agents, plugins and users.
-func (t *Manager) Tokens() *identity.Tokens { return t.tokens }
+func (t *Manager) Tokens() *identity.TokenManager { return t.tokens }
 
 // Agents returns the authenticator for agents.
-func (t *Manager) Agents() *identity.Agents { return t.agents }
+func (t *Manager) Agents() *identity.AgentAuthenticator { return t.agents }
 
 // Plugins returns the authenticator for plugins that connect over a network.
-func (t *Manager) Plugins() *identity.Plugins { return t.plugins }
+func (t *Manager) Plugins() *identity.PluginAuthenticator { return t.plugins }
 
 // UserIssuers returns the OIDC issuers for users, or nil if none are configured.
-func (t *Manager) UserIssuers() *identity.Issuers { return t.people }
+func (t *Manager) UserIssuers() *identity.OIDCAuthenticator { return t.userIssuers }
 
-func (t *Manager) read() (err error) {
+func (t *Manager) loadFiles() (err error) {
 	c, p := &t.cfg.Agents, &t.cfg.Plugin
-	if t.given, err = openPair("agents", c.TLS.CertFile, CertificateFiles(c.TLS)); err != nil {
+	if t.customAgentCert, err = loadKeyPair("agents", c.TLS.CertFile, CertificateFiles(c.TLS)); err != nil {
 		return err
 	}
-	if t.pluginGiven, err = openPair("plugin", p.TLS.CertFile, CertificateFiles(config.TLS{
+	if t.customPluginCert, err = loadKeyPair("plugin", p.TLS.CertFile, CertificateFiles(config.TLS{
 		CertFile:        p.TLS.CertFile,
 		KeyFile:         p.TLS.KeyFile,
 		KeyPasswordFile: p.TLS.KeyPasswordFile,
@@ -93,36 +93,36 @@ func (t *Manager) read() (err error) {
 	})); err != nil {
 		return err
 	}
-	t.clients = map[string]*identity.Given{}
-	agents := identity.AgentsConfig{
+	t.clientCAs = map[string]*identity.ExternalCAs{}
+	agents := identity.AgentAuthConfig{
 		Tokens:       t.tokens,
 		Authority:    t.authority.Load,
 		Certificates: c.Certificates,
 		Log:          t.log,
 	}
-	if agents.Given, err = t.openClients("agents", c.TLS.ClientCAFile, c.TLS.ClientCRLFile); err != nil {
+	if agents.ExternalCAs, err = t.loadClientCAs("agents", c.TLS.ClientCAFile, c.TLS.ClientCRLFile); err != nil {
 		return err
 	}
-	t.plugins = &identity.Plugins{Tokens: t.tokens, Authority: t.authority.Load, Names: p.TLS.ClientNames}
-	if t.plugins.Given, err = t.openClients("plugin", p.TLS.ClientCAFile, p.TLS.ClientCRLFile); err != nil {
+	t.plugins = &identity.PluginAuthenticator{Tokens: t.tokens, Authority: t.authority.Load, Names: p.TLS.ClientNames}
+	if t.plugins.ExternalCAs, err = t.loadClientCAs("plugin", p.TLS.ClientCAFile, p.TLS.ClientCRLFile); err != nil {
 		return err
 	}
 	if len(c.ServiceAccounts) > 0 {
-		if agents.ServiceAccounts, err = identity.NewIssuers(c.ServiceAccounts); err != nil {
+		if agents.ServiceAccounts, err = identity.NewOIDCAuthenticator(c.ServiceAccounts); err != nil {
 			return fmt.Errorf("agents.serviceAccounts%w", err)
 		}
 	}
 	if len(t.cfg.Admin.OIDC) > 0 {
-		if t.people, err = identity.NewIssuers(t.cfg.Admin.OIDC); err != nil {
+		if t.userIssuers, err = identity.NewOIDCAuthenticator(t.cfg.Admin.OIDC); err != nil {
 			return fmt.Errorf("admin.oidc%w", err)
 		}
 	}
-	t.agents = identity.NewAgents(agents)
+	t.agents = identity.NewAgentAuthenticator(agents)
 	return nil
 }
 
 // openPair reads the given certificate of a section; nil: none is given.
-func openPair(section, certFile string, files certfile.Files) (*certfile.Pair, error) {
+func loadKeyPair(section, certFile string, files certfile.Files) (*certfile.Pair, error) {
 	if certFile == "" {
 		return nil, nil
 	}
@@ -134,20 +134,20 @@ func openPair(section, certFile string, files certfile.Files) (*certfile.Pair, e
 }
 
 // openClients reads whose client certificates a section believes that the bridges did not give; nil: nobody's.
-func (t *Manager) openClients(section, casFile, listsFile string) (g *identity.Given, err error) {
+func (t *Manager) loadClientCAs(section, casFile, crlFile string) (g *identity.ExternalCAs, err error) {
 	if casFile == "" {
 		return nil, nil
 	}
-	g = &identity.Given{}
+	g = &identity.ExternalCAs{}
 	if g.CAs, err = certfile.OpenPool(casFile); err != nil {
 		return nil, fmt.Errorf("%s.tls.clientCaFile: %w", section, err)
 	}
-	if listsFile != "" {
-		if g.Revoked, err = certfile.OpenRevocations(listsFile, g.CAs); err != nil {
+	if crlFile != "" {
+		if g.Revoked, err = certfile.OpenRevocations(crlFile, g.CAs); err != nil {
 			return nil, fmt.Errorf("%s.tls.clientCrlFile: %w", section, err)
 		}
 	}
-	t.clients[section] = g
+	t.clientCAs[section] = g
 	return g, nil
 }
 
@@ -165,47 +165,47 @@ func CertificateFiles(t config.TLS) certfile.Files {
 
 // Certificate is what agents see of the bridge.
 func (t *Manager) Certificate() (*tls.Certificate, error) {
-	if t.given != nil {
-		return t.given.Get(), nil
+	if t.customAgentCert != nil {
+		return t.customAgentCert.Get(), nil
 	}
-	if own := t.own.Load(); own != nil {
-		return (*own)()
+	if getCert := t.builtinAgentCert.Load(); getCert != nil {
+		return (*getCert)()
 	}
 	return nil, errors.New("the bridge is still starting and has no certificate yet")
 }
 
 // PluginCertificate is what a plugin sees that calls over a network.
 func (t *Manager) PluginCertificate() (*tls.Certificate, error) {
-	if t.pluginGiven != nil {
-		return t.pluginGiven.Get(), nil
+	if t.customPluginCert != nil {
+		return t.customPluginCert.Get(), nil
 	}
-	if own := t.ownForPlugin.Load(); own != nil {
-		return (*own)()
+	if getCert := t.builtinPluginCert.Load(); getCert != nil {
+		return (*getCert)()
 	}
 	return nil, errors.New("the bridge is still starting and has no certificate yet")
 }
 
 // IssueForPlugin makes a certificate for a plugin, and tells whom it has to trust.
-func (t *Manager) IssueForPlugin(ctx context.Context, csr []byte, life time.Duration, description string) (id string,
+func (t *Manager) IssueForPlugin(ctx context.Context, csr []byte, ttl time.Duration, description string) (id string,
 	certificate, ca []byte, err error) {
-	made, err := t.plugins.Issue(ctx, csr, life, description)
+	issued, err := t.plugins.Issue(ctx, csr, ttl, description)
 	if err != nil {
 		return "", nil, nil, err
 	}
-	shown, err := t.PluginCertificate()
+	serverCert, err := t.PluginCertificate()
 	if err != nil {
 		return "", nil, nil, fmt.Errorf("%w: %w", identity.ErrUnavailable, err)
 	}
-	top, lasts := authorityOf(shown)
-	if top == nil || !lasts && t.cfg.Plugin.TLS.CAFile == "" {
+	root, selfSigned := chainRoot(serverCert)
+	if root == nil || !selfSigned && t.cfg.Plugin.TLS.CAFile == "" {
 		return "", nil, nil,
 			errors.New("plugin.tls.certFile does not include the CA certificate that the plugin must trust; set plugin.tls.caFile")
 	}
-	return made.ID, made.Certificate, top.Raw, nil
+	return issued.ID, issued.Certificate, root.Raw, nil
 }
 
 // Prover is what the bridge proves itself with inside the stream; nil where TLS does that.
-func (t *Manager) Prover() func() (*tls.Certificate, error) {
+func (t *Manager) ProofCertificate() func() (*tls.Certificate, error) {
 	if !t.cfg.Agents.Plaintext && !t.cfg.Agents.Proxied {
 		return nil
 	}
@@ -219,30 +219,31 @@ func (t *Manager) SetAuthority(authority *identity.Authority) {
 		t.log.Warn("cannot determine the hostname; omitting it from the certificate", "error", err)
 	}
 	names := t.cfg.Agents.TLSNames
-	if alone, _, err := net.SplitHostPort(t.cfg.Agents.Own); err == nil && alone != "" {
-		names = append(slices.Clone(names), alone)
+	if ownHost, _, err := net.SplitHostPort(t.cfg.Agents.Own); err == nil && ownHost != "" {
+		names = append(slices.Clone(names), ownHost)
 	}
-	own := authority.Certificate(identity.ServerNames(host, names))
-	t.own.Store(&own)
-	forPlugin := authority.Certificate(identity.ServerNames(host,
+	getCert := authority.ServerCertificate(identity.ServerNames(host, names))
+	t.builtinAgentCert.Store(&getCert)
+	forPlugin := authority.ServerCertificate(identity.ServerNames(host,
 		append(append([]string(nil), t.cfg.Agents.TLSNames...), t.cfg.Plugin.TLS.Names...)))
-	t.ownForPlugin.Store(&forPlugin)
+	t.builtinPluginCert.Store(&forPlugin)
 	t.authority.Store(authority)
 }
 
 // authorityOf is the last certificate of a chain, if it is one that stays when the others are renewed: it vouches for
 // itself.
-func authorityOf(shown *tls.Certificate) (*x509.Certificate, bool) {
-	top, err := x509.ParseCertificate(shown.Certificate[len(shown.Certificate)-1])
-	return top, err == nil && bytes.Equal(top.RawIssuer, top.RawSubject)
+func chainRoot(serverCert *tls.Certificate) (*x509.Certificate, bool) {
+	root, err := x509.ParseCertificate(serverCert.Certificate[len(serverCert.Certificate)-1])
+	return root, err == nil && bytes.Equal(root.RawIssuer, root.RawSubject)
 }
 
 // Pin is what agents know the bridges by: the last certificate of the chain that they are shown; "": none of it would
 // last.
 func (t *Manager) Pin() string {
-	if t.given != nil {
-		if top, lasts := authorityOf(t.given.Get()); top != nil && (lasts || t.cfg.Agents.TLS.CAFile != "") {
-			return proof.Pin(top)
+	if t.customAgentCert != nil {
+		if root, selfSigned := chainRoot(t.customAgentCert.Get()); root != nil &&
+			(selfSigned || t.cfg.Agents.TLS.CAFile != "") {
+			return proof.Pin(root)
 		}
 		return ""
 	}
@@ -302,7 +303,7 @@ func (t *Manager) Problems() (list []string) {
 	for _, p := range []struct {
 		section, whose string
 		pair           *certfile.Pair
-	}{{"agents", "agents", t.given}, {"plugin", "plugins", t.pluginGiven}} {
+	}{{"agents", "agents", t.customAgentCert}, {"plugin", "plugins", t.customPluginCert}} {
 		if p.pair == nil {
 			continue
 		}
@@ -310,13 +311,13 @@ func (t *Manager) Problems() (list []string) {
 			list = append(list, fmt.Sprintf(
 				"cannot reload %s.tls.certFile and keyFile, so the previous certificate is still in use: %v", p.section, err))
 		}
-		if left := time.Until(p.pair.Get().Leaf.NotAfter); left < 72*time.Hour {
+		if remaining := time.Until(p.pair.Get().Leaf.NotAfter); remaining < 72*time.Hour {
 			list = append(list, fmt.Sprintf("the certificate in %s.tls.certFile expires in %s, after which %s cannot connect",
-				p.section, left.Round(time.Minute), p.whose))
+				p.section, remaining.Round(time.Minute), p.whose))
 		}
 	}
 	for _, section := range []string{"agents", "plugin"} {
-		if g := t.clients[section]; g != nil {
+		if g := t.clientCAs[section]; g != nil {
 			list = append(list, g.Problems(section+".tls.clientCaFile", section+".tls.clientCrlFile")...)
 		}
 	}
@@ -324,6 +325,6 @@ func (t *Manager) Problems() (list []string) {
 }
 
 // Rotate seals everything that is stored encrypted with the newest key.
-func (t *Manager) Rotate(ctx context.Context) (id string, sealed int, err error) {
-	return identity.Rotate(ctx, t.store, t.key)
+func (t *Manager) RotateKey(ctx context.Context) (id string, reencrypted int, err error) {
+	return identity.RotateKey(ctx, t.store, t.key)
 }

@@ -134,7 +134,7 @@ func (e *execution) storeManifest(ctx context.Context, key string, step plan.Ste
 	if err != nil {
 		return err
 	}
-	sealed, err := e.g.Sealer.Seal(desiredSealName(e.rule.Name, key), content)
+	sealed, err := e.g.Sealer.Encrypt(desiredSealName(e.rule.Name, key), content)
 	if err != nil {
 		return err
 	}

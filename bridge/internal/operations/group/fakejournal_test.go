@@ -14,8 +14,8 @@ import (
 // plain seals nothing.
 type plain struct{}
 
-func (plain) Seal(_ string, secret []byte) ([]byte, error) { return secret, nil }
-func (plain) Open(_ string, sealed []byte) ([]byte, error) { return sealed, nil }
+func (plain) Encrypt(_ string, secret []byte) ([]byte, error) { return secret, nil }
+func (plain) Decrypt(_ string, sealed []byte) ([]byte, error) { return sealed, nil }
 
 var errDatabase = errors.New("the database is down")
 

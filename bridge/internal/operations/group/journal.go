@@ -46,8 +46,8 @@ type Journal interface {
 
 // Sealer encrypts what is stored (identity.Key).
 type Sealer interface {
-	Seal(name string, secret []byte) ([]byte, error)
-	Open(name string, sealed []byte) ([]byte, error)
+	Encrypt(name string, secret []byte) ([]byte, error)
+	Decrypt(name string, sealed []byte) ([]byte, error)
 }
 
 // Loop marks rollouts without an owner as interrupted and deletes old ones, until ctx ends.

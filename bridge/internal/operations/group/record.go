@@ -106,11 +106,11 @@ func (g *Groups) seal(id string, value any) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return g.Sealer.Seal(sealName(id), content)
+	return g.Sealer.Encrypt(sealName(id), content)
 }
 
 func (g *Groups) unseal(id string, sealed []byte, value any) error {
-	content, err := g.Sealer.Open(sealName(id), sealed)
+	content, err := g.Sealer.Decrypt(sealName(id), sealed)
 	if err != nil {
 		return err
 	}

@@ -106,7 +106,7 @@ func (g *Groups) findCommand(ctx context.Context, req request, id string) (*reco
 		case err != nil:
 			return nil, err
 		case r != nil && r.row.Group == req.rule.Name:
-			stored, err := g.Sealer.Open(sealName(id), r.row.Command)
+			stored, err := g.Sealer.Decrypt(sealName(id), r.row.Command)
 			if err == nil && bytes.Equal(stored, req.command) {
 				return r, nil
 			}

@@ -65,7 +65,7 @@ func (e *execution) begin(ctx context.Context, state rollout.State) (err error) 
 	if err := e.encode(state); err != nil {
 		return err
 	}
-	if e.row.Command, err = e.g.Sealer.Seal(sealName(e.id), e.command); err != nil {
+	if e.row.Command, err = e.g.Sealer.Encrypt(sealName(e.id), e.command); err != nil {
 		return err
 	}
 	e.row.Age = time.Since(e.requestedAt)

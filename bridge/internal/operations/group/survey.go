@@ -106,7 +106,7 @@ func (s *survey) load(ctx context.Context, group string) error {
 }
 
 func (s *survey) decode(ctx context.Context, row store.GroupObject) (*desiredObject, error) {
-	content, err := s.g.Sealer.Open(desiredSealName(row.Group, row.Object), row.EncryptedManifest)
+	content, err := s.g.Sealer.Decrypt(desiredSealName(row.Group, row.Object), row.EncryptedManifest)
 	if err != nil {
 		return nil, err
 	}

@@ -430,7 +430,7 @@ func strangers(t *testing.T, server *storetest.Server) {
 	if err := dial(anonymous); err == nil || !strings.Contains(err.Error(), "certificate") {
 		t.Errorf("a caller without a certificate: %v", err)
 	}
-	agents := identity.AgentsTLS(there.authority.Certificate([]string{"localhost"}))
+	agents := identity.AgentTLSConfig(there.authority.ServerCertificate([]string{"localhost"}))
 	notABridge := there.authority.PeerClientConfig("here", "there")
 	notABridge.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		return agents.GetCertificate(nil)

@@ -54,30 +54,30 @@ type node struct {
 
 type everything struct{}
 
-func (everything) Refuses(string) string { return "" }
+func (everything) DenialReason(string) string { return "" }
 
 func (everything) Subject() string { return "everyone" }
 
 // key is the key file that all bridges of a test share.
-func key(t *testing.T) *identity.Key {
+func key(t *testing.T) *identity.Keyring {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "key")
 	if err := identity.CreateKey(file); err != nil {
 		t.Fatal(err)
 	}
-	k, err := identity.ReadKey(file)
+	k, err := identity.ReadKeyring(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return k
 }
 
-func newNode(t *testing.T, d *storetest.DB, k *identity.Key, name string, absentWait time.Duration) *node {
+func newNode(t *testing.T, d *storetest.DB, k *identity.Keyring, name string, absentWait time.Duration) *node {
 	t.Helper()
 	n := &node{t: t, name: name, store: d.Open(t)}
 	log := slog.New(slog.NewTextHandler(t.Output(), nil)).With("at", name)
 	var err error
-	if n.authority, err = identity.LoadAuthority(t.Context(), n.store, k); err != nil {
+	if n.authority, err = identity.LoadOrCreateAuthority(t.Context(), n.store, k); err != nil {
 		t.Fatal(err)
 	}
 	n.directory = directory.New(directory.Options{Store: n.store, Bridge: name, Version: "1", Log: log})
