@@ -12,23 +12,24 @@ import (
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
-// AgentsConfig is what agents may prove themselves by. What is nil is not in use.
+// AgentAuthConfig lists the ways in which agents may authenticate. A nil field disables that method.
 type AgentAuthConfig struct {
 	Tokens *TokenManager
-	// Authority returns the bridges' CA; nil while it is not known.
+	// Authority returns the built-in CA, or nil until the CA is loaded.
 	Authority func() *Authority
-	// Given are certificates that the bridges did not give; Certificates says whose they are.
+	// ExternalCAs verifies certificates that the built-in CA did not issue, and Certificates maps those certificates to
+	// accounts.
 	ExternalCAs  *ExternalCAs
 	Certificates []CertificateRule
-	// ServiceAccounts are the rules for Kubernetes service-account tokens.
+	// ServiceAccounts verifies Kubernetes service account tokens.
 	ServiceAccounts *OIDCAuthenticator
 	Log             *slog.Logger
 }
 
-// Agents knows agents by what they show.
+// AgentAuthenticator authenticates agents by their credentials.
 type AgentAuthenticator struct{ cfg AgentAuthConfig }
 
-// NewAgents makes an Agents.
+// NewAgentAuthenticator returns an AgentAuthenticator for cfg.
 func NewAgentAuthenticator(cfg AgentAuthConfig) *AgentAuthenticator {
 	if cfg.Authority == nil {
 		cfg.Authority = func() *Authority { return nil }
@@ -36,16 +37,16 @@ func NewAgentAuthenticator(cfg AgentAuthConfig) *AgentAuthenticator {
 	return &AgentAuthenticator{cfg: cfg}
 }
 
-// Shown is what an agent shows of itself.
+// AgentCredentials are the credentials that an agent presents.
 type AgentCredentials struct {
-	// Token is an enrolment token or a Kubernetes service-account token.
+	// Token is an enrollment token or a Kubernetes service account token.
 	Token string
-	// Certificates is a chain whose first key the agent has proven to have.
+	// Certificates is a chain, leaf first. The agent has proven that it holds the leaf's private key.
 	Certificates []*x509.Certificate
 }
 
-// Identify returns who an agent is; ErrUnauthenticated, most often with the reason, or ErrUnavailable if nobody can
-// say.
+// Identify authenticates an agent. It returns ErrUnauthenticated, usually with a reason, for invalid credentials, and
+// ErrUnavailable if they cannot be verified right now.
 func (a *AgentAuthenticator) Identify(ctx context.Context, s AgentCredentials) (Identity, error) {
 	switch {
 	case LooksLikeJWT(s.Token):
@@ -63,12 +64,13 @@ func (a *AgentAuthenticator) Identify(ctx context.Context, s AgentCredentials) (
 	return Identity{}, ErrUnauthenticated
 }
 
-// LooksLikeJWT tells whether a token is a signed JSON Web Token by its form.
+// LooksLikeJWT reports whether token has the form of a signed JSON Web Token.
 func LooksLikeJWT(token string) bool {
 	return strings.HasPrefix(token, "ey") && strings.Count(token, ".") == 2
 }
 
-// certificate identifies by a certificate of the bridges' own CA, or by the rules for others.
+// identifyByCertificate authenticates a certificate from the built-in CA, or one from an external CA that matches a
+// rule.
 func (a *AgentAuthenticator) identifyByCertificate(ctx context.Context, chain []*x509.Certificate,
 	now time.Time) (Identity, error) {
 	leaf := chain[0]
@@ -109,9 +111,9 @@ func (a *AgentAuthenticator) identifyByCertificate(ctx context.Context, chain []
 	}, nil
 }
 
-// apart is what tells the holder of a certificate from those of others with its subject, and what the next one of the
-// same holder has too. A URI (SPIFFE) names a workload wherever it runs, while its CAs change by the day, and its DNS
-// names with each pod.
+// certificateQualifiers returns the values that distinguish a certificate's holder from others with the same subject,
+// and that are stable across renewals. If the certificate has a URI (SPIFFE), the issuer and DNS names are ignored: the
+// URI identifies the workload, while its CAs may change daily and its DNS names with each pod.
 func certificateQualifiers(c *x509.Certificate) []string {
 	names := []string{FormatDN(c.RawSubject)}
 	for _, u := range c.URIs {
@@ -123,8 +125,8 @@ func certificateQualifiers(c *x509.Certificate) []string {
 	return names
 }
 
-// owner is whose certificates are judged: which key of the configuration names their CAs, and what to do with one that
-// is not taken.
+// certificateHints holds the client-specific parts of certificate errors: the setting that lists the trusted CAs, and
+// how to replace a rejected certificate.
 type certificateHints struct{ caSetting, replaceAdvice string }
 
 var (
@@ -134,7 +136,7 @@ var (
 		replaceAdvice: `give the plugin another certificate (create one with "fairlead plugin certificate" and set certificateFile)`}
 )
 
-// unfit words why a certificate is not taken.
+// explainCertificateError describes why a certificate was rejected and how to fix it.
 func explainCertificateError(c *x509.Certificate, err error, now time.Time, hints certificateHints) string {
 	var invalid x509.CertificateInvalidError
 	var unknown x509.UnknownAuthorityError

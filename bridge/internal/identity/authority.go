@@ -20,29 +20,29 @@ import (
 )
 
 const (
-	authoritySecretName    = "ca" // its name in the database
+	authoritySecretName    = "ca" // The CA's row in the secrets table.
 	authorityValidityYears = 10
 	serverCertificateTTL   = 30 * 24 * time.Hour
-	// A clock that is an hour behind must not find a certificate of the future.
+	// clockSkewAllowance backdates certificates, so that they are valid on a clock that is an hour behind.
 	clockSkewAllowance = 2 * time.Hour
 )
 
-// Secrets is where bridges share what is sealed (store.Store).
+// SecretStore holds the encrypted secrets that bridges share. It is implemented by store.Store.
 type SecretStore interface {
 	Secret(ctx context.Context, name string) (ciphertext []byte, found bool, err error)
 	GetOrCreateSecret(ctx context.Context, name string, ciphertext []byte) (stored []byte, err error)
 }
 
-// Authority is the certificate authority of all bridges of an install.
+// Authority is the built-in certificate authority, which all bridges of an installation share.
 type Authority struct {
 	certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
-	// relatives are those that come after it, or were before.
+	// inactive holds the next CA and the previous CAs during a rotation.
 	inactive []inactiveCA
 }
 
-// LoadAuthority reads the authority, or makes it when there is none. Of several bridges that make one at the same time
-// one wins.
+// LoadOrCreateAuthority loads the CA, and creates it if none exists. If several bridges create one concurrently, all of
+// them use the first that is stored.
 func LoadOrCreateAuthority(ctx context.Context, secrets SecretStore, key *Keyring) (*Authority, error) {
 	ciphertext, found, err := secrets.Secret(ctx, authoritySecretName)
 	if err != nil {
@@ -59,8 +59,8 @@ func LoadOrCreateAuthority(ctx context.Context, secrets SecretStore, key *Keyrin
 	return decryptAuthority(key, ciphertext)
 }
 
-// ReadAuthority reads the authority as it is now, for a bridge that runs; nil: there is none. It makes none: agents
-// know the one that the bridge has, whatever became of the database.
+// ReadAuthority reloads the CA for a running bridge. It returns nil if the database has none. It never creates a CA,
+// because agents have pinned the one that the bridge already uses.
 func ReadAuthority(ctx context.Context, secrets SecretStore, key *Keyring) (*Authority, error) {
 	ciphertext, found, err := secrets.Secret(ctx, authoritySecretName)
 	if err != nil || !found {
@@ -83,8 +83,7 @@ func decryptAuthority(key *Keyring, ciphertext []byte) (*Authority, error) {
 	return parseAuthority(text)
 }
 
-// CheckKey tells whether a key opens what bridges keep in the database: ErrWrongKey if it does not, nil if there is
-// nothing yet.
+// CheckKey returns ErrWrongKey if key cannot decrypt the stored CA. It returns nil if no CA is stored yet.
 func CheckKey(ctx context.Context, secrets SecretStore, key *Keyring) error {
 	ciphertext, found, err := secrets.Secret(ctx, authoritySecretName)
 	if err != nil || !found {
@@ -137,16 +136,17 @@ func newSerialNumber() (*big.Int, error) {
 	return rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 }
 
-// PEM is the authority's certificate.
+// PEM returns the CA certificate in PEM format.
 func (a *Authority) PEM() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.certificate.Raw})
 }
 
-// Pin is what agents know the authority by: "sha256:" and the hash of its public key (SubjectPublicKeyInfo).
+// Pin returns the value with which agents pin the CA: "sha256:" and the hash of its SubjectPublicKeyInfo.
 func (a *Authority) Pin() string { return proof.Pin(a.certificate) }
 
-// Certificate returns a bridge's certificate for the names and addresses given. It is made when it is first needed and
-// again before it expires, and comes with the authority's, which agents pin.
+// ServerCertificate returns a getter for a bridge certificate that is valid for the given host names and IP addresses.
+// The certificate is issued on first use and renewed before it expires. Its chain includes the CA certificate, which
+// agents pin.
 func (a *Authority) ServerCertificate(names []string) func() (*tls.Certificate, error) {
 	server := &renewingCertificate{issue: func(now time.Time) (*tls.Certificate, error) {
 		return a.issueServer(names, now)
@@ -154,9 +154,8 @@ func (a *Authority) ServerCertificate(names []string) func() (*tls.Certificate, 
 	return func() (*tls.Certificate, error) { return server.get(time.Now()) }
 }
 
-// AgentsTLS is the TLS configuration of a listener that agents dial. A client's certificate is taken as it is: who its
-// owner is, and why not, is said by Agents.Identify in words that an agent can show, where a failed handshake could
-// not.
+// AgentTLSConfig returns the TLS configuration of the agent listener. The handshake does not verify client
+// certificates. AgentAuthenticator.Identify does, because it can return an error message that the agent can log.
 func AgentTLSConfig(certificate func() (*tls.Certificate, error)) *tls.Config {
 	return &tls.Config{
 		MinVersion:     tls.VersionTLS12,
@@ -166,7 +165,7 @@ func AgentTLSConfig(certificate func() (*tls.Certificate, error)) *tls.Config {
 	}
 }
 
-// renewing is a certificate that renews itself.
+// renewingCertificate caches a certificate and reissues it before it expires.
 type renewingCertificate struct {
 	issue func(now time.Time) (*tls.Certificate, error)
 
@@ -202,7 +201,7 @@ func (a *Authority) issueServer(names []string, now time.Time) (*tls.Certificate
 	return a.issue(template, now)
 }
 
-// issue makes a key and a certificate of a bridge; the template gives names, usage and end.
+// issue generates a key and a certificate for a bridge. The template provides the names, key usage and expiry.
 func (a *Authority) issue(template *x509.Certificate, now time.Time) (*tls.Certificate, error) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -225,8 +224,7 @@ func (a *Authority) issue(template *x509.Certificate, now time.Time) (*tls.Certi
 	return &tls.Certificate{Certificate: [][]byte{der, a.certificate.Raw}, PrivateKey: private, Leaf: leaf}, nil
 }
 
-// ServerNames are the names that a bridge's certificate is valid for: its host's, the loopback ones, and those
-// configured.
+// ServerNames returns the names for a bridge certificate: the hostname, the loopback names and the configured names.
 func ServerNames(hostname string, configured []string) []string {
 	var names []string
 	for _, name := range append([]string{hostname, "localhost", "127.0.0.1", "::1"}, configured...) {

@@ -1,10 +1,11 @@
-// Package identity is who a bridge is and who may speak to it.
+// Package identity provides a bridge's certificates and encryption keys, and authenticates its clients.
 //
-// All bridges of an install share one certificate authority. It is made by the first bridge that starts, and kept in
-// the database, sealed with a key file that the database does not hold: reading the database is not enough to pass for
-// a bridge. Each bridge makes itself a server certificate in memory. Agents pin the authority's public key.
+// All bridges of an installation share one certificate authority. The first bridge to start creates it and stores it in
+// the database, encrypted with a key file that is kept outside the database. Read access to the database is therefore
+// not enough to impersonate a bridge. Each bridge issues its own server certificate in memory. Agents pin the CA's
+// public key.
 //
-// An agent shows an enrolment token, which names by patterns the accounts that it may serve. The database holds only
-// the tokens' hashes. A plugin that calls over a network has a certificate with such a token behind it, whose text
-// nobody knows.
+// An agent presents an enrollment token, whose patterns select the accounts that it may serve. The database stores only
+// token hashes. A plugin that connects over a network presents a certificate that is backed by a token whose secret is
+// never revealed.
 package identity

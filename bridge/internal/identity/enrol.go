@@ -22,42 +22,42 @@ import (
 )
 
 const (
-	// agentLife is how long an agent's certificate is good for.
+	// agentCertificateTTL is the lifetime of an agent's certificate.
 	agentCertificateTTL = 24 * time.Hour
-	// agentHost begins the URI in an agent's certificate, "fairlead://agent/TOKEN-ID", pluginHost that in a plugin's. A
-	// bridge's has another (peerHost).
+	// agentURIHost is the host of the URI in an agent's certificate, "fairlead://agent/TOKEN-ID". Plugin certificates
+	// use pluginURIHost, and bridge certificates use peerURIHost.
 	agentURIHost, pluginURIHost = "agent", "plugin"
-	// rsaMinimum is the fewest bits of an RSA key.
+	// minRSABits is the minimum size of an RSA key.
 	minRSABits = 2048
 )
 
-// Enrolment is what an agent asks for.
+// EnrollRequest is an agent's request for a certificate.
 type EnrollRequest struct {
-	// Token may be empty when Certificate is renewed by its key.
+	// Token may be empty when the request renews Certificate.
 	Token string
-	// Request is the PKCS #10, DER, whose signature proves the key.
+	// CSR is a DER-encoded PKCS #10 request. Its signature proves possession of the key.
 	CSR []byte
-	// Certificate is one that the authority gave before, DER, or empty.
+	// Certificate is the DER-encoded certificate that the CA previously issued to the agent, if any.
 	Certificate []byte
-	// Kept: key and certificate outlive the agent's process.
+	// Persistent is true if the agent keeps its key and certificate across restarts.
 	Persistent bool
-	// Agent is its name, for people.
+	// Agent is the agent's display name.
 	Agent string
 }
 
-// Enrolled is what it gets.
+// EnrollResult is the outcome of a successful enrollment.
 type EnrollResult struct {
 	Identity     Identity
 	Certificates [][]byte
 	Lifetime     time.Duration
 }
 
-// errNotKept says that a token for a number of agents is shown by one that would need it again at its next start.
+// errNotPersistent rejects a limited-use token from an agent that would need to use it again after a restart.
 var errNotPersistent = errors.New(
 	"cannot enroll with a token that has limited uses, because the agent does not persist its certificate across restarts; " +
 		"set clouddriver.auth.certificateFile or certificateSecret, or use a token created without --uses")
 
-// Enrol exchanges a token, or a certificate that is renewed by its own key, for a new certificate.
+// Enroll issues a certificate in exchange for a token, or for a previous certificate with the same key.
 func (a *AgentAuthenticator) Enroll(ctx context.Context, e EnrollRequest) (EnrollResult, error) {
 	authority := a.cfg.Authority()
 	if authority == nil {
@@ -71,7 +71,7 @@ func (a *AgentAuthenticator) Enroll(ctx context.Context, e EnrollRequest) (Enrol
 	var id Identity
 	if e.Token != "" {
 		id, err = a.cfg.Tokens.Redeem(ctx, e.Token, key, e.Persistent, e.Agent)
-		// a restored database may have forgotten that the key came once
+		// A restored database may have lost the record that this key was already enrolled.
 		if r := (*AuthError)(nil); errors.As(err, &r) && r.enrollmentClosed && len(e.Certificate) > 0 {
 			if renewed, renewErr := a.authenticateRenewal(ctx, authority, e.Certificate, request); renewErr == nil {
 				id, err = renewed, nil
@@ -92,8 +92,9 @@ func (a *AgentAuthenticator) Enroll(ctx context.Context, e EnrollRequest) (Enrol
 		Lifetime: agentCertificateTTL}, nil
 }
 
-// renews identifies by a certificate of the authority whose key signed the request. One that has expired is as good: an
-// agent that was away for long still has its key, and its token can be revoked at any time.
+// authenticateRenewal authenticates a certificate from the built-in CA whose key signed the request. Expired
+// certificates are accepted, because an agent may have been offline for a long time and its token can be revoked at any
+// time.
 func (a *AgentAuthenticator) authenticateRenewal(ctx context.Context, authority *Authority, der []byte,
 	request *x509.CertificateRequest) (Identity, error) {
 	if len(der) == 0 {
@@ -113,7 +114,7 @@ func (a *AgentAuthenticator) authenticateRenewal(ctx context.Context, authority 
 	return a.cfg.Tokens.AgentIdentity(ctx, tokenID)
 }
 
-// maximumRequest bounds what strangers have a bridge look at.
+// maxCSRBytes limits how much input from unauthenticated callers is parsed.
 const maxCSRBytes = limits.CertificateRequestBytes
 
 func parseCSR(der []byte) (*x509.CertificateRequest, error) {
@@ -134,20 +135,20 @@ func parseCSR(der []byte) (*x509.CertificateRequest, error) {
 	default:
 		return nil, fmt.Errorf("csr: unsupported key type %T", request.PublicKey)
 	}
-	// Only now: the time that a signature takes grows with the square of the key.
+	// Check the signature last, because its cost grows with the square of the key size.
 	if err := request.CheckSignature(); err != nil {
 		return nil, errors.New("csr: the signature does not match the public key")
 	}
 	return request, nil
 }
 
-// issueAgent makes a certificate for an agent's key.
+// issueAgent issues a certificate for an agent's public key.
 func (a *Authority) issueAgent(tokenID string, key any, now time.Time) ([]byte, error) {
 	return a.issueClient(agentURIHost, tokenID, key, agentCertificateTTL, now)
 }
 
-// issueClient makes a certificate for the key of an agent or a plugin. Whatever its request asks for, it says only
-// which token is behind it: what the token allows is looked up when it is used.
+// issueClient issues a certificate for the public key of an agent or a plugin. Regardless of the request, the
+// certificate contains only the token ID. The token's permissions are looked up on each use.
 func (a *Authority) issueClient(kind, tokenID string, key any, ttl time.Duration, now time.Time) ([]byte, error) {
 	serial, err := newSerialNumber()
 	if err != nil {
@@ -165,11 +166,11 @@ func (a *Authority) issueClient(kind, tokenID string, key any, ttl time.Duration
 	return x509.CreateCertificate(rand.Reader, template, a.certificate, key, a.key)
 }
 
-// errNotOurs says that the authority has not made a certificate.
+// errForeignIssuer means that the built-in CA did not issue a certificate.
 var errForeignIssuer = errors.New("not issued by the built-in CA")
 
-// holder returns the token behind a certificate of the authority, which must be that of an agent or a plugin, as kind
-// says.
+// verifyClient verifies a client certificate from the built-in CA and returns its token ID. The certificate must be of
+// the given kind, either agentURIHost or pluginURIHost.
 func (a *Authority) verifyClient(c *x509.Certificate, kind string, now time.Time) (tokenID string, err error) {
 	if !slices.ContainsFunc(a.trustedCertificates(), func(ca *x509.Certificate) bool {
 		return c.CheckSignatureFrom(ca) == nil
@@ -199,7 +200,7 @@ func describeClientKind(kind string) string {
 	return `a plugin (see "fairlead plugin certificate")`
 }
 
-// redemption words why a token gave nothing.
+// redemptionError returns the error for a failed token redemption, or nil if the token was redeemed.
 func redemptionError(id string, r store.RedeemResult, uses int) error {
 	switch r {
 	case store.Redeemed:

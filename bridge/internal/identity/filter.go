@@ -7,18 +7,19 @@ import (
 	"strings"
 )
 
-// filter is a regular expression that is looked for in a distinguished name.
+// dnFilter is a regular expression that is matched against a distinguished name.
 //
-// An attribute that it names must be one of the certificate. Many authorities let whoever asks for a certificate choose
-// its common name, and "UID=abc:123:ksvc" is to find no certificate that is merely called so (CN=UID=abc:123:ksvc).
+// An attribute in the expression must match a real attribute of the certificate. Many CAs let the requester choose the
+// common name, and "UID=abc:123:ksvc" must not match a certificate with CN=UID=abc:123:ksvc.
 type dnFilter struct {
 	*regexp.Regexp
 
-	// names finds what looks like one of the attributes that the expression names; nil: it names none.
+	// attributePattern matches text that looks like one of the expression's attributes. It is nil if the expression has
+	// no attributes.
 	attributePattern *regexp.Regexp
 }
 
-// word is what may be the name of an attribute.
+// wordPattern matches a possible attribute name.
 var wordPattern = regexp.MustCompile(`[A-Za-z]+`)
 
 func newDNFilter(e *regexp.Regexp) dnFilter {
@@ -46,7 +47,7 @@ func newDNFilter(e *regexp.Regexp) dnFilter {
 	return f
 }
 
-// notEqual stands for the "=" of what looks like an attribute and is part of a value.
+// maskedEquals replaces the "=" in text that looks like an attribute but is part of a value.
 const maskedEquals = "\ufffd"
 
 func (f dnFilter) matches(name []byte) bool {
@@ -69,8 +70,8 @@ func (f dnFilter) matches(name []byte) bool {
 	}))
 }
 
-// spells tells whether the expression has the beginning of an attribute in so many words: then the value is meant to be
-// like this.
+// containsLiteral reports whether the expression literally contains prefix, the start of an attribute. If so, the "="
+// in the value is intended.
 func (f dnFilter) containsLiteral(prefix string) bool {
 	return strings.Contains(f.String(), prefix) || strings.Contains(f.String(), regexp.QuoteMeta(prefix))
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// refresh reads all tokens.
+// refresh reloads all tokens from the database.
 func (t *TokenManager) refresh(ctx context.Context) error {
 	start := time.Now()
 	list, err := t.store.Tokens(ctx)
@@ -19,7 +19,8 @@ func (t *TokenManager) refresh(ctx context.Context) error {
 	return nil
 }
 
-// forget ends tokens whose row somebody deleted: they are not in a list that was read after them.
+// dropDeleted invalidates the cached tokens whose rows were deleted. Such a token is missing from list, although it was
+// loaded before the list was requested at start.
 func (t *TokenManager) dropDeleted(list []store.Token, start time.Time) {
 	exists := make(map[[32]byte]bool, len(list))
 	for _, k := range list {
@@ -40,7 +41,7 @@ func (t *TokenManager) dropDeleted(list []store.Token, start time.Time) {
 	}
 }
 
-// Run follows what other bridges do with tokens, and notes which were used, until ctx ends.
+// Run polls for token changes by other bridges and records token usage, until ctx is canceled.
 func (t *TokenManager) Run(ctx context.Context) error {
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
@@ -48,7 +49,7 @@ func (t *TokenManager) Run(ctx context.Context) error {
 	for {
 		if err := t.poll(ctx, &last); err != nil && ctx.Err() == nil {
 			t.log.Debug("failed to read tokens", "error", err)
-			// Without the database, time goes on.
+			// Tokens must expire even while the database is unavailable.
 			t.mu.Lock()
 			t.invalidateEnded(time.Now())
 			t.mu.Unlock()
@@ -61,7 +62,7 @@ func (t *TokenManager) Run(ctx context.Context) error {
 	}
 }
 
-// look is what was seen of the table when all of it was read last.
+// pollState records the version of the token table at the last full refresh.
 type pollState struct {
 	version     string
 	refreshedAt time.Time

@@ -8,15 +8,15 @@ import (
 	"github.com/fairlead/fairlead/proto/certfile"
 )
 
-// Given believes client certificates that the bridges did not give: those of the CAs of a file, unless a revocation
-// list names them.
+// ExternalCAs verifies client certificates that the built-in CA did not issue. It trusts the CAs in a file, except for
+// certificates on a revocation list.
 type ExternalCAs struct {
 	CAs *certfile.Pool
 	// Revoked may be nil.
 	Revoked *certfile.Revocations
 }
 
-// verify tells why a chain is not believed at a time.
+// verify returns an error if chain is not trusted at the given time.
 func (g *ExternalCAs) verify(chain []*x509.Certificate, now time.Time) error {
 	intermediates := x509.NewCertPool()
 	for _, c := range chain[1:] {
@@ -31,7 +31,7 @@ func (g *ExternalCAs) verify(chain []*x509.Certificate, now time.Time) error {
 	if err != nil || g.Revoked == nil {
 		return err
 	}
-	// One way to a CA on which nothing is revoked is enough.
+	// One path to a CA without a revoked certificate is enough.
 	for _, path := range chains {
 		if err = g.checkRevocation(path); err == nil {
 			return nil
@@ -50,8 +50,8 @@ func (g *ExternalCAs) checkRevocation(path []*x509.Certificate) error {
 	return nil
 }
 
-// watch returns what tells, now and later, whether a chain that was believed still is. It costs next to nothing while
-// the files stay as they are. That the certificate expires is not looked at: Identity.Until tells that.
+// newRecheck returns a function that returns an error once a verified chain is no longer trusted. The function is cheap
+// while the CA and CRL files are unchanged. It ignores expiry, which Identity.Until covers.
 func (g *ExternalCAs) newRecheck(chain []*x509.Certificate, verifiedAt time.Time, hints certificateHints) func() error {
 	type state struct {
 		cas   *x509.CertPool
@@ -76,7 +76,7 @@ func (g *ExternalCAs) newRecheck(chain []*x509.Certificate, verifiedAt time.Time
 	}
 }
 
-// Problems says what is wrong with the files, which keys of the configuration name.
+// Problems describes problems with the CA and CRL files. casKey and crlKey are the names of their settings.
 func (g *ExternalCAs) Problems(casKey, crlKey string) (list []string) {
 	if err := g.CAs.Problem(); err != nil {
 		list = append(list, fmt.Sprintf("cannot reload %s, so the previous contents are still in use: %v", casKey, err))

@@ -22,24 +22,25 @@ import (
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
-// TokenRule says what certain tokens of an OIDC issuer prove: a Kubernetes API server's for service accounts, or an
-// identity provider's for people.
+// TokenRule maps matching tokens from an OIDC issuer to permissions. The issuer is a Kubernetes API server for service
+// accounts, or an identity provider for users.
 type TokenRule struct {
-	// Issuer and Audience are what tokens must carry.
+	// Issuer and Audience are the required values of the "iss" and "aud" claims.
 	Issuer, Audience string
-	// The issuer's keys: one of a file, their text, an address; none of them: discovered at the issuer.
+	// At most one of JWKSFile, JWKS and JWKSURL provides the issuer's keys. If none is set, OIDC discovery is used.
 	JWKSFile, JWKS, JWKSURL string
-	// CAFile is whom to trust when keys are fetched; "": the system's CAs. TokenFile is a token to show then.
+	// CAFile holds the CAs to trust when fetching keys, and defaults to the system CAs. TokenFile holds a bearer token
+	// for those requests.
 	CAFile, TokenFile string
-	// Claim is looked at, "sub" if it is empty; one of its values must fit one of the patterns.
+	// Claim is the claim to match, "sub" by default. One of its values must match one of the patterns in Values.
 	Claim  string
 	Values []string
-	// Accounts and Role are what is proven.
+	// Accounts and Role are the permissions that a matching token grants.
 	Accounts []string
 	Role     Role
 }
 
-// Check tells what is wrong with a rule.
+// Check validates the rule.
 func (r *TokenRule) Check() error {
 	if u, err := url.Parse(r.Issuer); err != nil || r.Issuer == "" || u.Scheme == "" {
 		return fmt.Errorf(`issuer: invalid value %q: must be the URL in the tokens' "iss" claim`, r.Issuer)
@@ -71,15 +72,16 @@ func (r *TokenRule) Check() error {
 	return glob.ValidateAccountPatterns(r.Accounts)
 }
 
-// Issuers verifies tokens by rules. How many are tried is not limited: with keys that are known one costs less than the
-// handshake of its connection, and who shows a good one must get in whatever others try. Only the issuers are spared.
+// OIDCAuthenticator verifies OIDC tokens against rules. Verification is not rate limited: with cached keys it costs
+// less than a TLS handshake, and invalid attempts must not lock out valid tokens. Only requests to the issuers are rate
+// limited.
 type OIDCAuthenticator struct{ rules []*ruleVerifier }
 
 type ruleVerifier struct {
 	TokenRule
 
 	client *http.Client
-	// asking is held by who asks the issuer for its keys.
+	// discoveryLock is held during OIDC discovery.
 	discoveryLock chan struct{}
 
 	mu              sync.Mutex
@@ -88,8 +90,8 @@ type ruleVerifier struct {
 	discoveryErr    error
 }
 
-// NewIssuers checks the rules and reads the keys that are given; those that have to be fetched are when they are first
-// needed, so that an issuer that is away delays nothing.
+// NewOIDCAuthenticator validates the rules and loads their static keys. Remote keys are fetched on first use, so that
+// an unavailable issuer does not delay startup.
 func NewOIDCAuthenticator(rules []TokenRule) (*OIDCAuthenticator, error) {
 	s := &OIDCAuthenticator{}
 	for i, r := range rules {
@@ -127,7 +129,7 @@ func newRuleVerifier(r TokenRule) (*ruleVerifier, error) {
 		Transport: &rateLimitedTransport{limiter: rate.NewLimiter(fetchesPerSecond, fetchBurst),
 			next: &bearerTransport{file: r.TokenFile, next: transport}},
 		Timeout: fetchTimeout,
-		// The token must not follow to wherever an answer points.
+		// Do not follow redirects, which would leak the bearer token.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	switch {
@@ -153,13 +155,13 @@ func newRuleVerifier(r TokenRule) (*ruleVerifier, error) {
 
 const (
 	fetchTimeout = 10 * time.Second
-	// discoverEvery is how often an issuer that does not answer is asked.
+	// discoveryRetryDelay is the delay before a failed discovery is retried.
 	discoveryRetryDelay = 5 * time.Second
-	// Each token whose signature fits no key that is known has the keys fetched, for there may be a new one.
+	// Every token whose signature matches no cached key triggers a fetch, because the issuer may have a new key.
 	fetchesPerSecond, fetchBurst = 1, 5
 )
 
-// algorithms are those with public keys that Kubernetes and identity providers use.
+// signingAlgorithms are the public-key algorithms that Kubernetes and identity providers use.
 var signingAlgorithms = []string{oidc.RS256, oidc.RS384, oidc.RS512, oidc.PS256, oidc.PS384, oidc.PS512, oidc.ES256,
 	oidc.ES384, oidc.ES512, oidc.EdDSA}
 
@@ -167,8 +169,8 @@ func (r *ruleVerifier) newIDTokenVerifier(keys oidc.KeySet) *oidc.IDTokenVerifie
 	return oidc.NewVerifier(r.Issuer, keys, &oidc.Config{ClientID: r.Audience, SupportedSigningAlgs: signingAlgorithms})
 }
 
-// ready returns the verifier; where keys have to be discovered, it asks the issuer. One caller asks and the others
-// wait, each as long as it may.
+// getVerifier returns the verifier, and runs OIDC discovery if necessary. Only one caller runs discovery. The others
+// wait for it until their own context ends.
 func (r *ruleVerifier) getVerifier(ctx context.Context) (*oidc.IDTokenVerifier, error) {
 	if verifier, err := r.cachedVerifier(); verifier != nil || err != nil {
 		return verifier, err
@@ -184,7 +186,7 @@ func (r *ruleVerifier) getVerifier(ctx context.Context) (*oidc.IDTokenVerifier, 
 	}
 	provider, err := oidc.NewProvider(oidc.ClientContext(ctx, r.client), r.Issuer)
 	if err != nil && ctx.Err() != nil {
-		return nil, err // the caller has left, which says nothing of the issuer
+		return nil, err // The caller gave up, so do not cache this as a failure of the issuer.
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -197,7 +199,8 @@ func (r *ruleVerifier) getVerifier(ctx context.Context) (*oidc.IDTokenVerifier, 
 	return r.verifier, nil
 }
 
-// known is the verifier, or why there is none at the moment; neither: the issuer has to be asked.
+// cachedVerifier returns the verifier, or the error of a recent discovery. It returns nil for both if discovery is
+// needed.
 func (r *ruleVerifier) cachedVerifier() (*oidc.IDTokenVerifier, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -207,7 +210,7 @@ func (r *ruleVerifier) cachedVerifier() (*oidc.IDTokenVerifier, error) {
 	return r.verifier, nil
 }
 
-// Identify returns what a token proves.
+// Identify verifies a token and returns the identity that the matching rules grant.
 func (s *OIDCAuthenticator) Identify(ctx context.Context, token string) (Identity, error) {
 	issuer, audiences, subject := parseUnverifiedClaims(token)
 	var id Identity
@@ -234,8 +237,8 @@ func (s *OIDCAuthenticator) Identify(ctx context.Context, token string) (Identit
 		}
 		if r.matchesClaim(verified) {
 			if id.Name == "" {
-				// API servers may call themselves the same ("https://kubernetes.default.svc.cluster.local"): then their
-				// keys tell them apart.
+				// Different API servers can have the same issuer ("https://kubernetes.default.svc.cluster.local"), so
+				// the key source distinguishes them.
 				id.Qualifiers = []string{issuer, r.JWKSFile + r.JWKSURL + r.JWKS, verified.Subject}
 			}
 			id.Name, id.Until = "subject "+truncate.Bytes(verified.Subject, 200), verified.Expiry
@@ -262,7 +265,7 @@ func keyFetchError(issuer string, err error) error {
 	return fmt.Errorf("%w: cannot fetch the keys of issuer %s: %w", ErrUnavailable, issuer, err)
 }
 
-// higher is the role that may more.
+// higherRole returns the more privileged of two roles.
 func higherRole(a, b Role) Role {
 	rank := map[Role]int{RoleViewer: 1, RoleAccountManager: 2, RoleOperator: 3}
 	if rank[b] > rank[a] {
@@ -288,7 +291,7 @@ func (r *ruleVerifier) explainError(err error, audiences []string) error {
 	return authErrorf("the token from issuer %s is invalid: it is malformed or not signed by any of the issuer's keys", r.Issuer)
 }
 
-// fits tells whether a claim of a verified token is one that the rule is about.
+// matchesClaim reports whether the claim of a verified token matches the rule.
 func (r *ruleVerifier) matchesClaim(token *oidc.IDToken) bool {
 	values := []string{token.Subject}
 	if r.Claim != "" && r.Claim != "sub" {
@@ -311,7 +314,8 @@ func (r *ruleVerifier) matchesClaim(token *oidc.IDToken) bool {
 	return matchesAnyPattern(r.Values, values)
 }
 
-// glance reads what a token says of itself. Nothing is trusted by that: it chooses the rule and words refusals.
+// parseUnverifiedClaims reads a token's claims without verifying them. Use the result only to select rules and in error
+// messages.
 func parseUnverifiedClaims(token string) (issuer string, audiences []string, subject string) {
 	parsed, err := jose.ParseSigned(token, joseAlgorithms())
 	if err != nil {
@@ -327,7 +331,7 @@ func parseUnverifiedClaims(token string) (issuer string, audiences []string, sub
 	}
 	if json.Unmarshal(claims.Audience, &audiences) != nil {
 		var audience string
-		_ = json.Unmarshal(claims.Audience, &audience) // "" then
+		_ = json.Unmarshal(claims.Audience, &audience) // On error, the audience stays empty.
 		audiences = []string{audience}
 	}
 	return claims.Issuer, audiences, claims.Subject

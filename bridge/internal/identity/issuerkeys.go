@@ -22,7 +22,7 @@ func joseAlgorithms() []jose.SignatureAlgorithm {
 	return list
 }
 
-// fixedKeys are keys that were given.
+// staticKeySet is a key set that never changes.
 type staticKeySet struct{ keys *jose.JSONWebKeySet }
 
 // VerifySignature implements oidc.KeySet.
@@ -42,7 +42,7 @@ func (k staticKeySet) VerifySignature(_ context.Context, token string) ([]byte, 
 	return nil, errors.New("no key matches the signature")
 }
 
-// fileKeys are read again when their file changes.
+// fileKeySet is a key set that is reloaded when its file changes.
 type fileKeySet struct {
 	path string
 
@@ -60,7 +60,7 @@ func (k *fileKeySet) VerifySignature(ctx context.Context, token string) ([]byte,
 	return staticKeySet{keys}.VerifySignature(ctx, token)
 }
 
-// get returns the file's keys; while it makes no sense, those that it held before.
+// get returns the keys in the file. While the file is unreadable or invalid, it returns the last valid keys.
 func (k *fileKeySet) get() (*jose.JSONWebKeySet, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -92,7 +92,7 @@ func parseKeys(content []byte) (*jose.JSONWebKeySet, error) {
 	if err := json.Unmarshal(content, &set); err != nil {
 		return nil, errors.New(`not a valid JSON Web Key Set; expected the output of "kubectl get --raw /openid/v1/jwks"`)
 	}
-	// Only what verifies: a symmetric key in a file that is not secret would let everybody sign.
+	// Keep only public keys. With a symmetric key, anyone who can read the file could sign tokens.
 	publicKeys := set.Keys[:0]
 	for _, key := range set.Keys {
 		if key.IsPublic() && key.Valid() {
@@ -105,7 +105,7 @@ func parseKeys(content []byte) (*jose.JSONWebKeySet, error) {
 	return &set, nil
 }
 
-// sparing asks an issuer no more often than its limit allows.
+// rateLimitedTransport fails requests to an issuer that exceed a rate limit.
 type rateLimitedTransport struct {
 	limiter *rate.Limiter
 	next    http.RoundTripper
@@ -119,7 +119,7 @@ func (s *rateLimitedTransport) RoundTrip(r *http.Request) (*http.Response, error
 	return s.next.RoundTrip(r)
 }
 
-// bearerTransport shows a token that is read from a file each time.
+// bearerTransport adds a bearer token, which it reads from a file for each request.
 type bearerTransport struct {
 	file string
 	next http.RoundTripper

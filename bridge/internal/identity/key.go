@@ -23,31 +23,30 @@ import (
 // KeyBytes is the length of a key in a key file.
 const KeyBytes = 32
 
-// keyIDBytes is the length of a key's id: enough to tell the few keys of an install apart.
+// keyIDBytes is the length of a key ID, which only has to distinguish the few keys of an installation.
 const keyIDBytes = 4
 
-// Key seals what is stored encrypted, with the newest key of a key file that every bridge has; it opens what any of
-// them sealed. The file is read again when something was sealed with a key that is not known: by a bridge that has a
-// newer file.
+// Keyring encrypts secrets at rest with the newest key that every bridge has, and decrypts with any of its keys. It
+// reloads the key file when it encounters an unknown key, which a bridge with a newer file may have used.
 type Keyring struct {
 	file string
 
 	mu   sync.Mutex
 	keys []encryptionKey
-	// former were in the file before. They open what they sealed as long as this process lives: a file that was
-	// replaced by mistake is no loss yet.
+	// retired holds the keys that were removed from the file. They can decrypt until the process exits, so that
+	// replacing the file by mistake does not lose data immediately.
 	retired []encryptionKey
-	// shared is the id of the newest key that every bridge has, as far as this one has heard.
+	// sharedID is the ID of the newest key that every bridge is known to have.
 	sharedID [keyIDBytes]byte
 }
 
-// sealingKey is one line of a key file.
+// encryptionKey is one key from a key file.
 type encryptionKey struct {
 	id   [keyIDBytes]byte
 	aead cipher.AEAD
 }
 
-// ReadKey reads a key file: a line for each key, 32 random bytes in base64.
+// ReadKeyring reads a key file, which has one base64-encoded 32-byte key per line.
 func ReadKeyring(file string) (*Keyring, error) {
 	if file == "" {
 		return nil, errors.New(
@@ -57,7 +56,8 @@ func ReadKeyring(file string) (*Keyring, error) {
 	if err != nil {
 		return nil, fmt.Errorf("keyFile: %w", err)
 	}
-	// Others may not have the file's newer keys yet; that they dropped its oldest is no harm, they remember it.
+	// Start with the oldest key, because other bridges may not have the newer keys yet. A bridge whose file no longer
+	// has the oldest key still has it in memory.
 	return &Keyring{file: file, keys: keys, sharedID: keys[0].id}, nil
 }
 
@@ -102,9 +102,9 @@ func readKeys(file string) ([]encryptionKey, error) {
 	return keys, nil
 }
 
-// inSecretVolume tells whether a file lies in the volume of a Kubernetes Secret, where the kubelet leads each path
-// through its link "..data". Whatever the mode there, only the containers that mount the volume can read it; and the
-// mode is not always the operator's to choose: Halyard's volumes have Kubernetes' default, 0644.
+// isInSecretVolume reports whether a file is in a Kubernetes Secret volume, where the kubelet routes every path through
+// the "..data" symlink. Regardless of its mode, only containers that mount the volume can read such a file. Operators
+// also cannot always choose the mode: Halyard's volumes use the Kubernetes default, 0644.
 func isInSecretVolume(file string) bool {
 	for path := file; path != filepath.Dir(path); path = filepath.Dir(path) {
 		if link, err := os.Readlink(path); err == nil && strings.HasPrefix(link, "..data/") {
@@ -133,7 +133,8 @@ func parseKey(line string) (encryptionKey, error) {
 	return out, nil
 }
 
-// CreateKey makes a key file that only its owner can read. It never replaces one: what an old key sealed would be lost.
+// CreateKey creates a key file that only its owner can read. It never overwrites a file, because the secrets encrypted
+// with the old key would be lost.
 func CreateKey(file string) error {
 	line, err := newKeyLine()
 	if err != nil {
@@ -151,7 +152,7 @@ func CreateKey(file string) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// AddKey adds a new key to a key file; it is the one that seals once every bridge has it. It returns the new key's id.
+// AddKey appends a new key to a key file and returns its ID. The key is used for encryption once every bridge has it.
 func AddKey(file string) (id string, err error) {
 	keys, err := readKeys(file)
 	if err != nil {
@@ -176,8 +177,8 @@ func AddKey(file string) (id string, err error) {
 	return hex.EncodeToString(added.id[:]), writeKeyFile(file, strings.TrimRight(text, "\n")+"\n"+line)
 }
 
-// DropKeys leaves the newest key alone in a key file and returns the ids of those that went. What only they can open is
-// lost: everything must have been sealed with the newest before.
+// DropKeys removes all but the newest key from a key file and returns the IDs of the removed keys. All secrets must
+// have been re-encrypted with the newest key first, or they are lost.
 func DropKeys(file string) (dropped []string, err error) {
 	keys, err := readKeys(file)
 	if err != nil {
@@ -202,13 +203,13 @@ func newKeyLine() (string, error) {
 	return base64.StdEncoding.EncodeToString(key) + "\n", nil
 }
 
-// replaceKeys writes beside the file and renames, so that nobody reads half of it.
+// writeKeyFile replaces a key file atomically by renaming a temporary file.
 func writeKeyFile(file, text string) error {
-	f, err := os.CreateTemp(filepath.Dir(file), ".fairlead-key-*") // made with mode 0600
+	f, err := os.CreateTemp(filepath.Dir(file), ".fairlead-key-*") // CreateTemp uses mode 0600.
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.Remove(f.Name()) }() // not there any more if all went well
+	defer func() { _ = os.Remove(f.Name()) }() // After a successful rename, the file no longer exists.
 	_, err = f.WriteString(text)
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
@@ -216,7 +217,7 @@ func writeKeyFile(file, text string) error {
 	return os.Rename(f.Name(), file)
 }
 
-// IDs returns the ids of the file's keys, as it is now, the sealing one last.
+// IDs reloads the key file and returns the IDs of its keys, newest last.
 func (k *Keyring) IDs() []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -228,7 +229,7 @@ func (k *Keyring) IDs() []string {
 	return ids
 }
 
-// reload reads the file again; one that makes no sense now leaves what was known. The lock is held.
+// reload rereads the key file, and keeps the current keys if the file is invalid. The caller holds k.mu.
 func (k *Keyring) reload() {
 	keys, err := readKeys(k.file)
 	if err != nil {
@@ -244,18 +245,18 @@ func (k *Keyring) reload() {
 	k.keys = keys
 }
 
-// Everything sealed begins with a byte that says how: AES-256-GCM both; since version 2 the id of the key comes next.
-// Then a nonce of 12 bytes.
+// A ciphertext starts with a format byte. Both formats use AES-256-GCM. In format 2, the key ID comes next. A 12-byte
+// nonce follows.
 const (
 	formatWithoutKeyID = 1
 	formatWithKeyID    = 2
 )
 
-// ErrWrongKey says that something was sealed with another key, or changed since.
+// ErrWrongKey means that a secret was encrypted with a different key, or was modified.
 var ErrWrongKey = errors.New("encrypted with a different key")
 
-// Share takes which keys the bridges have (SealedStore.KeyIDs). The newest key that all of them have seals from then
-// on: what another one sealed, some bridge could not open.
+// SelectSharedKey selects the newest key that all bridges have for encryption, so that every bridge can decrypt.
+// keyIDsByBridge is the result of RotationStore.KeyIDs.
 func (k *Keyring) SelectSharedKey(keyIDsByBridge map[string]string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -267,7 +268,7 @@ func (k *Keyring) SelectSharedKey(keyIDsByBridge map[string]string) {
 	}
 }
 
-// lacking are the bridges that do not have a key, or have not said so yet, sorted.
+// bridgesWithoutKey returns the sorted names of the bridges that have not reported the key.
 func bridgesWithoutKey(keyIDsByBridge map[string]string, id string) (bridges []string) {
 	for bridge, keyIDs := range keyIDsByBridge {
 		if !slices.Contains(strings.Split(keyIDs, ","), id) {
@@ -278,18 +279,18 @@ func bridgesWithoutKey(keyIDsByBridge map[string]string, id string) (bridges []s
 	return bridges
 }
 
-// sealing is the key that seals. The lock is held.
+// activeKey returns the key to encrypt with. The caller holds k.mu.
 func (k *Keyring) activeKey() encryptionKey {
 	for _, key := range k.keys {
 		if key.id == k.sharedID {
 			return key
 		}
 	}
-	// the shared one was dropped from the file, which is done when all bridges have a newer one
+	// The shared key was dropped from the file, which is done only once all bridges have a newer key.
 	return k.keys[len(k.keys)-1]
 }
 
-// Seal encrypts a secret. It opens only under the same name.
+// Encrypt encrypts a secret. The ciphertext can be decrypted only with the same name.
 func (k *Keyring) Encrypt(name string, secret []byte) ([]byte, error) {
 	k.mu.Lock()
 	key := k.activeKey()
@@ -305,7 +306,7 @@ func (k *Keyring) Encrypt(name string, secret []byte) ([]byte, error) {
 	return key.aead.Seal(out, out[start:], secret, []byte(name)), nil
 }
 
-// Open decrypts what Seal made. It returns ErrWrongKey when no key fits.
+// Decrypt reverses Encrypt. It returns ErrWrongKey if no key matches.
 func (k *Keyring) Decrypt(name string, ciphertext []byte) ([]byte, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -317,7 +318,7 @@ func (k *Keyring) Decrypt(name string, ciphertext []byte) ([]byte, error) {
 	return secret, err
 }
 
-// open tries the keys that are known. The lock is held.
+// decryptLocked tries the keys in memory. The caller holds k.mu.
 func (k *Keyring) decryptLocked(name string, ciphertext []byte) ([]byte, error) {
 	allKeys, keyID := slices.Concat(k.keys, k.retired), ""
 	keys := allKeys
@@ -351,7 +352,7 @@ func (k *Keyring) decryptLocked(name string, ciphertext []byte) ([]byte, error) 
 	return nil, fmt.Errorf("%s: %w", name, ErrWrongKey)
 }
 
-// sealedByNewest tells whether the newest key sealed something.
+// isEncryptedWithNewest reports whether ciphertext was encrypted with the newest key.
 func (k *Keyring) isEncryptedWithNewest(ciphertext []byte) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()

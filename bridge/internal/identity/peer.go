@@ -10,15 +10,15 @@ import (
 	"time"
 )
 
-// Bridges know each other by a URI in their certificates, "fairlead://bridge/NAME". No certificate of an agent has one,
-// so that an agent can never be taken for a bridge.
+// Bridges identify each other by a URI in their certificates, "fairlead://bridge/NAME". Agent certificates never have
+// such a URI, so an agent cannot be mistaken for a bridge.
 const (
 	uriScheme   = "fairlead"
 	peerURIHost = "bridge"
 )
 
-// PeerServerConfig is the TLS configuration of the listener that other bridges dial: only a bridge of the same
-// authority gets in.
+// PeerServerConfig returns the TLS configuration of the listener for other bridges. It accepts only bridge certificates
+// from the same CA.
 func (a *Authority) PeerServerConfig(name string) *tls.Config {
 	cert := a.peerCertificate(name)
 	return &tls.Config{
@@ -34,8 +34,8 @@ func (a *Authority) PeerServerConfig(name string) *tls.Config {
 	}
 }
 
-// PeerClientConfig is the TLS configuration with which one bridge dials another: only the bridge of that name answers,
-// wherever it is.
+// PeerClientConfig returns the TLS configuration for dialing another bridge. It accepts only the bridge named peer, at
+// any address.
 func (a *Authority) PeerClientConfig(self, peer string) *tls.Config {
 	cert := a.peerCertificate(self)
 	return &tls.Config{
@@ -44,8 +44,8 @@ func (a *Authority) PeerClientConfig(self, peer string) *tls.Config {
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return cert.get(time.Now())
 		},
-		// A bridge is known by its name in the directory and not by its address: VerifyConnection checks chain and
-		// name.
+		// A bridge is identified by its name in the directory, not by its address. VerifyConnection checks the chain
+		// and the name.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(state tls.ConnectionState) error {
 			if len(state.PeerCertificates) == 0 {
@@ -82,7 +82,8 @@ func (a *Authority) peerCertificate(name string) *renewingCertificate {
 	}}
 }
 
-// PeerName is the name of the bridge at the other end of a connection. It trusts that the certificate was verified.
+// PeerName returns the name of the bridge at the other end of a connection. The certificate must already have been
+// verified.
 func PeerName(state tls.ConnectionState) (string, error) {
 	if len(state.PeerCertificates) > 0 {
 		for _, uri := range state.PeerCertificates[0].URIs {

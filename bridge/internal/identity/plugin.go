@@ -11,25 +11,25 @@ import (
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
-// PluginLife is how long a plugin's certificate is good for if nothing else is asked; pluginLifeMost is the most.
+// DefaultPluginTTL and maxPluginTTL are the default and maximum lifetime of a plugin certificate.
 const (
 	DefaultPluginTTL = 365 * 24 * time.Hour
 	maxPluginTTL     = 5 * DefaultPluginTTL
 )
 
-// Plugins knows Clouddriver's plugins where they call over a network.
+// PluginAuthenticator authenticates Clouddriver plugins that connect over a network.
 type PluginAuthenticator struct {
 	Tokens *TokenManager
-	// Authority returns the bridges' CA; nil while it is not known.
+	// Authority returns the built-in CA, or nil until the CA is loaded.
 	Authority func() *Authority
-	// Given are certificates that the bridges did not give, Names patterns of the DNS names and URIs of which such a
-	// one must have one. Nil: none is taken.
+	// ExternalCAs verifies certificates that the built-in CA did not issue. If it is nil, they are rejected. Such a
+	// certificate must have a DNS name or URI that matches a pattern in Names.
 	ExternalCAs *ExternalCAs
 	Names       []string
 }
 
-// PluginTLS is the TLS configuration of the endpoint for plugins. As with agents, a certificate is taken as it is, and
-// Identify says in words what is wrong with it.
+// PluginTLSConfig returns the TLS configuration of the plugin listener. As with agents, the handshake does not verify
+// client certificates, so that Identify can return a helpful error.
 func PluginTLSConfig(certificate func() (*tls.Certificate, error)) *tls.Config {
 	return &tls.Config{
 		MinVersion:     tls.VersionTLS12,
@@ -39,7 +39,8 @@ func PluginTLSConfig(certificate func() (*tls.Certificate, error)) *tls.Config {
 	}
 }
 
-// Identify returns whose plugin a connection is by the certificates that it showed and whose first key it has proven.
+// Identify authenticates a plugin by its certificate chain. The plugin must have proven that it holds the leaf's
+// private key.
 func (p *PluginAuthenticator) Identify(ctx context.Context, chain []*x509.Certificate) (Identity, error) {
 	if len(chain) == 0 {
 		return Identity{}, authErrorf(
@@ -92,15 +93,15 @@ func (p *PluginAuthenticator) Identify(ctx context.Context, chain []*x509.Certif
 	}, nil
 }
 
-// Issued is a plugin's new certificate.
+// PluginCertificate is a newly issued plugin certificate.
 type PluginCertificate struct {
-	// ID is by what it is listed among the tokens, and revoked.
+	// ID is the token ID under which the certificate is listed and revoked.
 	ID string
-	// Certificate is in DER.
+	// Certificate is DER-encoded.
 	Certificate []byte
 }
 
-// Issue makes a certificate for the key of a request (PKCS #10, DER). life 0: PluginLife.
+// Issue issues a certificate for the key in a DER-encoded PKCS #10 request. A zero ttl means DefaultPluginTTL.
 func (p *PluginAuthenticator) Issue(ctx context.Context, csr []byte, ttl time.Duration,
 	description string) (PluginCertificate, error) {
 	if ttl == 0 {

@@ -8,10 +8,10 @@ import (
 	"fmt"
 )
 
-const receiptKeySecretName = "receipts" // its name in the database
+const receiptKeySecretName = "receipts" // The signing key's row in the secrets table.
 
-// ReceiptKey reads the key that signs receipts, or makes it when there is none. All bridges of an install have the
-// same.
+// ReceiptKey loads the key that signs receipts, and creates it if none exists. All bridges of an installation share the
+// key.
 func ReceiptKey(ctx context.Context, secrets SecretStore, key *Keyring) (ed25519.PrivateKey, error) {
 	ciphertext, found, err := secrets.Secret(ctx, receiptKeySecretName)
 	if err != nil {
@@ -19,7 +19,7 @@ func ReceiptKey(ctx context.Context, secrets SecretStore, key *Keyring) (ed25519
 	}
 	if !found {
 		seed := make([]byte, ed25519.SeedSize)
-		_, _ = rand.Read(seed) // never fails (crypto/rand)
+		_, _ = rand.Read(seed) // crypto/rand.Read never fails.
 		if ciphertext, err = key.Encrypt(receiptKeySecretName, seed); err != nil {
 			return nil, err
 		}

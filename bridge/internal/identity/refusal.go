@@ -5,24 +5,24 @@ import (
 	"fmt"
 )
 
-// ErrUnauthenticated says that what was shown proves nothing.
+// ErrUnauthenticated means that the credentials are missing or invalid.
 var ErrUnauthenticated = errors.New(
 	"the enrollment token is missing, unknown, expired or revoked; " +
 		`create a new token with "fairlead token create --accounts PATTERN" and save it in the agent's clouddriver.auth.tokenFile`)
 
-// Refusal is ErrUnauthenticated with the reason, in words for the agent's log. Only who has shown something real is
-// told more than the general text.
+// AuthError is an ErrUnauthenticated with a reason for the client's log. Only clients that presented a genuine
+// credential get more than the generic message.
 type AuthError struct {
 	Reason string
-	// Invalid: the request itself makes no sense, whoever sent it.
+	// Invalid is true if the request itself is malformed, regardless of who sent it.
 	Invalid bool
-	// closed: the token takes no key that it has not seen before.
+	// enrollmentClosed is true if the token no longer accepts new keys.
 	enrollmentClosed bool
 }
 
 func (r *AuthError) Error() string { return r.Reason }
 
-// Is makes a refusal an ErrUnauthenticated.
+// Is reports whether target is ErrUnauthenticated.
 func (r *AuthError) Is(target error) bool { return target == ErrUnauthenticated }
 
 func authErrorf(format string, arguments ...any) error {

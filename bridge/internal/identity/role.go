@@ -1,34 +1,35 @@
 package identity
 
-// Role is what a person may do.
+// Role is a user's permission level.
 type Role string
 
-// The roles, from the least to the most.
+// The roles, from least to most privileged.
 const (
-	// RoleViewer may read.
+	// RoleViewer has read-only access.
 	RoleViewer Role = "viewer"
-	// RoleAccountManager may also change the accounts of its patterns and the tokens for them.
+	// RoleAccountManager can also change the accounts that match its patterns, and manage tokens for them.
 	RoleAccountManager Role = "account-manager"
-	// RoleOperator may do everything.
+	// RoleOperator has full access.
 	RoleOperator Role = "operator"
-	// rolePlugin is no person's: it is that of Clouddriver's plugin, behind whose certificate such a token is. Its text
-	// is never told.
+	// rolePlugin marks the token that backs a plugin certificate. No user has this role, and the token's secret is
+	// never revealed.
 	rolePlugin Role = "plugin"
 )
 
-// Roles names them for messages.
+// RoleNames lists the user roles for error messages.
 const RoleNames = "viewer, account-manager, operator"
 
 func (r Role) isValid() bool {
 	return r == RoleViewer || r == RoleAccountManager || r == RoleOperator
 }
 
-// May tells whether a person may change an account.
+// CanManage reports whether the user may change an account.
 func (i Identity) CanManage(account string) bool {
 	return i.Role == RoleOperator || i.Role == RoleAccountManager && i.Allows(account)
 }
 
-// Covers tells whether a person may give others what the patterns cover: each must lie inside one of its own.
+// CanGrant reports whether the user may grant others access to patterns. Each pattern must be contained in one of the
+// user's own patterns.
 func (i Identity) CanGrant(patterns []string) bool {
 	if i.Role == RoleOperator {
 		return true
@@ -37,8 +38,8 @@ func (i Identity) CanGrant(patterns []string) bool {
 		return false
 	}
 	for _, p := range patterns {
-		// A star of p counts as a character here, so only a star can match it: then whatever stands in its place is
-		// matched too.
+		// A "*" in p is treated as a literal character, so only a wildcard can match it. That wildcard then also
+		// matches anything that the "*" could expand to.
 		if !i.Allows(p) {
 			return false
 		}
@@ -46,5 +47,5 @@ func (i Identity) CanGrant(patterns []string) bool {
 	return true
 }
 
-// IsPlugins tells whether a token is what stands behind the certificate of a plugin.
+// IsPluginRole reports whether a token with this role backs a plugin certificate.
 func IsPluginRole(role string) bool { return Role(role) == rolePlugin }

@@ -10,29 +10,30 @@ import (
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
-// SealedStore is where everything sealed is kept (store.Store).
+// RotationStore gives access to all encrypted secrets and to the key IDs of each bridge. It is implemented by
+// store.Store.
 type RotationStore interface {
 	ForEachEncrypted(ctx context.Context, visit func(name string, ciphertext []byte) error) error
 	ReplaceSecret(ctx context.Context, name string, before, ciphertext []byte) (done bool, err error)
 	KeyIDs(ctx context.Context) (map[string]string, error)
 }
 
-// ErrNotYet says that a rotation has to wait for something that a person does.
+// ErrRotationBlocked means that a rotation cannot proceed until the operator acts or waits.
 var ErrRotationBlocked = errors.New("the encryption key cannot be rotated yet")
 
-// ErrSuccession is the ErrNotYet of a certificate authority.
+// ErrCARotationBlocked is the ErrRotationBlocked of a CA rotation.
 const ErrCARotationBlocked rotationBlockedError = "the CA rotation cannot proceed yet"
 
 type rotationBlockedError string
 
 func (n rotationBlockedError) Error() string { return string(n) }
 
-// Is tells callers that it is an ErrNotYet.
+// Is reports whether target is ErrRotationBlocked.
 func (rotationBlockedError) Is(target error) bool { return target == ErrRotationBlocked }
 
-// Rotate seals everything with the newest key. It refuses while a running bridge does not have that key, because such a
-// bridge could not open it. It may be repeated: what the newest key sealed is left as it is. What no key opens keeps
-// nothing else from being sealed; it is left too, and named by an ErrWrongKey at the end.
+// RotateKey re-encrypts all secrets with the newest key. It fails while a running bridge lacks that key, because the
+// bridge could not decrypt them. It is idempotent: secrets that already use the newest key are skipped. Secrets that no
+// key can decrypt are also skipped, and are listed in an ErrWrongKey at the end.
 func RotateKey(ctx context.Context, s RotationStore, key *Keyring) (id string, reencrypted int, err error) {
 	ids := key.IDs()
 	id = ids[len(ids)-1]
@@ -62,7 +63,7 @@ func RotateKey(ctx context.Context, s RotationStore, key *Keyring) (id string, r
 			return err
 		}
 		done, err := s.ReplaceSecret(ctx, name, before, after)
-		if done { // else another bridge did it at the same time
+		if done { // Otherwise another bridge replaced the secret concurrently.
 			reencrypted++
 		}
 		return err

@@ -14,22 +14,22 @@ import (
 	"github.com/fairlead/fairlead/internal/glob"
 )
 
-// CertificateRule says which accounts the holders of certain client certificates may serve. Everything that it names
-// must fit; of several texts for one thing any.
+// CertificateRule grants accounts to the holders of matching client certificates. Every field that is set must match.
+// Within a field, one matching entry is enough.
 type CertificateRule struct {
 	// Accounts are patterns of account names.
 	Accounts []string
-	// Subject and Issuer are regular expressions that must be found in the distinguished name as RFC 2253 writes it
-	// ("UID=abc:123:ksvc,OU=Agents,O=Example"): what the Armory Scale Agent calls x509 filters.
+	// Subject and Issuer are unanchored regular expressions for the distinguished name in RFC 2253 form
+	// ("UID=abc:123:ksvc,OU=Agents,O=Example"). The Armory Scale Agent calls them x509 filters.
 	Subject, Issuer []string
-	// DNS and URI are patterns, * for any characters, for names in the certificate:
+	// DNS and URI are glob patterns for the certificate's subject alternative names, such as
 	// "spiffe://prod.example/ns/*/sa/fairlead-agent".
 	DNS, URI []string
 
 	subject, issuer []dnFilter
 }
 
-// Compile checks a rule and makes it ready for use.
+// Compile validates the rule and compiles its regular expressions.
 func (r *CertificateRule) Compile() error {
 	if err := glob.ValidateAccountPatterns(r.Accounts); err != nil {
 		return err
@@ -67,7 +67,7 @@ func compileFilters(field string, texts []string) ([]dnFilter, error) {
 	return list, nil
 }
 
-// covers tells whether a rule is about a certificate. Its chain has been verified.
+// matches reports whether the rule applies to a certificate. The caller must have verified the chain.
 func (r *CertificateRule) matches(c *x509.Certificate) bool {
 	uris := make([]string, 0, len(c.URIs))
 	for _, u := range c.URIs {
@@ -92,7 +92,7 @@ func matchesAnyPattern(patterns, names []string) bool {
 	return len(patterns) == 0
 }
 
-// patternsFor is what all rules together allow the holder of a certificate.
+// accountPatternsFor returns the account patterns of all rules that match a certificate.
 func accountPatternsFor(rules []CertificateRule, c *x509.Certificate) (patterns []string) {
 	for i := range rules {
 		if rules[i].matches(c) {
@@ -102,20 +102,21 @@ func accountPatternsFor(rules []CertificateRule, c *x509.Certificate) (patterns 
 	return patterns
 }
 
-// attributeNames are those of RFC 2253 §2.3; Java, and so the Armory Scale Agent, writes the same.
+// attributeNames maps OIDs to the names in RFC 2253 §2.3. Java, and therefore the Armory Scale Agent, uses the same
+// names.
 var attributeNames = map[string]string{
 	"2.5.4.3": "CN", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.10": "O", "2.5.4.11": "OU", "2.5.4.6": "C",
 	"2.5.4.9":                    "STREET",
 	"0.9.2342.19200300.100.1.25": "DC", "0.9.2342.19200300.100.1.1": "UID",
 }
 
-// Subject writes a distinguished name (DER) as RFC 2253 does, the last attribute first. Package pkix does too, but for
-// UID and DC.
+// FormatDN formats a DER-encoded distinguished name according to RFC 2253, last attribute first. Unlike package pkix,
+// it supports UID and DC.
 func FormatDN(raw []byte) string {
 	return formatDNWith(raw, func(_, value string) string { return value })
 }
 
-// distinguishedName is Subject with the values of attributes that are known changed; they are escaped already.
+// formatDNWith is like FormatDN, but passes the escaped value of each known attribute through transform.
 func formatDNWith(raw []byte, transform func(attribute, value string) string) string {
 	var sequence pkix.RDNSequence
 	if rest, err := asn1.Unmarshal(raw, &sequence); err != nil || len(rest) > 0 {
@@ -145,7 +146,8 @@ func formatDNWith(raw []byte, transform func(attribute, value string) string) st
 	return strings.Join(parts, ",")
 }
 
-// escape is that of RFC 2253 §2.4; control characters, which break logs, are written in hex too.
+// escapeDNValue escapes a value according to RFC 2253 §2.4. It also hex-encodes control characters, which would corrupt
+// logs.
 func escapeDNValue(value string) string {
 	var b strings.Builder
 	for i, r := range value {

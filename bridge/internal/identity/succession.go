@@ -17,14 +17,15 @@ import (
 	"github.com/fairlead/fairlead/proto/proof"
 )
 
-// Another authority takes the place of the one in use in three steps. First it is only known, so that agents can be
-// given its pin beside the present one, and bridges believe what it has signed. Then bridges use it. At last the former
-// one is forgotten. All are in one sealed text, the one in use first: a release that knows of no others reads that one.
+// A CA rotation has three steps. First, the next CA is generated and trusted, so that agents can be given its pin in
+// addition to the current one. Second, bridges start signing with it. Third, the previous CA is removed. All CAs are
+// stored in one encrypted PEM bundle with the active CA first, so that releases without rotation support read the
+// active CA.
 
-// Step is what becomes of an authority.
+// RotationStep is one step of a CA rotation.
 type RotationStep string
 
-// The steps, in their order.
+// The steps of a CA rotation, in order.
 const (
 	StepPrepare RotationStep = "prepare"
 	StepReplace RotationStep = "replace"
@@ -34,24 +35,24 @@ const (
 const (
 	stateHeader, sinceHeader = "Fairlead-State", "Fairlead-Since"
 	stateNext, statePrevious = "next", "former"
-	// learned is how long all bridges may take to read what one of them has written.
+	// propagationDelay is the time within which all bridges load a change to the CA.
 	propagationDelay = 30 * time.Second
 )
 
-// relative is an authority that is not in use, yet or any more.
+// inactiveCA is a next or previous CA, which is trusted but does not sign.
 type inactiveCA struct {
 	certificate *x509.Certificate
-	// key is nil for a former one, which signs nothing more.
+	// key is nil for a previous CA.
 	key   *ecdsa.PrivateKey
 	state string
-	// since is when it got its state.
+	// since is when the CA entered its state.
 	since time.Time
 }
 
-// NextPin is that of the authority to come; "": there is none. FormerPins are those that are still believed.
+// NextPin returns the pin of the next CA, or "" if there is none.
 func (a *Authority) NextPin() string { return strings.Join(a.pins(stateNext), "") }
 
-// FormerPins are described at NextPin.
+// PreviousPins returns the pins of the previous CAs that are still trusted.
 func (a *Authority) PreviousPins() []string { return a.pins(statePrevious) }
 
 func (a *Authority) pins(state string) (pins []string) {
@@ -63,7 +64,7 @@ func (a *Authority) pins(state string) (pins []string) {
 	return pins
 }
 
-// NextPEM is the certificate of the authority to come; nil: there is none.
+// NextPEM returns the certificate of the next CA, or nil if there is none.
 func (a *Authority) NextPEM() []byte {
 	for _, r := range a.inactive {
 		if r.state == stateNext {
@@ -73,7 +74,7 @@ func (a *Authority) NextPEM() []byte {
 	return nil
 }
 
-// known are the certificates of all authorities whose signatures count.
+// trustedCertificates returns the certificates of the active, next and previous CAs.
 func (a *Authority) trustedCertificates() []*x509.Certificate {
 	all := []*x509.Certificate{a.certificate}
 	for _, r := range a.inactive {
@@ -82,13 +83,13 @@ func (a *Authority) trustedCertificates() []*x509.Certificate {
 	return all
 }
 
-// Equal tells whether two are the same in each respect.
+// Equal reports whether a and other have the same CAs in the same states.
 func (a *Authority) Equal(other *Authority) bool {
 	same := func(r, s inactiveCA) bool { return r.state == s.state && r.certificate.Equal(s.certificate) }
 	return a.certificate.Equal(other.certificate) && slices.EqualFunc(a.inactive, other.inactive, same)
 }
 
-// parseAuthority reads what encode writes.
+// parseAuthority parses the output of encode.
 func parseAuthority(text []byte) (*Authority, error) {
 	pair, err := tls.X509KeyPair(text, text)
 	if err != nil {
@@ -135,7 +136,7 @@ func parseSigningKey(der []byte) (*ecdsa.PrivateKey, error) {
 	return private, nil
 }
 
-// encode is the text that is sealed.
+// encode returns the unencrypted PEM bundle of all CAs.
 func (a *Authority) encode() ([]byte, error) {
 	var text bytes.Buffer
 	write := func(headers map[string]string, c *x509.Certificate, key *ecdsa.PrivateKey) error {
@@ -164,7 +165,8 @@ func (a *Authority) encode() ([]byte, error) {
 	return text.Bytes(), nil
 }
 
-// after is the authority after a step; ErrNotYet if something has to happen before.
+// applyStep returns the authority that results from a rotation step. It returns ErrCARotationBlocked if a precondition
+// is not met.
 func (a *Authority) applyStep(step RotationStep, now time.Time) (*Authority, error) {
 	next := &Authority{certificate: a.certificate, key: a.key}
 	var pending *inactiveCA
@@ -220,7 +222,8 @@ func (a *Authority) applyStep(step RotationStep, now time.Time) (*Authority, err
 	return nil, fmt.Errorf("invalid step %q: must be one of %s, %s, %s", step, StepPrepare, StepReplace, StepFinish)
 }
 
-// Since is when the authority in use took the place of another one that is still believed; zero: there is none.
+// ActivatedAt returns when the active CA replaced a previous CA that is still trusted. It returns the zero time if
+// there is no such CA.
 func (a *Authority) ActivatedAt() (latest time.Time) {
 	for _, r := range a.inactive {
 		if r.state == statePrevious && r.since.After(latest) {
@@ -230,7 +233,7 @@ func (a *Authority) ActivatedAt() (latest time.Time) {
 	return latest
 }
 
-// Succeed does a step of the succession, and returns what bridges have from now on. It may be repeated.
+// RotateAuthority performs one step of a CA rotation, stores the result and returns it. Repeating a step is safe.
 func RotateAuthority(ctx context.Context, secrets interface {
 	SecretStore
 	ReplaceSecret(ctx context.Context, name string, before, ciphertext []byte) (done bool, err error)

@@ -22,29 +22,30 @@ import (
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
-// TokenPrefix begins every enrolment token, so that people and secret scanners know one when they see it.
+// TokenPrefix starts every enrollment token, so that users and secret scanners can recognize it.
 const TokenPrefix = "flt_"
 
-// PersonPrefix begins every token of the admin API.
+// UserTokenPrefix starts every admin API token.
 const UserTokenPrefix = "fla_"
 
 var (
-	// ErrUnavailable says that nobody knows at the moment whether a token is good.
+	// ErrUnavailable means that credentials cannot be verified right now.
 	ErrUnavailable = errors.New("cannot verify the enrollment token right now")
-	// ErrNoToken says that there is no token of an id.
+	// ErrTokenNotFound means that no token has the given ID.
 	ErrTokenNotFound = errors.New("token not found")
 )
 
 const (
-	// pollInterval is how soon a bridge learns of tokens that another one made or revoked.
+	// pollInterval bounds how long a bridge takes to see tokens that another bridge has created or revoked.
 	pollInterval = 3 * time.Second
-	// readInterval is how often all tokens are read though none seems to have changed: somebody may have edited a row.
+	// fullRefreshInterval is how often all tokens are reloaded even if no change was detected, in case a row was edited
+	// manually.
 	fullRefreshInterval = time.Minute
-	// Guesses ask the database; they must not be able to keep it busy.
+	// Unknown tokens are looked up in the database, so a rate limit keeps guessing from overloading it.
 	lookupsPerSecond, lookupBurst = 20, 50
 )
 
-// TokenStore is where tokens are kept (store.Store).
+// TokenStore persists tokens. It is implemented by store.Store.
 type TokenStore interface {
 	Tokens(ctx context.Context) ([]store.Token, error)
 	TokensDigest(ctx context.Context) (string, error)
@@ -56,51 +57,54 @@ type TokenStore interface {
 	RedeemToken(ctx context.Context, id string, key [32]byte, agent string) (store.RedeemResult, error)
 }
 
-// Identity is what somebody has proven.
+// Identity is an authenticated agent, plugin or user.
 type Identity struct {
-	// Name says by what, for logs and the audit trail: "token 12ab34cd56ef", "certificate CN=agent".
+	// Name describes the credential in logs and the audit log, such as "token 12ab34cd56ef" or "certificate CN=agent".
 	Name string
-	// Apart tells it from others of the same name: who vouches for it, and what else does. Not for people.
+	// Qualifiers distinguish identities that have the same Name, for example by issuer. They are not for display.
 	Qualifiers []string
-	// TokenID is the token behind it, if there is one.
+	// TokenID is the ID of the token that backs the identity, if any.
 	TokenID  string
 	Patterns []string
-	// Rules is the section of the configuration that gave the patterns; "": a token did.
+	// RulesSetting names the setting whose rules granted Patterns. It is empty if a token granted them.
 	RulesSetting string
-	// Role is a person's; agents have none.
+	// Role is the role of a user. It is empty for agents.
 	Role Role
-	// Ended is closed when the token is revoked or expires: what it opened must end. Nil: it lasts.
+	// Done is closed when the token is revoked or expires, and sessions that use it must then end. It is nil for
+	// credentials without a token.
 	Done <-chan struct{}
-	// Until is when the proof has to be given again; zero: never. It is no reason to end anything at once.
+	// Until is when the client must authenticate again, or zero for never. Sessions need not be closed immediately at
+	// that time.
 	Until time.Time
-	// Recheck tells why the proof, though in time, is none any more: what it opened must end. To be asked again and
-	// again, by one goroutine; nil: nothing can happen to it.
+	// Recheck returns an error if the credential has become invalid before its expiry, and sessions that use it must
+	// then end. Call it periodically from a single goroutine. It is nil if there is nothing to recheck.
 	Recheck func() error
 }
 
-// Subject tells one who proves things from another: the same for a token and every certificate that came of it, and for
-// every proof that is renewed. It has 240 bytes at most.
+// Subject returns a stable, unique key for the identity, of at most 240 bytes. It is the same for a token and all
+// certificates issued for that token, and does not change when credentials are renewed.
 func (i Identity) Subject() string {
 	if i.TokenID != "" {
 		return "token " + i.TokenID
 	}
-	// The agents of all clusters may be called the same, "system:serviceaccount:fairlead:fairlead-agent".
+	// The agents of all clusters can have the same name, "system:serviceaccount:fairlead:fairlead-agent".
 	hash := sha256.Sum256([]byte(strings.Join(i.Qualifiers, "\n")))
 	return i.Name + " " + hex.EncodeToString(hash[:12])
 }
 
-// ID names the proof, for logs.
+// ID returns the name of the identity for logs.
 func (i Identity) ID() string { return i.Name }
 
 // AccountPatterns returns the patterns of the accounts that the identity may serve.
 func (i Identity) AccountPatterns() []string { return i.Patterns }
 
-// Allows tells whether the identity may serve an account.
+// Allows reports whether the identity may serve an account.
 func (i Identity) Allows(account string) bool {
 	return glob.MatchAny(i.Patterns, account)
 }
 
-// Refuses words why the identity may not serve an account, and what to do; "": it may.
+// DenialReason explains why the identity may not serve an account, and how to fix that. It returns "" if the account is
+// allowed.
 func (i Identity) DenialReason(account string) string {
 	patterns := truncate.Bytes(strings.Join(i.Patterns, ","), 300)
 	switch {
@@ -114,7 +118,7 @@ func (i Identity) DenialReason(account string) string {
 		i.TokenID, account, patterns, shell.Word(patterns+","+account))
 }
 
-// Tokens knows the enrolment tokens. Those that it has seen stay good while the database is away.
+// TokenManager creates, caches and verifies tokens. Cached tokens remain valid while the database is unavailable.
 type TokenManager struct {
 	store         TokenStore
 	log           *slog.Logger
@@ -123,19 +127,19 @@ type TokenManager struct {
 	mu     sync.Mutex
 	byHash map[[32]byte]*cachedToken
 	byID   map[string]*cachedToken
-	used   map[string]bool // since the last poll
+	used   map[string]bool // The tokens used since the last poll.
 }
 
 type cachedToken struct {
 	store.Token
 
-	expiresAt   time.Time // by this process's clock; zero: never
-	loadedAt    time.Time // when the database was last asked about it
+	expiresAt   time.Time // By the local clock; zero means never.
+	loadedAt    time.Time // When the token was last read from the database.
 	done        chan struct{}
 	invalidated bool
 }
 
-// NewTokens returns the tokens of a store. Run keeps them up to date.
+// NewTokenManager returns a TokenManager for a store. Call Run to keep its cache up to date.
 func NewTokenManager(s TokenStore, log *slog.Logger) *TokenManager {
 	return &TokenManager{
 		store:         s,
@@ -147,20 +151,20 @@ func NewTokenManager(s TokenStore, log *slog.Logger) *TokenManager {
 	}
 }
 
-// NewToken says what a token is for.
+// TokenSpec describes a token to create.
 type TokenSpec struct {
 	Patterns []string
-	// TTL 0: it does not expire.
+	// TTL is the token's lifetime. Zero means that it never expires.
 	TTL         time.Duration
 	Description string
-	// Uses is how many agents may enrol with it, each of which keeps its certificate; TTL is the time in which they may
-	// come first. 0: any number.
+	// Uses limits how many agents may enroll with the token, and zero means no limit. With a limit, each agent must
+	// persist its certificate, and TTL applies only to the first enrollment.
 	Uses int
-	// Role makes it a person's.
+	// Role, if set, makes the token a user token.
 	Role Role
 }
 
-// Check tells what is wrong with it.
+// Validate returns an error if the spec is invalid.
 func (n TokenSpec) Validate() error {
 	if n.Role == "" || n.Role == RoleAccountManager {
 		if err := glob.ValidateAccountPatterns(n.Patterns); err != nil {
@@ -187,19 +191,20 @@ func (n TokenSpec) Validate() error {
 }
 
 const (
-	// maximumUses bounds the list of keys of one token.
+	// maxTokenUses limits the number of keys that are enrolled with one token.
 	maxTokenUses = limits.TokenUses
-	// maximumDescription is the column's size, in bytes.
+	// maxDescriptionBytes is the size of the description column.
 	maxDescriptionBytes = 255
 )
 
-// Create makes a token for agents of the accounts that the patterns cover, however many. ttl 0: it does not expire.
+// Create creates an enrollment token with unlimited uses for the accounts that match patterns. A zero ttl means that it
+// never expires.
 func (t *TokenManager) Create(ctx context.Context, patterns []string, ttl time.Duration, description string) (id,
 	secret string, err error) {
 	return t.CreateFromSpec(ctx, TokenSpec{Patterns: patterns, TTL: ttl, Description: description})
 }
 
-// Make makes a token. Its text is returned once and kept nowhere.
+// CreateFromSpec creates a token. The secret is returned once and is never stored.
 func (t *TokenManager) CreateFromSpec(ctx context.Context, n TokenSpec) (id, secret string, err error) {
 	if err := n.Validate(); err != nil {
 		return "", "", err
@@ -241,7 +246,7 @@ func (t *TokenManager) insert(ctx context.Context, n TokenSpec) (id, secret stri
 // List returns all tokens, oldest first.
 func (t *TokenManager) List(ctx context.Context) ([]store.Token, error) { return t.store.Tokens(ctx) }
 
-// Revoke ends a token and what it opened; other bridges follow within seconds.
+// Revoke invalidates a token and ends the sessions that use it. Other bridges follow within seconds.
 func (t *TokenManager) Revoke(ctx context.Context, id string) error {
 	found, err := t.store.RevokeToken(ctx, id)
 	if err != nil {
@@ -253,8 +258,8 @@ func (t *TokenManager) Revoke(ctx context.Context, id string) error {
 	return t.refresh(ctx)
 }
 
-// Authenticate returns what an agents' token proves by itself; ErrUnauthenticated or ErrUnavailable when it proves
-// nothing. A token for a number of agents proves nothing by itself: it has to be exchanged for a certificate.
+// Authenticate returns the identity of an enrollment token, or ErrUnauthenticated or ErrUnavailable. It rejects
+// limited-use tokens, which must be exchanged for a certificate.
 func (t *TokenManager) Authenticate(ctx context.Context, secret string) (Identity, error) {
 	found, err := t.findBySecret(ctx, secret, TokenPrefix)
 	if err != nil {
@@ -267,7 +272,7 @@ func (t *TokenManager) Authenticate(ctx context.Context, secret string) (Identit
 	return t.toIdentity(found)
 }
 
-// Person returns what a person's token proves.
+// AuthenticateUser returns the identity of a user token.
 func (t *TokenManager) AuthenticateUser(ctx context.Context, secret string) (Identity, error) {
 	found, err := t.findBySecret(ctx, secret, UserTokenPrefix)
 	if err != nil {
@@ -276,7 +281,8 @@ func (t *TokenManager) AuthenticateUser(ctx context.Context, secret string) (Ide
 	return t.toIdentity(found)
 }
 
-// Redeem exchanges an agents' token: what it proves is behind a certificate for the key from now on.
+// Redeem verifies an enrollment token that is being exchanged for a certificate for key. For a limited-use token, it
+// records the key.
 func (t *TokenManager) Redeem(ctx context.Context, secret string, key [32]byte, persistent bool,
 	agent string) (Identity, error) {
 	found, err := t.findBySecret(ctx, secret, TokenPrefix)
@@ -299,14 +305,15 @@ func (t *TokenManager) Redeem(ctx context.Context, secret string, key [32]byte, 
 	return t.toIdentity(found)
 }
 
-// Behind returns what the token of an id proves that an agent's certificate names.
+// AgentIdentity returns the identity for the token ID in an agent's certificate.
 func (t *TokenManager) AgentIdentity(ctx context.Context, id string) (Identity, error) {
 	return t.identityByID(ctx, id, "",
 		"the enrollment token %s that was used to issue this certificate no longer exists; "+
 			`create a new token with "fairlead token create --accounts PATTERN"`)
 }
 
-// behind is Behind for tokens of a role; gone words that there is none of that id.
+// identityByID returns the identity for a token ID. The token must have the given role. notFoundFormat formats the
+// error for an unknown ID.
 func (t *TokenManager) identityByID(ctx context.Context, id string, role Role, notFoundFormat string) (Identity,
 	error) {
 	cached, isCached := t.snapshot(func() *cachedToken { return t.byID[id] })
@@ -329,7 +336,7 @@ func (t *TokenManager) identityByID(ctx context.Context, id string, role Role, n
 	return t.toIdentity(cached)
 }
 
-// find returns the token of a text.
+// findBySecret returns the token that has the given secret.
 func (t *TokenManager) findBySecret(ctx context.Context, secret, prefix string) (cachedToken, error) {
 	if !strings.HasPrefix(secret, prefix) {
 		return cachedToken{}, ErrUnauthenticated
@@ -355,7 +362,7 @@ func (t *TokenManager) findBySecret(ctx context.Context, secret, prefix string) 
 	return cached, nil
 }
 
-// snapshot copies a token as it is now.
+// snapshot calls lookup under the lock and returns a copy of the token that it finds.
 func (t *TokenManager) snapshot(lookup func() *cachedToken) (cachedToken, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -365,7 +372,7 @@ func (t *TokenManager) snapshot(lookup func() *cachedToken) (cachedToken, bool) 
 	return cachedToken{}, false
 }
 
-// identity is what a token proves now.
+// toIdentity returns the identity of a token and marks the token as used. It fails if the token is no longer valid.
 func (t *TokenManager) toIdentity(k cachedToken) (Identity, error) {
 	switch {
 	case k.RevokedAt != 0:
@@ -373,7 +380,7 @@ func (t *TokenManager) toIdentity(k cachedToken) (Identity, error) {
 	case k.isExpired(time.Now()):
 		return Identity{}, expiredTokenError(k.ID)
 	case k.invalidated:
-		return Identity{}, ErrUnauthenticated // its row was deleted
+		return Identity{}, ErrUnauthenticated // The token's row was deleted.
 	}
 	t.mu.Lock()
 	t.used[k.ID] = true
@@ -381,7 +388,7 @@ func (t *TokenManager) toIdentity(k cachedToken) (Identity, error) {
 	return Identity{Name: "token " + k.ID, TokenID: k.ID, Patterns: k.Patterns, Role: Role(k.Role), Done: k.done}, nil
 }
 
-// learn takes what the database says of tokens and returns the last of them as it is now.
+// updateCache caches tokens that were read from the database, and returns a copy of the last one.
 func (t *TokenManager) updateCache(list []store.Token, now time.Time) (last cachedToken) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -403,13 +410,13 @@ func (t *TokenManager) updateCache(list []store.Token, now time.Time) (last cach
 	return last
 }
 
-// expired tells whether a token's time is over. One for a number of agents has a time in which they have to come, and
-// what came by then goes on.
+// isExpired reports whether the token has expired. A limited-use token never expires in this sense: its TTL limits only
+// enrollment, and enrolled agents keep working.
 func (k cachedToken) isExpired(now time.Time) bool {
 	return k.MaxUses == 0 && !k.expiresAt.IsZero() && !now.Before(k.expiresAt)
 }
 
-// expire ends tokens that are revoked or whose time is over. The lock is held.
+// invalidateEnded invalidates the tokens that are revoked or expired. The caller holds t.mu.
 func (t *TokenManager) invalidateEnded(now time.Time) {
 	for _, k := range t.byHash {
 		if !k.invalidated && (k.RevokedAt != 0 || k.isExpired(now)) {

@@ -33,7 +33,7 @@ const (
 	levelAdmin  = "admin"
 )
 
-// Rights lists the RBAC levels, from least to most privileged.
+// RBACLevels lists the RBAC levels, from least to most privileged.
 var RBACLevels = []string{levelView, levelDeploy, levelAdmin}
 
 // The defaults of the CLI and the console.
@@ -46,7 +46,7 @@ const (
 type Agent struct {
 	// Account is the account that the agent serves, and Namespace is where the agent runs.
 	Account, Namespace string
-	// RBAC is one of Rights.
+	// RBAC is one of RBACLevels.
 	RBAC string
 	// Labels are the account's labels, which groups select by.
 	Labels map[string]string

@@ -21,7 +21,7 @@ const (
 	namespaceLabel = "fairlead.io/agent-namespace"
 )
 
-// names are the names of an agent's resources.
+// resourceNames holds the names of an agent's resources.
 type resourceNames struct {
 	// agent names the ServiceAccount, the ConfigMap and the Deployment.
 	agent string

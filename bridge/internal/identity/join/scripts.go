@@ -30,8 +30,8 @@ func (in *Installation) scripts() ([]Script, error) {
 	}, nil
 }
 
-// guarded wraps commands so that they do not run if the namespace's agent serves anything but this account. The
-// subshell keeps "set -e" and "exit" from closing the terminal that the script is pasted into.
+// withOverwriteGuard wraps commands so that they do not run if the namespace's agent serves anything but this account.
+// The subshell keeps "set -e" and "exit" from closing the terminal that the script is pasted into.
 func (p *Plan) withOverwriteGuard(commands string) string {
 	return fmt.Sprintf(`(
 set -e
@@ -45,7 +45,7 @@ fi
 `, p.Namespace, p.Account, commands)
 }
 
-// withInput passes text to a command's standard input, which other users of the machine cannot read.
+// withStdin passes text to a command's standard input, which other users of the machine cannot read.
 func withStdin(command, text string) string { return command + " <<'EOF'\n" + text + "EOF\n" }
 
 func (p *Plan) createNamespace() string {

@@ -10,15 +10,15 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 )
 
-// ReplaceAuthority does a step of the succession of certificate authorities; "": it tells how it is. Other bridges read
-// it in Run.
+// RotateAuthority performs one step of a CA rotation. With an empty step, it only returns the current state. Other
+// bridges load the change in Run.
 func (t *Manager) RotateAuthority(ctx context.Context, step identity.RotationStep) (*identity.Authority, error) {
 	current := t.authority.Load()
 	if current == nil {
 		return nil, fmt.Errorf("%w: the bridge is still starting", identity.ErrUnavailable)
 	}
 	if step == "" {
-		if err := t.reloadAuthority(ctx); err != nil { // another bridge may have done a step a moment ago
+		if err := t.reloadAuthority(ctx); err != nil { // Another bridge may have just performed a step.
 			return nil, fmt.Errorf("%w: %w", identity.ErrUnavailable, err)
 		}
 		return t.authority.Load(), nil
@@ -38,8 +38,8 @@ func (t *Manager) RotateAuthority(ctx context.Context, step identity.RotationSte
 	return next, nil
 }
 
-// pluginsBefore refuses while a plugin may have a certificate of the former authority: it is good for a year, and
-// nothing renews it.
+// checkPluginCertificates returns an error while a plugin may still use a certificate from the previous CA. Plugin
+// certificates last a year by default and are not renewed automatically.
 func (t *Manager) checkPluginCertificates(ctx context.Context, activatedAt time.Time) error {
 	tokens, err := t.store.Tokens(ctx)
 	if err != nil {
@@ -56,14 +56,14 @@ func (t *Manager) checkPluginCertificates(ctx context.Context, activatedAt time.
 	return nil
 }
 
-// follow has connections that come from now on see another authority, if it is one.
+// updateAuthority uses authority for new connections if it differs from the current CA.
 func (t *Manager) updateAuthority(authority *identity.Authority) {
 	if current := t.authority.Load(); current == nil || !current.Equal(authority) {
 		t.SetAuthority(authority)
 	}
 }
 
-// readAuthority learns what another bridge has done.
+// reloadAuthority loads changes that another bridge has made to the CA.
 func (t *Manager) reloadAuthority(ctx context.Context) error {
 	if t.authority.Load() == nil {
 		return nil // The bridge loads the CA at startup.
@@ -75,7 +75,8 @@ func (t *Manager) reloadAuthority(ctx context.Context) error {
 	return err
 }
 
-// PeerServerTLS is the TLS of the endpoint for other bridges, which is another one when the authority is.
+// PeerServerTLS returns the TLS configuration of the listener for other bridges. The configuration follows CA
+// rotations.
 func (t *Manager) PeerServerTLS() *tls.Config {
 	var mu sync.Mutex
 	var cachedAuthority *identity.Authority

@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// KeyFileFault describes an encryption key that is missing from the key file, and how to restore it.
+// KeyFileProblem describes an encryption key that is missing from the key file, and how to restore it.
 type KeyFileProblem struct{ Text, Fix string }
 
-// KeyFileFault returns the result of the last key file check, or nil if no key is missing.
+// KeyFileProblem returns the result of the last key file check, or nil if no key is missing.
 func (t *Manager) KeyFileProblem() *KeyFileProblem { return t.keyFileProblem.Load() }
 
 // checkKeyFile records whether the key file lacks a key that the database needs. If the database is unavailable, the

@@ -28,34 +28,35 @@ import (
 	"github.com/fairlead/fairlead/proto/proof"
 )
 
-// Manager is who the bridge is for agents, plugins and other bridges, and by what it knows them and people.
+// Manager holds the certificates that the bridge presents to agents, plugins and other bridges, and the authenticators
+// for those clients and for users.
 type Manager struct {
 	cfg    *config.Config
 	key    *identity.Keyring
 	store  *store.Store
 	tokens *identity.TokenManager
 	log    *slog.Logger
-	// keyFileFault is nil unless keyMonitor found a missing key.
+	// keyFileProblem is nil unless keyMonitor found a missing key.
 	keyFileProblem atomic.Pointer[KeyFileProblem]
 	keyMonitor     identity.KeyFileMonitor
-	// authority is nil until it has been read. own and ownForPlugin are the certificates that it makes for this bridge:
-	// for agents, and for a plugin that calls over a network.
+	// authority is nil until the CA is loaded. builtinAgentCert and builtinPluginCert return the server certificates
+	// that the CA issues for the agent listener and the plugin listener.
 	authority                           atomic.Pointer[identity.Authority]
 	builtinAgentCert, builtinPluginCert atomic.Pointer[func() (*tls.Certificate, error)]
 
-	// given is the certificate of agents.tls.certFile; nil: own makes one.
+	// customAgentCert is the certificate in agents.tls.certFile. If it is nil, builtinAgentCert is used.
 	customAgentCert *certfile.Pair
 	agents          *identity.AgentAuthenticator
 	userIssuers     *identity.OIDCAuthenticator
-	// pluginGiven is the certificate of plugin.tls.certFile; plugins knows plugins by theirs.
+	// customPluginCert is the certificate in plugin.tls.certFile. If it is nil, builtinPluginCert is used.
 	customPluginCert *certfile.Pair
 	plugins          *identity.PluginAuthenticator
-	// clients are the certificates of agents and plugins that the bridges did not give, by the section of the
-	// configuration; nil: none are taken.
+	// clientCAs holds the external client CAs by configuration section, "agents" or "plugin". A section without an
+	// entry accepts only the built-in CA.
 	clientCAs map[string]*identity.ExternalCAs
 }
 
-// New reads what the configuration names.
+// New returns a Manager and loads the files that cfg references.
 func New(cfg *config.Config, key *identity.Keyring, s *store.Store, log *slog.Logger,
 	metrics prometheus.Registerer) (*Manager, error) {
 	t := &Manager{cfg: cfg, key: key, store: s, log: log, tokens: identity.NewTokenManager(s, log)}
@@ -121,7 +122,7 @@ func (t *Manager) loadFiles() (err error) {
 	return nil
 }
 
-// openPair reads the given certificate of a section; nil: none is given.
+// loadKeyPair loads the custom certificate of a configuration section. It returns nil if none is configured.
 func loadKeyPair(section, certFile string, files certfile.Files) (*certfile.Pair, error) {
 	if certFile == "" {
 		return nil, nil
@@ -133,7 +134,7 @@ func loadKeyPair(section, certFile string, files certfile.Files) (*certfile.Pair
 	return pair, err
 }
 
-// openClients reads whose client certificates a section believes that the bridges did not give; nil: nobody's.
+// loadClientCAs loads the external client CAs of a configuration section. It returns nil if none are configured.
 func (t *Manager) loadClientCAs(section, casFile, crlFile string) (g *identity.ExternalCAs, err error) {
 	if casFile == "" {
 		return nil, nil
@@ -163,7 +164,7 @@ func CertificateFiles(t config.TLS) certfile.Files {
 	return files
 }
 
-// Certificate is what agents see of the bridge.
+// Certificate returns the certificate that the bridge presents to agents.
 func (t *Manager) Certificate() (*tls.Certificate, error) {
 	if t.customAgentCert != nil {
 		return t.customAgentCert.Get(), nil
@@ -174,7 +175,7 @@ func (t *Manager) Certificate() (*tls.Certificate, error) {
 	return nil, errors.New("the bridge is still starting and has no certificate yet")
 }
 
-// PluginCertificate is what a plugin sees that calls over a network.
+// PluginCertificate returns the certificate that the bridge presents to plugins that connect over a network.
 func (t *Manager) PluginCertificate() (*tls.Certificate, error) {
 	if t.customPluginCert != nil {
 		return t.customPluginCert.Get(), nil
@@ -185,7 +186,8 @@ func (t *Manager) PluginCertificate() (*tls.Certificate, error) {
 	return nil, errors.New("the bridge is still starting and has no certificate yet")
 }
 
-// IssueForPlugin makes a certificate for a plugin, and tells whom it has to trust.
+// IssueForPlugin issues a client certificate for a plugin. It also returns the CA certificate that the plugin must
+// trust.
 func (t *Manager) IssueForPlugin(ctx context.Context, csr []byte, ttl time.Duration, description string) (id string,
 	certificate, ca []byte, err error) {
 	issued, err := t.plugins.Issue(ctx, csr, ttl, description)
@@ -204,7 +206,8 @@ func (t *Manager) IssueForPlugin(ctx context.Context, csr []byte, ttl time.Durat
 	return issued.ID, issued.Certificate, root.Raw, nil
 }
 
-// Prover is what the bridge proves itself with inside the stream; nil where TLS does that.
+// ProofCertificate returns the getter for the certificate with which the bridge authenticates inside the stream. It
+// returns nil if the bridge terminates TLS itself.
 func (t *Manager) ProofCertificate() func() (*tls.Certificate, error) {
 	if !t.cfg.Agents.Plaintext && !t.cfg.Agents.Proxied {
 		return nil
@@ -212,7 +215,7 @@ func (t *Manager) ProofCertificate() func() (*tls.Certificate, error) {
 	return t.Certificate
 }
 
-// SetAuthority takes the authority that was read.
+// SetAuthority sets the CA and replaces the built-in server certificates.
 func (t *Manager) SetAuthority(authority *identity.Authority) {
 	host, err := os.Hostname()
 	if err != nil {
@@ -230,15 +233,15 @@ func (t *Manager) SetAuthority(authority *identity.Authority) {
 	t.authority.Store(authority)
 }
 
-// authorityOf is the last certificate of a chain, if it is one that stays when the others are renewed: it vouches for
-// itself.
+// chainRoot returns the last certificate of a chain, and reports whether it is self-signed. A self-signed root stays
+// the same when the rest of the chain is renewed.
 func chainRoot(serverCert *tls.Certificate) (*x509.Certificate, bool) {
 	root, err := x509.ParseCertificate(serverCert.Certificate[len(serverCert.Certificate)-1])
 	return root, err == nil && bytes.Equal(root.RawIssuer, root.RawSubject)
 }
 
-// Pin is what agents know the bridges by: the last certificate of the chain that they are shown; "": none of it would
-// last.
+// Pin returns the pin that agents use for the bridges, which is that of the last certificate in the chain. It returns
+// "" if the CA is not loaded or no certificate in the chain would survive a renewal.
 func (t *Manager) Pin() string {
 	if t.customAgentCert != nil {
 		if root, selfSigned := chainRoot(t.customAgentCert.Get()); root != nil &&
@@ -252,12 +255,13 @@ func (t *Manager) Pin() string {
 		return ""
 	}
 	if next := authority.NextPin(); next != "" {
-		return authority.Pin() + "," + next // who joins now knows both
+		return authority.Pin() + "," + next // Agents that join during a rotation pin both CAs.
 	}
 	return authority.Pin()
 }
 
-// PresentedPin is the pin of what agents find where they dial; "" where something else ends TLS, or nothing has it.
+// PresentedPin returns the pin of the certificate that agents see when they connect. It returns "" if a proxy
+// terminates TLS or TLS is disabled.
 func (t *Manager) PresentedPin() string {
 	if t.cfg.Agents.Plaintext || t.cfg.Agents.Proxied {
 		return ""
@@ -273,7 +277,8 @@ func (t *Manager) certificateExpiry() float64 {
 	return float64(c.Leaf.NotAfter.Unix())
 }
 
-// CertificateNames are the hosts by which agents may dial; nil: the bridge shows them no certificate.
+// CertificateNames returns the hosts for which the agent-facing certificate is valid, or nil if the bridge presents no
+// certificate.
 func (t *Manager) CertificateNames() []string {
 	c, err := t.Certificate()
 	if err != nil || c.Leaf == nil || t.cfg.Agents.Plaintext {
@@ -286,7 +291,7 @@ func (t *Manager) CertificateNames() []string {
 	return names
 }
 
-// AgentsAddress is where agents dial, as far as the configuration tells.
+// AgentsAddress returns the address to which agents connect, or "" if the configuration does not determine it.
 func (t *Manager) AgentsAddress() string {
 	if t.cfg.Agents.Advertise != "" || len(t.cfg.Agents.TLSNames) == 0 {
 		return t.cfg.Agents.Advertise
@@ -298,7 +303,7 @@ func (t *Manager) AgentsAddress() string {
 	return net.JoinHostPort(t.cfg.Agents.TLSNames[0], port)
 }
 
-// Problems says what is wrong with given files.
+// Problems describes problems with the configured certificate files.
 func (t *Manager) Problems() (list []string) {
 	for _, p := range []struct {
 		section, whose string
@@ -324,7 +329,7 @@ func (t *Manager) Problems() (list []string) {
 	return list
 }
 
-// Rotate seals everything that is stored encrypted with the newest key.
+// RotateKey re-encrypts all stored secrets with the newest key.
 func (t *Manager) RotateKey(ctx context.Context) (id string, reencrypted int, err error) {
 	return identity.RotateKey(ctx, t.store, t.key)
 }

@@ -11,13 +11,13 @@ import (
 const (
 	keySyncInterval = 10 * time.Second
 	pruneInterval   = time.Hour
-	// forgetBatch is how many rows go at once, so that no statement takes long.
+	// pruneBatchSize limits the rows that one statement deletes, to keep statements short.
 	pruneBatchSize = 1000
-	// endedTokens is how long tokens are listed after their end.
+	// endedTokenRetention is how long expired and revoked tokens are still listed.
 	endedTokenRetention = 30 * 24 * time.Hour
 )
 
-// tellKeys tells other bridges which keys this one has, and learns which they have.
+// exchangeKeyIDs publishes this bridge's key IDs, and selects the newest key that all bridges have.
 func (t *Manager) exchangeKeyIDs(ctx context.Context) error {
 	if err := t.store.SetKeyIDs(ctx, t.cfg.Name, strings.Join(t.key.IDs(), ",")); err != nil {
 		return err
@@ -29,8 +29,8 @@ func (t *Manager) exchangeKeyIDs(ctx context.Context) error {
 	return err
 }
 
-// Run keeps the bridges' keys known to each other, and forgets old entries of the audit trail and ended tokens,
-// until ctx ends.
+// Run keeps the encryption keys and the CA in sync with other bridges, and prunes old audit log entries and tokens,
+// until ctx is canceled.
 func (t *Manager) Run(ctx context.Context) error {
 	keyTicker := time.NewTicker(keySyncInterval)
 	defer keyTicker.Stop()
@@ -55,7 +55,7 @@ func (t *Manager) Run(ctx context.Context) error {
 	}
 }
 
-// forget deletes what is older than age, batch by batch.
+// prune deletes the rows that are older than age, in batches.
 func (t *Manager) prune(ctx context.Context, kind string, age time.Duration,
 	deleteBatch func(ctx context.Context, age int64, limit int) (int64, error)) {
 	for ctx.Err() == nil {
