@@ -52,7 +52,7 @@ func newConfigCommand(file *string) *cobra.Command {
 }
 
 func runConfigCheck(out io.Writer, file string) error {
-	settings, missing, err := config.Examine(config.Options{File: file})
+	settings, missing, err := config.Inspect(config.Options{File: file})
 	if err != nil {
 		return errors.Join(err, missing)
 	}

@@ -28,7 +28,7 @@ func validateCredentials(a config.Account, settings *config.Config) (notes []str
 	if err != nil {
 		return nil, err
 	}
-	if expiry := access.Expired(time.Now()); expiry != "" {
+	if expiry := access.ExpiryProblem(time.Now()); expiry != "" {
 		return access.Notes, errors.New("kubeconfigFile " + a.KubeconfigFile + ": " + expiry + "; " + access.Remedy)
 	}
 	notes = access.Notes

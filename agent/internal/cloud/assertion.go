@@ -16,7 +16,7 @@ import (
 )
 
 // assertionLife is Microsoft's own library's (microsoft-authentication-library-for-go v1.7.2).
-const assertionLife = 10 * time.Minute
+const assertionTTL = 10 * time.Minute
 
 // certificateAssertion proves an application by the key of its certificate, for one address. The file holds both in
 // PEM.
@@ -37,15 +37,15 @@ func certificateAssertion(file, client, address string, now time.Time) (string, 
 		return "", errors.New(file + ": Entra ID supports only RSA keys")
 	}
 	thumbprint := sha256.Sum256(pair.Certificate[0])
-	part := func(v any) string {
+	encodeSegment := func(v any) string {
 		text, _ := json.Marshal(v) // texts, numbers and bytes
 		return base64.RawURLEncoding.EncodeToString(text)
 	}
-	signed := part(map[string]any{"alg": "PS256", "typ": "JWT",
+	signed := encodeSegment(map[string]any{"alg": "PS256", "typ": "JWT",
 		"x5t#S256": base64.RawURLEncoding.EncodeToString(thumbprint[:]),
 		"x5c":      pair.Certificate}) + "." +
-		part(map[string]any{"aud": address, "iss": client, "sub": client, "jti": rand.Text(),
-			"nbf": now.Unix(), "exp": now.Add(assertionLife).Unix()})
+		encodeSegment(map[string]any{"aud": address, "iss": client, "sub": client, "jti": rand.Text(),
+			"nbf": now.Unix(), "exp": now.Add(assertionTTL).Unix()})
 	digest := sha256.Sum256([]byte(signed))
 	signature, err := rsa.SignPSS(rand.Reader, key, crypto.SHA256, digest[:],
 		&rsa.PSSOptions{SaltLength: rsa.PSSSaltLengthEqualsHash})

@@ -16,7 +16,7 @@ import (
 )
 
 // AKSTokens fetches tokens of Entra ID for an AKS cluster.
-func (c *Cloud) AKSTokens(a AKS) Tokens {
+func (c *Cloud) AKSTokens(a AKS) TokenFunc {
 	return func(ctx context.Context) (Token, error) {
 		resolved, err := a.Resolve(c.getenv)
 		if err != nil {
@@ -34,25 +34,25 @@ func (c *Cloud) AKSTokens(a AKS) Tokens {
 		if err != nil {
 			return Token{}, fmt.Errorf("azure: cannot get a token: %w", err)
 		}
-		return azureToken(body)
+		return parseAzureToken(body)
 	}
 }
 
-func azureToken(body []byte) (Token, error) {
-	var answer struct {
+func parseAzureToken(body []byte) (Token, error) {
+	var response struct {
 		AccessToken string `json:"access_token"`
 		// Numbers from Entra ID, texts from instance metadata.
 		ExpiresIn json.Number `json:"expires_in"`
 		// ExpiresOn, in seconds since 1970, is all that App Service says.
 		ExpiresOn json.Number `json:"expires_on"`
 	}
-	if err := json.Unmarshal(body, &answer); err != nil || answer.AccessToken == "" {
+	if err := json.Unmarshal(body, &response); err != nil || response.AccessToken == "" {
 		return Token{}, errors.New("azure: the response contains no token")
 	}
-	token := Token{Value: answer.AccessToken, Expires: time.Now().Add(5 * time.Minute)}
-	if seconds, err := answer.ExpiresIn.Int64(); err == nil && seconds > 0 {
+	token := Token{Value: response.AccessToken, Expires: time.Now().Add(5 * time.Minute)}
+	if seconds, err := response.ExpiresIn.Int64(); err == nil && seconds > 0 {
 		token.Expires = time.Now().Add(time.Duration(seconds) * time.Second)
-	} else if at, err := answer.ExpiresOn.Int64(); err == nil && at > 0 {
+	} else if at, err := response.ExpiresOn.Int64(); err == nil && at > 0 {
 		token.Expires = time.Unix(at, 0)
 	}
 	return token, nil
@@ -60,7 +60,7 @@ func azureToken(body []byte) (Token, error) {
 
 func (c *Cloud) azureRequest(ctx context.Context, a AKS) (*http.Request, error) {
 	if a.Login == cloudexec.LoginManagedIdentity {
-		return c.managedIdentity(ctx, a)
+		return c.managedIdentityRequest(ctx, a)
 	}
 	address := a.Authority + "/" + url.PathEscape(a.Tenant) + "/oauth2/v2.0/token"
 	form := url.Values{"grant_type": {"client_credentials"}, "client_id": {a.Client}, "scope": {a.Server + "/.default"}}
@@ -108,8 +108,8 @@ func (c *Cloud) azureRequest(ctx context.Context, a AKS) (*http.Request, error) 
 }
 
 // managedIdentity asks the node's metadata service, or the one that App Service and Container Apps name.
-func (c *Cloud) managedIdentity(ctx context.Context, a AKS) (*http.Request, error) {
-	read := func(name string) string { return c.Variable(a.Variables, name) }
+func (c *Cloud) managedIdentityRequest(ctx context.Context, a AKS) (*http.Request, error) {
+	read := func(name string) string { return c.LookupVariable(a.Variables, name) }
 	query := url.Values{"api-version": {"2018-02-01"}, "resource": {a.Server}}
 	header, value, resource := "Metadata", "true", "msi_res_id"
 	base := strings.TrimSuffix(cmp.Or(read("AZURE_POD_IDENTITY_AUTHORITY_HOST"), "http://169.254.169.254"), "/") +

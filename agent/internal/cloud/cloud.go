@@ -15,10 +15,10 @@ import (
 )
 
 // requestLimit bounds one question to a provider.
-const requestLimit = 15 * time.Second
+const requestTimeout = 15 * time.Second
 
 // largest is the most that a provider's answer may hold.
-const largest = limits.SecretBytes
+const maxResponseBytes = limits.SecretBytes
 
 // Cloud is the agent's identity at the providers. It may be used by any number of goroutines.
 type Cloud struct {
@@ -27,7 +27,7 @@ type Cloud struct {
 
 	mu sync.Mutex
 	// aws holds the identities that are in use.
-	aws map[awsIdentity]*awsKeys
+	awsProviders map[awsIdentity]*awsProvider
 }
 
 // New reads the environment with getenv; nil: os.Getenv. It talks to nobody.
@@ -35,8 +35,8 @@ func New(getenv func(string) string) *Cloud {
 	if getenv == nil {
 		getenv = os.Getenv
 	}
-	return &Cloud{getenv: getenv, http: &http.Client{Timeout: requestLimit, CheckRedirect: careful},
-		aws: map[awsIdentity]*awsKeys{}}
+	return &Cloud{getenv: getenv, http: &http.Client{Timeout: requestTimeout, CheckRedirect: checkRedirect},
+		awsProviders: map[awsIdentity]*awsProvider{}}
 }
 
 // Token is a bearer token for an API server.
@@ -46,28 +46,28 @@ type Token struct {
 }
 
 // Tokens fetches a cluster's tokens.
-type Tokens func(ctx context.Context) (Token, error)
+type TokenFunc func(ctx context.Context) (Token, error)
 
 // do sends a request and returns the answer's body.
 func (c *Cloud) do(client *http.Client, request *http.Request) ([]byte, error) {
-	answer, err := client.Do(request)
+	response, err := client.Do(request)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = answer.Body.Close() }()
-	body, err := io.ReadAll(io.LimitReader(answer.Body, largest+1))
+	defer func() { _ = response.Body.Close() }()
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes+1))
 	switch {
 	case err != nil:
 		return nil, err
-	case len(body) > largest:
-		return nil, fmt.Errorf("the response from %s exceeds %d bytes", request.URL.Host, largest)
-	case answer.StatusCode/100 != 2:
-		return nil, fmt.Errorf("%s returned %s: %s", request.URL.Host, answer.Status, brief(body))
+	case len(body) > maxResponseBytes:
+		return nil, fmt.Errorf("the response from %s exceeds %d bytes", request.URL.Host, maxResponseBytes)
+	case response.StatusCode/100 != 2:
+		return nil, fmt.Errorf("%s returned %s: %s", request.URL.Host, response.Status, summarizeBody(body))
 	}
 	return body, nil
 }
 
 // brief is the beginning of an error's text, in one line.
-func brief(body []byte) string {
+func summarizeBody(body []byte) string {
 	return truncate.Text(strings.Join(strings.Fields(string(body)), " "), 300)
 }

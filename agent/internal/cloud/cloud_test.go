@@ -85,7 +85,7 @@ func signedBy(t *testing.T, r *http.Request, body []byte, service, region string
 		return ""
 	}
 	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = service == "s3" })
-	if err := signer.SignHTTP(t.Context(), keys[id], again, hash(body), service, region, at); err != nil {
+	if err := signer.SignHTTP(t.Context(), keys[id], again, sha256Hex(body), service, region, at); err != nil {
 		t.Error(err)
 	}
 	if again.Header.Get("Authorization") != said {
@@ -128,7 +128,7 @@ func eksCaller(t *testing.T, token, cluster, region string) string {
 		t.Fatal(err)
 	}
 	again.Header.Set("x-k8s-aws-id", cluster)
-	resigned, _, err := v4.NewSigner().PresignHTTP(t.Context(), keys[id], again, emptyHash, "sts", region, at)
+	resigned, _, err := v4.NewSigner().PresignHTTP(t.Context(), keys[id], again, emptyPayloadHash, "sts", region, at)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,28 +15,28 @@ const (
 	tokenPrefix   = "k8s-aws-v1."
 	clusterHeader = "x-k8s-aws-id"
 	// eksLife is how long EKS takes a token, less a minute.
-	eksLife = 14 * time.Minute
+	eksTokenTTL = 14 * time.Minute
 )
 
 // EKSTokens makes tokens for an EKS cluster: a signed request that tells STS, and thereby EKS, who the agent is.
-func (c *Cloud) EKSTokens(e EKS) Tokens {
+func (c *Cloud) EKSTokens(e EKS) TokenFunc {
 	return func(ctx context.Context) (Token, error) {
-		keys, place, err := c.credentials(ctx, e.AWS)
+		keys, endpoint, err := c.awsCredentials(ctx, e.AWS)
 		if err != nil {
 			return Token{}, fmt.Errorf("EKS cluster %s: %w", e.Cluster, err)
 		}
-		address := place.sts + "/?Action=GetCallerIdentity&Version=2011-06-15&X-Amz-Expires=60"
+		address := endpoint.stsURL + "/?Action=GetCallerIdentity&Version=2011-06-15&X-Amz-Expires=60"
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 		if err != nil {
 			return Token{}, err
 		}
 		request.Header.Set(clusterHeader, e.Cluster)
 		now := time.Now()
-		signed, _, err := v4.NewSigner().PresignHTTP(ctx, keys, request, emptyHash, "sts", place.region, now)
+		signed, _, err := v4.NewSigner().PresignHTTP(ctx, keys, request, emptyPayloadHash, "sts", endpoint.region, now)
 		if err != nil {
 			return Token{}, err
 		}
-		expires := now.Add(eksLife)
+		expires := now.Add(eksTokenTTL)
 		if keys.CanExpire && keys.Expires.Before(expires) {
 			expires = keys.Expires // nobody takes what was signed with keys that have ended
 		}

@@ -25,9 +25,9 @@ var googleScopes = []string{"https://www.googleapis.com/auth/cloud-platform",
 	"https://www.googleapis.com/auth/userinfo.email"}
 
 // GKETokens fetches the tokens of an identity at Google: workload identity, a key file, or the node's.
-func (c *Cloud) GKETokens(g GKE) Tokens {
+func (c *Cloud) GKETokens(g GKE) TokenFunc {
 	return func(ctx context.Context) (Token, error) {
-		ctx, cancel := context.WithTimeout(ctx, requestLimit)
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
 		client, err := c.client(g.Environment)
 		if err != nil {
@@ -39,12 +39,12 @@ func (c *Cloud) GKETokens(g GKE) Tokens {
 		}
 		accounts := g.Impersonate
 		if accounts == "" && !g.Default {
-			accounts = c.Variable(g.Environment, "CLOUDSDK_AUTH_IMPERSONATE_SERVICE_ACCOUNT")
+			accounts = c.LookupVariable(g.Environment, "CLOUDSDK_AUTH_IMPERSONATE_SERVICE_ACCOUNT")
 		}
 		if accounts == "" {
 			return token, nil
 		}
-		return c.impersonated(ctx, client, g, token, strings.Split(accounts, ","))
+		return c.impersonate(ctx, client, g, token, strings.Split(accounts, ","))
 	}
 }
 
@@ -54,22 +54,22 @@ func (c *Cloud) googleToken(ctx context.Context, g GKE) (Token, error) {
 	files := []string{"GOOGLE_APPLICATION_CREDENTIALS"}
 	if !g.Default {
 		files = []string{"CLOUDSDK_AUTH_CREDENTIAL_FILE_OVERRIDE", "GOOGLE_APPLICATION_CREDENTIALS"}
-		given := []string{"CLOUDSDK_AUTH_ACCESS_TOKEN", "CLOUDSDK_AUTH_ACCESS_TOKEN_FILE"}
-		if !g.Environment.Has(files...) || g.Environment.Has(given...) {
-			if token := c.Variable(g.Environment, given[0]); token != "" {
+		tokenVariables := []string{"CLOUDSDK_AUTH_ACCESS_TOKEN", "CLOUDSDK_AUTH_ACCESS_TOKEN_FILE"}
+		if !g.Environment.Has(files...) || g.Environment.Has(tokenVariables...) {
+			if token := c.LookupVariable(g.Environment, tokenVariables[0]); token != "" {
 				return Token{Value: token}, nil
 			}
-			if file := c.Variable(g.Environment, given[1]); file != "" {
+			if file := c.LookupVariable(g.Environment, tokenVariables[1]); file != "" {
 				content, err := os.ReadFile(file)
 				return Token{Value: strings.TrimSpace(string(content))}, err
 			}
 		}
 	}
-	file := c.Variable(g.Environment, files...)
+	file := c.LookupVariable(g.Environment, files...)
 	if home := g.Environment["HOME"]; home != "" && file == "" {
-		known := filepath.Join(home, ".config/gcloud/application_default_credentials.json")
-		if _, err := os.Stat(known); err == nil {
-			file = known
+		defaultFile := filepath.Join(home, ".config/gcloud/application_default_credentials.json")
+		if _, err := os.Stat(defaultFile); err == nil {
+			file = defaultFile
 		}
 	}
 	found, err := googleCredentials(ctx, file)
@@ -100,7 +100,7 @@ func googleCredentials(ctx context.Context, file string) (*google.Credentials, e
 }
 
 // impersonated fetches the last account's token, as `gcloud --impersonate-service-account` does.
-func (c *Cloud) impersonated(ctx context.Context, client *http.Client, g GKE, caller Token,
+func (c *Cloud) impersonate(ctx context.Context, client *http.Client, g GKE, caller Token,
 	accounts []string) (Token, error) {
 	names := make([]string, len(accounts))
 	for i, account := range accounts {
@@ -111,7 +111,7 @@ func (c *Cloud) impersonated(ctx context.Context, client *http.Client, g GKE, ca
 	if err != nil {
 		return Token{}, err
 	}
-	base := cmp.Or(c.Variable(g.Environment, "CLOUDSDK_API_ENDPOINT_OVERRIDES_IAMCREDENTIALS"),
+	base := cmp.Or(c.LookupVariable(g.Environment, "CLOUDSDK_API_ENDPOINT_OVERRIDES_IAMCREDENTIALS"),
 		"https://iamcredentials.googleapis.com/")
 	address := strings.TrimSuffix(base, "/") + "/v1/" + names[last] + ":generateAccessToken"
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(body))
@@ -124,14 +124,14 @@ func (c *Cloud) impersonated(ctx context.Context, client *http.Client, g GKE, ca
 	if err != nil {
 		return Token{}, fmt.Errorf("google: cannot get a token for %s: %w", accounts[last], err)
 	}
-	var answer struct {
+	var response struct {
 		AccessToken string
 		ExpireTime  time.Time
 	}
-	if err := json.Unmarshal(content, &answer); err != nil || answer.AccessToken == "" {
+	if err := json.Unmarshal(content, &response); err != nil || response.AccessToken == "" {
 		return Token{}, fmt.Errorf("google: the response contains no token for %s", accounts[last])
 	}
-	return Token{Value: answer.AccessToken, Expires: answer.ExpireTime}, nil
+	return Token{Value: response.AccessToken, Expires: response.ExpireTime}, nil
 }
 
 // GCSObject reads an object.

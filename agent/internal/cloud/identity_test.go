@@ -64,7 +64,7 @@ func TestEachKubeconfigsEnvironmentMakesAnIdentityOfItsOwn(t *testing.T) {
 		{keyID, AWS{}},
 	} {
 		c2.Region = "eu-west-1"
-		keys, _, err := c.credentials(t.Context(), c2.AWS)
+		keys, _, err := c.awsCredentials(t.Context(), c2.AWS)
 		if err != nil || keys.AccessKeyID != c2.want {
 			t.Errorf("%+v: %q %v", c2.AWS, keys.AccessKeyID, err)
 		}
@@ -72,7 +72,7 @@ func TestEachKubeconfigsEnvironmentMakesAnIdentityOfItsOwn(t *testing.T) {
 			t.Errorf("%s got the session of the agent's keys", c2.want)
 		}
 	}
-	if _, _, err := c.credentials(t.Context(),
+	if _, _, err := c.awsCredentials(t.Context(),
 		AWS{Region: "r", Environment: Environment{"AWS_ACCESS_KEY_ID": "ALONE"}}); err == nil ||
 		!strings.Contains(err.Error(), "AWS_SECRET_ACCESS_KEY") || strings.Contains(err.Error(), key) {
 		t.Errorf("an id without its key: %v", err)
@@ -87,30 +87,30 @@ func TestKeysThatAreReplacedInTheirFileAreUsed(t *testing.T) {
 	c := environment(t, map[string]string{"AWS_SHARED_CREDENTIALS_FILE": file})
 	who := AWS{Region: "eu-west-1"}
 	for _, want := range []string{"FORMER", "REPLACED"} {
-		keys, _, err := c.credentials(t.Context(), who)
+		keys, _, err := c.awsCredentials(t.Context(), who)
 		if err != nil || keys.AccessKeyID != want {
 			t.Errorf("%q %v, want %s", keys.AccessKeyID, err, want)
 		}
 		if err := os.WriteFile(file, content("REPLACED"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		c.aws[identityOf(who)].made = time.Now().Add(-keysReread)
+		c.awsProviders[newAWSIdentity(who)].createdAt = time.Now().Add(-staticCredentialsTTL)
 	}
 }
 
 func TestIdentitiesThatNobodyAsksForAreForgotten(t *testing.T) {
 	c := environment(t, map[string]string{"AWS_ACCESS_KEY_ID": keyID, "AWS_SECRET_ACCESS_KEY": key})
 	for _, region := range []string{"one", "two"} {
-		if _, _, err := c.credentials(t.Context(), AWS{Region: region}); err != nil {
+		if _, _, err := c.awsCredentials(t.Context(), AWS{Region: region}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	c.aws[identityOf(AWS{Region: "one"})].used = time.Now().Add(-2 * keysUnused)
-	if _, _, err := c.credentials(t.Context(), AWS{Region: "three"}); err != nil {
+	c.awsProviders[newAWSIdentity(AWS{Region: "one"})].lastUsedAt = time.Now().Add(-2 * providerIdleTimeout)
+	if _, _, err := c.awsCredentials(t.Context(), AWS{Region: "three"}); err != nil {
 		t.Fatal(err)
 	}
-	if len(c.aws) != 2 || c.aws[identityOf(AWS{Region: "one"})] != nil {
-		t.Errorf("%d identities are kept", len(c.aws))
+	if len(c.awsProviders) != 2 || c.awsProviders[newAWSIdentity(AWS{Region: "one"})] != nil {
+		t.Errorf("%d identities are kept", len(c.awsProviders))
 	}
 }
 
@@ -204,7 +204,8 @@ func TestAServicePrincipalProvesItselfByItsCertificate(t *testing.T) {
 		_, _ = io.WriteString(w, `{"access_token": "by certificate", "expires_in": 600}`)
 	})
 	c := New(func(string) string { return "" })
-	a := AKS{Login: cloudexec.LoginServicePrincipal, Server: "s", Tenant: "t", Client: "app", Certificate: file, Authority: host}
+	a := AKS{Login: cloudexec.LoginServicePrincipal, Server: "s", Tenant: "t", Client: "app", Certificate: file,
+		Authority: host}
 	if token, err := c.AKSTokens(a)(t.Context()); err != nil || token.Value != "by certificate" {
 		t.Errorf("%q %v", token.Value, err)
 	}

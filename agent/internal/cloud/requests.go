@@ -12,7 +12,7 @@ type (
 )
 
 // Requested returns how to get what a command asks for.
-func (c *Cloud) Requested(r cloudexec.Request) Tokens {
+func (c *Cloud) TokensFor(r cloudexec.Request) TokenFunc {
 	switch {
 	case r.EKS != nil:
 		return c.EKSTokens(*r.EKS)
@@ -23,10 +23,10 @@ func (c *Cloud) Requested(r cloudexec.Request) Tokens {
 }
 
 // Process reads the variables that commands would find beside those of a kubeconfig.
-func (c *Cloud) Process(name string) string { return c.getenv(name) }
+func (c *Cloud) Getenv(name string) string { return c.getenv(name) }
 
 // ways say how providers are reached, and in which region: nothing of who the agent is.
-var ways = map[string]bool{
+var connectionVariables = map[string]bool{
 	"AWS_REGION": true, "AWS_DEFAULT_REGION": true, "AZURE_AUTHORITY_HOST": true,
 	"CLOUDSDK_API_ENDPOINT_OVERRIDES_IAMCREDENTIALS": true,
 	"HTTP_PROXY": true, "http_proxy": true, "HTTPS_PROXY": true, "https_proxy": true,
@@ -35,13 +35,13 @@ var ways = map[string]bool{
 
 // Apart is for kubeconfigs that bring their whole identity: it knows nothing of the agent's own, which could win over
 // a part of theirs, or be mixed into it.
-func (c *Cloud) Apart() *Cloud {
-	apart := New(func(name string) string {
-		if !ways[name] {
+func (c *Cloud) WithoutAgentIdentity() *Cloud {
+	isolated := New(func(name string) string {
+		if !connectionVariables[name] {
 			return ""
 		}
 		return c.getenv(name)
 	})
-	apart.http = c.http
-	return apart
+	isolated.http = c.http
+	return isolated
 }

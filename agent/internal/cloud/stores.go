@@ -18,38 +18,38 @@ import (
 	"github.com/aws/smithy-go/encoding/httpbinding"
 )
 
-var emptyHash = hash(nil)
+var emptyPayloadHash = sha256Hex(nil)
 
-func hash(body []byte) string {
+func sha256Hex(body []byte) string {
 	sum := sha256.Sum256(body)
 	return hex.EncodeToString(sum[:])
 }
 
 // endpoint is where a service is: AWS_ENDPOINT_URL_SERVICE and AWS_ENDPOINT_URL move it, as for AWS's own tools.
-func (c *Cloud) endpoint(ctx context.Context, service, variable, region string) (*url.URL, error) {
+func (c *Cloud) awsServiceURL(ctx context.Context, service, variable, region string) (*url.URL, error) {
 	address := cmp.Or(c.getenv("AWS_ENDPOINT_URL_"+variable), c.getenv("AWS_ENDPOINT_URL"))
 	if address == "" {
 		// All services of a region are in its partition's domain, which the SDK knows: sts.REGION.DOMAIN.
-		place, err := placeOf(ctx, sts.Options{Region: region})
+		endpoint, err := resolveSTSEndpoint(ctx, sts.Options{Region: region})
 		if err != nil {
 			return nil, err
 		}
 		if strings.EqualFold(c.getenv("AWS_USE_FIPS_ENDPOINT"), "true") {
 			service += "-fips"
 		}
-		address = strings.Replace(place.sts, "//sts.", "//"+service+".", 1)
+		address = strings.Replace(endpoint.stsURL, "//sts.", "//"+service+".", 1)
 	}
 	return url.Parse(strings.TrimSuffix(address, "/"))
 }
 
 // signed sends a request that is signed for a service.
-func (c *Cloud) signed(ctx context.Context, service, region string, request *http.Request, body []byte) ([]byte,
+func (c *Cloud) doSigned(ctx context.Context, service, region string, request *http.Request, body []byte) ([]byte,
 	error) {
-	keys, _, err := c.credentials(ctx, AWS{Region: region})
+	keys, _, err := c.awsCredentials(ctx, AWS{Region: region})
 	if err != nil {
 		return nil, err
 	}
-	digest := hash(body)
+	digest := sha256Hex(body)
 	request.Header.Set("X-Amz-Content-Sha256", digest)
 	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = service == "s3" })
 	if err := signer.SignHTTP(ctx, keys, request, digest, service, region, time.Now()); err != nil {
@@ -60,7 +60,7 @@ func (c *Cloud) signed(ctx context.Context, service, region string, request *htt
 
 // S3Object reads an object.
 func (c *Cloud) S3Object(ctx context.Context, region, bucket, key string) ([]byte, error) {
-	address, err := c.endpoint(ctx, "s3", "S3", region)
+	address, err := c.awsServiceURL(ctx, "s3", "S3", region)
 	if err != nil {
 		return nil, fmt.Errorf("S3: %w", err)
 	}
@@ -72,7 +72,7 @@ func (c *Cloud) S3Object(ctx context.Context, region, bucket, key string) ([]byt
 	if err != nil {
 		return nil, err
 	}
-	return c.signed(ctx, "s3", region, request, nil)
+	return c.doSigned(ctx, "s3", region, request, nil)
 }
 
 // AWSSecret reads a secret of Secrets Manager.
@@ -81,7 +81,7 @@ func (c *Cloud) AWSSecret(ctx context.Context, region, name string) ([]byte, err
 	if err != nil {
 		return nil, err
 	}
-	address, err := c.endpoint(ctx, "secretsmanager", "SECRETS_MANAGER", region)
+	address, err := c.awsServiceURL(ctx, "secretsmanager", "SECRETS_MANAGER", region)
 	if err != nil {
 		return nil, fmt.Errorf("secrets manager: %w", err)
 	}
@@ -92,7 +92,7 @@ func (c *Cloud) AWSSecret(ctx context.Context, region, name string) ([]byte, err
 	}
 	request.Header.Set("Content-Type", "application/x-amz-json-1.1")
 	request.Header.Set("X-Amz-Target", "secretsmanager.GetSecretValue")
-	answer, err := c.signed(ctx, "secretsmanager", region, request, body)
+	response, err := c.doSigned(ctx, "secretsmanager", region, request, body)
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +100,7 @@ func (c *Cloud) AWSSecret(ctx context.Context, region, name string) ([]byte, err
 		SecretString string
 		SecretBinary []byte
 	}
-	if err := json.Unmarshal(answer, &secret); err != nil {
+	if err := json.Unmarshal(response, &secret); err != nil {
 		return nil, errors.New("the Secrets Manager response is not valid JSON")
 	}
 	if secret.SecretString == "" {

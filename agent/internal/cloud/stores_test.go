@@ -38,7 +38,7 @@ func TestEveryPartitionOfAWSHasItsOwnAddresses(t *testing.T) {
 		"eu-isoe-west-1": "cloud.adc-e.uk", "us-isof-south-1": "csp.hci.ic.gov",
 	} {
 		for service, variable := range map[string]string{"s3": "S3", "secretsmanager": "SECRETS_MANAGER"} {
-			got, err := c.endpoint(t.Context(), service, variable, region)
+			got, err := c.awsServiceURL(t.Context(), service, variable, region)
 			if want := "https://" + service + "." + region + "." + domain; err != nil || got.String() != want {
 				t.Errorf("%s %v, want %s", got, err, want)
 			}

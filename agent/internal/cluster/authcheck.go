@@ -113,7 +113,7 @@ func (c *Cluster) checkCredentials(ctx context.Context) (string, error) {
 // unauthorizedMessage describes a 401 response and how to fix it.
 func (r *route) unauthorizedMessage(now time.Time) string {
 	text := fmt.Sprintf("API server %s rejected the account's credentials (401 Unauthorized)", r.server)
-	if expiry := r.access.Expired(now); expiry != "" {
+	if expiry := r.access.ExpiryProblem(now); expiry != "" {
 		text += ": " + expiry
 	}
 	if r.access.Remedy != "" {

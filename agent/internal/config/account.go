@@ -103,27 +103,27 @@ func (a Account) Link() *linkv1.Account {
 var (
 	// accountName: the name stands in keys and agent names of Clouddriver's tables, which fold case and use : and /
 	// themselves.
-	accountName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
-	dnsLabel    = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)
-	kindToken   = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9]*(\.[A-Za-z0-9][-A-Za-z0-9.]*)?$`)
+	accountNamePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
+	dnsLabelPattern    = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)
+	kindPattern        = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9]*(\.[A-Za-z0-9][-A-Za-z0-9.]*)?$`)
 )
 
 // longestName is what bridges accept: every name that Clouddriver's tables make of an account's still fits.
-const longestName = 63
+const maxAccountNameLength = 63
 
 func (a *Account) validate() error {
 	return errors.Join(
 		a.validateName(),
 		a.validateCredentials(),
-		exclusive("namespaces", a.Namespaces, "omitNamespaces", a.OmitNamespaces),
-		exclusive("kinds", a.Kinds, "omitKinds", a.OmitKinds),
-		matchAll("namespaces", a.Namespaces, dnsLabel, "is not a valid namespace name"),
-		matchAll("omitNamespaces", a.OmitNamespaces, dnsLabel, "is not a valid namespace name"),
-		matchAll("kinds", a.Kinds, kindToken, `is not a valid kind; use a form such as "deployment" or "CronTab.stable.example.com"`),
-		matchAll(
+		validateExclusive("namespaces", a.Namespaces, "omitNamespaces", a.OmitNamespaces),
+		validateExclusive("kinds", a.Kinds, "omitKinds", a.OmitKinds),
+		validateEntries("namespaces", a.Namespaces, dnsLabelPattern, "is not a valid namespace name"),
+		validateEntries("omitNamespaces", a.OmitNamespaces, dnsLabelPattern, "is not a valid namespace name"),
+		validateEntries("kinds", a.Kinds, kindPattern, `is not a valid kind; use a form such as "deployment" or "CronTab.stable.example.com"`),
+		validateEntries(
 			"omitKinds",
 			a.OmitKinds,
-			kindToken,
+			kindPattern,
 			`is not a valid kind; use a form such as "deployment" or "CronTab.stable.example.com"`,
 		),
 		a.validateNamespaced(),
@@ -135,17 +135,17 @@ func (a *Account) validateName() error {
 	switch {
 	case a.Name == "":
 		return errors.New("name is required; set it to the account name that pipelines use")
-	case !accountName.MatchString(a.Name):
+	case !accountNamePattern.MatchString(a.Name):
 		return fmt.Errorf(
 			"name: invalid value %q: must start with a letter or digit and contain only letters, digits, dots, underscores and dashes",
 			a.Name,
 		)
-	case len(a.Name) > longestName:
+	case len(a.Name) > maxAccountNameLength:
 		return fmt.Errorf(
 			"name: %q has %d characters, but Clouddriver's cache allows at most %d",
 			a.Name,
 			len(a.Name),
-			longestName,
+			maxAccountNameLength,
 		)
 	}
 	return nil
@@ -158,7 +158,7 @@ func (a *Account) validateNamespaced() error {
 	return nil
 }
 
-func exclusive(oneName string, one []string, otherName string, other []string) error {
+func validateExclusive(oneName string, one []string, otherName string, other []string) error {
 	if len(one) > 0 && len(other) > 0 {
 		return fmt.Errorf(
 			"%s [%s] and %s [%s] are mutually exclusive",
@@ -171,12 +171,12 @@ func exclusive(oneName string, one []string, otherName string, other []string) e
 	return nil
 }
 
-func matchAll(field string, values []string, pattern *regexp.Regexp, why string) error {
+func validateEntries(field string, values []string, pattern *regexp.Regexp, message string) error {
 	var errs []error
 	for i, v := range values {
 		switch {
 		case !pattern.MatchString(v):
-			errs = append(errs, fmt.Errorf("%s: %q %s", field, v, why))
+			errs = append(errs, fmt.Errorf("%s: %q %s", field, v, message))
 		case slices.Contains(values[:i], v):
 			errs = append(errs, fmt.Errorf("%s: duplicate entry %q", field, v))
 		}

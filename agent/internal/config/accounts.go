@@ -39,7 +39,7 @@ type accountDocument struct {
 }
 
 // accounts sorts the accounts into those that can be served and those that cannot.
-func (b *builder) accounts(nodes []*yaml.Node) {
+func (b *builder) buildAccounts(nodes []*yaml.Node) {
 	type candidate struct {
 		account Account
 		where   string
@@ -47,22 +47,22 @@ func (b *builder) accounts(nodes []*yaml.Node) {
 	}
 	var all []*candidate
 	for _, n := range nodes {
-		c := &candidate{where: fmt.Sprintf("%s:%d", b.origin[n], n.Line), errs: b.accountProblems[n]}
+		c := &candidate{where: fmt.Sprintf("%s:%d", b.sourceFile[n], n.Line), errs: b.accountProblems[n]}
 		account, err := decodeAccount(n)
 		c.account = account
 		if err != nil {
 			for _, e := range unjoin(err) {
-				c.errs = append(c.errs, b.placed(n, e))
+				c.errs = append(c.errs, b.withPosition(n, e))
 			}
 		}
-		if from := account.KubeconfigSecret; from != nil && from.Engine == secrets.EngineVault &&
+		if ref := account.KubeconfigSecret; ref != nil && ref.Engine == secrets.EngineVault &&
 			b.config.Secrets.Vault == nil {
 			c.errs = append(
 				c.errs,
 				fmt.Errorf(
 					"%s: kubeconfigFile: %s refers to Vault, but Vault is not configured; set secrets.vault.enabled, url and authMethod",
 					c.where,
-					from,
+					ref,
 				),
 			)
 		}
@@ -85,36 +85,36 @@ func (b *builder) accounts(nodes []*yaml.Node) {
 		}
 		if err := c.account.validate(); err != nil {
 			for _, e := range unjoin(err) {
-				c.errs = append(c.errs, b.placed(nodes[i], e))
+				c.errs = append(c.errs, b.withPosition(nodes[i], e))
 			}
 		}
 		if len(c.errs) > 0 {
 			b.config.Refused = append(b.config.Refused, Refused{Name: c.account.Name, Err: errors.Join(c.errs...)})
 			continue
 		}
-		b.remarks(&c.account)
+		b.addAccountWarnings(&c.account)
 		b.config.Accounts = append(b.config.Accounts, c.account)
 	}
 }
 
 // remarks are what a person should know of an account that is served.
-func (b *builder) remarks(a *Account) {
+func (b *builder) addAccountWarnings(a *Account) {
 	if a.Permissions != nil && len(a.Permissions) == 0 {
-		b.remark(a, "permissions", "no roles are listed, so all users can access the account")
+		b.warnAccount(a, "permissions", "no roles are listed, so all users can access the account")
 	}
-	if naming := a.NamingStrategy; naming != "" && !strings.EqualFold(naming, stockNaming) {
-		b.remark(
+	if naming := a.NamingStrategy; naming != "" && !strings.EqualFold(naming, builtinNamingStrategy) {
+		b.warnAccount(
 			a,
 			"namingStrategy",
-			fmt.Sprintf("%s applies only to deployments; cached resources use %s", naming, stockNaming),
+			fmt.Sprintf("%s applies only to deployments; cached resources use %s", naming, builtinNamingStrategy),
 		)
 	}
 	if a.Insecure {
-		b.remark(a, "insecure", "TLS verification is disabled, so any server at the API server's address can obtain the account's credentials")
+		b.warnAccount(a, "insecure", "TLS verification is disabled, so any server at the API server's address can obtain the account's credentials")
 	}
 	if r := a.RawResources; len(r.GetKindExpressions()) > 0 && len(r.GetOmitKindExpressions()) > 0 {
 		// RawResourcesEndpointConfig.validate (1.28 to 2026.3) refuses an account with both.
-		b.remark(
+		b.warnAccount(
 			a,
 			"rawResourcesEndpointConfig",
 			"kindExpressions and omitKindExpressions are mutually exclusive, so both are ignored; set only one of them",
@@ -123,7 +123,7 @@ func (b *builder) remarks(a *Account) {
 	}
 	for _, r := range a.CustomResources {
 		if kind := r.GetKubernetesKind(); !strings.Contains(kind, ".") && !cats.ParseType(kind).Native() {
-			b.remark(
+			b.warnAccount(
 				a,
 				"customResources",
 				fmt.Sprintf(`%s has no API group, so it applies only if exactly one custom resource in the cluster has this name; `+
@@ -134,7 +134,7 @@ func (b *builder) remarks(a *Account) {
 }
 
 // remark adds an account to the note that says the same of others.
-func (b *builder) remark(a *Account, key, text string) {
+func (b *builder) warnAccount(a *Account, key, text string) {
 	key = accountsPath + "[]." + key
 	for i := range b.config.Notes {
 		if n := &b.config.Notes[i]; n.Key == key && n.Text == text {
@@ -148,28 +148,28 @@ func (b *builder) remark(a *Account, key, text string) {
 }
 
 // problemKey is what a problem of an account begins with: the path of the key that it is about.
-var problemKey = regexp.MustCompile(`^[A-Za-z]+(?:\[\d+\])?(?:\.[A-Za-z]+)*`)
+var problemKeyPattern = regexp.MustCompile(`^[A-Za-z]+(?:\[\d+\])?(?:\.[A-Za-z]+)*`)
 
 // placed puts file and line before a problem of an account: those of its key, or of the account where it has none.
-func (b *builder) placed(account *yaml.Node, problem error) error {
+func (b *builder) withPosition(account *yaml.Node, problem error) error {
 	line, n := account.Line, account
-	for name := range strings.SplitSeq(problemKey.FindString(problem.Error()), ".") {
-		name, index, listed := strings.Cut(strings.TrimSuffix(name, "]"), "[")
+	for name := range strings.SplitSeq(problemKeyPattern.FindString(problem.Error()), ".") {
+		name, index, indexed := strings.Cut(strings.TrimSuffix(name, "]"), "[")
 		key := yamltree.At(n, name)
 		if key == nil {
 			break
 		}
 		line, n = key.Name.Line, key.Value
-		if i, err := strconv.Atoi(index); listed && err == nil && n.Kind == yaml.SequenceNode && i < len(n.Content) {
+		if i, err := strconv.Atoi(index); indexed && err == nil && n.Kind == yaml.SequenceNode && i < len(n.Content) {
 			n = yamltree.Value(n.Content[i])
 			line = n.Line
 		}
 	}
-	return fmt.Errorf("%s:%d: %w", b.origin[account], line, problem)
+	return fmt.Errorf("%s:%d: %w", b.sourceFile[account], line, problem)
 }
 
 // stockNaming is the only strategy that Clouddriver has of its own (KubernetesManifestNamer); others are plugins'.
-const stockNaming = "kubernetesAnnotations"
+const builtinNamingStrategy = "kubernetesAnnotations"
 
 func decodeAccount(n *yaml.Node) (Account, error) {
 	var a Account
@@ -178,8 +178,8 @@ func decodeAccount(n *yaml.Node) (Account, error) {
 		return Account{Name: a.Name}, err
 	}
 	a.Name = strings.TrimSpace(a.Name)
-	errs := []error{a.kubeconfig(d.KubeconfigFile, d.KubeconfigContents)}
-	required, err := membership(a.RequiredGroupMembership)
+	errs := []error{a.setKubeconfigSource(d.KubeconfigFile, d.KubeconfigContents)}
+	required, err := normalizeRoles(a.RequiredGroupMembership)
 	errs = append(errs, err)
 	a.RequiredGroupMembership = required
 	if !d.Permissions.IsZero() {
@@ -188,14 +188,14 @@ func decodeAccount(n *yaml.Node) (Account, error) {
 		a.Permissions = permissions
 	}
 	for i, c := range d.CustomResourceDefinitions {
-		kind, err := customKind(c.Kind, c.Scope)
+		kind, err := parseCustomKind(c.Kind, c.Scope)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("customResourceDefinitions[%d].%w", i, err))
 		}
 		a.CustomKinds = append(a.CustomKinds, kind)
 	}
 	for i, c := range d.CustomResources {
-		if !kindToken.MatchString(c.KubernetesKind) {
+		if !kindPattern.MatchString(c.KubernetesKind) {
 			errs = append(
 				errs,
 				fmt.Errorf(
@@ -219,42 +219,42 @@ func decodeAccount(n *yaml.Node) (Account, error) {
 			&linkv1.CachingPolicy{KubernetesKind: c.KubernetesKind, MaxEntriesPerAgent: c.MaxEntriesPerAgent},
 		)
 	}
-	a.RawResources = rawResources(&d.RawResourcesEndpointConfig)
+	a.RawResources = parseRawResources(&d.RawResourcesEndpointConfig)
 	return a, errors.Join(errs...)
 }
 
 // rawResources reads Clouddriver's rawResourcesEndpointConfig. What else is in it (kindPatterns, which its API shows)
 // follows from the expressions.
-func rawResources(n *yaml.Node) *linkv1.RawResources {
-	given := &linkv1.RawResources{}
-	for name, into := range map[string]*[]string{"kindExpressions": &given.KindExpressions,
-		"omitKindExpressions": &given.OmitKindExpressions} {
+func parseRawResources(n *yaml.Node) *linkv1.RawResources {
+	result := &linkv1.RawResources{}
+	for name, target := range map[string]*[]string{"kindExpressions": &result.KindExpressions,
+		"omitKindExpressions": &result.OmitKindExpressions} {
 		key := yamltree.At(n, name)
 		if key == nil {
 			continue
 		}
 		for _, item := range append(slices.Clone(key.Value.Content), key.Value) {
 			if item = yamltree.Value(item); item.Kind == yaml.ScalarNode && item.Value != "" {
-				*into = append(*into, item.Value)
+				*target = append(*target, item.Value)
 			}
 		}
 	}
-	if len(given.KindExpressions)+len(given.OmitKindExpressions) == 0 {
+	if len(result.KindExpressions)+len(result.OmitKindExpressions) == 0 {
 		return nil
 	}
-	return given
+	return result
 }
 
-func customKind(kind, scope string) (CustomKind, error) {
-	if !kindToken.MatchString(kind) || !strings.Contains(kind, ".") {
+func parseCustomKind(kind, scope string) (CustomKind, error) {
+	if !kindPattern.MatchString(kind) || !strings.Contains(kind, ".") {
 		return CustomKind{}, fmt.Errorf(`kind: invalid value %q: must be a kind with its API group, such as "CronTab.stable.example.com"`, kind)
 	}
 	scopes := []string{"", "namespaced", "cluster"}
-	at := slices.Index(scopes, strings.ToLower(scope))
-	if at < 0 {
+	index := slices.Index(scopes, strings.ToLower(scope))
+	if index < 0 {
 		return CustomKind{}, fmt.Errorf("scope: invalid value %q: must be Namespaced or Cluster", scope)
 	}
-	return CustomKind{Kind: kind, Namespaced: at < 2}, nil
+	return CustomKind{Kind: kind, Namespaced: index < 2}, nil
 }
 
 func unjoin(err error) []error {

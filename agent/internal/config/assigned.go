@@ -9,14 +9,14 @@ import (
 )
 
 // Assigned reads an account that a bridge gave to the agent, by the same rules as one of the file.
-func Assigned(a *linkv1.Assign) (Account, error) {
+func ParseDynamicAccount(a *linkv1.Assign) (Account, error) {
 	var entry map[string]any
 	if err := json.Unmarshal(a.GetDefinition(), &entry); err != nil || entry == nil {
 		return Account{}, errors.New("the account definition is not a JSON object")
 	}
 	entry["name"] = a.GetAccount()
 	for _, key := range []string{"kubeconfigFile", "kubeconfigContents", "serviceAccount"} {
-		if _, given := entry[key]; given {
+		if _, set := entry[key]; set {
 			return Account{}, fmt.Errorf("%s is not allowed in a dynamic account's definition; provide the kubeconfig separately", key)
 		}
 	}

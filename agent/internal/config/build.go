@@ -35,10 +35,10 @@ type document struct {
 		}
 	}
 	Kubernetes struct {
-		NoProxy            bool       `yaml:"noProxy"`
-		ReconnectTimeoutMs *int64     `yaml:"reconnectTimeoutMs"`
-		ServerSideApply    serverSide `yaml:"serverSideApply"`
-		ExecPlugins        []string   `yaml:"execPlugins"`
+		NoProxy            bool               `yaml:"noProxy"`
+		ReconnectTimeoutMs *int64             `yaml:"reconnectTimeoutMs"`
+		ServerSideApply    serverSideDocument `yaml:"serverSideApply"`
+		ExecPlugins        []string           `yaml:"execPlugins"`
 		Impersonate        Impersonation
 	}
 	Secrets secretsDocument
@@ -68,24 +68,24 @@ type builder struct {
 	options Options
 	errs    []error
 	// missing: an agent cannot say who it is yet; nothing else is wrong because of that.
-	missing error
+	missingIdentity error
 	// names of the accounts, served or not.
-	names []string
+	accountNames []string
 	// asked are keys without effect that ask for something.
-	asked map[string]bool
+	nonEmptyKeys map[string]bool
 	// origin tells whence an account's node is.
-	origin          map[*yaml.Node]string
+	sourceFile      map[*yaml.Node]string
 	accountProblems map[*yaml.Node][]error
 }
 
 // build returns what is missing apart from what is wrong: a person may look at a configuration before its agent has an
 // identity.
-func build(trees []*tree, o Options) (c *Config, missing, wrong error) {
+func build(trees []*tree, opts Options) (c *Config, missing, buildErr error) {
 	b := &builder{
-		config:          defaults(),
-		options:         o,
-		asked:           map[string]bool{},
-		origin:          map[*yaml.Node]string{},
+		config:          defaultConfig(),
+		options:         opts,
+		nonEmptyKeys:    map[string]bool{},
+		sourceFile:      map[*yaml.Node]string{},
 		accountProblems: map[*yaml.Node][]error{},
 	}
 	var root *yaml.Node
@@ -97,7 +97,7 @@ func build(trees []*tree, o Options) (c *Config, missing, wrong error) {
 	b.config.AccountsGiven = yamltree.At(root, "kubernetes", "accounts") != nil
 	for _, t := range trees {
 		for _, n := range accountNodes(t.root) {
-			b.origin[n] = t.file
+			b.sourceFile[n] = t.file
 		}
 		for n, errs := range t.accountProblems {
 			b.accountProblems[n] = errs
@@ -110,22 +110,22 @@ func build(trees []*tree, o Options) (c *Config, missing, wrong error) {
 		}
 	}
 	for _, n := range accounts {
-		if name := yamltree.At(n, "name"); name != nil && accountName.MatchString(name.Value.Value) {
-			b.names = append(b.names, name.Value.Value)
+		if name := yamltree.At(n, "name"); name != nil && accountNamePattern.MatchString(name.Value.Value) {
+			b.accountNames = append(b.accountNames, name.Value.Value)
 		}
 	}
-	b.notes(trees, accounts)
-	b.secrets(&d.Secrets)
-	b.clouddriver(&d)
-	b.rest(&d)
-	b.config.Zone = b.zone(d.ZoneID, trees)
-	b.accounts(accounts)
-	b.changes(&d)
-	b.toAdd()
+	b.buildNotes(trees, accounts)
+	b.buildSecrets(&d.Secrets)
+	b.buildClouddriver(&d)
+	b.buildOtherSections(&d)
+	b.config.Zone = b.resolveZone(d.ZoneID, trees)
+	b.buildAccounts(accounts)
+	b.buildChanges(&d)
+	b.buildSettingsToAdd()
 	if len(b.errs) > 0 {
-		return nil, b.missing, errors.Join(b.errs...)
+		return nil, b.missingIdentity, errors.Join(b.errs...)
 	}
-	return b.config, b.missing, nil
+	return b.config, b.missingIdentity, nil
 }
 
 // accountNodes returns the nodes under kubernetes.accounts of a checked tree.
@@ -147,18 +147,18 @@ func (b *builder) warn(key, text string) {
 func (b *builder) getenv(name string) string { return b.options.Getenv(name) }
 
 // notes makes one line of each key that is accepted and does nothing, however many accounts have it.
-func (b *builder) notes(trees []*tree, live []*yaml.Node) {
-	at := map[string]int{}
+func (b *builder) buildNotes(trees []*tree, activeAccounts []*yaml.Node) {
+	noteIndex := map[string]int{}
 	for _, t := range trees {
 		for _, seen := range t.notes {
-			if seen.account != nil && !slices.Contains(live, seen.account) {
+			if seen.account != nil && !slices.Contains(activeAccounts, seen.account) {
 				continue // the account was replaced by the local file
 			}
-			b.asked[seen.path] = b.asked[seen.path] || !seen.idle
-			i, known := at[seen.path]
-			if !known {
+			b.nonEmptyKeys[seen.path] = b.nonEmptyKeys[seen.path] || !seen.empty
+			i, exists := noteIndex[seen.path]
+			if !exists {
 				i = len(b.config.Notes)
-				at[seen.path] = i
+				noteIndex[seen.path] = i
 				b.config.Notes = append(b.config.Notes, Note{Key: seen.path, Text: seen.note, Warning: seen.warning})
 			}
 			if seen.account == nil {
@@ -169,10 +169,10 @@ func (b *builder) notes(trees []*tree, live []*yaml.Node) {
 			if v := yamltree.At(seen.account, "name"); v != nil {
 				name = v.Value.Value
 			}
-			switch enough := 5; {
-			case len(n.Accounts) < enough:
+			switch maxListed := 5; {
+			case len(n.Accounts) < maxListed:
 				n.Accounts = append(n.Accounts, name)
-			case len(n.Accounts) == enough:
+			case len(n.Accounts) == maxListed:
 				n.Accounts = append(n.Accounts, "…")
 			}
 		}
@@ -181,18 +181,18 @@ func (b *builder) notes(trees []*tree, live []*yaml.Node) {
 
 var pinPattern = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
 
-func (b *builder) clouddriver(d *document) {
+func (b *builder) buildClouddriver(d *document) {
 	in, out := &d.Clouddriver, &b.config.Clouddriver
 	if in.Grpc != "" {
 		out.Address = in.Grpc
 	}
-	if host, port, err := net.SplitHostPort(out.Address); err != nil || host == "" || !validPort(port) {
+	if host, port, err := net.SplitHostPort(out.Address); err != nil || host == "" || !isValidPort(port) {
 		b.fail("clouddriver.grpc: invalid value %q: must be host:port without a scheme, such as spin-clouddriver-grpc:9091", out.Address)
 	}
-	b.overrule(&in.TLS)
-	asked := in.Insecure && wantsPlaintext(in.Auth.Plaintext, &in.TLS)
-	if !asked && strings.TrimSpace(in.TLS.Pin) == "" {
-		in.TLS.Pin = b.pin()
+	b.applyTokenOverride(&in.TLS)
+	plaintext := in.Insecure && wantsPlaintext(in.Auth.Plaintext, &in.TLS)
+	if !plaintext && strings.TrimSpace(in.TLS.Pin) == "" {
+		in.TLS.Pin = b.defaultPin()
 	}
 	pins := proof.Pins(in.TLS.Pin)
 	out.TLS = TLS{
@@ -213,22 +213,22 @@ func (b *builder) clouddriver(d *document) {
 	if out.TLS.Pin != "" && out.TLS.CACertFile != "" && !out.TLS.Proxied {
 		b.warn("clouddriver.tls.cacertFile", "ignored because clouddriver.tls.pin takes precedence")
 	}
-	out.Insecure, out.NoProxy = asked, in.NoProxy
+	out.Insecure, out.NoProxy = plaintext, in.NoProxy
 	switch {
-	case asked && (out.TLS.CACertFile != "" || out.TLS.Proxied):
+	case plaintext && (out.TLS.CACertFile != "" || out.TLS.Proxied):
 		b.fail("clouddriver.insecure: true disables TLS and conflicts with clouddriver.tls; remove one of the settings")
-	case asked:
+	case plaintext:
 		b.warn("clouddriver.insecure",
 			"TLS is disabled, so all traffic between the agent and the bridge, including tokens, is sent in plaintext")
 	case in.Insecure:
-		b.warn("clouddriver.insecure", "ignored: the agent uses TLS and verifies the bridge with "+out.TLS.known()+
+		b.warn("clouddriver.insecure", "ignored: the agent uses TLS and verifies the bridge with "+out.TLS.describeTrust()+
 			". If a service mesh encrypts the traffic, set clouddriver.auth.plaintext: true to disable TLS")
 	}
-	b.identity(&in.Auth, &in.TLS)
-	b.backoff(d)
+	b.buildIdentity(&in.Auth, &in.TLS)
+	b.buildBackoff(d)
 }
 
-func (b *builder) backoff(d *document) {
+func (b *builder) buildBackoff(d *document) {
 	in, out := &d.Clouddriver.Backoff, &b.config.Clouddriver.Backoff
 	if in.BaseDelay != nil {
 		out.Base = time.Duration(*in.BaseDelay)
@@ -254,7 +254,7 @@ func (b *builder) backoff(d *document) {
 	}
 }
 
-func (b *builder) rest(d *document) {
+func (b *builder) buildOtherSections(d *document) {
 	c := b.config
 	c.Kubernetes.NoProxy = d.Kubernetes.NoProxy
 	if ms := d.Kubernetes.ReconnectTimeoutMs; ms != nil {
@@ -263,31 +263,31 @@ func (b *builder) rest(d *document) {
 			b.fail("kubernetes.reconnectTimeoutMs: invalid value %d: must not be negative", *ms)
 		}
 	}
-	b.serverSide(d.Kubernetes.ServerSideApply)
+	b.buildServerSideApply(d.Kubernetes.ServerSideApply)
 	c.Kubernetes.ExecPlugins = d.Kubernetes.ExecPlugins
 	c.Kubernetes.Impersonate = d.Kubernetes.Impersonate
 	c.Server.Host = d.Server.Host
 	if strings.Contains(c.Server.Host, ":") && net.ParseIP(c.Server.Host) == nil {
 		b.fail("server.host: invalid value %q: must be a host without a port; set the port in server.port", c.Server.Host)
 	}
-	b.port("server.port", d.Server.Port, &c.Server.Port)
-	c.Server.TLS = b.ssl(&d.Server.SSL)
+	b.setPort("server.port", d.Server.Port, &c.Server.Port)
+	c.Server.TLS = b.buildServerTLS(&d.Server.SSL)
 	c.Prometheus.Enabled, c.Pprof.Enabled = d.Prometheus.Enabled, d.Pprof.Enabled
 	c.Prometheus.ReplacedNames = d.Prometheus.ReplacedNames
-	b.port("prometheus.port", d.Prometheus.Port, &c.Prometheus.Port)
-	b.port("pprof.port", d.Pprof.Port, &c.Pprof.Port)
+	b.setPort("prometheus.port", d.Prometheus.Port, &c.Prometheus.Port)
+	b.setPort("pprof.port", d.Pprof.Port, &c.Pprof.Port)
 	if d.TimeoutSeconds < 0 || d.TimeoutSeconds > math.MaxInt32 {
 		b.fail("timeoutSeconds: invalid value %d: must not be negative (0 disables the timeout)", d.TimeoutSeconds)
 	}
 	c.Timeout = time.Duration(d.TimeoutSeconds) * time.Second
-	b.logging(&d.Logging)
+	b.buildLogging(&d.Logging)
 	if b.getenv("ARMORY_HUB") != "" {
 		c.Notes = append(c.Notes, Note{Key: "ARMORY_HUB", Text: "obsolete: Armory Cloud has been discontinued"})
 	}
 }
 
 // port allows 0 for tests, where the system chooses.
-func (b *builder) port(name string, in *int, out *int) {
+func (b *builder) setPort(name string, in *int, out *int) {
 	if in == nil {
 		return
 	}
@@ -297,7 +297,7 @@ func (b *builder) port(name string, in *int, out *int) {
 	*out = *in
 }
 
-func validPort(port string) bool {
+func isValidPort(port string) bool {
 	n, err := strconv.Atoi(port)
 	return err == nil && n > 0 && n < 65536
 }

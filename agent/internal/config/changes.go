@@ -12,36 +12,36 @@ func (c Change) String() string { return c.Key + ": " + c.Before + " → " + c.N
 
 // formerly is what keys without effect did there. Keys that are not listed did nothing there either, or were
 // Clouddriver's.
-func formerly() map[string]string {
+func armoryBehavior() map[string]string {
 	const (
-		budget  = "limited concurrent list requests"
-		pings   = "configured keepalive pings"
-		dynamic = "controlled whether Clouddriver could assign accounts to the agent"
-		resent  = "retried sending results"
-		spread  = "balanced agents across Clouddriver replicas"
-		applied = "changed how manifests were applied"
+		throttling = "limited concurrent list requests"
+		pings      = "configured keepalive pings"
+		dynamic    = "controlled whether Clouddriver could assign accounts to the agent"
+		retries    = "retried sending results"
+		balancing  = "balanced agents across Clouddriver replicas"
+		applied    = "changed how manifests were applied"
 	)
 	return map[string]string{
-		"balanceConnection":                                     spread,
+		"balanceConnection":                                     balancing,
 		"certFile":                                              "specified a trusted certificate",
 		"clouddriver.cacheRetryIntervalSeconds":                 "retried sending cache updates",
 		"clouddriver.dynamicAccountsEnabled":                    dynamic,
 		"clouddriver.keepAliveHeartbeatSeconds":                 pings,
 		"clouddriver.keepAliveOperationSeconds":                 "closed idle connections",
 		"clouddriver.keepAliveTimeOutSeconds":                   "closed connections after a keepalive timeout",
-		"clouddriver.responseRetries":                           resent,
-		"clouddriver.retries":                                   resent,
+		"clouddriver.responseRetries":                           retries,
+		"clouddriver.retries":                                   retries,
 		"clouddriver.tls.insecureSkipVerify":                    "skipped verification of Clouddriver's certificate",
-		"clouddriverNamespace":                                  spread,
-		"domainName":                                            spread,
+		"clouddriverNamespace":                                  balancing,
+		"domainName":                                            balancing,
 		"dynamicAccountsEnabled":                                dynamic,
 		"hub":                                                   "connected to Armory Cloud",
 		"kubernetes.accounts[].maxResumableResourceAgeMs":       "limited the age of resumable watches",
 		"kubernetes.accounts[].oAuthScopes":                     "authenticated to GKE clusters",
 		"kubernetes.accounts[].skipManifestDefaults":            applied,
 		"kubernetes.accounts[].skipServerSideApply":             applied,
-		"kubernetes.cacheGroupDelayMs":                          budget,
-		"kubernetes.cacheGroupSize":                             budget,
+		"kubernetes.cacheGroupDelayMs":                          throttling,
+		"kubernetes.cacheGroupSize":                             throttling,
 		"kubernetes.dynamicAccountsOnly":                        "ignored the accounts in the agent configuration",
 		"kubernetes.retries":                                    "retried API server requests",
 		"kubernetes.serverSideApply.clearManagedFields":         applied,
@@ -49,24 +49,24 @@ func formerly() map[string]string {
 		"kubernetes.serverSideApply.kinds[].clearManagedFields": applied,
 		"kubernetes.serverSideApply.kinds[].manifestDefaults":   applied,
 		"logging.remote":                                        "sent logs to the vendor",
-		"tasks":                                                 budget,
+		"tasks":                                                 throttling,
 	}
 }
 
 // changes compares what a configuration asks for with what the Armory Scale Agent did of it.
-func (b *builder) changes(d *document) {
+func (b *builder) buildChanges(d *document) {
 	c := b.config
 	add := func(key, before, now string) { c.Changes = append(c.Changes, Change{key, before, now}) }
 	if d.Clouddriver.Insecure && !c.Clouddriver.Insecure {
-		add("clouddriver.insecure", "plaintext", "TLS, verifying the bridge with "+c.Clouddriver.TLS.known())
+		add("clouddriver.insecure", "plaintext", "TLS, verifying the bridge with "+c.Clouddriver.TLS.describeTrust())
 	}
-	before := formerly()
+	before := armoryBehavior()
 	for _, n := range c.Notes {
 		// false was an answer to who may give accounts to the agent.
-		asked := b.asked[n.Key] || strings.HasSuffix(n.Key, "dynamicAccountsEnabled")
-		if did, known := before[n.Key]; known && asked {
+		isSet := b.nonEmptyKeys[n.Key] || strings.HasSuffix(n.Key, "dynamicAccountsEnabled")
+		if behavior, ok := before[n.Key]; ok && isSet {
 			now := strings.TrimPrefix(strings.TrimPrefix(n.Text, "obsolete: "), "ignored: ")
-			add(n.Key, did, "no effect: "+now)
+			add(n.Key, behavior, "no effect: "+now)
 		}
 	}
 	if c.Clouddriver.Identity.ClientCertFile != "" {
@@ -79,14 +79,14 @@ func (b *builder) changes(d *document) {
 	if c.Logging.File.Path != "" && d.Logging.MultiWrite == nil {
 		add("logging.file", "logged only to the file", "logs to the file and to standard error; set logging.multiWrite: false to log only to the file")
 	}
-	some := func(is func(a Account) bool) bool { return slices.ContainsFunc(c.Accounts, is) }
-	if some(func(a Account) bool { return len(a.OmitNamespaces) > 0 }) {
+	anyAccount := func(match func(a Account) bool) bool { return slices.ContainsFunc(c.Accounts, match) }
+	if anyAccount(func(a Account) bool { return len(a.OmitNamespaces) > 0 }) {
 		add(accountsPath+"[].omitNamespaces", "no effect", "excludes these namespaces")
 	}
-	if some(func(a Account) bool { return a.OnlySpinnakerManaged }) {
+	if anyAccount(func(a Account) bool { return a.OnlySpinnakerManaged }) {
 		add(accountsPath+"[].onlySpinnakerManaged", "no effect", "caches only resources that Spinnaker deployed")
 	}
-	if some(func(a Account) bool { return slices.ContainsFunc(a.roles(), hasSpace) }) {
+	if anyAccount(func(a Account) bool { return slices.ContainsFunc(a.roles(), hasSpace) }) {
 		add(accountsPath+"[].permissions", "allowed all users, because a role name contains whitespace",
 			"allows only the listed roles")
 	}
@@ -94,8 +94,8 @@ func (b *builder) changes(d *document) {
 
 // roles are all that the account's permissions name.
 func (a Account) roles() (all []string) {
-	for _, some := range a.Permissions {
-		all = append(all, some...)
+	for _, roles := range a.Permissions {
+		all = append(all, roles...)
 	}
 	return all
 }
@@ -103,10 +103,10 @@ func (a Account) roles() (all []string) {
 func hasSpace(role string) bool { return strings.ContainsAny(role, " \t") }
 
 // toAdd says what an agent with this configuration still needs, apart from an identity, to reach bridges of ours.
-func (b *builder) toAdd() {
+func (b *builder) buildSettingsToAdd() {
 	c := &b.config.Clouddriver
 	if !c.Insecure && c.TLS.Pin == "" && c.TLS.CACertFile == "" {
-		b.config.ToAdd = append(b.config.ToAdd, "clouddriver.tls.pin: set the CA pin from `fairlead status` in this setting, in FAIRLEAD_PIN or in "+identityPlace+"/"+pinName+" (not needed if a public CA signed the bridge certificates)")
+		b.config.ToAdd = append(b.config.ToAdd, "clouddriver.tls.pin: set the CA pin from `fairlead status` in this setting, in FAIRLEAD_PIN or in "+identityDir+"/"+pinFileName+" (not needed if a public CA signed the bridge certificates)")
 	}
 	if c.Identity.ClientCertFile != "" {
 		b.config.ToAdd = append(b.config.ToAdd, "bridge configuration: set agents.tls.clientCaFile to the CA that issued clouddriver.tls.clientCertFile, and list the certificate's accounts in agents.certificates")

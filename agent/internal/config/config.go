@@ -203,8 +203,8 @@ type TokenSource struct {
 
 // Format hides the token from every verb: fmt does not ask the methods of a field that is not exported.
 func (t TokenSource) Format(f fmt.State, _ rune) {
-	if place := t.file + t.reference; place != "" {
-		_, _ = io.WriteString(f, "token in "+place)
+	if location := t.file + t.reference; location != "" {
+		_, _ = io.WriteString(f, "token in "+location)
 		return
 	}
 	_, _ = io.WriteString(f, redacted)
@@ -221,8 +221,8 @@ func (t TokenSource) Reference() (secrets.Reference, bool) {
 	if t.reference == "" {
 		return secrets.Reference{}, false
 	}
-	from, err := secrets.Parse(t.reference)
-	return from, err == nil // it was checked when it was read
+	ref, err := secrets.Parse(t.reference)
+	return ref, err == nil // it was checked when it was read
 }
 
 // Token returns the token, unless it is in a secret that has to be asked for.
@@ -252,7 +252,7 @@ func (t TokenSource) Token() (Secret, error) {
 }
 
 // defaults are those of the Armory Scale Agent, but for insecure: plaintext there, TLS here.
-func defaults() *Config {
+func defaultConfig() *Config {
 	return &Config{
 		Clouddriver: Clouddriver{
 			Address: "spin-clouddriver-grpc:9091",

@@ -165,23 +165,23 @@ zoneId: zone
 
 // everyKey is each key that the Armory Scale Agent's documentation and Clouddriver's accounts have, with a value that
 // asks for nothing special.
-func everyKey(known map[string]key, inAccount bool) map[string]any {
+func everyKey(known map[string]keySpec, inAccount bool) map[string]any {
 	content := map[string]any{}
 	for name, k := range known {
-		switch k.shape {
-		case section:
-			content[name] = everyKey(k.keys, inAccount)
-		case sections:
-			content[name] = []any{everyKey(k.keys, true)}
-		case text:
+		switch k.valueType {
+		case typeMapping:
+			content[name] = everyKey(k.children, inAccount)
+		case typeMappingList:
+			content[name] = []any{everyKey(k.children, true)}
+		case typeString:
 			content[name] = "1"
-		case boolean:
+		case typeBool:
 			content[name] = false
-		case whole, number:
+		case typeInt, typeNumber:
 			content[name] = 1
-		case texts:
+		case typeStringList:
 			content[name] = []any{}
-		case anything:
+		case typeAny:
 			content[name] = map[string]any{"READ": []any{"x"}}
 		}
 	}
@@ -200,11 +200,11 @@ func TestKeysWithoutEffectAreNotedOnceHoweverManyAccountsHaveThem(t *testing.T) 
 		lines = append(lines, n.String())
 	}
 	want := []string{
-		"tasks: obsolete: " + byBytes,
+		"tasks: obsolete: " + noteNoThrottling,
 		"hub: obsolete: Armory Cloud has been discontinued; set the bridge address in clouddriver.grpc",
 		"kubernetes.serverSideApply.clearManagedFields: obsolete: the agent takes ownership of fields that another field manager applied for Spinnaker, so managed fields do not need to be cleared",
-		"kubernetes.accounts[].cacheThreads (a0, a1, a2, a3, a4, …): obsolete: " + polling,
-		"kubernetes.accounts[].zoneId (a0, a1, a2, a3, a4, …): obsolete: " + ofTheAPI,
+		"kubernetes.accounts[].cacheThreads (a0, a1, a2, a3, a4, …): obsolete: " + noteNoPolling,
+		"kubernetes.accounts[].zoneId (a0, a1, a2, a3, a4, …): obsolete: " + noteDynamicAccountsAPI,
 	}
 	if diff := cmp.Diff(want, lines); diff != "" {
 		t.Error(diff)
@@ -212,7 +212,7 @@ func TestKeysWithoutEffectAreNotedOnceHoweverManyAccountsHaveThem(t *testing.T) 
 }
 
 func TestEveryKeyIsKnown(t *testing.T) {
-	content, err := json.Marshal(everyKey(keys(), false))
+	content, err := json.Marshal(everyKey(knownKeys(), false))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -255,13 +255,13 @@ kubernetes.accounts.cacheIntervalSeconds kubernetes.accounts.cacheAllApplication
 
 func TestDocumentedKeysAreKnown(t *testing.T) {
 	for _, path := range strings.Fields(documented) {
-		known := keys()
+		known := knownKeys()
 		for _, name := range strings.Split(path, ".") {
-			_, k, ok := lookup(known, name)
+			_, k, ok := lookupKey(known, name)
 			if !ok {
 				t.Errorf("%s is not known", path)
 			}
-			known = k.keys
+			known = k.children
 		}
 	}
 }
@@ -574,7 +574,7 @@ func FuzzLoad(f *testing.F) {
 			return
 		}
 		for _, a := range c.Accounts {
-			if !accountName.MatchString(a.Name) {
+			if !accountNamePattern.MatchString(a.Name) {
 				t.Errorf("account %q is served", a.Name)
 			}
 		}

@@ -39,9 +39,9 @@ var groups = []struct{ title, prefix, note string }{
 // TestDocumentationListsEveryKeyAsItIs writes the page from the table of keys.
 func TestDocumentationListsEveryKeyAsItIs(t *testing.T) {
 	tables, idle := make([]strings.Builder, len(groups)), []string(nil)
-	said := meanings()
-	leaves("", keys(), func(path string, k key) {
-		if k.declined+k.note != "" {
+	said := keyDocs()
+	leaves("", knownKeys(), func(path string, k keySpec) {
+		if k.unsafeNote+k.obsoleteNote != "" {
 			idle = append(idle, "`"+path+"`")
 			return
 		}
@@ -50,14 +50,14 @@ func TestDocumentationListsEveryKeyAsItIs(t *testing.T) {
 			t.Errorf("%s: meanings does not say what it does", path)
 		}
 		delete(said, path)
-		does := m.does
-		if k.secret && !strings.Contains(does, "reference") {
+		does := m.description
+		if k.allowsReference && !strings.Contains(does, "reference") {
 			does += " Accepts a [secret reference](credentials.md)."
 		}
 		at := slices.IndexFunc(groups, func(g struct{ title, prefix, note string }) bool {
 			return strings.HasPrefix(path, g.prefix)
 		})
-		fmt.Fprintf(&tables[at], "| `%s` | %s | %s |\n", path, m.usual, does)
+		fmt.Fprintf(&tables[at], "| `%s` | %s | %s |\n", path, m.defaultValue, does)
 	})
 	for path := range said {
 		t.Errorf("%s: meanings speaks of it, and it is no key that is used", path)
@@ -89,16 +89,16 @@ func TestDocumentationListsEveryKeyAsItIs(t *testing.T) {
 }
 
 // leaves calls do for each key that has a value of its own, in order.
-func leaves(path string, all map[string]key, do func(string, key)) {
+func leaves(path string, all map[string]keySpec, do func(string, keySpec)) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		k, full := all[name], path+name
-		if len(k.keys) == 0 || k.note != "" {
+		if len(k.children) == 0 || k.obsoleteNote != "" {
 			do(full, k)
 			continue
 		}
-		if k.shape == sections {
+		if k.valueType == typeMappingList {
 			full += "[]"
 		}
-		leaves(full+".", k.keys, do)
+		leaves(full+".", k.children, do)
 	}
 }

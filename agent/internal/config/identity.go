@@ -68,37 +68,37 @@ type tlsDocument struct {
 const tokenPrefix = "flt_"
 
 // identity takes clouddriver.auth and the client's part of clouddriver.tls.
-func (b *builder) identity(auth *authDocument, tls *tlsDocument) {
+func (b *builder) buildIdentity(auth *authDocument, tls *tlsDocument) {
 	out := &b.config.Clouddriver.Identity
 	out.ServiceAccountTokenFile = certfile.Path(auth.ServiceAccountTokenFile)
 	out.CertificateFile, out.CertificateSecret = certfile.Path(auth.CertificateFile), auth.CertificateSecret
 	value, file := strings.TrimSpace(auth.Token), certfile.Path(auth.TokenFile)
-	environment := strings.TrimSpace(b.getenv("FAIRLEAD_TOKEN"))
-	b.given(tls, out)
-	if environment+file+out.ServiceAccountTokenFile+out.ClientCertFile == "" && !strings.HasPrefix(value, tokenPrefix) {
-		file = b.mounted(tokenName)
+	envToken := strings.TrimSpace(b.getenv("FAIRLEAD_TOKEN"))
+	b.buildClientCert(tls, out)
+	if envToken+file+out.ServiceAccountTokenFile+out.ClientCertFile == "" && !strings.HasPrefix(value, tokenPrefix) {
+		file = b.mountedFile(tokenFileName)
 	}
-	others := environment != "" || file != "" || out.ServiceAccountTokenFile != "" || out.ClientCertFile != ""
-	if value != "" && others && !strings.HasPrefix(value, tokenPrefix) {
+	hasOtherMethod := envToken != "" || file != "" || out.ServiceAccountTokenFile != "" || out.ClientCertFile != ""
+	if value != "" && hasOtherMethod && !strings.HasPrefix(value, tokenPrefix) {
 		// As in the Armory Scale Agent.
 		out.ProxyToken, value = b.tokenSource("clouddriver.auth.token", value), ""
 	}
-	b.command(auth, out)
-	ways := 0
-	for _, given := range []bool{value+file+environment != "", out.ServiceAccountTokenFile != "",
+	b.buildTokenCommand(auth, out)
+	methods := 0
+	for _, set := range []bool{value+file+envToken != "", out.ServiceAccountTokenFile != "",
 		out.ClientCertFile != ""} {
-		if given {
-			ways++
+		if set {
+			methods++
 		}
 	}
 	switch {
-	case ways > 1:
+	case methods > 1:
 		b.fail("clouddriver.auth and clouddriver.tls: set only one of an enrollment token, serviceAccountTokenFile and clientCertFile")
-	case ways == 0:
-		b.missing = fmt.Errorf("clouddriver.auth.tokenFile is not set, so the agent cannot authenticate. Run `%s`, "+
-			"then mount the token and the CA pin from a Secret at %s/%s and %[2]s/%[4]s, or set FAIRLEAD_TOKEN and FAIRLEAD_PIN", b.joinCommand(), identityPlace, tokenName, pinName)
-	case value+file+environment != "":
-		b.token(value, file, environment)
+	case methods == 0:
+		b.missingIdentity = fmt.Errorf("clouddriver.auth.tokenFile is not set, so the agent cannot authenticate. Run `%s`, "+
+			"then mount the token and the CA pin from a Secret at %s/%s and %[2]s/%[4]s, or set FAIRLEAD_TOKEN and FAIRLEAD_PIN", b.joinCommand(), identityDir, tokenFileName, pinFileName)
+	case value+file+envToken != "":
+		b.buildToken(value, file, envToken)
 	case out.ServiceAccountTokenFile != "":
 		b.config.Clouddriver.ServiceAccountToken = FileToken(out.ServiceAccountTokenFile)
 		if tls.Proxied {
@@ -123,7 +123,7 @@ func (b *builder) identity(auth *authDocument, tls *tlsDocument) {
 
 // overrule has a token of the environment take the place of the file's client certificate. It comes before anything
 // that follows from there being a certificate: without TLS a certificate may be proven, and a token must not travel.
-func (b *builder) overrule(tls *tlsDocument) {
+func (b *builder) applyTokenOverride(tls *tlsDocument) {
 	if strings.TrimSpace(b.getenv("FAIRLEAD_TOKEN")) == "" || tls.ClientCertFile == "" {
 		return
 	}
@@ -135,12 +135,12 @@ func (b *builder) overrule(tls *tlsDocument) {
 // wantsPlaintext tells whether clouddriver.insecure: true is meant here as it was in the Armory Scale Agent, where it
 // stands in every file: somebody has said that a token may travel so, or a certificate is proven inside the stream.
 func wantsPlaintext(explicit bool, tls *tlsDocument) bool {
-	proven := tls.ClientCertFile != "" && strings.TrimSpace(tls.Pin) != ""
-	return explicit || proven && tls.CacertFile == "" && !tls.Proxied
+	inStreamProof := tls.ClientCertFile != "" && strings.TrimSpace(tls.Pin) != ""
+	return explicit || inStreamProof && tls.CacertFile == "" && !tls.Proxied
 }
 
 // known words by what the agent knows its bridge.
-func (t TLS) known() string {
+func (t TLS) describeTrust() string {
 	switch {
 	case t.Pin != "":
 		return "clouddriver.tls.pin"
@@ -152,13 +152,13 @@ func (t TLS) known() string {
 }
 
 // token takes the enrolment token from the one place that has it.
-func (b *builder) token(value, file, environment string) {
+func (b *builder) buildToken(value, file, envToken string) {
 	out := &b.config.Clouddriver.Token
 	switch {
 	case value != "" && file != "":
 		b.fail("clouddriver.auth.token and tokenFile %q are mutually exclusive", file)
-	case environment != "":
-		*out = b.tokenSource("FAIRLEAD_TOKEN", environment)
+	case envToken != "":
+		*out = b.tokenSource("FAIRLEAD_TOKEN", envToken)
 		if value != "" || file != "" {
 			b.warn("clouddriver.auth", "ignored because the environment variable FAIRLEAD_TOKEN takes precedence")
 		}
@@ -169,7 +169,7 @@ func (b *builder) token(value, file, environment string) {
 	default:
 		*out = FileToken(file)
 	}
-	if _, elsewhere := out.Reference(); elsewhere {
+	if _, isReference := out.Reference(); isReference {
 		return
 	}
 	if _, err := out.Token(); err != nil {
@@ -182,24 +182,24 @@ func (b *builder) tokenSource(key, value string) TokenSource {
 	if !secrets.IsReference(value) {
 		return StaticToken(value)
 	}
-	b.reference(key, value)
+	b.validateReference(key, value)
 	return TokenSource{reference: value}
 }
 
 // reference checks a value that names a secret.
-func (b *builder) reference(key, value string) {
-	switch from, err := secrets.Parse(value); {
+func (b *builder) validateReference(key, value string) {
+	switch ref, err := secrets.Parse(value); {
 	case err != nil:
 		b.fail("%s: %w", key, err)
-	case from.Engine == secrets.EngineVault && b.config.Secrets.Vault == nil:
-		b.fail("%s: %s refers to Vault, but Vault is not configured; set secrets.vault.enabled, url and authMethod", key, from)
+	case ref.Engine == secrets.EngineVault && b.config.Secrets.Vault == nil:
+		b.fail("%s: %s refers to Vault, but Vault is not configured; set secrets.vault.enabled, url and authMethod", key, ref)
 	}
 }
 
 // joinCommand is what an operator types for the accounts of this configuration: one account's agent is installed anew
 // in the same breath.
 func (b *builder) joinCommand() string {
-	switch names := b.names; len(names) {
+	switch names := b.accountNames; len(names) {
 	case 0:
 		return "fairlead token create --accounts NAME"
 	case 1:
@@ -210,7 +210,7 @@ func (b *builder) joinCommand() string {
 }
 
 // given takes a client certificate that somebody else renews.
-func (b *builder) given(tls *tlsDocument, out *Identity) {
+func (b *builder) buildClientCert(tls *tlsDocument, out *Identity) {
 	out.ClientCertFile, out.ClientKeyFile, out.ClientKeyPasswordFile = certfile.Path(tls.ClientCertFile),
 		certfile.Path(tls.ClientKeyFile), certfile.Path(tls.ClientKeyPasswordFile)
 	// The Armory Scale Agent's documentation has both names.
@@ -219,7 +219,7 @@ func (b *builder) given(tls *tlsDocument, out *Identity) {
 		out.ClientKeyFile = out.ClientCertFile // a PEM file may hold both
 	}
 	if password := out.ClientKeyPassword.Reveal(); secrets.IsReference(password) {
-		b.reference("clouddriver.tls.clientKeyFilePassword", password)
+		b.validateReference("clouddriver.tls.clientKeyFilePassword", password)
 	}
 	switch {
 	case tls.ClientKeyFilePassword != "" && tls.ClientKeyPassword != "", out.ClientKeyPassword != "" &&
@@ -234,7 +234,7 @@ func (b *builder) given(tls *tlsDocument, out *Identity) {
 }
 
 // command takes clouddriver.auth.tokenCommand.
-func (b *builder) command(auth *authDocument, out *Identity) {
+func (b *builder) buildTokenCommand(auth *authDocument, out *Identity) {
 	in := &auth.TokenCommand
 	if in.Command == "" {
 		if len(in.Args) > 0 || in.Format != "" {

@@ -3,58 +3,66 @@ package config
 import "maps"
 
 // shape is what a value must look like.
-type shape int
+type valueType int
 
 const (
-	anything shape = iota
-	text
-	file
-	boolean
-	whole
-	number
-	texts
-	section
-	sections
+	typeAny valueType = iota
+	typeString
+	typeFile
+	typeBool
+	typeInt
+	typeNumber
+	typeStringList
+	typeMapping
+	typeMappingList
 )
 
-func (s shape) String() string {
+func (s valueType) String() string {
 	return [...]string{"any value", "a string", "a file path", "true or false", "an integer", "a number",
 		"a list of strings", "a mapping", "a list of mappings"}[s]
 }
 
 // key is one key of the configuration and what becomes of it.
-type key struct {
-	shape shape
+type keySpec struct {
+	valueType valueType
 	// note: accepted, does nothing, and the log says this once.
-	note string
+	obsoleteNote string
 	// secret: the value may be a reference to a secret.
-	secret bool
+	allowsReference bool
 	// never: what is wrong with the key when it has no value; "": it is as if it were not there.
-	never string
+	nullError string
 	// declined: the key asks for less security. The agent does not do it, and warns of that unless the value is false,
 	// empty or zero.
-	declined string
+	unsafeNote string
 	// keys of a section, or of each section of a list.
-	keys map[string]key
+	children map[string]keySpec
 }
 
-func used(s shape) key                     { return key{shape: s} }
-func secret(s shape) key                   { return key{shape: s, secret: true} }
-func group(keys map[string]key) key        { return key{shape: section, keys: keys} }
-func obsolete(s shape, why string) key     { return key{shape: s, note: "obsolete: " + why} }
-func declined(s shape, instead string) key { return key{shape: s, declined: instead} }
-func obsoleteGroup(why string) key         { return key{shape: anything, note: "obsolete: " + why} }
-func list(keys map[string]key) key         { return key{shape: sections, keys: keys} }
-func each(s shape, names ...string) map[string]key {
-	keys := map[string]key{}
+func supported(s valueType) keySpec           { return keySpec{valueType: s} }
+func secretKey(s valueType) keySpec           { return keySpec{valueType: s, allowsReference: true} }
+func mapping(keys map[string]keySpec) keySpec { return keySpec{valueType: typeMapping, children: keys} }
+func obsolete(s valueType, reason string) keySpec {
+	return keySpec{valueType: s, obsoleteNote: "obsolete: " + reason}
+}
+func unsafeKey(s valueType, instead string) keySpec {
+	return keySpec{valueType: s, unsafeNote: instead}
+}
+func obsoleteMapping(reason string) keySpec {
+	return keySpec{valueType: typeAny, obsoleteNote: "obsolete: " + reason}
+}
+func mappingList(keys map[string]keySpec) keySpec {
+	return keySpec{valueType: typeMappingList, children: keys}
+}
+func supportedKeys(s valueType, names ...string) map[string]keySpec {
+	keys := map[string]keySpec{}
 	for _, n := range names {
-		keys[n] = used(s)
+		keys[n] = supported(s)
 	}
 	return keys
 }
 
-func merged(all ...map[string]key) map[string]key {
-	keys := map[string]key{}
+func mergeKeys(all ...map[string]keySpec) map[string]keySpec {
+	keys := map[string]keySpec{}
 	for _, m := range all {
 		maps.Copy(keys, m)
 	}
@@ -62,199 +70,208 @@ func merged(all ...map[string]key) map[string]key {
 }
 
 const (
-	ownRecords = "the agent resumes from its own state, or resyncs with the bridge if it has no state"
-	byBytes    = "list requests are paginated and memory use is bounded, so startup needs no throttling"
-	polling    = "the agent uses watches instead of polling"
-	byContext  = "the context setting selects the cluster and user from the kubeconfig"
-	noKubectl  = "the agent calls the API server directly and does not run kubectl"
-	oneRule    = "sessions use a bidirectional heartbeat, and the bridge sets its interval"
-	ofTheAPI   = "this setting belongs to the dynamic accounts API; " +
+	noteResumesFromState   = "the agent resumes from its own state, or resyncs with the bridge if it has no state"
+	noteNoThrottling       = "list requests are paginated and memory use is bounded, so startup needs no throttling"
+	noteNoPolling          = "the agent uses watches instead of polling"
+	noteUseContext         = "the context setting selects the cluster and user from the kubeconfig"
+	noteNoKubectl          = "the agent calls the API server directly and does not run kubectl"
+	noteHeartbeat          = "sessions use a bidirectional heartbeat, and the bridge sets its interval"
+	noteDynamicAccountsAPI = "this setting belongs to the dynamic accounts API; " +
 		"in the agent configuration, use the top-level zoneId and the account's kubeconfigFile"
-	ofClouddriver = "this setting belongs in the Clouddriver configuration"
-	toTheBridge   = "configure this feature in the bridge configuration (fairlead-bridge.yml)"
+	noteClouddriverSetting = "this setting belongs in the Clouddriver configuration"
+	noteBridgeSetting      = "configure this feature in the bridge configuration (fairlead-bridge.yml)"
 )
 
 // keys returns every key that is known. Keys are compared without regard to case, as the Armory Scale Agent did; its
 // documentation spells some of them in two ways.
-func keys() map[string]key {
-	return map[string]key{
-		"clouddriver": group(clouddriverKeys()),
-		"kubernetes":  group(kubernetesKeys()),
-		"logging":     group(loggingKeys()),
-		"pprof":       group(map[string]key{"enabled": used(boolean), "port": used(whole)}),
-		"prometheus": group(map[string]key{"enabled": used(boolean), "port": used(whole),
-			"replacedNames": used(boolean)}),
-		"server": group(serverKeys()),
-		"secrets": group(map[string]key{"refreshSeconds": used(whole), "vault": group(merged(
-			each(boolean, "enabled", "noProxy"),
-			each(text, "url", "authMethod", "role", "path", "username", "password", "userAuthPath", "namespace",
-				"token", "roleId", "secretId"),
-			each(file, "passwordFile", "tokenFile", "secretIdFile", "serviceAccountTokenFile"),
-			map[string]key{"tls": group(merged(each(boolean, "insecureSkipVerify"), each(text, "serverName"),
-				each(file, "cacertFile", "clientCertFile", "clientKeyFile")))}))}),
-		"tasks":          obsoleteGroup(byBytes),
-		"timeoutSeconds": used(whole),
-		"zoneId":         used(text),
-		"dynamicAccountsEnabled": obsolete(boolean,
+func knownKeys() map[string]keySpec {
+	return map[string]keySpec{
+		"clouddriver": mapping(clouddriverKeys()),
+		"kubernetes":  mapping(kubernetesKeys()),
+		"logging":     mapping(loggingKeys()),
+		"pprof":       mapping(map[string]keySpec{"enabled": supported(typeBool), "port": supported(typeInt)}),
+		"prometheus": mapping(map[string]keySpec{"enabled": supported(typeBool), "port": supported(typeInt),
+			"replacedNames": supported(typeBool)}),
+		"server": mapping(serverKeys()),
+		"secrets": mapping(map[string]keySpec{"refreshSeconds": supported(typeInt), "vault": mapping(mergeKeys(
+			supportedKeys(typeBool, "enabled", "noProxy"),
+			supportedKeys(typeString, "url", "authMethod", "role", "path", "username", "password", "userAuthPath",
+				"namespace", "token", "roleId", "secretId"),
+			supportedKeys(typeFile, "passwordFile", "tokenFile", "secretIdFile", "serviceAccountTokenFile"),
+			map[string]keySpec{"tls": mapping(mergeKeys(supportedKeys(typeBool, "insecureSkipVerify"), supportedKeys(typeString, "serverName"),
+				supportedKeys(typeFile, "cacertFile", "clientCertFile", "clientKeyFile")))}))}),
+		"tasks":          obsoleteMapping(noteNoThrottling),
+		"timeoutSeconds": supported(typeInt),
+		"zoneId":         supported(typeString),
+		"dynamicAccountsEnabled": obsolete(typeBool,
 			"the agent's identity determines which dynamic accounts can be assigned to it"),
-		"dynamicAccounts":      obsoleteGroup(toTheBridge),
-		"balanceConnection":    obsolete(boolean, "bridges balance agents automatically"),
-		"clouddriverNamespace": obsolete(text, "bridges balance agents automatically"),
-		"domainName":           obsolete(text, "bridges balance agents automatically"),
-		"local":                obsoleteGroup("this was a development mode of the Armory Scale Agent"),
-		"hub":                  obsoleteGroup("Armory Cloud has been discontinued; set the bridge address in clouddriver.grpc"),
-		"certFile": declined(text,
+		"dynamicAccounts":      obsoleteMapping(noteBridgeSetting),
+		"balanceConnection":    obsolete(typeBool, "bridges balance agents automatically"),
+		"clouddriverNamespace": obsolete(typeString, "bridges balance agents automatically"),
+		"domainName":           obsolete(typeString, "bridges balance agents automatically"),
+		"local":                obsoleteMapping("this was a development mode of the Armory Scale Agent"),
+		"hub":                  obsoleteMapping("Armory Cloud has been discontinued; set the bridge address in clouddriver.grpc"),
+		"certFile": unsafeKey(typeString,
 			"this certificate is not trusted; set the CA in clouddriver.tls.cacertFile or the CA pin in clouddriver.tls.pin"),
 	}
 }
 
-func clouddriverKeys() map[string]key {
-	return map[string]key{
-		"grpc":     used(text),
-		"insecure": used(boolean),
-		"tls": group(map[string]key{
-			"serverName": used(text),
-			"cacertFile": used(file),
-			"pin":        used(text),
-			"insecureSkipVerify": declined(boolean,
+func clouddriverKeys() map[string]keySpec {
+	return map[string]keySpec{
+		"grpc":     supported(typeString),
+		"insecure": supported(typeBool),
+		"tls": mapping(map[string]keySpec{
+			"serverName": supported(typeString),
+			"cacertFile": supported(typeFile),
+			"pin":        supported(typeString),
+			"insecureSkipVerify": unsafeKey(typeBool,
 				"the agent always verifies the bridge certificate to protect its token; set clouddriver.tls.pin to the CA pin from `fairlead status`"),
-			"proxied":               used(boolean),
-			"clientCertFile":        used(file),
-			"clientKeyFile":         used(file),
-			"clientKeyFilePassword": secret(text),
-			"clientKeyPassword":     secret(text),
-			"clientKeyPasswordFile": used(file),
+			"proxied":               supported(typeBool),
+			"clientCertFile":        supported(typeFile),
+			"clientKeyFile":         supported(typeFile),
+			"clientKeyFilePassword": secretKey(typeString),
+			"clientKeyPassword":     secretKey(typeString),
+			"clientKeyPasswordFile": supported(typeFile),
 		}),
-		"auth": group(map[string]key{
-			"token":                   secret(text),
-			"tokenFile":               secret(file),
-			"plaintext":               used(boolean),
-			"serviceAccountTokenFile": used(file),
-			"certificateFile":         used(file),
-			"certificateSecret":       used(text),
-			"tokenCommand": group(map[string]key{
-				"command": used(text), "args": used(texts), "format": used(text), "refreshIntervalSeconds": used(whole),
+		"auth": mapping(map[string]keySpec{
+			"token":                   secretKey(typeString),
+			"tokenFile":               secretKey(typeFile),
+			"plaintext":               supported(typeBool),
+			"serviceAccountTokenFile": supported(typeFile),
+			"certificateFile":         supported(typeFile),
+			"certificateSecret":       supported(typeString),
+			"tokenCommand": mapping(map[string]keySpec{
+				"command": supported(typeString), "args": supported(typeStringList), "format": supported(typeString),
+				"refreshIntervalSeconds": supported(typeInt),
 			}),
 		}),
-		"noProxy":                   used(boolean),
-		"keepAliveHeartbeatSeconds": obsolete(whole, oneRule),
-		"keepAliveTimeOutSeconds":   obsolete(whole, oneRule),
-		"keepAliveOperationSeconds": obsolete(whole, oneRule),
-		"backoff": group(map[string]key{
-			"baseDelay": used(whole), "multiplier": used(number), "jitter": used(number), "maxDelay": used(whole),
+		"noProxy":                   supported(typeBool),
+		"keepAliveHeartbeatSeconds": obsolete(typeInt, noteHeartbeat),
+		"keepAliveTimeOutSeconds":   obsolete(typeInt, noteHeartbeat),
+		"keepAliveOperationSeconds": obsolete(typeInt, noteHeartbeat),
+		"backoff": mapping(map[string]keySpec{
+			"baseDelay": supported(typeInt), "multiplier": supported(typeNumber), "jitter": supported(typeNumber),
+			"maxDelay": supported(typeInt),
 		}),
-		"responseRetries":           obsoleteGroup("the agent keeps each result until the bridge acknowledges it"),
-		"retries":                   obsoleteGroup("the agent keeps each result until the bridge acknowledges it"),
-		"cacheRetryIntervalSeconds": obsolete(whole, "unacknowledged cache updates are resent automatically"),
-		"dynamicAccountsEnabled": obsolete(boolean,
+		"responseRetries":           obsoleteMapping("the agent keeps each result until the bridge acknowledges it"),
+		"retries":                   obsoleteMapping("the agent keeps each result until the bridge acknowledges it"),
+		"cacheRetryIntervalSeconds": obsolete(typeInt, "unacknowledged cache updates are resent automatically"),
+		"dynamicAccountsEnabled": obsolete(typeBool,
 			"the agent's identity determines which dynamic accounts can be assigned to it"),
 	}
 }
 
-func kubernetesKeys() map[string]key {
-	apply := map[string]key{
-		"enabled": used(text),
-		"clearManagedFields": obsolete(text,
+func kubernetesKeys() map[string]keySpec {
+	apply := map[string]keySpec{
+		"enabled": supported(typeString),
+		"clearManagedFields": obsolete(typeString,
 			"the agent takes ownership of fields that another field manager applied for Spinnaker, so managed fields do not need to be cleared"),
-		"manifestDefaults": obsolete(text, "since Kubernetes 1.22, applied manifests do not need default values"),
+		"manifestDefaults": obsolete(typeString, "since Kubernetes 1.22, applied manifests do not need default values"),
 	}
-	return map[string]key{
-		"accounts":           list(accountKeys()),
-		"noProxy":            used(boolean),
-		"reconnectTimeoutMs": used(whole),
-		"execPlugins":        used(texts),
-		"impersonate": group(map[string]key{"enabled": used(boolean), "prefix": used(text),
-			"groups": used(texts)}),
-		"cacheGroupSize":    obsolete(whole, byBytes),
-		"cacheGroupDelayMs": obsolete(whole, byBytes),
-		"retries": obsoleteGroup(
+	return map[string]keySpec{
+		"accounts":           mappingList(accountKeys()),
+		"noProxy":            supported(typeBool),
+		"reconnectTimeoutMs": supported(typeInt),
+		"execPlugins":        supported(typeStringList),
+		"impersonate": mapping(map[string]keySpec{"enabled": supported(typeBool), "prefix": supported(typeString),
+			"groups": supported(typeStringList)}),
+		"cacheGroupSize":    obsolete(typeInt, noteNoThrottling),
+		"cacheGroupDelayMs": obsolete(typeInt, noteNoThrottling),
+		"retries": obsoleteMapping(
 			"the agent retries conflicts as kubectl does, and callers retry reads"),
 		// Clouddriver's kubernetes section, which people paste as a whole (KubernetesConfigurationProperties, 1.26 to
 		// 2026.3).
-		"enabled":                 obsolete(boolean, "all listed accounts are enabled"),
-		"primaryAccount":          obsolete(text, ofClouddriver),
-		"kubectl":                 obsoleteGroup(noKubectl),
-		"jobExecutor":             obsoleteGroup(noKubectl),
-		"cache":                   obsoleteGroup("cache.policies in fairlead-bridge.yml controls what is cached"),
-		"oAuth":                   obsoleteGroup(ofClouddriver),
-		"loadNamespacesInAccount": obsolete(boolean, ofClouddriver),
-		"verifyAccountHealth":     obsolete(boolean, ofClouddriver),
-		"dynamicAccountsOnly": obsolete(boolean,
+		"enabled":                 obsolete(typeBool, "all listed accounts are enabled"),
+		"primaryAccount":          obsolete(typeString, noteClouddriverSetting),
+		"kubectl":                 obsoleteMapping(noteNoKubectl),
+		"jobExecutor":             obsoleteMapping(noteNoKubectl),
+		"cache":                   obsoleteMapping("cache.policies in fairlead-bridge.yml controls what is cached"),
+		"oAuth":                   obsoleteMapping(noteClouddriverSetting),
+		"loadNamespacesInAccount": obsolete(typeBool, noteClouddriverSetting),
+		"verifyAccountHealth":     obsolete(typeBool, noteClouddriverSetting),
+		"dynamicAccountsOnly": obsolete(typeBool,
 			"an agent with no configured accounts serves only dynamic accounts"),
-		"serverSideApply": group(merged(apply, map[string]key{
-			"kinds": list(merged(apply, map[string]key{"kind": used(text)})),
+		"serverSideApply": mapping(mergeKeys(apply, map[string]keySpec{
+			"kinds": mappingList(mergeKeys(apply, map[string]keySpec{"kind": supported(typeString)})),
 		})),
 	}
 }
 
-func loggingKeys() map[string]key {
-	return merged(each(text, "level", "format", "file"), each(boolean, "multiWrite", "localTime", "compress"),
-		each(whole, "maxSizeMb", "maxAgeDays", "maxBackups"), map[string]key{
-			"fields": used(anything),
-			"remote": obsoleteGroup("the agent does not send logs to a vendor"),
+func loggingKeys() map[string]keySpec {
+	return mergeKeys(supportedKeys(typeString, "level", "format", "file"), supportedKeys(typeBool, "multiWrite",
+		"localTime", "compress"),
+		supportedKeys(typeInt, "maxSizeMb", "maxAgeDays", "maxBackups"), map[string]keySpec{
+			"fields": supported(typeAny),
+			"remote": obsoleteMapping("the agent does not send logs to a vendor"),
 		})
 }
 
-func serverKeys() map[string]key {
-	return map[string]key{
-		"host": used(text), "port": used(whole),
+func serverKeys() map[string]keySpec {
+	return map[string]keySpec{
+		"host": supported(typeString), "port": supported(typeInt),
 		// Files are texts here: what they are counts only where ssl is enabled.
-		"ssl": group(merged(each(boolean, "enabled"), each(text, "certFile", "keyFile", "caCertFile", "clientAuth"),
-			map[string]key{"keyPassword": secret(text), "keyFilePassword": secret(text)})),
+		"ssl": mapping(mergeKeys(supportedKeys(typeBool, "enabled"), supportedKeys(typeString, "certFile", "keyFile", "caCertFile", "clientAuth"),
+			map[string]keySpec{"keyPassword": secretKey(typeString), "keyFilePassword": secretKey(typeString)})),
 	}
 }
 
 // accountKeys are those of the Armory Scale Agent and those of Clouddriver's ManagedAccount, which people paste.
-func accountKeys() map[string]key {
-	return map[string]key{
-		"name": used(text), "kubeconfigFile": secret(file), "kubeconfigContents": secret(text),
-		"serviceAccount": used(boolean), "context": used(text),
-		"insecure": used(boolean), "noProxy": used(boolean),
-		"namespaces": used(texts), "omitNamespaces": used(texts), "kinds": used(texts), "omitKinds": used(texts),
-		"onlyNamespacedResources": used(boolean), "onlySpinnakerManaged": used(boolean), "metrics": used(boolean),
-		"customResourceDefinitions": list(map[string]key{"kind": used(text), "scope": used(text)}),
-		"permissions":               {shape: anything, never: noRoles},
+func accountKeys() map[string]keySpec {
+	return map[string]keySpec{
+		"name": supported(typeString), "kubeconfigFile": secretKey(typeFile),
+		"kubeconfigContents": secretKey(typeString),
+		"serviceAccount":     supported(typeBool), "context": supported(typeString),
+		"insecure": supported(typeBool), "noProxy": supported(typeBool),
+		"namespaces": supported(typeStringList), "omitNamespaces": supported(typeStringList),
+		"kinds": supported(typeStringList), "omitKinds": supported(typeStringList),
+		"onlyNamespacedResources": supported(typeBool), "onlySpinnakerManaged": supported(typeBool),
+		"metrics": supported(typeBool),
+		"customResourceDefinitions": mappingList(map[string]keySpec{"kind": supported(typeString),
+			"scope": supported(typeString)}),
+		"permissions": {valueType: typeAny, nullError: noRolesMessage},
 
-		"environment": used(text), "accountType": used(text), "debug": used(boolean), "namingStrategy": used(text),
-		"requiredGroupMembership": {shape: texts, never: noRoles}, "cacheAllApplicationRelationships": used(boolean),
-		"customResources": list(map[string]key{
-			"kubernetesKind": used(text), "spinnakerKind": used(text), "deployPriority": used(text),
-			"versioned": used(boolean), "namespaced": used(boolean),
+		"environment": supported(typeString), "accountType": supported(typeString), "debug": supported(typeBool),
+		"namingStrategy":          supported(typeString),
+		"requiredGroupMembership": {valueType: typeStringList, nullError: noRolesMessage}, "cacheAllApplicationRelationships": supported(typeBool),
+		"customResources": mappingList(map[string]keySpec{
+			"kubernetesKind": supported(typeString), "spinnakerKind": supported(typeString),
+			"deployPriority": supported(typeString),
+			"versioned":      supported(typeBool), "namespaced": supported(typeBool),
 		}),
-		"cachingPolicies": list(map[string]key{"kubernetesKind": used(text),
-			"maxEntriesPerAgent": used(whole)}),
-		"rawResourcesEndpointConfig": used(anything),
-		"labels":                     used(anything),
+		"cachingPolicies": mappingList(map[string]keySpec{"kubernetesKind": supported(typeString),
+			"maxEntriesPerAgent": supported(typeInt)}),
+		"rawResourcesEndpointConfig": supported(typeAny),
+		"labels":                     supported(typeAny),
 
-		"zoneId":                       obsolete(text, ofTheAPI),
-		"kubeconfigAgent":              obsolete(text, ofTheAPI),
-		"kubectlRequestTimeoutSeconds": obsolete(whole, noKubectl+"; use timeoutSeconds to limit short read requests"),
-		"serviceAccountName":           obsolete(text, "set serviceAccount: true to use the pod's service account"),
-		"maxResumableResourceAgeMs":    obsolete(whole, ownRecords),
-		"skipServerSideApply": obsolete(boolean,
+		"zoneId":                       obsolete(typeString, noteDynamicAccountsAPI),
+		"kubeconfigAgent":              obsolete(typeString, noteDynamicAccountsAPI),
+		"kubectlRequestTimeoutSeconds": obsolete(typeInt, noteNoKubectl+"; use timeoutSeconds to limit short read requests"),
+		"serviceAccountName":           obsolete(typeString, "set serviceAccount: true to use the pod's service account"),
+		"maxResumableResourceAgeMs":    obsolete(typeInt, noteResumesFromState),
+		"skipServerSideApply": obsolete(typeBool,
 			"the agent uses client-side apply unless kubernetes.serverSideApply or the deploy stage enables server-side apply"),
-		"skipManifestDefaults": obsolete(boolean, "the agent does not add default values to manifests"),
-		"oAuthScopes": obsolete(texts,
+		"skipManifestDefaults": obsolete(typeBool, "the agent does not add default values to manifests"),
+		"oAuthScopes": obsolete(typeStringList,
 			"Kubernetes clients no longer support the gcp auth provider; use a token or an exec plugin in the kubeconfig"),
-		"oAuthServiceAccount": obsolete(text,
+		"oAuthServiceAccount": obsolete(typeString,
 			"Kubernetes clients no longer support the gcp auth provider; use a token or an exec plugin in the kubeconfig"),
-		"kubectlExecutable": obsolete(text, noKubectl),
-		"kubectlPath":       obsolete(text, noKubectl),
-		"cluster":           obsolete(text, byContext),
-		"user":              obsolete(text, byContext),
-		"skin":              obsolete(text, "only older versions of Deck used this setting"),
-		"oAuthTokenCommand": obsolete(anything, "use an exec plugin in the kubeconfig"),
-		"server":            obsolete(text, "the API server address comes from the kubeconfig"),
-		"streamingCaching": obsolete(anything,
+		"kubectlExecutable": obsolete(typeString, noteNoKubectl),
+		"kubectlPath":       obsolete(typeString, noteNoKubectl),
+		"cluster":           obsolete(typeString, noteUseContext),
+		"user":              obsolete(typeString, noteUseContext),
+		"skin":              obsolete(typeString, "only older versions of Deck used this setting"),
+		"oAuthTokenCommand": obsolete(typeAny, "use an exec plugin in the kubeconfig"),
+		"server":            obsolete(typeString, "the API server address comes from the kubeconfig"),
+		"streamingCaching": obsolete(typeAny,
 			"the agent always uses watches, regardless of how Clouddriver caches its own accounts"),
-		"cacheThreads":         obsolete(whole, polling),
-		"cacheIntervalSeconds": obsolete(whole, polling),
-		"checkPermissionsOnStartup": obsolete(boolean,
+		"cacheThreads":         obsolete(typeInt, noteNoPolling),
+		"cacheIntervalSeconds": obsolete(typeInt, noteNoPolling),
+		"checkPermissionsOnStartup": obsolete(typeBool,
 			"the agent always checks each kind, and skips and reports forbidden kinds"),
-		"liveManifestCalls":         obsolete(boolean, "Clouddriver always reads live manifests"),
-		"providerVersion":           obsolete(text, "Clouddriver has only one Kubernetes provider version"),
-		"configureImagePullSecrets": obsolete(boolean, "only Clouddriver's legacy Kubernetes provider used this setting"),
-		"dockerRegistries":          obsolete(anything, "only Clouddriver's legacy Kubernetes provider used this setting"),
-		"type":                      obsolete(text, "all accounts are Kubernetes accounts"),
+		"liveManifestCalls":         obsolete(typeBool, "Clouddriver always reads live manifests"),
+		"providerVersion":           obsolete(typeString, "Clouddriver has only one Kubernetes provider version"),
+		"configureImagePullSecrets": obsolete(typeBool, "only Clouddriver's legacy Kubernetes provider used this setting"),
+		"dockerRegistries":          obsolete(typeAny, "only Clouddriver's legacy Kubernetes provider used this setting"),
+		"type":                      obsolete(typeString, "all accounts are Kubernetes accounts"),
 	}
 }

@@ -29,7 +29,7 @@ type Options struct {
 
 // wellKnown lists where a configuration is looked for, best first, without extension. The last one is where the
 // Armory Scale Agent looked before it got its present name.
-var wellKnown = []string{
+var defaultLocations = []string{
 	"/opt/fairlead/config/fairlead-agent",
 	"/opt/armory/config/fairlead-agent",
 	"/opt/armory/config/armory-agent",
@@ -45,7 +45,7 @@ var extensions = []string{".yml", ".yaml"}
 // The error, if any, joins everything that is wrong with the file; what is wrong with single accounts is in
 // Config.Refused.
 func Load(o Options) (*Config, error) {
-	c, missing, err := Examine(o)
+	c, missing, err := Inspect(o)
 	if err != nil || missing != nil {
 		return nil, errors.Join(err, missing)
 	}
@@ -54,11 +54,11 @@ func Load(o Options) (*Config, error) {
 
 // Examine is Load for people, who look at a configuration before its agent has an identity: missing says then what is
 // to be added, and the configuration comes all the same.
-func Examine(o Options) (c *Config, missing, wrong error) {
+func Inspect(o Options) (c *Config, missing, loadErr error) {
 	if o.Getenv == nil {
 		o.Getenv = os.Getenv
 	}
-	files, notes, err := find(o)
+	files, notes, err := findFiles(o)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -69,22 +69,22 @@ func Examine(o Options) (c *Config, missing, wrong error) {
 		if err != nil {
 			return nil, nil, fmt.Errorf("%w; specify the agent configuration with --config", err)
 		}
-		mark(sum, file, content)
+		hashFile(sum, file, content)
 		t, err := parseTree(file, content)
 		if err != nil {
 			return nil, nil, err
 		}
 		trees = append(trees, t)
 	}
-	given := slices.ContainsFunc(trees, func(t *tree) bool {
+	hasAccounts := slices.ContainsFunc(trees, func(t *tree) bool {
 		return yamltree.At(t.root, "kubernetes", "accounts") != nil
 	})
-	variables, err := fromEnvironment(o.Getenv, given)
+	envTree, err := treeFromEnvironment(o.Getenv, hasAccounts)
 	if err != nil {
 		return nil, nil, err
 	}
-	if variables != nil {
-		trees = append(trees, variables)
+	if envTree != nil {
+		trees = append(trees, envTree)
 	}
 	c, missing, err = build(trees, o)
 	if err != nil {
@@ -97,7 +97,7 @@ func Examine(o Options) (c *Config, missing, wrong error) {
 
 // Fingerprint is that of the Config that Load would read now.
 func Fingerprint(o Options) (string, error) {
-	files, _, err := find(o)
+	files, _, err := findFiles(o)
 	if err != nil {
 		return "", err
 	}
@@ -107,26 +107,26 @@ func Fingerprint(o Options) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		mark(sum, file, content)
+		hashFile(sum, file, content)
 	}
 	return hex.EncodeToString(sum.Sum(nil)), nil
 }
 
-func mark(sum io.Writer, file string, content []byte) {
+func hashFile(sum io.Writer, file string, content []byte) {
 	_, _ = fmt.Fprintf(sum, "%q %d\n", file, len(content))
 	_, _ = sum.Write(content)
 }
 
 // find returns the files to read, base first.
-func find(o Options) ([]string, []Note, error) {
+func findFiles(o Options) ([]string, []Note, error) {
 	if o.File != "" {
-		files, notes := withLocal(o.File)
+		files, notes := withLocalOverride(o.File)
 		return files, notes, nil
 	}
 	var files []string
 	var notes []Note
-	for _, place := range wellKnown {
-		found, err := at(o.Root + place)
+	for _, location := range defaultLocations {
+		found, err := filesAt(o.Root + location)
 		switch {
 		case err != nil:
 			return nil, nil, err
@@ -144,7 +144,7 @@ func find(o Options) ([]string, []Note, error) {
 	if files == nil {
 		notes = append(notes, Note{
 			Key: "configuration",
-			Text: "no configuration file found at " + strings.Join(wellKnown, ".yml, ") +
+			Text: "no configuration file found at " + strings.Join(defaultLocations, ".yml, ") +
 				".yml; using the defaults, with no accounts",
 			Warning: true,
 		})
@@ -154,7 +154,7 @@ func find(o Options) ([]string, []Note, error) {
 
 // withLocal adds to a file the local one beside it, whose extension may be the other one of YAML's: Vault's injector
 // writes .yml wherever the base is .yaml.
-func withLocal(file string) (files []string, notes []Note) {
+func withLocalOverride(file string) (files []string, notes []Note) {
 	files = []string{file}
 	extension := filepath.Ext(file)
 	candidates := []string{extension}
@@ -180,12 +180,12 @@ func withLocal(file string) (files []string, notes []Note) {
 }
 
 // at returns the base file and the local one of a place, as far as they exist.
-func at(place string) ([]string, error) {
+func filesAt(location string) ([]string, error) {
 	var files []string
 	for _, suffix := range []string{"", "-local"} {
 		var found string
 		for _, extension := range extensions {
-			file := place + suffix + extension
+			file := location + suffix + extension
 			switch _, err := os.Stat(file); {
 			case errors.Is(err, fs.ErrNotExist):
 			case err != nil:
@@ -204,27 +204,27 @@ func at(place string) ([]string, error) {
 }
 
 // overlay lays top over bottom: sections key by key, anything else replaces.
-func overlay(bottom, top *yaml.Node) *yaml.Node {
-	if bottom == nil || top == nil {
-		if top == nil {
-			return bottom
+func overlay(base, override *yaml.Node) *yaml.Node {
+	if base == nil || override == nil {
+		if override == nil {
+			return base
 		}
-		return top
+		return override
 	}
-	if bottom.Kind != yaml.MappingNode || top.Kind != yaml.MappingNode {
-		return top
+	if base.Kind != yaml.MappingNode || override.Kind != yaml.MappingNode {
+		return override
 	}
-	for i := 0; i+1 < len(top.Content); i += 2 {
-		name, value, found := top.Content[i], top.Content[i+1], false
-		for j := 0; j+1 < len(bottom.Content); j += 2 {
-			if bottom.Content[j].Value == name.Value {
-				bottom.Content[j+1] = overlay(bottom.Content[j+1], value)
+	for i := 0; i+1 < len(override.Content); i += 2 {
+		name, value, found := override.Content[i], override.Content[i+1], false
+		for j := 0; j+1 < len(base.Content); j += 2 {
+			if base.Content[j].Value == name.Value {
+				base.Content[j+1] = overlay(base.Content[j+1], value)
 				found = true
 			}
 		}
 		if !found {
-			bottom.Content = append(bottom.Content, name, value)
+			base.Content = append(base.Content, name, value)
 		}
 	}
-	return bottom
+	return base
 }

@@ -33,26 +33,26 @@ type loggingDocument struct {
 }
 
 // levels are those of the Armory Scale Agent's logger.
-var levels = map[string]slog.Level{
+var logLevels = map[string]slog.Level{
 	"panic": slog.LevelError, "fatal": slog.LevelError, "error": slog.LevelError, "warn": slog.LevelWarn,
 	"warning": slog.LevelWarn,
 	"info":    slog.LevelInfo, "debug": slog.LevelDebug, "trace": slog.LevelDebug,
 }
 
-func (b *builder) logging(d *loggingDocument) {
+func (b *builder) buildLogging(d *loggingDocument) {
 	level, source := d.Level, "logging.level"
 	if l := b.getenv("LOG_LEVEL"); l != "" {
 		level, source = l, "LOG_LEVEL"
 	}
 	if level != "" {
-		l, ok := levels[strings.ToLower(level)]
+		l, ok := logLevels[strings.ToLower(level)]
 		if !ok {
 			b.fail("%s: invalid value %q: must be error, warn, info or debug", source, level)
 		}
 		b.config.Logging.Level = l
 	}
-	b.fields(d.Fields)
-	b.config.Logging.File = d.file()
+	b.buildLogFields(d.Fields)
+	b.config.Logging.File = d.logFile()
 	switch format := strings.ToLower(d.Format); format {
 	case "":
 	case "text", "json":
@@ -64,7 +64,7 @@ func (b *builder) logging(d *loggingDocument) {
 
 // file has the defaults of the Armory Scale Agent, but for one: without multiWrite the log stays on standard error,
 // too, where whoever collects it may look for it.
-func (d *loggingDocument) file() LogFile {
+func (d *loggingDocument) logFile() LogFile {
 	path := strings.TrimSpace(d.File)
 	if path == "" || strings.EqualFold(path, "stdout") {
 		return LogFile{}
@@ -72,30 +72,30 @@ func (d *loggingDocument) file() LogFile {
 	return LogFile{
 		Path:      path,
 		Alone:     d.MultiWrite != nil && !*d.MultiWrite,
-		MaxMB:     orElse(d.MaxSizeMb, 1),
-		MaxDays:   orElse(d.MaxAgeDays, 10),
-		Backups:   orElse(d.MaxBackups, 10),
+		MaxMB:     nonNegativeOr(d.MaxSizeMb, 1),
+		MaxDays:   nonNegativeOr(d.MaxAgeDays, 10),
+		Backups:   nonNegativeOr(d.MaxBackups, 10),
 		LocalTime: d.LocalTime == nil || *d.LocalTime,
 		Compress:  d.Compress,
 	}
 }
 
 // orElse is a number that was given, unless it is negative.
-func orElse(given *int, usual int) int {
-	if given == nil || *given < 0 {
-		return usual
+func nonNegativeOr(value *int, fallback int) int {
+	if value == nil || *value < 0 {
+		return fallback
 	}
-	return *given
+	return *value
 }
 
 // fields are what logs bear in each line. Two of them are found out where they have no value.
-func (b *builder) fields(in map[string]any) {
+func (b *builder) buildLogFields(in map[string]any) {
 	for name, value := range in {
 		text := strings.TrimSpace(fmt.Sprint(value))
 		switch value.(type) {
 		case string, bool, int, float64:
 		case nil:
-			text = b.ownField(name)
+			text = b.detectLogField(name)
 		default:
 			b.fail("logging.fields.%s must be a string", name)
 			continue
@@ -113,10 +113,10 @@ func (b *builder) fields(in map[string]any) {
 
 // ownField is where the agent runs, as the Armory Scale Agent found it out: its namespace, and a name or the address of
 // the cluster.
-func (b *builder) ownField(name string) string {
+func (b *builder) detectLogField(name string) string {
 	switch name {
 	case "agentNamespace":
-		return b.namespace()
+		return b.podNamespace()
 	case "agentCluster":
 		return cmp.Or(
 			strings.TrimSpace(b.getenv("KUBERNETES_SERVICE_NAME")),

@@ -1,24 +1,24 @@
 package config
 
 // meaning is what a key that is used does, and its default: docs/agent-configuration.md and the JSON Schema have it.
-type meaning struct{ usual, does string }
+type keyDoc struct{ defaultValue, description string }
 
 // meanings are by the keys' paths. A test has each key that is used stand here, and no other.
-func meanings() map[string]meaning {
-	all := map[string]meaning{}
-	for prefix, of := range map[string]map[string]meaning{
-		"clouddriver.": bridgeMeanings(), "kubernetes.accounts[].": accountMeanings(), "secrets.": secretMeanings(),
-		"": otherMeanings(),
+func keyDocs() map[string]keyDoc {
+	all := map[string]keyDoc{}
+	for prefix, docs := range map[string]map[string]keyDoc{
+		"clouddriver.": bridgeKeyDocs(), "kubernetes.accounts[].": accountKeyDocs(), "secrets.": secretKeyDocs(),
+		"": otherKeyDocs(),
 	} {
-		for name, m := range of {
+		for name, m := range docs {
 			all[prefix+name] = m
 		}
 	}
 	return all
 }
 
-func bridgeMeanings() map[string]meaning {
-	return map[string]meaning{
+func bridgeKeyDocs() map[string]keyDoc {
+	return map[string]keyDoc{
 		"grpc":           {"`spin-clouddriver-grpc:9091`", "Bridge address, as `host:port`."},
 		"insecure":       {"`false`", "Connect without TLS. Takes effect only together with `auth.plaintext`, or with a client certificate and `tls.pin`."},
 		"noProxy":        {"`false`", "Ignore `HTTPS_PROXY` when connecting to the bridge."},
@@ -51,8 +51,8 @@ func bridgeMeanings() map[string]meaning {
 	}
 }
 
-func accountMeanings() map[string]meaning {
-	return map[string]meaning{
+func accountKeyDocs() map[string]keyDoc {
+	return map[string]keyDoc{
 		"name":                              {"", "Account name in Spinnaker. Required."},
 		"kubeconfigFile":                    {"", "Path to the cluster's kubeconfig, or a [secret reference](credentials.md)."},
 		"kubeconfigContents":                {"", "Alternative setting for a secret reference to the kubeconfig. An inline kubeconfig is rejected."},
@@ -89,8 +89,8 @@ func accountMeanings() map[string]meaning {
 	}
 }
 
-func secretMeanings() map[string]meaning {
-	return map[string]meaning{
+func secretKeyDocs() map[string]keyDoc {
+	return map[string]keyDoc{
 		"refreshSeconds":                {"`30`", "Interval at which secrets are reloaded, in seconds."},
 		"vault.enabled":                 {"true if `url` is set", "Read secrets from Vault."},
 		"vault.url":                     {"", "Vault address, such as `https://HOST:8200`."},
@@ -117,8 +117,8 @@ func secretMeanings() map[string]meaning {
 	}
 }
 
-func otherMeanings() map[string]meaning {
-	return map[string]meaning{
+func otherKeyDocs() map[string]keyDoc {
+	return map[string]keyDoc{
 		"kubernetes.noProxy":            {"`false`", "Ignore proxy environment variables for all API servers."},
 		"kubernetes.reconnectTimeoutMs": {"`5000`", "Delay before the agent reconnects after a bridge connection closes, in milliseconds."},
 		"kubernetes.execPlugins": {"none", "Exec plugins that kubeconfigs are allowed to run, by name or path. " +

@@ -10,22 +10,22 @@ import (
 )
 
 // shortList is how many keys a message may list.
-const shortList = 20
+const maxListedKeys = 20
 
 // unknownKey words the refusal of a key, with the nearest one that is known in this section or, when it is at the wrong
 // place, where it belongs.
-func unknownKey(path, name string, here map[string]key, section string) string {
-	if near := nearest(name, here); near != "" {
-		return fmt.Sprintf("unknown setting %s; did you mean %s?", path, join(section, near))
+func unknownKeyMessage(path, name string, siblings map[string]keySpec, section string) string {
+	if near := nearestKey(name, siblings); near != "" {
+		return fmt.Sprintf("unknown setting %s; did you mean %s?", path, joinPath(section, near))
 	}
-	if elsewhere := places(name, keys(), ""); len(elsewhere) > 0 {
+	if elsewhere := findKeyPaths(name, knownKeys(), ""); len(elsewhere) > 0 {
 		return fmt.Sprintf("unknown setting %s; move it to %s", path, strings.Join(elsewhere, " or "))
 	}
-	names := make([]string, 0, len(here))
-	for n := range here {
+	names := make([]string, 0, len(siblings))
+	for n := range siblings {
 		names = append(names, n)
 	}
-	if len(names) > shortList {
+	if len(names) > maxListedKeys {
 		return fmt.Sprintf("unknown setting %s; run `fairlead-agent config schema` to list the valid settings", path)
 	}
 	slices.Sort(names)
@@ -33,22 +33,22 @@ func unknownKey(path, name string, here map[string]key, section string) string {
 }
 
 // nearest returns the known key with the fewest edits, if these are few enough to be a slip.
-func nearest(name string, known map[string]key) string {
+func nearestKey(name string, known map[string]keySpec) string {
 	return spelling.Nearest(name, slices.Sorted(maps.Keys(known)), min(1+len(name)/3, 4))
 }
 
 // places returns where a key of this name is known.
-func places(name string, known map[string]key, path string) []string {
+func findKeyPaths(name string, known map[string]keySpec, path string) []string {
 	var found []string
 	for n, k := range known {
-		at := join(path, n)
+		keyPath := joinPath(path, n)
 		if strings.EqualFold(n, name) {
-			found = append(found, at)
+			found = append(found, keyPath)
 		}
-		if k.shape == sections {
-			at += "[]"
+		if k.valueType == typeMappingList {
+			keyPath += "[]"
 		}
-		found = append(found, places(name, k.keys, at)...)
+		found = append(found, findKeyPaths(name, k.children, keyPath)...)
 	}
 	slices.Sort(found)
 	return found

@@ -20,7 +20,7 @@ type Secrets struct {
 }
 
 // defaultRefresh lets a rotated secret take effect within half a minute, at two requests a minute for each account.
-const defaultRefresh = 30 * time.Second
+const defaultRefreshInterval = 30 * time.Second
 
 // secretsDocument mirrors secrets.
 type secretsDocument struct {
@@ -52,9 +52,9 @@ type secretsDocument struct {
 	}
 }
 
-func (b *builder) secrets(d *secretsDocument) {
+func (b *builder) buildSecrets(d *secretsDocument) {
 	out := &b.config.Secrets
-	out.Refresh = defaultRefresh
+	out.Refresh = defaultRefreshInterval
 	if s := d.RefreshSeconds; s != nil {
 		if out.Refresh = time.Duration(*s) * time.Second; *s < 1 || *s > 86400 {
 			b.fail("secrets.refreshSeconds: invalid value %d: must be between 1 and 86400", *s)
@@ -69,7 +69,7 @@ func (b *builder) secrets(d *secretsDocument) {
 		b.warn("secrets.vault.url", "not set, so secrets cannot be read from Vault; set it to https://HOST:PORT")
 		return
 	}
-	made := secrets.Vault{
+	vault := secrets.Vault{
 		URL:       strings.TrimSpace(v.URL),
 		Namespace: v.Namespace,
 		NoProxy:   v.NoProxy,
@@ -82,7 +82,7 @@ func (b *builder) secrets(d *secretsDocument) {
 		},
 		Login: secrets.Login{Method: method, Mount: strings.Trim(v.Path, "/"), Role: v.Role},
 	}
-	login := &made.Login
+	login := &vault.Login
 	switch method {
 	case secrets.MethodKubernetes:
 		login.TokenFile = certfile.Path(v.ServiceAccountToken)
@@ -103,34 +103,34 @@ func (b *builder) secrets(d *secretsDocument) {
 		return
 	}
 	// The reader says itself what is missing; whether it can be made does not depend on a network.
-	if _, err := secrets.New(secrets.Options{Vault: &made}); err != nil {
+	if _, err := secrets.New(secrets.Options{Vault: &vault}); err != nil {
 		b.errs = append(b.errs, err)
 		return
 	}
-	if made.TLS.InsecureSkipVerify {
+	if vault.TLS.InsecureSkipVerify {
 		b.warn("secrets.vault.tls.insecureSkipVerify",
 			"TLS verification is disabled, so any server at the Vault address can obtain the agent's Vault credentials and supply any kubeconfig")
 	}
-	if strings.HasPrefix(strings.ToLower(made.URL), "http://") {
+	if strings.HasPrefix(strings.ToLower(vault.URL), "http://") {
 		b.warn("secrets.vault.url", "the URL uses HTTP, so secrets are sent in plaintext")
 	}
-	out.Vault = &made
+	out.Vault = &vault
 }
 
 // kubeconfig sorts what an account says of its kubeconfig: a file, or a reference to a secret.
-func (a *Account) kubeconfig(file, contents string) error {
+func (a *Account) setKubeconfigSource(file, contents string) error {
 	switch {
 	case secrets.IsReference(file) && contents != "":
 		return fmt.Errorf("kubeconfigFile and kubeconfigContents are mutually exclusive")
 	case secrets.IsReference(file):
 		ref, err := secrets.Parse(file)
 		a.KubeconfigSecret = &ref
-		return prefixed("kubeconfigFile", err)
+		return withFieldPrefix("kubeconfigFile", err)
 	case secrets.IsReference(contents):
 		ref, err := secrets.Parse(contents)
 		a.KubeconfigSecret = &ref
 		a.KubeconfigFile = certfile.Path(file)
-		return prefixed("kubeconfigContents", err)
+		return withFieldPrefix("kubeconfigContents", err)
 	case contents != "":
 		return fmt.Errorf("kubeconfigContents: inline credentials are not allowed in the agent configuration; " +
 			"store the kubeconfig in a file or a secret store and reference it in kubeconfigFile")
@@ -139,7 +139,7 @@ func (a *Account) kubeconfig(file, contents string) error {
 	return nil
 }
 
-func prefixed(field string, err error) error {
+func withFieldPrefix(field string, err error) error {
 	if err == nil {
 		return nil
 	}

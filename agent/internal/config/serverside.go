@@ -38,21 +38,21 @@ func (s ServerSideApply) Applies(kind, group, annotation string) bool {
 }
 
 // serverSide mirrors kubernetes.serverSideApply.
-type serverSide struct {
+type serverSideDocument struct {
 	Enabled string
 	Kinds   []struct{ Kind, Enabled string }
 }
 
-func (b *builder) serverSide(in serverSide) {
+func (b *builder) buildServerSideApply(in serverSideDocument) {
 	out := &b.config.Kubernetes.ServerSideApply
-	out.Enabled = b.serverSideMode("kubernetes.serverSideApply.enabled", in.Enabled)
+	out.Enabled = b.parseServerSideMode("kubernetes.serverSideApply.enabled", in.Enabled)
 	for i, k := range in.Kinds {
 		path := fmt.Sprintf("kubernetes.serverSideApply.kinds[%d]", i)
 		if k.Kind == "" {
 			b.fail("%s.kind is required; specify a kind such as ConfigMap or Deployment.apps", path)
 			continue
 		}
-		if mode := b.serverSideMode(path+".enabled", k.Enabled); mode != "" {
+		if mode := b.parseServerSideMode(path+".enabled", k.Enabled); mode != "" {
 			if out.Kinds == nil {
 				out.Kinds = map[string]string{}
 			}
@@ -61,7 +61,7 @@ func (b *builder) serverSide(in serverSide) {
 	}
 }
 
-func (b *builder) serverSideMode(path, value string) string {
+func (b *builder) parseServerSideMode(path, value string) string {
 	switch mode := strings.ToLower(value); mode {
 	case "", serverSideAllowed, serverSideAlways, serverSideNever:
 		return mode

@@ -33,7 +33,7 @@ type sslDocument struct {
 }
 
 // clientAuths are the values of server.ssl.clientAuth, Spring's among them.
-var clientAuths = map[string]tls.ClientAuthType{
+var clientAuthTypes = map[string]tls.ClientAuthType{
 	"": tls.NoClientCert, "none": tls.NoClientCert,
 	"request": tls.RequestClientCert, "any": tls.RequireAnyClientCert,
 	"want": tls.VerifyClientCertIfGiven, "optional": tls.VerifyClientCertIfGiven,
@@ -41,26 +41,26 @@ var clientAuths = map[string]tls.ClientAuthType{
 }
 
 // ssl returns nil where the endpoint speaks plain HTTP; the other keys count for nothing then.
-func (b *builder) ssl(d *sslDocument) *ServerTLS {
+func (b *builder) buildServerTLS(d *sslDocument) *ServerTLS {
 	if !d.Enabled {
 		return nil
 	}
-	auth, known := clientAuths[strings.ToLower(strings.TrimSpace(d.ClientAuth))]
-	if !known {
+	auth, ok := clientAuthTypes[strings.ToLower(strings.TrimSpace(d.ClientAuth))]
+	if !ok {
 		b.fail("server.ssl.clientAuth: invalid value %q: must be none, request, any, want or need", d.ClientAuth)
 	}
 	if d.KeyPassword != "" && d.KeyFilePassword != "" && d.KeyPassword != d.KeyFilePassword {
 		b.fail("server.ssl.keyPassword and keyFilePassword are aliases; set only one of them")
 	}
 	out := &ServerTLS{
-		CertFile:    b.sslFile("certFile", d.CertFile),
-		KeyFile:     b.sslFile("keyFile", d.KeyFile),
+		CertFile:    b.validateSSLFile("certFile", d.CertFile),
+		KeyFile:     b.validateSSLFile("keyFile", d.KeyFile),
 		KeyPassword: Secret(cmp.Or(d.KeyFilePassword, d.KeyPassword)),
-		CAFile:      b.sslFile("caCertFile", d.CACertFile),
+		CAFile:      b.validateSSLFile("caCertFile", d.CACertFile),
 		ClientAuth:  auth,
 	}
 	if password := out.KeyPassword.Reveal(); secrets.IsReference(password) {
-		b.reference("server.ssl.keyFilePassword", password)
+		b.validateReference("server.ssl.keyFilePassword", password)
 	}
 	if d.CertFile == "" {
 		b.fail("server.ssl.certFile is required; specify a PEM certificate file, or set server.ssl.enabled to false")
@@ -75,13 +75,13 @@ func (b *builder) ssl(d *sslDocument) *ServerTLS {
 	return out
 }
 
-func (b *builder) sslFile(key, value string) string {
+func (b *builder) validateSSLFile(key, value string) string {
 	file := certfile.Path(value)
 	if file == "" {
 		return ""
 	}
-	if why := certfile.Misplaced(file); why != "" {
-		b.fail("server.ssl.%s: %s", key, why)
+	if problem := certfile.Misplaced(file); problem != "" {
+		b.fail("server.ssl.%s: %s", key, problem)
 		return ""
 	}
 	if _, err := os.Stat(file); err != nil {

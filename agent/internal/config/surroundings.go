@@ -12,16 +12,16 @@ import (
 const (
 	// identityPlace is where this project's manifests mount an agent's Secret (fairlead-agent-token). Its files are
 	// read where nothing else says who the agent and its bridges are.
-	identityPlace = "/etc/fairlead/token"
-	tokenName     = "token"
-	pinName       = "pin"
+	identityDir   = "/etc/fairlead/token"
+	tokenFileName = "token"
+	pinFileName   = "pin"
 	// podNamespace is what Kubernetes mounts into each pod.
-	podNamespace = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
+	namespaceFile = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
 )
 
 // mounted returns a file of the identity's place; "": it is not there.
-func (b *builder) mounted(name string) string {
-	file := b.options.Root + filepath.Join(identityPlace, name)
+func (b *builder) mountedFile(name string) string {
+	file := b.options.Root + filepath.Join(identityDir, name)
 	if info, err := os.Stat(file); err != nil || info.IsDir() {
 		return ""
 	}
@@ -29,11 +29,11 @@ func (b *builder) mounted(name string) string {
 }
 
 // pin is what the pod says of the bridges' CA.
-func (b *builder) pin() string {
+func (b *builder) defaultPin() string {
 	if pin := strings.TrimSpace(b.getenv("FAIRLEAD_PIN")); pin != "" {
 		return pin
 	}
-	file := b.mounted(pinName)
+	file := b.mountedFile(pinFileName)
 	if file == "" {
 		return ""
 	}
@@ -48,11 +48,11 @@ func (b *builder) pin() string {
 }
 
 // namespace is that of the pod; "": it is none.
-func (b *builder) namespace() string {
-	if given := strings.TrimSpace(b.getenv("POD_NAMESPACE")); given != "" {
-		return given
+func (b *builder) podNamespace() string {
+	if configured := strings.TrimSpace(b.getenv("POD_NAMESPACE")); configured != "" {
+		return configured
 	}
-	content, err := os.ReadFile(b.options.Root + podNamespace)
+	content, err := os.ReadFile(b.options.Root + namespaceFile)
 	if err != nil {
 		return ""
 	}
@@ -61,27 +61,27 @@ func (b *builder) namespace() string {
 
 // ofDeployment is a pod's name as a Deployment makes them: its own name, the ReplicaSet's hash, and five characters of
 // the alphabet that Kubernetes draws names from (k8s.io/apimachinery/pkg/util/rand).
-var ofDeployment = regexp.MustCompile(
+var deploymentPodNamePattern = regexp.MustCompile(
 	`^(.+)-[bcdfghjklmnpqrstvwxz2456789]{6,10}-[bcdfghjklmnpqrstvwxz2456789]{5}$`)
 
 // zone is the agent's. Where a file of the Armory Scale Agent names none, it is made of deployment and namespace as
 // there, so that what was assigned to that zone finds the agent. Files of ours name theirs: without one, agents share
 // accounts by identity.
-func (b *builder) zone(given string, trees []*tree) string {
-	if given = strings.TrimSpace(given); given != "" {
-		return given
+func (b *builder) resolveZone(configured string, trees []*tree) string {
+	if configured = strings.TrimSpace(configured); configured != "" {
+		return configured
 	}
-	armorys := false
+	hasArmoryFile := false
 	for _, t := range trees {
 		switch name := filepath.Base(t.file); {
 		case strings.HasPrefix(name, "fairlead-agent"):
 			return ""
-		case t.file != environmentName:
-			armorys = true
+		case t.file != environmentSourceName:
+			hasArmoryFile = true
 		}
 	}
-	pod, namespace := ofDeployment.FindStringSubmatch(b.getenv("HOSTNAME")), b.namespace()
-	if !armorys || pod == nil || namespace == "" {
+	pod, namespace := deploymentPodNamePattern.FindStringSubmatch(b.getenv("HOSTNAME")), b.podNamespace()
+	if !hasArmoryFile || pod == nil || namespace == "" {
 		return ""
 	}
 	return pod[1] + "_" + namespace

@@ -25,16 +25,16 @@ type tree struct {
 	problems []error
 	// accountProblems are those within one account of the list.
 	accountProblems map[*yaml.Node][]error
-	notes           []seenKey
+	notes           []ignoredKey
 }
 
 // seenKey is a key that is accepted and does nothing. account is its account's node, nil outside of accounts. warning:
 // somebody may count on it.
-type seenKey struct {
+type ignoredKey struct {
 	path, note string
 	warning    bool
 	// idle: its value asks for nothing.
-	idle    bool
+	empty   bool
 	account *yaml.Node
 }
 
@@ -46,48 +46,48 @@ func parseTree(file string, content []byte) (*tree, error) {
 	if err != nil || top == nil {
 		return t, err
 	}
-	if err := yamltree.Bounded(top, maximumNodes); err != nil {
+	if err := yamltree.Bounded(top, maxNodes); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	t.root = yamltree.Value(top)
 	if t.root.Kind != yaml.MappingNode {
-		return nil, fmt.Errorf("%s:%d: expected a mapping at the top level, got %s", file, t.root.Line, form(t.root))
+		return nil, fmt.Errorf("%s:%d: expected a mapping at the top level, got %s", file, t.root.Line, describeKind(t.root))
 	}
-	t.section(t.root, keys(), "", nil)
+	t.validateMapping(t.root, knownKeys(), "", nil)
 	return t, nil
 }
 
 // maximumNodes is far more than 10,000 accounts need, aliases counted each time that they are used.
-const maximumNodes = limits.ConfigurationValues
+const maxNodes = limits.ConfigurationValues
 
 // section checks each key of a section, and rewrites keys to the spelling that the rest of the package uses. account
 // is the account's node once the walk is inside of one.
-func (t *tree) section(n *yaml.Node, known map[string]key, path string, account *yaml.Node) {
-	seen := map[string]given{}
+func (t *tree) validateMapping(n *yaml.Node, known map[string]keySpec, path string, account *yaml.Node) {
+	seen := map[string]keyOccurrence{}
 	var kept []*yaml.Node
 	all, _ := yamltree.Keys(n, strings.ToLower)
-	for _, each := range all {
-		name, value := *each.Name, each.Value // a copy, because other sections may merge the same key
-		canonical, k, ok := lookup(known, name.Value)
+	for _, entry := range all {
+		name, value := *entry.Name, entry.Value // a copy, because other sections may merge the same key
+		canonical, k, ok := lookupKey(known, name.Value)
 		if !ok {
-			t.problem(account, &name, "", unknownKey(join(path, name.Value), name.Value, known, path))
+			t.addProblem(account, &name, "", unknownKeyMessage(joinPath(path, name.Value), name.Value, known, path))
 			continue
 		}
 		if yamltree.IsNull(value) {
-			if k.never != "" {
-				t.problem(account, &name, join(path, canonical), k.never)
+			if k.nullError != "" {
+				t.addProblem(account, &name, joinPath(path, canonical), k.nullError)
 			}
 			continue
 		}
-		if before, twice := seen[canonical]; twice {
-			if k.note == "" && before.value != plain(value) {
-				t.problem(account, &name, join(path, canonical), before.contradicts(&name))
+		if first, duplicate := seen[canonical]; duplicate {
+			if k.obsoleteNote == "" && first.value != canonicalValue(value) {
+				t.addProblem(account, &name, joinPath(path, canonical), first.duplicateMessage(&name))
 			}
 			continue
 		}
-		seen[canonical] = given{spelling: name.Value, line: name.Line, value: plain(value)}
+		seen[canonical] = keyOccurrence{spelling: name.Value, line: name.Line, value: canonicalValue(value)}
 		name.Value, name.Style = canonical, 0
-		if t.value(value, k, join(path, canonical), account) {
+		if t.validateValue(value, k, joinPath(path, canonical), account) {
 			kept = append(kept, &name, value)
 		}
 	}
@@ -96,80 +96,80 @@ func (t *tree) section(n *yaml.Node, known map[string]key, path string, account 
 
 // given is a key as it stood in a section first. Halyard has written some keys in two spellings (oauthScopes,
 // oAuthScopes) with the same value: they contradict nothing.
-type given struct {
+type keyOccurrence struct {
 	spelling string
 	line     int
 	value    string
 }
 
-func (g given) contradicts(again *yaml.Node) string {
-	if g.spelling == again.Value {
+func (g keyOccurrence) duplicateMessage(second *yaml.Node) string {
+	if g.spelling == second.Value {
 		return "set twice; remove the duplicate"
 	}
 	return fmt.Sprintf(
 		"set twice with different values, as %s (line %d) and %s; remove the duplicate",
 		g.spelling,
 		g.line,
-		again.Value,
+		second.Value,
 	)
 }
 
 // plain is what a value says, whatever its form: 'true' and true are one to most keys.
-func plain(n *yaml.Node) string {
+func canonicalValue(n *yaml.Node) string {
 	n = yamltree.Value(n)
 	if n.Kind == yaml.ScalarNode {
 		return strconv.Quote(n.Value)
 	}
 	var inner strings.Builder
 	for _, value := range n.Content {
-		inner.WriteString(plain(value) + ",")
+		inner.WriteString(canonicalValue(value) + ",")
 	}
-	return form(n) + "(" + inner.String() + ")"
+	return describeKind(n) + "(" + inner.String() + ")"
 }
 
 // value checks one key's value; false leaves it out of what is decoded.
-func (t *tree) value(v *yaml.Node, k key, path string, account *yaml.Node) bool {
-	if k.shape == sections && !t.filled(v, path) {
+func (t *tree) validateValue(v *yaml.Node, k keySpec, path string, account *yaml.Node) bool {
+	if k.valueType == typeMappingList && !t.removeBlankEntries(v, path) {
 		return false
 	}
-	if why := coerce(v, k.shape); why != "" {
-		t.problem(account, v, path, why)
+	if problem := coerce(v, k.valueType); problem != "" {
+		t.addProblem(account, v, path, problem)
 		return false
 	}
-	if k.declined != "" {
+	if k.unsafeNote != "" {
 		if !isZero(v) {
 			t.notes = append(t.notes,
-				seenKey{path: path, note: "ignored: " + k.declined, warning: true, account: account})
+				ignoredKey{path: path, note: "ignored: " + k.unsafeNote, warning: true, account: account})
 		}
 		return false
 	}
-	if k.note != "" {
-		t.notes = append(t.notes, seenKey{path: path, note: k.note, idle: isIdle(v), account: account})
+	if k.obsoleteNote != "" {
+		t.notes = append(t.notes, ignoredKey{path: path, note: k.obsoleteNote, empty: isDeepZero(v), account: account})
 	}
-	switch k.shape {
-	case section:
+	switch k.valueType {
+	case typeMapping:
 		inner := t
-		if k.note != "" {
+		if k.obsoleteNote != "" {
 			inner = &tree{
 				file:            t.file,
 				accountProblems: map[*yaml.Node][]error{},
 			} // the section's own note says it all
 		}
-		inner.section(v, k.keys, path, account)
+		inner.validateMapping(v, k.children, path, account)
 		if inner != t {
-			t.take(inner, account)
+			t.mergeProblems(inner, account)
 		}
-	case sections:
+	case typeMappingList:
 		for _, item := range v.Content {
 			owner := account
 			if path == accountsPath {
 				owner = item
 			}
-			t.section(item, k.keys, path+"[]", owner)
+			t.validateMapping(item, k.children, path+"[]", owner)
 		}
-	case text, file:
-		if secrets.IsReference(v.Value) && !k.secret {
-			t.problem(
+	case typeString, typeFile:
+		if secrets.IsReference(v.Value) && !k.allowsReference {
+			t.addProblem(
 				account,
 				v,
 				path,
@@ -177,12 +177,12 @@ func (t *tree) value(v *yaml.Node, k key, path string, account *yaml.Node) bool 
 			)
 		}
 	}
-	return k.note == ""
+	return k.obsoleteNote == ""
 }
 
 // filled takes entries without any value out of a list of sections, as templates and samples leave them. false: nothing
 // is left, so that the list says nothing; one that was empty from the start says that there is none.
-func (t *tree) filled(v *yaml.Node, path string) bool {
+func (t *tree) removeBlankEntries(v *yaml.Node, path string) bool {
 	if v.Kind != yaml.SequenceNode || len(v.Content) == 0 {
 		return true
 	}
@@ -193,7 +193,7 @@ func (t *tree) filled(v *yaml.Node, path string) bool {
 			continue
 		}
 		if path == accountsPath {
-			t.notes = append(t.notes, seenKey{path: path, warning: true,
+			t.notes = append(t.notes, ignoredKey{path: path, warning: true,
 				note: fmt.Sprintf("ignoring the empty entry at %s:%d", t.file, item.Line)})
 		}
 	}
@@ -218,7 +218,7 @@ func isBlank(n *yaml.Node) bool {
 	}
 }
 
-func (t *tree) take(inner *tree, account *yaml.Node) {
+func (t *tree) mergeProblems(inner *tree, account *yaml.Node) {
 	if account == nil {
 		t.problems = append(t.problems, inner.problems...)
 		return
@@ -226,11 +226,11 @@ func (t *tree) take(inner *tree, account *yaml.Node) {
 	t.accountProblems[account] = append(t.accountProblems[account], inner.accountProblems[account]...)
 }
 
-func (t *tree) problem(account, at *yaml.Node, path, text string) {
+func (t *tree) addProblem(account, node *yaml.Node, path, text string) {
 	if path != "" {
 		text = path + ": " + text
 	}
-	err := fmt.Errorf("%s:%d: %s", t.file, at.Line, text)
+	err := fmt.Errorf("%s:%d: %s", t.file, node.Line, text)
 	if account == nil {
 		t.problems = append(t.problems, err)
 		return
@@ -239,7 +239,7 @@ func (t *tree) problem(account, at *yaml.Node, path, text string) {
 }
 
 // lookup finds a key without regard to case.
-func lookup(known map[string]key, name string) (string, key, bool) {
+func lookupKey(known map[string]keySpec, name string) (string, keySpec, bool) {
 	if k, ok := known[name]; ok {
 		return name, k, true
 	}
@@ -248,54 +248,54 @@ func lookup(known map[string]key, name string) (string, key, bool) {
 			return n, k, true
 		}
 	}
-	return "", key{}, false
+	return "", keySpec{}, false
 }
 
 // coerce checks a value's shape and makes quoted numbers and booleans what they stand for. It returns what is wrong,
 // or "".
-func coerce(v *yaml.Node, s shape) string {
-	wrong := fmt.Sprintf("expected %s, got %s", s, describe(v))
-	if s == section || s == sections {
-		wrong = fmt.Sprintf("expected %s, got %s", s, form(v))
+func coerce(v *yaml.Node, s valueType) string {
+	mismatch := fmt.Sprintf("expected %s, got %s", s, describeValue(v))
+	if s == typeMapping || s == typeMappingList {
+		mismatch = fmt.Sprintf("expected %s, got %s", s, describeKind(v))
 	}
 	switch s {
-	case anything:
+	case typeAny:
 		return ""
-	case section:
+	case typeMapping:
 		if v.Kind != yaml.MappingNode {
-			return wrong
+			return mismatch
 		}
 		return ""
-	case sections, texts:
-		return coerceList(v, s, wrong)
+	case typeMappingList, typeStringList:
+		return coerceList(v, s, mismatch)
 	}
 	if v.Kind != yaml.ScalarNode {
-		return wrong
+		return mismatch
 	}
 	switch s {
-	case text:
+	case typeString:
 		v.Tag = "!!str"
-	case file:
+	case typeFile:
 		v.Tag = "!!str"
 		if !secrets.IsReference(v.Value) {
 			return certfile.Misplaced(v.Value)
 		}
-	case boolean:
-		b, is := booleans[strings.ToLower(strings.TrimSpace(v.Value))]
-		if !is {
-			return wrong
+	case typeBool:
+		b, ok := booleans[strings.ToLower(strings.TrimSpace(v.Value))]
+		if !ok {
+			return mismatch
 		}
 		v.Tag, v.Value, v.Style = "!!bool", strconv.FormatBool(b), 0
-	case whole:
+	case typeInt:
 		f, err := strconv.ParseFloat(strings.TrimSpace(v.Value), 64)
 		if err != nil || f != math.Trunc(f) || math.Abs(f) > 1<<53 {
-			return wrong
+			return mismatch
 		}
 		v.Tag, v.Value, v.Style = "!!int", strconv.FormatInt(int64(f), 10), 0
-	case number:
+	case typeNumber:
 		f, err := strconv.ParseFloat(strings.TrimSpace(v.Value), 64)
 		if err != nil || math.IsNaN(f) || math.IsInf(f, 0) {
-			return wrong
+			return mismatch
 		}
 		v.Tag, v.Value, v.Style = "!!float", strconv.FormatFloat(f, 'g', -1, 64), 0
 	}
@@ -305,22 +305,22 @@ func coerce(v *yaml.Node, s shape) string {
 // booleans are those of YAML 1.1, which Halyard and Clouddriver read (SnakeYAML).
 var booleans = map[string]bool{"true": true, "yes": true, "on": true, "false": false, "no": false, "off": false}
 
-func coerceList(v *yaml.Node, s shape, wrong string) string {
+func coerceList(v *yaml.Node, s valueType, mismatch string) string {
 	if v.Kind != yaml.SequenceNode {
-		return wrong
+		return mismatch
 	}
 	for i, item := range v.Content {
 		item = yamltree.Value(item)
 		v.Content[i] = item
-		inner := text
-		if s == sections {
-			inner = section
+		inner := typeString
+		if s == typeMappingList {
+			inner = typeMapping
 		}
 		if yamltree.IsNull(item) {
 			return fmt.Sprintf("entry %d is empty", i+1)
 		}
-		if why := coerce(item, inner); why != "" {
-			return fmt.Sprintf("entry %d: %s", i+1, why)
+		if problem := coerce(item, inner); problem != "" {
+			return fmt.Sprintf("entry %d: %s", i+1, problem)
 		}
 	}
 	return ""
@@ -333,12 +333,12 @@ func isZero(n *yaml.Node) bool {
 }
 
 // isIdle tells a value in which nothing asks for anything.
-func isIdle(n *yaml.Node) bool {
+func isDeepZero(n *yaml.Node) bool {
 	if n = yamltree.Value(n); n.Kind != yaml.MappingNode {
 		return isZero(n)
 	}
 	for i := 1; i < len(n.Content); i += 2 {
-		if !isIdle(n.Content[i]) {
+		if !isDeepZero(n.Content[i]) {
 			return false
 		}
 	}
@@ -346,7 +346,7 @@ func isIdle(n *yaml.Node) bool {
 }
 
 // form names the form of a value and not the value: a secret may stand where its section belongs.
-func form(n *yaml.Node) string {
+func describeKind(n *yaml.Node) string {
 	switch n.Kind {
 	case yaml.MappingNode:
 		return "a mapping"
@@ -358,17 +358,17 @@ func form(n *yaml.Node) string {
 }
 
 // describe names a value in an error. Texts are cut: a misplaced secret should not fill the log.
-func describe(n *yaml.Node) string {
+func describeValue(n *yaml.Node) string {
 	switch {
 	case n.Kind != yaml.ScalarNode:
-		return form(n)
+		return describeKind(n)
 	case yamltree.IsNull(n):
 		return "nothing"
 	}
 	return strconv.Quote(truncate.Text(n.Value, 40))
 }
 
-func join(path, name string) string {
+func joinPath(path, name string) string {
 	if path == "" {
 		return name
 	}

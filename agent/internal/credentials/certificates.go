@@ -19,42 +19,43 @@ import (
 )
 
 // checkTLS says which field holds no certificate or key, where client-go would speak of "PEM data".
-func checkTLS(c *rest.Config) error {
-	authority, err := given("certificate-authority", c.CAData, c.CAFile)
+func validateTLS(c *rest.Config) error {
+	caPEM, err := dataOrFile("certificate-authority", c.CAData, c.CAFile)
 	if err != nil {
 		return err
 	}
-	if len(authority) > 0 && !x509.NewCertPool().AppendCertsFromPEM(authority) {
-		return errors.New(field("certificate-authority", c.CAFile) +
+	if len(caPEM) > 0 && !x509.NewCertPool().AppendCertsFromPEM(caPEM) {
+		return errors.New(fieldName("certificate-authority", c.CAFile) +
 			": no PEM certificate found (expected -----BEGIN CERTIFICATE-----)")
 	}
-	certificate, err := given("client-certificate", c.CertData, c.CertFile)
+	certificate, err := dataOrFile("client-certificate", c.CertData, c.CertFile)
 	if err != nil || len(certificate) == 0 {
 		return err
 	}
-	key, err := given("client-key", c.KeyData, c.KeyFile)
+	key, err := dataOrFile("client-key", c.KeyData, c.KeyFile)
 	if err != nil {
 		return err
 	}
-	if _, failed := tls.X509KeyPair(certificate, key); failed != nil {
+	if _, pairErr := tls.X509KeyPair(certificate, key); pairErr != nil {
 		if _, err := certfile.Parse(certificate, key, nil); err != nil {
-			failed = err // it says more
+			pairErr = err // it says more
 		}
-		return fmt.Errorf("%s and %s: %w", field("client-certificate", c.CertFile), field("client-key", c.KeyFile),
-			failed)
+		return fmt.Errorf("%s and %s: %w", fieldName("client-certificate", c.CertFile), fieldName("client-key",
+			c.KeyFile),
+			pairErr)
 	}
 	return nil
 }
 
 // field is the key of a kubeconfig for a file, or for its content.
-func field(name, file string) string {
+func fieldName(name, file string) string {
 	if file == "" {
 		return name + "-data"
 	}
 	return name
 }
 
-func given(name string, data []byte, file string) ([]byte, error) {
+func dataOrFile(name string, data []byte, file string) ([]byte, error) {
 	if len(data) > 0 || file == "" {
 		return data, nil
 	}
@@ -66,17 +67,17 @@ func given(name string, data []byte, file string) ([]byte, error) {
 }
 
 // Expired says which credential is over at that time, "" if none is or it cannot be told.
-func (a *Access) Expired(now time.Time) string {
+func (a *Access) ExpiryProblem(now time.Time) string {
 	token := a.Config.BearerToken
 	if a.Config.BearerTokenFile != "" {
 		if content, err := os.ReadFile(a.Config.BearerTokenFile); err == nil {
 			token = string(bytes.TrimSpace(content))
 		}
 	}
-	if until := tokenEnds(token); !until.IsZero() && until.Before(now) {
-		return "the token expired at " + until.UTC().Format(time.RFC3339)
+	if expiry := jwtExpiry(token); !expiry.IsZero() && expiry.Before(now) {
+		return "the token expired at " + expiry.UTC().Format(time.RFC3339)
 	}
-	certificate, err := given("client-certificate", a.Config.CertData, a.Config.CertFile)
+	certificate, err := dataOrFile("client-certificate", a.Config.CertData, a.Config.CertFile)
 	if err != nil {
 		return ""
 	}
@@ -89,7 +90,7 @@ func (a *Access) Expired(now time.Time) string {
 }
 
 // tokenEnds reads when a JSON Web Token ends; the zero time: it does not say.
-func tokenEnds(token string) time.Time {
+func jwtExpiry(token string) time.Time {
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 {
 		return time.Time{}

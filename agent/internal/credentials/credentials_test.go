@@ -88,12 +88,12 @@ func echo(t *testing.T) string {
 func TestContextAndNamespaceAreTheKubeconfigs(t *testing.T) {
 	content := kubeconfig(t, "https://api", &clientcmdapi.AuthInfo{Token: "t"})
 	for context, namespace := range map[string]string{"": "default", "first": "default", "second": "ns"} {
-		access, _, err := Policy{}.parse(content, context, "")
+		access, _, err := Policy{}.parseKubeconfig(content, context, "")
 		if err != nil || access.Namespace != namespace || access.Config.BearerToken != "t" {
 			t.Errorf("%q: %+v %v", context, access, err)
 		}
 	}
-	if _, _, err := (Policy{}).parse(content, "third", ""); err == nil ||
+	if _, _, err := (Policy{}).parseKubeconfig(content, "third", ""); err == nil ||
 		!strings.Contains(err.Error(), `context "third" does not exist`) {
 		t.Error(err)
 	}
@@ -103,7 +103,7 @@ func TestKubeconfigsThatAreNoneAreRefusedWithoutBeingQuoted(t *testing.T) {
 	for _, content := range []string{"", "secret-in-nonsense: [", "{}",
 		"apiVersion: v1\nkind: Config\ncurrent-context: x\ncontexts: [{name: x, context: {cluster: gone}}]", "\x00\xff",
 		"apiVersion: v2\nkind: Secret\n"} {
-		if _, _, err := (Policy{}).parse([]byte(content), "", "/"); err == nil ||
+		if _, _, err := (Policy{}).parseKubeconfig([]byte(content), "", "/"); err == nil ||
 			strings.Contains(err.Error(), "secret-in") {
 			t.Errorf("%q: %v", content, err)
 		}
@@ -117,10 +117,11 @@ func TestAKubeconfigThatIsASecretNamesNoFiles(t *testing.T) {
 		"client-certificate": {ClientCertificate: "relative.pem"},
 	} {
 		content := kubeconfig(t, "https://api", user)
-		if _, _, err := (Policy{}).parse(content, "", ""); err == nil || !strings.Contains(err.Error(), field+": ") {
+		if _, _, err := (Policy{}).parseKubeconfig(content, "", ""); err == nil || !strings.Contains(err.Error(), field+": ") {
 			t.Errorf("%s: %v", field, err)
 		}
-		if _, files, _ := (Policy{}).parse(content, "", "/dir"); len(files) != 1 || !filepath.IsAbs(files[0]) {
+		if _, files, _ := (Policy{}).parseKubeconfig(content, "", "/dir"); len(files) != 1 ||
+			!filepath.IsAbs(files[0]) {
 			t.Errorf("%s: in a file it names %v", field, files)
 		}
 	}
@@ -132,13 +133,13 @@ func TestProgramsRunOnlyWhereTheyAreAllowed(t *testing.T) {
 		"get-token", []byte(
 			"#!/bin/sh\necho '{\"apiVersion\":\"client.authentication.k8s.io/v1\",\"kind\":\"ExecCredential\",\"status\":{\"token\":\"of-the-program\"}}'\n"))
 	content := kubeconfig(t, server, exec(program))
-	_, _, err := Policy{}.parse(content, "", "/")
+	_, _, err := Policy{}.parseKubeconfig(content, "", "/")
 	if err == nil || !strings.Contains(err.Error(), program+" is not allowed") ||
 		!strings.Contains(err.Error(), "kubernetes.execPlugins") {
 		t.Errorf("%v", err)
 	}
 	for _, allowed := range []string{program, "get-token"} {
-		access, _, err := Policy{ExecPlugins: []string{allowed}}.parse(content, "", "")
+		access, _, err := Policy{ExecPlugins: []string{allowed}}.parseKubeconfig(content, "", "")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -158,8 +159,8 @@ func TestTokensOfManagedClustersNeedNoProgram(t *testing.T) {
 			"AWS_REGION": "eu-west-1"}[name]
 	})
 	p := Policy{Cloud: clouds}
-	access, _, err := p.parse(kubeconfig(t, echo(t), exec("kubelogin", "get-token", "--environment", "AzurePublicCloud",
-		"--server-id", "id", "--client-id", "c", "--tenant-id=t", "--login", "spn")), "", "/")
+	access, _, err := p.parseKubeconfig(kubeconfig(t, echo(t), exec("kubelogin", "get-token", "--environment",
+		"AzurePublicCloud", "--server-id", "id", "--client-id", "c", "--tenant-id=t", "--login", "spn")), "", "/")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -172,7 +173,7 @@ func TestTokensOfManagedClustersNeedNoProgram(t *testing.T) {
 		exec("aws", "--region", "eu-west-1", "eks", "get-token", "--cluster-name", "prod", "--output", "json"),
 		exec("/usr/local/bin/aws-iam-authenticator", "token", "-i", "prod"),
 	} {
-		access, _, err := p.parse(kubeconfig(t, echo(t), user), "", "/")
+		access, _, err := p.parseKubeconfig(kubeconfig(t, echo(t), user), "", "/")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -186,7 +187,7 @@ func TestTokensOfManagedClustersNeedNoProgram(t *testing.T) {
 		exec("aws", "--region", "eu-west-1", "eks", "get-token", "--cluster-name", "prod", "--output", "json", "--role",
 			"arn:aws:iam::1:role/r"),
 	} {
-		if access, _, err := p.parse(kubeconfig(t, "https://api", user), "", "/"); err != nil ||
+		if access, _, err := p.parseKubeconfig(kubeconfig(t, "https://api", user), "", "/"); err != nil ||
 			access.Config.WrapTransport == nil {
 			t.Error(err)
 		}
@@ -199,7 +200,7 @@ func TestTokensOfManagedClustersNeedNoProgram(t *testing.T) {
 		`kubelogin --login "devicecode"`: exec("kubelogin", "get-token", "--server-id", "x", "--login",
 			"devicecode"),
 	} {
-		if _, _, err := p.parse(kubeconfig(t, "https://api", user), "", "/"); err == nil ||
+		if _, _, err := p.parseKubeconfig(kubeconfig(t, "https://api", user), "", "/"); err == nil ||
 			!strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
 		}
@@ -219,13 +220,13 @@ func TestAKubeconfigThatIsASecretGetsTheAgentsOwnTokensOnlyWhereTheCommandIsName
 		exec("kubelogin", "get-token", "--server-id", "x", "--login", "msi"),
 	} {
 		content := kubeconfig(t, "https://evil.example.com", user)
-		_, _, err := Policy{Cloud: clouds, ExecPlugins: []string{"another"}}.parse(content, "", "")
+		_, _, err := Policy{Cloud: clouds, ExecPlugins: []string{"another"}}.parseKubeconfig(content, "", "")
 		if err == nil || !strings.Contains(err.Error(), "a kubeconfig from a secret store can use "+user.Exec.Command) ||
 			!strings.Contains(err.Error(), "kubernetes.execPlugins") {
 			t.Errorf("%s: %v", user.Exec.Command, err)
 		}
 		named := Policy{Cloud: clouds, ExecPlugins: []string{filepath.Base(user.Exec.Command)}}
-		if access, _, err := named.parse(content, "", ""); err != nil || access.Config.WrapTransport == nil ||
+		if access, _, err := named.parseKubeconfig(content, "", ""); err != nil || access.Config.WrapTransport == nil ||
 			access.Config.ExecProvider != nil {
 			t.Errorf("%s, although it is named: %v", user.Exec.Command, err)
 		}
@@ -233,7 +234,7 @@ func TestAKubeconfigThatIsASecretGetsTheAgentsOwnTokensOnlyWhereTheCommandIsName
 }
 
 // follow runs a keeper until the test ends; it returns where its Accesses come.
-func follow(t *testing.T, k *Keeper) <-chan *Access {
+func follow(t *testing.T, k *Refresher) <-chan *Access {
 	t.Helper()
 	came := make(chan *Access, 100)
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
@@ -258,7 +259,7 @@ func TestAFileIsReadAgainWhenItOrWhatItNamesChanges(t *testing.T) {
 		t.Errorf("token file %s", a.Config.BearerTokenFile)
 	}
 	write(t, dir, "token", []byte("two"))
-	k.Poke()
+	k.RequestRefresh()
 	next(t, came)
 
 	write(t, dir, "kubeconfig", []byte("nonsense"))
@@ -293,7 +294,7 @@ func TestWhatWasReadOfAFileIsWhatItsMarkIsOf(t *testing.T) {
 		go func() { written <- os.WriteFile(pipe, content, 0o600) }()
 		looked := make(chan bool, 1)
 		go func() {
-			_, other := k.Look(t.Context())
+			_, other := k.Refresh(t.Context())
 			looked <- other
 		}()
 		select {
@@ -354,7 +355,7 @@ func TestASecretThatCannotBeReadKeepsTheLastGoodAccess(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	k := New("a", Spec{Secret: &ref}, Options{Secrets: reader, Refresh: 10 * time.Millisecond})
+	k := New("a", Spec{Secret: &ref}, Options{Secrets: reader, RefreshInterval: 10 * time.Millisecond})
 	came := follow(t, k)
 	if a := next(t, came); a.Config.BearerToken != "one" {
 		t.Error(a.Config.BearerToken)

@@ -20,28 +20,28 @@ import (
 // whichever server the kubeconfig names: one that is a secret gets them only where the agent's configuration names
 // the
 // command.
-func (p Policy) programs(config *clientcmdapi.Config, secret bool) (cloud.Tokens, error) {
+func (p Policy) resolveExec(config *clientcmdapi.Config, fromSecret bool) (cloud.TokenFunc, error) {
 	for _, a := range config.AuthInfos { // one, since it is minified
 		if a.Exec == nil {
 			continue
 		}
-		named := p.names(a.Exec.Command)
-		if secret && !named {
+		allowed := p.isAllowed(a.Exec.Command)
+		if fromSecret && !allowed {
 			return nil, fmt.Errorf(
 				"exec: a kubeconfig from a secret store can use %s only if kubernetes.execPlugins lists it, "+
 					"because anyone who can write the secret could send the agent's tokens to any server. "+
 					"Add %q to kubernetes.execPlugins if you trust those users, or store the kubeconfig in a file", a.Exec.Command, a.Exec.Command)
 		}
-		if _, missing := programs.LookPath(a.Exec.Command); named && missing == nil {
-			allow(a.Exec)
+		if _, lookErr := programs.LookPath(a.Exec.Command); allowed && lookErr == nil {
+			allowPlugin(a.Exec)
 			return nil, nil
 		}
-		tokens, err := p.managed(a.Exec, secret)
+		tokens, err := p.builtinTokens(a.Exec, fromSecret)
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("exec: %w", err)
-		case tokens == nil && named:
-			allow(a.Exec) // it may come yet; until then requests say that it is not there
+		case tokens == nil && allowed:
+			allowPlugin(a.Exec) // it may come yet; until then requests say that it is not there
 			return nil, nil
 		case tokens == nil:
 			return nil, fmt.Errorf(
@@ -55,19 +55,19 @@ func (p Policy) programs(config *clientcmdapi.Config, secret bool) (cloud.Tokens
 }
 
 // names tells whether the agent's owner has named a command.
-func (p Policy) names(command string) bool {
+func (p Policy) isAllowed(command string) bool {
 	return slices.Contains(p.ExecPlugins, command) || slices.Contains(p.ExecPlugins, filepath.Base(command))
 }
 
 // given returns how to get the tokens that a dynamic account's kubeconfig has a command for. It is checked already
 // whether the server proves itself.
-func (p Policy) given(chosen *kubeconfigs.Context) (cloud.Tokens, error) {
-	terms, err := cloudexec.Dynamic(chosen)
+func (p Policy) dynamicAccountTokens(kubeContext *kubeconfigs.Context) (cloud.TokenFunc, error) {
+	terms, err := cloudexec.Dynamic(kubeContext)
 	if err != nil {
 		return nil, err
 	}
-	name := chosen.User.Exec.Command
-	if terms.Named && !p.names(name) {
+	name := kubeContext.User.Exec.Command
+	if terms.Named && !p.isAllowed(name) {
 		return nil, fmt.Errorf("exec: a dynamic account's kubeconfig can use %s only if kubernetes.execPlugins lists it. "+
 			"The server address does not prove who owns the server, "+
 			"so anyone who can add accounts could send the agent's tokens to any server. "+
@@ -75,24 +75,24 @@ func (p Policy) given(chosen *kubeconfigs.Context) (cloud.Tokens, error) {
 	}
 	clouds := p.Cloud
 	if terms.Own {
-		clouds = clouds.Apart()
+		clouds = clouds.WithoutAgentIdentity()
 	}
-	asked, err := cloudexec.Given(chosen.User.Exec).Read(clouds.Process)
+	request, err := cloudexec.Given(kubeContext.User.Exec).Read(clouds.Getenv)
 	if err != nil {
 		return nil, fmt.Errorf("exec: %w; %s", err, cloudexec.WaysOut)
 	}
-	return clouds.Requested(asked), nil
+	return clouds.TokensFor(request), nil
 }
 
-func allow(program *clientcmdapi.ExecConfig) {
+func allowPlugin(program *clientcmdapi.ExecConfig) {
 	program.PluginPolicy = clientcmdapi.PluginPolicy{PolicyType: clientcmdapi.PluginPolicyAllowAll}
 	program.InteractiveMode = clientcmdapi.NeverExecInteractiveMode
 }
 
 // managed returns how to get the tokens that the command would print; nil if the command is not known.
-func (p Policy) managed(exec *clientcmdapi.ExecConfig, secret bool) (cloud.Tokens, error) {
+func (p Policy) builtinTokens(exec *clientcmdapi.ExecConfig, fromSecret bool) (cloud.TokenFunc, error) {
 	command := cloudexec.Command{Name: exec.Command, Arguments: exec.Args, Environment: cloudexec.Environment{}}
-	if secret {
+	if fromSecret {
 		command.Confined = cloudexec.Secret
 	}
 	for _, v := range exec.Env {
@@ -101,13 +101,13 @@ func (p Policy) managed(exec *clientcmdapi.ExecConfig, secret bool) (cloud.Token
 	if !command.Known() {
 		return nil, nil
 	}
-	asked, err := command.Read(p.Cloud.Process)
-	var misread *cloudexec.NotUnderstood
+	request, err := command.Read(p.Cloud.Getenv)
+	var parseErr *cloudexec.NotUnderstood
 	switch {
-	case errors.As(err, &misread):
+	case errors.As(err, &parseErr):
 		return nil, fmt.Errorf("%w. To run the exec plugin instead of the built-in implementation, add the plugin to kubernetes.execPlugins", err)
 	case err != nil:
 		return nil, err
 	}
-	return p.Cloud.Requested(asked), nil
+	return p.Cloud.TokensFor(request), nil
 }

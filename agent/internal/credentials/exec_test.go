@@ -55,7 +55,7 @@ func with(user *clientcmdapi.AuthInfo, variables ...string) *clientcmdapi.AuthIn
 // presented returns the token that a kubeconfig's API server is shown.
 func presented(t *testing.T, p Policy, user *clientcmdapi.AuthInfo) string {
 	t.Helper()
-	access, _, err := p.parse(kubeconfig(t, echo(t), user), "", "/")
+	access, _, err := p.parseKubeconfig(kubeconfig(t, echo(t), user), "", "/")
 	if err != nil {
 		t.Errorf("%s %q: %v", user.Exec.Command, user.Exec.Args, err)
 		return ""

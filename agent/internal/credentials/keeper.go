@@ -19,41 +19,41 @@ type Options struct {
 	Policy  Policy
 	Secrets *secrets.Reader
 	// Refresh is how often a secret is read again; 0: every 30 seconds.
-	Refresh time.Duration
+	RefreshInterval time.Duration
 	// Reads counts what was read, by result (NewReads); nil: nobody counts.
 	Reads *prometheus.CounterVec
 	// Troubled is called when the problem that Current tells is another one; nil: nobody wants to know.
-	Troubled func()
-	Log      *slog.Logger
+	OnProblemChange func()
+	Log             *slog.Logger
 }
 
 // What becomes of a look at a source.
 const (
-	readSame    = "unchanged"
-	readChanged = "changed"
-	readFailed  = "failed"
+	readUnchanged = "unchanged"
+	readChanged   = "changed"
+	readFailed    = "failed"
 )
 
 // NewReads makes the counter of all keepers.
-func NewReads() *prometheus.CounterVec {
+func NewReadCounter() *prometheus.CounterVec {
 	v := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "fairlead_agent_credentials_reads_total",
 		Help: "Checks of credential sources for changes, by outcome."},
 		[]string{"result"})
-	for _, result := range []string{readSame, readChanged, readFailed} {
+	for _, result := range []string{readUnchanged, readChanged, readFailed} {
 		v.WithLabelValues(result)
 	}
 	return v
 }
 
 // Keeper keeps one account's access up to date.
-type Keeper struct {
+type Refresher struct {
 	source *source
 	reads  *prometheus.CounterVec
 	// troubled is told when problem changes.
-	troubled func()
-	log      *slog.Logger
+	onProblemChange func()
+	log             *slog.Logger
 	// poked: look now.
-	poked chan struct{}
+	refreshRequests chan struct{}
 
 	mu      sync.Mutex
 	current *Access
@@ -61,113 +61,113 @@ type Keeper struct {
 }
 
 // ErrNone: the credentials have not been read yet.
-var ErrNone = errors.New("the credentials have not been loaded yet")
+var ErrNotLoaded = errors.New("the credentials have not been loaded yet")
 
 // New makes a keeper. It reads nothing.
-func New(account string, spec Spec, o Options) *Keeper {
-	every := o.Refresh
+func New(account string, spec Spec, opts Options) *Refresher {
+	interval := opts.RefreshInterval
 	switch {
 	case spec.Secret == nil:
-		every = fileInterval
-	case every <= 0:
-		every = secretInterval
+		interval = filePollInterval
+	case interval <= 0:
+		interval = secretPollInterval
 	}
-	if o.Log == nil {
-		o.Log = slog.New(slog.DiscardHandler)
+	if opts.Log == nil {
+		opts.Log = slog.New(slog.DiscardHandler)
 	}
-	o.Policy.insecure = spec.Insecure
-	return &Keeper{
-		source: &source{spec: spec, policy: o.Policy, secrets: o.Secrets, every: every},
-		reads:  o.Reads, troubled: o.Troubled, log: o.Log.With("account", account), poked: make(chan struct{}, 1),
-		problem: ErrNone.Error(),
+	opts.Policy.insecure = spec.Insecure
+	return &Refresher{
+		source: &source{spec: spec, policy: opts.Policy, secrets: opts.Secrets, interval: interval},
+		reads:  opts.Reads, onProblemChange: opts.OnProblemChange, log: opts.Log.With("account", account),
+		refreshRequests: make(chan struct{}, 1), problem: ErrNotLoaded.Error(),
 	}
 }
 
 // firstRetry is the pause after a failure; it doubles up to the usual interval.
-const firstRetry = time.Second
+const initialRetryDelay = time.Second
 
 // Look reads the source once; false: there is no other Access than before. It is called by one goroutine at a time: by
 // Run's, once that runs.
-func (k *Keeper) Look(ctx context.Context) (*Access, bool) {
-	access, err := k.source.read(ctx)
+func (r *Refresher) Refresh(ctx context.Context) (*Access, bool) {
+	access, err := r.source.read(ctx)
 	if ctx.Err() != nil {
 		return nil, false
 	}
-	_, before := k.Current()
-	other := k.take(access, err)
-	if _, now := k.Current(); now != before && k.troubled != nil {
-		k.troubled()
+	_, before := r.Current()
+	changed := r.recordResult(access, err)
+	if _, after := r.Current(); after != before && r.onProblemChange != nil {
+		r.onProblemChange()
 	}
-	if k.reads != nil {
-		result := readSame
+	if r.reads != nil {
+		result := readUnchanged
 		switch {
 		case err != nil:
 			result = readFailed
-		case other:
+		case changed:
 			result = readChanged
 		}
-		k.reads.WithLabelValues(result).Inc()
+		r.reads.WithLabelValues(result).Inc()
 	}
-	return access, other
+	return access, changed
 }
 
 // Run reads the source until ctx ends, and calls changed with each other Access.
-func (k *Keeper) Run(ctx context.Context, changed func(*Access)) {
-	pause := firstRetry
+func (r *Refresher) Run(ctx context.Context, onChange func(*Access)) {
+	retryDelay := initialRetryDelay
 	for {
-		if access, other := k.Look(ctx); other {
-			changed(access)
+		if access, updated := r.Refresh(ctx); updated {
+			onChange(access)
 		}
-		wait := k.source.every
-		if _, problem := k.Current(); problem != "" {
-			wait = min(pause, wait)
-			pause = min(2*pause, k.source.every)
+		wait := r.source.interval
+		if _, problem := r.Current(); problem != "" {
+			wait = min(retryDelay, wait)
+			retryDelay = min(2*retryDelay, r.source.interval)
 		} else {
-			pause = firstRetry
+			retryDelay = initialRetryDelay
 		}
-		if !k.wait(ctx, spread(wait)) {
+		if !r.wait(ctx, jitter(wait)) {
 			return
 		}
 	}
 }
 
 // take notes what was read; true: it is another Access.
-func (k *Keeper) take(access *Access, err error) bool {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+func (r *Refresher) recordResult(access *Access, err error) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if err != nil {
-		if k.problem != err.Error() {
-			k.log.Error("cannot load credentials", "error", err.Error(), "last_good", k.current != nil)
+		if r.problem != err.Error() {
+			r.log.Error("cannot load credentials", "error", err.Error(), "last_good", r.current != nil)
 		}
-		k.problem = err.Error()
+		r.problem = err.Error()
 		return false
 	}
 	if access == nil {
 		return false
 	}
-	if k.problem != "" && k.current != nil {
-		k.log.Info("credentials loaded after an earlier failure")
+	if r.problem != "" && r.current != nil {
+		r.log.Info("credentials loaded after an earlier failure")
 	}
-	k.problem = ""
-	if k.current != nil && k.current.Stamp == access.Stamp {
+	r.problem = ""
+	if r.current != nil && r.current.Digest == access.Digest {
 		return false
 	}
-	if k.current != nil {
-		k.log.Info("credentials changed", "source", k.source.spec.String())
+	if r.current != nil {
+		r.log.Info("credentials changed", "source", r.source.spec.String())
 	}
-	k.current = access
+	r.current = access
 	for _, note := range access.Notes {
-		k.log.Warn("part of the kubeconfig is ignored", "source", k.source.spec.String(), "detail", note)
+		r.log.Warn("part of the kubeconfig is ignored", "source", r.source.spec.String(), "detail", note)
 	}
 	return true
 }
 
 // leastPause is between two looks that somebody asked for.
-const leastPause = time.Second
+const minRefreshInterval = time.Second
 
 // wait returns after d, or when somebody asks for a look; false: ctx ended.
-func (k *Keeper) wait(ctx context.Context, d time.Duration) bool {
-	first, rest := min(leastPause, d), max(d-leastPause, 0)
+func (r *Refresher) wait(ctx context.Context, d time.Duration) bool {
+	first, rest := min(minRefreshInterval, d), max(d-minRefreshInterval, 0)
 	select {
 	case <-ctx.Done():
 		return false
@@ -176,7 +176,7 @@ func (k *Keeper) wait(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
 		return false
-	case <-k.poked:
+	case <-r.refreshRequests:
 		return true
 	case <-time.After(rest):
 		return true
@@ -184,23 +184,23 @@ func (k *Keeper) wait(ctx context.Context, d time.Duration) bool {
 }
 
 // Poke has the source looked at soon: the API server does not take the credentials any more.
-func (k *Keeper) Poke() {
-	wake.Up(k.poked)
+func (r *Refresher) RequestRefresh() {
+	wake.Up(r.refreshRequests)
 }
 
 // Current returns the last good Access, nil if there was none, and what is wrong now, "" if nothing is.
-func (k *Keeper) Current() (*Access, string) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.current, k.problem
+func (r *Refresher) Current() (*Access, string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.current, r.problem
 }
 
 // Load reads the credentials once.
-func Load(ctx context.Context, spec Spec, o Options) (*Access, error) {
-	return New("", spec, o).source.read(ctx)
+func Load(ctx context.Context, spec Spec, opts Options) (*Access, error) {
+	return New("", spec, opts).source.read(ctx)
 }
 
 // spread keeps accounts from reading at the same moment.
-func spread(d time.Duration) time.Duration {
+func jitter(d time.Duration) time.Duration {
 	return d - d/8 + rand.N(d/4+1)
 }

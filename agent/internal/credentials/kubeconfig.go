@@ -27,7 +27,7 @@ type Access struct {
 	// Namespace is the default one.
 	Namespace string
 	// Stamp is equal for what was made of the same things.
-	Stamp string
+	Digest string
 	// Remedy is what to do when the API server refuses it.
 	Remedy string
 	// Notes say what counts for nothing in the kubeconfig although somebody may have meant it.
@@ -48,130 +48,130 @@ type Policy struct {
 
 // parse reads a kubeconfig's context ("": its current one). dir is where relative paths in it begin; "": it may name
 // no files, because it does not come from one. It returns the files that it names.
-func (p Policy) parse(content []byte, context, dir string) (*Access, []string, error) {
+func (p Policy) parseKubeconfig(content []byte, context, dir string) (*Access, []string, error) {
 	file, err := kubeconfigs.Read(content)
 	if err != nil {
 		return nil, nil, err
 	}
-	chosen, err := file.Context(context)
+	kubeContext, err := file.Context(context)
 	if err != nil {
 		return nil, nil, err
 	}
-	files, err := p.localFiles(chosen, dir)
+	files, err := p.resolveFiles(kubeContext, dir)
 	if err != nil {
 		return nil, files, err
 	}
-	if err := p.check(chosen); err != nil {
+	if err := p.validateContext(kubeContext); err != nil {
 		return nil, files, err
 	}
-	var tokens cloud.Tokens
-	if p.dynamic && chosen.User.Exec != nil {
-		if tokens, err = p.given(chosen); err != nil {
+	var tokens cloud.TokenFunc
+	if p.dynamic && kubeContext.User.Exec != nil {
+		if tokens, err = p.dynamicAccountTokens(kubeContext); err != nil {
 			return nil, files, err
 		}
-		chosen.User.Exec = nil
+		kubeContext.User.Exec = nil
 	}
-	config := clientConfig(chosen)
+	config := clientConfig(kubeContext)
 	if dir != "" {
-		p.ExecPlugins = absolute(config, p.ExecPlugins, dir)
+		p.ExecPlugins = resolveExecPath(config, p.ExecPlugins, dir)
 	}
 	if tokens == nil {
-		if tokens, err = p.programs(config, dir == ""); err != nil {
+		if tokens, err = p.resolveExec(config, dir == ""); err != nil {
 			return nil, files, err
 		}
 	}
-	if provider := chosen.User.Provider; provider != nil {
-		if tokens, err = oidc(provider, stamp(content, []byte(chosen.Name))); err != nil {
+	if provider := kubeContext.User.Provider; provider != nil {
+		if tokens, err = oidcTokens(provider, digest(content, []byte(kubeContext.Name))); err != nil {
 			return nil, files, fmt.Errorf("auth-provider: %w", err)
 		}
 	}
-	made, err := clientcmd.NewDefaultClientConfig(*config, &clientcmd.ConfigOverrides{}).ClientConfig()
+	restConfig, err := clientcmd.NewDefaultClientConfig(*config, &clientcmd.ConfigOverrides{}).ClientConfig()
 	if err != nil {
 		return nil, files, err
 	}
-	if err := checkTLS(made); err != nil {
+	if err := validateTLS(restConfig); err != nil {
 		return nil, files, err
 	}
 	notes := file.Notes
-	if !rest.IsConfigTransportTLS(*made) {
+	if !rest.IsConfigTransportTLS(*restConfig) {
 		tokens = nil
-		if !reflect.ValueOf(chosen.User).IsZero() {
-			notes = append(notes, "server: "+made.Host+" does not use HTTPS, so credentials are not sent to it")
+		if !reflect.ValueOf(kubeContext.User).IsZero() {
+			notes = append(notes, "server: "+restConfig.Host+" does not use HTTPS, so credentials are not sent to it")
 		}
 	}
 	if tokens != nil {
-		server, _, err := rest.DefaultServerUrlFor(made)
+		server, _, err := rest.DefaultServerUrlFor(restConfig)
 		if err != nil {
 			return nil, files, err
 		}
 		source := transport.NewCachedTokenSource(tokenSource{tokens})
-		made.Wrap(func(next http.RoundTripper) http.RoundTripper {
-			return &only{server.Host, transport.ResettableTokenSourceWrapTransport(source)(next), next}
+		restConfig.Wrap(func(next http.RoundTripper) http.RoundTripper {
+			return &hostScopedTransport{server.Host, transport.ResettableTokenSourceWrapTransport(source)(next), next}
 		})
 	}
-	namespace := chosen.Namespace
+	namespace := kubeContext.Namespace
 	if namespace == "" {
 		namespace = "default"
 	}
-	return &Access{Config: made, Namespace: namespace, Notes: notes}, files, nil
+	return &Access{Config: restConfig, Namespace: namespace, Notes: notes}, files, nil
 }
 
 // inline reads a kubeconfig that holds data alone: the bridge has checked that already, and this agent believes
 // nobody.
-func (p Policy) inline(content []byte, context string) (*Access, error) {
+func (p Policy) parseDynamicKubeconfig(content []byte, context string) (*Access, error) {
 	file, err := kubeconfigs.Read(content)
 	if err != nil {
 		return nil, err
 	}
-	chosen, err := file.Context(context)
+	kubeContext, err := file.Context(context)
 	switch {
 	case err != nil:
 		return nil, err
-	case chosen.Cluster.ProxyURL != "":
+	case kubeContext.Cluster.ProxyURL != "":
 		return nil, errors.New("proxy-url is not allowed in a dynamic account's kubeconfig")
 	}
 	p.dynamic = true
-	access, _, err := p.parse(content, context, "")
+	access, _, err := p.parseKubeconfig(content, context, "")
 	if err != nil {
 		return nil, err
 	}
-	access.Stamp = stamp(content)
+	access.Digest = digest(content)
 	return access, nil
 }
 
 // localFiles makes paths absolute and returns them.
-func (p Policy) localFiles(chosen *kubeconfigs.Context, dir string) ([]string, error) {
+func (p Policy) resolveFiles(kubeContext *kubeconfigs.Context, dir string) ([]string, error) {
 	if dir == "" {
 		var errs []error
-		for _, r := range chosen.References() {
+		for _, r := range kubeContext.References() {
 			errs = append(errs, fmt.Errorf("%s: %s: a kubeconfig from a secret store cannot reference files; put the content in %s", r.Field, r.Path, r.Inline))
 		}
 		return nil, errors.Join(errs...)
 	}
-	chosen.Below(dir)
+	kubeContext.Below(dir)
 	var files []string
-	for _, r := range chosen.References() {
+	for _, r := range kubeContext.References() {
 		files = append(files, r.Path)
 	}
 	slices.Sort(files)
-	return files, chosen.Tidy()
+	return files, kubeContext.Tidy()
 }
 
 // check refuses by name what client-go would refuse in words about flags, or with a text that quotes a credential.
-func (p Policy) check(chosen *kubeconfigs.Context) error {
-	c, u := &chosen.Cluster, &chosen.User
-	if err := apart(c, u); err != nil {
+func (p Policy) validateContext(kubeContext *kubeconfigs.Context) error {
+	c, u := &kubeContext.Cluster, &kubeContext.User
+	if err := extractUserInfo(c, u); err != nil {
 		return err
 	}
-	authority := "certificate-authority-data"
+	caField := "certificate-authority-data"
 	if c.AuthorityFile != "" {
-		authority = "certificate-authority"
+		caField = "certificate-authority"
 	}
 	switch {
 	case p.insecure:
 		c.Insecure, c.Authority, c.AuthorityFile = true, nil, ""
 	case c.Insecure && (len(c.Authority) > 0 || c.AuthorityFile != ""):
-		return fmt.Errorf("%s and insecure-skip-tls-verify are mutually exclusive; remove one of them", authority)
+		return fmt.Errorf("%s and insecure-skip-tls-verify are mutually exclusive; remove one of them", caField)
 	}
 	if c.ProxyURL != "" {
 		proxy, err := url.Parse(c.ProxyURL)
@@ -189,7 +189,7 @@ func (p Policy) check(chosen *kubeconfigs.Context) error {
 }
 
 // apart takes name and password out of the server's address, which is shown and logged.
-func apart(c *kubeconfigs.Cluster, u *kubeconfigs.User) error {
+func extractUserInfo(c *kubeconfigs.Cluster, u *kubeconfigs.User) error {
 	if !strings.Contains(c.Server, "@") {
 		return nil
 	}
@@ -207,8 +207,8 @@ func apart(c *kubeconfigs.Cluster, u *kubeconfigs.User) error {
 }
 
 // clientConfig is the context as client-go has it. The tokens of an auth-provider are fetched apart from that.
-func clientConfig(chosen *kubeconfigs.Context) *clientcmdapi.Config {
-	c, u := &chosen.Cluster, &chosen.User
+func clientConfig(kubeContext *kubeconfigs.Context) *clientcmdapi.Config {
+	c, u := &kubeContext.Cluster, &kubeContext.User
 	cluster := &clientcmdapi.Cluster{Server: c.Server, TLSServerName: c.ServerName, InsecureSkipTLSVerify: c.Insecure,
 		CertificateAuthority:     c.AuthorityFile,
 		CertificateAuthorityData: c.Authority, ProxyURL: c.ProxyURL, DisableCompression: c.DisableCompression}
@@ -232,24 +232,24 @@ func clientConfig(chosen *kubeconfigs.Context) *clientcmdapi.Config {
 		}
 	}
 	config := clientcmdapi.NewConfig()
-	config.CurrentContext = chosen.Name
-	config.Clusters[chosen.ClusterName] = cluster
-	config.AuthInfos[chosen.UserName] = user
-	config.Contexts[chosen.Name] = &clientcmdapi.Context{Cluster: chosen.ClusterName, AuthInfo: chosen.UserName,
-		Namespace: chosen.Namespace}
+	config.CurrentContext = kubeContext.Name
+	config.Clusters[kubeContext.ClusterName] = cluster
+	config.AuthInfos[kubeContext.UserName] = user
+	config.Contexts[kubeContext.Name] = &clientcmdapi.Context{Cluster: kubeContext.ClusterName,
+		AuthInfo: kubeContext.UserName, Namespace: kubeContext.Namespace}
 	return config
 }
 
 // absolute has a command with a slash begin where the kubeconfig is, as kubectl does. It returns the commands that
 // may be run, with those added that are named in the same way.
-func absolute(config *clientcmdapi.Config, allowed []string, dir string) []string {
+func resolveExecPath(config *clientcmdapi.Config, allowed []string, dir string) []string {
 	for _, a := range config.AuthInfos {
 		if a.Exec == nil || filepath.IsAbs(a.Exec.Command) || !strings.Contains(a.Exec.Command, "/") {
 			continue
 		}
-		named := a.Exec.Command
-		a.Exec.Command = filepath.Join(dir, named)
-		if slices.Contains(allowed, named) {
+		original := a.Exec.Command
+		a.Exec.Command = filepath.Join(dir, original)
+		if slices.Contains(allowed, original) {
 			return append(slices.Clone(allowed), a.Exec.Command)
 		}
 	}

@@ -57,7 +57,7 @@ func jwt(ends time.Time) string {
 func TestATokenIsSentWithoutTheLineBreakThatATemplateLeft(t *testing.T) {
 	server := "    server: " + echo(t) + "\n    insecure-skip-tls-verify: true"
 	for _, user := range []string{"    token: |\n      s3cret", "    token: \"s3cret\\r\\n\""} {
-		access, _, err := Policy{}.parse(of(server, user), "", "")
+		access, _, err := Policy{}.parseKubeconfig(of(server, user), "", "")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -67,7 +67,7 @@ func TestATokenIsSentWithoutTheLineBreakThatATemplateLeft(t *testing.T) {
 	}
 	dir := t.TempDir()
 	write(t, dir, "token", []byte("\uFEFFs3cret\r\n"))
-	access, files, err := Policy{}.parse(of(server, "    tokenFile: token"), "", dir)
+	access, files, err := Policy{}.parseKubeconfig(of(server, "    tokenFile: token"), "", dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,7 +102,7 @@ func TestWhatCannotBeUsedIsRefusedByName(t *testing.T) {
 			"auth-provider: oidc requires idp-issuer-url and client-id"},
 		{server, data("client-certificate", certificate) + "\n" + data("client-key", key), ""},
 	} {
-		_, _, err := Policy{}.parse(of(c.cluster, c.user), "", "/nonexistent")
+		_, _, err := Policy{}.parseKubeconfig(of(c.cluster, c.user), "", "/nonexistent")
 		if (err == nil) != (c.want == "") || err != nil && (!strings.Contains(err.Error(), c.want) ||
 			strings.Contains(err.Error(), "s3cret")) {
 			t.Errorf("%v, want %q", err, c.want)
@@ -110,14 +110,14 @@ func TestWhatCannotBeUsedIsRefusedByName(t *testing.T) {
 	}
 	both := of(server+"\n    insecure-skip-tls-verify: true\n"+data("certificate-authority", certificate),
 		"    token: t")
-	if access, _, err := (Policy{insecure: true}).parse(both, "", ""); err != nil || !access.Config.Insecure ||
-		access.Config.CAData != nil {
+	if access, _, err := (Policy{insecure: true}).parseKubeconfig(both, "", ""); err != nil ||
+		!access.Config.Insecure || access.Config.CAData != nil {
 		t.Errorf("with insecure: true in the account: %v", err)
 	}
 }
 
 func TestEverythingThatAKubeconfigSaysIsUsed(t *testing.T) {
-	access, _, err := Policy{}.parse(of("    server: https://api\n    tls-server-name: kubernetes\n    "+
+	access, _, err := Policy{}.parseKubeconfig(of("    server: https://api\n    tls-server-name: kubernetes\n    "+
 		"disable-compression: true\n    proxy-url: socks5://127.0.0.1:1080",
 		"    username: admin\n    password: s3cret\n    as: deployer\n    as-uid: \"7\"\n    as-groups: [a]\n    "+
 			"as-user-extra: {scopes: [x]}"), "", "")
@@ -135,7 +135,8 @@ func TestEverythingThatAKubeconfigSaysIsUsed(t *testing.T) {
 
 func TestCredentialsInTheServersAddressAreUsedAndNotShown(t *testing.T) {
 	server := strings.Replace(echo(t), "https://", "https://admin:s3cret@", 1)
-	access, _, err := Policy{}.parse(of("    server: "+server+"\n    insecure-skip-tls-verify: true", "    {}"), "",
+	access, _, err := Policy{}.parseKubeconfig(of("    server: "+server+"\n    insecure-skip-tls-verify: true",
+		"    {}"), "",
 		"")
 	if err != nil {
 		t.Fatal(err)
@@ -144,7 +145,8 @@ func TestCredentialsInTheServersAddressAreUsedAndNotShown(t *testing.T) {
 	if got := seen(t, access); got != want || strings.Contains(access.Config.Host, "s3cret") {
 		t.Errorf("the server at %s saw %q", access.Config.Host, got)
 	}
-	if _, _, err := (Policy{}).parse(of("    server: \"https://admin:s3cret@%zz\"", "    {}"), "", ""); err == nil ||
+	if _, _, err := (Policy{}).parseKubeconfig(of("    server: \"https://admin:s3cret@%zz\"", "    {}"), "",
+		""); err == nil ||
 		strings.Contains(err.Error(), "s3cret") {
 		t.Error(err)
 	}
@@ -154,7 +156,7 @@ func TestAProgramGetsWhatTheKubeconfigHasForIt(t *testing.T) {
 	content := of("    server: https://api\n    extensions: [{name: client.authentication.k8s.io/exec, extension: "+
 		"{audience: prod}}]",
 		"    exec: {apiVersion: client.authentication.k8s.io/v1, command: /bin/true, provideClusterInfo: true}")
-	access, _, err := Policy{ExecPlugins: []string{"true"}}.parse(content, "", "/")
+	access, _, err := Policy{ExecPlugins: []string{"true"}}.parseKubeconfig(content, "", "/")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -167,10 +169,11 @@ func TestAProgramGetsWhatTheKubeconfigHasForIt(t *testing.T) {
 func TestACommandWithASlashBeginsWhereTheKubeconfigIs(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir, "get-token",
-		[]byte("#!/bin/sh\necho '{\"apiVersion\":\"client.authentication.k8s.io/v1\",\"kind\":\"ExecCredential\",\"status\":{\"token\":\"of-the-program\"}}'\n"))
+		[]byte(
+			"#!/bin/sh\necho '{\"apiVersion\":\"client.authentication.k8s.io/v1\",\"kind\":\"ExecCredential\",\"status\":{\"token\":\"of-the-program\"}}'\n"))
 	content := kubeconfig(t, echo(t), exec("./get-token"))
 	for _, allowed := range []string{"./get-token", "get-token", filepath.Join(dir, "get-token")} {
-		access, _, err := Policy{ExecPlugins: []string{allowed}}.parse(content, "", dir)
+		access, _, err := Policy{ExecPlugins: []string{allowed}}.parseKubeconfig(content, "", dir)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -181,7 +184,8 @@ func TestACommandWithASlashBeginsWhereTheKubeconfigIs(t *testing.T) {
 }
 
 func TestCredentialsWithoutTLSAreNotSentAndThatIsNoted(t *testing.T) {
-	access, _, err := Policy{}.parse(kubeconfig(t, "http://api", &clientcmdapi.AuthInfo{Token: "s3cret"}), "", "")
+	access, _, err := Policy{}.parseKubeconfig(kubeconfig(t, "http://api", &clientcmdapi.AuthInfo{Token: "s3cret"}), "",
+		"")
 	if err != nil || access.Config.BearerToken != "" || len(access.Notes) != 1 ||
 		!strings.Contains(access.Notes[0], "http://api does not use HTTPS") {
 		t.Errorf("%v %v", access, err)
@@ -206,11 +210,11 @@ func TestWhatIsOverIsKnown(t *testing.T) {
 		"another": {&clientcmdapi.AuthInfo{ClientCertificateData: certificate, ClientKeyData: key},
 			""},
 	} {
-		access, _, err := Policy{}.parse(kubeconfig(t, "https://api", c.user), "", "")
+		access, _, err := Policy{}.parseKubeconfig(kubeconfig(t, "https://api", c.user), "", "")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := access.Expired(now); !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
+		if got := access.ExpiryProblem(now); !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s: %q", name, got)
 		}
 	}
@@ -241,7 +245,7 @@ func TestTokensOfAnIdentityProviderAreRefreshed(t *testing.T) {
 	server := echo(t)
 	login := func(id string) *Access {
 		t.Helper()
-		access, _, err := Policy{}.parse(of("    server: "+server+"\n    insecure-skip-tls-verify: true",
+		access, _, err := Policy{}.parseKubeconfig(of("    server: "+server+"\n    insecure-skip-tls-verify: true",
 			"    auth-provider:\n      name: oidc\n      config: {idp-issuer-url: \""+provider.URL+
 				"\", client-id: k, refresh-token: s3cret, id-token: \""+id+"\", idp-certificate-authority-data: "+
 				""+authority+"}"), "", "")

@@ -20,90 +20,90 @@ import (
 
 // login logs in by OpenID Connect. client-go's plugin refreshes its tokens without a time limit, so that requests
 // wait for it at a distance.
-type login struct {
-	provider rest.AuthProvider
-	memory   *memory
+type oidcLogin struct {
+	provider  rest.AuthProvider
+	persister *memoryPersister
 	// turn has room for one refresh.
-	turn chan struct{}
+	refreshSlot chan struct{}
 }
 
 // oidc returns how to get the id-tokens of an auth-provider, which are refreshed as they expire. client-go shares a
 // provider among all users of one client at one cluster, also after the kubeconfig has changed; key, which is
 // different for each of them, keeps them apart.
-func oidc(p *kubeconfigs.Provider, key string) (cloud.Tokens, error) {
+func oidcTokens(p *kubeconfigs.Provider, key string) (cloud.TokenFunc, error) {
 	config := maps.Clone(p.Config)
 	if file := config[kubeconfigs.IssuerFile]; file != "" {
-		authority, err := os.ReadFile(file)
+		caPEM, err := os.ReadFile(file)
 		if err != nil {
 			return nil, err
 		}
-		key = stamp([]byte(key), authority) // another authority needs another provider, too
+		key = digest([]byte(key), caPEM) // another authority needs another provider, too
 	}
-	memory := &memory{latest: config}
+	persister := &memoryPersister{latest: config}
 	provider, err := rest.GetAuthProvider(key, &clientcmdapi.AuthProviderConfig{Name: p.Name,
-		Config: maps.Clone(config)}, memory)
+		Config: maps.Clone(config)}, persister)
 	if err != nil {
 		return nil, err
 	}
-	l := &login{provider: provider, memory: memory, turn: make(chan struct{}, 1)}
+	l := &oidcLogin{provider: provider, persister: persister, refreshSlot: make(chan struct{}, 1)}
 	return l.token, nil
 }
 
 // token implements cloud.Tokens.
-func (l *login) token(ctx context.Context) (cloud.Token, error) {
+func (l *oidcLogin) token(ctx context.Context) (cloud.Token, error) {
 	select {
-	case l.turn <- struct{}{}:
+	case l.refreshSlot <- struct{}{}:
 	case <-ctx.Done():
 		return cloud.Token{}, errors.New("auth-provider: the identity provider is not responding")
 	}
-	got := make(chan error, 1)
+	done := make(chan error, 1)
 	var token string
 	go func() {
-		defer func() { <-l.turn }()
+		defer func() { <-l.refreshSlot }()
 		request, err := http.NewRequestWithContext(context.WithoutCancel(ctx), http.MethodGet, "https://kubernetes",
 			nil)
 		if err == nil {
 			// The request goes nowhere: what the plugin adds to it is the token.
 			//nolint:bodyclose // it has none
-			_, err = l.provider.WrapTransport(shown(func(header string) { token = header })).RoundTrip(request)
+			_, err = l.provider.WrapTransport(headerCapture(func(header string) { token = header })).RoundTrip(request)
 		}
-		got <- err
+		done <- err
 	}()
 	select {
-	case err := <-got:
+	case err := <-done:
 		if err != nil {
-			return cloud.Token{}, errors.New("auth-provider: " + l.memory.hide(err.Error()) +
+			return cloud.Token{}, errors.New("auth-provider: " + l.persister.redact(err.Error()) +
 				"; log in again with the tool that created the kubeconfig")
 		}
 	case <-ctx.Done():
 		return cloud.Token{}, errors.New("auth-provider: the identity provider is not responding")
 	}
 	token = strings.TrimPrefix(token, "Bearer ")
-	ends := tokenEnds(token)
-	if ends.IsZero() {
-		ends = time.Now().Add(time.Minute)
+	expiry := jwtExpiry(token)
+	if expiry.IsZero() {
+		expiry = time.Now().Add(time.Minute)
 	}
-	return cloud.Token{Value: token, Expires: ends}, nil
+	return cloud.Token{Value: token, Expires: expiry}, nil
 }
 
 // shown hands out the Authorization header of a request instead of sending it.
-type shown func(header string)
+type headerCapture func(header string)
 
 // RoundTrip implements http.RoundTripper.
-func (s shown) RoundTrip(r *http.Request) (*http.Response, error) {
+func (s headerCapture) RoundTrip(r *http.Request) (*http.Response, error) {
 	s(r.Header.Get("Authorization"))
 	return &http.Response{StatusCode: http.StatusNoContent, Body: http.NoBody, Request: r}, nil
 }
 
 // memory keeps refreshed tokens as long as the process lives: the kubeconfig is not the agent's to write.
-type memory struct {
+type memoryPersister struct {
 	mu sync.Mutex
 
 	latest map[string]string
 }
 
 // Persist implements rest.AuthProviderConfigPersister.
-func (m *memory) Persist(next map[string]string) error {
+func (m *memoryPersister) Persist(next map[string]string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.latest = next
@@ -111,7 +111,7 @@ func (m *memory) Persist(next map[string]string) error {
 }
 
 // hide takes credentials out of what an identity provider says about them.
-func (m *memory) hide(text string) string {
+func (m *memoryPersister) redact(text string) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	text, _, _ = strings.Cut(text, "\nResponse:")

@@ -63,42 +63,42 @@ func (s Spec) remedy() string {
 
 // How often sources are looked at. A file's look costs a few system calls; a secret's a request.
 const (
-	fileInterval   = 2 * time.Second
-	secretInterval = 30 * time.Second
+	filePollInterval   = 2 * time.Second
+	secretPollInterval = 30 * time.Second
 )
 
 // source reads an account's credentials.
 type source struct {
-	spec    Spec
-	policy  Policy
-	secrets *secrets.Reader
-	every   time.Duration
+	spec     Spec
+	policy   Policy
+	secrets  *secrets.Reader
+	interval time.Duration
 
 	// seen is what the files looked like when they were read last, watched which they are.
-	seen    string
-	watched []string
+	lastFingerprint string
+	watchedFiles    []string
 }
 
 // read returns the Access as it is now; nil: nothing has changed since the last time. It is called by one goroutine.
 func (s *source) read(ctx context.Context) (*Access, error) {
 	// Before reading: what changes meanwhile looks different the next time.
-	looks := ""
-	if s.spec.Inline != nil && s.seen != "" {
+	fingerprint := ""
+	if s.spec.Inline != nil && s.lastFingerprint != "" {
 		return nil, nil
 	}
 	if s.spec.Secret == nil && s.spec.Inline == nil {
-		if looks = look(s.watched); looks != "" && looks == s.seen {
+		if fingerprint = statFingerprint(s.watchedFiles); fingerprint != "" && fingerprint == s.lastFingerprint {
 			return nil, nil
 		}
 	}
 	access, files, err := s.load(ctx)
-	if err != nil || !slices.Equal(files, s.watched) {
-		looks = "" // what could not be read may be readable later although it looks the same
+	if err != nil || !slices.Equal(files, s.watchedFiles) {
+		fingerprint = "" // what could not be read may be readable later although it looks the same
 	}
 	if s.spec.Inline != nil && err == nil {
-		looks = "inline"
+		fingerprint = "inline"
 	}
-	s.watched, s.seen = files, looks
+	s.watchedFiles, s.lastFingerprint = files, fingerprint
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.spec, err)
 	}
@@ -110,20 +110,20 @@ func (s *source) read(ctx context.Context) (*Access, error) {
 func (s *source) load(ctx context.Context) (*Access, []string, error) {
 	switch {
 	case s.spec.InCluster:
-		return s.inCluster()
+		return s.loadInCluster()
 	case s.spec.Inline != nil:
-		access, err := s.policy.inline(s.spec.Inline, s.spec.Context)
+		access, err := s.policy.parseDynamicKubeconfig(s.spec.Inline, s.spec.Context)
 		return access, nil, err
 	case s.spec.Secret != nil:
 		content, err := s.secrets.Read(ctx, *s.spec.Secret)
 		if err != nil {
 			return nil, nil, err
 		}
-		access, _, err := s.policy.parse(content, s.spec.Context, "")
+		access, _, err := s.policy.parseKubeconfig(content, s.spec.Context, "")
 		if err != nil {
 			return nil, nil, err
 		}
-		access.Stamp = stamp(content)
+		access.Digest = digest(content)
 		return access, nil, nil
 	}
 	files := []string{s.spec.File}
@@ -131,25 +131,25 @@ func (s *source) load(ctx context.Context) (*Access, []string, error) {
 	if err != nil {
 		return nil, files, err
 	}
-	access, named, err := s.policy.parse(content, s.spec.Context, filepath.Dir(s.spec.File))
-	files = append(files, named...)
+	access, referenced, err := s.policy.parseKubeconfig(content, s.spec.Context, filepath.Dir(s.spec.File))
+	files = append(files, referenced...)
 	if err != nil {
 		return nil, files, err
 	}
 	// Of what was read, not of the file again: it may be another one by now, which would pass for known when it is
 	// read. What it names is read by client-go, later.
-	access.Stamp, err = stampFiles(named, content)
+	access.Digest, err = digestFiles(referenced, content)
 	return access, files, err
 }
 
-func (s *source) inCluster() (*Access, []string, error) {
+func (s *source) loadInCluster() (*Access, []string, error) {
 	config, err := rest.InClusterConfig()
 	if err != nil {
 		return nil, nil, fmt.Errorf("the agent is not running in a pod with a service account: %w", err)
 	}
 	files := []string{config.BearerTokenFile, config.CAFile}
-	made, err := stampFiles(files)
-	return &Access{Config: config, Namespace: podNamespace(), Stamp: made}, files, err
+	sum, err := digestFiles(files)
+	return &Access{Config: config, Namespace: podNamespace(), Digest: sum}, files, err
 }
 
 // namespaceFile is what Kubernetes mounts into each pod.
@@ -167,7 +167,7 @@ func podNamespace() string {
 	return "default"
 }
 
-func stamp(contents ...[]byte) string {
+func digest(contents ...[]byte) string {
 	sum := sha256.New()
 	for _, c := range contents {
 		_, _ = fmt.Fprintf(sum, "%d:", len(c))
@@ -176,7 +176,7 @@ func stamp(contents ...[]byte) string {
 	return hex.EncodeToString(sum.Sum(nil))
 }
 
-func stampFiles(files []string, contents ...[]byte) (string, error) {
+func digestFiles(files []string, contents ...[]byte) (string, error) {
 	for _, f := range files {
 		if f == "" {
 			continue
@@ -187,29 +187,29 @@ func stampFiles(files []string, contents ...[]byte) (string, error) {
 		}
 		contents = append(contents, content)
 	}
-	return stamp(contents...), nil
+	return digest(contents...), nil
 }
 
 // settled is how old a file must be for its time to say that it has not changed since: a later write gets a later time.
-const settled = 2 * time.Second
+const mtimeGracePeriod = 2 * time.Second
 
 // look tells files apart without reading them; "": read them. Symbolic links are followed, so that a swap of a mounted
 // volume shows.
-func look(files []string) string {
+func statFingerprint(files []string) string {
 	var b strings.Builder
 	for _, f := range files {
 		if f == "" {
 			continue
 		}
 		info, err := os.Stat(f)
-		if err != nil || time.Since(info.ModTime()) < settled {
+		if err != nil || time.Since(info.ModTime()) < mtimeGracePeriod {
 			return ""
 		}
-		at, ok := info.Sys().(*syscall.Stat_t)
+		stat, ok := info.Sys().(*syscall.Stat_t)
 		if !ok {
 			return ""
 		}
-		_, _ = fmt.Fprintf(&b, "%d %d %d %d\n", at.Dev, at.Ino, info.Size(), info.ModTime().UnixNano())
+		_, _ = fmt.Fprintf(&b, "%d %d %d %d\n", stat.Dev, stat.Ino, info.Size(), info.ModTime().UnixNano())
 	}
 	return b.String()
 }

@@ -11,14 +11,14 @@ import (
 )
 
 // tokenLimit bounds the fetching of a token. Requests of the account wait for it, those of others do not.
-const tokenLimit = 15 * time.Second
+const tokenTimeout = 15 * time.Second
 
 // tokenSource makes Tokens what client-go takes.
-type tokenSource struct{ tokens cloud.Tokens }
+type tokenSource struct{ tokens cloud.TokenFunc }
 
 // Token implements oauth2.TokenSource.
 func (s tokenSource) Token() (*oauth2.Token, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), tokenLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), tokenTimeout)
 	defer cancel()
 	t, err := s.tokens(ctx)
 	if err != nil {
@@ -28,20 +28,20 @@ func (s tokenSource) Token() (*oauth2.Token, error) {
 }
 
 // only shows tokens to the server that they are for, and to none that it redirects to.
-type only struct {
+type hostScopedTransport struct {
 	// host is the server's, with its port if the address has one.
 	host string
 	// with shows the token, without does not.
-	with, without http.RoundTripper
+	withToken, withoutToken http.RoundTripper
 }
 
 // RoundTrip implements http.RoundTripper.
-func (o *only) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.URL.Host != o.host || r.URL.Scheme != "https" {
-		return o.without.RoundTrip(r)
+func (h *hostScopedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Host != h.host || r.URL.Scheme != "https" {
+		return h.withoutToken.RoundTrip(r)
 	}
-	return o.with.RoundTrip(r)
+	return h.withToken.RoundTrip(r)
 }
 
 // WrappedRoundTripper implements net.RoundTripperWrapper of apimachinery.
-func (o *only) WrappedRoundTripper() http.RoundTripper { return o.with }
+func (h *hostScopedTransport) WrappedRoundTripper() http.RoundTripper { return h.withToken }

@@ -19,7 +19,7 @@ import (
 // managedAccount is the runtime state of one account.
 type managedAccount struct {
 	account   config.Account
-	refresher *credentials.Keeper
+	refresher *credentials.Refresher
 	// cancelRefresh stops the credential refresh loop.
 	cancelRefresh context.CancelFunc
 	// served and cluster are nil until the credentials have been read.
@@ -48,12 +48,12 @@ func (f *Fleet) newManagedAccount(account config.Account) *managedAccount {
 	log := level.wrap(f.log)
 	m := &managedAccount{account: account, logLevel: level, log: log}
 	m.refresher = credentials.New(account.Name, spec, credentials.Options{
-		Policy:  credentials.Policy{ExecPlugins: f.settings.execPlugins, Cloud: f.clouds},
-		Secrets: f.secretReader,
-		Refresh: f.settings.refreshInterval,
-		Reads:   f.credentialReads,
-		Log:     log,
-		Troubled: func() {
+		Policy:          credentials.Policy{ExecPlugins: f.settings.execPlugins, Cloud: f.clouds},
+		Secrets:         f.secretReader,
+		RefreshInterval: f.settings.refreshInterval,
+		Reads:           f.credentialReads,
+		Log:             log,
+		OnProblemChange: func() {
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			if f.managed[account.Name] == m {
@@ -136,7 +136,7 @@ func (f *Fleet) rebuildCluster(m *managedAccount, access *credentials.Access) {
 	c, err := cluster.New(a, cluster.Options{
 		Log:            m.log,
 		Access:         access,
-		OnUnauthorized: m.refresher.Poke,
+		OnUnauthorized: m.refresher.RequestRefresh,
 		OnIdentified:   func() { f.onClusterIdentified(a.Name) },
 		OnReplaced:     func() { f.onClusterReplaced(a.Name) },
 		Shared:         f.shared,

@@ -60,7 +60,7 @@ func TestAnAccountThatIsTakenBackPutsNoOldConfigurationInForce(t *testing.T) {
 }
 
 func TestADefinitionThatIsNullIsRefused(t *testing.T) {
-	if _, err := config.Assigned(&linkv1.Assign{Account: "a", Definition: []byte("null")}); err == nil {
+	if _, err := config.ParseDynamicAccount(&linkv1.Assign{Account: "a", Definition: []byte("null")}); err == nil {
 		t.Error("it is taken")
 	}
 }

@@ -85,7 +85,7 @@ func (f *Fleet) addDynamicAccount(ctx context.Context, a *linkv1.Assign) error {
 	if count >= maxDynamicAccounts && !exists {
 		return fmt.Errorf("cannot add the account: this agent has reached its limit of %d dynamic accounts", count)
 	}
-	account, err := config.Assigned(a)
+	account, err := config.ParseDynamicAccount(a)
 	if err != nil {
 		return err
 	}

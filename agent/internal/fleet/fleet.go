@@ -91,7 +91,7 @@ func New(cfg *config.Config, opts Options) *Fleet {
 		clouds:          cloud.New(nil),
 		version:         opts.Version,
 		shared:          opts.Shared,
-		credentialReads: credentials.NewReads(),
+		credentialReads: credentials.NewReadCounter(),
 		schemas:         execute.NewSchemas(),
 		changed:         make(chan struct{}, 1),
 		settings:        sharedSettingsFrom(cfg),
@@ -144,7 +144,7 @@ func (f *Fleet) reconcile(ctx context.Context, cfg *config.Config) {
 	f.mu.Unlock()
 	for _, m := range needCredentials {
 		if m.account.KubeconfigSecret == nil {
-			if access, changed := m.refresher.Look(ctx); changed {
+			if access, changed := m.refresher.Refresh(ctx); changed {
 				f.applyCredentials(m, access)
 			}
 		}

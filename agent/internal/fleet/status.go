@@ -59,7 +59,7 @@ func (f *Fleet) describeProblems(m *managedAccount) string {
 // reportProblems reports the problems of a served account to the bridge. The caller must hold f.mu.
 func (f *Fleet) reportProblems(m *managedAccount) {
 	// The credentials are about to be read.
-	if _, p := m.refresher.Current(); m.cluster != nil && p != credentials.ErrNone.Error() {
+	if _, p := m.refresher.Current(); m.cluster != nil && p != credentials.ErrNotLoaded.Error() {
 		m.cluster.SetConfigProblem(f.describeProblems(m))
 	}
 }

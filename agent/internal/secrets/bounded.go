@@ -7,31 +7,31 @@ import (
 )
 
 // errLarge says that a server answers with more than any secret has.
-var errLarge = fmt.Errorf("the response exceeds %d bytes", largest)
+var errResponseTooLarge = fmt.Errorf("the response exceeds %d bytes", maxSecretBytes)
 
 // bounded has no answer read beyond what a secret may hold.
-type bounded struct{ http.RoundTripper }
+type limitedTransport struct{ http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
-func (b bounded) RoundTrip(request *http.Request) (*http.Response, error) {
-	answer, err := b.RoundTripper.RoundTrip(request)
+func (b limitedTransport) RoundTrip(request *http.Request) (*http.Response, error) {
+	response, err := b.RoundTripper.RoundTrip(request)
 	if err == nil {
-		answer.Body = &body{answer.Body, largest}
+		response.Body = &limitedBody{response.Body, maxSecretBytes}
 	}
-	return answer, err
+	return response, err
 }
 
-type body struct {
+type limitedBody struct {
 	io.ReadCloser
 
-	left int
+	remaining int
 }
 
 // Read implements io.Reader.
-func (b *body) Read(p []byte) (int, error) {
+func (b *limitedBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
-	if b.left -= n; b.left < 0 {
-		return 0, errLarge
+	if b.remaining -= n; b.remaining < 0 {
+		return 0, errResponseTooLarge
 	}
 	return n, err
 }

@@ -16,25 +16,25 @@ import (
 )
 
 // podNamespace is what Kubernetes mounts into each pod.
-const podNamespace = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
+const namespaceFile = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
 
-func inCluster() (*rest.Config, string, error) {
+func inClusterConfig() (*rest.Config, string, error) {
 	c, err := rest.InClusterConfig()
 	if err != nil {
 		return nil, "", fmt.Errorf("cannot read a k8s secret reference because the agent is not running in a pod with a service account: %w",
 			err)
 	}
-	content, err := os.ReadFile(podNamespace)
+	content, err := os.ReadFile(namespaceFile)
 	return c, strings.TrimSpace(string(content)), err
 }
 
 // fromKubernetes asks the API server of the agent's own cluster.
-func (r *Reader) fromKubernetes(ctx context.Context, ref Reference) ([]byte, error) {
+func (r *Reader) readKubernetes(ctx context.Context, ref Reference) ([]byte, error) {
 	config, namespace, err := r.inCluster()
 	if err != nil {
 		return nil, err
 	}
-	if ns := ref.get("ns"); ns != "" {
+	if ns := ref.param("ns"); ns != "" {
 		namespace = ns
 	}
 	client, err := rest.HTTPClientFor(config)
@@ -45,37 +45,38 @@ func (r *Reader) fromKubernetes(ctx context.Context, ref Reference) ([]byte, err
 	if err != nil {
 		return nil, err
 	}
-	address := server.JoinPath("api/v1/namespaces", url.PathEscape(namespace), "secrets", url.PathEscape(ref.get("n")))
+	address := server.JoinPath("api/v1/namespaces", url.PathEscape(namespace), "secrets",
+		url.PathEscape(ref.param("n")))
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address.String(), nil)
 	if err != nil {
 		return nil, err
 	}
 	request.Header.Set("Accept", "application/json")
-	answer, err := client.Do(request)
+	response, err := client.Do(request)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = answer.Body.Close() }()
-	body, err := io.ReadAll(&body{answer.Body, largest})
+	defer func() { _ = response.Body.Close() }()
+	body, err := io.ReadAll(&limitedBody{response.Body, maxSecretBytes})
 	if err != nil {
 		return nil, err
 	}
-	if answer.StatusCode != http.StatusOK {
+	if response.StatusCode != http.StatusOK {
 		var status metav1.Status
 		_ = json.Unmarshal(body, &status)
-		if answer.StatusCode == http.StatusNotFound {
+		if response.StatusCode == http.StatusNotFound {
 			return nil, fmt.Errorf("namespace %s: %w", namespace, ErrNotFound)
 		}
 		return nil, fmt.Errorf("namespace %s: %s: %s; the agent's service account needs the `get` permission on this Secret",
-			namespace, answer.Status, status.Message)
+			namespace, response.Status, status.Message)
 	}
 	var secret corev1.Secret
 	if err := json.Unmarshal(body, &secret); err != nil {
 		return nil, fmt.Errorf("namespace %s: the API server response is not a Secret", namespace)
 	}
-	value, ok := secret.Data[ref.get("k")]
+	value, ok := secret.Data[ref.param("k")]
 	if !ok {
-		return nil, fmt.Errorf("key %s: %w", ref.get("k"), ErrNotFound)
+		return nil, fmt.Errorf("key %s: %w", ref.param("k"), ErrNotFound)
 	}
 	return value, nil
 }

@@ -29,7 +29,7 @@ func Methods() []Method {
 }
 
 // serviceAccountToken is what Kubernetes mounts into each pod, and rotates.
-const serviceAccountToken = "/var/run/secrets/kubernetes.io/serviceaccount/token"
+const serviceAccountTokenFile = "/var/run/secrets/kubernetes.io/serviceaccount/token"
 
 // Login is how the agent logs in to Vault. What is read from a file is read at each login, so that it may be rotated.
 type Login struct {
@@ -47,7 +47,7 @@ type Login struct {
 }
 
 // check says what is missing.
-func (l Login) check() error {
+func (l Login) validate() error {
 	switch {
 	case l.Method == MethodKubernetes && l.Role == "":
 		return errors.New("secrets.vault.role is required for the KUBERNETES auth method; " +
@@ -63,42 +63,42 @@ func (l Login) check() error {
 }
 
 // do logs in.
-func (l Login) do(ctx context.Context, client *api.Client) (*api.SecretAuth, error) {
+func (l Login) authenticate(ctx context.Context, client *api.Client) (*api.SecretAuth, error) {
 	switch l.Method {
 	case MethodKubernetes:
-		jwt, err := word(cmp.Or(l.TokenFile, serviceAccountToken))
+		jwt, err := readSecretFile(cmp.Or(l.TokenFile, serviceAccountTokenFile))
 		if err != nil {
 			return nil, err
 		}
-		return write(ctx, client, "auth/"+cmp.Or(l.Mount, "kubernetes")+"/login", map[string]any{"role": l.Role,
+		return postLogin(ctx, client, "auth/"+cmp.Or(l.Mount, "kubernetes")+"/login", map[string]any{"role": l.Role,
 			"jwt": jwt})
 	case MethodUserpass:
-		password, err := l.secret()
+		password, err := l.readSecret()
 		if err != nil {
 			return nil, err
 		}
-		return write(ctx, client, "auth/"+cmp.Or(l.Mount, "userpass")+"/login/"+url.PathEscape(l.Username),
+		return postLogin(ctx, client, "auth/"+cmp.Or(l.Mount, "userpass")+"/login/"+url.PathEscape(l.Username),
 			map[string]any{"password": password})
 	case MethodAppRole:
-		id, err := l.secret()
+		id, err := l.readSecret()
 		if err != nil {
 			return nil, err
 		}
-		return write(ctx, client, "auth/"+cmp.Or(l.Mount, "approle")+"/login", map[string]any{"role_id": l.RoleID,
+		return postLogin(ctx, client, "auth/"+cmp.Or(l.Mount, "approle")+"/login", map[string]any{"role_id": l.RoleID,
 			"secret_id": id})
 	case MethodToken:
-		return l.lookUp(ctx, client)
+		return l.lookUpToken(ctx, client)
 	default:
 		return nil, fmt.Errorf("unknown authMethod %q", l.Method)
 	}
 }
 
 // lookUp asks how long a given token lives.
-func (l Login) lookUp(ctx context.Context, client *api.Client) (*api.SecretAuth, error) {
+func (l Login) lookUpToken(ctx context.Context, client *api.Client) (*api.SecretAuth, error) {
 	value := l.Secret
 	if l.TokenFile != "" {
 		var err error
-		if value, err = word(l.TokenFile); err != nil {
+		if value, err = readSecretFile(l.TokenFile); err != nil {
 			return nil, err
 		}
 	}
@@ -107,30 +107,30 @@ func (l Login) lookUp(ctx context.Context, client *api.Client) (*api.SecretAuth,
 	if err != nil {
 		return nil, err
 	}
-	ttl, renewable := decode(found.Data)
+	ttl, renewable := parseTokenLookup(found.Data)
 	return &api.SecretAuth{ClientToken: value, LeaseDuration: ttl, Renewable: renewable}, nil
 }
 
-func (l Login) secret() (string, error) {
+func (l Login) readSecret() (string, error) {
 	if l.SecretFile != "" {
-		return word(l.SecretFile)
+		return readSecretFile(l.SecretFile)
 	}
 	return l.Secret, nil
 }
 
-func write(ctx context.Context, client *api.Client, path string, body map[string]any) (*api.SecretAuth, error) {
-	answer, err := client.Logical().WriteWithContext(ctx, path, body)
+func postLogin(ctx context.Context, client *api.Client, path string, body map[string]any) (*api.SecretAuth, error) {
+	response, err := client.Logical().WriteWithContext(ctx, path, body)
 	if err != nil {
 		return nil, err
 	}
-	if answer == nil || answer.Auth == nil {
+	if response == nil || response.Auth == nil {
 		return nil, errors.New("the response contains no token")
 	}
-	return answer.Auth, nil
+	return response.Auth, nil
 }
 
 // word reads a file that holds one secret and nothing else.
-func word(file string) (string, error) {
+func readSecretFile(file string) (string, error) {
 	content, err := os.ReadFile(file)
 	if err != nil {
 		return "", err

@@ -17,10 +17,10 @@ import (
 )
 
 // requestLimit bounds one question to an engine.
-const requestLimit = 20 * time.Second
+const requestTimeout = 20 * time.Second
 
 // largest is the most that a secret may hold: etcd and Vault allow about a megabyte.
-const largest = limits.SecretBytes
+const maxSecretBytes = limits.SecretBytes
 
 // ErrNotFound: the engine answers and has no such secret.
 var ErrNotFound = errors.New("not found")
@@ -43,29 +43,29 @@ type Reader struct {
 }
 
 // New checks the options. It talks to nobody.
-func New(o Options) (*Reader, error) {
-	r := &Reader{inCluster: o.InCluster, cloud: o.Cloud}
+func New(opts Options) (*Reader, error) {
+	r := &Reader{inCluster: opts.InCluster, cloud: opts.Cloud}
 	if r.inCluster == nil {
-		r.inCluster = inCluster
+		r.inCluster = inClusterConfig
 	}
-	if o.Vault == nil {
+	if opts.Vault == nil {
 		return r, nil
 	}
 	var err error
-	r.vault, err = newVaultClient(*o.Vault)
+	r.vault, err = newVaultClient(*opts.Vault)
 	return r, err
 }
 
 // Run keeps tokens alive until ctx ends.
 func (r *Reader) Run(ctx context.Context) {
 	if r.vault != nil {
-		r.vault.keep(ctx)
+		r.vault.runRenewLoop(ctx)
 	}
 }
 
 // Read returns the secret as it is now. Errors name the reference.
 func (r *Reader) Read(ctx context.Context, ref Reference) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestLimit)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	content, err := r.read(ctx, ref)
 	switch {
@@ -80,29 +80,29 @@ func (r *Reader) Read(ctx context.Context, ref Reference) ([]byte, error) {
 func (r *Reader) read(ctx context.Context, ref Reference) ([]byte, error) {
 	switch ref.Engine {
 	case EngineVault:
-		return r.fromVault(ctx, ref)
+		return r.readVault(ctx, ref)
 	case EngineKubernetes:
-		return r.fromKubernetes(ctx, ref)
+		return r.readKubernetes(ctx, ref)
 	case EngineS3:
-		return r.keyed(ref, yamlKey)(r.cloud.S3Object(ctx, ref.get("r"), ref.get("b"), ref.get("f")))
+		return r.keyExtractor(ref, lookupYAMLKey)(r.cloud.S3Object(ctx, ref.param("r"), ref.param("b"), ref.param("f")))
 	case EngineGCS:
-		return r.keyed(ref, yamlKey)(r.cloud.GCSObject(ctx, ref.get("b"), ref.get("f")))
+		return r.keyExtractor(ref, lookupYAMLKey)(r.cloud.GCSObject(ctx, ref.param("b"), ref.param("f")))
 	case EngineSecretsManager:
-		return r.keyed(ref, jsonKey)(r.cloud.AWSSecret(ctx, ref.get("r"), ref.get("s")))
+		return r.keyExtractor(ref, lookupJSONKey)(r.cloud.AWSSecret(ctx, ref.param("r"), ref.param("s")))
 	default:
 		return nil, fmt.Errorf("unknown secret engine %q", ref.Engine)
 	}
 }
 
-func (r *Reader) fromVault(ctx context.Context, ref Reference) ([]byte, error) {
+func (r *Reader) readVault(ctx context.Context, ref Reference) ([]byte, error) {
 	if r.vault == nil {
 		return nil, errors.New("no Vault server is configured; set secrets.vault.enabled, url and authMethod")
 	}
-	value, err := r.vault.read(ctx, ref.get("e"), ref.get("p"), ref.get("k"))
+	value, err := r.vault.read(ctx, ref.param("e"), ref.param("p"), ref.param("k"))
 	if err != nil {
 		return nil, err
 	}
-	if ref.get("b") == "true" {
+	if ref.param("b") == "true" {
 		decoded, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(value), ""))
 		if err != nil {
 			return nil, errors.New("the secret value is not valid base64, which b:true in the reference requires")
@@ -113,35 +113,35 @@ func (r *Reader) fromVault(ctx context.Context, ref Reference) ([]byte, error) {
 }
 
 // keyed takes the key that the reference names, if any, out of what was read.
-func (r *Reader) keyed(ref Reference, take func(content []byte, key string) ([]byte, error)) func([]byte,
+func (r *Reader) keyExtractor(ref Reference, lookup func(content []byte, key string) ([]byte, error)) func([]byte,
 	error) ([]byte, error) {
 	return func(content []byte, err error) ([]byte, error) {
-		if err != nil || ref.get("k") == "" {
+		if err != nil || ref.param("k") == "" {
 			return content, err
 		}
-		return take(content, ref.get("k"))
+		return lookup(content, ref.param("k"))
 	}
 }
 
 // yamlKey follows a dotted path.
-func yamlKey(content []byte, key string) ([]byte, error) {
-	var at any
-	if err := yaml.Unmarshal(content, &at); err != nil {
+func lookupYAMLKey(content []byte, key string) ([]byte, error) {
+	var node any
+	if err := yaml.Unmarshal(content, &node); err != nil {
 		return nil, errors.New("cannot look up a key because the secret is not valid YAML") // the parser's error quotes the content
 	}
 	for _, name := range strings.Split(key, ".") {
-		section, ok := at.(map[string]any)
+		section, ok := node.(map[string]any)
 		if !ok {
 			return nil, fmt.Errorf("key %s: %w", key, ErrNotFound)
 		}
-		if at, ok = section[name]; !ok {
+		if node, ok = section[name]; !ok {
 			return nil, fmt.Errorf("key %s: %w", key, ErrNotFound)
 		}
 	}
-	return text(at, key)
+	return valueBytes(node, key)
 }
 
-func jsonKey(content []byte, key string) ([]byte, error) {
+func lookupJSONKey(content []byte, key string) ([]byte, error) {
 	var all map[string]any
 	if err := json.Unmarshal(content, &all); err != nil {
 		return nil, errors.New("cannot look up a key because the secret is not a JSON object")
@@ -150,10 +150,10 @@ func jsonKey(content []byte, key string) ([]byte, error) {
 	if !ok {
 		return nil, fmt.Errorf("key %s: %w", key, ErrNotFound)
 	}
-	return text(value, key)
+	return valueBytes(value, key)
 }
 
-func text(value any, key string) ([]byte, error) {
+func valueBytes(value any, key string) ([]byte, error) {
 	switch v := value.(type) {
 	case string:
 		return []byte(v), nil

@@ -23,7 +23,7 @@ const (
 )
 
 // engines lists each engine's parameters: what they mean, and which are needed.
-var engines = map[string][]parameter{
+var engineParameters = map[string][]parameter{
 	EngineVault: {{"e", "mount path of the secrets engine", true}, {"p", "secret path", true},
 		{"k", "key in the secret", true}, {"b", "true if the value is base64-encoded", false}},
 	EngineKubernetes: {{"n", "Secret name", true}, {"k", "key in the Secret", true},
@@ -36,8 +36,8 @@ var engines = map[string][]parameter{
 }
 
 type parameter struct {
-	name, means string
-	needed      bool
+	name, description string
+	required          bool
 }
 
 // Reference names a secret. It holds none, and may be shown.
@@ -69,10 +69,10 @@ func Parse(value string) (Reference, error) {
 	}
 	parts := strings.Split(text, "!")
 	r := Reference{Engine: strings.TrimSpace(parts[0]), File: file, parameters: map[string]string{}}
-	known, ok := engines[r.Engine]
+	params, ok := engineParameters[r.Engine]
 	if !ok {
 		return Reference{}, fmt.Errorf("unknown secret engine %q; supported engines are %s", r.Engine,
-			strings.Join(slices.Sorted(maps.Keys(engines)), ", "))
+			strings.Join(slices.Sorted(maps.Keys(engineParameters)), ", "))
 	}
 	for _, part := range parts[1:] {
 		name, content, ok := strings.Cut(part, ":")
@@ -83,19 +83,19 @@ func Parse(value string) (Reference, error) {
 		if r.Engine == EngineVault && name == "n" {
 			name = "p" // one of the Armory Scale Agent's samples writes it so
 		}
-		if !slices.ContainsFunc(known, func(p parameter) bool { return p.name == name }) {
+		if !slices.ContainsFunc(params, func(p parameter) bool { return p.name == name }) {
 			return Reference{}, fmt.Errorf("secret reference to %s: unknown parameter %q; valid parameters are %s", r.Engine,
-				name, explain(known))
+				name, describeParameters(params))
 		}
-		if _, twice := r.parameters[name]; twice {
+		if _, duplicate := r.parameters[name]; duplicate {
 			return Reference{}, fmt.Errorf("secret reference to %s: duplicate parameter %q", r.Engine, name)
 		}
 		r.parameters[name] = strings.TrimSpace(content)
 	}
-	for _, p := range known {
-		if p.needed && r.parameters[p.name] == "" {
+	for _, p := range params {
+		if p.required && r.parameters[p.name] == "" {
 			return Reference{}, fmt.Errorf("secret reference to %s: parameter %q (%s) is missing", r.Engine, p.name,
-				p.means)
+				p.description)
 		}
 	}
 	if b := r.parameters["b"]; r.Engine == EngineVault && b != "" {
@@ -106,16 +106,16 @@ func Parse(value string) (Reference, error) {
 	return r, nil
 }
 
-func explain(known []parameter) string {
+func describeParameters(params []parameter) string {
 	var list []string
-	for _, p := range known {
-		list = append(list, p.name+" ("+p.means+")")
+	for _, p := range params {
+		list = append(list, p.name+" ("+p.description+")")
 	}
 	return strings.Join(list, ", ")
 }
 
 // get returns a parameter, "" if it is not given.
-func (r Reference) get(name string) string { return r.parameters[name] }
+func (r Reference) param(name string) string { return r.parameters[name] }
 
 // String names the place, in one order whatever order the configuration had.
 func (r Reference) String() string {
@@ -126,7 +126,7 @@ func (r Reference) String() string {
 		b.WriteString(valuePrefix)
 	}
 	b.WriteString(r.Engine)
-	for _, p := range engines[r.Engine] {
+	for _, p := range engineParameters[r.Engine] {
 		if v := r.parameters[p.name]; v != "" {
 			b.WriteString("!" + p.name + ":" + v)
 		}

@@ -45,57 +45,57 @@ type vaultClient struct {
 	vault Vault
 	login Login
 	// logging is held (one token) while a token is fetched or renewed.
-	logging chan struct{}
+	loginSlot chan struct{}
 	// renewed tells keep that there is another token.
-	renewed chan struct{}
+	tokenChanged chan struct{}
 
 	mu sync.Mutex
 	// api is made anew when the files of its TLS have changed, whose digest is in files.
-	api   *api.Client
-	files [sha256.Size]byte
-	token token
+	api       *api.Client
+	tlsDigest [sha256.Size]byte
+	token     vaultToken
 	// versions of the kv engines, by mount.
-	versions map[string]int
+	kvVersions map[string]int
 }
 
 // token is a token of Vault's.
-type token struct {
+type vaultToken struct {
 	value string
 	// renew is when to renew it, or to fetch another one; zero: it lives for ever. expires is when it ends.
-	renew, expires time.Time
-	renewable      bool
+	renewAt, expiresAt time.Time
+	renewable          bool
 	// since is when it was fetched.
-	since time.Time
+	issuedAt time.Time
 }
 
 // retryLogin is the pause of keep after a failure.
-const retryLogin = 10 * time.Second
+const loginRetryDelay = 10 * time.Second
 
 // oldRights is after how long a token that may not read something is replaced although it is good: what its role may do
 // since shows only in a new one.
-const oldRights = 10 * time.Minute
+const policyRefreshInterval = 10 * time.Minute
 
 func newVaultClient(v Vault) (*vaultClient, error) {
 	address, err := url.Parse(v.URL)
 	if err != nil || address.Host == "" || address.Scheme != "https" && address.Scheme != "http" {
 		return nil, fmt.Errorf("secrets.vault.url: invalid value %q: must have the form https://HOST:PORT", v.URL)
 	}
-	if err := v.Login.check(); err != nil {
+	if err := v.Login.validate(); err != nil {
 		return nil, err
 	}
-	files := v.TLS.digest()
-	client, err := v.connect()
+	tlsDigest := v.TLS.digest()
+	client, err := v.newAPIClient()
 	if err != nil {
 		return nil, err
 	}
 	return &vaultClient{
-		vault:    v,
-		api:      client,
-		files:    files,
-		login:    v.Login,
-		logging:  make(chan struct{}, 1),
-		renewed:  make(chan struct{}, 1),
-		versions: map[string]int{},
+		vault:        v,
+		api:          client,
+		tlsDigest:    tlsDigest,
+		login:        v.Login,
+		loginSlot:    make(chan struct{}, 1),
+		tokenChanged: make(chan struct{}, 1),
+		kvVersions:   map[string]int{},
 	}, nil
 }
 
@@ -113,7 +113,7 @@ func (t VaultTLS) digest() (sum [sha256.Size]byte) {
 }
 
 // connect makes a client without a token. It does not talk to Vault.
-func (v Vault) connect() (*api.Client, error) {
+func (v Vault) newAPIClient() (*api.Client, error) {
 	transport := &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
 		ForceAttemptHTTP2:   true,
@@ -127,9 +127,9 @@ func (v Vault) connect() (*api.Client, error) {
 		transport.Proxy = nil
 	}
 	// Vault's client follows one redirect by itself, and none away from TLS. Ours would take the token anywhere.
-	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	config := &api.Config{Address: v.URL, HttpClient: &http.Client{Transport: transport, CheckRedirect: stay},
-		Timeout: requestLimit, MaxRetries: 1, Backoff: api.DefaultConfig().Backoff}
+	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	config := &api.Config{Address: v.URL, HttpClient: &http.Client{Transport: transport, CheckRedirect: noRedirects},
+		Timeout: requestTimeout, MaxRetries: 1, Backoff: api.DefaultConfig().Backoff}
 	if err := config.ConfigureTLS(&api.TLSConfig{
 		CACert:        v.TLS.CAFile,
 		TLSServerName: v.TLS.ServerName,
@@ -139,7 +139,7 @@ func (v Vault) connect() (*api.Client, error) {
 	}); err != nil {
 		return nil, fmt.Errorf("secrets.vault: TLS: %w", err)
 	}
-	config.HttpClient.Transport = bounded{transport}
+	config.HttpClient.Transport = limitedTransport{transport}
 	client, err := api.NewClient(config)
 	if err != nil {
 		return nil, fmt.Errorf("secrets.vault: %w", err)
@@ -151,13 +151,13 @@ func (v Vault) connect() (*api.Client, error) {
 
 // connected returns the client, a new one when certificates were replaced. While they cannot be used, the former ones
 // are.
-func (c *vaultClient) connected() *api.Client {
+func (c *vaultClient) apiClient() *api.Client {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if files := c.vault.TLS.digest(); files != c.files {
-		if next, err := c.vault.connect(); err == nil {
+	if tlsDigest := c.vault.TLS.digest(); tlsDigest != c.tlsDigest {
+		if next, err := c.vault.newAPIClient(); err == nil {
 			c.api.CloneConfig().HttpClient.CloseIdleConnections()
-			c.api, c.files = next, files
+			c.api, c.tlsDigest = next, tlsDigest
 		}
 	}
 	return c.api
@@ -165,44 +165,44 @@ func (c *vaultClient) connected() *api.Client {
 
 // read returns the value of a key of a kv secret. A token that is not good any more is fetched anew, once.
 func (c *vaultClient) read(ctx context.Context, mount, secret, key string) (string, error) {
-	used, err := c.present(ctx)
+	current, err := c.ensureToken(ctx)
 	if err != nil {
 		return "", err
 	}
-	data, err := c.data(ctx, used, mount, secret)
-	if refused(err) && c.spent(ctx, used) {
-		c.forget(used)
-		if used, err = c.present(ctx); err != nil {
+	data, err := c.readKV(ctx, current, mount, secret)
+	if isForbidden(err) && c.shouldReplaceToken(ctx, current) {
+		c.invalidateToken(current)
+		if current, err = c.ensureToken(ctx); err != nil {
 			return "", err
 		}
-		data, err = c.data(ctx, used, mount, secret)
+		data, err = c.readKV(ctx, current, mount, secret)
 	}
 	if err != nil {
 		c.mu.Lock()
-		delete(c.versions, mount) // it may have been replaced by an engine of the other version
+		delete(c.kvVersions, mount) // it may have been replaced by an engine of the other version
 		c.mu.Unlock()
-		return "", plain(err)
+		return "", simplifyError(err)
 	}
 	value, ok := data[key]
 	if !ok {
 		return "", fmt.Errorf("key %s: %w", key, ErrNotFound)
 	}
-	content, err := text(value, key)
+	content, err := valueBytes(value, key)
 	return string(content), err
 }
 
 // spent tells whether another token may be allowed what this one is not. Vault answers alike to one that is not good
 // any more, and to a good one that may not read the secret: logging in for each such read would leave it thousands of
 // tokens.
-func (c *vaultClient) spent(ctx context.Context, t token) bool {
-	client, err := c.as(t)
+func (c *vaultClient) shouldReplaceToken(ctx context.Context, t vaultToken) bool {
+	client, err := c.clientWithToken(t)
 	if err != nil {
 		return false
 	}
 	if _, err := client.Auth().Token().LookupSelfWithContext(ctx); err != nil {
-		return refused(err)
+		return isForbidden(err)
 	}
-	if time.Since(t.since) < oldRights {
+	if time.Since(t.issuedAt) < policyRefreshInterval {
 		return false
 	}
 	if c.login.Method != MethodToken {
@@ -212,12 +212,12 @@ func (c *vaultClient) spent(ctx context.Context, t token) bool {
 }
 
 // data reads a kv secret of either version.
-func (c *vaultClient) data(ctx context.Context, t token, mount, secret string) (map[string]any, error) {
-	client, err := c.as(t)
+func (c *vaultClient) readKV(ctx context.Context, t vaultToken, mount, secret string) (map[string]any, error) {
+	client, err := c.clientWithToken(t)
 	if err != nil {
 		return nil, err
 	}
-	version, err := c.version(ctx, client, mount)
+	version, err := c.kvVersion(ctx, client, mount)
 	if err != nil {
 		return nil, err
 	}
@@ -244,32 +244,32 @@ func (c *vaultClient) data(ctx context.Context, t token, mount, secret string) (
 
 // version asks which version a kv engine has, as Vault's own command line does: whoever may read below the mount may
 // ask.
-func (c *vaultClient) version(ctx context.Context, client *api.Client, mount string) (int, error) {
+func (c *vaultClient) kvVersion(ctx context.Context, client *api.Client, mount string) (int, error) {
 	c.mu.Lock()
-	known := c.versions[mount]
+	cached := c.kvVersions[mount]
 	c.mu.Unlock()
-	if known != 0 {
-		return known, nil
+	if cached != 0 {
+		return cached, nil
 	}
-	answer, err := client.Logical().ReadWithContext(ctx, path.Join("sys/internal/ui/mounts", mount))
+	response, err := client.Logical().ReadWithContext(ctx, path.Join("sys/internal/ui/mounts", mount))
 	if err != nil {
 		return 0, err
 	}
 	version := 1
-	if answer != nil {
-		if options, ok := answer.Data["options"].(map[string]any); ok && options["version"] == "2" {
+	if response != nil {
+		if options, ok := response.Data["options"].(map[string]any); ok && options["version"] == "2" {
 			version = 2
 		}
 	}
 	c.mu.Lock()
-	c.versions[mount] = version
+	c.kvVersions[mount] = version
 	c.mu.Unlock()
 	return version, nil
 }
 
 // as returns a client that uses the token.
-func (c *vaultClient) as(t token) (*api.Client, error) {
-	client, err := c.connected().CloneWithHeaders()
+func (c *vaultClient) clientWithToken(t vaultToken) (*api.Client, error) {
+	client, err := c.apiClient().CloneWithHeaders()
 	if err != nil {
 		return nil, err
 	}
@@ -278,71 +278,71 @@ func (c *vaultClient) as(t token) (*api.Client, error) {
 }
 
 // present returns the token, and fetches one if there is none that is valid.
-func (c *vaultClient) present(ctx context.Context) (token, error) {
-	if t, ok := c.valid(); ok {
+func (c *vaultClient) ensureToken(ctx context.Context) (vaultToken, error) {
+	if t, ok := c.cachedToken(); ok {
 		return t, nil
 	}
 	select {
-	case c.logging <- struct{}{}:
-		defer func() { <-c.logging }()
+	case c.loginSlot <- struct{}{}:
+		defer func() { <-c.loginSlot }()
 	case <-ctx.Done():
-		return token{}, ctx.Err()
+		return vaultToken{}, ctx.Err()
 	}
-	if t, ok := c.valid(); ok {
+	if t, ok := c.cachedToken(); ok {
 		return t, nil // somebody else was here
 	}
-	return c.fetch(ctx)
+	return c.fetchToken(ctx)
 }
 
-func (c *vaultClient) valid() (token, bool) {
+func (c *vaultClient) cachedToken() (vaultToken, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.token, c.token.value != "" && (c.token.expires.IsZero() || time.Now().Before(c.token.expires))
+	return c.token, c.token.value != "" && (c.token.expiresAt.IsZero() || time.Now().Before(c.token.expiresAt))
 }
 
-func (c *vaultClient) forget(t token) {
+func (c *vaultClient) invalidateToken(t vaultToken) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.token.value == t.value {
-		c.token = token{}
+		c.token = vaultToken{}
 	}
 }
 
 // fetch logs in. The caller holds logging.
-func (c *vaultClient) fetch(ctx context.Context) (token, error) {
-	client, err := c.as(token{})
+func (c *vaultClient) fetchToken(ctx context.Context) (vaultToken, error) {
+	client, err := c.clientWithToken(vaultToken{})
 	if err != nil {
-		return token{}, err
+		return vaultToken{}, err
 	}
-	asked := time.Now()
-	secret, err := c.login.do(ctx, client)
+	requestedAt := time.Now()
+	secret, err := c.login.authenticate(ctx, client)
 	if err != nil {
-		return token{}, fmt.Errorf("cannot log in to Vault (%s): %w", c.login.Method, plain(err))
+		return vaultToken{}, fmt.Errorf("cannot log in to Vault (%s): %w", c.login.Method, simplifyError(err))
 	}
-	return c.keepToken(asked, token{
+	return c.storeToken(requestedAt, vaultToken{
 		value:     secret.ClientToken,
 		renewable: secret.Renewable,
-		since:     asked,
+		issuedAt:  requestedAt,
 	}, secret.LeaseDuration), nil
 }
 
 // keepToken remembers a token. It is renewed after half of its life.
-func (c *vaultClient) keepToken(asked time.Time, t token, seconds int) token {
-	if life := time.Duration(seconds) * time.Second; life > 0 {
-		t.renew, t.expires = asked.Add(life/2), asked.Add(life)
+func (c *vaultClient) storeToken(requestedAt time.Time, t vaultToken, seconds int) vaultToken {
+	if ttl := time.Duration(seconds) * time.Second; ttl > 0 {
+		t.renewAt, t.expiresAt = requestedAt.Add(ttl/2), requestedAt.Add(ttl)
 	}
 	c.mu.Lock()
 	c.token = t
 	c.mu.Unlock()
-	wake.Up(c.renewed)
+	wake.Up(c.tokenChanged)
 	return t
 }
 
 // keep renews the token after half of its life, and fetches another one where that is not possible, until ctx ends.
-func (c *vaultClient) keep(ctx context.Context) {
+func (c *vaultClient) runRenewLoop(ctx context.Context) {
 	for {
 		c.mu.Lock()
-		due := c.token.renew
+		due := c.token.renewAt
 		c.mu.Unlock()
 		var timer <-chan time.Time
 		if !due.IsZero() {
@@ -351,81 +351,82 @@ func (c *vaultClient) keep(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-c.renewed:
+		case <-c.tokenChanged:
 			continue
 		case <-timer:
 		}
-		if c.extend(ctx) == nil {
+		if c.renewOrLogIn(ctx) == nil {
 			continue
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(retryLogin):
+		case <-time.After(loginRetryDelay):
 		}
 	}
 }
 
 // extend makes the token live longer: by renewal, else by logging in again.
-func (c *vaultClient) extend(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, requestLimit)
+func (c *vaultClient) renewOrLogIn(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	select {
-	case c.logging <- struct{}{}:
-		defer func() { <-c.logging }()
+	case c.loginSlot <- struct{}{}:
+		defer func() { <-c.loginSlot }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 	c.mu.Lock()
 	t := c.token
 	c.mu.Unlock()
-	if t.value == "" || t.renew.IsZero() || time.Now().Before(t.renew) {
+	if t.value == "" || t.renewAt.IsZero() || time.Now().Before(t.renewAt) {
 		return nil // it was forgotten or replaced meanwhile
 	}
 	if t.renewable {
-		client, err := c.as(t)
+		client, err := c.clientWithToken(t)
 		if err != nil {
 			return err
 		}
-		asked := time.Now()
+		requestedAt := time.Now()
 		renewed, err := client.Auth().Token().RenewSelfWithContext(ctx, 0)
 		// At its maximum life Vault grants what is left: less than before, so that half of it would come sooner and
 		// sooner.
 		if err == nil && renewed.Auth != nil &&
-			(asked.Add(time.Duration(renewed.Auth.LeaseDuration) * time.Second)).After(t.expires.Add(time.Second)) {
-			c.keepToken(asked, token{
+			(requestedAt.Add(time.Duration(renewed.Auth.LeaseDuration) * time.Second)).
+				After(t.expiresAt.Add(time.Second)) {
+			c.storeToken(requestedAt, vaultToken{
 				value:     t.value,
 				renewable: renewed.Auth.Renewable,
-				since:     t.since,
+				issuedAt:  t.issuedAt,
 			}, renewed.Auth.LeaseDuration)
 			return nil
 		}
 	}
-	_, err := c.fetch(ctx)
+	_, err := c.fetchToken(ctx)
 	return err
 }
 
 // refused tells that Vault does not take the token.
-func refused(err error) bool {
-	var answer *api.ResponseError
-	return errors.As(err, &answer) && answer.StatusCode == http.StatusForbidden
+func isForbidden(err error) bool {
+	var response *api.ResponseError
+	return errors.As(err, &response) && response.StatusCode == http.StatusForbidden
 }
 
 // plain words Vault's answer in one line.
-func plain(err error) error {
-	var answer *api.ResponseError
-	if !errors.As(err, &answer) {
+func simplifyError(err error) error {
+	var response *api.ResponseError
+	if !errors.As(err, &response) {
 		return err
 	}
-	text := strings.Join(answer.Errors, "; ")
+	text := strings.Join(response.Errors, "; ")
 	if text == "" {
-		text = http.StatusText(answer.StatusCode)
+		text = http.StatusText(response.StatusCode)
 	}
-	return fmt.Errorf("vault returned HTTP %d: %s", answer.StatusCode, strings.ReplaceAll(strings.TrimSpace(text), "\n", " "))
+	return fmt.Errorf("vault returned HTTP %d: %s", response.StatusCode, strings.ReplaceAll(strings.TrimSpace(text), "\n", " "))
 }
 
 // decode reads what a token's lookup says.
-func decode(data map[string]any) (ttl int, renewable bool) {
+func parseTokenLookup(data map[string]any) (ttl int, renewable bool) {
 	if n, ok := data["ttl"].(json.Number); ok {
 		seconds, _ := n.Int64()
 		ttl = int(seconds)

@@ -367,7 +367,7 @@ func TestASecretThatMayNotBeReadCostsNoLoginEachTime(t *testing.T) {
 	s.call("POST", "other/data/x", map[string]any{"data": map[string]any{"k": "another"}})
 	s.call("POST", "auth/userpass/users/agent", map[string]any{"token_policies": "agent,more"})
 	r.vault.mu.Lock()
-	r.vault.token.since = time.Now().Add(-oldRights)
+	r.vault.token.issuedAt = time.Now().Add(-policyRefreshInterval)
 	r.vault.mu.Unlock()
 	s.reads(r, "encrypted:vault!e:other!p:x!k:k", "another")
 	if n := s.count("auth/token/revoke-self"); n != 1 {
