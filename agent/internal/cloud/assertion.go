@@ -15,11 +15,11 @@ import (
 	"time"
 )
 
-// assertionLife is Microsoft's own library's (microsoft-authentication-library-for-go v1.7.2).
+// assertionTTL matches Microsoft's library (microsoft-authentication-library-for-go v1.7.2).
 const assertionTTL = 10 * time.Minute
 
-// certificateAssertion proves an application by the key of its certificate, for one address. The file holds both in
-// PEM.
+// certificateAssertion returns a JWT client assertion for the token endpoint at address. file holds the application's
+// certificate and private key in PEM format.
 func certificateAssertion(file, client, address string, now time.Time) (string, error) {
 	if strings.HasSuffix(file, ".pfx") {
 		return "", fmt.Errorf("%s: PFX certificates are not supported; convert the file to PEM with `openssl pkcs12 -in FILE.pfx -nodes`", file)
@@ -38,7 +38,7 @@ func certificateAssertion(file, client, address string, now time.Time) (string, 
 	}
 	thumbprint := sha256.Sum256(pair.Certificate[0])
 	encodeSegment := func(v any) string {
-		text, _ := json.Marshal(v) // texts, numbers and bytes
+		text, _ := json.Marshal(v) // Strings, numbers and bytes always marshal.
 		return base64.RawURLEncoding.EncodeToString(text)
 	}
 	signed := encodeSegment(map[string]any{"alg": "PS256", "typ": "JWT",

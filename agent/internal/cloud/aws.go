@@ -19,7 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 )
 
-// awsIdentity is all that makes an AWS another one.
+// awsIdentity is the comparable cache key for an AWS identity.
 type awsIdentity struct {
 	region, profile, role, session, externalID string
 	forwardSession                             bool
@@ -31,10 +31,11 @@ func newAWSIdentity(a AWS) awsIdentity {
 		a.Environment.Digest()}
 }
 
-// awsPlace is where an identity's requests go: its region, and the address of STS there.
+// awsEndpoint is a region and the URL of STS in that region.
 type awsEndpoint struct{ region, stsURL string }
 
-// awsKeys is an identity that is in use. Its provider caches keys and renews them.
+// awsProvider is the cached credentials provider of an identity. The embedded provider caches and renews the
+// credentials.
 type awsProvider struct {
 	aws.CredentialsProvider
 	awsEndpoint
@@ -42,20 +43,21 @@ type awsProvider struct {
 }
 
 const (
-	// keysLeft is how long keys are still good that are used. Tokens live no longer than they: a role's, 15 minutes.
+	// credentialsGracePeriod is how long before their expiry credentials are renewed. A token expires no later than its
+	// credentials, which last 15 minutes for a role.
 	credentialsGracePeriod = time.Minute
-	// keysReread is after how long keys that do not expire are read again.
+	// staticCredentialsTTL is how long credentials without an expiry are cached.
 	staticCredentialsTTL = time.Minute
-	// keysUnused is after how long an identity is forgotten that nobody asks for: its kubeconfig has other keys by now.
+	// providerIdleTimeout is how long an unused provider stays cached, for example after its kubeconfig has changed.
 	providerIdleTimeout = time.Hour
-	// machineLimit bounds the question in which region the machine is; elsewhere than at AWS nobody answers.
+	// imdsTimeout limits the region lookup in the instance metadata service, which does not respond outside AWS.
 	imdsTimeout = 2 * time.Second
-	// lastRegion is that of aws-iam-authenticator (v0.7.17, pkg/token/token.go) where nothing names one.
+	// fallbackRegion is used if no region is configured, as in aws-iam-authenticator (v0.7.17, pkg/token/token.go).
 	fallbackRegion = "us-east-1"
 )
 
-// credentials returns the identity's keys, and where they are used. Programs read their files each time they run, so
-// keys that do not expire are not kept for long, and those that fail are looked for anew.
+// awsCredentials returns an identity's credentials and STS endpoint. Exec plugins read their files on every run, so
+// static credentials are cached only briefly, and a provider that fails is recreated.
 func (c *Cloud) awsCredentials(ctx context.Context, identity AWS) (aws.Credentials, awsEndpoint, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -80,7 +82,7 @@ func (c *Cloud) awsCredentials(ctx context.Context, identity AWS) (aws.Credentia
 	return keys, provider.awsEndpoint, nil
 }
 
-// known returns the identity if it is in use.
+// cachedProvider returns the cached provider for id, or nil.
 func (c *Cloud) cachedProvider(id awsIdentity) *awsProvider {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -90,7 +92,7 @@ func (c *Cloud) cachedProvider(id awsIdentity) *awsProvider {
 	return c.awsProviders[id]
 }
 
-// keep notes that an identity is in use, and forgets those that are not any more.
+// cacheProvider caches a provider and evicts idle providers.
 func (c *Cloud) cacheProvider(id awsIdentity, provider *awsProvider) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -104,7 +106,7 @@ func (c *Cloud) cacheProvider(id awsIdentity, provider *awsProvider) {
 	c.awsProviders[id] = provider
 }
 
-// newAWS finds out how an identity gets its keys.
+// newAWSProvider creates the credentials provider for an identity.
 func (c *Cloud) newAWSProvider(ctx context.Context, identity AWS) (*awsProvider, error) {
 	awsConfig, err := c.loadAWSConfig(ctx, identity)
 	if err != nil {
@@ -129,7 +131,7 @@ func (c *Cloud) newAWSProvider(ctx context.Context, identity AWS) (*awsProvider,
 		if err != nil {
 			return nil, err
 		}
-		// ID:SESSION of an assumed role, the ID alone of a user.
+		// UserId is ID:SESSION for an assumed role, and only the ID for a user.
 		if _, session, ok := strings.Cut(aws.ToString(caller.UserId), ":"); ok {
 			identity.SessionName = session
 		}
@@ -155,8 +157,9 @@ func instanceRegion(ctx context.Context, awsConfig aws.Config) string {
 	return fallbackRegion
 }
 
-// loadAWS has the SDK find an identity's configuration. The SDK reads the process's environment; what the
-// kubeconfig's says instead is told to it here. Who is named there wins over whom the process's names.
+// loadAWSConfig loads the SDK configuration for an identity. The SDK reads only the process environment, so the
+// kubeconfig's variables are passed as options. An identity in the kubeconfig takes precedence over the identity of the
+// process.
 func (c *Cloud) loadAWSConfig(ctx context.Context, identity AWS) (aws.Config, error) {
 	e := identity.Environment
 	options := []func(*config.LoadOptions) error{
@@ -200,7 +203,8 @@ func (c *Cloud) loadAWSConfig(ctx context.Context, identity AWS) (aws.Config, er
 	return config.LoadDefaultConfig(ctx, options...)
 }
 
-// ownKeys are those in a kubeconfig. What belongs to another key id in the process's environment is not mixed in.
+// staticCredentials returns the access key from a kubeconfig's environment. It ignores process variables that belong to
+// a different key ID.
 func (c *Cloud) staticCredentials(e Environment) (aws.CredentialsProvider, error) {
 	id := c.LookupVariable(e, "AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY")
 	if other := c.LookupVariable(nil, "AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY"); other != "" && other != id {
@@ -214,7 +218,7 @@ func (c *Cloud) staticCredentials(e Environment) (aws.CredentialsProvider, error
 		c.LookupVariable(e, "AWS_SESSION_TOKEN", "AWS_SECURITY_TOKEN")), nil
 }
 
-// awsWay tells the SDK where a kubeconfig's environment has files, proxies and endpoints.
+// awsLoadOptions returns the SDK options for the files, proxies and endpoints in a kubeconfig's environment.
 func (c *Cloud) awsLoadOptions(e Environment) ([]func(*config.LoadOptions) error, error) {
 	var options []func(*config.LoadOptions) error
 	file := func(variable, name string) []string {
@@ -255,7 +259,7 @@ func (c *Cloud) awsLoadOptions(e Environment) ([]func(*config.LoadOptions) error
 	return options, nil
 }
 
-// either reads a switch as the SDK does.
+// selectByFlag returns yes if value is "true" in any case, as the SDK parses it, and no otherwise.
 func selectByFlag[T any](value string, yes, no T) T {
 	if strings.EqualFold(value, "true") {
 		return yes
@@ -263,8 +267,9 @@ func selectByFlag[T any](value string, yes, no T) T {
 	return no
 }
 
-// placeOf asks the SDK where STS is: partitions have names of their own (amazonaws.com.cn, amazonaws.eu, …). Where a
-// variable moves STS to, the agent's own requests go, but no token's: EKS believes AWS's addresses alone.
+// resolveSTSEndpoint returns the public STS endpoint, whose domain depends on the partition (amazonaws.com.cn,
+// amazonaws.eu, …). Endpoint overrides apply to the agent's own requests but not to tokens, because EKS accepts only
+// AWS URLs.
 func resolveSTSEndpoint(ctx context.Context, o sts.Options) (awsEndpoint, error) {
 	fips := o.EndpointOptions.UseFIPSEndpoint == aws.FIPSEndpointStateEnabled
 	dual := o.EndpointOptions.UseDualStackEndpoint == aws.DualStackEndpointStateEnabled

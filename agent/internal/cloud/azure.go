@@ -15,7 +15,7 @@ import (
 	"github.com/fairlead/fairlead/internal/cloudexec"
 )
 
-// AKSTokens fetches tokens of Entra ID for an AKS cluster.
+// AKSTokens returns a function that fetches Entra ID tokens for an AKS cluster.
 func (c *Cloud) AKSTokens(a AKS) TokenFunc {
 	return func(ctx context.Context) (Token, error) {
 		resolved, err := a.Resolve(c.getenv)
@@ -41,9 +41,9 @@ func (c *Cloud) AKSTokens(a AKS) TokenFunc {
 func parseAzureToken(body []byte) (Token, error) {
 	var response struct {
 		AccessToken string `json:"access_token"`
-		// Numbers from Entra ID, texts from instance metadata.
+		// Entra ID returns a number, while the instance metadata service returns a string.
 		ExpiresIn json.Number `json:"expires_in"`
-		// ExpiresOn, in seconds since 1970, is all that App Service says.
+		// ExpiresOn is a Unix time. App Service returns only this field.
 		ExpiresOn json.Number `json:"expires_on"`
 	}
 	if err := json.Unmarshal(body, &response); err != nil || response.AccessToken == "" {
@@ -82,12 +82,12 @@ func (c *Cloud) azureRequest(ctx context.Context, a AKS) (*http.Request, error) 
 	case a.Client == "":
 		return nil, errors.New("missing client ID; pass --client-id to kubelogin or set AZURE_CLIENT_ID")
 	case a.Login == cloudexec.LoginWorkloadIdentity:
-		content, err := os.ReadFile(a.TokenFile) // each time: Kubernetes rotates it
+		content, err := os.ReadFile(a.TokenFile) // Read the file each time, because Kubernetes rotates it.
 		if err != nil {
 			return nil, err
 		}
 		assertion = strings.TrimSpace(string(content))
-	case a.Certificate != "": // kubelogin prefers it to a secret, too
+	case a.Certificate != "": // kubelogin also prefers a certificate to a secret.
 		var err error
 		if assertion, err = certificateAssertion(a.Certificate, a.Client, address, time.Now()); err != nil {
 			return nil, err
@@ -107,7 +107,8 @@ func (c *Cloud) azureRequest(ctx context.Context, a AKS) (*http.Request, error) 
 	return request, nil
 }
 
-// managedIdentity asks the node's metadata service, or the one that App Service and Container Apps name.
+// managedIdentityRequest builds a token request for the node's metadata service, or for the identity endpoint of App
+// Service or Container Apps.
 func (c *Cloud) managedIdentityRequest(ctx context.Context, a AKS) (*http.Request, error) {
 	read := func(name string) string { return c.LookupVariable(a.Variables, name) }
 	query := url.Values{"api-version": {"2018-02-01"}, "resource": {a.Server}}

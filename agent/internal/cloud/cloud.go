@@ -14,23 +14,24 @@ import (
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
-// requestLimit bounds one question to a provider.
+// requestTimeout limits one request to a cloud provider.
 const requestTimeout = 15 * time.Second
 
-// largest is the most that a provider's answer may hold.
+// maxResponseBytes limits the size of a cloud provider's response.
 const maxResponseBytes = limits.SecretBytes
 
-// Cloud is the agent's identity at the providers. It may be used by any number of goroutines.
+// Cloud accesses cloud providers with the agent's identity. It is safe for concurrent use.
 type Cloud struct {
 	getenv func(string) string
 	http   *http.Client
 
 	mu sync.Mutex
-	// aws holds the identities that are in use.
+	// awsProviders caches the providers of the AWS identities in use.
 	awsProviders map[awsIdentity]*awsProvider
 }
 
-// New reads the environment with getenv; nil: os.Getenv. It talks to nobody.
+// New returns a Cloud that reads the environment with getenv, or with os.Getenv if getenv is nil. It makes no network
+// requests.
 func New(getenv func(string) string) *Cloud {
 	if getenv == nil {
 		getenv = os.Getenv
@@ -45,10 +46,10 @@ type Token struct {
 	Expires time.Time
 }
 
-// Tokens fetches a cluster's tokens.
+// TokenFunc fetches a token for a cluster.
 type TokenFunc func(ctx context.Context) (Token, error)
 
-// do sends a request and returns the answer's body.
+// do sends a request and returns the response body.
 func (c *Cloud) do(client *http.Client, request *http.Request) ([]byte, error) {
 	response, err := client.Do(request)
 	if err != nil {
@@ -67,7 +68,7 @@ func (c *Cloud) do(client *http.Client, request *http.Request) ([]byte, error) {
 	return body, nil
 }
 
-// brief is the beginning of an error's text, in one line.
+// summarizeBody returns the start of an error response as a single line.
 func summarizeBody(body []byte) string {
 	return truncate.Text(strings.Join(strings.Fields(string(body)), " "), 300)
 }

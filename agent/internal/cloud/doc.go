@@ -1,7 +1,7 @@
-// Package cloud speaks to cloud providers as far as credentials need it: tokens for managed clusters (EKS, GKE, AKS),
-// which kubeconfigs otherwise start programs for, and secrets that are kept as objects.
+// Package cloud fetches credentials from cloud providers. It gets tokens for managed clusters (EKS, GKE and AKS), which
+// would otherwise need exec plugins, and reads secrets from cloud storage.
 //
-// Identities come from where each provider puts them: environment, web identity, instance metadata; what a kubeconfig
-// says for its program wins. Endpoints can be moved by the variables that the providers' own tools know, which is how
-// the package's stand-ins are reached in tests.
+// Identities come from each provider's standard sources: environment variables, web identity and instance metadata. The
+// environment in a kubeconfig's exec section takes precedence. Endpoints can be overridden with the same variables as
+// in the providers' own tools, which is how tests reach fake servers.
 package cloud

@@ -11,14 +11,15 @@ import (
 )
 
 const (
-	// tokenPrefix and clusterHeader are of the protocol between aws-iam-authenticator and EKS.
+	// tokenPrefix and clusterHeader are defined by the protocol between aws-iam-authenticator and EKS.
 	tokenPrefix   = "k8s-aws-v1."
 	clusterHeader = "x-k8s-aws-id"
-	// eksLife is how long EKS takes a token, less a minute.
+	// eksTokenTTL is one minute less than the time for which EKS accepts a token.
 	eksTokenTTL = 14 * time.Minute
 )
 
-// EKSTokens makes tokens for an EKS cluster: a signed request that tells STS, and thereby EKS, who the agent is.
+// EKSTokens returns a function that generates tokens for an EKS cluster. A token is a presigned STS request that proves
+// the agent's identity.
 func (c *Cloud) EKSTokens(e EKS) TokenFunc {
 	return func(ctx context.Context) (Token, error) {
 		keys, endpoint, err := c.awsCredentials(ctx, e.AWS)
@@ -38,7 +39,7 @@ func (c *Cloud) EKSTokens(e EKS) TokenFunc {
 		}
 		expires := now.Add(eksTokenTTL)
 		if keys.CanExpire && keys.Expires.Before(expires) {
-			expires = keys.Expires // nobody takes what was signed with keys that have ended
+			expires = keys.Expires // A signature is rejected once its credentials have expired.
 		}
 		return Token{Value: tokenPrefix + base64.RawURLEncoding.EncodeToString([]byte(signed)), Expires: expires}, nil
 	}

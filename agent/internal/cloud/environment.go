@@ -12,18 +12,19 @@ import (
 	"golang.org/x/net/http/httpproxy"
 )
 
-// Variable returns the first of the variables that has a value: the kubeconfig's, else the process's.
+// LookupVariable returns the first of the named variables that has a value. The kubeconfig's environment takes
+// precedence over the process's.
 func (c *Cloud) LookupVariable(e Environment, names ...string) string {
 	return e.Variable(c.getenv, names...)
 }
 
-// The variables that say how to reach a provider. Go's programs know proxies in both spellings.
+// Variables that configure connections to a provider. Go programs accept proxy variables in upper and lower case.
 var (
 	proxyVariables = []string{"HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy", "NO_PROXY", "no_proxy"}
 	caVariables    = []string{"AWS_CA_BUNDLE", "REQUESTS_CA_BUNDLE", "SSL_CERT_FILE"}
 )
 
-// way returns what the environment changes about connections: proxies and trusted authorities. Nil: nothing.
+// transportOption returns a function that applies the proxies and CAs in e to a transport, or nil if e sets none.
 func (c *Cloud) transportOption(e Environment) (func(*http.Transport), error) {
 	proxied := slices.ContainsFunc(proxyVariables, func(name string) bool { _, set := e[name]; return set })
 	if !proxied && !e.Has(caVariables...) {
@@ -57,7 +58,7 @@ func (c *Cloud) transportOption(e Environment) (func(*http.Transport), error) {
 	}, nil
 }
 
-// client returns the client for an environment.
+// client returns the HTTP client for an environment.
 func (c *Cloud) client(e Environment) (*http.Client, error) {
 	configureTransport, err := c.transportOption(e)
 	if err != nil || configureTransport == nil {
@@ -68,7 +69,8 @@ func (c *Cloud) client(e Environment) (*http.Client, error) {
 	return &http.Client{Timeout: requestTimeout, Transport: transport, CheckRedirect: checkRedirect}, nil
 }
 
-// careful follows redirects of what was only read, and none away from TLS: what is sent to log in is for one server.
+// checkRedirect follows redirects only for GET requests, and never from HTTPS to HTTP, because login credentials are
+// meant for one server only.
 func checkRedirect(next *http.Request, via []*http.Request) error {
 	first := via[0]
 	if first.Method != http.MethodGet || first.URL.Scheme == "https" && next.URL.Scheme != "https" ||

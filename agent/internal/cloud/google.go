@@ -18,13 +18,14 @@ import (
 	"golang.org/x/oauth2/google"
 )
 
-// googleScopes are what gke-gcloud-auth-plugin asks for (k8s.io/cloud-provider-gcp v0.0.0-20250326051131,
-// cmd/gke-gcloud-auth-plugin/default_credentials_token_provider.go): without the second one GKE knows a service
-// account by its number, and RoleBindings to its e-mail address do not count.
+// googleScopes are the scopes that gke-gcloud-auth-plugin requests (k8s.io/cloud-provider-gcp v0.0.0-20250326051131,
+// cmd/gke-gcloud-auth-plugin/default_credentials_token_provider.go). Without the second scope, GKE identifies a service
+// account by its numeric ID, and RoleBindings for its email address do not apply.
 var googleScopes = []string{"https://www.googleapis.com/auth/cloud-platform",
 	"https://www.googleapis.com/auth/userinfo.email"}
 
-// GKETokens fetches the tokens of an identity at Google: workload identity, a key file, or the node's.
+// GKETokens returns a function that fetches Google tokens, using workload identity, a key file or the node's service
+// account.
 func (c *Cloud) GKETokens(g GKE) TokenFunc {
 	return func(ctx context.Context) (Token, error) {
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -48,8 +49,8 @@ func (c *Cloud) GKETokens(g GKE) TokenFunc {
 	}
 }
 
-// googleToken fetches the token that impersonation begins with. What the kubeconfig names wins over what the process
-// has.
+// googleToken fetches the base token, before any impersonation. The kubeconfig's environment takes precedence over the
+// process's.
 func (c *Cloud) googleToken(ctx context.Context, g GKE) (Token, error) {
 	files := []string{"GOOGLE_APPLICATION_CREDENTIALS"}
 	if !g.Default {
@@ -83,7 +84,7 @@ func (c *Cloud) googleToken(ctx context.Context, g GKE) (Token, error) {
 	return Token{Value: token.AccessToken, Expires: token.Expiry}, nil
 }
 
-// googleCredentials reads a file of credentials; "": those that the library finds.
+// googleCredentials reads a credentials file, or the application default credentials if file is empty.
 func googleCredentials(ctx context.Context, file string) (*google.Credentials, error) {
 	if file == "" {
 		return google.FindDefaultCredentials(ctx, googleScopes...)
@@ -94,12 +95,13 @@ func googleCredentials(ctx context.Context, file string) (*google.Credentials, e
 	}
 	var kind struct{ Type google.CredentialsType }
 	if err := json.Unmarshal(content, &kind); err != nil {
-		return nil, errors.New(file + " is not a valid credentials file") // the parser's error may quote it
+		return nil, errors.New(file + " is not a valid credentials file") // The parser's error could quote the content.
 	}
 	return google.CredentialsFromJSONWithType(ctx, content, kind.Type, googleScopes...)
 }
 
-// impersonated fetches the last account's token, as `gcloud --impersonate-service-account` does.
+// impersonate fetches a token for the last account in a delegation chain, as `gcloud --impersonate-service-account`
+// does.
 func (c *Cloud) impersonate(ctx context.Context, client *http.Client, g GKE, caller Token,
 	accounts []string) (Token, error) {
 	names := make([]string, len(accounts))
@@ -134,10 +136,11 @@ func (c *Cloud) impersonate(ctx context.Context, client *http.Client, g GKE, cal
 	return Token{Value: response.AccessToken, Expires: response.ExpireTime}, nil
 }
 
-// GCSObject reads an object.
+// GCSObject reads an object from Google Cloud Storage.
 func (c *Cloud) GCSObject(ctx context.Context, bucket, object string) ([]byte, error) {
 	base := "https://storage.googleapis.com"
-	emulator := c.getenv("STORAGE_EMULATOR_HOST") // as for Google's own libraries; it wants no token
+	// Google's libraries use the same variable. The emulator needs no token.
+	emulator := c.getenv("STORAGE_EMULATOR_HOST")
 	if emulator != "" {
 		base = emulator
 		if !strings.Contains(base, "://") {

@@ -2,7 +2,7 @@ package cloud
 
 import "github.com/fairlead/fairlead/internal/cloudexec"
 
-// What kubeconfigs ask for, as the commands that they name do.
+// Aliases for the parameters that are parsed from a kubeconfig's exec section.
 type (
 	AWS         = cloudexec.AWS
 	EKS         = cloudexec.EKS
@@ -11,7 +11,7 @@ type (
 	Environment = cloudexec.Environment
 )
 
-// Requested returns how to get what a command asks for.
+// TokensFor returns the token function for a parsed exec command.
 func (c *Cloud) TokensFor(r cloudexec.Request) TokenFunc {
 	switch {
 	case r.EKS != nil:
@@ -22,10 +22,10 @@ func (c *Cloud) TokensFor(r cloudexec.Request) TokenFunc {
 	return c.AKSTokens(*r.AKS)
 }
 
-// Process reads the variables that commands would find beside those of a kubeconfig.
+// Getenv returns a variable from the process environment, which an exec plugin would inherit.
 func (c *Cloud) Getenv(name string) string { return c.getenv(name) }
 
-// ways say how providers are reached, and in which region: nothing of who the agent is.
+// connectionVariables configure regions and connections to providers. They carry no identity.
 var connectionVariables = map[string]bool{
 	"AWS_REGION": true, "AWS_DEFAULT_REGION": true, "AZURE_AUTHORITY_HOST": true,
 	"CLOUDSDK_API_ENDPOINT_OVERRIDES_IAMCREDENTIALS": true,
@@ -33,8 +33,8 @@ var connectionVariables = map[string]bool{
 	"NO_PROXY": true, "no_proxy": true,
 }
 
-// Apart is for kubeconfigs that bring their whole identity: it knows nothing of the agent's own, which could win over
-// a part of theirs, or be mixed into it.
+// WithoutAgentIdentity returns a Cloud for kubeconfigs that contain a complete identity. It hides the agent's own
+// identity variables, which could otherwise override or mix with those of the kubeconfig.
 func (c *Cloud) WithoutAgentIdentity() *Cloud {
 	isolated := New(func(name string) string {
 		if !connectionVariables[name] {

@@ -25,11 +25,12 @@ func sha256Hex(body []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// endpoint is where a service is: AWS_ENDPOINT_URL_SERVICE and AWS_ENDPOINT_URL move it, as for AWS's own tools.
+// awsServiceURL returns the URL of an AWS service. As in the AWS tools, AWS_ENDPOINT_URL_SERVICE and AWS_ENDPOINT_URL
+// override it.
 func (c *Cloud) awsServiceURL(ctx context.Context, service, variable, region string) (*url.URL, error) {
 	address := cmp.Or(c.getenv("AWS_ENDPOINT_URL_"+variable), c.getenv("AWS_ENDPOINT_URL"))
 	if address == "" {
-		// All services of a region are in its partition's domain, which the SDK knows: sts.REGION.DOMAIN.
+		// All services of a region share the partition's domain, so derive the URL from sts.REGION.DOMAIN.
 		endpoint, err := resolveSTSEndpoint(ctx, sts.Options{Region: region})
 		if err != nil {
 			return nil, err
@@ -42,7 +43,7 @@ func (c *Cloud) awsServiceURL(ctx context.Context, service, variable, region str
 	return url.Parse(strings.TrimSuffix(address, "/"))
 }
 
-// signed sends a request that is signed for a service.
+// doSigned signs a request for an AWS service and sends it.
 func (c *Cloud) doSigned(ctx context.Context, service, region string, request *http.Request, body []byte) ([]byte,
 	error) {
 	keys, _, err := c.awsCredentials(ctx, AWS{Region: region})
@@ -58,14 +59,14 @@ func (c *Cloud) doSigned(ctx context.Context, service, region string, request *h
 	return c.do(c.http, request)
 }
 
-// S3Object reads an object.
+// S3Object reads an object from Amazon S3.
 func (c *Cloud) S3Object(ctx context.Context, region, bucket, key string) ([]byte, error) {
 	address, err := c.awsServiceURL(ctx, "s3", "S3", region)
 	if err != nil {
 		return nil, fmt.Errorf("S3: %w", err)
 	}
-	// Not url.JoinPath: a//b and a/../b are names of objects, too. S3 signs paths in which all but unreserved
-	// characters are escaped, and Go would leave some others as they are.
+	// url.JoinPath would clean the path, but a//b and a/../b are valid object names. S3 signs paths in which only
+	// unreserved characters are unescaped, while Go leaves some others unescaped too.
 	address.Path += "/" + bucket + "/" + strings.TrimPrefix(key, "/")
 	address.RawPath = httpbinding.EscapePath(address.Path, false)
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address.String(), nil)
@@ -75,7 +76,7 @@ func (c *Cloud) S3Object(ctx context.Context, region, bucket, key string) ([]byt
 	return c.doSigned(ctx, "s3", region, request, nil)
 }
 
-// AWSSecret reads a secret of Secrets Manager.
+// AWSSecret reads a secret from AWS Secrets Manager.
 func (c *Cloud) AWSSecret(ctx context.Context, region, name string) ([]byte, error) {
 	body, err := json.Marshal(map[string]string{"SecretId": name})
 	if err != nil {

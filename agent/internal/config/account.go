@@ -12,37 +12,37 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Account is one Kubernetes account. Keys that mean what they say are read into it as they are; those with a tag "-"
-// take another form in the file (accountDocument), or are not in it.
+// Account is one Kubernetes account. Most fields are decoded directly from YAML. Fields with the tag "-" have a
+// different form in the file (see accountDocument), or do not come from the file.
 type Account struct {
 	Name string
 
-	// KubeconfigFile, KubeconfigSecret, or ServiceAccount for the pod's own; exactly one.
+	// KubeconfigFile, KubeconfigSecret and ServiceAccount are mutually exclusive sources of credentials.
 	KubeconfigFile   string             `yaml:"-"`
 	KubeconfigSecret *secrets.Reference `yaml:"-"`
 	ServiceAccount   bool               `yaml:"serviceAccount"`
-	// Kubeconfig is a dynamic account's, with inline data only; Revision is the bridge's of such an account, 0 for
-	// others.
+	// Kubeconfig and Revision are set only for dynamic accounts. Kubeconfig contains only inline data, and Revision is
+	// assigned by the bridge.
 	Kubeconfig []byte `yaml:"-"`
 	Revision   uint64 `yaml:"-"`
-	// Context of the kubeconfig; "": its current one.
+	// Context is the kubeconfig context. The default is the current context.
 	Context string
-	// Insecure does not check the API server's certificate.
+	// Insecure disables verification of the API server's certificate.
 	Insecure bool
 	// NoProxy ignores HTTPS_PROXY for this API server.
 	NoProxy bool `yaml:"noProxy"`
 
-	// At most one of Namespaces and OmitNamespaces, and of Kinds and OmitKinds.
+	// Namespaces and OmitNamespaces are mutually exclusive, as are Kinds and OmitKinds.
 	Namespaces     []string
 	OmitNamespaces []string `yaml:"omitNamespaces"`
 	Kinds          []string
 	OmitKinds      []string `yaml:"omitKinds"`
-	// OnlyNamespaced never asks for anything cluster-scoped: namespaces and CustomKinds stand in for what cannot be
-	// read.
+	// OnlyNamespaced disables all cluster-scoped requests. Namespaces and CustomKinds replace the information that
+	// cannot be read.
 	OnlyNamespaced bool `yaml:"onlyNamespacedResources"`
-	// OnlySpinnakerManaged shows only objects that Spinnaker deployed.
+	// OnlySpinnakerManaged limits the cache to objects that Spinnaker deployed.
 	OnlySpinnakerManaged bool `yaml:"onlySpinnakerManaged"`
-	// CustomKinds are custom resources named in the configuration (customResourceDefinitions).
+	// CustomKinds are the custom resources listed in customResourceDefinitions.
 	CustomKinds []CustomKind `yaml:"-"`
 
 	Metrics                          bool
@@ -52,24 +52,24 @@ type Account struct {
 	NamingStrategy                   string   `yaml:"namingStrategy"`
 	CacheAllApplicationRelationships bool     `yaml:"cacheAllApplicationRelationships"`
 	RequiredGroupMembership          []string `yaml:"requiredGroupMembership"`
-	// Permissions: READ, WRITE, EXECUTE or CREATE to roles.
+	// Permissions maps READ, WRITE, EXECUTE and CREATE to roles.
 	Permissions     map[string][]string      `yaml:"-"`
 	CustomResources []*linkv1.CustomResource `yaml:"-"`
 	CachingPolicies []*linkv1.CachingPolicy  `yaml:"-"`
-	// RawResources filter Clouddriver's endpoint for them; nil: nothing is left out.
+	// RawResources filters Clouddriver's raw resources endpoint. If it is nil, nothing is filtered.
 	RawResources *linkv1.RawResources `yaml:"-"`
-	// Labels are what groups of accounts find it by.
+	// Labels are used by groups to select the account.
 	Labels map[string]string
 }
 
 // CustomKind is a custom resource that an account may use.
 type CustomKind struct {
-	// Kind is "CronTab.stable.example.com".
+	// Kind includes the API group, as in "CronTab.stable.example.com".
 	Kind       string
 	Namespaced bool
 }
 
-// Link returns the account as it is declared to a bridge.
+// Link returns the declaration of the account that is sent to a bridge.
 func (a Account) Link() *linkv1.Account {
 	declared := &linkv1.Account{
 		Name: a.Name, Environment: a.Environment, AccountType: a.AccountType,
@@ -101,14 +101,14 @@ func (a Account) Link() *linkv1.Account {
 }
 
 var (
-	// accountName: the name stands in keys and agent names of Clouddriver's tables, which fold case and use : and /
-	// themselves.
+	// accountNamePattern excludes : and /, because the name is embedded in the keys and agent names of Clouddriver's
+	// case-insensitive tables, which use them as separators.
 	accountNamePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 	dnsLabelPattern    = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)
 	kindPattern        = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9]*(\.[A-Za-z0-9][-A-Za-z0-9.]*)?$`)
 )
 
-// longestName is what bridges accept: every name that Clouddriver's tables make of an account's still fits.
+// maxAccountNameLength is the bridge's limit, which ensures that all derived names fit into Clouddriver's tables.
 const maxAccountNameLength = 63
 
 func (a *Account) validate() error {

@@ -16,7 +16,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// accountDocument has the keys of an account that an Account has in another form.
+// accountDocument holds the YAML keys whose form differs from that of their Account fields.
 type accountDocument struct {
 	KubeconfigFile            string `yaml:"kubeconfigFile"`
 	KubeconfigContents        string `yaml:"kubeconfigContents"`
@@ -38,7 +38,7 @@ type accountDocument struct {
 	} `yaml:"cachingPolicies"`
 }
 
-// accounts sorts the accounts into those that can be served and those that cannot.
+// buildAccounts decodes and validates the accounts, and adds each to Config.Accounts or Config.Refused.
 func (b *builder) buildAccounts(nodes []*yaml.Node) {
 	type candidate struct {
 		account Account
@@ -97,7 +97,7 @@ func (b *builder) buildAccounts(nodes []*yaml.Node) {
 	}
 }
 
-// remarks are what a person should know of an account that is served.
+// addAccountWarnings adds warnings about questionable settings of a valid account.
 func (b *builder) addAccountWarnings(a *Account) {
 	if a.Permissions != nil && len(a.Permissions) == 0 {
 		b.warnAccount(a, "permissions", "no roles are listed, so all users can access the account")
@@ -113,7 +113,7 @@ func (b *builder) addAccountWarnings(a *Account) {
 		b.warnAccount(a, "insecure", "TLS verification is disabled, so any server at the API server's address can obtain the account's credentials")
 	}
 	if r := a.RawResources; len(r.GetKindExpressions()) > 0 && len(r.GetOmitKindExpressions()) > 0 {
-		// RawResourcesEndpointConfig.validate (1.28 to 2026.3) refuses an account with both.
+		// RawResourcesEndpointConfig.validate (1.28 to 2026.3) rejects an account with both.
 		b.warnAccount(
 			a,
 			"rawResourcesEndpointConfig",
@@ -133,7 +133,7 @@ func (b *builder) addAccountWarnings(a *Account) {
 	}
 }
 
-// remark adds an account to the note that says the same of others.
+// warnAccount adds a warning for an account. Accounts with the same warning share one note.
 func (b *builder) warnAccount(a *Account, key, text string) {
 	key = accountsPath + "[]." + key
 	for i := range b.config.Notes {
@@ -147,10 +147,10 @@ func (b *builder) warnAccount(a *Account, key, text string) {
 	b.config.Notes = append(b.config.Notes, Note{Key: key, Text: text, Warning: true, Accounts: []string{a.Name}})
 }
 
-// problemKey is what a problem of an account begins with: the path of the key that it is about.
+// problemKeyPattern matches the key path at the start of an account's error message.
 var problemKeyPattern = regexp.MustCompile(`^[A-Za-z]+(?:\[\d+\])?(?:\.[A-Za-z]+)*`)
 
-// placed puts file and line before a problem of an account: those of its key, or of the account where it has none.
+// withPosition prefixes an account's error with the file and line of its key, or of the account if the key is absent.
 func (b *builder) withPosition(account *yaml.Node, problem error) error {
 	line, n := account.Line, account
 	for name := range strings.SplitSeq(problemKeyPattern.FindString(problem.Error()), ".") {
@@ -168,7 +168,7 @@ func (b *builder) withPosition(account *yaml.Node, problem error) error {
 	return fmt.Errorf("%s:%d: %w", b.sourceFile[account], line, problem)
 }
 
-// stockNaming is the only strategy that Clouddriver has of its own (KubernetesManifestNamer); others are plugins'.
+// builtinNamingStrategy is Clouddriver's only built-in strategy (KubernetesManifestNamer). Others come from plugins.
 const builtinNamingStrategy = "kubernetesAnnotations"
 
 func decodeAccount(n *yaml.Node) (Account, error) {
@@ -223,8 +223,8 @@ func decodeAccount(n *yaml.Node) (Account, error) {
 	return a, errors.Join(errs...)
 }
 
-// rawResources reads Clouddriver's rawResourcesEndpointConfig. What else is in it (kindPatterns, which its API shows)
-// follows from the expressions.
+// parseRawResources parses Clouddriver's rawResourcesEndpointConfig. It ignores other keys, such as the kindPatterns
+// that Clouddriver's API returns, because they are derived from the expressions.
 func parseRawResources(n *yaml.Node) *linkv1.RawResources {
 	result := &linkv1.RawResources{}
 	for name, target := range map[string]*[]string{"kindExpressions": &result.KindExpressions,

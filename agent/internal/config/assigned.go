@@ -8,7 +8,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Assigned reads an account that a bridge gave to the agent, by the same rules as one of the file.
+// ParseDynamicAccount parses an account that a bridge has assigned, with the same validation as for a configured
+// account.
 func ParseDynamicAccount(a *linkv1.Assign) (Account, error) {
 	var entry map[string]any
 	if err := json.Unmarshal(a.GetDefinition(), &entry); err != nil || entry == nil {

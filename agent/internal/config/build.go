@@ -18,8 +18,7 @@ import (
 	"github.com/fairlead/fairlead/proto/proof"
 )
 
-// document mirrors the keys that are used, as far as they are not accounts. Pointers tell "false" and "0" from "not
-// given".
+// document mirrors the supported keys, except for accounts. Pointers distinguish false and 0 from unset.
 type document struct {
 	Clouddriver struct {
 		Grpc     string
@@ -61,25 +60,25 @@ type document struct {
 	ZoneID         string `yaml:"zoneId"`
 }
 
-// builder turns checked trees into a Config and collects what is wrong on the way.
+// builder converts validated trees to a Config and collects errors.
 type builder struct {
 	config *Config
-	// options are those of Load: what surrounds the files.
+	// options are the options that were passed to Load.
 	options Options
 	errs    []error
-	// missing: an agent cannot say who it is yet; nothing else is wrong because of that.
+	// missingIdentity is set if the agent has no credentials for the bridge. It causes no other errors.
 	missingIdentity error
-	// names of the accounts, served or not.
+	// accountNames lists the names of all accounts, including rejected ones.
 	accountNames []string
-	// asked are keys without effect that ask for something.
+	// nonEmptyKeys holds the ignored keys that have a nonzero value.
 	nonEmptyKeys map[string]bool
-	// origin tells whence an account's node is.
+	// sourceFile maps an account's node to the file that defines it.
 	sourceFile      map[*yaml.Node]string
 	accountProblems map[*yaml.Node][]error
 }
 
-// build returns what is missing apart from what is wrong: a person may look at a configuration before its agent has an
-// identity.
+// build converts trees to a Config. It reports a missing identity separately from other errors, so that users can check
+// a configuration before the agent has credentials.
 func build(trees []*tree, opts Options) (c *Config, missing, buildErr error) {
 	b := &builder{
 		config:          defaultConfig(),
@@ -128,7 +127,7 @@ func build(trees []*tree, opts Options) (c *Config, missing, buildErr error) {
 	return b.config, b.missingIdentity, nil
 }
 
-// accountNodes returns the nodes under kubernetes.accounts of a checked tree.
+// accountNodes returns the nodes under kubernetes.accounts in a validated tree.
 func accountNodes(root *yaml.Node) []*yaml.Node {
 	if accounts := yamltree.At(root, strings.Split(accountsPath, ".")...); accounts != nil {
 		return accounts.Value.Content
@@ -146,13 +145,13 @@ func (b *builder) warn(key, text string) {
 
 func (b *builder) getenv(name string) string { return b.options.Getenv(name) }
 
-// notes makes one line of each key that is accepted and does nothing, however many accounts have it.
+// buildNotes adds one note for each ignored key, regardless of how many accounts set it.
 func (b *builder) buildNotes(trees []*tree, activeAccounts []*yaml.Node) {
 	noteIndex := map[string]int{}
 	for _, t := range trees {
 		for _, seen := range t.notes {
 			if seen.account != nil && !slices.Contains(activeAccounts, seen.account) {
-				continue // the account was replaced by the local file
+				continue // The local override file replaced this account.
 			}
 			b.nonEmptyKeys[seen.path] = b.nonEmptyKeys[seen.path] || !seen.empty
 			i, exists := noteIndex[seen.path]
@@ -200,7 +199,7 @@ func (b *builder) buildClouddriver(d *document) {
 		ServerName: in.TLS.ServerName, Proxied: in.TLS.Proxied,
 	}
 	if len(pins) == 0 && strings.TrimSpace(in.TLS.Pin) != "" {
-		pins = []string{in.TLS.Pin} // commas alone: without a pin, another CA would do
+		pins = []string{in.TLS.Pin} // Reject a value with only commas, because having no pin would trust other CAs.
 	}
 	for _, pin := range pins {
 		if !pinPattern.MatchString(pin) {
@@ -286,7 +285,7 @@ func (b *builder) buildOtherSections(d *document) {
 	}
 }
 
-// port allows 0 for tests, where the system chooses.
+// setPort validates and sets a port. It allows 0, with which tests let the system choose a port.
 func (b *builder) setPort(name string, in *int, out *int) {
 	if in == nil {
 		return

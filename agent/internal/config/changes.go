@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// Change is a key that a configuration has and that does not do here what it did in the Armory Scale Agent.
+// Change describes a configured key that behaves differently than in the Armory Scale Agent.
 type Change struct{ Key, Before, Now string }
 
 func (c Change) String() string { return c.Key + ": " + c.Before + " → " + c.Now }
 
-// formerly is what keys without effect did there. Keys that are not listed did nothing there either, or were
-// Clouddriver's.
+// armoryBehavior describes what each ignored key did in the Armory Scale Agent. Keys that are not listed had no effect
+// there either, or belong to Clouddriver.
 func armoryBehavior() map[string]string {
 	const (
 		throttling = "limited concurrent list requests"
@@ -53,7 +53,7 @@ func armoryBehavior() map[string]string {
 	}
 }
 
-// changes compares what a configuration asks for with what the Armory Scale Agent did of it.
+// buildChanges records the configured keys that behave differently than in the Armory Scale Agent.
 func (b *builder) buildChanges(d *document) {
 	c := b.config
 	add := func(key, before, now string) { c.Changes = append(c.Changes, Change{key, before, now}) }
@@ -62,7 +62,7 @@ func (b *builder) buildChanges(d *document) {
 	}
 	before := armoryBehavior()
 	for _, n := range c.Notes {
-		// false was an answer to who may give accounts to the agent.
+		// For dynamicAccountsEnabled, false was also meaningful: it prevented account assignments.
 		isSet := b.nonEmptyKeys[n.Key] || strings.HasSuffix(n.Key, "dynamicAccountsEnabled")
 		if behavior, ok := before[n.Key]; ok && isSet {
 			now := strings.TrimPrefix(strings.TrimPrefix(n.Text, "obsolete: "), "ignored: ")
@@ -92,7 +92,7 @@ func (b *builder) buildChanges(d *document) {
 	}
 }
 
-// roles are all that the account's permissions name.
+// roles returns all roles in the account's permissions.
 func (a Account) roles() (all []string) {
 	for _, roles := range a.Permissions {
 		all = append(all, roles...)
@@ -102,7 +102,7 @@ func (a Account) roles() (all []string) {
 
 func hasSpace(role string) bool { return strings.ContainsAny(role, " \t") }
 
-// toAdd says what an agent with this configuration still needs, apart from an identity, to reach bridges of ours.
+// buildSettingsToAdd records the settings, other than an identity, that the agent still needs to connect to a bridge.
 func (b *builder) buildSettingsToAdd() {
 	c := &b.config.Clouddriver
 	if !c.Insecure && c.TLS.Pin == "" && c.TLS.CACertFile == "" {

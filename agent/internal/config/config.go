@@ -1,17 +1,17 @@
-// Package config reads an agent's configuration: `armory-agent.yml` as the Armory Scale Agent wrote it, or
-// `fairlead-agent.yml`, which has the same keys.
+// Package config loads an agent's configuration from `fairlead-agent.yml`, or from the Armory Scale Agent's
+// `armory-agent.yml`, which has the same keys.
 //
 // Invariants:
-//   - every documented key of the Armory Scale Agent is known: it is used, or accepted with one line in the log (Note);
-//   - a key that asks for less security is accepted and not followed, which is a warning: a file that was safe there by
-//     its surroundings never makes an agent here unsafe;
-//   - any other key is refused, with file, line and the nearest key that is known;
-//   - what is wrong with one account refuses that account and leaves the others working; what is wrong with the rest of
-//     the file refuses the file;
-//   - anything about permissions that cannot be understood refuses its account, it never widens access;
-//   - a secret is a Secret: it does not print, log or marshal.
+//   - Every documented key of the Armory Scale Agent is recognized. It is either used, or ignored with a Note in the
+//     log.
+//   - A key that would weaken security is ignored with a warning, so a file that relied on a trusted network cannot
+//     make this agent insecure.
+//   - Any other key is rejected with its file and line, and the most similar known key.
+//   - An error in an account rejects only that account. An error elsewhere rejects the whole file.
+//   - Invalid permissions reject their account, and never widen access.
+//   - Secrets have the type Secret, which is redacted when printed, logged or marshaled.
 //
-// The package reads files and the environment given to Load; it starts nothing and keeps nothing.
+// The package reads only files and the environment passed to Load. It starts no goroutines and keeps no state.
 package config
 
 import (
@@ -30,139 +30,140 @@ import (
 
 // Config is a complete, valid configuration.
 type Config struct {
-	// Files that were read, base first; empty when the agent runs on defaults.
+	// Files lists the files that were read, base file first. It is empty if the agent uses the defaults.
 	Files []string
-	// Fingerprint tells contents of the files apart.
+	// Fingerprint is a hash of the names and contents of Files.
 	Fingerprint string
 
 	Clouddriver Clouddriver
 	Kubernetes  Kubernetes
 	Secrets     Secrets
-	// AccountsGiven: kubernetes.accounts is there, be it empty.
+	// AccountsGiven is true if kubernetes.accounts is present, even if it is empty.
 	AccountsGiven bool
-	// Accounts that can be served, in the order of the file.
+	// Accounts lists the valid accounts in file order.
 	Accounts []Account
-	// Refused are accounts that cannot be served, each with everything that is wrong with it.
+	// Refused lists the rejected accounts with all of their errors.
 	Refused []Refused
 
 	Server     Server
 	Prometheus Prometheus
 	Pprof      Pprof
 	Logging    Logging
-	// Timeout bounds each request to an API server other than a watch; 0: none.
+	// Timeout limits each API server request except watches. 0 disables the timeout.
 	Timeout time.Duration
-	// Zone groups the replicas of an agent; "": they are those with one identity.
+	// Zone groups the replicas of an agent. If it is empty, agents with the same identity are replicas.
 	Zone string
 
-	// Notes are for the log: keys that are accepted and do nothing (yet), choices that a person should know of.
+	// Notes are log messages about ignored keys and noteworthy settings.
 	Notes []Note
-	// Changes are keys that did something else in the Armory Scale Agent, ToAdd what the agent still needs.
+	// Changes lists the keys that behaved differently in the Armory Scale Agent. ToAdd lists the settings that must be
+	// added.
 	Changes []Change
 	ToAdd   []string
 }
 
-// Clouddriver says how to reach the bridges.
+// Clouddriver configures the connection to the bridges.
 type Clouddriver struct {
-	// Address is host:port of a bridge, or of what is in front of them.
+	// Address is the host:port of a bridge, or of a load balancer in front of the bridges.
 	Address string
-	// Insecure: plaintext, because the configuration says so explicitly.
+	// Insecure disables TLS. It is set only if the configuration explicitly requests plaintext.
 	Insecure bool
 	// NoProxy ignores HTTPS_PROXY for the bridge.
 	NoProxy bool
-	// Token is the enrolment token, ServiceAccountToken a projected one; at most one of them is set.
+	// Token is the enrollment token, and ServiceAccountToken is a projected service account token. At most one is set.
 	Token, ServiceAccountToken TokenSource
 	Identity                   Identity
 	TLS                        TLS
 	Backoff                    Backoff
 }
 
-// TLS says how the agent recognises a bridge.
+// TLS configures how the agent verifies a bridge.
 type TLS struct {
-	// Pin is "sha256:" and the lower-case hex SHA-256 of the CA's SubjectPublicKeyInfo; several have a comma between
-	// them.
+	// Pin is "sha256:" followed by the lowercase hex SHA-256 of the CA's SubjectPublicKeyInfo. Multiple pins are
+	// separated by commas.
 	Pin        string
 	CACertFile string
 	ServerName string
-	// Proxied: TLS ends before the bridge, which proves itself inside the stream.
+	// Proxied indicates that a proxy terminates TLS, so the bridge is verified inside the stream.
 	Proxied bool
 }
 
-// Backoff is the pause before connecting again: Base·Multiplierⁿ, at most Max, ± Jitter.
+// Backoff configures the delay before reconnecting: Base·Multiplierⁿ, capped at Max, ± Jitter.
 type Backoff struct {
 	Base, Max          time.Duration
 	Multiplier, Jitter float64
 }
 
-// Kubernetes holds what all accounts share.
+// Kubernetes holds the settings that apply to all accounts.
 type Kubernetes struct {
 	// NoProxy ignores HTTPS_PROXY for API servers.
 	NoProxy bool
-	// Reconnect is the pause after a session ended before the next one is tried.
+	// Reconnect is the maximum delay before the agent reconnects after a session closes.
 	Reconnect time.Duration
-	// ServerSideApply is how manifests are applied.
+	// ServerSideApply selects which manifests use server-side apply.
 	ServerSideApply ServerSideApply
-	// ExecPlugins are the commands that kubeconfigs may have run.
+	// ExecPlugins is the allowlist of commands that kubeconfigs may run.
 	ExecPlugins []string
-	// Impersonate has operations done in the names of their callers.
+	// Impersonate configures running operations as the user who requested them.
 	Impersonate Impersonation
 }
 
-// Impersonation says as whom Spinnaker's users appear in a cluster.
+// Impersonation maps Spinnaker users to Kubernetes users and groups.
 type Impersonation struct {
 	Enabled bool
-	// Prefix is before each user's name, Groups are those of all.
+	// Prefix is prepended to each user name. Groups applies to all users.
 	Prefix string
 	Groups []string
 }
 
-// Server is the agent's HTTP endpoint for health and administration.
+// Server configures the agent's HTTP endpoint for probes and status pages.
 type Server struct {
-	// Host "" listens on all addresses, as probes from the kubelet need.
+	// Host is the address to listen on. An empty Host means all addresses, which kubelet probes require.
 	Host string
 	Port int
-	// TLS is nil where it speaks plain HTTP.
+	// TLS is nil for plain HTTP.
 	TLS *ServerTLS
 }
 
-// Prometheus is the metrics endpoint.
+// Prometheus configures the metrics endpoint.
 type Prometheus struct {
 	Enabled bool
 	Port    int
-	// ReplacedNames adds the seven metrics of the Armory Scale Agent under their names.
+	// ReplacedNames also exports the seven metrics of the Armory Scale Agent under their original names.
 	ReplacedNames bool
 }
 
-// Pprof is the profiling endpoint.
+// Pprof configures the profiling endpoint.
 type Pprof struct {
 	Enabled bool
 	Port    int
 }
 
-// Logging says how to log.
+// Logging configures the log.
 type Logging struct {
 	Level slog.Level
 	// Format is "text" or "json".
 	Format string
-	// Fields are in each line.
+	// Fields are added to every log record.
 	Fields map[string]string
 	File   LogFile
 }
 
-// Refused is an account that is not served.
+// Refused is an account that was rejected because its configuration is invalid.
 type Refused struct {
-	// Name may be empty: that is one of the reasons.
+	// Name is empty if the account has no name.
 	Name string
 	Err  error
 }
 
-// Note is one line for the log.
+// Note is a log message about the configuration.
 type Note struct {
-	// Key is the path in the configuration: "kubernetes.accounts[].oAuthScopes".
+	// Key is the path of the setting, such as "kubernetes.accounts[].oAuthScopes".
 	Key  string
 	Text string
-	// Warning: a person should act on it.
+	// Warning is set if the user should take action.
 	Warning bool
-	// Accounts that have the key: at most a few of them, but all that a warning is about.
+	// Accounts lists the affected accounts. The list is truncated for ignored keys, but complete for other warnings.
 	Accounts []string
 }
 
@@ -173,12 +174,12 @@ func (n Note) String() string {
 	return fmt.Sprintf("%s (%s): %s", n.Key, strings.Join(n.Accounts, ", "), n.Text)
 }
 
-// Secret is a string that only its owner sees.
+// Secret is a string that is redacted when printed, logged or marshaled.
 type Secret string
 
 const redacted = "(secret)"
 
-// String hides the secret, as do the other ways to print it.
+// String returns a placeholder instead of the secret.
 func (Secret) String() string { return redacted }
 
 // GoString hides the secret from %#v.
@@ -193,15 +194,15 @@ func (Secret) MarshalText() ([]byte, error) { return []byte(redacted), nil }
 // Reveal returns the secret.
 func (s Secret) Reveal() string { return string(s) }
 
-// TokenSource gives the enrolment token. A file is read each time, so that a rotated token is used at the next connect.
+// TokenSource provides a token. A file is read on each call, so a rotated token is used for the next connection.
 type TokenSource struct {
 	value Secret
 	file  string
-	// reference names the secret that holds it, which others read: this package talks to nobody.
+	// reference is a secret reference. Callers resolve it, because this package makes no network requests.
 	reference string
 }
 
-// Format hides the token from every verb: fmt does not ask the methods of a field that is not exported.
+// Format redacts the token for every verb. It is needed because fmt does not call the methods of unexported fields.
 func (t TokenSource) Format(f fmt.State, _ rune) {
 	if location := t.file + t.reference; location != "" {
 		_, _ = io.WriteString(f, "token in "+location)
@@ -210,22 +211,23 @@ func (t TokenSource) Format(f fmt.State, _ rune) {
 	_, _ = io.WriteString(f, redacted)
 }
 
-// StaticToken makes a source of one value.
+// StaticToken returns a TokenSource with a fixed value.
 func StaticToken(value string) TokenSource { return TokenSource{value: Secret(value)} }
 
-// FileToken makes a source that reads a file.
+// FileToken returns a TokenSource that reads a file.
 func FileToken(file string) TokenSource { return TokenSource{file: file} }
 
-// Reference is the secret that holds the token; false: Token has it.
+// Reference returns the token's secret reference. It returns false if there is none, in which case Token returns the
+// token.
 func (t TokenSource) Reference() (secrets.Reference, bool) {
 	if t.reference == "" {
 		return secrets.Reference{}, false
 	}
 	ref, err := secrets.Parse(t.reference)
-	return ref, err == nil // it was checked when it was read
+	return ref, err == nil // The reference was validated when the configuration was loaded.
 }
 
-// Token returns the token, unless it is in a secret that has to be asked for.
+// Token returns the token. It returns an error if the token is a secret reference.
 func (t TokenSource) Token() (Secret, error) {
 	if t.reference != "" {
 		return "", fmt.Errorf("cannot read the token directly because it is stored in secret %s", t.reference)
@@ -251,7 +253,7 @@ func (t TokenSource) Token() (Secret, error) {
 	return Secret(token), nil
 }
 
-// defaults are those of the Armory Scale Agent, but for insecure: plaintext there, TLS here.
+// defaultConfig returns the defaults of the Armory Scale Agent, except that TLS is enabled.
 func defaultConfig() *Config {
 	return &Config{
 		Clouddriver: Clouddriver{
@@ -266,7 +268,7 @@ func defaultConfig() *Config {
 	}
 }
 
-// Logger makes a logger that writes as configured, from level on.
+// Logger returns a logger that writes to w in the configured format, at the given level.
 func (l Logging) Logger(w io.Writer, level *slog.LevelVar) *slog.Logger {
 	fields := make([]slog.Attr, 0, len(l.Fields))
 	for _, name := range slices.Sorted(maps.Keys(l.Fields)) {

@@ -8,16 +8,17 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// environmentPrefix begins the variables that set keys: FAIRLEAD_CLOUDDRIVER_GRPC is clouddriver.grpc.
+// environmentPrefix is the prefix of variables that set keys. For example, FAIRLEAD_CLOUDDRIVER_GRPC sets
+// clouddriver.grpc.
 const environmentPrefix = "FAIRLEAD_"
 
-// environmentName stands for a file's name in what is said of variables.
+// environmentSourceName replaces the file name in messages about environment variables.
 const environmentSourceName = "environment " + environmentPrefix + "…"
 
-// accountVariable names an account of the pod's own cluster: with it, an agent needs no file.
+// accountVariable names an account for the pod's own cluster, so that an agent can run without a configuration file.
 const accountVariable = environmentPrefix + "ACCOUNT"
 
-// ownAccount is the account of the cluster that the agent runs in.
+// inClusterAccountNode returns a configuration with one account for the cluster that the agent runs in.
 func inClusterAccountNode(name string) *yaml.Node {
 	text := func(value string) *yaml.Node { return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: value} }
 	account := &yaml.Node{
@@ -30,8 +31,9 @@ func inClusterAccountNode(name string) *yaml.Node {
 	return &yaml.Node{Kind: yaml.MappingNode, Tag: "!!map", Content: []*yaml.Node{text("kubernetes"), accounts}}
 }
 
-// fromEnvironment is what the variables say, as a file that is laid over the others; nil if they say nothing. Lists of
-// texts are written with commas, lists of sections (accounts) cannot be. given: the files list accounts.
+// treeFromEnvironment returns the settings from environment variables as an overlay, or nil if there are none. String
+// lists are comma-separated, and lists of mappings, such as accounts, are not supported. hasAccounts indicates that the
+// files list accounts.
 func treeFromEnvironment(getenv func(string) string, hasAccounts bool) (*tree, error) {
 	root := &yaml.Node{Kind: yaml.MappingNode, Tag: "!!map"}
 	addVariables(root, knownKeys(), environmentPrefix, getenv)
@@ -63,7 +65,8 @@ func addVariables(parent *yaml.Node, known map[string]keySpec, prefix string, ge
 			continue
 		default:
 			text := strings.TrimSpace(getenv(variable))
-			if text == "" || strings.HasPrefix(text, "tcp://") { // Kubernetes sets such for a Service whose name fits
+			// Kubernetes sets such variables for a Service with a matching name.
+			if text == "" || strings.HasPrefix(text, "tcp://") {
 				continue
 			}
 			value = &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: text}
@@ -75,7 +78,7 @@ func addVariables(parent *yaml.Node, known map[string]keySpec, prefix string, ge
 	}
 }
 
-// separated makes a list of a text with commas.
+// splitList converts a comma-separated string to a YAML sequence.
 func splitList(text string) *yaml.Node {
 	list := &yaml.Node{Kind: yaml.SequenceNode, Tag: "!!seq"}
 	for item := range strings.SplitSeq(text, ",") {

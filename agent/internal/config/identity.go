@@ -10,24 +10,24 @@ import (
 	"github.com/fairlead/fairlead/proto/certfile"
 )
 
-// Identity is what the agent proves itself with, beside or in the place of its enrolment token, and what it shows to
-// something that stands between it and its bridge.
+// Identity holds the agent's authentication settings other than the enrollment token, including the credentials for a
+// proxy in front of the bridge.
 type Identity struct {
-	// CertificateFile or CertificateSecret is where an enrolled certificate outlives the process; both empty: it does
-	// not.
+	// CertificateFile or CertificateSecret persists the enrolled certificate. If both are empty, it is kept only in
+	// memory.
 	CertificateFile, CertificateSecret string
-	// ServiceAccountTokenFile holds a projected token; "": none.
+	// ServiceAccountTokenFile is the optional path of a projected service account token.
 	ServiceAccountTokenFile string
-	// ClientCertFile and ClientKeyFile are a given certificate; "": none.
+	// ClientCertFile and ClientKeyFile hold an optional, externally issued client certificate.
 	ClientCertFile, ClientKeyFile, ClientKeyPasswordFile string
 	// ClientKeyPassword may be a secret reference.
 	ClientKeyPassword Secret
-	// ProxyToken is a fixed bearer token for what stands between; ProxyCommand prints one.
+	// ProxyToken is a static bearer token for a proxy. ProxyCommand is a program that prints such a token.
 	ProxyToken   TokenSource
 	ProxyCommand *Command
 }
 
-// Command prints a token.
+// Command is a program that prints a token.
 type Command struct {
 	Path    string
 	Args    []string
@@ -64,10 +64,10 @@ type tlsDocument struct {
 	ClientKeyPasswordFile string `yaml:"clientKeyPasswordFile"`
 }
 
-// tokenPrefix begins every enrolment token.
+// tokenPrefix is the prefix of every enrollment token.
 const tokenPrefix = "flt_"
 
-// identity takes clouddriver.auth and the client's part of clouddriver.tls.
+// buildIdentity processes clouddriver.auth and the client certificate settings in clouddriver.tls.
 func (b *builder) buildIdentity(auth *authDocument, tls *tlsDocument) {
 	out := &b.config.Clouddriver.Identity
 	out.ServiceAccountTokenFile = certfile.Path(auth.ServiceAccountTokenFile)
@@ -80,7 +80,7 @@ func (b *builder) buildIdentity(auth *authDocument, tls *tlsDocument) {
 	}
 	hasOtherMethod := envToken != "" || file != "" || out.ServiceAccountTokenFile != "" || out.ClientCertFile != ""
 	if value != "" && hasOtherMethod && !strings.HasPrefix(value, tokenPrefix) {
-		// As in the Armory Scale Agent.
+		// As in the Armory Scale Agent, the token is for a proxy.
 		out.ProxyToken, value = b.tokenSource("clouddriver.auth.token", value), ""
 	}
 	b.buildTokenCommand(auth, out)
@@ -121,8 +121,9 @@ func (b *builder) buildIdentity(auth *authDocument, tls *tlsDocument) {
 	}
 }
 
-// overrule has a token of the environment take the place of the file's client certificate. It comes before anything
-// that follows from there being a certificate: without TLS a certificate may be proven, and a token must not travel.
+// applyTokenOverride discards the client certificate settings if FAIRLEAD_TOKEN is set. It must run before any decision
+// that depends on the certificate, because a certificate can be proven without TLS but a token must not be sent that
+// way.
 func (b *builder) applyTokenOverride(tls *tlsDocument) {
 	if strings.TrimSpace(b.getenv("FAIRLEAD_TOKEN")) == "" || tls.ClientCertFile == "" {
 		return
@@ -132,14 +133,15 @@ func (b *builder) applyTokenOverride(tls *tlsDocument) {
 	tls.ClientKeyFilePassword, tls.ClientKeyPassword = "", ""
 }
 
-// wantsPlaintext tells whether clouddriver.insecure: true is meant here as it was in the Armory Scale Agent, where it
-// stands in every file: somebody has said that a token may travel so, or a certificate is proven inside the stream.
+// wantsPlaintext reports whether clouddriver.insecure: true really disables TLS. Every Armory Scale Agent configuration
+// has that setting, so it takes effect only if plaintext is explicitly allowed or a certificate is proven inside the
+// stream.
 func wantsPlaintext(explicit bool, tls *tlsDocument) bool {
 	inStreamProof := tls.ClientCertFile != "" && strings.TrimSpace(tls.Pin) != ""
 	return explicit || inStreamProof && tls.CacertFile == "" && !tls.Proxied
 }
 
-// known words by what the agent knows its bridge.
+// describeTrust names the setting that the bridge is verified with.
 func (t TLS) describeTrust() string {
 	switch {
 	case t.Pin != "":
@@ -151,7 +153,7 @@ func (t TLS) describeTrust() string {
 	}
 }
 
-// token takes the enrolment token from the one place that has it.
+// buildToken selects the source of the enrollment token.
 func (b *builder) buildToken(value, file, envToken string) {
 	out := &b.config.Clouddriver.Token
 	switch {
@@ -177,7 +179,7 @@ func (b *builder) buildToken(value, file, envToken string) {
 	}
 }
 
-// tokenSource is a token that stands there, or the secret that it names.
+// tokenSource returns the source for a literal token or a secret reference.
 func (b *builder) tokenSource(key, value string) TokenSource {
 	if !secrets.IsReference(value) {
 		return StaticToken(value)
@@ -186,7 +188,7 @@ func (b *builder) tokenSource(key, value string) TokenSource {
 	return TokenSource{reference: value}
 }
 
-// reference checks a value that names a secret.
+// validateReference records an error if value is an invalid secret reference.
 func (b *builder) validateReference(key, value string) {
 	switch ref, err := secrets.Parse(value); {
 	case err != nil:
@@ -196,8 +198,8 @@ func (b *builder) validateReference(key, value string) {
 	}
 }
 
-// joinCommand is what an operator types for the accounts of this configuration: one account's agent is installed anew
-// in the same breath.
+// joinCommand returns the command that creates a token for the configured accounts. For a single account, the command
+// also reinstalls the agent.
 func (b *builder) joinCommand() string {
 	switch names := b.accountNames; len(names) {
 	case 0:
@@ -209,14 +211,14 @@ func (b *builder) joinCommand() string {
 	}
 }
 
-// given takes a client certificate that somebody else renews.
+// buildClientCert processes the settings for an externally managed client certificate.
 func (b *builder) buildClientCert(tls *tlsDocument, out *Identity) {
 	out.ClientCertFile, out.ClientKeyFile, out.ClientKeyPasswordFile = certfile.Path(tls.ClientCertFile),
 		certfile.Path(tls.ClientKeyFile), certfile.Path(tls.ClientKeyPasswordFile)
-	// The Armory Scale Agent's documentation has both names.
+	// The Armory Scale Agent's documentation uses both names.
 	out.ClientKeyPassword = Secret(tls.ClientKeyFilePassword + tls.ClientKeyPassword)
 	if out.ClientKeyFile == "" {
-		out.ClientKeyFile = out.ClientCertFile // a PEM file may hold both
+		out.ClientKeyFile = out.ClientCertFile // One PEM file can hold both.
 	}
 	if password := out.ClientKeyPassword.Reveal(); secrets.IsReference(password) {
 		b.validateReference("clouddriver.tls.clientKeyFilePassword", password)
@@ -233,7 +235,7 @@ func (b *builder) buildClientCert(tls *tlsDocument, out *Identity) {
 	}
 }
 
-// command takes clouddriver.auth.tokenCommand.
+// buildTokenCommand processes clouddriver.auth.tokenCommand.
 func (b *builder) buildTokenCommand(auth *authDocument, out *Identity) {
 	in := &auth.TokenCommand
 	if in.Command == "" {

@@ -2,7 +2,7 @@ package config
 
 import "maps"
 
-// shape is what a value must look like.
+// valueType is the expected type of a value.
 type valueType int
 
 const (
@@ -22,19 +22,19 @@ func (s valueType) String() string {
 		"a list of strings", "a mapping", "a list of mappings"}[s]
 }
 
-// key is one key of the configuration and what becomes of it.
+// keySpec describes one configuration key and how it is handled.
 type keySpec struct {
 	valueType valueType
-	// note: accepted, does nothing, and the log says this once.
+	// obsoleteNote, if set, marks the key as ignored, and is logged once.
 	obsoleteNote string
-	// secret: the value may be a reference to a secret.
+	// allowsReference is set if the value may be a secret reference.
 	allowsReference bool
-	// never: what is wrong with the key when it has no value; "": it is as if it were not there.
+	// nullError is the error for a null value. If it is empty, a null value counts as unset.
 	nullError string
-	// declined: the key asks for less security. The agent does not do it, and warns of that unless the value is false,
-	// empty or zero.
+	// unsafeNote, if set, marks a key that would weaken security. The key is ignored, with a warning unless its value
+	// is false, empty or zero.
 	unsafeNote string
-	// keys of a section, or of each section of a list.
+	// children are the keys of a mapping, or of each mapping in a list.
 	children map[string]keySpec
 }
 
@@ -82,8 +82,8 @@ const (
 	noteBridgeSetting      = "configure this feature in the bridge configuration (fairlead-bridge.yml)"
 )
 
-// keys returns every key that is known. Keys are compared without regard to case, as the Armory Scale Agent did; its
-// documentation spells some of them in two ways.
+// knownKeys returns all known keys. As in the Armory Scale Agent, keys are case-insensitive; its documentation spells
+// some of them in two ways.
 func knownKeys() map[string]keySpec {
 	return map[string]keySpec{
 		"clouddriver": mapping(clouddriverKeys()),
@@ -179,8 +179,8 @@ func kubernetesKeys() map[string]keySpec {
 		"cacheGroupDelayMs": obsolete(typeInt, noteNoThrottling),
 		"retries": obsoleteMapping(
 			"the agent retries conflicts as kubectl does, and callers retry reads"),
-		// Clouddriver's kubernetes section, which people paste as a whole (KubernetesConfigurationProperties, 1.26 to
-		// 2026.3).
+		// These keys are from Clouddriver's kubernetes section, which users paste as a whole
+		// (KubernetesConfigurationProperties, 1.26 to 2026.3).
 		"enabled":                 obsolete(typeBool, "all listed accounts are enabled"),
 		"primaryAccount":          obsolete(typeString, noteClouddriverSetting),
 		"kubectl":                 obsoleteMapping(noteNoKubectl),
@@ -209,13 +209,14 @@ func loggingKeys() map[string]keySpec {
 func serverKeys() map[string]keySpec {
 	return map[string]keySpec{
 		"host": supported(typeString), "port": supported(typeInt),
-		// Files are texts here: what they are counts only where ssl is enabled.
+		// File paths are plain strings here, because they are validated only if ssl is enabled.
 		"ssl": mapping(mergeKeys(supportedKeys(typeBool, "enabled"), supportedKeys(typeString, "certFile", "keyFile", "caCertFile", "clientAuth"),
 			map[string]keySpec{"keyPassword": secretKey(typeString), "keyFilePassword": secretKey(typeString)})),
 	}
 }
 
-// accountKeys are those of the Armory Scale Agent and those of Clouddriver's ManagedAccount, which people paste.
+// accountKeys returns the account keys of the Armory Scale Agent, and those of Clouddriver's ManagedAccount, which
+// users paste.
 func accountKeys() map[string]keySpec {
 	return map[string]keySpec{
 		"name": supported(typeString), "kubeconfigFile": secretKey(typeFile),

@@ -17,18 +17,18 @@ import (
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
-// Options say where a configuration comes from.
+// Options locate a configuration.
 type Options struct {
-	// File is given explicitly (--config) and must exist; "": the well-known places are searched.
+	// File is the path from --config, and must exist. If it is empty, the default locations are searched.
 	File string
-	// Root stands before the well-known places, also those of the pod's identity; "" but in tests.
+	// Root is prepended to the default locations, including those of the pod's token and pin. It is set only in tests.
 	Root string
-	// Getenv reads the environment; nil: os.Getenv.
+	// Getenv reads the environment. The default is os.Getenv.
 	Getenv func(string) string
 }
 
-// wellKnown lists where a configuration is looked for, best first, without extension. The last one is where the
-// Armory Scale Agent looked before it got its present name.
+// defaultLocations lists the configuration paths in order of precedence, without an extension. The last path is from
+// before the Armory Scale Agent was renamed.
 var defaultLocations = []string{
 	"/opt/fairlead/config/fairlead-agent",
 	"/opt/armory/config/fairlead-agent",
@@ -38,12 +38,11 @@ var defaultLocations = []string{
 
 var extensions = []string{".yml", ".yaml"}
 
-// Load reads the configuration. Beside each file, one with "-local" before its extension is laid over it: sections are
-// merged key by key, lists and values replace; so are variables (FAIRLEAD_CLOUDDRIVER_GRPC). Without any file the agent
-// runs on defaults and serves no account.
+// Load loads the configuration. The base file is overridden by a file with "-local" before its extension, and then by
+// environment variables such as FAIRLEAD_CLOUDDRIVER_GRPC. Mappings are merged key by key, while lists and scalars are
+// replaced. Without any file, the agent uses the defaults and serves no accounts.
 //
-// The error, if any, joins everything that is wrong with the file; what is wrong with single accounts is in
-// Config.Refused.
+// The returned error joins all errors in the file. Errors in individual accounts are in Config.Refused.
 func Load(o Options) (*Config, error) {
 	c, missing, err := Inspect(o)
 	if err != nil || missing != nil {
@@ -52,8 +51,8 @@ func Load(o Options) (*Config, error) {
 	return c, nil
 }
 
-// Examine is Load for people, who look at a configuration before its agent has an identity: missing says then what is
-// to be added, and the configuration comes all the same.
+// Inspect is like Load, but also returns the configuration if the agent has no identity yet. In that case, missing
+// explains what to add.
 func Inspect(o Options) (c *Config, missing, loadErr error) {
 	if o.Getenv == nil {
 		o.Getenv = os.Getenv
@@ -95,7 +94,7 @@ func Inspect(o Options) (c *Config, missing, loadErr error) {
 	return c, missing, nil
 }
 
-// Fingerprint is that of the Config that Load would read now.
+// Fingerprint returns the fingerprint of the configuration that Load would read.
 func Fingerprint(o Options) (string, error) {
 	files, _, err := findFiles(o)
 	if err != nil {
@@ -117,7 +116,7 @@ func hashFile(sum io.Writer, file string, content []byte) {
 	_, _ = sum.Write(content)
 }
 
-// find returns the files to read, base first.
+// findFiles returns the files to read, base file first.
 func findFiles(o Options) ([]string, []Note, error) {
 	if o.File != "" {
 		files, notes := withLocalOverride(o.File)
@@ -152,8 +151,8 @@ func findFiles(o Options) ([]string, []Note, error) {
 	return files, notes, nil
 }
 
-// withLocal adds to a file the local one beside it, whose extension may be the other one of YAML's: Vault's injector
-// writes .yml wherever the base is .yaml.
+// withLocalOverride returns file and its local override, if any. The override may have either YAML extension, because
+// the Vault injector writes .yml even if the base file is .yaml.
 func withLocalOverride(file string) (files []string, notes []Note) {
 	files = []string{file}
 	extension := filepath.Ext(file)
@@ -179,7 +178,7 @@ func withLocalOverride(file string) (files []string, notes []Note) {
 	return files, notes
 }
 
-// at returns the base file and the local one of a place, as far as they exist.
+// filesAt returns the base file and the local override at a location, if they exist.
 func filesAt(location string) ([]string, error) {
 	var files []string
 	for _, suffix := range []string{"", "-local"} {
@@ -203,7 +202,7 @@ func filesAt(location string) ([]string, error) {
 	return files, nil
 }
 
-// overlay lays top over bottom: sections key by key, anything else replaces.
+// overlay merges override into base. Mappings are merged key by key, and other values are replaced.
 func overlay(base, override *yaml.Node) *yaml.Node {
 	if base == nil || override == nil {
 		if override == nil {

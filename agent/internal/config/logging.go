@@ -7,16 +7,16 @@ import (
 	"strings"
 )
 
-// LogFile is a file that the log goes to, and how it is rotated.
+// LogFile configures the log file and its rotation.
 type LogFile struct {
-	// Path "": there is none.
+	// Path is empty if there is no log file.
 	Path string
-	// Alone: the log goes nowhere else.
+	// Alone disables logging to standard error.
 	Alone bool
-	// MaxMB is the size at which a file is put aside, 0: 100; of those, Backups are kept, for MaxDays at most, 0:
-	// without a limit.
+	// MaxMB is the size at which the file is rotated, where 0 means 100. Backups and MaxDays limit the number and age
+	// of rotated files, where 0 means no limit.
 	MaxMB, Backups, MaxDays int
-	// LocalTime names files that were put aside by local time, not by UTC.
+	// LocalTime uses local time instead of UTC in the names of rotated files.
 	LocalTime, Compress bool
 }
 
@@ -32,7 +32,7 @@ type loggingDocument struct {
 	Compress            bool
 }
 
-// levels are those of the Armory Scale Agent's logger.
+// logLevels maps the level names of the Armory Scale Agent to slog levels.
 var logLevels = map[string]slog.Level{
 	"panic": slog.LevelError, "fatal": slog.LevelError, "error": slog.LevelError, "warn": slog.LevelWarn,
 	"warning": slog.LevelWarn,
@@ -62,8 +62,8 @@ func (b *builder) buildLogging(d *loggingDocument) {
 	}
 }
 
-// file has the defaults of the Armory Scale Agent, but for one: without multiWrite the log stays on standard error,
-// too, where whoever collects it may look for it.
+// logFile returns the log file settings. The defaults match the Armory Scale Agent, except that an unset multiWrite
+// also logs to standard error, where log collectors expect the log.
 func (d *loggingDocument) logFile() LogFile {
 	path := strings.TrimSpace(d.File)
 	if path == "" || strings.EqualFold(path, "stdout") {
@@ -80,7 +80,7 @@ func (d *loggingDocument) logFile() LogFile {
 	}
 }
 
-// orElse is a number that was given, unless it is negative.
+// nonNegativeOr returns *value, or fallback if value is nil or negative.
 func nonNegativeOr(value *int, fallback int) int {
 	if value == nil || *value < 0 {
 		return fallback
@@ -88,7 +88,8 @@ func nonNegativeOr(value *int, fallback int) int {
 	return *value
 }
 
-// fields are what logs bear in each line. Two of them are found out where they have no value.
+// buildLogFields processes the fields that are added to every log record. Two fields are detected automatically if
+// their value is null.
 func (b *builder) buildLogFields(in map[string]any) {
 	for name, value := range in {
 		text := strings.TrimSpace(fmt.Sprint(value))
@@ -111,8 +112,8 @@ func (b *builder) buildLogFields(in map[string]any) {
 	}
 }
 
-// ownField is where the agent runs, as the Armory Scale Agent found it out: its namespace, and a name or the address of
-// the cluster.
+// detectLogField detects the agent's namespace, or its cluster's name or address, in the same way as the Armory Scale
+// Agent.
 func (b *builder) detectLogField(name string) string {
 	switch name {
 	case "agentNamespace":

@@ -1,9 +1,9 @@
 package config
 
-// meaning is what a key that is used does, and its default: docs/agent-configuration.md and the JSON Schema have it.
+// keyDoc documents a supported key, for docs/agent-configuration.md and the JSON Schema.
 type keyDoc struct{ defaultValue, description string }
 
-// meanings are by the keys' paths. A test has each key that is used stand here, and no other.
+// keyDocs returns the documentation by key path. A test checks that it covers exactly the supported keys.
 func keyDocs() map[string]keyDoc {
 	all := map[string]keyDoc{}
 	for prefix, docs := range map[string]map[string]keyDoc{

@@ -9,11 +9,11 @@ import (
 	"github.com/fairlead/fairlead/internal/spelling"
 )
 
-// shortList is how many keys a message may list.
+// maxListedKeys is the maximum number of valid keys that an error message lists.
 const maxListedKeys = 20
 
-// unknownKey words the refusal of a key, with the nearest one that is known in this section or, when it is at the wrong
-// place, where it belongs.
+// unknownKeyMessage returns the error message for an unknown key. It suggests a similar key in the same section, or the
+// section in which the key belongs.
 func unknownKeyMessage(path, name string, siblings map[string]keySpec, section string) string {
 	if near := nearestKey(name, siblings); near != "" {
 		return fmt.Sprintf("unknown setting %s; did you mean %s?", path, joinPath(section, near))
@@ -32,12 +32,12 @@ func unknownKeyMessage(path, name string, siblings map[string]keySpec, section s
 	return fmt.Sprintf("unknown setting %s; valid settings in this section are %s", path, strings.Join(names, ", "))
 }
 
-// nearest returns the known key with the fewest edits, if these are few enough to be a slip.
+// nearestKey returns the known key with the smallest edit distance, or "" if no key is close enough for a typo.
 func nearestKey(name string, known map[string]keySpec) string {
 	return spelling.Nearest(name, slices.Sorted(maps.Keys(known)), min(1+len(name)/3, 4))
 }
 
-// places returns where a key of this name is known.
+// findKeyPaths returns the paths of all known keys with the given name.
 func findKeyPaths(name string, known map[string]keySpec, path string) []string {
 	var found []string
 	for n, k := range known {

@@ -13,17 +13,16 @@ import (
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
-// authorizations are those of Fiat.
+// authorizations lists Fiat's permission types.
 var authorizations = []string{"READ", "WRITE", "EXECUTE", "CREATE"}
 
-// noRoles is said of permissions that hold nothing, as when their lines were commented out.
+// noRolesMessage is the error for empty permissions, for example when their lines are commented out.
 const noRolesMessage = "must not be empty; list the roles, or remove the setting to allow all users"
 
-// parsePermissions reads a map of authorisation to roles, or the list of such maps that the Armory Scale Agent's
-// samples show. Whatever it cannot understand is an error: an account whose permissions are dropped is open to
-// everybody.
+// parsePermissions parses a map from authorization to roles, or a list of such maps as in the Armory Scale Agent's
+// samples. Any invalid input is an error, because dropping an account's permissions would open it to all users.
 //
-// Roles are trimmed, as Fiat does; white space within a role is kept, because directories have such groups.
+// As in Fiat, roles are trimmed. Whitespace inside a role is kept, because directory groups can contain spaces.
 func parsePermissions(n *yaml.Node) (map[string][]string, error) {
 	permissions := map[string][]string{}
 	var maps []*yaml.Node
@@ -56,7 +55,7 @@ func parsePermissions(n *yaml.Node) (map[string][]string, error) {
 		}
 	}
 	if len(permissions) == 0 {
-		errs = append(errs, emptyErrs...) // Clouddriver opens such an account
+		errs = append(errs, emptyErrs...) // Clouddriver would open such an account to all users.
 	}
 	if len(errs) > 0 {
 		return nil, errors.Join(errs...)
@@ -67,13 +66,13 @@ func parsePermissions(n *yaml.Node) (map[string][]string, error) {
 	return permissions, nil
 }
 
-// errNobody is of an authorisation with an empty list, as Halyard leaves it when its last role is removed. Beside one
-// that has roles nobody has it, in Clouddriver too (Fiat's Permissions: an account is restricted once any
-// authorisation has a role).
+// errEmptyRoleList marks an authorization with an empty list, which Halyard leaves when the last role is removed. If
+// another authorization has roles, no user has the empty one, as in Clouddriver: Fiat restricts an account once any
+// authorization has a role.
 var errEmptyRoleList = errors.New("must not be empty; add a role or remove the setting")
 
-// isDefault tells how programs write permissions that name nobody, of an account that is open to everybody: Halyard
-// and Clouddriver {}, the samples of the Armory Scale Agent [].
+// isEmptyCollection reports whether n is {} or []. Halyard and Clouddriver write {} for an unrestricted account, and
+// the Armory Scale Agent's samples use [].
 func isEmptyCollection(n *yaml.Node) bool { return n.Kind != yaml.ScalarNode && len(n.Content) == 0 }
 
 func addPermission(permissions map[string][]string, name, value *yaml.Node) error {
@@ -111,8 +110,8 @@ func parseRole(n *yaml.Node) (string, error) {
 	return normalizeRole(n.Value)
 }
 
-// membership checks the roles of requiredGroupMembership. Fiat leaves out blank ones, and opens the account to
-// everybody if no other is left.
+// normalizeRoles validates and trims the roles in requiredGroupMembership. Fiat ignores blank roles, and opens the
+// account to all users if no other role remains.
 func normalizeRoles(roles []string) ([]string, error) {
 	for i, value := range roles {
 		role, err := normalizeRole(value)

@@ -8,8 +8,9 @@ import (
 	"slices"
 )
 
-// Schema is the configuration's JSON Schema (draft 2020-12), for editors and pipelines. It knows keys and shapes;
-// `config check` knows the rest. Keys are written there as documented; the agent reads them in any case.
+// Schema returns the configuration's JSON Schema (draft 2020-12), for editors and CI pipelines. It covers keys and
+// types; `config check` validates the rest. The schema uses the documented spelling of keys, although the agent ignores
+// case.
 func Schema() ([]byte, error) {
 	s := schemaBuilder(keyDocs()).object("", knownKeys())
 	s["$schema"] = "https://json-schema.org/draft/2020-12/schema"
@@ -17,10 +18,10 @@ func Schema() ([]byte, error) {
 	return json.MarshalIndent(s, "", "  ")
 }
 
-// link is one of the page's, of which the schema has the text.
+// markdownLinkPattern matches a Markdown link, of which the schema keeps only the text.
 var markdownLinkPattern = regexp.MustCompile(`\[([^]]+)\]\([^)]+\)`)
 
-// descriptions are what the schema says of keys that are used.
+// schemaBuilder builds schema objects from the documentation of the supported keys.
 type schemaBuilder map[string]keyDoc
 
 func (d schemaBuilder) object(path string, known map[string]keySpec) map[string]any {
@@ -44,7 +45,8 @@ func (d schemaBuilder) property(path string, k keySpec) map[string]any {
 		p["type"], p["items"] = []string{"array", "null"},
 			map[string]any{"type": []string{"string", "number", "boolean"}}
 	case typeString, typeFile:
-		p["type"] = []string{"string", "number", "boolean", "null"} // YAML's 8080 and true are texts too
+		// YAML values such as 8080 and true are also accepted as strings.
+		p["type"] = []string{"string", "number", "boolean", "null"}
 	case typeBool:
 		p["anyOf"] = []any{map[string]any{"type": []string{"boolean", "null"}}, map[string]any{"type": "string",
 			"pattern": "^(?i:true|false)$"}}

@@ -11,15 +11,16 @@ import (
 	"github.com/fairlead/fairlead/proto/certfile"
 )
 
-// Secrets says where secret references are read.
+// Secrets configures how secret references are resolved.
 type Secrets struct {
-	// Refresh is how often a kubeconfig that is a secret is read again.
+	// Refresh is how often a kubeconfig is read from its secret store.
 	Refresh time.Duration
-	// Vault is nil where none is configured.
+	// Vault is nil if Vault is not configured.
 	Vault *secrets.Vault
 }
 
-// defaultRefresh lets a rotated secret take effect within half a minute, at two requests a minute for each account.
+// defaultRefreshInterval lets a rotated secret take effect within 30 seconds, at two requests per minute for each
+// account.
 const defaultRefreshInterval = 30 * time.Second
 
 // secretsDocument mirrors secrets.
@@ -28,7 +29,7 @@ type secretsDocument struct {
 	Vault          struct {
 		Enabled *bool
 		URL     string
-		// AuthMethod and what it needs; Path is where the auth method is mounted.
+		// Path is the mount path of the auth method.
 		AuthMethod          string `yaml:"authMethod"`
 		Role, Path          string
 		Username, Password  string
@@ -102,7 +103,7 @@ func (b *builder) buildSecrets(d *secretsDocument) {
 		b.fail("secrets.vault.authMethod: invalid value %q: must be one of %v", v.AuthMethod, secrets.Methods())
 		return
 	}
-	// The reader says itself what is missing; whether it can be made does not depend on a network.
+	// secrets.New validates the settings without using the network.
 	if _, err := secrets.New(secrets.Options{Vault: &vault}); err != nil {
 		b.errs = append(b.errs, err)
 		return
@@ -117,7 +118,7 @@ func (b *builder) buildSecrets(d *secretsDocument) {
 	out.Vault = &vault
 }
 
-// kubeconfig sorts what an account says of its kubeconfig: a file, or a reference to a secret.
+// setKubeconfigSource sets the account's kubeconfig to either a file or a secret reference.
 func (a *Account) setKubeconfigSource(file, contents string) error {
 	switch {
 	case secrets.IsReference(file) && contents != "":
@@ -146,7 +147,7 @@ func withFieldPrefix(field string, err error) error {
 	return fmt.Errorf("%s: %w", field, err)
 }
 
-// validateCredentials tells what is wrong with where the account's credentials are.
+// validateCredentials validates the source of the account's credentials.
 func (a *Account) validateCredentials() error {
 	switch {
 	case a.ServiceAccount && a.KubeconfigFile != "":

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// ServerSideAnnotation in a manifest asks for server-side apply, where that is allowed.
+// ServerSideAnnotation is the annotation with which a manifest opts in to server-side apply, if that is allowed.
 const ServerSideAnnotation = "agent-k8s.armory.io/serverside-apply"
 
 // The values of kubernetes.serverSideApply.enabled.
@@ -16,15 +16,15 @@ const (
 	serverSideNever   = "never"
 )
 
-// ServerSideApply decides how a manifest is applied that a deploy stage applies without saying how.
+// ServerSideApply selects the apply mode for manifests whose deploy stage does not specify one.
 type ServerSideApply struct {
-	// Enabled is "allowed", which "" means too, "always" or "never".
+	// Enabled is "allowed" (the default), "always" or "never".
 	Enabled string
-	// Kinds has the same for kinds, in lower case: "configmap", "deployment.apps".
+	// Kinds overrides Enabled by lowercase kind, such as "configmap" or "deployment.apps".
 	Kinds map[string]string
 }
 
-// Applies tells whether an object is applied server-side. annotation is what its ServerSideAnnotation says.
+// Applies reports whether an object uses server-side apply. annotation is the value of its ServerSideAnnotation.
 func (s ServerSideApply) Applies(kind, group, annotation string) bool {
 	kind = strings.ToLower(kind)
 	switch cmp.Or(s.Kinds[kind+"."+strings.ToLower(group)], s.Kinds[kind], s.Enabled) {
@@ -37,7 +37,7 @@ func (s ServerSideApply) Applies(kind, group, annotation string) bool {
 	}
 }
 
-// serverSide mirrors kubernetes.serverSideApply.
+// serverSideDocument mirrors kubernetes.serverSideApply.
 type serverSideDocument struct {
 	Enabled string
 	Kinds   []struct{ Kind, Enabled string }

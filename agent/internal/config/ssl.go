@@ -11,12 +11,12 @@ import (
 	"github.com/fairlead/fairlead/proto/certfile"
 )
 
-// ServerTLS is how the agent's HTTP endpoint proves itself, and who may come.
+// ServerTLS configures the certificate and client authentication of the agent's HTTP endpoint.
 type ServerTLS struct {
 	CertFile, KeyFile string
-	// KeyPassword may be a secret reference; "": the key has none.
+	// KeyPassword may be a secret reference. It is empty if the key is not encrypted.
 	KeyPassword Secret
-	// CAFile has the CAs of callers' certificates, as far as ClientAuth wants any.
+	// CAFile holds the CAs for client certificates. It is used only if ClientAuth verifies them.
 	CAFile     string
 	ClientAuth tls.ClientAuthType
 }
@@ -32,7 +32,7 @@ type sslDocument struct {
 	ClientAuth      string `yaml:"clientAuth"`
 }
 
-// clientAuths are the values of server.ssl.clientAuth, Spring's among them.
+// clientAuthTypes maps the values of server.ssl.clientAuth, including Spring's, to TLS policies.
 var clientAuthTypes = map[string]tls.ClientAuthType{
 	"": tls.NoClientCert, "none": tls.NoClientCert,
 	"request": tls.RequestClientCert, "any": tls.RequireAnyClientCert,
@@ -40,7 +40,7 @@ var clientAuthTypes = map[string]tls.ClientAuthType{
 	"need": tls.RequireAndVerifyClientCert, "require": tls.RequireAndVerifyClientCert,
 }
 
-// ssl returns nil where the endpoint speaks plain HTTP; the other keys count for nothing then.
+// buildServerTLS processes server.ssl. If TLS is disabled, it returns nil and ignores the other keys.
 func (b *builder) buildServerTLS(d *sslDocument) *ServerTLS {
 	if !d.Enabled {
 		return nil
@@ -65,7 +65,7 @@ func (b *builder) buildServerTLS(d *sslDocument) *ServerTLS {
 	if d.CertFile == "" {
 		b.fail("server.ssl.certFile is required; specify a PEM certificate file, or set server.ssl.enabled to false")
 	}
-	// As in the Armory Scale Agent: one file may hold the certificate and its key, and is the callers' CA, too.
+	// As in the Armory Scale Agent, one file can hold the certificate and its key, and also serve as the client CA.
 	if out.KeyFile == "" {
 		out.KeyFile = out.CertFile
 	}

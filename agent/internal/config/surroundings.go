@@ -10,16 +10,16 @@ import (
 )
 
 const (
-	// identityPlace is where this project's manifests mount an agent's Secret (fairlead-agent-token). Its files are
-	// read where nothing else says who the agent and its bridges are.
+	// identityDir is where Fairlead's manifests mount the agent's Secret (fairlead-agent-token). Its files are used if
+	// no token or pin is configured.
 	identityDir   = "/etc/fairlead/token"
 	tokenFileName = "token"
 	pinFileName   = "pin"
-	// podNamespace is what Kubernetes mounts into each pod.
+	// namespaceFile is the file in which Kubernetes provides the pod's namespace.
 	namespaceFile = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
 )
 
-// mounted returns a file of the identity's place; "": it is not there.
+// mountedFile returns the path of a file in identityDir, or "" if the file does not exist.
 func (b *builder) mountedFile(name string) string {
 	file := b.options.Root + filepath.Join(identityDir, name)
 	if info, err := os.Stat(file); err != nil || info.IsDir() {
@@ -28,7 +28,7 @@ func (b *builder) mountedFile(name string) string {
 	return file
 }
 
-// pin is what the pod says of the bridges' CA.
+// defaultPin returns the CA pin from FAIRLEAD_PIN or the mounted Secret.
 func (b *builder) defaultPin() string {
 	if pin := strings.TrimSpace(b.getenv("FAIRLEAD_PIN")); pin != "" {
 		return pin
@@ -47,7 +47,7 @@ func (b *builder) defaultPin() string {
 	return pin
 }
 
-// namespace is that of the pod; "": it is none.
+// podNamespace returns the pod's namespace, or "" if the agent is not running in a pod.
 func (b *builder) podNamespace() string {
 	if configured := strings.TrimSpace(b.getenv("POD_NAMESPACE")); configured != "" {
 		return configured
@@ -59,14 +59,14 @@ func (b *builder) podNamespace() string {
 	return strings.TrimSpace(string(content))
 }
 
-// ofDeployment is a pod's name as a Deployment makes them: its own name, the ReplicaSet's hash, and five characters of
-// the alphabet that Kubernetes draws names from (k8s.io/apimachinery/pkg/util/rand).
+// deploymentPodNamePattern matches the name of a Deployment's pod: the Deployment name, the ReplicaSet hash, and five
+// characters from the alphabet of k8s.io/apimachinery/pkg/util/rand.
 var deploymentPodNamePattern = regexp.MustCompile(
 	`^(.+)-[bcdfghjklmnpqrstvwxz2456789]{6,10}-[bcdfghjklmnpqrstvwxz2456789]{5}$`)
 
-// zone is the agent's. Where a file of the Armory Scale Agent names none, it is made of deployment and namespace as
-// there, so that what was assigned to that zone finds the agent. Files of ours name theirs: without one, agents share
-// accounts by identity.
+// resolveZone returns the agent's zone. For an Armory Scale Agent file without a zone, it derives the zone from the
+// Deployment and namespace as Armory did, so that existing assignments still match. A Fairlead file has no default
+// zone, so agents are grouped by identity.
 func (b *builder) resolveZone(configured string, trees []*tree) string {
 	if configured = strings.TrimSpace(configured); configured != "" {
 		return configured

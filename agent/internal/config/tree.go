@@ -17,23 +17,23 @@ import (
 	"github.com/fairlead/fairlead/proto/certfile"
 )
 
-// tree is what one file holds, checked against the known keys.
+// tree is the parsed content of one file, validated against the known keys.
 type tree struct {
 	file string
 	root *yaml.Node
-	// problems of the file as a whole.
+	// problems are the errors outside of accounts.
 	problems []error
-	// accountProblems are those within one account of the list.
+	// accountProblems holds the errors of each account.
 	accountProblems map[*yaml.Node][]error
 	notes           []ignoredKey
 }
 
-// seenKey is a key that is accepted and does nothing. account is its account's node, nil outside of accounts. warning:
-// somebody may count on it.
+// ignoredKey is a key that is accepted but has no effect. account is the node of its account, or nil outside of
+// accounts. warning is set if the user may be relying on the key.
 type ignoredKey struct {
 	path, note string
 	warning    bool
-	// idle: its value asks for nothing.
+	// empty is set if the value contains only zero values.
 	empty   bool
 	account *yaml.Node
 }
@@ -57,17 +57,17 @@ func parseTree(file string, content []byte) (*tree, error) {
 	return t, nil
 }
 
-// maximumNodes is far more than 10,000 accounts need, aliases counted each time that they are used.
+// maxNodes is far more than 10,000 accounts need. An alias counts each time that it is used.
 const maxNodes = limits.ConfigurationValues
 
-// section checks each key of a section, and rewrites keys to the spelling that the rest of the package uses. account
-// is the account's node once the walk is inside of one.
+// validateMapping validates each key of a mapping and rewrites it to its canonical spelling. account is the enclosing
+// account's node, or nil.
 func (t *tree) validateMapping(n *yaml.Node, known map[string]keySpec, path string, account *yaml.Node) {
 	seen := map[string]keyOccurrence{}
 	var kept []*yaml.Node
 	all, _ := yamltree.Keys(n, strings.ToLower)
 	for _, entry := range all {
-		name, value := *entry.Name, entry.Value // a copy, because other sections may merge the same key
+		name, value := *entry.Name, entry.Value // Copy the name, because other mappings may merge the same key.
 		canonical, k, ok := lookupKey(known, name.Value)
 		if !ok {
 			t.addProblem(account, &name, "", unknownKeyMessage(joinPath(path, name.Value), name.Value, known, path))
@@ -94,8 +94,8 @@ func (t *tree) validateMapping(n *yaml.Node, known map[string]keySpec, path stri
 	n.Content = kept
 }
 
-// given is a key as it stood in a section first. Halyard has written some keys in two spellings (oauthScopes,
-// oAuthScopes) with the same value: they contradict nothing.
+// keyOccurrence is the first occurrence of a key in a mapping. A duplicate with the same value is allowed, because
+// Halyard writes some keys in two spellings (oauthScopes, oAuthScopes).
 type keyOccurrence struct {
 	spelling string
 	line     int
@@ -114,7 +114,7 @@ func (g keyOccurrence) duplicateMessage(second *yaml.Node) string {
 	)
 }
 
-// plain is what a value says, whatever its form: 'true' and true are one to most keys.
+// canonicalValue returns a comparable form of a value that ignores quoting, so 'true' equals true.
 func canonicalValue(n *yaml.Node) string {
 	n = yamltree.Value(n)
 	if n.Kind == yaml.ScalarNode {
@@ -127,7 +127,7 @@ func canonicalValue(n *yaml.Node) string {
 	return describeKind(n) + "(" + inner.String() + ")"
 }
 
-// value checks one key's value; false leaves it out of what is decoded.
+// validateValue validates one key's value, and reports whether the value should be decoded.
 func (t *tree) validateValue(v *yaml.Node, k keySpec, path string, account *yaml.Node) bool {
 	if k.valueType == typeMappingList && !t.removeBlankEntries(v, path) {
 		return false
@@ -153,7 +153,7 @@ func (t *tree) validateValue(v *yaml.Node, k keySpec, path string, account *yaml
 			inner = &tree{
 				file:            t.file,
 				accountProblems: map[*yaml.Node][]error{},
-			} // the section's own note says it all
+			} // The mapping's own note covers its keys.
 		}
 		inner.validateMapping(v, k.children, path, account)
 		if inner != t {
@@ -180,8 +180,8 @@ func (t *tree) validateValue(v *yaml.Node, k keySpec, path string, account *yaml
 	return k.obsoleteNote == ""
 }
 
-// filled takes entries without any value out of a list of sections, as templates and samples leave them. false: nothing
-// is left, so that the list says nothing; one that was empty from the start says that there is none.
+// removeBlankEntries removes the blank entries that templates and samples leave in a list of mappings. It returns false
+// if all entries were blank, in which case the list counts as unset. An explicitly empty list is kept.
 func (t *tree) removeBlankEntries(v *yaml.Node, path string) bool {
 	if v.Kind != yaml.SequenceNode || len(v.Content) == 0 {
 		return true
@@ -201,7 +201,7 @@ func (t *tree) removeBlankEntries(v *yaml.Node, path string) bool {
 	return len(kept) > 0
 }
 
-// isBlank tells an entry that says nothing: no value at all, or the three dots of a sample.
+// isBlank reports whether n contains only empty values or the "..." placeholder of a sample.
 func isBlank(n *yaml.Node) bool {
 	switch n.Kind {
 	case yaml.MappingNode:
@@ -238,7 +238,7 @@ func (t *tree) addProblem(account, node *yaml.Node, path, text string) {
 	t.accountProblems[account] = append(t.accountProblems[account], err)
 }
 
-// lookup finds a key without regard to case.
+// lookupKey finds a key, ignoring case.
 func lookupKey(known map[string]keySpec, name string) (string, keySpec, bool) {
 	if k, ok := known[name]; ok {
 		return name, k, true
@@ -251,8 +251,8 @@ func lookupKey(known map[string]keySpec, name string) (string, keySpec, bool) {
 	return "", keySpec{}, false
 }
 
-// coerce checks a value's shape and makes quoted numbers and booleans what they stand for. It returns what is wrong,
-// or "".
+// coerce checks a value's type and converts quoted numbers and booleans. It returns an error message, or "" if the
+// value is valid.
 func coerce(v *yaml.Node, s valueType) string {
 	mismatch := fmt.Sprintf("expected %s, got %s", s, describeValue(v))
 	if s == typeMapping || s == typeMappingList {
@@ -302,7 +302,7 @@ func coerce(v *yaml.Node, s valueType) string {
 	return ""
 }
 
-// booleans are those of YAML 1.1, which Halyard and Clouddriver read (SnakeYAML).
+// booleans are the YAML 1.1 booleans, which Halyard and Clouddriver accept (SnakeYAML).
 var booleans = map[string]bool{"true": true, "yes": true, "on": true, "false": false, "no": false, "off": false}
 
 func coerceList(v *yaml.Node, s valueType, mismatch string) string {
@@ -326,13 +326,13 @@ func coerceList(v *yaml.Node, s valueType, mismatch string) string {
 	return ""
 }
 
-// isZero tells a value that asks for nothing.
+// isZero reports whether n is empty, false or 0.
 func isZero(n *yaml.Node) bool {
 	return n.Kind == yaml.ScalarNode && (n.Value == "" || n.Value == "false" || n.Value == "0") ||
 		n.Kind != yaml.ScalarNode && len(n.Content) == 0
 }
 
-// isIdle tells a value in which nothing asks for anything.
+// isDeepZero reports whether n is zero, or a mapping that contains only zero values.
 func isDeepZero(n *yaml.Node) bool {
 	if n = yamltree.Value(n); n.Kind != yaml.MappingNode {
 		return isZero(n)
@@ -345,7 +345,7 @@ func isDeepZero(n *yaml.Node) bool {
 	return true
 }
 
-// form names the form of a value and not the value: a secret may stand where its section belongs.
+// describeKind describes a node without quoting its value, which could be a misplaced secret.
 func describeKind(n *yaml.Node) string {
 	switch n.Kind {
 	case yaml.MappingNode:
@@ -357,7 +357,8 @@ func describeKind(n *yaml.Node) string {
 	}
 }
 
-// describe names a value in an error. Texts are cut: a misplaced secret should not fill the log.
+// describeValue describes a value for an error message. It truncates strings, to limit the exposure of a misplaced
+// secret.
 func describeValue(n *yaml.Node) string {
 	switch {
 	case n.Kind != yaml.ScalarNode:

@@ -18,7 +18,8 @@ import (
 	"github.com/fairlead/fairlead/proto/certfile"
 )
 
-// checkTLS says which field holds no certificate or key, where client-go would speak of "PEM data".
+// validateTLS returns an error that names the kubeconfig field with an invalid certificate or key. client-go's error
+// mentions only "PEM data".
 func validateTLS(c *rest.Config) error {
 	caPEM, err := dataOrFile("certificate-authority", c.CAData, c.CAFile)
 	if err != nil {
@@ -38,7 +39,7 @@ func validateTLS(c *rest.Config) error {
 	}
 	if _, pairErr := tls.X509KeyPair(certificate, key); pairErr != nil {
 		if _, err := certfile.Parse(certificate, key, nil); err != nil {
-			pairErr = err // it says more
+			pairErr = err // This error is more specific.
 		}
 		return fmt.Errorf("%s and %s: %w", fieldName("client-certificate", c.CertFile), fieldName("client-key",
 			c.KeyFile),
@@ -47,7 +48,7 @@ func validateTLS(c *rest.Config) error {
 	return nil
 }
 
-// field is the key of a kubeconfig for a file, or for its content.
+// fieldName returns the kubeconfig field for a file, or the field for inline data if file is empty.
 func fieldName(name, file string) string {
 	if file == "" {
 		return name + "-data"
@@ -66,7 +67,8 @@ func dataOrFile(name string, data []byte, file string) ([]byte, error) {
 	return content, nil
 }
 
-// Expired says which credential is over at that time, "" if none is or it cannot be told.
+// ExpiryProblem describes the credential that has expired at the given time. It returns "" if none has expired or the
+// expiry is unknown.
 func (a *Access) ExpiryProblem(now time.Time) string {
 	token := a.Config.BearerToken
 	if a.Config.BearerTokenFile != "" {
@@ -89,7 +91,7 @@ func (a *Access) ExpiryProblem(now time.Time) string {
 	return ""
 }
 
-// tokenEnds reads when a JSON Web Token ends; the zero time: it does not say.
+// jwtExpiry returns the expiry of a JSON Web Token, or the zero time if the token has none.
 func jwtExpiry(token string) time.Time {
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 {

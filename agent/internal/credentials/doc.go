@@ -1,13 +1,13 @@
-// Package credentials is how an account gets and keeps access to its API server: from the pod's service account, a
-// kubeconfig file, or a kubeconfig that is a secret somewhere (package secrets).
+// Package credentials loads and refreshes an account's API server credentials. They come from the pod's service
+// account, a kubeconfig file, or a kubeconfig in a secret store (package secrets).
 //
-// A Keeper reads its source again and again, and hands out an Access each time that something in it has become another
-// one.
+// A Refresher polls its source and produces a new Access whenever the credentials change.
 //
 // Invariants:
-//   - what cannot be read or understood replaces nothing: the last good Access stays, and the problem is told;
-//   - a kubeconfig that comes from a secret names no files and starts no program of its own choice: who may write the
-//     secret may not read the agent's files with it;
-//   - programs run only where they are allowed by name; tokens of EKS, GKE and AKS are fetched in the process instead;
-//   - errors and logs name places, never what is in them.
+//   - Unreadable or invalid credentials replace nothing. The last good Access stays in use, and the problem is
+//     reported.
+//   - A kubeconfig from a secret store cannot reference files or run arbitrary programs, so write access to the secret
+//     does not expose the agent's files.
+//   - Only exec plugins on the allowlist are run. Tokens for EKS, GKE and AKS are fetched in process instead.
+//   - Errors and logs name the location of credentials, never their contents.
 package credentials

@@ -14,14 +14,14 @@ import (
 	kubeconfigs "github.com/fairlead/fairlead/internal/kubeconfig"
 )
 
-// programs decides what becomes of a kubeconfig's exec section: tokens fetched in the process, a program that is
-// allowed,
-// or a refusal. The tokens are of the agent's own identity at its provider, good for more than one cluster, and go to
-// whichever server the kubeconfig names: one that is a secret gets them only where the agent's configuration names
-// the
-// command.
+// resolveExec handles a kubeconfig's exec section. It returns a built-in token source, allows the plugin to run, or
+// rejects the plugin.
+//
+// Built-in tokens carry the agent's own cloud identity, are valid for several clusters, and are sent to whichever
+// server the kubeconfig names. A kubeconfig from a secret store can therefore use them only if the command is on the
+// allowlist.
 func (p Policy) resolveExec(config *clientcmdapi.Config, fromSecret bool) (cloud.TokenFunc, error) {
-	for _, a := range config.AuthInfos { // one, since it is minified
+	for _, a := range config.AuthInfos { // A minified kubeconfig has only one user.
 		if a.Exec == nil {
 			continue
 		}
@@ -41,7 +41,7 @@ func (p Policy) resolveExec(config *clientcmdapi.Config, fromSecret bool) (cloud
 		case err != nil:
 			return nil, fmt.Errorf("exec: %w", err)
 		case tokens == nil && allowed:
-			allowPlugin(a.Exec) // it may come yet; until then requests say that it is not there
+			allowPlugin(a.Exec) // The plugin may be installed later. Until then, requests report that it is missing.
 			return nil, nil
 		case tokens == nil:
 			return nil, fmt.Errorf(
@@ -54,13 +54,13 @@ func (p Policy) resolveExec(config *clientcmdapi.Config, fromSecret bool) (cloud
 	return nil, nil
 }
 
-// names tells whether the agent's owner has named a command.
+// isAllowed reports whether the command is on the allowlist of exec plugins.
 func (p Policy) isAllowed(command string) bool {
 	return slices.Contains(p.ExecPlugins, command) || slices.Contains(p.ExecPlugins, filepath.Base(command))
 }
 
-// given returns how to get the tokens that a dynamic account's kubeconfig has a command for. It is checked already
-// whether the server proves itself.
+// dynamicAccountTokens returns the token source for the exec section of a dynamic account's kubeconfig. The server's
+// TLS verification settings have already been checked.
 func (p Policy) dynamicAccountTokens(kubeContext *kubeconfigs.Context) (cloud.TokenFunc, error) {
 	terms, err := cloudexec.Dynamic(kubeContext)
 	if err != nil {
@@ -89,7 +89,7 @@ func allowPlugin(program *clientcmdapi.ExecConfig) {
 	program.InteractiveMode = clientcmdapi.NeverExecInteractiveMode
 }
 
-// managed returns how to get the tokens that the command would print; nil if the command is not known.
+// builtinTokens returns the built-in replacement for an exec plugin, or nil if there is none.
 func (p Policy) builtinTokens(exec *clientcmdapi.ExecConfig, fromSecret bool) (cloud.TokenFunc, error) {
 	command := cloudexec.Command{Name: exec.Command, Arguments: exec.Args, Environment: cloudexec.Environment{}}
 	if fromSecret {

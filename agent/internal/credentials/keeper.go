@@ -14,27 +14,27 @@ import (
 	"github.com/fairlead/fairlead/internal/wake"
 )
 
-// Options of all keepers.
+// Options configure a Refresher.
 type Options struct {
 	Policy  Policy
 	Secrets *secrets.Reader
-	// Refresh is how often a secret is read again; 0: every 30 seconds.
+	// RefreshInterval is how often a secret is read. The default is 30 seconds.
 	RefreshInterval time.Duration
-	// Reads counts what was read, by result (NewReads); nil: nobody counts.
+	// Reads counts reads by result; see NewReadCounter. It may be nil.
 	Reads *prometheus.CounterVec
-	// Troubled is called when the problem that Current tells is another one; nil: nobody wants to know.
+	// OnProblemChange is called when the problem that Current returns changes. It may be nil.
 	OnProblemChange func()
 	Log             *slog.Logger
 }
 
-// What becomes of a look at a source.
+// Values of the result label.
 const (
 	readUnchanged = "unchanged"
 	readChanged   = "changed"
 	readFailed    = "failed"
 )
 
-// NewReads makes the counter of all keepers.
+// NewReadCounter returns the counter that all refreshers share.
 func NewReadCounter() *prometheus.CounterVec {
 	v := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "fairlead_agent_credentials_reads_total",
 		Help: "Checks of credential sources for changes, by outcome."},
@@ -45,14 +45,14 @@ func NewReadCounter() *prometheus.CounterVec {
 	return v
 }
 
-// Keeper keeps one account's access up to date.
+// Refresher keeps one account's credentials up to date.
 type Refresher struct {
 	source *source
 	reads  *prometheus.CounterVec
-	// troubled is told when problem changes.
+	// onProblemChange is called when problem changes.
 	onProblemChange func()
 	log             *slog.Logger
-	// poked: look now.
+	// refreshRequests receives the signals from RequestRefresh.
 	refreshRequests chan struct{}
 
 	mu      sync.Mutex
@@ -60,10 +60,10 @@ type Refresher struct {
 	problem string
 }
 
-// ErrNone: the credentials have not been read yet.
+// ErrNotLoaded indicates that the credentials have not been read yet.
 var ErrNotLoaded = errors.New("the credentials have not been loaded yet")
 
-// New makes a keeper. It reads nothing.
+// New returns a refresher. It does not read the credentials.
 func New(account string, spec Spec, opts Options) *Refresher {
 	interval := opts.RefreshInterval
 	switch {
@@ -83,11 +83,11 @@ func New(account string, spec Spec, opts Options) *Refresher {
 	}
 }
 
-// firstRetry is the pause after a failure; it doubles up to the usual interval.
+// initialRetryDelay is the delay after the first failure. It doubles with each failure, up to the refresh interval.
 const initialRetryDelay = time.Second
 
-// Look reads the source once; false: there is no other Access than before. It is called by one goroutine at a time: by
-// Run's, once that runs.
+// Refresh reads the source once, and reports whether the credentials changed. It is not safe for concurrent use, and
+// must not be called while Run is running.
 func (r *Refresher) Refresh(ctx context.Context) (*Access, bool) {
 	access, err := r.source.read(ctx)
 	if ctx.Err() != nil {
@@ -111,7 +111,7 @@ func (r *Refresher) Refresh(ctx context.Context) (*Access, bool) {
 	return access, changed
 }
 
-// Run reads the source until ctx ends, and calls changed with each other Access.
+// Run polls the source until ctx is canceled, and calls onChange whenever the credentials change.
 func (r *Refresher) Run(ctx context.Context, onChange func(*Access)) {
 	retryDelay := initialRetryDelay
 	for {
@@ -131,7 +131,7 @@ func (r *Refresher) Run(ctx context.Context, onChange func(*Access)) {
 	}
 }
 
-// take notes what was read; true: it is another Access.
+// recordResult stores the result of a read, and reports whether the credentials changed.
 func (r *Refresher) recordResult(access *Access, err error) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -162,10 +162,10 @@ func (r *Refresher) recordResult(access *Access, err error) bool {
 	return true
 }
 
-// leastPause is between two looks that somebody asked for.
+// minRefreshInterval is the minimum interval between refreshes that RequestRefresh triggers.
 const minRefreshInterval = time.Second
 
-// wait returns after d, or when somebody asks for a look; false: ctx ended.
+// wait blocks for d, or until a refresh is requested. It returns false if ctx is canceled.
 func (r *Refresher) wait(ctx context.Context, d time.Duration) bool {
 	first, rest := min(minRefreshInterval, d), max(d-minRefreshInterval, 0)
 	select {
@@ -183,12 +183,12 @@ func (r *Refresher) wait(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// Poke has the source looked at soon: the API server does not take the credentials any more.
+// RequestRefresh triggers an early refresh. It is called when the API server rejects the credentials.
 func (r *Refresher) RequestRefresh() {
 	wake.Up(r.refreshRequests)
 }
 
-// Current returns the last good Access, nil if there was none, and what is wrong now, "" if nothing is.
+// Current returns the last good Access, or nil if there is none, and the current problem, if any.
 func (r *Refresher) Current() (*Access, string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -200,7 +200,7 @@ func Load(ctx context.Context, spec Spec, opts Options) (*Access, error) {
 	return New("", spec, opts).source.read(ctx)
 }
 
-// spread keeps accounts from reading at the same moment.
+// jitter randomizes d, so that accounts do not all refresh at the same time.
 func jitter(d time.Duration) time.Duration {
 	return d - d/8 + rand.N(d/4+1)
 }

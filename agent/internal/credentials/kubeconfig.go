@@ -20,34 +20,35 @@ import (
 	kubeconfigs "github.com/fairlead/fairlead/internal/kubeconfig"
 )
 
-// Access is how to reach an API server.
+// Access holds the address and credentials of an API server.
 type Access struct {
-	// Config is the caller's to change a copy of.
+	// Config must be copied before it is modified.
 	Config *rest.Config
-	// Namespace is the default one.
+	// Namespace is the default namespace.
 	Namespace string
-	// Stamp is equal for what was made of the same things.
+	// Digest identifies the source contents. It changes when they change.
 	Digest string
-	// Remedy is what to do when the API server refuses it.
+	// Remedy explains what to do if the API server rejects the credentials.
 	Remedy string
-	// Notes say what counts for nothing in the kubeconfig although somebody may have meant it.
+	// Notes describe the parts of the kubeconfig that are ignored.
 	Notes []string
 }
 
-// Policy says what a kubeconfig may ask for.
+// Policy restricts what a kubeconfig may use.
 type Policy struct {
-	// ExecPlugins are the commands that may be run, as kubeconfigs name them: by path, or by name.
+	// ExecPlugins is the allowlist of commands, by path or by name.
 	ExecPlugins []string
-	// Cloud fetches tokens of managed clusters.
+	// Cloud fetches tokens for managed clusters.
 	Cloud *cloud.Cloud
-	// insecure: the account does not have the API server's certificate checked, whatever the kubeconfig says.
+	// insecure disables verification of the API server's certificate, regardless of the kubeconfig.
 	insecure bool
-	// dynamic: a bridge gave the kubeconfig to the agent; no program is started for it.
+	// dynamic is set for the kubeconfig of a dynamic account, which never runs exec plugins.
 	dynamic bool
 }
 
-// parse reads a kubeconfig's context ("": its current one). dir is where relative paths in it begin; "": it may name
-// no files, because it does not come from one. It returns the files that it names.
+// parseKubeconfig parses one context of a kubeconfig, or its current context if context is empty, and also returns the
+// files that the context references. Relative paths are resolved against dir. An empty dir means that the kubeconfig is
+// not from a file, and must not reference files.
 func (p Policy) parseKubeconfig(content []byte, context, dir string) (*Access, []string, error) {
 	file, err := kubeconfigs.Read(content)
 	if err != nil {
@@ -116,8 +117,8 @@ func (p Policy) parseKubeconfig(content []byte, context, dir string) (*Access, [
 	return &Access{Config: restConfig, Namespace: namespace, Notes: notes}, files, nil
 }
 
-// inline reads a kubeconfig that holds data alone: the bridge has checked that already, and this agent believes
-// nobody.
+// parseDynamicKubeconfig parses a kubeconfig that may contain only inline data. The bridge has already validated it,
+// but the agent does not rely on that.
 func (p Policy) parseDynamicKubeconfig(content []byte, context string) (*Access, error) {
 	file, err := kubeconfigs.Read(content)
 	if err != nil {
@@ -139,7 +140,7 @@ func (p Policy) parseDynamicKubeconfig(content []byte, context string) (*Access,
 	return access, nil
 }
 
-// localFiles makes paths absolute and returns them.
+// resolveFiles makes the context's file paths absolute and returns them.
 func (p Policy) resolveFiles(kubeContext *kubeconfigs.Context, dir string) ([]string, error) {
 	if dir == "" {
 		var errs []error
@@ -157,7 +158,8 @@ func (p Policy) resolveFiles(kubeContext *kubeconfigs.Context, dir string) ([]st
 	return files, kubeContext.Tidy()
 }
 
-// check refuses by name what client-go would refuse in words about flags, or with a text that quotes a credential.
+// validateContext rejects invalid fields by name, because client-go's errors would refer to command-line flags or quote
+// a credential.
 func (p Policy) validateContext(kubeContext *kubeconfigs.Context) error {
 	c, u := &kubeContext.Cluster, &kubeContext.User
 	if err := extractUserInfo(c, u); err != nil {
@@ -188,14 +190,14 @@ func (p Policy) validateContext(kubeContext *kubeconfigs.Context) error {
 	return nil
 }
 
-// apart takes name and password out of the server's address, which is shown and logged.
+// extractUserInfo moves the user name and password out of the server URL, because the URL is displayed and logged.
 func extractUserInfo(c *kubeconfigs.Cluster, u *kubeconfigs.User) error {
 	if !strings.Contains(c.Server, "@") {
 		return nil
 	}
 	address, err := url.Parse(c.Server)
 	if err != nil || address.Host == "" {
-		return errors.New("server: invalid URL; use the form https://HOST:6443") // the parser's error quotes it
+		return errors.New("server: invalid URL; use the form https://HOST:6443") // The parser's error would quote the URL.
 	}
 	if user := address.User; user != nil && u.Username == "" {
 		u.Username = user.Username()
@@ -206,7 +208,8 @@ func extractUserInfo(c *kubeconfigs.Cluster, u *kubeconfigs.User) error {
 	return nil
 }
 
-// clientConfig is the context as client-go has it. The tokens of an auth-provider are fetched apart from that.
+// clientConfig converts a context to client-go's format. It omits the auth-provider, whose tokens are fetched
+// separately.
 func clientConfig(kubeContext *kubeconfigs.Context) *clientcmdapi.Config {
 	c, u := &kubeContext.Cluster, &kubeContext.User
 	cluster := &clientcmdapi.Cluster{Server: c.Server, TLSServerName: c.ServerName, InsecureSkipTLSVerify: c.Insecure,
@@ -240,8 +243,8 @@ func clientConfig(kubeContext *kubeconfigs.Context) *clientcmdapi.Config {
 	return config
 }
 
-// absolute has a command with a slash begin where the kubeconfig is, as kubectl does. It returns the commands that
-// may be run, with those added that are named in the same way.
+// resolveExecPath resolves a relative command that contains a slash against dir, as kubectl does. It returns the
+// allowlist, with the resolved path added if the relative path was allowed.
 func resolveExecPath(config *clientcmdapi.Config, allowed []string, dir string) []string {
 	for _, a := range config.AuthInfos {
 		if a.Exec == nil || filepath.IsAbs(a.Exec.Command) || !strings.Contains(a.Exec.Command, "/") {

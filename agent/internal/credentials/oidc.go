@@ -18,18 +18,18 @@ import (
 	kubeconfigs "github.com/fairlead/fairlead/internal/kubeconfig"
 )
 
-// login logs in by OpenID Connect. client-go's plugin refreshes its tokens without a time limit, so that requests
-// wait for it at a distance.
+// oidcLogin gets tokens through OpenID Connect. client-go's plugin refreshes tokens without a timeout, so it runs in a
+// separate goroutine that requests can stop waiting for.
 type oidcLogin struct {
 	provider  rest.AuthProvider
 	persister *memoryPersister
-	// turn has room for one refresh.
+	// refreshSlot allows one refresh at a time.
 	refreshSlot chan struct{}
 }
 
-// oidc returns how to get the id-tokens of an auth-provider, which are refreshed as they expire. client-go shares a
-// provider among all users of one client at one cluster, also after the kubeconfig has changed; key, which is
-// different for each of them, keeps them apart.
+// oidcTokens returns a source of an auth-provider's ID tokens, which are refreshed when they expire. client-go shares
+// one provider among all users of a client and cluster, even after the kubeconfig has changed, so key must be unique
+// for each of them.
 func oidcTokens(p *kubeconfigs.Provider, key string) (cloud.TokenFunc, error) {
 	config := maps.Clone(p.Config)
 	if file := config[kubeconfigs.IssuerFile]; file != "" {
@@ -37,7 +37,7 @@ func oidcTokens(p *kubeconfigs.Provider, key string) (cloud.TokenFunc, error) {
 		if err != nil {
 			return nil, err
 		}
-		key = digest([]byte(key), caPEM) // another authority needs another provider, too
+		key = digest([]byte(key), caPEM) // A different CA also needs a different provider.
 	}
 	persister := &memoryPersister{latest: config}
 	provider, err := rest.GetAuthProvider(key, &clientcmdapi.AuthProviderConfig{Name: p.Name,
@@ -49,7 +49,7 @@ func oidcTokens(p *kubeconfigs.Provider, key string) (cloud.TokenFunc, error) {
 	return l.token, nil
 }
 
-// token implements cloud.Tokens.
+// token implements cloud.TokenFunc.
 func (l *oidcLogin) token(ctx context.Context) (cloud.Token, error) {
 	select {
 	case l.refreshSlot <- struct{}{}:
@@ -63,7 +63,7 @@ func (l *oidcLogin) token(ctx context.Context) (cloud.Token, error) {
 		request, err := http.NewRequestWithContext(context.WithoutCancel(ctx), http.MethodGet, "https://kubernetes",
 			nil)
 		if err == nil {
-			// The request goes nowhere: what the plugin adds to it is the token.
+			// The request is never sent. It only captures the token that the plugin adds.
 			//nolint:bodyclose // it has none
 			_, err = l.provider.WrapTransport(headerCapture(func(header string) { token = header })).RoundTrip(request)
 		}
@@ -86,7 +86,7 @@ func (l *oidcLogin) token(ctx context.Context) (cloud.Token, error) {
 	return cloud.Token{Value: token, Expires: expiry}, nil
 }
 
-// shown hands out the Authorization header of a request instead of sending it.
+// headerCapture is an http.RoundTripper that reports a request's Authorization header instead of sending the request.
 type headerCapture func(header string)
 
 // RoundTrip implements http.RoundTripper.
@@ -95,7 +95,7 @@ func (s headerCapture) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusNoContent, Body: http.NoBody, Request: r}, nil
 }
 
-// memory keeps refreshed tokens as long as the process lives: the kubeconfig is not the agent's to write.
+// memoryPersister keeps refreshed tokens in memory, because the agent must not write to the kubeconfig.
 type memoryPersister struct {
 	mu sync.Mutex
 
@@ -110,7 +110,7 @@ func (m *memoryPersister) Persist(next map[string]string) error {
 	return nil
 }
 
-// hide takes credentials out of what an identity provider says about them.
+// redact removes credentials from an identity provider's error message.
 func (m *memoryPersister) redact(text string) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -17,23 +17,23 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/secrets"
 )
 
-// Spec is where an account's credentials are: exactly one of InCluster, File, Secret and Inline.
+// Spec locates an account's credentials. Exactly one of InCluster, File, Secret and Inline must be set.
 type Spec struct {
-	// InCluster: the pod's service account.
+	// InCluster selects the pod's service account.
 	InCluster bool
-	// File is a kubeconfig file.
+	// File is the path of a kubeconfig.
 	File string
-	// Secret is a kubeconfig.
+	// Secret refers to a kubeconfig in a secret store.
 	Secret *secrets.Reference
-	// Inline is a kubeconfig itself; it may name no files and run no programs.
+	// Inline is the content of a kubeconfig, which must not reference files or run programs.
 	Inline []byte
-	// Context of the kubeconfig; "": its current one.
+	// Context is the kubeconfig context. The default is the current context.
 	Context string
-	// Insecure: the API server's certificate is not checked, whatever the kubeconfig says.
+	// Insecure disables verification of the API server's certificate, regardless of the kubeconfig.
 	Insecure bool
 }
 
-// String names the place.
+// String describes the location of the credentials.
 func (s Spec) String() string {
 	switch {
 	case s.InCluster:
@@ -47,7 +47,7 @@ func (s Spec) String() string {
 	}
 }
 
-// remedy is what to do when an API server refuses credentials of this place.
+// remedy explains what to do if an API server rejects these credentials.
 func (s Spec) remedy() string {
 	switch {
 	case s.InCluster:
@@ -61,7 +61,7 @@ func (s Spec) remedy() string {
 	}
 }
 
-// How often sources are looked at. A file's look costs a few system calls; a secret's a request.
+// Poll intervals. Polling a file costs a few system calls, while polling a secret costs a request.
 const (
 	filePollInterval   = 2 * time.Second
 	secretPollInterval = 30 * time.Second
@@ -74,14 +74,15 @@ type source struct {
 	secrets  *secrets.Reader
 	interval time.Duration
 
-	// seen is what the files looked like when they were read last, watched which they are.
+	// lastFingerprint is the statFingerprint of watchedFiles at the last read.
 	lastFingerprint string
 	watchedFiles    []string
 }
 
-// read returns the Access as it is now; nil: nothing has changed since the last time. It is called by one goroutine.
+// read returns the current Access, or nil if the source is unchanged since the last call. It is not safe for concurrent
+// use.
 func (s *source) read(ctx context.Context) (*Access, error) {
-	// Before reading: what changes meanwhile looks different the next time.
+	// Take the fingerprint before reading, so that the next call detects a concurrent change.
 	fingerprint := ""
 	if s.spec.Inline != nil && s.lastFingerprint != "" {
 		return nil, nil
@@ -93,7 +94,7 @@ func (s *source) read(ctx context.Context) (*Access, error) {
 	}
 	access, files, err := s.load(ctx)
 	if err != nil || !slices.Equal(files, s.watchedFiles) {
-		fingerprint = "" // what could not be read may be readable later although it looks the same
+		fingerprint = "" // An unreadable file can become readable without a change of its fingerprint.
 	}
 	if s.spec.Inline != nil && err == nil {
 		fingerprint = "inline"
@@ -106,7 +107,7 @@ func (s *source) read(ctx context.Context) (*Access, error) {
 	return access, nil
 }
 
-// load reads everything; it returns the files that it read, also when it failed.
+// load reads the credentials. It also returns the files that it read, even on error.
 func (s *source) load(ctx context.Context) (*Access, []string, error) {
 	switch {
 	case s.spec.InCluster:
@@ -136,8 +137,8 @@ func (s *source) load(ctx context.Context) (*Access, []string, error) {
 	if err != nil {
 		return nil, files, err
 	}
-	// Of what was read, not of the file again: it may be another one by now, which would pass for known when it is
-	// read. What it names is read by client-go, later.
+	// Hash the content that was parsed. Reading the file again could return newer content, which would later be
+	// mistaken for unchanged. client-go reads the referenced files later.
 	access.Digest, err = digestFiles(referenced, content)
 	return access, files, err
 }
@@ -152,7 +153,7 @@ func (s *source) loadInCluster() (*Access, []string, error) {
 	return &Access{Config: config, Namespace: podNamespace(), Digest: sum}, files, err
 }
 
-// namespaceFile is what Kubernetes mounts into each pod.
+// namespaceFile is the file in which Kubernetes provides the pod's namespace.
 const namespaceFile = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
 
 func podNamespace() string {
@@ -190,11 +191,11 @@ func digestFiles(files []string, contents ...[]byte) (string, error) {
 	return digest(contents...), nil
 }
 
-// settled is how old a file must be for its time to say that it has not changed since: a later write gets a later time.
+// mtimeGracePeriod is how old a file must be before any further write is guaranteed to change its modification time.
 const mtimeGracePeriod = 2 * time.Second
 
-// look tells files apart without reading them; "": read them. Symbolic links are followed, so that a swap of a mounted
-// volume shows.
+// statFingerprint returns a fingerprint of the files' metadata, or "" if the files must be read. It follows symbolic
+// links, to detect updates of mounted volumes.
 func statFingerprint(files []string) string {
 	var b strings.Builder
 	for _, f := range files {

@@ -10,10 +10,10 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/cloud"
 )
 
-// tokenLimit bounds the fetching of a token. Requests of the account wait for it, those of others do not.
+// tokenTimeout limits the time to fetch a token. Only the account's own requests wait for the token.
 const tokenTimeout = 15 * time.Second
 
-// tokenSource makes Tokens what client-go takes.
+// tokenSource adapts a cloud.TokenFunc to the oauth2.TokenSource that client-go needs.
 type tokenSource struct{ tokens cloud.TokenFunc }
 
 // Token implements oauth2.TokenSource.
@@ -27,11 +27,10 @@ func (s tokenSource) Token() (*oauth2.Token, error) {
 	return &oauth2.Token{AccessToken: t.Value, TokenType: "Bearer", Expiry: t.Expires}, nil
 }
 
-// only shows tokens to the server that they are for, and to none that it redirects to.
+// hostScopedTransport sends tokens only to the API server, and never to another host that it redirects to.
 type hostScopedTransport struct {
-	// host is the server's, with its port if the address has one.
-	host string
-	// with shows the token, without does not.
+	// host is the API server's host, including the port if its URL has one.
+	host                    string
 	withToken, withoutToken http.RoundTripper
 }
 
@@ -43,5 +42,5 @@ func (h *hostScopedTransport) RoundTrip(r *http.Request) (*http.Response, error)
 	return h.withToken.RoundTrip(r)
 }
 
-// WrappedRoundTripper implements net.RoundTripperWrapper of apimachinery.
+// WrappedRoundTripper implements apimachinery's net.RoundTripperWrapper.
 func (h *hostScopedTransport) WrappedRoundTripper() http.RoundTripper { return h.withToken }

@@ -6,10 +6,10 @@ import (
 	"net/http"
 )
 
-// errLarge says that a server answers with more than any secret has.
+// errResponseTooLarge is returned when a response exceeds maxSecretBytes.
 var errResponseTooLarge = fmt.Errorf("the response exceeds %d bytes", maxSecretBytes)
 
-// bounded has no answer read beyond what a secret may hold.
+// limitedTransport limits response bodies to maxSecretBytes.
 type limitedTransport struct{ http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.

@@ -15,7 +15,7 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// podNamespace is what Kubernetes mounts into each pod.
+// namespaceFile is the file in which Kubernetes provides the pod's namespace.
 const namespaceFile = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
 
 func inClusterConfig() (*rest.Config, string, error) {
@@ -28,7 +28,7 @@ func inClusterConfig() (*rest.Config, string, error) {
 	return c, strings.TrimSpace(string(content)), err
 }
 
-// fromKubernetes asks the API server of the agent's own cluster.
+// readKubernetes reads a Secret from the cluster that the agent runs in.
 func (r *Reader) readKubernetes(ctx context.Context, ref Reference) ([]byte, error) {
 	config, namespace, err := r.inCluster()
 	if err != nil {

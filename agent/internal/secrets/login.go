@@ -12,10 +12,10 @@ import (
 	"github.com/hashicorp/vault/api"
 )
 
-// Method is a way to log in to Vault.
+// Method is a Vault auth method.
 type Method string
 
-// The methods, as secrets.vault.authMethod names them.
+// Values of secrets.vault.authMethod.
 const (
 	MethodToken      Method = "TOKEN"
 	MethodKubernetes Method = "KUBERNETES"
@@ -23,30 +23,31 @@ const (
 	MethodAppRole    Method = "APPROLE"
 )
 
-// Methods lists them.
+// Methods returns the supported auth methods.
 func Methods() []Method {
 	return []Method{MethodKubernetes, MethodToken, MethodUserpass, MethodAppRole}
 }
 
-// serviceAccountToken is what Kubernetes mounts into each pod, and rotates.
+// serviceAccountTokenFile is the token that Kubernetes mounts into each pod and rotates.
 const serviceAccountTokenFile = "/var/run/secrets/kubernetes.io/serviceaccount/token"
 
-// Login is how the agent logs in to Vault. What is read from a file is read at each login, so that it may be rotated.
+// Login configures how the agent logs in to Vault. Files are read at each login, so they can be rotated.
 type Login struct {
 	Method Method
-	// Mount of the auth method; "": the method's usual one.
+	// Mount is the mount path of the auth method. If it is empty, the method's default path is used.
 	Mount string
-	// Role is of KUBERNETES.
+	// Role is the Vault role for the KUBERNETES method.
 	Role string
-	// TokenFile is the service account's (KUBERNETES; "": the pod's own) or Vault's (TOKEN).
+	// TokenFile holds the Vault token for the TOKEN method. For the KUBERNETES method it holds the service account
+	// token, and defaults to the pod's token.
 	TokenFile string
-	// Username is of USERPASS, RoleID of APPROLE.
+	// Username is for the USERPASS method, and RoleID is for the APPROLE method.
 	Username, RoleID string
-	// Secret is Vault's token, the password or the secret id; SecretFile a file with it.
+	// Secret is the Vault token, password or secret ID. SecretFile is a file that holds the password or secret ID.
 	Secret, SecretFile string
 }
 
-// check says what is missing.
+// validate returns an error if a required setting is missing.
 func (l Login) validate() error {
 	switch {
 	case l.Method == MethodKubernetes && l.Role == "":
@@ -62,7 +63,7 @@ func (l Login) validate() error {
 	return nil
 }
 
-// do logs in.
+// authenticate logs in to Vault.
 func (l Login) authenticate(ctx context.Context, client *api.Client) (*api.SecretAuth, error) {
 	switch l.Method {
 	case MethodKubernetes:
@@ -93,7 +94,7 @@ func (l Login) authenticate(ctx context.Context, client *api.Client) (*api.Secre
 	}
 }
 
-// lookUp asks how long a given token lives.
+// lookUpToken looks up the TTL of the configured token.
 func (l Login) lookUpToken(ctx context.Context, client *api.Client) (*api.SecretAuth, error) {
 	value := l.Secret
 	if l.TokenFile != "" {
@@ -129,7 +130,7 @@ func postLogin(ctx context.Context, client *api.Client, path string, body map[st
 	return response.Auth, nil
 }
 
-// word reads a file that holds one secret and nothing else.
+// readSecretFile reads a file that contains a single secret, and trims surrounding whitespace.
 func readSecretFile(file string) (string, error) {
 	content, err := os.ReadFile(file)
 	if err != nil {

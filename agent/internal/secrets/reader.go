@@ -16,33 +16,33 @@ import (
 	"github.com/fairlead/fairlead/internal/limits"
 )
 
-// requestLimit bounds one question to an engine.
+// requestTimeout limits one read from a secret engine.
 const requestTimeout = 20 * time.Second
 
-// largest is the most that a secret may hold: etcd and Vault allow about a megabyte.
+// maxSecretBytes is the maximum size of a secret. etcd and Vault allow about one megabyte.
 const maxSecretBytes = limits.SecretBytes
 
-// ErrNotFound: the engine answers and has no such secret.
+// ErrNotFound is returned when the engine responds but has no such secret.
 var ErrNotFound = errors.New("not found")
 
-// Options say where engines are.
+// Options configure the secret engines.
 type Options struct {
-	// Vault is nil where none is configured.
+	// Vault is nil if Vault is not configured.
 	Vault *Vault
-	// InCluster returns the pod's own access and namespace; nil: what Kubernetes mounts into each pod.
+	// InCluster returns the pod's client configuration and namespace. The default reads the mounted service account.
 	InCluster func() (*rest.Config, string, error)
-	// Cloud holds the accounts with cloud providers.
+	// Cloud provides access to the cloud providers.
 	Cloud *cloud.Cloud
 }
 
-// Reader reads secrets. It may be used by any number of goroutines.
+// Reader reads secrets. It is safe for concurrent use.
 type Reader struct {
 	vault     *vaultClient
 	inCluster func() (*rest.Config, string, error)
 	cloud     *cloud.Cloud
 }
 
-// New checks the options. It talks to nobody.
+// New validates opts and returns a reader. It makes no network requests.
 func New(opts Options) (*Reader, error) {
 	r := &Reader{inCluster: opts.InCluster, cloud: opts.Cloud}
 	if r.inCluster == nil {
@@ -56,14 +56,14 @@ func New(opts Options) (*Reader, error) {
 	return r, err
 }
 
-// Run keeps tokens alive until ctx ends.
+// Run renews login tokens until ctx is canceled.
 func (r *Reader) Run(ctx context.Context) {
 	if r.vault != nil {
 		r.vault.runRenewLoop(ctx)
 	}
 }
 
-// Read returns the secret as it is now. Errors name the reference.
+// Read returns the current value of a secret. Errors include the reference.
 func (r *Reader) Read(ctx context.Context, ref Reference) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -112,7 +112,7 @@ func (r *Reader) readVault(ctx context.Context, ref Reference) ([]byte, error) {
 	return []byte(value), nil
 }
 
-// keyed takes the key that the reference names, if any, out of what was read.
+// keyExtractor returns a function that extracts the reference's key, if it has one, from the result of a read.
 func (r *Reader) keyExtractor(ref Reference, lookup func(content []byte, key string) ([]byte, error)) func([]byte,
 	error) ([]byte, error) {
 	return func(content []byte, err error) ([]byte, error) {
@@ -123,11 +123,11 @@ func (r *Reader) keyExtractor(ref Reference, lookup func(content []byte, key str
 	}
 }
 
-// yamlKey follows a dotted path.
+// lookupYAMLKey returns the value at a dotted path in a YAML document.
 func lookupYAMLKey(content []byte, key string) ([]byte, error) {
 	var node any
 	if err := yaml.Unmarshal(content, &node); err != nil {
-		return nil, errors.New("cannot look up a key because the secret is not valid YAML") // the parser's error quotes the content
+		return nil, errors.New("cannot look up a key because the secret is not valid YAML") // The parser's error would quote the content.
 	}
 	for _, name := range strings.Split(key, ".") {
 		section, ok := node.(map[string]any)

@@ -13,7 +13,7 @@ const (
 	filePrefix  = "encryptedFile:"
 )
 
-// The engines, as references name them.
+// Engine names in references.
 const (
 	EngineVault          = "vault"
 	EngineKubernetes     = "k8s"
@@ -22,7 +22,7 @@ const (
 	EngineSecretsManager = "secrets-manager"
 )
 
-// engines lists each engine's parameters: what they mean, and which are needed.
+// engineParameters lists the parameters of each engine.
 var engineParameters = map[string][]parameter{
 	EngineVault: {{"e", "mount path of the secrets engine", true}, {"p", "secret path", true},
 		{"k", "key in the secret", true}, {"b", "true if the value is base64-encoded", false}},
@@ -40,23 +40,23 @@ type parameter struct {
 	required          bool
 }
 
-// Reference names a secret. It holds none, and may be shown.
+// Reference identifies a secret. It does not contain the secret, so it is safe to log.
 type Reference struct {
 	// Engine is one of the Engine constants.
 	Engine string
-	// File: the configuration asked for a file with the secret in it, not for the value. Both read the same.
+	// File is set for encryptedFile: references. They are read in the same way as encrypted: references.
 	File bool
 
 	parameters map[string]string
 }
 
-// IsReference tells whether a value of the configuration is a reference, right or wrong.
+// IsReference reports whether value has the prefix of a reference. The reference may still be invalid.
 func IsReference(value string) bool {
 	value = strings.TrimSpace(value)
 	return strings.HasPrefix(value, valuePrefix) || strings.HasPrefix(value, filePrefix)
 }
 
-// Parse reads a reference. Parameters come in any order.
+// Parse parses a reference. Its parameters may be in any order.
 func Parse(value string) (Reference, error) {
 	value = strings.TrimSpace(value)
 	text, file := strings.CutPrefix(value, filePrefix)
@@ -81,7 +81,7 @@ func Parse(value string) (Reference, error) {
 		}
 		name = strings.TrimSpace(name)
 		if r.Engine == EngineVault && name == "n" {
-			name = "p" // one of the Armory Scale Agent's samples writes it so
+			name = "p" // One of the Armory Scale Agent's samples uses n for the path.
 		}
 		if !slices.ContainsFunc(params, func(p parameter) bool { return p.name == name }) {
 			return Reference{}, fmt.Errorf("secret reference to %s: unknown parameter %q; valid parameters are %s", r.Engine,
@@ -114,10 +114,10 @@ func describeParameters(params []parameter) string {
 	return strings.Join(list, ", ")
 }
 
-// get returns a parameter, "" if it is not given.
+// param returns the value of a parameter, or "" if it is not set.
 func (r Reference) param(name string) string { return r.parameters[name] }
 
-// String names the place, in one order whatever order the configuration had.
+// String returns the reference with its parameters in canonical order.
 func (r Reference) String() string {
 	var b strings.Builder
 	if r.File {

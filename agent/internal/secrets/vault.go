@@ -21,58 +21,58 @@ import (
 	"github.com/fairlead/fairlead/internal/wake"
 )
 
-// Vault says where Vault is and how the agent proves itself there.
+// Vault configures the connection to Vault and the agent's login.
 type Vault struct {
 	URL string
-	// Namespace is Vault Enterprise's and HCP's; "" elsewhere.
+	// Namespace is the namespace in Vault Enterprise or HCP Vault. It is empty otherwise.
 	Namespace string
 	TLS       VaultTLS
 	// NoProxy ignores HTTPS_PROXY.
 	NoProxy bool
-	// Login gets a token.
+	// Login configures how the agent gets a token.
 	Login Login
 }
 
-// VaultTLS says how Vault is recognised.
+// VaultTLS configures TLS for connections to Vault.
 type VaultTLS struct {
 	CAFile, ServerName string
 	CertFile, KeyFile  string
 	InsecureSkipVerify bool
 }
 
-// vaultClient reads kv secrets. Its token is fetched when it is needed first, and kept.
+// vaultClient reads KV secrets. It logs in on first use and caches the token.
 type vaultClient struct {
 	vault Vault
 	login Login
-	// logging is held (one token) while a token is fetched or renewed.
+	// loginSlot is a semaphore of size one that is held while a token is fetched or renewed.
 	loginSlot chan struct{}
-	// renewed tells keep that there is another token.
+	// tokenChanged notifies runRenewLoop of a new token.
 	tokenChanged chan struct{}
 
 	mu sync.Mutex
-	// api is made anew when the files of its TLS have changed, whose digest is in files.
+	// api is recreated when the digest of the TLS files differs from tlsDigest.
 	api       *api.Client
 	tlsDigest [sha256.Size]byte
 	token     vaultToken
-	// versions of the kv engines, by mount.
+	// kvVersions caches the version of each KV engine, by mount path.
 	kvVersions map[string]int
 }
 
-// token is a token of Vault's.
+// vaultToken is a Vault token and its lifetime.
 type vaultToken struct {
 	value string
-	// renew is when to renew it, or to fetch another one; zero: it lives for ever. expires is when it ends.
+	// renewAt is when the token must be renewed or replaced. Both times are zero if the token never expires.
 	renewAt, expiresAt time.Time
 	renewable          bool
-	// since is when it was fetched.
+	// issuedAt is when the token was fetched.
 	issuedAt time.Time
 }
 
-// retryLogin is the pause of keep after a failure.
+// loginRetryDelay is the delay after a failed renewal.
 const loginRetryDelay = 10 * time.Second
 
-// oldRights is after how long a token that may not read something is replaced although it is good: what its role may do
-// since shows only in a new one.
+// policyRefreshInterval is the age at which a valid token is replaced if it is denied a read, because permissions that
+// were added to its role apply only to new tokens.
 const policyRefreshInterval = 10 * time.Minute
 
 func newVaultClient(v Vault) (*vaultClient, error) {
@@ -99,7 +99,7 @@ func newVaultClient(v Vault) (*vaultClient, error) {
 	}, nil
 }
 
-// digest is that of all files' content, as far as they can be read: the private key itself is not kept.
+// digest returns a hash of the readable TLS files, so that changes can be detected without keeping the private key.
 func (t VaultTLS) digest() (sum [sha256.Size]byte) {
 	all := sha256.New()
 	for _, file := range []string{t.CAFile, t.CertFile, t.KeyFile} {
@@ -112,7 +112,7 @@ func (t VaultTLS) digest() (sum [sha256.Size]byte) {
 	return sum
 }
 
-// connect makes a client without a token. It does not talk to Vault.
+// newAPIClient returns a client without a token. It makes no network requests.
 func (v Vault) newAPIClient() (*api.Client, error) {
 	transport := &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
@@ -126,7 +126,8 @@ func (v Vault) newAPIClient() (*api.Client, error) {
 	if v.NoProxy {
 		transport.Proxy = nil
 	}
-	// Vault's client follows one redirect by itself, and none away from TLS. Ours would take the token anywhere.
+	// The Vault client follows one redirect itself, and never downgrades from TLS. net/http would send the token to any
+	// host.
 	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	config := &api.Config{Address: v.URL, HttpClient: &http.Client{Transport: transport, CheckRedirect: noRedirects},
 		Timeout: requestTimeout, MaxRetries: 1, Backoff: api.DefaultConfig().Backoff}
@@ -144,13 +145,13 @@ func (v Vault) newAPIClient() (*api.Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("secrets.vault: %w", err)
 	}
-	client.ClearToken() // whatever the environment says: the configuration decides
+	client.ClearToken() // Ignore any token from the environment; only the configuration counts.
 	client.SetNamespace(v.Namespace)
 	return client, nil
 }
 
-// connected returns the client, a new one when certificates were replaced. While they cannot be used, the former ones
-// are.
+// apiClient returns the API client, and recreates it if the TLS files have changed. If the new files are invalid, it
+// keeps the previous client.
 func (c *vaultClient) apiClient() *api.Client {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -163,7 +164,7 @@ func (c *vaultClient) apiClient() *api.Client {
 	return c.api
 }
 
-// read returns the value of a key of a kv secret. A token that is not good any more is fetched anew, once.
+// read returns the value of a key in a KV secret. If the token is no longer valid, read logs in again and retries once.
 func (c *vaultClient) read(ctx context.Context, mount, secret, key string) (string, error) {
 	current, err := c.ensureToken(ctx)
 	if err != nil {
@@ -179,7 +180,7 @@ func (c *vaultClient) read(ctx context.Context, mount, secret, key string) (stri
 	}
 	if err != nil {
 		c.mu.Lock()
-		delete(c.kvVersions, mount) // it may have been replaced by an engine of the other version
+		delete(c.kvVersions, mount) // The engine may have been replaced by one with a different version.
 		c.mu.Unlock()
 		return "", simplifyError(err)
 	}
@@ -191,9 +192,9 @@ func (c *vaultClient) read(ctx context.Context, mount, secret, key string) (stri
 	return string(content), err
 }
 
-// spent tells whether another token may be allowed what this one is not. Vault answers alike to one that is not good
-// any more, and to a good one that may not read the secret: logging in for each such read would leave it thousands of
-// tokens.
+// shouldReplaceToken reports whether a new token might be allowed a read that t was denied. Vault returns the same
+// error for an invalid token and for a missing permission, and logging in after every denied read would create
+// thousands of tokens.
 func (c *vaultClient) shouldReplaceToken(ctx context.Context, t vaultToken) bool {
 	client, err := c.clientWithToken(t)
 	if err != nil {
@@ -206,12 +207,12 @@ func (c *vaultClient) shouldReplaceToken(ctx context.Context, t vaultToken) bool
 		return false
 	}
 	if c.login.Method != MethodToken {
-		_ = client.Auth().Token().RevokeSelfWithContext(ctx, "") // else it ends by itself
+		_ = client.Auth().Token().RevokeSelfWithContext(ctx, "") // If this fails, the token expires anyway.
 	}
 	return true
 }
 
-// data reads a kv secret of either version.
+// readKV reads a secret from a KV engine of version 1 or 2.
 func (c *vaultClient) readKV(ctx context.Context, t vaultToken, mount, secret string) (map[string]any, error) {
 	client, err := c.clientWithToken(t)
 	if err != nil {
@@ -222,10 +223,10 @@ func (c *vaultClient) readKV(ctx context.Context, t vaultToken, mount, secret st
 		return nil, err
 	}
 	if version == 2 {
-		// A path as the HTTP API has it is understood too.
+		// Also accept paths in the form of the HTTP API.
 		read, err := client.KVv2(mount).Get(ctx, strings.TrimPrefix(secret, "data/"))
 		if errors.Is(err, api.ErrSecretNotFound) || err == nil && read.Data == nil {
-			return nil, ErrNotFound // deleted versions have no data
+			return nil, ErrNotFound // Deleted versions have no data.
 		}
 		if err != nil {
 			return nil, err
@@ -242,8 +243,8 @@ func (c *vaultClient) readKV(ctx context.Context, t vaultToken, mount, secret st
 	return read.Data, nil
 }
 
-// version asks which version a kv engine has, as Vault's own command line does: whoever may read below the mount may
-// ask.
+// kvVersion returns the version of a KV engine. It uses the same endpoint as the Vault CLI, which is open to any token
+// that can read below the mount.
 func (c *vaultClient) kvVersion(ctx context.Context, client *api.Client, mount string) (int, error) {
 	c.mu.Lock()
 	cached := c.kvVersions[mount]
@@ -267,7 +268,7 @@ func (c *vaultClient) kvVersion(ctx context.Context, client *api.Client, mount s
 	return version, nil
 }
 
-// as returns a client that uses the token.
+// clientWithToken returns a client that uses t.
 func (c *vaultClient) clientWithToken(t vaultToken) (*api.Client, error) {
 	client, err := c.apiClient().CloneWithHeaders()
 	if err != nil {
@@ -277,7 +278,7 @@ func (c *vaultClient) clientWithToken(t vaultToken) (*api.Client, error) {
 	return client, nil
 }
 
-// present returns the token, and fetches one if there is none that is valid.
+// ensureToken returns the cached token, or logs in if there is no valid token.
 func (c *vaultClient) ensureToken(ctx context.Context) (vaultToken, error) {
 	if t, ok := c.cachedToken(); ok {
 		return t, nil
@@ -289,7 +290,7 @@ func (c *vaultClient) ensureToken(ctx context.Context) (vaultToken, error) {
 		return vaultToken{}, ctx.Err()
 	}
 	if t, ok := c.cachedToken(); ok {
-		return t, nil // somebody else was here
+		return t, nil // Another goroutine has logged in.
 	}
 	return c.fetchToken(ctx)
 }
@@ -308,7 +309,7 @@ func (c *vaultClient) invalidateToken(t vaultToken) {
 	}
 }
 
-// fetch logs in. The caller holds logging.
+// fetchToken logs in. The caller must hold loginSlot.
 func (c *vaultClient) fetchToken(ctx context.Context) (vaultToken, error) {
 	client, err := c.clientWithToken(vaultToken{})
 	if err != nil {
@@ -326,7 +327,7 @@ func (c *vaultClient) fetchToken(ctx context.Context) (vaultToken, error) {
 	}, secret.LeaseDuration), nil
 }
 
-// keepToken remembers a token. It is renewed after half of its life.
+// storeToken caches a token and schedules its renewal at half of its TTL.
 func (c *vaultClient) storeToken(requestedAt time.Time, t vaultToken, seconds int) vaultToken {
 	if ttl := time.Duration(seconds) * time.Second; ttl > 0 {
 		t.renewAt, t.expiresAt = requestedAt.Add(ttl/2), requestedAt.Add(ttl)
@@ -338,7 +339,7 @@ func (c *vaultClient) storeToken(requestedAt time.Time, t vaultToken, seconds in
 	return t
 }
 
-// keep renews the token after half of its life, and fetches another one where that is not possible, until ctx ends.
+// runRenewLoop renews or replaces the token at half of its TTL, until ctx is canceled.
 func (c *vaultClient) runRenewLoop(ctx context.Context) {
 	for {
 		c.mu.Lock()
@@ -366,7 +367,7 @@ func (c *vaultClient) runRenewLoop(ctx context.Context) {
 	}
 }
 
-// extend makes the token live longer: by renewal, else by logging in again.
+// renewOrLogIn renews the token, or logs in again if renewal is not possible.
 func (c *vaultClient) renewOrLogIn(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -380,7 +381,7 @@ func (c *vaultClient) renewOrLogIn(ctx context.Context) error {
 	t := c.token
 	c.mu.Unlock()
 	if t.value == "" || t.renewAt.IsZero() || time.Now().Before(t.renewAt) {
-		return nil // it was forgotten or replaced meanwhile
+		return nil // The token was invalidated or replaced in the meantime.
 	}
 	if t.renewable {
 		client, err := c.clientWithToken(t)
@@ -389,8 +390,8 @@ func (c *vaultClient) renewOrLogIn(ctx context.Context) error {
 		}
 		requestedAt := time.Now()
 		renewed, err := client.Auth().Token().RenewSelfWithContext(ctx, 0)
-		// At its maximum life Vault grants what is left: less than before, so that half of it would come sooner and
-		// sooner.
+		// Near the maximum TTL, Vault grants only the remaining time. Log in instead, because renewals would become
+		// ever more frequent.
 		if err == nil && renewed.Auth != nil &&
 			(requestedAt.Add(time.Duration(renewed.Auth.LeaseDuration) * time.Second)).
 				After(t.expiresAt.Add(time.Second)) {
@@ -406,13 +407,13 @@ func (c *vaultClient) renewOrLogIn(ctx context.Context) error {
 	return err
 }
 
-// refused tells that Vault does not take the token.
+// isForbidden reports whether Vault responded with 403 Forbidden.
 func isForbidden(err error) bool {
 	var response *api.ResponseError
 	return errors.As(err, &response) && response.StatusCode == http.StatusForbidden
 }
 
-// plain words Vault's answer in one line.
+// simplifyError formats a Vault error response as a single line.
 func simplifyError(err error) error {
 	var response *api.ResponseError
 	if !errors.As(err, &response) {
@@ -425,7 +426,7 @@ func simplifyError(err error) error {
 	return fmt.Errorf("vault returned HTTP %d: %s", response.StatusCode, strings.ReplaceAll(strings.TrimSpace(text), "\n", " "))
 }
 
-// decode reads what a token's lookup says.
+// parseTokenLookup parses the response to a token lookup.
 func parseTokenLookup(data map[string]any) (ttl int, renewable bool) {
 	if n, ok := data["ttl"].(json.Number); ok {
 		seconds, _ := n.Int64()
