@@ -10,7 +10,7 @@ import (
 
 // buildGroups creates the circuit breaker, the group definitions and the group runner.
 func (b *Bridge) buildGroups() {
-	b.brake = group.NewBrake(b.store, b.policies.GroupBrake, b.metrics, b.log)
+	b.brake = group.NewBrake(b.store, b.policies.CircuitBreakerPercent, b.metrics, b.log)
 	b.groupRules = group.NewRules(b.store, b.policies.Groups, config.ParseGroup, b.registry.NotifyChanged, b.log)
 	b.groups = b.newGroups()
 }

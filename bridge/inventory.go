@@ -12,18 +12,18 @@ import (
 // newCache makes what writes Clouddriver's tables.
 func (b *Bridge) newCache() *cache.Writer {
 	return cache.New(cache.Options{
-		Store:               b.store,
-		TableNamespace:      b.cfg.Cache.TableNamespace,
-		MaximumBody:         b.cfg.Cache.MaximumBodyBytes,
-		QueueBytes:          b.cfg.Cache.QueueBytes,
-		MaximumApplications: b.cfg.Cache.MaximumApplications,
-		MaximumLinks:        b.cfg.Cache.MaximumLinks,
-		Workers:             b.cfg.Cache.Workers,
-		VerifyRate:          cmp.Or(b.cfg.Cache.VerifyRowsPerSecond, -1),
-		Bridges:             func() int { return len(b.directory.Others()) + 1 },
-		Log:                 b.log,
-		Metrics:             b.metrics,
-		Policy:              func(account string) *linkv1.CachePolicy { return b.policies.Account(account).Cache },
+		Store:           b.store,
+		TableNamespace:  b.cfg.Cache.TableNamespace,
+		MaxBodyBytes:    b.cfg.Cache.MaximumBodyBytes,
+		MaxQueueBytes:   b.cfg.Cache.QueueBytes,
+		MaxApplications: b.cfg.Cache.MaximumApplications,
+		MaxLinks:        b.cfg.Cache.MaximumLinks,
+		Workers:         b.cfg.Cache.Workers,
+		VerifyRate:      cmp.Or(b.cfg.Cache.VerifyRowsPerSecond, -1),
+		BridgeCount:     func() int { return len(b.directory.Others()) + 1 },
+		Log:             b.log,
+		Metrics:         b.metrics,
+		Policy:          func(account string) *linkv1.CachePolicy { return b.policies.Account(account).Cache },
 	})
 }
 

@@ -19,7 +19,7 @@ func (b *Bridge) buildMonitoring() {
 		Sessions:      b.sessions,
 		Groups:        b.groups,
 		PluginCallers: b.pluginCallers,
-		ConfigInvalid: b.configWatcher.Invalid,
+		ConfigInvalid: b.configWatcher.IsInvalid,
 		MetricsErr:    b.metricsServer.Err,
 		Log:           b.log,
 	})
@@ -32,7 +32,7 @@ func (b *Bridge) registerMetrics() {
 		Version:       b.version,
 		Ready:         b.monitor.Ready,
 		DatabaseUp:    b.monitor.DatabaseUp,
-		ConfigInvalid: b.configWatcher.Invalid,
+		ConfigInvalid: b.configWatcher.IsInvalid,
 		Rejected:      b.refusals,
 		Registry:      b.registry,
 		Dynamic:       b.dynamic,

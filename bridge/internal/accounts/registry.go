@@ -42,7 +42,7 @@ func (a Account) Connected() bool { return len(a.Sessions) > 0 || len(a.OtherBri
 // Cache manages the rows of accounts in Clouddriver's tables.
 type Cache interface {
 	// Declared records the custom resources in an account's declaration. It does not block.
-	Declared(account string, customResources []string)
+	SetCustomResources(account string, customResources []string)
 	// Remove deletes all cached rows of an account.
 	Remove(ctx context.Context, account string) (deleted int, err error)
 }
@@ -331,7 +331,7 @@ func (r *Registry) notifyCache(name string, declared *linkv1.Account) {
 	for _, c := range declared.GetCustomResources() {
 		kinds = append(kinds, c.GetKubernetesKind())
 	}
-	r.opts.Cache.Declared(name, kinds)
+	r.opts.Cache.SetCustomResources(name, kinds)
 }
 
 // decodeRow converts a database row to an accountEntry.

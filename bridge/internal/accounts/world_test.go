@@ -44,7 +44,7 @@ type remover struct {
 	customs map[string][]string
 }
 
-func (r *remover) Declared(account string, customResources []string) {
+func (r *remover) SetCustomResources(account string, customResources []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.customs == nil {

@@ -196,7 +196,7 @@ func BenchmarkDigest(b *testing.B) {
 		for i := range accounts {
 			group.Go(func() {
 				if count, _, err := bench.writer.Digest(b.Context(), fmt.Sprint("account-", i), podRows,
-					cache.AtSomeRows); err != nil || count != rows {
+					cache.VerifyRateLimited); err != nil || count != rows {
 					b.Errorf("%d, %v", count, err)
 				}
 			})

@@ -13,32 +13,32 @@ import (
 // checkBody tells what is wrong with a body that shall be stored as the row of a key under an id. Clouddriver trusts
 // what it reads: the body must name exactly that row, refer to rows of that account only, and have the shape of
 // CacheData.
-func checkBody(account string, key cats.Key, id string, body []byte) error {
-	r := &reader{data: body}
+func validateBody(account string, key cats.Key, id string, body []byte) error {
+	r := &jsonReader{data: body}
 	seen := 0
 	if r.peek() != '{' { // it may be no JSON at all
-		if err := r.skip(); err != nil {
+		if err := r.skipValue(); err != nil {
 			return err
 		}
 	}
-	err := r.object(func(name []byte) error {
+	err := r.readObject(func(name []byte) error {
 		switch string(name) {
 		case "id":
 			seen |= 1
-			return r.wants("id", id)
+			return r.expectString("id", id)
 		case "attributes":
 			seen |= 2
-			return r.attributes(key)
+			return r.readAttributes(key)
 		case "relationships":
 			seen |= 4
-			return r.object(func(typ []byte) error { return r.relationship(account, typ) })
+			return r.readObject(func(typ []byte) error { return r.readRelationship(account, typ) })
 		case "ttlSeconds":
-			return r.skip()
+			return r.skipValue()
 		}
-		return fmt.Errorf("body has unknown field %q", truncate.Text(string(name), longestShown))
+		return fmt.Errorf("body has unknown field %q", truncate.Text(string(name), maxQuotedLength))
 	})
 	if err == nil {
-		err = r.end()
+		err = r.expectEOF()
 	}
 	if err == nil && seen != 7 {
 		err = errors.New("body is missing id, attributes, or relationships")
@@ -49,25 +49,25 @@ func checkBody(account string, key cats.Key, id string, body []byte) error {
 // attributeNames are the attributes that every row has; those of applications and clusters have the first only.
 var attributeNames = [...]string{"name", "kind", "namespace", "apiVersion", "fullResourceName", "manifest", "moniker"}
 
-func (r *reader) attributes(key cats.Key) error {
+func (r *jsonReader) readAttributes(key cats.Key) error {
 	required := attributeNames[:]
 	logical := key.Type == cats.Applications || key.Type == cats.Clusters
 	if logical {
 		required = required[:1]
 	}
 	var seen [len(attributeNames)]bool
-	err := r.object(func(name []byte) error {
-		for i, known := range required {
-			if string(name) == known {
+	err := r.readObject(func(name []byte) error {
+		for i, attribute := range required {
+			if string(name) == attribute {
 				seen[i] = true
-				return r.attribute(key, known)
+				return r.readAttribute(key, attribute)
 			}
 		}
 		if logical {
-			return fmt.Errorf("attribute %q is not valid for type %s", truncate.Text(string(name), longestShown),
+			return fmt.Errorf("attribute %q is not valid for type %s", truncate.Text(string(name), maxQuotedLength),
 				key.Type)
 		}
-		return fmt.Errorf("unknown attribute %q", truncate.Text(string(name), longestShown))
+		return fmt.Errorf("unknown attribute %q", truncate.Text(string(name), maxQuotedLength))
 	})
 	if err != nil {
 		return fmt.Errorf("attributes: %w", err)
@@ -80,34 +80,34 @@ func (r *reader) attributes(key cats.Key) error {
 	return nil
 }
 
-func (r *reader) attribute(key cats.Key, name string) error {
+func (r *jsonReader) readAttribute(key cats.Key, name string) error {
 	switch name {
 	case "name":
-		return r.wants(name, key.Name)
+		return r.expectString(name, key.Name)
 	case "kind":
-		return r.wants(name, string(key.Type))
+		return r.expectString(name, string(key.Type))
 	case "namespace":
-		return r.wants(name, key.Scope)
+		return r.expectString(name, key.Scope)
 	case "manifest":
-		return r.manifest(key)
+		return r.readManifest(key)
 	case "moniker":
-		return r.object(r.moniker)
+		return r.readObject(r.readMonikerField)
 	}
-	_, err := r.text(name)
+	_, err := r.readString(name)
 	return err
 }
 
 // moniker knows the fields of Clouddriver's Moniker, whose reader fails on any other.
-func (r *reader) moniker(name []byte) error {
+func (r *jsonReader) readMonikerField(name []byte) error {
 	switch string(name) {
 	case "app", "cluster", "detail", "stack":
-		_, err := r.text("moniker field")
+		_, err := r.readString("moniker field")
 		return err
 	case "sequence":
-		if null, err := r.null(); null || err != nil {
+		if null, err := r.consumeNull(); null || err != nil {
 			return err
 		}
-		digits, err := r.number()
+		digits, err := r.readNumber()
 		if err == nil {
 			_, err = strconv.ParseInt(string(digits), 10, 32)
 		}
@@ -116,12 +116,12 @@ func (r *reader) moniker(name []byte) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("moniker has unknown field %q", truncate.Text(string(name), longestShown))
+	return fmt.Errorf("moniker has unknown field %q", truncate.Text(string(name), maxQuotedLength))
 }
 
-func (r *reader) relationship(account string, typ []byte) error {
-	err := r.list("value", func(r *reader) error {
-		id, err := r.text("ID")
+func (r *jsonReader) readRelationship(account string, typ []byte) error {
+	err := r.readArray("value", func(r *jsonReader) error {
+		id, err := r.readString("ID")
 		if err != nil {
 			return err
 		}
@@ -130,32 +130,32 @@ func (r *reader) relationship(account string, typ []byte) error {
 			return err
 		}
 		if owner != "" && owner != account {
-			return fmt.Errorf("ID %q belongs to another account", truncate.Text(string(id), longestShown))
+			return fmt.Errorf("ID %q belongs to another account", truncate.Text(string(id), maxQuotedLength))
 		}
 		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("relationships: %q: %w", truncate.Text(string(typ), longestShown), err)
+		return fmt.Errorf("relationships: %q: %w", truncate.Text(string(typ), maxQuotedLength), err)
 	}
 	return nil
 }
 
 // longestShown is how many characters a message shows of what an agent sent.
-const longestShown = 100
+const maxQuotedLength = 100
 
 // wants reads a text that the key decides. An id cannot tell a colon from a semicolon, so neither counts here.
-func (r *reader) wants(name, want string) error {
-	got, err := r.text(name)
+func (r *jsonReader) expectString(name, want string) error {
+	got, err := r.readString(name)
 	if err != nil {
 		return err
 	}
-	if !alike(got, want) {
-		return fmt.Errorf("%s is %q, but the cache key has %q", name, truncate.Text(string(got), longestShown),
-			truncate.Text(want, longestShown))
+	if !matchesKeyPart(got, want) {
+		return fmt.Errorf("%s is %q, but the cache key has %q", name, truncate.Text(string(got), maxQuotedLength),
+			truncate.Text(want, maxQuotedLength))
 	}
 	return nil
 }
 
-func alike(got []byte, want string) bool {
+func matchesKeyPart(got []byte, want string) bool {
 	return string(got) == want || strings.ReplaceAll(string(got), ";", ":") == strings.ReplaceAll(want, ";", ":")
 }

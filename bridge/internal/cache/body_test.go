@@ -23,7 +23,7 @@ func TestABodyMayBeSpacedAndEscapedAsItLikes(t *testing.T) {
 	}
 	for _, body := range []string{goodBody, " " + spaced.String() + "\n", strings.Replace(goodBody, `"id"`,
 		`"\u0069d"`, 1)} {
-		if err := checkBody("a", goodKey, "kubernetes.v2:infrastructure:replicaSet:a:n:r", []byte(body)); err != nil {
+		if err := validateBody("a", goodKey, "kubernetes.v2:infrastructure:replicaSet:a:n:r", []byte(body)); err != nil {
 			t.Errorf("%s: %v", body, err)
 		}
 	}
@@ -38,7 +38,7 @@ func FuzzCheckBody(f *testing.F) {
 	f.Add([]byte(` { "" : [ ] } `))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		id, _ := goodKey.ID("a")
-		err := checkBody("a", goodKey, id, body)
+		err := validateBody("a", goodKey, id, body)
 		if err != nil {
 			return
 		}
@@ -73,10 +73,10 @@ func FuzzReader(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		r := &reader{data: data}
-		err := r.skip()
+		r := &jsonReader{data: data}
+		err := r.skipValue()
 		if err == nil {
-			err = r.end()
+			err = r.expectEOF()
 		}
 		valid := json.Valid(data) && utf8.Valid(data)
 		switch {
@@ -84,9 +84,9 @@ func FuzzReader(f *testing.F) {
 			t.Fatal("taken, and is no JSON in UTF-8")
 		case err == nil && halves(data):
 			t.Fatal("taken, and holds half a surrogate pair")
-		case errors.Is(err, errSurrogate) && valid && !halves(data):
+		case errors.Is(err, errUnpairedSurrogate) && valid && !halves(data):
 			t.Fatal("refused for a surrogate that is whole")
-		case err != nil && valid && !halves(data) && len(data) < maximumDepth:
+		case err != nil && valid && !halves(data) && len(data) < maxDepth:
 			t.Fatalf("refused: %v", err)
 		case err != nil:
 			return
@@ -99,13 +99,13 @@ func FuzzReader(f *testing.F) {
 func compareMembers(t *testing.T, object []byte) {
 	t.Helper()
 	got := map[string]json.RawMessage{}
-	r := &reader{data: object}
-	err := r.object(func(name []byte) error {
+	r := &jsonReader{data: object}
+	err := r.readObject(func(name []byte) error {
 		member := string(name)
 		r.peek()
-		start := r.at
-		err := r.skip()
-		got[member] = object[start:r.at]
+		start := r.pos
+		err := r.skipValue()
+		got[member] = object[start:r.pos]
 		return err
 	})
 	if err != nil {
@@ -150,20 +150,20 @@ func TestTheLimitsOfClouddriversReaderHoldWhereverTheyAreMet(t *testing.T) {
 		body string
 		want error
 	}{
-		"as deep as may be": {strings.Repeat("[", maximumDepth) + strings.Repeat("]", maximumDepth), nil},
-		"deeper": {strings.Repeat(`{"a":`, maximumDepth+1) + "1" + strings.Repeat("}", maximumDepth+1),
-			errDepth},
-		"deeper than any":     {strings.Repeat("[", 1<<20), errDepth},
-		"side by side":        {"[" + strings.Repeat("[],", 2*maximumDepth) + "{}]", nil},
-		"a long number":       {strings.Repeat("1", maximumNumber), nil},
-		"a longer one":        {"[0." + strings.Repeat("1", maximumNumber) + "]", errNumber},
-		"a long exponent":     {"1e" + strings.Repeat("0", maximumNumber), errNumber},
-		"a long name":         {`{"` + strings.Repeat("n", maximumName) + `":1}`, nil},
-		"a longer name":       {`{"a":[{"` + strings.Repeat("n", maximumName+1) + `":1}]}`, errName},
-		"a text of that size": {`"` + strings.Repeat("n", maximumName+1) + `"`, nil},
+		"as deep as may be": {strings.Repeat("[", maxDepth) + strings.Repeat("]", maxDepth), nil},
+		"deeper": {strings.Repeat(`{"a":`, maxDepth+1) + "1" + strings.Repeat("}", maxDepth+1),
+			errTooDeep},
+		"deeper than any":     {strings.Repeat("[", 1<<20), errTooDeep},
+		"side by side":        {"[" + strings.Repeat("[],", 2*maxDepth) + "{}]", nil},
+		"a long number":       {strings.Repeat("1", maxNumberLength), nil},
+		"a longer one":        {"[0." + strings.Repeat("1", maxNumberLength) + "]", errNumberTooLong},
+		"a long exponent":     {"1e" + strings.Repeat("0", maxNumberLength), errNumberTooLong},
+		"a long name":         {`{"` + strings.Repeat("n", maxNameBytes) + `":1}`, nil},
+		"a longer name":       {`{"a":[{"` + strings.Repeat("n", maxNameBytes+1) + `":1}]}`, errNameTooLong},
+		"a text of that size": {`"` + strings.Repeat("n", maxNameBytes+1) + `"`, nil},
 	} {
-		r := &reader{data: []byte(c.body)}
-		if err := r.skip(); !errors.Is(err, c.want) {
+		r := &jsonReader{data: []byte(c.body)}
+		if err := r.skipValue(); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
 		}
 	}
@@ -176,9 +176,9 @@ func TestANameThatComesTwiceIsFoundAmongManyAndBehindAnEscape(t *testing.T) {
 			object += fmt.Sprintf(`"n%d":0,`, i)
 		}
 		for _, twice := range []string{`"n0"`, fmt.Sprintf(`"n%d"`, count-1), `"\u006e0"`} {
-			r := &reader{data: []byte(object + twice + ":0}")}
-			if err := r.object(func([]byte) error {
-				return r.skip()
+			r := &jsonReader{data: []byte(object + twice + ":0}")}
+			if err := r.readObject(func([]byte) error {
+				return r.skipValue()
 			}); err == nil || !strings.Contains(err.Error(), "duplicate field") {
 				t.Errorf("%s after %d names: %v", twice, count, err)
 			}
@@ -195,7 +195,7 @@ func BenchmarkCheckBody(b *testing.B) {
 	b.SetBytes(int64(len(body)))
 	b.ReportAllocs()
 	for b.Loop() {
-		if err := checkBody("a", goodKey, id, body); err != nil {
+		if err := validateBody("a", goodKey, id, body); err != nil {
 			b.Fatal(err)
 		}
 	}

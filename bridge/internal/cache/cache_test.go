@@ -231,7 +231,7 @@ func TestAccountsAreFoundAndRemovedOnAServerThatKeepsTableNamesInLowerCase(t *te
 
 func rowsAndLinks(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	b := newBench(t, d, cache.Options{})
-	b.writer.Declared("prod", []string{"CronTab.stable.example.com"})
+	b.writer.SetCustomResources("prod", []string{"CronTab.stable.example.com"})
 	epoch := b.attach("prod")
 	set, cron := key("replicaSet", "web", "r"), key("CronTab.stable.example.com", "web", "c")
 	app := key("applications", "", "web")
@@ -385,7 +385,7 @@ func attachDuringLoad(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 }
 
 func order(t *testing.T, _ *storetest.Server, d *storetest.DB) {
-	b := newBench(t, d, cache.Options{TransactionChanges: 7})
+	b := newBench(t, d, cache.Options{MaxTransactionChanges: 7})
 	epoch := b.attach("a")
 	const writes = 200
 	var mu sync.Mutex

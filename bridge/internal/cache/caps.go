@@ -15,64 +15,64 @@ import (
 )
 
 // recountAfter is how long an account that is at a cap is held to what was counted before its rows are counted again.
-const recountAfter = 30 * time.Second
+const recountInterval = 30 * time.Second
 
 // caps hold each account to its kinds, and to so many applications and links. Applications are the one thing that
 // accounts share, and links are what views follow. What is put is added up without asking what was there before, and
 // only a sum beyond the cap has the rows counted, and looks which of the write's are there already: an honest account
 // costs nothing.
-type caps struct {
+type quotas struct {
 	applications, links int
 	policy              func(account string) *linkv1.CachePolicy
 
 	mu       sync.Mutex
-	accounts map[string]*usage
+	accounts map[string]*accountUsage
 }
 
 // usage is what one account has.
-type usage struct {
-	applications, links quantity
+type accountUsage struct {
+	applications, links quotaCounter
 	// policy is what kinds was made of.
 	policy *linkv1.CachePolicy
-	kinds  *entitlement
+	kinds  *kindFilter
 }
 
 // quantity is at least as much as there is.
-type quantity struct {
-	sum int
+type quotaCounter struct {
+	estimate int
 	// pending is how much of it waits to be written.
-	pending int
-	counted time.Time
-	over    bool
+	pending   int
+	countedAt time.Time
+	exceeded  bool
 }
 
 // of returns an account's usage. The lock is held.
-func (c *caps) of(account string) *usage {
+func (c *quotas) usageFor(account string) *accountUsage {
 	u := c.accounts[account]
 	if u == nil {
 		policy := c.policy(account)
-		u = &usage{policy: policy, kinds: newEntitlement(policy)}
+		u = &accountUsage{policy: policy, kinds: newKindFilter(policy)}
 		c.accounts[account] = u
 	}
 	return u
 }
 
 // follow looks whether the account's policy is another one now.
-func (c *caps) follow(account string) {
+func (c *quotas) refreshPolicy(account string) {
 	policy := c.policy(account)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if u := c.of(account); !proto.Equal(u.policy, policy) {
-		u.policy, u.kinds = policy, newEntitlement(policy)
+	if u := c.usageFor(account); !proto.Equal(u.policy, policy) {
+		u.policy, u.kinds = policy, newKindFilter(policy)
 	}
 }
 
 // kinds says why an account may have nothing of one of the types.
-func (c *caps) kinds(account string, types ...cats.Type) error {
+func (c *quotas) checkKinds(account string, types ...cats.Type) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, t := range types {
-		if err := c.of(account).kinds.check(t); err != nil {
+		if err := c.usageFor(account).kinds.admit(t); err != nil {
 			return err
 		}
 	}
@@ -80,169 +80,169 @@ func (c *caps) kinds(account string, types ...cats.Type) error {
 }
 
 // Cached returns those of some types that an account has cached, by its policy of now.
-func (w *Writer) Cached(account string, types []string) []string {
-	w.caps.follow(account)
-	w.caps.mu.Lock()
-	defer w.caps.mu.Unlock()
-	kinds := w.caps.of(account).kinds
-	return slices.DeleteFunc(types, func(t string) bool { return !kinds.covers(cats.Type(t)) })
+func (w *Writer) FilterCachedTypes(account string, types []string) []string {
+	w.quotas.refreshPolicy(account)
+	w.quotas.mu.Lock()
+	defer w.quotas.mu.Unlock()
+	kinds := w.quotas.usageFor(account).kinds
+	return slices.DeleteFunc(types, func(t string) bool { return !kinds.includes(cats.Type(t)) })
 }
 
 // capped is one thing of which an account may have so many.
-type capped struct {
-	limit int
-	what  string
-	is    func(*item) bool
-	of    func(*usage) *quantity
+type quota struct {
+	limit       int
+	description string
+	matches     func(*item) bool
+	counter     func(*accountUsage) *quotaCounter
 	// count counts what there is, present tells which of some items are there.
-	count   func(ctx context.Context, account string) (int, error)
-	present func(ctx context.Context, items []*item) (map[string]bool, error)
+	count        func(ctx context.Context, account string) (int, error)
+	findExisting func(ctx context.Context, items []*item) (map[string]bool, error)
 }
 
-func (w *Writer) capped() []capped {
-	return []capped{
-		{w.caps.applications, "applications (cache.maximumApplications)", func(it *item) bool {
+func (w *Writer) quotaDefinitions() []quota {
+	return []quota{
+		{w.quotas.applications, "applications (cache.maximumApplications)", func(it *item) bool {
 			return it.link == nil && it.typ == cats.Applications
 		},
-			func(u *usage) *quantity { return &u.applications }, w.countApplications, w.presentRows},
-		{w.caps.links, "links (cache.maximumLinks)", func(it *item) bool { return it.link != nil },
-			func(u *usage) *quantity { return &u.links }, w.countLinks, w.presentLinks},
+			func(u *accountUsage) *quotaCounter { return &u.applications }, w.countApplications, w.existingRows},
+		{w.quotas.links, "links (cache.maximumLinks)", func(it *item) bool { return it.link != nil },
+			func(u *accountUsage) *quotaCounter { return &u.links }, w.countLinks, w.existingLinks},
 	}
 }
 
 // hold rejects what of a task goes beyond the account's caps. The task has to be released when it has ended.
-func (w *Writer) hold(ctx context.Context, t *task) {
-	for _, c := range w.capped() {
+func (w *Writer) enforceQuotas(ctx context.Context, t *task) {
+	for _, c := range w.quotaDefinitions() {
 		var puts []*item
 		for i := range t.items {
-			if it := &t.items[i]; it.put && c.is(it) {
+			if it := &t.items[i]; it.put && c.matches(it) {
 				puts = append(puts, it)
 			}
 		}
 		if len(puts) == 0 {
 			continue
 		}
-		beyond, admitted := w.beyond(ctx, t.account, c, puts)
-		t.release = append(t.release, func() {
-			w.caps.mu.Lock()
-			defer w.caps.mu.Unlock()
-			c.of(w.caps.of(t.account)).pending -= admitted
+		overQuota, admitted := w.findOverQuota(ctx, t.account, c, puts)
+		t.cleanups = append(t.cleanups, func() {
+			w.quotas.mu.Lock()
+			defer w.quotas.mu.Unlock()
+			c.counter(w.quotas.usageFor(t.account)).pending -= admitted
 		})
-		if len(beyond) == 0 {
+		if len(overQuota) == 0 {
 			continue
 		}
-		kept := t.items[:0:0]
+		accepted := t.items[:0:0]
 		for i := range t.items {
-			if it := &t.items[i]; it.put && c.is(it) && beyond[it.identity()] {
+			if it := &t.items[i]; it.put && c.matches(it) && overQuota[it.identity()] {
 				t.rejected = append(t.rejected,
-					it.rejection(t.account, t.epoch, fmt.Sprintf("the account has reached its limit of %d %s", c.limit, c.what)))
-				t.bytes -= it.bytes()
+					it.rejection(t.account, t.epoch, fmt.Sprintf("the account has reached its limit of %d %s", c.limit, c.description)))
+				t.bytes -= it.size()
 				continue
 			}
-			kept = append(kept, t.items[i])
+			accepted = append(accepted, t.items[i])
 		}
-		t.items = kept
+		t.items = accepted
 	}
 }
 
 // beyond names the items that an account has no room for, and tells how many are let through as if they were new.
-func (w *Writer) beyond(ctx context.Context, account string, c capped, puts []*item) (beyond map[string]bool,
+func (w *Writer) findOverQuota(ctx context.Context, account string, c quota, puts []*item) (overQuota map[string]bool,
 	admitted int) {
-	full, count := w.admit(account, c, len(puts))
+	full, recount := w.tryReserve(account, c, len(puts))
 	if !full {
 		return nil, len(puts)
 	}
-	if count {
+	if recount {
 		total, err := c.count(ctx, account)
 		if err != nil {
-			return nil, w.take(account, c, len(puts)) // the write meets the same database
+			return nil, w.forceReserve(account, c, len(puts)) // the write meets the same database
 		}
-		w.counted(account, c, total)
-		if full, _ = w.admit(account, c, len(puts)); !full {
+		w.recordCount(account, c, total)
+		if full, _ = w.tryReserve(account, c, len(puts)); !full {
 			return nil, len(puts)
 		}
 	}
-	present, err := c.present(ctx, puts)
+	existing, err := c.findExisting(ctx, puts)
 	if err != nil {
-		return nil, w.take(account, c, len(puts))
+		return nil, w.forceReserve(account, c, len(puts))
 	}
-	w.caps.mu.Lock()
-	defer w.caps.mu.Unlock()
-	q := c.of(w.caps.of(account))
-	beyond = map[string]bool{}
+	w.quotas.mu.Lock()
+	defer w.quotas.mu.Unlock()
+	q := c.counter(w.quotas.usageFor(account))
+	overQuota = map[string]bool{}
 	for _, it := range puts {
 		id := it.identity()
 		switch {
-		case present[id] || beyond[id]:
-		case q.sum < c.limit:
-			present[id] = true
-			q.sum++
+		case existing[id] || overQuota[id]:
+		case q.estimate < c.limit:
+			existing[id] = true
+			q.estimate++
 			q.pending++
 			admitted++
 		default:
-			beyond[id] = true
+			overQuota[id] = true
 		}
 	}
-	if len(beyond) > 0 && !q.over {
-		w.o.Log.Warn("account reached a cache limit; additional items are rejected", "account", account, "count", q.sum,
+	if len(overQuota) > 0 && !q.exceeded {
+		w.opts.Log.Warn("account reached a cache limit; additional items are rejected", "account", account, "count", q.estimate,
 			"limit", c.limit)
 	}
-	q.over = len(beyond) > 0
-	return beyond, admitted
+	q.exceeded = len(overQuota) > 0
+	return overQuota, admitted
 }
 
 // admit lets n things through if there is room for them. If there is none, count tells whether what there is may be
 // counted again.
-func (w *Writer) admit(account string, c capped, n int) (full, count bool) {
-	w.caps.mu.Lock()
-	defer w.caps.mu.Unlock()
-	q := c.of(w.caps.of(account))
-	if q.sum+n > c.limit {
-		return true, time.Since(q.counted) >= recountAfter
+func (w *Writer) tryReserve(account string, c quota, n int) (full, recount bool) {
+	w.quotas.mu.Lock()
+	defer w.quotas.mu.Unlock()
+	q := c.counter(w.quotas.usageFor(account))
+	if q.estimate+n > c.limit {
+		return true, time.Since(q.countedAt) >= recountInterval
 	}
-	q.sum += n
+	q.estimate += n
 	q.pending += n
 	return false, false
 }
 
 // take lets n things through in any case.
-func (w *Writer) take(account string, c capped, n int) int {
-	w.caps.mu.Lock()
-	defer w.caps.mu.Unlock()
-	q := c.of(w.caps.of(account))
-	q.sum += n
+func (w *Writer) forceReserve(account string, c quota, n int) int {
+	w.quotas.mu.Lock()
+	defer w.quotas.mu.Unlock()
+	q := c.counter(w.quotas.usageFor(account))
+	q.estimate += n
 	q.pending += n
 	return n
 }
 
-func (w *Writer) counted(account string, c capped, total int) {
-	w.caps.mu.Lock()
-	defer w.caps.mu.Unlock()
-	q := c.of(w.caps.of(account))
-	q.sum, q.counted = total+q.pending, time.Now()
+func (w *Writer) recordCount(account string, c quota, total int) {
+	w.quotas.mu.Lock()
+	defer w.quotas.mu.Unlock()
+	q := c.counter(w.quotas.usageFor(account))
+	q.estimate, q.countedAt = total+q.pending, time.Now()
 }
 
 func (w *Writer) countApplications(ctx context.Context, account string) (int, error) {
-	return w.countOf(ctx, account, []*linkv1.Group{{Type: string(cats.Applications)}})
+	return w.countGroups(ctx, account, []*linkv1.Group{{Type: string(cats.Applications)}})
 }
 
 func (w *Writer) countLinks(ctx context.Context, account string) (int, error) {
-	groups, err := w.Types(ctx, account)
+	groups, err := w.StoredGroups(ctx, account)
 	if err != nil {
 		return 0, err
 	}
-	var of []*linkv1.Group
+	var linkGroups []*linkv1.Group
 	for _, g := range groups {
 		if g.GetRelType() != "" {
-			of = append(of, g)
+			linkGroups = append(linkGroups, g)
 		}
 	}
-	return w.countOf(ctx, account, of)
+	return w.countGroups(ctx, account, linkGroups)
 }
 
-func (w *Writer) countOf(ctx context.Context, account string, groups []*linkv1.Group) (total int, err error) {
+func (w *Writer) countGroups(ctx context.Context, account string, groups []*linkv1.Group) (total int, err error) {
 	for _, g := range groups {
-		count, _, err := w.Digest(ctx, account, g, AtHashes)
+		count, _, err := w.Digest(ctx, account, g, VerifyNever)
 		if err != nil {
 			return 0, err
 		}
@@ -251,40 +251,40 @@ func (w *Writer) countOf(ctx context.Context, account string, groups []*linkv1.G
 	return total, nil
 }
 
-func (w *Writer) presentRows(ctx context.Context, items []*item) (map[string]bool, error) {
-	present := map[string]bool{}
+func (w *Writer) existingRows(ctx context.Context, items []*item) (map[string]bool, error) {
+	existing := map[string]bool{}
 	byTable := map[string][]store.Row{}
 	for _, it := range items {
 		byTable[w.rowTable(it.typ)] = append(byTable[w.rowTable(it.typ)], it.row)
 	}
 	for table, rows := range byTable {
-		ids, err := w.o.Store.ExistingRows(ctx, table, rows)
+		ids, err := w.opts.Store.ExistingRows(ctx, table, rows)
 		if err != nil {
 			return nil, err
 		}
 		for _, it := range items {
 			if ids[it.row.ID] && w.rowTable(it.typ) == table {
-				present[it.identity()] = true
+				existing[it.identity()] = true
 			}
 		}
 	}
-	return present, nil
+	return existing, nil
 }
 
-func (w *Writer) presentLinks(ctx context.Context, items []*item) (map[string]bool, error) {
-	present := map[string]bool{}
+func (w *Writer) existingLinks(ctx context.Context, items []*item) (map[string]bool, error) {
+	existing := map[string]bool{}
 	byTable := map[string][]string{}
 	for _, it := range items {
 		byTable[w.linkTable(it.typ)] = append(byTable[w.linkTable(it.typ)], it.link.UUID)
 	}
 	for table, ids := range byTable {
-		there, err := w.o.Store.ExistingLinks(ctx, table, ids)
+		found, err := w.opts.Store.ExistingLinks(ctx, table, ids)
 		if err != nil {
 			return nil, err
 		}
-		for id := range there {
-			present[id] = true // a link's identity
+		for id := range found {
+			existing[id] = true // a link's identity
 		}
 	}
-	return present, nil
+	return existing, nil
 }

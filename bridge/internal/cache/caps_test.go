@@ -12,7 +12,7 @@ import (
 
 func TestOneAccountCannotFillTheTables(t *testing.T) {
 	d := storetest.Start(t).Database(t)
-	b := newBench(t, d, cache.Options{MaximumApplications: 5, MaximumLinks: 5})
+	b := newBench(t, d, cache.Options{MaxApplications: 5, MaxLinks: 5})
 	greedy, modest := b.attach("greedy"), b.attach("modest")
 	application := func(account string, n int) *linkv1.Change {
 		return put(account, key("applications", "", fmt.Sprint("app-", n)), "")
@@ -58,7 +58,7 @@ func TestOneAccountCannotFillTheTables(t *testing.T) {
 // TestManyWritesUnderWayHoldACapTogether has writes queued faster than they are committed.
 func TestManyWritesUnderWayHoldACapTogether(t *testing.T) {
 	d := storetest.Start(t).Database(t)
-	b := newBench(t, d, cache.Options{MaximumApplications: 50, Workers: 1})
+	b := newBench(t, d, cache.Options{MaxApplications: 50, Workers: 1})
 	epoch := b.attach("greedy")
 	var under []<-chan cache.Result
 	for n := range 40 {

@@ -12,92 +12,94 @@ import (
 const (
 	// digestReaders questions are open at once. While they are, further ones about the same table gather into one
 	// query.
-	digestReaders = 2
+	maxDigestQueries = 2
 	// digestAgents is how many agents one query asks about.
-	digestAgents = 200
+	maxAgentsPerDigestQuery = 200
 	// digestTimeout ends a query that hangs.
 	digestTimeout = time.Minute
 )
 
 // digests asks for the digests of many accounts at once: one query for each table, as long as there are questions.
-type digests struct {
+type digestBatcher struct {
 	wake chan struct{}
 
 	mu      sync.Mutex
-	tables  []*tableQuestions // in the order of their first question
+	batches []*digestBatch // in the order of their first question
 	stopped bool
 }
 
 // tableQuestions are what is asked about one table.
-type tableQuestions struct {
-	table string
-	links bool
+type digestBatch struct {
+	table       string
+	isLinkTable bool
 	// By agent: those who wait for the answer.
-	asked map[string][]chan<- digestAnswer
-	order []string
+	waiters map[string][]chan<- digestResult
+	agents  []string
 }
 
-type digestAnswer struct {
+type digestResult struct {
 	digest store.Digest
 	err    error
 }
 
-func newDigests() *digests { return &digests{wake: make(chan struct{}, digestReaders)} }
+func newDigestBatcher() *digestBatcher {
+	return &digestBatcher{wake: make(chan struct{}, maxDigestQueries)}
+}
 
 // ask returns the digest of an agent's rows in a table, or of a rel agent's links.
-func (d *digests) ask(ctx context.Context, table string, links bool, agent string) (store.Digest, error) {
-	answer := make(chan digestAnswer, 1)
-	if !d.add(table, links, agent, answer) {
+func (d *digestBatcher) fetch(ctx context.Context, table string, links bool, agent string) (store.Digest, error) {
+	result := make(chan digestResult, 1)
+	if !d.enqueue(table, links, agent, result) {
 		return store.Digest{}, ErrStopped
 	}
 	wake.Up(d.wake)
 	select {
-	case a := <-answer:
+	case a := <-result:
 		return a.digest, a.err
 	case <-ctx.Done():
 		return store.Digest{}, ctx.Err()
 	}
 }
 
-func (d *digests) add(table string, links bool, agent string, answer chan<- digestAnswer) bool {
+func (d *digestBatcher) enqueue(table string, links bool, agent string, result chan<- digestResult) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.stopped {
 		return false
 	}
-	var q *tableQuestions
-	for _, t := range d.tables {
-		if t.table == table && len(t.order) < digestAgents {
-			q = t
+	var batch *digestBatch
+	for _, t := range d.batches {
+		if t.table == table && len(t.agents) < maxAgentsPerDigestQuery {
+			batch = t
 		}
 	}
-	if q == nil {
-		q = &tableQuestions{table: table, links: links, asked: map[string][]chan<- digestAnswer{}}
-		d.tables = append(d.tables, q)
+	if batch == nil {
+		batch = &digestBatch{table: table, isLinkTable: links, waiters: map[string][]chan<- digestResult{}}
+		d.batches = append(d.batches, batch)
 	}
-	if _, there := q.asked[agent]; !there {
-		q.order = append(q.order, agent)
+	if _, ok := batch.waiters[agent]; !ok {
+		batch.agents = append(batch.agents, agent)
 	}
-	q.asked[agent] = append(q.asked[agent], answer)
+	batch.waiters[agent] = append(batch.waiters[agent], result)
 	return true
 }
 
-func (d *digests) next() *tableQuestions {
+func (d *digestBatcher) nextBatch() *digestBatch {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if len(d.tables) == 0 {
+	if len(d.batches) == 0 {
 		return nil
 	}
-	q := d.tables[0]
-	d.tables = d.tables[1:]
-	return q
+	batch := d.batches[0]
+	d.batches = d.batches[1:]
+	return batch
 }
 
 // run answers questions until ctx ends.
-func (d *digests) run(ctx context.Context, s *store.Store) error {
+func (d *digestBatcher) run(ctx context.Context, s *store.Store) error {
 	for {
-		q := d.next()
-		if q == nil {
+		batch := d.nextBatch()
+		if batch == nil {
 			select {
 			case <-ctx.Done():
 				return nil
@@ -105,34 +107,35 @@ func (d *digests) run(ctx context.Context, s *store.Store) error {
 			}
 			continue
 		}
-		q.answer(d.read(ctx, s, q))
+		batch.respond(d.query(ctx, s, batch))
 	}
 }
 
-func (d *digests) read(ctx context.Context, s *store.Store, q *tableQuestions) (map[string]store.Digest, error) {
+func (d *digestBatcher) query(ctx context.Context, s *store.Store, batch *digestBatch) (map[string]store.Digest,
+	error) {
 	ctx, cancel := context.WithTimeout(ctx, digestTimeout)
 	defer cancel()
-	if q.links {
-		return s.LinkDigests(ctx, q.table, q.order)
+	if batch.isLinkTable {
+		return s.LinkDigests(ctx, batch.table, batch.agents)
 	}
-	return s.RowDigests(ctx, q.table, q.order)
+	return s.RowDigests(ctx, batch.table, batch.agents)
 }
 
-func (q *tableQuestions) answer(found map[string]store.Digest, err error) {
-	for agent, waiting := range q.asked {
-		for _, answer := range waiting {
-			answer <- digestAnswer{digest: found[agent], err: err}
+func (batch *digestBatch) respond(found map[string]store.Digest, err error) {
+	for agent, waiting := range batch.waiters {
+		for _, result := range waiting {
+			result <- digestResult{digest: found[agent], err: err}
 		}
 	}
 }
 
 // stop refuses further questions and ends those that wait.
-func (d *digests) stop() {
+func (d *digestBatcher) stop() {
 	d.mu.Lock()
-	left := d.tables
-	d.tables, d.stopped = nil, true
+	pending := d.batches
+	d.batches, d.stopped = nil, true
 	d.mu.Unlock()
-	for _, q := range left {
-		q.answer(nil, ErrStopped)
+	for _, batch := range pending {
+		batch.respond(nil, ErrStopped)
 	}
 }

@@ -11,72 +11,73 @@ import (
 
 // maximumKinds is how many custom kinds one account may have tables for where its policy wants all, so that none uses
 // up those that there are for all accounts.
-const maximumKinds = limits.KindsOfAccount
+const maxCustomKinds = limits.KindsOfAccount
 
 // entitlement is which kinds an account may have rows of: those that its policy has the agent cache, whatever the agent
 // says.
-type entitlement struct {
-	all bool
+type kindFilter struct {
+	allowAll bool
 	// named and omitted are types in lower case.
-	named, omitted map[string]bool
+	included, excluded map[string]bool
 	// others is how many types there may be besides: kinds of the policy that only the API server can resolve (plurals,
 	// short names, kinds without their group).
-	others int
+	maxAdmitted int
 	// admitted are the types among those others that were met.
 	admitted map[cats.Type]bool
 }
 
 // newEntitlement makes what a policy says; nil: every kind.
-func newEntitlement(p *linkv1.CachePolicy) *entitlement {
-	e := &entitlement{
-		all:      p == nil || p.GetAll(),
-		named:    map[string]bool{},
-		omitted:  map[string]bool{},
+func newKindFilter(p *linkv1.CachePolicy) *kindFilter {
+	f := &kindFilter{
+		allowAll: p == nil || p.GetAll(),
+		included: map[string]bool{},
+		excluded: map[string]bool{},
 		admitted: map[cats.Type]bool{},
 	}
 	for _, kind := range p.GetOmitKinds() {
-		e.omitted[strings.ToLower(string(cats.ParseType(kind)))] = true
+		f.excluded[strings.ToLower(string(cats.ParseType(kind)))] = true
 	}
 	switch {
-	case e.all:
-		e.others = maximumKinds
+	case f.allowAll:
+		f.maxAdmitted = maxCustomKinds
 	case len(p.GetKinds()) == 0:
 		for _, t := range cats.DefaultTypes() {
-			e.named[strings.ToLower(string(t))] = true
+			f.included[strings.ToLower(string(t))] = true
 		}
 	}
 	for _, kind := range p.GetKinds() {
 		t := cats.ParseType(kind)
-		e.named[strings.ToLower(string(t))] = true
+		f.included[strings.ToLower(string(t))] = true
 		if !t.Native() {
-			e.others++
+			f.maxAdmitted++
 		}
 	}
-	return e
+	return f
 }
 
 // covers tells whether the policy has that type cached.
-func (e *entitlement) covers(t cats.Type) bool {
+func (f *kindFilter) includes(t cats.Type) bool {
 	name := strings.ToLower(string(t))
-	return t == cats.Applications || t == cats.Clusters || !e.omitted[name] && (e.all || e.named[name] || e.admitted[t])
+	return t == cats.Applications || t == cats.Clusters || !f.excluded[name] && (f.allowAll || f.included[name] ||
+		f.admitted[t])
 }
 
 // check says why an account may have no row of a type.
-func (e *entitlement) check(t cats.Type) error {
+func (f *kindFilter) admit(t cats.Type) error {
 	name := strings.ToLower(string(t))
 	switch {
-	case t == cats.Applications, t == cats.Clusters, e.admitted[t]:
+	case t == cats.Applications, t == cats.Clusters, f.admitted[t]:
 		return nil
-	case e.omitted[name]:
+	case f.excluded[name]:
 		return fmt.Errorf("type %s is not cached for this account: excluded by cache.policies", t)
-	case e.named[name], e.all && t.Native():
+	case f.included[name], f.allowAll && t.Native():
 		return nil
-	case len(e.admitted) < e.others:
-		e.admitted[t] = true
+	case len(f.admitted) < f.maxAdmitted:
+		f.admitted[t] = true
 		return nil
-	case e.all:
+	case f.allowAll:
 		return fmt.Errorf("cannot store type %s: the account has reached its limit of %d custom kinds",
-			t, maximumKinds)
+			t, maxCustomKinds)
 	}
 	return fmt.Errorf("type %s is not cached for this account: not listed in cache.policies", t)
 }

@@ -57,7 +57,7 @@ func readOnly(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	// Several connections that nobody uses at the moment.
 	for range 8 {
 		b.until("digests are read", func() bool {
-			_, _, err := b.writer.Digest(t.Context(), "a", podRows, cache.AtSomeRows)
+			_, _, err := b.writer.Digest(t.Context(), "a", podRows, cache.VerifyRateLimited)
 			return err == nil
 		})
 	}

@@ -228,7 +228,7 @@ func dropped(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	epoch := b.attach("a")
 	b.mustWrite("a", epoch, put("a", pod("p"), "1"))
 	b.Exec(t, "DROP TABLE cats_v1_pod, cats_v1_pod_rel")
-	if count, _, err := b.writer.Digest(t.Context(), "a", podRows, cache.AtSomeRows); err != nil || count != 0 {
+	if count, _, err := b.writer.Digest(t.Context(), "a", podRows, cache.VerifyRateLimited); err != nil || count != 0 {
 		t.Errorf("digest of a missing table: %d, %v", count, err)
 	}
 	b.mustWrite("a", epoch, put("a", pod("p"), "1"))
@@ -251,7 +251,7 @@ func dropped(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 }
 
 func full(t *testing.T, _ *storetest.Server, d *storetest.DB) {
-	b := newBench(t, d, cache.Options{QueueChanges: 10, Workers: 2})
+	b := newBench(t, d, cache.Options{MaxQueueChanges: 10, Workers: 2})
 	epoch := b.attach("a")
 	tx, err := b.SQL.BeginTx(t.Context(), nil)
 	if err != nil {
@@ -273,8 +273,8 @@ func full(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	if !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("the eleventh change: %v", err)
 	}
-	if b.writer.Oldest() < 200*time.Millisecond {
-		t.Errorf("the oldest has waited %s", b.writer.Oldest())
+	if b.writer.OldestWriteAge() < 200*time.Millisecond {
+		t.Errorf("the oldest has waited %s", b.writer.OldestWriteAge())
 	}
 	if err := tx.Rollback(); err != nil {
 		t.Fatal(err)
@@ -294,7 +294,7 @@ func full(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 
 func stopped(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	s := d.Open(t)
-	w := cache.New(cache.Options{Store: s, QueueChanges: 2})
+	w := cache.New(cache.Options{Store: s, MaxQueueChanges: 2})
 	ended := make(chan cache.Result, 2)
 	submit := func() error {
 		return w.Submit(t.Context(), cache.Write{Account: "a", Instance: "instance", Epoch: 1,
@@ -324,7 +324,7 @@ func stopped(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	if err := submit(); !errors.Is(err, cache.ErrStopped) {
 		t.Errorf("submit after the end: %v", err)
 	}
-	if _, _, err := w.Digest(t.Context(), "a", podRows, cache.AtSomeRows); !errors.Is(err, cache.ErrStopped) {
+	if _, _, err := w.Digest(t.Context(), "a", podRows, cache.VerifyRateLimited); !errors.Is(err, cache.ErrStopped) {
 		t.Errorf("digest after the end: %v", err)
 	}
 }

@@ -16,33 +16,33 @@ import (
 // Limits of the JSON reader that Clouddriver reads bodies with (Jackson's StreamReadConstraints), with room to spare. A
 // body beyond them would break every view that it appears in, other accounts' objects included.
 const (
-	maximumDepth  = limits.BodyDepth
-	maximumNumber = limits.BodyNumberLength // characters
-	maximumName   = limits.BodyNameBytes    // bytes of a field's name; Jackson reads 50,000 characters
+	maxDepth        = limits.BodyDepth
+	maxNumberLength = limits.BodyNumberLength // characters
+	maxNameBytes    = limits.BodyNameBytes    // bytes of a field's name; Jackson reads 50,000 characters
 )
 
 var (
-	errJSON      = errors.New("body is not valid JSON")
-	errUTF8      = errors.New("body is not valid UTF-8")
-	errSurrogate = errors.New("body contains an unpaired surrogate")
-	errDepth     = fmt.Errorf("body is nested deeper than %d levels", maximumDepth)
-	errNumber    = fmt.Errorf("body contains a number longer than %d characters", maximumNumber)
-	errName      = fmt.Errorf("body contains a field name longer than %d bytes", maximumName)
-	errObject    = errors.New("expected a JSON object")
+	errInvalidJSON       = errors.New("body is not valid JSON")
+	errInvalidUTF8       = errors.New("body is not valid UTF-8")
+	errUnpairedSurrogate = errors.New("body contains an unpaired surrogate")
+	errTooDeep           = fmt.Errorf("body is nested deeper than %d levels", maxDepth)
+	errNumberTooLong     = fmt.Errorf("body contains a number longer than %d characters", maxNumberLength)
+	errNameTooLong       = fmt.Errorf("body contains a field name longer than %d bytes", maxNameBytes)
+	errNotObject         = errors.New("expected a JSON object")
 )
 
 // reader reads a body once, from its first byte to its last. Each method reads one value, and whatever they read is
 // known afterwards to be JSON (RFC 8259) in UTF-8 within the limits above. After an error a reader is of no use.
-type reader struct {
+type jsonReader struct {
 	data  []byte
-	at    int
+	pos   int
 	depth int
 }
 
 // peek returns the next byte that is not space, without reading it; 0 at the end.
-func (r *reader) peek() byte {
-	for ; r.at < len(r.data); r.at++ {
-		switch c := r.data[r.at]; c {
+func (r *jsonReader) peek() byte {
+	for ; r.pos < len(r.data); r.pos++ {
+		switch c := r.data[r.pos]; c {
 		case ' ', '\n', '\t', '\r':
 		default:
 			return c
@@ -52,143 +52,143 @@ func (r *reader) peek() byte {
 }
 
 // next reads one byte, which has to be c.
-func (r *reader) next(c byte) error {
+func (r *jsonReader) expectByte(c byte) error {
 	if r.peek() != c {
-		return errJSON
+		return errInvalidJSON
 	}
-	r.at++
+	r.pos++
 	return nil
 }
 
 // end makes sure that nothing is left.
-func (r *reader) end() error {
-	if r.peek(); r.at < len(r.data) {
-		return errJSON
+func (r *jsonReader) expectEOF() error {
+	if r.peek(); r.pos < len(r.data) {
+		return errInvalidJSON
 	}
 	return nil
 }
 
 // skip reads a value of which nothing else is wanted.
-func (r *reader) skip() error {
+func (r *jsonReader) skipValue() error {
 	switch c := r.peek(); c {
 	case '"':
-		_, _, err := r.characters()
+		_, _, err := r.readRawString()
 		return err
 	case '{':
-		return r.members(nil)
+		return r.readMembers(nil)
 	case '[':
-		return r.elements((*reader).skip)
+		return r.readElements((*jsonReader).skipValue)
 	case 't':
-		return r.word("true")
+		return r.expectLiteral("true")
 	case 'f':
-		return r.word("false")
+		return r.expectLiteral("false")
 	case 'n':
-		return r.word("null")
+		return r.expectLiteral("null")
 	default:
-		_, err := r.number()
+		_, err := r.readNumber()
 		return err
 	}
 }
 
 // word reads a word, which has to be this one.
-func (r *reader) word(word string) error {
-	if !bytes.HasPrefix(r.data[r.at:], []byte(word)) {
-		return errJSON
+func (r *jsonReader) expectLiteral(literal string) error {
+	if !bytes.HasPrefix(r.data[r.pos:], []byte(literal)) {
+		return errInvalidJSON
 	}
-	r.at += len(word)
+	r.pos += len(literal)
 	return nil
 }
 
 // null reads null, if that comes next.
-func (r *reader) null() (bool, error) {
+func (r *jsonReader) consumeNull() (bool, error) {
 	if r.peek() != 'n' {
 		return false, nil
 	}
-	return true, r.word("null")
+	return true, r.expectLiteral("null")
 }
 
 // text reads a string and returns what it says; name is for the error.
-func (r *reader) text(name string) ([]byte, error) {
+func (r *jsonReader) readString(name string) ([]byte, error) {
 	if r.peek() != '"' {
 		return nil, fmt.Errorf("%s is not a string", name)
 	}
-	raw, escaped, err := r.characters()
+	raw, escaped, err := r.readRawString()
 	if err != nil || !escaped {
 		return raw, err
 	}
-	return unescaped(raw)
+	return unescape(raw)
 }
 
 // unescaped is what a string with escapes says.
-func unescaped(raw []byte) ([]byte, error) {
+func unescape(raw []byte) ([]byte, error) {
 	var text string
 	if err := json.Unmarshal(append(append([]byte{'"'}, raw...), '"'), &text); err != nil {
-		return nil, errJSON
+		return nil, errInvalidJSON
 	}
 	return []byte(text), nil
 }
 
 // object reads an object and calls f for each member, to read its value. A name that comes twice is an error: readers
 // do not agree which one counts.
-func (r *reader) object(f func(name []byte) error) error {
+func (r *jsonReader) readObject(f func(name []byte) error) error {
 	if r.peek() != '{' {
-		return errObject
+		return errNotObject
 	}
-	var seen names
-	return r.members(func(raw []byte, escaped bool) (err error) {
+	var seen nameSet
+	return r.readMembers(func(raw []byte, escaped bool) (err error) {
 		if escaped {
-			if raw, err = unescaped(raw); err != nil {
+			if raw, err = unescape(raw); err != nil {
 				return err
 			}
 		}
 		if !seen.add(raw) {
-			return fmt.Errorf("duplicate field %q", truncate.Text(string(raw), longestShown))
+			return fmt.Errorf("duplicate field %q", truncate.Text(string(raw), maxQuotedLength))
 		}
 		return f(raw)
 	})
 }
 
 // members reads an object, and the values of its members by f; nil skips them.
-func (r *reader) members(f func(name []byte, escaped bool) error) error {
-	return r.inside('}', func(r *reader) error {
+func (r *jsonReader) readMembers(f func(name []byte, escaped bool) error) error {
+	return r.readDelimited('}', func(r *jsonReader) error {
 		if r.peek() != '"' {
-			return errJSON
+			return errInvalidJSON
 		}
-		name, escaped, err := r.characters()
+		name, escaped, err := r.readRawString()
 		if err != nil {
 			return err
 		}
-		if len(name) > maximumName {
-			return errName
+		if len(name) > maxNameBytes {
+			return errNameTooLong
 		}
-		if err := r.next(':'); err != nil {
+		if err := r.expectByte(':'); err != nil {
 			return err
 		}
 		if f == nil {
-			return r.skip()
+			return r.skipValue()
 		}
 		return f(name, escaped)
 	})
 }
 
 // list reads a list, its elements by f; name is for the error.
-func (r *reader) list(name string, f func(*reader) error) error {
+func (r *jsonReader) readArray(name string, f func(*jsonReader) error) error {
 	if r.peek() != '[' {
 		return fmt.Errorf("%s is not a list", name)
 	}
-	return r.elements(f)
+	return r.readElements(f)
 }
 
-func (r *reader) elements(f func(*reader) error) error { return r.inside(']', f) }
+func (r *jsonReader) readElements(f func(*jsonReader) error) error { return r.readDelimited(']', f) }
 
 // inside reads an opening bracket, what f reads between commas, and the closing bracket.
-func (r *reader) inside(last byte, f func(*reader) error) error {
-	if r.depth++; r.depth > maximumDepth {
-		return errDepth
+func (r *jsonReader) readDelimited(closing byte, f func(*jsonReader) error) error {
+	if r.depth++; r.depth > maxDepth {
+		return errTooDeep
 	}
-	r.at++
-	if r.peek() == last {
-		r.at, r.depth = r.at+1, r.depth-1
+	r.pos++
+	if r.peek() == closing {
+		r.pos, r.depth = r.pos+1, r.depth-1
 		return nil
 	}
 	for {
@@ -196,139 +196,139 @@ func (r *reader) inside(last byte, f func(*reader) error) error {
 			return err
 		}
 		switch r.peek() {
-		case last:
-			r.at, r.depth = r.at+1, r.depth-1
+		case closing:
+			r.pos, r.depth = r.pos+1, r.depth-1
 			return nil
 		case ',':
-			r.at++
+			r.pos++
 		default:
-			return errJSON
+			return errInvalidJSON
 		}
 	}
 }
 
 // number reads a number and returns it as it is written.
-func (r *reader) number() ([]byte, error) {
-	start := r.at
-	if r.is('-') {
-		r.at++
+func (r *jsonReader) readNumber() ([]byte, error) {
+	start := r.pos
+	if r.nextIs('-') {
+		r.pos++
 	}
-	if r.is('0') {
-		r.at++
-	} else if !r.digits() {
-		return nil, errJSON
+	if r.nextIs('0') {
+		r.pos++
+	} else if !r.consumeDigits() {
+		return nil, errInvalidJSON
 	}
-	if r.is('.') {
-		if r.at++; !r.digits() {
-			return nil, errJSON
+	if r.nextIs('.') {
+		if r.pos++; !r.consumeDigits() {
+			return nil, errInvalidJSON
 		}
 	}
-	if r.is('e') || r.is('E') {
-		if r.at++; r.is('+') || r.is('-') {
-			r.at++
+	if r.nextIs('e') || r.nextIs('E') {
+		if r.pos++; r.nextIs('+') || r.nextIs('-') {
+			r.pos++
 		}
-		if !r.digits() {
-			return nil, errJSON
+		if !r.consumeDigits() {
+			return nil, errInvalidJSON
 		}
 	}
-	if r.at-start > maximumNumber {
-		return nil, errNumber
+	if r.pos-start > maxNumberLength {
+		return nil, errNumberTooLong
 	}
-	return r.data[start:r.at], nil
+	return r.data[start:r.pos], nil
 }
 
-func (r *reader) is(c byte) bool { return r.at < len(r.data) && r.data[r.at] == c }
+func (r *jsonReader) nextIs(c byte) bool { return r.pos < len(r.data) && r.data[r.pos] == c }
 
 // digits tells whether there was at least one.
-func (r *reader) digits() bool {
-	start := r.at
-	for r.at < len(r.data) && r.data[r.at] >= '0' && r.data[r.at] <= '9' {
-		r.at++
+func (r *jsonReader) consumeDigits() bool {
+	start := r.pos
+	for r.pos < len(r.data) && r.data[r.pos] >= '0' && r.data[r.pos] <= '9' {
+		r.pos++
 	}
-	return r.at > start
+	return r.pos > start
 }
 
 // characters reads a string that begins here and returns what is between its quotes, as it is written.
-func (r *reader) characters() (raw []byte, escaped bool, err error) {
-	data, i := r.data, r.at+1
+func (r *jsonReader) readRawString() (raw []byte, escaped bool, err error) {
+	data, i := r.data, r.pos+1
 	start := i
 	for i < len(data) {
 		// Eight bytes at once: most of a body is long strings.
 		if i+8 <= len(data) {
-			marks := special(binary.LittleEndian.Uint64(data[i:]))
+			marks := specialByteMask(binary.LittleEndian.Uint64(data[i:]))
 			if i += bits.TrailingZeros64(marks) / 8; marks == 0 {
 				continue
 			}
 		}
 		switch c := data[i]; {
 		case c == '"':
-			r.at = i + 1
+			r.pos = i + 1
 			return data[start:i], escaped, nil
 		case c == '\\':
-			n, err := escape(data[i:])
+			n, err := escapeLength(data[i:])
 			if err != nil {
 				return nil, false, err
 			}
 			i, escaped = i+n, true
 		case c < 0x20:
-			return nil, false, errJSON
+			return nil, false, errInvalidJSON
 		case c < utf8.RuneSelf:
 			i++
 		default:
 			char, n := utf8.DecodeRune(data[i:])
 			if char == utf8.RuneError && n == 1 {
-				return nil, false, errUTF8
+				return nil, false, errInvalidUTF8
 			}
 			i += n
 		}
 	}
-	return nil, false, errJSON
+	return nil, false, errInvalidJSON
 }
 
 // special marks, by their highest bit, bytes of a word that are a quote, a backslash, a control character or no ASCII.
 // The lowest mark is right; those above it may be of bytes that are nothing special.
-func special(word uint64) uint64 {
+func specialByteMask(word uint64) uint64 {
 	const (
-		each  = 0x0101010101010101
-		high  = each << 7
-		quote = each * '"'
-		slash = each * '\\'
+		ones      = 0x0101010101010101
+		high      = ones << 7
+		quote     = ones * '"'
+		backslash = ones * '\\'
 	)
-	return (word | (word - each*0x20) | ((word ^ quote) - each) | ((word ^ slash) - each)) & high
+	return (word | (word - ones*0x20) | ((word ^ quote) - ones) | ((word ^ backslash) - ones)) & high
 }
 
 // escape is the length of the escape that begins data. Halves of UTF-16 surrogate pairs, which only an escape can hold,
 // are refused: Jackson reads them and fails when it shall write them into an answer.
-func escape(data []byte) (int, error) {
+func escapeLength(data []byte) (int, error) {
 	if len(data) < 2 {
-		return 0, errJSON
+		return 0, errInvalidJSON
 	}
 	if data[1] != 'u' {
 		if bytes.IndexByte([]byte(`"\/bfnrt`), data[1]) < 0 {
-			return 0, errJSON
+			return 0, errInvalidJSON
 		}
 		return 2, nil
 	}
-	unit, err := hex4(data[2:])
+	unit, err := parseHex4(data[2:])
 	switch {
 	case err != nil || unit < 0xD800 || unit > 0xDFFF:
 		return 6, err
 	case unit >= 0xDC00 || len(data) < 8 || data[6] != '\\' || data[7] != 'u':
-		return 0, errSurrogate
+		return 0, errUnpairedSurrogate
 	}
-	switch low, err := hex4(data[8:]); {
+	switch low, err := parseHex4(data[8:]); {
 	case err != nil:
 		return 0, err
 	case low < 0xDC00 || low > 0xDFFF:
-		return 0, errSurrogate
+		return 0, errUnpairedSurrogate
 	}
 	return 12, nil
 }
 
 // hex4 is the number that four hexadecimal digits are.
-func hex4(data []byte) (n int, err error) {
+func parseHex4(data []byte) (n int, err error) {
 	if len(data) < 4 {
-		return 0, errJSON
+		return 0, errInvalidJSON
 	}
 	for _, c := range data[:4] {
 		switch {
@@ -337,37 +337,37 @@ func hex4(data []byte) (n int, err error) {
 		case c|0x20 >= 'a' && c|0x20 <= 'f':
 			n = n<<4 | int(c|0x20-'a'+10)
 		default:
-			return 0, errJSON
+			return 0, errInvalidJSON
 		}
 	}
 	return n, nil
 }
 
 // names is a set of names: a list while they are few.
-type names struct {
-	few  [12][]byte
-	n    int
-	more map[string]struct{}
+type nameSet struct {
+	inline   [12][]byte
+	n        int
+	overflow map[string]struct{}
 }
 
 // add tells whether the name is new.
-func (s *names) add(name []byte) bool {
-	for _, known := range s.few[:s.n] {
+func (s *nameSet) add(name []byte) bool {
+	for _, known := range s.inline[:s.n] {
 		if bytes.Equal(known, name) {
 			return false
 		}
 	}
-	if s.n < len(s.few) {
-		s.few[s.n] = name
+	if s.n < len(s.inline) {
+		s.inline[s.n] = name
 		s.n++
 		return true
 	}
-	if _, known := s.more[string(name)]; known {
+	if _, known := s.overflow[string(name)]; known {
 		return false
 	}
-	if s.more == nil {
-		s.more = map[string]struct{}{}
+	if s.overflow == nil {
+		s.overflow = map[string]struct{}{}
 	}
-	s.more[string(name)] = struct{}{}
+	s.overflow[string(name)] = struct{}{}
 	return true
 }

@@ -9,24 +9,24 @@ import (
 )
 
 // layout is which tables there are and where their links lead.
-type layout struct {
-	probes []store.Probe
-	read   time.Time
+type tableLayout struct {
+	probes   []store.Probe
+	loadedAt time.Time
 }
 
 // layoutAge is how old the layout may be when an account is looked for.
-const layoutAge = 10 * time.Second
+const layoutTTL = 10 * time.Second
 
-func (w *Writer) probes(ctx context.Context) ([]store.Probe, error) {
+func (w *Writer) loadProbes(ctx context.Context) ([]store.Probe, error) {
 	w.layoutMu.Lock()
 	defer w.layoutMu.Unlock()
 	if w.layoutOutdated.Swap(false) {
-		w.layout = layout{}
+		w.layout = tableLayout{}
 	}
-	if time.Since(w.layout.read) < layoutAge {
+	if time.Since(w.layout.loadedAt) < layoutTTL {
 		return w.layout.probes, nil
 	}
-	rows, links, err := w.o.Store.CacheTables(ctx)
+	rows, links, err := w.opts.Store.CacheTables(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +35,7 @@ func (w *Writer) probes(ctx context.Context) ([]store.Probe, error) {
 		probes = append(probes, store.Probe{Table: table})
 	}
 	for _, table := range links {
-		types, err := w.o.Store.LinkTypes(ctx, table)
+		types, err := w.opts.Store.LinkTypes(ctx, table)
 		if err != nil {
 			return nil, err
 		}
@@ -43,14 +43,14 @@ func (w *Writer) probes(ctx context.Context) ([]store.Probe, error) {
 			probes = append(probes, store.Probe{Table: table, RelType: t})
 		}
 	}
-	w.layout = layout{probes: probes, read: time.Now()}
+	w.layout = tableLayout{probes: probes, loadedAt: time.Now()}
 	return probes, nil
 }
 
-func (w *Writer) forgetLayout() {
+func (w *Writer) invalidateLayout() {
 	w.layoutMu.Lock()
 	defer w.layoutMu.Unlock()
-	w.layout = layout{}
+	w.layout = tableLayout{}
 }
 
 // writtenGroup identifies the rows of a type, or its links to relType.
@@ -62,7 +62,7 @@ type writtenGroup struct {
 // noteWritten outdates the layout when a committed task is this writer's first to store a group. Otherwise an agent
 // that restarts within layoutAge would be told that the tables hold nothing of that group, and would not delete stale
 // rows. It does not take layoutMu, which is held during queries.
-func (w *Writer) noteWritten(t *task) {
+func (w *Writer) recordWrittenGroups(t *task) {
 	var previous writtenGroup
 	for i := range t.items {
 		group := writtenGroup{t.items[i].typ, t.items[i].relType}
@@ -70,7 +70,7 @@ func (w *Writer) noteWritten(t *task) {
 			continue
 		}
 		previous = group
-		if _, known := w.written.LoadOrStore(group, true); !known {
+		if _, known := w.writtenGroups.LoadOrStore(group, true); !known {
 			w.layoutOutdated.Store(true)
 		}
 	}

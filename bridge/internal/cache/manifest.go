@@ -13,124 +13,124 @@ import (
 // on anything else, and with one object fails every view that it appears in, other accounts' objects included.
 
 // manifest reads the manifest in the row of a key.
-func (r *reader) manifest(key cats.Key) error {
+func (r *jsonReader) readManifest(key cats.Key) error {
 	var apiVersion, kind []byte
-	seen := false
-	err := r.object(func(name []byte) (err error) {
+	hasMetadata := false
+	err := r.readObject(func(name []byte) (err error) {
 		switch string(name) {
 		case "apiVersion":
-			apiVersion, err = r.text("apiVersion")
+			apiVersion, err = r.readString("apiVersion")
 		case "kind":
-			kind, err = r.text("kind")
+			kind, err = r.readString("kind")
 		case "metadata":
-			seen = true
-			err = r.metadata(key)
+			hasMetadata = true
+			err = r.readMetadata(key)
 		case "spec", "status":
 			// Handlers of the kinds that Clouddriver knows read both as objects (KubernetesStatefulSetHandler and
 			// others). Of custom resources it takes any value since 1.27 (KubernetesManifest.getSpecAsMap).
 			if c := r.peek(); c != '{' && c != 'n' && key.Type.Native() {
 				return fmt.Errorf("%s is not an object", name)
 			}
-			err = r.skip()
+			err = r.skipValue()
 		default:
-			err = r.skip()
+			err = r.skipValue()
 		}
 		return err
 	})
 	switch {
 	case err != nil:
 		return fmt.Errorf("manifest: %w", err)
-	case !seen:
+	case !hasMetadata:
 		return errors.New("manifest: metadata is missing")
 	case cats.TypeOf(string(apiVersion), string(kind)) != key.Type:
 		return fmt.Errorf(
 			"manifest has kind %q and apiVersion %q, but the cache key has type %s",
-			truncate.Text(string(kind), longestShown),
-			truncate.Text(string(apiVersion), longestShown),
+			truncate.Text(string(kind), maxQuotedLength),
+			truncate.Text(string(apiVersion), maxQuotedLength),
 			key.Type,
 		)
 	}
 	return nil
 }
 
-func (r *reader) metadata(key cats.Key) error {
+func (r *jsonReader) readMetadata(key cats.Key) error {
 	var name, namespace []byte
-	err := r.object(func(field []byte) (err error) {
+	err := r.readObject(func(field []byte) (err error) {
 		switch string(field) {
 		case "name":
-			name, err = r.text("name")
+			name, err = r.readString("name")
 		case "namespace":
-			namespace, err = r.text("namespace")
+			namespace, err = r.readString("namespace")
 		case "uid":
-			_, err = r.text("uid")
+			_, err = r.readString("uid")
 		case "resourceVersion":
-			_, err = r.text("resourceVersion")
+			_, err = r.readString("resourceVersion")
 		case "generateName":
-			_, err = r.text("generateName")
+			_, err = r.readString("generateName")
 		case "creationTimestamp":
-			err = r.time("creationTimestamp")
+			err = r.readTimestamp("creationTimestamp")
 		case "labels":
-			err = r.texts("labels")
+			err = r.readStringMap("labels")
 		case "annotations":
-			err = r.texts("annotations")
+			err = r.readStringMap("annotations")
 		case "ownerReferences":
-			err = r.owners()
+			err = r.readOwnerReferences()
 		default:
-			err = r.skip()
+			err = r.skipValue()
 		}
 		return err
 	})
 	switch {
 	case err != nil:
 		return fmt.Errorf("metadata: %w", err)
-	case !alike(name, key.Name):
-		return fmt.Errorf("metadata.name is %q, but the cache key has %q", truncate.Text(string(name), longestShown),
-			truncate.Text(key.Name, longestShown))
-	case !alike(namespace, key.Scope):
-		return fmt.Errorf("metadata.namespace is %q, but the cache key has %q", truncate.Text(string(namespace), longestShown),
-			truncate.Text(key.Scope, longestShown))
+	case !matchesKeyPart(name, key.Name):
+		return fmt.Errorf("metadata.name is %q, but the cache key has %q", truncate.Text(string(name), maxQuotedLength),
+			truncate.Text(key.Name, maxQuotedLength))
+	case !matchesKeyPart(namespace, key.Scope):
+		return fmt.Errorf("metadata.namespace is %q, but the cache key has %q", truncate.Text(string(namespace), maxQuotedLength),
+			truncate.Text(key.Scope, maxQuotedLength))
 	}
 	return nil
 }
 
-func (r *reader) time(name string) error {
-	if null, err := r.null(); null || err != nil {
+func (r *jsonReader) readTimestamp(name string) error {
+	if null, err := r.consumeNull(); null || err != nil {
 		return err
 	}
-	t, err := r.text(name)
+	t, err := r.readString(name)
 	if err != nil {
 		return err
 	}
 	if _, err := time.Parse(time.RFC3339, string(t)); err != nil {
-		return fmt.Errorf("%s %q is not a valid timestamp", name, truncate.Text(string(t), longestShown))
+		return fmt.Errorf("%s %q is not a valid timestamp", name, truncate.Text(string(t), maxQuotedLength))
 	}
 	return nil
 }
 
 // texts reads a map of texts.
-func (r *reader) texts(name string) error {
-	if null, err := r.null(); null || err != nil {
+func (r *jsonReader) readStringMap(name string) error {
+	if null, err := r.consumeNull(); null || err != nil {
 		return err
 	}
-	return r.object(func([]byte) error {
+	return r.readObject(func([]byte) error {
 		if r.peek() != '"' {
 			return fmt.Errorf("%s contains a value that is not a string", name)
 		}
-		return r.skip()
+		return r.skipValue()
 	})
 }
 
-func (r *reader) owners() error {
-	if null, err := r.null(); null || err != nil {
+func (r *jsonReader) readOwnerReferences() error {
+	if null, err := r.consumeNull(); null || err != nil {
 		return err
 	}
-	return r.list("ownerReferences", func(r *reader) error {
-		return r.object(func(name []byte) (err error) {
+	return r.readArray("ownerReferences", func(r *jsonReader) error {
+		return r.readObject(func(name []byte) (err error) {
 			switch string(name) {
 			case "apiVersion", "kind", "name", "uid":
-				_, err = r.text("owner reference field")
+				_, err = r.readString("owner reference field")
 			default:
-				err = r.skip()
+				err = r.skipValue()
 			}
 			return err
 		})

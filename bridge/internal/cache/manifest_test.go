@@ -45,7 +45,7 @@ func TestWhatAnAgentRendersOfRealObjectsIsTaken(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if err := checkBody("a", c.Key, id, c.Body); err != nil {
+				if err := validateBody("a", c.Key, id, c.Body); err != nil {
 					t.Errorf("%s: %v\n%.300s", c.Key, err, c.Body)
 				}
 			}
@@ -75,13 +75,13 @@ func TestACustomResourceMayHaveAnyValueAsSpecAndStatus(t *testing.T) {
 		{"v1", "Pod", `"status":"Ready"`, false},
 	} {
 		key := cats.Key{Type: cats.TypeOf(c.apiVersion, c.kind), Scope: "web", Name: "listed"}
-		r := &reader{
+		r := &jsonReader{
 			data: []byte(
 				`{"apiVersion":"` + c.apiVersion + `","kind":"` + c.kind +
 					`","metadata":{"name":"listed","namespace":"web"},` + c.rest + `}`,
 			),
 		}
-		if err := r.manifest(key); (err == nil) != c.taken {
+		if err := r.readManifest(key); (err == nil) != c.taken {
 			t.Errorf("%s %s: %v", c.kind, c.rest, err)
 		}
 	}

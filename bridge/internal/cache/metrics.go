@@ -13,28 +13,28 @@ import (
 
 // metrics are what the writer tells Prometheus.
 type metrics struct {
-	rows, links, deletes prometheus.Counter
-	sameRows, sameLinks  prometheus.Counter
-	rejected             prometheus.Counter
-	fenced               prometheus.Counter
-	failed               prometheus.Counter
-	verified             prometheus.Counter
-	retries              *prometheus.CounterVec
-	seconds              prometheus.Histogram
-	writes               prometheus.Histogram
-	busy                 prometheus.Gauge
-	worked               busy.Loop
+	rows, links, deletes      prometheus.Counter
+	skippedRows, skippedLinks prometheus.Counter
+	rejected                  prometheus.Counter
+	fenced                    prometheus.Counter
+	failed                    prometheus.Counter
+	verified                  prometheus.Counter
+	retries                   *prometheus.CounterVec
+	transactionDuration       prometheus.Histogram
+	transactionWrites         prometheus.Histogram
+	busyWorkers               prometheus.Gauge
+	workerTime                busy.Loop
 
 	// The same as rows and links, for the admin API.
 	rowsPut, linksPut atomic.Uint64
 }
 
-const namespace = "fairlead_bridge"
+const metricsNamespace = "fairlead_bridge"
 
 func newMetrics(r prometheus.Registerer, q *queue, workers int) *metrics {
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{
-			Namespace: namespace,
+			Namespace: metricsNamespace,
 			Subsystem: "cache",
 			Name:      name,
 			Help:      help,
@@ -45,9 +45,9 @@ func newMetrics(r prometheus.Registerer, q *queue, workers int) *metrics {
 			"Rows committed to Clouddriver's cache tables, including unchanged rows."),
 		links: counter("links_put_total",
 			"Links committed to Clouddriver's cache tables, including unchanged links."),
-		sameRows: counter("rows_skipped_total",
+		skippedRows: counter("rows_skipped_total",
 			"Rows skipped because the stored body was identical (a lower bound)."),
-		sameLinks: counter("links_skipped_total",
+		skippedLinks: counter("links_skipped_total",
 			"Links skipped because they already existed."),
 		deletes:  counter("deletes_total", "Row and link deletions committed."),
 		rejected: counter("rejected_total", "Rows and links that could not be stored and were reported back to the agent."),
@@ -57,36 +57,36 @@ func newMetrics(r prometheus.Registerer, q *queue, workers int) *metrics {
 		verified: counter("verified_total",
 			"Rows and links read in full for comparison with the cluster."),
 		retries: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: namespace,
+			Namespace: metricsNamespace,
 			Subsystem: "cache",
 			Name:      "retries_total",
 			Help:      "Transactions retried after a conflict or a failure.",
 		}, []string{"cause"}),
-		seconds: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Namespace: namespace,
+		transactionDuration: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Namespace: metricsNamespace,
 			Subsystem: "cache",
 			Name:      "transaction_duration_seconds",
 			Help:      "Duration of committed transactions.",
 			Buckets:   prometheus.ExponentialBuckets(0.001, 2, 14),
 		}),
-		writes: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Namespace: namespace,
+		transactionWrites: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Namespace: metricsNamespace,
 			Subsystem: "cache",
 			Name:      "transaction_writes",
 			Help:      "Number of writes batched into each transaction.",
 			Buckets:   prometheus.ExponentialBuckets(1, 2, 10),
 		}),
 	}
-	m.busy = prometheus.NewGauge(prometheus.GaugeOpts{Namespace: namespace, Subsystem: "cache", Name: "workers_busy",
-		Help: "Transactions in progress."})
+	m.busyWorkers = prometheus.NewGauge(prometheus.GaugeOpts{Namespace: metricsNamespace, Subsystem: "cache",
+		Name: "workers_busy", Help: "Transactions in progress."})
 	limit := prometheus.NewGauge(prometheus.GaugeOpts{
-		Namespace: namespace,
+		Namespace: metricsNamespace,
 		Subsystem: "cache",
 		Name:      "workers",
 		Help:      "Maximum number of concurrent transactions (cache.workers).",
 	})
 	limit.Set(float64(workers))
-	m.worked = busy.New(namespace, "cache_worker")
+	m.workerTime = busy.New(metricsNamespace, "cache_worker")
 	for _, cause := range []string{"conflict", "failure"} {
 		m.retries.WithLabelValues(cause)
 	}
@@ -95,15 +95,15 @@ func newMetrics(r prometheus.Registerer, q *queue, workers int) *metrics {
 	}
 	gauge := func(name, help string, value func(queueStats) float64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Namespace: namespace,
+			Namespace: metricsNamespace,
 			Subsystem: "cache_queue",
 			Name:      name,
 			Help:      help,
 		},
-			func() float64 { return value(q.look()) })
+			func() float64 { return value(q.currentStats()) })
 	}
-	r.MustRegister(m.rows, m.links, m.sameRows, m.sameLinks, m.worked, m.deletes, m.rejected, m.fenced, m.failed,
-		m.verified, m.retries, m.seconds, m.writes, m.busy, limit,
+	r.MustRegister(m.rows, m.links, m.skippedRows, m.skippedLinks, m.workerTime, m.deletes, m.rejected, m.fenced,
+		m.failed, m.verified, m.retries, m.transactionDuration, m.transactionWrites, m.busyWorkers, limit,
 		gauge("bytes", "Bytes of inventory queued or being written.", func(s queueStats) float64 {
 			return float64(s.bytes)
 		}),
@@ -117,29 +117,29 @@ func newMetrics(r prometheus.Registerer, q *queue, workers int) *metrics {
 			"Fraction of the write queue in use. At 1, agents have to wait.",
 			func(s queueStats) float64 { return s.saturation }),
 		gauge("oldest_seconds", "Age of the oldest unfinished write.", func(s queueStats) float64 {
-			if s.oldest.IsZero() {
+			if s.oldestEnqueuedAt.IsZero() {
 				return 0
 			}
-			return time.Since(s.oldest).Seconds()
+			return time.Since(s.oldestEnqueuedAt).Seconds()
 		}),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Namespace: namespace,
+			Namespace: metricsNamespace,
 			Subsystem: "cache_queue",
 			Name:      "blocked_seconds_total",
 			Help:      "Time that sessions spent waiting for space in the write queue.",
-		}, func() float64 { return q.look().blocked.Seconds() }))
+		}, func() float64 { return q.currentStats().blockedTime.Seconds() }))
 	return m
 }
 
-func (m *metrics) transaction(took time.Duration, tasks []*task, done store.CacheResult) {
-	m.sameRows.Add(float64(done.SkippedRows))
-	m.sameLinks.Add(float64(done.SkippedLinks))
-	m.seconds.Observe(took.Seconds())
-	m.writes.Observe(float64(len(tasks)))
+func (m *metrics) observeTransaction(duration time.Duration, tasks []*task, result store.CacheResult) {
+	m.skippedRows.Add(float64(result.SkippedRows))
+	m.skippedLinks.Add(float64(result.SkippedLinks))
+	m.transactionDuration.Observe(duration.Seconds())
+	m.transactionWrites.Observe(float64(len(tasks)))
 }
 
 // ended counts a task that is over.
-func (m *metrics) ended(t *task, o outcome) {
+func (m *metrics) observeTask(t *task, o outcome) {
 	m.rejected.Add(float64(len(o.rejected)))
 	switch {
 	case errors.Is(o.err, ErrFenced):
@@ -148,7 +148,7 @@ func (m *metrics) ended(t *task, o outcome) {
 	case o.err != nil:
 		m.failed.Inc()
 	default:
-		rows, links, deletes := t.count()
+		rows, links, deletes := t.countItems()
 		m.rows.Add(float64(rows))
 		m.links.Add(float64(links))
 		m.rowsPut.Add(uint64(rows))
@@ -157,7 +157,7 @@ func (m *metrics) ended(t *task, o outcome) {
 	}
 }
 
-func (t *task) count() (rows, links, deletes int) {
+func (t *task) countItems() (rows, links, deletes int) {
 	for i := range t.items {
 		switch it := &t.items[i]; {
 		case !it.put:

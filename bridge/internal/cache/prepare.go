@@ -15,12 +15,12 @@ import (
 )
 
 // maximumTypes bounds how many tables one write can be about: each that is not known costs questions to the database.
-const maximumTypes = 2000
+const maxTypesPerWrite = 2000
 
 // prepare turns a write into what the database will see. What cannot be stored is rejected here already, as far as that
 // can be known without the database.
-func (w *Writer) prepare(write Write) *task {
-	w.caps.follow(write.Account)
+func (w *Writer) newTask(write Write) *task {
+	w.quotas.refreshPolicy(write.Account)
 	t := &task{
 		account: write.Account,
 		holder:  write.Instance,
@@ -29,55 +29,55 @@ func (w *Writer) prepare(write Write) *task {
 	}
 	types := map[cats.Type]bool{}
 	for _, change := range write.Changes {
-		it, err := w.item(write.Account, change)
-		if types[it.typ] = true; err == nil && len(types) > maximumTypes {
-			err = fmt.Errorf("the write contains more than %d kinds", maximumTypes)
+		it, err := w.newItem(write.Account, change)
+		if types[it.typ] = true; err == nil && len(types) > maxTypesPerWrite {
+			err = fmt.Errorf("the write contains more than %d kinds", maxTypesPerWrite)
 		}
 		if err != nil {
 			t.rejected = append(t.rejected, it.rejection(t.account, t.epoch, err.Error()))
 			continue
 		}
-		t.bytes += it.bytes()
+		t.bytes += it.size()
 		t.items = append(t.items, it)
 	}
 	return t
 }
 
 // item makes an item of a change. With an error, the item still says what it was about.
-func (w *Writer) item(account string, change *linkv1.Change) (item, error) {
+func (w *Writer) newItem(account string, change *linkv1.Change) (item, error) {
 	switch c := change.GetChange().(type) {
 	case *linkv1.Change_PutRow:
-		return w.putRow(account, c.PutRow)
+		return w.newPutRowItem(account, c.PutRow)
 	case *linkv1.Change_DeleteRow:
-		return w.rowItem(account, catslink.CatsKey(c.DeleteRow))
+		return w.newRowItem(account, catslink.CatsKey(c.DeleteRow))
 	case *linkv1.Change_PutLink:
-		it, err := w.linkItem(account, c.PutLink)
+		it, err := w.newLinkItem(account, c.PutLink)
 		if err == nil {
-			err = w.caps.kinds(account, it.typ, cats.Type(it.relType))
+			err = w.quotas.checkKinds(account, it.typ, cats.Type(it.relType))
 		}
 		it.put = true
 		return it, err
 	case *linkv1.Change_DeleteLink:
-		return w.linkItem(account, c.DeleteLink)
+		return w.newLinkItem(account, c.DeleteLink)
 	}
 	return item{}, errors.New("the change type is not supported by this bridge")
 }
 
-func (w *Writer) putRow(account string, row *linkv1.Row) (item, error) {
+func (w *Writer) newPutRowItem(account string, row *linkv1.Row) (item, error) {
 	key := catslink.CatsKey(row.GetKey())
-	it, err := w.rowItem(account, key)
+	it, err := w.newRowItem(account, key)
 	if err != nil {
 		return it, err
 	}
-	if err := w.caps.kinds(account, key.Type); err != nil {
+	if err := w.quotas.checkKinds(account, key.Type); err != nil {
 		return it, err
 	}
 	body := row.GetBody()
-	if len(body) > w.o.MaximumBody {
+	if len(body) > w.opts.MaxBodyBytes {
 		return it, fmt.Errorf("body of %d bytes exceeds the limit of %d (cache.maximumBodyBytes)", len(body),
-			w.o.MaximumBody)
+			w.opts.MaxBodyBytes)
 	}
-	if err := checkBody(account, key, it.row.ID, body); err != nil {
+	if err := validateBody(account, key, it.row.ID, body); err != nil {
 		return it, err
 	}
 	hash := sha256.Sum256(body)
@@ -85,24 +85,24 @@ func (w *Writer) putRow(account string, row *linkv1.Row) (item, error) {
 	return it, nil
 }
 
-func (w *Writer) rowItem(account string, key cats.Key) (item, error) {
-	it := item{typ: key.Type, entry: key.Path()}
-	if err := w.checkType(key.Type); err != nil {
+func (w *Writer) newRowItem(account string, key cats.Key) (item, error) {
+	it := item{typ: key.Type, entryKey: key.Path()}
+	if err := w.validateType(key.Type); err != nil {
 		return it, err
 	}
 	id, err := key.ID(account)
 	if err != nil {
 		return it, err
 	}
-	it.row = store.Row{ID: id, Agent: w.agent(account, key.Type)}
+	it.row = store.Row{ID: id, Agent: w.agentName(account, key.Type)}
 	return it, nil
 }
 
-func (w *Writer) linkItem(account string, l *linkv1.Link) (item, error) {
+func (w *Writer) newLinkItem(account string, l *linkv1.Link) (item, error) {
 	link := catslink.CatsLink(l)
-	it := item{typ: link.From.Type, relType: string(link.To.Type), entry: link.ID(account)}
+	it := item{typ: link.From.Type, relType: string(link.To.Type), entryKey: link.ID(account)}
 	for _, t := range []cats.Type{link.From.Type, link.To.Type} {
-		if err := w.checkType(t); err != nil {
+		if err := w.validateType(t); err != nil {
 			return it, err
 		}
 	}
@@ -110,7 +110,7 @@ func (w *Writer) linkItem(account string, l *linkv1.Link) (item, error) {
 		return it, fmt.Errorf("cannot store links to type %s: the type name is longer than %d characters", link.To.Type,
 			cats.MaximumTypeLength)
 	}
-	relAgent := w.relAgent(account, link.To.Type)
+	relAgent := w.relAgentName(account, link.To.Type)
 	if !strings.HasPrefix(relAgent, string(link.To.Type)+":"+account+"/") {
 		return it, fmt.Errorf(
 			"cannot store links to type %s: the type and account names together are too long for Clouddriver's rel_agent column", link.To.Type)
@@ -123,24 +123,24 @@ func (w *Writer) linkItem(account string, l *linkv1.Link) (item, error) {
 	if err != nil {
 		return it, err
 	}
-	it.link = &store.Link{UUID: it.entry, ID: from, RelID: to, RelAgent: relAgent, RelType: string(link.To.Type)}
+	it.link = &store.Link{UUID: it.entryKey, ID: from, RelID: to, RelAgent: relAgent, RelType: string(link.To.Type)}
 	return it, nil
 }
 
 // checkType lets through what can be a kind: an agent's word becomes the name of a table.
-func (w *Writer) checkType(t cats.Type) error {
+func (w *Writer) validateType(t cats.Type) error {
 	if t == "" || len(t) > 253 {
-		return fmt.Errorf("type %q is not a valid kind", truncate.Text(string(t), longestShown))
+		return fmt.Errorf("type %q is not a valid kind", truncate.Text(string(t), maxQuotedLength))
 	}
 	for i := range len(t) {
 		c := t[i]
 		if c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || i > 0 && (c >= '0' && c <= '9' || c == '.' || c == '-') {
 			continue
 		}
-		return fmt.Errorf("type %q is not a valid kind", truncate.Text(string(t), longestShown))
+		return fmt.Errorf("type %q is not a valid kind", truncate.Text(string(t), maxQuotedLength))
 	}
-	if known, room := w.tables.has(w.rowTable(t)); !known && !room {
-		return fmt.Errorf("cannot create a table for type %s: the cache already has tables for the maximum of %d kinds", t, maximumTables)
+	if known, canAdd := w.tables.lookup(w.rowTable(t)); !known && !canAdd {
+		return fmt.Errorf("cannot create a table for type %s: the cache already has tables for the maximum of %d kinds", t, maxTables)
 	}
 	return nil
 }

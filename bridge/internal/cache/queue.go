@@ -16,57 +16,57 @@ import (
 // which keeps its order.
 type queue struct {
 	// The bounds: what a task takes is given back when it has ended. Both are taken in this order.
-	bytes, changes               *semaphore.Weighted
-	maximumBytes, maximumChanges int64
-	workers                      int
+	bytes, changes       *semaphore.Weighted
+	maxBytes, maxChanges int64
+	workers              int
 	// One token wakes one worker.
 	wake chan struct{}
 	// Ends when the queue stops.
-	life context.Context
-	end  context.CancelCauseFunc
+	ctx    context.Context
+	cancel context.CancelCauseFunc
 
-	mu      sync.Mutex
-	lanes   map[string]*lane
-	ready   []*lane // with tasks and no worker, in the order in which they became so
-	aside   aside
-	stopped bool
-	stats   queueStats
+	mu          sync.Mutex
+	accounts    map[string]*accountQueue
+	ready       []*accountQueue // with tasks and no worker, in the order in which they became so
+	lockRetries lockRetryQueue
+	stopped     bool
+	stats       queueStats
 }
 
 // queueStats is what the queue holds, tasks with a worker included.
 type queueStats struct {
 	bytes, changes, writes int
 	// oldest is when the oldest task came; zero: there is none.
-	oldest time.Time
+	oldestEnqueuedAt time.Time
 	// blocked is how long Submit has waited for room, all in all.
-	blocked time.Duration
+	blockedTime time.Duration
 	// saturation is how full the queue is, by its tighter bound, 0 to 1. One that is larger than the queue fills it.
 	saturation float64
 }
 
 // lane is the queue of one account. It exists while it has tasks or a worker.
-type lane struct {
-	account string
-	tasks   []*task
-	taken   bool
-	came    time.Time // of the first task that a worker has
-	listed  bool
+type accountQueue struct {
+	account    string
+	tasks      []*task
+	inProgress bool
+	enqueuedAt time.Time // of the first task that a worker has
+	scheduled  bool
 	// aside: somebody else had a row of the account locked when its last task was tried.
-	aside bool
+	blocked bool
 }
 
-func newQueue(maximumBytes, maximumChanges, workers int) *queue {
-	life, end := context.WithCancelCause(context.Background())
+func newQueue(maxBytes, maxChanges, workers int) *queue {
+	ctx, cancel := context.WithCancelCause(context.Background())
 	return &queue{
-		bytes: semaphore.NewWeighted(int64(maximumBytes)), changes: semaphore.NewWeighted(int64(maximumChanges)),
-		maximumBytes: int64(maximumBytes), maximumChanges: int64(maximumChanges), workers: workers,
-		wake: make(chan struct{}, workers), life: life, end: end, lanes: map[string]*lane{},
+		bytes: semaphore.NewWeighted(int64(maxBytes)), changes: semaphore.NewWeighted(int64(maxChanges)),
+		maxBytes: int64(maxBytes), maxChanges: int64(maxChanges), workers: workers,
+		wake: make(chan struct{}, workers), ctx: ctx, cancel: cancel, accounts: map[string]*accountQueue{},
 	}
 }
 
 // cost is what a task takes of the bounds. One that is larger than all of it waits until it is alone.
 func (q *queue) cost(t *task) (bytes, changes int64) {
-	return min(int64(t.bytes), q.maximumBytes), min(int64(len(t.items)), q.maximumChanges)
+	return min(int64(t.bytes), q.maxBytes), min(int64(len(t.items)), q.maxChanges)
 }
 
 // reserve waits for room.
@@ -74,17 +74,17 @@ func (q *queue) reserve(ctx context.Context, t *task) error {
 	bytes, changes := q.cost(t)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(q.life, func() { cancel(ErrStopped) })()
-	began := time.Now()
+	defer context.AfterFunc(q.ctx, func() { cancel(ErrStopped) })()
+	start := time.Now()
 	err := q.bytes.Acquire(ctx, bytes)
 	if err == nil {
 		if err = q.changes.Acquire(ctx, changes); err != nil {
 			q.bytes.Release(bytes)
 		}
 	}
-	if waited := time.Since(began); waited > time.Millisecond {
+	if waited := time.Since(start); waited > time.Millisecond {
 		q.mu.Lock()
-		q.stats.blocked += waited
+		q.stats.blockedTime += waited
 		q.mu.Unlock()
 	}
 	if err != nil {
@@ -102,7 +102,7 @@ func (q *queue) release(t *task) {
 
 // push adds a task; it blocks while the queue is full.
 func (q *queue) push(ctx context.Context, t *task) error {
-	t.came = time.Now()
+	t.enqueuedAt = time.Now()
 	if err := q.reserve(ctx, t); err != nil {
 		return err
 	}
@@ -110,7 +110,7 @@ func (q *queue) push(ctx context.Context, t *task) error {
 		q.release(t)
 		return ErrStopped
 	}
-	q.signal()
+	q.wakeWorker()
 	return nil
 }
 
@@ -120,97 +120,97 @@ func (q *queue) add(t *task) bool {
 	if q.stopped {
 		return false
 	}
-	l := q.lanes[t.account]
-	if l == nil {
-		l = &lane{account: t.account}
-		q.lanes[t.account] = l
+	aq := q.accounts[t.account]
+	if aq == nil {
+		aq = &accountQueue{account: t.account}
+		q.accounts[t.account] = aq
 	}
-	l.tasks = append(l.tasks, t)
+	aq.tasks = append(aq.tasks, t)
 	q.stats.writes++
 	q.stats.bytes += t.bytes
 	q.stats.changes += len(t.items)
-	q.list(l)
+	q.schedule(aq)
 	return true
 }
 
 // list puts a lane that has work and no worker at the end of the ready ones, or of those that stand aside. The lock is
 // held.
-func (q *queue) list(l *lane) {
-	if len(l.tasks) == 0 || l.taken || l.listed {
+func (q *queue) schedule(aq *accountQueue) {
+	if len(aq.tasks) == 0 || aq.inProgress || aq.scheduled {
 		return
 	}
-	l.listed = true
-	if l.aside {
-		q.aside.lanes = append(q.aside.lanes, l)
+	aq.scheduled = true
+	if aq.blocked {
+		q.lockRetries.accounts = append(q.lockRetries.accounts, aq)
 		return
 	}
-	q.ready = append(q.ready, l)
+	q.ready = append(q.ready, aq)
 }
 
 // signal wakes a worker. When the channel is full, all of them are about to look anyway.
-func (q *queue) signal() {
+func (q *queue) wakeWorker() {
 	wake.Up(q.wake)
 }
 
 // idle tells whether the account has nothing queued or under way.
-func (q *queue) idle(account string) bool {
+func (q *queue) isIdle(account string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.lanes[account] == nil
+	return q.accounts[account] == nil
 }
 
 // take returns tasks for one transaction: the first of each ready account, and then more of the same accounts, as long
 // as the limits allow. Tasks of one account are in order and have one fence. The accounts are the caller's until
 // free. While more waits than one transaction holds, a worker takes its part of the accounts only: with all of them,
 // it would be the only one that works. Barriers that are reached are returned apart, to be ended at once.
-func (q *queue) take(maximumBytes, maximumChanges int) (tasks, barriers []*task) {
+func (q *queue) takeBatch(maxBytes, maxChanges int) (tasks, barriers []*task) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if t := q.aside.next(time.Now()); t != nil {
+	if t := q.lockRetries.startAttempt(time.Now()); t != nil {
 		if len(q.ready) > 0 {
-			q.signal()
+			q.wakeWorker()
 		}
 		return []*task{t}, nil
 	}
 	bytes, changes := 0, 0
 	fits := func(t *task) bool {
-		return len(tasks) == 0 || bytes+t.bytes <= maximumBytes && changes+len(t.items) <= maximumChanges
+		return len(tasks) == 0 || bytes+t.bytes <= maxBytes && changes+len(t.items) <= maxChanges
 	}
 	// One after the other, so that an account with a long queue does not fill the transaction alone.
-	var mine []*lane
-	part := len(q.lanes)
-	if q.stats.bytes > maximumBytes || q.stats.changes > maximumChanges {
-		part = (part + q.workers - 1) / q.workers
+	var claimed []*accountQueue
+	maxAccounts := len(q.accounts)
+	if q.stats.bytes > maxBytes || q.stats.changes > maxChanges {
+		maxAccounts = (maxAccounts + q.workers - 1) / q.workers
 	}
-	for len(q.ready) > 0 && len(mine) < part {
-		l := q.ready[0]
-		barriers = append(barriers, l.popBarriers()...)
-		if len(l.tasks) > 0 && !fits(l.tasks[0]) {
+	for len(q.ready) > 0 && len(claimed) < maxAccounts {
+		aq := q.ready[0]
+		barriers = append(barriers, aq.popBarriers()...)
+		if len(aq.tasks) > 0 && !fits(aq.tasks[0]) {
 			break
 		}
-		q.ready, l.listed = q.ready[1:], false
-		if len(l.tasks) == 0 {
-			delete(q.lanes, l.account)
+		q.ready, aq.scheduled = q.ready[1:], false
+		if len(aq.tasks) == 0 {
+			delete(q.accounts, aq.account)
 			continue
 		}
-		t := l.pop()
-		l.taken, l.came = true, t.came
-		tasks, mine = append(tasks, t), append(mine, l)
+		t := aq.pop()
+		aq.inProgress, aq.enqueuedAt = true, t.enqueuedAt
+		tasks, claimed = append(tasks, t), append(claimed, aq)
 		bytes, changes = bytes+t.bytes, changes+len(t.items)
 	}
-	for i := 0; i < len(mine); {
-		l := mine[i]
-		if len(l.tasks) == 0 || l.tasks[0].barrier || l.tasks[0].fence() != fenceOf(tasks, l.account) ||
-			!fits(l.tasks[0]) {
+	for i := 0; i < len(claimed); {
+		aq := claimed[i]
+		if len(aq.tasks) == 0 || aq.tasks[0].barrier || aq.tasks[0].fence() != fenceOf(tasks, aq.account) ||
+			!fits(aq.tasks[0]) {
 			i++
 			continue
 		}
-		t := l.pop()
+		t := aq.pop()
 		tasks = append(tasks, t)
 		bytes, changes = bytes+t.bytes, changes+len(t.items)
 	}
 	if len(q.ready) > 0 {
-		q.signal()
+		q.wakeWorker()
 	}
 	return tasks, barriers
 }
@@ -219,22 +219,22 @@ func fenceOf(tasks []*task, account string) store.Fence {
 	return tasks[slices.IndexFunc(tasks, func(t *task) bool { return t.account == account })].fence()
 }
 
-func (l *lane) pop() *task {
-	t := l.tasks[0]
-	l.tasks[0] = nil
-	l.tasks = l.tasks[1:]
+func (aq *accountQueue) pop() *task {
+	t := aq.tasks[0]
+	aq.tasks[0] = nil
+	aq.tasks = aq.tasks[1:]
 	return t
 }
 
-func (l *lane) popBarriers() (barriers []*task) {
-	for len(l.tasks) > 0 && l.tasks[0].barrier {
-		barriers = append(barriers, l.pop())
+func (aq *accountQueue) popBarriers() (barriers []*task) {
+	for len(aq.tasks) > 0 && aq.tasks[0].barrier {
+		barriers = append(barriers, aq.pop())
 	}
 	return barriers
 }
 
 // ended gives back the room that tasks took. Their accounts stay with the worker until free.
-func (q *queue) ended(tasks []*task) {
+func (q *queue) releaseCapacity(tasks []*task) {
 	q.mu.Lock()
 	for _, t := range tasks {
 		q.stats.writes--
@@ -249,73 +249,73 @@ func (q *queue) ended(tasks []*task) {
 
 // free gives accounts back, so that their next tasks can be taken. Tasks that wait for a lock go back to the front;
 // news are their accounts that did not wait before.
-func (q *queue) free(tasks, waiting []*task) (news []string) {
+func (q *queue) releaseAccounts(tasks, locked []*task) (newlyLocked []string) {
 	q.mu.Lock()
-	news = q.setAside(waiting)
-	more := len(waiting) > 0
+	newlyLocked = q.requeueLocked(locked)
+	hasWork := len(locked) > 0
 	for _, t := range tasks {
-		l := q.lanes[t.account]
-		if l == nil || t.barrier || !l.taken {
+		aq := q.accounts[t.account]
+		if aq == nil || t.barrier || !aq.inProgress {
 			continue
 		}
-		l.taken = false
-		if l.aside {
-			l.aside = false
-			q.rest()
+		aq.inProgress = false
+		if aq.blocked {
+			aq.blocked = false
+			q.finishLockRetry()
 		}
-		if len(l.tasks) == 0 {
-			delete(q.lanes, t.account)
+		if len(aq.tasks) == 0 {
+			delete(q.accounts, t.account)
 			continue
 		}
-		q.list(l)
-		more = true
+		q.schedule(aq)
+		hasWork = true
 	}
 	q.mu.Unlock()
-	if more {
-		q.signal()
+	if hasWork {
+		q.wakeWorker()
 	}
-	return news
+	return newlyLocked
 }
 
 // refuse lets no further task in.
-func (q *queue) refuse() {
+func (q *queue) closeIntake() {
 	q.mu.Lock()
 	q.stopped = true
 	q.mu.Unlock()
-	q.end(ErrStopped)
+	q.cancel(ErrStopped)
 }
 
 // stop refuses further tasks and ends those that wait.
 func (q *queue) stop() {
-	q.refuse()
+	q.closeIntake()
 	q.mu.Lock()
-	var left []*task
-	for _, l := range q.lanes {
-		left = append(left, l.tasks...)
-		l.tasks = nil
+	var pending []*task
+	for _, aq := range q.accounts {
+		pending = append(pending, aq.tasks...)
+		aq.tasks = nil
 	}
-	q.lanes, q.ready, q.aside.lanes = map[string]*lane{}, nil, nil
+	q.accounts, q.ready, q.lockRetries.accounts = map[string]*accountQueue{}, nil, nil
 	q.mu.Unlock()
-	q.ended(left)
-	for _, t := range left {
-		t.done(outcome{err: ErrStopped})
+	q.releaseCapacity(pending)
+	for _, t := range pending {
+		t.onDone(outcome{err: ErrStopped})
 	}
 }
 
 // look returns what the queue holds now.
-func (q *queue) look() queueStats {
+func (q *queue) currentStats() queueStats {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	stats := q.stats
-	full := max(float64(stats.bytes)/float64(q.maximumBytes), float64(stats.changes)/float64(q.maximumChanges))
-	stats.saturation = min(full, 1)
-	for _, l := range q.lanes {
-		came := l.came
-		if !l.taken {
-			came = l.tasks[0].came
+	usage := max(float64(stats.bytes)/float64(q.maxBytes), float64(stats.changes)/float64(q.maxChanges))
+	stats.saturation = min(usage, 1)
+	for _, aq := range q.accounts {
+		enqueuedAt := aq.enqueuedAt
+		if !aq.inProgress {
+			enqueuedAt = aq.tasks[0].enqueuedAt
 		}
-		if stats.oldest.IsZero() || came.Before(stats.oldest) {
-			stats.oldest = came
+		if stats.oldestEnqueuedAt.IsZero() || enqueuedAt.Before(stats.oldestEnqueuedAt) {
+			stats.oldestEnqueuedAt = enqueuedAt
 		}
 	}
 	return stats

@@ -30,7 +30,7 @@ func accountsOf(tasks []*task) map[string]int {
 
 func TestOneTransactionTakesAllAccountsWhileItHoldsWhatWaits(t *testing.T) {
 	q := filledQueue(t, 1)
-	tasks, _ := q.take(1<<20, 1000)
+	tasks, _ := q.takeBatch(1<<20, 1000)
 	if got := len(accountsOf(tasks)); got != 40 {
 		t.Errorf("the only worker that is needed took %d accounts of 40", got)
 	}
@@ -40,7 +40,7 @@ func TestWorkersShareTheAccountsWhenMoreWaitsThanATransactionHolds(t *testing.T)
 	q := filledQueue(t, 10)
 	seen := map[string]bool{}
 	for worker := range 4 {
-		tasks, _ := q.take(1<<20, 1000)
+		tasks, _ := q.takeBatch(1<<20, 1000)
 		accounts := accountsOf(tasks)
 		if len(accounts) != 10 || len(tasks) != 100 {
 			t.Errorf("worker %d took %d tasks of %d accounts, not a full transaction of a quarter of them", worker,
@@ -61,20 +61,20 @@ func TestWorkersShareTheAccountsWhenMoreWaitsThanATransactionHolds(t *testing.T)
 func TestAnAccountsNextWriteBeginsOnceTheCallerKnowsHowTheLastOneEnded(t *testing.T) {
 	w := New(Options{})
 	var begun []*task
-	first := &task{account: "a", done: func(outcome) { begun, _ = w.queue.take(1<<20, 1000) }}
+	first := &task{account: "a", onDone: func(outcome) { begun, _ = w.queue.takeBatch(1<<20, 1000) }}
 	second := &task{account: "a"}
 	if err := w.queue.push(t.Context(), first); err != nil {
 		t.Fatal(err)
 	}
-	tasks, _ := w.queue.take(1<<20, 1000)
+	tasks, _ := w.queue.takeBatch(1<<20, 1000)
 	if err := w.queue.push(t.Context(), second); err != nil {
 		t.Fatal(err)
 	}
-	w.end(tasks, make([]outcome, len(tasks)))
+	w.finishTasks(tasks, make([]outcome, len(tasks)))
 	if len(begun) > 0 {
 		t.Error("another worker took the account's next write before the end of the last one was told")
 	}
-	if next, _ := w.queue.take(1<<20, 1000); len(next) != 1 || next[0] != second {
+	if next, _ := w.queue.takeBatch(1<<20, 1000); len(next) != 1 || next[0] != second {
 		t.Errorf("then a worker takes %d writes, not the next one", len(next))
 	}
 }

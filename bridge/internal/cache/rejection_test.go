@@ -12,7 +12,7 @@ import (
 )
 
 func badBodies(t *testing.T, _ *storetest.Server, d *storetest.DB) {
-	b := newBench(t, d, cache.Options{MaximumBody: 64 << 10})
+	b := newBench(t, d, cache.Options{MaxBodyBytes: 64 << 10})
 	epoch := b.attach("a")
 	good := string(body("a", pod("p"), "1"))
 	edit := func(from, to string) *linkv1.Change {
@@ -132,7 +132,7 @@ func folding(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		t.Errorf("entries %v, %v", entries, err)
 	}
 	if count, _, err := b.writer.Digest(t.Context(), "a", &linkv1.Group{Type: "applications"},
-		cache.AtSomeRows); err != nil || count != 2 {
+		cache.VerifyRateLimited); err != nil || count != 2 {
 		t.Errorf("digest counts %d, %v", count, err)
 	}
 	b.mustWrite("a", epoch, remove(app("x")))

@@ -29,7 +29,7 @@ func snapshot(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	b.mustWrite("a", epoch, changes...)
 	b.mustWrite("b", other, put("b", pod("p"), "1"))
 	b.Exec(t, `INSERT INTO cats_v1_pod (id, agent, body_hash, body, last_updated) VALUES ('strange/id', 'a/KubernetesCoreCachingAgent[1/1]', REPEAT('0', 64), '{}', 1)`)
-	count, x, err := b.writer.Digest(ctx, "a", podRows, cache.AtSomeRows)
+	count, x, err := b.writer.Digest(ctx, "a", podRows, cache.VerifyRateLimited)
 	if err != nil || count != 1201 || x != xor(bodies...) {
 		t.Errorf("digest %d %x, want 1201 %x (%v)", count, x, xor(bodies...), err)
 	}
@@ -44,7 +44,8 @@ func snapshot(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		}
 		want ^= last
 	}
-	if count, x, err := b.writer.Digest(ctx, "a", links, cache.AtSomeRows); err != nil || count != 1200 || x != want {
+	if count, x, err := b.writer.Digest(ctx, "a", links, cache.VerifyRateLimited); err != nil || count != 1200 ||
+		x != want {
 		t.Errorf("digest of links %d %x, want 1200 %x (%v)", count, x, want, err)
 	}
 	entries, err := b.writer.Entries(ctx, "a", podRows)
@@ -80,7 +81,7 @@ func snapshot(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 
 func types(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	b := newBench(t, d, cache.Options{})
-	if groups, err := b.writer.Types(t.Context(), "a"); err != nil || len(groups) != 0 {
+	if groups, err := b.writer.StoredGroups(t.Context(), "a"); err != nil || len(groups) != 0 {
 		t.Fatal(groups, err)
 	}
 	// The writer has now cached an empty layout, which its own writes must invalidate.
@@ -90,7 +91,7 @@ func types(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	b.mustWrite("a", 1, put("a", pod("p"), "1"), connect(set, pod("p")), put("a", app, ""), connect(app, set),
 		connect(app, pod("p")), put("a", key("My-Kind.example.com", "", "x"), "1"))
 	b.mustWrite("b", 1, put("b", key("service", "web", "s"), "1"), connect(key("service", "web", "s"), set))
-	groups, err := b.writer.Types(t.Context(), "a")
+	groups, err := b.writer.StoredGroups(t.Context(), "a")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -125,7 +126,7 @@ func manyDigests(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 			for j := range i % 5 {
 				want ^= xor(body(account, pod(fmt.Sprint(j)), "1"))
 			}
-			if count, x, err := b.writer.Digest(t.Context(), account, podRows, cache.AtSomeRows); err != nil ||
+			if count, x, err := b.writer.Digest(t.Context(), account, podRows, cache.VerifyRateLimited); err != nil ||
 				count != uint64(i%5) || x != want {
 				t.Errorf("account %s: %d %x, want %d %x (%v)", account, count, x, i%5, want, err)
 			}

@@ -95,7 +95,7 @@ func appNames(n int) []*linkv1.Key {
 
 // stockBeside runs stock accounts and agent accounts on the same tables, and on the same applications.
 func stockBeside(t *testing.T, _ *storetest.Server, d *storetest.DB) {
-	b := newBench(t, d, cache.Options{TransactionChanges: 200})
+	b := newBench(t, d, cache.Options{MaxTransactionChanges: 200})
 	const agents, stocks, rounds, apps, pods = 6, 3, 60, 24, 40
 	for i := range agents {
 		b.attach(fmt.Sprint("ours", i))

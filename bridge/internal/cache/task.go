@@ -10,19 +10,19 @@ import (
 
 // task is a write as the database will see it.
 type task struct {
-	account string
-	holder  string
-	epoch   uint64
-	items   []item
-	bytes   int
-	came    time.Time
+	account    string
+	holder     string
+	epoch      uint64
+	items      []item
+	bytes      int
+	enqueuedAt time.Time
 	// What was found wrong before the database was asked.
 	rejected []*linkv1.Rejected
 	// A barrier writes nothing: it ends when everything before it has.
 	barrier bool
-	done    func(outcome)
+	onDone  func(outcome)
 	// release is called when the task has ended, whatever became of it.
-	release []func()
+	cleanups []func()
 }
 
 func (t *task) fence() store.Fence {
@@ -43,8 +43,8 @@ type item struct {
 	row  store.Row // unless link
 	link *store.Link
 	// As the agent knows it, for reports.
-	relType string
-	entry   string
+	relType  string
+	entryKey string
 }
 
 // identity tells items that are states of the same thing.
@@ -55,7 +55,7 @@ func (i *item) identity() string {
 	return string(i.typ) + " " + i.row.ID + " " + i.row.Agent
 }
 
-func (i *item) bytes() int {
+func (i *item) size() int {
 	// What the statement holds besides the body is about this much.
 	const overhead = 256
 	return len(i.row.Body) + overhead
@@ -63,13 +63,13 @@ func (i *item) bytes() int {
 
 func (i *item) rejection(account string, epoch uint64, reason string) *linkv1.Rejected {
 	return &linkv1.Rejected{
-		Account: account, Epoch: epoch, Key: i.entry, Reason: reason,
+		Account: account, Epoch: epoch, Key: i.entryKey, Reason: reason,
 		Group: &linkv1.Group{Type: string(i.typ), RelType: i.relType},
 	}
 }
 
 // lowerCaseNames are kinds whose names the API server takes in lower case only: their ids never differ in case alone.
-var lowerCaseNames = func() map[cats.Type]bool {
+var typesWithLowercaseNames = func() map[cats.Type]bool {
 	set := map[cats.Type]bool{}
 	for _, t := range cats.DefaultTypes() {
 		set[t] = true
@@ -78,7 +78,7 @@ var lowerCaseNames = func() map[cats.Type]bool {
 }()
 
 // changes sorts the latest state of each item by table. Tasks of an account must be in order.
-func (w *Writer) changes(tasks []*task, fenced map[string]bool) []store.TableChange {
+func (w *Writer) tableChanges(tasks []*task, fenced map[string]bool) []store.TableChange {
 	last := map[string]*item{}
 	order := make([]string, 0, len(tasks))
 	for _, t := range tasks {
@@ -101,7 +101,7 @@ func (w *Writer) changes(tasks []*task, fenced map[string]bool) []store.TableCha
 			c = &store.TableChange{
 				RowTable:   w.rowTable(it.typ),
 				LinkTable:  w.linkTable(it.typ),
-				MayCollide: !lowerCaseNames[it.typ],
+				MayCollide: !typesWithLowercaseNames[it.typ],
 				Shared:     it.typ == cats.Applications,
 			}
 			byType[it.typ] = c
@@ -125,7 +125,7 @@ func (w *Writer) changes(tasks []*task, fenced map[string]bool) []store.TableCha
 }
 
 // collided are the rejections for the task's rows that met a row whose id is equal to the database.
-func collided(t *task, rows []store.Row) (list []*linkv1.Rejected) {
+func collisionRejections(t *task, rows []store.Row) (list []*linkv1.Rejected) {
 	for _, r := range rows {
 		for i := range t.items {
 			if it := &t.items[i]; it.put && it.link == nil && it.row.ID == r.ID && it.row.Agent == r.Agent {

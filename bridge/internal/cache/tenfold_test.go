@@ -9,21 +9,21 @@ import (
 )
 
 func TestTenTimesAsManyKindsAsThereAreTablesFor(t *testing.T) {
-	all := newEntitlement(nil)
+	all := newKindFilter(nil)
 	admitted := 0
 	for i := range 10 * limits.KindsOfAccount {
-		if all.check(cats.Type(fmt.Sprintf("Kind%d.example.com", i))) == nil {
+		if all.admit(cats.Type(fmt.Sprintf("Kind%d.example.com", i))) == nil {
 			admitted++
 		}
 	}
-	if admitted != limits.KindsOfAccount || all.check("pod") != nil {
-		t.Errorf("%d custom kinds have tables, want %d; pods: %v", admitted, limits.KindsOfAccount, all.check("pod"))
+	if admitted != limits.KindsOfAccount || all.admit("pod") != nil {
+		t.Errorf("%d custom kinds have tables, want %d; pods: %v", admitted, limits.KindsOfAccount, all.admit("pod"))
 	}
 
-	var tables tableNames
+	var tables knownTables
 	for i := range 10 * limits.Tables {
 		name := fmt.Sprintf("cats_v1_kind%d", i)
-		if _, room := tables.has(name); room {
+		if _, room := tables.lookup(name); room {
 			tables.add(name)
 		}
 	}

@@ -30,86 +30,86 @@ type Options struct {
 	// TableNamespace is Clouddriver's sql.table-namespace.
 	TableNamespace string
 	// MaximumBody (1 MiB) is the largest body that is stored.
-	MaximumBody int
+	MaxBodyBytes int
 	// QueueBytes (64 MiB) and QueueChanges (200,000) bound what waits or is being written.
-	QueueBytes, QueueChanges int
+	MaxQueueBytes, MaxQueueChanges int
 	// TransactionBytes (4 MiB) and TransactionChanges (1,000) end a transaction; a write is never cut for them.
-	TransactionBytes, TransactionChanges int
+	MaxTransactionBytes, MaxTransactionChanges int
 	// Workers (4) transactions run at once.
 	Workers int
 	// Policy is what an account's agent is told to cache: what else it sends is rejected, and gets no table; nil: no
 	// limit to kinds.
 	Policy func(account string) *linkv1.CachePolicy
 	// MaximumApplications (10,000) and MaximumLinks (5,000,000) are the most that one account may have.
-	MaximumApplications, MaximumLinks int
+	MaxApplications, MaxLinks int
 	// VerifyRate (1,000) rows and links a second are compared with their hashes when their groups are checked; less
 	// than 0: none.
 	VerifyRate int
 	// Bridges is how many share the rate; nil: this one has it alone.
-	Bridges func() int
-	Log     *slog.Logger
+	BridgeCount func() int
+	Log         *slog.Logger
 	// Metrics takes the writer's metrics; nil: nobody sees them.
 	Metrics prometheus.Registerer
 }
 
 // Writer writes Clouddriver's tables. Its methods may be called from any goroutine; they need Run to make progress.
 type Writer struct {
-	o       Options
+	opts    Options
 	queue   *queue
-	digests *digests
+	digests *digestBatcher
 	// readers are the reads of whole groups under way.
-	readers chan struct{}
-	tables  tableNames
-	removed removals
+	readerSlots chan struct{}
+	tables      knownTables
+	removals    removalHistory
 	// declared is what the registry of accounts tells.
-	declared declared
-	caps     *caps
-	metrics  *metrics
+	customResources customResourceIndex
+	quotas          *quotas
+	metrics         *metrics
 	// verify allows to read the rows of a group instead of an index alone.
-	verify *rate.Limiter
+	verifyLimiter *rate.Limiter
 
 	layoutMu sync.Mutex
-	layout   layout
+	layout   tableLayout
 	// written has a writtenGroup key for each group that this writer has stored.
-	written        sync.Map
+	writtenGroups  sync.Map
 	layoutOutdated atomic.Bool
 }
 
 // New makes a writer.
-func New(o Options) *Writer {
-	o.MaximumBody = cmp.Or(o.MaximumBody, 1<<20)
-	o.QueueBytes = cmp.Or(o.QueueBytes, 64<<20)
-	o.QueueChanges = cmp.Or(o.QueueChanges, 200_000)
-	o.TransactionBytes = cmp.Or(o.TransactionBytes, 4<<20)
-	o.TransactionChanges = cmp.Or(o.TransactionChanges, 1000)
-	o.Workers = cmp.Or(o.Workers, 4)
-	o.VerifyRate = max(cmp.Or(o.VerifyRate, 1000), 0)
-	if o.Bridges == nil {
-		o.Bridges = func() int { return 1 }
+func New(opts Options) *Writer {
+	opts.MaxBodyBytes = cmp.Or(opts.MaxBodyBytes, 1<<20)
+	opts.MaxQueueBytes = cmp.Or(opts.MaxQueueBytes, 64<<20)
+	opts.MaxQueueChanges = cmp.Or(opts.MaxQueueChanges, 200_000)
+	opts.MaxTransactionBytes = cmp.Or(opts.MaxTransactionBytes, 4<<20)
+	opts.MaxTransactionChanges = cmp.Or(opts.MaxTransactionChanges, 1000)
+	opts.Workers = cmp.Or(opts.Workers, 4)
+	opts.VerifyRate = max(cmp.Or(opts.VerifyRate, 1000), 0)
+	if opts.BridgeCount == nil {
+		opts.BridgeCount = func() int { return 1 }
 	}
-	if o.Policy == nil {
-		o.Policy = func(string) *linkv1.CachePolicy { return nil }
+	if opts.Policy == nil {
+		opts.Policy = func(string) *linkv1.CachePolicy { return nil }
 	}
-	if o.Log == nil {
-		o.Log = slog.New(slog.DiscardHandler)
+	if opts.Log == nil {
+		opts.Log = slog.New(slog.DiscardHandler)
 	}
 	w := &Writer{
-		o:       o,
-		queue:   newQueue(o.QueueBytes, o.QueueChanges, o.Workers),
-		digests: newDigests(),
-		readers: make(chan struct{}, entryReaders),
-		removed: removals{epochs: map[string]uint64{}},
-		caps: &caps{
-			applications: cmp.Or(o.MaximumApplications, 10_000),
-			links:        cmp.Or(o.MaximumLinks, 5_000_000),
-			policy:       o.Policy,
-			accounts:     map[string]*usage{},
+		opts:        opts,
+		queue:       newQueue(opts.MaxQueueBytes, opts.MaxQueueChanges, opts.Workers),
+		digests:     newDigestBatcher(),
+		readerSlots: make(chan struct{}, maxEntryReaders),
+		removals:    removalHistory{epochs: map[string]uint64{}},
+		quotas: &quotas{
+			applications: cmp.Or(opts.MaxApplications, 10_000),
+			links:        cmp.Or(opts.MaxLinks, 5_000_000),
+			policy:       opts.Policy,
+			accounts:     map[string]*accountUsage{},
 		},
 	}
 	// Nothing at first: a bridge that starts has every group compared at once.
-	w.verify = rate.NewLimiter(rate.Limit(o.VerifyRate), verifyBurst(o.VerifyRate))
-	w.verify.AllowN(time.Now(), w.verify.Burst())
-	w.metrics = newMetrics(o.Metrics, w.queue, o.Workers)
+	w.verifyLimiter = rate.NewLimiter(rate.Limit(opts.VerifyRate), verifyBurst(opts.VerifyRate))
+	w.verifyLimiter.AllowN(time.Now(), w.verifyLimiter.Burst())
+	w.metrics = newMetrics(opts.Metrics, w.queue, opts.Workers)
 	return w
 }
 
@@ -138,14 +138,14 @@ type Result struct {
 // after the commit, for an account's writes in their order; it must not block. When Submit returns an error, done is
 // never called.
 func (w *Writer) Submit(ctx context.Context, write Write, done func(Result)) error {
-	t := w.prepare(write)
-	w.hold(ctx, t)
+	t := w.newTask(write)
+	w.enforceQuotas(ctx, t)
 	release := func() {
-		for _, f := range t.release {
+		for _, f := range t.cleanups {
 			f()
 		}
 	}
-	t.done = func(o outcome) {
+	t.onDone = func(o outcome) {
 		release()
 		done(Result{Rejected: o.rejected, Err: o.err})
 	}
@@ -158,13 +158,13 @@ func (w *Writer) Submit(ctx context.Context, write Write, done func(Result)) err
 
 // submitAndWait queues a task and waits for its end.
 func (w *Writer) submitAndWait(ctx context.Context, t *task) (outcome, error) {
-	ended := make(chan outcome, 1)
-	t.done = func(o outcome) { ended <- o }
+	result := make(chan outcome, 1)
+	t.onDone = func(o outcome) { result <- o }
 	if err := w.queue.push(ctx, t); err != nil {
 		return outcome{}, err
 	}
 	select {
-	case o := <-ended:
+	case o := <-result:
 		return o, o.err
 	case <-ctx.Done():
 		return outcome{}, ctx.Err()
@@ -174,11 +174,11 @@ func (w *Writer) submitAndWait(ctx context.Context, t *task) (outcome, error) {
 // Run writes until ctx ends. Writes that have not committed by then end with ErrStopped.
 func (w *Writer) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
-	for range w.o.Workers {
-		group.Go(func() error { return w.work(ctx) })
+	for range w.opts.Workers {
+		group.Go(func() error { return w.runWorker(ctx) })
 	}
-	for range digestReaders {
-		group.Go(func() error { return w.digests.run(ctx, w.o.Store) })
+	for range maxDigestQueries {
+		group.Go(func() error { return w.digests.run(ctx, w.opts.Store) })
 	}
 	err := group.Wait()
 	w.queue.stop()
@@ -192,21 +192,21 @@ func (w *Writer) Totals() (rows, links uint64) {
 }
 
 // agent is the name in the agent column of the account's rows of a type.
-func (w *Writer) agent(account string, t cats.Type) string {
-	return cats.AgentName(account, t, w.declared.names(account, t))
+func (w *Writer) agentName(account string, t cats.Type) string {
+	return cats.AgentName(account, t, w.customResources.contains(account, t))
 }
 
 // relAgent is the name in the rel_agent column of the account's links to a type.
-func (w *Writer) relAgent(account string, to cats.Type) string {
-	return cats.RelAgentName(account, to, w.declared.names(account, to))
+func (w *Writer) relAgentName(account string, to cats.Type) string {
+	return cats.RelAgentName(account, to, w.customResources.contains(account, to))
 }
 
-func (w *Writer) rowTable(t cats.Type) string  { return cats.TableName(w.o.TableNamespace, t, false) }
-func (w *Writer) linkTable(t cats.Type) string { return cats.TableName(w.o.TableNamespace, t, true) }
+func (w *Writer) rowTable(t cats.Type) string  { return cats.TableName(w.opts.TableNamespace, t, false) }
+func (w *Writer) linkTable(t cats.Type) string { return cats.TableName(w.opts.TableNamespace, t, true) }
 
 // Oldest is how long the write that has waited longest has waited.
-func (w *Writer) Oldest() time.Duration {
-	if oldest := w.queue.look().oldest; !oldest.IsZero() {
+func (w *Writer) OldestWriteAge() time.Duration {
+	if oldest := w.queue.currentStats().oldestEnqueuedAt; !oldest.IsZero() {
 		return time.Since(oldest)
 	}
 	return 0

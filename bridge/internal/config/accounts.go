@@ -40,43 +40,43 @@ func (list AccountPolicies) Of(account string, matches func(pattern, name string
 	return nil
 }
 
-func (*AccountPolicies) kind() string { return "a list of policies" }
+func (*AccountPolicies) describeType() string { return "a list of policies" }
 
-func (list *AccountPolicies) read(r *reader, n *yaml.Node, path string) {
-	*list = decodeList(r, n, path, func(item *yaml.Node, at string) AccountPolicy {
+func (list *AccountPolicies) decode(r *decoder, n *yaml.Node, path string) {
+	*list = decodeList(r, n, path, func(item *yaml.Node, fieldPath string) AccountPolicy {
 		var p AccountPolicy
-		r.members(item, at, fieldDecoders{
-			"accounts": r.field("a list of patterns", &p.Accounts),
-			"logLevel": func(at string, n *yaml.Node) {
-				r.decode(n, at, "a log level", &p.LogLevel)
+		r.decodeMapping(item, fieldPath, fieldDecoders{
+			"accounts": r.fieldInto("a list of patterns", &p.Accounts),
+			"logLevel": func(fieldPath string, n *yaml.Node) {
+				r.decodeValue(n, fieldPath, "a log level", &p.LogLevel)
 				p.LogLevel = strings.ToLower(p.LogLevel)
-				if !levels[p.LogLevel] {
-					r.problem(n, "%s: invalid value %q: must be one of debug, info, warn, error", at, p.LogLevel)
+				if !logLevels[p.LogLevel] {
+					r.addProblem(n, "%s: invalid value %q: must be one of debug, info, warn, error", fieldPath, p.LogLevel)
 				}
 			},
-			"limits": func(at string, n *yaml.Node) { r.limits(n, at, &p.Limits) },
+			"limits": func(fieldPath string, n *yaml.Node) { r.decodeLimits(n, fieldPath, &p.Limits) },
 		})
-		r.checkPatterns(item, at, p.Accounts)
+		r.validatePatterns(item, fieldPath, p.Accounts)
 		return p
 	})
 }
 
-func (r *reader) limits(n *yaml.Node, path string, l *AccountLimits) {
-	number := func(most uint32, into *uint32) fieldDecoder {
-		return func(at string, n *yaml.Node) {
-			r.decode(n, at, "a positive integer", into)
-			if *into < 1 || *into > most {
-				r.problem(
+func (r *decoder) decodeLimits(n *yaml.Node, path string, l *AccountLimits) {
+	number := func(limit uint32, into *uint32) fieldDecoder {
+		return func(fieldPath string, n *yaml.Node) {
+			r.decodeValue(n, fieldPath, "a positive integer", into)
+			if *into < 1 || *into > limit {
+				r.addProblem(
 					n,
 					"%s: invalid value %s: must be between 1 and %d; omit the setting to use the agent's default",
-					at,
+					fieldPath,
 					n.Value,
-					most,
+					limit,
 				)
 			}
 		}
 	}
-	r.members(n, path, fieldDecoders{
+	r.decodeMapping(n, path, fieldDecoders{
 		"requestsPerSecond":          number(100_000, &l.RequestsPerSecond),
 		"requestBurst":               number(100_000, &l.RequestBurst),
 		"requestsAtOnce":             number(10_000, &l.RequestsAtOnce),
@@ -86,23 +86,23 @@ func (r *reader) limits(n *yaml.Node, path string, l *AccountLimits) {
 	})
 }
 
-var levels = map[string]bool{"debug": true, "info": true, "warn": true, "error": true}
+var logLevels = map[string]bool{"debug": true, "info": true, "warn": true, "error": true}
 
 // checkPatterns complains of patterns of names that cannot match.
-func (r *reader) checkPatterns(n *yaml.Node, path string, patterns []string) {
+func (r *decoder) validatePatterns(n *yaml.Node, path string, patterns []string) {
 	if len(patterns) == 0 {
-		r.problem(n, `%s.accounts: at least one pattern is required; use "*" to match all accounts`, path)
+		r.addProblem(n, `%s.accounts: at least one pattern is required; use "*" to match all accounts`, path)
 	}
 	for _, pattern := range patterns {
 		if !accountPattern.MatchString(pattern) {
-			r.problem(n, "%s.accounts: pattern %q may contain only letters, digits, '.', '_', '-' and '*'", path, pattern)
+			r.addProblem(n, "%s.accounts: pattern %q may contain only letters, digits, '.', '_', '-' and '*'", path, pattern)
 		}
 	}
 }
 
 // check says what values make no sense.
-func (s *Scan) check() (problems []error) {
-	const at = "accounts.dynamic.scan."
+func (s *Scan) validate() (problems []error) {
+	const fieldPath = "accounts.dynamic.scan."
 	for _, list := range []struct {
 		name     string
 		patterns []string
@@ -113,7 +113,7 @@ func (s *Scan) check() (problems []error) {
 					problems,
 					fmt.Errorf(
 						"%s%s: pattern %q may contain only letters, digits, '.', '_', '-' and '*'; regular expressions are not supported",
-						at,
+						fieldPath,
 						list.name,
 						pattern,
 					),
@@ -122,10 +122,10 @@ func (s *Scan) check() (problems []error) {
 		}
 	}
 	if s.Interval < time.Second || s.Interval > 24*time.Hour {
-		problems = append(problems, fmt.Errorf("%sinterval: invalid value %s: must be between 1s and 24h", at, s.Interval))
+		problems = append(problems, fmt.Errorf("%sinterval: invalid value %s: must be between 1s and 24h", fieldPath, s.Interval))
 	}
 	if s.Batch < 1 || s.Batch > 10_000 {
-		problems = append(problems, fmt.Errorf("%sbatch: invalid value %d: must be between 1 and 10000", at, s.Batch))
+		problems = append(problems, fmt.Errorf("%sbatch: invalid value %d: must be between 1 and 10000", fieldPath, s.Batch))
 	}
 	return problems
 }

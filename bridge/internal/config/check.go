@@ -11,47 +11,47 @@ import (
 )
 
 // unsetError says that a key which every bridge needs has no value.
-type unsetError struct{ path, fix string }
+type missingSettingError struct{ path, fix string }
 
-func (e unsetError) Error() string {
-	return fmt.Sprintf("%s: required setting is missing; %s (or set %s)", e.path, e.fix, find(e.path).Environment())
+func (e missingSettingError) Error() string {
+	return fmt.Sprintf("%s: required setting is missing; %s (or set %s)", e.path, e.fix, findKey(e.path).Environment())
 }
 
 // Verdict is what Check finds in a file.
-type Verdict struct {
+type CheckResult struct {
 	// Problems keep a bridge from starting with it.
 	Problems []error
 	// Unset are the variables that a bridge needs beside it. Installs set them in the bridge's container.
-	Unset []string
+	MissingVariables []string
 	// Doubts are settings that a bridge takes, and that are probably not what was meant.
-	Doubts []string
+	Warnings []string
 }
 
 // Check looks at a file where no bridge runs, and so without the variables of a bridge's container.
-func Check(file string, environment func(string) (string, bool)) (v Verdict) {
-	content, err := content(file, environment)
+func Check(file string, lookupEnv func(string) (string, bool)) (result CheckResult) {
+	content, err := readConfigFile(file, lookupEnv)
 	if err != nil {
-		return Verdict{Problems: []error{err}}
+		return CheckResult{Problems: []error{err}}
 	}
-	_, err = parse(file, content, environment, func(c *Config) []error {
-		v.Doubts = c.Doubts()
+	_, err = parse(file, content, lookupEnv, func(c *Config) []error {
+		result.Warnings = c.Doubts()
 		return slices.DeleteFunc(c.validate(), func(problem error) bool {
-			unset, is := errors.AsType[unsetError](problem)
-			if is {
-				v.Unset = append(v.Unset, find(unset.path).Environment())
+			unset, ok := errors.AsType[missingSettingError](problem)
+			if ok {
+				result.MissingVariables = append(result.MissingVariables, findKey(unset.path).Environment())
 			}
-			return is
+			return ok
 		})
 	})
-	if all, several := err.(interface{ Unwrap() []error }); several { // parse joins them
-		v.Problems = all.Unwrap()
+	if joined, ok := err.(interface{ Unwrap() []error }); ok { // parse joins them
+		result.Problems = joined.Unwrap()
 	}
-	return v
+	return result
 }
 
 // Doubts names kinds of cache.policies that look like misspelt ones. They are not refused, because only a cluster knows
 // which kinds it has.
-func (c *Config) Doubts() (doubts []string) {
+func (c *Config) Doubts() (warnings []string) {
 	var known []string
 	for _, t := range cats.NativeTypes() {
 		known = append(known, string(t))
@@ -66,11 +66,11 @@ func (c *Config) Doubts() (doubts []string) {
 			if strings.Contains(kind, ".") || strings.HasSuffix(kind, "s") || cats.ParseType(kind).Native() {
 				continue
 			}
-			if meant := spelling.Nearest(kind, known, min(len(kind)/2, 3)); meant != "" {
-				doubts = append(doubts, fmt.Sprintf(
-					"cache.policies[%d]: Clouddriver has no kind %q; did you mean %s?", i, kind, meant))
+			if suggestion := spelling.Nearest(kind, known, min(len(kind)/2, 3)); suggestion != "" {
+				warnings = append(warnings, fmt.Sprintf(
+					"cache.policies[%d]: Clouddriver has no kind %q; did you mean %s?", i, kind, suggestion))
 			}
 		}
 	}
-	return doubts
+	return warnings
 }

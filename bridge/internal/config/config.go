@@ -49,7 +49,7 @@ type Database struct {
 }
 
 // withCAFile returns the DSN with the file in it.
-func (d Database) withCAFile() string {
+func (d Database) dsnWithCAFile() string {
 	if d.CAFile == "" {
 		return d.DSN
 	}
@@ -218,23 +218,23 @@ const FileVariable = "FAIRLEAD_CONFIG"
 
 // Load reads a configuration: defaults, then the file (none, if file is ""), then the environment. environment looks up
 // a variable (os.LookupEnv). All that is wrong is reported at once.
-func Load(file string, environment func(string) (string, bool)) (*Config, error) {
-	content, err := content(file, environment)
+func Load(file string, lookupEnv func(string) (string, bool)) (*Config, error) {
+	content, err := readConfigFile(file, lookupEnv)
 	if err != nil {
 		return nil, err
 	}
-	return Parse(file, content, environment)
+	return Parse(file, content, lookupEnv)
 }
 
 // content reads the file. One that the environment names may be missing in a directory that is there: installs mount a
 // ConfigMap that people make when they need it.
-func content(file string, environment func(string) (string, bool)) ([]byte, error) {
+func readConfigFile(file string, lookupEnv func(string) (string, bool)) ([]byte, error) {
 	if file == "" {
 		return nil, nil
 	}
 	content, err := os.ReadFile(file)
-	if named, _ := environment(FileVariable); named == file && errors.Is(err, fs.ErrNotExist) {
-		if _, missing := os.Stat(filepath.Dir(file)); missing == nil {
+	if envFile, _ := lookupEnv(FileVariable); envFile == file && errors.Is(err, fs.ErrNotExist) {
+		if _, statErr := os.Stat(filepath.Dir(file)); statErr == nil {
 			return nil, nil
 		}
 	}
@@ -254,26 +254,26 @@ func (c *Config) Absent() bool {
 }
 
 // LoadDatabase is Load for a program that is no bridge and wants the database alone: nothing else has to be set.
-func LoadDatabase(file string, environment func(string) (string, bool)) (*Config, error) {
-	content, err := content(file, environment)
+func LoadDatabase(file string, lookupEnv func(string) (string, bool)) (*Config, error) {
+	content, err := readConfigFile(file, lookupEnv)
 	if err != nil {
 		return nil, err
 	}
-	return parse(file, content, environment, (*Config).checkDatabase)
+	return parse(file, content, lookupEnv, (*Config).validateDatabase)
 }
 
 // Parse is Load for content that has been read; file is for messages.
-func Parse(file string, content []byte, environment func(string) (string, bool)) (*Config, error) {
-	return parse(file, content, environment, (*Config).validate)
+func Parse(file string, content []byte, lookupEnv func(string) (string, bool)) (*Config, error) {
+	return parse(file, content, lookupEnv, (*Config).validate)
 }
 
-func parse(file string, content []byte, environment func(string) (string, bool),
+func parse(file string, content []byte, lookupEnv func(string) (string, bool),
 	validate func(*Config) []error) (*Config, error) {
 	c := &Config{File: file}
 	var problems []error
 	for i := range keys {
 		if k := &keys[i]; k.Default != "" {
-			if err := set(k.field(c), k.Default); err != nil {
+			if err := setFromString(k.field(c), k.Default); err != nil {
 				problems = append(problems, fmt.Errorf("default value of %s: %w", k.Path, err))
 			}
 		}
@@ -283,24 +283,24 @@ func parse(file string, content []byte, environment func(string) (string, bool),
 			c.Name = host
 		}
 	}
-	problems = append(problems, readFile(c, file, content)...)
+	problems = append(problems, decodeFile(c, file, content)...)
 	for i := range keys {
 		k := &keys[i]
-		if value, given := environment(k.Environment()); given {
-			if err := set(k.field(c), value); err != nil {
+		if value, ok := lookupEnv(k.Environment()); ok {
+			if err := setFromString(k.field(c), value); err != nil {
 				problems = append(problems, fmt.Errorf("%s: %w", k.Environment(), err))
 			}
 		}
 	}
-	for _, word := range []*string{&c.Log.Level, &c.Log.Format, &c.Operations.Mode} {
-		*word = strings.ToLower(*word)
+	for _, field := range []*string{&c.Log.Level, &c.Log.Format, &c.Operations.Mode} {
+		*field = strings.ToLower(*field)
 	}
 	if len(problems) == 0 {
-		problems = append(c.checkFiles(), validate(c)...)
+		problems = append(c.validateFilePaths(), validate(c)...)
 	}
 	if len(problems) > 0 {
 		return nil, errors.Join(problems...)
 	}
-	c.Database.DSN = c.Database.withCAFile()
+	c.Database.DSN = c.Database.dsnWithCAFile()
 	return c, nil
 }

@@ -14,47 +14,47 @@ import (
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
-type reader struct {
-	c        *Config
+type decoder struct {
+	cfg      *Config
 	file     string
 	problems []error
 }
 
-func (r *reader) problem(at *yaml.Node, format string, args ...any) {
-	r.problems = append(r.problems, fmt.Errorf("%s:%d: %w", r.file, at.Line, fmt.Errorf(format, args...)))
+func (r *decoder) addProblem(node *yaml.Node, format string, args ...any) {
+	r.problems = append(r.problems, fmt.Errorf("%s:%d: %w", r.file, node.Line, fmt.Errorf(format, args...)))
 }
 
 // keys hands over each key of a section once, with its path as spelt has it.
-func (r *reader) keys(
-	n *yaml.Node, path string, spelt func(path string) string, read func(name, value *yaml.Node, path string),
+func (r *decoder) forEachKey(
+	n *yaml.Node, path string, canonicalize func(path string) string, visit func(name, value *yaml.Node, path string),
 ) {
 	if n.Kind != yaml.MappingNode {
-		r.problem(n, "%s: expected a mapping", cmp.Or(path, "top level"))
+		r.addProblem(n, "%s: expected a mapping", cmp.Or(path, "top level"))
 		return
 	}
-	keys, unread := yamltree.Keys(n, strings.ToLower)
-	if unread != nil {
-		r.problem(unread, "%s: expected a mapping after <<", cmp.Or(path, "top level"))
+	keys, invalidMerge := yamltree.Keys(n, strings.ToLower)
+	if invalidMerge != nil {
+		r.addProblem(invalidMerge, "%s: expected a mapping after <<", cmp.Or(path, "top level"))
 	}
 	seen := map[string]bool{}
 	for _, k := range keys {
-		full := spelt(strings.TrimPrefix(path+"."+k.Name.Value, "."))
-		if seen[full] {
-			r.problem(k.Name, "%s: duplicate setting; remove one of the entries", full)
+		fullPath := canonicalize(strings.TrimPrefix(path+"."+k.Name.Value, "."))
+		if seen[fullPath] {
+			r.addProblem(k.Name, "%s: duplicate setting; remove one of the entries", fullPath)
 			continue
 		}
-		seen[full] = true
-		read(k.Name, k.Value, full)
+		seen[fullPath] = true
+		visit(k.Name, k.Value, fullPath)
 	}
 }
 
 // items are the members of a list; none, with a complaint, if it is no list.
-func (r *reader) items(n *yaml.Node, path string) []*yaml.Node {
+func (r *decoder) listItems(n *yaml.Node, path string) []*yaml.Node {
 	if yamltree.IsNull(n) {
 		return nil
 	}
 	if n.Kind != yaml.SequenceNode {
-		r.problem(n, "%s: expected a list", path)
+		r.addProblem(n, "%s: expected a list", path)
 		return nil
 	}
 	items := make([]*yaml.Node, len(n.Content))
@@ -65,8 +65,8 @@ func (r *reader) items(n *yaml.Node, path string) []*yaml.Node {
 }
 
 // decodeList returns the decoded items of a list. decodeItem receives each item with its indexed path.
-func decodeList[T any](r *reader, n *yaml.Node, path string, decodeItem func(*yaml.Node, string) T) (list []T) {
-	for i, item := range r.items(n, path) {
+func decodeList[T any](r *decoder, n *yaml.Node, path string, decodeItem func(*yaml.Node, string) T) (list []T) {
+	for i, item := range r.listItems(n, path) {
 		list = append(list, decodeItem(item, fmt.Sprintf("%s[%d]", path, i)))
 	}
 	return list
@@ -79,45 +79,45 @@ type fieldDecoder = func(path string, value *yaml.Node)
 type fieldDecoders = map[string]fieldDecoder
 
 // field returns a decoder that stores a value in into. want describes the expected type in error messages.
-func (r *reader) field(want string, into any) fieldDecoder {
-	return func(path string, n *yaml.Node) { r.decode(n, path, want, into) }
+func (r *decoder) fieldInto(want string, into any) fieldDecoder {
+	return func(path string, n *yaml.Node) { r.decodeValue(n, path, want, into) }
 }
 
 // members hands each member of a section to who knows it.
-func (r *reader) members(n *yaml.Node, path string, known fieldDecoders) {
-	all := slices.Sorted(maps.Keys(known))
-	spelt := func(full string) string {
-		for _, key := range all {
-			if strings.EqualFold(path+"."+key, full) {
+func (r *decoder) decodeMapping(n *yaml.Node, path string, fields fieldDecoders) {
+	validKeys := slices.Sorted(maps.Keys(fields))
+	canonicalize := func(fullPath string) string {
+		for _, key := range validKeys {
+			if strings.EqualFold(path+"."+key, fullPath) {
 				return path + "." + key
 			}
 		}
-		return full
+		return fullPath
 	}
-	r.keys(n, path, spelt, func(name, value *yaml.Node, full string) {
-		key := strings.TrimPrefix(full, path+".")
-		if read, ok := known[key]; ok {
-			read(full, value)
+	r.forEachKey(n, path, canonicalize, func(name, value *yaml.Node, fullPath string) {
+		key := strings.TrimPrefix(fullPath, path+".")
+		if decode, ok := fields[key]; ok {
+			decode(fullPath, value)
 			return
 		}
-		r.problem(name, "%s: unknown setting (valid settings: %s)%s", full, strings.Join(all, ", "), alike(key, all))
+		r.addProblem(name, "%s: unknown setting (valid settings: %s)%s", fullPath, strings.Join(validKeys, ", "), suggestField(key, validKeys))
 	})
 }
 
 // alike suggests which of a section's keys was meant.
-func alike(name string, all []string) string {
-	if best := spelling.Nearest(name, all, len(name)/3+2); best != "" {
+func suggestField(name string, validKeys []string) string {
+	if best := spelling.Nearest(name, validKeys, len(name)/3+2); best != "" {
 		return fmt.Sprintf("; did you mean %s?", best)
 	}
 	return ""
 }
 
-func (r *reader) decode(n *yaml.Node, path, want string, into any) {
+func (r *decoder) decodeValue(n *yaml.Node, path, want string, into any) {
 	if yamltree.IsNull(n) {
 		return
 	}
 	if err := decodeInto(into, n); err != nil {
-		r.problem(n, "%s: expected %s", path, want)
+		r.addProblem(n, "%s: expected %s", path, want)
 	}
 }
 
@@ -126,12 +126,12 @@ func decodeInto(into any, n *yaml.Node) error {
 	if n.Kind != yaml.ScalarNode {
 		return n.Decode(into)
 	}
-	switch to := into.(type) {
+	switch target := into.(type) {
 	case *bool:
-		return set(to, n.Value)
+		return setFromString(target, n.Value)
 	case *uint32:
 		number, err := strconv.ParseUint(strings.TrimSpace(n.Value), 10, 32)
-		*to = uint32(number)
+		*target = uint32(number)
 		return err
 	}
 	return n.Decode(into)

@@ -12,71 +12,71 @@ import (
 )
 
 // readFile sets what a file gives and returns what is wrong with it.
-func readFile(c *Config, file string, content []byte) []error {
-	top, err := textfile.Document(file, content)
+func decodeFile(c *Config, file string, content []byte) []error {
+	root, err := textfile.Document(file, content)
 	if err != nil {
 		return []error{err}
 	}
-	r := &reader{c: c, file: file}
-	if top != nil {
-		r.section(top, "")
+	r := &decoder{cfg: c, file: file}
+	if root != nil {
+		r.decodeSection(root, "")
 	}
 	return r.problems
 }
 
 // section reads the members of a section; path is "" for the whole file, else it ends in a dot.
-func (r *reader) section(n *yaml.Node, path string) {
+func (r *decoder) decodeSection(n *yaml.Node, path string) {
 	if yamltree.IsNull(n) {
 		return
 	}
-	r.keys(n, strings.TrimSuffix(path, "."), spelt, func(name, value *yaml.Node, full string) {
+	r.forEachKey(n, strings.TrimSuffix(path, "."), canonicalPath, func(name, value *yaml.Node, fullPath string) {
 		switch {
-		case isSection(full + "."), formerSection(full + "."):
-			r.section(value, full+".")
-		case find(full) != nil:
-			r.value(find(full), value)
-		case r.former(name, value, full):
+		case isSection(fullPath + "."), isDeprecatedSection(fullPath + "."):
+			r.decodeSection(value, fullPath+".")
+		case findKey(fullPath) != nil:
+			r.decodeSetting(findKey(fullPath), value)
+		case r.decodeDeprecated(name, value, fullPath):
 		default:
-			r.problem(name, "%s: unknown setting%s", full, nearest(full))
+			r.addProblem(name, "%s: unknown setting%s", fullPath, suggestKey(fullPath))
 		}
 	})
 }
 
 // value reads one key's value. One that is empty counts as not given.
-func (r *reader) value(k *Key, n *yaml.Node) {
+func (r *decoder) decodeSetting(k *Key, n *yaml.Node) {
 	if yamltree.IsNull(n) {
 		return
 	}
-	field := k.field(r.c)
+	field := k.field(r.cfg)
 	list, isList := field.(*[]string)
 	policies, isPolicies := field.(*[]CachePolicy)
-	listed, isRules := field.(rules)
+	ruleList, isRules := field.(listSetting)
 	switch {
 	case isRules:
-		listed.read(r, n, k.Path)
+		ruleList.decode(r, n, k.Path)
 	case isPolicies:
-		*policies = r.policies(n)
+		*policies = r.decodeCachePolicies(n)
 	case isList && n.Kind == yaml.SequenceNode:
 		*list = nil
 		for _, item := range n.Content {
 			if item = yamltree.Value(item); item.Kind != yaml.ScalarNode || yamltree.IsNull(item) {
-				r.problem(item, "%s: expected a list of strings", k.Path)
+				r.addProblem(item, "%s: expected a list of strings", k.Path)
 				return
 			}
 			*list = append(*list, item.Value)
 		}
 	case n.Kind == yaml.ScalarNode && !isList:
-		if err := set(field, n.Value); err != nil {
-			r.problem(n, "%s: %w", k.Path, err)
+		if err := setFromString(field, n.Value); err != nil {
+			r.addProblem(n, "%s: %w", k.Path, err)
 		}
 	default:
-		r.problem(n, "%s: expected %s", k.Path, kind(field))
+		r.addProblem(n, "%s: expected %s", k.Path, describeType(field))
 	}
 }
 
 // spelt is a path as the table of keys has it, whatever its letters' case.
-func spelt(path string) string {
-	for _, known := range names() {
+func canonicalPath(path string) string {
+	for _, known := range allPaths() {
 		if strings.EqualFold(known, path) {
 			return known
 		}
@@ -93,7 +93,7 @@ func isSection(prefix string) bool {
 	return false
 }
 
-func find(path string) *Key {
+func findKey(path string) *Key {
 	for i := range keys {
 		if keys[i].Path == path {
 			return &keys[i]
@@ -103,16 +103,16 @@ func find(path string) *Key {
 }
 
 // nearest suggests what an unknown key was meant to be: a key of that name elsewhere, or one that is spelt alike.
-func nearest(path string) string {
+func suggestKey(path string) string {
 	name := path[strings.LastIndexByte(path, '.')+1:]
-	best, least := "", len(path)/3+2
-	for _, known := range names() {
+	best, minDistance := "", len(path)/3+2
+	for _, known := range allPaths() {
 		d := spelling.Distance(strings.ToLower(path), strings.ToLower(known))
 		if strings.EqualFold(name, known[strings.LastIndexByte(known, '.')+1:]) {
 			d = min(d, 1)
 		}
-		if d < least {
-			best, least = known, d
+		if d < minDistance {
+			best, minDistance = known, d
 		}
 	}
 	if best == "" {
@@ -122,7 +122,7 @@ func nearest(path string) string {
 }
 
 // names are all keys and the sections that they stand in.
-func names() []string {
+func allPaths() []string {
 	var list []string
 	for _, k := range keys {
 		list = append(list, k.Path)

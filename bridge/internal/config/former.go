@@ -11,22 +11,22 @@ import (
 // renamed, with its new path; one that has no effect any more into gone, with the reason. Both have paths as the
 // release had them.
 var (
-	renamed = map[string]string{}
-	gone    = map[string]string{}
+	renamedKeys = map[string]string{}
+	removedKeys = map[string]string{}
 )
 
 // former reads a key that a release had and this version has not; false: no release had it.
-func (r *reader) former(name, value *yaml.Node, path string) bool {
-	for was, is := range renamed {
-		if strings.EqualFold(was, path) {
-			r.note(name, "%s has been renamed to %s", was, is)
-			r.value(find(is), value)
+func (r *decoder) decodeDeprecated(name, value *yaml.Node, path string) bool {
+	for oldPath, newPath := range renamedKeys {
+		if strings.EqualFold(oldPath, path) {
+			r.addNote(name, "%s has been renamed to %s", oldPath, newPath)
+			r.decodeSetting(findKey(newPath), value)
 			return true
 		}
 	}
-	for was, why := range gone {
-		if strings.EqualFold(was, path) {
-			r.note(name, "%s no longer has any effect: %s", was, why)
+	for oldPath, reason := range removedKeys {
+		if strings.EqualFold(oldPath, path) {
+			r.addNote(name, "%s no longer has any effect: %s", oldPath, reason)
 			return true
 		}
 	}
@@ -34,23 +34,23 @@ func (r *reader) former(name, value *yaml.Node, path string) bool {
 }
 
 // formerSection tells whether a release had keys in a section that this version has not.
-func formerSection(prefix string) bool {
-	begins := func(path string) bool {
+func isDeprecatedSection(prefix string) bool {
+	hasPrefix := func(path string) bool {
 		return len(path) > len(prefix) && strings.EqualFold(path[:len(prefix)], prefix)
 	}
-	for was := range renamed {
-		if begins(was) {
+	for oldPath := range renamedKeys {
+		if hasPrefix(oldPath) {
 			return true
 		}
 	}
-	for was := range gone {
-		if begins(was) {
+	for oldPath := range removedKeys {
+		if hasPrefix(oldPath) {
 			return true
 		}
 	}
 	return false
 }
 
-func (r *reader) note(at *yaml.Node, format string, args ...any) {
-	r.c.Notes = append(r.c.Notes, fmt.Sprintf("%s:%d: %s", r.file, at.Line, fmt.Sprintf(format, args...)))
+func (r *decoder) addNote(node *yaml.Node, format string, args ...any) {
+	r.cfg.Notes = append(r.cfg.Notes, fmt.Sprintf("%s:%d: %s", r.file, node.Line, fmt.Sprintf(format, args...)))
 }

@@ -18,9 +18,9 @@ func taken(text string) (*Config, error) {
 }
 
 func TestKeysOfReleasesAreTakenWithANote(t *testing.T) {
-	defer func(r, g map[string]string) { renamed, gone = r, g }(renamed, gone)
-	renamed = map[string]string{"log.verbosity": "log.level", "logs.level": "log.level"}
-	gone = map[string]string{"cache.polling": "nothing is polled"}
+	defer func(r, g map[string]string) { renamedKeys, removedKeys = r, g }(renamedKeys, removedKeys)
+	renamedKeys = map[string]string{"log.verbosity": "log.level", "logs.level": "log.level"}
+	removedKeys = map[string]string{"cache.polling": "nothing is polled"}
 	for text, note := range map[string]string{
 		"log: {Verbosity: debug}":                           "fairlead-bridge.yml:1: log.verbosity has been renamed to log.level",
 		"logs: {level: debug}":                              "fairlead-bridge.yml:1: logs.level has been renamed to log.level",

@@ -20,73 +20,73 @@ type Wave = groupspec.Wave
 // Groups are accounts.groups.
 type Groups []Group
 
-func (*Groups) kind() string { return "a list of groups" }
+func (*Groups) describeType() string { return "a list of groups" }
 
-func (list *Groups) read(r *reader, n *yaml.Node, path string) {
+func (list *Groups) decode(r *decoder, n *yaml.Node, path string) {
 	*list = nil
-	for i, item := range r.items(n, path) {
+	for i, item := range r.listItems(n, path) {
 		g := groupspec.Default()
-		at := fmt.Sprintf("%s[%d]", path, i)
-		known := fieldDecoders{}
+		fieldPath := fmt.Sprintf("%s[%d]", path, i)
+		fields := fieldDecoders{}
 		for key, field := range g.Fields() {
-			known[key] = func(at string, n *yaml.Node) {
-				r.decodeGroupField(n, at, field)
+			fields[key] = func(fieldPath string, n *yaml.Node) {
+				r.decodeGroupField(n, fieldPath, field)
 				g.MarkSet(key)
 			}
 		}
-		r.members(item, at, known)
-		r.checkGroup(item, at, &g, *list)
+		r.decodeMapping(item, fieldPath, fields)
+		r.validateGroup(item, fieldPath, &g, *list)
 		*list = append(*list, g)
 	}
 }
 
 // decodeGroupField decodes a value into one of the pointers of groupspec.Spec.Fields.
-func (r *reader) decodeGroupField(n *yaml.Node, path string, field any) {
+func (r *decoder) decodeGroupField(n *yaml.Node, path string, field any) {
 	switch field := field.(type) {
 	case *string:
-		r.decode(n, path, "a name", field)
+		r.decodeValue(n, path, "a name", field)
 	case *[]string:
-		r.decode(n, path, "a list of patterns", field)
+		r.decodeValue(n, path, "a list of patterns", field)
 	case *map[string]string:
-		r.decode(n, path, "a mapping of label names to patterns", field)
+		r.decodeValue(n, path, "a mapping of label names to patterns", field)
 	case *bool:
-		r.decode(n, path, "true or false", field)
+		r.decodeValue(n, path, "true or false", field)
 	case *int:
 		var number uint32
-		r.decode(n, path, "an integer", &number)
+		r.decodeValue(n, path, "an integer", &number)
 		*field = int(number)
 	case *time.Duration:
-		r.wait(n, path, field)
+		r.decodeDuration(n, path, field)
 	case *[]Wave:
-		*field = r.waves(n, path)
+		*field = r.decodeWaves(n, path)
 	default:
-		r.problem(n, "%s: unsupported setting type %T", path, field)
+		r.addProblem(n, "%s: unsupported setting type %T", path, field)
 	}
 }
 
-func (r *reader) wait(n *yaml.Node, path string, into *time.Duration) {
-	if err := set(into, n.Value); err != nil || *into < 0 {
-		r.problem(n, "%s: invalid duration %q; use a value such as 3m, or 0s to skip the wait", path, n.Value)
+func (r *decoder) decodeDuration(n *yaml.Node, path string, into *time.Duration) {
+	if err := setFromString(into, n.Value); err != nil || *into < 0 {
+		r.addProblem(n, "%s: invalid duration %q; use a value such as 3m, or 0s to skip the wait", path, n.Value)
 	}
 }
 
-func (r *reader) checkGroup(n *yaml.Node, path string, g *Group, before []Group) {
-	for _, err := range g.Validate(before) {
-		r.problem(n, "%s.%v", path, err)
+func (r *decoder) validateGroup(n *yaml.Node, path string, g *Group, earlier []Group) {
+	for _, err := range g.Validate(earlier) {
+		r.addProblem(n, "%s.%v", path, err)
 	}
-	r.checkPatterns(n, path, g.Accounts)
+	r.validatePatterns(n, path, g.Accounts)
 	if len(g.Except) > 0 {
-		r.checkPatterns(n, path+".except", g.Except)
+		r.validatePatterns(n, path+".except", g.Except)
 	}
 }
 
 // waves reads numbers and shares that rise.
-func (r *reader) waves(n *yaml.Node, path string) []Wave {
-	var given []string
-	r.decode(n, path, `a list such as [1, 10%]`, &given)
-	waves, problems := groupspec.ParseWaves(given)
+func (r *decoder) decodeWaves(n *yaml.Node, path string) []Wave {
+	var values []string
+	r.decodeValue(n, path, `a list such as [1, 10%]`, &values)
+	waves, problems := groupspec.ParseWaves(values)
 	for _, err := range problems {
-		r.problem(n, "%s: %v", path, err)
+		r.addProblem(n, "%s: %v", path, err)
 	}
 	return waves
 }
@@ -94,7 +94,7 @@ func (r *reader) waves(n *yaml.Node, path string) []Wave {
 // ParseGroup reads one group, written in JSON as accounts.groups has it.
 func ParseGroup(definition string) (g Group, err error) {
 	var list Groups
-	if err := parseRules(&list, "["+definition+"]"); err != nil {
+	if err := parseListSetting(&list, "["+definition+"]"); err != nil {
 		// The definition is one line of generated JSON, so its position means nothing to a user.
 		positions := strings.NewReplacer("value:1: ", "", "rules[0].", "", "rules[0]: ", "")
 		return g, errors.New(positions.Replace(err.Error()))

@@ -36,9 +36,9 @@ func (c *Config) Settings() []Setting {
 	for i := range keys {
 		value := reflect.ValueOf(keys[i].field(c)).Elem().Interface()
 		if keys[i].Path == "database.dsn" {
-			value = withoutPassword(c.Database.DSN)
+			value = redactPassword(c.Database.DSN)
 		}
-		if d, is := value.(time.Duration); is {
+		if d, ok := value.(time.Duration); ok {
 			value = d.String()
 		}
 		list = append(list, Setting{keys[i].Path, value})
@@ -47,7 +47,7 @@ func (c *Config) Settings() []Setting {
 }
 
 // Password is the one that a DSN holds, "" if it holds none.
-func Password(dsn string) string {
+func DSNPassword(dsn string) string {
 	parsed, err := mysql.ParseDSN(dsn)
 	if err != nil {
 		return ""
@@ -56,7 +56,7 @@ func Password(dsn string) string {
 }
 
 // withoutPassword leaves nothing of a DSN's password, whatever characters it is made of.
-func withoutPassword(dsn string) string {
+func redactPassword(dsn string) string {
 	parsed, err := mysql.ParseDSN(dsn)
 	if err != nil {
 		return "(unreadable)"
@@ -297,26 +297,26 @@ var keys = []Key{
 func (k Key) Environment() string {
 	var b strings.Builder
 	b.WriteString("FAIRLEAD_")
-	before := rune(0)
+	previous := rune(0)
 	for _, r := range k.Path {
 		switch {
 		case r == '.':
 			b.WriteByte('_')
-		case unicode.IsUpper(r) && unicode.IsLower(before):
+		case unicode.IsUpper(r) && unicode.IsLower(previous):
 			b.WriteByte('_')
 			fallthrough
 		default:
 			b.WriteRune(unicode.ToUpper(r))
 		}
-		before = r
+		previous = r
 	}
 	return b.String()
 }
 
 // Kind is what the key's values are, in words.
-func (k Key) Kind() string { return kind(k.field(&Config{})) }
+func (k Key) Kind() string { return describeType(k.field(&Config{})) }
 
-func kind(field any) string {
+func describeType(field any) string {
 	switch f := field.(type) {
 	case *string:
 		return "text"
@@ -330,14 +330,14 @@ func kind(field any) string {
 		return "a list"
 	case *[]CachePolicy:
 		return "a list of policies"
-	case rules:
-		return f.kind()
+	case listSetting:
+		return f.describeType()
 	}
 	return reflect.TypeOf(field).String()
 }
 
 // set gives a field a value that is written as text. Lists are separated by commas.
-func set(field any, value string) (err error) {
+func setFromString(field any, value string) (err error) {
 	value = strings.TrimSpace(value)
 	switch f := field.(type) {
 	case *string:
@@ -349,15 +349,15 @@ func set(field any, value string) (err error) {
 		case "false", "no", "off", "0", "":
 			*f = false
 		default:
-			err = errWant(field, value)
+			err = invalidValueError(field, value)
 		}
 	case *int:
 		if *f, err = strconv.Atoi(value); err != nil {
-			err = errWant(field, value)
+			err = invalidValueError(field, value)
 		}
 	case *time.Duration:
 		if *f, err = time.ParseDuration(value); err != nil {
-			err = errWant(field, value)
+			err = invalidValueError(field, value)
 		}
 	case *[]string:
 		*f = nil
@@ -367,13 +367,13 @@ func set(field any, value string) (err error) {
 			}
 		}
 	case *[]CachePolicy:
-		*f, err = parsePolicies(value)
-	case rules:
-		err = parseRules(f, value)
+		*f, err = parseCachePolicies(value)
+	case listSetting:
+		err = parseListSetting(f, value)
 	}
 	return err
 }
 
-func errWant(field any, value string) error {
-	return fmt.Errorf("invalid value %q; expected %s", value, kind(field))
+func invalidValueError(field any, value string) error {
+	return fmt.Errorf("invalid value %q; expected %s", value, describeType(field))
 }

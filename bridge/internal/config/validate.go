@@ -17,16 +17,16 @@ import (
 )
 
 // missing says what to do about a mandatory key without a value.
-func missing(path, value, fix string) []error {
+func requireSetting(path, value, fix string) []error {
 	if value != "" {
 		return nil
 	}
-	return []error{unsetError{path, fix}}
+	return []error{missingSettingError{path, fix}}
 }
 
 // checkDatabase is the part of validate that is about how to reach the database.
-func (c *Config) checkDatabase() (problems []error) {
-	problems = missing("database.dsn", c.Database.DSN, "use the format clouddriver@tcp(HOST:3306)/clouddriver")
+func (c *Config) validateDatabase() (problems []error) {
+	problems = requireSetting("database.dsn", c.Database.DSN, "use the format clouddriver@tcp(HOST:3306)/clouddriver")
 	if scheme, _, found := strings.Cut(c.Database.DSN, "://"); found && !strings.ContainsAny(scheme, "@(") {
 		return append(problems,
 			fmt.Errorf("database.dsn: unsupported prefix %q; the bridge supports only MySQL and MariaDB, in the format USER@tcp(HOST:3306)/clouddriver (see docs/install.md#mysql)", scheme+"://"))
@@ -49,7 +49,7 @@ func (c *Config) checkDatabase() (problems []error) {
 }
 
 // checkAgentImage validates the settings that generated agent manifests use.
-func (c *Config) checkAgentImage() (problems []error) {
+func (c *Config) validateAgentImage() (problems []error) {
 	if registry := c.Agents.Registry; registry != "" {
 		if err := release.ValidateRegistry(registry); err != nil {
 			problems = append(problems, fmt.Errorf("agents.registry: %w", err))
@@ -65,19 +65,19 @@ func (c *Config) checkAgentImage() (problems []error) {
 
 // validate says what values make no sense, each with its key and what to do.
 func (c *Config) validate() (problems []error) {
-	bad := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
-	mandatory := func(path, value, fix string) { problems = append(problems, missing(path, value, fix)...) }
+	addProblem := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
+	require := func(path, value, fix string) { problems = append(problems, requireSetting(path, value, fix)...) }
 	if c.Name == "" || len(c.Name) > 190 {
-		bad("name: invalid value %q: must be 1 to 190 characters long", c.Name)
+		addProblem("name: invalid value %q: must be 1 to 190 characters long", c.Name)
 	}
-	mandatory("keyFile", c.KeyFile,
+	require("keyFile", c.KeyFile,
 		`create an encryption key with "fairlead-bridge key create FILE" and use that file on every bridge`)
-	problems = append(problems, c.checkDatabase()...)
+	problems = append(problems, c.validateDatabase()...)
 	if !c.Plugin.MutualTLS {
-		mandatory("plugin.secretFile", c.Plugin.SecretFile,
+		require("plugin.secretFile", c.Plugin.SecretFile,
 			"specify a path on a volume shared with the Clouddriver container, where the bridge can create the file")
 	}
-	mandatory("admin.tokenFile", c.Admin.TokenFile, "specify a path where the bridge can read or create the file")
+	require("admin.tokenFile", c.Admin.TokenFile, "specify a path where the bridge can read or create the file")
 	for _, a := range []struct{ path, value string }{
 		{"agents.address", c.Agents.Address}, {"peers.address", c.Peers.Address},
 		{"peers.advertise", c.Peers.Advertise}, {"agents.advertise", c.Agents.Advertise}, {"agents.own", c.Agents.Own},
@@ -88,37 +88,37 @@ func (c *Config) validate() (problems []error) {
 			strings.HasSuffix(a.path, ".advertise"); mayBeEmpty && a.value == "" {
 			continue
 		}
-		if err := checkAddress(a.value); err != nil {
-			bad("%s: %q: %w; use HOST:PORT or :PORT", a.path, a.value, err)
+		if err := validateAddress(a.value); err != nil {
+			addProblem("%s: %q: %w; use HOST:PORT or :PORT", a.path, a.value, err)
 		}
 	}
 	for path, names := range map[string][]string{"agents.tls.names": c.Agents.TLSNames,
 		"plugin.tls.names": c.Plugin.TLS.Names} {
 		for _, name := range names {
 			if strings.ContainsAny(name, "/: ") && net.ParseIP(name) == nil {
-				bad("%s: invalid value %q: must be a DNS name or IP address, without a scheme or port", path, name)
+				addProblem("%s: invalid value %q: must be a DNS name or IP address, without a scheme or port", path, name)
 			}
 		}
 	}
-	problems = append(problems, c.checkAgentImage()...)
-	problems = append(problems, c.checkIdentity()...)
+	problems = append(problems, c.validateAgentImage()...)
+	problems = append(problems, c.validateIdentity()...)
 	if n := c.Database.MaxConnections; n < 8 || n > 1000 {
-		bad("database.maxConnections: invalid value %d: must be between 8 and 1000", n)
+		addProblem("database.maxConnections: invalid value %d: must be between 8 and 1000", n)
 	}
 	if n := c.Cache.Workers; n < 1 || n > 64 || n+4 > c.Database.MaxConnections {
-		bad("cache.workers: invalid value %d: must be between 1 and 64 and leave at least 4 connections free (database.maxConnections is %d)", n, c.Database.MaxConnections)
+		addProblem("cache.workers: invalid value %d: must be between 1 and 64 and leave at least 4 connections free (database.maxConnections is %d)", n, c.Database.MaxConnections)
 	}
 	if d := c.Cache.CheckInterval; d < time.Second || d > 24*time.Hour {
-		bad("cache.checkInterval: invalid value %s: must be between 1s and 24h", d)
+		addProblem("cache.checkInterval: invalid value %s: must be between 1s and 24h", d)
 	}
 	if n := c.Cache.VerifyRowsPerSecond; n < 0 || n > 1_000_000 {
-		bad("cache.verifyRowsPerSecond: invalid value %d: must be between 0 and 1000000", n)
+		addProblem("cache.verifyRowsPerSecond: invalid value %d: must be between 0 and 1000000", n)
 	}
 	if n := c.Cache.MaximumBodyBytes; n < 64<<10 || n > 16<<20 {
-		bad("cache.maximumBodyBytes: invalid value %d: must be between 65536 (64 KiB) and 16777216 (16 MiB)", n)
+		addProblem("cache.maximumBodyBytes: invalid value %d: must be between 65536 (64 KiB) and 16777216 (16 MiB)", n)
 	}
 	if n := c.Cache.QueueBytes; n < 4*c.Cache.MaximumBodyBytes {
-		bad("cache.queueBytes: invalid value %d: must be at least four times cache.maximumBodyBytes (%d)", n, c.Cache.MaximumBodyBytes)
+		addProblem("cache.queueBytes: invalid value %d: must be at least four times cache.maximumBodyBytes (%d)", n, c.Cache.MaximumBodyBytes)
 	}
 	for path, n := range map[string]int{
 		"agents.maximumSessions":           c.Agents.MaximumSessions,
@@ -129,61 +129,61 @@ func (c *Config) validate() (problems []error) {
 		"accounts.maximumBytesOfIdentity":  c.Accounts.MaximumBytesOfIdentity,
 	} {
 		if n < 0 {
-			bad("%s: invalid value %d: must not be negative; use 0 for no limit", path, n)
+			addProblem("%s: invalid value %d: must not be negative; use 0 for no limit", path, n)
 		}
 	}
 	if n := c.Accounts.GroupBrake; n < 0 || n > 100 {
-		bad("accounts.groupBrake: invalid value %d: must be a percentage between 0 and 100", n)
+		addProblem("accounts.groupBrake: invalid value %d: must be a percentage between 0 and 100", n)
 	}
 	for _, r := range c.Cache.TableNamespace {
 		if r != '_' && (r < '0' || r > '9') && (r < 'A' || r > 'Z') && (r < 'a' || r > 'z') {
-			bad("cache.tableNamespace: invalid value %q: may contain only letters, digits and underscores, like Clouddriver's sql.table-namespace", c.Cache.TableNamespace)
+			addProblem("cache.tableNamespace: invalid value %q: may contain only letters, digits and underscores, like Clouddriver's sql.table-namespace", c.Cache.TableNamespace)
 			break
 		}
 	}
 	if c.Metrics.Agents != 0 && c.Metrics.Agents < time.Second {
-		bad("metrics.agents: invalid value %s: must be at least 1s, or 0 to disable forwarding", c.Metrics.Agents)
+		addProblem("metrics.agents: invalid value %s: must be at least 1s, or 0 to disable forwarding", c.Metrics.Agents)
 	}
 	if c.Plugin.Outlive < 0 {
-		bad("plugin.outlive: invalid value %s: must not be negative", c.Plugin.Outlive)
+		addProblem("plugin.outlive: invalid value %s: must not be negative", c.Plugin.Outlive)
 	}
 	if m := c.Operations.Mode; m != "failover" && m != "distributed" {
-		bad("operations.mode: invalid value %q: must be failover or distributed", m)
+		addProblem("operations.mode: invalid value %q: must be failover or distributed", m)
 	}
 	if h := c.Agents.Heartbeat; h < time.Second || h > 5*time.Minute {
-		bad("agents.heartbeat: invalid value %s: must be between 1s and 5m", h)
+		addProblem("agents.heartbeat: invalid value %s: must be between 1s and 5m", h)
 	}
 	if age := c.Agents.MaximumAge; age != 0 && age < 10*time.Second {
-		bad("agents.maximumAge: invalid value %s: must be at least 10s, or 0 for no limit",
+		addProblem("agents.maximumAge: invalid value %s: must be at least 10s, or 0 for no limit",
 			age)
 	}
 	if c.Operations.AbsentWait < 0 {
-		bad("operations.absentWait: invalid value %s: must not be negative", c.Operations.AbsentWait)
+		addProblem("operations.absentWait: invalid value %s: must not be negative", c.Operations.AbsentWait)
 	}
 	if address, err := url.Parse(c.Fiat.URL); c.Fiat.URL != "" &&
 		(err != nil || address.Host == "" || address.Scheme != "http" && address.Scheme != "https") {
-		bad("fiat.url: invalid URL %q; use a URL such as http://spin-fiat:7003", c.Fiat.URL)
+		addProblem("fiat.url: invalid URL %q; use a URL such as http://spin-fiat:7003", c.Fiat.URL)
 	}
 	if c.Accounts.RemoveAfter != 0 && c.Accounts.RemoveAfter < time.Hour {
-		bad("accounts.removeAfter: invalid value %s: must be at least 1h to allow time for node replacement; use 0 to never remove accounts", c.Accounts.RemoveAfter)
+		addProblem("accounts.removeAfter: invalid value %s: must be at least 1h to allow time for node replacement; use 0 to never remove accounts", c.Accounts.RemoveAfter)
 	}
-	problems = append(problems, c.Accounts.Dynamic.Scan.check()...)
+	problems = append(problems, c.Accounts.Dynamic.Scan.validate()...)
 	if c.Operations.Retention <= 0 {
-		bad("operations.retention: invalid value %s: must be greater than 0", c.Operations.Retention)
+		addProblem("operations.retention: invalid value %s: must be greater than 0", c.Operations.Retention)
 	}
-	if l := c.Log.Level; !levels[l] {
-		bad("log.level: invalid value %q: must be one of debug, info, warn, error", l)
+	if l := c.Log.Level; !logLevels[l] {
+		addProblem("log.level: invalid value %q: must be one of debug, info, warn, error", l)
 	}
 	if f := c.Log.Format; f != "json" && f != "text" {
-		bad("log.format: invalid value %q: must be json or text", f)
+		addProblem("log.format: invalid value %q: must be json or text", f)
 	}
 	return problems
 }
 
 // checkFiles looks for secrets where the paths of their files belong.
-func (c *Config) checkFiles() (problems []error) {
+func (c *Config) validateFilePaths() (problems []error) {
 	for i := range keys {
-		if path, is := keys[i].field(c).(*string); is && strings.HasSuffix(keys[i].Path, "File") {
+		if path, ok := keys[i].field(c).(*string); ok && strings.HasSuffix(keys[i].Path, "File") {
 			if problem := certfile.Misplaced(*path); problem != "" {
 				problems = append(problems, fmt.Errorf("%s: %s", keys[i].Path, problem))
 			}
@@ -192,7 +192,7 @@ func (c *Config) checkFiles() (problems []error) {
 	return problems
 }
 
-func checkAddress(address string) error {
+func validateAddress(address string) error {
 	_, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return errors.New("invalid address")

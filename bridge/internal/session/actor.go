@@ -82,7 +82,7 @@ func (a *actor) startAction(action link.Action) {
 		})
 	case link.ReadGroups:
 		a.runAsync(func(ctx context.Context) {
-			groups, err := a.cache().Types(ctx, act.Account)
+			groups, err := a.cache().StoredGroups(ctx, act.Account)
 			a.session.step(func(now time.Time) {
 				a.session.machine.GroupsDone(now, link.GroupsResult{
 					Account: act.Account,

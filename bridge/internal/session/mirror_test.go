@@ -244,7 +244,7 @@ func (m *mirror) differs() string {
 	defer m.mu.Unlock()
 	for _, g := range (catslink.Records{Inventory: m.inventory}).Groups() {
 		count, xor := (catslink.Records{Inventory: m.inventory}).Digest(g)
-		if n, x, err := m.w.cache.Digest(m.w.t.Context(), m.account, g, cache.AtRows); err != nil || n != count ||
+		if n, x, err := m.w.cache.Digest(m.w.t.Context(), m.account, g, cache.VerifyAlways); err != nil || n != count ||
 			x != xor {
 			return fmt.Sprintf("%s→%s: %d items in the tables, %d in the records, %v", g.GetType(), g.GetRelType(), n,
 				count, err)

@@ -146,16 +146,16 @@ func (sess *session) updateResync(n link.Note) {
 // digestDepth returns how thoroughly a digest must verify row contents. A requested resync verifies every row. A
 // group's first comparison uses only the hashes, because the rows were usually just written, startup is busy, and
 // periodic checks follow soon.
-func (sess *session) digestDepth(act link.ReadDigest) cache.Look {
+func (sess *session) digestDepth(act link.ReadDigest) cache.VerifyMode {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	r := sess.resyncs[act.Account]
 	switch {
 	case r != nil && r.pending[catslink.CatsGroup(act.Group)] != nil:
-		return cache.AtRows
+		return cache.VerifyAlways
 	case act.First:
-		return cache.AtHashes
+		return cache.VerifyNever
 	default:
-		return cache.AtSomeRows
+		return cache.VerifyRateLimited
 	}
 }

@@ -200,7 +200,7 @@ func (s *Service) Kinds(account string) (live, pending []string) {
 	}
 	live, pending = sess.kinds(account)
 	// After cache.policies is narrowed, the agent stops reporting the excluded types, so filter them out.
-	return s.cfg.Cache.Cached(account, live), s.cfg.Cache.Cached(account, pending)
+	return s.cfg.Cache.FilterCachedTypes(account, live), s.cfg.Cache.FilterCachedTypes(account, pending)
 }
 
 // Drain asks every agent that has a session or a relayed stream on this bridge to reconnect. It waits until they have

@@ -371,7 +371,7 @@ func standstill(t *testing.T, d *storetest.DB, pid int) {
 	if pid == 0 {
 		t.Skip("the database server is not the test's to stop")
 	}
-	w := newWorld(t, d, "b", cache.Options{QueueBytes: 1000})
+	w := newWorld(t, d, "b", cache.Options{MaxQueueBytes: 1000})
 	a := w.connect("i", "a", "b")
 	epoch := a.attached("a").GetEpoch()
 	a.attached("b")
@@ -393,7 +393,7 @@ func standstill(t *testing.T, d *storetest.DB, pid int) {
 	for seq := range uint64(4) {
 		inv.say(batch("a", epoch, seq+1, fmt.Sprint("p", seq), 2000))
 	}
-	w.until("the cache is full", func() bool { return w.cache.Oldest() > 0 })
+	w.until("the cache is full", func() bool { return w.cache.OldestWriteAge() > 0 })
 	a.say(&linkv1.SessionUp{
 		Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{Accounts: []*linkv1.Account{{Name: "a"}}}}})
 	w.until("the account that left is no longer routed", func() bool {

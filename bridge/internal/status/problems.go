@@ -37,7 +37,7 @@ func (m *Monitor) BridgeProblems() (list []string) {
 	if problem := m.o.PluginCallers.ExpiryWarning(); problem != "" {
 		list = append(list, problem)
 	}
-	if age := m.o.Cache.Oldest(); age > doctor.MaxBacklog {
+	if age := m.o.Cache.OldestWriteAge(); age > doctor.MaxBacklog {
 		list = append(list, fmt.Sprintf("cache updates have been waiting for the database for %s", age.Round(time.Second)))
 	}
 	return list

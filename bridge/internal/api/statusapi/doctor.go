@@ -19,7 +19,7 @@ func (s *Status) diagnose(ctx context.Context) []doctor.Finding {
 		Config:          s.Config,
 		Database:        s.Store,
 		DatabaseAddress: s.Store.Address(),
-		Backlog:         new(s.Cache.Oldest()),
+		Backlog:         new(s.Cache.OldestWriteAge()),
 		Version:         s.Version,
 		Now:             time.Now(),
 		Agents:          []doctor.Agent{},

@@ -61,14 +61,14 @@ func checkConfig(o *cmdutil.Options, c *cobra.Command, bridgeFile string, files 
 		for _, problem := range result.Problems {
 			add(bridgeFile, "wrong", problem.Error())
 		}
-		for _, warning := range result.Doubts {
+		for _, warning := range result.Warnings {
 			add(bridgeFile, "doubtful", warning)
 		}
-		if len(result.Problems)+len(result.Doubts) == 0 {
+		if len(result.Problems)+len(result.Warnings) == 0 {
 			cleanFiles = append(cleanFiles, bridgeFile+"\tok")
 		}
-		if len(result.Unset) > 0 {
-			add(bridgeFile, "note", "the bridge container must set "+strings.Join(result.Unset, ", ")+
+		if len(result.MissingVariables) > 0 {
+			add(bridgeFile, "note", "the bridge container must set "+strings.Join(result.MissingVariables, ", ")+
 				" (the provided manifests already do)")
 		}
 	}

@@ -16,45 +16,45 @@ import (
 )
 
 // Policies holds the settings that take effect without a restart. It is safe for concurrent use.
-type Policies struct{ current atomic.Pointer[policies] }
+type Policies struct{ current atomic.Pointer[policySet] }
 
 // NewPolicies returns the policies of a configuration.
 func NewPolicies(cfg *config.Config) *Policies {
 	p := &Policies{}
-	p.current.Store(policiesOf(cfg))
+	p.current.Store(newPolicySet(cfg))
 	return p
 }
 
 // Account returns the policy for an account.
-func (p *Policies) Account(name string) accounts.Policy { return p.current.Load().of(name) }
+func (p *Policies) Account(name string) accounts.Policy { return p.current.Load().forAccount(name) }
 
 // Groups returns the groups that the configuration defines.
 func (p *Policies) Groups() []groupspec.Spec { return p.current.Load().groups }
 
 // GroupBrake returns the percentage of accounts that may fail before group deployments stop.
-func (p *Policies) GroupBrake() int { return p.current.Load().groupBrake }
+func (p *Policies) CircuitBreakerPercent() int { return p.current.Load().circuitBreakerPercent }
 
 // policies are the parts of the configuration that are followed while the bridge runs.
-type policies struct {
+type policySet struct {
 	cache    config.Cache
 	accounts config.AccountPolicies
 	groups   []groupspec.Spec
 	// groupBrake is the percentage of accounts that may fail before groups stop.
-	groupBrake int
+	circuitBreakerPercent int
 }
 
-func policiesOf(c *config.Config) *policies {
-	return &policies{
-		cache:      config.Cache{Policies: c.Cache.Policies},
-		accounts:   c.Accounts.Policies,
-		groups:     slices.Clone(c.Accounts.Groups),
-		groupBrake: c.Accounts.GroupBrake,
+func newPolicySet(c *config.Config) *policySet {
+	return &policySet{
+		cache:                 config.Cache{Policies: c.Cache.Policies},
+		accounts:              c.Accounts.Policies,
+		groups:                slices.Clone(c.Accounts.Groups),
+		circuitBreakerPercent: c.Accounts.GroupBrake,
 	}
 }
 
 // of is what they say about an account.
-func (p *policies) of(account string) accounts.Policy {
-	policy := cachePolicyOf(&p.cache, account)
+func (p *policySet) forAccount(account string) accounts.Policy {
+	policy := cachePolicyFor(&p.cache, account)
 	policy.Settings = &linkv1.AccountSettings{}
 	if s := p.accounts.Of(account, glob.Match); s != nil {
 		policy.Settings = &linkv1.AccountSettings{
@@ -70,7 +70,7 @@ func (p *policies) of(account string) accounts.Policy {
 	return policy
 }
 
-func cachePolicyOf(c *config.Cache, account string) accounts.Policy {
+func cachePolicyFor(c *config.Cache, account string) accounts.Policy {
 	policy := accounts.Policy{Cache: &linkv1.CachePolicy{}}
 	p := c.Policy(account, glob.Match)
 	if p == nil {

@@ -13,7 +13,7 @@ import (
 
 // lookInterval is between two looks at the configuration's file. A change counts once two looks have seen the same, so
 // that no half of a file that is being written does.
-const lookInterval = 2 * time.Second
+const pollInterval = 2 * time.Second
 
 // Watcher polls the configuration file and updates Policies.
 type Watcher struct {
@@ -30,17 +30,17 @@ func NewWatcher(cfg *config.Config, policies *Policies, onChange func(), log *sl
 }
 
 // Invalid reports whether the last reload rejected the file.
-func (w *Watcher) Invalid() bool { return w.invalid.Load() }
+func (w *Watcher) IsInvalid() bool { return w.invalid.Load() }
 
 // Run takes other policies as the file gives them; everything else waits for a restart.
 func (w *Watcher) Run(ctx context.Context) error {
-	w.doubt(w.cfg)
+	w.logWarnings(w.cfg)
 	if w.cfg.File == "" {
 		return nil
 	}
-	ticker := time.NewTicker(lookInterval)
+	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
-	look := func() string {
+	read := func() string {
 		content, err := os.ReadFile(w.cfg.File)
 		if err != nil {
 			return "error: " + err.Error()
@@ -48,17 +48,17 @@ func (w *Watcher) Run(ctx context.Context) error {
 		return string(content)
 	}
 	// The file may have changed while the bridge waited for its database, so the first one that settles is read, too.
-	inForce := "error: not read yet"
-	for seen := look(); ; {
+	applied := "error: not read yet"
+	for previous := read(); ; {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-ticker.C:
 		}
-		now := look()
-		settled := now == seen
-		if seen = now; settled && now != inForce {
-			inForce = now
+		current := read()
+		stable := current == previous
+		if previous = current; stable && current != applied {
+			applied = current
 			w.reload()
 		}
 	}
@@ -72,10 +72,10 @@ func (w *Watcher) reload() {
 		w.log.Error("invalid configuration; keeping the previous configuration", "file", w.cfg.File, "error", err.Error())
 		return
 	}
-	if next := policiesOf(cfg); !reflect.DeepEqual(next, w.policies.current.Load()) {
+	if next := newPolicySet(cfg); !reflect.DeepEqual(next, w.policies.current.Load()) {
 		w.policies.current.Store(next)
 		w.log.Info("account policies reloaded", "file", w.cfg.File)
-		w.doubt(cfg)
+		w.logWarnings(cfg)
 		w.onChange()
 	}
 	if !reflect.DeepEqual(withoutPolicies(cfg), withoutPolicies(w.cfg)) {
@@ -83,15 +83,15 @@ func (w *Watcher) reload() {
 	}
 }
 
-func (w *Watcher) doubt(cfg *config.Config) {
-	for _, doubt := range cfg.Doubts() {
-		w.log.Warn("possible typo in the configuration", "detail", doubt)
+func (w *Watcher) logWarnings(cfg *config.Config) {
+	for _, warning := range cfg.Doubts() {
+		w.log.Warn("possible typo in the configuration", "detail", warning)
 	}
 }
 
 func withoutPolicies(c *config.Config) config.Config {
-	rest := *c
-	rest.Cache.Policies, rest.Accounts.Policies, rest.Accounts.Groups = nil, nil, nil
-	rest.Accounts.GroupBrake = 0
-	return rest
+	stripped := *c
+	stripped.Cache.Policies, stripped.Accounts.Policies, stripped.Accounts.Groups = nil, nil, nil
+	stripped.Accounts.GroupBrake = 0
+	return stripped
 }

@@ -91,7 +91,7 @@ func (c *Collector) secrets() (list []string) {
 			list = append(append(list, string(content)), strings.Fields(string(content))...)
 		}
 	}
-	return append(list, config.Password(c.Config.Database.DSN))
+	return append(list, config.DSNPassword(c.Config.Database.DSN))
 }
 
 func (c *Collector) metricsText() ([]byte, error) {

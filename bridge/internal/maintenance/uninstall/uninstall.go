@@ -138,7 +138,7 @@ func (d *Database) declared(ctx context.Context) ([]string, error) {
 
 // types are the types of which the cache has rows or links of an account.
 func (d *Database) types(ctx context.Context, account string) ([]string, error) {
-	groups, err := d.writer.Types(ctx, account)
+	groups, err := d.writer.StoredGroups(ctx, account)
 	if err != nil {
 		return nil, err
 	}
